@@ -103,7 +103,7 @@ func TestKeeperRecoveryKeepsDataKeys(t *testing.T) {
 	}
 	c := newClusterWith(t, 2, 2, func(i int, cfg *node.Config) { // Only the first node's layout has the key.
 		if cfg.Layout = cfg.Layout.Clone(); i == 0 {
-			cfg.Layout = cfg.Layout.WithKeys([]keyring.DataKey{key})
+			cfg.Layout = cfg.Layout.EditKeys().WithKeys([]keyring.DataKey{key})
 		}
 		cfg.Layout.Epoch = 5
 		cfg.Layout.Record(time.Unix(1, 0), "change "+testcluster.Name(i))

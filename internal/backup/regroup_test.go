@@ -25,8 +25,8 @@ func TestOwnersOfUnsettledSet(t *testing.T) {
 	for _, target := range [][]foci.Group{{1, 2}, {1, 2, 3, 4}} {
 		l := nodes.Layout.Clone()
 		l.DefaultGroups = []foci.Group{1, 2, 3}
-		for l = check[*layout.Layout](t)(l.ChangeGroups("", target, nil)); l.Unsettled("") == 0; {
-			l = check[*layout.Layout](t)(l.FinishRegroupWork(l.Backends[3].ID))
+		for l = check[*layout.Layout](t)(l.EditGroups().ChangeGroups("", target, nil)); l.Unsettled("") == 0; {
+			l = check[*layout.Layout](t)(l.EditGroups().FinishRegroupWork(l.Backends[3].ID))
 		}
 		for turn := range 4 {
 			got := newCluster(c, &o).reader(turn).chooseGroups(check[*layout.Snapshot](t)(layout.NewSnapshot(l)), 0)

@@ -68,7 +68,7 @@ func (ls *layoutService) planRetention(ctx context.Context, l *layout.Snapshot, 
 	if q.Age != nil {
 		p.To.Age = *q.Age
 	}
-	next, err = l.SetRetention(q.Bucket, layout.Retention(p.To), nodes.applied)
+	next, err = l.EditBuckets().SetRetention(q.Bucket, layout.Retention(p.To), nodes.applied)
 	if err == nil && !p.Inherited && !p.From.Keeps(p.To) { // A node that missed the change would keep dropping history.
 		_, err = ls.surveyRetention(ctx, l, q.Bucket, 0)
 	}
@@ -91,7 +91,7 @@ func (ls *layoutService) finishRetention(ctx context.Context, name string, epoch
 		if err != nil {
 			return nil, err
 		}
-		return l.FinishRetention(name, nodes.now, nodes.applied)
+		return l.EditBuckets().FinishRetention(name, nodes.now, nodes.applied)
 	})
 	switch {
 	case errors.Is(err, errRetentionFinished):

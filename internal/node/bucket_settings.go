@@ -22,7 +22,7 @@ func (ls *layoutService) setBucket(ctx context.Context, q *status.ChangeRequest,
 		if err != nil {
 			return nil, err
 		}
-		next, err := base.SetBucket(q.SetBucket)
+		next, err := base.EditBuckets().SetBucket(q.SetBucket)
 		if err == nil {
 			err = ls.peer.Load().CheckBucketChange(ctx, l, q.SetBucket)
 		}

@@ -18,7 +18,7 @@ func createBucket(l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, 
 	if err != nil {
 		return nil, err
 	}
-	next, err := l.Create(&layout.NewBucket{Name: b.Name, Groups: b.Groups, Retention: b.Retention, Erasure: code, FileSystem: b.FileSystem})
+	next, err := l.EditBuckets().Create(&layout.NewBucket{Name: b.Name, Groups: b.Groups, Retention: b.Retention, Erasure: code, FileSystem: b.FileSystem})
 	if err != nil {
 		return nil, err
 	}
@@ -39,7 +39,7 @@ func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.Change
 		}
 	}
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		next, err := l.SetDefaultErasure(layout.Placement{Code: code, Groups: d.Groups})
+		next, err := l.EditErasure().SetDefaultErasure(layout.Placement{Code: code, Groups: d.Groups})
 		if err != nil {
 			return nil, err
 		}

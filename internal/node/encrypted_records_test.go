@@ -29,10 +29,10 @@ func encrypting(t *testing.T) *guarded {
 	}
 	key, err := cfg.MasterKeys.NewDataKey(cfg.MasterKeys.List()[0])
 	if err == nil {
-		g.layout, err = g.layout.PutKeys([]keyring.DataKey{key})
+		g.layout, err = g.layout.EditKeys().PutKeys([]keyring.DataKey{key})
 	}
 	if err == nil {
-		g.layout, err = g.layout.SetBucket(&layout.BucketChange{Name: "photos", Encryption: &name})
+		g.layout, err = g.layout.EditBuckets().SetBucket(&layout.BucketChange{Name: "photos", Encryption: &name})
 	}
 	if err == nil {
 		err = g.node.Adopt(g.layout)

@@ -26,7 +26,7 @@ func (ls *layoutService) finalize(ctx context.Context, q *status.ChangeRequest, 
 		if err := ls.peer.Load().CheckFinalize(ctx, l, q.Finalize); err != nil {
 			return nil, err
 		}
-		return l.Raise(q.Finalize.Level)
+		return l.EditLevel().Raise(q.Finalize.Level)
 	})
 	if err != nil && !errors.Is(err, errLevelReached) {
 		return nil, err

@@ -17,7 +17,7 @@ import (
 func withFileSystem(t *testing.T) *guarded {
 	t.Helper()
 	g := guard(t)
-	next, err := g.layout.CreateFileSystem("home", nil)
+	next, err := g.layout.EditBuckets().CreateFileSystem("home", nil)
 	if err == nil {
 		err = g.node.Adopt(next)
 	}
@@ -85,7 +85,7 @@ func TestFormat2RefusesOlderClients(t *testing.T) {
 	g.become(t, "*=rw,admin", 6)
 	g.allowed(t, store())
 	delayed := store()
-	next, err := g.layout.SetBucket(&layout.BucketChange{Name: "home", FileSystemFormat: 2})
+	next, err := g.layout.EditBuckets().SetBucket(&layout.BucketChange{Name: "home", FileSystemFormat: 2})
 	if err == nil {
 		err = g.node.Adopt(next)
 	}

@@ -62,7 +62,7 @@ func (r *regrouping) adopt(l *layout.Layout, err error) {
 func (r *regrouping) advanceUntil(reached func() bool) {
 	for i := 0; !reached(); i++ {
 		if b := &r.layout.Backends[i%len(r.layout.Backends)]; r.layout.HasRegroupWork(b) {
-			r.adopt(r.layout.FinishRegroupWork(b.ID))
+			r.adopt(r.layout.EditGroups().FinishRegroupWork(b.ID))
 		}
 	}
 }
@@ -120,7 +120,7 @@ func (r *regrouping) quorumRequests(bucket string) []wire.Aimed {
 func TestFormerGroupIsOnlyASource(t *testing.T) {
 	r := newRegrouping(t, 1, 2, 3)
 	r.expect(r.link, nil, r.store("photos", "key"), r.store("music", "key"))
-	r.adopt(r.layout.ChangeGroups("", []foci.Group{2, 3}, nil))
+	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
 	r.expect(r.link, foci.NotReady, r.quorumRequests("photos")...)
 	r.expect(r.link, nil, r.quorumRequests("music")...)
 	r.awaitSweep()
@@ -150,7 +150,7 @@ func TestFormerGroupReleasesWaitersAndHints(t *testing.T) {
 		ended <- err
 	}()
 	soon(t, "the request waits", func() bool { return r.node.Awaiting() == 1 })
-	r.adopt(r.layout.ChangeGroups("", []foci.Group{2, 3}, nil))
+	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
 	if waiting, err := r.node.Awaiting(), <-ended; waiting != 0 || !errors.Is(err, foci.StaleLayout) {
 		t.Errorf("%d requests kept waiting, and the response is %v", waiting, err)
 	}
@@ -162,7 +162,7 @@ func TestComparisonsWaitForSweep(t *testing.T) {
 	r := newRegrouping(t, 1, 2, 3)
 	r.expect(r.link, nil, r.store("photos", "key"))
 	r.disk.hang(t, segmentReads) // The sweep must read the record that it drops.
-	r.adopt(r.layout.ChangeGroups("", []foci.Group{2, 3}, nil))
+	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{2, 3}, nil))
 	r.advanceUntil(r.isFinished)
 	objects := r.objects()
 	r.expect(r.link, foci.Busy, objects, &wire.Sums{Target: objects.Target, Compared: objects.Compared, To: 1, Cells: objects.Cells})
@@ -178,7 +178,7 @@ func TestOldClientInUnsettledBucket(t *testing.T) {
 	if err := r.node.OwnBackend(r.backend().Backend).Promises().Distrust(doubted.Record.ID, doubted.Record.Version, true); err != nil {
 		t.Fatal(err)
 	}
-	r.adopt(r.layout.ChangeGroups("", []foci.Group{1, 2}, nil))
+	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
 	r.expect(r.old, foci.Outbid, r.heldBelowPromise("photos", "a"))
 	r.expect(r.old, foci.Busy, r.query("photos", "doubted"), r.prepare("photos", "doubted"))
 	r.expect(r.old, foci.Busy, r.repairPage(doubted))
@@ -194,7 +194,7 @@ func TestOldClientInUnsettledBucket(t *testing.T) {
 
 func TestOldClientRepairsJoinedGroup(t *testing.T) {
 	r := newRegrouping(t, 2)
-	r.adopt(r.layout.ChangeGroups("", []foci.Group{1, 2}, nil))
+	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
 	r.advanceUntil(func() bool { return r.layout.Unsettled("photos") == 1 })
 	r.expect(r.old, nil, r.heldBelowPromise("photos", "a"))
 }
@@ -216,7 +216,7 @@ func (r *regrouping) heldBelowPromise(bucket, key string) *wire.Store {
 
 func TestReplicaRefusesCollectionInChangingBucket(t *testing.T) {
 	r := newRegrouping(t, 1)
-	r.adopt(r.layout.ChangeGroups("", []foci.Group{1, 2}, nil))
+	r.adopt(r.layout.EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil))
 	for bucket, want := range map[string]error{"photos": foci.Conflict, "music": nil} {
 		s := r.store(bucket, "key")
 		s.Record.Op, s.Record.Payload, s.Record.Size = record.OpRemove, nil, 0

@@ -53,11 +53,11 @@ func newForwardingPair(t *testing.T) *forwardingPair {
 	p := &forwardingPair{atForwarder: audited(t, &a), atTarget: audited(t, &b)}
 	p.node, p.target = start(t, a), start(t, b)
 	whole(t, p.node, p.target)
-	if p.layout, err = a.Layout.PutKeys([]keyring.DataKey{key}); err == nil {
-		p.layout, err = p.layout.SetBucket(&layout.BucketChange{Name: "secret", Encryption: &name})
+	if p.layout, err = a.Layout.EditKeys().PutKeys([]keyring.DataKey{key}); err == nil {
+		p.layout, err = p.layout.EditBuckets().SetBucket(&layout.BucketChange{Name: "secret", Encryption: &name})
 	}
 	if quota := int64(3 << 19); err == nil {
-		p.layout, err = p.layout.SetBucket(&layout.BucketChange{Name: "limited", QuotaBytes: &quota})
+		p.layout, err = p.layout.EditBuckets().SetBucket(&layout.BucketChange{Name: "limited", QuotaBytes: &quota})
 	}
 	if err == nil {
 		err = errors.Join(p.node.Adopt(p.layout), p.target.Adopt(p.layout))

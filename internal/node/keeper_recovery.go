@@ -55,7 +55,7 @@ func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeReq
 	if err != nil {
 		return nil, err
 	}
-	next, err := base.Recover(func(id foci.NodeID) bool { return slices.Contains(o.Up, id) }, others, rand.Reader)
+	next, err := base.EditKeepers().Recover(func(id foci.NodeID) bool { return slices.Contains(o.Up, id) }, others, rand.Reader)
 	if err != nil {
 		return nil, err
 	}

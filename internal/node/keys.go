@@ -115,7 +115,7 @@ func (ls *layoutService) rotateKey(ctx context.Context, q *status.ChangeRequest,
 				Fix: "delete the older generations from the master key file; the first use takes the newest generation",
 			}
 		}
-		return l.PutKeys(keys)
+		return l.EditKeys().PutKeys(keys)
 	})
 	if err != nil {
 		return nil, err
@@ -163,14 +163,14 @@ func (ls *layoutService) requireKey(request string) (foci.Epoch, error) {
 			if err := ls.peer.Load().CheckLevel(ctx, l, feature.Protection); err != nil {
 				return nil, err
 			}
-			return l.Raise(feature.Protection)
+			return l.EditLevel().Raise(feature.Protection)
 		}
 		check := keyCheck{ctx: ctx, ls: ls, layout: l}
 		keys, err := check.firstKey(name)
 		if err != nil {
 			return nil, err
 		}
-		return l.PutKeys(keys)
+		return l.EditKeys().PutKeys(keys)
 	})
 	if err != nil && !errors.Is(err, errKeysUnchanged) {
 		ls.keyFailed = keyFailure{name, err, time.Now()}
@@ -206,7 +206,7 @@ func (ls *layoutService) withBucketKey(ctx context.Context, l *layout.Snapshot, 
 	if err != nil {
 		return nil, err
 	}
-	return l.WithKeys(keys), nil
+	return l.EditKeys().WithKeys(keys), nil
 }
 
 // checkAddedKeys fails if a new node is known to lack a master key that the layout uses.
@@ -243,7 +243,7 @@ func (ls *layoutService) withAllKeys(ctx context.Context, l *layout.Layout, o *k
 			if err == nil {
 				mu.Lock()
 				defer mu.Unlock()
-				l = l.WithKeysOf(other, ls.keys.Masters().List())
+				l = l.EditKeys().WithKeysOf(other, ls.keys.Masters().List())
 			} else if slices.ContainsFunc(o.Diverged, func(d keeper.Diverged) bool { return d.Node == id && !d.Lost }) {
 				return &foci.Error{Kind: foci.Busy, Msg: "cannot read the layout of node " + ls.nameOf(id) + ", which may hold data keys", Err: err, Fix: "try again"}
 			}

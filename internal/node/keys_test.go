@@ -19,7 +19,7 @@ import (
 func withProtection(t *testing.T) *guarded {
 	t.Helper()
 	g := guard(t)
-	next, err := g.layout.Raise(feature.Protection)
+	next, err := g.layout.EditLevel().Raise(feature.Protection)
 	if err == nil {
 		err = g.node.Adopt(next)
 	}

@@ -206,8 +206,8 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 // describeChange describes the range transfers that the new layout starts. It includes the running moves to
 // the given backends, so that a command that accepts the loss for such a move can wait for it.
 func describeChange(next *layout.Layout, also ...foci.BackendID) *status.Change {
-	begun := layout.Layout{Moves: slices.Clone(next.Moves)}
-	begun.Moves = slices.DeleteFunc(begun.Moves, func(m layout.Move) bool { return m.Began != next.Epoch && !slices.Contains(also, m.To) })
+	begun := slices.Clone(next.Moves)
+	begun = slices.DeleteFunc(begun, func(m layout.Move) bool { return m.Began != next.Epoch && !slices.Contains(also, m.To) })
 	return &status.Change{Epoch: next.Epoch, Transfers: begun.Transfers()}
 }
 
@@ -223,21 +223,21 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 		if err := l.CheckRemoval(b.Name, b.FileSystem); err != nil {
 			return nil, err
 		}
-		return l.RemoveBucket(b.Name)
+		return l.EditBuckets().RemoveBucket(b.Name)
 	case b != nil:
 		return createBucket(l, b)
 	case !q.Cancel.IsZero():
-		return l.CancelMove(q.Cancel)
+		return l.EditMoves().CancelMove(q.Cancel)
 	case !q.GiveUp.IsZero():
-		return l.GiveUp(q.GiveUp)
+		return l.EditMoves().GiveUp(q.GiveUp)
 	case len(q.LostNodes) > 0:
-		return l.RemoveLostNodes(q.LostNodes)
+		return l.EditMembers().RemoveLostNodes(q.LostNodes)
 	}
 	if q.Refill.IsZero() {
 		if err := ls.checkAddedNodes(l, q.AddNodes); err != nil {
 			return nil, err
 		}
-		next, err := l.Change(&q.Change, rand.Reader)
+		next, err := l.EditMembers().Change(&q.Change, rand.Reader)
 		if err == nil {
 			err = ls.backends.checkNewDirs(next)
 		}
@@ -254,13 +254,13 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 	case b.disk.Refusal() != nil:
 		return nil, b.disk.Refusal()
 	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (ls.backends.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Directory().Birth()):
-		return l.AcceptLoss(q.Refill)
+		return l.EditMoves().AcceptLoss(q.Refill)
 	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Directory().Birth():
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "the backend is already being filled", Fix: "run foci layout show to see the progress"}
 	case ls.backends.lost(q.Refill) == nil:
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "the backend's directory is not lost, so the backend needs no refill", Fix: "use foci repair run to copy the records that a replica lacks"}
 	}
-	return l.Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
+	return l.EditMoves().Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
 }
 
 // claimNewGeneration returns the layout that gives a backend a new, random disk generation
@@ -271,7 +271,7 @@ func claimNewGeneration(l *layout.Snapshot, id foci.BackendID, accept bool) (*la
 	if err != nil {
 		return nil, err
 	}
-	return l.Claim(id, birth, accept)
+	return l.EditMoves().Claim(id, birth, accept)
 }
 
 // changeLayout applies the callback to the current layout, and commits the result if commit is true.
@@ -312,8 +312,8 @@ func (ls *layoutService) isUp(id foci.NodeID) bool {
 // the removal while such a node is still a keeper. maintainMembers also adds keepers until there are
 // three, and resumes changes of retention. Only the first keeper does this work. All keepers resume conversions.
 func (ls *layoutService) maintainMembers(ctx context.Context) {
-	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.DropNodes() }
-	addKeepers := func(l *layout.Snapshot) (*layout.Layout, error) { return l.MoreKeepers(ls.isUp) }
+	drop := func(l *layout.Snapshot) (*layout.Layout, error) { return l.EditMembers().DropNodes() }
+	addKeepers := func(l *layout.Snapshot) (*layout.Layout, error) { return l.EditKeepers().MoreKeepers(ls.isUp) }
 	ticker := time.NewTicker(maintainEvery)
 	defer ticker.Stop()
 	for {
@@ -359,7 +359,7 @@ func (ls *layoutService) reclaim(id foci.BackendID) {
 				if lb := l.Backend(id); lb == nil || lb.Birth == b.Directory().Birth() {
 					return nil, errClaimed
 				}
-				return l.Claim(id, b.Directory().Birth(), false)
+				return l.EditMoves().Claim(id, b.Directory().Birth(), false)
 			})
 			if err == nil || errors.Is(err, errClaimed) || ls.running.Err() != nil {
 				return

@@ -62,7 +62,7 @@ func (ls *layoutService) checkTakeoverCanFinish(ctx context.Context, id foci.Bac
 	if id.IsZero() || now == nil {
 		return nil
 	}
-	next, err := now.GiveUp(id)
+	next, err := now.EditMoves().GiveUp(id)
 	if err != nil {
 		return err
 	}

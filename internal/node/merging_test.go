@@ -24,9 +24,9 @@ func merges(t *testing.T, added foci.BackendID) (*node.Node, *layout.Snapshot) {
 	t.Helper()
 	cfg := config(t)
 	self, absent := cfg.Layout.Nodes[0].ID, cfg.Layout.Nodes[1].ID
-	next, err := cfg.Layout.Change(&layout.Change{AddBackends: []layout.Backend{{ID: added, Node: self, Group: 1}}}, rand.Reader)
+	next, err := cfg.Layout.EditMembers().Change(&layout.Change{AddBackends: []layout.Backend{{ID: added, Node: self, Group: 1}}}, rand.Reader)
 	if err == nil {
-		next, err = next.SwitchMove(added)
+		next, err = next.EditMoves().SwitchMove(added)
 	}
 	if err != nil {
 		t.Fatal(err)

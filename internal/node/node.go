@@ -230,7 +230,7 @@ func (n *Node) layoutChanged() {
 
 // ChangeLayout applies c to the current layout, and commits the result if commit is true.
 func (n *Node) ChangeLayout(ctx context.Context, c *layout.Change, commit bool) (*layout.Layout, error) {
-	return n.layouts.changeLayout(ctx, commit, "a program in Go", func(l *layout.Snapshot) (*layout.Layout, error) { return l.Change(c, rand.Reader) })
+	return n.layouts.changeLayout(ctx, commit, "a program in Go", func(l *layout.Snapshot) (*layout.Layout, error) { return l.EditMembers().Change(c, rand.Reader) })
 }
 
 // Layout returns the node's current layout, or nil if it has none yet.

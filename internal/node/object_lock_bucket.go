@@ -27,7 +27,7 @@ func (ls *layoutService) confirmObjectLock(ctx context.Context, name string, ena
 		if l.LastSwitch() > enabled.Epoch {
 			return nil, errBucketChanged
 		}
-		return l.ConfirmObjectLock(name)
+		return l.EditBuckets().ConfirmObjectLock(name)
 	})
 }
 
@@ -49,7 +49,7 @@ func (ls *layoutService) removeLockedBucket(ctx context.Context, q *status.Chang
 	if err := ls.requireNoVersions(ctx, name); err != nil { // Do not disturb the writers of a bucket that is in use.
 		return nil, err
 	}
-	closed, err := ls.changeLayout(ctx, commit, "bucket "+name+" is closed for its removal", func(l *layout.Snapshot) (*layout.Layout, error) { return l.CloseBucket(name, true) })
+	closed, err := ls.changeLayout(ctx, commit, "bucket "+name+" is closed for its removal", func(l *layout.Snapshot) (*layout.Layout, error) { return l.EditBuckets().CloseBucket(name, true) })
 	if err != nil {
 		return nil, err
 	}
@@ -65,7 +65,7 @@ func (ls *layoutService) removeLockedBucket(ctx context.Context, q *status.Chang
 			if l.LastSwitch() > closed.Epoch { // The bucket may have been open in between.
 				return nil, errBucketChanged
 			}
-			return l.RemoveBucket(name)
+			return l.EditBuckets().RemoveBucket(name)
 		})
 	}
 	if err != nil {
@@ -78,7 +78,7 @@ func (ls *layoutService) removeLockedBucket(ctx context.Context, q *status.Chang
 func (ls *layoutService) reopenBucket(name string) {
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
-	_, err := ls.changeLayout(ctx, true, "bucket "+name+" is not removed", func(l *layout.Snapshot) (*layout.Layout, error) { return l.CloseBucket(name, false) })
+	_, err := ls.changeLayout(ctx, true, "bucket "+name+" is not removed", func(l *layout.Snapshot) (*layout.Layout, error) { return l.EditBuckets().CloseBucket(name, false) })
 	if err != nil && foci.KindOf(err) != foci.NotFound {
 		ls.log.Warn("a bucket refuses new versions after a failed removal: set its object lock again", "bucket", name, "err", err)
 	}

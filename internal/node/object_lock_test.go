@@ -12,7 +12,7 @@ import (
 // An older client would not store the Keep fact that protects its version.
 func TestOldClientCannotWriteToALockedBucket(t *testing.T) {
 	g := guard(t)
-	next, err := g.layout.SetBucket(&layout.BucketChange{Name: "photos", Versioning: record.VersioningEnabled, ObjectLock: &record.BucketLock{}})
+	next, err := g.layout.EditBuckets().SetBucket(&layout.BucketChange{Name: "photos", Versioning: record.VersioningEnabled, ObjectLock: &record.BucketLock{}})
 	if err == nil {
 		err = g.node.Adopt(next)
 	}

@@ -21,7 +21,7 @@ func TestOldBackupIsRefusedOnceChunksMayBeShared(t *testing.T) {
 	if err := pull(); err != nil {
 		t.Fatalf("without the object model: %v", err)
 	}
-	next, err := g.layout.Raise(feature.ObjectModel)
+	next, err := g.layout.EditLevel().Raise(feature.ObjectModel)
 	if err == nil {
 		err = g.node.Adopt(next)
 	}

@@ -51,7 +51,7 @@ func TestNothingIsForgottenByAnOlderLayout(t *testing.T) {
 
 	// The keepers are recovered from that layout, too.
 	up := func(foci.NodeID) bool { return true }
-	recovered, err := first.Recover(up, nil, rand.Reader)
+	recovered, err := first.EditKeepers().Recover(up, nil, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func TestNothingIsForgottenByAnOlderLayout(t *testing.T) {
 			t.Error("the node frees what has no place in the layout")
 		}
 	}
-	chosen, err := recovered.Recover(up, []layout.Ended{{Lineage: first.Lineage, Epoch: now.Epoch}}, rand.Reader)
+	chosen, err := recovered.EditKeepers().Recover(up, []layout.Ended{{Lineage: first.Lineage, Epoch: now.Epoch}}, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,12 +85,12 @@ func takenOver(t *testing.T) (first, now *layout.Layout) {
 		t.Fatal(err)
 	}
 	one, two := first.Backends[0].ID, first.Backends[1].ID
-	now, err = first.Change(&layout.Change{Remove: []foci.BackendID{two}}, rand.Reader)
+	now, err = first.EditMembers().Change(&layout.Change{Remove: []foci.BackendID{two}}, rand.Reader)
 	if err == nil {
-		now, err = now.SwitchMove(one)
+		now, err = now.EditMoves().SwitchMove(one)
 	}
 	if err == nil {
-		now, err = now.FinishMove(one, foci.Birth{})
+		now, err = now.EditMoves().FinishMove(one, foci.Birth{})
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -30,7 +30,7 @@ func TestMerge(t *testing.T) {
 		if text == "" {
 			return nil
 		}
-		return &cluster{keys: []auth.Key{{text[1]}}, sharedState: sharedState{Origin: &foci.Birth{text[0]}}, layout: &layout.Layout{Nodes: []layout.Node{{Name: text[2:]}}}}
+		return &cluster{keys: []auth.Key{{text[1]}}, sharedState: sharedState{Origin: &foci.Birth{text[0]}}, layout: &layout.Layout{Members: layout.Members{Nodes: []layout.Node{{Name: text[2:]}}}}}
 	}
 	for _, c := range []struct{ shared, own, given, want string }{
 		{"", "", "", "none"},

@@ -48,7 +48,7 @@ func TestMasterKeyOfALocalCluster(t *testing.T) {
 	if err = errors.Join(keyErr, readErr, err); err != nil {
 		t.Fatal(err)
 	}
-	text, err = stored.WithKeys([]keyring.DataKey{d}).Marshal()
+	text, err = stored.EditKeys().WithKeys([]keyring.DataKey{d}).Marshal()
 	if err = errors.Join(err, os.WriteFile(filepath.Join(nodeDir, layoutFile), text, 0o600), os.Remove(path)); err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,6 @@
 // Package keeper changes the layout by compare-and-set on its epoch. The layout
 // is the only value of a state machine that hashicorp/raft replicates across
-// the keepers, which are the nodes in [layout.Layout.KeeperIDs]. Every node of
+// the keepers, which are the nodes in [layout.Members.KeeperIDs]. Every node of
 // a layout calls [Start] and may call [Keeper.Propose], but only keepers have a
 // directory and run Raft.
 //

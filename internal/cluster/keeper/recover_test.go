@@ -30,7 +30,7 @@ func (c *cluster) outlook(n *node, works bool) *Outlook {
 func (c *cluster) recover(n *node) *layout.Snapshot {
 	c.Helper()
 	o := c.outlook(n, false)
-	next, err := n.layout.Load().Recover(func(id foci.NodeID) bool { return slices.Contains(o.Up, id) }, nil, rand.Reader)
+	next, err := n.layout.Load().EditKeepers().Recover(func(id foci.NodeID) bool { return slices.Contains(o.Up, id) }, nil, rand.Reader)
 	if err != nil {
 		c.Fatal(err)
 	}

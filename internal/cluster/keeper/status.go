@@ -43,7 +43,7 @@ func (k *Keeper) Status(ctx context.Context) Status {
 
 // Outlook summarizes the state of all nodes, so that the caller can decide whether the keepers
 // must be recovered. A recovery restarts Raft from the current layout; see
-// [layout.Layout.Recover].
+// [layout.KeeperEditor.Recover].
 type Outlook struct {
 	Works       bool          // no recovery is needed: the keepers work or soon will, and all nodes trust the layout
 	Up          []foci.NodeID // the nodes that responded

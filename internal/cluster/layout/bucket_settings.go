@@ -1,13 +1,9 @@
 package layout
 
 import (
-	"strconv"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // Quota limits the size of a bucket. A zero field means no limit.
@@ -54,42 +50,6 @@ func (c *BucketChange) Level() feature.Level {
 	return feature.ObjectModel
 }
 
-// SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
-// list is added, on the groups that it already uses. SetBucket also raises the level to c.Level, so the
-// caller must have checked that all nodes support that level. A zero change only raises the level.
-//
-// If a setting other than the quota changes, every request with an older epoch becomes stale.
-func (l *Layout) SetBucket(c *BucketChange) (*Layout, error) {
-	if *c == (BucketChange{}) {
-		return l.Raise(c.Level())
-	}
-	next := l.next()
-	old, known := next.Buckets[c.Name]
-	where := "bucket " + foci.Clip(c.Name)
-	switch {
-	case rights.IsReserved(c.Name):
-		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another bucket")
-	case old.Creating != nil:
-		return nil, refuse(foci.Invalid, where, "the bucket is still being created", "try again when foci bucket stat shows the bucket as ready")
-	case old.FileSystem && c.Versioning != record.VersioningOff:
-		return nil, ErrFileSystemVersioning(c.Name)
-	case (!known || old.Removed) && c.Migrating != nil && !*c.Migrating:
-		return nil, refuse(foci.NotFound, where, "the bucket was removed during its migration", "")
-	case !known && len(next.Buckets) >= MaxBuckets-1, !known && len(next.Buckets) >= MaxBuckets-2 && l.HasFileSystems(): // Reduced needs one entry for each mark
-		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(len(next.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
-	case !known:
-		old.Groups = append(old.Groups, next.DefaultGroups...)
-	}
-	b := c.apply(old)
-	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption ||
-		b.FileSystemFormat != old.FileSystemFormat {
-		next.switchWholeRing()
-	}
-	next.raise(c.Level())
-	next.setBucket(c.Name, b)
-	return next.validated()
-}
-
 func (c *BucketChange) apply(b Bucket) Bucket {
 	b.Removed = false
 	b.FileSystemFormat = max(b.FileSystemFormat, c.FileSystemFormat)
@@ -128,53 +88,10 @@ func (b *Bucket) clearSettings() {
 	b.clearProtection()
 }
 
-// checkSettings validates the versioning state and the quota of a bucket.
-func (l *Layout) checkSettings(name string, b *Bucket) error {
-	var problem string
-	switch {
-	case b.Creating != nil && b.Creating.FileSystem && (!l.Allows(feature.ObjectModel) || b.Creating.Retention != nil):
-		problem = "a new file system needs the support of all nodes, and cannot have its own retention"
-	case b.FileSystem && (b.Versioning != record.VersioningOff || b.Retention != nil):
-		problem = "a file system cannot have versioning or its own retention"
-	case b.FileSystemFormat != 0 && (b.FileSystemFormat != fsformat.Format2 || !b.FileSystem || !l.Allows(feature.Recovery)):
-		problem = "the file system format must be 2, and needs a file system and feature level 3"
-	case !b.hasSettings():
-		return nil
-	case b.Versioning > record.VersioningSuspended:
-		problem = "unknown " + b.Versioning.String()
-	case b.Quota.Bytes < 0 || b.Quota.Objects < 0:
-		problem = "a quota cannot be negative"
-	case b.Migrating && b.Versioning == record.VersioningOff:
-		problem = "a bucket without versioning has no versions to migrate"
-	case b.Removed || b.Creating != nil:
-		problem = "a bucket that is removed or being created cannot have versioning or a quota, or hold a file system"
-	case !l.Allows(feature.ObjectModel):
-		problem = "versioning and quotas need the support of all nodes, which the layout does not record"
-	default:
-		return nil
+// ErrFileSystemVersioning returns the error for an attempt to give a file system's bucket a versioning state.
+func ErrFileSystemVersioning(name string) error {
+	return &foci.Error{
+		Kind: foci.Invalid, Where: "bucket " + foci.Clip(name), Err: foci.Cause(foci.ErrFileSystem),
+		Msg: "the bucket holds a file system, whose objects cannot have versions", Fix: "use foci backup to keep earlier states, and foci mount to reach the files",
 	}
-	return foci.Errorf(foci.Invalid, "bucket %s: %s", name, problem)
-}
-
-// Fenced reports whether no write can reach a majority of the groups under an older layout. That is the
-// case if, in every token range, at most half of the owners have not adopted the new layout. The adopted
-// function reports whether a node has adopted the new layout.
-func (s *Snapshot) Fenced(groups []foci.Group, adopted func(foci.NodeID) bool) bool {
-	fencedAt := func(prefix uint64) bool {
-		behind := 0
-		for _, g := range groups {
-			if o, ok := s.Ring.OwnerAt(g, prefix); ok && !adopted(o.Node) {
-				behind++
-			}
-		}
-		return 2*behind <= len(groups)
-	}
-	for i := range s.Backends { // owners change only at ring points
-		for _, p := range s.Backends[i].Points {
-			if !fencedAt(uint64(p)) {
-				return false
-			}
-		}
-	}
-	return true
 }

@@ -28,7 +28,7 @@ func TestBucketSettings(t *testing.T) {
 		{BucketChange{QuotaBytes: &limit}, Bucket{Versioning: record.VersioningSuspended, Quota: Quota{Bytes: 100}}, false},
 	} {
 		step.change.Name = "photos"
-		s.step(s.now.SetBucket(&step.change))
+		s.step(s.now.EditBuckets().SetBucket(&step.change))
 		got := s.now.Buckets["photos"]
 		if got.Versioning != step.want.Versioning || got.Migrating != step.want.Migrating || got.Quota != step.want.Quota {
 			t.Fatalf("after %+v: %+v, want %+v", step.change, got, step.want)
@@ -38,7 +38,7 @@ func TestBucketSettings(t *testing.T) {
 		}
 		s.want(s.now.Epoch, true, 1, 2, 3)
 	}
-	s.step(s.now.RemoveBucket("photos"))
+	s.step(s.now.EditBuckets().RemoveBucket("photos"))
 	if b := s.now.Buckets["photos"]; b.hasSettings() || snapshot(t, s.now).LastSwitch() != s.now.Epoch || !s.now.Allows(feature.ObjectModel) {
 		t.Errorf("after the removal: %+v, last switch %d, object model %v", b, snapshot(t, s.now).LastSwitch(), s.now.Allows(feature.ObjectModel))
 	}
@@ -47,17 +47,17 @@ func TestBucketSettings(t *testing.T) {
 func TestRemovedBucketWithGroupsLosesItsSettings(t *testing.T) {
 	s := tale{t, made(t, plan(3, 3))}
 	change := &BucketChange{Name: "photos", Versioning: record.VersioningEnabled}
-	s.step(s.now.CreateBucket("photos", []foci.Group{2}, nil))
-	if _, err := s.now.SetBucket(change); foci.KindOf(err) != foci.Invalid {
+	s.step(s.now.EditBuckets().CreateBucket("photos", []foci.Group{2}, nil))
+	if _, err := s.now.EditBuckets().SetBucket(change); foci.KindOf(err) != foci.Invalid {
 		t.Errorf("while the bucket is being created: %v, want %v", err, foci.Invalid)
 	}
-	s.step(s.now.DecideBucket("photos", true))
-	s.step(s.now.SetBucket(change))
-	s.step(s.now.RemoveBucket("photos"))
+	s.step(s.now.EditBuckets().DecideBucket("photos", true))
+	s.step(s.now.EditBuckets().SetBucket(change))
+	s.step(s.now.EditBuckets().RemoveBucket("photos"))
 	if b := s.now.Buckets["photos"]; b.hasSettings() || !b.Removed {
 		t.Errorf("after the removal: %+v", b)
 	}
-	s.step(s.now.SetBucket(change))
+	s.step(s.now.EditBuckets().SetBucket(change))
 	s.want(s.now.Epoch, true, 2)
 }
 
@@ -71,11 +71,11 @@ func TestInvalidBucketSettings(t *testing.T) {
 		{Name: "photos", QuotaBytes: &negative},
 		{Name: "photos", Migrating: &yes},
 	} {
-		if _, err := l.SetBucket(&c); foci.KindOf(err) != foci.Invalid {
+		if _, err := l.EditBuckets().SetBucket(&c); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("%+v: %v, want %v", c, err, foci.Invalid)
 		}
 	}
-	text, _ := must(t)(l.SetBucket(&BucketChange{Name: "photos", Versioning: record.VersioningEnabled})).Marshal()
+	text, _ := must(t)(l.EditBuckets().SetBucket(&BucketChange{Name: "photos", Versioning: record.VersioningEnabled})).Marshal()
 	for old, bad := range map[string]string{`"enabled"`: `"on"`, `_object_model": true`: `_object_model": false`} {
 		if _, err := Parse([]byte(strings.Replace(string(text), old, bad, 1))); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("with %s: %v, want %v", bad, err, foci.Invalid)
@@ -85,7 +85,7 @@ func TestInvalidBucketSettings(t *testing.T) {
 
 func TestReducedLayout(t *testing.T) {
 	before, limit := atLevel(t, feature.Base), int64(1)
-	full := must(t)(before.SetBucket(&BucketChange{Name: "photos", Versioning: record.VersioningEnabled, Legacy: true, QuotaBytes: &limit}))
+	full := must(t)(before.EditBuckets().SetBucket(&BucketChange{Name: "photos", Versioning: record.VersioningEnabled, Legacy: true, QuotaBytes: &limit}))
 	for _, l := range []*Layout{before, full.Reduced()} {
 		text, _ := l.Marshal()
 		for _, field := range []string{"versioning", "migrating", "quota", "object_model"} {

@@ -48,14 +48,14 @@ func TestBucketIsCreated(t *testing.T) {
 		t.Errorf("an upload to a bucket that was not created is marked: %v", old)
 	}
 	keep := &Retention{Versions: 3, Age: time.Hour}
-	s.step(s.now.CreateBucket("photos", []foci.Group{3, 1}, keep))
+	s.step(s.now.EditBuckets().CreateBucket("photos", []foci.Group{3, 1}, keep))
 	s.want(1, false, 1, 2, 3)
 	for _, prefix := range []uint64{0, 1 << 63, math.MaxUint64} {
 		if e := snapshot(t, s.now).OwnedSince(prefix); e != 2 {
 			t.Errorf("requests are stale below epoch %d at %x, want 2", e, prefix)
 		}
 	}
-	s.step(s.now.DecideBucket("photos", true))
+	s.step(s.now.EditBuckets().DecideBucket("photos", true))
 	s.want(3, true, 1, 3)
 	if b := s.now.Buckets["photos"]; !sameRetention(b.Retention, keep) || b.Since != 3 {
 		t.Errorf("created as %+v", b)
@@ -70,25 +70,25 @@ func TestBucketIsCreated(t *testing.T) {
 // TestBucketIsCreatedAgain: a removed bucket keeps its groups until it is created with others.
 func TestBucketIsCreatedAgain(t *testing.T) {
 	s := tale{t, made(t, plan(3, 3))}
-	s.step(s.now.CreateBucket("photos", []foci.Group{1, 3}, nil))
-	s.step(s.now.DecideBucket("photos", true))
-	s.step(s.now.RemoveBucket("photos"))
+	s.step(s.now.EditBuckets().CreateBucket("photos", []foci.Group{1, 3}, nil))
+	s.step(s.now.EditBuckets().DecideBucket("photos", true))
+	s.step(s.now.EditBuckets().RemoveBucket("photos"))
 	s.want(4, true, 1, 3)
-	s.step(s.now.CreateBucket("photos", nil, nil)) // as it was: nothing to wait for
+	s.step(s.now.EditBuckets().CreateBucket("photos", nil, nil)) // as it was: nothing to wait for
 	s.want(5, true, 1, 3)
-	s.step(s.now.RemoveBucket("photos"))
-	s.step(s.now.CreateBucket("photos", []foci.Group{2}, nil))
+	s.step(s.now.EditBuckets().RemoveBucket("photos"))
+	s.step(s.now.EditBuckets().CreateBucket("photos", []foci.Group{2}, nil))
 	s.want(6, false, 1, 3)
-	s.step(s.now.RemoveBucket("photos")) // gives it up
+	s.step(s.now.EditBuckets().RemoveBucket("photos")) // gives it up
 	s.want(8, true, 1, 3)
 	if !s.now.Buckets["photos"].Removed {
 		t.Error("a bucket that was not created anew is listed")
 	}
 
-	s.step(s.now.CreateBucket("plain", nil, nil))
-	s.step(s.now.RemoveBucket("plain"))
-	s.step(s.now.CreateBucket("plain", []foci.Group{1}, nil))
-	s.step(s.now.DecideBucket("plain", false))
+	s.step(s.now.EditBuckets().CreateBucket("plain", nil, nil))
+	s.step(s.now.EditBuckets().RemoveBucket("plain"))
+	s.step(s.now.EditBuckets().CreateBucket("plain", []foci.Group{1}, nil))
+	s.step(s.now.EditBuckets().DecideBucket("plain", false))
 	if _, known := s.now.Buckets["plain"]; known {
 		t.Error("the layout knows a bucket that has nothing of its own")
 	}
@@ -96,8 +96,8 @@ func TestBucketIsCreatedAgain(t *testing.T) {
 
 func TestBucketIsRefused(t *testing.T) {
 	l := made(t, plan(3, 3))
-	l = must(t)(l.CreateBucket("there", nil, nil))
-	l = must(t)(l.CreateBucket("soon", []foci.Group{1}, nil))
+	l = must(t)(l.EditBuckets().CreateBucket("there", nil, nil))
+	l = must(t)(l.EditBuckets().CreateBucket("soon", []foci.Group{1}, nil))
 	for _, c := range []struct {
 		name   string
 		groups []foci.Group
@@ -113,14 +113,14 @@ func TestBucketIsRefused(t *testing.T) {
 		{"new", []foci.Group{1, 1}, nil, foci.Invalid, "group 1 is listed twice"},
 		{"new", nil, &Retention{Versions: 1 << 20}, foci.Invalid, "want 0 to 1024"},
 	} {
-		if _, err := l.CreateBucket(c.name, c.groups, c.r); foci.KindOf(err) != c.kind || !strings.Contains(err.Error(), c.want) {
+		if _, err := l.EditBuckets().CreateBucket(c.name, c.groups, c.r); foci.KindOf(err) != c.kind || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s on %v: %v, want %v: %s", c.name, c.groups, err, c.kind, c.want)
 		}
 	}
-	if _, err := l.RemoveBucket("nowhere"); foci.KindOf(err) != foci.NotFound {
+	if _, err := l.EditBuckets().RemoveBucket("nowhere"); foci.KindOf(err) != foci.NotFound {
 		t.Errorf("removed what is not there: %v", err)
 	}
-	if _, err := l.DecideBucket("there", true); foci.KindOf(err) != foci.Invalid {
+	if _, err := l.EditBuckets().DecideBucket("there", true); foci.KindOf(err) != foci.Invalid {
 		t.Errorf("decided on what is created: %v", err)
 	}
 }

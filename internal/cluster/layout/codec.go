@@ -20,10 +20,59 @@ const (
 	MaxDirLen  = 1024
 )
 
+// stored is the encoded form of a layout. The order of its fields must never change, because [Snapshot.Sum] has to be
+// equal in all releases.
+type stored struct {
+	Cluster       string        `json:"cluster"`
+	Epoch         foci.Epoch    `json:"epoch"`
+	DefaultGroups []foci.Group  `json:"default_groups"`
+	Nodes         []Node        `json:"nodes"`
+	Backends      []Backend     `json:"backends"`
+	Buckets       Buckets       `json:"buckets,omitempty"`
+	Keepers       []foci.NodeID `json:"keepers,omitempty"`
+	Moves         Moves         `json:"moves,omitempty"`
+	Since         foci.Epoch    `json:"since,omitempty"`
+	Recent        []Switch      `json:"recent,omitempty"`
+	Lineage       foci.Birth    `json:"lineage,omitzero"`
+	Ended         []Ended       `json:"ended,omitempty"`
+	History       []Event       `json:"history,omitempty"`
+
+	StoredLevel
+	DataKeys DataKeys `json:"data_keys,omitempty"`
+
+	Regroup    *Regroup   `json:"regroup,omitempty"`
+	Regrouped  foci.Epoch `json:"regrouped,omitempty"`
+	Renumbered foci.Epoch `json:"renumbered,omitempty"`
+
+	DefaultErasure *Placement `json:"default_erasure,omitempty"`
+}
+
+func newStored(l *Layout) *stored {
+	return &stored{
+		Cluster: l.Cluster, Epoch: l.Epoch, DefaultGroups: l.DefaultGroups, Nodes: l.Nodes, Backends: l.Backends, Buckets: l.Buckets,
+		Keepers: l.Keepers, Moves: l.Moves, Since: l.Since, Recent: l.Recent,
+		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredLevel: l.StoredLevel, DataKeys: l.DataKeys,
+		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
+	}
+}
+
+// MarshalJSON makes package json produce the same fields as [Layout.Marshal].
+func (l *Layout) MarshalJSON() ([]byte, error) { return json.Marshal(newStored(l)) }
+
+// UnmarshalJSON makes package json decode a layout with [Parse].
+func (l *Layout) UnmarshalJSON(b []byte) error {
+	parsed, err := Parse(b)
+	if err != nil {
+		return err
+	}
+	*l = *parsed
+	return nil
+}
+
 // Marshal encodes the layout as JSON for files and for the wire. It fails with TooLarge if the result
 // exceeds [MaxSize].
 func (l *Layout) Marshal() ([]byte, error) {
-	b, err := json.MarshalIndent(l, "", " ")
+	b, err := json.MarshalIndent(newStored(l), "", " ")
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
 	}
@@ -35,7 +84,7 @@ func (l *Layout) Marshal() ([]byte, error) {
 
 // marshalCompact is like Marshal, but never indents.
 func (l *Layout) marshalCompact() ([]byte, error) {
-	b, err := json.Marshal(l)
+	b, err := json.Marshal(newStored(l))
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
 	}
@@ -56,11 +105,17 @@ func Parse(b []byte) (*Layout, error) {
 		return nil, parseError(b, err)
 	}
 	l := &Layout{
-		Cluster: f.Cluster, Epoch: f.Epoch, DefaultGroups: f.DefaultGroups,
-		Nodes: make([]Node, len(f.Nodes)), Backends: make([]Backend, len(f.Backends)), Buckets: f.Buckets,
-		Keepers: f.Keepers, Moves: f.Moves, Since: f.Since, Recent: f.Recent,
-		Lineage: f.Lineage, Ended: f.Ended, History: f.History, StoredLevel: f.StoredLevel, DataKeys: f.DataKeys,
-		Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered, DefaultErasure: f.DefaultErasure.placement(),
+		Cluster:  f.Cluster,
+		Timeline: Timeline{Epoch: f.Epoch, Lineage: f.Lineage, Ended: f.Ended, History: f.History},
+		Members:  Members{Nodes: make([]Node, len(f.Nodes)), Backends: make([]Backend, len(f.Backends)), Keepers: f.Keepers},
+		Moves:    Moves(f.Moves),
+		Switches: Switches{Since: f.Since, Recent: f.Recent},
+		Catalog: Catalog{
+			DefaultGroups: f.DefaultGroups, DefaultErasure: f.DefaultErasure.placement(), Buckets: Buckets(f.Buckets),
+			Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered,
+		},
+		StoredLevel: f.StoredLevel,
+		DataKeys:    DataKeys(f.DataKeys),
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
@@ -74,7 +129,7 @@ func Parse(b []byte) (*Layout, error) {
 	return l, nil
 }
 
-// file mirrors Layout with length-limited lists, so that a small malicious input cannot allocate much
+// file mirrors stored with length-limited lists, so that a small malicious input cannot allocate much
 // memory. For example, "{}," takes three bytes but decodes to a Node of about a hundred bytes.
 type file struct {
 	Cluster       string      `json:"cluster"`

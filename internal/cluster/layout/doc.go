@@ -4,19 +4,59 @@
 // [Snapshot] indexes it for lookups. Both are immutable and need no locks. The
 // package has no goroutines.
 //
-// Methods that change a layout return the next layout, or an error with a
-// remedy. A backend takes over token ranges in three steps:
+// # Parts
 //
-//  1. [Layout.Change] creates a [Move]. The backend copies data while the old
-//     owners keep serving it. [Layout.CancelMove] can still undo the move.
-//  2. [Layout.SwitchMove] transfers ownership. The backend stays out of quorum
-//     for those ranges until it has caught up with enough old owners.
-//  3. [Layout.FinishMove] removes the move, and the backend joins quorums.
+// A Layout has the cluster's name and embeds the following parts. A query is a
+// method of the smallest part that has all the fields it needs. Only a query that
+// needs several parts is a method of Layout.
 //
-// [Layout.Claim] starts at step 2 for a backend whose directory was lost. See
-// docs/adr/0036 for how the data is transferred.
+//   - [Timeline] owns the epoch, the lineages and the history.
+//   - [Members] owns the nodes, the backends with their ring points, and the keepers.
+//   - [Moves] owns the running range transfers.
+//   - [Switches] owns the recent ownership changes, which make older requests stale.
+//   - [Catalog] owns the default groups, the default erasure code and the running
+//     change of groups. It embeds [Buckets], which owns each bucket's groups,
+//     settings and erasure coding.
+//   - [StoredLevel] owns the feature level.
+//   - [DataKeys] owns the wrapped encryption keys.
 //
 // A birth ([foci.Birth]) is a disk generation: a random ID that distinguishes a
 // directory from its replacement. A lineage is the sequence of layouts
 // between two recoveries of the keepers.
+//
+// # Edits
+//
+// An editor returns the next layout, or an error with a remedy, and leaves its
+// base layout unchanged:
+//
+//	next, err := l.EditBuckets().RemoveBucket("photos")
+//
+// The editors are [MemberEditor], [MoveEditor], [KeeperEditor], [BucketEditor],
+// [GroupEditor], [ErasureEditor], [KeyEditor] and [LevelEditor]. An edit copies the
+// base into a draft with the next epoch, changes the draft's parts, ends the
+// stages of group changes and conversions that are complete, and validates the
+// result. Before the caller proposes the result, it may still change the result in
+// place with [Timeline.Record] and [Members.AvoidDeadKeepers].
+//
+// A backend takes over token ranges in three edits:
+//
+//  1. [MemberEditor.Change] creates a [Move]. The backend copies data while the old
+//     owners keep serving it. [MoveEditor.CancelMove] can still undo the move.
+//  2. [MoveEditor.SwitchMove] transfers ownership. The backend stays out of quorum
+//     for those ranges until it has caught up with enough old owners.
+//  3. [MoveEditor.FinishMove] removes the move, and the backend joins quorums.
+//
+// [MoveEditor.Claim] starts at step 2 for a backend whose directory was lost. See
+// docs/adr/0036 for how the data is transferred.
+//
+// # Encoding, validation and previews
+//
+// The encoding does not depend on the parts. The type stored fixes the fields that
+// [Layout.Marshal] writes and their order, the type file limits the input of
+// [Parse], and the table reductions hides new fields from older clients. The type
+// validator has the rules that [Layout.Validate] checks. A [Forecast] predicts the
+// state after the running changes.
+//
+// To add a field, add it to its part and to that part's clone method, to stored,
+// file, reductions and validator, and to a new file in testdata/golden.
 package layout

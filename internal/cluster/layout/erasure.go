@@ -1,8 +1,6 @@
 package layout
 
 import (
-	"slices"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -17,78 +15,61 @@ type Erasure struct {
 	Done []foci.BackendID `json:"done,omitempty"`
 }
 
-// SchemeOf returns the erasure coding of a bucket, or nil if the bucket is replicated.
-func (l *Layout) SchemeOf(bucket string) *erasure.Scheme {
-	if e := l.Buckets[bucket].Erasure; e != nil {
-		return &e.Scheme
+// Placement says where and how a bucket stores its objects. Its list of groups is immutable.
+type Placement struct {
+	Code   record.Code  `json:"code"` // Code is zero for replication.
+	Groups []foci.Group `json:"groups"`
+}
+
+// IsCoded reports whether the placement has an erasure code.
+func (p Placement) IsCoded() bool { return p.Code != record.Code{} }
+
+// Equal reports whether two placements have the same code and the same groups in any order.
+func (p Placement) Equal(o Placement) bool { return p.Code == o.Code && sameGroups(p.Groups, o.Groups) }
+
+// Erasure returns the placement's code in the form that [ParseErasure] reads.
+func (p Placement) Erasure() string {
+	if p.IsCoded() {
+		return p.Code.String()
 	}
-	return nil
+	return ErasureOff
 }
 
-// CodeOf returns the code that may be needed to decode a bucket's large records. The result is zero if enough groups hold
-// full copies, as in a replicated bucket.
-func (l *Layout) CodeOf(bucket string) record.Code {
-	if s := l.SchemeOf(bucket); s != nil && s.State != erasure.Growing && s.State != erasure.Leaving && sameGroups(s.Groups, l.GroupsOf(bucket)) {
-		return s.Code
+// ErasureOff stands for replication in requests and commands.
+const ErasureOff = "off"
+
+// ParseErasure parses a code such as "4+2". It returns the zero code for [ErasureOff], and nil for an empty text.
+func ParseErasure(text string) (*record.Code, error) {
+	switch text {
+	case "":
+		return nil, nil
+	case ErasureOff:
+		return &record.Code{}, nil
 	}
-	return record.Code{}
-}
-
-// TargetOf returns the placement that a bucket will have after its running conversion or change of groups. An empty
-// name stands for the default groups.
-func (l *Layout) TargetOf(bucket string) Placement {
-	p, s := Placement{Groups: l.GroupsOf(bucket)}, l.SchemeOf(bucket)
-	if r := l.RegroupOf(bucket); r != nil {
-		p.Groups = r.Target
-	}
-	switch {
-	case s == nil:
-	case s.State == erasure.Expanding:
-		p.Groups = s.Keep
-	case s.State != erasure.Leaving && sameGroups(p.Groups, s.Groups):
-		p.Code = s.Code
-	}
-	return p
-}
-
-// IsChanging reports whether a bucket has yet to reach the placement that [Layout.TargetOf] returns.
-func (l *Layout) IsChanging(bucket string) bool {
-	s := l.SchemeOf(bucket)
-	return l.RegroupOf(bucket) != nil || s != nil && !s.IsCoding()
-}
-
-// HasErasure reports whether any bucket has erasure coding.
-func (l *Layout) HasErasure() bool {
-	for _, b := range l.Buckets {
-		if b.Erasure != nil {
-			return true
-		}
-	}
-	return false
-}
-
-// MustExpand reports whether a bucket waits for a backend to expand its shards. A backend that gains token ranges
-// must do so after its move.
-func (l *Layout) MustExpand(bucket string, b *Backend) bool {
-	e := l.Buckets[bucket].Erasure
-	return e != nil && b != nil && e.State == erasure.Expanding && slices.Contains(e.Keep, b.Group) && !slices.Contains(e.Done, b.ID) &&
-		!slices.ContainsFunc(l.Moves, func(m Move) bool { return m.To == b.ID })
-}
-
-// FinishExpansion records that a backend has expanded its shards of a bucket.
-func (l *Layout) FinishExpansion(bucket string, id foci.BackendID) (*Layout, error) {
-	b, err := l.backend(id)
+	code, err := record.ParseCode(text)
 	if err != nil {
 		return nil, err
 	}
-	if !l.MustExpand(bucket, b) {
-		return nil, refuse(foci.Invalid, l.name(id), "the backend has no shards of bucket "+foci.Clip(bucket)+" to expand", "")
+	return &code, nil
+}
+
+// DescribeErasure describes, for messages, a code or [ErasureOff] on a list of groups.
+func DescribeErasure(code string, groups []foci.Group) string {
+	if code == ErasureOff {
+		return "replicas on groups " + GroupList(groups)
 	}
-	next := l.next()
-	entry := next.Buckets[bucket]
-	e := *entry.Erasure
-	e.Done = append(slices.Clone(e.Done), id)
-	entry.Erasure = &e
-	next.setBucket(bucket, entry)
-	return next.validated()
+	return "erasure code " + code + " on groups " + GroupList(groups)
+}
+
+// RiskOf explains why a code with one parity shard needs confirmation. It returns "" for any other code.
+func RiskOf(c record.Code) string {
+	if c.Parity != 1 {
+		return ""
+	}
+	return "erasure code " + c.String() + " loses data if a second disk in another group fails before the first is repaired, whereas three replicas do not"
+}
+
+// ErasureCommand returns the command that converts a bucket. The code may be "off".
+func ErasureCommand(bucket, code, groups string) string {
+	return "foci bucket set " + bucket + " --erasure " + code + " --groups " + groups + " --wait"
 }

@@ -29,10 +29,10 @@ func conversionStep(t testing.TB, l *Layout) *Layout {
 	case l.Regroup != nil:
 		return afterWork(t, l)
 	case l.MayLeave("named"):
-		return must(t)(l.BeginLeaving("named", nil))
+		return must(t)(l.EditErasure().BeginLeaving("named", nil))
 	}
 	i := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.MustExpand("named", &b) })
-	return must(t)(l.FinishExpansion("named", l.Backends[i].ID))
+	return must(t)(l.EditErasure().FinishExpansion("named", l.Backends[i].ID))
 }
 
 // conversionHistory converts the bucket "named" from three replicas to 4+2 and back, and returns every layout of these conversions.
@@ -45,8 +45,8 @@ func conversionHistory(t testing.TB) []*Layout {
 		all = append(all, l)
 		return l
 	}
-	coded := finish(all[0].StartCoding("named", code42, groupsOf("654321"), nil))
-	finish(coded.StopCoding("named", groupsOf("246"), nil))
+	coded := finish(all[0].EditErasure().StartCoding("named", code42, groupsOf("654321"), nil))
+	finish(coded.EditErasure().StopCoding("named", groupsOf("246"), nil))
 	return all
 }
 
@@ -108,35 +108,35 @@ func TestConversionPassesThroughItsStates(t *testing.T) {
 func TestConversionIsRefused(t *testing.T) {
 	plain, growing, coded, expanding := onThreeOfSix(t), inState(t, erasure.Growing), inState(t, erasure.Coding), inState(t, erasure.Expanding)
 	six := groupsOf("123456")
-	refusalWith(t, "needs 6 different groups, not 5")(plain.StartCoding("named", code42, groupsOf("123455"), nil))
-	refusalWith(t, "group 7")(plain.StartCoding("named", code42, groupsOf("123457"), nil))
-	refusalWith(t, "one parity shard")(plain.StartCoding("named", record.Code{Data: 3}, groupsOf("123"), nil))
-	refusalWith(t, "always replicated")(plain.StartCoding(reserved.Bucket, code42, six, nil))
-	refusalWith(t, "has no erasure coding")(plain.StopCoding("named", groupsOf("123"), nil))
-	refusalWith(t, "still running")(growing.StartCoding("own", code42, six, nil))
-	refusalWith(t, "still running")(growing.StopCoding("named", groupsOf("456"), nil))
-	refusalWith(t, "already has")(coded.StartCoding("named", code42, six, nil))
-	refusalWith(t, "--erasure off")(coded.StartCoding("named", record.Code{Data: 3, Parity: 3}, six, nil))
-	refusalWith(t, "--erasure off")(coded.ChangeGroups("named", groupsOf("123"), nil))
-	refusalWith(t, "different groups among")(coded.StopCoding("named", groupsOf("117"), nil))
-	refusalWith(t, "wait for the running conversion")(expanding.StartCoding("named", code32, groupsOf("12345"), nil))
-	refusalWith(t, "not ready to leave")(expanding.BeginLeaving("named", nil))
-	refusalWith(t, "no shards")(expanding.FinishExpansion("named", expanding.Backends[0].ID))
+	refusalWith(t, "needs 6 different groups, not 5")(plain.EditErasure().StartCoding("named", code42, groupsOf("123455"), nil))
+	refusalWith(t, "group 7")(plain.EditErasure().StartCoding("named", code42, groupsOf("123457"), nil))
+	refusalWith(t, "one parity shard")(plain.EditErasure().StartCoding("named", record.Code{Data: 3}, groupsOf("123"), nil))
+	refusalWith(t, "always replicated")(plain.EditErasure().StartCoding(reserved.Bucket, code42, six, nil))
+	refusalWith(t, "has no erasure coding")(plain.EditErasure().StopCoding("named", groupsOf("123"), nil))
+	refusalWith(t, "still running")(growing.EditErasure().StartCoding("own", code42, six, nil))
+	refusalWith(t, "still running")(growing.EditErasure().StopCoding("named", groupsOf("456"), nil))
+	refusalWith(t, "already has")(coded.EditErasure().StartCoding("named", code42, six, nil))
+	refusalWith(t, "--erasure off")(coded.EditErasure().StartCoding("named", record.Code{Data: 3, Parity: 3}, six, nil))
+	refusalWith(t, "--erasure off")(coded.EditGroups().ChangeGroups("named", groupsOf("123"), nil))
+	refusalWith(t, "different groups among")(coded.EditErasure().StopCoding("named", groupsOf("117"), nil))
+	refusalWith(t, "wait for the running conversion")(expanding.EditErasure().StartCoding("named", code32, groupsOf("12345"), nil))
+	refusalWith(t, "not ready to leave")(expanding.EditErasure().BeginLeaving("named", nil))
+	refusalWith(t, "no shards")(expanding.EditErasure().FinishExpansion("named", expanding.Backends[0].ID))
 
-	onDefaults := must(t)(made(t, plan(6, 6)).StartCoding("named", code42, six, nil))
-	refusalWith(t, "bucket named")(onDefaults.ChangeGroups("", groupsOf("123"), nil))
+	onDefaults := must(t)(made(t, plan(6, 6)).EditErasure().StartCoding("named", code42, six, nil))
+	refusalWith(t, "bucket named")(onDefaults.EditGroups().ChangeGroups("", groupsOf("123"), nil))
 }
 
 func TestCanceledConversionExpandsBeforeItEnds(t *testing.T) {
 	l := afterWork(t, inState(t, erasure.Growing))
 	expanded := false
-	for l = must(t)(l.StopCoding("named", groupsOf("123"), nil)); l.IsChanging("named"); l = conversionStep(t, l) {
+	for l = must(t)(l.EditErasure().StopCoding("named", groupsOf("123"), nil)); l.IsChanging("named"); l = conversionStep(t, l) {
 		expanded = expanded || stateOf(l) == erasure.Expanding
 	}
 	if !expanded || l.HasErasure() || GroupList(l.GroupsOf("named")) != "1,2,3" {
 		t.Errorf("expanded: %t; the bucket ends as %+v", expanded, l.Buckets["named"])
 	}
-	if l = must(t)(inState(t, erasure.Expanding).StartCoding("named", code42, groupsOf("123456"), nil)); stateOf(l) != erasure.Coding {
+	if l = must(t)(inState(t, erasure.Expanding).EditErasure().StartCoding("named", code42, groupsOf("123456"), nil)); stateOf(l) != erasure.Coding {
 		t.Errorf("the reversed expansion has the state %s", stateOf(l))
 	}
 }
@@ -144,7 +144,7 @@ func TestCanceledConversionExpandsBeforeItEnds(t *testing.T) {
 func TestEmptiedBackendExpandsAgain(t *testing.T) {
 	l := conversionStep(t, inState(t, erasure.Expanding))
 	done := l.Buckets["named"].Erasure.Done
-	emptied := must(t)(must(t)(l.Claim(done[0], foci.Birth{1}, false)).Claim(done[0], foci.Birth{2}, false))
+	emptied := must(t)(must(t)(l.EditMoves().Claim(done[0], foci.Birth{1}, false)).EditMoves().Claim(done[0], foci.Birth{2}, false))
 	if got := emptied.Buckets["named"].Erasure.Done; len(got) != 0 || len(l.Buckets["named"].Erasure.Done) != 1 {
 		t.Errorf("the backends %v count as expanded, or the earlier layout has changed", got)
 	}
@@ -156,8 +156,8 @@ func TestSuccessorMustNotStrandShards(t *testing.T) {
 		"no code":      nil,
 		"another code": {Code: record.Code{Data: 3, Parity: 3}, Groups: groupsOf("123456"), State: erasure.Coding},
 	} {
-		next := l.next()
-		if next.setScheme("named", scheme); l.CheckSuccessor(next) == nil {
+		next := newDraft(l)
+		if next.setScheme("named", scheme); l.CheckSuccessor(next.Layout) == nil {
 			t.Errorf("a coded bucket may get %s in one step", name)
 		}
 	}
@@ -177,7 +177,7 @@ func TestInvalidErasureIsNotParsed(t *testing.T) {
 		"low level":        func(l *Layout, _ *Erasure) { l.StoredLevel = StoreLevel(feature.Protection) },
 		"bad default":      func(l *Layout, _ *Erasure) { l.DefaultErasure = &Placement{code42, groupsOf("123457")} },
 	} {
-		l := must(t)(made(t, plan(6, 6)).StartCoding("named", code42, groupsOf("123456"), nil))
+		l := must(t)(made(t, plan(6, 6)).EditErasure().StartCoding("named", code42, groupsOf("123456"), nil))
 		change(l, l.Buckets["named"].Erasure)
 		text, err := l.Marshal()
 		if err == nil {
@@ -191,16 +191,16 @@ func TestInvalidErasureIsNotParsed(t *testing.T) {
 
 func TestErasureNeedsFeatureLevel(t *testing.T) {
 	l, code, want := atLevel(t, feature.Protection), record.Code{Data: 2, Parity: 1}, refusalWith(t, "foci upgrade finalize")
-	want(l.StartCoding("named", code, l.DefaultGroups, nil))
-	want(l.Create(&NewBucket{Name: "named", Erasure: &code}))
-	want(l.SetDefaultErasure(Placement{Code: code}))
+	want(l.EditErasure().StartCoding("named", code, l.DefaultGroups, nil))
+	want(l.EditBuckets().Create(&NewBucket{Name: "named", Erasure: &code}))
+	want(l.EditErasure().SetDefaultErasure(Placement{Code: code}))
 }
 
 func TestDefaultErasure(t *testing.T) {
 	plain := onThreeOfSix(t)
-	refusalWith(t, "needs 6 different groups")(plain.SetDefaultErasure(Placement{Code: code42}))
-	refusalWith(t, "without a code")(plain.SetDefaultErasure(Placement{Groups: groupsOf("123")}))
-	l := must(t)(Parse([]byte(encoded(t, must(t)(plain.SetDefaultErasure(Placement{code42, groupsOf("654321")}))))))
+	refusalWith(t, "needs 6 different groups")(plain.EditErasure().SetDefaultErasure(Placement{Code: code42}))
+	refusalWith(t, "without a code")(plain.EditErasure().SetDefaultErasure(Placement{Groups: groupsOf("123")}))
+	l := must(t)(Parse([]byte(encoded(t, must(t)(plain.EditErasure().SetDefaultErasure(Placement{code42, groupsOf("654321")}))))))
 	for _, test := range []struct {
 		bucket NewBucket
 		want   Placement
@@ -213,30 +213,30 @@ func TestDefaultErasure(t *testing.T) {
 		{NewBucket{Erasure: &code32, Groups: groupsOf("23456")}, Placement{code32, groupsOf("23456")}},
 	} {
 		test.bucket.Name = "new"
-		next := must(t)(l.Create(&test.bucket))
+		next := must(t)(l.EditBuckets().Create(&test.bucket))
 		if next.Buckets["new"].Creating != nil {
-			next = must(t)(must(t)(Parse([]byte(encoded(t, next)))).DecideBucket("new", true))
+			next = must(t)(must(t)(Parse([]byte(encoded(t, next)))).EditBuckets().DecideBucket("new", true))
 		}
 		if got := next.TargetOf("new"); !got.Equal(test.want) || next.IsChanging("new") {
 			t.Errorf("%+v: got %+v, want %+v", test.bucket, got, test.want)
 		}
 	}
-	if l.TargetOf("implicit").IsCoded() || must(t)(l.SetDefaultErasure(Placement{})).DefaultErasure != nil {
+	if l.TargetOf("implicit").IsCoded() || must(t)(l.EditErasure().SetDefaultErasure(Placement{})).DefaultErasure != nil {
 		t.Error("the default applies to a bucket that nobody has created, or cannot be removed")
 	}
 }
 
 // A write may race with the removal of a bucket, so the shards under its name must stay readable.
 func TestRemovedBucketKeepsItsCode(t *testing.T) {
-	removed := must(t)(inState(t, erasure.Coding).RemoveBucket("named"))
-	again := must(t)(removed.Create(&NewBucket{Name: "named"}))
-	replicated := must(t)(removed.Create(&NewBucket{Name: "named", Erasure: &record.Code{}}))
+	removed := must(t)(inState(t, erasure.Coding).EditBuckets().RemoveBucket("named"))
+	again := must(t)(removed.EditBuckets().Create(&NewBucket{Name: "named"}))
+	replicated := must(t)(removed.EditBuckets().Create(&NewBucket{Name: "named", Erasure: &record.Code{}}))
 	if got := fmt.Sprintln(stateOf(removed), stateOf(again), stateOf(replicated)); got != "coding coding expanding\n" {
 		t.Errorf("got the states %s", got)
 	}
-	creating := must(t)(removed.Create(&NewBucket{Name: "named", Groups: groupsOf("123")}))
+	creating := must(t)(removed.EditBuckets().Create(&NewBucket{Name: "named", Groups: groupsOf("123")}))
 	for empty, want := range map[bool]erasure.State{false: erasure.Coding, true: "replicated"} {
-		if next := must(t)(creating.DecideBucket("named", empty)); stateOf(next) != want || creating.CheckSuccessor(next) != nil {
+		if next := must(t)(creating.EditBuckets().DecideBucket("named", empty)); stateOf(next) != want || creating.CheckSuccessor(next) != nil {
 			t.Errorf("empty %t: got the state %s, want %s", empty, stateOf(next), want)
 		}
 	}

@@ -13,15 +13,15 @@ func TestGiveUp(t *testing.T) {
 	for _, switched := range []bool{false, true} {
 		l := made(t, plan(3, 1))
 		gone := l.Backends[0].ID
-		if _, err := l.GiveUp(gone); foci.KindOf(err) != foci.Invalid {
+		if _, err := l.EditMoves().GiveUp(gone); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("nothing moves: %v", err)
 		}
-		l = must(t)(l.Change(&Change{Remove: []foci.BackendID{gone}}, nil))
+		l = must(t)(l.EditMembers().Change(&Change{Remove: []foci.BackendID{gone}}, nil))
 		if switched {
-			l = must(t)(l.SwitchMove(l.Moves[0].To))
+			l = must(t)(l.EditMoves().SwitchMove(l.Moves[0].To))
 		}
 		moves := len(l.Moves)
-		l = must(t)(l.GiveUp(gone))
+		l = must(t)(l.EditMoves().GiveUp(gone))
 		if slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.ID == gone }) || len(l.Moves) != moves {
 			t.Errorf("%d moves, want %d, of %+v", len(l.Moves), moves, l.Backends)
 		}
@@ -39,7 +39,7 @@ func TestGiveUp(t *testing.T) {
 					t.Errorf("%+v is waited for", p.Owners)
 				}
 			}
-			l = must(t)(l.FinishMove(m.To, foci.Birth{1}))
+			l = must(t)(l.EditMoves().FinishMove(m.To, foci.Birth{1}))
 		}
 	}
 }

@@ -22,14 +22,14 @@ func newDataKey(t *testing.T, m *keyring.Masters) keyring.DataKey {
 // encrypting returns a layout whose bucket "secret" has a default encryption.
 func encrypting(t *testing.T) *Layout {
 	t.Helper()
-	l := must(t)(atLevel(t, feature.Base).PutKeys([]keyring.DataKey{newDataKey(t, keyring.Generate(keyring.Default))}))
-	return must(t)(l.SetBucket(&BucketChange{Name: "secret", Encryption: new(keyring.Default)}))
+	l := must(t)(atLevel(t, feature.Base).EditKeys().PutKeys([]keyring.DataKey{newDataKey(t, keyring.Generate(keyring.Default))}))
+	return must(t)(l.EditBuckets().SetBucket(&BucketChange{Name: "secret", Encryption: new(keyring.Default)}))
 }
 
 func TestDefaultEncryptionMakesOlderEpochsStale(t *testing.T) {
 	set := encrypting(t)
-	cleared := must(t)(set.SetBucket(&BucketChange{Name: "secret", Encryption: new("")}))
-	removed := must(t)(set.RemoveBucket("secret"))
+	cleared := must(t)(set.EditBuckets().SetBucket(&BucketChange{Name: "secret", Encryption: new("")}))
+	removed := must(t)(set.EditBuckets().RemoveBucket("secret"))
 	for l, want := range map[*Layout]string{set: keyring.Default, cleared: "", removed: ""} {
 		got := snapshot(t, l).EncryptionOf("secret")
 		if last := l.Recent[len(l.Recent)-1]; got != want || last.Epoch != l.Epoch || len(l.DataKeys) != 1 {
@@ -42,7 +42,7 @@ func TestEncryptionIsHiddenFromOldClients(t *testing.T) {
 	if plain := atLevel(t, feature.Base); plain.ForProtocol(4) != plain {
 		t.Error("a layout without encryption was changed for protocol 4")
 	}
-	for _, l := range []*Layout{encrypting(t), must(t)(encrypting(t).CreateFileSystem("home", nil))} {
+	for _, l := range []*Layout{encrypting(t), must(t)(encrypting(t).EditBuckets().CreateFileSystem("home", nil))} {
 		for protocol := uint16(2); protocol <= 5; protocol++ {
 			text, err := l.ForProtocol(protocol).Marshal()
 			if err != nil {
@@ -84,14 +84,14 @@ func TestInvalidDataKeys(t *testing.T) {
 func TestKeysOfADiscardedRotation(t *testing.T) {
 	old, next := keyring.Generate(keyring.Default), keyring.Generate(keyring.Default)
 	first := newDataKey(t, old)
-	before := must(t)(atLevel(t, feature.Base).PutKeys([]keyring.DataKey{first}))
+	before := must(t)(atLevel(t, feature.Base).EditKeys().PutKeys([]keyring.DataKey{first}))
 	rewrapped, err := next.Join(old).Rewrap(first, next.List()[0].Fingerprint)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rewrapped.Retired = true
-	after := must(t)(before.PutKeys([]keyring.DataKey{rewrapped, newDataKey(t, next)}))
-	merged := before.WithKeysOf(after, next.List())
+	after := must(t)(before.EditKeys().PutKeys([]keyring.DataKey{rewrapped, newDataKey(t, next)}))
+	merged := before.EditKeys().WithKeysOf(after, next.List())
 	if err := keyring.NewRing(next, merged.DataKeys...).Check(); err != nil || len(merged.DataKeys) != 2 || merged.Validate() != nil {
 		t.Errorf("%d data keys: %v, %v", len(merged.DataKeys), err, merged.Validate())
 	}

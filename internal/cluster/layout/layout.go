@@ -1,197 +1,185 @@
 package layout
 
 import (
-	"encoding/hex"
+	"maps"
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/keyring"
-	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/core/regroup"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Layout describes the placement of objects in a cluster. It is immutable: a
-// change produces a new Layout with a higher epoch.
+// Layout describes the placement of objects in a cluster. It is immutable: an edit produces a new Layout with a
+// higher epoch. Each embedded part owns its fields and has the queries that need only those fields.
 type Layout struct {
-	Cluster       string            `json:"cluster"`
-	Epoch         foci.Epoch        `json:"epoch"` // starts at 1
-	DefaultGroups []foci.Group      `json:"default_groups"`
-	Nodes         []Node            `json:"nodes"`
-	Backends      []Backend         `json:"backends"`
-	Buckets       map[string]Bucket `json:"buckets,omitempty"` // explicitly created buckets; others use the default groups
-
-	// Keepers are the nodes that agree on the next layout. If the list is empty,
-	// [Layout.KeeperIDs] chooses defaults.
-	Keepers []foci.NodeID `json:"keepers,omitempty"`
-	Moves   []Move        `json:"moves,omitempty"`
-	// Recent lists the latest ownership changes, oldest first. The list is complete for all epochs
-	// greater than Since.
-	Since  foci.Epoch `json:"since,omitempty"`
-	Recent []Switch   `json:"recent,omitempty"`
-
-	// Lineage is a random ID, generated when the cluster is created and whenever
-	// its keepers are recovered. Within a lineage, each epoch has exactly one
-	// layout.
-	Lineage foci.Birth `json:"lineage,omitzero"`
-	Ended   []Ended    `json:"ended,omitempty"`
-	History []Event    `json:"history,omitempty"` // the latest changes, oldest first
-
+	Cluster string
+	Timeline
+	Members
+	Moves
+	Switches
+	Catalog
 	StoredLevel
-	// DataKeys are the wrapped keys that encrypt records. A key is never removed.
-	DataKeys []keyring.DataKey `json:"data_keys,omitempty"`
-
-	// Regroup is the running change of groups, or nil.
-	Regroup *Regroup `json:"regroup,omitempty"`
-	// Regrouped is the last epoch at which a change of groups began or ended. Each backend must then update the set
-	// numbers in its index, and drop the records that it does not retain; see [Layout.Retains].
-	Regrouped foci.Epoch `json:"regrouped,omitempty"`
-	// Renumbered is the last value of Regrouped at which a bucket's set number changed.
-	Renumbered foci.Epoch `json:"renumbered,omitempty"`
-
-	// DefaultErasure is the code of new buckets, with its groups. It is nil if new buckets are replicated.
-	DefaultErasure *Placement `json:"default_erasure,omitempty"`
-}
-
-// Node is a server process.
-type Node struct {
-	ID    foci.NodeID     `json:"id"`
-	Name  string          `json:"name"` // unique display name
-	Addrs []route.Address `json:"addrs"`
-	// Leaving marks a node that is removed once it has no backends. A leaving node
-	// cannot be a keeper.
-	Leaving bool `json:"leaving,omitempty"`
-}
-
-// Backend is one directory on one disk of a node.
-type Backend struct {
-	ID     foci.BackendID `json:"id"`
-	Node   foci.NodeID    `json:"node"`
-	Group  foci.Group     `json:"group"`
-	Weight uint32         `json:"weight"`        // the backend's share of the load is proportional to its weight
-	Dir    string         `json:"dir,omitempty"` // an empty directory at this path becomes this backend when the node first starts
-	Points []Point        `json:"points"`
-	// Birth is the disk generation of the directory that holds this backend. Claim,
-	// FinishMove and RecordGeneration set it; zero means the original directory.
-	Birth foci.Birth `json:"birth,omitzero"`
-}
-
-// Point is a position on the ring. JSON encodes it as 16 hexadecimal digits,
-// because some JSON parsers cannot represent 64-bit integers.
-type Point uint64
-
-// MarshalText encodes the point as 16 hexadecimal digits.
-func (p Point) MarshalText() ([]byte, error) {
-	var b [8]byte
-	for i := range b {
-		b[i] = byte(p >> (56 - 8*i))
-	}
-	return hex.AppendEncode(nil, b[:]), nil
-}
-
-// UnmarshalText decodes 16 hexadecimal digits.
-func (p *Point) UnmarshalText(t []byte) error {
-	var b [8]byte
-	if len(t) != 16 {
-		return foci.Errorf(foci.Invalid, "point %q: want 16 hexadecimal digits", foci.Clip(string(t)))
-	}
-	if _, err := hex.Decode(b[:], t); err != nil {
-		return foci.Errorf(foci.Invalid, "point %q: want 16 hexadecimal digits", t)
-	}
-	*p = 0
-	for _, d := range b {
-		*p = *p<<8 | Point(d)
-	}
-	return nil
+	DataKeys
 }
 
 // Clone returns a deep copy from which to build the next layout.
 func (l *Layout) Clone() *Layout {
-	c := *l
-	c.DefaultGroups = slices.Clone(l.DefaultGroups)
-	c.Nodes = slices.Clone(l.Nodes)
-	for i := range c.Nodes {
-		c.Nodes[i].Addrs = slices.Clone(c.Nodes[i].Addrs)
+	return &Layout{
+		Cluster:     l.Cluster,
+		Timeline:    l.Timeline.clone(),
+		Members:     l.Members.clone(),
+		Moves:       l.Moves.clone(),
+		Switches:    l.Switches.clone(),
+		Catalog:     l.Catalog.clone(),
+		StoredLevel: l.StoredLevel,
+		DataKeys:    slices.Clone(l.DataKeys),
 	}
-	c.Backends = slices.Clone(l.Backends)
-	for i := range c.Backends {
-		c.Backends[i].Points = slices.Clone(c.Backends[i].Points)
+}
+
+// PlannedBy returns the epoch that the requests of an operation on a bucket must carry.
+// Normally this is the layout's epoch, and created is true.
+//
+// While the bucket is being created, PlannedBy returns the epoch from before the creation
+// began, and created is false. Replicas reject requests with that epoch as stale, which makes
+// the operation wait for a newer layout.
+func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
+	if c := l.Buckets[bucket].Creating; c != nil {
+		return c.Epoch - 1, false
 	}
-	c.Keepers, c.DataKeys = slices.Clone(l.Keepers), slices.Clone(l.DataKeys)
-	c.Moves = slices.Clone(l.Moves)
-	for i := range c.Moves {
-		c.Moves[i].TokenRanges = slices.Clone(c.Moves[i].TokenRanges)
+	return l.Epoch, true
+}
+
+// UnusedGroups returns the groups that no bucket and no running change uses, in ascending order. A removed bucket
+// still uses its groups, because it may hold objects that were written after its removal.
+func (l *Layout) UnusedGroups() []foci.Group {
+	unused := l.groups()
+	use := func(groups []foci.Group) {
+		for _, g := range groups {
+			delete(unused, g)
+		}
 	}
-	c.Recent = slices.Clone(l.Recent)
-	for i := range c.Recent {
-		c.Recent[i].TokenRanges = slices.Clone(c.Recent[i].TokenRanges)
+	use(l.DefaultGroups)
+	if l.DefaultErasure != nil {
+		use(l.DefaultErasure.Groups)
 	}
-	c.Ended, c.History = slices.Clone(l.Ended), slices.Clone(l.History)
 	if l.Regroup != nil {
-		c.Regroup = new(*l.Regroup)
-		c.Regroup.Done = slices.Clone(l.Regroup.Done)
+		use(l.Regroup.Involved)
 	}
-	if l.Buckets != nil {
-		c.Buckets = make(map[string]Bucket, len(l.Buckets))
-		for name, b := range l.Buckets {
-			c.Buckets[name] = b.clone()
+	for _, b := range l.Buckets {
+		use(b.Groups)
+		if b.Creating != nil {
+			use(b.Creating.Groups)
 		}
 	}
-	return &c
+	return slices.Sorted(maps.Keys(unused))
 }
 
-// ringBackends converts the layout's backends to the type that package ring uses.
-func (l *Layout) ringBackends() []ring.Backend {
-	out := make([]ring.Backend, len(l.Backends))
-	for i := range l.Backends {
-		out[i] = l.Backends[i].onRing()
+// HasObjectLock reports whether any bucket has object lock.
+func (l *Layout) HasObjectLock() bool {
+	if !l.Allows(feature.Protection) {
+		return false
 	}
-	return out
-}
-
-func (b *Backend) onRing() ring.Backend {
-	out := ring.Backend{ID: b.ID, Node: b.Node, Group: b.Group, Weight: b.Weight, Points: make([]uint64, len(b.Points))}
-	for i, p := range b.Points {
-		out.Points[i] = uint64(p)
-	}
-	return out
-}
-
-// members returns the backends of a group in the type that package ring uses, and their indexes in the
-// layout.
-func (l *Layout) members(g foci.Group) (group []ring.Backend, index []int) {
-	for i := range l.Backends {
-		if l.Backends[i].Group == g {
-			group = append(group, l.Backends[i].onRing())
-			index = append(index, i)
+	for _, b := range l.Buckets {
+		if b.ObjectLock.Enabled {
+			return true
 		}
 	}
-	return group, index
+	return false
 }
 
-// setPoints copies the points that package ring has computed to the backends of a group.
-func (l *Layout) setPoints(group []ring.Backend, index []int) {
-	for j, b := range group {
-		points := make([]Point, len(b.Points))
-		for k, p := range b.Points {
-			points[k] = Point(p)
-		}
-		slices.Sort(points)
-		l.Backends[index[j]].Points = points
-	}
+// IsLocked reports whether a bucket has object lock.
+func (l *Layout) IsLocked(bucket string) bool {
+	return l.Allows(feature.Protection) && l.Buckets[bucket].ObjectLock.Enabled
 }
 
-// place assigns ring points to the backends of every group that has no points yet.
-func (l *Layout) place() error {
-	groups := make(map[foci.Group]bool)
-	for i := range l.Backends {
-		groups[l.Backends[i].Group] = true
+// IsNodeOwned reports whether only storage nodes may write to a bucket. That is true for all lock records,
+// and for the reference records of a bucket with object lock.
+func (l *Layout) IsNodeOwned(bucket string) bool {
+	return rights.IsLocks(bucket) || rights.IsReferences(bucket) && l.IsLocked(l.placedLike(bucket))
+}
+
+// DefaultFileSystemFormat returns the format of a new file system in a bucket. A cluster that an older release has
+// created may still have hosts that can mount only format 1.
+func (l *Layout) DefaultFileSystemFormat(bucket string) int {
+	if l.Initial >= feature.Recovery || l.Buckets[bucket].FileSystemFormat != 0 {
+		return fsformat.Format2
 	}
-	for g := range groups {
-		members, index := l.members(g)
-		if err := ring.Place(members, len(l.Backends)); err != nil {
-			return err
-		}
-		l.setPoints(members, index)
+	return fsformat.Format1
+}
+
+// CheckRetentionChange fails if a bucket's retention cannot be changed.
+func (l *Layout) CheckRetentionChange(name string) error {
+	switch {
+	case !l.Allows(feature.Recovery):
+		return feature.Recovery.Refuse("changing a bucket's retention")
+	case l.Buckets[name].FileSystem:
+		return refuse(foci.Invalid, "bucket "+name, "a file system keeps no history, so it has no retention", "use snapshots instead")
+	}
+	return foci.ValidateBucket(name)
+}
+
+// checkNewGroups returns the reason why a change of groups cannot begin.
+func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) error {
+	where, from := RegroupSubject(bucket), l.GroupsOf(bucket)
+	moving := slices.IndexFunc(l.Moves, func(m Move) bool {
+		return slices.Contains(target, m.Group) || slices.Contains(from, m.Group) && !slices.Contains(absent, m.Group)
+	})
+	switch err := checkGroups(where, target, l.groups()); {
+	case err != nil:
+		return err
+	case !l.Allows(feature.Recovery):
+		return feature.Recovery.Refuse("changing groups")
+	case rights.IsReserved(bucket):
+		return refuse(foci.Invalid, where, "the cluster's own buckets cannot move separately", "change the default groups with foci layout groups")
+	case l.Regroup != nil:
+		return l.Regroup.refusal(where)
+	case l.Buckets[bucket].Creating != nil, bucket == "" && len(l.CreatingBuckets()) > 0:
+		return refuse(foci.Invalid, where, "a bucket is still being created", "try again when foci bucket ls shows all buckets as ready")
+	case sameGroups(from, target):
+		return refuse(foci.Invalid, where, "the groups are already "+GroupList(from), "no action is needed")
+	case moving >= 0:
+		return refuse(foci.Invalid, where, "data is still moving to "+l.name(l.Moves[moving].To), "wait until foci layout show lists no moves")
 	}
 	return nil
+}
+
+// NeedsGeneration reports whether a backend should call [GroupEditor.RecordGeneration]. That is the case if it is about
+// to copy data for a change of groups, has no recorded disk generation, and no quorum depends on its group yet.
+func (l *Layout) NeedsGeneration(b *Backend) bool {
+	if !l.HasRegroupWork(b) || l.Regroup.Stage != regroup.Copy || !b.Birth.IsZero() || l.hasMoveTo(b.ID) {
+		return false
+	}
+	for _, bucket := range l.Buckets {
+		if slices.Contains(bucket.Groups, b.Group) || bucket.Creating != nil && slices.Contains(bucket.Creating.Groups, b.Group) {
+			return false
+		}
+	}
+	return !slices.Contains(slices.Concat(l.DefaultGroups, l.Regroup.Groups, l.Regroup.Previous), b.Group)
+}
+
+// MustExpand reports whether a bucket waits for a backend to expand its shards. A backend that gains token ranges
+// must do so after its move.
+func (l *Layout) MustExpand(bucket string, b *Backend) bool {
+	e := l.Buckets[bucket].Erasure
+	return e != nil && b != nil && e.State == erasure.Expanding && slices.Contains(e.Keep, b.Group) && !slices.Contains(e.Done, b.ID) &&
+		!l.hasMoveTo(b.ID)
+}
+
+// MayLeave reports whether a node should call [ErasureEditor.BeginLeaving]: the bucket has expanded its shards, and no move or other change blocks the step.
+func (l *Layout) MayLeave(bucket string) bool {
+	s := l.SchemeOf(bucket)
+	return s != nil && s.State == erasure.Expanding && l.nextScheme(bucket) != s && l.checkNewGroups(bucket, s.Keep, without(s.Groups, s.Keep)) == nil
+}
+
+// nextScheme calls [erasure.Scheme.Advance] for a bucket that has erasure coding.
+func (l *Layout) nextScheme(bucket string) *erasure.Scheme {
+	e := l.Buckets[bucket].Erasure
+	return e.Advance(l.GroupsOf(bucket), l.RegroupOf(bucket) != nil, func(g foci.Group) bool { return l.coversGroup(e.Done, g) })
+}
+
+func refuse(k foci.Kind, where, msg, fix string) error {
+	return &foci.Error{Kind: k, Where: where, Msg: msg, Fix: fix}
 }

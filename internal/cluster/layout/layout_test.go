@@ -373,14 +373,14 @@ func FuzzParse(f *testing.F) {
 		}
 		f.Add(b)
 	}
-	again, err := moving(f).Recover(func(foci.NodeID) bool { return true }, nil, source("fuzz"))
+	again, err := moving(f).EditKeepers().Recover(func(foci.NodeID) bool { return true }, nil, source("fuzz"))
 	if err != nil {
 		f.Fatal(err)
 	}
 	again.Record(time.Unix(1, 0), "a recovery")
 	coded := slices.CompactFunc(conversionHistory(f), func(a, b *Layout) bool { return stateOf(a) == stateOf(b) })
-	preset := must(f)(coded[0].SetDefaultErasure(Placement{code42, groupsOf("123456")}))
-	for _, l := range append(coded, moving(f), again, must(f)(preset.Create(&NewBucket{Name: "new"}))) {
+	preset := must(f)(coded[0].EditErasure().SetDefaultErasure(Placement{code42, groupsOf("123456")}))
+	for _, l := range append(coded, moving(f), again, must(f)(preset.EditBuckets().Create(&NewBucket{Name: "new"}))) {
 		b, err := l.Marshal()
 		if err != nil {
 			f.Fatal(err)

@@ -5,11 +5,12 @@ import (
 	"fmt"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
-// StoredLevel is the encoding of a feature level. Releases up to 0.4.0 have one flag for each level. A
-// release rejects the fields that it does not know, and prints their JSON names as the cause.
+// StoredLevel is the part of a layout that encodes the feature level. Releases up to 0.4.0 have one flag for each level.
+// A release rejects the fields that it does not know, and prints their JSON names as the cause.
 type StoredLevel struct {
 	Flag1  bool          `json:"needs_release_with_object_model,omitempty"`
 	Flag2  bool          `json:"needs_release_with_encryption_and_object_lock,omitempty"`
@@ -50,30 +51,17 @@ func (s *StoredLevel) Level() feature.Level {
 // Allows reports whether the formats of the given level may be written.
 func (s *StoredLevel) Allows(level feature.Level) bool { return s.Level() >= level }
 
-// Raise returns a layout that has at least the given feature level. The caller must have checked that all
-// nodes support the level.
-func (l *Layout) Raise(level feature.Level) (*Layout, error) {
-	next := l.next()
-	next.raise(level)
-	return next.validated()
-}
+func (s *StoredLevel) raise(level feature.Level) { *s = s.at(max(s.Level(), level)) }
 
-func (l *Layout) raise(level feature.Level) { l.StoredLevel = l.at(max(l.Level(), level)) }
-
-// checkLevel validates the feature level.
-func (l *Layout) checkLevel() error {
-	level := l.Level()
-	// A reduced layout has one placeholder bucket for each hidden level, and one for file systems.
-	switch limit := MaxBuckets - int(level) - 1; {
-	case level > feature.Newest:
-		return errNewerLevel(level)
-	case l.StoredLevel != l.at(level):
-		return foci.Errorf(foci.Invalid, "the fields that record the feature level contradict each other")
-	case level >= feature.Protection && len(l.Buckets) > limit:
-		return foci.Errorf(foci.TooLarge, "%d buckets including removed ones, want at most %d", len(l.Buckets), limit)
+// newScheme returns the scheme of a bucket that has a code from its start.
+func (s *StoredLevel) newScheme(p Placement) (*erasure.Scheme, error) {
+	if !s.Allows(feature.Recovery) {
+		return nil, errErasureLevel()
 	}
-	return nil
+	return erasure.Start(p.Code, p.Groups, p.Groups)
 }
+
+func errErasureLevel() error { return feature.Recovery.Refuse("erasure coding") }
 
 // parseError explains why text is not a layout. If the text has a feature level that this release does not
 // support, the error names that level.

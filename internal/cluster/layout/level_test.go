@@ -35,14 +35,14 @@ func TestEachLevelIsStoredAsItsReleaseExpects(t *testing.T) {
 			}
 		}
 		l := must(t)(Parse([]byte(text)))
-		if lowered := must(t)(l.Raise(feature.Base)); l.Level() != level || lowered.Level() != level {
+		if lowered := must(t)(l.EditLevel().Raise(feature.Base)); l.Level() != level || lowered.Level() != level {
 			t.Errorf("level %d is read as %d, and a request for level 0 makes it %d", level, l.Level(), lowered.Level())
 		}
 	}
 }
 
 func TestOlderClientsComputeTheSameChecksum(t *testing.T) {
-	l := must(t)(made(t, plan(3, 3)).CreateFileSystem("home", nil))
+	l := must(t)(made(t, plan(3, 3)).EditBuckets().CreateFileSystem("home", nil))
 	if l.Level() != feature.Newest || l.ForProtocol(wire.MaxProtocol) != l {
 		t.Fatalf("a new cluster has level %d, or this release gets a reduced layout", l.Level())
 	}
@@ -64,34 +64,34 @@ func TestLayoutOfANewerReleaseNamesItsLevel(t *testing.T) {
 }
 
 func TestKeeperRecoveryKeepsTheHighestLevel(t *testing.T) {
-	if l := atLevel(t, feature.Base).WithKeysOf(atLevel(t, feature.Newest), nil); l.Level() != feature.Newest {
+	if l := atLevel(t, feature.Base).EditKeys().WithKeysOf(atLevel(t, feature.Newest), nil); l.Level() != feature.Newest {
 		t.Errorf("the recovered layout has level %d", l.Level())
 	}
 }
 
 func TestRemovingLostNodesNeedsTheFinalizedUpgrade(t *testing.T) {
 	l := atLevel(t, feature.Protection)
-	if _, err := l.RemoveLostNodes([]foci.NodeID{l.Nodes[0].ID}); err == nil || !strings.Contains(err.Error(), "foci upgrade finalize") {
+	if _, err := l.EditMembers().RemoveLostNodes([]foci.NodeID{l.Nodes[0].ID}); err == nil || !strings.Contains(err.Error(), "foci upgrade finalize") {
 		t.Errorf("got %v, want an error that names the command", err)
 	}
 }
 
 func TestFileSystemFormat(t *testing.T) {
-	finalized := must(t)(atLevel(t, feature.Protection).Raise(feature.Newest))
-	created := must(t)(Parse([]byte(encoded(t, must(t)(made(t, plan(3, 3)).CreateFileSystem("home", nil))))))
+	finalized := must(t)(atLevel(t, feature.Protection).EditLevel().Raise(feature.Newest))
+	created := must(t)(Parse([]byte(encoded(t, must(t)(made(t, plan(3, 3)).EditBuckets().CreateFileSystem("home", nil))))))
 	if a, b := finalized.DefaultFileSystemFormat("home"), created.DefaultFileSystemFormat("home"); a != 1 || b != 2 {
 		t.Errorf("the default format is %d in an upgraded cluster and %d in a new cluster", a, b)
 	}
 	for _, c := range []BucketChange{{Name: "plain", FileSystemFormat: 2}, {Name: "home", FileSystemFormat: 3}} {
-		if _, err := created.SetBucket(&c); err == nil {
+		if _, err := created.EditBuckets().SetBucket(&c); err == nil {
 			t.Errorf("%+v was accepted", c)
 		}
 	}
-	l := must(t)(created.SetBucket(&BucketChange{Name: "home", FileSystemFormat: 2}))
+	l := must(t)(created.EditBuckets().SetBucket(&BucketChange{Name: "home", FileSystemFormat: 2}))
 	if text := encoded(t, l.ForProtocol(6)); strings.Contains(text, "file_system_format") || strings.Contains(text, "feature_level") {
 		t.Errorf("a client of 0.4.0 gets unknown fields:\n%s", text)
 	}
-	if b := must(t)(l.SetBucket(&BucketChange{Name: "home", QuotaBytes: new(int64(1))})).Buckets["home"]; b.FileSystemFormat != 2 {
+	if b := must(t)(l.EditBuckets().SetBucket(&BucketChange{Name: "home", QuotaBytes: new(int64(1))})).Buckets["home"]; b.FileSystemFormat != 2 {
 		t.Errorf("after a change of the quota: %+v", b)
 	}
 }

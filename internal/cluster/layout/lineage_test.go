@@ -12,7 +12,7 @@ import (
 // recovered is a layout after a recovery by nodes of which some are up.
 func recovered(t *testing.T, l *Layout, random string, others ...Ended) *Layout {
 	t.Helper()
-	next, err := l.Recover(func(id foci.NodeID) bool { return id != l.Nodes[0].ID }, others, source(random))
+	next, err := l.EditKeepers().Recover(func(id foci.NodeID) bool { return id != l.Nodes[0].ID }, others, source(random))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,7 +93,7 @@ func TestRecover(t *testing.T) {
 	if again := recovered(t, next, "again"); again.Epoch != 2*Span+1 || len(again.Ended) != 2 {
 		t.Errorf("the second recovery has epoch %d, ended %v", again.Epoch, again.Ended)
 	}
-	if _, err := l.Recover(func(foci.NodeID) bool { return false }, nil, source("")); foci.KindOf(err) != foci.Unreachable {
+	if _, err := l.EditKeepers().Recover(func(foci.NodeID) bool { return false }, nil, source("")); foci.KindOf(err) != foci.Unreachable {
 		t.Errorf("without any node: %v", err)
 	}
 }
@@ -103,19 +103,19 @@ func TestMoreKeepers(t *testing.T) {
 	l := made(t, plan(3, 3))
 	one := func(id foci.NodeID) bool { return id == l.Nodes[2].ID }
 	all := func(foci.NodeID) bool { return true }
-	alone, err := l.Recover(one, nil, source("alone"))
+	alone, err := l.EditKeepers().Recover(one, nil, source("alone"))
 	if err != nil || !slices.Equal(alone.Keepers, []foci.NodeID{l.Nodes[2].ID}) {
 		t.Fatalf("keepers %v, %v", alone.Keepers, err)
 	}
-	if _, err := alone.MoreKeepers(one); err == nil {
+	if _, err := alone.EditKeepers().MoreKeepers(one); err == nil {
 		t.Error("there are more keepers than nodes")
 	}
-	three, err := alone.MoreKeepers(all)
+	three, err := alone.EditKeepers().MoreKeepers(all)
 	if err != nil || len(three.Keepers) != 3 {
 		t.Fatalf("keepers %v, %v", three, err)
 	}
 	for _, l := range []*Layout{three, l} {
-		if _, err := l.MoreKeepers(all); err == nil {
+		if _, err := l.EditKeepers().MoreKeepers(all); err == nil {
 			t.Error("there are more than three keepers")
 		}
 	}
@@ -124,7 +124,7 @@ func TestMoreKeepers(t *testing.T) {
 func TestHistory(t *testing.T) {
 	l := made(t, plan(1, 1))
 	for range MaxHistory + 5 {
-		l = l.next()
+		l = newDraft(l).Layout
 		l.Record(time.Now(), strings.Repeat("ä", maxEventText))
 	}
 	if n := len(l.History); n != MaxHistory || l.History[n-1].Epoch != l.Epoch {
@@ -149,14 +149,14 @@ func TestBranches(t *testing.T) {
 	first := made(t, plan(4, 3))
 	step := func(l *Layout, why string, weight uint32) *Layout {
 		t.Helper()
-		next := must(t)(l.Change(&Change{Weights: map[foci.BackendID]uint32{l.Backends[0].ID: weight}}, nil))
+		next := must(t)(l.EditMembers().Change(&Change{Weights: map[foci.BackendID]uint32{l.Backends[0].ID: weight}}, nil))
 		next.Record(time.Unix(int64(next.Epoch), 0), why)
 		for len(next.Moves) > 0 {
 			m := &next.Moves[0]
 			if m.Switched == 0 {
-				next = must(t)(next.SwitchMove(m.To))
+				next = must(t)(next.EditMoves().SwitchMove(m.To))
 			} else {
-				next = must(t)(next.FinishMove(m.To, foci.Birth{1}))
+				next = must(t)(next.EditMoves().FinishMove(m.To, foci.Birth{1}))
 			}
 		}
 		return next

@@ -22,7 +22,7 @@ func TestRemoveLostNodes(t *testing.T) {
 		}
 		before := w.now
 		lost := []foci.NodeID{before.Backend(w.backend()).Node, before.Backend(w.backend()).Node}
-		if !w.take("remove lost nodes")(before.RemoveLostNodes(lost)) {
+		if !w.take("remove lost nodes")(before.EditMembers().RemoveLostNodes(lost)) {
 			continue
 		}
 		removed++
@@ -80,17 +80,17 @@ func TestRemoveLostNodesAcceptsOnlyBlockedMoves(t *testing.T) {
 		for _, i := range nodes {
 			ids = append(ids, l.Nodes[i].ID)
 		}
-		return must(t)(l.RemoveLostNodes(ids))
+		return must(t)(l.EditMembers().RemoveLostNodes(ids))
 	}
 	healthy := made(t, plan(6, 3))
-	draining := must(t)(healthy.Change(&Change{RemoveNodes: []foci.NodeID{healthy.Nodes[0].ID}}, nil))
-	draining = must(t)(draining.SwitchMove(draining.Moves[0].To))
+	draining := must(t)(healthy.EditMembers().Change(&Change{RemoveNodes: []foci.NodeID{healthy.Nodes[0].ID}}, nil))
+	draining = must(t)(draining.EditMoves().SwitchMove(draining.Moves[0].To))
 
 	refilling := made(t, plan(8, 4))
 	refilling.DefaultGroups = []foci.Group{1, 2, 3}
 	for _, b := range refilling.Backends {
 		if b.Group <= 2 {
-			refilling = must(t)(refilling.Claim(b.ID, foci.Birth{1}, false))
+			refilling = must(t)(refilling.EditMoves().Claim(b.ID, foci.Birth{1}, false))
 		}
 	}
 

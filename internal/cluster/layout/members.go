@@ -4,16 +4,105 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/regroup"
+	"github.com/foci-store/foci/internal/core/route"
 )
 
-// StoresAllBuckets reports whether group g is in the quorums of every bucket. It does not allocate.
-func (s *Snapshot) StoresAllBuckets(g foci.Group) bool {
-	return slices.Contains(s.GroupsOf(""), g) && !slices.ContainsFunc(s.sets.all, func(n uint32) bool { return !slices.Contains(s.sets.groups[n], g) })
+// Members is the part of a layout that lists the nodes, their backends with the ring points, and the keepers.
+type Members struct {
+	Nodes    []Node
+	Backends []Backend
+	// Keepers are the nodes that agree on the next layout. If the list is empty,
+	// [Members.KeeperIDs] chooses defaults.
+	Keepers []foci.NodeID
 }
 
-// isStepping returns [quorum.Plan.Stepping] for a bucket.
-func (l *Layout) isStepping(bucket string) bool {
-	r := l.RegroupOf(bucket)
-	return r != nil && (r.Stage != regroup.Copy || !sameGroups(r.Groups, r.From))
+// Node is a server process.
+type Node struct {
+	ID    foci.NodeID     `json:"id"`
+	Name  string          `json:"name"` // unique display name
+	Addrs []route.Address `json:"addrs"`
+	// Leaving marks a node that is removed once it has no backends. A leaving node
+	// cannot be a keeper.
+	Leaving bool `json:"leaving,omitempty"`
+}
+
+// Backend is one directory on one disk of a node.
+type Backend struct {
+	ID     foci.BackendID `json:"id"`
+	Node   foci.NodeID    `json:"node"`
+	Group  foci.Group     `json:"group"`
+	Weight uint32         `json:"weight"`        // the backend's share of the load is proportional to its weight
+	Dir    string         `json:"dir,omitempty"` // an empty directory at this path becomes this backend when the node first starts
+	Points []Point        `json:"points"`
+	// Birth is the disk generation of the directory that holds this backend. Claim,
+	// FinishMove and RecordGeneration set it; zero means the original directory.
+	Birth foci.Birth `json:"birth,omitzero"`
+}
+
+func (ms *Members) clone() Members {
+	c := Members{Nodes: slices.Clone(ms.Nodes), Backends: slices.Clone(ms.Backends), Keepers: slices.Clone(ms.Keepers)}
+	for i := range c.Nodes {
+		c.Nodes[i].Addrs = slices.Clone(c.Nodes[i].Addrs)
+	}
+	for i := range c.Backends {
+		c.Backends[i].Points = slices.Clone(c.Backends[i].Points)
+	}
+	return c
+}
+
+func (ms *Members) backend(id foci.BackendID) (*Backend, error) {
+	for i := range ms.Backends {
+		if ms.Backends[i].ID == id {
+			return &ms.Backends[i], nil
+		}
+	}
+	return nil, refuse(foci.NotFound, "backend "+id.String(), "not in the layout", "foci layout show lists the backends")
+}
+
+// name describes a backend for error messages by its ID and node name.
+func (ms *Members) name(id foci.BackendID) string {
+	s := "backend " + id.String()
+	if b, err := ms.backend(id); err == nil {
+		for i := range ms.Nodes {
+			if ms.Nodes[i].ID == b.Node {
+				return s + " of node " + ms.Nodes[i].Name
+			}
+		}
+	}
+	return s
+}
+
+// groups returns the groups that have a backend. The caller may modify the result.
+func (ms *Members) groups() map[foci.Group]bool {
+	all := make(map[foci.Group]bool)
+	for i := range ms.Backends {
+		all[ms.Backends[i].Group] = true
+	}
+	return all
+}
+
+// coversGroup reports whether ids lists every backend of group g.
+func (ms *Members) coversGroup(ids []foci.BackendID, g foci.Group) bool {
+	return !slices.ContainsFunc(ms.Backends, func(b Backend) bool { return b.Group == g && !slices.Contains(ids, b.ID) })
+}
+
+// neighbors implements [regroup.Neighbors].
+func (ms *Members) neighbors(a, b foci.Group) bool {
+	nodes := make(map[foci.NodeID]bool)
+	for i := range ms.Backends {
+		if ms.Backends[i].Group == a {
+			nodes[ms.Backends[i].Node] = true
+		}
+	}
+	return slices.ContainsFunc(ms.Backends, func(other Backend) bool { return other.Group == b && nodes[other.Node] })
+}
+
+// hasNodeOf reports whether two layouts share a node. It distinguishes clusters
+// of the same name whose layouts have no lineage.
+func (ms *Members) hasNodeOf(other *Members) bool {
+	known := make(map[foci.NodeID]bool, len(ms.Nodes))
+	for i := range ms.Nodes {
+		known[ms.Nodes[i].ID] = true
+	}
+	return slices.ContainsFunc(other.Nodes, func(n Node) bool { return known[n.ID] })
 }

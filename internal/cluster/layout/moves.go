@@ -8,6 +8,85 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
+// Moves is the part of a layout that lists the running range transfers.
+type Moves []Move
+
+func (ms Moves) clone() Moves {
+	c := slices.Clone(ms)
+	for i := range c {
+		c[i].TokenRanges = slices.Clone(c[i].TokenRanges)
+	}
+	return c
+}
+
+// hasMoveTo reports whether a backend is the new owner in a move.
+func (ms Moves) hasMoveTo(id foci.BackendID) bool {
+	return slices.ContainsFunc(ms, func(m Move) bool { return m.To == id })
+}
+
+// addMoves adds a move for each backend that gains a token range.
+func (ms *Moves) addMoves(began foci.Epoch, g foci.Group, before, after []ring.Backend) error {
+	changes, err := ring.Transfers(before, after)
+	if err != nil {
+		return err
+	}
+	tokenRanges := make([][]TokenRange, len(after))
+	for _, h := range changes {
+		tokenRanges[h.New] = append(tokenRanges[h.New], TokenRange{From: Point(h.From), End: Point(h.To), Owner: before[h.Old].ID})
+	}
+	for i := range after {
+		if len(tokenRanges[i]) > 0 {
+			*ms = append(*ms, Move{Group: g, To: after[i].ID, Began: began, TokenRanges: tokenRanges[i]})
+		}
+	}
+	return nil
+}
+
+// cancelCopies cancels the moves of a group that are still in their copy phase.
+func (ms *Moves) cancelCopies(g foci.Group) {
+	*ms = slices.DeleteFunc(*ms, func(m Move) bool { return m.Group == g && m.Switched == 0 })
+}
+
+// markCopiesLost marks a backend as unavailable as a source in the switched moves
+// of other backends. It reports whether any range was affected.
+func (ms Moves) markCopiesLost(id foci.BackendID) (lost bool) {
+	for i := range ms {
+		m := &ms[i]
+		for j := range m.TokenRanges {
+			if m.Switched != 0 && m.To != id && m.TokenRanges[j].Owner == id {
+				m.TokenRanges[j].Owner, lost = m.To, true
+			}
+		}
+	}
+	return lost
+}
+
+// Transfer is the part of a move that comes from one old owner.
+type Transfer struct {
+	From     foci.BackendID `json:"from"` // equals To if the data comes from the other groups
+	To       foci.BackendID `json:"to"`
+	Group    foci.Group     `json:"group"`
+	Fraction float64        `json:"fraction"` // fraction of the ring, in (0, 1]
+}
+
+// Transfers lists all transfers in the order of the moves.
+func (ms Moves) Transfers() []Transfer {
+	var out []Transfer
+	for i := range ms {
+		m := &ms[i]
+		first := len(out)
+		for _, a := range m.TokenRanges {
+			j := first + slices.IndexFunc(out[first:], func(t Transfer) bool { return t.From == a.Owner })
+			if j < first {
+				j = len(out)
+				out = append(out, Transfer{From: a.Owner, To: m.To, Group: m.Group})
+			}
+			out[j].Fraction += a.onRing().Fraction()
+		}
+	}
+	return out
+}
+
 // Move describes the token ranges of a group that a backend is taking over. A
 // backend has at most one move at a time.
 //
@@ -29,6 +108,17 @@ type Move struct {
 	AwaitAll    bool         `json:"await_all,omitempty"`
 	TokenRanges []TokenRange `json:"arcs"`
 }
+
+// Fraction returns the fraction of the ring that the move covers, in (0, 1].
+func (m *Move) Fraction() (sum float64) {
+	for _, a := range m.TokenRanges {
+		sum += a.onRing().Fraction()
+	}
+	return sum
+}
+
+// MaxTokenRanges is the maximum number of token ranges in one move or switch.
+const MaxTokenRanges = 1 << 16
 
 // TokenRange is the ring interval [From, End) and its owner before the move. The range
 // may wrap around. If From equals End, it is the whole ring.
@@ -65,46 +155,35 @@ func overlap(a, b []ring.TokenRange) bool {
 	return false
 }
 
-// Switch records that some token ranges changed their owner at an epoch. A request for an
-// object in these ranges is stale if it carries an older epoch, whichever group it is sent to.
-type Switch struct {
-	Epoch       foci.Epoch   `json:"epoch"`
-	TokenRanges []TokenRange `json:"arcs"`
-}
-
-// KeeperIDs returns the nodes that agree on the next layout. If the layout
-// names no keepers, they are the first three nodes, or only the first node if
-// there are fewer than three. Nodes with backends come first.
-func (l *Layout) KeeperIDs() []foci.NodeID {
-	if len(l.Keepers) > 0 {
-		return l.Keepers
-	}
-	all := l.candidates(3)
-	if len(all) < 3 {
-		return all[:1]
-	}
-	return all
-}
-
-// candidates returns between 1 and n nodes that can be keepers.
-func (l *Layout) candidates(n int) (all []foci.NodeID) {
-	leaving := make(map[foci.NodeID]bool)
-	for i := range l.Nodes {
-		leaving[l.Nodes[i].ID] = l.Nodes[i].Leaving
-	}
-	add := func(id foci.NodeID) {
-		if len(all) < n && !leaving[id] && !slices.Contains(all, id) {
-			all = append(all, id)
+// subtractRanges subtracts the second list of ranges from the first. Each element of the second list must
+// lie within one element of the first.
+func subtractRanges(ranges []ring.Range, tokenRanges []TokenRange) []ring.Range {
+	var out []ring.Range
+	for _, r := range ranges {
+		var in []ring.Range
+		for _, a := range tokenRanges {
+			if r.Contains(uint64(a.From)) {
+				in = append(in, a.onRing())
+			}
+		}
+		if len(in) == 0 {
+			out = append(out, r)
+			continue
+		}
+		if r.From == r.To { // the range is the whole ring, so it can start at any of the token ranges
+			r = ring.Range{From: in[0].From, To: in[0].From}
+		}
+		slices.SortFunc(in, func(a, b ring.Range) int { return cmp.Compare(a.From-r.From, b.From-r.From) })
+		at := r.From
+		for _, a := range in {
+			if a.From != at {
+				out = append(out, ring.Range{From: at, To: a.From})
+			}
+			at = a.To
+		}
+		if at != r.To {
+			out = append(out, ring.Range{From: at, To: r.To})
 		}
 	}
-	for i := range l.Backends {
-		add(l.Backends[i].Node)
-	}
-	for i := range l.Nodes {
-		add(l.Nodes[i].ID)
-	}
-	if len(all) == 0 {
-		return []foci.NodeID{l.Nodes[0].ID}
-	}
-	return all
+	return out
 }

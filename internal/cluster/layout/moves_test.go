@@ -13,8 +13,8 @@ import (
 func moving(t testing.TB) *Layout {
 	l := made(t, plan(6, 3))
 	c := &Change{Weights: map[foci.BackendID]uint32{l.Backends[0].ID: 200, l.Backends[1].ID: 200}}
-	l = must(t)(l.Change(c, nil))
-	l = must(t)(l.SwitchMove(l.Moves[0].To))
+	l = must(t)(l.EditMembers().Change(c, nil))
+	l = must(t)(l.EditMoves().SwitchMove(l.Moves[0].To))
 	l.Keepers = []foci.NodeID{l.Nodes[2].ID}
 	return l
 }

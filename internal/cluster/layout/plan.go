@@ -76,8 +76,8 @@ func ParsePlan(b []byte) (*Plan, error) {
 // Init returns the first layout of a cluster, which has epoch 1 and the newest feature level. It generates
 // IDs from the random argument (crypto/rand.Reader outside tests) and computes the ring points.
 func Init(p *Plan, random io.Reader) (*Layout, error) {
-	l := &Layout{Cluster: p.Cluster, Epoch: 1, DefaultGroups: slices.Clone(p.DefaultGroups), StoredLevel: StoreLevel(feature.Newest)}
-	l.Initial = feature.Newest
+	l := &Layout{Cluster: p.Cluster, StoredLevel: StoreLevel(feature.Newest)}
+	l.Epoch, l.DefaultGroups, l.Initial = 1, slices.Clone(p.DefaultGroups), feature.Newest
 	groups := make(map[foci.Group]bool)
 	for i := range p.Nodes {
 		pn := &p.Nodes[i]
@@ -109,7 +109,7 @@ func Init(p *Plan, random io.Reader) (*Layout, error) {
 		return nil, err
 	}
 	l.Lineage = lineage
-	if err := l.check(); err != nil {
+	if err := newValidator(l).check(); err != nil {
 		return nil, err
 	}
 	if err := l.place(); err != nil {

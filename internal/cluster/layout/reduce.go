@@ -75,28 +75,21 @@ func (l *Layout) reducedTo(level feature.Level) *Layout {
 	return r
 }
 
-func (l *Layout) addMark(name string) {
-	l.setBucket(name, Bucket{Groups: l.DefaultGroups, Removed: true})
-}
-
-func (l *Layout) editBuckets(edit func(*Bucket)) {
-	for name, b := range l.Buckets {
-		edit(&b)
-		l.Buckets[name] = b
-	}
+func (cat *Catalog) addMark(name string) {
+	cat.setBucket(name, Bucket{Groups: cat.DefaultGroups, Removed: true})
 }
 
 // hideFileSystems removes the file system marks from a copy of a layout.
-func (l *Layout) hideFileSystems() {
-	if !l.HasFileSystems() {
+func (cat *Catalog) hideFileSystems() {
+	if !cat.HasFileSystems() {
 		return
 	}
-	l.editBuckets(func(b *Bucket) {
+	cat.editBuckets(func(b *Bucket) {
 		if b.FileSystem = false; b.Creating != nil {
 			b.Creating.FileSystem = false
 		}
 	})
-	l.addMark(hiddenFileSystemsMark)
+	cat.addMark(hiddenFileSystemsMark)
 }
 
 // clearProtection clears the settings that need [feature.Protection].
@@ -105,17 +98,17 @@ func (b *Bucket) clearProtection() { b.ObjectLock, b.Encryption = record.BucketL
 // IsReduced reports whether [Layout.ForProtocol] has removed fields from the layout. An old node client
 // stores such a layout and offers it to its peers. No process may adopt the layout, because its feature
 // level is too low, and it may show protected buckets as ordinary buckets.
-func (l *Layout) IsReduced() bool {
+func (bs Buckets) IsReduced() bool {
 	for _, r := range reductions[feature.Base+1:] {
-		if _, marked := l.Buckets[r.mark]; marked {
+		if _, marked := bs[r.mark]; marked {
 			return true
 		}
 	}
-	_, marked := l.Buckets[hiddenFileSystemsMark]
+	_, marked := bs[hiddenFileSystemsMark]
 	return marked
 }
 
-// ErrReduced is the error for an attempt to use a layout for which [Layout.IsReduced] is true.
+// ErrReduced is the error for an attempt to use a layout for which [Buckets.IsReduced] is true.
 var ErrReduced error = &foci.Error{
 	Kind: foci.NotReady, Msg: "the layout comes from a client of an older release, and lacks the newer settings of the buckets",
 	Fix: "get the layout from a storage node, using this release",

@@ -10,9 +10,9 @@ import (
 // TestRecordGeneration checks that only an unused group can skip rollback detection, and only before it has copied data.
 func TestRecordGeneration(t *testing.T) {
 	recorded := 0
-	for l := must(t)(onThreeOfSix(t).ChangeGroups("", []foci.Group{3, 4, 5}, nil)); l.Regroup != nil; l = afterWork(t, l) {
+	for l := must(t)(onThreeOfSix(t).EditGroups().ChangeGroups("", []foci.Group{3, 4, 5}, nil)); l.Regroup != nil; l = afterWork(t, l) {
 		for i, b := range l.Backends {
-			next, err := l.RecordGeneration(b.ID, foci.Birth{1})
+			next, err := l.EditGroups().RecordGeneration(b.ID, foci.Birth{1})
 			if want := b.Group == 5 && l.Regroup.Stage == regroup.Copy && l.HasRegroupWork(&b); want != (err == nil) {
 				t.Fatalf("group %d in stage %s: %v", b.Group, l.Regroup.Stage, err)
 			}

@@ -24,7 +24,7 @@ func onThreeOfSix(t testing.TB) *Layout {
 // afterWork returns the layout in which one more backend has done its work in the running change of groups.
 func afterWork(t testing.TB, l *Layout) *Layout {
 	i := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.HasRegroupWork(&b) })
-	return must(t)(l.FinishRegroupWork(l.Backends[i].ID))
+	return must(t)(l.EditGroups().FinishRegroupWork(l.Backends[i].ID))
 }
 
 func TestRegroup(t *testing.T) {
@@ -34,7 +34,7 @@ func TestRegroup(t *testing.T) {
 	} {
 		before := onThreeOfSix(t)
 		ownSet := snapshot(t, before).SetOf("own")
-		l := must(t)(before.ChangeGroups(bucket, []foci.Group{4, 5, 6}, nil))
+		l := must(t)(before.EditGroups().ChangeGroups(bucket, []foci.Group{4, 5, 6}, nil))
 		for ; l.Regroup != nil; before, l = l, afterWork(t, l) {
 			s := snapshot(t, must(t)(Parse([]byte(encoded(t, l)))))
 			old := encoded(t, l.reducedTo(feature.Protection))
@@ -66,9 +66,9 @@ func TestRegroup(t *testing.T) {
 // TestRefillWhileUnsettled loses a disk after a step from three groups to two. A write may then be only on
 // the group that has left.
 func TestRefillWhileUnsettled(t *testing.T) {
-	l := afterWork(t, must(t)(onThreeOfSix(t).ChangeGroups("", []foci.Group{1, 2}, nil)))
+	l := afterWork(t, must(t)(onThreeOfSix(t).EditGroups().ChangeGroups("", []foci.Group{1, 2}, nil)))
 	lost := l.Backends[0]
-	s := snapshot(t, must(t)(l.Claim(lost.ID, foci.Birth{1}, false)))
+	s := snapshot(t, must(t)(l.EditMoves().Claim(lost.ID, foci.Birth{1}, false)))
 	if l.HasRegroupWork(&lost) || !s.HasRegroupWork(&lost) {
 		t.Error("the emptied backend does not repeat its work")
 	}

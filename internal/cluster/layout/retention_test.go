@@ -12,8 +12,8 @@ import (
 func TestOlderClientsGetNoPastRetention(t *testing.T) {
 	want := Retention{Versions: 3}
 	inherited := []compaction.Retention{{Age: math.MaxInt64}, {Versions: 1}}
-	pending := must(t)(atLevel(t, feature.Recovery).SetRetention("papers", want, inherited))
-	for _, l := range []*Layout{pending, must(t)(pending.FinishRetention("papers", 1, inherited))} {
+	pending := must(t)(atLevel(t, feature.Recovery).EditBuckets().SetRetention("papers", want, inherited))
+	for _, l := range []*Layout{pending, must(t)(pending.EditBuckets().FinishRetention("papers", 1, inherited))} {
 		reduced := l.reducedTo(feature.Protection)
 		if text := encoded(t, reduced); strings.Contains(text, "past_retention") || *reduced.Buckets["papers"].Retention != want {
 			t.Errorf("the reduced layout must have only the current retention: %s", text)

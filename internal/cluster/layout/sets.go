@@ -25,10 +25,10 @@ type sets struct {
 	all      []uint32
 }
 
-func (l *Layout) findSets() (s sets) {
-	for name, b := range l.Buckets {
-		moving := l.Regroup != nil && l.Regroup.Bucket == name
-		if !moving && sameGroups(b.Groups, l.DefaultGroups) {
+func (cat *Catalog) findSets() (s sets) {
+	for name, b := range cat.Buckets {
+		moving := cat.Regroup != nil && cat.Regroup.Bucket == name
+		if !moving && sameGroups(b.Groups, cat.DefaultGroups) {
 			continue
 		}
 		if s.byBucket == nil {
@@ -38,7 +38,7 @@ func (l *Layout) findSets() (s sets) {
 		if moving {
 			n = movingSet
 		}
-		s.byBucket[name], s.groups[n] = n, l.GroupsOf(name)
+		s.byBucket[name], s.groups[n] = n, cat.GroupsOf(name)
 	}
 	s.all = slices.Sorted(maps.Keys(s.groups))
 	return s
@@ -78,7 +78,7 @@ func (s *Snapshot) SharedSets(a, b foci.Group) (all []uint32) {
 }
 
 // SourceSets is like [Snapshot.SharedSets], but also counts a group that has left a set and is still one of its
-// sources. See [Layout.SourcesOf].
+// sources. See [Catalog.SourcesOf].
 func (s *Snapshot) SourceSets(a, b foci.Group) []uint32 {
 	all := s.SharedSets(a, b)
 	if r := s.Regroup; r != nil && r.MoveSets(a) != nil && r.MoveSets(b) != nil && !slices.Contains(all, s.SetOf(r.Bucket)) {
@@ -87,12 +87,25 @@ func (s *Snapshot) SourceSets(a, b foci.Group) []uint32 {
 	return all
 }
 
+// RetainsSet is like [Catalog.Retains] for all buckets with the given set number. It may return false for a retained set.
+func (s *Snapshot) RetainsSet(g foci.Group, set uint32) bool {
+	if set == 0 {
+		return s.Retains(g, "")
+	}
+	return set != movingSet && slices.Contains(s.sets.groups[set], g)
+}
+
+// StoresAllBuckets reports whether group g is in the quorums of every bucket. It does not allocate.
+func (s *Snapshot) StoresAllBuckets(g foci.Group) bool {
+	return slices.Contains(s.GroupsOf(""), g) && !slices.ContainsFunc(s.sets.all, func(n uint32) bool { return !slices.Contains(s.sets.groups[n], g) })
+}
+
 // checkSets checks that there are at most MaxSets group sets and that their
 // numbers do not collide.
-func (l *Layout) checkSets() error {
+func (cat *Catalog) checkSets() error {
 	numbers := make(map[uint32][]foci.Group)
 	add := func(groups []foci.Group) error {
-		if sameGroups(groups, l.DefaultGroups) {
+		if sameGroups(groups, cat.DefaultGroups) {
 			return nil
 		}
 		n := setNumber(groups)
@@ -105,7 +118,7 @@ func (l *Layout) checkSets() error {
 		}
 		return nil
 	}
-	for _, b := range l.Buckets {
+	for _, b := range cat.Buckets {
 		if err := add(b.Groups); err != nil {
 			return err
 		}

@@ -30,14 +30,15 @@ type Snapshot struct {
 
 // NewSnapshot validates a layout, which must not be changed afterwards.
 func NewSnapshot(l *Layout) (*Snapshot, error) {
-	if err := l.check(); err != nil {
+	v := newValidator(l)
+	if err := v.check(); err != nil {
 		return nil, err
 	}
 	r, err := ring.New(l.ringBackends())
 	if err != nil {
 		return nil, err
 	}
-	if err := l.checkMoves(r); err != nil {
+	if err := v.checkMoves(r); err != nil {
 		return nil, err
 	}
 	s := &Snapshot{
@@ -74,6 +75,13 @@ func (l *Layout) sum() uint64 {
 	}
 	return xxh3.Hash(b)
 }
+
+// AsOf returns the layout's epoch.
+func (s *Snapshot) AsOf() foci.Epoch { return s.Epoch }
+
+// Retentions returns the retention of each bucket that sets one. The caller
+// must not modify the map.
+func (s *Snapshot) Retentions() map[string]compaction.Retention { return s.retentions }
 
 // Owner returns the backend that owns an ID in a group, and its node. It
 // returns false if the layout has no such group. It neither locks nor

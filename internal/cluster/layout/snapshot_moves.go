@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
@@ -69,18 +70,9 @@ func (s *Snapshot) indexMoves() {
 }
 
 // OwnedSince returns the epoch of the last ownership change of a prefix in any
-// group, or Layout.Since if no recent switch covers the prefix. A request with an older epoch is stale.
+// group, or [Switches.Since] if no recent switch covers the prefix. A request with an older epoch is stale.
 // OwnedSince neither locks nor allocates.
 func (s *Snapshot) OwnedSince(prefix uint64) foci.Epoch { return s.switchEpochs.of(prefix) }
-
-// LastSwitch returns the epoch of the last ownership change, or 0 if there was
-// none.
-func (s *Snapshot) LastSwitch() foci.Epoch {
-	if n := len(s.Recent); n > 0 {
-		return s.Recent[n-1].Epoch
-	}
-	return s.Since
-}
 
 // Merging reports whether the owner of a prefix in a group is still catching up
 // after a switch, and is therefore out of quorum. It neither locks nor
@@ -161,6 +153,76 @@ func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {
 		sets = append(sets, s.Regroup.MoveSets(g)...)
 	}
 	return sets
+}
+
+// Fenced reports whether no write can reach a majority of the groups under an older layout. That is the
+// case if, in every token range, at most half of the owners have not adopted the new layout. The adopted
+// function reports whether a node has adopted the new layout.
+func (s *Snapshot) Fenced(groups []foci.Group, adopted func(foci.NodeID) bool) bool {
+	fencedAt := func(prefix uint64) bool {
+		behind := 0
+		for _, g := range groups {
+			if o, ok := s.Ring.OwnerAt(g, prefix); ok && !adopted(o.Node) {
+				behind++
+			}
+		}
+		return 2*behind <= len(groups)
+	}
+	for i := range s.Backends { // owners change only at ring points
+		for _, p := range s.Backends[i].Points {
+			if !fencedAt(uint64(p)) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// blockedMoves returns the switched moves that cannot reach enough old owners, even if every backend
+// responds. A move that only has to wait for an unblocked move is not blocked.
+func (s *Snapshot) blockedMoves() map[foci.BackendID]*Move {
+	blocked := maps.Clone(s.moves)
+	usable := func(id foci.BackendID, ranges []ring.TokenRange) bool {
+		return blocked[id] == nil || s.InSync(id, ranges)
+	}
+	for {
+		before := len(blocked)
+		maps.DeleteFunc(blocked, func(_ foci.BackendID, m *Move) bool { return m.Switched == 0 || s.HasEnoughSources(m, usable) })
+		if len(blocked) == before {
+			return blocked
+		}
+	}
+}
+
+// HasEnoughSources reports whether a move can merge its buckets without a loss. It counts only the old owners for which
+// usable returns true. Without the old owner in its own group, the move also needs enough shards to decode.
+func (s *Snapshot) HasEnoughSources(m *Move, usable func(foci.BackendID, []ring.TokenRange) bool) bool {
+	var sets []Placement
+	for _, groups := range s.SetsWith(m.Group) {
+		sets = append(sets, Placement{Groups: groups})
+	}
+	for _, name := range s.CodedBuckets() {
+		if p := (Placement{s.CodeOf(name), s.GroupsOf(name)}); p.IsCoded() && slices.Contains(p.Groups, m.Group) && !slices.ContainsFunc(sets, p.Equal) {
+			sets = append(sets, p)
+		}
+	}
+	for _, f := range s.Fragments(m) {
+		for _, set := range sets {
+			sources, toDecode := 0, int(set.Code.Data)
+			for _, o := range f.Owners {
+				if !slices.Contains(set.Groups, o.Group) || !usable(o.Backend, f.TokenRanges) {
+					continue
+				}
+				if sources++; o.Group == m.Group {
+					toDecode = 0
+				}
+			}
+			if n := len(set.Groups); n > 1 && sources < max(toDecode, rangetransfer.Needed(n)) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // Fragments splits the token ranges of a move wherever the owner changes in any group, so that

@@ -5,8 +5,6 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/core/regroup"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -39,7 +37,11 @@ func (s *Snapshot) Tolerance(groups []foci.Group, h Health) Tolerance {
 
 // CodedTolerance is like [Snapshot.Tolerance] for a bucket with an erasure code. The zero code means replication.
 func (s *Snapshot) CodedTolerance(groups []foci.Group, code record.Code, h Health) Tolerance {
-	return s.toleranceFor(groups, foci.Quorum.Need(len(groups)), max(1, int(code.Data)), h)
+	return codedTolerance(s.Ring, groups, code, h)
+}
+
+func codedTolerance(r *ring.Ring, groups []foci.Group, code record.Code, h Health) Tolerance {
+	return toleranceFor(r, groups, foci.Quorum.Need(len(groups)), max(1, int(code.Data)), h)
 }
 
 // BucketTolerance returns how many more failures every object of a bucket survives. A read needs a quorum of the
@@ -49,36 +51,20 @@ func (s *Snapshot) CodedTolerance(groups []foci.Group, code record.Code, h Healt
 // different records, so incomplete backends never make a tolerance negative.
 func (s *Snapshot) BucketTolerance(bucket string, h Health, incomplete []foci.BackendID) Tolerance {
 	holders, needed := s.contentHolders(bucket)
-	working := s.toleranceFor(holders, needed, needed, h)
+	working := toleranceFor(s.Ring, holders, needed, needed, h)
 	lacking := Health{Failed: map[foci.BackendID]bool{}, Disks: h.Disks}
 	maps.Copy(lacking.Failed, h.Failed)
 	for _, id := range incomplete {
 		lacking.Failed[id] = true
 	}
-	complete := s.toleranceFor(holders, needed, needed, lacking)
+	complete := toleranceFor(s.Ring, holders, needed, needed, lacking)
 	nodes, disks := max(0, complete.Nodes), max(0, complete.Disks)
 	return s.Tolerance(s.GroupsOf(bucket), h).Min(working).Min(Tolerance{nodes, disks, nodes, disks})
 }
 
-// contentHolders returns the groups on which the content of a bucket's large records depends, and how many of them a read needs.
-func (s *Snapshot) contentHolders(bucket string) (groups []foci.Group, needed int) {
-	current, scheme := s.GroupsOf(bucket), s.SchemeOf(bucket)
-	within := func(part, all []foci.Group) bool {
-		return !slices.ContainsFunc(part, func(g foci.Group) bool { return !slices.Contains(all, g) })
-	}
-	switch {
-	case scheme == nil:
-	case scheme.IsCoding(), scheme.State == erasure.Expanding && within(scheme.Groups, current):
-		return scheme.Groups, int(scheme.Code.Data)
-	case within(scheme.Keep, current) && within(scheme.Keep, scheme.Groups): // The other groups may have only shards.
-		return scheme.Keep, 1
-	}
-	return current, 1
-}
-
 // toleranceFor counts the tolerated failures. The quorum argument is the number of groups that must remain for Nodes and Disks,
 // and the data argument is the number of groups that must remain for DataNodes and DataDisks.
-func (s *Snapshot) toleranceFor(groups []foci.Group, quorum, data int, h Health) Tolerance {
+func toleranceFor(owners *ring.Ring, groups []foci.Group, quorum, data int, h Health) Tolerance {
 	type disk struct {
 		id      uint64
 		backend foci.BackendID // backend is set if the disk is unknown.
@@ -87,10 +73,10 @@ func (s *Snapshot) toleranceFor(groups []foci.Group, quorum, data int, h Health)
 	worst := Tolerance{n, n, n, n}
 	var nodes []foci.NodeID
 	var disks []disk
-	for r := range s.Ring.Ranges() {
+	for r := range owners.Ranges() {
 		nodes, disks = nodes[:0], disks[:0]
 		for _, g := range groups {
-			o, ok := s.Ring.OwnerAt(g, r.From)
+			o, ok := owners.OwnerAt(g, r.From)
 			if !ok || h.Failed[o.Backend] {
 				continue
 			}
@@ -118,39 +104,4 @@ func spare[T comparable](places []T, needed int) int {
 		left, failures = left-replicas[i], failures+1
 	}
 	return failures
-}
-
-// ToleranceAfterMoves is like [Snapshot.CodedTolerance], but assumes that all running moves have finished.
-func (l *Layout) ToleranceAfterMoves(groups []foci.Group, code record.Code, h Health) (Tolerance, error) {
-	final := l.Clone()
-	for _, m := range l.Moves {
-		if m.Switched != 0 {
-			continue
-		}
-		var ranges []ring.Range
-		for _, a := range m.TokenRanges {
-			ranges = append(ranges, a.onRing())
-		}
-		group, index := final.members(m.Group)
-		if err := ring.Take(group, slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == m.To }), ranges); err != nil {
-			return Tolerance{}, err
-		}
-		final.setPoints(group, index)
-	}
-	r, err := ring.New(final.ringBackends())
-	if err != nil {
-		return Tolerance{}, err
-	}
-	return (&Snapshot{Layout: final, Ring: r}).CodedTolerance(groups, code, h), nil
-}
-
-// RemainingSets returns the current and all later quorum sets of the running change of groups.
-func (l *Layout) RemainingSets() (sets [][]foci.Group) {
-	if l.Regroup == nil {
-		return nil
-	}
-	for c := l.Regroup.Change; c.Stage != regroup.Finished; c = c.Advance(l.neighbors) {
-		sets = append(sets, c.Groups)
-	}
-	return slices.CompactFunc(sets, slices.Equal)
 }

@@ -11,21 +11,23 @@ import (
 // removals holds the ways to remove a backend.
 var removals = map[string]func(l *Layout, b Backend) (*Layout, error){
 	"backend": func(l *Layout, b Backend) (*Layout, error) {
-		return l.Change(&Change{Remove: []foci.BackendID{b.ID}}, nil)
+		return l.EditMembers().Change(&Change{Remove: []foci.BackendID{b.ID}}, nil)
 	},
 	"node": func(l *Layout, b Backend) (*Layout, error) {
-		return l.Change(&Change{RemoveNodes: []foci.NodeID{b.Node}}, nil)
+		return l.EditMembers().Change(&Change{RemoveNodes: []foci.NodeID{b.Node}}, nil)
 	},
-	"lost node": func(l *Layout, b Backend) (*Layout, error) { return l.RemoveLostNodes([]foci.NodeID{b.Node}) },
+	"lost node": func(l *Layout, b Backend) (*Layout, error) {
+		return l.EditMembers().RemoveLostNodes([]foci.NodeID{b.Node})
+	},
 }
 
 func TestUnusedGroupLosesBackendsAtOnce(t *testing.T) {
 	idle := made(t, plan(8, 4))
 	idle.DefaultGroups = []foci.Group{2, 3, 4}
 	members := []Backend{idle.Backends[0], idle.Backends[4]}
-	copying := must(t)(idle.Change(&Change{Weights: map[foci.BackendID]uint32{members[0].ID: 10}}, nil))
+	copying := must(t)(idle.EditMembers().Change(&Change{Weights: map[foci.BackendID]uint32{members[0].ID: 10}}, nil))
 	for name, remove := range removals {
-		for _, l := range []*Layout{idle, copying, must(t)(copying.SwitchMove(members[1].ID))} {
+		for _, l := range []*Layout{idle, copying, must(t)(copying.EditMoves().SwitchMove(members[1].ID))} {
 			for _, b := range members {
 				l = must(t)(remove(l, b))
 				if s := snapshot(t, l); s.Backend(b.ID) != nil || len(l.Moves) > 0 || s.OwnedSince(0) != l.Epoch {
@@ -47,9 +49,9 @@ func TestUsedGroupKeepsLastBackend(t *testing.T) {
 		user, command string
 	}{
 		{l, 2, "the default groups, bucket own", "foci layout groups GROUPS --wait, then foci bucket set own --groups GROUPS"},
-		{must(t)(l.RemoveBucket("own")), 4, "the removed bucket own", "foci bucket set own --groups 1,2,3"},
-		{must(t)(l.CreateBucket("new", []foci.Group{5}, nil)), 5, "creation of bucket new", "foci bucket rm new"},
-		{must(t)(l.ChangeGroups("own", []foci.Group{2, 3, 6}, nil)), 6, "change of bucket own", "foci layout groups --wait"},
+		{must(t)(l.EditBuckets().RemoveBucket("own")), 4, "the removed bucket own", "foci bucket set own --groups 1,2,3"},
+		{must(t)(l.EditBuckets().CreateBucket("new", []foci.Group{5}, nil)), 5, "creation of bucket new", "foci bucket rm new"},
+		{must(t)(l.EditGroups().ChangeGroups("own", []foci.Group{2, 3, 6}, nil)), 6, "change of bucket own", "foci layout groups --wait"},
 	} {
 		for name, remove := range removals {
 			_, err := remove(test.layout, l.Backends[test.group-1])

@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Validate returns the first rule that the layout violates. It checks the
@@ -19,63 +21,63 @@ func (l *Layout) Validate() error {
 	return nil
 }
 
+// validator checks each part of a layout, and the references between the parts.
+type validator struct {
+	*Layout
+	knownNodes  map[foci.NodeID]bool // knownNodes is set by checkNodes.
+	knownGroups map[foci.Group]bool  // knownGroups is set by checkBackends.
+}
+
+func newValidator(l *Layout) *validator { return &validator{Layout: l} }
+
 // check validates everything except the points and moves.
-func (l *Layout) check() error {
-	if err := checkName("cluster", l.Cluster); err != nil {
+func (v *validator) check() error {
+	if err := checkName("cluster", v.Cluster); err != nil {
 		return err
 	}
-	if l.Epoch == 0 {
-		return foci.Errorf(foci.Invalid, "layout of %s: epoch 0 is invalid: epochs start at 1", l.Cluster)
+	if v.Epoch == 0 {
+		return foci.Errorf(foci.Invalid, "layout of %s: epoch 0 is invalid: epochs start at 1", v.Cluster)
 	}
-	nodes, err := l.checkNodes()
-	if err != nil {
-		return err
-	}
-	if err := l.checkKeepers(nodes); err != nil {
-		return err
-	}
-	for _, list := range []func() error{l.checkRecent, l.checkEnded, l.checkHistory, l.checkLevel, l.checkKeys} {
-		if err := list(); err != nil {
+	for _, check := range []func() error{
+		v.checkNodes, v.checkKeepers, v.checkRecent, v.checkEnded, v.checkHistory, v.checkLevel, v.checkKeys, v.checkBackends,
+	} {
+		if err := check(); err != nil {
 			return err
 		}
 	}
-	groups, err := l.checkBackends(nodes)
-	if err != nil {
+	if err := checkGroups("default_groups", v.DefaultGroups, v.knownGroups); err != nil {
 		return err
 	}
-	if err := checkGroups("default_groups", l.DefaultGroups, groups); err != nil {
+	if err := v.checkBuckets(); err != nil {
 		return err
 	}
-	if err := l.checkBuckets(groups); err != nil {
-		return err
-	}
-	return cmp.Or(l.checkRegroup(groups), l.checkDefaultErasure(groups))
+	return cmp.Or(v.checkRegroup(), v.checkDefaultErasure())
 }
 
-func (l *Layout) checkNodes() (map[foci.NodeID]bool, error) {
-	if len(l.Nodes) == 0 || len(l.Nodes) > foci.MaxNodes {
-		return nil, foci.Errorf(foci.Invalid, "%d nodes, want 1 to %d", len(l.Nodes), foci.MaxNodes)
+func (v *validator) checkNodes() error {
+	if len(v.Nodes) == 0 || len(v.Nodes) > foci.MaxNodes {
+		return foci.Errorf(foci.Invalid, "%d nodes, want 1 to %d", len(v.Nodes), foci.MaxNodes)
 	}
-	ids := make(map[foci.NodeID]bool, len(l.Nodes))
-	names := make(map[string]bool, len(l.Nodes))
+	v.knownNodes = make(map[foci.NodeID]bool, len(v.Nodes))
+	names := make(map[string]bool, len(v.Nodes))
 	taken := make(map[route.Address]string)
-	for i := range l.Nodes {
-		n := &l.Nodes[i]
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
 		if err := checkName("node", n.Name); err != nil {
-			return nil, err
+			return err
 		}
-		if n.ID.IsZero() || ids[n.ID] {
-			return nil, foci.Errorf(foci.Invalid, "node %s: id %v is zero or used by another node", n.Name, n.ID)
+		if n.ID.IsZero() || v.knownNodes[n.ID] {
+			return foci.Errorf(foci.Invalid, "node %s: id %v is zero or used by another node", n.Name, n.ID)
 		}
 		if names[n.Name] {
-			return nil, foci.Errorf(foci.Invalid, "node %s: the name is used by another node", n.Name)
+			return foci.Errorf(foci.Invalid, "node %s: the name is used by another node", n.Name)
 		}
-		ids[n.ID], names[n.Name] = true, true
+		v.knownNodes[n.ID], names[n.Name] = true, true
 		if err := checkNodeAddrs(n, taken); err != nil {
-			return nil, foci.Errorf(foci.KindOf(err), "node %s: %w", n.Name, err)
+			return foci.Errorf(foci.KindOf(err), "node %s: %w", n.Name, err)
 		}
 	}
-	return ids, nil
+	return nil
 }
 
 // checkNodeAddrs checks that a node's addresses are in canonical form and that
@@ -101,37 +103,119 @@ func checkNodeAddrs(n *Node, taken map[route.Address]string) error {
 	return nil
 }
 
-func (l *Layout) checkBackends(nodes map[foci.NodeID]bool) (map[foci.Group]bool, error) {
-	if len(l.Backends) == 0 || len(l.Backends) > foci.MaxBackends {
-		return nil, foci.Errorf(foci.Invalid, "%d backends, want 1 to %d", len(l.Backends), foci.MaxBackends)
+// checkKeepers checks that the keepers are distinct nodes of the layout.
+func (v *validator) checkKeepers() error {
+	if len(v.Keepers) > MaxKeepers {
+		return foci.Errorf(foci.TooLarge, "%d keepers, want at most %d", len(v.Keepers), MaxKeepers)
+	}
+	for i, k := range v.Keepers {
+		if !v.knownNodes[k] || slices.Contains(v.Keepers[:i], k) {
+			return foci.Errorf(foci.Invalid, "keeper %v is not a node of the layout, or is listed twice", k)
+		}
+	}
+	return nil
+}
+
+func (v *validator) checkBackends() error {
+	if len(v.Backends) == 0 || len(v.Backends) > foci.MaxBackends {
+		return foci.Errorf(foci.Invalid, "%d backends, want 1 to %d", len(v.Backends), foci.MaxBackends)
 	}
 	type place struct {
 		node foci.NodeID
 		dir  string
 	}
-	ids := make(map[foci.BackendID]bool, len(l.Backends))
+	ids := make(map[foci.BackendID]bool, len(v.Backends))
 	dirs := make(map[place]bool)
-	groups := make(map[foci.Group]bool)
-	for i := range l.Backends {
-		b := &l.Backends[i]
+	v.knownGroups = make(map[foci.Group]bool)
+	for i := range v.Backends {
+		b := &v.Backends[i]
 		at := place{b.Node, b.Dir}
 		switch {
 		case b.ID.IsZero() || ids[b.ID]:
-			return nil, foci.Errorf(foci.Invalid, "backend %v: the id is zero or used by another backend", b.ID)
-		case !nodes[b.Node]:
-			return nil, foci.Errorf(foci.Invalid, "backend %v: node %v is not in the layout", b.ID, b.Node)
+			return foci.Errorf(foci.Invalid, "backend %v: the id is zero or used by another backend", b.ID)
+		case !v.knownNodes[b.Node]:
+			return foci.Errorf(foci.Invalid, "backend %v: node %v is not in the layout", b.ID, b.Node)
 		case b.Group == 0:
-			return nil, foci.Errorf(foci.Invalid, "backend %v: group 0 is invalid: group numbers start at 1", b.ID)
+			return foci.Errorf(foci.Invalid, "backend %v: group 0 is invalid: group numbers start at 1", b.ID)
 		case b.Weight == 0 || b.Weight > ring.MaxWeight:
-			return nil, foci.Errorf(foci.Invalid, "backend %v: weight %d, want 1 to %d", b.ID, b.Weight, ring.MaxWeight)
+			return foci.Errorf(foci.Invalid, "backend %v: weight %d, want 1 to %d", b.ID, b.Weight, ring.MaxWeight)
 		case len(b.Dir) > MaxDirLen || strings.IndexByte(b.Dir, 0) >= 0:
-			return nil, foci.Errorf(foci.Invalid, "backend %v: dir %q is longer than %d bytes or contains NUL", b.ID, foci.Clip(b.Dir), MaxDirLen)
+			return foci.Errorf(foci.Invalid, "backend %v: dir %q is longer than %d bytes or contains NUL", b.ID, foci.Clip(b.Dir), MaxDirLen)
 		case b.Dir != "" && dirs[at]:
-			return nil, foci.Errorf(foci.Invalid, "backend %v: dir %q belongs to another backend of the node", b.ID, foci.Clip(b.Dir))
+			return foci.Errorf(foci.Invalid, "backend %v: dir %q belongs to another backend of the node", b.ID, foci.Clip(b.Dir))
 		}
-		ids[b.ID], dirs[at], groups[b.Group] = true, true, true
+		ids[b.ID], dirs[at], v.knownGroups[b.Group] = true, true, true
 	}
-	return groups, nil
+	return nil
+}
+
+func (v *validator) checkEnded() error {
+	if len(v.Ended) > MaxEnded {
+		return foci.Errorf(foci.TooLarge, "%d ended lineages, want at most %d", len(v.Ended), MaxEnded)
+	}
+	for _, e := range v.Ended {
+		if e.Epoch == 0 || e.Epoch >= v.Epoch || e.Lineage == v.Lineage {
+			return foci.Errorf(foci.Invalid, "invalid entry in the list of keeper recoveries: lineage %v ends at epoch %d, and the layout has epoch %d", e.Lineage, e.Epoch, v.Epoch)
+		}
+	}
+	return nil
+}
+
+func (v *validator) checkHistory() error {
+	if len(v.History) > MaxHistory {
+		return foci.Errorf(foci.TooLarge, "the history has %d events, want at most %d", len(v.History), MaxHistory)
+	}
+	for _, e := range v.History {
+		if e.Epoch > v.Epoch || len(e.Why) > maxEventText {
+			return foci.Errorf(foci.Invalid, "invalid history event (epoch %d, %d bytes of text): the text is too long, or the event is newer than the layout's epoch %d", e.Epoch, len(e.Why), v.Epoch)
+		}
+	}
+	return nil
+}
+
+// checkLevel validates the feature level.
+func (v *validator) checkLevel() error {
+	level := v.Level()
+	// A reduced layout has one placeholder bucket for each hidden level, and one for file systems.
+	switch limit := MaxBuckets - int(level) - 1; {
+	case level > feature.Newest:
+		return errNewerLevel(level)
+	case v.StoredLevel != v.at(level):
+		return foci.Errorf(foci.Invalid, "the fields that record the feature level contradict each other")
+	case level >= feature.Protection && len(v.Buckets) > limit:
+		return foci.Errorf(foci.TooLarge, "%d buckets including removed ones, want at most %d", len(v.Buckets), limit)
+	}
+	return nil
+}
+
+// checkKeys validates the data keys and the buckets' default encryption.
+func (v *validator) checkKeys() error {
+	if len(v.DataKeys) > keyring.MaxDataKeys {
+		return foci.Errorf(foci.TooLarge, "%d data keys, want at most %d", len(v.DataKeys), keyring.MaxDataKeys)
+	}
+	ids, current := make(map[keyring.ID]bool), make(map[string]int)
+	for _, d := range v.DataKeys {
+		if err := d.Check(); err != nil {
+			return err
+		}
+		if ids[d.ID] || !v.Allows(feature.Protection) {
+			return foci.Errorf(foci.Invalid, "data key %v is listed twice, or the layout does not record that all nodes support encryption", d.ID)
+		}
+		if ids[d.ID] = true; !d.Retired {
+			current[d.Name]++
+		}
+	}
+	for _, d := range v.DataKeys {
+		if current[d.Name] != 1 {
+			return foci.Errorf(foci.Invalid, "master key %q has %d current data keys, want 1", d.Name, current[d.Name])
+		}
+	}
+	for name, b := range v.Buckets {
+		if b.Encryption != "" && current[b.Encryption] == 0 {
+			return foci.Errorf(foci.Invalid, "bucket %s: master key %q has no data key", foci.Clip(name), foci.Clip(b.Encryption))
+		}
+	}
+	return nil
 }
 
 // checkGroups checks that list has 1 to MaxGroups distinct groups, each with a

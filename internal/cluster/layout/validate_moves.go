@@ -1,44 +1,23 @@
 package layout
 
 import (
-	"slices"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// Limits on keepers and moves.
-const (
-	MaxKeepers     = 5
-	MaxTokenRanges = 1 << 16 // maximum number of token ranges in one move or switch
-)
-
-// checkKeepers checks that the keepers are distinct nodes of the layout.
-func (l *Layout) checkKeepers(nodes map[foci.NodeID]bool) error {
-	if len(l.Keepers) > MaxKeepers {
-		return foci.Errorf(foci.TooLarge, "%d keepers, want at most %d", len(l.Keepers), MaxKeepers)
-	}
-	for i, k := range l.Keepers {
-		if !nodes[k] || slices.Contains(l.Keepers[:i], k) {
-			return foci.Errorf(foci.Invalid, "keeper %v is not a node of the layout, or is listed twice", k)
-		}
-	}
-	return nil
-}
-
 // checkRecent checks that the recent switches are valid and sorted by epoch.
-func (l *Layout) checkRecent() error {
-	if len(l.Recent) > MaxRecent {
-		return foci.Errorf(foci.TooLarge, "%d recent switches, want at most %d", len(l.Recent), MaxRecent)
+func (v *validator) checkRecent() error {
+	if len(v.Recent) > MaxRecent {
+		return foci.Errorf(foci.TooLarge, "%d recent switches, want at most %d", len(v.Recent), MaxRecent)
 	}
-	if l.Since > l.Epoch {
-		return foci.Errorf(foci.Invalid, "the field since is %d, which is above the layout's epoch %d", l.Since, l.Epoch)
+	if v.Since > v.Epoch {
+		return foci.Errorf(foci.Invalid, "the field since is %d, which is above the layout's epoch %d", v.Since, v.Epoch)
 	}
-	last := l.Since
-	for i := range l.Recent {
-		s := &l.Recent[i]
-		if s.Epoch <= last || s.Epoch > l.Epoch {
-			return foci.Errorf(foci.Invalid, "a switch has epoch %d, want %d to %d", s.Epoch, last+1, l.Epoch)
+	last := v.Since
+	for i := range v.Recent {
+		s := &v.Recent[i]
+		if s.Epoch <= last || s.Epoch > v.Epoch {
+			return foci.Errorf(foci.Invalid, "a switch has epoch %d, want %d to %d", s.Epoch, last+1, v.Epoch)
 		}
 		if err := checkTokenRanges(s.TokenRanges); err != nil {
 			return foci.Errorf(foci.KindOf(err), "switch of epoch %d: %w", s.Epoch, err)
@@ -55,24 +34,24 @@ func (l *Layout) checkRecent() error {
 //   - A copying range belongs to its old owner, and a switched range to its new
 //     owner.
 //   - A backend without points takes part in a move.
-func (l *Layout) checkMoves(r *ring.Ring) error {
-	if len(l.Moves) > foci.MaxBackends {
-		return foci.Errorf(foci.TooLarge, "%d moves, want at most %d", len(l.Moves), foci.MaxBackends)
+func (v *validator) checkMoves(r *ring.Ring) error {
+	if len(v.Moves) > foci.MaxBackends {
+		return foci.Errorf(foci.TooLarge, "%d moves, want at most %d", len(v.Moves), foci.MaxBackends)
 	}
-	groups := make(map[foci.BackendID]foci.Group, len(l.Backends))
-	for i := range l.Backends {
-		groups[l.Backends[i].ID] = l.Backends[i].Group
+	groups := make(map[foci.BackendID]foci.Group, len(v.Backends))
+	for i := range v.Backends {
+		groups[v.Backends[i].ID] = v.Backends[i].Group
 	}
 	inMove := make(map[foci.BackendID]bool)
 	moving := make(map[foci.BackendID]bool)
 	copied := make(map[foci.Group][]TokenRange)
-	for i := range l.Moves {
-		m := &l.Moves[i]
+	for i := range v.Moves {
+		m := &v.Moves[i]
 		switch {
 		case m.Group == 0 || groups[m.To] != m.Group || moving[m.To]:
 			return foci.Errorf(foci.Invalid, "move to backend %v: the backend is not in group %d, or has two moves", m.To, m.Group)
-		case m.Began == 0 || m.Began > l.Epoch || m.Switched > l.Epoch || m.Switched != 0 && m.Switched < m.Began:
-			return foci.Errorf(foci.Invalid, "move to backend %v: began at epoch %d, switched at %d, but the layout has epoch %d", m.To, m.Began, m.Switched, l.Epoch)
+		case m.Began == 0 || m.Began > v.Epoch || m.Switched > v.Epoch || m.Switched != 0 && m.Switched < m.Began:
+			return foci.Errorf(foci.Invalid, "move to backend %v: began at epoch %d, switched at %d, but the layout has epoch %d", m.To, m.Began, m.Switched, v.Epoch)
 		}
 		if err := checkTokenRanges(m.TokenRanges); err != nil {
 			return foci.Errorf(foci.KindOf(err), "move to backend %v: %w", m.To, err)
@@ -93,19 +72,19 @@ func (l *Layout) checkMoves(r *ring.Ring) error {
 			return foci.Errorf(foci.Invalid, "moves of group %d: %w", g, err)
 		}
 	}
-	for i := range l.Backends {
-		if b := &l.Backends[i]; len(b.Points) == 0 && !inMove[b.ID] {
+	for i := range v.Backends {
+		if b := &v.Backends[i]; len(b.Points) == 0 && !inMove[b.ID] {
 			return foci.Errorf(foci.Invalid, "backend %v has no ring point and takes part in no move", b.ID)
 		}
 	}
-	return l.checkOwners(r)
+	return v.checkOwners(r)
 }
 
 // checkOwners checks the moves against the ring points. The ranges do not
 // overlap, so the work is bounded by the number of points and ranges.
-func (l *Layout) checkOwners(r *ring.Ring) error {
-	for i := range l.Moves {
-		m := &l.Moves[i]
+func (v *validator) checkOwners(r *ring.Ring) error {
+	for i := range v.Moves {
+		m := &v.Moves[i]
 		for _, a := range m.TokenRanges {
 			owner := a.Owner
 			if m.Switched != 0 {

@@ -63,19 +63,19 @@ func (w *walk) step() {
 	}
 	switch n := w.r.IntN(20); {
 	case n == 0:
-		w.take("cancel")(w.now.CancelMove(to))
+		w.take("cancel")(w.now.EditMoves().CancelMove(to))
 	case n == 1:
-		w.take("claim")(w.now.Claim(to, foci.Birth{byte(w.now.Epoch), byte(w.now.Epoch >> 8), 1}, false))
+		w.take("claim")(w.now.EditMoves().Claim(to, foci.Birth{byte(w.now.Epoch), byte(w.now.Epoch >> 8), 1}, false))
 	case n == 2:
-		w.take("drop")(w.now.DropNodes())
+		w.take("drop")(w.now.EditMembers().DropNodes())
 	case n == 3:
 		w.bucket()
 	case n < 8:
-		w.take("change")(w.now.Change(w.change(), w.random))
+		w.take("change")(w.now.EditMembers().Change(w.change(), w.random))
 	case n < 14:
-		w.take("switch")(w.now.SwitchMove(to))
+		w.take("switch")(w.now.EditMoves().SwitchMove(to))
 	default:
-		w.take("finish")(w.now.FinishMove(to, w.now.Backend(to).Birth))
+		w.take("finish")(w.now.EditMoves().FinishMove(to, w.now.Backend(to).Birth))
 	}
 }
 
@@ -84,11 +84,11 @@ func (w *walk) bucket() {
 	name := []string{"one", "two", "three"}[w.r.IntN(3)]
 	switch b, known := w.now.Buckets[name]; {
 	case b.Creating != nil:
-		w.take("decide on bucket")(w.now.DecideBucket(name, w.r.IntN(3) > 0))
+		w.take("decide on bucket")(w.now.EditBuckets().DecideBucket(name, w.r.IntN(3) > 0))
 	case known && !b.Removed:
-		w.take("remove bucket")(w.now.RemoveBucket(name))
+		w.take("remove bucket")(w.now.EditBuckets().RemoveBucket(name))
 	default:
-		w.take("create bucket")(w.now.CreateBucket(name, []foci.Group{1 + foci.Group(w.r.IntN(3))}, nil))
+		w.take("create bucket")(w.now.EditBuckets().CreateBucket(name, []foci.Group{1 + foci.Group(w.r.IntN(3))}, nil))
 	}
 }
 
@@ -237,9 +237,9 @@ func (w *walk) settle() {
 		progress := false
 		for _, m := range slices.Clone(w.now.Moves) {
 			if m.Switched == 0 {
-				progress = w.take("switch")(w.now.SwitchMove(m.To)) || progress
+				progress = w.take("switch")(w.now.EditMoves().SwitchMove(m.To)) || progress
 			} else {
-				progress = w.take("finish")(w.now.FinishMove(m.To, w.now.Backend(m.To).Birth)) || progress
+				progress = w.take("finish")(w.now.EditMoves().FinishMove(m.To, w.now.Backend(m.To).Birth)) || progress
 			}
 		}
 		if !progress {

@@ -27,11 +27,11 @@ func TestOwnersThatMergeAreAskedLast(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err = l.Change(&layout.Change{AddBackends: []layout.Backend{{ID: added, Node: l.Nodes[1].ID, Group: 1}}}, rand.Reader)
+	l, err = l.EditMembers().Change(&layout.Change{AddBackends: []layout.Backend{{ID: added, Node: l.Nodes[1].ID, Group: 1}}}, rand.Reader)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if l, err = l.SwitchMove(added); err != nil {
+	if l, err = l.EditMoves().SwitchMove(added); err != nil {
 		t.Fatal(err)
 	}
 	s, err := layout.NewSnapshot(l)

@@ -28,14 +28,14 @@ type Keeper struct {
 // either a layout.Change or one of Cancel, GiveUp, Refill, LostNodes, Bucket and Recover.
 type ChangeRequest struct {
 	layout.Change
-	Cancel foci.BackendID `json:"cancel,omitzero"`  // cancels the move to this backend; see [layout.Layout.CancelMove]
-	GiveUp foci.BackendID `json:"give_up,omitzero"` // stops waiting for this backend; see [layout.Layout.GiveUp]
+	Cancel foci.BackendID `json:"cancel,omitzero"`  // cancels the move to this backend; see [layout.MoveEditor.CancelMove]
+	GiveUp foci.BackendID `json:"give_up,omitzero"` // stops waiting for this backend; see [layout.MoveEditor.GiveUp]
 	// Refill names a backend of the receiving node whose current directory replaces
-	// a lost one. See [layout.Layout.Claim].
+	// a lost one. See [layout.MoveEditor.Claim].
 	Refill     foci.BackendID `json:"refill,omitzero"`
 	AcceptLoss bool           `json:"accept_loss,omitempty"` // accept losing data that no other group holds
 
-	// LostNodes lists nodes that will never return; see [layout.Layout.RemoveLostNodes]. An older node
+	// LostNodes lists nodes that will never return; see [layout.MemberEditor.RemoveLostNodes]. An older node
 	// refuses this request as empty.
 	LostNodes []foci.NodeID `json:"lost_nodes,omitempty"`
 
@@ -108,7 +108,7 @@ type BucketRequest struct {
 	AcceptLower bool   `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
 }
 
-// Recover asks a node to start a new lineage from its current layout. See [layout.Layout.Recover].
+// Recover asks a node to start a new lineage from its current layout. See [layout.KeeperEditor.Recover].
 type Recover struct {
 	Chosen bool `json:"chosen,omitempty"` // use this node's layout even if other nodes know a different one
 }

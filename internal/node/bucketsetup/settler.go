@@ -132,7 +132,7 @@ func (s *Settler) settle(ctx context.Context, name string) {
 		if b := now.Buckets[name]; b.Creating == nil || b.Creating.Epoch != c.Epoch {
 			return nil, errSettled
 		}
-		return now.DecideBucket(name, !found)
+		return now.EditBuckets().DecideBucket(name, !found)
 	})
 	switch {
 	case err == nil && found:

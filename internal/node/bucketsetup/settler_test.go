@@ -65,7 +65,7 @@ func TestCreationWaitsForTheSweepOfNewGroups(t *testing.T) {
 				return nil, err
 			}
 			l.DefaultGroups, l.Regrouped = []foci.Group{1, 2, 3}, tc.regrouped
-			return l.CreateBucket("books", []foci.Group{2, 3, 4}, nil)
+			return l.EditBuckets().CreateBucket("books", []foci.Group{2, 3, 4}, nil)
 		})
 		if err != nil {
 			t.Fatal(err)

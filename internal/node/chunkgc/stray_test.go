@@ -28,7 +28,7 @@ func TestOnlyStraysAreEmptied(t *testing.T) {
 		"changing bucket":              {func(l *layout.Layout, _ *foci.UploadID) { l.Regroup = &layout.Regroup{Bucket: "books"} }, 0},
 		"sweep is due":                 {func(l *layout.Layout, _ *foci.UploadID) { l.Regrouped = 4 }, 0},
 	} {
-		l := &layout.Layout{Epoch: 4, Regrouped: 3, Buckets: map[string]layout.Bucket{"books": {Groups: []foci.Group{2}, Since: 2}}}
+		l := &layout.Layout{Timeline: layout.Timeline{Epoch: 4}, Catalog: layout.Catalog{Regrouped: 3, Buckets: map[string]layout.Bucket{"books": {Groups: []foci.Group{2}, Since: 2}}}}
 		place := record.ChunkMeta{Upload: foci.UploadID{1}}
 		tt.change(l, &place.Upload)
 		c := New(Config{Host: &sweepHost{layout: &layout.Snapshot{Layout: l}}, Log: slog.New(slog.DiscardHandler)})

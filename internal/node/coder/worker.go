@@ -218,7 +218,7 @@ func (w *worker) reportExpansions(ctx context.Context, stamp string) bool {
 		if b.Erasure == nil || !l.MustExpand(name, l.Backend(id)) || stampOf(l, id) != stamp || !w.queue.isExpanded(name, stamp) {
 			continue
 		}
-		next, err := l.FinishExpansion(name, id)
+		next, err := l.EditErasure().FinishExpansion(name, id)
 		if err == nil {
 			ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 			err = w.c.host.Propose(ctx, next)

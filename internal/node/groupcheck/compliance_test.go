@@ -19,20 +19,20 @@ func TestBackendsCannotGatherOnOneDisk(t *testing.T) {
 	c.lock()
 	c.set("1", onDisk(1))
 	id := foci.BackendID{1}
-	next, err := c.l.Change(&layout.Change{AddBackends: []layout.Backend{{ID: id, Node: c.l.Nodes[0].ID, Group: 2}}}, c.random)
+	next, err := c.l.EditMembers().Change(&layout.Change{AddBackends: []layout.Backend{{ID: id, Node: c.l.Nodes[0].ID, Group: 2}}}, c.random)
 	c.want(err, "")
 	c.newDisks = map[foci.BackendID]uint64{id: 1}
 	c.want(groupcheck.CheckBackends(t.Context(), c, c.l, next), "fewer")
 
 	c.newDisks = nil // The disk is unknown until the backend is open.
 	c.adopt(next, groupcheck.CheckBackends(t.Context(), c, c.l, next))
-	next, err = c.l.SwitchMove(id)
+	next, err = c.l.EditMoves().SwitchMove(id)
 	c.want(err, "")
 	c.survey[id] = onDisk(2)
 	c.want(groupcheck.CheckStep(t.Context(), c, c.l, next), "")
 	c.survey[id] = onDisk(1)
 	c.want(groupcheck.CheckStep(t.Context(), c, c.l, next), "foci backend cancel")
-	next, err = c.l.CancelMove(id)
+	next, err = c.l.EditMoves().CancelMove(id)
 	c.want(err, "")
 	c.want(groupcheck.CheckBackends(t.Context(), c, c.l, next), "")
 }

@@ -37,13 +37,13 @@ func requested(l *layout.Snapshot, q *status.GroupsRequest) (layout.Placement, e
 func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, absent []foci.Group) (*layout.Layout, error) {
 	switch s := l.SchemeOf(q.Bucket); {
 	case want.IsCoded():
-		return l.StartCoding(q.Bucket, want.Code, want.Groups, absent)
+		return l.EditErasure().StartCoding(q.Bucket, want.Code, want.Groups, absent)
 	case q.Erasure == "" || s == nil:
-		return l.ChangeGroups(q.Bucket, want.Groups, absent)
+		return l.EditGroups().ChangeGroups(q.Bucket, want.Groups, absent)
 	case l.MayLeave(q.Bucket) && slices.Equal(s.Keep, want.Groups):
-		return l.BeginLeaving(q.Bucket, absent)
+		return l.EditErasure().BeginLeaving(q.Bucket, absent)
 	}
-	return l.StopCoding(q.Bucket, want.Groups, absent)
+	return l.EditErasure().StopCoding(q.Bucket, want.Groups, absent)
 }
 
 // originOf returns the placement from which the running change of groups started.

@@ -19,8 +19,8 @@ func CheckBackends(ctx context.Context, c Cluster, l *layout.Snapshot, next *lay
 	begins := slices.ContainsFunc(next.Moves, func(m layout.Move) bool { return m.Began == next.Epoch && m.Switched == 0 })
 	err := checkLockedSets(ctx, c, l, keepApart, func(p layout.Placement) (_ string, err error) {
 		measure := func(h layout.Health) effect {
-			planned, errPlanned := l.ToleranceAfterMoves(p.Groups, p.Code, h)
-			after, errAfter := next.ToleranceAfterMoves(p.Groups, p.Code, h)
+			planned, errPlanned := l.Forecast().ToleranceAfterMoves(p.Groups, p.Code, h)
+			after, errAfter := next.Forecast().ToleranceAfterMoves(p.Groups, p.Code, h)
 			err = cmp.Or(err, errPlanned, errAfter)
 			return effect{planned.Min(toleranceOf(l, p, h)), after}
 		}

@@ -86,7 +86,7 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	case harm != "" && p.Erasure != "":
 		fix = "choose a code and groups that survive as many failures, such as more parity shards or more groups"
 	case harm == "" && next.RegroupOf(p.Bucket) != nil:
-		harm, fix = harmOnTheWay(l, actual.before, health, next.RemainingSets()...), "replace one group at a time"
+		harm, fix = harmOnTheWay(l, actual.before, health, next.Forecast().RemainingSets()...), "replace one group at a time"
 	}
 	if harm != "" {
 		return refuseUnderCompliance(ctx, c, l, lockedBuckets(l, p.Bucket), harm, fix)
@@ -146,7 +146,7 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 		}
 	}
 	if q.Cancel {
-		return l.CancelRegroup(p.Absent)
+		return l.EditGroups().CancelRegroup(p.Absent)
 	}
 	next, err := convert(l, q, want, p.Absent)
 	var blocked *foci.Error

@@ -125,7 +125,7 @@ func (c *cluster) advance(until string) error {
 		if i < 0 {
 			return foci.Errorf(foci.Busy, "the change is waiting")
 		}
-		next, err := c.l.FinishRegroupWork(c.l.Backends[i].ID)
+		next, err := c.l.EditGroups().FinishRegroupWork(c.l.Backends[i].ID)
 		c.want(err, "")
 		if err := groupcheck.CheckStep(c.t.Context(), c, c.l, next); err != nil {
 			return err
@@ -179,7 +179,7 @@ func TestBadInput(t *testing.T) {
 	c.change("123", "still running")
 	c.request(status.GroupsRequest{Bucket: "vault", Target: groups("12")}, "still running")
 	c.want(c.advance(""), "")
-	c.adopt(c.l.Change(&layout.Change{AddBackends: []layout.Backend{{Node: c.l.Nodes[0].ID, Group: 1}}}, c.random))
+	c.adopt(c.l.EditMembers().Change(&layout.Change{AddBackends: []layout.Backend{{Node: c.l.Nodes[0].ID, Group: 1}}}, c.random))
 	c.change("12", "still moving")
 }
 
@@ -284,7 +284,7 @@ func TestBackendsCannotGatherOnOneNode(t *testing.T) {
 	move := func(backend, node int, refusal string) *layout.Layout {
 		t.Helper()
 		b := c.l.Backends[backend]
-		next, err := c.l.Change(&layout.Change{Remove: []foci.BackendID{b.ID}, AddBackends: []layout.Backend{{Node: c.l.Nodes[node].ID, Group: b.Group}}}, c.random)
+		next, err := c.l.EditMembers().Change(&layout.Change{Remove: []foci.BackendID{b.ID}, AddBackends: []layout.Backend{{Node: c.l.Nodes[node].ID, Group: b.Group}}}, c.random)
 		c.want(err, "")
 		c.want(groupcheck.CheckBackends(t.Context(), c, c.l, next), refusal)
 		return next

@@ -50,7 +50,7 @@ func TestGhostsWithoutTheFormerOwner(t *testing.T) {
 func TestGhostsBesideUnusedGroup(t *testing.T) {
 	l := switched(t).Clone()
 	l.DefaultGroups = []foci.Group{1, 3}
-	l, err := l.GiveUp(l.Backends[0].ID)
+	l, err := l.EditMoves().GiveUp(l.Backends[0].ID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -82,10 +82,10 @@ func switched(t *testing.T) *layout.Snapshot {
 	}
 	l, err := layout.Init(p, rand.Reader)
 	if err == nil {
-		l, err = l.Change(&layout.Change{AddBackends: []layout.Backend{{Node: l.Nodes[1].ID, Group: 1}}, Remove: []foci.BackendID{l.Backends[0].ID}}, rand.Reader)
+		l, err = l.EditMembers().Change(&layout.Change{AddBackends: []layout.Backend{{Node: l.Nodes[1].ID, Group: 1}}, Remove: []foci.BackendID{l.Backends[0].ID}}, rand.Reader)
 	}
 	if err == nil {
-		l, err = l.SwitchMove(l.Moves[0].To)
+		l, err = l.EditMoves().SwitchMove(l.Moves[0].To)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -44,7 +44,7 @@ func (t *moveTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int
 
 func (t *moveTask) complete(ctx context.Context, l *layout.Snapshot) (*layout.Layout, error) {
 	if !t.cfg.Switched {
-		return l.SwitchMove(t.move.To)
+		return l.EditMoves().SwitchMove(t.move.To)
 	}
 	if err := t.f.deleteGhosts(ctx, t.w, l, t.move); err != nil {
 		return nil, err
@@ -52,7 +52,7 @@ func (t *moveTask) complete(ctx context.Context, l *layout.Snapshot) (*layout.La
 	if err := t.w.to.Promises().TakeOver(&t.promises.TransferTracker); err != nil {
 		return nil, err
 	}
-	return l.FinishMove(t.move.To, t.w.to.Directory().Birth())
+	return l.EditMoves().FinishMove(t.move.To, t.w.to.Directory().Birth())
 }
 
 func configOf(l *layout.Snapshot, m *layout.Move) rangetransfer.Config {

@@ -27,7 +27,7 @@ type regroupTask struct {
 // regroup does a backend's work in the current stage of the layout's change of groups.
 func (f *Filler) regroup(ctx context.Context, w *filling, l *layout.Snapshot, b *layout.Backend) {
 	if dir := w.to.Directory(); dir.IsNew() && l.NeedsGeneration(b) {
-		f.propose(ctx, w, l, func() (*layout.Layout, error) { return l.RecordGeneration(b.ID, dir.Birth()) })
+		f.propose(ctx, w, l, func() (*layout.Layout, error) { return l.EditGroups().RecordGeneration(b.ID, dir.Birth()) })
 		return
 	}
 	r := l.Regroup
@@ -87,7 +87,7 @@ func (t *regroupTask) complete(_ context.Context, l *layout.Snapshot) (*layout.L
 			return nil, err
 		}
 	}
-	return l.FinishRegroupWork(t.w.to.ID())
+	return l.EditGroups().FinishRegroupWork(t.w.to.ID())
 }
 
 // inherit adopts a source's promises, and marks local content as in doubt if a promise may have ruled it out.

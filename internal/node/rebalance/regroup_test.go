@@ -37,7 +37,7 @@ func newRegroupRig(t *testing.T, from, target []foci.Group) *regroupRig {
 		r.backends[g] = b
 		l.Backends = append(l.Backends, layout.Backend{ID: b.ID(), Node: l.Nodes[0].ID, Group: g, Weight: 1, Points: []layout.Point{0}})
 	}
-	next, err := l.ChangeGroups("", target, nil)
+	next, err := l.EditGroups().ChangeGroups("", target, nil)
 	if err == nil {
 		r.layout, err = layout.NewSnapshot(next)
 	}

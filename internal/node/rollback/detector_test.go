@@ -187,15 +187,15 @@ func TestGrowingBackendIsJudged(t *testing.T) {
 		}
 	}
 	want(cfg.Host.Layout(), old, false)
-	want(snapshot(l.Change(&layout.Change{AddBackends: []layout.Backend{{ID: added, Node: l.Nodes[1].ID, Group: 1}}}, rand.Reader)), added, true)
-	want(snapshot(l.SwitchMove(added)), added, true)
-	want(snapshot(l.FinishMove(added, foci.Birth{1})), added, false)
-	grows := snapshot(l.Change(&layout.Change{Weights: map[foci.BackendID]uint32{old: 2 * l.Backends[0].Weight}}, rand.Reader))
+	want(snapshot(l.EditMembers().Change(&layout.Change{AddBackends: []layout.Backend{{ID: added, Node: l.Nodes[1].ID, Group: 1}}}, rand.Reader)), added, true)
+	want(snapshot(l.EditMoves().SwitchMove(added)), added, true)
+	want(snapshot(l.EditMoves().FinishMove(added, foci.Birth{1})), added, false)
+	grows := snapshot(l.EditMembers().Change(&layout.Change{Weights: map[foci.BackendID]uint32{old: 2 * l.Backends[0].Weight}}, rand.Reader))
 	if grows.MoveTo(old) == nil {
 		t.Fatal("it does not grow")
 	}
 	want(grows, old, false)
-	want(snapshot(l.SwitchMove(old)), old, false)
+	want(snapshot(l.EditMoves().SwitchMove(old)), old, false)
 }
 
 // TestAddedBackendIsJudged: a node opens a backend while it runs. What others answered

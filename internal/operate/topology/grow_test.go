@@ -21,7 +21,7 @@ func TestGrowth(t *testing.T) {
 		{groups{2, 3, 4}, groups{2, 3, 4}, "2 3 4, 2 false, []"},
 		{groups{1, 2, 3, 4, 5}, groups{1, 2, 3, 4, 5}, "4 5 1, 1 false, []"},
 	} {
-		l := &layout.Layout{DefaultGroups: c.defaults}
+		l := &layout.Layout{Catalog: layout.Catalog{DefaultGroups: c.defaults}}
 		for _, g := range c.backends {
 			l.Backends = append(l.Backends, layout.Backend{Group: g, Weight: layout.DefaultWeight})
 		}

@@ -82,7 +82,7 @@ func (n *node) claim() {
 }
 
 // registerDirectory is the layout change that registers a node's new directory and starts refilling
-// it, like Layout.Claim in production. At the same time, a backend in another group may have become
+// it, like MoveEditor.Claim in production. At the same time, a backend in another group may have become
 // an owner and still be merging the range. Both backends are then out of quorum, and each must
 // finish its transfer before it serves as a source for the other.
 func (n *node) registerDirectory(next *layout, e foci.Epoch) bool {

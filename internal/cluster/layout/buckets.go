@@ -1,0 +1,165 @@
+package layout
+
+import (
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Buckets is the part of a [Catalog] that holds the settings of each listed bucket, by name.
+type Buckets map[string]Bucket
+
+func (bs Buckets) clone() Buckets {
+	c := maps.Clone(bs)
+	for name, b := range c {
+		c[name] = b.clone()
+	}
+	return c
+}
+
+func (bs Buckets) editBuckets(edit func(*Bucket)) {
+	for name, b := range bs {
+		edit(&b)
+		bs[name] = b
+	}
+}
+
+// CreatingBuckets lists the buckets that are being created.
+func (bs Buckets) CreatingBuckets() (names []string) {
+	for name, b := range bs {
+		if b.Creating != nil {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// CodedBuckets lists the buckets that have erasure coding in any state, including removed buckets.
+func (bs Buckets) CodedBuckets() []string {
+	all := slices.DeleteFunc(slices.Collect(maps.Keys(bs)), func(name string) bool { return bs[name].Erasure == nil })
+	slices.Sort(all)
+	return all
+}
+
+// HasErasure reports whether any bucket has erasure coding.
+func (bs Buckets) HasErasure() bool {
+	for _, b := range bs {
+		if b.Erasure != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// HasFileSystems reports whether a bucket holds a file system, or is being created for one.
+func (bs Buckets) HasFileSystems() bool {
+	for _, b := range bs {
+		if b.FileSystem || b.Creating != nil && b.Creating.FileSystem {
+			return true
+		}
+	}
+	return false
+}
+
+// SchemeOf returns the erasure coding of a bucket, or nil if the bucket is replicated.
+func (bs Buckets) SchemeOf(bucket string) *erasure.Scheme {
+	if e := bs[bucket].Erasure; e != nil {
+		return &e.Scheme
+	}
+	return nil
+}
+
+// VersioningOf returns the versioning state of a bucket.
+func (bs Buckets) VersioningOf(bucket string) record.Versioning { return bs[bucket].Versioning }
+
+// EncryptionOf returns the name of the master key that encrypts all new records of a bucket, or "" if the
+// bucket has no default encryption.
+func (bs Buckets) EncryptionOf(bucket string) string { return bs[bucket].Encryption }
+
+// FormerRetentions returns the earlier retentions of a bucket. The caller must not modify the result.
+func (bs Buckets) FormerRetentions(bucket string) []compaction.Former {
+	if p := bs[bucket].PastRetention; p != nil {
+		return p.Former
+	}
+	return nil
+}
+
+// fileSystemRetention is the retention of a file system's bucket. A file system rewrites its metadata
+// all the time, and delays the removal of content itself, so history would only use up space.
+var fileSystemRetention = compaction.Retention{}
+
+func (bs Buckets) retentions() (all map[string]compaction.Retention) {
+	for name, b := range bs {
+		r := fileSystemRetention
+		if b.Retention != nil {
+			r = compaction.Retention{Versions: b.Retention.Versions, Age: b.Retention.Age}
+		} else if !b.FileSystem {
+			continue
+		}
+		if all == nil {
+			all = make(map[string]compaction.Retention)
+		}
+		all[name] = r
+	}
+	return all
+}
+
+// CheckRemoval validates a request to remove a bucket. The request must state correctly whether the bucket
+// holds a file system. Any request may cancel a creation.
+func (bs Buckets) CheckRemoval(name string, fileSystem bool) error {
+	switch b, known := bs[name]; {
+	case b.FileSystem == fileSystem || b.Creating != nil:
+		return nil
+	case b.FileSystem:
+		return wire.FileSystemError(name)
+	case !known || b.Removed:
+		return refuse(foci.NotFound, "file system "+foci.Clip(name), "there is no such file system", "foci fs ls lists the file systems")
+	}
+	return refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket does not hold a file system", "remove it with foci bucket rm")
+}
+
+// placedLike returns the bucket whose groups a bucket uses. Reference records are stored on the groups
+// of the chunks that they describe, and lock records on the groups of their versions.
+func (bs Buckets) placedLike(bucket string) string {
+	if rights.IsLocks(bucket) {
+		bucket = rights.ReferencesBeside(bucket)
+	}
+	if !rights.IsReferences(bucket) {
+		return bucket
+	}
+	if name, ok := rights.ReferencedBucket(bucket); ok {
+		return name
+	}
+	for name := range bs {
+		if rights.ReferencesOf(name) == bucket {
+			return name
+		}
+	}
+	return bucket
+}
+
+// uploadMark is the number of bytes of an upload ID that MarkUpload sets.
+const uploadMark = 4
+
+// MarkUpload stamps a new upload ID with the bucket's Since epoch. The upload's
+// chunks are stored in the bucket's current groups, so an object must not refer to those chunks
+// after the bucket has been recreated.
+func (bs Buckets) MarkUpload(bucket string, u *foci.UploadID) {
+	if since := bs[bucket].Since; since != 0 {
+		binary.BigEndian.PutUint32(u[:uploadMark], uint32(since))
+	}
+}
+
+// HasUpload reports whether the upload's chunks are stored in the bucket's current groups.
+func (bs Buckets) HasUpload(bucket string, u foci.UploadID) bool {
+	since := bs[bucket].Since
+	return since == 0 || binary.BigEndian.Uint32(u[:uploadMark]) == uint32(since)
+}

@@ -1,0 +1,116 @@
+package layout
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// CodeOf returns the code that may be needed to decode a bucket's large records. The result is zero if enough groups hold
+// full copies, as in a replicated bucket.
+func (cat *Catalog) CodeOf(bucket string) record.Code {
+	if s := cat.SchemeOf(bucket); s != nil && s.State != erasure.Growing && s.State != erasure.Leaving && sameGroups(s.Groups, cat.GroupsOf(bucket)) {
+		return s.Code
+	}
+	return record.Code{}
+}
+
+// TargetOf returns the placement that a bucket will have after its running conversion or change of groups. An empty
+// name stands for the default groups.
+func (cat *Catalog) TargetOf(bucket string) Placement {
+	p, s := Placement{Groups: cat.GroupsOf(bucket)}, cat.SchemeOf(bucket)
+	if r := cat.RegroupOf(bucket); r != nil {
+		p.Groups = r.Target
+	}
+	switch {
+	case s == nil:
+	case s.State == erasure.Expanding:
+		p.Groups = s.Keep
+	case s.State != erasure.Leaving && sameGroups(p.Groups, s.Groups):
+		p.Code = s.Code
+	}
+	return p
+}
+
+// IsChanging reports whether a bucket has yet to reach the placement that [Catalog.TargetOf] returns.
+func (cat *Catalog) IsChanging(bucket string) bool {
+	s := cat.SchemeOf(bucket)
+	return cat.RegroupOf(bucket) != nil || s != nil && !s.IsCoding()
+}
+
+// contentHolders returns the groups on which the content of a bucket's large records depends, and how many of them a read needs.
+func (cat *Catalog) contentHolders(bucket string) (groups []foci.Group, needed int) {
+	current, scheme := cat.GroupsOf(bucket), cat.SchemeOf(bucket)
+	within := func(part, all []foci.Group) bool {
+		return !slices.ContainsFunc(part, func(g foci.Group) bool { return !slices.Contains(all, g) })
+	}
+	switch {
+	case scheme == nil:
+	case scheme.IsCoding(), scheme.State == erasure.Expanding && within(scheme.Groups, current):
+		return scheme.Groups, int(scheme.Code.Data)
+	case within(scheme.Keep, current) && within(scheme.Keep, scheme.Groups): // The other groups may have only shards.
+		return scheme.Keep, 1
+	}
+	return current, 1
+}
+
+// NewBucket describes a bucket to create.
+type NewBucket struct {
+	Name      string
+	Groups    []foci.Group
+	Retention *Retention
+	// Erasure is the bucket's code. The zero code means replication, and nil means the default; see [Catalog.PlacementFor].
+	Erasure    *record.Code
+	FileSystem bool
+}
+
+// PlacementFor fills in the groups and the code of a new bucket. Both default to those of a removed bucket with the
+// same name if that bucket has a code, and otherwise to [Catalog.DefaultErasure]. The default does not apply if the
+// request names other groups or another number of shards. Empty groups in the result stand for the bucket's current groups.
+func (cat *Catalog) PlacementFor(n *NewBucket) Placement {
+	preset := cat.DefaultErasure
+	if s := cat.SchemeOf(n.Name); s.IsCoding() {
+		preset = &Placement{s.Code, s.Groups}
+	}
+	p := Placement{Groups: n.Groups}
+	switch {
+	case n.Erasure != nil:
+		p.Code = *n.Erasure
+	case preset != nil && (len(n.Groups) == 0 || sameGroups(n.Groups, preset.Groups)):
+		p.Code = preset.Code
+	}
+	switch {
+	case len(p.Groups) > 0 || !p.IsCoded():
+	case preset != nil && len(preset.Groups) == p.Code.Shards():
+		p.Groups = preset.Groups
+	default:
+		p.Groups = cat.configuredGroups(n.Name)
+	}
+	return p
+}
+
+// refuseRecoding returns the error for a change of the code or the groups of a bucket that has shards.
+func (cat *Catalog) refuseRecoding(bucket string) error {
+	s := cat.SchemeOf(bucket)
+	fix := "first restore full copies with " + ErasureCommand(bucket, "off", "GROUPS") + "; to replace a node or disk, keep its group and use foci node add or foci backend add"
+	if !s.IsCoding() {
+		fix = "wait for the running conversion with foci layout groups --wait"
+	}
+	subject := "the bucket"
+	if cat.Buckets[bucket].Removed {
+		subject = "the removed bucket"
+	}
+	return refuse(foci.Invalid, RegroupSubject(bucket), subject+" stores shards of erasure code "+s.Code.String()+", so it cannot get another code or other groups", fix)
+}
+
+// refuseMovingShards fails if a change of the subject's groups would move a bucket that has erasure coding.
+func (cat *Catalog) refuseMovingShards(subject string) error {
+	for _, name := range cat.CodedBuckets() {
+		if cat.MovesWith(name, subject) {
+			return cat.refuseRecoding(name)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,95 @@
+package layout
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/regroup"
+)
+
+// Regroup is a running change of groups. A layout has at most one. Until the change ends, the fields
+// [Catalog.DefaultGroups] and [Bucket.Groups] keep their values, and only [Catalog.GroupsOf] is current.
+type Regroup struct {
+	// Bucket names the bucket that moves. If it is empty, all buckets on the default groups move.
+	Bucket string `json:"bucket,omitempty"`
+	regroup.Change
+	// Since is the epoch at which the current stage began.
+	Since foci.Epoch `json:"since"`
+	// Done lists the backends that have done the work of the current stage.
+	Done []foci.BackendID `json:"done,omitempty"`
+}
+
+// RegroupOf returns the running change of a bucket's groups, or nil.
+func (cat *Catalog) RegroupOf(bucket string) *Regroup {
+	if r := cat.Regroup; r != nil && cat.MovesWith(bucket, r.Bucket) {
+		return r
+	}
+	return nil
+}
+
+// MovesWith reports whether a bucket moves when the subject's groups change. The subject is the name of a bucket,
+// or empty for the default groups.
+func (cat *Catalog) MovesWith(bucket, subject string) bool {
+	if subject == "" {
+		return sameGroups(cat.configuredGroups(bucket), cat.DefaultGroups)
+	}
+	return cat.placedLike(bucket) == subject
+}
+
+// Unsettled returns [regroup.Change.Unsettled] for a bucket, or 0 if its groups are not changing.
+func (cat *Catalog) Unsettled(bucket string) foci.Group {
+	if r := cat.RegroupOf(bucket); r != nil {
+		return r.Unsettled()
+	}
+	return 0
+}
+
+// InStep reports whether a group has joined or left a bucket's groups, and that step is not complete yet.
+func (cat *Catalog) InStep(bucket string) bool {
+	r := cat.RegroupOf(bucket)
+	return r != nil && len(r.Previous) > 0
+}
+
+// isStepping returns [quorum.Plan.Stepping] for a bucket.
+func (cat *Catalog) isStepping(bucket string) bool {
+	r := cat.RegroupOf(bucket)
+	return r != nil && (r.Stage != regroup.Copy || !sameGroups(r.Groups, r.From))
+}
+
+// HasRegroupWork reports whether a backend still has to do the work of the current stage.
+func (cat *Catalog) HasRegroupWork(b *Backend) bool {
+	r := cat.Regroup
+	return r != nil && b != nil && slices.Contains(r.Workers(), b.Group) && !slices.Contains(r.Done, b.ID)
+}
+
+// dropRegroup removes the running change from the layout, and gives its buckets the given groups.
+func (cat *Catalog) dropRegroup(groups []foci.Group) {
+	for name, b := range cat.Buckets {
+		if cat.RegroupOf(name) == nil {
+			continue
+		}
+		if b.Creating != nil && sameGroups(b.Creating.Groups, b.Groups) {
+			b.Creating.Groups = slices.Clone(groups)
+		}
+		b.Groups = slices.Clone(groups)
+		cat.Buckets[name] = b
+	}
+	if cat.Regroup.Bucket == "" {
+		cat.DefaultGroups = slices.Clone(groups)
+	}
+	cat.Regroup = nil
+}
+
+// refusal returns the error for a request that conflicts with the running change.
+func (r *Regroup) refusal(where string) error {
+	return refuse(foci.Invalid, where, "the change of "+RegroupSubject(r.Bucket)+" to groups "+GroupList(r.Target)+" is still running",
+		"wait for it with foci layout groups --wait, or cancel it with foci layout groups --cancel")
+}
+
+// RegroupSubject describes, for messages, what a change of groups applies to.
+func RegroupSubject(bucket string) string {
+	if bucket == "" {
+		return "the default groups"
+	}
+	return "bucket " + foci.Clip(bucket)
+}

@@ -1,0 +1,141 @@
+package layout
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
+// list is added, on the groups that it already uses. SetBucket also raises the level to c.Level, so the
+// caller must have checked that all nodes support that level. A zero change only raises the level.
+//
+// If a setting other than the quota changes, every request with an older epoch becomes stale.
+func (ed BucketEditor) SetBucket(c *BucketChange) (*Layout, error) {
+	if *c == (BucketChange{}) {
+		return ed.base.EditLevel().Raise(c.Level())
+	}
+	next := newDraft(ed.base)
+	old, known := next.Buckets[c.Name]
+	where := "bucket " + foci.Clip(c.Name)
+	switch {
+	case rights.IsReserved(c.Name):
+		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another bucket")
+	case old.Creating != nil:
+		return nil, refuse(foci.Invalid, where, "the bucket is still being created", "try again when foci bucket stat shows the bucket as ready")
+	case old.FileSystem && c.Versioning != record.VersioningOff:
+		return nil, ErrFileSystemVersioning(c.Name)
+	case (!known || old.Removed) && c.Migrating != nil && !*c.Migrating:
+		return nil, refuse(foci.NotFound, where, "the bucket was removed during its migration", "")
+	case !known && len(next.Buckets) >= MaxBuckets-1, !known && len(next.Buckets) >= MaxBuckets-2 && ed.base.HasFileSystems(): // Reduced needs one entry for each mark
+		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(len(next.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
+	case !known:
+		old.Groups = append(old.Groups, next.DefaultGroups...)
+	}
+	b := c.apply(old)
+	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption ||
+		b.FileSystemFormat != old.FileSystemFormat {
+		next.switchWholeRing()
+	}
+	next.raise(c.Level())
+	next.setBucket(c.Name, b)
+	return next.validated()
+}
+
+// CloseBucket returns a layout in which a bucket with object lock refuses new versions, or accepts them
+// again if the closing argument is false. Every request with an older epoch becomes stale.
+func (ed BucketEditor) CloseBucket(name string, closing bool) (*Layout, error) {
+	return ed.editObjectLock(name, func(b *record.BucketLock) { b.Closing = closing })
+}
+
+// ConfirmObjectLock returns a layout in which the versions of a bucket can be locked. The caller must have
+// checked that every node of the bucket has a layout with the bucket's object lock.
+func (ed BucketEditor) ConfirmObjectLock(name string) (*Layout, error) {
+	return ed.editObjectLock(name, func(b *record.BucketLock) { b.Pending = false })
+}
+
+func (ed BucketEditor) editObjectLock(name string, edit func(*record.BucketLock)) (*Layout, error) {
+	next := newDraft(ed.base)
+	b := next.Buckets[name]
+	if !b.ObjectLock.Enabled {
+		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket with object lock", "foci bucket ls lists the buckets")
+	}
+	edit(&b.ObjectLock)
+	next.Buckets[name] = b
+	next.switchWholeRing()
+	return next.validated()
+}
+
+// A shorter retention takes one layout change, because a replica with an older layout drops only history that has
+// also expired under the new retention. A longer retention takes two:
+//
+//  1. SetRetention installs the new retention and lists the old one as a former retention without an end.
+//     Compaction follows the new retention, but readers still follow the old one.
+//  2. When all of the bucket's nodes have that layout, FinishRetention records the end. Readers then trust
+//     the history that had not expired by that time.
+//
+// The former retentions are in the layout, so that they also hold for records that move to another backend.
+
+// SetRetention returns a layout in which a bucket has retention r. If the bucket has no retention yet,
+// inherited must cover all history that its backends may have dropped under the nodes' own settings.
+func (ed BucketEditor) SetRetention(name string, r Retention, inherited []compaction.Retention) (*Layout, error) {
+	if err := ed.base.CheckRetentionChange(name); err != nil {
+		return nil, err
+	}
+	listed, err := ed.SetBucket(&BucketChange{Name: name})
+	if err != nil {
+		return nil, err
+	}
+	next := draft{listed}
+	b := next.Buckets[name]
+	if b.Retention == nil || !compaction.Retention(*b.Retention).Keeps(compaction.Retention(r)) {
+		past := PastRetention{
+			Former: slices.Clone(ed.base.FormerRetentions(name)), Pending: next.Epoch,
+			Inherited: b.Retention == nil || b.PastRetention != nil && b.PastRetention.Inherited,
+		}
+		replaced := inherited
+		if b.Retention != nil {
+			replaced = []compaction.Retention{compaction.Retention(*b.Retention)}
+		}
+		for _, old := range replaced {
+			if !slices.ContainsFunc(past.Former, func(f compaction.Former) bool { return f.Ended == 0 && old.Keeps(f.Retention) }) {
+				past.Former = append(past.Former, compaction.Former{Retention: old})
+			}
+		}
+		b.PastRetention = &past
+	}
+	b.Retention = &r
+	next.Buckets[name] = b
+	return next.validated()
+}
+
+// FinishRetention ends the former retentions of a bucket. Every node of the bucket must have adopted the
+// pending epoch before its clock showed the given time. The inherited argument is as for
+// [BucketEditor.SetRetention]; it is needed again because a node may have restarted with another setting.
+func (ed BucketEditor) FinishRetention(name string, ended int64, inherited []compaction.Retention) (*Layout, error) {
+	next := newDraft(ed.base)
+	b := next.Buckets[name]
+	if !b.PastRetention.IsPending() {
+		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the retention is not being changed", "")
+	}
+	all := slices.Clone(b.PastRetention.Former)
+	if b.PastRetention.Inherited {
+		for _, r := range inherited {
+			all = append(all, compaction.Former{Retention: r})
+		}
+	}
+	var past PastRetention
+	for _, f := range all {
+		if f.Ended == 0 {
+			f.Ended, f.Versioned = ended, b.Versioning != record.VersioningOff
+		}
+		past.Former = compaction.AddFormer(past.Former, f)
+	}
+	b.PastRetention = &past
+	next.Buckets[name] = b
+	return next.validated()
+}

@@ -1,0 +1,176 @@
+package layout
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// BucketEditor creates and removes buckets, and changes their settings.
+type BucketEditor struct{ base *Layout }
+
+// EditBuckets returns the [BucketEditor] whose edits start from l.
+func (l *Layout) EditBuckets() BucketEditor { return BucketEditor{l} }
+
+// Create is like [BucketEditor.CreateBucket] or [BucketEditor.CreateFileSystem], and also gives the bucket its erasure coding.
+func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
+	p, old := ed.base.PlacementFor(n), ed.base.SchemeOf(n.Name)
+	if n.FileSystem {
+		created, err = ed.CreateFileSystem(n.Name, p.Groups)
+	} else {
+		created, err = ed.CreateBucket(n.Name, p.Groups, n.Retention)
+	}
+	if err != nil || !p.IsCoded() && old == nil {
+		return created, err
+	}
+	next := draft{created}
+	var scheme *erasure.Scheme
+	if p.IsCoded() {
+		if scheme, err = ed.base.newScheme(p); err != nil {
+			return nil, err
+		}
+	}
+	// Only the state Creating verifies that the bucket is empty. In the other cases, existing shards must stay readable.
+	switch b := next.Buckets[n.Name]; {
+	case b.Creating != nil:
+		b.Creating.Erasure = p.Code
+	case old == nil:
+		next.setScheme(n.Name, scheme)
+	case scheme == nil && old.IsCoding():
+		next.setScheme(n.Name, old.Stop(b.Groups))
+	case scheme != nil && (!old.IsCoding() || old.Code != p.Code):
+		return nil, ed.base.refuseRecoding(n.Name)
+	}
+	return next.validated()
+}
+
+// CreateBucket returns a layout in which the creation of a bucket has begun. If
+// groups is empty, the bucket keeps its current groups. If neither groups nor
+// retention change, the bucket is created immediately.
+//
+// Otherwise the bucket enters the Creating state. Every request with an older
+// epoch becomes stale, for any bucket, so that no owner with this layout stores
+// or reads an object of the bucket. [BucketEditor.DecideBucket] ends that state.
+func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retention) (*Layout, error) {
+	next := newDraft(ed.base)
+	existing, known := next.Buckets[name]
+	where := "bucket " + foci.Clip(name)
+	switch {
+	case rights.IsReserved(name):
+		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another name")
+	case existing.Creating != nil:
+		return nil, refuse(foci.Busy, where, "the bucket is already being created", "run foci bucket stat to see what the creation is waiting for, or foci bucket rm to cancel the creation")
+	case known && !existing.Removed:
+		return nil, refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(existing.Groups), "use another name, or first remove the bucket with foci bucket rm")
+	case !known && len(next.Buckets) >= MaxBuckets:
+		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
+	}
+	have := next.configuredGroups(name)
+	if r := ed.base.Regroup; r != nil && (r.Bucket == name || r.Bucket == "" && sameGroups(groups, ed.base.DefaultGroups)) {
+		return nil, r.refusal(where) // The bucket would follow the change and leave the requested groups.
+	}
+	if len(groups) == 0 {
+		groups = have
+	}
+	groups = slices.Sorted(slices.Values(groups))
+	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, PastRetention: existing.PastRetention, Since: existing.Since, Erasure: existing.Erasure}
+	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) {
+		if len(next.CreatingBuckets()) >= MaxCreating {
+			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they have been created")
+		}
+		b.Removed = existing.Removed
+		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r}
+		next.switchWholeRing()
+	}
+	next.setBucket(name, b)
+	return next.validated()
+}
+
+// CreateFileSystem is like [BucketEditor.CreateBucket], and marks the new bucket as a file system. It also
+// raises the level to [feature.ObjectModel]. The caller must have checked that all nodes support that level,
+// and that the bucket has no objects.
+//
+// Every request with an older epoch becomes stale, so that all clients learn of the mark.
+func (ed BucketEditor) CreateFileSystem(name string, groups []foci.Group) (*Layout, error) {
+	created, err := ed.CreateBucket(name, groups, nil)
+	if err != nil {
+		return nil, err
+	}
+	next := draft{created}
+	b := next.Buckets[name]
+	if b.Creating != nil {
+		b.Creating.FileSystem = true
+	} else {
+		b.FileSystem = true
+		next.switchWholeRing()
+	}
+	if len(next.Buckets) > MaxBuckets-2 { // Reduced needs two entries
+		return nil, refuse(foci.TooLarge, "bucket "+name, "the layout has "+strconv.Itoa(len(ed.base.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
+	}
+	next.Buckets[name] = b
+	next.raise(feature.ObjectModel)
+	return next.validated()
+}
+
+// DecideBucket ends the creation of a bucket. If the empty argument is true, enough owners
+// have confirmed that the bucket is empty, and the pending settings take
+// effect. Otherwise the bucket reverts to its earlier state.
+func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
+	next := newDraft(ed.base)
+	b := next.Buckets[name]
+	c := b.Creating
+	switch {
+	case c == nil:
+		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket is not being created", "foci bucket ls lists the buckets")
+	case empty:
+		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch, FileSystem: c.FileSystem}
+		if p := (Placement{c.Erasure, c.Groups}); p.IsCoded() {
+			scheme, err := ed.base.newScheme(p)
+			if err != nil {
+				return nil, err
+			}
+			next.setScheme(name, scheme)
+		} else if b.Erasure != nil {
+			next.switchWholeRing()
+		}
+	case b.Removed:
+		b.Creating = nil
+		next.Buckets[name] = b
+	default:
+		delete(next.Buckets, name)
+	}
+	return next.validated()
+}
+
+// RemoveBucket removes a bucket from the list of created buckets, or cancels
+// its creation. The caller has checked that the bucket is empty. An object
+// written in the meantime is kept, and the bucket then stays listed. The bucket
+// loses its versioning state, its quota, its default encryption and its file system mark. It keeps its
+// erasure coding, because such an object may be stored as shards.
+func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
+	next := newDraft(ed.base)
+	b, known := next.Buckets[name]
+	if b.Versioning != record.VersioningOff || b.FileSystem || b.Encryption != "" {
+		next.switchWholeRing() // clients plan their writes by these settings
+	}
+	b.clearSettings()
+	switch {
+	case b.Creating != nil:
+		return ed.DecideBucket(name, false)
+	case ed.base.Regroup != nil && ed.base.Regroup.Bucket == name:
+		return nil, ed.base.Regroup.refusal("bucket " + foci.Clip(name))
+	case !known || b.Removed:
+		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket", "foci bucket ls lists the buckets")
+	case b.Since == 0 && b.Retention == nil && b.Erasure == nil && sameGroups(b.Groups, ed.base.DefaultGroups):
+		delete(next.Buckets, name) // the bucket has only default settings
+	default:
+		b.Removed = true
+		next.Buckets[name] = b
+	}
+	return next.validated()
+}

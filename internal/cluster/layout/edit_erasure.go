@@ -1,0 +1,184 @@
+package layout
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// ErasureEditor converts buckets to an erasure code and back, and sets the default code.
+type ErasureEditor struct{ base *Layout }
+
+// EditErasure returns the [ErasureEditor] whose edits start from l.
+func (l *Layout) EditErasure() ErasureEditor { return ErasureEditor{l} }
+
+// StartCoding begins to convert a bucket to an erasure code on the target groups. The absent groups are as for
+// [GroupEditor.ChangeGroups]. If the same conversion is already running, StartCoding only replaces its absent groups.
+//
+// A bucket that is expanding its shards can return to the code and groups that it had.
+func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent []foci.Group) (*Layout, error) {
+	if err := ed.checkCodable(bucket); err != nil {
+		return nil, err
+	}
+	from := ed.base.GroupsOf(bucket)
+	scheme, err := erasure.Start(c, from, target)
+	if err != nil {
+		return nil, err
+	}
+	old, r := ed.base.SchemeOf(bucket), ed.base.RegroupOf(bucket)
+	isSame := old != nil && old.Code == c && slices.Equal(old.Groups, scheme.Groups)
+	switch {
+	case isSame && old.State == erasure.Growing && sameGroups(r.Target, target):
+		return newDraft(ed.base).withStage(r.Redirect(target, absent, ed.base.neighbors))
+	case r != nil:
+		return nil, r.refusal(RegroupSubject(bucket))
+	case isSame && old.IsCoding():
+		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "the bucket already has erasure code "+c.String(), "no action is needed")
+	case old != nil && (!isSame || !scheme.IsCoding()):
+		return nil, ed.base.refuseRecoding(bucket)
+	}
+	if !scheme.IsCoding() {
+		if err := ed.base.checkNewGroups(bucket, target, absent); err != nil {
+			return nil, err
+		}
+	}
+	next := newDraft(ed.base)
+	next.setScheme(bucket, scheme)
+	if scheme.IsCoding() {
+		return next.validated()
+	}
+	return next.startRegroup(bucket, target, absent)
+}
+
+// StopCoding begins to turn a bucket's erasure coding off. The groups in keep expand their shards to full copies, and
+// the other groups leave afterwards; see [ErasureEditor.BeginLeaving].
+//
+// If the bucket is still moving to the groups of its code, keep must list the original groups, and StopCoding cancels that move.
+func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*Layout, error) {
+	if err := ed.checkCodable(bucket); err != nil {
+		return nil, err
+	}
+	old, r, where := ed.base.SchemeOf(bucket), ed.base.RegroupOf(bucket), RegroupSubject(bucket)
+	switch {
+	case old == nil:
+		return nil, refuse(foci.Invalid, where, "the bucket has no erasure coding", "no action is needed")
+	case r != nil && sameGroups(keep, r.Target) && !(old.State == erasure.Growing && sameGroups(keep, old.Groups)):
+		return newDraft(ed.base).withStage(r.Redirect(keep, absent, ed.base.neighbors))
+	case r != nil && sameGroups(keep, r.From):
+		return ed.base.EditGroups().CancelRegroup(absent)
+	case r != nil:
+		return nil, r.refusal(where)
+	case len(keep) == 0 || !isSubset(keep, ed.base.GroupsOf(bucket)) || len(slices.Compact(sortedGroups(keep))) != len(keep):
+		return nil, refuse(foci.Invalid, where, "full copies can be restored only on different groups among "+GroupList(ed.base.GroupsOf(bucket))+", which hold the shards",
+			"turn erasure coding off on some of these groups, and change the groups afterwards")
+	}
+	next := newDraft(ed.base)
+	next.setScheme(bucket, old.Stop(keep))
+	return next.validated()
+}
+
+// FinishExpansion records that a backend has expanded its shards of a bucket.
+func (ed ErasureEditor) FinishExpansion(bucket string, id foci.BackendID) (*Layout, error) {
+	b, err := ed.base.backend(id)
+	if err != nil {
+		return nil, err
+	}
+	if !ed.base.MustExpand(bucket, b) {
+		return nil, refuse(foci.Invalid, ed.base.name(id), "the backend has no shards of bucket "+foci.Clip(bucket)+" to expand", "")
+	}
+	next := newDraft(ed.base)
+	entry := next.Buckets[bucket]
+	e := *entry.Erasure
+	e.Done = append(slices.Clone(e.Done), id)
+	entry.Erasure = &e
+	next.setBucket(bucket, entry)
+	return next.validated()
+}
+
+// BeginLeaving begins to move a bucket to the groups that have expanded their shards. Unlike the other changes of state,
+// this change is not automatic, because only a node knows the absent groups and can apply the rules of compliance retention.
+func (ed ErasureEditor) BeginLeaving(bucket string, absent []foci.Group) (*Layout, error) {
+	if !ed.base.MayLeave(bucket) {
+		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "the bucket is not ready to leave any group", "run foci layout groups to see the progress")
+	}
+	scheme := ed.base.nextScheme(bucket)
+	if err := ed.base.checkNewGroups(bucket, scheme.Keep, absent); err != nil {
+		return nil, err
+	}
+	next := newDraft(ed.base)
+	next.setScheme(bucket, scheme)
+	return next.startRegroup(bucket, scheme.Keep, absent)
+}
+
+// SetDefaultErasure returns a layout with another default for new buckets. A placement without a code removes the default.
+// Every request with an older epoch becomes stale, so that all S3 gateways learn of the change.
+func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
+	next := newDraft(ed.base)
+	next.DefaultErasure = nil
+	switch {
+	case p.IsCoded():
+		if len(p.Groups) == 0 {
+			p.Groups = ed.base.DefaultGroups
+		}
+		if _, err := ed.base.newScheme(p); err != nil {
+			return nil, err
+		}
+		next.DefaultErasure = &Placement{p.Code, sortedGroups(p.Groups)}
+	case len(p.Groups) > 0:
+		return nil, refuse(foci.Invalid, "default erasure code", "groups were given without a code", "change the groups of replicated buckets with foci layout groups")
+	}
+	next.switchWholeRing()
+	return next.validated()
+}
+
+// checkCodable returns an error if a bucket's erasure coding cannot change.
+func (ed ErasureEditor) checkCodable(bucket string) error {
+	switch where := RegroupSubject(bucket); {
+	case !ed.base.Allows(feature.Recovery):
+		return errErasureLevel()
+	case rights.IsReserved(bucket):
+		return refuse(foci.Invalid, where, "the cluster's own buckets are always replicated", "name another bucket")
+	case ed.base.Buckets[bucket].Creating != nil:
+		return refuse(foci.Invalid, where, "the bucket is still being created", "try again when foci bucket stat shows the bucket as ready")
+	}
+	return nil
+}
+
+// advanceErasure ends the states that are complete. It runs for every new layout, after [draft.advanceRegroup].
+func (next draft) advanceErasure() {
+	for name, b := range next.Buckets {
+		if b.Erasure == nil {
+			continue
+		}
+		// A backend that gains token ranges or has lost its data must repeat the expansion after its move.
+		e := *b.Erasure
+		e.Done = slices.DeleteFunc(slices.Clone(e.Done), func(id foci.BackendID) bool {
+			_, err := next.backend(id)
+			return err != nil || next.hasMoveTo(id)
+		})
+		if len(e.Done) != len(b.Erasure.Done) {
+			b.Erasure = &e
+			next.Buckets[name] = b
+		}
+		if s := next.nextScheme(name); s != next.SchemeOf(name) && (s == nil || s.State != erasure.Leaving) {
+			next.setScheme(name, s)
+		}
+	}
+}
+
+// setScheme gives a bucket a new state, and makes every request with an older epoch stale.
+func (next draft) setScheme(bucket string, s *erasure.Scheme) {
+	b, known := next.Buckets[bucket]
+	if !known {
+		b.Groups = slices.Clone(next.DefaultGroups)
+	}
+	if b.Erasure = nil; s != nil {
+		b.Erasure = &Erasure{Scheme: *s, Since: next.Epoch}
+	}
+	next.setBucket(bucket, b)
+	next.switchWholeRing()
+}

@@ -1,0 +1,119 @@
+package layout
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/regroup"
+)
+
+// GroupEditor changes the default groups or the groups of one bucket.
+type GroupEditor struct{ base *Layout }
+
+// EditGroups returns the [GroupEditor] whose edits start from l.
+func (l *Layout) EditGroups() GroupEditor { return GroupEditor{l} }
+
+// ChangeGroups begins to move a bucket to the target groups. An empty bucket name stands for the default
+// groups. The change does not wait for the absent groups. If the same change is already running,
+// ChangeGroups only replaces its absent groups. A bucket with erasure coding cannot move.
+func (ed GroupEditor) ChangeGroups(bucket string, target, absent []foci.Group) (*Layout, error) {
+	if r := ed.base.Regroup; r != nil && r.Bucket == bucket && sameGroups(r.Target, target) {
+		return newDraft(ed.base).withStage(r.Redirect(target, absent, ed.base.neighbors))
+	}
+	if err := cmp.Or(ed.base.checkNewGroups(bucket, target, absent), ed.base.refuseMovingShards(bucket)); err != nil {
+		return nil, err
+	}
+	return newDraft(ed.base).startRegroup(bucket, target, absent)
+}
+
+// CancelRegroup makes the running change return to its original groups. See [regroup.Change.Cancel].
+func (ed GroupEditor) CancelRegroup(absent []foci.Group) (*Layout, error) {
+	if ed.base.Regroup == nil {
+		return nil, refuse(foci.NotFound, "layout", "no change of groups is running",
+			"to reverse a finished change, change the groups again; to reverse a conversion, use foci bucket set --erasure")
+	}
+	return newDraft(ed.base).withStage(ed.base.Regroup.Cancel(absent, ed.base.neighbors))
+}
+
+// FinishRegroupWork records that a backend has done the work of the current stage. If that completes the
+// stage, the next stage begins.
+func (ed GroupEditor) FinishRegroupWork(id foci.BackendID) (*Layout, error) {
+	b, err := ed.base.backend(id)
+	if err != nil {
+		return nil, err
+	}
+	if !ed.base.HasRegroupWork(b) {
+		return nil, refuse(foci.Invalid, ed.base.name(id), "the backend has no work in a change of groups", "")
+	}
+	next := newDraft(ed.base)
+	next.Regroup.Done = append(next.Regroup.Done, id)
+	return next.validated()
+}
+
+// RecordGeneration records the disk generation of a backend whose group is about to get its first data. Without
+// the record, a new directory stays out of quorum until every node has confirmed that it replaces no earlier
+// directory, which a lost node never does. Skipping that confirmation is safe, because no quorum depends on the group
+// yet.
+func (ed GroupEditor) RecordGeneration(id foci.BackendID, generation foci.Birth) (*Layout, error) {
+	next := newDraft(ed.base)
+	b, err := next.backend(id)
+	if err != nil {
+		return nil, err
+	}
+	if !next.NeedsGeneration(b) || generation.IsZero() {
+		return nil, refuse(foci.Invalid, ed.base.name(id), "the backend is not a new member of a change of groups", "")
+	}
+	b.Birth = generation
+	return next.validated()
+}
+
+// startRegroup begins a change of groups that has passed [Layout.checkNewGroups].
+func (next draft) startRegroup(bucket string, target, absent []foci.Group) (*Layout, error) {
+	from := next.GroupsOf(bucket)
+	if _, known := next.Buckets[bucket]; !known && bucket != "" {
+		next.setBucket(bucket, Bucket{Groups: slices.Clone(from)})
+	}
+	next.Regroup, next.Regrouped = &Regroup{Bucket: bucket}, next.Epoch
+	if bucket != "" {
+		next.Renumbered = next.Epoch
+	}
+	return next.withStage(regroup.Start(from, target, absent, next.neighbors))
+}
+
+// withStage enters a new stage, unless err is set.
+func (next draft) withStage(c regroup.Change, err error) (*Layout, error) {
+	if err != nil {
+		return nil, err
+	}
+	next.enterStage(c)
+	return next.validated()
+}
+
+// advanceRegroup leaves the current stage if it is complete. It runs for every new layout, because a stage
+// can also become complete when a backend leaves the layout.
+func (next draft) advanceRegroup() {
+	done := func(g foci.Group) bool { return next.coversGroup(next.Regroup.Done, g) }
+	if r := next.Regroup; r != nil {
+		// A backend that gains token ranges or has lost its data must repeat the work after its move.
+		r.Done = slices.DeleteFunc(r.Done, next.hasMoveTo)
+	}
+	for next.Regroup != nil && next.Regroup.Ready(done) {
+		next.enterStage(next.Regroup.Advance(next.neighbors))
+	}
+}
+
+func (next draft) enterStage(c regroup.Change) {
+	r := next.Regroup
+	if !slices.Equal(c.Groups, r.Groups) || !slices.Equal(c.Previous, r.Previous) || c.Stage == regroup.Finished {
+		next.switchWholeRing()
+	}
+	r.Change, r.Since, r.Done = c, next.Epoch, nil
+	if c.Stage == regroup.Finished {
+		if r.Bucket != "" || slices.Contains(next.findSets().all, setNumber(c.Groups)) { // A bucket that was already on these groups gets number 0.
+			next.Renumbered = next.Epoch
+		}
+		next.dropRegroup(c.Groups)
+		next.Regrouped = next.Epoch
+	}
+}

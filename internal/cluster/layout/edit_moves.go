@@ -1,0 +1,256 @@
+package layout
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// MoveEditor takes moves through their steps, and starts the moves that refill lost data.
+type MoveEditor struct{ base *Layout }
+
+// EditMoves returns the [MoveEditor] whose edits start from l.
+func (l *Layout) EditMoves() MoveEditor { return MoveEditor{l} }
+
+// SwitchMove makes a backend the owner of the ranges that it has copied. It
+// fails with Busy while another switched move overlaps those ranges, because a range may change its
+// owner in only one group at a time.
+func (ed MoveEditor) SwitchMove(to foci.BackendID) (*Layout, error) {
+	next := newDraft(ed.base)
+	m, err := next.moveTo(to)
+	if err != nil {
+		return nil, err
+	}
+	if m.Switched != 0 {
+		return nil, refuse(foci.Invalid, next.name(to), "the move has already transferred ownership to this backend", "finish the move")
+	}
+	if err := next.switchOwners(m); err != nil {
+		return nil, err
+	}
+	next.recordSwitch(next.Epoch, m.TokenRanges)
+	return next.validated()
+}
+
+// FinishMove ends a switched move: the backend has caught up with the old
+// owners and joins quorums. The generation argument is the disk generation of the directory that reports
+// completion. That generation becomes the backend's Birth, so any other directory counts as lost.
+// FinishMove fails if the backend already has a different Birth.
+func (ed MoveEditor) FinishMove(to foci.BackendID, generation foci.Birth) (*Layout, error) {
+	next := newDraft(ed.base)
+	m, err := next.moveTo(to)
+	if err != nil {
+		return nil, err
+	}
+	if m.Switched == 0 {
+		return nil, refuse(foci.Invalid, next.name(to), "its move is still copying data", "switch the move first")
+	}
+	b, err := next.backend(to)
+	if err != nil {
+		return nil, err
+	}
+	if !b.Birth.IsZero() && b.Birth != generation {
+		return nil, refuse(foci.Invalid, next.name(to), "another directory has replaced this backend's directory", "remove the old directory from the node's configuration")
+	}
+	b.Birth = generation
+	next.Moves = slices.DeleteFunc(next.Moves, func(m Move) bool { return m.To == to })
+	next.dropUnusedBackends()
+	return next.validated()
+}
+
+// CancelMove cancels a move in its copy phase. It also cancels the group's
+// other copying moves, because they belong to the same change. Switched moves
+// continue. Backends that were to be removed stay, new backends that own
+// nothing are removed, and changed weights are kept.
+func (ed MoveEditor) CancelMove(to foci.BackendID) (*Layout, error) {
+	next := newDraft(ed.base)
+	m, err := next.moveTo(to)
+	if err != nil {
+		return nil, err
+	}
+	if m.Switched != 0 {
+		return nil, refuse(foci.Invalid, next.name(to), "the move cannot be canceled, because the backend already owns the token ranges", "if the move does not finish, foci doctor names the cause and the remedy")
+	}
+	next.cancelCopies(m.Group)
+	next.dropUnusedBackends()
+	return next.validated()
+}
+
+// Claim assigns a new, empty directory to a backend whose directory was lost. generation is
+// the disk generation of the new directory. The backend keeps its token ranges, refills them
+// from the other groups, and stays out of quorum until the refill is complete. The layout
+// records the refill as a move that is already switched. A running move to the backend
+// restarts.
+//
+// Claim fails if the backend's group is the only group of some bucket, unless acceptLoss is
+// true. acceptLoss also has the effect of [MoveEditor.AcceptLoss].
+//
+// Unlike [MoveEditor.SwitchMove], a claim may overlap a switched move of another group. Both
+// backends are then out of quorum, and each must be in sync before it counts as a source for
+// the other.
+func (ed MoveEditor) Claim(id foci.BackendID, generation foci.Birth, acceptLoss bool) (*Layout, error) {
+	next := newDraft(ed.base)
+	b, err := next.backend(id)
+	switch {
+	case err != nil:
+		return nil, err
+	case generation.IsZero():
+		return nil, refuse(foci.Invalid, next.name(id), "the claim does not identify the new directory", "include the birth (disk generation) of the new directory")
+	case b.Birth == generation:
+		return nil, refuse(foci.Invalid, next.name(id), "nothing to claim: the directory is already assigned to this backend", "no action is needed")
+	}
+	b.Birth = generation
+	lost := next.markCopiesLost(id)
+	group, _ := next.ringGroup(b.Group)
+	owned, err := ring.Owned(group, slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == id }))
+	if err != nil {
+		return nil, err
+	}
+	if len(owned) > 0 {
+		if err := next.refill(b, owned); err != nil {
+			return nil, err
+		}
+		if m, err := next.moveTo(id); err == nil && acceptLoss {
+			m.Accepted = true
+		}
+		lost = true
+	}
+	if set, alone := next.isOnlyGroup(b.Group); lost && alone && !acceptLoss {
+		return nil, refuse(foci.Invalid, next.name(id), "the content of its directory is lost: "+set+" has no other group", "use --accept-loss to continue with an empty directory")
+	}
+	next.dropUnusedBackends()
+	return next.validated()
+}
+
+// AcceptLoss lets a move finish even though too few of its old owners remain.
+// Data that only the missing owners held is lost.
+func (ed MoveEditor) AcceptLoss(to foci.BackendID) (*Layout, error) {
+	next := newDraft(ed.base)
+	m, err := next.moveTo(to)
+	if err != nil {
+		return nil, err
+	}
+	if m.Accepted && !m.AwaitAll {
+		return nil, refuse(foci.Invalid, next.name(to), "data loss has already been accepted for this backend", "run foci layout show to see the progress")
+	}
+	m.Accepted, m.AwaitAll = true, false
+	return next.validated()
+}
+
+// GiveUp stops waiting for an old owner that will never return. The backends that take over the old
+// owner's ranges become their owners immediately and refill from the other groups. Data that these
+// backends had not yet copied and that no other group holds is lost. GiveUp fails if nothing is
+// moving from the backend, and fails with Busy while another group has a switched move in the same
+// ranges.
+func (ed MoveEditor) GiveUp(id foci.BackendID) (*Layout, error) {
+	next := newDraft(ed.base)
+	if _, err := next.backend(id); err != nil {
+		return nil, err
+	}
+	var tokenRanges []TokenRange
+	for i := range next.Moves {
+		m := &next.Moves[i]
+		if m.To == id || !slices.ContainsFunc(m.TokenRanges, func(a TokenRange) bool { return a.Owner == id }) {
+			continue
+		}
+		if m.Switched == 0 {
+			if err := next.switchOwners(m); err != nil {
+				return nil, err
+			}
+		}
+		m.Began, m.Switched = next.Epoch, next.Epoch
+		tokenRanges = append(tokenRanges, m.TokenRanges...)
+	}
+	if len(tokenRanges) == 0 {
+		return nil, refuse(foci.Invalid, next.name(id), "no data is moving from this backend", "first move its data to other backends with foci backend remove")
+	}
+	next.markCopiesLost(id)
+	next.recordSwitch(next.Epoch, tokenRanges)
+	next.dropUnusedBackends()
+	return next.validated()
+}
+
+func (next draft) moveTo(to foci.BackendID) (*Move, error) {
+	for i := range next.Moves {
+		if next.Moves[i].To == to {
+			return &next.Moves[i], nil
+		}
+	}
+	return nil, refuse(foci.NotFound, next.name(to), "no data is moving to this backend", "foci layout show lists the moves")
+}
+
+func (next draft) switchOwners(m *Move) error {
+	tokenRanges := ringRanges(m.TokenRanges)
+	for i := range next.Moves {
+		if o := &next.Moves[i]; o.Switched != 0 && overlap(tokenRanges, ringRanges(o.TokenRanges)) {
+			return refuse(foci.Busy, next.name(m.To), "some of the same token ranges are moving to "+next.name(o.To), "wait until that move is done")
+		}
+	}
+	group, index := next.ringGroup(m.Group)
+	ranges := make([]ring.Range, len(m.TokenRanges))
+	for i, a := range m.TokenRanges {
+		ranges[i] = a.onRing()
+	}
+	to := slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == m.To })
+	if err := ring.Take(group, to, ranges); err != nil {
+		return err
+	}
+	for i := range group {
+		// Taking the middle of a range splits it in two and adds a point. If several backends divide a range,
+		// the backends that take its ends must switch first.
+		if len(group[i].Points) > foci.MaxPoints {
+			return refuse(foci.Busy, next.name(m.To), next.name(group[i].ID)+" would have too many points", "switch the other moves of the group first")
+		}
+	}
+	next.setPoints(group, index)
+	m.Switched = next.Epoch
+	return nil
+}
+
+// refill makes a backend copy everything that it owns from other replicas, by recording a move
+// that is already switched.
+//
+// If the backend was taking over further token ranges, refill switches those ranges too, and
+// their old owners remain sources. That switch fails if another group is changing owners in
+// the same ranges. refill then cancels the takeover instead of waiting, because the other
+// group's backend may also be lost and be waiting for this backend.
+func (next draft) refill(b *Backend, owned []ring.Range) error {
+	m, err := next.moveTo(b.ID)
+	if err == nil && m.Switched == 0 {
+		if err := next.switchOwners(m); foci.KindOf(err) == foci.Busy {
+			next.cancelCopies(b.Group)
+		} else if err != nil {
+			return err
+		}
+		group, _ := next.ringGroup(b.Group)
+		if owned, err = ring.Owned(group, slices.IndexFunc(group, func(o ring.Backend) bool { return o.ID == b.ID })); err != nil {
+			return err
+		}
+		m, err = next.moveTo(b.ID)
+	}
+	if err != nil {
+		next.Moves = append(next.Moves, Move{Group: b.Group, To: b.ID})
+		m = &next.Moves[len(next.Moves)-1]
+	}
+	m.Birth, m.Began, m.Switched = b.Birth, next.Epoch, next.Epoch
+	for _, r := range subtractRanges(owned, m.TokenRanges) {
+		m.TokenRanges = append(m.TokenRanges, TokenRange{From: Point(r.From), End: Point(r.To), Owner: b.ID})
+	}
+	slices.SortFunc(m.TokenRanges, func(a, b TokenRange) int { return cmp.Compare(a.From, b.From) })
+	next.recordSwitch(next.Epoch, m.TokenRanges)
+	return nil
+}
+
+// dropUnusedBackends removes backends that have no ring points and are neither the
+// source nor the target of a move.
+func (next draft) dropUnusedBackends() {
+	needed := make(map[foci.BackendID]bool)
+	for i := range next.Moves {
+		needed[next.Moves[i].To] = true
+		for _, a := range next.Moves[i].TokenRanges {
+			needed[a.Owner] = true
+		}
+	}
+	next.Backends = slices.DeleteFunc(next.Backends, func(b Backend) bool { return len(b.Points) == 0 && !needed[b.ID] })
+}

@@ -1,0 +1,60 @@
+package layout
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/regroup"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/record"
+)
+
+// Forecast predicts the state of a layout after its running moves and its change of groups have finished.
+type Forecast struct {
+	members *Members
+	moves   Moves
+	regroup *Regroup
+}
+
+// Forecast returns the forecast for l.
+func (l *Layout) Forecast() Forecast { return Forecast{&l.Members, l.Moves, l.Regroup} }
+
+// ring returns the ring after all running moves have finished.
+func (f Forecast) ring() (*ring.Ring, error) {
+	final := f.members.clone()
+	for _, m := range f.moves {
+		if m.Switched != 0 {
+			continue
+		}
+		var ranges []ring.Range
+		for _, a := range m.TokenRanges {
+			ranges = append(ranges, a.onRing())
+		}
+		group, index := final.ringGroup(m.Group)
+		if err := ring.Take(group, slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == m.To }), ranges); err != nil {
+			return nil, err
+		}
+		final.setPoints(group, index)
+	}
+	return ring.New(final.ringBackends())
+}
+
+// ToleranceAfterMoves is like [Snapshot.CodedTolerance], but assumes that all running moves have finished.
+func (f Forecast) ToleranceAfterMoves(groups []foci.Group, code record.Code, h Health) (Tolerance, error) {
+	r, err := f.ring()
+	if err != nil {
+		return Tolerance{}, err
+	}
+	return codedTolerance(r, groups, code, h), nil
+}
+
+// RemainingSets returns the current and all later quorum sets of the running change of groups.
+func (f Forecast) RemainingSets() (sets [][]foci.Group) {
+	if f.regroup == nil {
+		return nil
+	}
+	for c := f.regroup.Change; c.Stage != regroup.Finished; c = c.Advance(f.members.neighbors) {
+		sets = append(sets, c.Groups)
+	}
+	return slices.CompactFunc(sets, slices.Equal)
+}

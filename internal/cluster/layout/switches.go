@@ -1,0 +1,74 @@
+package layout
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+)
+
+// MaxRecent is the number of individual switches that a layout records.
+const MaxRecent = 16
+
+// Switches is the part of a layout that says which requests are stale.
+type Switches struct {
+	// Recent lists the latest ownership changes, oldest first. The list is complete for all epochs
+	// greater than Since.
+	Since  foci.Epoch
+	Recent []Switch
+}
+
+// Switch records that some token ranges changed their owner at an epoch. A request for an
+// object in these ranges is stale if it carries an older epoch, whichever group it is sent to.
+type Switch struct {
+	Epoch       foci.Epoch   `json:"epoch"`
+	TokenRanges []TokenRange `json:"arcs"`
+}
+
+func (sw *Switches) clone() Switches {
+	c := Switches{Since: sw.Since, Recent: slices.Clone(sw.Recent)}
+	for i := range c.Recent {
+		c.Recent[i].TokenRanges = slices.Clone(c.Recent[i].TokenRanges)
+	}
+	return c
+}
+
+// LastSwitch returns the epoch of the last ownership change, or 0 if there was
+// none.
+func (sw *Switches) LastSwitch() foci.Epoch {
+	if n := len(sw.Recent); n > 0 {
+		return sw.Recent[n-1].Epoch
+	}
+	return sw.Since
+}
+
+// recordSwitch records that the owners of the token ranges changed at epoch e.
+func (sw *Switches) recordSwitch(e foci.Epoch, tokenRanges []TokenRange) {
+	s := Switch{Epoch: e}
+	for _, a := range tokenRanges {
+		if n := len(s.TokenRanges); n > 0 && s.TokenRanges[n-1].End == a.From && s.TokenRanges[n-1].From != a.End {
+			s.TokenRanges[n-1].End = a.End
+		} else {
+			s.TokenRanges = append(s.TokenRanges, TokenRange{From: a.From, End: a.End})
+		}
+	}
+	sw.Recent = append(sw.Recent, s)
+	if len(sw.Recent) > MaxRecent {
+		sw.Since = sw.Recent[0].Epoch
+		sw.Recent = sw.Recent[1:]
+	}
+}
+
+// recordWholeRing makes every request with an epoch below e stale. It replaces any other switch of epoch e.
+func (sw *Switches) recordWholeRing(e foci.Epoch) {
+	sw.Recent = slices.DeleteFunc(sw.Recent, func(s Switch) bool { return s.Epoch == e })
+	if sw.Since < e {
+		sw.recordSwitch(e, []TokenRange{{}})
+	}
+}
+
+// switchesWholeRing reports whether epoch e has made every older request stale.
+func (sw *Switches) switchesWholeRing(e foci.Epoch) bool {
+	return sw.Since == e || slices.ContainsFunc(sw.Recent, func(s Switch) bool {
+		return s.Epoch == e && slices.Equal(s.TokenRanges, []TokenRange{{}})
+	})
+}

@@ -1,0 +1,196 @@
+package layout
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// checkBuckets validates all buckets.
+func (v *validator) checkBuckets() error {
+	if len(v.Buckets) > MaxBuckets {
+		return foci.Errorf(foci.TooLarge, "%d buckets, want at most %d", len(v.Buckets), MaxBuckets)
+	}
+	creating := 0
+	for _, name := range slices.Sorted(maps.Keys(v.Buckets)) { // sorted, so that the error is always the same
+		if err := foci.ValidateBucket(name); err != nil {
+			return err
+		}
+		b := v.Buckets[name]
+		err := checkGroups("bucket "+name, b.Groups, v.knownGroups)
+		if err == nil {
+			err = b.Retention.check()
+		}
+		if c := b.Creating; c != nil && err == nil {
+			creating++
+			if err = checkGroups("bucket "+name, c.Groups, v.knownGroups); err == nil {
+				err = c.Retention.check()
+			}
+			if err == nil && (c.Epoch == 0 || c.Epoch > v.Epoch || c.Epoch <= b.Since) {
+				err = foci.Errorf(foci.Invalid, "bucket %s: being created since epoch %d, but the layout has epoch %d", name, c.Epoch, v.Epoch)
+			}
+		}
+		if err == nil {
+			err = cmp.Or(v.checkSettings(name, &b), v.checkObjectLock(name, &b), v.checkPastRetention(name, &b), v.checkErasure(name, &b))
+		}
+		if err == nil && b.Since > v.Epoch {
+			err = foci.Errorf(foci.Invalid, "bucket %s: created at epoch %d, but the layout has epoch %d", name, b.Since, v.Epoch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if creating > MaxCreating {
+		return foci.Errorf(foci.TooLarge, "%d buckets are being created, want at most %d", creating, MaxCreating)
+	}
+	return v.checkSets()
+}
+
+// checkSettings validates the versioning state and the quota of a bucket.
+func (v *validator) checkSettings(name string, b *Bucket) error {
+	var problem string
+	switch {
+	case b.Creating != nil && b.Creating.FileSystem && (!v.Allows(feature.ObjectModel) || b.Creating.Retention != nil):
+		problem = "a new file system needs the support of all nodes, and cannot have its own retention"
+	case b.FileSystem && (b.Versioning != record.VersioningOff || b.Retention != nil):
+		problem = "a file system cannot have versioning or its own retention"
+	case b.FileSystemFormat != 0 && (b.FileSystemFormat != fsformat.Format2 || !b.FileSystem || !v.Allows(feature.Recovery)):
+		problem = "the file system format must be 2, and needs a file system and feature level 3"
+	case !b.hasSettings():
+		return nil
+	case b.Versioning > record.VersioningSuspended:
+		problem = "unknown " + b.Versioning.String()
+	case b.Quota.Bytes < 0 || b.Quota.Objects < 0:
+		problem = "a quota cannot be negative"
+	case b.Migrating && b.Versioning == record.VersioningOff:
+		problem = "a bucket without versioning has no versions to migrate"
+	case b.Removed || b.Creating != nil:
+		problem = "a bucket that is removed or being created cannot have versioning or a quota, or hold a file system"
+	case !v.Allows(feature.ObjectModel):
+		problem = "versioning and quotas need the support of all nodes, which the layout does not record"
+	default:
+		return nil
+	}
+	return foci.Errorf(foci.Invalid, "bucket %s: %s", name, problem)
+}
+
+// checkObjectLock validates the object lock setting of a bucket against its other settings.
+func (v *validator) checkObjectLock(name string, b *Bucket) error {
+	where := "bucket " + name
+	switch err := b.ObjectLock.Check(); {
+	case err != nil:
+		return refuse(foci.Invalid, where, err.Error(), "")
+	case !b.ObjectLock.Enabled:
+		return nil
+	case !v.Allows(feature.Protection):
+		return refuse(foci.Invalid, where, "object lock needs the support of all nodes, which the layout does not record", "")
+	case b.Versioning == record.VersioningSuspended:
+		return refuse(foci.Invalid, where, "versioning cannot be suspended in a bucket with object lock", "keep versioning enabled")
+	case b.Versioning != record.VersioningEnabled:
+		return refuse(foci.Invalid, where, "object lock needs versioning", "enable versioning first, or in the same change")
+	case b.Migrating:
+		return refuse(foci.Invalid, where, "a bucket cannot have object lock while its versions are being migrated", "try again when foci bucket stat shows no migration")
+	}
+	return nil
+}
+
+func (v *validator) checkPastRetention(name string, b *Bucket) error {
+	p := b.PastRetention
+	if p == nil {
+		return nil
+	}
+	invalid := func(f compaction.Former) bool {
+		return (*Retention)(&f.Retention).check() != nil || f.Ended < 0 || f.Ended >= foci.MaxTime || f.Ended == 0 && p.Pending == 0
+	}
+	if !v.Allows(feature.Recovery) || b.Retention == nil || p.Pending > v.Epoch || len(p.Former) > maxFormer || slices.ContainsFunc(p.Former, invalid) {
+		return foci.Errorf(foci.Invalid, "bucket %s: the former retentions are out of range, or lack a current retention or feature level 3", name)
+	}
+	return nil
+}
+
+// checkErasure validates the erasure coding of a bucket against its groups and the running change of groups.
+func (v *validator) checkErasure(name string, b *Bucket) error {
+	e, isCreated := b.Erasure, b.Creating != nil && b.Creating.Erasure != record.Code{}
+	if e == nil && !isCreated {
+		return nil
+	}
+	var err error
+	switch {
+	case !v.Allows(feature.Recovery) || rights.IsReserved(name):
+		err = foci.Errorf(foci.Invalid, "erasure coding needs feature level 3 and a name that is not reserved")
+	case isCreated:
+		_, err = v.newScheme(Placement{b.Creating.Erasure, b.Creating.Groups})
+	}
+	if err == nil && e != nil {
+		if err = e.Check(); err == nil && !v.fitsState(name, b) {
+			err = foci.Errorf(foci.Invalid, "the erasure coding has groups or an epoch that do not fit its state %q", e.State)
+		}
+	}
+	if err != nil {
+		return foci.Errorf(foci.Invalid, "bucket %s: %w", name, err)
+	}
+	return nil
+}
+
+func (v *validator) fitsState(name string, b *Bucket) bool {
+	e, r := b.Erasure, v.RegroupOf(name)
+	if e.Since == 0 || e.Since > v.Epoch || !slices.IsSorted(e.Groups) || !slices.Equal(slices.Compact(sortedGroups(e.Keep)), e.Keep) ||
+		len(e.Done) > 0 && e.State != erasure.Expanding {
+		return false
+	}
+	movesAlone := r != nil && r.Bucket == name
+	switch e.State {
+	case erasure.Growing:
+		return movesAlone && sameGroups(b.Groups, e.Keep)
+	case erasure.Coding:
+		return r == nil && sameGroups(b.Groups, e.Groups)
+	case erasure.Expanding:
+		return r == nil && isSubset(e.Keep, b.Groups)
+	case erasure.Leaving:
+		return movesAlone && isSubset(e.Keep, b.Groups)
+	}
+	return false
+}
+
+func (v *validator) checkDefaultErasure() error {
+	p := v.DefaultErasure
+	if p == nil {
+		return nil
+	}
+	if _, err := v.newScheme(*p); err != nil {
+		return err
+	}
+	return checkGroups("default erasure code", p.Groups, v.knownGroups)
+}
+
+// checkRegroup validates the running change, and checks that the layout will be valid when the change ends.
+func (v *validator) checkRegroup() error {
+	r := v.Regroup
+	if v.Regrouped > v.Epoch || v.Renumbered > v.Regrouped || v.Regrouped != 0 && !v.Allows(feature.Recovery) {
+		return foci.Errorf(foci.Invalid, "the last change of groups is newer than the layout, or needs a higher feature level")
+	}
+	if r == nil {
+		return nil
+	}
+	for _, list := range [][]foci.Group{r.From, r.Target, r.Groups, r.Previous} {
+		if err := checkGroups("change of groups", list, v.knownGroups); err != nil && len(list) > 0 {
+			return err
+		}
+	}
+	_, known := v.Buckets[r.Bucket]
+	if len(r.Target) == 0 || len(r.Groups) == 0 || v.Regrouped == 0 || r.Since < v.Regrouped || r.Since > v.Epoch ||
+		r.Bucket != "" && !known || !sameGroups(r.From, v.configuredGroups(r.Bucket)) {
+		return foci.Errorf(foci.Invalid, "the change of %s does not fit the layout's buckets or epoch", RegroupSubject(r.Bucket))
+	}
+	final := v.Catalog.clone()
+	final.dropRegroup(r.Target)
+	return cmp.Or(r.Check(), final.checkSets())
+}
