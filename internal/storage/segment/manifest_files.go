@@ -166,6 +166,13 @@ func (m *Manifest) Len() int { return len(*m.entries.Load()) }
 // Entries are all segments, oldest first. The caller must not change them.
 func (m *Manifest) Entries() []Entry { return *m.entries.Load() }
 
+// IsRemoved reports whether a segment is excluded from replay, because it has been or is being removed.
+func (m *Manifest) IsRemoved(number uint64) bool {
+	all := m.Entries()
+	i := slices.IndexFunc(all, func(e Entry) bool { return e.Number == number })
+	return i < 0 || all[i].State == Removing
+}
+
 // Segment is a segment of the manifest and its file.
 type Segment struct {
 	Entry

@@ -57,7 +57,7 @@ func (c *committer) admitWrite(batch *commitBatch, it *item) {
 	at, found, err := c.plan.find(o, &r.ID, r.Version)
 	if err == nil && found {
 		err = object.SameContent(&at.Entry, &r.Entry)
-		if err == nil && !it.store.Held && !it.store.Reform && !isExempt(it.store, &o.sum.ReplicaState) {
+		if err == nil && !it.store.Held && !it.store.Reform && !isExempt(it.store, &o.Row().ReplicaState) {
 			err = c.promises.checkAcknowledgeable(r.ID, r.Op, r.Version)
 		}
 	}
@@ -70,14 +70,14 @@ func (c *committer) admitWrite(batch *commitBatch, it *item) {
 		return
 	}
 	if found || it.store.Reform {
-		c.reportDuplicate(it, at.batch)
+		c.reportDuplicate(it, batchOf(&at))
 		return
 	}
-	if err := c.validate(it.store, &o.sum.ReplicaState); err != nil {
+	if err := c.validate(it.store, &o.Row().ReplicaState); err != nil {
 		c.refuse(it, err)
 		return
 	}
-	it.mayExpire = c.applier.heads.mayExpire(r, &o.sum)
+	it.mayExpire = c.applier.heads.mayExpire(r, o.Row())
 	c.appendItem(batch, o, it)
 }
 
@@ -110,7 +110,7 @@ func (c *committer) open(it *item, id *foci.ID) *pendingObject {
 	if it.cached.batch < c.lastReleased {
 		it.cached.known = false // the cached row may be stale
 	}
-	o, err := c.plan.open(id, &it.cached)
+	o, err := c.plan.open(id, it.cached.Summary())
 	if err != nil {
 		c.refuse(it, err)
 		return nil
@@ -130,7 +130,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 	at, found := placed{Placed: index.Place(r, it.from)}, true
 	var err error
 	// If the object has no pending records, compaction's view of the index is still current.
-	if !it.cached.known || len(o.entries) > 0 {
+	if !it.cached.known || o.HasPending() {
 		at, found, err = c.plan.find(o, &r.ID, r.Version)
 	}
 	if err == nil && found {
@@ -141,7 +141,7 @@ func (c *committer) relocate(batch *commitBatch, it *item) {
 		return
 	}
 	if !found || at.Loc != it.from {
-		c.reportDuplicate(it, at.batch) // wait for a pending copy: its location must be visible before the old segment is removed
+		c.reportDuplicate(it, batchOf(&at)) // wait for a pending copy: its location must be visible before the old segment is removed
 		return
 	}
 	if it.drop {
@@ -208,4 +208,38 @@ func (c *committer) admitControl(batch *commitBatch, it *item) {
 	}
 	c.log.Append(it.rec)
 	batch.items = append(batch.items, *it)
+}
+
+// admitRewrittenControl adds a control record that compaction rewrites to the batch. Epochs and
+// watermarks are written with their current values, which may have changed since compaction read
+// them.
+func (c *committer) admitRewrittenControl(batch *commitBatch, it *item) {
+	switch it.rec.Kind {
+	case segment.Epoch:
+		it.rec.Entry.Size = uint64(c.epoch)
+		c.log.Append(it.rec)
+	case segment.Watermark:
+		from, to, _ := watermarkOf(it.rec)
+		for _, r := range c.watermarks.Ranges() {
+			if r.To < from || r.From > to {
+				continue
+			}
+			rec := absoluteRecord(r)
+			rec.Origin = it.rec.Origin
+			c.log.Append(rec)
+		}
+	default:
+		if err := hintRow(batch.rows, it.rec); err != nil {
+			panic(err) // as in admit
+		}
+		c.log.Append(it.rec)
+	}
+	batch.items = append(batch.items, *it)
+}
+
+// absoluteRecord returns a record that sets a range's watermark instead of raising it.
+func absoluteRecord(r index.WatermarkRange) *segment.Record {
+	rec := watermarkRecord(r.From, r.To, r.Watermark.Version)
+	rec.Copy, rec.Absolute, rec.Entry.Size = true, true, r.Watermark.Drops
+	return rec
 }

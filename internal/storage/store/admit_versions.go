@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -34,16 +33,11 @@ func (c *committer) limitFloor(o *pendingObject, it *item) error {
 		return nil
 	}
 	r := &it.store.Record
-	e, floor, blocked := c.plan.editSet(o, &r.ID), floorOf(r), false
-	if e.set.Floor.Less(floor) {
-		blocked = versionset.Blocks(e.current, o.sum.ReplicaState.Base, it.proposedFloor)
-		e.rowsUpTo(floor, func(v foci.Version, row versionset.Row) {
-			blocked = blocked || versionset.Blocks(v, row.At, it.proposedFloor)
-		})
-	}
+	floor := floorOf(r)
+	blocked, err := c.plan.IsFloorBlocked(o, &r.ID, floor, it.proposedFloor)
 	switch {
-	case e.err != nil || !blocked:
-		return e.err
+	case err != nil || !blocked:
+		return err
 	case floor != it.proposedFloor:
 		return errFloorBlocked
 	}
@@ -92,15 +86,8 @@ func (c *committer) appendItem(batch *commitBatch, o *pendingObject, it *item) {
 // reflects them.
 func (c *committer) appendFacts(batch *commitBatch, o *pendingObject, s *wire.Store) error {
 	for _, fact := range s.Record.Facts() {
-		e := c.plan.editSet(o, &s.Record.ID)
-		_, _, _, adds := e.effectOf(&fact)
-		at, found := e.find(fact.Version)
-		err := e.err
-		switch {
-		case err != nil || !adds:
-		case found:
-			err = object.SameContent(&at.Entry, &fact.Entry)
-		default:
+		lacks, err := c.plan.LacksFact(o, &s.Record.ID, &fact)
+		if err == nil && lacks {
 			err = c.appendRecord(batch, o, &segment.Record{Kind: segment.Object, Epoch: s.Epoch, Record: fact})
 		}
 		if err != nil {

@@ -8,20 +8,19 @@ import (
 
 // applier applies committed batches to the index and reports the outcome to their callers.
 type applier struct {
-	opts    *Options
+	opts    *commitConfig
 	queue   *queue
 	health  *health
 	visible *visibleState
 	sums    *sums.Sets
 	dir     *Directory
 	heads   *headTracker
-	forms   *Forms
 }
 
 // apply applies a batch to the index, which makes it visible. It blocks while the disk is full,
 // and may never return if the index fails during the call.
 func (a *applier) apply(batch *commitBatch) error {
-	t := a.visible.totals.load()
+	t := a.visible.Totals()
 	t.Add(batch.totals)
 	if err := batch.rows.SetMeta(&index.Meta{Cursor: batch.end, Totals: t, Epoch: batch.epoch, Watermarks: batch.watermarks}); err != nil {
 		return err
@@ -29,17 +28,11 @@ func (a *applier) apply(batch *commitBatch) error {
 	if err := a.sums.Enter(batch.changes, batch.end, batch.rows.Commit); err != nil {
 		return err
 	}
-	a.visible.batch.Store(batch.number)
+	a.visible.SetBatch(batch.number)
 	_ = batch.rows.Close() // Close returns the rows to their pool
-	a.visible.totals.store(t)
-	a.visible.live.change(batch.live)
-	a.visible.segment.Store(batch.end.Segment)
-	a.visible.offset.Store(uint64(batch.end.Offset))
-	end := batch.end
-	a.dir.visibleEnd.Store(&end)
-	f := batch.watermarks // copied because the batch is reused
-	a.visible.watermarks.Store(&f)
-	a.visible.epoch.Store(uint64(batch.epoch))
+	a.visible.Advance(t, batch.live, batch.end)
+	a.dir.SetVisibleEnd(batch.end)
+	a.visible.SetCutoffs(batch.watermarks, batch.epoch)
 	return nil
 }
 
@@ -75,7 +68,7 @@ func (a *applier) answer(batch *commitBatch, err error) {
 	for i := range batch.items {
 		it := &batch.items[i]
 		if it.store != nil {
-			a.heads.stored(it)
+			a.heads.stored(it.store, it.mayExpire, it.replacesForm)
 		}
 		if it.store != nil && err == nil {
 			a.announce(it)
@@ -93,5 +86,5 @@ func (a *applier) announce(it *item) {
 	if a.opts.Changed != nil && !it.replacesForm {
 		a.opts.Changed(r.ID, r.Version)
 	}
-	a.forms.notify(r)
+	a.opts.Stored(r)
 }

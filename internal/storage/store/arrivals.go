@@ -12,22 +12,16 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Locate answers a [wire.Locate]. The caller sets Epoch.
-//
-// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (b *Backend) Locate(m *wire.Locate) (*wire.Located, error) {
-	if err := b.enterUse(); err != nil {
-		return nil, err
-	}
-	defer b.leaveUse()
-	reply, o := &wire.Located{Records: make([]wire.Presence, len(m.Records))}, locatedObject{reader: &b.reader}
-	if m.Settled.Birth == b.dir.Birth() {
+// locateRecords answers a [wire.Locate] for the disk generation birth. The caller must have entered rd.
+func locateRecords(rd *reader, birth foci.Birth, m *wire.Locate) (*wire.Located, error) {
+	reply, o := &wire.Located{Records: make([]wire.Presence, len(m.Records))}, locatedObject{reader: rd}
+	if m.Settled.Birth == birth {
 		o.settled = posAt(m.Settled.Base)
 	}
 	for i := range m.Records {
 		var err error
 		o.id = m.Records[i].ObjectID(m.Bucket)
-		if o.row, _, err = b.index.Object(&o.id); err == nil {
+		if o.row, _, err = rd.Index().Object(&o.id); err == nil {
 			reply.Records[i], err = feed.Locate(&m.Records[i], &o)
 		}
 		if err != nil {
@@ -47,18 +41,18 @@ type locatedObject struct {
 
 func (o *locatedObject) State() record.ReplicaState {
 	state := o.row.ReplicaState
-	state.Watermark = o.reader.visible.watermark(o.id)
+	state.Watermark = o.reader.Visible().Watermark(o.id)
 	return state
 }
 
 func (o *locatedObject) Floor() foci.Version { return o.row.Versions.Floor }
 
 func (o *locatedObject) Row(id foci.Version) (versionset.Row, error) {
-	return o.reader.index.SetRow(&o.id, id)
+	return o.reader.Index().SetRow(&o.id, id)
 }
 
 func (o *locatedObject) Presence(v foci.Version) (wire.Presence, error) {
-	arrival, found, err := o.reader.arrival(&o.id, v, o.settled)
+	arrival, found, err := arrivalOf(o.reader, &o.id, v, o.settled)
 	switch {
 	case err != nil || !found:
 		return wire.Absent, err
@@ -68,9 +62,9 @@ func (o *locatedObject) Presence(v foci.Version) (wire.Presence, error) {
 	return wire.Present, nil
 }
 
-// arrival returns the position at which a record arrived. If the record lies before the argument enough, or if its head is
-// unreadable, arrival returns the record's current position, which may be later.
-func (rd *reader) arrival(id *foci.ID, v foci.Version, enough segment.Pos) (p segment.Pos, found bool, err error) {
+// arrivalOf returns the position at which a record arrived. If the record lies before the argument enough, or if its head is
+// unreadable, arrivalOf returns the record's current position, which may be later.
+func arrivalOf(rd *reader, id *foci.ID, v foci.Version, enough segment.Pos) (p segment.Pos, found bool, err error) {
 	err = retryIfMoved(func() (err error) {
 		var at index.Placed
 		if at, _, found, err = rd.locate(id, v); err != nil || !found {
@@ -91,13 +85,13 @@ func (rd *reader) arrival(id *foci.ID, v foci.Version, enough segment.Pos) (p se
 }
 
 // latestArrival returns the latest arrival among the given records. It skips missing records.
-func (rd *reader) latestArrival(ids []foci.ID, versions []foci.Version) (latest segment.Pos, err error) {
+func latestArrival(rd *reader, ids []foci.ID, versions []foci.Version) (latest segment.Pos, err error) {
 	if err := rd.enterUse(); err != nil {
 		return latest, err
 	}
 	defer rd.leaveUse()
 	for i := range ids {
-		p, found, err := rd.arrival(&ids[i], versions[i], latest)
+		p, found, err := arrivalOf(rd, &ids[i], versions[i], latest)
 		if err != nil {
 			return latest, err
 		}

@@ -39,6 +39,12 @@ type commitBatch struct {
 	duplicates []item // duplicates of this batch's records, which share the batch's outcome
 }
 
+// batchOf returns the batch of a pending record, or nil if the record is not pending.
+func batchOf(at *placed) *commitBatch {
+	batch, _ := at.batch.(*commitBatch)
+	return batch
+}
+
 // share makes the item wait for the batch. If the batch has already finished, share returns its
 // result instead.
 func (batch *commitBatch) share(it *item) (pending bool, err error) {
@@ -58,7 +64,7 @@ func (batch *commitBatch) answered() bool {
 }
 
 // claim finishes the batch with err and returns copies of the items whose callers still need an
-// answer. The copies stay valid when the batch is reused. claim counts the batch in heads.late.
+// answer. The copies stay valid when the batch is reused. claim counts the batch as late in heads.
 func (batch *commitBatch) claim(err error, heads *headTracker) []item {
 	batch.mu.Lock()
 	defer batch.mu.Unlock()
@@ -66,7 +72,7 @@ func (batch *commitBatch) claim(err error, heads *headTracker) []item {
 		return nil
 	}
 	batch.finished, batch.err = true, err
-	heads.late.Add(1)
+	heads.AddLate()
 	return slices.Concat(batch.items, batch.duplicates)
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -81,7 +80,7 @@ func blockedAfter(t *testing.T, fs vfs.FS, records int, prepare func(*Backend)) 
 	o.MaxBatchRecords = 60
 	b = open(t, o)
 	prepare(b)
-	noError(t, b.index.Flush()) // both tables are empty, and no spill is running
+	noError(t, b.reader.Index().Flush()) // both tables are empty, and no spill is running
 	d.held.Store(true)
 	for table := range byte(2) { // the spill of the first table waits for the disk
 		noError(t, testwait.Return(t, storetest.Patience, "a table of the index is filled", func() error { return fillTable(b, table, o.MemTableBytes) }))
@@ -176,57 +175,9 @@ func TestFailedGroupHearsAtOnce(t *testing.T) {
 	closeIt(t, b)
 }
 
-// TestVisibleIsNotRefused: what has entered the index is there for the caller that
-// repeats it, also when its callers were answered before, or are once more.
-func TestVisibleIsNotRefused(t *testing.T) {
-	why := errClosed()
-	for _, answers := range [][]error{{nil}, {why, nil}, {nil, why}} {
-		b, batch := &Backend{queue: newQueue(&Options{}), history: historyPolicy{heads: new(headTracker)}}, new(commitBatch)
-		for _, err := range answers {
-			b.newCommitter().applier.answer(batch, err)
-		}
-		if waits, err := batch.share(&item{}); waits || err != nil {
-			t.Errorf("after %v: waits %v, %v", answers, waits, err)
-		}
-	}
-}
-
-// TestQuickCommitIsNotRefused: what the index takes in memory, while it waits for
-// space with something else, is not answered as if it waited too.
-func TestQuickCommitIsNotRefused(t *testing.T) {
-	var full atomic.Bool
-	b := open(t, fullOptions(onlyIndex(vfs.NewCrashable(), &full)))
-	stores(t, b, storetest.NewModel(), small(0))
-	full.Store(true)
-	go func() { _ = b.index.Flush() }()
-	<-b.index.Full()
-	c := b.newCommitter()
-	var heard [2][]error
-	var batches [2]*commitBatch
-	for i := range batches {
-		batches[i] = &commitBatch{number: uint64(2 + i), rows: b.index.NewRows()}
-		batches[i].items = []item{{rec: &segment.Record{Kind: segment.Mark}, done: func(_ bool, err error) { heard[i] = append(heard[i], err) }}}
-		c.pending.add(batches[i])
-	}
-	stuck := c.pending.oldest()
-	if !c.apply(batches[0]) {
-		t.Fatal("the worker has ended")
-	}
-	c.refuseIfStuck(stuck)
-	if len(heard[0]) != 1 || heard[0][0] != nil || len(heard[1]) != 0 {
-		t.Errorf("the first moved and the second has just come: they heard %v", heard)
-	}
-	c.refuseIfStuck(c.pending.oldest())
-	if len(heard[1]) != 1 || foci.KindOf(heard[1][0]) != foci.ReadOnly {
-		t.Errorf("the second does not move: it heard %v", heard[1])
-	}
-	full.Store(false)
-	closeIt(t, b)
-}
-
 // fillTable commits at least size bytes of rows at once. The keys depend on the table's number.
 func fillTable(b *Backend, table byte, size int64) error {
-	rows, value := b.index.NewRows(), make([]byte, 1000)
+	rows, value := b.reader.Index().NewRows(), make([]byte, 1000)
 	for i := range size/int64(len(value)) + 1 {
 		id := foci.ID{8: table}
 		binary.LittleEndian.PutUint64(id[:], uint64(i))

@@ -10,22 +10,15 @@ import (
 
 // Buckets provides the per-bucket settings of a layout that a backend needs.
 type Buckets interface {
-	// AsOf returns the epoch of the layout that the settings come from.
-	AsOf() foci.Epoch
+	retentionSource
+
 	// SetOf returns the number of the set of groups that stores a bucket. Set 0 is the default.
 	SetOf(bucket string) uint32
 	// Sets returns the numbers of all sets except 0.
 	Sets() []uint32
-	// Retentions returns the per-bucket overrides of HistoryVersions and HistoryAge. The backend does
-	// not modify the map.
-	Retentions() map[string]compaction.Retention
-	// FormerRetentions returns the earlier retentions of a bucket that has an override. Together with the
-	// override, they cover all history of the bucket that any backend may have dropped.
-	FormerRetentions(bucket string) []compaction.Former
+
 	// VersioningOf returns the versioning state of a bucket.
 	VersioningOf(bucket string) record.Versioning
-	// IsLocked reports whether a bucket has object lock.
-	IsLocked(bucket string) bool
 }
 
 // defaultBuckets is a Buckets in which every bucket has the default settings.
@@ -44,7 +37,7 @@ func (b *Backend) setOf(bucket string) uint32 { return b.opts.Buckets().SetOf(bu
 // TrackSets starts maintaining digest sums for every set of groups. Call it after a layout
 // change.
 func (b *Backend) TrackSets() {
-	if b.notReady == nil {
+	if b.reader.NotReady() == nil {
 		b.sums.Track(b.opts.Buckets().Sets())
 	}
 }

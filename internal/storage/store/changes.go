@@ -15,26 +15,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// The change feed reads the log in order; see package feed. The backend keeps no state for a follower. Instead:
-//
-//  1. A copy of a record has the position of the original as its origin.
-//  2. The watermark that precedes the destruction of tombstones has the latest of their arrivals as its origin.
-//  3. The backend remembers the position after which compaction has removed nothing.
-
 // maxPageTime limits the time for one page of changes, in which most records may belong to other buckets.
 const maxPageTime = 100 * time.Millisecond
 
-// removals describes the parts of the log that compaction has removed. Each removal creates a new value.
-type removals struct {
-	// intact is a position from which nothing has been removed. It starts at the end of the log.
-	intact segment.Pos
-}
-
-// noteRemoval must be called before records up to the given end leave the log, and after their copies are visible.
-func (v *visibleState) noteRemoval(end segment.Pos) {
-	v.removals.Store(&removals{intact: laterOf(v.removals.Load().intact, end)})
-}
-
+// laterOf returns the later of two positions.
 func laterOf(p, q segment.Pos) segment.Pos {
 	if p.Less(q) {
 		return q
@@ -42,9 +26,9 @@ func laterOf(p, q segment.Pos) segment.Pos {
 	return p
 }
 
-// origin returns p if the feature level allows records with an origin, and zero otherwise.
-func (o *Options) origin(p segment.Pos) segment.Pos {
-	if !o.allows(feature.Recovery) {
+// originOf returns p if the feature level allows records with an origin, and zero otherwise.
+func originOf(allows func(feature.Level) bool, p segment.Pos) segment.Pos {
+	if !allows(feature.Recovery) {
 		return segment.Pos{}
 	}
 	return p
@@ -58,31 +42,21 @@ func posAt(p wire.LogPosition) segment.Pos {
 	return segment.Pos{Segment: uint64(p >> 32), Offset: uint32(p)}
 }
 
-// Changes returns a page of the log, as specified by [wire.Changes]. The caller sets Epoch and Watermarks.
-//
-// Kinds of errors: NotReady, Busy, Closed.
-func (b *Backend) Changes(m *wire.Changes) (*wire.ChangesReply, error) {
-	if err := b.enterUse(); err != nil {
-		return nil, err
-	}
-	defer b.leaveUse()
-	k := b.compaction.running.Load()
-	if k == nil {
-		return nil, foci.Errorf(foci.NotReady, "backend %s is starting, or was opened on a full disk", b.id.Short())
-	}
+// changesPage returns a page of the log, as specified by [wire.Changes]. The caller must have entered rd.
+func changesPage(rd *reader, dir *Directory, manifest *segment.Manifest, m *wire.Changes) (*wire.ChangesReply, error) {
 	for range maxReadAttempts {
-		before := b.visible.removals.Load()
-		end := before.intact
-		if p := b.dir.visibleEnd.Load(); p != nil {
-			end = *p
+		intact, removalsBefore := rd.Visible().Intact()
+		end, ok := dir.VisibleEnd()
+		if !ok {
+			end = intact
 		}
-		s := changeScan{reader: &b.reader, request: m, end: end, until: time.Now().Add(maxPageTime)}
-		s.page = feed.NewPage(m.From, feed.Log{Birth: b.dir.Birth(), End: positionOf(end), Intact: positionOf(before.intact)})
+		s := changeScan{reader: rd, request: m, end: end, until: time.Now().Add(maxPageTime)}
+		s.page = feed.NewPage(m.From, feed.Log{Birth: dir.Birth(), End: positionOf(end), Intact: positionOf(intact)})
 		from := posAt(s.page.From())
-		if err := s.run(from, k.manifest); err != nil {
+		if err := s.run(from, manifest); err != nil {
 			return nil, err
 		}
-		if after := b.visible.removals.Load(); after == before || !from.Less(after.intact) {
+		if intact, removalsAfter := rd.Visible().Intact(); removalsAfter == removalsBefore || !from.Less(intact) {
 			return s.page.Reply(positionOf(s.next)), nil
 		}
 	}
@@ -134,7 +108,7 @@ func (s *changeScan) scanSegment(number uint64, first, last uint32) error {
 	if first >= last {
 		return nil
 	}
-	file, err := s.reader.files.Acquire(number)
+	file, err := s.reader.Files().Acquire(number)
 	if err != nil {
 		return err
 	}

@@ -13,11 +13,14 @@ type jsonChecksum struct {
 	Sum uint32 `json:"sum"` // CRC-32C of the file, computed with this field set to 0
 }
 
+// summed is a struct that embeds [jsonChecksum].
+type summed interface{ sum() *uint32 }
+
 func (s *jsonChecksum) sum() *uint32 { return &s.Sum }
 
-// encodeSummed encodes t, which embeds summed, with its checksum. The other fields of t must always
+// encodeSummed encodes t with its checksum. The other fields of t must always
 // be encodable.
-func encodeSummed(t interface{ sum() *uint32 }) []byte {
+func encodeSummed(t summed) []byte {
 	*t.sum() = 0
 	text, _ := json.Marshal(t)
 	*t.sum() = crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
@@ -27,7 +30,7 @@ func encodeSummed(t interface{ sum() *uint32 }) []byte {
 
 // decodeSummed decodes the output of encodeSummed. It fails if the text has been altered in any
 // way.
-func decodeSummed(text []byte, t interface{ sum() *uint32 }) error {
+func decodeSummed(text []byte, t summed) error {
 	if err := json.Unmarshal(text, t); err != nil {
 		return err
 	}

@@ -20,18 +20,16 @@ const (
 // committer writes the log. The fields above turn never change. The worker that holds turn has
 // exclusive use of the other fields, except for pending.
 type committer struct {
-	opts       *Options
-	id         foci.BackendID
-	queue      *queue
-	reader     *reader
-	health     *health
-	promises   *PromiseStore
-	seals      *sealer
-	ranges     *Ranges
-	compaction *Compaction
-	applier    *applier
-	syncs      *latency.Histogram // fsync latency of the batches
-	ended      chan struct{}      // closed when no more batches will be committed
+	opts     *commitConfig
+	queue    *queue
+	reader   *reader
+	health   *health
+	disk     *diskSpace
+	dir      *Directory
+	promises *PromiseStore
+	seals    *sealer
+	applier  *applier
+	ended    chan struct{} // closed when no more batches will be committed
 
 	turn sync.Mutex // guards what follows
 
@@ -99,10 +97,10 @@ func (c *committer) commit(batch *commitBatch) bool {
 		return false
 	}
 	c.end.Sync() // sync the previous batch's length note; the disk is idle during admission
-	batch.rows = c.reader.index.NewRows()
+	batch.rows = c.reader.Index().NewRows()
 	c.log.Reset(c.writer)
 	batch.number = c.nextNumber
-	c.plan.changes = &batch.changes
+	c.plan.CollectChanges(c.opts.Key, &batch.changes)
 	for i := range batch.taken {
 		c.admit(batch, &batch.taken[i])
 	}
@@ -132,7 +130,7 @@ func (c *committer) commit(batch *commitBatch) bool {
 
 // addLiveCounts adds the new live counts of the changed segments to the batch.
 func (c *committer) addLiveCounts(batch *commitBatch) (err error) {
-	batch.live, err = c.plan.live.write(batch.rows, batch.live[:0])
+	batch.live, err = c.plan.WriteLive(batch.rows, batch.live[:0])
 	return err
 }
 
@@ -147,30 +145,39 @@ func (c *committer) prepare(batch *commitBatch) error {
 		}
 	}
 	need := spaceOf(batch.taken)
-	if err := c.health.checkFreeSpace(need); err != nil {
-		c.compaction.wake()
+	if err := c.disk.checkFreeSpace(need); err != nil {
+		c.opts.WakeCompactor()
 		if c.refuseRegular(batch, err); len(batch.taken) == 0 {
 			return err
 		}
 		need = spaceOf(batch.taken)
 	}
-	if err := c.applier.dir.markVersions(batch.taken); err != nil {
-		return err
-	}
-	if err := c.applier.dir.markEncrypted(batch.taken); err != nil {
-		return err
-	}
-	if err := c.applier.dir.markShards(batch.taken); err != nil {
+	if err := c.raiseFormat(batch.taken); err != nil {
 		return err
 	}
 	if c.writer != nil && c.writer.Len() > segment.HeaderSize && (c.writer.Len()+need > c.opts.SegmentBytes || wantsNewSegment(batch.taken)) {
 		c.sealSegment()
-		c.compaction.wake()
+		c.opts.WakeCompactor()
 	}
 	if c.writer != nil {
 		return nil
 	}
 	return c.beginSegment()
+}
+
+// raiseFormat raises the directory's format for each kind of record that the items add to the log for the first time.
+func (c *committer) raiseFormat(items []item) error {
+	for _, kind := range [...]RecordKind{VersionedRecords, EncryptedRecords, ShardRecords} {
+		for i := 0; i < len(items) && !c.dir.MayHold(kind); i++ {
+			if !items[i].writes(kind) {
+				continue
+			}
+			if err := c.dir.RaiseFormat(kind); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func spaceOf(items []item) (bytes int64) {
@@ -188,10 +195,10 @@ func spaceOf(items []item) (bytes int64) {
 // write the manifest, begin reuses the segment from that call.
 func (c *committer) beginSegment() error {
 	if c.created == nil {
-		h := segment.NewHeader(c.id, c.prev, c.sealed)
+		h := segment.NewHeader(c.dir.ID(), c.prev, c.sealed)
 		var none segment.Batch
 		none.ResetFirst(h)
-		w, err := segment.Create(c.opts.FS, c.opts.segmentsDir(), h, &none)
+		w, err := segment.Create(c.opts.FS, c.dir.Segments(), h, &none)
 		if err != nil {
 			return c.writeError(err)
 		}
@@ -201,7 +208,7 @@ func (c *committer) beginSegment() error {
 		return c.writeError(err)
 	}
 	c.writer, c.created = c.created, nil
-	c.reader.visible.segmentCount.Store(uint64(c.manifest.Len()))
+	c.reader.Visible().SetSegmentCount(c.manifest.Len())
 	return nil
 }
 
@@ -218,14 +225,14 @@ func (c *committer) write(batch *commitBatch) error {
 	if err == nil {
 		began := latency.Now()
 		err = c.writer.Sync()
-		c.syncs.Observe(latency.Now() - began)
+		c.opts.Syncs.Observe(latency.Now() - began)
 	}
 	if err != nil {
 		c.sealSegment()
 		return c.writeError(err)
 	}
 	if c.writeLengthNote(c.log.End()) == nil && slices.ContainsFunc(batch.items, func(it item) bool { return !it.reserved }) {
-		c.health.full.Store(nil)
+		c.disk.SetFull(nil)
 	}
 	return nil
 }
@@ -259,7 +266,7 @@ func (c *committer) writeError(err error) error {
 	if vfs.IsFull(err) {
 		e.Err = fmt.Errorf("%w: %w", foci.ErrNoSpace, err)
 	}
-	c.health.full.Store(e)
+	c.disk.SetFull(e)
 	return e
 }
 
@@ -273,12 +280,11 @@ func (c *committer) fail(batch *commitBatch, err error) {
 	}
 	c.queue.refuse(refused, err)
 	c.drain()
-	c.plan.forget()
-	c.plan.live = liveCounter{bySegment: c.reader.visible.live.clone()}
+	c.plan.Reset(c.reader.Visible().Live())
 	for _, p := range c.retained {
 		p.ids, c.lastReleased = p.ids[:0], p.number
 	}
-	c.watermarks, c.epoch = *c.reader.visible.watermarks.Load(), foci.Epoch(c.reader.visible.epoch.Load())
+	c.watermarks, c.epoch = c.reader.Visible().Watermarks(), c.reader.Visible().Epoch()
 	c.recycle(batch)
 }
 
@@ -304,4 +310,30 @@ func (c *committer) closeLog() {
 	}
 	_ = c.writer.Close()
 	c.writer = nil
+}
+
+// refuseRegular fails the batch's items that are not allowed to use the remaining disk space.
+func (c *committer) refuseRegular(batch *commitBatch, err error) {
+	free, _ := c.disk.Free()
+	left, reserve := int64(free), c.disk.Reserve()
+	kept := batch.taken[:0]
+	for _, it := range batch.taken {
+		if leave := c.disk.spaceToLeave(it.store, it.bytes); it.reserved || leave < reserve && left-it.bytes >= leave {
+			it.reserved = true // storing this item does not show that the disk has space again
+			kept, left = append(kept, it), left-it.bytes
+		} else {
+			c.queue.refuse([]item{it}, err)
+		}
+	}
+	clear(batch.taken[len(kept):])
+	batch.taken = kept
+}
+
+func wantsNewSegment(items []item) bool {
+	for i := range items {
+		if items[i].newSegment {
+			return true
+		}
+	}
+	return false
 }

@@ -1,10 +1,9 @@
 package store
 
 import (
+	"context"
 	"errors"
-	"time"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -39,7 +38,7 @@ type sweep struct {
 // compact compacts a segment, unless most of its garbage is history that must be kept. After an
 // error, the segment may be shorter, but no needed record is lost.
 func (k *compactor) compact(s compaction.Segment) error {
-	file, err := k.reader.files.Acquire(s.Number)
+	file, err := k.reader.Files().Acquire(s.Number)
 	if err != nil {
 		return err
 	}
@@ -79,7 +78,7 @@ func (k *compactor) newSweep(file *segment.Reading, number uint64, from, to uint
 // removal.
 func (w *sweep) finish() error {
 	if w.hasDrops {
-		file, err := w.k.reader.files.Acquire(w.number)
+		file, err := w.k.reader.Files().Acquire(w.number)
 		switch {
 		case errors.Is(err, segment.ErrRemoved): // the file is gone; only the manifest update is missing
 		case err != nil:
@@ -146,7 +145,7 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 		return err
 	}
 	rec := complete.Record
-	rec.Copy, rec.Origin = true, w.k.opts.origin(complete.Arrival(w.number))
+	rec.Copy, rec.Origin = true, originOf(w.k.opts.Allows, complete.Arrival(w.number))
 	return w.send(item{rec: &rec, from: loc, cached: seen})
 }
 
@@ -183,53 +182,52 @@ func (w *sweep) send(it item) error {
 		}
 		k.inFlight.leave(bytes, err)
 	}
-	for {
-		err := k.queue.put(it)
-		if foci.KindOf(err) != foci.Busy {
-			if err != nil {
-				k.inFlight.leave(bytes, err)
-			}
-			return err
-		}
-		if !k.sleep(fullQueueRetryDelay) {
-			k.inFlight.leave(bytes, errClosed())
-			return errClosed()
-		}
+	err := k.queue.PutWhenRoom(context.Background(), it, k.closing)
+	if err != nil {
+		k.inFlight.leave(bytes, err)
 	}
+	return err
 }
 
 // busy reports whether the backend has recently had foreground writes or reads. Compaction
 // competes with both for CPU time.
-func (k *compactor) busy() bool {
-	now, reads := time.Now(), k.reader.files.Uses()
-	if reads != k.reads || k.queue.len() > k.inFlight.len() {
-		k.reads, k.idleAt = reads, now.Add(busyPeriod)
-	}
-	return now.Before(k.idleAt)
-}
-
-// busyPeriod is how long a backend counts as busy after its last foreground write or read.
-const busyPeriod = 10 * time.Millisecond
-
-// fullQueueRetryDelay is how long compaction waits before it retries when the commit queue is full.
-const fullQueueRetryDelay = 5 * time.Millisecond
-
-func (k *compactor) sleep(d time.Duration) bool { return sleep(d, k.closing) }
+func (k *compactor) busy() bool { return k.opts.Load.IsBusy(k.queue.len() > k.inFlight.len()) }
 
 // remove deletes a segment that has no needed records left.
 func (k *compactor) remove(number, bytes uint64) error {
 	if err := k.health.flushIndex(); err != nil {
 		return err
 	}
-	k.reader.visible.noteRemoval(segment.Pos{Segment: number, Offset: uint32(bytes)})
-	if err := k.reader.files.Remove(number, k.closing); err != nil {
+	k.reader.Visible().noteRemoval(segment.Pos{Segment: number, Offset: uint32(bytes)})
+	if err := k.reader.Files().Remove(number, k.closing); err != nil {
 		return err
 	}
 	if err := k.manifest.MarkRemoved(number); err != nil {
 		return err
 	}
-	k.reader.visible.segmentCount.Store(uint64(k.manifest.Len()))
+	k.reader.Visible().SetSegmentCount(k.manifest.Len())
 	k.chooser.Removed(number)
 	k.updateStats(func(c *CompactionStats) { c.Removed, c.Freed = c.Removed+1, c.Freed+bytes })
+	return nil
+}
+
+// markRemoving records in the manifest that the segment is being removed, along with the
+// horizon of the history that is dropped with it.
+func (w *sweep) markRemoving() error {
+	m := w.k.manifest
+	if !w.hasDrops {
+		return m.MarkRemoving(w.number)
+	}
+	return w.recordHorizon(func(h segment.Horizon) error { return m.MarkRemoving(w.number, h) })
+}
+
+// recordHorizon uses the given function to store the horizon of the history that the sweep drops, and publishes
+// the horizon to readers.
+func (w *sweep) recordHorizon(store func(segment.Horizon) error) error {
+	r := w.retention
+	if err := store(segment.Horizon{Until: w.classifier.now - int64(r.Age), Keep: r.Versions}); err != nil {
+		return err
+	}
+	w.k.history.SetDropped(w.k.manifest.Horizons())
 	return nil
 }

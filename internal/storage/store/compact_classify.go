@@ -60,11 +60,11 @@ func (j *classifier) disposition(r *record.Record, loc segment.Loc) (disposition
 	case !history:
 		return copied, nil
 	case inVersionSet(r.Op):
-		if keep, err := j.policy.keepsVersioned(r, s, j.now); keep || err != nil || j.policy.heads.holdsDropped(&r.ID, &p.Entry) {
+		if keep, err := j.policy.keepsVersioned(r, s, j.now); keep || err != nil || j.policy.Heads().holdsDropped(&r.ID, &p.Entry) {
 			return copied, err
 		}
 		return dropped, nil
-	case j.policy.heads.holdsDropped(&r.ID, &p.Entry):
+	case j.policy.Heads().holdsDropped(&r.ID, &p.Entry):
 		return copied, nil
 	case j.reach.Drops(&p.Entry):
 		return dropped, nil
@@ -89,12 +89,11 @@ func (j *classifier) findInHistory(r *record.Record) (p index.Placed, found bool
 // loadHistory loads an object's history and computes which part may be dropped. It reads the index a
 // second time only if the history exceeds maxHistory.
 func (j *classifier) loadHistory(id *foci.ID, bucket string, s *index.Summary) error {
-	cuts := []compaction.Cut{j.policy.retentionOf(bucket).Droppable(j.now)}
-	cuts = appendFormerCuts(cuts, j.policy.opts.Buckets().FormerRetentions(bucket), s, j.now, expiredHistory)
+	cuts := j.policy.ExpiredCuts(bucket, s, j.now)
 	j.id, j.history = *id, j.history[:0]
 	all := true
 	var scan historyScan
-	err := j.ids.rows.Versions(id, foci.Version{}, func(p index.Placed) bool {
+	err := j.ids.Versions(id, foci.Version{}, func(p index.Placed) bool {
 		for i := range cuts {
 			cuts[i].Add(&p.Entry)
 		}
@@ -107,12 +106,12 @@ func (j *classifier) loadHistory(id *foci.ID, bucket string, s *index.Summary) e
 	j.reach = cut.Reach()
 	add := func(p index.Placed) bool {
 		if !inVersionSet(p.Entry.Op) { // appends never belong to such a record
-			j.reach.Add(&p.Entry, p.Loc.Segment == j.segment && p.Loc.Offset >= j.from && !j.policy.heads.holds(id, &p.Entry))
+			j.reach.Add(&p.Entry, p.Loc.Segment == j.segment && p.Loc.Offset >= j.from && !j.policy.Heads().holds(id, &p.Entry))
 		}
 		return p.Entry.Version.Less(cut.Version())
 	}
 	if err == nil && !all {
-		err = j.ids.rows.Versions(id, foci.Version{}, add)
+		err = j.ids.Versions(id, foci.Version{}, add)
 	}
 	for i := 0; all && i < len(j.history) && add(j.history[i]); i++ {
 	}

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
 )
 
 const (
@@ -18,26 +19,40 @@ const (
 // after a chunk, a replaced form or a file system's object was freed. Only sealed segments are compacted, and on an idle
 // backend the open segment would never reach its size.
 func (k *compactor) sealIfFreed(requested bool) error {
-	freedSince := &k.history.heads.freedSince
-	since := freedSince.Load()
+	heads := k.history.Heads()
+	since := heads.FreedSince()
 	if k.lastEligible == 0 && since == 0 || !requested && (k.opts.NoCompaction || k.opts.Now()-since < int64(sealDelay)) {
 		return nil
 	}
-	freedSince.Store(0)
-	v := &k.reader.visible
-	size, live := v.offset.Load(), v.live.clone()[v.segment.Load()].Bytes
+	heads.SetFreedSince(0)
+	v := k.reader.Visible()
+	size, live := v.Offset(), v.Live()[v.Segment()].Bytes
 	if garbage := size - min(size, live); garbage < minSealedGarbage || garbage*100 < size*uint64(k.chooser.Least) {
 		return nil
 	}
-	err := k.sealOpen()
+	err := k.queue.SealSegment()
 	if err != nil {
-		freedSince.Store(since)
+		heads.SetFreedSince(since)
 	}
 	return err
 }
 
-// IsTight reports whether the disk is nearly full.
-func (cp *Compaction) IsTight() bool {
-	k := cp.running.Load()
-	return k != nil && k.space().Tight
+// sealIfFull seals the open segment if the disk is full and that segment has enough garbage. Only sealed
+// segments are compacted, and without ordinary writes the open segment would never reach its size.
+// A segment whose live records do not fit into the free space is sealed even if little of it is garbage,
+// so that further garbage goes into a segment that can be compacted.
+func (k *compactor) sealIfFull() error {
+	if k.disk.hasRoom() {
+		return nil
+	}
+	v, space := k.reader.Visible(), k.space()
+	size, live := v.Offset(), v.Live()[v.Segment()].Bytes
+	least := uint64(min(1<<20, k.opts.SegmentBytes/2))
+	if space.Critical {
+		least = min(least, compaction.CriticalGarbageBytes)
+	}
+	if garbage := size - min(size, live); garbage < least || garbage < size/20 && live <= space.Free && !space.Critical {
+		return nil
+	}
+	return k.queue.SealSegment()
 }

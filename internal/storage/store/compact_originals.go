@@ -23,7 +23,7 @@ const (
 // to the original, but an index rebuild would restore the original. While any such segment exists,
 // a tombstone therefore cannot be assumed to be its object's only record.
 type originals struct {
-	opts     *Options
+	opts     *compactConfig
 	log      *slog.Logger
 	manifest *segment.Manifest
 
@@ -105,7 +105,7 @@ func (o *originals) add(number uint64) error {
 	if slices.Contains(o.sources, number) {
 		return nil
 	}
-	existing := slices.DeleteFunc(slices.Clone(o.sources), o.isRemoved)
+	existing := slices.DeleteFunc(slices.Clone(o.sources), o.manifest.IsRemoved)
 	if all := o.manifest.Entries(); len(existing) == 0 && len(all) > 0 {
 		o.firstCopy = all[len(all)-1].Number
 	}
@@ -117,7 +117,7 @@ func (o *originals) add(number uint64) error {
 func (o *originals) mayBeCopiedTo(number uint64) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return number >= o.firstCopy && slices.ContainsFunc(o.sources, func(n uint64) bool { return !o.isRemoved(n) })
+	return number >= o.firstCopy && slices.ContainsFunc(o.sources, func(n uint64) bool { return !o.manifest.IsRemoved(n) })
 }
 
 // write replaces the file. The caller holds o.mu.
@@ -146,15 +146,6 @@ func (o *originals) markRemaining(number uint64) {
 func (o *originals) any() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.remaining = slices.DeleteFunc(o.remaining, o.isRemoved)
+	o.remaining = slices.DeleteFunc(o.remaining, o.manifest.IsRemoved)
 	return len(o.remaining) > 0
-}
-
-func (o *originals) isRemoved(number uint64) bool { return isRemoved(o.manifest, number) }
-
-// isRemoved reports whether a segment is excluded from replay.
-func isRemoved(m *segment.Manifest, number uint64) bool {
-	all := m.Entries()
-	i := slices.IndexFunc(all, func(e segment.Entry) bool { return e.Number == number })
-	return i < 0 || all[i].State == segment.Removing
 }

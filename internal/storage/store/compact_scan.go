@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/core/invariant"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
@@ -161,44 +160,7 @@ func (w *sweep) visitSorted(all []locatedHead, fn func(*locatedHead) error) (err
 			err = fn(&all[i])
 		}
 	}
-	return errors.Join(err, w.classifier.ids.rows.Close())
-}
-
-// sortedLookup looks up objects in ascending id order in one index snapshot.
-type sortedLookup struct {
-	rows  *index.Ascending
-	batch uint64 // number of a batch that the snapshot includes; see cachedRow
-}
-
-func (rd *reader) sortedLookup() (*sortedLookup, error) {
-	batch := rd.visible.batch.Load()
-	rows, err := rd.index.Ascending()
-	return &sortedLookup{rows, batch}, err
-}
-
-func (o *sortedLookup) lookupRow(id *foci.ID) (s cachedRow, err error) {
-	s.sum, _, err = o.rows.Object(id)
-	s.batch, s.known = o.batch, err == nil
-	return s, err
-}
-
-// locate is like [reader.locate] but reads the snapshot.
-func (o *sortedLookup) locate(id *foci.ID, v foci.Version) (p index.Placed, seen cachedRow, found bool, err error) {
-	if seen, err = o.lookupRow(id); err == nil {
-		p, found, err = o.placeIn(&seen.sum, id, v)
-	}
-	return p, seen, found, err
-}
-
-func (o *sortedLookup) placeIn(s *index.Summary, id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
-	if p, found, sure := placeIn(s, v); sure {
-		return p, found, nil
-	}
-	err = o.rows.Versions(id, v, func(at index.Placed) bool {
-		p, found = at, at.Entry.Version == v
-		return false
-	})
-	return p, found, err
+	return errors.Join(err, w.classifier.ids.Close())
 }
 
 // throttleLookup waits until the rate limit allows an index lookup.

@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/segment"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // A full disk has no room for a copy of a whole segment. Compaction then works from the end of the segment
@@ -20,10 +19,10 @@ import (
 // restores them as expired history, and step 1 keeps the tombstones above them.
 
 const (
-	maxStepBytes = 16 * mib
+	maxStepBytes = 16 << 20
 	// stepSlack is the space that the smallest step leaves free. It is less than indexSlack, because deletes
 	// may have used everything else.
-	stepSlack = 2 * mib
+	stepSlack = 2 << 20
 	// cutsPerSegment is roughly the number of offsets at which a step can begin.
 	cutsPerSegment = 1024
 )
@@ -54,7 +53,7 @@ func (w *sweep) shrinkToFit() (*sweep, error) {
 		if err := step.classifyAll(); err != nil {
 			return nil, err
 		}
-		if free, ok := vfs.Free(k.opts.FS, k.opts.Dir); ok && step.keepBytes > free-min(free, stepSlack) {
+		if free, ok := k.disk.Free(); ok && step.keepBytes > free-min(free, stepSlack) {
 			return nil, step.awaitSpace()
 		}
 		// The epoch and the watermarks are rewritten only once for the whole segment.
@@ -72,7 +71,7 @@ func (w *sweep) shrinkToFit() (*sweep, error) {
 
 // awaitSpace skips the segment until the disk has room for the sweep's copies.
 func (w *sweep) awaitSpace() error {
-	s := compaction.Segment{Number: w.number, Bytes: uint64(w.sealed - segment.HeaderSize), Live: w.k.reader.visible.live.clone()[w.number].Bytes}
+	s := compaction.Segment{Number: w.number, Bytes: uint64(w.sealed - segment.HeaderSize), Live: w.k.reader.Visible().Live()[w.number].Bytes}
 	w.k.chooser.AwaitSpace(time.Since(w.k.began), s, w.keepBytes)
 	return errTooLittleGarbage
 }
@@ -105,8 +104,8 @@ func (w *sweep) cutOff() error {
 		err = w.k.health.flushIndex()
 	}
 	if err == nil {
-		w.k.reader.visible.noteRemoval(segment.Pos{Segment: w.number, Offset: w.sealed})
-		err = w.k.reader.files.Shorten(w.k.manifest, w.number, w.from)
+		w.k.reader.Visible().noteRemoval(segment.Pos{Segment: w.number, Offset: w.sealed})
+		err = w.k.reader.Files().Shorten(w.k.manifest, w.number, w.from)
 	}
 	if err == nil {
 		w.k.updateStats(func(c *CompactionStats) { c.Freed += uint64(w.sealed - w.from) })
@@ -120,15 +119,10 @@ func (k *compactor) sealSuccessor(number uint64) error {
 		if all := k.manifest.Entries(); all[len(all)-1].Number > number+1 {
 			return nil
 		}
-		if err := k.sealOpen(); err != nil {
+		if err := k.queue.SealSegment(); err != nil {
 			return err
 		}
 	}
-}
-
-// sealOpen begins a new segment, unless the open segment is empty.
-func (k *compactor) sealOpen() error {
-	return commitControl(k.queue, k.health, item{rec: &segment.Record{Kind: segment.Mark}, reserved: true, newSegment: true})
 }
 
 // resumeShortening truncates the files that an interrupted step left longer than their segments.
@@ -138,10 +132,10 @@ func (k *compactor) resumeShortening() error {
 		if e.State != segment.Live || e.Number+1 >= all[len(all)-1].Number || !k.originals.has(e.Number) || k.chooser.Excluded()[e.Number] != "" {
 			continue
 		}
-		if size, err := k.reader.files.Size(e.Number); err != nil || size <= int64(e.Sealed) {
+		if size, err := k.reader.Files().Size(e.Number); err != nil || size <= int64(e.Sealed) {
 			continue // The scrubber reports an unreadable file.
 		}
-		if err := k.attempt(e.Number, func() error { return k.reader.files.Shorten(k.manifest, e.Number, e.Sealed) }); err != nil {
+		if err := k.attempt(e.Number, func() error { return k.reader.Files().Shorten(k.manifest, e.Number, e.Sealed) }); err != nil {
 			return err
 		}
 	}

@@ -179,7 +179,7 @@ func TestShorteningResumesAfterAnError(t *testing.T) {
 		if b.Compaction().Run() == nil {
 			t.Error("compaction did not report the failed write")
 		}
-		if !b.compaction.running.Load().originals.any() {
+		if !b.compaction.Originals().any() {
 			t.Error("tombstones can be destroyed although the log holds records without rows")
 		}
 		compactNow(t, b)

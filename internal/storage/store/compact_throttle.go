@@ -1,17 +1,11 @@
 package store
 
-import (
-	"sync"
-	"sync/atomic"
-	"time"
-
-	"github.com/foci-store/foci/internal/core/rate"
-)
+import "sync"
 
 // Limits on the copies that compaction has in the commit queue. A single larger record is
 // allowed. The busy limits apply under foreground load, so that copies never dominate a batch.
 const (
-	maxInFlightBytes  = 4 * mib
+	maxInFlightBytes  = 4 << 20
 	busyInFlightBytes = 256 << 10
 
 	maxInFlightRecords  = 512 // each record adds to the commit time of a batch
@@ -70,55 +64,3 @@ func (f *inFlightCopies) len() int {
 	defer f.mu.Unlock()
 	return f.records
 }
-
-// compactionPace decides how long compaction rests. Only the compactor's goroutine uses it.
-type compactionPace struct {
-	rate       *atomic.Int64 // bytes per second; negative means no limit
-	urgent     bool          // ignore the limit, because the disk is nearly full
-	backlogged bool          // use the full rate even under foreground load, because garbage is growing
-	work       rate.Limiter
-	resumed    time.Time // start of the current stretch of work
-}
-
-// busySleepRatio is the ratio of rest time to work time under foreground load. It limits the CPU time
-// of compaction as well as its I/O.
-const busySleepRatio = 7
-
-// wait sleeps until the given number of bytes may be copied. It returns false if the stop channel
-// is closed meanwhile.
-func (p *compactionPace) wait(bytes int64, busy bool, stop <-chan struct{}) bool {
-	limit := p.rate.Load()
-	if limit < 0 || p.urgent {
-		return true
-	}
-	now := time.Now()
-	delay := rate.Cost(bytes, limit)
-	if busy && !p.backlogged {
-		delay = busySleepRatio * max(delay, now.Sub(p.resumed))
-	}
-	d := p.work.Charge(now, delay) - paceSlack
-	ok := d <= paceStep || sleep(d, stop)
-	p.resume()
-	return ok
-}
-
-// resume starts a new stretch of work. Earlier time does not count as work.
-func (p *compactionPace) resume() { p.resumed = time.Now() }
-
-// sleep waits for d. It returns false if stop is closed first.
-func sleep(d time.Duration, stop <-chan struct{}) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-stop:
-		return false
-	}
-}
-
-// paceSlack is the most idle time that compaction may make up for with a burst.
-const paceSlack = 20 * time.Millisecond
-
-// paceStep is the shortest sleep. Timers are not more precise than this.
-const paceStep = 2 * time.Millisecond

@@ -53,7 +53,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		disk, live := halfLive(t)
 		b := open(t, compactOptions(disk))
 		bad := live[10]
-		p, _, found, err := b.locate(&bad.ID, bad.Version)
+		p, _, found, err := b.reader.locate(&bad.ID, bad.Version)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}
@@ -63,7 +63,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		if s.Left != 1 || s.Removed < 4 || !strings.Contains(s.Why, "damaged") {
 			t.Errorf("%s: %+v", what, s)
 		}
-		if again, _, _, err := b.locate(&bad.ID, bad.Version); err != nil || again.Loc != p.Loc {
+		if again, _, _, err := b.reader.locate(&bad.ID, bad.Version); err != nil || again.Loc != p.Loc {
 			t.Errorf("%s: it was copied: %+v, %v", what, again.Loc, err)
 		}
 		for i := range live {
@@ -239,7 +239,7 @@ func TestWatermarksAreCarriedOnce(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	for i := range uint64(10) {
-		if w := b.visible.watermarks.Load().Of(10 * i); w.Drops != 1 || w.Version.Time != 1+int64(i) {
+		if w := b.reader.Visible().Watermarks().Of(10 * i); w.Drops != 1 || w.Version.Time != 1+int64(i) {
 			t.Errorf("watermark %d: %+v", i, w)
 		}
 	}
@@ -266,7 +266,7 @@ func TestDeliveredHintStaysDelivered(t *testing.T) {
 	if err := hint(b, k); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.index.Flush(); err != nil {
+	if err := b.reader.Index().Flush(); err != nil {
 		t.Fatal(err)
 	}
 	follow(t, b, k, true)

@@ -13,20 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/segment"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
-
-// Compaction controls a backend's compactor and reports its statistics. It is usable before the
-// compactor has started.
-type Compaction struct {
-	id      foci.BackendID
-	reader  *reader
-	health  *health
-	running atomic.Pointer[compactor] // nil until the backend accepts writes
-	rate    atomic.Int64              // Options.CompactRate, unless SetRates has changed it
-	// thorough makes the next requested compaction use thoroughGarbage; see [Compaction.BeThorough].
-	thorough atomic.Bool
-}
 
 // compactor reclaims disk space one segment at a time. Its goroutine starts when the backend
 // begins to accept writes. For each segment it:
@@ -41,18 +28,18 @@ type Compaction struct {
 // therefore be interrupted at any point. If the disk has no room for step 2, [sweep.shrinkToFit]
 // shortens the segment first.
 type compactor struct {
-	opts    *Options
+	opts    *compactConfig
 	log     *slog.Logger
 	reader  *reader
 	health  *health
+	disk    *diskSpace
 	queue   *queue
 	hints   *HintStore
 	history *historyPolicy
 	closing <-chan struct{}
 
-	watermarks *WatermarkStore
-	destroyed  *destroyedList
-	search     destroyedSearch
+	destroyed *destroyedList
+	search    destroyedSearch
 
 	thorough *atomic.Bool // Compaction.thorough
 	// lastEligible, if not zero, is the newest segment that the running compaction may rewrite.
@@ -65,11 +52,9 @@ type compactor struct {
 	backlog    compaction.Backlog
 	originals  originals
 	inFlight   inFlightCopies
-	limiter    compactionPace
+	limiter    *compactionPace
 	began      time.Time
-	reads      uint64    // foreground read count at the last check
-	idleAt     time.Time // when the backend counts as idle if no more requests arrive
-	lastLogged string    // the interruption that was logged last; empty if none
+	lastLogged string // the interruption that was logged last; empty if none
 
 	runRequests   chan chan<- error // receives requests for a full compaction, each with a channel for the result
 	wakeup        chan struct{}     // signals that the disk has become full or a segment was sealed
@@ -80,103 +65,12 @@ type compactor struct {
 	stats CompactionStats
 }
 
-// CompactionStats reports the current compaction activity and the totals since the backend was
-// opened.
-type CompactionStats struct {
-	Log     uint64 // bytes of all segments
-	Live    uint64 // the part of Log that is current object content
-	Asked   bool   // a compaction requested by Request has not finished
-	Ended   int64  // when the last requested compaction finished, in Unix nanoseconds; 0: never
-	Running uint64 // the segment being compacted; 0: none
-	Paused  string // why compaction is throttled; empty at full speed
-	Copied  uint64 // bytes rewritten
-	Dropped uint64 // history records dropped
-	Freed   uint64 // bytes of segments that were removed
-	Removed uint64 // segments removed
-	Left    int    // segments that cannot be compacted because of read errors
-	Why     string // the latest such error
-	Full    bool   // the disk had no room for a large record when the last requested compaction ended
-}
-
 // Tuning values that are not configurable.
 const (
 	compactEvery   = 5 * time.Second
 	recheckHistory = time.Minute // delay before a skipped segment is checked again, unless its garbage grows
-	indexSlack     = 8 * mib     // space left for the index on a full disk
+	indexSlack     = 8 << 20     // space left for the index on a full disk
 )
-
-func (b *Backend) startCompaction(m *segment.Manifest) {
-	k := &compactor{
-		opts: &b.opts, log: b.log, reader: &b.reader, health: &b.health, queue: b.queue,
-		hints: &b.hints, history: &b.history, closing: b.closing, thorough: &b.compaction.thorough,
-		watermarks: &b.watermarks, destroyed: b.garbage.destroyed,
-		manifest: m, began: time.Now(), limiter: compactionPace{rate: &b.compaction.rate},
-		chooser:     compaction.Chooser{Least: b.opts.CompactGarbage, Recheck: recheckHistory},
-		runRequests: make(chan chan<- error), wakeup: make(chan struct{}, 1), asyncRequests: make(chan struct{}, 1), ended: make(chan struct{}),
-	}
-	k.originals.opts, k.originals.log, k.originals.manifest = &b.opts, b.log, m
-	k.originals.read()
-	k.inFlight.changed.L = &k.inFlight.mu
-	b.compaction.running.Store(k)
-	k.wakeup <- struct{}{} // check at startup, so that a node that restarts often still compacts
-	go k.work()
-}
-
-// Run compacts every segment with enough garbage, and returns when none remains. It also
-// retries segments that were skipped earlier.
-//
-// Kinds of errors: ReadOnly, NotReady, Closed.
-func (cp *Compaction) Run() error {
-	if err := cp.reader.enterUse(); err != nil {
-		return err
-	}
-	k := cp.running.Load()
-	cp.reader.leaveUse()
-	if k == nil {
-		return cp.health.writeRefusal()
-	}
-	ended := make(chan error, 1)
-	select {
-	case k.runRequests <- ended:
-	case <-k.ended:
-		return errClosed()
-	}
-	return <-ended
-}
-
-// Request starts the same work as Run but does not wait for it.
-//
-// Kinds of errors: ReadOnly, NotReady, Closed.
-func (cp *Compaction) Request() error {
-	if err := cp.health.writeRefusal(); err != nil {
-		return err
-	}
-	k := cp.running.Load()
-	if k == nil {
-		return foci.Errorf(foci.NotReady, "backend %s is starting", cp.id.Short())
-	}
-	k.updateStats(func(c *CompactionStats) {
-		c.Asked = true
-		select {
-		case k.asyncRequests <- struct{}{}:
-		default:
-		}
-	})
-	return nil
-}
-
-// thoroughGarbage is the garbage threshold of a thorough compaction, in percent.
-const thoroughGarbage = 5
-
-// BeThorough makes the next [Compaction.Request] also rewrite segments that have little garbage.
-func (cp *Compaction) BeThorough() { cp.thorough.Store(true) }
-
-// wake notifies the compactor that the disk is full or a segment was sealed.
-func (cp *Compaction) wake() {
-	if k := cp.running.Load(); k != nil {
-		k.wake()
-	}
-}
 
 func (k *compactor) wake() {
 	select {
@@ -204,12 +98,12 @@ func (k *compactor) work() {
 		case <-k.wakeup:
 		case <-every.C:
 		}
-		if retentions.changed(k.opts.Buckets()) {
+		if k.history.RetentionsChanged(&retentions) {
 			k.chooser.Reconsider()
 		}
 		if requested && k.thorough.Swap(false) {
 			// The pass leaves out later segments. With so low a threshold, it would not end under load.
-			k.chooser.Least, k.lastEligible = min(k.opts.CompactGarbage, thoroughGarbage), max(k.reader.visible.segment.Load(), 1)
+			k.chooser.Least, k.lastEligible = min(k.opts.CompactGarbage, thoroughGarbage), max(k.reader.Visible().Segment(), 1)
 		}
 		if err := k.sealIfFreed(result != nil || requested); err != nil {
 			k.log.Debug("cannot seal the open segment", "err", err)
@@ -222,7 +116,7 @@ func (k *compactor) work() {
 			k.chooser.Least, k.lastEligible = k.opts.CompactGarbage, 0
 		}
 		if requested {
-			full := !k.health.hasRoomFor(maxRecordBytes)
+			full := !k.disk.hasRoomFor(maxRecordBytes)
 			k.updateStats(func(c *CompactionStats) {
 				c.Full = full
 				c.Asked = len(k.asyncRequests) > 0 // another request may have arrived meanwhile
@@ -246,11 +140,11 @@ func (k *compactor) compactAll() error {
 	if err := k.resume(); err != nil {
 		return err
 	}
-	defer k.health.noteRoom()
+	defer k.disk.noteRoom()
 	if err := k.sealIfFull(); err != nil { // other segments may still be removable
 		k.log.Debug("cannot seal the open segment of a full disk", "err", err)
 	}
-	k.newestAtStart = max(k.reader.visible.segment.Load(), 1) - 1
+	k.newestAtStart = max(k.reader.Visible().Segment(), 1) - 1
 	for {
 		s, ok, err := k.choose()
 		if err != nil || !ok {
@@ -316,8 +210,8 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 // the log, and its live bytes.
 func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64) {
 	entries := k.manifest.Entries()
-	live := k.reader.visible.live.clone()
-	visible := k.reader.visible.segment.Load()
+	live := k.reader.Visible().Live()
+	visible := k.reader.Visible().Segment()
 	for i := range entries {
 		e := &entries[i]
 		total += uint64(e.Sealed)
@@ -326,22 +220,22 @@ func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64
 			sealed = append(sealed, compaction.Segment{Number: e.Number, Bytes: uint64(e.Sealed) - segment.HeaderSize, Live: live[e.Number].Bytes})
 		}
 	}
-	return sealed, total + k.reader.visible.offset.Load(), alive
+	return sealed, total + k.reader.Visible().Offset(), alive
 }
 
 // space returns the disk space that compaction may use: all free space except indexSlack.
 // Compaction may use the reserve, because it frees more than it writes.
 func (k *compactor) space() compaction.Space {
-	free, ok := vfs.Free(k.opts.FS, k.opts.Dir)
+	free, ok := k.disk.Free()
 	if !ok {
 		return compaction.Space{Free: math.MaxInt64}
 	}
 	return compaction.Space{
 		Free:  free - min(free, indexSlack),
-		Tight: free < uint64(max(k.opts.ReserveBytes, 0)+2*k.opts.SegmentBytes),
-		Steps: free > stepSlack && k.opts.allows(feature.Recovery),
+		Tight: free < uint64(k.disk.Reserve()+2*k.opts.SegmentBytes),
+		Steps: free > stepSlack && k.opts.Allows(feature.Recovery),
 		// Scattered deletes can use up the reserve before any segment has much garbage.
-		Critical: free < uint64(max(k.opts.ReserveBytes, 0)/2) || k.lastEligible != 0 && !k.health.hasRoom(),
+		Critical: free < uint64(k.disk.Reserve()/2) || k.lastEligible != 0 && !k.disk.hasRoom(),
 	}
 }
 
@@ -352,43 +246,7 @@ func (k *compactor) stopped() error {
 		return errClosed()
 	default:
 	}
-	if e := k.health.stopped.Load(); e != nil {
-		return e
-	}
-	if why := k.reader.index.Trouble(); why != "" {
-		return k.health.indexTrouble(why)
-	}
-	if k.reader.index.IsFull() {
-		return k.health.noSpace(indexFullMessage)
-	}
-	return nil
-}
-
-// awaitExit waits for the compactor to exit. Backend.closing must already be closed.
-func (cp *Compaction) awaitExit() {
-	if k := cp.running.Load(); k != nil {
-		<-k.ended
-	}
-}
-
-// Stats returns a snapshot of the compaction statistics.
-func (cp *Compaction) Stats() (s CompactionStats) {
-	k := cp.running.Load()
-	if k == nil {
-		return s
-	}
-	k.mu.Lock()
-	s = k.stats
-	k.mu.Unlock()
-	_, s.Log, s.Live = k.segments()
-	return s
-}
-
-// addStats fills in the compaction fields of s.
-func (cp *Compaction) addStats(s *Stats) {
-	c := cp.Stats()
-	s.LogBytes, s.LiveBytes, s.Compacts, s.Paused = c.Log, c.Live, c.Running, c.Paused
-	s.Copied, s.Freed, s.Dropped, s.Left = c.Copied, c.Freed, c.Dropped, c.Left
+	return k.health.CompactionRefusal()
 }
 
 var errTooLittleGarbage = errors.New("too little of the segment can be reclaimed yet")

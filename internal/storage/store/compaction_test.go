@@ -57,7 +57,7 @@ func settled(t *testing.T, b *Backend, m *storetest.Model) (dropped int) {
 	for id, log := range m.Logs {
 		base := log.ReplicaState().Base
 		for _, r := range log.From(foci.Version{}) {
-			_, _, found, err := b.locate(&id, r.Version)
+			_, _, found, err := b.reader.locate(&id, r.Version)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -103,7 +103,7 @@ func TestCompaction(t *testing.T) {
 	if after*2 > before || int64(s.Log) < after-padding || int64(s.Log) > after+padding {
 		t.Errorf("%d bytes, %d before: %+v", after, before, s)
 	}
-	rows, err := b.index.Dump()
+	rows, err := b.reader.Index().Dump()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +117,7 @@ func TestCompaction(t *testing.T) {
 		b = open(t, o)
 		compare(t, b, m)
 		checkLive(t, b, m)
-		if again, err := b.index.Dump(); err != nil || string(again) != string(rows) {
+		if again, err := b.reader.Index().Dump(); err != nil || string(again) != string(rows) {
 			t.Fatalf("index lost %v: %v, the index differs:\n%s\nwas\n%s", lose, err, again, rows)
 		}
 	}
@@ -229,7 +229,7 @@ func (c *compacting) holds(t *testing.T, b *Backend) string {
 	if want := foci.Epoch((len(c.records)-1)/20*20 + 5); b.Epoch() != want {
 		t.Fatalf("epoch %d, want %d", b.Epoch(), want)
 	}
-	rows, err := b.index.Dump()
+	rows, err := b.reader.Index().Dump()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -240,8 +240,8 @@ func (c *compacting) holds(t *testing.T, b *Backend) string {
 func (c *compacting) rebuilt(t *testing.T, disk *vfs.Crashable) {
 	t.Helper()
 	b := open(t, compactOptions(disk))
-	if b.notReady != nil {
-		t.Fatal(b.notReady)
+	if b.reader.NotReady() != nil {
+		t.Fatal(b.reader.NotReady())
 	}
 	rows := c.holds(t, b)
 	closeIt(t, b)
@@ -278,7 +278,7 @@ func crashCompaction(t *testing.T, seed uint64, of int) int {
 	})
 	b := open(t, compactOptions(faulty))
 	c.fill(t, b, 20)
-	if err := b.index.Flush(); err != nil { // the index on the disk lacks what follows
+	if err := b.reader.Index().Flush(); err != nil { // the index on the disk lacks what follows
 		t.Fatal(err)
 	}
 	c.fill(t, b, 20)
@@ -305,12 +305,12 @@ func TestCompactionGivesWay(t *testing.T) {
 	defer closeIt(t, b)
 	r := storetest.Record(record.OpPut, "k", 1, make([]byte, 100), nil)
 	stores(t, b, storetest.NewModel(), r)
-	k := b.compaction.running.Load()
-	testwait.True(t, time.Minute, "the backend to serve nothing", func() bool { return !k.busy() })
+
+	testwait.True(t, time.Minute, "the backend to serve nothing", func() bool { return !b.load.IsBusy(false) })
 	if _, _, err := b.Fetch(&wire.Fetch{ID: r.ID}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if !k.busy() {
+	if !b.load.IsBusy(false) {
 		t.Error("after a read it does not")
 	}
 }

@@ -20,6 +20,7 @@ import (
 // Closed. A Content must be read sequentially and is not safe for concurrent use.
 type Content struct {
 	reader *reader
+	codec  recordCodec
 	id     foci.ID
 	parts  []payloadPart
 	size   int64
@@ -65,7 +66,7 @@ func (c *Content) NeedsDecoding() bool { return c.needsDecoding }
 func (c *Content) Held() int64 { return int64(len(c.parts))*56 + segment.MaxHead }
 
 // add appends a payload range to the content. h is the record's head, and cipher is the result of
-// [reader.decryptHead] for it.
+// [recordCodec.decryptHead] for it.
 func (c *Content) add(p *index.Placed, h *segment.Head, cipher *envelope.Cipher, off, n uint32) {
 	if n == 0 {
 		return
@@ -151,7 +152,7 @@ func (c *Content) load(p []byte) error {
 }
 
 // follow finds the new location of a record that compaction has moved. If the record has another form
-// there, the error wraps [segment.ErrRemoved], so that [Backend.Open] starts again.
+// there, the error wraps [segment.ErrRemoved], so that [readAPI.Open] starts again.
 func (c *Content) follow(part *payloadPart) error {
 	p, _, found, err := c.reader.locate(&c.id, part.version)
 	if err == nil && !found {
@@ -166,7 +167,7 @@ func (c *Content) follow(part *payloadPart) error {
 
 func (c *Content) loadPart(p []byte) error {
 	part := &c.parts[c.part]
-	r, err := c.reader.files.Acquire(part.loc.Segment)
+	r, err := c.reader.Files().Acquire(part.loc.Segment)
 	if err != nil {
 		return err
 	}
@@ -176,7 +177,7 @@ func (c *Content) loadPart(p []byte) error {
 			err = sameObject(c.head, &c.id)
 		}
 		if err == nil {
-			c.cipher, err = c.reader.decryptHead(c.head)
+			c.cipher, err = c.codec.decryptHead(c.head)
 		}
 		if err != nil {
 			c.head = nil
@@ -219,28 +220,28 @@ func (c *Content) loadPlain(f *segment.File, p []byte, from, n uint32) (err erro
 	return err
 }
 
-// Open is like [Backend.Fetch], but the caller reads the payload from the returned Content. Open
+// Open is like [readAPI.Fetch], but the caller reads the payload from the returned Content. Open
 // has already read and verified the first block. Instead of failing with [ErrCoded], it returns the complete
 // response with an empty Content; see [Content.NeedsDecoding].
 //
 // Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
 // reclaimed meanwhile), NotFound (see [wire.FetchLocal]), Closed.
-func (b *Backend) Open(f *wire.Fetch) (rep wire.FetchReply, c *Content, err error) {
-	c = &Content{reader: &b.reader, id: f.ID}
-	if err := b.enterUse(); err != nil {
+func (a *readAPI) Open(f *wire.Fetch) (rep wire.FetchReply, c *Content, err error) {
+	c = &Content{reader: a.reader, codec: a.codec, id: f.ID}
+	if err := a.reader.enterUse(); err != nil {
 		return rep, c, err
 	}
-	defer b.leaveUse()
+	defer a.reader.leaveUse()
 	err = retryIfMoved(func() error {
-		*c = Content{reader: &b.reader, id: f.ID}
-		rep, err = b.openContent(f, c)
+		*c = Content{reader: a.reader, codec: a.codec, id: f.ID}
+		rep, err = a.openContent(f, c)
 		return err
 	})
 	return rep, c, err
 }
 
-func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, err error) {
-	places, more, err := b.logEntries(f)
+func (a *readAPI) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, err error) {
+	places, more, err := a.logEntries(f)
 	if err != nil || len(places) == 0 {
 		return rep, err
 	}
@@ -251,16 +252,16 @@ func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, e
 			rep.Entries[i].Entry = places[i].Entry.Full()
 		}
 	}
-	a := fetchBuilder{reader: &b.reader, f: f, rep: &rep, content: c}
+	builder := fetchBuilder{reader: a.reader, codec: a.codec, f: f, rep: &rep, content: c}
 	proceed := true
 	for i := 0; i < len(places) && proceed && err == nil; i++ {
-		proceed, err = a.add(i, &places[i])
+		proceed, err = builder.add(i, &places[i])
 	}
 	if err == nil {
-		err = a.addVoidMeta(places)
+		err = builder.addVoidMeta(places)
 	}
 	if oneVersion := f.From == f.To && f.From == places[0].Entry.Version && inVersionSet(places[0].Entry.Op); err == nil && !oneVersion {
-		rep.Since, err = b.history.droppedBelow(f)
+		rep.Since, err = a.history.droppedBelow(f)
 	}
 	if err == nil && c.size > 0 {
 		err = c.load(nil)
@@ -269,4 +270,27 @@ func (b *Backend) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, e
 		return wire.FetchReply{}, err
 	}
 	return rep, nil
+}
+
+// loadEncrypted sets c.block to n bytes of an encrypted payload, which start at the given offset and lie
+// in one block. It decrypts the block into p if it fits. The block's tag replaces its checksum.
+func (c *Content) loadEncrypted(f *segment.File, p []byte, from, n uint32) error {
+	start := from - from%segment.Block
+	length := int(min(segment.Block, c.head.Length-start))
+	if c.spare == nil || cap(c.spare.B) < length+envelope.TagSize {
+		c.spare.Free()
+		c.spare = buffer.New(length + envelope.TagSize)
+	}
+	sealed := c.spare.B[:length]
+	if len(p) < length || int(n) < length {
+		p = sealed
+	}
+	err := f.ReadUnverified(sealed, c.head, start)
+	if err == nil {
+		err = c.cipher.OpenBlock(p[:length], int(start/segment.Block), sealed)
+	}
+	if c.sumValid = false; err == nil {
+		c.block = p[from-start:][:n]
+	}
+	return err
 }

@@ -92,7 +92,7 @@ func TestDamageInContent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, _, err := b.index.Version(&f.ID, rep.Entries[0].Version)
+	p, _, err := b.reader.Index().Version(&f.ID, rep.Entries[0].Version)
 	loc := p.Loc
 	if err != nil {
 		t.Fatal(err)

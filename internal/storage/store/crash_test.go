@@ -126,8 +126,8 @@ func (p *crashPoint) check(t *testing.T) error {
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
-	if b.notReady != nil {
-		return fmt.Errorf("a crash was taken for damage: %w", b.notReady)
+	if b.reader.NotReady() != nil {
+		return fmt.Errorf("a crash was taken for damage: %w", b.reader.NotReady())
 	}
 	if err := p.promise.kept(b); err != nil {
 		return err
@@ -141,7 +141,7 @@ func (p *crashPoint) check(t *testing.T) error {
 		st := scrubbed(t, b)
 		wantSound(t, &st)
 	}
-	replayed, err := b.index.Dump()
+	replayed, err := b.reader.Index().Dump()
 	if err != nil {
 		return err
 	}
@@ -160,10 +160,10 @@ func (p *crashPoint) rebuilt(replayed []byte) error {
 	if err != nil {
 		return fmt.Errorf("open without an index: %w", err)
 	}
-	if b.notReady != nil {
-		return fmt.Errorf("open without an index: %w", b.notReady)
+	if b.reader.NotReady() != nil {
+		return fmt.Errorf("open without an index: %w", b.reader.NotReady())
 	}
-	fresh, err := b.index.Dump()
+	fresh, err := b.reader.Index().Dump()
 	if err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ func (p *crashPoint) damaged() error {
 	if err != nil {
 		return fmt.Errorf("open a damaged log: %w", err)
 	}
-	if b.notReady == nil {
+	if b.reader.NotReady() == nil {
 		if err := p.promise.kept(b); err != nil && foci.KindOf(err) != foci.Corrupt {
 			return fmt.Errorf("damage %d of %s was not noticed: %w", p.damage, newest, err)
 		}

@@ -97,7 +97,7 @@ func (h *history) mayBeGone(b *Backend, r *record.Record) (bool, error) {
 // has left it.
 func (h *history) keptHints(b *Backend) error {
 	for k, changes := range h.hints {
-		row, err := b.index.Hint(k.Group, &k.ID)
+		row, err := b.reader.Index().Hint(k.Group, &k.ID)
 		if err != nil {
 			return err
 		}

@@ -120,8 +120,8 @@ func (w *crashRun) start(disk *vfs.Crashable) {
 	w.mu.Unlock()
 	w.opts.FS = vfs.WithErrors(disk, func(op vfs.Op) error { return w.before(disk, op) })
 	w.b = open(w.t, w.opts)
-	if w.b.notReady != nil {
-		w.t.Fatalf("a crash was taken for damage: %v", w.b.notReady)
+	if w.b.reader.NotReady() != nil {
+		w.t.Fatalf("a crash was taken for damage: %v", w.b.reader.NotReady())
 	}
 	w.mu.Lock()
 	w.lostPower = false
@@ -276,7 +276,7 @@ func (w *crashRun) item(wg *sync.WaitGroup) item {
 	case 0:
 		w.hist.asked++
 		e := w.hist.asked
-		it := epochItem(sealOf(e))
+		it := epochItem(e, func(uint64) foci.Epoch { return e })
 		it.done = w.acknowledge(wg, func() { w.hist.epoch = max(w.hist.epoch, e) })
 		return it
 	case 1:

@@ -14,6 +14,9 @@ import (
 // Garbage is the backend's side of garbage collection. It finds candidate chunks and tombstones,
 // reports whether an upload is still referenced, and destroys tombstones.
 type Garbage struct {
+	opts       *Options
+	dir        *Directory
+	health     *health
 	reader     *reader
 	queue      *queue
 	history    *historyPolicy
@@ -26,7 +29,7 @@ type Garbage struct {
 
 // onlyTombstone reports whether the index has only a destroyable tombstone for an object. A
 // tombstone with fencing tokens is never destroyed. The log may still hold other records of the
-// object; see [originals] and [noteReplaced].
+// object; compaction and replaced forms leave originals behind.
 //
 // An object without versions may also have the erasures that still apply. Any other fact must be
 // dropped first, because an index rebuild could bring that fact back without its erasure.
@@ -51,17 +54,17 @@ func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
 	}
 	defer g.reader.leaveUse()
 	seen, err := g.reader.lookupRow(&id, false)
-	s, k := &seen.sum, g.compaction.running.Load()
+	s := &seen.sum
 	switch {
 	case s.Total == 0:
-		return !g.reader.visible.watermark(id).Version.Less(v), err
-	case !onlyTombstone(s) || s.ReplicaState.Base != v || k == nil || k.originals.any():
+		return !g.reader.Visible().Watermark(id).Version.Less(v), err
+	case !onlyTombstone(s) || s.ReplicaState.Base != v || !g.compaction.HasStarted() || g.compaction.Originals().any():
 		return false, nil
-	case !g.history.dir.identity.Load().Shards:
+	case !g.dir.MayHold(ShardRecords):
 		return true, nil
 	}
-	replaced, err := g.reader.index.Replaced(&id)
-	return err == nil && !slices.ContainsFunc(replaced, func(number uint64) bool { return !isRemoved(k.manifest, number) }), err
+	replaced, err := g.reader.Index().Replaced(&id)
+	return err == nil && !slices.ContainsFunc(replaced, func(number uint64) bool { return !g.compaction.Manifest().IsRemoved(number) }), err
 }
 
 // maxWatermarkRanges is the number of watermark ranges at which Destroy stops creating new ones. Every
@@ -73,7 +76,7 @@ const maxWatermarkRanges = 16
 // given ids, which the garbage collector picks close together. Once there are maxWatermarkRanges watermark
 // ranges, the result spans all ids, which merges the ranges that have older watermarks.
 func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
-	if len(g.reader.visible.watermarks.Load().Ranges()) >= maxWatermarkRanges {
+	if len(g.reader.Visible().Watermarks().Ranges()) >= maxWatermarkRanges {
 		return 0, math.MaxUint64
 	}
 	from = math.MaxUint64
@@ -93,14 +96,14 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	g.destroyed.destructions.running.Add(1)
-	defer g.destroyed.destructions.running.Add(-1)
-	arrival, err := g.reader.latestArrival(ids, versions)
+	g.destroyed.Begin()
+	defer g.destroyed.End()
+	arrival, err := latestArrival(g.reader, ids, versions)
 	if err != nil {
 		return nil, err
 	}
 	from, to := g.rangeToRaise(ids)
-	if err := g.watermarks.raise(from, to, slices.MaxFunc(versions, foci.Version.Compare), g.history.opts.origin(arrival)); err != nil {
+	if err := g.watermarks.raise(from, to, slices.MaxFunc(versions, foci.Version.Compare), originOf(g.opts.Allows, arrival)); err != nil {
 		return nil, err
 	}
 	gone = make([]bool, len(ids))
@@ -118,7 +121,7 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 	}
 	var listErr error
 	if len(listed) > 0 {
-		listErr = g.withCompactor(func(k *compactor) error { return g.destroyed.add(listed, k.manifest) })
+		listErr = g.withCompactor(func() error { return g.destroyed.add(listed, g.compaction.Manifest()) })
 	}
 	if listErr != nil { // The tombstones that need no entries can still free a full disk.
 		listErr = foci.Errorf(foci.ReadOnly, "list the destroyed records: %w", listErr)
@@ -134,22 +137,21 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 		err = cmp.Or(err, <-ended)
 	}
 	if len(listed) > 0 && listErr == nil { // Flush the index, so that a crash cannot bring back the erasures' rows.
-		err = cmp.Or(err, g.withCompactor(func(k *compactor) error { return g.destroyed.destructions.flush(k.health) }))
+		err = cmp.Or(err, g.withCompactor(func() error { return g.destroyed.Flush(g.health.flushIndex) }))
 	}
 	return gone, cmp.Or(err, listErr)
 }
 
-// withCompactor calls f while the backend cannot be closed.
-func (g *Garbage) withCompactor(f func(*compactor) error) error {
+// withCompactor calls f while the backend cannot be closed. It fails if the compactor has not started.
+func (g *Garbage) withCompactor(f func() error) error {
 	if err := g.reader.enterUse(); err != nil {
 		return err
 	}
 	defer g.reader.leaveUse()
-	k := g.compaction.running.Load()
-	if k == nil {
+	if !g.compaction.HasStarted() {
 		return foci.Errorf(foci.NotReady, "the backend is starting")
 	}
-	return f(k)
+	return f()
 }
 
 // destroyItem returns the item that destroys an object whose tombstone has version v, or nil if there is nothing to do. The
@@ -169,17 +171,46 @@ func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended cha
 		*gone = err == nil && !stays
 		ended <- err
 	})
-	if seen.sum.ReplicaState.BaseOp != record.OpEmpty || !g.history.opts.allows(feature.Recovery) {
+	if seen.sum.ReplicaState.BaseOp != record.OpEmpty || !g.opts.Allows(feature.Recovery) {
 		return &it, nil
 	}
 	hasOriginal := false
-	err = g.withCompactor(func(k *compactor) (err error) {
-		it.listed, err = destroyedEntries(g.reader.index, id, &seen.sum)
-		hasOriginal = slices.ContainsFunc(it.listed, func(e destroyedEntry) bool { return k.originals.mayBeCopiedTo(e.segment()) })
+	err = g.withCompactor(func() (err error) {
+		it.listed, err = destroyedEntries(g.reader.Index(), id, &seen.sum)
+		hasOriginal = slices.ContainsFunc(it.listed, func(e destroyedEntry) bool { return g.compaction.Originals().mayBeCopiedTo(e.segment()) })
 		return err
 	})
 	if err != nil || hasOriginal { // The entries would not name the original, which stays if its compaction is abandoned.
 		return nil, err
 	}
 	return &it, nil
+}
+
+// destroyedEntries returns the sorted entries for an emptied object, whose records are its base and its erasures.
+func destroyedEntries(x *index.Index, id *foci.ID, s *index.Summary) (all []destroyedEntry, err error) {
+	if s.Total == 1 { // A single record has no version row.
+		return []destroyedEntry{destroyedEntryOf(id, s.ReplicaState.Base, s.Loc)}, nil
+	}
+	err = x.Versions(id, foci.Version{}, func(p index.Placed) bool {
+		all = append(all, destroyedEntryOf(id, p.Entry.Version, p.Loc))
+		return true
+	})
+	slices.SortFunc(all, destroyedEntry.compare)
+	return all, err
+}
+
+// confirmDestroyed succeeds only if none of the erasures that have left the index can return.
+func (g *Garbage) confirmDestroyed() error {
+	if g.destroyed.mayBeUnflushed() {
+		if err := g.destroyed.Flush(g.health.flushIndex); err != nil {
+			return err
+		}
+	}
+	if !g.reader.Visible().HasWatermark() || g.destroyed.isComplete() {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.NotReady, Msg: "backend " + g.dir.ID().Short() + " cannot store old version IDs until it has searched its log for the versions that were deleted before the upgrade",
+		Fix: "try again later; the node's log reports if the search fails",
+	}
 }

@@ -33,7 +33,7 @@ func TestDestroyLeavesOtherRepairsAlone(t *testing.T) {
 		if now := b.Watermark(other); now != was {
 			changes, was = changes+1, now
 		}
-		if ranges := len(b.visible.watermarks.Load().Ranges()); ranges > maxWatermarkRanges+2 {
+		if ranges := len(b.reader.Visible().Watermarks().Ranges()); ranges > maxWatermarkRanges+2 {
 			t.Fatalf("%d ranges with watermarks", ranges)
 		}
 	}
@@ -61,7 +61,7 @@ func TestDestroyForgetsNothingElse(t *testing.T) {
 		r    record.Record
 		want bool
 	}{{lives, false}, {removed, true}} {
-		p, _, _, err := b.locate(&lives.ID, lives.Version)
+		p, _, _, err := b.reader.locate(&lives.ID, lives.Version)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -79,7 +79,7 @@ func TestDestroyBesideRottenTombstone(t *testing.T) {
 	defer closeIt(t, b)
 	findDamaged, sound := storetest.Record(record.OpRemove, "rotten", 1, nil, nil), storetest.Record(record.OpRemove, "sound", 2, nil, nil)
 	stores(t, b, storetest.NewModel(), findDamaged, sound)
-	p, _, _, err := b.locate(&findDamaged.ID, findDamaged.Version)
+	p, _, _, err := b.reader.locate(&findDamaged.ID, findDamaged.Version)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,7 +17,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -36,40 +35,34 @@ const (
 // entry matches no record.
 type destroyedEntry [16]byte
 
+// destroyedEntryOf returns the entry for the record at the given location.
 func destroyedEntryOf(id *foci.ID, v foci.Version, at segment.Loc) (e destroyedEntry) {
-	position, version := uint64(positionOf(at.Start())), v.Bytes()
+	position, version := at.Segment<<32|uint64(at.Offset), v.Bytes()
 	binary.LittleEndian.PutUint64(e[:], position)
 	binary.LittleEndian.PutUint64(e[8:], xxh3.HashSeed(slices.Concat(id[:], version[:]), position))
 	return e
 }
 
+// segment returns the number of the segment that holds the record.
 func (e destroyedEntry) segment() uint64 { return binary.LittleEndian.Uint64(e[:]) >> 32 }
 
+// compare orders entries for [hasEntry].
 func (e destroyedEntry) compare(other destroyedEntry) int { return bytes.Compare(e[:], other[:]) }
 
+// isListable reports whether the list can name a record with this operation.
 func isListable(op record.Op) bool { return op == record.OpErase || op == record.OpEmpty }
 
+// hasEntry reports whether a sorted slice contains e.
 func hasEntry(sorted []destroyedEntry, e destroyedEntry) bool {
 	_, found := slices.BinarySearchFunc(sorted, e, destroyedEntry.compare)
 	return found
 }
 
-// destroyedEntries returns the sorted entries for an emptied object, whose records are its base and its erasures.
-func destroyedEntries(x *index.Index, id *foci.ID, s *index.Summary) (all []destroyedEntry, err error) {
-	if s.Total == 1 { // A single record has no version row.
-		return []destroyedEntry{destroyedEntryOf(id, s.ReplicaState.Base, s.Loc)}, nil
-	}
-	err = x.Versions(id, foci.Version{}, func(p index.Placed) bool {
-		all = append(all, destroyedEntryOf(id, p.Entry.Version, p.Loc))
-		return true
-	})
-	slices.SortFunc(all, destroyedEntry.compare)
-	return all, err
-}
-
 // destroyedList is the file that lists the destroyed records of emptied objects.
 type destroyedList struct {
-	opts         *Options
+	fs  vfs.FS
+	dir string
+
 	destructions destructions
 	complete     atomic.Bool // complete caches the existence of completeFile.
 
@@ -77,14 +70,19 @@ type destroyedList struct {
 	pruned int64      // pruned is the file's size after it was last pruned.
 }
 
-func (l *destroyedList) name() string { return l.opts.FS.PathJoin(l.opts.Dir, destroyedFile) }
+// newDestroyedList returns the list of the backend in dir. It does no I/O.
+func newDestroyedList(fsys vfs.FS, dir string) *destroyedList {
+	return &destroyedList{fs: fsys, dir: dir}
+}
+
+func (l *destroyedList) name() string { return l.fs.PathJoin(l.dir, destroyedFile) }
 
 // add durably appends entries. It overwrites an incomplete entry at the end of the file.
 func (l *destroyedList) add(entries []destroyedEntry, m *segment.Manifest) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	size := int64(0)
-	info, err := l.opts.FS.Stat(l.name())
+	info, err := l.fs.Stat(l.name())
 	if err == nil {
 		size = info.Size() - info.Size()%int64(len(destroyedEntry{}))
 	}
@@ -101,7 +99,7 @@ func (l *destroyedList) add(entries []destroyedEntry, m *segment.Manifest) error
 	for i := range entries {
 		b = append(b, entries[i][:]...)
 	}
-	f, err := l.opts.FS.OpenReadWrite(l.name(), "")
+	f, err := l.fs.OpenReadWrite(l.name(), "")
 	if err != nil {
 		return err
 	}
@@ -117,7 +115,7 @@ func (l *destroyedList) prune(m *segment.Manifest) (size int64, err error) {
 	for _, e := range m.Entries() {
 		exists[e.Number] = true
 	}
-	err = vfs.Replace(l.opts.FS, l.name(), func(to io.Writer) error {
+	err = vfs.Replace(l.fs, l.name(), func(to io.Writer) error {
 		w := bufio.NewWriter(to)
 		err := l.each(func(e destroyedEntry) {
 			if exists[e.segment()] {
@@ -134,7 +132,7 @@ func (l *destroyedList) prune(m *segment.Manifest) (size int64, err error) {
 }
 
 func (l *destroyedList) each(yield func(destroyedEntry)) error {
-	f, err := l.opts.FS.Open(l.name())
+	f, err := l.fs.Open(l.name())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	} else if err != nil {
@@ -157,6 +155,9 @@ type destroyedFilter struct {
 	loaded  bool
 	entries []destroyedEntry // entries is sorted.
 }
+
+// NewFilter returns a filter for one replay.
+func (l *destroyedList) NewFilter() *destroyedFilter { return &destroyedFilter{list: l} }
 
 // has reports whether a record was destroyed. It reads the list only if the replay meets a record that the list could name.
 func (f *destroyedFilter) has(r *record.Record, at segment.Loc) (bool, error) {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"strings"
@@ -19,6 +20,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
+
+const destroyedPath = "/backend/destroyed"
 
 // emptied stores an object that has lost its only version. It returns that version and the tombstone.
 func emptied(t *testing.T, b *Backend) (version, empty record.Record) {
@@ -51,7 +54,7 @@ func TestDestroyedErasuresStayDestroyed(t *testing.T) {
 			noError(t, index.Remove(o.FS, o.Dir))
 		}
 		b = open(t, o)
-		s, _, err := b.index.Object(&old.ID)
+		s, _, err := b.reader.Index().Object(&old.ID)
 		if err != nil || s.Total != 1 || s.ReplicaState.Base != again.Version || !s.Versions.Floor.IsZero() {
 			t.Errorf("rebuild %t: got %+v, %v; want only the new record", rebuild, s, err)
 		}
@@ -84,7 +87,7 @@ func TestEmptiedObjectIsKeptWhileItMayBeACopy(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	stores(t, b, storetest.NewModel(), small(0))
-	noError(t, b.compaction.running.Load().originals.addSource(1)) // A compaction of the first segment begins.
+	noError(t, b.compaction.Originals().addSource(1)) // A compaction of the first segment begins.
 	_, empty := emptied(t, b)
 	if gone, err := destroyOne(b, &empty); gone || err != nil {
 		t.Errorf("destroyed %t, %v; want the object to stay", gone, err)
@@ -100,7 +103,7 @@ func TestDestroyedListNeedsLevel3(t *testing.T) {
 	if gone, err := destroyOne(b, &empty); !gone || err != nil {
 		t.Fatal(gone, err)
 	}
-	if _, err := o.FS.Stat(b.garbage.destroyed.name()); err == nil {
+	if _, err := o.FS.Stat(destroyedPath); err == nil {
 		t.Error("the list was written before the upgrade was finalized")
 	}
 }
@@ -172,22 +175,25 @@ func TestInsertionWaitsUntilADestructionIsDurable(t *testing.T) {
 
 // FuzzDestroyedList starts from any file. A new entry must be readable, and a long file loses the entries of removed segments.
 func FuzzDestroyedList(f *testing.F) {
+	const prunedSize = 64 << 10 // The list prunes a file that is longer.
 	f.Add([]byte("torn"))
-	f.Add(make([]byte, minPrunedList+21))
+	f.Add(make([]byte, prunedSize+21))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		b := open(t, testOptions(vfs.NewCrashable()))
 		defer closeIt(t, b)
-		l, r := b.garbage.destroyed, storetest.Versioned(record.OpEmpty, "k", 1, record.VersionHeader{}, nil)
-		noError(t, vfs.WriteFile(l.opts.FS, l.name(), content))
+		l, r := b.destroyed, storetest.Versioned(record.OpEmpty, "k", 1, record.VersionHeader{}, nil)
+		noError(t, vfs.WriteFile(b.opts.FS, destroyedPath, content))
 		at := segment.Loc{Segment: 1, Offset: 100}
-		noError(t, l.add([]destroyedEntry{destroyedEntryOf(&r.ID, r.Version, at)}, b.compaction.running.Load().manifest))
-		filter := destroyedFilter{list: l}
+		noError(t, l.add([]destroyedEntry{destroyedEntryOf(&r.ID, r.Version, at)}, b.compaction.Manifest()))
+		filter := l.NewFilter()
 		if found, err := filter.has(&r, at); !found || err != nil {
 			t.Errorf("found %t, %v", found, err)
 		}
-		var all []destroyedEntry
-		noError(t, l.each(func(e destroyedEntry) { all = append(all, e) }))
-		if len(content) >= minPrunedList+len(destroyedEntry{}) && slices.Contains(all, destroyedEntry{}) {
+		all, err := vfs.ReadFile(b.opts.FS, destroyedPath, int64(len(content))+1024)
+		noError(t, err)
+		var zero destroyedEntry
+		isZero := func(e []byte) bool { return bytes.Equal(e, zero[:]) }
+		if len(content) >= prunedSize+len(zero) && slices.ContainsFunc(slices.Collect(slices.Chunk(all, len(zero))), isZero) {
 			t.Error("the list keeps an entry of a segment that does not exist")
 		}
 	})

@@ -78,7 +78,7 @@ func storeAll(t *testing.T, b *Backend, all ...record.Record) {
 
 func locationOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 	t.Helper()
-	at, _, found, err := b.locate(&r.ID, r.Version)
+	at, _, found, err := b.reader.locate(&r.ID, r.Version)
 	if err != nil || !found {
 		t.Fatalf("record %v is not found: %v", r.Version, err)
 	}

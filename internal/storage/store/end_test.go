@@ -26,7 +26,7 @@ func atEnd(op vfs.Op) bool { return op.Path == endNote }
 // noted is what the length note says.
 func noted(t *testing.T, b *Backend, fs vfs.FS) segment.Pos {
 	t.Helper()
-	chain, err := segment.Load(fs, b.opts.segmentsDir(), b.ID())
+	chain, err := segment.Load(fs, b.dir.Segments(), b.ID())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -322,8 +322,8 @@ func TestCrashBeforeEveryOperation(t *testing.T) {
 		}
 		for _, fs := range crashed {
 			b := open(t, testOptions(fs))
-			if b.notReady != nil {
-				t.Fatalf("crash before operation %d is taken for damage: %v", k, b.notReady)
+			if b.reader.NotReady() != nil {
+				t.Fatalf("crash before operation %d is taken for damage: %v", k, b.reader.NotReady())
 			}
 			for _, r := range records[:acked] {
 				if s, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{}); s != wire.HaveStored || err != nil {

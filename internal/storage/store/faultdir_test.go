@@ -162,7 +162,7 @@ func (d *faultDir) open() (*Backend, string) {
 		return nil, "refused"
 	}
 	for _, r := range d.unknown {
-		if b.notReady != nil {
+		if b.reader.NotReady() != nil {
 			break
 		}
 		if state, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{}); err == nil && state == wire.HaveStored {
@@ -177,7 +177,7 @@ func (d *faultDir) open() (*Backend, string) {
 // served says how a backend answers. An answer must be right or an error.
 func (d *faultDir) served(b *Backend) string {
 	d.t.Helper()
-	if b.notReady != nil {
+	if b.reader.NotReady() != nil {
 		return "not ready"
 	}
 	bad := false

@@ -87,7 +87,7 @@ func TestIndexLostAfterEveryStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		compare(t, b, m)
-		before, err := b.index.Dump()
+		before, err := b.reader.Index().Dump()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +96,7 @@ func TestIndexLostAfterEveryStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		b = open(t, testOptions(disk))
-		after, err := b.index.Dump()
+		after, err := b.reader.Index().Dump()
 		if err != nil || string(before) != string(after) {
 			t.Fatalf("step %d: rebuilt\n%s\nwas\n%s\n%v", i, after, before, err)
 		}
@@ -208,13 +208,13 @@ func TestEveryOperationFails(t *testing.T) {
 				}
 			}
 			_, _, _ = b.Query(newRecord(1, 0).ID, wire.MaxInline)
-			if b.notReady != nil {
-				t.Fatalf("operation %d failed, which was taken for damage: %v", k, b.notReady)
+			if b.reader.NotReady() != nil {
+				t.Fatalf("operation %d failed, which was taken for damage: %v", k, b.reader.NotReady())
 			}
 			_ = b.Close()
 		}
 		b, err = Open(testOptions(disk.Clone(vfs.Crash{})))
-		if err != nil || b.notReady != nil {
+		if err != nil || b.reader.NotReady() != nil {
 			t.Fatalf("operation %d failed; afterwards: %v, %v", k, err, b)
 		}
 		for _, r := range m.Logs {

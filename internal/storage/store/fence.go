@@ -18,7 +18,7 @@ func (b *Backend) addFenced(id foci.ID, rep *wire.PrepareReply) error {
 	if base.BaseOp == 0 || base.BaseOp.IsVersioned() {
 		return nil
 	}
-	versioned, fenced, err := b.fencedBelow(&id, base)
+	versioned, fenced, err := fencedBelow(b.reader, &id, base)
 	for _, v := range [...]foci.Version{fenced, versioned} {
 		if err != nil || v.IsZero() {
 			continue
@@ -33,19 +33,19 @@ func (b *Backend) addFenced(id foci.ID, rep *wire.PrepareReply) error {
 
 // fencedBelow returns the newest versioned record below an unversioned base, and the newest record
 // with fencing tokens between the two. A result is zero if there is no such record.
-func (rd *reader) fencedBelow(id *foci.ID, base *record.ReplicaState) (versioned, fenced foci.Version, err error) {
+func fencedBelow(rd *reader, id *foci.ID, base *record.ReplicaState) (versioned, fenced foci.Version, err error) {
 	if err := rd.enterUse(); err != nil {
 		return versioned, fenced, err
 	}
 	defer rd.leaveUse()
-	s, _, err := rd.index.Object(id)
+	s, _, err := rd.Index().Object(id)
 	if s.Versions.Last.Less(base.Base) {
 		versioned = s.Versions.Last
 	}
 	if err != nil || base.BaseOp.IsBallot() || s.Total == 1 {
 		return versioned, fenced, err
 	}
-	err = rd.index.Versions(id, versioned.Next(), func(p index.Placed) bool {
+	err = rd.Index().Versions(id, versioned.Next(), func(p index.Placed) bool {
 		older := p.Entry.Version.Less(base.Base)
 		if older && p.Entry.Op.IsFenced() {
 			fenced = p.Entry.Version

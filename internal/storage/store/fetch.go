@@ -14,16 +14,14 @@ import (
 
 // maxFetchedMeta bounds the metadata in one response. The request's byte limit does not cover
 // metadata.
-const maxFetchedMeta = 1 * mib
+const maxFetchedMeta = 1 << 20
 
 // maxTotalMeta ends a response early, so that the response stays below [wire.MaxHead] even if each of
 // its entries has a version header.
 const maxTotalMeta = maxFetchedMeta * 3 / 2
 
-// ErrCoded reports that the content must be decoded from several replicas. [Backend.Fetch] wraps ErrCoded in its error.
+// ErrCoded reports that the content must be decoded from several replicas. [readAPI.Fetch] wraps ErrCoded in its error.
 var ErrCoded = errors.New("the replica does not hold a full copy")
-
-var errMisplaced = errors.New("the index row points to a record of another object")
 
 // Fetch reads an object's log and content as specified by [wire.Fetch]. It appends the content to
 // dst[:0]. If the object has no transactions in the range, the response has no entries and there is
@@ -31,8 +29,8 @@ var errMisplaced = errors.New("the index row points to a record of another objec
 //
 // Kinds of errors: NotReady (including [ErrCoded]), Corrupt (stored bytes are damaged), Gone (the version was
 // reclaimed meanwhile), NotFound (see [wire.FetchLocal]), Closed.
-func (b *Backend) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []byte, err error) {
-	rep, c, err := b.Open(f)
+func (a *readAPI) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []byte, err error) {
+	rep, c, err := a.Open(f)
 	if err != nil {
 		return wire.FetchReply{}, dst[:0], err
 	}
@@ -48,9 +46,9 @@ func (b *Backend) Fetch(f *wire.Fetch, dst []byte) (rep wire.FetchReply, body []
 }
 
 // logEntries returns the requested part of the object's log, and whether more entries follow.
-func (rd *reader) logEntries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
-	batch := rd.visible.batch.Load()
-	s, ok, err := rd.index.Object(&f.ID)
+func (a *readAPI) logEntries(f *wire.Fetch) (places []index.Placed, more bool, err error) {
+	batch := a.reader.Visible().Batch()
+	s, ok, err := a.reader.Index().Object(&f.ID)
 	if err != nil || !ok || s.ReplicaState.Newest.Less(f.From) {
 		return nil, false, err
 	}
@@ -67,15 +65,15 @@ func (rd *reader) logEntries(f *wire.Fetch) (places []index.Placed, more bool, e
 		}
 		return []index.Placed{s.Placed}, goesOn(e.Version), nil
 	}
-	places, more, err = rd.scanVersions(f, &s, limit)
-	for i := 0; i < maxReadAttempts && err == nil && len(places) == 0 && batch != rd.visible.batch.Load(); i++ {
+	places, more, err = a.scanVersions(f, &s, limit)
+	for i := 0; i < maxReadAttempts && err == nil && len(places) == 0 && batch != a.reader.Visible().Batch(); i++ {
 		// Compaction may have dropped the history meanwhile, leaving only the object row.
-		batch = rd.visible.batch.Load()
-		if s, _, err = rd.index.Object(&f.ID); err == nil && s.Total == 1 {
-			return rd.logEntries(f)
+		batch = a.reader.Visible().Batch()
+		if s, _, err = a.reader.Index().Object(&f.ID); err == nil && s.Total == 1 {
+			return a.logEntries(f)
 		}
 		if err == nil {
-			places, more, err = rd.scanVersions(f, &s, limit)
+			places, more, err = a.scanVersions(f, &s, limit)
 		}
 	}
 	return places, more, err
@@ -85,17 +83,17 @@ func (rd *reader) logEntries(f *wire.Fetch) (places []index.Placed, more bool, e
 //
 // It omits erased versions and obsolete facts, so that repair and backup do not copy them. The
 // exceptions are a request for one specific record, and a request that only looks up the object's name.
-func (rd *reader) scanVersions(f *wire.Fetch, s *index.Summary, limit int) (places []index.Placed, more bool, err error) {
+func (a *readAPI) scanVersions(f *wire.Fetch, s *index.Summary, limit int) (places []index.Placed, more bool, err error) {
 	bounded := !f.To.IsZero()
 	filter := s.HasVersions() && !(bounded && f.From == f.To) && !(f.From.IsZero() && limit == 1 && f.MaxBytes == 0)
 	var failed error
-	err = rd.index.Versions(&f.ID, f.From, func(p index.Placed) bool {
+	err = a.reader.Index().Versions(&f.ID, f.From, func(p index.Placed) bool {
 		if bounded && f.To.Less(p.Entry.Version) {
 			return false
 		}
 		if filter {
 			var dead bool
-			if dead, failed = rd.isDeadRecord(&f.ID, s, &p); dead || failed != nil {
+			if dead, failed = a.isDeadRecord(&f.ID, s, &p); dead || failed != nil {
 				return dead
 			}
 		}
@@ -111,6 +109,7 @@ func (rd *reader) scanVersions(f *wire.Fetch, s *index.Summary, limit int) (plac
 // fetchBuilder builds a Fetch response.
 type fetchBuilder struct {
 	reader  *reader
+	codec   recordCodec
 	f       *wire.Fetch
 	rep     *wire.FetchReply
 	content *Content
@@ -141,7 +140,7 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	cipher, err := c.reader.decryptHead(h)
+	cipher, err := c.codec.decryptHead(h)
 	if err != nil {
 		return false, err
 	}
@@ -185,7 +184,7 @@ func (c *fetchBuilder) addVoidMeta(places []index.Placed) error {
 }
 
 func (c *fetchBuilder) head(p *index.Placed) (*segment.Head, error) {
-	r, err := c.reader.files.Acquire(p.Loc.Segment)
+	r, err := c.reader.Files().Acquire(p.Loc.Segment)
 	if err != nil {
 		return nil, err
 	}

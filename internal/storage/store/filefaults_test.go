@@ -156,7 +156,7 @@ func (d *faultDir) age(b *Backend, first int) (before map[string][]byte) {
 	d.puts(b, first, 14)
 	before = d.files()
 	d.puts(b, first+14, 8)
-	if err := b.index.Flush(); err != nil {
+	if err := b.reader.Index().Flush(); err != nil {
 		d.t.Fatal(err)
 	}
 	newest := ""
@@ -183,7 +183,7 @@ func (d *faultDir) running(row string, harm func(now, before []byte) []byte, sai
 		}
 	}()
 	if row == "`index.damaged`" {
-		b.index.Distrust(b.indexOptions())
+		b.reader.Index().Distrust(b.indexOptions())
 	}
 	before := c.age(b, 40)
 	now := c.files()

@@ -1,14 +1,11 @@
 package store
 
 import (
-	"errors"
 	"slices"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
@@ -59,92 +56,36 @@ func floorSteps(x *index.Index, r *record.Record, set *index.VersionSet, limit i
 // maxFloorSteps bounds the memory of the steps themselves. It suffices for two billion versions.
 const maxFloorSteps = 1 << 20
 
-// queueWrite queues a write whose cached row is set. If the write raises the floor by more than one
-// step, a goroutine first stores the intermediate erasures. A backend has at most one such goroutine.
-func (b *Backend) queueWrite(it *item) error {
-	it.proposedFloor = versionset.ProposedFloor(it.store)
-	steps, err := floorSteps(b.index, &it.store.Record, &it.cached.sum.Versions, 1)
-	switch {
-	case err != nil:
-		return err
-	case len(steps) == 0:
-		return b.queue.put(*it)
-	case !b.raisingFloor.CompareAndSwap(false, true):
-		return &foci.Error{Kind: foci.Busy, Msg: "the backend is deleting a large number of versions", RetryAfter: 100 * time.Millisecond}
-	}
-	go func(it item) {
-		err := b.storeFloorSteps(&it)
-		b.raisingFloor.Store(false)
-		if err == nil {
-			it.cached.known = false
-			err = b.queue.put(it)
-		}
-		if err != nil {
-			it.done(false, err)
-		}
-	}(*it)
-	return nil
-}
-
-// storeFloorSteps stores the intermediate erasures of a write, one batch after the other.
-func (b *Backend) storeFloorSteps(it *item) error {
-	s, set := it.store, &it.cached.sum.Versions
-	if err := b.enterUse(); err != nil {
-		return err
-	}
-	steps, err := floorSteps(b.index, &s.Record, set, maxFloorSteps)
-	b.leaveUse()
-	for i := 0; i < len(steps) && err == nil; i++ {
-		fact := record.Erasure{ID: steps[i], AndOlder: true}.Record(s.Record.ID, s.Record.Name)
-		step := &wire.Store{Target: s.Target, Record: fact, Repair: true, Held: true, Inherited: s.Inherited, Evidence: s.Evidence}
-		err = commitControl(b.queue, &b.health, item{store: step, proposedFloor: it.proposedFloor})
-	}
-	if errors.Is(err, errFloorBlocked) {
-		it.dropFloor()
-		return nil
-	}
-	if kind := foci.KindOf(err); kind == foci.BelowWatermark || kind == foci.Outbid {
-		return nil // the step was refused as too old, so the write raises the floor in one batch
-	}
-	return err
-}
-
-// raiseFloorInSteps prepares the index for an erasure that is about to be replayed. Compaction may have
-// dropped the intermediate erasures, so these steps have no records. If the process ends between
-// two steps, the next start replays the erasure again.
-func (r *replayer) raiseFloorInSteps(erasure *record.Record) error {
-	s, _, err := r.index.Object(&erasure.ID)
-	if err != nil {
-		return err
-	}
-	steps, err := floorSteps(r.index, erasure, &s.Versions, maxFloorSteps)
-	for i := 0; i < len(steps) && err == nil; i++ {
-		if err = r.raiseFloor(erasure, steps[i]); err == nil {
-			err = r.flush()
-		}
-		if r.rows == nil {
-			r.rows = r.index.NewRows()
-		}
-	}
-	return err
-}
-
-// raiseFloor raises the floor of the erasure's object to v, without adding a record.
-func (r *replayer) raiseFloor(erasure *record.Record, v foci.Version) error {
-	p, id := r.plan, &erasure.ID
-	o, err := p.open(id, &cachedRow{})
+// RaiseFloor raises the floor of the erasure's object to v, without adding a record. It reports whether the floor
+// was lower.
+func (p *plan) RaiseFloor(rows *index.Rows, erasure *record.Record, v foci.Version) (raised bool, err error) {
+	id := &erasure.ID
+	o, err := p.open(id, nil)
 	if err != nil || !o.sum.Versions.Floor.Less(v) {
-		return err
+		return false, err
 	}
 	before, e := o.sum.Usage(), p.editSet(o, id)
 	p.setChange = setChange{}
 	if e.raiseFloor(v); e.err != nil {
-		return e.err
+		return false, e.err
 	}
-	o.sum.Versions, r.addedTransactions = e.set, true
-	r.rows.AddUsage(erasure.Name.Bucket, o.sum.Usage().Minus(before))
-	if err := p.applySetChange(r.rows, erasure, v); err != nil {
-		return err
+	o.sum.Versions = e.set
+	rows.AddUsage(erasure.Name.Bucket, o.sum.Usage().Minus(before))
+	if err := p.applySetChange(rows, erasure, v); err != nil {
+		return true, err
 	}
-	return setObject(r.rows, erasure, &o.sum)
+	return true, setObject(rows, erasure, &o.sum)
+}
+
+// IsFloorBlocked reports whether raising the object's floor to floor would erase a version that blocks the proposed
+// floor; see [versionset.Blocks].
+func (p *plan) IsFloorBlocked(o *pendingObject, id *foci.ID, floor, proposed foci.Version) (blocked bool, err error) {
+	e := p.editSet(o, id)
+	if e.set.Floor.Less(floor) {
+		blocked = versionset.Blocks(e.current, o.sum.ReplicaState.Base, proposed)
+		e.rowsUpTo(floor, func(v foci.Version, row versionset.Row) {
+			blocked = blocked || versionset.Blocks(v, row.At, proposed)
+		})
+	}
+	return blocked, e.err
 }

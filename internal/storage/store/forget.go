@@ -30,7 +30,7 @@ func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, cuto
 	if err := r.health.writeRefusal(); err != nil {
 		return 0, err
 	}
-	r.changeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(tokenRanges) })
+	r.reader.Visible().ChangeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(tokenRanges) })
 	f := &forgetRun{ranges: r, ctx: ctx, afterStep: afterStep}
 	var canceled error
 	for _, a := range tokenRanges {
@@ -48,7 +48,7 @@ func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, cuto
 	if err := r.health.flushIndex(); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
-	if err := r.saveForgotten(f.deletedRanges, cutoffEpoch); err != nil {
+	if err := r.dir.saveForgotten(f.deletedRanges, cutoffEpoch); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
 	r.compaction.wake()
@@ -94,7 +94,7 @@ func (r *Ranges) idsAfter(startID, endID foci.ID) (ids []foci.ID, err error) {
 		return nil, err
 	}
 	defer r.reader.leaveUse()
-	err = r.reader.index.Objects(startID, endID, func(id foci.ID, _ *index.Summary) bool {
+	err = r.reader.Index().Objects(startID, endID, func(id foci.ID, _ *index.Summary) bool {
 		if id != startID {
 			ids = append(ids, id)
 		}
@@ -151,15 +151,5 @@ func (f *forgetRun) erase(items []item) (n int, err error) {
 
 // send queues an item. It waits while the queue has no room.
 func (f *forgetRun) send(it item) error {
-	for {
-		if err := f.ctx.Err(); err != nil {
-			return foci.Errorf(foci.Canceled, "%w", err)
-		}
-		if err := f.ranges.queue.put(it); foci.KindOf(err) != foci.Busy {
-			return err
-		}
-		if !sleep(fullQueueRetryDelay, f.ranges.closing) {
-			return errClosed()
-		}
-	}
+	return f.ranges.queue.PutWhenRoom(f.ctx, it, f.ranges.closing)
 }

@@ -162,7 +162,7 @@ func TestForgetCrashes(t *testing.T) {
 	forgetMoved(t, b, func(int) {
 		seed := uint64(len(crashes))
 		if seed%2 == 0 { // else the index on the disk lacks the last step, and the saved sums have it
-			if err := b.index.Flush(); err != nil {
+			if err := b.reader.Index().Flush(); err != nil {
 				t.Error(err)
 			}
 		}
@@ -237,7 +237,7 @@ func TestForgetInLogOrder(t *testing.T) {
 			s.r = drawn(rng, 12*round+i)
 			all.Add(1)
 			done := func(dup bool, err error) { s.dup, s.err = dup, err; all.Done() }
-			r, seen, err := b.anyRecord(&s.r.ID)
+			r, seen, err := b.reader.anyRecord(&s.r.ID)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -55,7 +55,7 @@ func (r *Ranges) droppableVersions(id *foci.ID, s *index.Summary, from foci.Vers
 	}
 	defer r.reader.leaveUse()
 	floor := floorFact(s.Versions.Floor)
-	err = r.reader.index.Versions(id, from, func(at index.Placed) bool {
+	err = r.reader.Index().Versions(id, from, func(at index.Placed) bool {
 		v := at.Entry.Version
 		if !v.Less(s.ReplicaState.Base) {
 			return false

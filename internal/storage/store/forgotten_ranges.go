@@ -72,6 +72,9 @@ func (l *forgottenRanges) tokenRanges() (all []ring.TokenRange) {
 	return all
 }
 
+// Forgotten returns the content of left.json, or nil if there is no such file. The caller must not modify it.
+func (d *Directory) Forgotten() *forgottenRanges { return d.forgottenFile.Load() }
+
 // with returns a copy of l with one more entry. Ranges that the new entry supersedes are
 // removed from older entries.
 func (l *forgottenRanges) with(tokenRanges []ring.TokenRange, before foci.Epoch) *forgottenRanges {
@@ -110,9 +113,9 @@ func (t *forgottenEntry) tokenRanges() (all []ring.TokenRange) {
 }
 
 // readForgotten reads left.json. It returns nil if the file does not exist, which is the usual case.
-func (r *Ranges) readForgotten() (*forgottenRanges, error) {
-	name := r.opts.FS.PathJoin(r.opts.Dir, leftFile)
-	text, err := vfs.ReadFile(r.opts.FS, name, maxLeftBytes)
+func (d *Directory) readForgotten() (*forgottenRanges, error) {
+	name := d.opts.FS.PathJoin(d.opts.Dir, leftFile)
+	text, err := vfs.ReadFile(d.opts.FS, name, maxLeftBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -134,24 +137,24 @@ func (r *Ranges) readForgotten() (*forgottenRanges, error) {
 
 // saveForgotten adds an entry to left.json unless the entry exists. It does so even if this call of
 // Forget deleted nothing, because an earlier call may have stopped before writing the file.
-func (r *Ranges) saveForgotten(tokenRanges []ring.TokenRange, cutoffEpoch foci.Epoch) error {
-	r.dir.fileMu.Lock()
-	defer r.dir.fileMu.Unlock()
-	previous, entry := r.forgottenFile.Load(), newForgottenEntry(tokenRanges, cutoffEpoch)
+func (d *Directory) saveForgotten(tokenRanges []ring.TokenRange, cutoffEpoch foci.Epoch) error {
+	d.fileMu.Lock()
+	defer d.fileMu.Unlock()
+	previous, entry := d.forgottenFile.Load(), newForgottenEntry(tokenRanges, cutoffEpoch)
 	exists := previous != nil && slices.ContainsFunc(previous.Times, func(t forgottenEntry) bool {
 		return t.Before >= cutoffEpoch && slices.Equal(t.TokenRanges, entry.TokenRanges)
 	})
 	if len(tokenRanges) == 0 || exists {
 		return nil
 	}
-	return r.writeForgotten(previous.with(tokenRanges, cutoffEpoch))
+	return d.writeForgotten(previous.with(tokenRanges, cutoffEpoch))
 }
 
 // saveForgottenBuckets notes in left.json that the buckets' records below cutoffEpoch are about to be deleted.
-func (r *Ranges) saveForgottenBuckets(buckets []string, cutoffEpoch foci.Epoch) error {
-	r.dir.fileMu.Lock()
-	defer r.dir.fileMu.Unlock()
-	previous := cmp.Or(r.forgottenFile.Load(), new(forgottenRanges))
+func (d *Directory) saveForgottenBuckets(buckets []string, cutoffEpoch foci.Epoch) error {
+	d.fileMu.Lock()
+	defer d.fileMu.Unlock()
+	previous := cmp.Or(d.forgottenFile.Load(), new(forgottenRanges))
 	if !slices.ContainsFunc(buckets, func(name string) bool { return previous.Buckets[name] < cutoffEpoch }) {
 		return nil
 	}
@@ -160,20 +163,20 @@ func (r *Ranges) saveForgottenBuckets(buckets []string, cutoffEpoch foci.Epoch) 
 	for _, name := range buckets {
 		l.Buckets[name] = max(l.Buckets[name], cutoffEpoch)
 	}
-	return r.writeForgotten(l)
+	return d.writeForgotten(l)
 }
 
 // writeForgotten replaces left.json. The caller holds fileMu.
-func (r *Ranges) writeForgotten(l *forgottenRanges) error {
+func (d *Directory) writeForgotten(l *forgottenRanges) error {
 	sum := l.sum()
 	l.Sum = &sum
 	text, err := json.Marshal(l)
 	if err == nil {
-		err = vfs.WriteFile(r.opts.FS, r.opts.FS.PathJoin(r.opts.Dir, leftFile), text)
+		err = vfs.WriteFile(d.opts.FS, d.opts.FS.PathJoin(d.opts.Dir, leftFile), text)
 	}
 	if err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", leftFile, err)
 	}
-	r.forgottenFile.Store(l)
+	d.forgottenFile.Store(l)
 	return nil
 }

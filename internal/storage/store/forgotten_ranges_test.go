@@ -53,7 +53,7 @@ func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
 	storeUnder(t, b, 1, 20)
 	forget(2)
 	storeUnder(t, b, 3, 20)
-	noted, err := vfs.ReadFile(disk, "/backend/"+leftFile, maxLeftBytes)
+	noted, err := vfs.ReadFile(disk, "/backend/"+leftFile, mib)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,7 @@ func TestLeftIsChecked(t *testing.T) {
 		t.Fatal(err)
 	}
 	const name = "/backend/" + leftFile
-	sound, err := vfs.ReadFile(disk, name, maxLeftBytes)
+	sound, err := vfs.ReadFile(disk, name, mib)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +110,8 @@ func TestLeftIsChecked(t *testing.T) {
 		if err := vfs.WriteFile(disk, name, text); err != nil {
 			t.Fatal(err)
 		}
-		if l, err := b.ranges.readForgotten(); err == nil && !reflect.DeepEqual(l.Times, b.ranges.forgottenFile.Load().Times) {
+		d, err := openDirectory(dirConfig{FS: disk, Dir: b.opts.Dir, Cluster: b.opts.Cluster, Logger: b.log})
+		if err == nil && !reflect.DeepEqual(d.Forgotten().Times, b.dir.Forgotten().Times) {
 			t.Fatalf("%s is read", text)
 		}
 	}

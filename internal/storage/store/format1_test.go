@@ -226,8 +226,8 @@ func TestMigrationSurvivesEveryCrash(t *testing.T) {
 				break
 			}
 			b = open(t, testOptions(crashed))
-			if b.notReady != nil || !b.Directory().KeepsHistory() {
-				t.Fatalf("%s, crash before change %d: %v; keeps history: %v", how, k, b.notReady, b.Directory().KeepsHistory())
+			if b.reader.NotReady() != nil || !b.Directory().KeepsHistory() {
+				t.Fatalf("%s, crash before change %d: %v; keeps history: %v", how, k, b.reader.NotReady(), b.Directory().KeepsHistory())
 			}
 			wantIdentity(t, crashed, `"keep_history":true`)
 			r := storetest.Record(record.OpPut, "new", 100, nil, nil)

@@ -1,32 +1,30 @@
 package store
 
-import "slices"
+// RecordKind is a kind of record that older releases cannot read. Such a release would take the record for damage,
+// take it for a torn write at the end of the log, or serve ciphertext.
+type RecordKind uint8
 
-// markVersions gives the directory the format for versions before the first versioned record or fact
-// is written. A program that does not know these records would take them for damage or, at the end
-// of the log, for a torn write. The higher format makes such a program refuse the directory.
-func (d *Directory) markVersions(items []item) error {
-	versioned := func(it item) bool { return it.store != nil && inVersionSet(it.store.Record.Op) }
-	if d.identity.Load().Versions || !slices.ContainsFunc(items, versioned) {
-		return nil
-	}
+// The kinds of records that need a higher directory format.
+const (
+	VersionedRecords RecordKind = iota // VersionedRecords includes facts.
+	EncryptedRecords
+	ShardRecords // ShardRecords includes stubs.
+)
+
+// flag returns the field that reports whether the log may hold the given kind of record.
+func (id *identity) flag(k RecordKind) *bool {
+	return [...]*bool{VersionedRecords: &id.Versions, EncryptedRecords: &id.Encrypted, ShardRecords: &id.Shards}[k]
+}
+
+// MayHold reports whether the log may hold the given kind of record.
+func (d *Directory) MayHold(k RecordKind) bool { return *d.identity.Load().flag(k) }
+
+// RaiseFormat durably gives the directory the format for the given kind of record, so that older releases refuse
+// the directory. Call it before the first such record is written.
+func (d *Directory) RaiseFormat(k RecordKind) error {
 	return d.updateIdentity(func(id *identity) error {
-		id.Versions = true
+		*id.flag(k) = true
 		*id = id.withKeepHistory(id.KeepHistory)
 		return nil
 	})
-}
-
-// markShards is like [Directory.markVersions] for the first shard or stub.
-func (d *Directory) markShards(items []item) error {
-	for i := range items {
-		if s := items[i].store; s != nil && !s.Record.Shard.IsFull() && !d.identity.Load().Shards {
-			return d.updateIdentity(func(id *identity) error {
-				id.Shards = true
-				*id = id.withKeepHistory(id.KeepHistory)
-				return nil
-			})
-		}
-	}
-	return nil
 }

@@ -17,7 +17,8 @@ import (
 
 // Forms lists and reads records in their stored forms, for the service that converts between the forms.
 type Forms struct {
-	opts    *Options
+	now     func() int64
+	codec   recordCodec
 	reader  *reader
 	dir     *Directory
 	bad     *damage.List
@@ -35,7 +36,7 @@ type HeldRecord struct {
 type FormUsage = index.FormUsage
 
 // HasShards reports whether the directory has ever stored a shard or stub.
-func (f *Forms) HasShards() bool { return f.dir.identity.Load().Shards }
+func (f *Forms) HasShards() bool { return f.dir.MayHold(ShardRecords) }
 
 // Usage returns the counters of every bucket that has live shards or stubs.
 //
@@ -45,13 +46,14 @@ func (f *Forms) Usage() (map[string]FormUsage, error) {
 		return nil, err
 	}
 	defer f.reader.leaveUse()
-	return f.reader.index.FormUsages()
+	return f.reader.Index().FormUsages()
 }
 
 // Watch makes the backend call fn after a write or a repair has made any form of a codable record visible.
 // It replaces the previous function. fn must be quick and must not block.
 func (f *Forms) Watch(fn func(HeldRecord)) { f.watcher.Store(&fn) }
 
+// notify reports a record that has become visible to the function that was passed to [Forms.Watch].
 func (f *Forms) notify(r *record.Record) {
 	if fn := f.watcher.Load(); fn != nil && r.IsCodable() {
 		held := HeldRecord{ID: r.ID, Bucket: strings.Clone(r.Name.Bucket), Entry: r.Entry}
@@ -65,19 +67,19 @@ func (f *Forms) notify(r *record.Record) {
 //
 // Kinds of errors: NotFound, NotReady, Corrupt, Closed.
 func (f *Forms) Read(id foci.ID, v foci.Version) (r *record.Record, err error) {
-	rd := f.reader
-	if err := rd.enterUse(); err != nil {
+
+	if err := f.reader.enterUse(); err != nil {
 		return nil, err
 	}
-	defer rd.leaveUse()
+	defer f.reader.leaveUse()
 	err = retryIfMoved(func() error {
-		at, _, found, err := rd.locate(&id, v)
+		at, _, found, err := f.reader.locate(&id, v)
 		if err != nil || !found {
 			return cmp.Or(err, foci.Errorf(foci.NotFound, "the replica does not have version %v of %s", v, id.Short()))
 		}
-		h, err := rd.read(&id, at.Loc, nil)
+		h, err := f.reader.read(&id, at.Loc, nil)
 		if err == nil {
-			err = rd.openForm(h)
+			err = f.codec.openForm(h)
 		}
 		if err != nil {
 			f.listIfDamaged(&id, &at, err)
@@ -89,16 +91,6 @@ func (f *Forms) Read(id foci.ID, v foci.Version) (r *record.Record, err error) {
 	return r, err
 }
 
-// openForm decrypts a record that was read with its payload, and verifies the checksum that ends a shard
-// or stub.
-func (rd *reader) openForm(h *segment.Head) error {
-	err := rd.decrypt(h)
-	if err == nil && !h.Shard.IsFull() && !h.Matches(h.Meta, h.Payload) {
-		return foci.Errorf(foci.Corrupt, "version %v of %s: the shard does not match its checksum", h.Version, h.ID.Short())
-	}
-	return err
-}
-
 // listIfDamaged adds a record to the damage list if the error of reading it shows damage, and reports
 // whether it does.
 func (f *Forms) listIfDamaged(id *foci.ID, at *index.Placed, err error) bool {
@@ -106,7 +98,7 @@ func (f *Forms) listIfDamaged(id *foci.ID, at *index.Placed, err error) bool {
 		return false
 	}
 	l := at.Loc
-	f.bad.Add(damage.Record{Segment: l.Segment, Offset: l.Offset, End: l.End().Offset, ID: *id, Version: at.Entry.Version, Seen: f.opts.Now()})
+	f.bad.Add(damage.Record{Segment: l.Segment, Offset: l.Offset, End: l.End().Offset, ID: *id, Version: at.Entry.Version, Seen: f.now()})
 	return true
 }
 
@@ -114,13 +106,13 @@ func (f *Forms) listIfDamaged(id *foci.ID, at *index.Placed, err error) bool {
 // encrypted shard. The caller sets rep.Epoch.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (b *Backend) Inspect(m *wire.Inspect) (rep wire.Inspected, err error) {
-	if err := b.enterUse(); err != nil {
+func (a *readAPI) Inspect(m *wire.Inspect) (rep wire.Inspected, err error) {
+	if err := a.reader.enterUse(); err != nil {
 		return rep, err
 	}
-	defer b.leaveUse()
+	defer a.reader.leaveUse()
 	err = retryIfMoved(func() error {
-		rep, err = b.forms.inspect(m)
+		rep, err = a.forms.inspect(m)
 		return err
 	})
 	return rep, err
@@ -139,15 +131,15 @@ func (f *Forms) inspect(m *wire.Inspect) (rep wire.Inspected, err error) {
 	if rep.Damaged = f.bad.Has(at.Loc.Segment, at.Loc.Offset); rep.Damaged || !m.Sum || rep.Shard.Form != record.FormShard {
 		return rep, nil
 	}
-	if rep.Sum, err = f.reader.shardSum(&m.ID, &at); f.listIfDamaged(&m.ID, &at, err) {
+	if rep.Sum, err = f.shardSum(&m.ID, &at); f.listIfDamaged(&m.ID, &at, err) {
 		rep.Damaged, err = true, nil
 	}
 	return rep, err
 }
 
 // shardSum reads the checksum that ends a shard. It verifies only the blocks that hold the checksum.
-func (rd *reader) shardSum(id *foci.ID, at *index.Placed) (sum record.Hash, err error) {
-	c := Content{reader: rd, id: *id}
+func (f *Forms) shardSum(id *foci.ID, at *index.Placed) (sum record.Hash, err error) {
+	c := Content{reader: f.reader, codec: f.codec, id: *id}
 	defer c.Close()
 	c.add(at, nil, nil, at.Entry.Length-uint32(len(sum)), uint32(len(sum)))
 	for n := 0; n < len(sum); n += copy(sum[n:], c.block) {
@@ -172,7 +164,7 @@ func (f *Forms) Scan(after foci.ID, want func(e *record.Entry) bool) (found []He
 		return nil, after, false, err
 	}
 	defer f.reader.leaveUse()
-	s := formScan{index: f.reader.index, want: want}
+	s := formScan{index: f.reader.Index(), want: want}
 	last := foci.ID(bytes.Repeat([]byte{0xff}, len(after)))
 	err = s.index.NamedObjects(after, last, func(id foci.ID, name []byte, row *index.Summary) bool {
 		if next = id; id != after {
@@ -186,20 +178,20 @@ func (f *Forms) Scan(after foci.ID, want func(e *record.Entry) bool) (found []He
 	}
 	for i := range s.found {
 		if r := &s.found[i]; r.Bucket == "" {
-			r.Bucket = f.reader.bucketOf(r)
+			r.Bucket = f.bucketOf(r)
 		}
 	}
 	return s.found, next, more, nil
 }
 
 // bucketOf reads a record's bucket from its head. It returns "" if that fails.
-func (rd *reader) bucketOf(r *HeldRecord) (bucket string) {
+func (f *Forms) bucketOf(r *HeldRecord) (bucket string) {
 	_ = retryIfMoved(func() error {
-		at, _, found, err := rd.locate(&r.ID, r.Entry.Version)
+		at, _, found, err := f.reader.locate(&r.ID, r.Entry.Version)
 		if err != nil || !found {
 			return err
 		}
-		h, err := rd.head(&r.ID, at.Loc)
+		h, err := f.reader.head(&r.ID, at.Loc)
 		if err == nil {
 			bucket = h.Name.Bucket
 		}

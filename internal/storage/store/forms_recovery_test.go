@@ -37,7 +37,7 @@ func wantFormUsage(t *testing.T, b *Backend, live ...record.Record) {
 
 func endSegment(t *testing.T, b *Backend) {
 	t.Helper()
-	noError(t, b.compaction.running.Load().sealOpen())
+	noError(t, b.queue.SealSegment())
 }
 
 // TestFormUsageCountsLiveRecords follows shards through replacement, versioning, collection and a range drop.
@@ -98,7 +98,7 @@ func TestReaderDoesNotMixForms(t *testing.T) {
 	defer content.Close()
 	reform(t, b, &r, fullForm, secondShard)
 	compactNow(t, b)
-	_, err = content.all(nil)
+	_, err = content.ReadAt(make([]byte, content.Size()), 0)
 	wantKind(t, err, foci.NotReady)
 }
 

@@ -17,7 +17,7 @@ func TestLostIdentityHarmsNoRecords(t *testing.T) {
 	stores(t, b, m, newRecord(0, 100))
 	closeIt(t, b)
 	const path = "/backend/" + IdentityFile
-	identity, err := vfs.ReadFile(disk, path, maxIdentityBytes)
+	identity, err := vfs.ReadFile(disk, path, mib)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,8 +30,8 @@ func TestLostIdentityHarmsNoRecords(t *testing.T) {
 		t.Fatal(err)
 	}
 	b = open(t, testOptions(disk))
-	if b.notReady != nil {
-		t.Fatal(b.notReady)
+	if b.reader.NotReady() != nil {
+		t.Fatal(b.reader.NotReady())
 	}
 	compare(t, b, m)
 	closeIt(t, b)

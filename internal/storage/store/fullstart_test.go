@@ -37,8 +37,8 @@ func TestSpaceWhileALogIsLoaded(t *testing.T) {
 		}
 		return nil
 	})))
-	if b.notReady != nil {
-		t.Fatal(b.notReady)
+	if b.reader.NotReady() != nil {
+		t.Fatal(b.reader.NotReady())
 	}
 	compare(t, b, m)
 	takes(t, b, m, small(1000))

@@ -1,7 +1,10 @@
 package store
 
 import (
+	"time"
+
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
 )
@@ -25,7 +28,7 @@ func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombston
 	var places []index.Placed
 	var ids []foci.ID
 	nextID, rows := endID, 0
-	err = g.reader.index.Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
+	err = g.reader.Index().Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
 		e := &s.Entry
 		chunk := s.Sole && e.Op == record.OpChunk && e.Size > 0 && e.Version.Time <= maxChunkTime
 		if id != startID && (chunk || onlyTombstone(s) && e.Version.Time <= maxTombstoneTime) {
@@ -44,3 +47,43 @@ func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombston
 	}
 	return found, nextID, err
 }
+
+// WithHistory returns the objects that have records besides their content. It scans like
+// [Garbage.GCCandidates].
+//
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
+func (g *Garbage) WithHistory(startID, endID foci.ID) (ids []foci.ID, nextID foci.ID, err error) {
+	if err := g.reader.enterUse(); err != nil {
+		return nil, nextID, err
+	}
+	defer g.reader.leaveUse()
+	nextID, rows := endID, 0
+	err = g.reader.Index().Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
+		if id != startID && s.Total > max(1, uint64(s.ReplicaState.Count)) && s.ReplicaState.BaseOp != record.OpChunk {
+			ids = append(ids, id)
+		}
+		if rows++; rows == gcStep {
+			nextID = id
+		}
+		return rows < gcStep
+	})
+	return ids, nextID, err
+}
+
+// TakeChanged is like [headTracker.TakeChanged]. If complete is false, [Garbage.WithHistory] finds the other objects.
+func (g *Garbage) TakeChanged() (ids []foci.ID, complete bool) {
+	g.listings.trim(g.opts.Now())
+	return g.heads.TakeChanged()
+}
+
+// Release is short for [headTracker.Release].
+func (g *Garbage) Release(id foci.ID, v foci.Version) { g.heads.Release(id, v) }
+
+// ExpiredHeads is short for [historyPolicy.ExpiredHeads].
+func (g *Garbage) ExpiredHeads(id foci.ID) (Expired, error) { return g.history.ExpiredHeads(id) }
+
+// RetentionEnd is short for [historyPolicy.RetentionEnd].
+func (g *Garbage) RetentionEnd(longest time.Duration) int64 { return g.history.RetentionEnd(longest) }
+
+// DefaultRetentions is short for [historyPolicy.DefaultRetentions].
+func (g *Garbage) DefaultRetentions() []compaction.Retention { return g.history.DefaultRetentions() }

@@ -8,21 +8,72 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Directory owns backend.json, which holds the disk generation and the flag that makes the backend
-// keep all history. It also tracks the log positions by which a node detects a rolled-back
-// directory.
-type Directory struct {
-	health *health
-	opts   *Options
-	log    *slog.Logger
+// dirConfig describes the directory to open.
+type dirConfig struct {
+	FS      vfs.FS
+	Dir     string
+	Cluster string
+	ID      foci.BackendID // ID is the expected backend. Zero accepts any backend.
+	Now     func() int64
+	Logger  *slog.Logger
 
-	fileMu       sync.Mutex               // held while backend.json or left.json is written
-	identity     atomic.Pointer[identity] // content of backend.json
+	// RetentionSet reports that a retention is configured; see [Directory.KeepsHistory].
+	RetentionSet bool
+	// WriteRefusal returns the reason why the backend rejects writes, or nil.
+	WriteRefusal func() error
+}
+
+// Directory is an open data directory. It is safe for concurrent use.
+type Directory struct {
+	opts         dirConfig
+	log          *slog.Logger
+	formatAtOpen int
+
+	fileMu        sync.Mutex                      // fileMu is held while backend.json or left.json is written.
+	identity      atomic.Pointer[identity]        // identity is the content of backend.json.
+	forgottenFile atomic.Pointer[forgottenRanges] // forgottenFile is the content of left.json, or nil.
+
 	keepsHistory atomic.Bool
-	endAtOpen    atomic.Pointer[segment.Pos] // end of the log at Open
-	visibleEnd   atomic.Pointer[segment.Pos] // end of the newest visible batch; nil: none since Open
+	endAtOpen    atomic.Pointer[segment.Pos]          // endAtOpen is the end of the log at Open.
+	visibleEnd   atomic.Pointer[segment.Pos]          // visibleEnd is the end of the newest visible batch, or nil before the first batch.
+	progress     atomic.Pointer[transferProgressJSON] // progress is the progress saved since Open, or nil.
+}
+
+// openDirectory reads and checks the identity of a directory that the caller has locked with [lock]. If the
+// directory has no identity, openDirectory creates a new backend there.
+func openDirectory(c dirConfig) (*Directory, error) {
+	id, err := identify(&c)
+	if err != nil {
+		return nil, err
+	}
+	d := &Directory{opts: c, log: c.Logger.With("backend", id.Backend.Short()), formatAtOpen: id.Format}
+	d.identity.Store(&id)
+	forgotten, err := d.readForgotten()
+	if err != nil {
+		return nil, err
+	}
+	d.forgottenFile.Store(forgotten)
+	return d, nil
+}
+
+// ID returns the ID of the backend in the directory.
+func (d *Directory) ID() foci.BackendID { return d.identity.Load().Backend }
+
+// Segments returns the path of the subdirectory that holds the log.
+func (d *Directory) Segments() string { return d.opts.FS.PathJoin(d.opts.Dir, segmentsDir) }
+
+// HadManifest reports whether the directory's format at Open includes a manifest and a length note.
+func (d *Directory) HadManifest() bool { return d.formatAtOpen >= dirFormat }
+
+// LoadLog loads the log's segments through the given file system.
+func (d *Directory) LoadLog(fs vfs.FS) (*segment.Chain, error) {
+	if !d.HadManifest() {
+		return segment.LoadUnlisted(fs, d.Segments(), d.ID())
+	}
+	return segment.Load(fs, d.Segments(), d.ID())
 }
 
 // Birth returns the disk generation, a random id that distinguishes this directory from earlier
@@ -57,7 +108,7 @@ func (d *Directory) Rebirth() error {
 func (d *Directory) updateIdentity(change func(*identity) error) error {
 	d.fileMu.Lock()
 	defer d.fileMu.Unlock()
-	if err := d.health.writeRefusal(); err != nil {
+	if err := d.opts.WriteRefusal(); err != nil {
 		return err // a directory that is still being opened may be in the middle of a migration
 	}
 	id := *d.identity.Load()
@@ -86,6 +137,17 @@ func (d *Directory) LogEnd() (segment uint64, offset int64) {
 	}
 	return d.LogEndAtOpen()
 }
+
+// VisibleEnd returns the end of the newest visible batch. It returns false before the first batch.
+func (d *Directory) VisibleEnd() (segment.Pos, bool) {
+	if p := d.visibleEnd.Load(); p != nil {
+		return *p, true
+	}
+	return segment.Pos{}, false
+}
+
+// SetVisibleEnd records the end of a batch that has become visible.
+func (d *Directory) SetVisibleEnd(end segment.Pos) { d.visibleEnd.Store(&end) }
 
 func splitPos(p *segment.Pos) (segment uint64, offset int64) {
 	if p == nil {

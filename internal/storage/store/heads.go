@@ -22,7 +22,7 @@ const (
 // expired, and makes compaction keep an expired head until the collector has released its uploads. All
 // its state is in memory: after a restart, the collector finds the expired heads in the index.
 type headTracker struct {
-	opts *Options
+	opts historyConfig
 
 	writes      [headStripes]atomic.Uint64 // number of heads stored, by the last byte of the object's ID
 	lastRemoval atomic.Int64               // newest timestamp of a removal
@@ -34,6 +34,13 @@ type headTracker struct {
 	overflow bool // changed lacks some objects
 	released map[headID]struct{}
 	watch    retentionWatch
+}
+
+func newHeadTracker(c historyConfig) *headTracker {
+	t := &headTracker{opts: c}
+	t.lastRemoval.Store(c.Now()) // the previous run may have left work behind
+	t.freedSince.Store(c.Now())
+	return t
 }
 
 // headID identifies a head by the prefix of its object's ID and its version.
@@ -59,29 +66,45 @@ func (t *headTracker) mayExpire(r *record.Record, before *index.Summary) bool {
 		return err != nil || !h.Erased.ID.IsZero() || !h.Replaces.ID.IsZero()
 	}
 	// If the retention counts versions, this record may push an older head out.
-	return before.Total > 1 && (t.opts.HistoryVersions > 0 || t.opts.Buckets().Retentions()[r.Name.Bucket].Versions > 0)
+	return before.Total > 1 && (t.opts.Default.Versions > 0 || t.opts.Buckets().Retentions()[r.Name.Bucket].Versions > 0)
 }
 
-// stored notes a record that has become visible.
-func (t *headTracker) stored(it *item) {
-	r := &it.store.Record
-	if it.store.Access != wire.AccessObject && r.Op.IsTombstone() { // the bucket keeps no history
-		t.freedSince.CompareAndSwap(0, t.opts.Now())
+// stored notes a write that has become visible. mayExpire is the result of [headTracker.mayExpire], and replacesForm
+// reports that the record has replaced another form of itself.
+func (t *headTracker) stored(s *wire.Store, mayExpire, replacesForm bool) {
+	r := &s.Record
+	if s.Access != wire.AccessObject && r.Op.IsTombstone() { // the bucket keeps no history
+		t.NoteFreed()
 	}
 	switch {
 	case r.Manifest:
 		t.writesOf(&r.ID).Add(1)
-	case r.Op == record.OpChunk && r.Size == 0, it.replacesForm:
-		t.freedSince.CompareAndSwap(0, t.opts.Now())
+	case r.Op == record.OpChunk && r.Size == 0, replacesForm:
+		t.NoteFreed()
 	case r.Op.IsTombstone() && t.lastRemoval.Load() < r.Version.Time:
 		t.lastRemoval.Store(r.Version.Time)
 	}
-	if it.mayExpire {
+	if mayExpire {
 		t.change(&r.ID)
 	}
 }
 
-// storedLate notes that a batch counted in t.late has been indexed or has failed. Its records are
+// NoteFreed notes that space has been freed that may lie in the open segment.
+func (t *headTracker) NoteFreed() { t.freedSince.CompareAndSwap(0, t.opts.Now()) }
+
+// FreedSince returns the time of the first [headTracker.NoteFreed] since the open segment was examined, or 0.
+func (t *headTracker) FreedSince() int64 { return t.freedSince.Load() }
+
+// SetFreedSince sets the result of [headTracker.FreedSince].
+func (t *headTracker) SetFreedSince(at int64) { t.freedSince.Store(at) }
+
+// AddLate counts a batch whose callers got an error, but that will still be indexed.
+func (t *headTracker) AddLate() { t.late.Add(1) }
+
+// HasLate reports whether a batch from [headTracker.AddLate] is still waiting for the index.
+func (t *headTracker) HasLate() bool { return t.late.Load() > 0 }
+
+// storedLate notes that a batch from [headTracker.AddLate] has been indexed or has failed. Its records are
 // unknown, because their memory was returned to the callers, so any object may have a new head.
 func (t *headTracker) storedLate() {
 	for i := range t.writes {
@@ -94,6 +117,9 @@ func (t *headTracker) storedLate() {
 }
 
 func (t *headTracker) writesOf(id *foci.ID) *atomic.Uint64 { return &t.writes[id[len(id)-1]] }
+
+// Writes returns a counter that changes whenever a head of the object is stored.
+func (t *headTracker) Writes(id *foci.ID) uint64 { return t.writesOf(id).Load() }
 
 func (t *headTracker) change(id *foci.ID) {
 	t.mu.Lock()
@@ -129,10 +155,9 @@ func (t *headTracker) holdsDropped(id *foci.ID, e *record.Entry) bool {
 }
 
 // TakeChanged returns the objects that may have new expired heads, now or after their retention, and
-// forgets them. If complete is false, the list lacks objects, which [Garbage.WithHistory] finds.
-func (g *Garbage) TakeChanged() (ids []foci.ID, complete bool) {
-	g.listings.trim(g.history.opts.Now())
-	t := g.heads
+// forgets them. If complete is false, the list lacks objects, which only a scan of the index finds.
+func (t *headTracker) TakeChanged() (ids []foci.ID, complete bool) {
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ids, complete = slices.Collect(maps.Keys(t.changed)), !t.watch.changed(t.opts.Buckets()) && !t.overflow
@@ -142,8 +167,7 @@ func (g *Garbage) TakeChanged() (ids []foci.ID, complete bool) {
 
 // Release allows compaction to drop an expired head. The backend may forget the call, and then reports
 // the head as expired again.
-func (g *Garbage) Release(id foci.ID, v foci.Version) {
-	t := g.heads
+func (t *headTracker) Release(id foci.ID, v foci.Version) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.released == nil || len(t.released) >= maxReleased {

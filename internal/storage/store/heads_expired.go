@@ -34,72 +34,50 @@ func (x *Expired) retain(replaced int64, age time.Duration, now int64) {
 	}
 }
 
-// WithHistory returns the objects that have records besides their content. It scans like
-// [Garbage.GCCandidates].
-//
-// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (g *Garbage) WithHistory(startID, endID foci.ID) (ids []foci.ID, nextID foci.ID, err error) {
-	if err := g.reader.enterUse(); err != nil {
-		return nil, nextID, err
-	}
-	defer g.reader.leaveUse()
-	nextID, rows := endID, 0
-	err = g.reader.index.Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
-		if id != startID && s.Total > max(1, uint64(s.ReplicaState.Count)) && s.ReplicaState.BaseOp != record.OpChunk {
-			ids = append(ids, id)
-		}
-		if rows++; rows == gcStep {
-			nextID = id
-		}
-		return rows < gcStep
-	})
-	return ids, nextID, err
-}
-
-// ExpiredHeads finds the heads of an object that the backend keeps only until [Garbage.Release].
+// ExpiredHeads finds the heads of an object that the backend keeps only until [headTracker.Release].
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (g *Garbage) ExpiredHeads(id foci.ID) (x Expired, err error) {
-	if err := g.reader.enterUse(); err != nil {
+func (hp *historyPolicy) ExpiredHeads(id foci.ID) (x Expired, err error) {
+	if err := hp.reader.enterUse(); err != nil {
 		return x, err
 	}
-	defer g.reader.leaveUse()
+	defer hp.reader.leaveUse()
 	err = retryIfMoved(func() error {
 		x = Expired{}
-		return g.findExpired(&id, &x)
+		return hp.findExpired(&id, &x)
 	})
 	return x, err
 }
 
-func (g *Garbage) findExpired(id *foci.ID, x *Expired) error {
-	s, ok, err := g.reader.index.Object(id)
+func (hp *historyPolicy) findExpired(id *foci.ID, x *Expired) error {
+	s, ok, err := hp.reader.Index().Object(id)
 	if err != nil || !ok || s.Total == 1 {
 		return err
 	}
-	now := g.history.opts.Now() // before the cutoff, so that a head that expires in between is due
-	cutoff, err := g.history.cutoff(id, foci.Version{}, expiredHistory)
+	now := hp.opts.Now() // before the cutoff, so that a head that expires in between is due
+	cutoff, err := hp.ExpiredBelow(id)
 	if err != nil {
 		return err
 	}
 	waiting := 0 // unversioned heads whose next base the scan has not reached
-	failed := g.reader.index.Versions(id, foci.Version{}, func(at index.Placed) bool {
+	failed := hp.reader.Index().Versions(id, foci.Version{}, func(at index.Placed) bool {
 		e := &at.Entry
 		for ; waiting > 0 && e.Op.IsBase(); waiting-- {
-			x.retain(e.Version.Time, g.history.retentionOf(x.Name.Bucket).Age, now)
+			x.retain(e.Version.Time, hp.retentionOf(x.Name.Bucket).Age, now)
 		}
 		if !e.Version.Less(s.ReplicaState.Base) {
 			return false
 		}
-		if !e.Manifest || g.heads.isReleased(id, e.Version) {
+		if !e.Manifest || hp.heads.isReleased(id, e.Version) {
 			return true
 		}
 		var r *record.Record
-		if r, err = g.reader.recordHead(id, at.Loc); err != nil {
+		if r, err = hp.reader.recordHead(id, at.Loc); err != nil {
 			return false
 		}
 		switch x.Name = r.Name; {
 		case inVersionSet(e.Op):
-			err = g.classifyHead(r, &s, now, x)
+			err = hp.classifyHead(r, &s, now, x)
 		case e.Version.Less(cutoff):
 			x.Heads = append(x.Heads, e.Version)
 		default:
@@ -114,13 +92,13 @@ func (g *Garbage) findExpired(id *foci.ID, x *Expired) error {
 }
 
 // classifyHead adds a versioned head to x.
-func (g *Garbage) classifyHead(r *record.Record, s *index.Summary, now int64, x *Expired) error {
-	log := &logView{g.reader, &r.ID, s}
-	need, err := g.history.classify(r, log)
+func (hp *historyPolicy) classifyHead(r *record.Record, s *index.Summary, now int64, x *Expired) error {
+	log := &logView{hp.reader, &r.ID, s}
+	need, err := hp.classify(r, log)
 	if err != nil || need == versionset.Needed {
 		return err
 	}
-	kept, err := g.history.keepsVersioned(r, s, now)
+	kept, err := hp.keepsVersioned(r, s, now)
 	switch {
 	case err != nil:
 		return err
@@ -130,7 +108,7 @@ func (g *Garbage) classifyHead(r *record.Record, s *index.Summary, now int64, x 
 		x.Undecided = true
 	case need == versionset.Superseded:
 		replaced, err := log.replacedAt(r)
-		x.retain(replaced, g.history.retentionOf(r.Name.Bucket).Age, now)
+		x.retain(replaced, hp.retentionOf(r.Name.Bucket).Age, now)
 		return err
 	}
 	return nil
@@ -138,16 +116,16 @@ func (g *Garbage) classifyHead(r *record.Record, s *index.Summary, now int64, x 
 
 // RetentionEnd returns the time at which the history of all removals so far has expired, in buckets whose
 // retention is at most the given age. It counts the backend's start as a removal.
-func (g *Garbage) RetentionEnd(longest time.Duration) int64 {
+func (hp *historyPolicy) RetentionEnd(longest time.Duration) int64 {
 	var age time.Duration
 	consider := func(r compaction.Retention) {
 		if r.Age <= longest {
 			age = max(age, r.Age)
 		}
 	}
-	consider(g.history.retention())
-	for _, r := range g.history.opts.Buckets().Retentions() {
+	consider(hp.retention())
+	for _, r := range hp.opts.Buckets().Retentions() {
 		consider(r)
 	}
-	return g.heads.lastRemoval.Load() + int64(age)
+	return hp.heads.lastRemoval.Load() + int64(age)
 }

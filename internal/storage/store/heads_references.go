@@ -52,9 +52,9 @@ func (g *Garbage) References(id foci.ID, upload foci.UploadID) (Reference, error
 		return Reference{}, err
 	}
 	defer g.reader.leaveUse()
-	refusal := g.compaction.health.writeRefusal()
-	if refusal == nil && g.heads.late.Load() > 0 {
-		refusal = g.compaction.health.noSpace(indexFullMessage)
+	refusal := g.health.writeRefusal()
+	if refusal == nil && g.heads.HasLate() {
+		refusal = g.health.IndexFull()
 	}
 	ref, err := g.reference(&id, upload, true)
 	if err == nil && !ref.Referenced {
@@ -65,7 +65,7 @@ func (g *Garbage) References(id foci.ID, upload foci.UploadID) (Reference, error
 
 func (g *Garbage) reference(id *foci.ID, upload foci.UploadID, withHistory bool) (ref Reference, err error) {
 	err = retryIfMoved(func() error {
-		s, ok, err := g.reader.index.Object(id)
+		s, ok, err := g.reader.Index().Object(id)
 		if ref = (Reference{Base: s.ReplicaState.Base}); err != nil || !ok {
 			return err
 		}
@@ -75,7 +75,7 @@ func (g *Garbage) reference(id *foci.ID, upload foci.UploadID, withHistory bool)
 		}
 		cutoff := ref.Base
 		if withHistory {
-			cutoff, err = g.history.cutoff(id, foci.Version{}, expiredHistory)
+			cutoff, err = g.history.ExpiredBelow(id)
 		}
 		for i := len(versions) - 1; i >= 0 && err == nil && !ref.Referenced; i-- {
 			ref.Referenced, err = g.isKept(id, versions[i], cutoff)
@@ -122,7 +122,7 @@ func (g *Garbage) head(id *foci.ID, v foci.Version) (head record.Head, err error
 
 // headsOf returns the versions of an object's heads that reference an upload, kept or not.
 func (g *Garbage) headsOf(id *foci.ID, upload foci.UploadID) (versions []foci.Version, err error) {
-	writes, now := g.heads.writesOf(id).Load(), g.history.opts.Now() // before the scan, so that a later head outdates the listing
+	writes, now := g.heads.Writes(id), g.opts.Now() // before the scan, so that a later head outdates the listing
 	if l := g.listings.get(id, writes, now); l != nil {
 		return l.find(upload), nil
 	}
@@ -161,7 +161,7 @@ func (g *Garbage) eachRecord(id *foci.ID, yield func(index.Placed) bool) error {
 		return more
 	}
 	sole := func() error {
-		s, ok, err := g.reader.index.Object(id)
+		s, ok, err := g.reader.Index().Object(id)
 		if err == nil && ok && more && s.Sole {
 			visit(s.Placed)
 		}
@@ -169,7 +169,7 @@ func (g *Garbage) eachRecord(id *foci.ID, yield func(index.Placed) bool) error {
 	}
 	err := sole()
 	if err == nil && more {
-		err = g.reader.index.Versions(id, foci.Version{}, visit)
+		err = g.reader.Index().Versions(id, foci.Version{}, visit)
 	}
 	return cmp.Or(err, sole())
 }
@@ -185,7 +185,7 @@ const (
 // object with many versions or parts would read all of its heads.
 type headListing struct {
 	id     foci.ID
-	writes uint64      // the object's counter in headTracker.writes
+	writes uint64      // the object's result of [headTracker.Writes]
 	used   int64       // time of the last use; guarded by headListings.mu
 	uses   []uploadUse // sorted by upload
 }

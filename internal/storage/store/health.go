@@ -6,19 +6,23 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/index"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// health tracks whether the backend can accept writes, and why not.
+// health tracks whether the backend can accept writes, and why not. It is safe for concurrent use.
 type health struct {
-	opts    *Options
+	dir     string
 	log     *slog.Logger
 	reader  *reader
 	closing <-chan struct{}
 
 	stopped  atomic.Pointer[foci.Error] // why the backend is read-only until it is reopened
-	full     atomic.Pointer[foci.Error] // why the last batch could not be written
 	inMemory atomic.Pointer[foci.Error] // why writes are rejected after a start on a full disk
+}
+
+// newHealth returns the health of the backend in dir. The channel closing must be closed when the backend
+// begins to close.
+func newHealth(dir string, rd *reader, log *slog.Logger, closing <-chan struct{}) *health {
+	return &health{dir: dir, log: log, reader: rd, closing: closing}
 }
 
 // writeRefusal returns the reason why the backend rejects records, or nil if it accepts them.
@@ -26,19 +30,31 @@ func (h *health) writeRefusal() error {
 	if err := h.committerError(); err != nil {
 		return err
 	}
-	if why := h.reader.index.Trouble(); why != "" {
+	return h.indexRefusal()
+}
+
+// CompactionRefusal is like [health.writeRefusal] for the compactor, which starts before [health.EndInMemory].
+func (h *health) CompactionRefusal() error {
+	if e := h.stopped.Load(); e != nil {
+		return e
+	}
+	return h.indexRefusal()
+}
+
+func (h *health) indexRefusal() error {
+	if why := h.reader.Index().Trouble(); why != "" {
 		return h.indexTrouble(why)
 	}
-	if h.reader.index.IsFull() {
-		return h.noSpace(indexFullMessage)
+	if h.reader.Index().IsFull() {
+		return h.IndexFull()
 	}
 	return nil
 }
 
 // committerError returns an error if no committer is accepting items.
 func (h *health) committerError() error {
-	if h.reader.notReady != nil {
-		return h.reader.notReady
+	if h.reader.NotReady() != nil {
+		return h.reader.NotReady()
 	}
 	if e := h.stopped.Load(); e != nil {
 		return e
@@ -47,6 +63,21 @@ func (h *health) committerError() error {
 		return e
 	}
 	return nil
+}
+
+// BeginInMemory rejects writes while the index keeps its changes in memory, and returns the reason.
+func (h *health) BeginInMemory() error {
+	why := h.noSpace("the disk is full, or index files cannot be created on it")
+	h.inMemory.Store(why)
+	return why
+}
+
+// EndInMemory undoes [health.BeginInMemory].
+func (h *health) EndInMemory() { h.inMemory.Store(nil) }
+
+// IndexFull returns the error for an index that is waiting for disk space.
+func (h *health) IndexFull() *foci.Error {
+	return h.noSpace("the disk is full, and the index is waiting for space")
 }
 
 // noSpace returns the error for a full disk. The backend accepts records again once there is space.
@@ -60,7 +91,7 @@ func (h *health) noSpace(why string) *foci.Error {
 // possible reason.
 func (h *health) indexTrouble(why string) *foci.Error {
 	return &foci.Error{
-		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: why,
+		Kind: foci.ReadOnly, Op: "commit", Where: h.dir, Msg: why,
 		Fix: "free space on the disk; writes then resume automatically",
 	}
 }
@@ -73,27 +104,10 @@ func (h *health) stop(why *foci.Error) error {
 	return h.stopped.Load()
 }
 
-// checkFreeSpace returns an error if a write would leave less than the reserved free space.
-func (h *health) checkFreeSpace(bytes int64) error {
-	if h.opts.ReserveBytes < 0 {
-		return nil
-	}
-	free, ok := vfs.Free(h.opts.FS, h.opts.Dir)
-	if !ok || free >= uint64(bytes+h.opts.ReserveBytes) {
-		return nil
-	}
-	e := &foci.Error{
-		Kind: foci.ReadOnly, Op: "commit", Where: h.opts.Dir, Msg: diskFullMessage, Err: foci.Cause(foci.ErrNoSpace),
-		Fix: "delete objects and run foci gc, or free space on the disk; writes then resume automatically",
-	}
-	h.full.Store(e)
-	return e
-}
-
 // flushIndex makes the index durable, so that deleted rows cannot reappear and no row on disk
 // points into a removed segment. It returns early if the index fails or runs out of space.
 func (h *health) flushIndex() error {
-	x := h.reader.index
+	x := h.reader.Index()
 	ended := make(chan error, 1)
 	go func() { ended <- x.Flush() }()
 	for {
@@ -103,7 +117,7 @@ func (h *health) flushIndex() error {
 		case <-x.Gone():
 			return h.indexTrouble(index.ErrGone.Error())
 		case <-x.Full():
-			return h.noSpace(indexFullMessage)
+			return h.IndexFull()
 		case <-h.closing:
 			return errClosed()
 		}

@@ -73,19 +73,3 @@ func TestHintsPerPrincipal(t *testing.T) {
 		t.Fatal(err)
 	}
 }
-
-// TestGiverTags: what is kept of a giver is found again; of releases that kept
-// none the hints are as a member's.
-func TestGiverTags(t *testing.T) {
-	for _, w := range []share.Who{web, {}, {Member: true}} {
-		row := senderTag(w)
-		if got := senderOf(row); got != w {
-			t.Errorf("%+v became %+v", w, got)
-		}
-	}
-	for _, row := range [][]byte{nil, {1}, {77, 'x'}} {
-		if got := senderOf(row); got != (share.Who{Member: true}) {
-			t.Errorf("%v is of %+v", row, got)
-		}
-	}
-}

@@ -6,7 +6,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
@@ -36,10 +35,8 @@ func LastHint(g foci.Group) Hint {
 // in-memory state. It ensures that a hint that arrives again during delivery is not lost, and that
 // a hint repeated at any other time causes no write.
 type HintStore struct {
-	id     foci.BackendID
-	reader *reader
-	health *health
-	queue  *queue
+	id  foci.BackendID
+	log hintLog
 
 	mu      sync.Mutex  // guards the fields below
 	pool    *share.Pool // counts stored and pending hints per sender
@@ -60,10 +57,19 @@ type activeHint struct {
 	deliveredFrom foci.Version  // oldest version that the current delivery covers
 }
 
-func (h *HintStore) init(maxHints int) {
-	h.pool, h.active, h.missed = share.New(int64(maxHints)), map[Hint]*activeHint{}, map[Hint]foci.Version{}
+// newHintStore returns the store of the given backend, which holds at most maxHints hints.
+func newHintStore(id foci.BackendID, log hintLog, maxHints int) *HintStore {
+	return &HintStore{id: id, log: log, pool: share.New(int64(maxHints)), active: map[Hint]*activeHint{}, missed: map[Hint]foci.Version{}}
 }
 
+// SetQuotas replaces the quotas with the result of [countHints]. Call it before the backend accepts writes.
+func (h *HintStore) SetQuotas(pool *share.Pool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.pool = pool
+}
+
+// stats returns the number of stored hints, and the number of hints that a quota has rejected.
 func (h *HintStore) stats() (n int, refused uint64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -84,14 +90,14 @@ func (h *HintStore) Add(k Hint, v foci.Version, sender share.Who, done func(erro
 }
 
 func (h *HintStore) add(k Hint, v foci.Version, sender share.Who, done func(error)) error {
-	if err := h.health.writeRefusal(); err != nil {
+	if err := h.log.WriteRefusal(); err != nil {
 		return err
 	}
-	if err := h.reader.enterUse(); err != nil {
+	if err := h.log.Enter(); err != nil {
 		return err
 	}
-	defer h.reader.leaveUse()
-	if _, found, err := h.reader.index.Object(&k.ID); err != nil || !found {
+	defer h.log.Leave()
+	if found, err := h.log.HasObject(k.ID); err != nil || !found {
 		if err == nil {
 			err = foci.Errorf(foci.NotFound, "backend %s has no records of object %s", h.id.Short(), k.ID.Short())
 		}
@@ -100,7 +106,7 @@ func (h *HintStore) add(k Hint, v foci.Version, sender share.Who, done func(erro
 	if wait := h.register(k, v, sender, done); !wait {
 		return nil
 	}
-	row, err := h.reader.index.Hint(k.Group, &k.ID)
+	row, err := h.log.Rows().Hint(k.Group, &k.ID)
 	if err != nil || row != nil {
 		h.finishStore(k, false, err)
 		return nil
@@ -147,12 +153,12 @@ func (h *HintStore) write(k Hint, sender share.Who) {
 	}
 	rec := hintRecord(segment.Hint, k)
 	rec.Meta = senderTag(sender)
-	err := h.queue.put(item{rec: rec, done: func(_ bool, err error) {
+	err := h.log.Append(rec, func(_ bool, err error) {
 		if err != nil {
 			h.refundQuota(sender)
 		}
 		h.finishStore(k, true, err)
-	}})
+	})
 	if err != nil {
 		h.refundQuota(sender)
 		h.finishStore(k, true, err)
@@ -199,10 +205,10 @@ func (h *HintStore) recordMissed(k Hint, m object.Missed, isNew bool) {
 // end is nil if another operation is using the hint, or if the hint has been deleted since it
 // was listed.
 func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(delivered bool)) {
-	if h.reader.enterUse() != nil {
+	if h.log.Enter() != nil {
 		return from, nil
 	}
-	defer h.reader.leaveUse()
+	defer h.log.Leave()
 	m := new(activeHint) // while its row is looked up, callers of Add wait
 	h.mu.Lock()
 	if h.active[k] != nil {
@@ -211,7 +217,7 @@ func (h *HintStore) BeginDelivery(k Hint) (from foci.Version, end func(delivered
 	}
 	h.active[k] = m
 	h.mu.Unlock()
-	row, err := h.reader.index.Hint(k.Group, &k.ID)
+	row, err := h.log.Rows().Hint(k.Group, &k.ID)
 	if err != nil || row == nil {
 		h.endDeletion(k, m, err)
 		return from, nil
@@ -250,7 +256,7 @@ func (h *HintStore) endDelivery(k Hint, m *activeHint, delivered bool) {
 		}
 		h.endDeletion(k, m, err)
 	}
-	if err := h.queue.put(item{rec: hintRecord(segment.Unhint, k), done: dropped}); err != nil {
+	if err := h.log.Append(hintRecord(segment.Unhint, k), dropped); err != nil {
 		dropped(false, err)
 	}
 }
@@ -273,94 +279,18 @@ func (h *HintStore) endDeletion(k Hint, m *activeHint, err error) {
 	}
 }
 
-// reserve gives compaction exclusive use of a hint, so that compaction can rewrite the hint's
-// record or the record of its deletion. If another operation is using the hint, inUse is true and
-// nothing is reserved.
-func (h *HintStore) reserve(k Hint) (m *activeHint, inUse bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.active[k] != nil {
-		return nil, true
-	}
-	m = new(activeHint)
-	h.active[k] = m
-	return m, false
-}
-
-// release ends a reservation made by [HintStore.reserve], after compaction has rewritten the hint's
-// record.
-func (h *HintStore) release(k Hint, m *activeHint) {
-	h.mu.Lock()
-	delete(h.active, k)
-	h.recordMissed(k, m.missed, false)
-	given := m.waiting
-	h.mu.Unlock()
-	for _, done := range given {
-		done(nil)
-	}
-}
-
 // List returns up to limit hints that sort after the given hint, ordered by group and id. Pass
 // the zero Hint to start at the beginning.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (h *HintStore) List(startKey Hint, limit int) (list []GivenHint, err error) {
-	if err := h.reader.enterUse(); err != nil {
+	if err := h.log.Enter(); err != nil {
 		return nil, err
 	}
-	defer h.reader.leaveUse()
-	err = h.reader.index.Hints(startKey.Group, &startKey.ID, func(g foci.Group, id foci.ID, row []byte) bool {
+	defer h.log.Leave()
+	err = h.log.Rows().Hints(startKey.Group, &startKey.ID, func(g foci.Group, id foci.ID, row []byte) bool {
 		list = append(list, GivenHint{Hint{g, id}, senderOf(row)})
 		return len(list) < limit
 	})
 	return list, err
-}
-
-// Exceeds reports whether an object has more than n transactions at or after the given version.
-// These are the transactions that a hint delivery compares.
-//
-// Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Exceeds(id foci.ID, from foci.Version, n int) (bool, error) {
-	if err := b.enterUse(); err != nil {
-		return false, err
-	}
-	defer b.leaveUse()
-	s, _, err := b.index.Object(&id)
-	if long := int(s.Total) > n; err != nil || !long || from.IsZero() {
-		return long, err
-	}
-	err = b.index.Versions(&id, from, func(index.Placed) bool { n--; return n >= 0 })
-	return n < 0, err
-}
-
-// countHints counts the stored hints per sender at startup, ignoring the quotas.
-func countHints(x *index.Index, maxHints int) (*share.Pool, error) {
-	pool := share.New(int64(maxHints))
-	err := x.Hints(0, new(foci.ID), func(_ foci.Group, _ foci.ID, row []byte) bool {
-		chargeStoredHint(pool, senderOf(row))
-		return true
-	})
-	return pool, err
-}
-
-// hintRow applies a Hint or Unhint record to the index rows.
-func hintRow(rows *index.Rows, r *segment.Record) error {
-	g := groupOf(r)
-	if r.Kind == segment.Unhint {
-		return rows.DeleteHint(g, &r.ID)
-	}
-	row := r.Meta
-	if len(row) == 0 {
-		row = []byte{byMember} // as in records of protocol 1
-	}
-	return rows.SetHint(g, &r.ID, row)
-}
-
-func groupOf(r *segment.Record) foci.Group { return foci.Group(r.Entry.Size) }
-
-func hintRecord(kind segment.Kind, k Hint) *segment.Record {
-	r := &segment.Record{Kind: kind}
-	r.ID = k.ID
-	r.Entry.Size = uint64(k.Group)
-	return r
 }

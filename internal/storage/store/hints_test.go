@@ -66,7 +66,7 @@ func follow(t *testing.T, b *Backend, k Hint, brought bool) {
 		t.Fatalf("hint %v cannot be followed", k)
 	}
 	end(brought)
-	_ = commitControl(b.queue, &b.health, item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // what was queued before is in the index then
+	_ = b.queue.commit(item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // what was queued before is in the index then
 }
 
 func TestHintsAreKept(t *testing.T) {

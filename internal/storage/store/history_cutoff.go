@@ -16,15 +16,20 @@ func (hp *historyPolicy) droppedBelow(f *wire.Fetch) (foci.Version, error) {
 	return hp.cutoff(&f.ID, f.From, unreliableHistory)
 }
 
+// ExpiredBelow returns the version below which compaction may drop the object's unversioned history at this moment.
+func (hp *historyPolicy) ExpiredBelow(id *foci.ID) (foci.Version, error) {
+	return hp.cutoff(id, foci.Version{}, expiredHistory)
+}
+
 // mayLackRow reports whether a record may legitimately have no index row, because compaction,
 // Forget or Destroy deleted it.
 func (hp *historyPolicy) mayLackRow(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
-	if hp.ranges.forgotten.Load().Has(id.Prefix(), at) || e.Op.IsTombstone() && !hp.reader.visible.watermark(*id).Version.Less(e.Version) {
+	if hp.reader.Visible().Forgotten().Has(id.Prefix(), at) || e.Op.IsTombstone() && !hp.reader.Visible().Watermark(*id).Version.Less(e.Version) {
 		return true, nil
 	}
 	if inVersionSet(e.Op) {
-		s, _, err := hp.reader.index.Object(id)
-		return e.Version.Less(s.ReplicaState.Base) || !hp.reader.visible.watermark(*id).Version.Less(e.Version), err
+		s, _, err := hp.reader.Index().Object(id)
+		return e.Version.Less(s.ReplicaState.Base) || !hp.reader.Visible().Watermark(*id).Version.Less(e.Version), err
 	}
 	cut, err := hp.cutoff(id, e.Version, droppedHistory)
 	return e.Version.Less(cut), err
@@ -45,7 +50,7 @@ func (hp *historyPolicy) pastCutoffs() (cuts []compaction.Cut) {
 // [historyPolicy.cutsOf] selects one version, and the newest of those versions is the result. The result
 // is zero unless startVersion is older than the object's base.
 func (hp *historyPolicy) cutoff(id *foci.ID, startVersion foci.Version, kind cutoffKind) (newest foci.Version, err error) {
-	s, ok, err := hp.reader.index.Object(id)
+	s, ok, err := hp.reader.Index().Object(id)
 	if err != nil || !ok || !startVersion.Less(s.ReplicaState.Base) {
 		return newest, err
 	}
@@ -65,29 +70,7 @@ func (hp *historyPolicy) cutoff(id *foci.ID, startVersion foci.Version, kind cut
 	if s.Total == 1 {
 		add(s.Placed)
 	} else {
-		err = hp.reader.index.Versions(id, foci.Version{}, add)
+		err = hp.reader.Index().Versions(id, foci.Version{}, add)
 	}
 	return compaction.Newest(cuts).Version(), err
-}
-
-// markRemoving records in the manifest that the segment is being removed, along with the
-// horizon of the history that is dropped with it.
-func (w *sweep) markRemoving() error {
-	m := w.k.manifest
-	if !w.hasDrops {
-		return m.MarkRemoving(w.number)
-	}
-	return w.recordHorizon(func(h segment.Horizon) error { return m.MarkRemoving(w.number, h) })
-}
-
-// recordHorizon uses the given function to store the horizon of the history that the sweep drops, and publishes
-// the horizon to readers.
-func (w *sweep) recordHorizon(store func(segment.Horizon) error) error {
-	r := w.retention
-	if err := store(segment.Horizon{Until: w.classifier.now - int64(r.Age), Keep: r.Versions}); err != nil {
-		return err
-	}
-	all := w.k.manifest.Horizons()
-	w.k.history.dropped.Store(&all)
-	return nil
 }

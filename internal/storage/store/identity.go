@@ -49,29 +49,29 @@ type identity struct {
 }
 
 // lock creates the directory if needed and locks it against other processes.
-func lock(o *Options) (io.Closer, error) {
-	err := vfs.MkdirAll(o.FS, o.FS.PathJoin(o.Dir, segmentsDir))
+func lock(fsys vfs.FS, dir string) (io.Closer, error) {
+	err := vfs.MkdirAll(fsys, fsys.PathJoin(dir, segmentsDir))
 	if err == nil {
 		var l io.Closer
-		if l, err = o.FS.Lock(o.FS.PathJoin(o.Dir, lockFile)); err == nil {
+		if l, err = fsys.Lock(fsys.PathJoin(dir, lockFile)); err == nil {
 			return l, nil
 		}
 	}
 	if errors.Is(err, syscall.EAGAIN) {
 		return nil, &foci.Error{
-			Kind: foci.Busy, Op: "open backend", Where: o.Dir, Msg: "another process is using the directory", Err: err,
+			Kind: foci.Busy, Op: "open backend", Where: dir, Msg: "another process is using the directory", Err: err,
 			Fix: "stop that process, or give this node a directory of its own",
 		}
 	}
 	return nil, &foci.Error{
-		Kind: foci.ReadOnly, Op: "open backend", Where: o.Dir, Msg: "cannot write to the directory", Err: err,
+		Kind: foci.ReadOnly, Op: "open backend", Where: dir, Msg: "cannot write to the directory", Err: err,
 		Fix: "check the directory's owner and permissions, how it is mounted, and its free space",
 	}
 }
 
 // identify reads and checks the directory's identity. If there is none, it creates a new
 // backend.
-func identify(o *Options) (identity, error) {
+func identify(o *dirConfig) (identity, error) {
 	path := o.FS.PathJoin(o.Dir, IdentityFile)
 	b, err := vfs.ReadFile(o.FS, path, maxIdentityBytes)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -118,7 +118,7 @@ func quote(s string) string {
 
 // createBackend creates a new backend. It writes backend.json last, so every directory with that file
 // has had a first segment, and a missing segment is always detected.
-func createBackend(o *Options, path string) (identity, error) {
+func createBackend(o *dirConfig, path string) (identity, error) {
 	segments := o.FS.PathJoin(o.Dir, segmentsDir)
 	if err := segment.RemoveUnused(o.FS, segments); err != nil {
 		return identity{}, &foci.Error{

@@ -1,9 +1,6 @@
 package store
 
 import (
-	"math"
-
-	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -20,9 +17,6 @@ import (
 // a range transfer is stored. A marked directory has format 3, so programs that would ignore the
 // mark refuse to open it. A start with a configured retention removes the mark.
 
-// forever is the retention that drops no history.
-var forever = compaction.Retention{Age: math.MaxInt64}
-
 // KeepsHistory reports whether the backend keeps all history, because it holds data that was
 // written without a retention and none is configured.
 func (d *Directory) KeepsHistory() bool { return d.keepsHistory.Load() }
@@ -33,7 +27,7 @@ func (d *Directory) KeepsHistory() bool { return d.keepsHistory.Load() }
 //
 // Kinds of errors: ReadOnly, NotReady, Closed.
 func (d *Directory) KeepHistory() error {
-	if d.opts.retentionSet || d.KeepsHistory() {
+	if d.opts.RetentionSet || d.KeepsHistory() {
 		return nil
 	}
 	err := d.updateIdentity(func(id *identity) error {
@@ -66,7 +60,7 @@ func (id identity) withKeepHistory(history bool) identity {
 
 // decideHistory decides at start whether the backend keeps all history.
 func (d *Directory) decideHistory(chain *segment.Chain) {
-	if !d.opts.retentionSet && (d.identity.Load().KeepHistory || chain.HasFormat(1)) {
+	if !d.opts.RetentionSet && (d.identity.Load().KeepHistory || chain.HasFormat(1)) {
 		d.keepsHistory.Store(true)
 	}
 }

@@ -34,7 +34,7 @@ func dropsHistory(t *testing.T, b *Backend, key string) bool {
 // wantIdentity fails unless backend.json contains the text.
 func wantIdentity(t *testing.T, disk vfs.FS, want string) {
 	t.Helper()
-	text, err := vfs.ReadFile(disk, "/backend/"+IdentityFile, maxIdentityBytes)
+	text, err := vfs.ReadFile(disk, "/backend/"+IdentityFile, mib)
 	if err != nil || !strings.Contains(string(text), want) {
 		t.Errorf("%s is %s (%v), want it to contain %s", IdentityFile, text, err, want)
 	}

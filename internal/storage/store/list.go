@@ -6,7 +6,6 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
-	"github.com/foci-store/foci/internal/storage/sums"
 )
 
 // maxScanned bounds the rows that one page reads. A common prefix may have millions of deleted
@@ -17,24 +16,24 @@ const maxScanned = 16 * wire.MaxListed
 // returns only the first key that proves that the prefix exists. The caller sets rep.Epoch.
 //
 // Kinds of errors: Invalid (bucket), NotReady, Corrupt, Closed.
-func (b *Backend) List(l *wire.List) (rep wire.ListReply, err error) {
+func (a *readAPI) List(l *wire.List) (rep wire.ListReply, err error) {
 	if err := foci.ValidateBucket(l.Bucket); err != nil {
 		return rep, err
 	}
-	if err := b.enterUse(); err != nil {
+	if err := a.reader.enterUse(); err != nil {
 		return rep, err
 	}
-	defer b.leaveUse()
+	defer a.reader.leaveUse()
 	limit := int(l.Limit)
 	if limit == 0 || limit > wire.MaxListed {
 		limit = wire.MaxListed
 	}
 	p := page{ListReply: &rep, limit: limit, removed: l.Removed, mode: l.Mode}
 	r := index.Range{Bucket: l.Bucket, Prefix: l.Prefix, After: l.After, Delimiter: l.Delimiter}
-	err = b.index.Keys(r, p.add)
-	b.addWatermarks(l.Bucket, rep.Keys)
+	err = a.reader.Index().Keys(r, p.add)
+	a.addWatermarks(l.Bucket, rep.Keys)
 	if l.Describe != 0 {
-		b.addMetadata(l.Bucket, &p, l.Describe)
+		a.addMetadata(l.Bucket, &p, l.Describe)
 	}
 	return rep, err
 }
@@ -42,7 +41,7 @@ func (b *Backend) List(l *wire.List) (rep wire.ListReply, err error) {
 // addMetadata adds metadata to the listed keys that belong to the given [wire.Share]. It skips keys
 // that cannot be read or have changed since they were listed; the requester reads the metadata of
 // those keys from a quorum.
-func (b *Backend) addMetadata(bucket string, p *page, share wire.Share) {
+func (a *readAPI) addMetadata(bucket string, p *page, share wire.Share) {
 	size := 0
 	for i := range p.Keys {
 		k := &p.Keys[i]
@@ -53,8 +52,8 @@ func (b *Backend) addMetadata(bucket string, p *page, share wire.Share) {
 		if !share.Has(&id) {
 			continue
 		}
-		h := b.baseRecord(&id, k.ReplicaState.Base, p.places[i])
-		if h == nil || b.decryptListed(h, p.mode) != nil {
+		h := a.reader.baseRecord(&id, k.ReplicaState.Base, p.places[i])
+		if h == nil || a.decryptListed(h, p.mode) != nil {
 			continue
 		}
 		meta := listedMeta(&h.Record.Record, p.mode)
@@ -66,11 +65,11 @@ func (b *Backend) addMetadata(bucket string, p *page, share wire.Share) {
 }
 
 // decryptListed sets the mark of a listed record, and decrypts its metadata if the listing needs it.
-func (rd *reader) decryptListed(h *segment.Head, mode wire.ListMode) (err error) {
+func (a *readAPI) decryptListed(h *segment.Head, mode wire.ListMode) (err error) {
 	if mode&wire.ListNoMeta != 0 {
 		h.Encryption, err = storedMark(h)
 	} else {
-		_, err = rd.decryptHead(h)
+		_, err = a.codec.decryptHead(h)
 		h.Encryption = h.Encryption.WithoutSalt() // a listing has no content to verify
 	}
 	return err
@@ -88,35 +87,16 @@ func listedMeta(rec *record.Record, mode wire.ListMode) []byte {
 	return rec.Meta[from:to]
 }
 
-// baseRecord returns the stored head of an object's base, or nil if it cannot be read.
-// listedLoc is the location that the listing saw. If listedLoc is zero or the record has moved,
-// baseRecord looks the record up in the index, which takes three times as long.
-func (rd *reader) baseRecord(id *foci.ID, v foci.Version, listedLoc segment.Loc) (rec *segment.Head) {
-	if listedLoc != (segment.Loc{}) {
-		if h, err := rd.head(id, listedLoc); err == nil && h.Version == v {
-			return h
-		}
-	}
-	err := retryIfMoved(func() (err error) {
-		_, rec, err = rd.baseHead(*id)
-		return err
-	})
-	if err != nil || rec == nil || rec.Version != v {
-		return nil
-	}
-	return rec
-}
-
 // Buckets calls yield, in order, for each bucket that sorts after the given name and has a key on
 // this backend. Deleted keys count. It stops when yield returns false.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Buckets(startAfter string, yield func(bucket string) bool) error {
-	if err := b.enterUse(); err != nil {
+func (a *readAPI) Buckets(startAfter string, yield func(bucket string) bool) error {
+	if err := a.reader.enterUse(); err != nil {
 		return err
 	}
-	defer b.leaveUse()
-	return b.index.Buckets(startAfter, yield)
+	defer a.reader.leaveUse()
+	return a.reader.Index().Buckets(startAfter, yield)
 }
 
 // page collects the response to List.
@@ -161,8 +141,8 @@ func tagOf(t *index.Tag) wire.Tag {
 
 // addWatermarks fills in the watermark of each key. As in Query, watermarks must be read after
 // the rows.
-func (b *Backend) addWatermarks(bucket string, keys []wire.Listed) {
-	all := *b.visible.watermarks.Load()
+func (a *readAPI) addWatermarks(bucket string, keys []wire.Listed) {
+	all := a.reader.Visible().Watermarks()
 	if len(all) == 0 {
 		return // avoid hashing the names
 	}
@@ -172,35 +152,17 @@ func (b *Backend) addWatermarks(bucket string, keys []wire.Listed) {
 	}
 }
 
-// scanStates is like [Backend.Scan], but it reports each object's set of groups and leaves out the
-// watermarks.
-func (b *Backend) scanStates(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
-	if err := b.enterUse(); err != nil {
-		return err
-	}
-	defer b.leaveUse()
-	var state record.ReplicaState
-	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool {
-		state = s.DigestState()
-		return yield(id, s.Set, &state)
-	})
-}
-
-// Sums returns the digest sums of the objects and chunks in one set of groups. Set 0 is the
-// default.
-func (b *Backend) Sums(set uint32) *sums.Keeper { return b.sums.Of(set) }
-
 // Histories calls fn for every object and chunk with from ≤ id ≤ to, in order, until fn returns
 // false. hasHistory is true if the object belongs to the given set of groups and has records older
 // than its current content.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, hasHistory bool) bool) error {
-	if err := b.enterUse(); err != nil {
+func (a *readAPI) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, hasHistory bool) bool) error {
+	if err := a.reader.enterUse(); err != nil {
 		return err
 	}
-	defer b.leaveUse()
-	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool {
+	defer a.reader.leaveUse()
+	return a.reader.Index().Objects(from, to, func(id foci.ID, s *index.Summary) bool {
 		return fn(id, s.Set == set && s.Total > uint64(s.ReplicaState.Count))
 	})
 }
@@ -209,14 +171,14 @@ func (b *Backend) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, ha
 // Scan reads a snapshot of the backend.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) Scan(from, to foci.ID, fn func(id foci.ID, v record.ReplicaState) bool) error {
-	if err := b.enterUse(); err != nil {
+func (a *readAPI) Scan(from, to foci.ID, fn func(id foci.ID, v record.ReplicaState) bool) error {
+	if err := a.reader.enterUse(); err != nil {
 		return err
 	}
-	defer b.leaveUse()
-	return b.index.Objects(from, to, func(id foci.ID, s *index.Summary) bool {
+	defer a.reader.leaveUse()
+	return a.reader.Index().Objects(from, to, func(id foci.ID, s *index.Summary) bool {
 		v := s.ReplicaState
-		v.Watermark = b.Watermark(id)
+		v.Watermark = a.reader.Visible().Watermark(id)
 		return fn(id, v)
 	})
 }

@@ -49,7 +49,7 @@ func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, _, err := b.index.Object(&last.ID)
+	s, _, err := b.reader.Index().Object(&last.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +58,7 @@ func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 		want = index.Tag{Has: true, Kind: index.Whole, Size: s.ReplicaState.Size, Time: s.Entry.Version.Time, Hash: s.Entry.Hash}
 	}
 	n := 0
-	err = b.index.Keys(index.Range{Bucket: last.Name.Bucket}, func(l *index.Listing) index.Step {
+	err = b.reader.Index().Keys(index.Range{Bucket: last.Name.Bucket}, func(l *index.Listing) index.Step {
 		n++
 		if l.Key != last.Name.Key || l.ReplicaState != replicaState || l.Tag != want || l.Loc != s.Loc {
 			t.Errorf("after %v at %d it is listed as %+v, want %+v, %+v and %+v", last.Op, last.Version.Time, l, replicaState, want, s.Loc)
@@ -79,20 +79,20 @@ func TestPlaceOfListed(t *testing.T) {
 	other := storetest.Record(record.OpPut, "b", 1, []byte("content"), []byte("other"))
 	stores(t, b, m, r)
 	stores(t, b, m, other)
-	s, _, err := b.index.Object(&r.ID)
+	s, _, err := b.reader.Index().Object(&r.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	at, _, err := b.index.Object(&other.ID)
+	at, _, err := b.reader.Index().Object(&other.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, place := range map[string]segment.Loc{"known": s.Loc, "unknown": {}, "removed": {Segment: 99, Offset: 64, Head: 64}, "another": at.Loc} {
-		if got := b.baseRecord(&r.ID, r.Version, place); got == nil || string(got.Meta) != "meta" {
+		if got := b.reader.baseRecord(&r.ID, r.Version, place); got == nil || string(got.Meta) != "meta" {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := b.baseRecord(&r.ID, foci.Version{Time: 2}, s.Loc); got != nil {
+	if got := b.reader.baseRecord(&r.ID, foci.Version{Time: 2}, s.Loc); got != nil {
 		t.Errorf("of another version: %+v", got)
 	}
 }

@@ -3,7 +3,6 @@ package store
 import (
 	"maps"
 	"slices"
-	"sync"
 
 	"github.com/foci-store/foci/internal/core/invariant"
 	"github.com/foci-store/foci/internal/core/versionset"
@@ -63,41 +62,18 @@ func (l *liveCounter) write(rows *index.Rows, dst []segmentLive) ([]segmentLive,
 	return dst, nil
 }
 
+// WriteLive adds the live counts that have changed since the last call to rows, and appends them to dst.
+func (p *plan) WriteLive(rows *index.Rows, dst []segmentLive) ([]segmentLive, error) {
+	return p.live.write(rows, dst)
+}
+
+// Live returns a copy of the live counts by segment.
+func (p *plan) Live() map[uint64]index.Live { return maps.Clone(p.live.bySegment) }
+
 // segmentLive is the live count of one segment.
 type segmentLive struct {
 	segment uint64
 	index.Live
-}
-
-// sharedLive holds the per-segment live counts that match the index, for concurrent readers.
-type sharedLive struct {
-	mu        sync.Mutex // guards by
-	bySegment map[uint64]index.Live
-}
-
-func (s *sharedLive) store(by map[uint64]index.Live) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.bySegment = by
-}
-
-// change makes the changes of a batch visible.
-func (s *sharedLive) change(all []segmentLive) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for i := range all {
-		if all[i].Live == (index.Live{}) {
-			delete(s.bySegment, all[i].segment)
-		} else {
-			s.bySegment[all[i].segment] = all[i].Live
-		}
-	}
-}
-
-func (s *sharedLive) clone() map[uint64]index.Live {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return maps.Clone(s.bySegment)
 }
 
 // gain adds a record that becomes live to the counts of its segment and its bucket.

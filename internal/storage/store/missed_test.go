@@ -4,7 +4,6 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -45,7 +44,7 @@ func TestMissedSinceWhen(t *testing.T) {
 	from(foci.Version{})(false)
 	give(at(3))
 	from(foci.Version{})(true)
-	_ = commitControl(b.queue, &b.health, item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // it is dropped then
+	_ = b.queue.commit(item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // it is dropped then
 	give(at(4))
 	from(at(4))(false)
 	if err := b.Close(); err != nil {
@@ -56,19 +55,5 @@ func TestMissedSinceWhen(t *testing.T) {
 	from(foci.Version{})(true)
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// TestMissedIsBounded: of one hint more anything may be missing.
-func TestMissedIsBounded(t *testing.T) {
-	var h HintStore
-	h.init(1)
-	var m object.Missed
-	m.Add(foci.Version{Time: 1})
-	for i := range maxMissed + 1 {
-		h.recordMissed(Hint{Group: foci.Group(i)}, m, true)
-	}
-	if n := len(h.missed); n != maxMissed || !h.missed[Hint{Group: maxMissed}].IsZero() {
-		t.Errorf("%d are kept", n)
 	}
 }

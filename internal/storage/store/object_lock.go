@@ -9,21 +9,21 @@ import (
 // zero. It needs no encryption key.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) NullID(id foci.ID) (null foci.Version, err error) {
-	if err := b.enterUse(); err != nil {
+func (a *readAPI) NullID(id foci.ID) (null foci.Version, err error) {
+	if err := a.reader.enterUse(); err != nil {
 		return null, err
 	}
-	defer b.leaveUse()
+	defer a.reader.leaveUse()
 	err = retryIfMoved(func() error {
-		s, _, err := b.index.Object(&id)
+		s, _, err := a.reader.Index().Object(&id)
 		if err != nil || s.Versions.Last.IsZero() {
 			return err
 		}
-		at, _, found, err := b.locate(&id, s.Versions.Last)
+		at, _, found, err := a.reader.locate(&id, s.Versions.Last)
 		if err != nil || !found {
 			return err
 		}
-		r, err := b.recordHead(&id, at.Loc)
+		r, err := a.reader.recordHead(&id, at.Loc)
 		if err != nil {
 			return err
 		}
@@ -33,6 +33,3 @@ func (b *Backend) NullID(id foci.ID) (null foci.Version, err error) {
 	})
 	return null, err
 }
-
-// CheckSpace fails with the cause [foci.ErrNoSpace] if an ordinary write of the given size would not fit.
-func (b *Backend) CheckSpace(bytes int64) error { return b.health.checkFreeSpace(bytes) }

@@ -54,7 +54,7 @@ func TestIndexOlderThanARemoval(t *testing.T) {
 				}
 			}
 		}
-		if err := b.index.Flush(); err != nil {
+		if err := b.reader.Index().Flush(); err != nil {
 			t.Fatal(err)
 		}
 		keep()

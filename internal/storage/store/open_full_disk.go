@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/index"
-	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -19,10 +18,9 @@ type openAttempt struct {
 
 // openResult is the result of an attempt. index is nil if the index could not be opened.
 type openResult struct {
-	index     *index.Index
-	committer *committer
-	replayer  *replayer
-	err       error
+	index *index.Index
+	state *recovered
+	err   error
 }
 
 // startOpenAttempt starts opening the index in the background.
@@ -37,13 +35,13 @@ func (b *Backend) openAndRecover(files *vfs.Waiting) (r openResult) {
 		return r
 	}
 	log := files.Child()
-	r.committer, r.replayer, r.err = b.recover(r.index, log)
+	r.state, r.err = recoverLog(b.recoveryConfig(), r.index, log)
 	if errors.Is(r.err, index.ErrDamaged) {
 		r.index.Close()
 		if r.index, r.err = index.Rebuild(b.indexOptions(), files, r.err); r.err != nil {
 			return r
 		}
-		r.committer, r.replayer, r.err = b.recover(r.index, log)
+		r.state, r.err = recoverLog(b.recoveryConfig(), r.index, log)
 	}
 	if r.err == nil {
 		r.err = r.index.Settle()
@@ -61,12 +59,12 @@ func (b *Backend) indexOptions() *index.Options {
 func (b *Backend) openFull(a *openAttempt) error {
 	x, err := index.OpenFork(b.indexOptions(), a.files)
 	if err == nil {
-		err = b.replayInMemory(x, a.files)
+		err = b.serveFromMemory(x, a.files)
 	}
 	if errors.Is(err, index.ErrDamaged) {
 		x.Close()
 		if x, err = index.RebuildFork(b.indexOptions(), a.files, err); err == nil {
-			err = b.replayInMemory(x, a.files)
+			err = b.serveFromMemory(x, a.files)
 		}
 	}
 	switch {
@@ -87,52 +85,15 @@ func (b *Backend) openFull(a *openAttempt) error {
 	}
 }
 
-// noRemoveFS is a file system that ignores Remove.
-type noRemoveFS struct{ vfs.FS }
-
-// Remove implements [vfs.FS].
-func (noRemoveFS) Remove(string) error { return nil }
-
-// replayInMemory replays the log into an in-memory index. It makes the tail durable in place,
-// because there is no space for a copy. The files argument is the file system of the background
-// [openAttempt], which can resume at any time. replayInMemory freezes that file system so that the
-// attempt cannot create a segment between the directory listing and the read of the manifest.
-func (b *Backend) replayInMemory(x *index.Index, files *vfs.Waiting) error {
-	var chain *segment.Chain
-	err := files.Freeze(func() (err error) {
-		chain, err = b.load(noRemoveFS{b.opts.FS})
-		return err
-	})
+// serveFromMemory replays the log into the in-memory index x, and serves reads from there.
+func (b *Backend) serveFromMemory(x *index.Index, files *vfs.Waiting) error {
+	state, err := replayInMemory(b.recoveryConfig(), x, files)
 	if err != nil {
 		return err
 	}
-	r, tail, err := b.replay(x, chain, x.Bounded)
-	if err == nil {
-		err = r.damageErr
-	}
-	if err != nil {
-		return err
-	}
-	if err := chain.Refresh(tail); err != nil {
-		return err
-	}
-	n := 0
-	err = chain.ReadTail(tail, func(rec *segment.Record) error {
-		n++
-		if rec.Kind == segment.Mark {
-			return nil
-		}
-		return r.add(rec, tail.Whole[n-1])
-	})
-	if err == nil {
-		err = r.finish()
-	}
-	if err != nil {
-		return err
-	}
-	b.install(r, chain.Len())
-	b.health.inMemory.Store(b.health.noSpace("the disk is full, or index files cannot be created on it"))
-	b.log.Error("the backend cannot write its index; reads are served, but writes are rejected until the index is writable", "err", b.health.inMemory.Load())
+	b.install(state)
+	why := b.health.BeginInMemory()
+	b.log.Error("the backend cannot write its index; reads are served, but writes are rejected until the index is writable", "err", why)
 	return nil
 }
 
@@ -159,12 +120,10 @@ func (b *Backend) promote(a *openAttempt) {
 		b.refuseQueued(why)
 		return
 	}
-	b.life.Lock()
-	old := b.index
-	b.install(r.replayer, r.committer.manifest.Len())
-	b.life.Unlock()
-	b.start(r)
-	b.health.inMemory.Store(nil)
+	old := b.reader.CurrentIndex()
+	b.reader.Exclusive(func() { b.install(r.state) })
+	b.start(r.state)
+	b.health.EndInMemory()
 	old.Close()
 	b.log.Info("disk space is available again; the backend accepts writes")
 }
@@ -172,12 +131,6 @@ func (b *Backend) promote(a *openAttempt) {
 // refuseQueued fails all queued items of a backend whose workers never started. The queue must
 // be closed.
 func (b *Backend) refuseQueued(why error) {
-	for {
-		items, ok := b.queue.take(nil, b.opts.MaxQueueRecords, b.opts.MaxQueueBytes)
-		if !ok {
-			break
-		}
-		b.queue.refuse(items, why)
-	}
+	b.queue.RefuseAll(why)
 	close(b.ended)
 }

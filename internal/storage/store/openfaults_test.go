@@ -45,14 +45,14 @@ func TestDiskErrorAtStartIsNoDamage(t *testing.T) {
 		disk := killed.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})
 		b, err := Open(testOptions(vfs.WithErrors(disk, inject)))
 		if err == nil {
-			if b.notReady != nil {
-				t.Errorf("%v: an error of the disk is taken for damage: %v", what, b.notReady)
+			if b.reader.NotReady() != nil {
+				t.Errorf("%v: an error of the disk is taken for damage: %v", what, b.reader.NotReady())
 			}
 			_ = b.Close()
 		}
 		b = open(t, testOptions(disk))
-		if b.notReady != nil {
-			t.Fatalf("%v: afterwards: %v", what, b.notReady)
+		if b.reader.NotReady() != nil {
+			t.Fatalf("%v: afterwards: %v", what, b.reader.NotReady())
 		}
 		compare(t, b, m)
 		closeIt(t, b)

@@ -69,7 +69,6 @@ type Options struct {
 const (
 	mib             = 1 << 20
 	minSegmentBytes = 4 << 10
-	maxRecordBytes  = segment.MaxHead + foci.MaxPayload
 )
 
 func (o *Options) fill() error {
@@ -84,6 +83,9 @@ func (o *Options) fill() error {
 	}
 	if o.Buckets == nil {
 		o.Buckets = func() Buckets { return defaultBuckets{} }
+	}
+	if o.Allows == nil {
+		o.Allows = func(feature.Level) bool { return true }
 	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
@@ -152,7 +154,3 @@ func (o *Options) fillCompaction() error {
 	}
 	return nil
 }
-
-func (o *Options) segmentsDir() string { return o.FS.PathJoin(o.Dir, segmentsDir) }
-
-func (o *Options) allows(l feature.Level) bool { return o.Allows == nil || o.Allows(l) }

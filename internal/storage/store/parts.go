@@ -1,56 +1,123 @@
 package store
 
 import (
-	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/sums"
 )
 
-// connectParts gives each part its dependencies. Open calls it before any goroutine starts.
-func (b *Backend) connectParts() {
-	rd, h := &b.reader, &b.health
-	if rd.keys = b.opts.Keys; rd.keys == nil {
-		rd.keys = noKeys{}
+// openParts opens the directory and builds the parts, each from the parts before it. It starts no goroutine.
+func (b *Backend) openParts() (err error) {
+	o := &b.opts
+	b.dir, err = openDirectory(dirConfig{
+		FS: o.FS, Dir: o.Dir, Cluster: o.Cluster, ID: o.ID, Now: o.Now, Logger: o.Logger, RetentionSet: o.retentionSet,
+		WriteRefusal: func() error { return b.health.writeRefusal() },
+	})
+	if err != nil {
+		return err
 	}
-	b.health = health{opts: &b.opts, log: b.log, reader: rd, closing: b.closing}
-	heads := &headTracker{opts: &b.opts}
-	heads.lastRemoval.Store(b.opts.Now()) // the previous run may have left work behind
-	heads.freedSince.Store(b.opts.Now())
-	b.history = historyPolicy{heads: heads, opts: &b.opts, reader: rd, dir: &b.dir, ranges: &b.ranges}
-	b.seals = sealer{queue: b.queue, health: h}
-	destroyed := &destroyedList{opts: &b.opts}
-	b.watermarks = WatermarkStore{visible: &b.visible, queue: b.queue, health: h, destroyed: destroyed}
+	if b.promises, err = loadPromises(o.FS, o.Dir, o.Now); err != nil {
+		return err
+	}
+	b.id = b.dir.ID()
+	b.log = o.Logger.With("backend", b.id.Short())
+	b.disk = newDiskSpace(o.FS, o.Dir, o.ReserveBytes, o.MaxBatchBytes)
+	b.destroyed = newDestroyedList(o.FS, o.Dir)
+	b.codec = newCodec(o.Keys)
+	b.reader = newReader(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments))
+	b.health = newHealth(o.Dir, b.reader, b.log, b.closing)
+	b.history = newHistoryPolicy(historyConfig{
+		Default: compaction.Retention{Versions: o.HistoryVersions, Age: max(o.HistoryAge, 0)},
+		Buckets: func() retentionSource { return o.Buckets() },
+		Now:     o.Now, KeepsAll: b.dir.KeepsHistory, HoldHeads: o.HoldHeads,
+	}, b.reader)
+	b.readAPI = newReadAPI(readConfig{
+		Reader: b.reader, Codec: b.codec, History: b.history, Dir: b.dir, Damage: &b.integrity.bad, Now: o.Now,
+		ConfirmDestroyed: b.garbage.confirmDestroyed,
+	})
+	b.sums = sums.NewSets(sums.Config{
+		FS: o.FS, Dir: o.Dir, Backend: b.id, Key: digest.KeyOf(o.Cluster), Log: b.log,
+		Scan: b.scanStates, Objects: func() uint64 { return b.reader.Visible().Totals().Objects },
+	})
+	b.queue = newQueue(o.MaxQueueRecords, o.MaxQueueBytes, b.health)
+	b.intake = newIntake(b.reader, b.queue)
+	b.seals = newSealer(b.queue)
+	b.hints = newHintStore(b.id, hintBackend{b.reader, b.health, b.queue}, o.MaxHints)
+	b.load = newForegroundLoad(b.reader.Files().Uses)
+	b.compaction = newCompaction(b.compactConfig())
+	b.connectServices()
+	return nil
+}
+
+// connectServices gives the parts in this package their dependencies.
+func (b *Backend) connectServices() {
+	o, heads := &b.opts, b.history.Heads()
+	b.watermarks = WatermarkStore{opts: o, visible: b.reader.Visible(), queue: b.queue, destroyed: b.destroyed}
 	b.garbage = Garbage{
-		reader: rd, queue: b.queue, history: &b.history, watermarks: &b.watermarks, compaction: &b.compaction, heads: heads,
-		listings: new(headListings), destroyed: destroyed,
+		opts: o, dir: b.dir, health: b.health, reader: b.reader, queue: b.queue, history: b.history, heads: heads,
+		watermarks: &b.watermarks, compaction: b.compaction, listings: new(headListings), destroyed: b.destroyed,
 	}
-	b.ranges = Ranges{reader: rd, health: h, opts: &b.opts, log: b.log, queue: b.queue, dir: &b.dir, compaction: &b.compaction, heads: heads, closing: b.closing}
-
-	// These parts may already hold state, so they are not replaced.
-	b.promises.opts = &b.opts
-	b.hints.id, b.hints.reader, b.hints.health, b.hints.queue = b.id, rd, h, b.queue
-	b.dir.health, b.dir.opts, b.dir.log = h, &b.opts, b.log
-	b.compaction.id, b.compaction.reader, b.compaction.health = b.id, rd, h
-	b.integrity.id, b.integrity.reader, b.integrity.health = b.id, rd, h
-	b.integrity.queue, b.integrity.compaction, b.integrity.forms = b.queue, &b.compaction, &b.forms
-	b.forms.opts, b.forms.reader, b.forms.dir, b.forms.bad = &b.opts, rd, &b.dir, &b.integrity.bad
+	b.ranges = Ranges{
+		opts: o, dir: b.dir, health: b.health, reader: b.reader, queue: b.queue, heads: heads,
+		compaction: b.compaction, closing: b.closing,
+	}
+	g := &b.integrity // It already holds the scrub rate, so it is not replaced.
+	g.id, g.opts, g.codec, g.reader, g.health = b.id, o, b.codec, b.reader, b.health
+	g.queue, g.compaction, g.forms = b.queue, b.compaction, b.Forms()
 }
 
-// newCommitter returns a committer that is connected to the other parts but has no log to write yet.
-func (b *Backend) newCommitter() *committer {
-	return &committer{
-		opts: &b.opts, id: b.id, queue: b.queue, reader: &b.reader, health: &b.health, promises: &b.promises,
-		seals: &b.seals, ranges: &b.ranges, compaction: &b.compaction, syncs: &b.syncs, ended: b.ended,
-		applier:  &applier{opts: &b.opts, queue: b.queue, health: &b.health, visible: &b.visible, sums: b.sums, dir: &b.dir, heads: b.history.heads, forms: &b.forms},
-		returned: make(chan *commitBatch, pipelineDepth),
+func (b *Backend) recoveryConfig() *recoveryConfig {
+	o := &b.opts
+	return &recoveryConfig{
+		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Now: o.Now, Log: b.log,
+		Directory: b.dir, Files: b.reader.Files(), History: b.history, Destroyed: b.destroyed,
+		Damage: &b.integrity.bad, Closing: b.closing,
 	}
 }
 
-// newReplayer returns a replayer that fills the index x with the rows that p computes.
-func (b *Backend) newReplayer(x *index.Index, p *plan) *replayer {
-	return &replayer{
-		opts: &b.opts, indexOptions: b.indexOptions(), log: b.log, files: b.files, ranges: &b.ranges,
-		damage: &b.integrity.bad, closing: b.closing, index: x, plan: p, hasShards: b.forms.HasShards(),
-		destroyed: destroyedFilter{list: b.garbage.destroyed},
+func (b *Backend) commitConfig() commitConfig {
+	o := &b.opts
+	return commitConfig{
+		FS: o.FS, Dir: o.Dir, Key: digest.KeyOf(o.Cluster), Now: o.Now, Allows: o.Allows,
+		SegmentBytes: o.SegmentBytes, MaxBatchRecords: o.MaxBatchRecords, MaxBatchBytes: o.MaxBatchBytes,
+		Buckets: func() versioningSource { return o.Buckets() },
+		Queue:   b.queue, Sealer: b.seals, Reader: b.reader, Health: b.health, Disk: b.disk, Directory: b.dir,
+		Promises: b.promises, Heads: b.history.Heads(), Sums: b.sums, Syncs: &b.syncs,
+		Changed: o.Changed, Stored: b.Forms().notify, WakeCompactor: b.compaction.wake, Ended: b.ended,
 	}
+}
+
+func (b *Backend) compactConfig() compactConfig {
+	o := &b.opts
+	return compactConfig{
+		FS: o.FS, Dir: o.Dir, ID: b.id, Now: o.Now, Allows: o.Allows, Log: b.log,
+		SegmentBytes: o.SegmentBytes, CompactGarbage: o.CompactGarbage, NoCompaction: o.NoCompaction,
+		Reader: b.reader, Health: b.health, Disk: b.disk, Queue: b.queue, Hints: b.hints, History: b.history,
+		Destroyed: b.destroyed, Limiter: &b.compactPace, Load: b.load, Closing: b.closing,
+	}
+}
+
+// hintBackend implements [hintLog].
+type hintBackend struct {
+	reader *reader
+	health *health
+	queue  *queue
+}
+
+func (h hintBackend) WriteRefusal() error { return h.health.writeRefusal() }
+func (h hintBackend) Enter() error        { return h.reader.enterUse() }
+func (h hintBackend) Leave()              { h.reader.leaveUse() }
+func (h hintBackend) Rows() hintRows      { return h.reader.Index() }
+
+func (h hintBackend) HasObject(id foci.ID) (bool, error) {
+	_, found, err := h.reader.Index().Object(&id)
+	return found, err
+}
+
+func (h hintBackend) Append(rec *segment.Record, done func(dup bool, err error)) error {
+	return h.queue.put(item{rec: rec, done: done})
 }
 
 // Watermarks returns the part that reads and raises watermarks.
@@ -60,22 +127,19 @@ func (b *Backend) Watermarks() *WatermarkStore { return &b.watermarks }
 func (b *Backend) Garbage() *Garbage { return &b.garbage }
 
 // Promises returns the backend's compare-and-set promises.
-func (b *Backend) Promises() *PromiseStore { return &b.promises }
+func (b *Backend) Promises() *PromiseStore { return b.promises }
 
 // Hints returns the backend's hint store.
-func (b *Backend) Hints() *HintStore { return &b.hints }
+func (b *Backend) Hints() *HintStore { return b.hints }
 
 // Directory returns the identity and disk generation of the backend's directory.
-func (b *Backend) Directory() *Directory { return &b.dir }
+func (b *Backend) Directory() *Directory { return b.dir }
 
 // Ranges returns the part that handles token ranges that move to or from the backend.
 func (b *Backend) Ranges() *Ranges { return &b.ranges }
 
 // Compaction returns the controls of the backend's compactor.
-func (b *Backend) Compaction() *Compaction { return &b.compaction }
-
-// Forms returns the part that lists and reads records in their stored forms.
-func (b *Backend) Forms() *Forms { return &b.forms }
+func (b *Backend) Compaction() *Compaction { return b.compaction }
 
 // Integrity returns the part that finds and repairs damaged records.
 func (b *Backend) Integrity() *Integrity { return &b.integrity }

@@ -13,8 +13,8 @@ import (
 )
 
 // plan turns records into index rows, in log order. It overlays the index with the pending
-// records, which are admitted but may not be in the index yet. Only the worker that holds
-// committer.turn uses it, or the replayer at startup.
+// records, which are admitted but may not be in the index yet. A plan is not safe for
+// concurrent use.
 type plan struct {
 	index   *index.Index
 	objects map[foci.ID]*pendingObject
@@ -41,11 +41,17 @@ type pendingObject struct {
 	first placed
 }
 
+// Row returns the object's row after its pending records. The caller must not modify the row.
+func (o *pendingObject) Row() *index.Summary { return &o.sum }
+
+// HasPending reports whether the object has records that the index may lack.
+func (o *pendingObject) HasPending() bool { return len(o.entries) > 0 }
+
 // placed is a pending transaction and its batch. If a version has several entries because it
 // was copied or dropped, the newest entry applies.
 type placed struct {
 	index.Placed
-	batch   *commitBatch
+	batch   any // batch identifies the batch for the caller. It is nil if the record is not pending.
 	dropped bool
 	erased  bool // marks an erase of the object and all earlier entries; not a transaction
 	live    bool // the result of plan.isLive, which plan.move and plan.remove need
@@ -64,14 +70,21 @@ func newPlan(x *index.Index, live map[uint64]index.Live, setOf func(bucket strin
 	return &plan{index: x, setOf: setOf, objects: make(map[foci.ID]*pendingObject), live: liveCounter{bySegment: live}}
 }
 
-// open returns the object's state including its pending records. If seen holds a cached row, open
-// skips the index lookup.
-func (p *plan) open(id *foci.ID, seen *cachedRow) (*pendingObject, error) {
+// CollectChanges makes the plan append its digest changes to the given slice, until the next call.
+func (p *plan) CollectChanges(key digest.Key, changes *[]digest.Change) {
+	p.key, p.changes = key, changes
+}
+
+// open returns the object's state including its pending records. If cached is not nil, it is the object's
+// row, and open skips the index lookup.
+func (p *plan) open(id *foci.ID, cached *index.Summary) (*pendingObject, error) {
 	if o := p.objects[*id]; o != nil {
 		return o, nil
 	}
-	sum := seen.sum
-	if !seen.known {
+	var sum index.Summary
+	if cached != nil {
+		sum = *cached
+	} else {
 		var err error
 		if sum, _, err = p.index.Object(id); err != nil {
 			return nil, err
@@ -124,6 +137,12 @@ func (p *plan) forget() {
 	for id, o := range p.objects {
 		p.drop(&id, o)
 	}
+}
+
+// Reset drops all pending state after a failed batch, and takes over the given live counts.
+func (p *plan) Reset(live map[uint64]index.Live) {
+	p.forget()
+	p.live = liveCounter{bySegment: live}
 }
 
 // find looks up a version among the pending records and then in the index. at.batch is nil if
@@ -288,9 +307,7 @@ func (p *plan) add(rows *index.Rows, o *pendingObject, r *record.Record, updated
 			return err
 		}
 	}
-	if p.changes != nil {
-		*p.changes = p.change(*p.changes, &r.ID, before, &updated)
-	}
+	p.noteChange(&r.ID, before, &updated)
 	countAdded(rows, r, before, &updated)
 	o.sum = updated
 	o.entries = append(o.entries, at)
@@ -315,14 +332,17 @@ func setObject(rows *index.Rows, r *record.Record, s *index.Summary) error {
 	return rows.SetObject(&r.ID, name, s)
 }
 
-// change appends the digest changes that result from an object's change.
-func (p *plan) change(all []digest.Change, id *foci.ID, before, after *index.Summary) []digest.Change {
+// noteChange collects the digest changes that result from an object's change.
+func (p *plan) noteChange(id *foci.ID, before, after *index.Summary) {
+	if p.changes == nil {
+		return
+	}
 	var none record.ReplicaState
 	to := func(set uint32, from, to *record.ReplicaState) {
 		if !from.Same(to) {
 			c := p.key.Change(id, from, to)
 			c.Set = set
-			all = append(all, c)
+			*p.changes = append(*p.changes, c)
 		}
 	}
 	old, updated := before.DigestState(), after.DigestState()
@@ -332,5 +352,4 @@ func (p *plan) change(all []digest.Change, id *foci.ID, before, after *index.Sum
 		to(before.Set, &old, &none)
 		to(after.Set, &none, &updated)
 	}
-	return all
 }

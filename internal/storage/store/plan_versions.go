@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
@@ -236,6 +237,21 @@ func (e *setEditor) effectOf(fact *record.Record) (v foci.Version, old, updated 
 	return erasure.ID, old, updated, adds
 }
 
+// LacksFact reports whether a fact would change the object's version set and is not in the log. It fails if the log has
+// a different record with the fact's version.
+func (p *plan) LacksFact(o *pendingObject, id *foci.ID, fact *record.Record) (bool, error) {
+	e := p.editSet(o, id)
+	_, _, _, adds := e.effectOf(fact)
+	at, found := e.find(fact.Version)
+	switch {
+	case e.err != nil || !adds:
+		return false, e.err
+	case found:
+		return false, object.SameContent(&at.Entry, &fact.Entry)
+	}
+	return true, nil
+}
+
 func (e *setEditor) addFact(fact *record.Record) {
 	c := &e.p.setChange
 	v, old, updated, adds := e.effectOf(fact)
@@ -340,8 +356,9 @@ func (p *plan) dropReferenced(rows *index.Rows, o *pendingObject, r *record.Reco
 	}
 	o.sum.Versions = e.set
 	rows.AddUsage(r.Name.Bucket, o.sum.Usage().Minus(before.Usage()))
-	if p.changes != nil {
-		*p.changes = p.change(*p.changes, id, &before, &o.sum)
-	}
+	p.noteChange(id, &before, &o.sum)
 	return p.applySetChange(rows, r, at.About)
 }
+
+// aboveAllVersions is higher than every valid version.
+var aboveAllVersions = foci.Version{Time: foci.MaxTime}

@@ -18,23 +18,15 @@ func (b *Backend) Prepare(m *wire.Prepare, sender share.Who) (*wire.PrepareReply
 		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
 		return rep, b.fillReplicaState(m, rep)
 	}
-	if err := b.health.writeRefusal(); err != nil {
-		return nil, err
-	}
-	it := item{prepare: &prepareRequest{m: m, sender: sender}, reserved: true}
-	ended := make(chan error, 1)
-	it.done = func(_ bool, err error) { ended <- err }
-	if err := b.queue.put(it); err != nil {
-		return nil, err
-	}
-	if err := <-ended; err != nil {
+	outbid, err := b.queue.Prepare(m, sender)
+	if err != nil {
 		return nil, err
 	}
 	rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
-	if it.prepare.outbid.IsZero() {
+	if outbid.IsZero() {
 		return rep, b.fillReplicaState(m, rep)
 	}
-	rep.Outbid, rep.Promised = true, it.prepare.outbid
+	rep.Outbid, rep.Promised = true, outbid
 	return rep, nil
 }
 
@@ -43,6 +35,15 @@ type prepareRequest struct {
 	m      *wire.Prepare
 	sender share.Who
 	outbid foci.Version
+}
+
+// Prepare applies [PromiseStore.Prepare] in log order, and waits until all earlier writes are visible.
+func (q *queue) Prepare(m *wire.Prepare, sender share.Who) (outbid foci.Version, err error) {
+	request := &prepareRequest{m: m, sender: sender}
+	if err := q.commit(item{prepare: request, reserved: true}); err != nil {
+		return outbid, err
+	}
+	return request.outbid, nil
 }
 
 // promise handles a Prepare in log order, so every item queued earlier has been admitted or
@@ -57,18 +58,12 @@ func (c *committer) promise(batch *commitBatch, it *item) {
 	if o == nil {
 		return
 	}
-	newest := o.sum.ReplicaState.Newest
+	newest := o.Row().ReplicaState.Newest
 	c.plan.close(&m.ID, o)
 	if w := c.watermarks.Of(m.ID.Prefix()).Version; newest.Less(w) {
 		newest = w
 	}
-	p := c.promises
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n, outbid, err := p.table.Prepare(m, it.prepare.sender, newest, c.opts.Now())
-	if err == nil {
-		err = p.persist(&n)
-	}
+	outbid, err := c.promises.Prepare(m, it.prepare.sender, newest)
 	if err != nil {
 		c.refuse(it, err)
 		return

@@ -27,7 +27,7 @@ func (p *PromiseStore) Inherit(q *wire.HandoffState) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n, err := p.table.Inherit(q, p.opts.Now())
+	n, err := p.table.Inherit(q, p.now())
 	if err == nil {
 		err = p.persist(&n)
 	}
@@ -55,7 +55,7 @@ func (p *PromiseStore) TakeOver(h *promise.TransferTracker) error {
 func (p *PromiseStore) Distrust(id foci.ID, v foci.Version, isContent bool) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n, err := p.table.Distrust(id, v, isContent, p.opts.Now())
+	n, err := p.table.Distrust(id, v, isContent, p.now())
 	if err == nil {
 		err = p.persist(&n)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
+	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
@@ -27,7 +28,9 @@ const (
 // is in promises.json, which is written at most once every few seconds. A backend that has
 // never seen a compare-and-set has no such file, and its puts do not take mu.
 type PromiseStore struct {
-	opts *Options
+	fs   vfs.FS
+	path string
+	now  func() int64
 
 	hasPromises atomic.Bool // the backend has made at least one promise
 
@@ -61,12 +64,12 @@ func (d encodedDoubts) Append(b []byte) []byte { return wire.AppendUnconfirmed(b
 // Decode reads the wire encoding from r.
 func (d *encodedDoubts) Decode(r *codec.Reader) { *d = wire.DecodeUnconfirmed(r) }
 
-// load loads promises.json if it exists.
-func (p *PromiseStore) load() error {
-	name := p.opts.FS.PathJoin(p.opts.Dir, promisesFile)
+// loadPromises returns the promises of the backend in dir. It reads promises.json if that file exists.
+func loadPromises(fsys vfs.FS, dir string, now func() int64) (*PromiseStore, error) {
+	p := &PromiseStore{fs: fsys, path: fsys.PathJoin(dir, promisesFile), now: now}
 	var t promisesJSON
 	var doubts encodedDoubts
-	text, err := vfs.ReadFile(p.opts.FS, name, maxPromisesBytes)
+	text, err := vfs.ReadFile(p.fs, p.path, maxPromisesBytes)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		err = nil
@@ -77,8 +80,8 @@ func (p *PromiseStore) load() error {
 		}
 	}
 	if err != nil {
-		return &foci.Error{
-			Kind: foci.ReadOnly, Op: "open backend", Where: name, Msg: "the file cannot be read", Err: err,
+		return nil, &foci.Error{
+			Kind: foci.ReadOnly, Op: "open backend", Where: p.path, Msg: "the file cannot be read", Err: err,
 			Fix: "restore the file, or replace the backend's directory with an empty one; do not just remove the file, because a compare-and-set could then be lost",
 		}
 	}
@@ -87,7 +90,7 @@ func (p *PromiseStore) load() error {
 		p.durable.Ahead[foci.ID(a.ID)] = promise.Ahead{Ballot: a.Ballot, Taken: a.Taken}
 	}
 	p.table = promise.New(promise.Config{}, p.durable)
-	return nil
+	return p, nil
 }
 
 // persist makes a change to the promises durable. p.mu must be held. After a failure the
@@ -107,11 +110,23 @@ func (p *PromiseStore) persist(n *promise.Update) error {
 	if len(p.durable.Doubts) > 0 {
 		t.Doubts = encodedDoubts(p.durable.Doubts).Append(nil)
 	}
-	err := vfs.WriteFile(p.opts.FS, p.opts.FS.PathJoin(p.opts.Dir, promisesFile), encodeSummed(&t))
+	err := vfs.WriteFile(p.fs, p.path, encodeSummed(&t))
 	if p.unwritten = err != nil; err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", promisesFile, err)
 	}
 	return nil
+}
+
+// Prepare durably promises the ballot of m, unless a newer ballot has been promised or stored. In that case, Prepare
+// returns the newer ballot. newest is the newest version that the backend has stored or destroyed for the object.
+func (p *PromiseStore) Prepare(m *wire.Prepare, sender share.Who, newest foci.Version) (outbid foci.Version, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n, outbid, err := p.table.Prepare(m, sender, newest, p.now())
+	if err == nil {
+		err = p.persist(&n)
+	}
+	return outbid, err
 }
 
 // validate checks a new record against the promises.
@@ -121,7 +136,7 @@ func (p *PromiseStore) validate(s *wire.Store) error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	n, err := p.table.Store(s, p.opts.Now())
+	n, err := p.table.Store(s, p.now())
 	if err == nil && !n.IsZero() { // if the promises did not change, the record does not need the file to be up to date
 		err = p.persist(&n)
 	}

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -130,7 +132,7 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 		bytes uint64
 	}
 	const puts = 50
-	measure := func(ballots int) (c cost) {
+	measure := func(withPromises bool) (c cost) {
 		c.ops = map[string]int{}
 		var mu sync.Mutex
 		o := testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
@@ -144,20 +146,16 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 			}
 			return nil
 		}))
+		var now atomic.Int64
+		now.Store(storetest.Now)
+		o.Now = now.Load
 		b := open(t, o)
-		defer func() {
-			if err := b.Close(); err != nil {
-				t.Error(err)
-			}
-		}()
-		b.promises.table = promise.New(promise.Config{Limit: 2, Keep: -1}, promise.Durable{})
-		clock := int64(storetest.Now)
-		for i := range ballots {
-			clock++
-			if _, err := b.Prepare(&wire.Prepare{ID: foci.ID{byte(i)}, Ballot: foci.Version{Time: clock, Nonce: 1}}, share.Who{}); err != nil {
-				t.Fatal(err)
-			}
+		defer closeIt(t, b)
+		if withPromises {
+			overfillPromises(t, b, &now)
 		}
+
+		clock := now.Load()
 		put := func(i int) {
 			if err := putPlain(b, storetest.Record(record.OpPut, fmt.Sprintf("key%02d", i%40), clock+int64(i)+1, []byte("content"), nil)); err != nil {
 				t.Fatal(err)
@@ -177,7 +175,7 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 		c.ops = maps.Clone(c.ops)
 		return c
 	}
-	without, with := measure(0), measure(5)
+	without, with := measure(false), measure(true)
 	if !reflect.DeepEqual(without, with) || without.bytes == 0 {
 		t.Errorf("%d puts cost %+v, and %+v beside compare-and-set", puts, without, with)
 	}
@@ -221,5 +219,26 @@ func TestUnwrittenPromises(t *testing.T) {
 	full.Store(false)
 	if kind := prepare(50); kind != foci.NumKinds {
 		t.Errorf("when the file can be written again: %v", kind)
+	}
+}
+
+// overfillPromises fills the table of promises, and then advances the clock so that further promises evict old ones.
+func overfillPromises(t *testing.T, b *Backend, now *atomic.Int64) {
+	t.Helper()
+	var m wire.Prepare
+	prepare := func() error {
+		m.Ballot = foci.Version{Time: now.Add(1), Nonce: 1}
+		binary.BigEndian.PutUint64(m.ID[:], uint64(m.Ballot.Time))
+		_, err := b.Promises().Prepare(&m, share.Who{}, foci.Version{})
+		return err
+	}
+	err := prepare()
+	for err == nil {
+		err = prepare()
+	}
+	wantKind(t, err, foci.Busy)
+	now.Add(int64(time.Minute))
+	for range 3 {
+		noError(t, prepare())
 	}
 }

@@ -37,35 +37,20 @@ func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 // accept looks up the object and queues the record. The lookup runs on the caller's goroutine, so
 // that lookups for many callers can run in parallel.
 func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
-	if err := b.enterUse(); err != nil {
+	if err := b.reader.enterUse(); err != nil {
 		return err
 	}
-	defer b.leaveUse()
+	defer b.reader.leaveUse()
 	it := item{store: s, done: done}
-	if err := b.encryptWrite(&it); err != nil {
+	ciphertext, err := b.encryptWrite(&it)
+	if err != nil {
 		return err
 	}
-	err := b.lookUpAndQueue(&it)
+	err = b.intake.Put(&it)
 	if err != nil {
-		it.ciphertext.Free()
+		ciphertext.Free()
 	}
 	return err
-}
-
-func (b *Backend) lookUpAndQueue(it *item) error {
-	s := it.store
-	visible := b.visible.batch.Load()
-	// A cached row lacks the changes of later batches, which the committer takes from the plan. The
-	// plan holds only the last few batches, so use the row only if it is recent.
-	if seen, ok := b.rowCache.get(&s.Record.ID, visible-min(visible, retainedBatches/2)); ok {
-		it.cached = seen
-		return b.queueWrite(it)
-	}
-	var err error
-	if it.cached, err = b.lookupRow(&s.Record.ID, true); err != nil {
-		return err
-	}
-	return b.queueWrite(it)
 }
 
 // checkShape validates the properties that the log and the index rely on, without reading the
@@ -85,3 +70,29 @@ func checkShape(s *wire.Store) error {
 	}
 	return r.Name.Validate()
 }
+
+// Shed fails the queued records that no worker has taken, which releases their memory. None of
+// them has reached the log, so err may be of a kind that means "not applied". Records that a
+// worker has taken stay pending, and so do layout seals. Shed does no I/O.
+func (b *Backend) Shed(err error) { b.queue.Shed(err) }
+
+// Adopt switches the backend to the layout of epoch e. From then on, a write fails with StaleLayout
+// and [Sealed] if its epoch is lower than ownedSince(prefix of its id), which is the epoch in which
+// the owners of that prefix last changed. When Adopt returns, the epoch is durable and every write
+// admitted earlier is visible. A reader therefore sees everything that older layouts will ever
+// store here.
+//
+// Adopting the current epoch writes no record, and adopting a lower epoch changes nothing.
+// Between startup and the first call, the epoch in the log applies to all ids. Adopt may use
+// the reserved disk space, so that ranges can move off a full disk.
+//
+// ownedSince must be fast, and its results must not change.
+//
+// Kinds of errors: ReadOnly, NotReady, Closed. After an error, the seal is in effect but not
+// durable, and Adopt can be called again.
+func (b *Backend) Adopt(e foci.Epoch, ownedSince func(prefix uint64) foci.Epoch) error {
+	return b.seals.Adopt(e, ownedSince)
+}
+
+// Epoch returns the highest layout epoch that the backend has adopted.
+func (b *Backend) Epoch() foci.Epoch { return b.reader.Visible().Epoch() }

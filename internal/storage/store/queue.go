@@ -2,13 +2,12 @@ package store
 
 import (
 	"cmp"
+	"slices"
 	"sync"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
@@ -29,8 +28,7 @@ type item struct {
 	renumberAs string     // give the object the set number of this bucket; the batch writes one Mark record
 	sweptAt    foci.Epoch // set for a Mark record that ends a sweep
 
-	stored     *segment.Record // the stored form of a write that has an encryption mark
-	ciphertext *buffer.Buffer  // the memory of stored's payload, if it is encrypted; done frees it
+	stored *segment.Record // the stored form of a write that has an encryption mark
 
 	proposedFloor foci.Version   // proposedFloor is the client's proposed floor. Intermediate erasures carry the same value.
 	limited       *record.Record // limited replaces the write's record if that floor is blocked.
@@ -40,14 +38,6 @@ type item struct {
 	newSegment   bool // the item's batch begins a new segment
 	reserved     bool // may use the reserved disk space, because the item helps to free space
 	done         func(dup bool, err error)
-}
-
-// cachedRow is a cached object row that reflects all batches up to at least its batch number. It
-// saves the committer an index lookup.
-type cachedRow struct {
-	known bool
-	batch uint64
-	sum   index.Summary
 }
 
 // record returns the item's log record.
@@ -63,6 +53,19 @@ func (i *item) record() *segment.Record {
 
 // objectRecord returns the record that a write stores, before encryption.
 func (i *item) objectRecord() *record.Record { return cmp.Or(i.limited, &i.store.Record) }
+
+// writes reports whether the item may add a new record of the given kind to the log.
+func (i *item) writes(kind RecordKind) bool {
+	switch kind {
+	case VersionedRecords:
+		return i.store != nil && inVersionSet(i.store.Record.Op)
+	case EncryptedRecords:
+		return i.stored != nil || i.rec != nil && i.rec.Encrypted
+	case ShardRecords:
+		return i.store != nil && !i.store.Record.Shard.IsFull()
+	}
+	return false
+}
 
 // space returns the item's size in the log and in the queue, in bytes.
 func (i *item) space() int64 {
@@ -95,6 +98,7 @@ type queuedRecord struct {
 type queue struct {
 	maxRecords int
 	maxBytes   int64
+	health     *health
 
 	mu      sync.Mutex // guards the fields below
 	arrived sync.Cond
@@ -105,8 +109,9 @@ type queue struct {
 	closed  bool
 }
 
-func newQueue(o *Options) *queue {
-	q := &queue{maxRecords: o.MaxQueueRecords, maxBytes: o.MaxQueueBytes, waiting: make(map[queuedKey]queuedRecord)}
+// newQueue returns a queue with the given limits.
+func newQueue(maxRecords int, maxBytes int64, h *health) *queue {
+	q := &queue{maxRecords: maxRecords, maxBytes: maxBytes, health: h, waiting: make(map[queuedKey]queuedRecord)}
 	q.arrived.L = &q.mu
 	return q
 }
@@ -126,7 +131,7 @@ func (q *queue) put(items ...item) error {
 		return errClosed()
 	}
 	if full := q.records+len(items) > q.maxRecords || q.bytes+bytes > q.maxBytes; full && items[0].seal == nil {
-		return foci.Errorf(foci.Busy, "%d records of %d MiB are already waiting for fsync", q.records, q.bytes/mib)
+		return foci.Errorf(foci.Busy, "%d records of %d MiB are already waiting for fsync", q.records, q.bytes>>20)
 	}
 	q.records += len(items)
 	q.bytes += bytes
@@ -218,50 +223,19 @@ func (q *queue) ready() int {
 	return len(q.items)
 }
 
+// len returns the number of unfinished items.
 func (q *queue) len() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.records
 }
 
+// close makes the queue reject further items. The workers exit when the queue is empty.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
 	q.arrived.Broadcast()
-}
-
-func errClosed() error { return foci.Errorf(foci.Closed, "the backend is closed") }
-
-// rowCache caches the rows that queries have just read. A put requests the replica state right
-// before it writes, so the write can reuse that lookup. A cached row is usable only while the plan
-// still holds every later batch, so the caller of get passes the oldest acceptable batch number.
-type rowCache struct{ slots [1024]rowCacheSlot }
-
-type rowCacheSlot struct {
-	mu sync.Mutex // guards the fields below
-	id foci.ID
-	s  cachedRow
-}
-
-func (t *rowCache) slot(id *foci.ID) *rowCacheSlot {
-	return &t.slots[id.Prefix()%uint64(len(t.slots))]
-}
-
-// put caches a row, replacing the previous content of its slot.
-func (t *rowCache) put(id *foci.ID, s cachedRow) {
-	k := t.slot(id)
-	k.mu.Lock()
-	k.id, k.s = *id, s
-	k.mu.Unlock()
-}
-
-// get returns the object's cached row if the row reflects at least the batch with number minBatch.
-func (t *rowCache) get(id *foci.ID, minBatch uint64) (s cachedRow, ok bool) {
-	k := t.slot(id)
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.s, k.s.known && k.id == *id && k.s.batch >= minBatch
 }
 
 // refuse fails items that have been taken from the queue.
@@ -272,20 +246,29 @@ func (q *queue) refuse(items []item, err error) {
 	}
 }
 
-// commitControl queues a control record and waits until it is durable. A seal is queued even while the
-// index waits for space: the seal must take effect after the writes that were queued earlier.
-func commitControl(q *queue, h *health, it item) error {
-	check := h.writeRefusal
-	if it.seal != nil {
-		check = h.committerError
+// Shed fails the items that no worker has taken, except for seals. It does no I/O.
+func (q *queue) Shed(err error) { q.refuse(q.shed(), err) }
+
+// shed removes and returns the items that have not been taken, except for seals.
+func (q *queue) shed() (shed []item) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.items = slices.DeleteFunc(q.items, func(it item) bool {
+		if it.seal == nil {
+			shed = append(shed, it)
+		}
+		return it.seal == nil
+	})
+	return shed
+}
+
+// RefuseAll fails all items of a closed queue whose workers never started.
+func (q *queue) RefuseAll(why error) {
+	for {
+		items, ok := q.take(nil, q.maxRecords, q.maxBytes)
+		if !ok {
+			return
+		}
+		q.refuse(items, why)
 	}
-	if err := check(); err != nil {
-		return err
-	}
-	ended := make(chan error, 1)
-	it.done = func(_ bool, err error) { ended <- err }
-	if err := q.put(it); err != nil {
-		return err
-	}
-	return <-ended
 }

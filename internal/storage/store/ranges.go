@@ -1,10 +1,8 @@
 package store
 
 import (
-	"log/slog"
 	"sync/atomic"
-
-	"github.com/foci-store/foci/internal/storage/index"
+	"time"
 )
 
 // Ranges handles token ranges that change owner. It saves the progress of a range
@@ -13,7 +11,6 @@ type Ranges struct {
 	reader     *reader
 	health     *health
 	opts       *Options
-	log        *slog.Logger
 	queue      *queue
 	dir        *Directory
 	compaction *Compaction
@@ -22,8 +19,14 @@ type Ranges struct {
 
 	sweptAt           atomic.Uint64 // sweptAt is the result of SweptAt.
 	hasUnflushedDrops atomic.Bool   // hasUnflushedDrops reports that a crash could undo deletions of a sweep.
+}
 
-	forgotten     atomic.Pointer[index.Forgotten]      // ranges that Forget has deleted
-	forgottenFile atomic.Pointer[forgottenRanges]      // content of left.json, for index rebuilds; nil: none
-	progress      atomic.Pointer[transferProgressJSON] // progress saved since Open; nil: none
+// SaveTransferProgress is short for [Directory.SaveTransferProgress].
+func (r *Ranges) SaveTransferProgress(progress []byte) error {
+	return r.dir.SaveTransferProgress(progress)
+}
+
+// TransferProgress is short for [Directory.TransferProgress].
+func (r *Ranges) TransferProgress() (progress []byte, age time.Duration) {
+	return r.dir.TransferProgress()
 }

@@ -10,19 +10,72 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// reader owns the index and the segment files, and looks up records in them. Every other part reads
-// through it. Use index and files only between enterUse and leaveUse, because Close closes them and
-// a backend that was opened on a full disk replaces its index.
+// reader owns the index and the segment files, and looks up records in them. Use the index and the files only
+// between [reader.enterUse] and [reader.leaveUse], because [reader.Close] closes them and a backend that was opened
+// on a full disk replaces its index.
 type reader struct {
-	life   sync.RWMutex // held for reading while index and files are used
-	closed bool
-	index  *index.Index
-	files  *segment.Files
-	keys   Keys
+	life     sync.RWMutex // life is held for reading while index and files are used.
+	closed   bool
+	index    *index.Index
+	files    *segment.Files
+	notReady error // notReady is set before the reader is shared, if the log is damaged.
 
-	notReady error // set once, by Open, if the log is damaged
 	visible  visibleState
 	rowCache rowCache
+}
+
+// newReader returns a reader that takes over the given files. The reader has no index until [reader.SetIndex].
+func newReader(files *segment.Files) *reader {
+	rd := &reader{files: files}
+	rd.visible.watermarks.Store(new(index.Watermarks))
+	rd.visible.forgotten.Store(new(index.Forgotten))
+	return rd
+}
+
+// Index returns the index.
+func (rd *reader) Index() *index.Index { return rd.index }
+
+// CurrentIndex is like Index for a caller that has not entered. The index may be closed at any time.
+func (rd *reader) CurrentIndex() *index.Index {
+	rd.life.RLock()
+	defer rd.life.RUnlock()
+	return rd.index
+}
+
+// SetIndex replaces the index. Call it before the reader is shared, or within [reader.Exclusive].
+func (rd *reader) SetIndex(x *index.Index) { rd.index = x }
+
+// Files returns the segment files.
+func (rd *reader) Files() *segment.Files { return rd.files }
+
+// Visible returns the state of the log that the index reflects.
+func (rd *reader) Visible() *visibleState { return &rd.visible }
+
+// NotReady returns the error that was passed to [reader.SetNotReady], or nil.
+func (rd *reader) NotReady() error { return rd.notReady }
+
+// SetNotReady makes every call of [reader.enterUse] fail with err. Call it before the reader is shared.
+func (rd *reader) SetNotReady(err error) { rd.notReady = err }
+
+// Exclusive calls f while no other goroutine has entered.
+func (rd *reader) Exclusive(f func()) {
+	rd.life.Lock()
+	defer rd.life.Unlock()
+	f()
+}
+
+// Close waits until all users have left, calls before, closes the index and the files, and calls after. Later calls
+// wait for the first call and do nothing.
+func (rd *reader) Close(before func(), after func() error) error {
+	rd.life.Lock()
+	defer rd.life.Unlock()
+	if rd.closed {
+		return nil
+	}
+	rd.closed = true
+	before()
+	rd.index.Close()
+	return errors.Join(rd.files.Close(), after())
 }
 
 // enterUse keeps the index and the segment files open until leaveUse is called.
@@ -39,6 +92,7 @@ func (rd *reader) enterUse() error {
 	return nil
 }
 
+// leaveUse ends a successful [reader.enterUse].
 func (rd *reader) leaveUse() { rd.life.RUnlock() }
 
 // lookupRow reads an object's row, or the zero Summary if there is none, together with the number
@@ -135,6 +189,7 @@ func (rd *reader) anyHead(id *foci.ID, s *index.Summary) (r *segment.Record, err
 	return r, errors.Join(failed, err)
 }
 
+// recordHead is like [reader.head], but omits the fields that only the log has.
 func (rd *reader) recordHead(id *foci.ID, at segment.Loc) (*record.Record, error) {
 	r, err := rd.logHead(id, at)
 	if err != nil {
@@ -157,4 +212,99 @@ func (rd *reader) logHead(id *foci.ID, at segment.Loc) (*segment.Record, error) 
 		return nil, err
 	}
 	return &h.Record, nil
+}
+
+// errClosed returns the error for a backend that is closed.
+func errClosed() error { return foci.Errorf(foci.Closed, "the backend is closed") }
+
+// retryIfMoved calls the read function, and retries if compaction removed a segment between the index
+// lookup and the read. The retry finds the record's new location.
+func retryIfMoved(read func() error) (err error) {
+	for range maxReadAttempts {
+		if err = read(); !errors.Is(err, segment.ErrRemoved) {
+			break
+		}
+	}
+	return err
+}
+
+// maxReadAttempts bounds the attempts to read a record that keeps moving. Each move takes the
+// compaction of a whole segment.
+const maxReadAttempts = 4
+
+// replicaState returns the replica state and caches the row. Set likelyAbsent if the object
+// probably does not exist; see [reader.lookupRow].
+func (rd *reader) replicaState(id *foci.ID, likelyAbsent bool, seen *cachedRow) (v record.ReplicaState, err error) {
+	if *seen, err = rd.lookupRow(id, likelyAbsent); err != nil {
+		return v, err
+	}
+	rd.rowCache.put(id, *seen)
+	// Read the watermark after the object. The watermark is raised before any record is destroyed, so
+	// either the object or the watermark shows the destroyed version.
+	v = seen.sum.ReplicaState
+	v.Watermark = rd.visible.Watermark(*id)
+	return v, nil
+}
+
+// sameObject guards against an index that points at another object's record.
+func sameObject(h *segment.Head, id *foci.ID) error {
+	if h.Kind != segment.Object || h.ID != *id {
+		return index.Damaged(errMisplaced)
+	}
+	return nil
+}
+
+// placeIn looks for a transaction in the object row. If sure is false, the caller must check
+// the version rows.
+func placeIn(s *index.Summary, v foci.Version) (p index.Placed, found, sure bool) {
+	switch {
+	case s.Total == 0 || s.ReplicaState.Newest.Less(v):
+		return p, false, true
+	case s.Sole && s.Entry.Version == v:
+		return s.Placed, true, true
+	}
+	return p, false, s.Total == 1
+}
+
+var errMisplaced = errors.New("the index row points to a record of another object")
+
+// baseHead returns the replica state and the head of the base as it is stored. h is nil after an error,
+// and if no base has content.
+func (rd *reader) baseHead(id foci.ID) (v record.ReplicaState, h *segment.Head, err error) {
+	var seen cachedRow
+	v, err = rd.replicaState(&id, false, &seen)
+	s := &seen.sum
+	if err != nil || v.BaseOp == 0 || v.BaseOp.IsTombstone() {
+		return v, nil, err
+	}
+	p := s.Placed
+	if !s.Sole || p.Entry.Version != v.Base {
+		var ok bool
+		if p, ok, err = rd.Index().Version(&id, v.Base); err != nil || !ok {
+			return v, nil, err
+		}
+	}
+	if h, err = rd.head(&id, p.Loc); err != nil {
+		return v, nil, err
+	}
+	return v, h, nil
+}
+
+// baseRecord returns the stored head of an object's base, or nil if it cannot be read.
+// listedLoc is the location that the listing saw. If listedLoc is zero or the record has moved,
+// baseRecord looks the record up in the index, which takes three times as long.
+func (rd *reader) baseRecord(id *foci.ID, v foci.Version, listedLoc segment.Loc) (rec *segment.Head) {
+	if listedLoc != (segment.Loc{}) {
+		if h, err := rd.head(id, listedLoc); err == nil && h.Version == v {
+			return h
+		}
+	}
+	err := retryIfMoved(func() (err error) {
+		_, rec, err = rd.baseHead(*id)
+		return err
+	})
+	if err != nil || rec == nil || rec.Version != v {
+		return nil
+	}
+	return rec
 }

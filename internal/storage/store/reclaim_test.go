@@ -162,7 +162,7 @@ func TestContentFollowsAMove(t *testing.T) {
 	v := put("key", at)
 	where := func() (loc segment.Loc) {
 		id := foci.ObjectID(foci.Name{Bucket: "bucket", Key: "key"})
-		p, _, found, err := b.locate(&id, v)
+		p, _, found, err := b.reader.locate(&id, v)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}

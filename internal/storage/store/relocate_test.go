@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -44,13 +45,13 @@ func TestCopiedTwice(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	r := storetest.Record(record.OpPut, "key", 1, []byte("content"), nil)
 	stores(t, b, storetest.NewModel(), r)
-	old, _, _, err := b.locate(&r.ID, r.Version)
+	old, _, _, err := b.reader.locate(&r.ID, r.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 2)
 	it := item{rec: &segment.Record{Kind: segment.Object, Copy: true, Record: r}, from: old.Loc, done: func(_ bool, err error) {
-		now, _, _, lookErr := b.locate(&r.ID, r.Version)
+		now, _, _, lookErr := b.reader.locate(&r.ID, r.Version)
 		if err == nil && lookErr == nil && now.Loc == old.Loc {
 			err = fmt.Errorf("its row still points to %+v", now.Loc)
 		}
@@ -67,21 +68,28 @@ func TestCopiedTwice(t *testing.T) {
 	closeIt(t, b)
 }
 
-// TestReplayOfMovedBases: compaction has moved an object's bases behind the appends of
-// several contents. So a replay counts more appends above one base than are ever taken.
+// TestReplayOfMovedBases replays an append above a base that already has the maximum number of appends. A replay
+// meets this state if compaction has moved an object's bases behind the appends of several contents.
 func TestReplayOfMovedBases(t *testing.T) {
-	b := open(t, testOptions(vfs.NewCrashable()))
-	r := b.newReplayer(b.index, newPlan(b.index, map[uint64]index.Live{}, defaultBuckets{}.SetOf))
+	o := testOptions(vfs.NewCrashable())
+	b := open(t, o)
 	next := storetest.Record(record.OpAppend, "key", 2, nil, nil)
-	so := index.Summary{Total: record.MaxCount, ReplicaState: record.ReplicaState{Count: record.MaxCount, Newest: foci.Version{Time: 1}}}
-	if _, err := r.plan.open(&next.ID, &cachedRow{known: true, sum: so}); err != nil {
-		t.Fatal(err)
-	}
-	if err := r.add(&segment.Record{Kind: segment.Object, Record: next}, segment.Loc{Segment: 9, Offset: 64}); err != nil {
-		t.Error(err)
-	}
-	_ = r.rows.Close()
+	stores(t, b, storetest.NewModel(), next)
 	closeIt(t, b)
+
+	noError(t, index.Remove(o.FS, o.Dir))
+	x, err := index.Open(b.indexOptions(), vfs.WaitForSpace(o.FS, time.Second))
+	noError(t, err)
+	row := index.Summary{Total: record.MaxCount, ReplicaState: record.ReplicaState{Count: record.MaxCount, Newest: foci.Version{Time: 1}}}
+	rows := x.NewRows()
+	noError(t, errors.Join(rows.SetObject(&next.ID, next.Name, &row), rows.Commit(), rows.Close(), x.Flush()))
+	x.Close()
+
+	b = open(t, o)
+	defer closeIt(t, b)
+	if state, err := b.ReplicaState(next.ID); err != nil || state.Count != record.MaxCount+1 {
+		t.Errorf("the replay counted %d records, %v; want %d", state.Count, err, record.MaxCount+1)
+	}
 }
 
 // counted is what lives in each segment, by a scan of all objects.
@@ -90,7 +98,7 @@ func counted(t *testing.T, b *Backend, m *storetest.Model) map[uint64]index.Live
 	all := map[uint64]index.Live{}
 	for id, log := range m.Logs {
 		for _, r := range log.From(log.ReplicaState().Base) {
-			p, _, found, err := b.locate(&id, r.Version)
+			p, _, found, err := b.reader.locate(&id, r.Version)
 			if err != nil || !found {
 				t.Fatalf("%v of %s: %v, %v", r.Version, id.Short(), found, err)
 			}
@@ -107,10 +115,10 @@ func counted(t *testing.T, b *Backend, m *storetest.Model) map[uint64]index.Live
 func checkLive(t *testing.T, b *Backend, m *storetest.Model) {
 	t.Helper()
 	want := fmt.Sprint(counted(t, b, m))
-	if got := fmt.Sprint(b.visible.live.clone()); got != want {
+	if got := fmt.Sprint(b.reader.Visible().Live()); got != want {
 		t.Fatalf("living: %s, want %s", got, want)
 	}
-	rows, err := b.index.Live()
+	rows, err := b.reader.Index().Live()
 	if got := fmt.Sprint(rows); err != nil || got != want {
 		t.Fatalf("rows of what lives: %s, %v, want %s", got, err, want)
 	}
@@ -161,7 +169,7 @@ func countLiving(t *testing.T, seed uint64) {
 		id, log := r.ID, m.Logs[r.ID]
 		have := log.From(foci.Version{})
 		was := have[rng.IntN(len(have))]
-		p, _, found, err := b.locate(&id, was.Version)
+		p, _, found, err := b.reader.locate(&id, was.Version)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}
@@ -196,7 +204,7 @@ func livesAfterRestart(t *testing.T, o Options, m, all *storetest.Model, dropped
 	b := open(t, o)
 	compare(t, b, m)
 	checkLive(t, b, m)
-	rows, err := b.index.Dump()
+	rows, err := b.reader.Index().Dump()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -207,7 +215,7 @@ func livesAfterRestart(t *testing.T, o Options, m, all *storetest.Model, dropped
 	b = open(t, o)
 	compare(t, b, all)
 	checkLive(t, b, all)
-	if again, err := b.index.Dump(); err != nil || !dropped && !bytes.Equal(again, rows) {
+	if again, err := b.reader.Index().Dump(); err != nil || !dropped && !bytes.Equal(again, rows) {
 		t.Fatalf("the rebuilt index differs: %v\n%s\nwas\n%s", err, again, rows)
 	}
 	closeIt(t, b)

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"cmp"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -23,33 +21,14 @@ func (c *committer) renumber(batch *commitBatch, it *item) {
 		return
 	}
 	defer c.plan.close(id, o)
-	updated := o.sum
-	if updated.Set = c.plan.setOf(it.renumberAs); o.sum.Total == 0 || updated.Set == o.sum.Set {
+	changed, err := c.plan.Renumber(batch.rows, o, &it.rec.Record, it.renumberAs, batch)
+	if err != nil {
+		panic(err) // as in admit
+	}
+	if !changed {
 		c.reportDuplicate(it, nil)
 		return
 	}
-	if err := batch.rows.SetObject(id, it.rec.Name, &updated); err != nil {
-		panic(err) // as in admit
-	}
-	batch.changes = c.plan.change(batch.changes, id, &o.sum, &updated)
-	o.sum = updated
-	o.entries = append(o.entries, placed{batch: batch, dropped: true}) // The entry keeps the object in the plan.
 	c.advanceLog(batch)
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, *id)
-}
-
-// commitAll queues items with the send function, and waits for their results.
-func commitAll(send func(item) error, items ...item) (err error) {
-	ended, sent := make(chan error, len(items)), 0
-	for _, it := range items {
-		it.done = func(_ bool, err error) { ended <- err }
-		if err = send(it); err != nil {
-			break
-		}
-		sent++
-	}
-	for range sent {
-		err = cmp.Or(err, <-ended)
-	}
-	return err
 }

@@ -1,7 +1,10 @@
 package store
 
 import (
+	"cmp"
+
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/damage"
@@ -55,21 +58,21 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 
 // replace stores a transaction again, replacing its record at the given location.
 func (g *Integrity) replace(r *record.Record, from segment.Loc) error {
-	if k := g.compaction.running.Load(); k != nil {
-		if err := k.originals.addSource(from.Segment); err != nil {
+	if g.compaction.HasStarted() {
+		if err := g.compaction.Originals().addSource(from.Segment); err != nil {
 			return err
 		}
-		k.originals.markRemaining(from.Segment)
+		g.compaction.Originals().markRemaining(from.Segment)
 	}
 	// Write the record as a compaction copy, so that it replaces the original.
-	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.reader.visible.currentEpoch(), Record: *r}
+	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.reader.Visible().Epoch(), Record: *r}
 	arrival := from.Start()
 	if original, err := g.reader.head(&r.ID, from); err == nil {
 		rec.Epoch = original.Epoch // A sweep must still recognize a record from an earlier membership.
 		arrival = original.Arrival(from.Segment)
 	}
-	rec.Origin = g.forms.opts.origin(arrival)
-	ciphertext, err := g.reader.encryptCopy(rec)
+	rec.Origin = originOf(g.opts.Allows, arrival)
+	ciphertext, err := g.encryptCopy(rec)
 	if err != nil {
 		return err
 	}
@@ -96,17 +99,33 @@ func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
 	if err := object.SameContent(&p.Entry, &r.Entry); err != nil {
 		return at, err
 	}
-	file, err := g.reader.files.Acquire(p.Loc.Segment)
+	file, err := g.reader.Files().Acquire(p.Loc.Segment)
 	if err != nil {
 		return at, err
 	}
 	defer file.Done()
 	h, err := file.Read(p.Loc)
 	if err == nil && !h.Shard.IsFull() {
-		err = g.reader.openForm(h)
+		err = g.codec.openForm(h)
 	}
 	if foci.KindOf(err) == foci.Corrupt {
 		return p.Loc, nil
 	}
 	return at, nil
+}
+
+// encryptCopy encrypts, if necessary, the copy that replaces a damaged record. The copy may come from a
+// replica that stored the record before the bucket had a default key, so the damaged record's own mark
+// applies if it can still be read.
+func (g *Integrity) encryptCopy(rec *segment.Record) (*buffer.Buffer, error) {
+	if err := g.reader.enterUse(); err != nil {
+		return nil, err
+	}
+	own, _ := markAt(g.reader, &rec.ID, rec.Version) // the damage may be in the head
+	g.reader.leaveUse()
+	rec.Encryption = cmp.Or(rec.Encryption, own)
+	if mark := g.codec.markOf(&rec.Record); mark != "" {
+		return g.codec.encrypt(rec, mark)
+	}
+	return nil, nil
 }

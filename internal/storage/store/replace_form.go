@@ -23,7 +23,7 @@ func (c *committer) replaceForm(batch *commitBatch, o *pendingObject, it *item, 
 		err = foci.Errorf(foci.Conflict, "version %v is stored with another size or version ID", r.Version)
 	}
 	if err == nil {
-		err = c.forgetReplaced(batch.rows, r, func(number uint64) bool { return isRemoved(c.manifest, number) })
+		err = c.forgetReplaced(batch.rows, r, func(number uint64) bool { return c.manifest.IsRemoved(number) })
 	}
 	if err == nil {
 		err = noteReplaced(batch.rows, r, old.Loc)
@@ -32,7 +32,7 @@ func (c *committer) replaceForm(batch *commitBatch, o *pendingObject, it *item, 
 		c.refuse(it, err)
 		return
 	}
-	rec.Copy, rec.Origin, it.replacesForm = true, c.opts.origin(old.Loc.Start()), true
+	rec.Copy, rec.Origin, it.replacesForm = true, originOf(c.opts.Allows, old.Loc.Start()), true
 	moved := placed{Placed: index.Place(r, c.log.Append(rec)), batch: batch, live: live}
 	if err := c.plan.move(batch.rows, o, r, old, moved, &batch.totals); err != nil {
 		panic(err) // as in appendRecord
@@ -40,26 +40,13 @@ func (c *committer) replaceForm(batch *commitBatch, o *pendingObject, it *item, 
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
 }
 
-// noteReplaced records in the index that a replaced form of r remains in the log. If compaction drops r
-// but not the replaced form, an index rebuild restores that form. The object's tombstone must therefore
-// outlast the form's segment. Listing the segment in [originals] would hold back the tombstones of all
-// objects, and a coded bucket replaces forms all the time.
-//
-// A chunk needs no such row, because the empty chunk that frees it is never destroyed.
-func noteReplaced(rows *index.Rows, r *record.Record, at segment.Loc) error {
-	if r.Op == record.OpChunk {
-		return nil
-	}
-	return rows.SetReplaced(&r.ID, at.Segment)
-}
-
 // forgetReplaced deletes the rows that [noteReplaced] has written for r's object, if isObsolete reports
 // true for their segments.
 func (c *committer) forgetReplaced(rows *index.Rows, r *record.Record, isObsolete func(number uint64) bool) error {
-	if r.Op == record.OpChunk || !c.applier.forms.HasShards() {
+	if r.Op == record.OpChunk || !c.dir.MayHold(ShardRecords) {
 		return nil
 	}
-	segments, err := c.plan.index.Replaced(&r.ID)
+	segments, err := c.reader.Index().Replaced(&r.ID)
 	for _, number := range segments {
 		if err == nil && isObsolete(number) {
 			err = rows.DeleteReplaced(&r.ID, number)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"maps"
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -11,24 +12,57 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
+// retentionSource provides the per-bucket settings of a layout.
+type retentionSource interface {
+	// AsOf returns the epoch of the layout that the settings come from.
+	AsOf() foci.Epoch
+	// Retentions returns the per-bucket overrides of the backend's retention. The backend does not modify the map.
+	Retentions() map[string]compaction.Retention
+	// FormerRetentions returns the earlier retentions of a bucket that has an override. Together with the
+	// override, they cover all history of the bucket that any backend may have dropped.
+	FormerRetentions(bucket string) []compaction.Former
+	// IsLocked reports whether a bucket has object lock.
+	IsLocked(bucket string) bool
+}
+
+// historyConfig holds a backend's settings for history.
+type historyConfig struct {
+	Default compaction.Retention // Default applies to the buckets that have no retention of their own.
+	Buckets func() retentionSource
+	Now     func() int64
+	// KeepsAll reports whether the backend ignores Default and keeps all history.
+	KeepsAll func() bool
+	// HoldHeads, if not nil, reports whether compaction must keep each expired head until [headTracker.Release].
+	HoldHeads func() bool
+}
+
 // historyPolicy decides how much of each object's history the backend keeps, and remembers how much
-// compaction may already have dropped.
+// compaction may already have dropped. It is safe for concurrent use.
 type historyPolicy struct {
-	opts   *Options
+	opts   historyConfig
 	reader *reader
-	dir    *Directory
-	ranges *Ranges
 	heads  *headTracker
 
 	dropped atomic.Pointer[[]segment.Horizon] // horizons of the history that compaction may have dropped
 }
 
+// newHistoryPolicy returns the policy for the objects that rd reads.
+func newHistoryPolicy(c historyConfig, rd *reader) *historyPolicy {
+	return &historyPolicy{opts: c, reader: rd, heads: newHeadTracker(c)}
+}
+
+// Heads returns the tracker of the heads that may have expired.
+func (hp *historyPolicy) Heads() *headTracker { return hp.heads }
+
+// SetDropped publishes the manifest's horizons, which bound the history that compaction may have dropped.
+func (hp *historyPolicy) SetDropped(horizons []segment.Horizon) { hp.dropped.Store(&horizons) }
+
 // retention returns the backend's default retention, which applies to buckets without their own.
 func (hp *historyPolicy) retention() compaction.Retention {
-	if hp.dir.KeepsHistory() {
+	if hp.opts.KeepsAll() {
 		return forever
 	}
-	return compaction.Retention{Versions: hp.opts.HistoryVersions, Age: max(hp.opts.HistoryAge, 0)}
+	return hp.opts.Default
 }
 
 // retentionOf returns the retention of a bucket. While the known layout is older than the
@@ -36,7 +70,7 @@ func (hp *historyPolicy) retention() compaction.Retention {
 // retention.
 func (hp *historyPolicy) retentionOf(bucket string) compaction.Retention {
 	all := hp.opts.Buckets()
-	if all.AsOf() < hp.reader.visible.currentEpoch() {
+	if all.AsOf() < hp.reader.Visible().Epoch() {
 		return forever
 	}
 	if r, own := all.Retentions()[bucket]; own {
@@ -86,6 +120,12 @@ func (hp *historyPolicy) cutsOf(id *foci.ID, s *index.Summary, kind cutoffKind) 
 	return cuts, nil
 }
 
+// ExpiredCuts returns the rules that select the history that compaction may drop from the object with row s.
+func (hp *historyPolicy) ExpiredCuts(bucket string, s *index.Summary, now int64) []compaction.Cut {
+	cuts := []compaction.Cut{hp.retentionOf(bucket).Droppable(now)}
+	return appendFormerCuts(cuts, hp.opts.Buckets().FormerRetentions(bucket), s, now, expiredHistory)
+}
+
 // appendFormerCuts appends the rules of former retentions for the object with row s. For expiredHistory, it skips
 // retentions that have no end time, because a newer layout may show that they have already ended.
 func appendFormerCuts(cuts []compaction.Cut, all []compaction.Former, s *index.Summary, now int64, kind cutoffKind) []compaction.Cut {
@@ -110,10 +150,10 @@ func (hp *historyPolicy) expiredUntil(bucket string, now int64) int64 {
 
 // DefaultRetentions returns the retention of the buckets without their own, followed by retentions that cover
 // the history that compaction dropped under earlier, shorter settings.
-func (g *Garbage) DefaultRetentions() []compaction.Retention {
-	all := []compaction.Retention{g.history.retention()}
-	if dropped := g.history.dropped.Load(); dropped != nil {
-		now := g.history.opts.Now()
+func (hp *historyPolicy) DefaultRetentions() []compaction.Retention {
+	all := []compaction.Retention{hp.retention()}
+	if dropped := hp.dropped.Load(); dropped != nil {
+		now := hp.opts.Now()
 		for _, h := range *dropped {
 			if r := (compaction.Retention{Versions: h.Keep, Age: time.Duration(max(now-h.Until, 0))}); h.Until > 0 && !r.Keeps(all[0]) {
 				all = append(all, r)
@@ -130,8 +170,16 @@ type retentionWatch struct {
 }
 
 // changed reports whether a retention has changed since the previous call.
-func (w *retentionWatch) changed(all Buckets) bool {
+func (w *retentionWatch) changed(all retentionSource) bool {
 	previous := *w
 	*w = retentionWatch{all.AsOf(), all.Retentions()}
 	return previous.epoch != 0 && previous.epoch != w.epoch && !maps.Equal(previous.seen, w.seen)
+}
+
+// forever is the retention that drops no history.
+var forever = compaction.Retention{Age: math.MaxInt64}
+
+// RetentionsChanged reports whether a bucket's retention has changed since the previous call with the same watch.
+func (hp *historyPolicy) RetentionsChanged(w *retentionWatch) bool {
+	return w.changed(hp.opts.Buckets())
 }

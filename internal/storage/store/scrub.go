@@ -16,6 +16,8 @@ import (
 // Integrity finds and repairs damaged records. It owns the scrubber and the list of known damage.
 type Integrity struct {
 	id         foci.BackendID
+	opts       *Options
+	codec      recordCodec
 	reader     *reader
 	health     *health
 	queue      *queue
@@ -39,8 +41,8 @@ func (b *Backend) startScrub(m *segment.Manifest) {
 	s := scrubber.New(scrubber.Config{
 		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.integrity.scrubRate.Load()}, Delay: b.opts.scrubDelay,
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Log: b.log, Now: b.opts.Now, Damage: &b.integrity.bad,
-		Files:  b.files,
-		Source: &scrubSource{reader: &b.reader, history: &b.history, sums: b.sums, manifest: m, log: b.log, indexOptions: b.indexOptions()},
+		Files:  b.reader.Files(),
+		Source: &scrubSource{reader: b.reader, history: b.history, dir: b.dir, sums: b.sums, manifest: m, log: b.log, indexOptions: b.indexOptions()},
 	})
 	b.integrity.scrub.Store(s)
 	s.SetRate(b.integrity.scrubRate.Load()) // the rate may have changed meanwhile
@@ -54,7 +56,7 @@ func (b *Backend) SetRates(scrub, compact int64) {
 		compact = defaultCompactRate
 	}
 	b.integrity.scrubRate.Store(scrub)
-	b.compaction.rate.Store(compact)
+	b.compactPace.SetRate(compact)
 	if s := b.integrity.scrub.Load(); s != nil {
 		s.SetRate(scrub)
 	}
@@ -107,6 +109,7 @@ func (g *Integrity) ScrubStatus() (st ScrubStatus) {
 type scrubSource struct {
 	reader       *reader
 	history      *historyPolicy
+	dir          *Directory
 	sums         *sums.Sets
 	manifest     *segment.Manifest
 	log          *slog.Logger
@@ -115,18 +118,18 @@ type scrubSource struct {
 
 func (s *scrubSource) Use() error                { return s.reader.enterUse() }
 func (s *scrubSource) Done()                     { s.reader.leaveUse() }
-func (s *scrubSource) Index() *index.Index       { return s.reader.index }
+func (s *scrubSource) Index() *index.Index       { return s.reader.Index() }
 func (s *scrubSource) Segments() []segment.Entry { return s.manifest.Entries() }
 func (s *scrubSource) Visible() segment.Pos      { return s.sums.At() }
-func (s *scrubSource) Work() uint64              { return s.reader.visible.batch.Load() + s.reader.files.Uses() }
+func (s *scrubSource) Work() uint64              { return s.reader.Visible().Batch() + s.reader.Files().Uses() }
 
 func (s *scrubSource) IndexDamaged(err error) {
 	s.log.Error("the index disagrees with the log; restart the node to rebuild the index", "err", err)
-	s.reader.index.Distrust(s.indexOptions)
+	s.reader.Index().Distrust(s.indexOptions)
 }
 
 func (s *scrubSource) Dropped(rec *segment.Record, loc segment.Loc) (bool, error) {
-	if s.history.ranges.forgottenFile.Load().swept(rec) {
+	if s.dir.Forgotten().swept(rec) {
 		return true, nil
 	}
 	return s.history.mayLackRow(&rec.ID, &rec.Entry, loc)

@@ -68,7 +68,7 @@ func storesMany(t *testing.T, b *Backend, m *storetest.Model, n int, size func(i
 // placeOf is where the record of a version is.
 func placeOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 	t.Helper()
-	p, found, err := b.index.Version(&r.ID, r.Version)
+	p, found, err := b.reader.Index().Version(&r.ID, r.Version)
 	if err != nil || !found {
 		t.Fatalf("no row: %v", err)
 	}
@@ -157,8 +157,8 @@ func TestScrubComparesTheIndex(t *testing.T) {
 			for i := range 100 {
 				stores(t, b, m, newRecord(i, 100))
 			}
-			rows := b.index.NewRows()
-			if err := spoil(b.index, rows); err != nil {
+			rows := b.reader.Index().NewRows()
+			if err := spoil(b.reader.Index(), rows); err != nil {
 				t.Fatal(err)
 			}
 			if err := rows.Commit(); err != nil {
@@ -317,10 +317,10 @@ func TestRatesChange(t *testing.T) {
 	b := open(t, o)
 	defer b.Close()
 	b.SetRates(3<<20, 4<<20)
-	if read, copied := b.Integrity().ScrubStatus().Limit, b.compaction.running.Load().limiter.rate.Load(); read != 3<<20 || copied != 4<<20 {
+	if read, copied := b.Integrity().ScrubStatus().Limit, b.compactPace.Rate(); read != 3<<20 || copied != 4<<20 {
 		t.Errorf("%d and %d bytes a second, want 3 MiB and 4 MiB", read, copied)
 	}
-	if b.SetRates(0, 0); b.compaction.rate.Load() != defaultCompactRate {
-		t.Errorf("0 is %d bytes a second, want the usual rate", b.compaction.rate.Load())
+	if b.SetRates(0, 0); b.compactPace.Rate() != defaultCompactRate {
+		t.Errorf("0 is %d bytes a second, want the usual rate", b.compactPace.Rate())
 	}
 }

@@ -40,39 +40,21 @@ func (s *seal) check(m *wire.Store) error {
 	return &foci.Error{Kind: foci.StaleLayout, Msg: fmt.Sprintf("the write request uses the layout of epoch %d", m.Epoch), Err: Sealed(s.epoch)}
 }
 
-// Adopt switches the backend to the layout of epoch e. From then on, a write fails with StaleLayout
-// and [Sealed] if its epoch is lower than ownedSince(prefix of its id), which is the epoch in which
-// the owners of that prefix last changed. When Adopt returns, the epoch is durable and every write
-// admitted earlier is visible. A reader therefore sees everything that older layouts will ever
-// store here.
-//
-// Adopting the current epoch writes no record, and adopting a lower epoch changes nothing.
-// Between startup and the first call, the epoch in the log applies to all ids. Adopt may use
-// the reserved disk space, so that ranges can move off a full disk.
-//
-// ownedSince must be fast, and its results must not change.
-//
-// Kinds of errors: ReadOnly, NotReady, Closed. After an error, the seal is in effect but not
-// durable, and Adopt can be called again.
-func (b *Backend) Adopt(e foci.Epoch, ownedSince func(prefix uint64) foci.Epoch) error {
-	return b.seals.commit(seal{e, ownedSince})
-}
-
-// Epoch returns the highest layout epoch that the backend has adopted.
-func (b *Backend) Epoch() foci.Epoch { return b.visible.currentEpoch() }
-
 // sealer writes seals to the log. If a write fails, the sealer keeps the seal in memory, where the
 // committer still enforces it.
 type sealer struct {
-	queue  *queue
-	health *health
+	queue *queue
 
 	unlogged atomic.Pointer[seal] // the newest seal that could not be written to the log; nil: none
 }
 
-// commit puts a seal into effect and waits until the seal is durable.
-func (l *sealer) commit(s seal) error {
-	err := commitControl(l.queue, l.health, epochItem(s))
+// newSealer returns a sealer that writes through q.
+func newSealer(q *queue) *sealer { return &sealer{queue: q} }
+
+// Adopt puts the seal of a layout into effect and waits until the seal is durable.
+func (l *sealer) Adopt(e foci.Epoch, ownedSince func(prefix uint64) foci.Epoch) error {
+	s := seal{e, ownedSince}
+	err := l.queue.commit(epochItem(e, ownedSince))
 	for err != nil {
 		old := l.unlogged.Load()
 		if old != nil && old.epoch >= s.epoch || l.unlogged.CompareAndSwap(old, &s) {
@@ -90,10 +72,11 @@ func (c *committer) checkEpoch(m *wire.Store) error {
 	return c.adopted.check(m)
 }
 
-func epochItem(s seal) item {
+// epochItem returns an item that puts the seal of a layout into effect and writes the layout's epoch to the log.
+func epochItem(e foci.Epoch, ownedSince func(prefix uint64) foci.Epoch) item {
 	r := &segment.Record{Kind: segment.Epoch}
-	r.Entry.Size = uint64(s.epoch)
-	return item{rec: r, seal: &s, reserved: true}
+	r.Entry.Size = uint64(e)
+	return item{rec: r, seal: &seal{e, ownedSince}, reserved: true}
 }
 
 // adopt applies the seal of an epoch record, and reports whether the log already has that

@@ -158,18 +158,6 @@ func TestSealOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestSealIsNotBusy: stores that keep the queue full do not keep a seal out.
-func TestSealIsNotBusy(t *testing.T) {
-	q := newQueue(&Options{MaxQueueRecords: 1, MaxQueueBytes: mib})
-	if err := q.put(item{store: storeAt(1, "first", 1)}); err != nil {
-		t.Fatal(err)
-	}
-	wantKind(t, q.put(item{store: storeAt(1, "second", 1)}), foci.Busy)
-	if err := q.put(epochItem(sealOf(2))); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestSealWhileTheIndexIsFull: a new layout comes while the index waits for space. Its seal is
 // in effect all the same: a store that has passed the node's own check may still come.
 func TestSealWhileTheIndexIsFull(t *testing.T) {
@@ -177,8 +165,8 @@ func TestSealWhileTheIndexIsFull(t *testing.T) {
 	b := open(t, fullOptions(onlyIndex(vfs.NewCrashable(), &full)))
 	stores(t, b, storetest.NewModel(), small(0))
 	full.Store(true)
-	go func() { _ = b.index.Flush() }()
-	<-b.index.Full()
+	go func() { _ = b.reader.Index().Flush() }()
+	<-b.reader.Index().Full()
 	_ = b.Adopt(5, func(uint64) foci.Epoch { return 5 })
 	full.Store(false)
 	testwait.True(t, storetest.Patience, "the index to have space", func() bool { return b.health.writeRefusal() == nil })

@@ -20,14 +20,14 @@ func TestSentAgainAfterDrop(t *testing.T) {
 	stores(t, b, m, old,
 		storetest.Record(record.OpPut, "b", 2, make([]byte, 9000), nil), // in a segment of its own
 		storetest.Record(record.OpPut, "a", 3, []byte("new"), nil))
-	if err := b.index.Flush(); err != nil {
+	if err := b.reader.Index().Flush(); err != nil {
 		t.Fatal(err)
 	}
-	p, _, found, err := b.locate(&old.ID, old.Version)
+	p, _, found, err := b.reader.locate(&old.ID, old.Version)
 	if err != nil || !found || p.Loc.Segment != 2 {
 		t.Fatalf("it is at %v: %v, %v", p.Loc, found, err)
 	}
-	if err := b.compaction.running.Load().manifest.MarkRemoving(p.Loc.Segment); err != nil {
+	if err := b.compaction.Manifest().MarkRemoving(p.Loc.Segment); err != nil {
 		t.Fatal(err)
 	}
 	relocateNow(t, b, p, old, true)

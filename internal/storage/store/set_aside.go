@@ -10,9 +10,6 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// LogDamage returns the NotReady error of a backend whose log is damaged, and nil for any other backend.
-func (b *Backend) LogDamage() error { return b.notReady }
-
 const setAsidePrefix = "damaged-"
 
 // IsSetAside reports whether the named entry in a backend's directory was created by [SetAside].

@@ -1,21 +1,17 @@
 package store
 
 import (
-	"errors"
 	"io"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
-	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
-	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/sums"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // Stats describes the contents and state of a backend. The node fills in ID, Group, Dir and Hung.
@@ -23,36 +19,40 @@ type Stats = report.BackendReport
 
 // Backend is an open backend directory. It is safe for concurrent use.
 type Backend struct {
-	opts   Options
-	id     foci.BackendID
-	format int // format of the directory when it was opened
-	log    *slog.Logger
-	lock   io.Closer
-	queue  *queue
-	ended  chan struct{} // closed when no more batches will be committed
+	*readAPI // The requests that only read, such as Query, Fetch and List.
+
+	opts Options
+	id   foci.BackendID
+	log  *slog.Logger
+	lock io.Closer
 
 	// The parts, which own their state and locks. See the package comment.
-	reader
-	health     health
-	history    historyPolicy
-	seals      sealer
-	watermarks WatermarkStore
-	garbage    Garbage
-	promises   PromiseStore
-	hints      HintStore
-	dir        Directory
-	ranges     Ranges
-	compaction Compaction
-	integrity  Integrity
-	forms      Forms
-	compliance complianceDates
+	dir         *Directory
+	disk        *diskSpace
+	reader      *reader
+	codec       recordCodec
+	health      *health
+	history     *historyPolicy
+	promises    *PromiseStore
+	hints       *HintStore
+	destroyed   *destroyedList
+	queue       *queue
+	intake      *intake
+	seals       *sealer
+	compaction  *Compaction
+	compactPace compactionPace
+	load        *foregroundLoad
+	sums        *sums.Sets
+	watermarks  WatermarkStore
+	garbage     Garbage
+	ranges      Ranges
+	integrity   Integrity
+	compliance  complianceDates
+	syncs       latency.Histogram
 
-	sums    *sums.Sets
-	syncs   latency.Histogram
+	ended   chan struct{} // closed when no more batches will be committed
 	closing chan struct{} // closed by Close
 	close   sync.Once
-
-	raisingFloor atomic.Bool // raisingFloor is set while [Backend.storeFloorSteps] runs
 }
 
 // maxOpenSegments is how many segments are kept open for reading.
@@ -69,13 +69,13 @@ func Open(o Options) (*Backend, error) {
 	if err := o.fill(); err != nil {
 		return nil, err
 	}
-	l, err := lock(&o)
+	l, err := lock(o.FS, o.Dir)
 	if err != nil {
 		return nil, err
 	}
-	b := &Backend{opts: o, lock: l, queue: newQueue(&o), ended: make(chan struct{}), closing: make(chan struct{})}
+	b := &Backend{opts: o, lock: l, ended: make(chan struct{}), closing: make(chan struct{})}
 	b.SetRates(o.ScrubRate, o.CompactRate)
-	b.hints.init(o.MaxHints)
+
 	if err := b.open(); err != nil {
 		_ = l.Close()
 		return nil, err
@@ -84,29 +84,9 @@ func Open(o Options) (*Backend, error) {
 }
 
 func (b *Backend) open() error {
-	who, err := identify(&b.opts)
-	if err != nil {
+	if err := b.openParts(); err != nil {
 		return err
 	}
-	b.id, b.format = who.Backend, who.Format
-	b.dir.identity.Store(&who)
-	b.log = b.opts.Logger.With("backend", b.id.Short())
-	b.files = segment.NewFiles(b.opts.FS, b.opts.segmentsDir(), maxOpenSegments)
-	b.connectParts()
-	b.visible.watermarks.Store(new(index.Watermarks))
-	b.ranges.forgotten.Store(new(index.Forgotten))
-	l, err := b.ranges.readForgotten()
-	if err != nil {
-		return err
-	}
-	b.ranges.forgottenFile.Store(l)
-	if err := b.promises.load(); err != nil {
-		return err
-	}
-	b.sums = sums.NewSets(sums.Config{
-		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Key: digest.KeyOf(b.opts.Cluster), Log: b.log,
-		Scan: b.scanStates, Objects: func() uint64 { return b.visible.totals.load().Objects },
-	})
 	a := b.startOpenAttempt()
 	select {
 	case r := <-a.done:
@@ -124,11 +104,11 @@ func (b *Backend) open() error {
 func (b *Backend) finishOpen(r openResult) error {
 	switch {
 	case r.err == nil:
-		b.install(r.replayer, r.committer.manifest.Len())
-		b.start(r)
+		b.install(r.state)
+		b.start(r.state)
 	case r.index != nil && foci.KindOf(r.err) == foci.Corrupt:
-		if r.replayer != nil {
-			b.install(r.replayer, r.replayer.segments)
+		if r.state != nil {
+			b.install(r.state)
 		}
 		b.markLogDamaged(r.index, r.err)
 	case r.index != nil:
@@ -142,29 +122,29 @@ func (b *Backend) finishOpen(r openResult) error {
 
 // markLogDamaged makes the backend fail all requests with NotReady.
 func (b *Backend) markLogDamaged(x *index.Index, err error) {
-	b.index = x
-	b.notReady = &foci.Error{
+	b.reader.SetIndex(x)
+	b.reader.SetNotReady(&foci.Error{
 		Kind: foci.NotReady, Op: "open backend", Where: b.opts.Dir, Msg: "the log is damaged", Err: err,
 		Fix: "restore the missing files if you have a copy; otherwise run foci backend refill " + b.id.Short(),
-	}
-	b.log.Error("the backend rejects all requests because its log is damaged", "err", b.notReady)
+	})
+	b.log.Error("the backend rejects all requests because its log is damaged", "err", b.reader.NotReady())
 	close(b.ended)
 }
 
-func (b *Backend) start(r openResult) {
-	b.sums.Start(r.replayer.meta.Cursor, r.replayer.cursorIfUnchanged(), b.opts.Buckets().Sets())
-	c := r.committer
-	c.plan.key = digest.KeyOf(b.opts.Cluster)
-	c.adopted = sealOf(c.epoch)
-	b.startScrub(c.manifest)
-	for range pipelineDepth {
-		c.free = append(c.free, new(commitBatch))
-	}
-	for range pipelineDepth {
-		go c.work()
-	}
-	go c.watch()
-	b.startCompaction(c.manifest)
+// install makes the replayed state the backend's state.
+func (b *Backend) install(r *recovered) {
+	b.reader.SetIndex(r.Index)
+	b.reader.Visible().Install(&r.Meta, r.Plan.Live(), &r.Forgotten, r.Segments)
+	b.ranges.sweptAt.Store(uint64(r.SweptAt))
+	b.hints.SetQuotas(r.Hints)
+}
+
+// start starts the goroutines of a backend that accepts writes.
+func (b *Backend) start(r *recovered) {
+	b.sums.Start(r.Meta.Cursor, r.UnchangedSince, b.opts.Buckets().Sets())
+	b.startScrub(r.Log.Manifest)
+	startCommitter(b.commitConfig(), r)
+	b.compaction.Start(r.Log.Manifest)
 }
 
 // ID returns the backend's ID, which is stored in its directory.
@@ -172,24 +152,24 @@ func (b *Backend) ID() foci.BackendID { return b.id }
 
 // Stats returns a snapshot of the backend's statistics.
 func (b *Backend) Stats() Stats {
-	t := b.visible.totals.load()
+	t := b.reader.Visible().Totals()
 	s := Stats{
 		Records: t.Records, Objects: t.Objects, Bytes: t.Bytes,
-		Segments: int(b.visible.segmentCount.Load()), Queued: b.queue.len(), Damaged: b.integrity.bad.Count(), Syncs: b.syncs.Counts(),
+		Segments: b.reader.Visible().SegmentCount(), Queued: b.queue.len(), Damaged: b.integrity.bad.Count(), Syncs: b.syncs.Counts(),
 	}
 	s.Hints, s.Unhinted = b.hints.stats()
-	s.Free, _ = vfs.Free(b.opts.FS, b.opts.Dir)
+	s.Free, _ = b.disk.Free()
 	s.LiveSum, s.AllSum = b.sums.Roots()
 	b.integrity.addStats(&s)
-	b.compaction.addStats(&s)
+	b.addCompactionStats(&s)
 	b.addUsageStats(&s)
 	s.KeepsHistory = b.dir.KeepsHistory()
-	if b.notReady != nil {
-		s.NotReady = b.notReady.Error()
+	if b.reader.NotReady() != nil {
+		s.NotReady = b.reader.NotReady().Error()
 	}
 	if err := b.health.writeRefusal(); err != nil {
 		s.ReadOnly = err.Error()
-	} else if e := b.health.full.Load(); e != nil {
+	} else if e := b.disk.Full(); e != nil {
 		s.ReadOnly = e.Error()
 	}
 	return s
@@ -206,26 +186,20 @@ func (b *Backend) Close() error {
 	if s := b.integrity.scrub.Load(); s != nil {
 		s.Stop()
 	}
-	b.life.Lock()
-	defer b.life.Unlock()
-	if b.closed {
-		return nil
-	}
-	b.closed = true
+	return b.reader.Close(b.saveSums, b.lock.Close)
+}
+
+func (b *Backend) saveSums() {
 	if err := b.sums.Save(); err != nil {
 		b.log.Warn("cannot save the digest sums; the next start rebuilds them from the index", "err", err)
 	}
-	b.index.Close()
-	return errors.Join(b.files.Close(), b.lock.Close())
 }
 
 // awaitEnd waits until the committer has stopped. It abandons the index if a full disk blocks the
 // index.
 func (b *Backend) awaitEnd() {
 	for {
-		b.life.RLock()
-		x := b.index
-		b.life.RUnlock()
+		x := b.reader.CurrentIndex()
 		select {
 		case <-b.ended:
 			return
@@ -240,3 +214,30 @@ func (b *Backend) awaitEnd() {
 
 // indexRecheckInterval is how often Close checks whether the index has been replaced.
 const indexRecheckInterval = time.Second
+
+// CheckSpace fails with the cause [foci.ErrNoSpace] if an ordinary write of the given size would not fit.
+func (b *Backend) CheckSpace(bytes int64) error { return b.disk.checkFreeSpace(bytes) }
+
+// addUsageStats fills in the usage fields of s, which stay zero if the index cannot be read. The
+// compaction fields of s must be set.
+func (b *Backend) addUsageStats(s *Stats) {
+	s.GarbageBytes = s.LogBytes - min(s.LogBytes, s.LiveBytes)
+	if u, err := b.Usage(""); err == nil {
+		s.CurrentObjects, s.ObjectBytes, s.Versions, s.VersionBytes = u.Objects, u.Bytes, u.Versions, u.VersionBytes
+		s.ChunkBytes, s.HeadBytes = u.ChunkBytes, u.HeadBytes
+	}
+}
+
+// DiskSpace returns the size of the backend's disk and the space that ordinary writes may still use,
+// both without the reserve. The result is zero if the disk cannot be measured.
+func (b *Backend) DiskSpace() wire.DiskSpace { return b.disk.Report() }
+
+// addCompactionStats fills in the compaction fields of s.
+func (b *Backend) addCompactionStats(s *Stats) {
+	c := b.compaction.Stats()
+	s.LogBytes, s.LiveBytes, s.Compacts, s.Paused = c.Log, c.Live, c.Running, c.Paused
+	s.Copied, s.Freed, s.Dropped, s.Left = c.Copied, c.Freed, c.Dropped, c.Left
+}
+
+// LogDamage returns the NotReady error of a backend whose log is damaged, and nil for any other backend.
+func (b *Backend) LogDamage() error { return b.reader.NotReady() }

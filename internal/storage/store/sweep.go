@@ -46,7 +46,7 @@ func (r *Ranges) Sweep(ctx context.Context, epoch foci.Epoch, p Placement, after
 		}
 	}
 	// If this Mark record is lost, the backend repeats the sweep after a restart.
-	_ = commitControl(r.queue, r.health, item{rec: &segment.Record{Kind: segment.Mark}, sweptAt: epoch, reserved: true})
+	_ = r.queue.MarkSwept(epoch)
 	if err := r.flushDrops(); err != nil {
 		return s.objects, err
 	}
@@ -68,15 +68,15 @@ func (r *Ranges) flushDrops() error {
 		return err
 	}
 	r.hasUnflushedDrops.Store(false)
-	r.heads.freedSince.CompareAndSwap(0, r.opts.Now())
+	r.heads.NoteFreed()
 	r.compaction.wake()
 	return nil
 }
 
 // awaitAdmitted waits until the index has all writes that were admitted earlier. It needs no disk space.
 func (r *Ranges) awaitAdmitted() error {
-	err := commitControl(r.queue, r.health, epochItem(sealOf(0))) // Every log has reached epoch 0.
-	if r.queue.len() == 0 && r.heads.late.Load() == 0 {
+	err := r.queue.AwaitAdmitted()
+	if r.queue.len() == 0 && !r.heads.HasLate() {
 		return nil
 	}
 	return err
@@ -129,7 +129,7 @@ func (s *sweepRun) findNames() (rows []sweptRow, err error) {
 		return nil, err
 	}
 	defer s.ranges.reader.leaveUse()
-	x := s.ranges.reader.index
+	x := s.ranges.reader.Index()
 	failed := x.Buckets("", func(bucket string) bool {
 		err = x.Keys(index.Range{Bucket: bucket}, func(l *index.Listing) index.Step {
 			name := foci.Name{Bucket: bucket, Key: l.Key}
@@ -159,7 +159,7 @@ func (s *sweepRun) rowsAfter(after foci.ID) (rows []sweptRow, err error) {
 	}
 	defer s.ranges.reader.leaveUse()
 	_, last := wholeRing[0].IDs()
-	err = s.ranges.reader.index.NamedObjects(after, last, func(id foci.ID, name []byte, sum *index.Summary) bool {
+	err = s.ranges.reader.Index().NamedObjects(after, last, func(id foci.ID, name []byte, sum *index.Summary) bool {
 		if bucket, key, _ := strings.Cut(string(name), "\x00"); id != after {
 			rows = append(rows, sweptRow{id, foci.Name{Bucket: bucket, Key: key}, sum.Set})
 		}
@@ -204,7 +204,7 @@ func (s *sweepRun) drop(items []item) (n int, err error) {
 	for i := range items {
 		buckets[i] = items[i].rec.Name.Bucket
 	}
-	if err := s.ranges.saveForgottenBuckets(buckets, s.epoch); err != nil {
+	if err := s.ranges.dir.saveForgottenBuckets(buckets, s.epoch); err != nil {
 		return 0, err
 	}
 	s.ranges.hasUnflushedDrops.Store(true)

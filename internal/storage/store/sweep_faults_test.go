@@ -26,7 +26,7 @@ func wantEmpty(t *testing.T, b *Backend) {
 
 func locOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 	t.Helper()
-	p, _, found, err := b.locate(&r.ID, r.Version)
+	p, _, found, err := b.reader.locate(&r.ID, r.Version)
 	if !found || err != nil {
 		t.Fatalf("%v has no row (%v)", r.Name, err)
 	}
@@ -90,7 +90,7 @@ func TestSweepOfUnreadableObjects(t *testing.T) {
 	set.Store(7)
 	mustSweep(t, b, 5, regrouping{drops: true, receives: true}, 0)
 	for _, r := range all {
-		if row, _, err := b.index.Object(&r.ID); row.Set != 7 || err != nil {
+		if row, _, err := b.reader.Index().Object(&r.ID); row.Set != 7 || err != nil {
 			t.Errorf("%v has the set number %d (%v), want 7", r.Name, row.Set, err)
 		}
 	}
@@ -178,8 +178,8 @@ func TestCrashWhileCompactingErasedObjects(t *testing.T) {
 		c := &crashRecorder{disk: vfs.NewCrashable(), crashes: make(chan *vfs.Crashable, 16)}
 		b := open(t, swift(vfs.Observe(c.disk, c)))
 		putAll(t, b, manyObjects(20))
-		noError(t, b.compaction.running.Load().sealOpen()) // A cursor in the removed segment would cause an index rebuild.
-		noError(t, b.index.Flush())
+		noError(t, b.queue.SealSegment()) // A cursor in the removed segment would cause an index rebuild.
+		noError(t, b.reader.Index().Flush())
 		_, err := erase(b.Ranges(), func(int) { c.armed.Store(true); compactNow(t, b) })
 		noError(t, err)
 		if b.Stats().Freed == 0 {

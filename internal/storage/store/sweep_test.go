@@ -95,7 +95,7 @@ func TestSweepDrops(t *testing.T) {
 	compactNow(t, b)
 	reopen("/backend/index")
 	// Compaction leaves out the open segment, whose size depends on how the puts were batched.
-	noError(t, b.compaction.running.Load().sealOpen())
+	noError(t, b.queue.SealSegment())
 	compactNow(t, b)
 	reopen("/backend/index")
 	if after := logBytes(t, disk); after > before/20 {

@@ -27,45 +27,45 @@ type transferProgressJSON struct {
 // that progress covers must already be durable.
 //
 // Kinds of errors: ReadOnly, NotReady, Closed, TooLarge.
-func (r *Ranges) SaveTransferProgress(progress []byte) error {
-	if err := r.health.writeRefusal(); err != nil {
+func (d *Directory) SaveTransferProgress(progress []byte) error {
+	if err := d.opts.WriteRefusal(); err != nil {
 		return err
 	}
-	t := transferProgressJSON{At: r.opts.Now(), Progress: progress}
-	t.Segment, t.Offset = r.dir.LogEnd()
+	t := transferProgressJSON{At: d.opts.Now(), Progress: progress}
+	t.Segment, t.Offset = d.LogEnd()
 	text := encodeSummed(&t)
 	if len(text) > maxTakeoverBytes {
 		return foci.Errorf(foci.TooLarge, "%s: %d bytes, limit %d", takeoverFile, len(text), maxTakeoverBytes)
 	}
-	if err := vfs.WriteFile(r.opts.FS, r.opts.FS.PathJoin(r.opts.Dir, takeoverFile), text); err != nil {
+	if err := vfs.WriteFile(d.opts.FS, d.opts.FS.PathJoin(d.opts.Dir, takeoverFile), text); err != nil {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", takeoverFile, err)
 	}
-	r.progress.Store(&t)
+	d.progress.Store(&t)
 	return nil
 }
 
 // TransferProgress returns the value saved by SaveTransferProgress and its age, or nil if there is no usable
 // value. A value from an earlier run is ignored if it is ahead of the log, which means that the
 // log was rolled back or truncated.
-func (r *Ranges) TransferProgress() (progress []byte, age time.Duration) {
-	t := r.progress.Load()
+func (d *Directory) TransferProgress() (progress []byte, age time.Duration) {
+	t := d.progress.Load()
 	if t == nil {
 		var err error
-		if t, err = r.readProgress(); err != nil {
-			r.log.Warn("cannot read the saved progress of the range transfer; the transfer restarts from the beginning", "file", takeoverFile, "err", err)
+		if t, err = d.readProgress(); err != nil {
+			d.log.Warn("cannot read the saved progress of the range transfer; the transfer restarts from the beginning", "file", takeoverFile, "err", err)
 		}
 		if t == nil {
 			return nil, 0
 		}
-		if segment, offset := r.dir.LogEndAtOpen(); segment < t.Segment || segment == t.Segment && offset < t.Offset {
+		if segment, offset := d.LogEndAtOpen(); segment < t.Segment || segment == t.Segment && offset < t.Offset {
 			return nil, 0
 		}
 	}
-	return t.Progress, time.Duration(r.opts.Now() - t.At)
+	return t.Progress, time.Duration(d.opts.Now() - t.At)
 }
 
-func (r *Ranges) readProgress() (*transferProgressJSON, error) {
-	text, err := vfs.ReadFile(r.opts.FS, r.opts.FS.PathJoin(r.opts.Dir, takeoverFile), maxTakeoverBytes)
+func (d *Directory) readProgress() (*transferProgressJSON, error) {
+	text, err := vfs.ReadFile(d.opts.FS, d.opts.FS.PathJoin(d.opts.Dir, takeoverFile), maxTakeoverBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}

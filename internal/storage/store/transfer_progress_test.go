@@ -52,7 +52,7 @@ func TestProgressIsNotAhead(t *testing.T) {
 	if err := b.Ranges().SaveTransferProgress([]byte("key")); err != nil {
 		t.Fatal(err)
 	}
-	note, err := vfs.ReadFile(disk, "/backend/"+takeoverFile, maxTakeoverBytes)
+	note, err := vfs.ReadFile(disk, "/backend/"+takeoverFile, mib)
 	if err == nil {
 		err = vfs.WriteFile(older, "/backend/"+takeoverFile, note)
 	}

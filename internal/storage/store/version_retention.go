@@ -53,7 +53,9 @@ func (l *logView) Base() foci.Version { return l.sum.ReplicaState.Base }
 func (l *logView) Floor() foci.Version { return l.sum.Versions.Floor }
 
 // Row implements [versionset.View].
-func (l *logView) Row(v foci.Version) (versionset.Row, error) { return l.reader.index.SetRow(l.id, v) }
+func (l *logView) Row(v foci.Version) (versionset.Row, error) {
+	return l.reader.Index().SetRow(l.id, v)
+}
 
 // maxLookahead bounds the search for the record that follows another record.
 const maxLookahead = 1 << 10
@@ -61,7 +63,7 @@ const maxLookahead = 1 << 10
 // following calls yield for at most maxLookahead records above v, until yield returns false.
 func (l *logView) following(v foci.Version, yield func(*index.Placed) bool) error {
 	n := 0
-	return l.reader.index.Versions(l.id, v.Next(), func(at index.Placed) bool {
+	return l.reader.Index().Versions(l.id, v.Next(), func(at index.Placed) bool {
 		n++
 		return yield(&at) && n < maxLookahead
 	})

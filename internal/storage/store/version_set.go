@@ -10,20 +10,17 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// aboveAllVersions is higher than every valid version.
-var aboveAllVersions = foci.Version{Time: foci.MaxTime}
-
 // VersionSet returns a page of an object's version set, as specified by [wire.VersionSet]. The caller
 // sets rep.Epoch.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
-func (b *Backend) VersionSet(m *wire.VersionSet) (rep wire.VersionSetReply, err error) {
-	if err := b.enterUse(); err != nil {
+func (a *readAPI) VersionSet(m *wire.VersionSet) (rep wire.VersionSetReply, err error) {
+	if err := a.reader.enterUse(); err != nil {
 		return rep, err
 	}
-	defer b.leaveUse()
-	if rep, err = b.setRows(m); err == nil && m.Inserts {
-		err = b.garbage.confirmDestroyed()
+	defer a.reader.leaveUse()
+	if rep, err = a.setRows(m); err == nil && m.Inserts {
+		err = a.confirmDestroyed()
 	}
 	if err != nil {
 		return wire.VersionSetReply{}, err
@@ -35,7 +32,7 @@ func (b *Backend) VersionSet(m *wire.VersionSet) (rep wire.VersionSetReply, err 
 			break
 		}
 		row := &rep.Rows[i]
-		if err := retryIfMoved(func() error { return b.describeVersion(&m.ID, row) }); err != nil {
+		if err := retryIfMoved(func() error { return a.describeVersion(&m.ID, row) }); err != nil {
 			return wire.VersionSetReply{}, err
 		}
 		meta += len(row.Meta) + len(row.Entry.Encryption)
@@ -44,8 +41,8 @@ func (b *Backend) VersionSet(m *wire.VersionSet) (rep wire.VersionSetReply, err 
 }
 
 // setRows returns the floor and the requested rows, without their records.
-func (rd *reader) setRows(m *wire.VersionSet) (rep wire.VersionSetReply, err error) {
-	s, _, err := rd.index.Object(&m.ID)
+func (a *readAPI) setRows(m *wire.VersionSet) (rep wire.VersionSetReply, err error) {
+	s, _, err := a.reader.Index().Object(&m.ID)
 	if rep.Floor = s.Versions.Floor; err != nil || s.Versions.Kept+s.Versions.Erased == 0 {
 		return rep, err
 	}
@@ -65,18 +62,18 @@ func (rd *reader) setRows(m *wire.VersionSet) (rep wire.VersionSetReply, err err
 	switch {
 	case !m.Only.IsZero():
 		var row versionset.Row
-		row, err = rd.index.SetRow(&m.ID, m.Only)
+		row, err = a.reader.Index().SetRow(&m.ID, m.Only)
 		add(m.Only, row)
 	case m.Before.IsZero():
-		err = rd.index.SetRows(&m.ID, rep.Floor, aboveAllVersions, add)
+		err = a.reader.Index().SetRows(&m.ID, rep.Floor, aboveAllVersions, add)
 	default:
-		err = rd.index.SetRows(&m.ID, rep.Floor, m.Before, add)
+		err = a.reader.Index().SetRows(&m.ID, rep.Floor, m.Before, add)
 	}
 	if err != nil {
 		return rep, err
 	}
 	// Read the floor again. If the floor has risen, the scan may have missed the rows below it.
-	if s, _, err = rd.index.Object(&m.ID); rep.Floor.Less(s.Versions.Floor) {
+	if s, _, err = a.reader.Index().Object(&m.ID); rep.Floor.Less(s.Versions.Floor) {
 		rep.Floor = s.Versions.Floor
 		if i := slices.IndexFunc(rep.Rows, func(r wire.VersionRow) bool { return !rep.Floor.Less(r.ID) }); i >= 0 {
 			rep.Rows, rep.More = rep.Rows[:i], false
@@ -86,17 +83,17 @@ func (rd *reader) setRows(m *wire.VersionSet) (rep wire.VersionSetReply, err err
 }
 
 // describeVersion adds the entry and metadata of a row's record, if the log has that record.
-func (rd *reader) describeVersion(id *foci.ID, row *wire.VersionRow) error {
+func (a *readAPI) describeVersion(id *foci.ID, row *wire.VersionRow) error {
 	if row.Erased {
 		return nil
 	}
-	at, _, found, err := rd.locate(id, row.At)
+	at, _, found, err := a.reader.locate(id, row.At)
 	if err != nil || !found || !holdsVersion(&at, row.ID) {
 		return err
 	}
-	h, err := rd.head(id, at.Loc)
+	h, err := a.reader.head(id, at.Loc)
 	if err == nil {
-		_, err = rd.decryptHead(h)
+		_, err = a.codec.decryptHead(h)
 	}
 	if err == nil {
 		row.Present, row.Entry, row.Meta = true, at.Entry.Full(), bytes.Clone(h.Meta)
@@ -107,13 +104,13 @@ func (rd *reader) describeVersion(id *foci.ID, row *wire.VersionRow) error {
 
 // isDeadRecord reports whether a record is an erased version or an obsolete fact that only waits for
 // compaction. s is the row of the record's object.
-func (rd *reader) isDeadRecord(id *foci.ID, s *index.Summary, at *index.Placed) (bool, error) {
+func (a *readAPI) isDeadRecord(id *foci.ID, s *index.Summary, at *index.Placed) (bool, error) {
 	if v := at.Entry.Version; at.About.IsZero() || !v.Less(s.ReplicaState.Base) || v == s.Versions.Last {
 		return false, nil
 	}
 	if !s.Versions.Floor.Less(at.About) {
 		return isDead(at, s.Versions.Floor, versionset.Row{}), nil
 	}
-	row, err := rd.index.SetRow(id, at.About)
+	row, err := a.reader.Index().SetRow(id, at.About)
 	return err == nil && isDead(at, s.Versions.Floor, row), err
 }

@@ -114,7 +114,7 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 		if growth > maxGrowth {
 			t.Errorf("%s: the heap grew by more than %d MiB", name, maxGrowth/mib)
 		}
-		if s, _, err := b.index.Object(&id); err != nil || s.Versions.Kept != uint64(wantRows) {
+		if s, _, err := b.reader.Index().Object(&id); err != nil || s.Versions.Kept != uint64(wantRows) {
 			t.Fatalf("%s: the version set is %+v, %v; want %d rows", name, s.Versions, err, wantRows)
 		}
 	}
@@ -189,7 +189,7 @@ func TestReplayRaisesFloorInSteps(t *testing.T) {
 	b, empty := open(t, o), afterLastVersion(n)
 	defer func() { closeIt(t, b) }()
 	storeChain(t, b, n)
-	noError(t, commitControl(b.queue, &b.health, item{store: &wire.Store{Record: empty, Repair: true, Held: true, Inherited: true}}))
+	noError(t, b.queue.commit(item{store: &wire.Store{Record: empty, Repair: true, Held: true, Inherited: true}}))
 	b = rebuilt(t, b, o)
 	versionModel{empty.ID: {empty}}.check(t, b)
 }
@@ -207,7 +207,7 @@ func TestInterruptedForgetOfManyVersions(t *testing.T) {
 		m.inherit(t, b, r)
 	}
 	summary := func() index.Summary {
-		s, _, err := b.index.Object(&id)
+		s, _, err := b.reader.Index().Object(&id)
 		noError(t, err)
 		return s
 	}
@@ -222,8 +222,8 @@ func TestInterruptedForgetOfManyVersions(t *testing.T) {
 		})
 		cancel()
 		if sumsHold(t, b); summary().Total == 0 {
-			if steps == 1 || len(b.visible.live.clone()) > 0 {
-				t.Fatalf("after %d steps, the live counts are %v", steps, b.visible.live.clone())
+			if steps == 1 || len(b.reader.Visible().Live()) > 0 {
+				t.Fatalf("after %d steps, the live counts are %v", steps, b.reader.Visible().Live())
 			}
 			return
 		}

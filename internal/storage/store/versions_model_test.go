@@ -65,7 +65,7 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 				noError(t, err)
 			}
 		}
-		if s, _, err := b.index.Object(&id); err != nil || s.Versions != want || s.ReplicaState != state.ReplicaState() {
+		if s, _, err := b.reader.Index().Object(&id); err != nil || s.Versions != want || s.ReplicaState != state.ReplicaState() {
 			t.Fatalf("summary %+v, %v; want %+v and %+v", s, err, want, state.ReplicaState())
 		}
 		usage.Versions += int64(want.Noncurrent)
@@ -77,7 +77,7 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 		for i := range log {
 			need, err := versionset.Classify(&log[i], set)
 			noError(t, err)
-			at, _, found, err := b.locate(&id, log[i].Version)
+			at, _, found, err := b.reader.locate(&id, log[i].Version)
 			noError(t, err)
 			if found && need == versionset.Needed {
 				n := live[at.Loc.Segment]
@@ -86,7 +86,7 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 		}
 	}
 	sumsHold(t, b)
-	if got := b.visible.live.clone(); !reflect.DeepEqual(got, live) {
+	if got := b.reader.Visible().Live(); !reflect.DeepEqual(got, live) {
 		t.Fatalf("live counts %v, want %v", got, live)
 	}
 	if got, err := b.Usage("bucket"); err != nil || got.Versions != usage.Versions || got.VersionBytes != usage.VersionBytes {
@@ -130,12 +130,12 @@ func versionedWorkload(rng *rand.Rand, seed uint64) (all []record.Record) {
 // rebuilt reopens the backend without its index, and checks that the new index is the same.
 func rebuilt(t *testing.T, b *Backend, o Options) *Backend {
 	t.Helper()
-	before, err := b.index.Dump()
+	before, err := b.reader.Index().Dump()
 	noError(t, err)
 	closeIt(t, b)
 	noError(t, index.Remove(o.FS, o.Dir))
 	b = open(t, o)
-	if after, err := b.index.Dump(); err != nil || !bytes.Equal(before, after) {
+	if after, err := b.reader.Index().Dump(); err != nil || !bytes.Equal(before, after) {
 		t.Fatalf("the rebuilt index differs (%v):\n%s\nwas\n%s", err, after, before)
 	}
 	return b

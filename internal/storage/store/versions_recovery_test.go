@@ -2,13 +2,15 @@ package store
 
 import (
 	"fmt"
-	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
 	"testing"
 
-	"github.com/foci-store/foci/internal/core/compaction"
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -40,7 +42,8 @@ func TestVersionedRecordRaisesFormat(t *testing.T) {
 func TestKeepArrivesDuringCompaction(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
-			o := compactOptions(vfs.NewCrashable())
+			disk, gate := vfs.NewCrashable(), newDropGate()
+			o := compactOptions(vfs.WithErrors(disk, gate.before))
 			o.CompactGarbage = 1
 			b, m := open(t, o), versionModel{}
 			defer func() { closeIt(t, b) }()
@@ -50,16 +53,19 @@ func TestKeepArrivesDuringCompaction(t *testing.T) {
 			m.inherit(t, b, storetest.Record(record.OpPut, "next segment", 400, make([]byte, 8000), nil))
 			sumsHold(t, b)
 
-			w := sweepUntilDrops(t, b, placeOf(t, b, &lost).Segment)
+			ended := gate.compactUntilDrops(t, b, placeOf(t, b, &lost).Segment)
 			m.inherit(t, b, record.Keep{ID: lost.Version, At: lost.Version}.Record(lost.ID, lost.Name))
 			if restart {
+				gate.resume <- syscall.EIO
+				<-ended
 				closeIt(t, b)
 				b = open(t, o)
-				o.FS = o.FS.(*vfs.Crashable).Clone(vfs.Crash{Unit: vfs.Page}) // this crash leaves the sums of the clean shutdown
+				o.FS = disk.Clone(vfs.Crash{Unit: vfs.Page}) // this crash leaves the sums of the clean shutdown
 				closeIt(t, b)
 				b = open(t, o)
 			} else {
-				noError(t, w.finish())
+				gate.resume <- nil
+				noError(t, <-ended)
 			}
 			rep, err := b.VersionSet(&wire.VersionSet{ID: lost.ID, Only: lost.Version})
 			if err != nil || len(rep.Rows) != 1 || rep.Rows[0].Present {
@@ -72,18 +78,37 @@ func TestKeepArrivesDuringCompaction(t *testing.T) {
 	}
 }
 
-// sweepUntilDrops compacts a segment, but stops before the rows of dropped records are deleted.
-func sweepUntilDrops(t *testing.T, b *Backend, number uint64) *sweep {
+// dropGate pauses a compaction at its first read after the manifest has marked the segment as being removed. The rows
+// of the dropped records still exist at that point.
+type dropGate struct {
+	isRemoved atomic.Pointer[func() bool]
+	paused    chan struct{}
+	resume    chan error // resume receives the result of the paused read.
+}
+
+func newDropGate() *dropGate { return &dropGate{paused: make(chan struct{}), resume: make(chan error)} }
+
+func (g *dropGate) before(op vfs.Op) error {
+	isRemoved := g.isRemoved.Load()
+	if isRemoved == nil || op.Kind != errorfs.OpFileReadAt || !strings.HasSuffix(op.Path, ".seg") || !(*isRemoved)() {
+		return nil
+	}
+	g.isRemoved.Store(nil)
+	close(g.paused)
+	return <-g.resume
+}
+
+// compactUntilDrops starts a compaction, and returns when it has paused in the given segment.
+func (g *dropGate) compactUntilDrops(t *testing.T, b *Backend, number uint64) <-chan error {
 	t.Helper()
-	k := b.compaction.running.Load()
-	sealed, _, _ := k.segments()
-	s := sealed[slices.IndexFunc(sealed, func(s compaction.Segment) bool { return s.Number == number })]
-	file, err := b.files.Acquire(s.Number)
-	noError(t, err)
-	defer file.Done()
-	w := k.newSweep(file, s.Number, segment.HeaderSize, uint32(s.Bytes)+segment.HeaderSize)
-	noError(t, w.examine(s))
-	noError(t, w.copyAll())
-	noError(t, w.markRemoving())
-	return w
+	isRemoved := func() bool { return b.compaction.Manifest().IsRemoved(number) }
+	g.isRemoved.Store(&isRemoved)
+	ended := make(chan error, 1)
+	go func() { ended <- b.Compaction().Run() }()
+	select {
+	case <-g.paused:
+	case err := <-ended:
+		t.Fatalf("the compaction ended without dropping a record: %v", err)
+	}
+	return ended
 }

@@ -38,7 +38,7 @@ func erasureOf(r *record.Record, andOlder bool) record.Record {
 
 func isStored(t *testing.T, b *Backend, r *record.Record) bool {
 	t.Helper()
-	_, _, found, err := b.locate(&r.ID, r.Version)
+	_, _, found, err := b.reader.locate(&r.ID, r.Version)
 	noError(t, err)
 	return found
 }
@@ -186,7 +186,7 @@ func TestEmptyObjectIsDestroyed(t *testing.T) {
 	if compactAll(t, b, 2000); !destroy() {
 		t.Fatal("the object was not destroyed")
 	}
-	row, err := b.index.SetRow(&empty.ID, second.Version)
+	row, err := b.reader.Index().SetRow(&empty.ID, second.Version)
 	if err != nil || row.Erased || b.Stats().Objects != 1 { // only the filler is left
 		t.Errorf("set row %+v, %v; %+v", row, err, b.Stats())
 	}

@@ -4,6 +4,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/feed"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -13,21 +14,18 @@ import (
 type WatermarkStore struct {
 	visible   *visibleState
 	queue     *queue
-	health    *health
+	opts      *Options
 	destroyed *destroyedList
 }
 
-// isEmpty reports whether the backend has no watermark, and has therefore never destroyed a record.
-func (w *WatermarkStore) isEmpty() bool { return len(w.visible.watermarks.Load().Ranges()) == 0 }
-
 // Newest returns the newest watermark of the ids in tokenRanges.
 func (w *WatermarkStore) Newest(tokenRanges []ring.TokenRange) foci.Version {
-	return w.visible.watermarks.Load().Newest(tokenRanges)
+	return w.visible.Watermarks().Newest(tokenRanges)
 }
 
 // Sum returns the sum of [feed.WatermarkSum] over the token ranges.
 func (w *WatermarkStore) Sum(tokenRanges []ring.TokenRange) (sum uint64) {
-	for _, r := range w.visible.watermarks.Load().Ranges() {
+	for _, r := range w.visible.Watermarks().Ranges() {
 		for _, a := range tokenRanges {
 			if part, ok := (ring.TokenRange{First: r.From, Last: r.To}).Within(a); ok {
 				sum += feed.WatermarkSum(part, r.Watermark.Version)
@@ -41,7 +39,7 @@ func (w *WatermarkStore) Sum(tokenRanges []ring.TokenRange) (sum uint64) {
 // watermark. It also raises the gaps between those parts: a backend has many ranges, and raising
 // each separately would cost an fsync and a watermark range.
 func (w *WatermarkStore) RaiseRanges(tokenRanges []ring.TokenRange, v foci.Version) error {
-	below := w.visible.watermarks.Load().Below(tokenRanges, v)
+	below := w.visible.Watermarks().Below(tokenRanges, v)
 	if len(below) == 0 {
 		return nil
 	}
@@ -64,14 +62,17 @@ func (w *WatermarkStore) raise(from, to uint64, v foci.Version, origin segment.P
 	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
 		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
 	}
-	w.destroyed.completeIfUnused(w)
+	// A backend that reaches feature level 3 without a watermark has destroyed nothing, so its list is complete.
+	if w.opts.Allows(feature.Recovery) && !w.visible.HasWatermark() {
+		_ = w.destroyed.markComplete() // Without the mark, the compactor searches the log.
+	}
 	rec := watermarkRecord(from, to, v)
 	rec.Origin = origin
-	return commitControl(w.queue, w.health, item{rec: rec})
+	return w.queue.commit(item{rec: rec})
 }
 
 // Watermark returns the watermark of the id's range.
-func (b *Backend) Watermark(id foci.ID) record.Watermark { return b.visible.watermark(id) }
+func (b *Backend) Watermark(id foci.ID) record.Watermark { return b.reader.Visible().Watermark(id) }
 
 // RaiseWatermark is short for [WatermarkStore.Raise].
 func (b *Backend) RaiseWatermark(from, to uint64, v foci.Version) error {

@@ -49,7 +49,7 @@ func (c *committer) finish(batch *commitBatch, err error) {
 // watch answers callers on behalf of blocked workers. If the index fails, the worker that is
 // applying a batch may never return. If the index waits for disk space, all workers wait.
 func (c *committer) watch() {
-	x := c.reader.index
+	x := c.reader.Index()
 	for {
 		select {
 		case <-c.ended:
@@ -70,8 +70,6 @@ func (c *committer) watch() {
 // awaitIndexProgress waits 20 times as long.
 const fullDiskGrace = time.Millisecond
 
-const indexFullMessage = "the disk is full, and the index is waiting for space"
-
 // awaitIndexProgress waits briefly and checks whether batches are still being applied to the index despite the
 // full disk. If not, it fails all waiting callers. Records that are already in the log stay there
 // and are applied when space is available.
@@ -84,7 +82,7 @@ func (c *committer) awaitIndexProgress() {
 	case <-time.After(look):
 		c.refuseIfStuck(stuck)
 	case <-c.ended:
-	case <-c.reader.index.Gone():
+	case <-c.reader.Index().Gone():
 	}
 }
 
@@ -92,11 +90,11 @@ func (c *committer) awaitIndexProgress() {
 // previousOldest is the number of the oldest unanswered batch at the previous check, or 0 if there
 // was none. The index counts as stuck if that number is unchanged.
 func (c *committer) refuseIfStuck(previousOldest uint64) {
-	if now := c.pending.oldest(); now != previousOldest || !c.reader.index.IsFull() || c.pending.none() {
+	if now := c.pending.oldest(); now != previousOldest || !c.reader.Index().IsFull() || c.pending.none() {
 		return
 	}
-	why := c.health.noSpace(indexFullMessage)
-	if trouble := c.reader.index.Trouble(); trouble != "" {
+	why := c.health.IndexFull()
+	if trouble := c.reader.Index().Trouble(); trouble != "" {
 		why = c.health.indexTrouble(trouble)
 	}
 	for _, it := range c.pending.claim(why, c.applier.heads) {

@@ -1,0 +1,41 @@
+package store
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Have reports whether the backend has a version of an object in a form that satisfies the form sent; see
+// [record.Shard.Satisfies].
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash, sent record.Shard) (wire.HaveState, error) {
+	if err := b.reader.enterUse(); err != nil {
+		return wire.HaveNo, err
+	}
+	defer b.reader.leaveUse()
+	// Check the queue before the index, so that a record that leaves the queue in between is
+	// found in the index. A resent record can be in both.
+	w, waits := b.queue.find(id, v)
+	has, _, found, err := b.reader.locate(&id, v)
+	switch {
+	case err != nil:
+		return wire.HaveNo, err
+	case found && b.promises.checkAcknowledgeable(id, has.Entry.Op, v) != nil:
+		return wire.HaveNo, nil
+	case found && (has.Entry.Hash != h || has.Entry.Shard.Satisfies(sent)):
+		return haveState(has.Entry.Hash == h, wire.HaveStored), nil
+	case waits && (w.hash != h || w.shard.Satisfies(sent)):
+		return haveState(w.hash == h, wire.HaveInProgress), nil
+	default:
+		return wire.HaveNo, nil
+	}
+}
+
+func haveState(same bool, s wire.HaveState) wire.HaveState {
+	if !same {
+		return wire.HaveConflict
+	}
+	return s
+}
