@@ -38,3 +38,9 @@ func (x *Index) Live() (map[uint64]Live, error) {
 	})
 	return all, err
 }
+
+// SegmentLive is the live count of one segment.
+type SegmentLive struct {
+	Segment uint64
+	Live
+}

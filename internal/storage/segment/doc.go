@@ -121,3 +121,11 @@ func pad8(n uint32) uint32 { return (n + 7) &^ 7 }
 func blocks(length uint32) uint32 { return (length + Block - 1) / Block }
 
 func corrupt(format string, args ...any) error { return foci.Errorf(foci.Corrupt, format, args...) }
+
+// Later returns the later of two positions.
+func Later(p, q Pos) Pos {
+	if p.Less(q) {
+		return q
+	}
+	return p
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/compactor"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -92,7 +93,7 @@ func BenchmarkCompaction(b *testing.B) {
 }
 
 // measuredPuts is the time within which 99 of 100 puts were done.
-func measuredPuts(b *testing.B, compact bool) (p99 time.Duration, s CompactionStats) {
+func measuredPuts(b *testing.B, compact bool) (p99 time.Duration, s compactor.Stats) {
 	b.StopTimer()
 	o := testOptions(nil)
 	o.Dir, o.SegmentBytes, o.MemTableBytes, o.CacheBytes, o.CompactRate = b.TempDir(), 16*mib, 0, 0, 0

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -117,7 +118,7 @@ func TestNobodyWaitsForSpace(t *testing.T) {
 	disk := vfs.NewCrashable()
 	b, slow, heard := blocked(t, disk, records)
 	close(slow.goOn)
-	testwait.True(t, time.Minute, "all batches to be in the log", func() bool { return slow.syncs.Load() >= pipelineDepth })
+	testwait.True(t, time.Minute, "all batches to be in the log", func() bool { return slow.syncs.Load() >= commit.PipelineDepth })
 	slow.index.Store(true)
 	close(slow.letGo)
 	refusedSoon(t, heard, records)
@@ -147,7 +148,7 @@ func TestLateRecordIsRefusedToo(t *testing.T) {
 	const records = 200
 	b, slow, heard := blocked(t, vfs.NewCrashable(), records)
 	close(slow.goOn)
-	testwait.True(t, time.Minute, "all batches to be in the log", func() bool { return slow.syncs.Load() >= pipelineDepth })
+	testwait.True(t, time.Minute, "all batches to be in the log", func() bool { return slow.syncs.Load() >= commit.PipelineDepth })
 	slow.index.Store(true)
 	close(slow.letGo)
 	refusedSoon(t, heard, records)

@@ -6,11 +6,12 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/history"
 )
 
 // Buckets provides the per-bucket settings of a layout that a backend needs.
 type Buckets interface {
-	retentionSource
+	history.Buckets
 
 	// SetOf returns the number of the set of groups that stores a bucket. Set 0 is the default.
 	SetOf(bucket string) uint32

@@ -29,7 +29,7 @@ func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
 	put("garbage here", 1002, 4000)
 	put("garbage here", 1003, 100)
 	put("garbage", 1004, 7000)
-	p, _, _, err := b.reader.locate(&findDamaged.ID, findDamaged.Version)
+	p, _, _, err := b.reader.Locate(&findDamaged.ID, findDamaged.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +41,7 @@ func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
 	put("garbage", 2002, 7000)
 	put("next segment", 2003, 7000)
 	compactNow(t, b)
-	if _, _, found, err := b.reader.locate(&old.ID, old.Version); found || err != nil {
+	if _, _, found, err := b.reader.Locate(&old.ID, old.Version); found || err != nil {
 		t.Fatal("the copy was not dropped", err)
 	}
 	closeIt(t, b)

@@ -14,6 +14,8 @@ import (
 
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/compactor"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -25,7 +27,7 @@ type logDisk struct {
 }
 
 func (d *logDisk) used(dir string) (bytes int64) {
-	dir = d.PathJoin(dir, segmentsDir)
+	dir = d.PathJoin(dir, datadir.SegmentsDir)
 	names, _ := d.List(dir) // A new backend has no such directory.
 	for _, name := range names {
 		if info, err := d.Stat(d.PathJoin(dir, name)); err == nil {
@@ -47,7 +49,7 @@ func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
 	}{
 		"a tenth of small objects":               {40 << 10, 10, 12 * mib},
 		"a tenth of large objects":               {2 * mib, 10, 12 * mib},
-		"a few objects with the reserve used up": {200 << 10, 50, indexSlack},
+		"a few objects with the reserve used up": {200 << 10, 50, compactor.IndexSlack},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := &logDisk{FS: vfs.OS()}
@@ -73,7 +75,7 @@ func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
 			go func() { ended <- b.Compaction().Run() }()
 			for running := true; running; running = len(ended) == 0 {
 				for i := range live {
-					if there, err := reads(b, live[i].Name.Key, live[i].Version, func() {}); !there || err != nil {
+					if there, err := readsVersion(b, live[i].Name.Key, live[i].Version, func() {}); !there || err != nil {
 						t.Fatalf("%s: found %t, error %v", live[i].Name, there, err)
 					}
 				}
@@ -118,7 +120,7 @@ func TestSegmentsAreShortenedOnlyAfterFinalizing(t *testing.T) {
 func inSteps(t *testing.T, fs vfs.FS) *Backend {
 	t.Helper()
 	disk := &smallDisk{FS: fs}
-	disk.free.Store(indexSlack + 1500)
+	disk.free.Store(compactor.IndexSlack + 1500)
 	return open(t, compactOptions(disk))
 }
 
@@ -179,7 +181,7 @@ func TestShorteningResumesAfterAnError(t *testing.T) {
 		if b.Compaction().Run() == nil {
 			t.Error("compaction did not report the failed write")
 		}
-		if !b.compaction.Originals().any() {
+		if !b.compaction.Originals().Any() {
 			t.Error("tombstones can be destroyed although the log holds records without rows")
 		}
 		compactNow(t, b)

@@ -15,6 +15,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/compactor"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -53,7 +55,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		disk, live := halfLive(t)
 		b := open(t, compactOptions(disk))
 		bad := live[10]
-		p, _, found, err := b.reader.locate(&bad.ID, bad.Version)
+		p, _, found, err := b.reader.Locate(&bad.ID, bad.Version)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}
@@ -63,7 +65,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		if s.Left != 1 || s.Removed < 4 || !strings.Contains(s.Why, "damaged") {
 			t.Errorf("%s: %+v", what, s)
 		}
-		if again, _, _, err := b.reader.locate(&bad.ID, bad.Version); err != nil || again.Loc != p.Loc {
+		if again, _, _, err := b.reader.Locate(&bad.ID, bad.Version); err != nil || again.Loc != p.Loc {
 			t.Errorf("%s: it was copied: %+v, %v", what, again.Loc, err)
 		}
 		for i := range live {
@@ -171,8 +173,8 @@ func TestHintsAreNoGarbage(t *testing.T) {
 		if _, err := storetest.Put(b, r); err != nil {
 			t.Fatal(err)
 		}
-		giveHint(t, b, Hint{Group: 7, ID: r.ID})
-		giveHint(t, b, Hint{Group: foci.Group(100 + i), ID: r.ID})
+		giveHint(t, b, hints.Hint{Group: 7, ID: r.ID})
+		giveHint(t, b, hints.Hint{Group: foci.Group(100 + i), ID: r.ID})
 	}
 	compactNow(t, b)
 	compactNow(t, b)
@@ -185,7 +187,7 @@ func TestHintsAreNoGarbage(t *testing.T) {
 	if s = b.Compaction().Stats(); s.Removed > before+1 {
 		t.Errorf("%d segments were compacted, then %d", before, s.Removed)
 	}
-	if hints, err := b.Hints().List(Hint{}, 1000); err != nil || len(hints) != 250 {
+	if hints, err := b.Hints().List(hints.Hint{}, 1000); err != nil || len(hints) != 250 {
 		t.Errorf("%d hints, %v", len(hints), err)
 	}
 	closeIt(t, b)
@@ -207,7 +209,7 @@ func TestNoRoomForHistory(t *testing.T) {
 		}
 		stores(t, b, m, storetest.Record(record.OpPut, fmt.Sprint("key", i%10), at, pattern(at, 700), nil))
 	}
-	disk.free.Store(indexSlack + 2000)
+	disk.free.Store(compactor.IndexSlack + 2000)
 	if err := testwait.Return(t, storetest.Patience, "compaction ends", b.Compaction().Run); err != nil {
 		t.Fatal(err)
 	}
@@ -283,7 +285,7 @@ func TestDeliveredHintStaysDelivered(t *testing.T) {
 	closeIt(t, b)
 	for i, disk := range taken {
 		b := open(t, compactOptions(disk))
-		if all, err := b.Hints().List(Hint{}, 10); err != nil || len(all) > 0 {
+		if all, err := b.Hints().List(hints.Hint{}, 10); err != nil || len(all) > 0 {
 			t.Errorf("after crash %d of %d: %v, %v", i, len(taken), all, err)
 		}
 		closeIt(t, b)

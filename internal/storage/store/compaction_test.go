@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -57,7 +58,7 @@ func settled(t *testing.T, b *Backend, m *storetest.Model) (dropped int) {
 	for id, log := range m.Logs {
 		base := log.ReplicaState().Base
 		for _, r := range log.From(foci.Version{}) {
-			_, _, found, err := b.reader.locate(&id, r.Version)
+			_, _, found, err := b.reader.Locate(&id, r.Version)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -153,7 +154,7 @@ type compacting struct {
 	disk      *vfs.Crashable
 	records   []record.Record
 	watermark record.Watermark
-	hints     []GivenHint
+	hints     []hints.GivenHint
 }
 
 func newCompacting(t *testing.T, seed uint64, n int) *compacting {
@@ -182,9 +183,9 @@ func (c *compacting) fill(t *testing.T, b *Backend, n int) {
 				t.Fatal(err)
 			}
 		case 9:
-			giveHint(t, b, Hint{Group: foci.Group(1 + i%3), ID: r.ID})
+			giveHint(t, b, hints.Hint{Group: foci.Group(1 + i%3), ID: r.ID})
 		case 11:
-			if all, err := b.Hints().List(Hint{}, 10); err != nil || len(all) == 0 {
+			if all, err := b.Hints().List(hints.Hint{}, 10); err != nil || len(all) == 0 {
 				t.Fatal(all, err)
 			} else {
 				follow(t, b, all[c.rng.IntN(len(all))].Hint, true)
@@ -193,12 +194,12 @@ func (c *compacting) fill(t *testing.T, b *Backend, n int) {
 	}
 	c.watermark = b.Watermark(foci.ID{})
 	var err error
-	if c.hints, err = b.Hints().List(Hint{}, 1000); err != nil {
+	if c.hints, err = b.Hints().List(hints.Hint{}, 1000); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func giveHint(t *testing.T, b *Backend, k Hint) {
+func giveHint(t *testing.T, b *Backend, k hints.Hint) {
 	t.Helper()
 	if err := hintBy(b, k, share.Who{Principal: "somebody"}); err != nil {
 		t.Fatal(err)
@@ -223,7 +224,7 @@ func (c *compacting) holds(t *testing.T, b *Backend) string {
 	if w := b.Watermark(foci.ID{}); w != c.watermark {
 		t.Fatalf("watermark %+v, want %+v", w, c.watermark)
 	}
-	if hints, err := b.Hints().List(Hint{}, 1000); err != nil || !slices.Equal(hints, c.hints) {
+	if hints, err := b.Hints().List(hints.Hint{}, 1000); err != nil || !slices.Equal(hints, c.hints) {
 		t.Fatalf("hints %v, %v, want %v", hints, err, c.hints)
 	}
 	if want := foci.Epoch((len(c.records)-1)/20*20 + 5); b.Epoch() != want {

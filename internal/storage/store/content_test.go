@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -67,7 +68,7 @@ func TestContentIsRead(t *testing.T) {
 }
 
 // inPieces reads the content in pieces of at most a size, and counts those whose checksum is known.
-func inPieces(c *Content, size int) (got []byte, sums int, err error) {
+func inPieces(c *reads.Content, size int) (got []byte, sums int, err error) {
 	got = make([]byte, c.Size())
 	for off := 0; off < len(got) && err == nil; off += size {
 		p := got[off:min(off+size, len(got))]

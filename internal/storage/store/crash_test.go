@@ -72,7 +72,7 @@ func TestCrashPoints(t *testing.T) {
 // crashPoint is a moment: what the crash left, and what had been promised.
 type crashPoint struct {
 	fs      *vfs.Crashable
-	promise *history
+	promise *crashHistory
 	how     vfs.Crash
 	lose    bool // the index
 	again   bool // crash once more, during recovery

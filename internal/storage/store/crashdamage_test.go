@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -25,7 +26,7 @@ func (p *crashPoint) damaged() error {
 		return nil
 	}
 	fs := p.fs.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})
-	dir := fs.PathJoin("/backend", segmentsDir)
+	dir := fs.PathJoin("/backend", datadir.SegmentsDir)
 	names, _ := fs.List(dir) // none: the backend was not made yet
 	names = slices.DeleteFunc(names, func(n string) bool { return !strings.HasSuffix(n, ".seg") })
 	if len(names) == 0 {

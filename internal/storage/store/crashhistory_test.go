@@ -7,18 +7,19 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
-// history is what a workload has sent and what was acknowledged, in order.
-type history struct {
+// crashHistory is what a workload has sent and what was acknowledged, in order.
+type crashHistory struct {
 	sent      []record.Record
 	acked     []bool // parallel to sent
 	watermark record.Watermark
 	epoch     foci.Epoch // highest acknowledged
 	asked     foci.Epoch // highest asked for
 	raise     int        // watermarks asked for
-	hints     map[Hint][]hintChange
+	hints     map[hints.Hint][]hintChange
 	versions  int         // earlier bases of an object that must be kept
 	end       wire.LogPos // that the log had reached
 }
@@ -27,10 +28,10 @@ type history struct {
 // the log.
 type hintChange struct{ keep, acked bool }
 
-func (h *history) clone() *history {
+func (h *crashHistory) clone() *crashHistory {
 	c := *h
 	c.acked = slices.Clone(h.acked)
-	c.hints = make(map[Hint][]hintChange, len(h.hints))
+	c.hints = make(map[hints.Hint][]hintChange, len(h.hints))
 	for k, changes := range h.hints {
 		c.hints[k] = slices.Clone(changes)
 	}
@@ -39,7 +40,7 @@ func (h *history) clone() *history {
 
 // kept fails unless everything acknowledged is there, byte for byte, and
 // everything else that was sent is there whole or not at all.
-func (h *history) kept(b *Backend) error {
+func (h *crashHistory) kept(b *Backend) error {
 	if began := began(b); began.Before(h.end) {
 		return fmt.Errorf("the log ends at %+v, it had reached %+v: its backend would be taken for an older copy", began, h.end)
 	}
@@ -78,7 +79,7 @@ func (h *history) kept(b *Backend) error {
 }
 
 // mayBeGone reports whether a record is history that need not be kept any more.
-func (h *history) mayBeGone(b *Backend, r *record.Record) (bool, error) {
+func (h *crashHistory) mayBeGone(b *Backend, r *record.Record) (bool, error) {
 	replicaState, _, err := b.Query(r.ID, 0)
 	if err != nil || !r.Version.Less(replicaState.Base) || r.Op.Voids() {
 		return false, err
@@ -95,7 +96,7 @@ func (h *history) mayBeGone(b *Backend, r *record.Record) (bool, error) {
 
 // keptHints fails unless each hint is as its last acknowledged change, or a later one,
 // has left it.
-func (h *history) keptHints(b *Backend) error {
+func (h *crashHistory) keptHints(b *Backend) error {
 	for k, changes := range h.hints {
 		row, err := b.reader.Index().Hint(k.Group, &k.ID)
 		if err != nil {

@@ -15,6 +15,10 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/hints"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -32,7 +36,7 @@ type crashRun struct {
 	mu      sync.Mutex // before runs on the goroutines of the backend
 	crashes *rand.Rand
 	every   int // operations on files between two crashes, about
-	hist    history
+	hist    crashHistory
 	points  []*crashPoint
 	stopped bool
 
@@ -48,7 +52,7 @@ func recordCrashes(t *testing.T, seed uint64) []*crashPoint {
 	rng := rand.New(rand.NewPCG(seed, 7))
 	w := &crashRun{
 		t: t, rng: rng, opts: crashOptions(rng), crashes: rand.New(rand.NewPCG(seed, 8)),
-		every: []int{3, 6, 20, 60}[rng.IntN(4)], hist: history{hints: map[Hint][]hintChange{}},
+		every: []int{3, 6, 20, 60}[rng.IntN(4)], hist: crashHistory{hints: map[hints.Hint][]hintChange{}},
 	}
 	w.hist.versions = w.opts.HistoryVersions
 	w.start(w.first())
@@ -108,7 +112,7 @@ func (w *crashRun) first() *vfs.Crashable {
 	}
 	h.epoch, h.asked = format1Epoch, format1Epoch
 	h.watermark, h.raise = record.Watermark{}.Raise(format1Watermark).Raise(foci.Version{}), 2
-	h.hints[Hint{2, h.sent[0].ID}] = []hintChange{{keep: true, acked: true}}
+	h.hints[hints.Hint{Group: 2, ID: h.sent[0].ID}] = []hintChange{{keep: true, acked: true}}
 	w.chunks = 2
 	return format1(w.t, []string{"closed", "killed"}[w.rng.IntN(2)])
 }
@@ -174,7 +178,7 @@ func (w *crashRun) crash() {
 func (w *crashRun) before(disk *vfs.Crashable, op vfs.Op) error {
 	switch {
 	case op.Kind.ReadOrWrite() != errorfs.OpIsWrite || op.Kind == errorfs.OpFileClose:
-	case strings.Contains(op.Path, segmentsDir):
+	case strings.Contains(op.Path, datadir.SegmentsDir):
 		w.maybe(disk, w.every)
 	default: // the index
 		w.maybe(disk, 4*w.every)
@@ -202,7 +206,7 @@ func (w *crashRun) stop() {
 // group is queued while the first is under way.
 func (w *crashRun) group(b *Backend) {
 	w.mu.Lock()
-	var items []item
+	var items []commit.Item
 	var wg sync.WaitGroup
 	before := len(w.hist.sent)
 	for range 1 + w.rng.IntN(6) {
@@ -214,8 +218,8 @@ func (w *crashRun) group(b *Backend) {
 		split = w.rng.IntN(len(items) + 1)
 	}
 	w.mu.Unlock()
-	for _, part := range [][]item{items[:split], items[split:]} {
-		if err := b.queue.put(part...); err != nil {
+	for _, part := range [][]commit.Item{items[:split], items[split:]} {
+		if err := b.queue.Put(part...); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -234,7 +238,7 @@ func (w *crashRun) group(b *Backend) {
 // hint gives a hint for an object of the groups before, or delivers one. The order of
 // the calls is that of the log.
 func (w *crashRun) hint(b *Backend, wg *sync.WaitGroup, before int) {
-	k := Hint{Group: foci.Group(w.rng.IntN(2)), ID: w.hist.sent[w.rng.IntN(before)].ID}
+	k := hints.Hint{Group: foci.Group(w.rng.IntN(2)), ID: w.hist.sent[w.rng.IntN(before)].ID}
 	if w.rng.IntN(3) == 0 {
 		w.changeHint(k, false)
 		if _, end := b.Hints().BeginDelivery(k); end != nil {
@@ -249,7 +253,7 @@ func (w *crashRun) hint(b *Backend, wg *sync.WaitGroup, before int) {
 }
 
 // changeHint notes that a hint is about to be kept or dropped.
-func (w *crashRun) changeHint(k Hint, keep bool) (n int) {
+func (w *crashRun) changeHint(k hints.Hint, keep bool) (n int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.hist.hints[k] = append(w.hist.hints[k], hintChange{keep: keep})
@@ -271,18 +275,18 @@ func (w *crashRun) acknowledge(wg *sync.WaitGroup, note func()) func(bool, error
 }
 
 // item draws what to store; w.mu is held.
-func (w *crashRun) item(wg *sync.WaitGroup) item {
+func (w *crashRun) item(wg *sync.WaitGroup) commit.Item {
 	switch w.rng.IntN(20) {
 	case 0:
 		w.hist.asked++
 		e := w.hist.asked
-		it := epochItem(e, func(uint64) foci.Epoch { return e })
-		it.done = w.acknowledge(wg, func() { w.hist.epoch = max(w.hist.epoch, e) })
+		it := commit.EpochItem(e, func(uint64) foci.Epoch { return e })
+		it.Done = w.acknowledge(wg, func() { w.hist.epoch = max(w.hist.epoch, e) })
 		return it
 	case 1:
 		w.hist.raise++
 		v := foci.Version{Time: 1, Nonce: w.rng.Uint64N(100) + 1}
-		return item{rec: watermarkRecord(0, ^uint64(0), v), done: w.acknowledge(wg, func() { w.hist.watermark = w.hist.watermark.Raise(v) })}
+		return commit.Item{Rec: segment.WatermarkRecord(0, ^uint64(0), v), Done: w.acknowledge(wg, func() { w.hist.watermark = w.hist.watermark.Raise(v) })}
 	}
 	i := len(w.hist.sent)
 	if i > 0 && w.rng.IntN(8) == 0 { // the same once more
@@ -292,7 +296,7 @@ func (w *crashRun) item(wg *sync.WaitGroup) item {
 		w.hist.acked = append(w.hist.acked, false)
 	}
 	s := &wire.Store{Target: wire.Target{Epoch: w.hist.asked}, Record: w.hist.sent[i], Seen: storetest.Now}
-	return item{store: s, done: w.acknowledge(wg, func() { w.hist.acked[i] = true })}
+	return commit.Item{Store: s, Done: w.acknowledge(wg, func() { w.hist.acked[i] = true })}
 }
 
 func (w *crashRun) record(i int) record.Record {

@@ -61,11 +61,11 @@ func TestDestroyForgetsNothingElse(t *testing.T) {
 		r    record.Record
 		want bool
 	}{{lives, false}, {removed, true}} {
-		p, _, _, err := b.reader.locate(&lives.ID, lives.Version)
+		p, _, _, err := b.reader.Locate(&lives.ID, lives.Version)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if may, err := b.history.mayLackRow(&c.r.ID, &c.r.Entry, p.Loc); err != nil || may != c.want {
+		if may, err := b.history.MayLackRow(&c.r.ID, &c.r.Entry, p.Loc); err != nil || may != c.want {
 			t.Errorf("%v: the index may lack it: %t, want %t, %v", c.r.Name, may, c.want, err)
 		}
 	}
@@ -79,7 +79,7 @@ func TestDestroyBesideRottenTombstone(t *testing.T) {
 	defer closeIt(t, b)
 	findDamaged, sound := storetest.Record(record.OpRemove, "rotten", 1, nil, nil), storetest.Record(record.OpRemove, "sound", 2, nil, nil)
 	stores(t, b, storetest.NewModel(), findDamaged, sound)
-	p, _, _, err := b.reader.locate(&findDamaged.ID, findDamaged.Version)
+	p, _, _, err := b.reader.Locate(&findDamaged.ID, findDamaged.Version)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/destroyed"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -87,7 +88,7 @@ func TestEmptiedObjectIsKeptWhileItMayBeACopy(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	stores(t, b, storetest.NewModel(), small(0))
-	noError(t, b.compaction.Originals().addSource(1)) // A compaction of the first segment begins.
+	noError(t, b.compaction.Originals().AddSource(1)) // A compaction of the first segment begins.
 	_, empty := emptied(t, b)
 	if gone, err := destroyOne(b, &empty); gone || err != nil {
 		t.Errorf("destroyed %t, %v; want the object to stay", gone, err)
@@ -128,7 +129,7 @@ func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
 	wantKind(t, confirmed(b, &old), foci.NotReady)
 
 	finalized.Store(true)
-	b.compaction.wake()
+	b.compaction.Wake()
 	testwait.Until(t, storetest.Patience, "the search ends", func() error { return confirmed(b, &old) })
 	versionModel{}.inherit(t, b, storetest.Versioned(record.OpVersion, "k", 400, record.VersionHeader{ID: old.Version}, old.Payload))
 	b = rebuilt(t, b, o) // The rebuilt index must have the erasure of the other key, and not the destroyed erasure.
@@ -149,7 +150,7 @@ func TestSearchForDestroyedRecordsSkipsDamage(t *testing.T) {
 	}
 	flip(t, disk, firstSegment, head)
 	finalized.Store(true)
-	b.compaction.wake()
+	b.compaction.Wake()
 	testwait.Until(t, storetest.Patience, "the search ends", func() error { return confirmed(b, &old) })
 }
 
@@ -184,14 +185,14 @@ func FuzzDestroyedList(f *testing.F) {
 		l, r := b.destroyed, storetest.Versioned(record.OpEmpty, "k", 1, record.VersionHeader{}, nil)
 		noError(t, vfs.WriteFile(b.opts.FS, destroyedPath, content))
 		at := segment.Loc{Segment: 1, Offset: 100}
-		noError(t, l.add([]destroyedEntry{destroyedEntryOf(&r.ID, r.Version, at)}, b.compaction.Manifest()))
+		noError(t, l.Add([]destroyed.Entry{destroyed.EntryOf(&r.ID, r.Version, at)}, b.compaction.Manifest()))
 		filter := l.NewFilter()
-		if found, err := filter.has(&r, at); !found || err != nil {
+		if found, err := filter.Has(&r, at); !found || err != nil {
 			t.Errorf("found %t, %v", found, err)
 		}
 		all, err := vfs.ReadFile(b.opts.FS, destroyedPath, int64(len(content))+1024)
 		noError(t, err)
-		var zero destroyedEntry
+		var zero destroyed.Entry
 		isZero := func(e []byte) bool { return bytes.Equal(e, zero[:]) }
 		if len(content) >= prunedSize+len(zero) && slices.ContainsFunc(slices.Collect(slices.Chunk(all, len(zero))), isZero) {
 			t.Error("the list keeps an entry of a segment that does not exist")

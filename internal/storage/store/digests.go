@@ -10,10 +10,10 @@ import (
 // scanStates is like [Backend.Scan], but it reports each object's set of groups and leaves out the
 // watermarks.
 func (b *Backend) scanStates(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
-	if err := b.reader.enterUse(); err != nil {
+	if err := b.reader.Enter(); err != nil {
 		return err
 	}
-	defer b.reader.leaveUse()
+	defer b.reader.Leave()
 	var state record.ReplicaState
 	return b.reader.Index().Objects(from, to, func(id foci.ID, s *index.Summary) bool {
 		state = s.DigestState()

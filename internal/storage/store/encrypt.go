@@ -7,27 +7,31 @@ import (
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // encryptWrite converts a write to its stored form if the record must be encrypted. It runs on the writer's
 // goroutine, so that many records can be encrypted in parallel. If it succeeds, the caller must free
 // the returned buffer or queue the item, whose callback frees the buffer.
-func (b *Backend) encryptWrite(it *item) (*buffer.Buffer, error) {
-	r := &it.store.Record
-	mark, err := b.markOfWrite(it.store)
+func (b *Backend) encryptWrite(it *commit.Item) (*buffer.Buffer, error) {
+	r := &it.Store.Record
+	mark, err := b.markOfWrite(it.Store)
 	if err == nil && mark == "" {
 		mark = b.markOfReplaced(r)
 	}
 	if err != nil || mark == "" {
 		return nil, err
 	}
-	it.stored = &segment.Record{Kind: segment.Object, Epoch: it.store.Epoch, Sums: it.store.Sums, Record: *r}
-	ciphertext, err := b.codec.encrypt(it.stored, mark)
+	it.Stored = &segment.Record{Kind: segment.Object, Epoch: it.Store.Epoch, Sums: it.Store.Sums, Record: *r}
+	ciphertext, err := b.codec.Encrypt(it.Stored, mark)
 	if ciphertext != nil {
-		done := it.done
-		it.done = func(dup bool, err error) {
+		done := it.Done
+		it.Done = func(dup bool, err error) {
 			ciphertext.Free()
 			done(dup, err)
 		}
@@ -35,28 +39,28 @@ func (b *Backend) encryptWrite(it *item) (*buffer.Buffer, error) {
 	return ciphertext, err
 }
 
-// markOfWrite is like markOf, but a new append inherits the mark of the content that it extends. A current
+// markOfWrite is like MarkOf, but a new append inherits the mark of the content that it extends. A current
 // client sets that mark itself, but an older client does not.
 func (b *Backend) markOfWrite(s *wire.Store) (record.Encryption, error) {
-	if s.Record.Op != record.OpAppend || s.Repair || !b.dir.MayHold(EncryptedRecords) {
-		return b.codec.markOf(&s.Record), nil
+	if s.Record.Op != record.OpAppend || s.Repair || !b.dir.MayHold(datadir.EncryptedRecords) {
+		return b.codec.MarkOf(&s.Record), nil
 	}
 	r := s.Record
 	_, content, err := contentMark(b.reader, &r.ID)
 	if err == nil {
 		err = cmp.Or(r.CheckChunks(content, b.codec.DefaultOf(r.Name.Bucket)), r.Inherit(content))
 	}
-	return b.codec.markOf(&r), err
+	return b.codec.MarkOf(&r), err
 }
 
 // markOfReplaced returns the mark of the stored form that an unmarked record may replace, so that a
 // replacement never turns ciphertext into plain text. The record may come from a replica that stored it
 // while the bucket had no default key.
 func (b *Backend) markOfReplaced(r *record.Record) (mark record.Encryption) {
-	if !b.dir.MayHold(EncryptedRecords) || !r.IsCodable() || !b.dir.MayHold(ShardRecords) && r.Shard.IsFull() {
+	if !b.dir.MayHold(datadir.EncryptedRecords) || !r.IsCodable() || !b.dir.MayHold(datadir.ShardRecords) && r.Shard.IsFull() {
 		return ""
 	}
-	_ = retryIfMoved(func() (err error) { // a damaged form must remain replaceable
+	_ = reader.RetryIfMoved(func() (err error) { // a damaged form must remain replaceable
 		mark, err = markAt(b.reader, &r.ID, r.Version)
 		return err
 	})
@@ -68,22 +72,22 @@ func (b *Backend) markOfReplaced(r *record.Record) (mark record.Encryption) {
 //
 // Kinds of errors: the same as for Query.
 func (b *Backend) AppendState(id foci.ID) (v record.ReplicaState, mark record.Encryption, err error) {
-	if !b.dir.MayHold(EncryptedRecords) {
+	if !b.dir.MayHold(datadir.EncryptedRecords) {
 		v, err = b.ReplicaState(id)
 		return v, "", err
 	}
-	if err := b.reader.enterUse(); err != nil {
+	if err := b.reader.Enter(); err != nil {
 		return v, "", err
 	}
-	defer b.reader.leaveUse()
+	defer b.reader.Leave()
 	return contentMark(b.reader, &id)
 }
 
 // contentMark returns an object's state and the mark of its base. If the base has no mark, it returns
 // the mark of the newest append, because appends pass their mark on.
-func contentMark(rd *reader, id *foci.ID) (v record.ReplicaState, mark record.Encryption, err error) {
-	err = retryIfMoved(func() (err error) {
-		if v, err = rd.replicaState(id, false, new(cachedRow)); err != nil || !v.Exists() {
+func contentMark(rd *reader.Reader, id *foci.ID) (v record.ReplicaState, mark record.Encryption, err error) {
+	err = reader.RetryIfMoved(func() (err error) {
+		if v, err = rd.ReplicaState(id, false, new(reader.CachedRow)); err != nil || !v.Exists() {
 			return err
 		}
 		if mark, err = markAt(rd, id, v.Base); err == nil && mark == "" && v.Newest != v.Base {
@@ -95,8 +99,8 @@ func contentMark(rd *reader, id *foci.ID) (v record.ReplicaState, mark record.En
 }
 
 // newestAppendMark returns the mark of the newest append above the base, or zero if there is none.
-func newestAppendMark(rd *reader, id *foci.ID, v *record.ReplicaState) (record.Encryption, error) {
-	at, _, found, err := rd.locate(id, v.Newest)
+func newestAppendMark(rd *reader.Reader, id *foci.ID, v *record.ReplicaState) (record.Encryption, error) {
+	at, _, found, err := rd.Locate(id, v.Newest)
 	if err == nil && found && at.Entry.Op != record.OpAppend { // a void, which has no mark to pass on
 		found = false
 		err = rd.Index().Versions(id, v.Base, func(p index.Placed) bool {
@@ -113,14 +117,14 @@ func newestAppendMark(rd *reader, id *foci.ID, v *record.ReplicaState) (record.E
 }
 
 // markAt returns the mark of a stored record, or zero if there is no such record.
-func markAt(rd *reader, id *foci.ID, v foci.Version) (record.Encryption, error) {
-	at, _, found, err := rd.locate(id, v)
+func markAt(rd *reader.Reader, id *foci.ID, v foci.Version) (record.Encryption, error) {
+	at, _, found, err := rd.Locate(id, v)
 	if err != nil || !found {
 		return "", err
 	}
-	h, err := rd.head(id, at.Loc)
+	h, err := rd.Head(id, at.Loc)
 	if err != nil {
 		return "", err
 	}
-	return storedMark(h)
+	return atrest.StoredMark(h)
 }

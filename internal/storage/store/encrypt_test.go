@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/envelope"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -78,7 +79,7 @@ func storeAll(t *testing.T, b *Backend, all ...record.Record) {
 
 func locationOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 	t.Helper()
-	at, _, found, err := b.reader.locate(&r.ID, r.Version)
+	at, _, found, err := b.reader.Locate(&r.ID, r.Version)
 	if err != nil || !found {
 		t.Fatalf("record %v is not found: %v", r.Version, err)
 	}
@@ -264,7 +265,7 @@ func TestMissingKeyIsNeitherDamageNorAbsence(t *testing.T) {
 	_, markedErr := storetest.Put(b, secretRecord(record.OpPut, "new", 1, 100, marked))
 	_, defaultErr := storetest.Put(b, secretRecord(record.OpPut, "new", 1, 100, ""))
 	for i, err := range []error{queryErr, statErr, fetchErr, markedErr, defaultErr} {
-		if !errors.Is(err, ErrNoKey) || foci.KindOf(err) != foci.NotReady || errors.Is(err, foci.NotFound) {
+		if !errors.Is(err, atrest.ErrNoKey) || foci.KindOf(err) != foci.NotReady || errors.Is(err, foci.NotFound) {
 			t.Errorf("request %d: %v", i, err)
 		}
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -61,7 +63,7 @@ func closeIt(t *testing.T, b *Backend) {
 	}
 }
 
-func inSegments(op vfs.Op) bool { return strings.Contains(op.Path, segmentsDir) }
+func inSegments(op vfs.Op) bool { return strings.Contains(op.Path, datadir.SegmentsDir) }
 
 // onSegment reports whether an operation is on a segment itself, which may have been
 // opened under its first name.
@@ -346,7 +348,7 @@ func TestRepeatOfTheFirstRecord(t *testing.T) {
 	}
 	outcomes := make(chan outcome, 2)
 	done := func(dup bool, err error) { outcomes <- outcome{dup, err} }
-	if err := b.queue.put(item{store: &wire.Store{Record: second}, done: done}, item{store: &wire.Store{Record: first}, done: done}); err != nil {
+	if err := b.queue.Put(commit.Item{Store: &wire.Store{Record: second}, Done: done}, commit.Item{Store: &wire.Store{Record: first}, Done: done}); err != nil {
 		t.Fatal(err)
 	}
 	dups := 0

@@ -5,6 +5,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
 )
 
 // addFenced completes a Prepare response with the records below the base that a proposer must see.
@@ -33,11 +34,11 @@ func (b *Backend) addFenced(id foci.ID, rep *wire.PrepareReply) error {
 
 // fencedBelow returns the newest versioned record below an unversioned base, and the newest record
 // with fencing tokens between the two. A result is zero if there is no such record.
-func fencedBelow(rd *reader, id *foci.ID, base *record.ReplicaState) (versioned, fenced foci.Version, err error) {
-	if err := rd.enterUse(); err != nil {
+func fencedBelow(rd *reader.Reader, id *foci.ID, base *record.ReplicaState) (versioned, fenced foci.Version, err error) {
+	if err := rd.Enter(); err != nil {
 		return versioned, fenced, err
 	}
-	defer rd.leaveUse()
+	defer rd.Leave()
 	s, _, err := rd.Index().Object(id)
 	if s.Versions.Last.Less(base.Base) {
 		versioned = s.Versions.Last

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
@@ -167,7 +168,7 @@ func (d *faultDir) age(b *Backend, first int) (before map[string][]byte) {
 		}
 	}
 	before[newest] = now[newest]
-	before[IdentityFile] = bytes.Replace(now[IdentityFile], []byte(`"format":2`), []byte(`"format":1`), 1)
+	before[datadir.IdentityFile] = bytes.Replace(now[datadir.IdentityFile], []byte(`"format":2`), []byte(`"format":1`), 1)
 	d.puts(b, first+22, 2)
 	return before
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
@@ -27,7 +28,7 @@ const forgetStep = 256
 // Kinds of errors: Canceled, ReadOnly, NotReady, Closed; Corrupt, at the end, if objects
 // were left because none of their records can be read.
 func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, cutoffEpoch foci.Epoch, afterStep func(objects int)) (objects int, err error) {
-	if err := r.health.writeRefusal(); err != nil {
+	if err := r.health.WriteRefusal(); err != nil {
 		return 0, err
 	}
 	r.reader.Visible().ChangeForgotten(func(f *index.Forgotten) index.Forgotten { return f.With(tokenRanges) })
@@ -41,17 +42,17 @@ func (r *Ranges) Forget(ctx context.Context, tokenRanges []ring.TokenRange, cuto
 			return f.objects, err
 		}
 	}
-	if err := r.reader.enterUse(); err != nil {
+	if err := r.reader.Enter(); err != nil {
 		return f.objects, err
 	}
-	defer r.reader.leaveUse()
-	if err := r.health.flushIndex(); err != nil {
+	defer r.reader.Leave()
+	if err := r.health.FlushIndex(); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
-	if err := r.dir.saveForgotten(f.deletedRanges, cutoffEpoch); err != nil {
+	if err := r.dir.SaveForgotten(f.deletedRanges, cutoffEpoch); err != nil {
 		return f.objects, cmp.Or(canceled, err)
 	}
-	r.compaction.wake()
+	r.compaction.Wake()
 	return f.objects, cmp.Or(canceled, f.firstErr)
 }
 
@@ -90,10 +91,10 @@ func (f *forgetRun) tokenRange(a ring.TokenRange) error {
 
 // idsAfter returns the next objects and chunks in a range.
 func (r *Ranges) idsAfter(startID, endID foci.ID) (ids []foci.ID, err error) {
-	if err := r.reader.enterUse(); err != nil {
+	if err := r.reader.Enter(); err != nil {
 		return nil, err
 	}
-	defer r.reader.leaveUse()
+	defer r.reader.Leave()
 	err = r.reader.Index().Objects(startID, endID, func(id foci.ID, _ *index.Summary) bool {
 		if id != startID {
 			ids = append(ids, id)
@@ -105,22 +106,22 @@ func (r *Ranges) idsAfter(startID, endID foci.ID) (ids []foci.ID, err error) {
 
 // step deletes the given objects, waits for the result, and returns the number deleted.
 func (f *forgetRun) step(ids []foci.ID) (n int, err error) {
-	var items []item
+	var items []commit.Item
 	for i := range ids {
-		switch r, seen, err := f.ranges.reader.anyRecord(&ids[i]); {
+		switch r, seen, err := f.ranges.reader.AnyRecord(&ids[i]); {
 		case foci.KindOf(err) == foci.Corrupt:
 			f.firstErr = cmp.Or(f.firstErr, err)
 		case err != nil:
 			return 0, err
 		case r != nil: // otherwise the object is already gone
-			items = append(items, eraseItem(r, seen, nil))
+			items = append(items, commit.EraseItem(r, seen, nil))
 		}
 	}
 	return f.erase(items)
 }
 
 // erase commits erase items, and returns the number of deleted objects.
-func (f *forgetRun) erase(items []item) (n int, err error) {
+func (f *forgetRun) erase(items []commit.Item) (n int, err error) {
 	type outcome struct {
 		stays bool
 		err   error
@@ -128,12 +129,12 @@ func (f *forgetRun) erase(items []item) (n int, err error) {
 	ended := make(chan outcome, len(items))
 	sent := 0
 	for _, it := range items {
-		if sum := &it.cached.sum; sum.Total > maxErasedRecords && sum.HasVersions() {
-			if it.cached, err = f.shrink(&it.rec.Record, sum); err != nil {
+		if sum := &it.Cached.Row; sum.Total > maxErasedRecords && sum.HasVersions() {
+			if it.Cached, err = f.shrink(&it.Rec.Record, sum); err != nil {
 				break
 			}
 		}
-		it.done = func(stays bool, err error) { ended <- outcome{stays, err} }
+		it.Done = func(stays bool, err error) { ended <- outcome{stays, err} }
 		if err = f.send(it); err != nil {
 			break
 		}
@@ -150,6 +151,6 @@ func (f *forgetRun) erase(items []item) (n int, err error) {
 }
 
 // send queues an item. It waits while the queue has no room.
-func (f *forgetRun) send(it item) error {
+func (f *forgetRun) send(it commit.Item) error {
 	return f.ranges.queue.PutWhenRoom(f.ctx, it, f.ranges.closing)
 }

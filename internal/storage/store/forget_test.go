@@ -14,6 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -102,7 +104,7 @@ func TestForget(t *testing.T) {
 	putAll(t, fresh, slices.DeleteFunc(slices.Clone(all), func(r record.Record) bool { return moved(r.ID) }))
 	want := holding(t, fresh)
 	closeIt(t, fresh)
-	hint := Hint{Group: 2, ID: all[1].ID}
+	hint := hints.Hint{Group: 2, ID: all[1].ID}
 	giveHint(t, b, hint)
 
 	steps, most := 0, 0
@@ -117,7 +119,7 @@ func TestForget(t *testing.T) {
 		if got := holding(t, b); got != want {
 			t.Errorf("the backend holds %s, a fresh one %s", got, want)
 		}
-		if hints, err := b.Hints().List(Hint{}, 9); err != nil || len(hints) != 1 || hints[0].Hint != hint {
+		if hints, err := b.Hints().List(hints.Hint{}, 9); err != nil || len(hints) != 1 || hints[0].Hint != hint {
 			t.Errorf("hints: %v, %v", hints, err)
 		}
 		st := scrubbed(t, b)
@@ -237,12 +239,12 @@ func TestForgetInLogOrder(t *testing.T) {
 			s.r = drawn(rng, 12*round+i)
 			all.Add(1)
 			done := func(dup bool, err error) { s.dup, s.err = dup, err; all.Done() }
-			r, seen, err := b.reader.anyRecord(&s.r.ID)
+			r, seen, err := b.reader.AnyRecord(&s.r.ID)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if s.erase = r != nil && rng.IntN(4) == 0; s.erase {
-				err = b.queue.put(eraseItem(r, seen, done))
+				err = b.queue.Put(commit.EraseItem(r, seen, done))
 			} else {
 				b.Put(&wire.Store{Record: s.r}, done)
 			}

@@ -3,7 +3,9 @@ package store
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
@@ -13,13 +15,13 @@ const maxErasedRecords = 1024
 
 // shrink calls [forgetRun.dropVersions], and returns the row that the object's erase must still find. r is
 // any record of the object, and s is the object's row.
-func (f *forgetRun) shrink(r *record.Record, s *index.Summary) (cachedRow, error) {
+func (f *forgetRun) shrink(r *record.Record, s *index.Summary) (reader.CachedRow, error) {
 	if err := f.dropVersions(r, s); err != nil {
-		return cachedRow{}, err
+		return reader.CachedRow{}, err
 	}
-	_, now, err := f.ranges.reader.anyRecord(&r.ID)
-	if now.sum.ReplicaState != s.ReplicaState { // the object has received a record, so the erase must fail
-		return cachedRow{sum: *s}, err
+	_, now, err := f.ranges.reader.AnyRecord(&r.ID)
+	if now.Row.ReplicaState != s.ReplicaState { // the object has received a record, so the erase must fail
+		return reader.CachedRow{Row: *s}, err
 	}
 	return now, err
 }
@@ -32,13 +34,13 @@ func (f *forgetRun) dropVersions(r *record.Record, s *index.Summary) error {
 		if err != nil || len(places) == 0 {
 			return err
 		}
-		drops := make([]item, len(places))
+		drops := make([]commit.Item, len(places))
 		for i, at := range places {
 			rec := &segment.Record{Kind: segment.Object}
 			rec.ID, rec.Name, rec.Entry = r.ID, r.Name, at.Entry
-			drops[i] = item{rec: rec, from: at.Loc, drop: true, reserved: true}
+			drops[i] = commit.Item{Rec: rec, From: at.Loc, Drop: true, Reserved: true}
 		}
-		if err := commitAll(f.send, drops...); err != nil {
+		if err := commit.All(f.send, drops...); err != nil {
 			return err
 		}
 		f.afterStep(0)
@@ -50,17 +52,17 @@ func (f *forgetRun) dropVersions(r *record.Record, s *index.Summary) error {
 // version. It leaves out the two records that the object's row names: the newest versioned record and
 // the erasure that sets the floor.
 func (r *Ranges) droppableVersions(id *foci.ID, s *index.Summary, from foci.Version) (places []index.Placed, err error) {
-	if err := r.reader.enterUse(); err != nil {
+	if err := r.reader.Enter(); err != nil {
 		return nil, err
 	}
-	defer r.reader.leaveUse()
-	floor := floorFact(s.Versions.Floor)
+	defer r.reader.Leave()
+	floor := index.FloorFact(s.Versions.Floor)
 	err = r.reader.Index().Versions(id, from, func(at index.Placed) bool {
 		v := at.Entry.Version
 		if !v.Less(s.ReplicaState.Base) {
 			return false
 		}
-		if inVersionSet(at.Entry.Op) && v != s.Versions.Last && v != floor {
+		if index.InVersionSet(at.Entry.Op) && v != s.Versions.Last && v != floor {
 			places = append(places, at)
 		}
 		return len(places) < forgetStep

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -53,13 +54,13 @@ func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
 	storeUnder(t, b, 1, 20)
 	forget(2)
 	storeUnder(t, b, 3, 20)
-	noted, err := vfs.ReadFile(disk, "/backend/"+leftFile, mib)
+	noted, err := vfs.ReadFile(disk, "/backend/"+datadir.LeftFile, mib)
 	if err != nil {
 		t.Fatal(err)
 	}
 	forget(4)
 	closeIt(t, b)
-	if err := vfs.WriteFile(disk, "/backend/"+leftFile, noted); err != nil { // as before the note
+	if err := vfs.WriteFile(disk, "/backend/"+datadir.LeftFile, noted); err != nil { // as before the note
 		t.Fatal(err)
 	}
 	b = open(t, testOptions(disk))
@@ -99,7 +100,7 @@ func TestLeftIsChecked(t *testing.T) {
 	if _, err := b.Ranges().Forget(context.Background(), movedAway, 1234, func(int) {}); err != nil {
 		t.Fatal(err)
 	}
-	const name = "/backend/" + leftFile
+	const name = "/backend/" + datadir.LeftFile
 	sound, err := vfs.ReadFile(disk, name, mib)
 	if err != nil {
 		t.Fatal(err)
@@ -110,7 +111,7 @@ func TestLeftIsChecked(t *testing.T) {
 		if err := vfs.WriteFile(disk, name, text); err != nil {
 			t.Fatal(err)
 		}
-		d, err := openDirectory(dirConfig{FS: disk, Dir: b.opts.Dir, Cluster: b.opts.Cluster, Logger: b.log})
+		d, err := datadir.Open(datadir.Config{FS: disk, Dir: b.opts.Dir, Cluster: b.opts.Cluster, Logger: b.log})
 		if err == nil && !reflect.DeepEqual(d.Forgotten().Times, b.dir.Forgotten().Times) {
 			t.Fatalf("%s is read", text)
 		}

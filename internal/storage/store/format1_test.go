@@ -16,6 +16,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -49,7 +51,7 @@ func format1Records() []record.Record {
 }
 
 // fillFormat1 stores everything that a log can hold. It returns the hint that is left.
-func fillFormat1(t *testing.T, b *Backend) Hint {
+func fillFormat1(t *testing.T, b *Backend) hints.Hint {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -64,12 +66,12 @@ func fillFormat1(t *testing.T, b *Backend) Hint {
 		_, err := storetest.Put(b, r)
 		must(err)
 		if i == 2 {
-			must(hint(b, Hint{2, records[0].ID}))
-			must(hint(b, Hint{3, r.ID}))
-			follow(t, b, Hint{3, r.ID}, true)
+			must(hint(b, hints.Hint{Group: 2, ID: records[0].ID}))
+			must(hint(b, hints.Hint{Group: 3, ID: r.ID}))
+			follow(t, b, hints.Hint{Group: 3, ID: r.ID}, true)
 		}
 	}
-	return Hint{2, records[0].ID}
+	return hints.Hint{Group: 2, ID: records[0].ID}
 }
 
 // TestWriteFormat1 writes the directories anew, where FOCI_FORMAT1 says.
@@ -149,9 +151,9 @@ func holdsFormat1(b *Backend, more ...record.Record) error {
 	if err := storetest.Compare(withoutWatermark{b}, m); err != nil {
 		return err
 	}
-	hints, err := b.Hints().List(Hint{}, 9)
-	if want := (Hint{2, format1Records()[0].ID}); err != nil || len(hints) != 1 || hints[0].Hint != want {
-		return fmt.Errorf("hints %v, %w", hints, err)
+	list, err := b.Hints().List(hints.Hint{}, 9)
+	if want := (hints.Hint{Group: 2, ID: format1Records()[0].ID}); err != nil || len(list) != 1 || list[0].Hint != want {
+		return fmt.Errorf("hints %v, %w", list, err)
 	}
 	want := record.Watermark{}.Raise(format1Watermark).Raise(foci.Version{}) // follow raises it once
 	if b.Epoch() != format1Epoch || b.Watermark(foci.ID{}) != want || b.ID() != (foci.BackendID{0xf1}) {
@@ -183,9 +185,9 @@ func TestFormat1IsMigrated(t *testing.T) {
 					t.Fatal(err)
 				}
 				closeIt(t, b)
-				text, err := vfs.ReadFile(disk, "/backend/"+IdentityFile, 1000)
+				text, err := vfs.ReadFile(disk, "/backend/"+datadir.IdentityFile, 1000)
 				if err != nil || !strings.Contains(string(text), `"format":3`) {
-					t.Errorf("%s: %s, %v", IdentityFile, text, err)
+					t.Errorf("%s: %s, %v", datadir.IdentityFile, text, err)
 				}
 				if i == 1 && lose {
 					if err := disk.RemoveAll("/backend/index"); err != nil {
@@ -259,7 +261,7 @@ func TestFormat1MustBeWhole(t *testing.T) {
 		_, _, err := b.Query(foci.ID{}, 0)
 		wantKind(t, err, foci.NotReady)
 		closeIt(t, b)
-		text, err := vfs.ReadFile(disk, "/backend/"+IdentityFile, 1000)
+		text, err := vfs.ReadFile(disk, "/backend/"+datadir.IdentityFile, 1000)
 		if err != nil || !strings.Contains(string(text), `"format":1`) {
 			t.Errorf("a damaged directory is migrated: %s, %v", text, err)
 		}

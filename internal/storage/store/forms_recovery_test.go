@@ -13,13 +13,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
 func wantFormUsage(t *testing.T, b *Backend, live ...record.Record) {
 	t.Helper()
-	var want FormUsage
+	var want reads.FormUsage
 	for _, r := range live {
 		switch size := int64(r.Size); r.Shard.Form {
 		case record.FormShard:
@@ -30,7 +31,7 @@ func wantFormUsage(t *testing.T, b *Backend, live ...record.Record) {
 			want.Unwritten, want.UnwrittenSize = want.Unwritten+1, want.UnwrittenSize+size
 		}
 	}
-	if got, err := b.Forms().Usage(); err != nil || got["bucket"] != want || want == (FormUsage{}) && len(got) > 0 {
+	if got, err := b.Forms().Usage(); err != nil || got["bucket"] != want || want == (reads.FormUsage{}) && len(got) > 0 {
 		t.Fatalf("usage %+v (%v), want %+v", got, err, want)
 	}
 }
@@ -274,8 +275,8 @@ func TestDamagedFormIsRepairedByFullCopy(t *testing.T) {
 	} {
 		disk := vfs.NewCrashable()
 		b := open(t, swift(disk))
-		var watched []HeldRecord
-		b.Forms().Watch(func(r HeldRecord) { watched = append(watched, r) })
+		var watched []reads.HeldRecord
+		b.Forms().Watch(func(r reads.HeldRecord) { watched = append(watched, r) })
 		r := codableChunk(0, 1)
 		stored := inForm(&r, c.form)
 		if c.wrongAtRest {
@@ -291,7 +292,7 @@ func TestDamagedFormIsRepairedByFullCopy(t *testing.T) {
 		shard := inForm(&r, parityShard)
 		wantKind(t, b.Integrity().Repair(&known(b)[0], &shard), foci.Invalid)
 		noError(t, b.Integrity().Repair(&known(b)[0], &r))
-		if want := []HeldRecord{{r.ID, "bucket", stored.Entry}, {r.ID, "bucket", r.Entry}}; !slices.Equal(watched, want) {
+		if want := []reads.HeldRecord{{ID: r.ID, Bucket: "bucket", Entry: stored.Entry}, {ID: r.ID, Bucket: "bucket", Entry: r.Entry}}; !slices.Equal(watched, want) {
 			t.Errorf("%s: watched %+v, want %+v", name, watched, want)
 		}
 		wantFormUsage(t, b)

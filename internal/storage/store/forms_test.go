@@ -11,6 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -163,11 +166,11 @@ func TestFormsAreDecidedInLogOrder(t *testing.T) {
 	plain := func(form record.Shard) *wire.Store { return &wire.Store{Record: inForm(&r, form)} }
 	writes := []*wire.Store{plain(missingStub), plain(fullForm), plain(parityShard), reformOf(b, &r, missingStub, unwrittenStub), reformOf(b, &r, fullForm, secondShard), plain(missingStub)}
 	dups, ended := make([]bool, len(writes)), make(chan error, len(writes))
-	var items []item
+	var items []commit.Item
 	for i, s := range writes {
-		items = append(items, item{store: s, done: func(dup bool, err error) { dups[i] = dup; ended <- err }})
+		items = append(items, commit.Item{Store: s, Done: func(dup bool, err error) { dups[i] = dup; ended <- err }})
 	}
-	noError(t, b.queue.put(items...))
+	noError(t, b.queue.Put(items...))
 	for range writes {
 		noError(t, <-ended)
 	}
@@ -234,7 +237,7 @@ func TestFetchOfCodedContent(t *testing.T) {
 		_, body, err := b.Fetch(&c.f, nil)
 		c.f.Mode = wire.FetchLocal
 		_, local, localErr := b.Fetch(&c.f, nil)
-		if c.decodes > 0 && (!errors.Is(err, ErrCoded) || foci.KindOf(localErr) != foci.NotFound) ||
+		if c.decodes > 0 && (!errors.Is(err, reads.ErrCoded) || foci.KindOf(localErr) != foci.NotFound) ||
 			c.decodes == 0 && errors.Join(err, localErr) != nil || !bytes.Equal(body, c.want) || !bytes.Equal(local, c.want) {
 			t.Errorf("%s: %d bytes, %v; locally %d bytes, %v", name, len(body), err, len(local), localErr)
 		}
@@ -267,7 +270,7 @@ func TestEncryptedForms(t *testing.T) {
 	if held, err := b.Inspect(&wire.Inspect{ID: r.ID, Version: r.Version}); err != nil || held.Shard != secondShard {
 		t.Errorf("without the key: %+v, %v", held, err)
 	}
-	if _, err := b.Inspect(&wire.Inspect{ID: r.ID, Version: r.Version, Sum: true}); !errors.Is(err, ErrNoKey) || len(known(b)) > 0 {
+	if _, err := b.Inspect(&wire.Inspect{ID: r.ID, Version: r.Version, Sum: true}); !errors.Is(err, atrest.ErrNoKey) || len(known(b)) > 0 {
 		t.Errorf("checksum without the key: %v", err)
 	}
 	keys.lost.Store(false)
@@ -292,7 +295,7 @@ func TestShrinkingUsesReserve(t *testing.T) {
 }
 
 // scanAll returns every record that Scan offers.
-func scanAll(t *testing.T, b *Backend) (all []HeldRecord, pages int) {
+func scanAll(t *testing.T, b *Backend) (all []reads.HeldRecord, pages int) {
 	t.Helper()
 	for after, more := (foci.ID{}), true; more; pages++ {
 		page, next, hasMore, err := b.Forms().Scan(after, func(*record.Entry) bool { return true })
@@ -306,7 +309,7 @@ func TestScanOfForms(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	small := 0
-	putMany(t, b, scanStep, func() record.Record { small++; return newRecord(small, 1) })
+	putMany(t, b, reads.ScanStep, func() record.Record { small++; return newRecord(small, 1) })
 	oldShard, oldFull, current := codable(record.OpPut, "a", 1), codable(record.OpPut, "a", 2), codable(record.OpPut, "a", 3)
 	erased, noncurrent, chunk := versionAfter(0, 1, codablePayload), versionAfter(1, 2, codablePayload), codableChunk(0, 1)
 	offered := []record.Record{inForm(&oldShard, secondShard), current, noncurrent, inForm(&chunk, missingStub)}
@@ -315,7 +318,7 @@ func TestScanOfForms(t *testing.T) {
 	versionModel{}.inherit(t, b, slices.Concat(offered, []record.Record{oldFull, erased, versionAfter(2, 3, nil), erasureOf(&erased, false)})...)
 	all, pages := scanAll(t, b)
 	for _, r := range offered {
-		if !slices.Contains(all, HeldRecord{ID: r.ID, Bucket: r.Name.Bucket, Entry: r.Entry}) {
+		if !slices.Contains(all, reads.HeldRecord{ID: r.ID, Bucket: r.Name.Bucket, Entry: r.Entry}) {
 			t.Errorf("version %v of %v is not offered", r.Version, r.Name)
 		}
 	}

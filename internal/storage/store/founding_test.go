@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -16,7 +17,7 @@ func TestLostIdentityHarmsNoRecords(t *testing.T) {
 	m := storetest.NewModel()
 	stores(t, b, m, newRecord(0, 100))
 	closeIt(t, b)
-	const path = "/backend/" + IdentityFile
+	const path = "/backend/" + datadir.IdentityFile
 	identity, err := vfs.ReadFile(disk, path, mib)
 	if err != nil {
 		t.Fatal(err)

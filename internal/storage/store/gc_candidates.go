@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
@@ -21,17 +22,17 @@ const gcStep = 16 << 10
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombstoneTime int64) (found []record.Record, nextID foci.ID, err error) {
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return nil, nextID, err
 	}
-	defer g.reader.leaveUse()
+	defer g.reader.Leave()
 	var places []index.Placed
 	var ids []foci.ID
 	nextID, rows := endID, 0
 	err = g.reader.Index().Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
 		e := &s.Entry
 		chunk := s.Sole && e.Op == record.OpChunk && e.Size > 0 && e.Version.Time <= maxChunkTime
-		if id != startID && (chunk || onlyTombstone(s) && e.Version.Time <= maxTombstoneTime) {
+		if id != startID && (chunk || index.OnlyTombstone(s) && e.Version.Time <= maxTombstoneTime) {
 			places, ids = append(places, s.Placed), append(ids, id)
 		}
 		if rows++; rows == gcStep {
@@ -40,7 +41,7 @@ func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombston
 		return rows < gcStep
 	})
 	for i := range places {
-		if h, err := g.reader.recordHead(&ids[i], places[i].Loc); err == nil {
+		if h, err := g.reader.RecordHead(&ids[i], places[i].Loc); err == nil {
 			h.Entry = h.Full()
 			found = append(found, *h)
 		}
@@ -53,10 +54,10 @@ func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombston
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) WithHistory(startID, endID foci.ID) (ids []foci.ID, nextID foci.ID, err error) {
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return nil, nextID, err
 	}
-	defer g.reader.leaveUse()
+	defer g.reader.Leave()
 	nextID, rows := endID, 0
 	err = g.reader.Index().Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
 		if id != startID && s.Total > max(1, uint64(s.ReplicaState.Count)) && s.ReplicaState.BaseOp != record.OpChunk {
@@ -70,20 +71,22 @@ func (g *Garbage) WithHistory(startID, endID foci.ID) (ids []foci.ID, nextID foc
 	return ids, nextID, err
 }
 
-// TakeChanged is like [headTracker.TakeChanged]. If complete is false, [Garbage.WithHistory] finds the other objects.
+// TakeChanged is like [history.HeadTracker.TakeChanged]. If complete is false, [Garbage.WithHistory] finds the other objects.
 func (g *Garbage) TakeChanged() (ids []foci.ID, complete bool) {
 	g.listings.trim(g.opts.Now())
 	return g.heads.TakeChanged()
 }
 
-// Release is short for [headTracker.Release].
+// Release is short for [history.HeadTracker.Release].
 func (g *Garbage) Release(id foci.ID, v foci.Version) { g.heads.Release(id, v) }
 
-// ExpiredHeads is short for [historyPolicy.ExpiredHeads].
-func (g *Garbage) ExpiredHeads(id foci.ID) (Expired, error) { return g.history.ExpiredHeads(id) }
+// ExpiredHeads is short for [history.Policy.ExpiredHeads].
+func (g *Garbage) ExpiredHeads(id foci.ID) (history.Expired, error) {
+	return g.history.ExpiredHeads(id)
+}
 
-// RetentionEnd is short for [historyPolicy.RetentionEnd].
+// RetentionEnd is short for [history.Policy.RetentionEnd].
 func (g *Garbage) RetentionEnd(longest time.Duration) int64 { return g.history.RetentionEnd(longest) }
 
-// DefaultRetentions is short for [historyPolicy.DefaultRetentions].
+// DefaultRetentions is short for [history.Policy.DefaultRetentions].
 func (g *Garbage) DefaultRetentions() []compaction.Retention { return g.history.DefaultRetentions() }

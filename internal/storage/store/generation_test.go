@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -102,7 +103,7 @@ func TestIdentityOnAFullDisk(t *testing.T) {
 	b := open(t, testOptions(disk))
 	closeIt(t, b)
 	fails := vfs.WithErrors(disk, func(op vfs.Op) error {
-		if op.Path == "/backend/"+IdentityFile+".tmp" {
+		if op.Path == "/backend/"+datadir.IdentityFile+".tmp" {
 			return syscall.ENOSPC
 		}
 		return nil

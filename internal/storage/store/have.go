@@ -11,23 +11,23 @@ import (
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (b *Backend) Have(id foci.ID, v foci.Version, h record.Hash, sent record.Shard) (wire.HaveState, error) {
-	if err := b.reader.enterUse(); err != nil {
+	if err := b.reader.Enter(); err != nil {
 		return wire.HaveNo, err
 	}
-	defer b.reader.leaveUse()
+	defer b.reader.Leave()
 	// Check the queue before the index, so that a record that leaves the queue in between is
 	// found in the index. A resent record can be in both.
-	w, waits := b.queue.find(id, v)
-	has, _, found, err := b.reader.locate(&id, v)
+	w, waits := b.queue.Find(id, v)
+	has, _, found, err := b.reader.Locate(&id, v)
 	switch {
 	case err != nil:
 		return wire.HaveNo, err
-	case found && b.promises.checkAcknowledgeable(id, has.Entry.Op, v) != nil:
+	case found && b.promises.CheckAcknowledgeable(id, has.Entry.Op, v) != nil:
 		return wire.HaveNo, nil
 	case found && (has.Entry.Hash != h || has.Entry.Shard.Satisfies(sent)):
 		return haveState(has.Entry.Hash == h, wire.HaveStored), nil
-	case waits && (w.hash != h || w.shard.Satisfies(sent)):
-		return haveState(w.hash == h, wire.HaveInProgress), nil
+	case waits && (w.Hash != h || w.Shard.Satisfies(sent)):
+		return haveState(w.Hash == h, wire.HaveInProgress), nil
 	default:
 		return wire.HaveNo, nil
 	}

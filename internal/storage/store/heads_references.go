@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
 )
 
 // Reference is the result of [Garbage.References].
@@ -23,10 +24,10 @@ type Reference struct {
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (g *Garbage) ReferencesUpload(id foci.ID, upload foci.UploadID) (referenced bool, err error) {
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return false, err
 	}
-	defer g.reader.leaveUse()
+	defer g.reader.Leave()
 	ref, err := g.reference(&id, upload, true)
 	return ref.Referenced, err
 }
@@ -35,10 +36,10 @@ func (g *Garbage) ReferencesUpload(id foci.ID, upload foci.UploadID) (referenced
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (g *Garbage) UsesUpload(id foci.ID, upload foci.UploadID) (used bool, err error) {
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return false, err
 	}
-	defer g.reader.leaveUse()
+	defer g.reader.Leave()
 	ref, err := g.reference(&id, upload, false)
 	return ref.Referenced, err
 }
@@ -48,11 +49,11 @@ func (g *Garbage) UsesUpload(id foci.ID, upload foci.UploadID) (used bool, err e
 //
 // Kinds of errors: ReadOnly, NotReady, Corrupt, Closed.
 func (g *Garbage) References(id foci.ID, upload foci.UploadID) (Reference, error) {
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return Reference{}, err
 	}
-	defer g.reader.leaveUse()
-	refusal := g.health.writeRefusal()
+	defer g.reader.Leave()
+	refusal := g.health.WriteRefusal()
 	if refusal == nil && g.heads.HasLate() {
 		refusal = g.health.IndexFull()
 	}
@@ -64,7 +65,7 @@ func (g *Garbage) References(id foci.ID, upload foci.UploadID) (Reference, error
 }
 
 func (g *Garbage) reference(id *foci.ID, upload foci.UploadID, withHistory bool) (ref Reference, err error) {
-	err = retryIfMoved(func() error {
+	err = reader.RetryIfMoved(func() error {
 		s, ok, err := g.reader.Index().Object(id)
 		if ref = (Reference{Base: s.ReplicaState.Base}); err != nil || !ok {
 			return err
@@ -87,31 +88,31 @@ func (g *Garbage) reference(id *foci.ID, upload foci.UploadID, withHistory bool)
 
 // isKept reports whether a record exists and must be kept.
 func (g *Garbage) isKept(id *foci.ID, v, cutoff foci.Version) (bool, error) {
-	at, seen, found, err := g.reader.locate(id, v)
+	at, seen, found, err := g.reader.Locate(id, v)
 	if err != nil || !found {
 		return false, err
 	}
-	return g.history.keepsRecord(id, &seen.sum, &at, cutoff)
+	return g.history.KeepsRecord(id, &seen.Row, &at, cutoff)
 }
 
 // Head returns the manifests of a head record, or nil if the record is gone.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (g *Garbage) Head(id foci.ID, v foci.Version) (head record.Head, err error) {
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return nil, err
 	}
-	defer g.reader.leaveUse()
+	defer g.reader.Leave()
 	return g.head(&id, v)
 }
 
 func (g *Garbage) head(id *foci.ID, v foci.Version) (head record.Head, err error) {
-	err = retryIfMoved(func() error {
-		at, _, found, err := g.reader.locate(id, v)
+	err = reader.RetryIfMoved(func() error {
+		at, _, found, err := g.reader.Locate(id, v)
 		if err != nil || !found {
 			return err
 		}
-		r, err := g.reader.read(id, at.Loc, nil)
+		r, err := g.reader.Read(id, at.Loc, nil)
 		if err == nil {
 			head, err = record.DecodeHead(r.Payload)
 		}
@@ -185,7 +186,7 @@ const (
 // object with many versions or parts would read all of its heads.
 type headListing struct {
 	id     foci.ID
-	writes uint64      // the object's result of [headTracker.Writes]
+	writes uint64      // the object's result of [history.HeadTracker.Writes]
 	used   int64       // time of the last use; guarded by headListings.mu
 	uses   []uploadUse // sorted by upload
 }

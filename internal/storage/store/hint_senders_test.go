@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -17,7 +18,7 @@ var (
 	member = share.Who{Principal: rights.Node(foci.NodeID{1}), Member: true}
 )
 
-func hintBy(b *Backend, k Hint, by share.Who) error { return hintFor(b, k, foci.Version{}, by) }
+func hintBy(b *Backend, k hints.Hint, by share.Who) error { return hintFor(b, k, foci.Version{}, by) }
 
 // TestHintsPerPrincipal: of 16 hints one client leaves 2, another one 2, and
 // members find their quarter. It is the same after a restart, from the index or
@@ -26,7 +27,7 @@ func TestHintsPerPrincipal(t *testing.T) {
 	o := testOptions(vfs.NewCrashable())
 	o.MaxHints = 16
 	b := open(t, o)
-	var all []Hint
+	var all []hints.Hint
 	for i := range 24 {
 		all = append(all, putHinted(t, b, i, 2))
 	}

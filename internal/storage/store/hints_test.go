@@ -11,34 +11,39 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/hints"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
 // putHinted stores an object and is a hint for it.
-func putHinted(t *testing.T, b *Backend, i int, g foci.Group) Hint {
+func putHinted(t *testing.T, b *Backend, i int, g foci.Group) hints.Hint {
 	t.Helper()
 	r := storetest.Record(record.OpPut, fmt.Sprintf("key-%d", i), int64(100+i), []byte("content"), nil)
 	if _, err := storetest.Put(b, r); err != nil {
 		t.Fatal(err)
 	}
-	return Hint{g, r.ID}
+	return hints.Hint{Group: g, ID: r.ID}
 }
 
-func hint(b *Backend, k Hint) error { return hintFor(b, k, foci.Version{}, share.Who{Member: true}) }
+func hint(b *Backend, k hints.Hint) error {
+	return hintFor(b, k, foci.Version{}, share.Who{Member: true})
+}
 
 // hintFor keeps a hint of a peer for a transaction that the group has missed.
-func hintFor(b *Backend, k Hint, v foci.Version, by share.Who) error {
+func hintFor(b *Backend, k hints.Hint, v foci.Version, by share.Who) error {
 	done := make(chan error, 1)
 	b.Hints().Add(k, v, by, func(err error) { done <- err })
 	return <-done
 }
 
 // wantHints compares what is kept, in the index and in the count.
-func wantHints(t *testing.T, b *Backend, want ...Hint) {
+func wantHints(t *testing.T, b *Backend, want ...hints.Hint) {
 	t.Helper()
-	var got []Hint
-	for after := (Hint{}); ; after = got[len(got)-1] {
+	var got []hints.Hint
+	for after := (hints.Hint{}); ; after = got[len(got)-1] {
 		page, err := b.Hints().List(after, 2)
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +55,7 @@ func wantHints(t *testing.T, b *Backend, want ...Hint) {
 			got = append(got, k.Hint)
 		}
 	}
-	slices.SortFunc(want, func(a, b Hint) int {
+	slices.SortFunc(want, func(a, b hints.Hint) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), bytes.Compare(a.ID[:], b.ID[:]))
 	})
 	if n := b.Stats().Hints; !slices.Equal(got, want) || n != len(want) {
@@ -59,14 +64,14 @@ func wantHints(t *testing.T, b *Backend, want ...Hint) {
 }
 
 // follow follows a hint to its end and waits until it is dropped.
-func follow(t *testing.T, b *Backend, k Hint, brought bool) {
+func follow(t *testing.T, b *Backend, k hints.Hint, brought bool) {
 	t.Helper()
 	_, end := b.Hints().BeginDelivery(k)
 	if end == nil {
 		t.Fatalf("hint %v cannot be followed", k)
 	}
 	end(brought)
-	_ = b.queue.commit(item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // what was queued before is in the index then
+	_ = b.queue.Commit(commit.Item{Rec: segment.WatermarkRecord(0, 0, foci.Version{Time: 1})}) // what was queued before is in the index then
 }
 
 func TestHintsAreKept(t *testing.T) {
@@ -74,14 +79,14 @@ func TestHintsAreKept(t *testing.T) {
 	b := open(t, testOptions(fs))
 	one, two, other := putHinted(t, b, 1, 2), putHinted(t, b, 2, 2), putHinted(t, b, 1, 3)
 	for range 3 { // one, however often it is given
-		for _, k := range []Hint{one, two, other} {
+		for _, k := range []hints.Hint{one, two, other} {
 			if err := hint(b, k); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	wantHints(t, b, one, two, other)
-	if err := hint(b, Hint{2, foci.ID{9}}); foci.KindOf(err) != foci.NotFound {
+	if err := hint(b, hints.Hint{Group: 2, ID: foci.ID{9}}); foci.KindOf(err) != foci.NotFound {
 		t.Errorf("a hint for nothing: %v", err)
 	}
 	follow(t, b, two, true)
@@ -157,7 +162,7 @@ func TestHintGivenWhileFollowed(t *testing.T) {
 func TestHintDroppedSinceListed(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	k, other := putHinted(t, b, 1, 2), putHinted(t, b, 2, 2)
-	for _, h := range []Hint{k, other} {
+	for _, h := range []hints.Hint{k, other} {
 		if err := hint(b, h); err != nil {
 			t.Fatal(err)
 		}
@@ -210,7 +215,7 @@ func TestHintsAreBounded(t *testing.T) {
 	o.MaxHints = 2
 	b := open(t, o)
 	one, two, three := putHinted(t, b, 1, 2), putHinted(t, b, 2, 2), putHinted(t, b, 3, 2)
-	for _, k := range []Hint{one, two, one} {
+	for _, k := range []hints.Hint{one, two, one} {
 		if err := hint(b, k); err != nil {
 			t.Fatal(err)
 		}
@@ -237,7 +242,7 @@ func TestHintsSurviveCrashes(t *testing.T) {
 	for seed := range uint64(20) {
 		fs := vfs.NewCrashable()
 		b := open(t, testOptions(fs))
-		var want []Hint
+		var want []hints.Hint
 		for i := range 8 {
 			k := putHinted(t, b, i, 2)
 			if err := hint(b, k); err != nil {

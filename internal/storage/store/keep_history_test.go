@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -34,9 +35,9 @@ func dropsHistory(t *testing.T, b *Backend, key string) bool {
 // wantIdentity fails unless backend.json contains the text.
 func wantIdentity(t *testing.T, disk vfs.FS, want string) {
 	t.Helper()
-	text, err := vfs.ReadFile(disk, "/backend/"+IdentityFile, mib)
+	text, err := vfs.ReadFile(disk, "/backend/"+datadir.IdentityFile, mib)
 	if err != nil || !strings.Contains(string(text), want) {
-		t.Errorf("%s is %s (%v), want it to contain %s", IdentityFile, text, err, want)
+		t.Errorf("%s is %s (%v), want it to contain %s", datadir.IdentityFile, text, err, want)
 	}
 }
 

@@ -24,7 +24,7 @@ func TestScrubOfLeftOriginal(t *testing.T) {
 	old := put("key", 1000, 300)
 	put("keeps the segment", 1001, 7000)
 	put("garbage", 1002, 7000)
-	p, _, _, err := b.reader.locate(&old.ID, old.Version)
+	p, _, _, err := b.reader.Locate(&old.ID, old.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,7 +33,7 @@ func TestScrubOfLeftOriginal(t *testing.T) {
 	put("garbage", 2001, 7000)
 	put("next segment", 2002, 7000)
 	compactNow(t, b)
-	if _, _, found, err := b.reader.locate(&old.ID, old.Version); found || err != nil {
+	if _, _, found, err := b.reader.Locate(&old.ID, old.Version); found || err != nil {
 		t.Fatal("it was not dropped", err)
 	}
 	if _, err := b.reader.Files().Acquire(p.Loc.Segment); err != nil {

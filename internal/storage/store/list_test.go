@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -88,11 +89,11 @@ func TestPlaceOfListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, place := range map[string]segment.Loc{"known": s.Loc, "unknown": {}, "removed": {Segment: 99, Offset: 64, Head: 64}, "another": at.Loc} {
-		if got := b.reader.baseRecord(&r.ID, r.Version, place); got == nil || string(got.Meta) != "meta" {
+		if got := b.reader.BaseRecord(&r.ID, r.Version, place); got == nil || string(got.Meta) != "meta" {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := b.reader.baseRecord(&r.ID, foci.Version{Time: 2}, s.Loc); got != nil {
+	if got := b.reader.BaseRecord(&r.ID, foci.Version{Time: 2}, s.Loc); got != nil {
 		t.Errorf("of another version: %+v", got)
 	}
 }
@@ -133,7 +134,7 @@ func BenchmarkList(b *testing.B) {
 func TestPageOfRemovedKeys(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
-	const removed = maxScanned + 10
+	const removed = reads.MaxScanned + 10
 	var wg sync.WaitGroup
 	add := func(key string, op record.Op) {
 		r := storetest.Record(op, key, 1, nil, nil)
@@ -154,7 +155,7 @@ func TestPageOfRemovedKeys(t *testing.T) {
 	wg.Wait()
 	l := wire.List{Bucket: "bucket", Delimiter: "/"}
 	rep, err := b.List(&l)
-	if want := fmt.Sprintf("a/%06d", maxScanned-1); err != nil || len(rep.Keys) != 0 || !rep.More || rep.Until != want {
+	if want := fmt.Sprintf("a/%06d", reads.MaxScanned-1); err != nil || len(rep.Keys) != 0 || !rep.More || rep.Until != want {
 		t.Fatalf("%d keys, more %v until %q, want %q: %v", len(rep.Keys), rep.More, rep.Until, want, err)
 	}
 	l.After = rep.Until

@@ -5,6 +5,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -44,7 +46,7 @@ func TestMissedSinceWhen(t *testing.T) {
 	from(foci.Version{})(false)
 	give(at(3))
 	from(foci.Version{})(true)
-	_ = b.queue.commit(item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // it is dropped then
+	_ = b.queue.Commit(commit.Item{Rec: segment.WatermarkRecord(0, 0, foci.Version{Time: 1})}) // it is dropped then
 	give(at(4))
 	from(at(4))(false)
 	if err := b.Close(); err != nil {

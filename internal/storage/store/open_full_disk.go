@@ -5,6 +5,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
+	"github.com/foci-store/foci/internal/storage/recovery"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -19,7 +21,7 @@ type openAttempt struct {
 // openResult is the result of an attempt. index is nil if the index could not be opened.
 type openResult struct {
 	index *index.Index
-	state *recovered
+	state *recovery.State
 	err   error
 }
 
@@ -35,13 +37,13 @@ func (b *Backend) openAndRecover(files *vfs.Waiting) (r openResult) {
 		return r
 	}
 	log := files.Child()
-	r.state, r.err = recoverLog(b.recoveryConfig(), r.index, log)
+	r.state, r.err = recovery.Recover(b.recoveryConfig(), r.index, log)
 	if errors.Is(r.err, index.ErrDamaged) {
 		r.index.Close()
 		if r.index, r.err = index.Rebuild(b.indexOptions(), files, r.err); r.err != nil {
 			return r
 		}
-		r.state, r.err = recoverLog(b.recoveryConfig(), r.index, log)
+		r.state, r.err = recovery.Recover(b.recoveryConfig(), r.index, log)
 	}
 	if r.err == nil {
 		r.err = r.index.Settle()
@@ -87,7 +89,7 @@ func (b *Backend) openFull(a *openAttempt) error {
 
 // serveFromMemory replays the log into the in-memory index x, and serves reads from there.
 func (b *Backend) serveFromMemory(x *index.Index, files *vfs.Waiting) error {
-	state, err := replayInMemory(b.recoveryConfig(), x, files)
+	state, err := recovery.InMemory(b.recoveryConfig(), x, files)
 	if err != nil {
 		return err
 	}
@@ -104,11 +106,11 @@ func (b *Backend) promote(a *openAttempt) {
 	case r = <-a.done:
 	case <-b.closing:
 		a.files.CutAll()
-		b.refuseQueued(errClosed())
+		b.refuseQueued(reader.Closed())
 		return
 	}
 	if r.err != nil {
-		why := b.health.stop(&foci.Error{
+		why := b.health.Stop(&foci.Error{
 			Kind: foci.ReadOnly, Op: "open index", Where: b.opts.Dir, Msg: "writes are rejected", Err: r.err,
 			Fix: "restart the node",
 		})

@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -25,7 +26,7 @@ type Options struct {
 	MaxBatchBytes   int64 // bytes committed by one fsync; 0: 16 MiB
 	MaxQueueRecords int   // records waiting for fsync before Put returns Busy; 0: 8192
 	MaxQueueBytes   int64 // bytes waiting for fsync before Put returns Busy; 0: 64 MiB
-	MaxHints        int   // stored hints before HintStore.Add returns TooLarge; 0: 1,048,576
+	MaxHints        int   // stored hints before hints.Store.Add returns TooLarge; 0: 1,048,576
 	ReserveBytes    int64 // free space that writes leave on the disk; 0: 64 MiB; negative: none
 	CacheBytes      int64 // the index's block cache; 0: 16 MiB
 	MemTableBytes   int64 // size of the index's memtable, kept small because searches in it miss the CPU cache; 0: 4 MiB
@@ -44,7 +45,7 @@ type Options struct {
 
 	Buckets func() Buckets // returns the per-bucket settings; nil: defaults for all buckets
 
-	Keys Keys // Keys provides the keys for encryption at rest. If it is nil, records that need a key are refused.
+	Keys atrest.Keys // Keys provides the keys for encryption at rest. If it is nil, records that need a key are refused.
 
 	// Changed, if not nil, is called when a transaction becomes visible, before its sender gets
 	// a response. It must not block.
@@ -60,7 +61,7 @@ type Options struct {
 
 	Logger *slog.Logger // nil: slog.Default
 
-	retentionSet bool // HistoryVersions or HistoryAge was given; see [Directory.KeepsHistory]
+	retentionSet bool // HistoryVersions or HistoryAge was given; see [datadir.Dir.KeepsHistory]
 
 	scrubDelay time.Duration // delay before scrubbing resumes after startup; 0: a minute
 	spaceRetry time.Duration // retry interval of index writes on a full disk; 0: 100 ms
@@ -97,7 +98,7 @@ func (o *Options) fill() error {
 	}{
 		{"SegmentBytes", &o.SegmentBytes, 256 * mib, minSegmentBytes, segment.MaxSize},
 		{"MaxBatchBytes", &o.MaxBatchBytes, 16 * mib, 1, 256 * mib},
-		{"MaxQueueBytes", &o.MaxQueueBytes, 64 * mib, maxRecordBytes, 1 << 40},
+		{"MaxQueueBytes", &o.MaxQueueBytes, 64 * mib, segment.MaxRecordBytes, 1 << 40},
 		{"CacheBytes", &o.CacheBytes, 16 * mib, 64 << 10, 1 << 40},
 		{"MemTableBytes", &o.MemTableBytes, 4 * mib, 4 << 10, 1 << 30},
 	} {

@@ -4,36 +4,50 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/compactor"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/destroyed"
+	"github.com/foci-store/foci/internal/storage/health"
+	"github.com/foci-store/foci/internal/storage/hints"
+	"github.com/foci-store/foci/internal/storage/history"
+	"github.com/foci-store/foci/internal/storage/pace"
+	"github.com/foci-store/foci/internal/storage/promises"
+	"github.com/foci-store/foci/internal/storage/reader"
+	"github.com/foci-store/foci/internal/storage/reads"
+	"github.com/foci-store/foci/internal/storage/recovery"
 	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/space"
 	"github.com/foci-store/foci/internal/storage/sums"
 )
 
 // openParts opens the directory and builds the parts, each from the parts before it. It starts no goroutine.
 func (b *Backend) openParts() (err error) {
 	o := &b.opts
-	b.dir, err = openDirectory(dirConfig{
+	b.dir, err = datadir.Open(datadir.Config{
 		FS: o.FS, Dir: o.Dir, Cluster: o.Cluster, ID: o.ID, Now: o.Now, Logger: o.Logger, RetentionSet: o.retentionSet,
-		WriteRefusal: func() error { return b.health.writeRefusal() },
+		WriteRefusal: func() error { return b.health.WriteRefusal() },
 	})
 	if err != nil {
 		return err
 	}
-	if b.promises, err = loadPromises(o.FS, o.Dir, o.Now); err != nil {
+	if b.promises, err = promises.Load(o.FS, o.Dir, o.Now); err != nil {
 		return err
 	}
 	b.id = b.dir.ID()
 	b.log = o.Logger.With("backend", b.id.Short())
-	b.disk = newDiskSpace(o.FS, o.Dir, o.ReserveBytes, o.MaxBatchBytes)
-	b.destroyed = newDestroyedList(o.FS, o.Dir)
-	b.codec = newCodec(o.Keys)
-	b.reader = newReader(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments))
-	b.health = newHealth(o.Dir, b.reader, b.log, b.closing)
-	b.history = newHistoryPolicy(historyConfig{
+	b.disk = space.New(o.FS, o.Dir, o.ReserveBytes, o.MaxBatchBytes)
+	b.destroyed = destroyed.NewList(o.FS, o.Dir)
+	b.codec = atrest.New(o.Keys)
+	b.reader = reader.New(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments))
+	b.health = health.New(o.Dir, b.reader, b.log, b.closing)
+	b.history = history.NewPolicy(history.Config{
 		Default: compaction.Retention{Versions: o.HistoryVersions, Age: max(o.HistoryAge, 0)},
-		Buckets: func() retentionSource { return o.Buckets() },
+		Buckets: func() history.Buckets { return o.Buckets() },
 		Now:     o.Now, KeepsAll: b.dir.KeepsHistory, HoldHeads: o.HoldHeads,
 	}, b.reader)
-	b.readAPI = newReadAPI(readConfig{
+	b.API = reads.New(reads.Config{
 		Reader: b.reader, Codec: b.codec, History: b.history, Dir: b.dir, Damage: &b.integrity.bad, Now: o.Now,
 		ConfirmDestroyed: b.garbage.confirmDestroyed,
 	})
@@ -41,12 +55,12 @@ func (b *Backend) openParts() (err error) {
 		FS: o.FS, Dir: o.Dir, Backend: b.id, Key: digest.KeyOf(o.Cluster), Log: b.log,
 		Scan: b.scanStates, Objects: func() uint64 { return b.reader.Visible().Totals().Objects },
 	})
-	b.queue = newQueue(o.MaxQueueRecords, o.MaxQueueBytes, b.health)
-	b.intake = newIntake(b.reader, b.queue)
-	b.seals = newSealer(b.queue)
-	b.hints = newHintStore(b.id, hintBackend{b.reader, b.health, b.queue}, o.MaxHints)
-	b.load = newForegroundLoad(b.reader.Files().Uses)
-	b.compaction = newCompaction(b.compactConfig())
+	b.queue = commit.NewQueue(o.MaxQueueRecords, o.MaxQueueBytes, b.health)
+	b.intake = commit.NewIntake(b.reader, b.queue)
+	b.seals = commit.NewSealer(b.queue)
+	b.hints = hints.New(b.id, hintBackend{b.reader, b.health, b.queue}, o.MaxHints)
+	b.load = pace.NewLoad(b.reader.Files().Uses)
+	b.compaction = compactor.New(b.compactConfig())
 	b.connectServices()
 	return nil
 }
@@ -68,30 +82,30 @@ func (b *Backend) connectServices() {
 	g.queue, g.compaction, g.forms = b.queue, b.compaction, b.Forms()
 }
 
-func (b *Backend) recoveryConfig() *recoveryConfig {
+func (b *Backend) recoveryConfig() *recovery.Config {
 	o := &b.opts
-	return &recoveryConfig{
+	return &recovery.Config{
 		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Now: o.Now, Log: b.log,
 		Directory: b.dir, Files: b.reader.Files(), History: b.history, Destroyed: b.destroyed,
 		Damage: &b.integrity.bad, Closing: b.closing,
 	}
 }
 
-func (b *Backend) commitConfig() commitConfig {
+func (b *Backend) commitConfig() commit.Config {
 	o := &b.opts
-	return commitConfig{
+	return commit.Config{
 		FS: o.FS, Dir: o.Dir, Key: digest.KeyOf(o.Cluster), Now: o.Now, Allows: o.Allows,
 		SegmentBytes: o.SegmentBytes, MaxBatchRecords: o.MaxBatchRecords, MaxBatchBytes: o.MaxBatchBytes,
-		Buckets: func() versioningSource { return o.Buckets() },
+		Buckets: func() commit.Buckets { return o.Buckets() },
 		Queue:   b.queue, Sealer: b.seals, Reader: b.reader, Health: b.health, Disk: b.disk, Directory: b.dir,
 		Promises: b.promises, Heads: b.history.Heads(), Sums: b.sums, Syncs: &b.syncs,
-		Changed: o.Changed, Stored: b.Forms().notify, WakeCompactor: b.compaction.wake, Ended: b.ended,
+		Changed: o.Changed, Stored: b.Forms().Notify, WakeCompactor: b.compaction.Wake, Ended: b.ended,
 	}
 }
 
-func (b *Backend) compactConfig() compactConfig {
+func (b *Backend) compactConfig() compactor.Config {
 	o := &b.opts
-	return compactConfig{
+	return compactor.Config{
 		FS: o.FS, Dir: o.Dir, ID: b.id, Now: o.Now, Allows: o.Allows, Log: b.log,
 		SegmentBytes: o.SegmentBytes, CompactGarbage: o.CompactGarbage, NoCompaction: o.NoCompaction,
 		Reader: b.reader, Health: b.health, Disk: b.disk, Queue: b.queue, Hints: b.hints, History: b.history,
@@ -99,17 +113,17 @@ func (b *Backend) compactConfig() compactConfig {
 	}
 }
 
-// hintBackend implements [hintLog].
+// hintBackend implements [hints.Log].
 type hintBackend struct {
-	reader *reader
-	health *health
-	queue  *queue
+	reader *reader.Reader
+	health *health.Monitor
+	queue  *commit.Queue
 }
 
-func (h hintBackend) WriteRefusal() error { return h.health.writeRefusal() }
-func (h hintBackend) Enter() error        { return h.reader.enterUse() }
-func (h hintBackend) Leave()              { h.reader.leaveUse() }
-func (h hintBackend) Rows() hintRows      { return h.reader.Index() }
+func (h hintBackend) WriteRefusal() error { return h.health.WriteRefusal() }
+func (h hintBackend) Enter() error        { return h.reader.Enter() }
+func (h hintBackend) Leave()              { h.reader.Leave() }
+func (h hintBackend) Rows() hints.Rows    { return h.reader.Index() }
 
 func (h hintBackend) HasObject(id foci.ID) (bool, error) {
 	_, found, err := h.reader.Index().Object(&id)
@@ -117,7 +131,7 @@ func (h hintBackend) HasObject(id foci.ID) (bool, error) {
 }
 
 func (h hintBackend) Append(rec *segment.Record, done func(dup bool, err error)) error {
-	return h.queue.put(item{rec: rec, done: done})
+	return h.queue.Put(commit.Item{Rec: rec, Done: done})
 }
 
 // Watermarks returns the part that reads and raises watermarks.
@@ -127,19 +141,19 @@ func (b *Backend) Watermarks() *WatermarkStore { return &b.watermarks }
 func (b *Backend) Garbage() *Garbage { return &b.garbage }
 
 // Promises returns the backend's compare-and-set promises.
-func (b *Backend) Promises() *PromiseStore { return b.promises }
+func (b *Backend) Promises() *promises.Store { return b.promises }
 
 // Hints returns the backend's hint store.
-func (b *Backend) Hints() *HintStore { return b.hints }
+func (b *Backend) Hints() *hints.Store { return b.hints }
 
 // Directory returns the identity and disk generation of the backend's directory.
-func (b *Backend) Directory() *Directory { return b.dir }
+func (b *Backend) Directory() *datadir.Dir { return b.dir }
 
 // Ranges returns the part that handles token ranges that move to or from the backend.
 func (b *Backend) Ranges() *Ranges { return &b.ranges }
 
 // Compaction returns the controls of the backend's compactor.
-func (b *Backend) Compaction() *Compaction { return b.compaction }
+func (b *Backend) Compaction() *compactor.Controls { return b.compaction }
 
 // Integrity returns the part that finds and repairs damaged records.
 func (b *Backend) Integrity() *Integrity { return &b.integrity }

@@ -3,8 +3,8 @@ package store
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/reader"
 )
 
 // Prepare promises a ballot, unless the backend has promised or stored something newer. The
@@ -30,52 +30,10 @@ func (b *Backend) Prepare(m *wire.Prepare, sender share.Who) (*wire.PrepareReply
 	return rep, nil
 }
 
-// prepareRequest is a Prepare request that is waiting in the commit queue.
-type prepareRequest struct {
-	m      *wire.Prepare
-	sender share.Who
-	outbid foci.Version
-}
-
-// Prepare applies [PromiseStore.Prepare] in log order, and waits until all earlier writes are visible.
-func (q *queue) Prepare(m *wire.Prepare, sender share.Who) (outbid foci.Version, err error) {
-	request := &prepareRequest{m: m, sender: sender}
-	if err := q.commit(item{prepare: request, reserved: true}); err != nil {
-		return outbid, err
-	}
-	return request.outbid, nil
-}
-
-// promise handles a Prepare in log order, so every item queued earlier has been admitted or
-// rejected.
-func (c *committer) promise(batch *commitBatch, it *item) {
-	m := it.prepare.m
-	if err := c.checkEpoch(&wire.Store{Target: m.Target, Record: record.Record{ID: m.ID}}); err != nil {
-		c.refuse(it, err)
-		return
-	}
-	o := c.open(it, &m.ID)
-	if o == nil {
-		return
-	}
-	newest := o.Row().ReplicaState.Newest
-	c.plan.close(&m.ID, o)
-	if w := c.watermarks.Of(m.ID.Prefix()).Version; newest.Less(w) {
-		newest = w
-	}
-	outbid, err := c.promises.Prepare(m, it.prepare.sender, newest)
-	if err != nil {
-		c.refuse(it, err)
-		return
-	}
-	it.prepare.outbid = outbid
-	batch.items = append(batch.items, *it)
-}
-
 // fillReplicaState adds the replica state and log to a Prepare response. If a record newer than
 // the ballot has arrived meanwhile, it reports the ballot as outbid instead.
 func (b *Backend) fillReplicaState(m *wire.Prepare, rep *wire.PrepareReply) error {
-	for range maxReadAttempts {
+	for range reader.MaxAttempts {
 		v, _, err := b.Query(m.ID, 0)
 		if err != nil {
 			return err

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/promises"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -41,9 +42,9 @@ func TestPromisesSurvive(t *testing.T) {
 	if err := putPlain(b, old); err != nil {
 		t.Fatal(err)
 	}
-	name := disk.PathJoin(o.Dir, promisesFile)
+	name := disk.PathJoin(o.Dir, promises.File)
 	if _, err := disk.Stat(name); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatalf("%s after a put: %v", promisesFile, err)
+		t.Fatalf("%s after a put: %v", promises.File, err)
 	}
 	ballot := foci.Version{Time: storetest.Now, Nonce: 1}
 	rep, err := b.Prepare(&wire.Prepare{ID: old.ID, Ballot: ballot, Limit: 4}, share.Who{})
@@ -141,7 +142,7 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 			if op.Path == endNote && op.Kind == errorfs.OpFileSyncData { // The length note is synced at intervals of time.
 				return nil
 			}
-			if inSegments(op) || strings.Contains(op.Path, promisesFile) { // the index has work of its own
+			if inSegments(op) || strings.Contains(op.Path, promises.File) { // the index has work of its own
 				c.ops[fmt.Sprint(op.Kind)]++
 			}
 			return nil
@@ -187,7 +188,7 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 func TestUnwrittenPromises(t *testing.T) {
 	var full atomic.Bool
 	b := open(t, testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
-		if full.Load() && strings.Contains(op.Path, promisesFile) {
+		if full.Load() && strings.Contains(op.Path, promises.File) {
 			return syscall.EIO
 		}
 		return nil

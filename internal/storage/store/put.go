@@ -4,6 +4,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
 )
 
 // Put stores a record and calls done once, either when the record is fsynced and visible or
@@ -17,12 +18,12 @@ import (
 // between a replacement and a duplicate. A Reform write of an absent record is a duplicate too.
 //
 // Put encrypts a record that has an encryption mark, or whose bucket has a default key. If the key is
-// unavailable, Put stores nothing; see [ErrNoKey].
+// unavailable, Put stores nothing; see [atrest.ErrNoKey].
 //
 // Kinds of errors: Busy (the queue is full, or many versions are being deleted), StaleLayout (see [Backend.Adopt]),
 // ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (damaged index), Closed.
 func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
-	err := b.health.writeRefusal()
+	err := b.health.WriteRefusal()
 	if err == nil {
 		err = checkShape(s)
 	}
@@ -37,11 +38,11 @@ func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 // accept looks up the object and queues the record. The lookup runs on the caller's goroutine, so
 // that lookups for many callers can run in parallel.
 func (b *Backend) accept(s *wire.Store, done func(dup bool, err error)) error {
-	if err := b.reader.enterUse(); err != nil {
+	if err := b.reader.Enter(); err != nil {
 		return err
 	}
-	defer b.reader.leaveUse()
-	it := item{store: s, done: done}
+	defer b.reader.Leave()
+	it := commit.Item{Store: s, Done: done}
 	ciphertext, err := b.encryptWrite(&it)
 	if err != nil {
 		return err
@@ -77,7 +78,7 @@ func checkShape(s *wire.Store) error {
 func (b *Backend) Shed(err error) { b.queue.Shed(err) }
 
 // Adopt switches the backend to the layout of epoch e. From then on, a write fails with StaleLayout
-// and [Sealed] if its epoch is lower than ownedSince(prefix of its id), which is the epoch in which
+// and [commit.Sealed] if its epoch is lower than ownedSince(prefix of its id), which is the epoch in which
 // the owners of that prefix last changed. When Adopt returns, the epoch is durable and every write
 // admitted earlier is visible. A reader therefore sees everything that older layouts will ever
 // store here.

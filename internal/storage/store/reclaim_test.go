@@ -27,9 +27,9 @@ func pattern(at int64, n int) []byte {
 	return b
 }
 
-// reads reads a version of a key, a little at a time, and checks each byte. It reports
+// readsVersion reads a version of a key, a little at a time, and checks each byte. It reports
 // whether the version was still there.
-func reads(b *Backend, key string, v foci.Version, pause func()) (there bool, err error) {
+func readsVersion(b *Backend, key string, v foci.Version, pause func()) (there bool, err error) {
 	id := foci.ObjectID(foci.Name{Bucket: "bucket", Key: key})
 	rep, c, err := b.Open(&wire.Fetch{ID: id, From: v, To: v, Limit: 1, MaxBytes: foci.MaxPayload})
 	if err != nil && foci.KindOf(err) == foci.Gone { // it was dropped between its row and its segment
@@ -78,7 +78,7 @@ func (c *churn) put(t *testing.T, i int) {
 func (c *churn) read(k int, pause time.Duration) error {
 	key := fmt.Sprint("k", k)
 	before := *c.current[k].Load()
-	there, err := reads(c.b, key, before, func() { time.Sleep(pause) })
+	there, err := readsVersion(c.b, key, before, func() { time.Sleep(pause) })
 	switch {
 	case err != nil:
 		return err
@@ -162,14 +162,14 @@ func TestContentFollowsAMove(t *testing.T) {
 	v := put("key", at)
 	where := func() (loc segment.Loc) {
 		id := foci.ObjectID(foci.Name{Bucket: "bucket", Key: "key"})
-		p, _, found, err := b.reader.locate(&id, v)
+		p, _, found, err := b.reader.Locate(&id, v)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}
 		return p.Loc
 	}
 	n, from := 0, where()
-	there, err := reads(b, "key", v, func() {
+	there, err := readsVersion(b, "key", v, func() {
 		if n++; n == 2 || n == 4 {
 			move()
 		}
@@ -178,7 +178,7 @@ func TestContentFollowsAMove(t *testing.T) {
 		t.Fatalf("read in %d pieces: %v, %v", n, there, err)
 	}
 	n = 0
-	there, err = reads(b, "key", v, func() {
+	there, err = readsVersion(b, "key", v, func() {
 		if n++; n == 2 {
 			at++
 			put("key", at)

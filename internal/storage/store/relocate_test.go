@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -25,11 +26,11 @@ func relocateNow(t *testing.T, b *Backend, p index.Placed, r record.Record, drop
 		err error
 	}
 	ended := make(chan outcome, 1)
-	it := item{
-		rec: &segment.Record{Kind: segment.Object, Copy: true, Record: r}, from: p.Loc, drop: drop,
-		done: func(dup bool, err error) { ended <- outcome{dup, err} },
+	it := commit.Item{
+		Rec: &segment.Record{Kind: segment.Object, Copy: true, Record: r}, From: p.Loc, Drop: drop,
+		Done: func(dup bool, err error) { ended <- outcome{dup, err} },
 	}
-	if err := b.queue.put(it); err != nil {
+	if err := b.queue.Put(it); err != nil {
 		t.Fatal(err)
 	}
 	o := <-ended
@@ -45,19 +46,19 @@ func TestCopiedTwice(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	r := storetest.Record(record.OpPut, "key", 1, []byte("content"), nil)
 	stores(t, b, storetest.NewModel(), r)
-	old, _, _, err := b.reader.locate(&r.ID, r.Version)
+	old, _, _, err := b.reader.Locate(&r.ID, r.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
 	ended := make(chan error, 2)
-	it := item{rec: &segment.Record{Kind: segment.Object, Copy: true, Record: r}, from: old.Loc, done: func(_ bool, err error) {
-		now, _, _, lookErr := b.reader.locate(&r.ID, r.Version)
+	it := commit.Item{Rec: &segment.Record{Kind: segment.Object, Copy: true, Record: r}, From: old.Loc, Done: func(_ bool, err error) {
+		now, _, _, lookErr := b.reader.Locate(&r.ID, r.Version)
 		if err == nil && lookErr == nil && now.Loc == old.Loc {
 			err = fmt.Errorf("its row still points to %+v", now.Loc)
 		}
 		ended <- errors.Join(err, lookErr)
 	}}
-	if err := b.queue.put(it, it); err != nil { // for one batch
+	if err := b.queue.Put(it, it); err != nil { // for one batch
 		t.Fatal(err)
 	}
 	for range 2 {
@@ -98,7 +99,7 @@ func counted(t *testing.T, b *Backend, m *storetest.Model) map[uint64]index.Live
 	all := map[uint64]index.Live{}
 	for id, log := range m.Logs {
 		for _, r := range log.From(log.ReplicaState().Base) {
-			p, _, found, err := b.reader.locate(&id, r.Version)
+			p, _, found, err := b.reader.Locate(&id, r.Version)
 			if err != nil || !found {
 				t.Fatalf("%v of %s: %v, %v", r.Version, id.Short(), found, err)
 			}
@@ -169,7 +170,7 @@ func countLiving(t *testing.T, seed uint64) {
 		id, log := r.ID, m.Logs[r.ID]
 		have := log.From(foci.Version{})
 		was := have[rng.IntN(len(have))]
-		p, _, found, err := b.reader.locate(&id, was.Version)
+		p, _, found, err := b.reader.Locate(&id, was.Version)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}

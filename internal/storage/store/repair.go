@@ -7,6 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/changelog"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -50,7 +52,7 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 		if err := g.replace(r, from); err != nil {
 			return err
 		}
-		g.forms.notify(r)
+		g.forms.Notify(r)
 	}
 	g.bad.Repaired(bad.Segment, bad.Offset)
 	return nil
@@ -59,40 +61,40 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 // replace stores a transaction again, replacing its record at the given location.
 func (g *Integrity) replace(r *record.Record, from segment.Loc) error {
 	if g.compaction.HasStarted() {
-		if err := g.compaction.Originals().addSource(from.Segment); err != nil {
+		if err := g.compaction.Originals().AddSource(from.Segment); err != nil {
 			return err
 		}
-		g.compaction.Originals().markRemaining(from.Segment)
+		g.compaction.Originals().MarkRemaining(from.Segment)
 	}
 	// Write the record as a compaction copy, so that it replaces the original.
 	rec := &segment.Record{Kind: segment.Object, Copy: true, Epoch: g.reader.Visible().Epoch(), Record: *r}
 	arrival := from.Start()
-	if original, err := g.reader.head(&r.ID, from); err == nil {
+	if original, err := g.reader.Head(&r.ID, from); err == nil {
 		rec.Epoch = original.Epoch // A sweep must still recognize a record from an earlier membership.
 		arrival = original.Arrival(from.Segment)
 	}
-	rec.Origin = originOf(g.opts.Allows, arrival)
+	rec.Origin = changelog.Origin(g.opts.Allows, arrival)
 	ciphertext, err := g.encryptCopy(rec)
 	if err != nil {
 		return err
 	}
 	defer ciphertext.Free()
 	// A sweep may have been unable to read the record's bucket.
-	send := func(it item) error { return g.queue.put(it) }
-	return commitAll(send, item{rec: rec, from: from}, renumberItem(r.ID, foci.Name{}, r.Name.Bucket))
+	send := func(it commit.Item) error { return g.queue.Put(it) }
+	return commit.All(send, commit.Item{Rec: rec, From: from}, commit.RenumberItem(r.ID, foci.Name{}, r.Name.Bucket))
 }
 
 // findDamaged returns the location of a transaction's record if the record is damaged. It
 // returns zero if the record is intact or absent.
 func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
-	if err := g.health.writeRefusal(); err != nil {
+	if err := g.health.WriteRefusal(); err != nil {
 		return at, err
 	}
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return at, err
 	}
-	defer g.reader.leaveUse()
-	p, _, found, err := g.reader.locate(&r.ID, r.Version)
+	defer g.reader.Leave()
+	p, _, found, err := g.reader.Locate(&r.ID, r.Version)
 	if err != nil || !found {
 		return at, err
 	}
@@ -106,7 +108,7 @@ func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
 	defer file.Done()
 	h, err := file.Read(p.Loc)
 	if err == nil && !h.Shard.IsFull() {
-		err = g.codec.openForm(h)
+		err = g.codec.OpenForm(h)
 	}
 	if foci.KindOf(err) == foci.Corrupt {
 		return p.Loc, nil
@@ -118,14 +120,14 @@ func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
 // replica that stored the record before the bucket had a default key, so the damaged record's own mark
 // applies if it can still be read.
 func (g *Integrity) encryptCopy(rec *segment.Record) (*buffer.Buffer, error) {
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return nil, err
 	}
 	own, _ := markAt(g.reader, &rec.ID, rec.Version) // the damage may be in the head
-	g.reader.leaveUse()
+	g.reader.Leave()
 	rec.Encryption = cmp.Or(rec.Encryption, own)
-	if mark := g.codec.markOf(&rec.Record); mark != "" {
-		return g.codec.encrypt(rec, mark)
+	if mark := g.codec.MarkOf(&rec.Record); mark != "" {
+		return g.codec.Encrypt(rec, mark)
 	}
 	return nil, nil
 }

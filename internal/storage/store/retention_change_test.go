@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -22,7 +23,7 @@ type lengthened struct {
 }
 
 func (l lengthened) Retentions() map[string]compaction.Retention {
-	return map[string]compaction.Retention{l.bucket: forever}
+	return map[string]compaction.Retention{l.bucket: history.Forever}
 }
 
 func (l lengthened) FormerRetentions(string) []compaction.Former {

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/compactor"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -92,7 +93,7 @@ func TestOlderLayoutDropsNoHistory(t *testing.T) {
 // a whole.
 func TestLongHistory(t *testing.T) {
 	o := compactOptions(vfs.NewCrashable())
-	o.HistoryVersions = 2 * maxHistory
+	o.HistoryVersions = 2 * compactor.MaxHistory
 	b := open(t, o)
 	defer func() { closeIt(t, b) }()
 	const dropped = 100

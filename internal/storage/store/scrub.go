@@ -6,8 +6,16 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/compactor"
 	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/health"
+	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/sums"
@@ -17,12 +25,12 @@ import (
 type Integrity struct {
 	id         foci.BackendID
 	opts       *Options
-	codec      recordCodec
-	reader     *reader
-	health     *health
-	queue      *queue
-	compaction *Compaction
-	forms      *Forms
+	codec      atrest.Codec
+	reader     *reader.Reader
+	health     *health.Monitor
+	queue      *commit.Queue
+	compaction *compactor.Controls
+	forms      *reads.Forms
 
 	scrub     atomic.Pointer[scrubber.Scrubber] // nil until the backend accepts writes
 	scrubRate atomic.Int64                      // Options.ScrubRate, unless SetRates has changed it
@@ -68,7 +76,7 @@ func (b *Backend) SetRates(scrub, compact int64) {
 func (g *Integrity) RequestScrub() error {
 	s := g.scrub.Load()
 	if s == nil {
-		if err := g.health.writeRefusal(); err != nil {
+		if err := g.health.WriteRefusal(); err != nil {
 			return err
 		}
 		return foci.Errorf(foci.NotReady, "backend %s is starting", g.id.Short())
@@ -107,17 +115,17 @@ func (g *Integrity) ScrubStatus() (st ScrubStatus) {
 
 // scrubSource implements [scrubber.Source] for a backend.
 type scrubSource struct {
-	reader       *reader
-	history      *historyPolicy
-	dir          *Directory
+	reader       *reader.Reader
+	history      *history.Policy
+	dir          *datadir.Dir
 	sums         *sums.Sets
 	manifest     *segment.Manifest
 	log          *slog.Logger
 	indexOptions *index.Options
 }
 
-func (s *scrubSource) Use() error                { return s.reader.enterUse() }
-func (s *scrubSource) Done()                     { s.reader.leaveUse() }
+func (s *scrubSource) Use() error                { return s.reader.Enter() }
+func (s *scrubSource) Done()                     { s.reader.Leave() }
 func (s *scrubSource) Index() *index.Index       { return s.reader.Index() }
 func (s *scrubSource) Segments() []segment.Entry { return s.manifest.Entries() }
 func (s *scrubSource) Visible() segment.Pos      { return s.sums.At() }
@@ -129,8 +137,8 @@ func (s *scrubSource) IndexDamaged(err error) {
 }
 
 func (s *scrubSource) Dropped(rec *segment.Record, loc segment.Loc) (bool, error) {
-	if s.dir.Forgotten().swept(rec) {
+	if s.dir.Forgotten().Swept(rec) {
 		return true, nil
 	}
-	return s.history.mayLackRow(&rec.ID, &rec.Entry, loc)
+	return s.history.MayLackRow(&rec.ID, &rec.Entry, loc)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -27,7 +28,7 @@ func storeAt(e foci.Epoch, key string, at int64) *wire.Store {
 // wantSealed checks that a store was refused, and that the error has the epoch.
 func wantSealed(t *testing.T, err error, e foci.Epoch) {
 	t.Helper()
-	var sealed Sealed
+	var sealed commit.Sealed
 	if foci.KindOf(err) != foci.StaleLayout || !errors.As(err, &sealed) || foci.Epoch(sealed) != e {
 		t.Fatalf("%v, want a refusal with epoch %d", err, e)
 	}
@@ -54,7 +55,7 @@ func TestSealInLogOrder(t *testing.T) {
 		t.Helper()
 		queued++
 		testwait.Until(t, storetest.Patience, "an item is queued", func() error {
-			if n := b.queue.len(); n != queued {
+			if n := b.queue.Len(); n != queued {
 				return fmt.Errorf("%d are", n)
 			}
 			return nil
@@ -169,7 +170,7 @@ func TestSealWhileTheIndexIsFull(t *testing.T) {
 	<-b.reader.Index().Full()
 	_ = b.Adopt(5, func(uint64) foci.Epoch { return 5 })
 	full.Store(false)
-	testwait.True(t, storetest.Patience, "the index to have space", func() bool { return b.health.writeRefusal() == nil })
+	testwait.True(t, storetest.Patience, "the index to have space", func() bool { return b.health.WriteRefusal() == nil })
 	heard := make(chan error, 1)
 	b.Put(&wire.Store{Target: wire.Target{Epoch: 4}, Record: small(1)}, func(_ bool, err error) { heard <- err })
 	wantKind(t, <-heard, foci.StaleLayout)

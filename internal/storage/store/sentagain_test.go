@@ -23,7 +23,7 @@ func TestSentAgainAfterDrop(t *testing.T) {
 	if err := b.reader.Index().Flush(); err != nil {
 		t.Fatal(err)
 	}
-	p, _, found, err := b.reader.locate(&old.ID, old.Version)
+	p, _, found, err := b.reader.Locate(&old.ID, old.Version)
 	if err != nil || !found || p.Loc.Segment != 2 {
 		t.Fatalf("it is at %v: %v, %v", p.Loc, found, err)
 	}

@@ -7,10 +7,11 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// TestInterruptedSetAside stops SetAside after each rename. The remaining files must never open as a healthy
+// TestInterruptedSetAside stops datadir.SetAside after each rename. The remaining files must never open as a healthy
 // backend, which would report its objects as missing.
 func TestInterruptedSetAside(t *testing.T) {
 	for limit := 1; ; limit++ {
@@ -29,7 +30,7 @@ func TestInterruptedSetAside(t *testing.T) {
 			}
 			return nil
 		})
-		if _, err := SetAside(failing, o.Dir, time.Unix(1, 0)); err == nil {
+		if _, err := datadir.SetAside(failing, o.Dir, time.Unix(1, 0)); err == nil {
 			if limit < 3 {
 				t.Errorf("SetAside needed only %d renames", renames)
 			}
@@ -42,7 +43,7 @@ func TestInterruptedSetAside(t *testing.T) {
 		if err := b.Close(); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := SetAside(disk, o.Dir, time.Unix(2, 0)); err != nil || Exists(disk, o.Dir) {
+		if _, err := datadir.SetAside(disk, o.Dir, time.Unix(2, 0)); err != nil || datadir.Exists(disk, o.Dir) {
 			t.Fatalf("after %d renames, a second attempt does not empty the directory: %v", limit, err)
 		}
 	}

@@ -10,7 +10,21 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/compactor"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/destroyed"
+	"github.com/foci-store/foci/internal/storage/health"
+	"github.com/foci-store/foci/internal/storage/hints"
+	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/pace"
+	"github.com/foci-store/foci/internal/storage/promises"
+	"github.com/foci-store/foci/internal/storage/reader"
+	"github.com/foci-store/foci/internal/storage/reads"
+	"github.com/foci-store/foci/internal/storage/recovery"
+	"github.com/foci-store/foci/internal/storage/space"
 	"github.com/foci-store/foci/internal/storage/sums"
 )
 
@@ -19,7 +33,7 @@ type Stats = report.BackendReport
 
 // Backend is an open backend directory. It is safe for concurrent use.
 type Backend struct {
-	*readAPI // The requests that only read, such as Query, Fetch and List.
+	*reads.API // The requests that only read, such as Query, Fetch and List.
 
 	opts Options
 	id   foci.BackendID
@@ -27,21 +41,21 @@ type Backend struct {
 	lock io.Closer
 
 	// The parts, which own their state and locks. See the package comment.
-	dir         *Directory
-	disk        *diskSpace
-	reader      *reader
-	codec       recordCodec
-	health      *health
-	history     *historyPolicy
-	promises    *PromiseStore
-	hints       *HintStore
-	destroyed   *destroyedList
-	queue       *queue
-	intake      *intake
-	seals       *sealer
-	compaction  *Compaction
-	compactPace compactionPace
-	load        *foregroundLoad
+	dir         *datadir.Dir
+	disk        *space.Disk
+	reader      *reader.Reader
+	codec       atrest.Codec
+	health      *health.Monitor
+	history     *history.Policy
+	promises    *promises.Store
+	hints       *hints.Store
+	destroyed   *destroyed.List
+	queue       *commit.Queue
+	intake      *commit.Intake
+	seals       *commit.Sealer
+	compaction  *compactor.Controls
+	compactPace pace.Limiter
+	load        *pace.Load
 	sums        *sums.Sets
 	watermarks  WatermarkStore
 	garbage     Garbage
@@ -69,7 +83,7 @@ func Open(o Options) (*Backend, error) {
 	if err := o.fill(); err != nil {
 		return nil, err
 	}
-	l, err := lock(o.FS, o.Dir)
+	l, err := datadir.Lock(o.FS, o.Dir)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +146,7 @@ func (b *Backend) markLogDamaged(x *index.Index, err error) {
 }
 
 // install makes the replayed state the backend's state.
-func (b *Backend) install(r *recovered) {
+func (b *Backend) install(r *recovery.State) {
 	b.reader.SetIndex(r.Index)
 	b.reader.Visible().Install(&r.Meta, r.Plan.Live(), &r.Forgotten, r.Segments)
 	b.ranges.sweptAt.Store(uint64(r.SweptAt))
@@ -140,10 +154,10 @@ func (b *Backend) install(r *recovered) {
 }
 
 // start starts the goroutines of a backend that accepts writes.
-func (b *Backend) start(r *recovered) {
+func (b *Backend) start(r *recovery.State) {
 	b.sums.Start(r.Meta.Cursor, r.UnchangedSince, b.opts.Buckets().Sets())
 	b.startScrub(r.Log.Manifest)
-	startCommitter(b.commitConfig(), r)
+	commit.Start(b.commitConfig(), r)
 	b.compaction.Start(r.Log.Manifest)
 }
 
@@ -155,9 +169,9 @@ func (b *Backend) Stats() Stats {
 	t := b.reader.Visible().Totals()
 	s := Stats{
 		Records: t.Records, Objects: t.Objects, Bytes: t.Bytes,
-		Segments: b.reader.Visible().SegmentCount(), Queued: b.queue.len(), Damaged: b.integrity.bad.Count(), Syncs: b.syncs.Counts(),
+		Segments: b.reader.Visible().SegmentCount(), Queued: b.queue.Len(), Damaged: b.integrity.bad.Count(), Syncs: b.syncs.Counts(),
 	}
-	s.Hints, s.Unhinted = b.hints.stats()
+	s.Hints, s.Unhinted = b.hints.Stats()
 	s.Free, _ = b.disk.Free()
 	s.LiveSum, s.AllSum = b.sums.Roots()
 	b.integrity.addStats(&s)
@@ -167,7 +181,7 @@ func (b *Backend) Stats() Stats {
 	if b.reader.NotReady() != nil {
 		s.NotReady = b.reader.NotReady().Error()
 	}
-	if err := b.health.writeRefusal(); err != nil {
+	if err := b.health.WriteRefusal(); err != nil {
 		s.ReadOnly = err.Error()
 	} else if e := b.disk.Full(); e != nil {
 		s.ReadOnly = e.Error()
@@ -178,10 +192,10 @@ func (b *Backend) Stats() Stats {
 // Close waits for the accepted records and closes the backend. It may be called more than once. It
 // does not wait for disk space, because the next Open replays any records that the index lacks.
 func (b *Backend) Close() error {
-	b.queue.close()
+	b.queue.Close()
 	b.close.Do(func() { close(b.closing) })
 	b.awaitEnd()
-	b.compaction.awaitExit()
+	b.compaction.AwaitExit()
 	b.sums.Stop()
 	if s := b.integrity.scrub.Load(); s != nil {
 		s.Stop()
@@ -216,7 +230,7 @@ func (b *Backend) awaitEnd() {
 const indexRecheckInterval = time.Second
 
 // CheckSpace fails with the cause [foci.ErrNoSpace] if an ordinary write of the given size would not fit.
-func (b *Backend) CheckSpace(bytes int64) error { return b.disk.checkFreeSpace(bytes) }
+func (b *Backend) CheckSpace(bytes int64) error { return b.disk.Check(bytes) }
 
 // addUsageStats fills in the usage fields of s, which stay zero if the index cannot be read. The
 // compaction fields of s must be set.

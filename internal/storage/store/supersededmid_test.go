@@ -31,7 +31,7 @@ func TestSupersededDuringCompaction(t *testing.T) {
 	}
 	old := put("z", 1005, 1000)
 	put("next segment", 1006, 60_000)
-	p, _, _, err := b.reader.locate(&garbage.ID, garbage.Version)
+	p, _, _, err := b.reader.Locate(&garbage.ID, garbage.Version)
 	if err != nil {
 		t.Fatal(err)
 	}

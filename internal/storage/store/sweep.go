@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -60,23 +61,23 @@ func (r *Ranges) flushDrops() error {
 	if !r.hasUnflushedDrops.Load() {
 		return nil
 	}
-	if err := r.reader.enterUse(); err != nil {
+	if err := r.reader.Enter(); err != nil {
 		return err
 	}
-	defer r.reader.leaveUse()
-	if err := r.health.flushIndex(); err != nil {
+	defer r.reader.Leave()
+	if err := r.health.FlushIndex(); err != nil {
 		return err
 	}
 	r.hasUnflushedDrops.Store(false)
 	r.heads.NoteFreed()
-	r.compaction.wake()
+	r.compaction.Wake()
 	return nil
 }
 
 // awaitAdmitted waits until the index has all writes that were admitted earlier. It needs no disk space.
 func (r *Ranges) awaitAdmitted() error {
 	err := r.queue.AwaitAdmitted()
-	if r.queue.len() == 0 && !r.heads.HasLate() {
+	if r.queue.Len() == 0 && !r.heads.HasLate() {
 		return nil
 	}
 	return err
@@ -125,10 +126,10 @@ func (s *sweepRun) sweepNameless() error {
 }
 
 func (s *sweepRun) findNames() (rows []sweptRow, err error) {
-	if err := s.ranges.reader.enterUse(); err != nil {
+	if err := s.ranges.reader.Enter(); err != nil {
 		return nil, err
 	}
-	defer s.ranges.reader.leaveUse()
+	defer s.ranges.reader.Leave()
 	x := s.ranges.reader.Index()
 	failed := x.Buckets("", func(bucket string) bool {
 		err = x.Keys(index.Range{Bucket: bucket}, func(l *index.Listing) index.Step {
@@ -154,10 +155,10 @@ func (s *sweepRun) rowsAfter(after foci.ID) (rows []sweptRow, err error) {
 	if err := s.ctx.Err(); err != nil {
 		return nil, foci.Errorf(foci.Canceled, "%w", err)
 	}
-	if err := s.ranges.reader.enterUse(); err != nil {
+	if err := s.ranges.reader.Enter(); err != nil {
 		return nil, err
 	}
-	defer s.ranges.reader.leaveUse()
+	defer s.ranges.reader.Leave()
 	_, last := wholeRing[0].IDs()
 	err = s.ranges.reader.Index().NamedObjects(after, last, func(id foci.ID, name []byte, sum *index.Summary) bool {
 		if bucket, key, _ := strings.Cut(string(name), "\x00"); id != after {
@@ -172,7 +173,7 @@ var wholeRing = []ring.TokenRange{{Last: math.MaxUint64}}
 
 // sweepRows deletes or renumbers the given rows as needed.
 func (s *sweepRun) sweepRows(rows []sweptRow) error {
-	var erase, renumber []item
+	var erase, renumber []commit.Item
 	for _, row := range rows {
 		if s.placement.Unaffected(row.set) {
 			continue
@@ -183,10 +184,10 @@ func (s *sweepRun) sweepRows(rows []sweptRow) error {
 		case surplus != nil:
 			erase = append(erase, *surplus)
 		case bucket != "" && s.ranges.opts.Buckets().SetOf(bucket) != row.set:
-			renumber = append(renumber, renumberItem(row.id, row.name, bucket))
+			renumber = append(renumber, commit.RenumberItem(row.id, row.name, bucket))
 		}
 	}
-	if err := commitAll(s.send, renumber...); err != nil {
+	if err := commit.All(s.send, renumber...); err != nil {
 		return err
 	}
 	n, err := s.drop(erase)
@@ -196,15 +197,15 @@ func (s *sweepRun) sweepRows(rows []sweptRow) error {
 }
 
 // drop notes the buckets of the given erase items in left.json, and then commits the items.
-func (s *sweepRun) drop(items []item) (n int, err error) {
+func (s *sweepRun) drop(items []commit.Item) (n int, err error) {
 	if len(items) == 0 {
 		return 0, nil
 	}
 	buckets := make([]string, len(items))
 	for i := range items {
-		buckets[i] = items[i].rec.Name.Bucket
+		buckets[i] = items[i].Rec.Name.Bucket
 	}
-	if err := s.ranges.dir.saveForgottenBuckets(buckets, s.epoch); err != nil {
+	if err := s.ranges.dir.SaveForgottenBuckets(buckets, s.epoch); err != nil {
 		return 0, err
 	}
 	s.ranges.hasUnflushedDrops.Store(true)
@@ -220,13 +221,13 @@ func (s *sweepRun) drop(items []item) (n int, err error) {
 // An unreadable object has no known epoch, so it stays if it may be a new copy. An unreadable chunk has no known bucket,
 // and is assigned to the moving bucket. A pull of that bucket then reports the damage and uses another source, instead
 // of missing the chunk. A repair corrects the set number.
-func (s *sweepRun) classify(row *sweptRow) (bucket string, surplus *item, err error) {
+func (s *sweepRun) classify(row *sweptRow) (bucket string, surplus *commit.Item, err error) {
 	if bucket = row.name.Bucket; bucket != "" && s.placement.Retains(bucket) {
 		return bucket, nil, nil
 	}
-	head, seen, err := s.ranges.reader.anyLogRecord(&row.id)
-	switch unreadable := foci.KindOf(err) == foci.Corrupt && seen.known; {
-	case unreadable && seen.sum.ReplicaState.BaseOp == record.OpChunk:
+	head, seen, err := s.ranges.reader.AnyLogRecord(&row.id)
+	switch unreadable := foci.KindOf(err) == foci.Corrupt && seen.Known; {
+	case unreadable && seen.Row.ReplicaState.BaseOp == record.OpChunk:
 		return s.placement.Moving(), nil, nil
 	case unreadable && bucket == "":
 		s.nameless[row.id] = *row
@@ -240,6 +241,6 @@ func (s *sweepRun) classify(row *sweptRow) (bucket string, surplus *item, err er
 	case head.Epoch >= s.epoch || s.placement.Retains(head.Name.Bucket):
 		return head.Name.Bucket, nil, nil
 	}
-	it := eraseItem(&head.Record, seen, nil)
+	it := commit.EraseItem(&head.Record, seen, nil)
 	return head.Name.Bucket, &it, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/compactor"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -26,7 +27,7 @@ func wantEmpty(t *testing.T, b *Backend) {
 
 func locOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 	t.Helper()
-	p, _, found, err := b.reader.locate(&r.ID, r.Version)
+	p, _, found, err := b.reader.Locate(&r.ID, r.Version)
 	if !found || err != nil {
 		t.Fatalf("%v has no row (%v)", r.Name, err)
 	}
@@ -111,7 +112,7 @@ func TestSweepKeepsScrubStrict(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustSweep(t, b, 5, regrouping{drops: true}, 5)
-	if may, err := b.history.mayLackRow(&kept.ID, &kept.Entry, locOf(t, b, &kept)); may || err != nil {
+	if may, err := b.history.MayLackRow(&kept.ID, &kept.Entry, locOf(t, b, &kept)); may || err != nil {
 		t.Errorf("a scrub would accept the loss of the row (%v)", err)
 	}
 }
@@ -123,12 +124,12 @@ func TestSweepFreesOpenSegment(t *testing.T) {
 	o.SegmentBytes = 64 * mib
 	b := open(t, o)
 	defer closeIt(t, b)
-	putAll(t, b, []record.Record{storetest.Chunk(1, 0, 1, pattern(1, minSealedGarbage))})
+	putAll(t, b, []record.Record{storetest.Chunk(1, 0, 1, pattern(1, compactor.MinSealedGarbage))})
 	compactNow(t, b)
 	mustSweep(t, b, 5, regrouping{drops: true}, 1)
 	compactNow(t, b)
-	if freed := b.Stats().Freed; freed < minSealedGarbage {
-		t.Errorf("compaction freed %d bytes, want at least %d", freed, minSealedGarbage)
+	if freed := b.Stats().Freed; freed < compactor.MinSealedGarbage {
+		t.Errorf("compaction freed %d bytes, want at least %d", freed, compactor.MinSealedGarbage)
 	}
 }
 
@@ -139,7 +140,7 @@ func TestSweepWithoutWork(t *testing.T) {
 	if _, err := b.Ranges().Sweep(t.Context(), 5, regrouping{unaffected: true}, func(int) { t.Error("the sweep scanned the index") }); err != nil {
 		t.Fatal(err)
 	}
-	_ = b.health.stop(&foci.Error{Kind: foci.ReadOnly})
+	_ = b.health.Stop(&foci.Error{Kind: foci.ReadOnly})
 	mustSweep(t, b, 6, regrouping{}, 0)
 	_, err := b.Ranges().Sweep(t.Context(), 7, regrouping{drops: true}, func(int) {})
 	if wantKind(t, err, foci.ReadOnly); b.Ranges().SweptAt() != 6 {

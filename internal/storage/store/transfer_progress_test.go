@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -31,7 +32,7 @@ func TestProgress(t *testing.T) {
 		}
 		closeIt(t, b)
 	}
-	flip(t, o.FS, "/backend/"+takeoverFile, 40)
+	flip(t, o.FS, "/backend/"+datadir.TakeoverFile, 40)
 	b = open(t, o)
 	defer closeIt(t, b)
 	if p, _ := b.Ranges().TransferProgress(); p != nil {
@@ -52,9 +53,9 @@ func TestProgressIsNotAhead(t *testing.T) {
 	if err := b.Ranges().SaveTransferProgress([]byte("key")); err != nil {
 		t.Fatal(err)
 	}
-	note, err := vfs.ReadFile(disk, "/backend/"+takeoverFile, mib)
+	note, err := vfs.ReadFile(disk, "/backend/"+datadir.TakeoverFile, mib)
 	if err == nil {
-		err = vfs.WriteFile(older, "/backend/"+takeoverFile, note)
+		err = vfs.WriteFile(older, "/backend/"+datadir.TakeoverFile, note)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,9 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/plan"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -136,7 +138,7 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 
 // TestFloorRisesInSteps erases more versions at once than one batch may delete.
 func TestFloorRisesInSteps(t *testing.T) {
-	const n = 2*floorStep + 100
+	const n = 2*plan.FloorStep + 100
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
 	b, m, empty := open(t, o), versionModel{}, afterLastVersion(n)
@@ -154,7 +156,7 @@ func TestFloorRisesInSteps(t *testing.T) {
 
 // TestInsertedVersionBlocksAProposedFloor proposes a floor above an inserted version, with and without intermediate steps.
 func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
-	for _, c := range []struct{ versions, inserted int }{{5, 5}, {2*floorStep + 100, 5}, {2*floorStep + 100, 15 * floorStep}} {
+	for _, c := range []struct{ versions, inserted int }{{5, 5}, {2*plan.FloorStep + 100, 5}, {2*plan.FloorStep + 100, 15 * plan.FloorStep}} {
 		o := testOptions(vfs.NewCrashable())
 		o.SegmentBytes, o.MemTableBytes = 0, 0
 		b, named, id := open(t, o), nthVersion(c.versions-1), storetest.At(int64(c.inserted+1))
@@ -183,13 +185,13 @@ func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
 
 // TestReplayRaisesFloorInSteps replays a log that has no intermediate erasures, as after compaction.
 func TestReplayRaisesFloorInSteps(t *testing.T) {
-	const n = 2*floorStep + 100
+	const n = 2*plan.FloorStep + 100
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
 	b, empty := open(t, o), afterLastVersion(n)
 	defer func() { closeIt(t, b) }()
 	storeChain(t, b, n)
-	noError(t, b.queue.commit(item{store: &wire.Store{Record: empty, Repair: true, Held: true, Inherited: true}}))
+	noError(t, b.queue.Commit(commit.Item{Store: &wire.Store{Record: empty, Repair: true, Held: true, Inherited: true}}))
 	b = rebuilt(t, b, o)
 	versionModel{empty.ID: {empty}}.check(t, b)
 }

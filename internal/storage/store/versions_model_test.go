@@ -77,7 +77,7 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 		for i := range log {
 			need, err := versionset.Classify(&log[i], set)
 			noError(t, err)
-			at, _, found, err := b.reader.locate(&id, log[i].Version)
+			at, _, found, err := b.reader.Locate(&id, log[i].Version)
 			noError(t, err)
 			if found && need == versionset.Needed {
 				n := live[at.Loc.Segment]

@@ -38,7 +38,7 @@ func erasureOf(r *record.Record, andOlder bool) record.Record {
 
 func isStored(t *testing.T, b *Backend, r *record.Record) bool {
 	t.Helper()
-	_, _, found, err := b.reader.locate(&r.ID, r.Version)
+	_, _, found, err := b.reader.Locate(&r.ID, r.Version)
 	noError(t, err)
 	return found
 }

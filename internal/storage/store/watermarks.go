@@ -6,16 +6,19 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/destroyed"
+	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // WatermarkStore reads and raises the watermarks of the backend's id ranges. A raise is a record in
 // the log.
 type WatermarkStore struct {
-	visible   *visibleState
-	queue     *queue
+	visible   *reader.Visible
+	queue     *commit.Queue
 	opts      *Options
-	destroyed *destroyedList
+	destroyed *destroyed.List
 }
 
 // Newest returns the newest watermark of the ids in tokenRanges.
@@ -64,11 +67,11 @@ func (w *WatermarkStore) raise(from, to uint64, v foci.Version, origin segment.P
 	}
 	// A backend that reaches feature level 3 without a watermark has destroyed nothing, so its list is complete.
 	if w.opts.Allows(feature.Recovery) && !w.visible.HasWatermark() {
-		_ = w.destroyed.markComplete() // Without the mark, the compactor searches the log.
+		_ = w.destroyed.MarkComplete() // Without the mark, the compactor searches the log.
 	}
-	rec := watermarkRecord(from, to, v)
+	rec := segment.WatermarkRecord(from, to, v)
 	rec.Origin = origin
-	return w.queue.commit(item{rec: rec})
+	return w.queue.Commit(commit.Item{Rec: rec})
 }
 
 // Watermark returns the watermark of the id's range.

@@ -1,0 +1,9 @@
+// Package changelog serves the change feed, which reads the log in order; see package feed. The backend keeps no state
+// for a follower. Instead:
+//
+//  1. A copy of a record has the position of the original as its origin.
+//  2. The watermark that precedes the destruction of tombstones has the latest of their arrivals as its origin.
+//  3. The backend remembers the position after which compaction has removed nothing; see [reader.Visible.Intact].
+//
+// The package has no state, goroutines or locks.
+package changelog

@@ -1,0 +1,58 @@
+package compactor
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/compaction"
+)
+
+const (
+	// sealDelay is how long after a chunk was freed the open segment is examined. The other chunks of
+	// the object are freed meanwhile.
+	sealDelay = 10 * time.Second
+
+	MinSealedGarbage = foci.MaxPayload / 4 // least garbage for which the open segment is sealed early
+)
+
+// sealIfFreed seals the open segment if it has enough garbage. It acts only in a thorough compaction, or
+// after a chunk, a replaced form or a file system's object was freed. Only sealed segments are compacted, and on an idle
+// backend the open segment would never reach its size.
+func (k *compactor) sealIfFreed(requested bool) error {
+	heads := k.history.Heads()
+	since := heads.FreedSince()
+	if k.lastEligible == 0 && since == 0 || !requested && (k.opts.NoCompaction || k.opts.Now()-since < int64(sealDelay)) {
+		return nil
+	}
+	heads.SetFreedSince(0)
+	v := k.reader.Visible()
+	size, live := v.Offset(), v.Live()[v.Segment()].Bytes
+	if garbage := size - min(size, live); garbage < MinSealedGarbage || garbage*100 < size*uint64(k.chooser.Least) {
+		return nil
+	}
+	err := k.queue.SealSegment()
+	if err != nil {
+		heads.SetFreedSince(since)
+	}
+	return err
+}
+
+// sealIfFull seals the open segment if the disk is full and that segment has enough garbage. Only sealed
+// segments are compacted, and without ordinary writes the open segment would never reach its size.
+// A segment whose live records do not fit into the free space is sealed even if little of it is garbage,
+// so that further garbage goes into a segment that can be compacted.
+func (k *compactor) sealIfFull() error {
+	if k.disk.HasRoom() {
+		return nil
+	}
+	v, space := k.reader.Visible(), k.space()
+	size, live := v.Offset(), v.Live()[v.Segment()].Bytes
+	least := uint64(min(1<<20, k.opts.SegmentBytes/2))
+	if space.Critical {
+		least = min(least, compaction.CriticalGarbageBytes)
+	}
+	if garbage := size - min(size, live); garbage < least || garbage < size/20 && live <= space.Free && !space.Critical {
+		return nil
+	}
+	return k.queue.SealSegment()
+}

@@ -1,0 +1,166 @@
+package datadir
+
+import (
+	"crypto/rand"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Config describes the directory to open.
+type Config struct {
+	FS      vfs.FS
+	Dir     string
+	Cluster string
+	ID      foci.BackendID // ID is the expected backend. Zero accepts any backend.
+	Now     func() int64
+	Logger  *slog.Logger
+
+	// RetentionSet reports that a retention is configured; see [Dir.KeepsHistory].
+	RetentionSet bool
+	// WriteRefusal returns the reason why the backend rejects writes, or nil.
+	WriteRefusal func() error
+}
+
+// Dir is an open data directory. It is safe for concurrent use.
+type Dir struct {
+	opts         Config
+	log          *slog.Logger
+	formatAtOpen int
+
+	fileMu        sync.Mutex                // fileMu is held while backend.json or left.json is written.
+	identity      atomic.Pointer[identity]  // identity is the content of backend.json.
+	forgottenFile atomic.Pointer[Forgotten] // forgottenFile is the content of left.json, or nil.
+
+	keepsHistory atomic.Bool
+	endAtOpen    atomic.Pointer[segment.Pos]          // endAtOpen is the end of the log at Open.
+	visibleEnd   atomic.Pointer[segment.Pos]          // visibleEnd is the end of the newest visible batch, or nil before the first batch.
+	progress     atomic.Pointer[transferProgressJSON] // progress is the progress saved since Open, or nil.
+}
+
+// Open reads and checks the identity of a directory that the caller has locked with [Lock]. If the
+// directory has no identity, Open creates a new backend there.
+func Open(c Config) (*Dir, error) {
+	id, err := identify(&c)
+	if err != nil {
+		return nil, err
+	}
+	d := &Dir{opts: c, log: c.Logger.With("backend", id.Backend.Short()), formatAtOpen: id.Format}
+	d.identity.Store(&id)
+	forgotten, err := d.readForgotten()
+	if err != nil {
+		return nil, err
+	}
+	d.forgottenFile.Store(forgotten)
+	return d, nil
+}
+
+// ID returns the ID of the backend in the directory.
+func (d *Dir) ID() foci.BackendID { return d.identity.Load().Backend }
+
+// Segments returns the path of the subdirectory that holds the log.
+func (d *Dir) Segments() string { return d.opts.FS.PathJoin(d.opts.Dir, SegmentsDir) }
+
+// HadManifest reports whether the directory's format at Open includes a manifest and a length note.
+func (d *Dir) HadManifest() bool { return d.formatAtOpen >= dirFormat }
+
+// LoadLog loads the log's segments through the given file system.
+func (d *Dir) LoadLog(fs vfs.FS) (*segment.Chain, error) {
+	if !d.HadManifest() {
+		return segment.LoadUnlisted(fs, d.Segments(), d.ID())
+	}
+	return segment.Load(fs, d.Segments(), d.ID())
+}
+
+// Birth returns the disk generation, a random id that distinguishes this directory from earlier
+// directories of the same backend. It is zero for a directory created by a release without disk
+// generations.
+func (d *Dir) Birth() foci.Birth { return d.identity.Load().Birth }
+
+// IsNew reports whether [Dir.ClearNew] has not been called since the directory was created or
+// given a new generation. Until then it is unknown whether the directory is the backend's first
+// or replaces a lost one.
+func (d *Dir) IsNew() bool { return d.identity.Load().New }
+
+// ClearNew durably clears the flag that [Dir.IsNew] reports.
+func (d *Dir) ClearNew() error {
+	return d.updateIdentity(func(id *identity) error {
+		id.New = false
+		return nil
+	})
+}
+
+// Rebirth durably assigns a new disk generation and marks the directory as new. Use it when the
+// directory does not hold the data that the backend had.
+func (d *Dir) Rebirth() error {
+	return d.updateIdentity(func(id *identity) (err error) {
+		id.New = true
+		id.Birth, err = foci.NewUUID(rand.Reader)
+		return err
+	})
+}
+
+// updateIdentity applies change to the identity and rewrites backend.json.
+func (d *Dir) updateIdentity(change func(*identity) error) error {
+	d.fileMu.Lock()
+	defer d.fileMu.Unlock()
+	if err := d.opts.WriteRefusal(); err != nil {
+		return err // a directory that is still being opened may be in the middle of a migration
+	}
+	id := *d.identity.Load()
+	if err := change(&id); err != nil {
+		return err
+	}
+	if err := id.write(d.opts.FS, d.opts.FS.PathJoin(d.opts.Dir, IdentityFile)); err != nil {
+		return foci.Errorf(foci.ReadOnly, "backend %s: cannot write the identity file: %w", d.opts.Dir, err)
+	}
+	d.identity.Store(&id)
+	return nil
+}
+
+// LogEndAtOpen returns the end of the log at the time of Open, or zero if the log is damaged. The
+// position is never before a position that LogEnd returned in an earlier run, unless the directory
+// was rolled back to an older copy.
+func (d *Dir) LogEndAtOpen() (segment uint64, offset int64) {
+	return splitPos(d.endAtOpen.Load())
+}
+
+// LogEnd returns a position that the log has durably reached. It never decreases for a given
+// directory.
+func (d *Dir) LogEnd() (segment uint64, offset int64) {
+	if p := d.visibleEnd.Load(); p != nil {
+		return splitPos(p)
+	}
+	return d.LogEndAtOpen()
+}
+
+// VisibleEnd returns the end of the newest visible batch. It returns false before the first batch.
+func (d *Dir) VisibleEnd() (segment.Pos, bool) {
+	if p := d.visibleEnd.Load(); p != nil {
+		return *p, true
+	}
+	return segment.Pos{}, false
+}
+
+// SetVisibleEnd records the end of a batch that has become visible.
+func (d *Dir) SetVisibleEnd(end segment.Pos) { d.visibleEnd.Store(&end) }
+
+func splitPos(p *segment.Pos) (segment uint64, offset int64) {
+	if p == nil {
+		return 0, 0
+	}
+	return p.Segment, int64(p.Offset)
+}
+
+// SetLogEndAtOpen records the end of the log before recovery copies the tail to a new segment.
+func (d *Dir) SetLogEndAtOpen(newest uint64, tail *segment.Tail) {
+	end := segment.Pos{Segment: newest, Offset: tail.Proven}
+	if n := len(tail.Whole); n > 0 {
+		end = tail.Whole[n-1].End()
+	}
+	d.endAtOpen.CompareAndSwap(nil, &end)
+}

@@ -1,0 +1,93 @@
+package datadir
+
+import (
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// The programs that wrote format 1 had no retention and kept every version. Applying the
+// default retention to their data would silently drop history that its owner relies on. A
+// backend therefore keeps all history if no retention is configured and one of these holds:
+//
+//  1. The log has a segment of format 1.
+//  2. The backend took over a token range from a backend that keeps all history.
+//  3. backend.json records that condition 1 or 2 was true at an earlier start.
+//
+// The mark in backend.json is durable before compaction starts, and before the first record of
+// a range transfer is stored. A marked directory has format 3, so programs that would ignore the
+// mark refuse to open it. A start with a configured retention removes the mark.
+
+// KeepsHistory reports whether the backend keeps all history, because it holds data that was
+// written without a retention and none is configured.
+func (d *Dir) KeepsHistory() bool { return d.keepsHistory.Load() }
+
+// KeepHistory makes the backend keep all history, unless a retention is configured. Call it
+// before storing records from a backend that keeps all history. It returns when the change is
+// durable.
+//
+// Kinds of errors: ReadOnly, NotReady, Closed.
+func (d *Dir) KeepHistory() error {
+	if d.opts.RetentionSet || d.KeepsHistory() {
+		return nil
+	}
+	err := d.updateIdentity(func(id *identity) error {
+		*id = id.withKeepHistory(true)
+		return nil
+	})
+	if err == nil {
+		d.keepsHistory.Store(true)
+	}
+	return err
+}
+
+// withKeepHistory returns the identity with KeepHistory set to the given value, and with the matching
+// directory format.
+func (id identity) withKeepHistory(history bool) identity {
+	if id.Format, id.KeepHistory = dirFormat, history; history {
+		id.Format = keepHistoryFormat
+	}
+	if id.Versions {
+		id.Format = versionsFormat
+	}
+	if id.Encrypted {
+		id.Format = encryptedFormat
+	}
+	if id.Shards {
+		id.Format = shardsFormat
+	}
+	return id
+}
+
+// DecideHistory decides at start whether the backend keeps all history.
+func (d *Dir) DecideHistory(chain *segment.Chain) {
+	if !d.opts.RetentionSet && (d.identity.Load().KeepHistory || chain.HasFormat(1)) {
+		d.keepsHistory.Store(true)
+	}
+}
+
+// Migrate updates backend.json before the first segment of the current format is written and before
+// compaction starts. Existing segments are not changed. The manifest has been written already; if
+// the process ends before backend.json is replaced, the next start writes the manifest again.
+func (d *Dir) Migrate(fs vfs.FS) error {
+	previous := *d.identity.Load()
+	id, path := previous.withKeepHistory(d.KeepsHistory()), fs.PathJoin(d.opts.Dir, IdentityFile)
+	switch {
+	case id == previous:
+		return nil
+	case previous.KeepHistory && !id.KeepHistory:
+		// The operator may have configured the retention to free a full disk, so this write
+		// must neither wait for space nor fail the start.
+		if err := id.write(d.opts.FS, path); err != nil {
+			d.log.Warn("the configured retention applies, but the directory remains marked as keeping all history", "err", err)
+			return nil
+		}
+	default:
+		d.log.Info("migrating the directory to a new format, which older versions of Foci cannot open",
+			"from", previous.Format, "to", id.Format, "keeps_history", id.KeepHistory)
+		if err := id.write(fs, path); err != nil {
+			return err
+		}
+	}
+	d.identity.Store(&id)
+	return nil
+}

@@ -1,0 +1,39 @@
+package reads
+
+import (
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/history"
+	"github.com/foci-store/foci/internal/storage/reader"
+)
+
+// Config holds the parts of a backend that reads use.
+type Config struct {
+	Reader  *reader.Reader
+	Codec   atrest.Codec
+	History *history.Policy
+	Dir     *datadir.Dir
+	Damage  *damage.List // Damage receives the damaged forms that reads find.
+	Now     func() int64
+	// ConfirmDestroyed succeeds only if none of the erasures that have left the index can return.
+	ConfirmDestroyed func() error
+}
+
+// API implements the requests that only read a backend. It is safe for concurrent use.
+type API struct {
+	reader           *reader.Reader
+	codec            atrest.Codec
+	history          *history.Policy
+	forms            *Forms
+	confirmDestroyed func() error
+}
+
+// New returns the read requests of a backend.
+func New(c Config) *API {
+	forms := &Forms{now: c.Now, codec: c.Codec, reader: c.Reader, dir: c.Dir, bad: c.Damage}
+	return &API{reader: c.Reader, codec: c.Codec, history: c.History, forms: forms, confirmDestroyed: c.ConfirmDestroyed}
+}
+
+// Forms returns the part that lists and reads records in their stored forms.
+func (a *API) Forms() *Forms { return a.forms }

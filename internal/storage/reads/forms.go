@@ -1,0 +1,247 @@
+package reads
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"strings"
+	"sync/atomic"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// Forms lists and reads records in their stored forms, for the service that converts between the forms.
+type Forms struct {
+	now     func() int64
+	codec   atrest.Codec
+	reader  *reader.Reader
+	dir     *datadir.Dir
+	bad     *damage.List
+	watcher atomic.Pointer[func(HeldRecord)]
+}
+
+// HeldRecord identifies a stored record.
+type HeldRecord struct {
+	ID     foci.ID
+	Bucket string       // Bucket is empty if it cannot be read.
+	Entry  record.Entry // Entry describes the stored form. It has no encryption mark.
+}
+
+// FormUsage counts the live shards and stubs of a bucket.
+type FormUsage = index.FormUsage
+
+// HasShards reports whether the directory has ever stored a shard or stub.
+func (f *Forms) HasShards() bool { return f.dir.MayHold(datadir.ShardRecords) }
+
+// Usage returns the counters of every bucket that has live shards or stubs.
+//
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
+func (f *Forms) Usage() (map[string]FormUsage, error) {
+	if err := f.reader.Enter(); err != nil {
+		return nil, err
+	}
+	defer f.reader.Leave()
+	return f.reader.Index().FormUsages()
+}
+
+// Watch makes the backend call fn after a write or a repair has made any form of a codable record visible.
+// It replaces the previous function. fn must be quick and must not block.
+func (f *Forms) Watch(fn func(HeldRecord)) { f.watcher.Store(&fn) }
+
+// Notify reports a record that has become visible to the function that was passed to [Forms.Watch].
+func (f *Forms) Notify(r *record.Record) {
+	if fn := f.watcher.Load(); fn != nil && r.IsCodable() {
+		held := HeldRecord{ID: r.ID, Bucket: strings.Clone(r.Name.Bucket), Entry: r.Entry}
+		held.Entry.Encryption = ""
+		(*fn)(held)
+	}
+}
+
+// Read returns a record in its stored form, verified and decrypted. It adds a damaged record to the
+// damage list.
+//
+// Kinds of errors: NotFound, NotReady, Corrupt, Closed.
+func (f *Forms) Read(id foci.ID, v foci.Version) (r *record.Record, err error) {
+
+	if err := f.reader.Enter(); err != nil {
+		return nil, err
+	}
+	defer f.reader.Leave()
+	err = reader.RetryIfMoved(func() error {
+		at, _, found, err := f.reader.Locate(&id, v)
+		if err != nil || !found {
+			return cmp.Or(err, foci.Errorf(foci.NotFound, "the replica does not have version %v of %s", v, id.Short()))
+		}
+		h, err := f.reader.Read(&id, at.Loc, nil)
+		if err == nil {
+			err = f.codec.OpenForm(h)
+		}
+		if err != nil {
+			f.listIfDamaged(&id, &at, err)
+			return err
+		}
+		r = &h.Record.Record
+		return nil
+	})
+	return r, err
+}
+
+// listIfDamaged adds a record to the damage list if the error of reading it shows damage, and reports
+// whether it does.
+func (f *Forms) listIfDamaged(id *foci.ID, at *index.Placed, err error) bool {
+	if foci.KindOf(err) != foci.Corrupt || errors.Is(err, segment.ErrRemoved) || errors.Is(err, index.ErrDamaged) {
+		return false
+	}
+	l := at.Loc
+	f.bad.Add(damage.Record{Segment: l.Segment, Offset: l.Offset, End: l.End().Offset, ID: *id, Version: at.Entry.Version, Seen: f.now()})
+	return true
+}
+
+// Inspect reports the form in which the backend holds a record. It needs a key only for the checksum of an
+// encrypted shard. The caller sets rep.Epoch.
+//
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
+func (a *API) Inspect(m *wire.Inspect) (rep wire.Inspected, err error) {
+	if err := a.reader.Enter(); err != nil {
+		return rep, err
+	}
+	defer a.reader.Leave()
+	err = reader.RetryIfMoved(func() error {
+		rep, err = a.forms.inspect(m)
+		return err
+	})
+	return rep, err
+}
+
+func (f *Forms) inspect(m *wire.Inspect) (rep wire.Inspected, err error) {
+	at, seen, found, err := f.reader.Locate(&m.ID, m.Version)
+	if err != nil {
+		return rep, err
+	}
+	rep.Unknown, rep.Replaced = seen.Row.Total == 0, m.Version.Less(seen.Row.ReplicaState.Base)
+	if !found {
+		return rep, nil
+	}
+	rep.Held, rep.Shard, rep.Hash = true, at.Entry.Shard, at.Entry.Hash
+	if rep.Damaged = f.bad.Has(at.Loc.Segment, at.Loc.Offset); rep.Damaged || !m.Sum || rep.Shard.Form != record.FormShard {
+		return rep, nil
+	}
+	if rep.Sum, err = f.shardSum(&m.ID, &at); f.listIfDamaged(&m.ID, &at, err) {
+		rep.Damaged, err = true, nil
+	}
+	return rep, err
+}
+
+// shardSum reads the checksum that ends a shard. It verifies only the blocks that hold the checksum.
+func (f *Forms) shardSum(id *foci.ID, at *index.Placed) (sum record.Hash, err error) {
+	c := Content{reader: f.reader, codec: f.codec, id: *id}
+	defer c.Close()
+	c.add(at, nil, nil, at.Entry.Length-uint32(len(sum)), uint32(len(sum)))
+	for n := 0; n < len(sum); n += copy(sum[n:], c.block) {
+		if err := c.loadPart(nil); err != nil {
+			return record.Hash{}, err
+		}
+	}
+	return sum, nil
+}
+
+// ScanStep is the number of index rows after which a page of [Forms.Scan] ends. A page includes all
+// records of its last object.
+const ScanStep = 4096
+
+// Scan returns one page of records in ID order, starting above the ID after. It calls want for each live codable
+// record, and for each shard and stub in an object's history. It returns the records for which
+// want reports true. If more is true, pass next to another call.
+//
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
+func (f *Forms) Scan(after foci.ID, want func(e *record.Entry) bool) (found []HeldRecord, next foci.ID, more bool, err error) {
+	if err := f.reader.Enter(); err != nil {
+		return nil, after, false, err
+	}
+	defer f.reader.Leave()
+	s := formScan{index: f.reader.Index(), want: want}
+	last := foci.ID(bytes.Repeat([]byte{0xff}, len(after)))
+	err = s.index.NamedObjects(after, last, func(id foci.ID, name []byte, row *index.Summary) bool {
+		if next = id; id != after {
+			s.object(&id, name, row)
+		}
+		more = s.rows >= ScanStep
+		return !more && s.err == nil
+	})
+	if err = cmp.Or(err, s.err); err != nil {
+		return nil, after, false, err
+	}
+	for i := range s.found {
+		if r := &s.found[i]; r.Bucket == "" {
+			r.Bucket = f.bucketOf(r)
+		}
+	}
+	return s.found, next, more, nil
+}
+
+// bucketOf reads a record's bucket from its head. It returns "" if that fails.
+func (f *Forms) bucketOf(r *HeldRecord) (bucket string) {
+	_ = reader.RetryIfMoved(func() error {
+		at, _, found, err := f.reader.Locate(&r.ID, r.Entry.Version)
+		if err != nil || !found {
+			return err
+		}
+		h, err := f.reader.Head(&r.ID, at.Loc)
+		if err == nil {
+			bucket = h.Name.Bucket
+		}
+		return err
+	})
+	return bucket
+}
+
+// formScan collects a page of [Forms.Scan].
+type formScan struct {
+	index *index.Index
+	want  func(*record.Entry) bool
+	found []HeldRecord
+	rows  int
+	err   error
+}
+
+// object offers the records of one object. name is the name from [index.Index.NamedObjects].
+func (s *formScan) object(id *foci.ID, name []byte, row *index.Summary) {
+	offer := func(at *index.Placed) {
+		mayBeHistory := !at.Entry.Shard.IsFull() && at.Entry.Op != record.OpChunk // A freed chunk is never read.
+		if s.rows++; at.Entry.IsCodable() && (mayBeHistory || s.isLive(id, row, at)) && s.want(&at.Entry) {
+			bucket, _, _ := bytes.Cut(name, []byte{0})
+			s.found = append(s.found, HeldRecord{ID: *id, Bucket: string(bucket), Entry: at.Entry})
+		}
+	}
+	if row.Sole { // This record loses its version row if compaction drops the history meanwhile.
+		offer(&row.Placed)
+	}
+	if row.Total == 1 {
+		return
+	}
+	err := s.index.Versions(id, foci.Version{}, func(at index.Placed) bool {
+		if !row.Sole || at.Entry.Version != row.Entry.Version {
+			offer(&at)
+		}
+		return s.err == nil
+	})
+	s.err = cmp.Or(s.err, err)
+}
+
+// isLive reports whether a record is current content or a noncurrent version. row is its object's row.
+func (s *formScan) isLive(id *foci.ID, row *index.Summary, at *index.Placed) bool {
+	if current := !at.Entry.Version.Less(row.ReplicaState.Base); current || at.About.IsZero() {
+		return current
+	}
+	kept, err := s.index.SetRow(id, at.About)
+	s.err = cmp.Or(s.err, err)
+	return kept.At == at.Entry.Version
+}

@@ -1,0 +1,185 @@
+package reads
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// MaxScanned bounds the rows that one page reads. A common prefix may have millions of deleted
+// keys before its first existing key, or no existing key at all.
+const MaxScanned = 16 * wire.MaxListed
+
+// List returns a page of a bucket's keys, including deleted keys. For a common prefix it
+// returns only the first key that proves that the prefix exists. The caller sets rep.Epoch.
+//
+// Kinds of errors: Invalid (bucket), NotReady, Corrupt, Closed.
+func (a *API) List(l *wire.List) (rep wire.ListReply, err error) {
+	if err := foci.ValidateBucket(l.Bucket); err != nil {
+		return rep, err
+	}
+	if err := a.reader.Enter(); err != nil {
+		return rep, err
+	}
+	defer a.reader.Leave()
+	limit := int(l.Limit)
+	if limit == 0 || limit > wire.MaxListed {
+		limit = wire.MaxListed
+	}
+	p := page{ListReply: &rep, limit: limit, removed: l.Removed, mode: l.Mode}
+	r := index.Range{Bucket: l.Bucket, Prefix: l.Prefix, After: l.After, Delimiter: l.Delimiter}
+	err = a.reader.Index().Keys(r, p.add)
+	a.addWatermarks(l.Bucket, rep.Keys)
+	if l.Describe != 0 {
+		a.addMetadata(l.Bucket, &p, l.Describe)
+	}
+	return rep, err
+}
+
+// addMetadata adds metadata to the listed keys that belong to the given [wire.Share]. It skips keys
+// that cannot be read or have changed since they were listed; the requester reads the metadata of
+// those keys from a quorum.
+func (a *API) addMetadata(bucket string, p *page, share wire.Share) {
+	size := 0
+	for i := range p.Keys {
+		k := &p.Keys[i]
+		if !p.mode.Shows(&k.ReplicaState) || k.ReplicaState.Base.IsZero() || k.Skips || p.mode&wire.ListNoMeta != 0 && !k.ReplicaState.BaseOp.IsVersioned() {
+			continue
+		}
+		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: k.Key})
+		if !share.Has(&id) {
+			continue
+		}
+		h := a.reader.BaseRecord(&id, k.ReplicaState.Base, p.places[i])
+		if h == nil || a.decryptListed(h, p.mode) != nil {
+			continue
+		}
+		meta := listedMeta(&h.Record.Record, p.mode)
+		if size += len(meta) + len(h.Encryption); size > wire.MaxListedMeta {
+			return
+		}
+		k.Described, k.Meta, k.Encryption = true, meta, h.Encryption
+	}
+}
+
+// decryptListed sets the mark of a listed record, and decrypts its metadata if the listing needs it.
+func (a *API) decryptListed(h *segment.Head, mode wire.ListMode) (err error) {
+	if mode&wire.ListNoMeta != 0 {
+		h.Encryption, err = atrest.StoredMark(h)
+	} else {
+		_, err = a.codec.DecryptHead(h)
+		h.Encryption = h.Encryption.WithoutSalt() // a listing has no content to verify
+	}
+	return err
+}
+
+// listedMeta returns the part of a record's metadata that a listing in the given mode asks for.
+func listedMeta(rec *record.Record, mode wire.ListMode) []byte {
+	from, to := len(record.Standing(rec.Op, rec.Meta)), len(rec.Meta)
+	if mode&wire.ListNoMeta != 0 {
+		to = from
+	}
+	if mode&wire.ListHeaders != 0 && rec.Op.IsVersioned() {
+		from = max(from-record.VersionHeaderSize, 0)
+	}
+	return rec.Meta[from:to]
+}
+
+// Buckets calls yield, in order, for each bucket that sorts after the given name and has a key on
+// this backend. Deleted keys count. It stops when yield returns false.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (a *API) Buckets(startAfter string, yield func(bucket string) bool) error {
+	if err := a.reader.Enter(); err != nil {
+		return err
+	}
+	defer a.reader.Leave()
+	return a.reader.Index().Buckets(startAfter, yield)
+}
+
+// page collects the response to List.
+type page struct {
+	*wire.ListReply
+	limit      int
+	mode       wire.ListMode
+	removed    bool          // a removed key counts as proof that its common prefix exists
+	rows       int           // number of rows read
+	skippedKey string        // key of the last row, if it was a deleted key skipped under a common prefix
+	places     []segment.Loc // the [index.Listing.Loc] of each key
+}
+
+func (p *page) add(k *index.Listing) index.Step {
+	if len(p.Keys) == p.limit || p.rows == MaxScanned {
+		p.More, p.Until = true, p.skippedKey
+		return index.Stop
+	}
+	p.rows++
+	evidence := p.removed || p.mode.Shows(&k.ReplicaState)
+	if k.Prefix != "" && !evidence {
+		p.skippedKey = k.Key
+		return index.Next
+	}
+	p.skippedKey = ""
+	p.Keys = append(p.Keys, wire.Listed{Key: k.Key, ReplicaState: k.ReplicaState, Tag: tagOf(&k.Tag), Skips: k.Prefix != ""})
+	p.places = append(p.places, k.Loc)
+	return index.Skip
+}
+
+// tagOf converts an index tag to its wire form.
+func tagOf(t *index.Tag) wire.Tag {
+	switch {
+	case !t.Has:
+		return wire.Tag{}
+	case t.Kind == index.Chunked:
+		return wire.Tag{Content: wire.Chunked, Hash: t.Hash}
+	default:
+		return wire.Tag{Content: wire.Whole, Hash: t.Hash}
+	}
+}
+
+// addWatermarks fills in the watermark of each key. As in Query, watermarks must be read after
+// the rows.
+func (a *API) addWatermarks(bucket string, keys []wire.Listed) {
+	all := a.reader.Visible().Watermarks()
+	if len(all) == 0 {
+		return // avoid hashing the names
+	}
+	for i := range keys {
+		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: keys[i].Key})
+		keys[i].ReplicaState.Watermark = all.Of(id.Prefix())
+	}
+}
+
+// Histories calls fn for every object and chunk with from ≤ id ≤ to, in order, until fn returns
+// false. hasHistory is true if the object belongs to the given set of groups and has records older
+// than its current content.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (a *API) Histories(set uint32, from, to foci.ID, fn func(id foci.ID, hasHistory bool) bool) error {
+	if err := a.reader.Enter(); err != nil {
+		return err
+	}
+	defer a.reader.Leave()
+	return a.reader.Index().Objects(from, to, func(id foci.ID, s *index.Summary) bool {
+		return fn(id, s.Set == set && s.Total > uint64(s.ReplicaState.Count))
+	})
+}
+
+// Scan calls fn for every object and chunk with from ≤ id ≤ to, in order, until fn returns false.
+// Scan reads a snapshot of the backend.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (a *API) Scan(from, to foci.ID, fn func(id foci.ID, v record.ReplicaState) bool) error {
+	if err := a.reader.Enter(); err != nil {
+		return err
+	}
+	defer a.reader.Leave()
+	return a.reader.Index().Objects(from, to, func(id foci.ID, s *index.Summary) bool {
+		v := s.ReplicaState
+		v.Watermark = a.reader.Visible().Watermark(id)
+		return fn(id, v)
+	})
+}

@@ -1,0 +1,57 @@
+package space
+
+import (
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// Ordinary writes stop when the free space falls to the reserve. The rest of the disk is for
+// the records that free space:
+//
+//   - File content that a file system has already accepted may use a quarter of the reserve.
+//   - Copies that a read or a delete depends on may use three eighths of the reserve.
+//   - Large records that a deletion needs may use half of the reserve. This includes a file system's
+//     metadata, because deleting a file changes the metadata first. A form that replaces a larger form
+//     has the same limit.
+//   - Small metadata records of a file system may use three quarters of the reserve.
+//   - Small records that a deletion needs may use seven eighths of the reserve.
+//   - Items with the reserved flag have no limit here. They write almost nothing or, like compaction,
+//     check the free space themselves.
+//
+// The last eighth is left for the index, because compaction cannot remove a segment without flushing
+// the index.
+
+// smallRecordBytes is the size up to which a record counts as small.
+const smallRecordBytes = 16 << 10
+
+// ToLeave returns how much of the reserve must remain free after the write s, which takes the given
+// bytes. s is nil for a control record or a copy.
+func (d *Disk) ToLeave(s *wire.Store, bytes int64) int64 {
+	reserve := d.reserve
+	deletes := s == nil || helpsDeleting(s)
+	switch {
+	case !deletes && shrinks(s):
+		return reserve / 2
+	case !deletes && s.Access < wire.AccessAccepted:
+		return reserve
+	case !deletes && s.Access == wire.AccessAccepted:
+		return reserve - reserve/4
+	case !deletes && s.Access == wire.AccessCopy:
+		return reserve - 3*reserve/8
+	case bytes > smallRecordBytes:
+		return reserve / 2
+	case !deletes:
+		return reserve / 4
+	}
+	return reserve / 8 // this includes hints and watermarks
+}
+
+// shrinks reports whether a write can only replace a form of its record by a smaller form.
+func shrinks(s *wire.Store) bool { return s.Reform && s.Record.Length < s.From.Length(s.Record.Size) }
+
+// helpsDeleting reports whether a deletion or garbage collection may depend on the record.
+func helpsDeleting(s *wire.Store) bool {
+	r, effect := &s.Record, s.Effect()
+	return effect == record.Deletes || effect == record.Restates || rights.IsReferences(r.Name.Bucket) || rights.IsLocks(r.Name.Bucket)
+}
