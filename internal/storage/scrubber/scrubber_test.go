@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"io"
 	"log/slog"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -91,13 +93,83 @@ func TestWhatIsRead(t *testing.T) {
 	}
 }
 
-// TestStop ends a scrub that waits, and one that was never started.
-func TestStop(t *testing.T) {
-	s := of(vfs.NewCrashable(), segment.Pos{})
+// gatedSource is a backend that allows one step, which blocks until release is closed.
+type gatedSource struct {
+	fakeSource
+	release chan struct{}
+	uses    atomic.Int64
+}
+
+func (g *gatedSource) Use() error {
+	if g.uses.Add(1) > 1 {
+		return io.ErrClosedPipe
+	}
+	<-g.release
+	return nil
+}
+
+func (g *gatedSource) Done() {}
+
+// startGated starts a scrubber whose first pass is due in an hour.
+func startGated(fs vfs.FS) (*Scrubber, *gatedSource) {
+	s, source := of(fs, segment.Pos{}), &gatedSource{release: make(chan struct{})}
+	source.segments = func() []segment.Entry { return nil }
+	s.cfg.Source = source
 	s.Start()
-	s.Stop()
-	s.Stop()
-	of(vfs.NewCrashable(), segment.Pos{}).Stop()
+	synctest.Wait()
+	return s, source
+}
+
+// TestStop checks that Stop ends a waiting scrubber at once, and that the scrubber does no step afterwards.
+func TestStop(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, source := startGated(vfs.NewCrashable())
+		close(source.release)
+		began := time.Now()
+		s.Stop()
+		s.Stop()
+		of(vfs.NewCrashable(), segment.Pos{}).Stop() // This scrubber was never started.
+		if waited := time.Since(began); waited != 0 {
+			t.Errorf("Stop waited %v", waited)
+		}
+		s.Ask()
+		time.Sleep(24 * time.Hour)
+		if steps := source.uses.Load(); steps != 0 {
+			t.Errorf("the scrubber began %d steps after Stop", steps)
+		}
+	})
+}
+
+// TestStopDuringAStep checks that Stop waits for the running step and then saves the position.
+func TestStopDuringAStep(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewCrashable()
+		var failed, stopped atomic.Bool
+		s, source := startGated(vfs.WithErrors(disk, func(op vfs.Op) error {
+			if op.Path == "/scrub.tmp" && !failed.Swap(true) { // The goroutine's own save fails, so only Stop can save.
+				return io.ErrClosedPipe
+			}
+			return nil
+		}))
+		s.Ask()
+		synctest.Wait()
+		go func() {
+			s.Stop()
+			stopped.Store(true)
+		}()
+		synctest.Wait()
+		if stopped.Load() {
+			t.Error("Stop returned during a step")
+		}
+		close(source.release)
+		synctest.Wait()
+		if !stopped.Load() {
+			t.Fatal("Stop did not return after the step")
+		}
+		if saved := of(disk, segment.Pos{}).m.State(); saved != s.m.State() || saved.Pass != 1 {
+			t.Errorf("the saved position is %+v, want %+v in the first pass", saved, s.m.State())
+		}
+	})
 }
 
 // TestUnsavedPosition: a position that cannot be saved is tried again.
