@@ -21,7 +21,7 @@ type Item struct {
 	Store   *wire.Store     // set for a write of an object record
 	Rec     *segment.Record // set for copies, drops, erases and control records
 	From    segment.Loc     // current location of the record to copy or drop
-	Drop    bool            // Drop the record; nothing is written to the log
+	Drop    bool            // Drop removes the record from the index; nothing is written to the log
 	erase   bool            // delete all rows of the object; a batch writes one Mark record for all its erases
 	seal    *seal           // set for an epoch record
 	prepare *prepareRequest // promise a ballot; nothing is written to the log

@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
+// WatermarkRecord returns a record that raises the watermark of the prefixes from..to to v.
 func WatermarkRecord(from, to uint64, v foci.Version) *Record {
 	r := &Record{Kind: Watermark}
 	r.Version = v
