@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/sums"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var discard = slog.New(slog.DiscardHandler)
@@ -100,7 +101,7 @@ func TestNothingFollowsABatchThatIsNotIndexed(t *testing.T) {
 func TestBatchesComeBackInOrder(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 	config := configOf(nil)
-	for range 20_000 {
+	for range testmain.Size(5000, 20_000) {
 		c := newCommitter(config)
 		var batches [PipelineDepth]*commitBatch
 		for i := range batches {

@@ -13,6 +13,7 @@ import (
 // TestZerosAreGivenBack: the newest segment has zeros behind its records while the process
 // runs, and none when it has ended, or was killed and has started again.
 func TestZerosAreGivenBack(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("files are cut on Linux only: see vfs.Truncate")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/compactor"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // overwrites puts keys at random, n times, through some writers.
@@ -44,17 +45,18 @@ func putMany(t testing.TB, b *Backend, n int, next func() record.Record) {
 	wg.Wait()
 }
 
-// TestWriteAmplification overwrites keys at random, 6 times their bytes, and compacts on
+// TestWriteAmplification overwrites keys at random, several times their bytes, and compacts on
 // the way. Every byte is written 2.5 times at most, and the log never takes more than 1.6
 // times what lives.
 func TestWriteAmplification(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: it measures one goroutine")
 	}
 	const size = 1000
-	keys, rounds, most, log := 2000, 120, 2.5, 1.6 // a round overwrites a twentieth of the keys
+	keys, rounds, most, log := testmain.Size(500, 2000), testmain.Size(60, 120), 2.5, 1.6 // a round overwrites a twentieth of the keys
 	o := compactOptions(vfs.NewCrashable())
-	o.SegmentBytes, o.CompactGarbage = 128<<10, 0
+	o.SegmentBytes, o.CompactGarbage = int64(keys)*(128<<10)/2000, 0
 	b := open(t, o)
 	defer closeIt(t, b)
 	rng, at := rand.New(rand.NewPCG(1, 1)), int64(1000)

@@ -114,6 +114,7 @@ func refusedSoon(t *testing.T, heard chan error, records int) {
 // when that turns out to wait for space: entering it, in the log behind that,
 // not yet taken. Each is answered. Those in the log are found later.
 func TestNobodyWaitsForSpace(t *testing.T) {
+	t.Parallel()
 	const records, inLog = 200, 1 + 60 + 60
 	disk := vfs.NewCrashable()
 	b, slow, heard := blocked(t, disk, records)
@@ -145,6 +146,7 @@ func TestNobodyWaitsForSpace(t *testing.T) {
 // turned out to wait for space, and is queued when all others have been refused,
 // does not wait either.
 func TestLateRecordIsRefusedToo(t *testing.T) {
+	t.Parallel()
 	const records = 200
 	b, slow, heard := blocked(t, vfs.NewCrashable(), records)
 	close(slow.goOn)
@@ -163,6 +165,7 @@ func TestLateRecordIsRefusedToo(t *testing.T) {
 // TestFailedGroupHearsAtOnce: a record that cannot be written to the log is
 // refused although the index has not taken the one before.
 func TestFailedGroupHearsAtOnce(t *testing.T) {
+	t.Parallel()
 	b, slow, heard := blocked(t, vfs.NewCrashable(), 2)
 	slow.log.Store(true)
 	close(slow.goOn)

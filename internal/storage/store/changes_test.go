@@ -48,6 +48,7 @@ func (f *logFollower) has(r *record.Record) bool {
 
 // One follower stops after its first page, and the other one has read everything. Compaction then moves the records.
 func TestChangesSurviveCompaction(t *testing.T) {
+	t.Parallel()
 	for name, start := range map[string]func(*testing.T, vfs.FS) *Backend{
 		"removed segments":   func(t *testing.T, fs vfs.FS) *Backend { return open(t, compactOptions(fs)) },
 		"shortened segments": inSteps,
@@ -88,6 +89,7 @@ func TestChangesSurviveCompaction(t *testing.T) {
 }
 
 func TestChangesReportDamage(t *testing.T) {
+	t.Parallel()
 	disk, _, head, _ := damaged(t)
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)
@@ -99,6 +101,7 @@ func TestChangesReportDamage(t *testing.T) {
 }
 
 func TestChangesOfAnotherDisk(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	r := small(0)
@@ -112,6 +115,7 @@ func TestChangesOfAnotherDisk(t *testing.T) {
 
 // A change has the size of the content, whatever the backend stores of it. A conversion is no new arrival.
 func TestChangesOfCodedRecords(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	f, full := followFromEnd(t, b), codable(record.OpPut, "key", 1)
@@ -130,6 +134,7 @@ func TestChangesOfCodedRecords(t *testing.T) {
 
 // The end of the log is not durable before the backend has rewritten it, so a cursor must not pass it.
 func TestChangesWaitForSpaceAtStart(t *testing.T) {
+	t.Parallel()
 	disk, m := killed(t, 20)
 	full := fillingFrom(0)
 	b := open(t, fullOptions(full.on(disk)))

@@ -14,6 +14,7 @@ import (
 // their copies. The copy of one is dropped later. Its tombstone must not be destroyed while
 // the original is in the log: a new index would have that, and nothing else.
 func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := compactOptions(disk)
 	o.HistoryAge = -1

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // logDisk is a disk of a fixed size on which only the segments take space.
@@ -48,19 +49,21 @@ func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
 		free        int64
 	}{
 		"a tenth of small objects":               {40 << 10, 10, 12 * mib},
-		"a tenth of large objects":               {2 * mib, 10, 12 * mib},
+		"a tenth of large objects":               {testmain.Size(mib, 2*mib), 10, 12 * mib},
 		"a few objects with the reserve used up": {200 << 10, 50, compactor.IndexSlack},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := &logDisk{FS: vfs.OS()}
 			disk.size.Store(1 << 30)
 			o := compactOptions(disk)
-			o.Dir, o.SegmentBytes, o.HistoryAge, o.ScrubRate = t.TempDir(), 21*mib, -1, 1<<40
+			o.CacheBytes = 4 * mib
+			segmentBytes := testmain.Size(13*mib, 21*mib)
+			o.Dir, o.SegmentBytes, o.HistoryAge, o.ScrubRate = t.TempDir(), int64(segmentBytes), -1, 1<<40
 			b := open(t, o)
 			defer closeIt(t, b)
 			m, deleted := storetest.NewModel(), int64(0)
 			var live []record.Record
-			for i := range 22 * mib / c.size {
+			for i := range (segmentBytes + mib) / c.size {
 				r := storetest.Record(record.OpPut, fmt.Sprint("key", i), int64(1000+i), pattern(int64(1000+i), c.size), nil)
 				if stores(t, b, m, r); i%c.every != 9 {
 					live = append(live, r)
@@ -96,6 +99,7 @@ func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
 
 // Release 0.4.0 cannot open a directory in which a crash has interrupted a step.
 func TestSegmentsAreShortenedOnlyAfterFinalizing(t *testing.T) {
+	t.Parallel()
 	for _, level := range []feature.Level{feature.Protection, feature.Recovery} {
 		disk := &logDisk{FS: vfs.OS()}
 		disk.size.Store(1 << 30)
@@ -125,17 +129,18 @@ func inSteps(t *testing.T, fs vfs.FS) *Backend {
 }
 
 func TestCrashWhileASegmentIsShortened(t *testing.T) {
+	t.Parallel()
 	c, rng := newCompacting(t, 1, 60), rand.New(rand.NewPCG(1, 1))
 	var mu sync.Mutex
 	var crashes []*vfs.Crashable
-	headers := 0
+	headers, oneIn := 0, testmain.Size(120, 24)
 	b := inSteps(t, vfs.WithErrors(c.disk, func(op vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if writesHeader(op) {
 			headers++
 		}
-		if writesHeader(op) && headers <= 8 || op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && rng.IntN(24) == 0 {
+		if writesHeader(op) && headers <= 8 || op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && rng.IntN(oneIn) == 0 {
 			crashes = append(crashes, c.disk.Clone(vfs.Crash{Keep: keepChoices[rng.IntN(len(keepChoices))], Unit: vfs.Page, Source: rng.Uint64()}))
 		}
 		return nil
@@ -169,6 +174,7 @@ func writesHeader(op vfs.Op) bool {
 }
 
 func TestShorteningResumesAfterAnError(t *testing.T) {
+	t.Parallel()
 	for failing := range int64(4) {
 		c := newCompacting(t, 2, 60)
 		var writes atomic.Int64
@@ -191,6 +197,7 @@ func TestShorteningResumesAfterAnError(t *testing.T) {
 }
 
 func TestOldVersionInALiveSegmentKeepsNoOthers(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	m := storetest.NewModel()

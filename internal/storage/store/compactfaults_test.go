@@ -48,6 +48,7 @@ func halfLive(t *testing.T) (*vfs.Crashable, []record.Record) {
 // TestDamagedSegmentIsLeft: a segment with a record that does not match its checksums
 // is not compacted, the others are. What is damaged stays Corrupt, and is never copied.
 func TestDamagedSegmentIsLeft(t *testing.T) {
+	t.Parallel()
 	for what, in := range map[string]func(head, payload uint32) uint32{
 		"payload": func(_, payload uint32) uint32 { return payload + 3 },
 		"head":    func(head, _ uint32) uint32 { return head + 40 },
@@ -84,6 +85,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 // TestUnreadableSegmentIsLeft: likewise when the disk cannot read it; it is tried again
 // when a caller asks.
 func TestUnreadableSegmentIsLeft(t *testing.T) {
+	t.Parallel()
 	disk, live := halfLive(t)
 	var broken atomic.Bool
 	b := open(t, compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -113,6 +115,7 @@ func TestUnreadableSegmentIsLeft(t *testing.T) {
 // TestInterruptedRemovalGoesOn: an error behind the point of no return. The next round
 // ends what was begun.
 func TestInterruptedRemovalGoesOn(t *testing.T) {
+	t.Parallel()
 	disk, live := halfLive(t)
 	var full atomic.Bool
 	b := open(t, compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -143,6 +146,7 @@ func TestInterruptedRemovalGoesOn(t *testing.T) {
 // TestCompactionOnFullIndex: the index has no space when a segment is to be removed. The
 // caller hears that, and the next round ends what was begun.
 func TestCompactionOnFullIndex(t *testing.T) {
+	t.Parallel()
 	disk, _ := halfLive(t)
 	var full atomic.Bool
 	o := compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -167,6 +171,7 @@ func TestCompactionOnFullIndex(t *testing.T) {
 // TestHintsAreNoGarbage: a segment full of hints that are kept is not compacted: its
 // copy would look the same, for ever.
 func TestHintsAreNoGarbage(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	for i := range 200 {
 		r := storetest.Record(record.OpPut, fmt.Sprint("key", i%50), int64(1000+i), nil, nil)
@@ -196,6 +201,7 @@ func TestHintsAreNoGarbage(t *testing.T) {
 // TestNoRoomForHistory: a segment has little content, but more history than the disk has
 // room for. Compaction leaves it for a while, and ends.
 func TestNoRoomForHistory(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	disk.free.Store(1 << 30)
 	o := compactOptions(disk)
@@ -226,6 +232,7 @@ func TestNoRoomForHistory(t *testing.T) {
 // TestWatermarksAreCarriedOnce: a segment with many records of watermarks is compacted.
 // They are counted as they are carried: once for each range.
 func TestWatermarksAreCarriedOnce(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	for i := range uint64(10) {
 		if err := b.RaiseWatermark(10*i, 10*i+5, foci.Version{Time: 1 + int64(i), Nonce: 1}); err != nil {
@@ -252,6 +259,7 @@ func TestWatermarksAreCarriedOnce(t *testing.T) {
 // and the index on the disk knows the first only. A crash at any step of the compaction
 // does not bring it back.
 func TestDeliveredHintStaysDelivered(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var mu sync.Mutex
 	var crashes []*vfs.Crashable

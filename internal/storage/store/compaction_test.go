@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -78,6 +79,7 @@ func settled(t *testing.T, b *Backend, m *storetest.Model) (dropped int) {
 // TestCompaction: garbage is given back, and content stays, also when the index is
 // rebuilt afterwards.
 func TestCompaction(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := compactOptions(disk)
 	b := open(t, o)
@@ -127,14 +129,15 @@ func TestCompaction(t *testing.T) {
 
 // TestCompactionCrashes takes a crash before each change of a file that compaction
 // makes. What is left opens, holds all content, and its index is the same when it is
-// rebuilt. It takes one crash of eight.
+// rebuilt. It samples the crashes, and takes more of them if FOCI_FULL is set.
 //
 //	FOCI_COMPACTION_CRASHES=20   all crashes, of so many workloads
 func TestCompactionCrashes(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: one goroutine works at a time")
 	}
-	points, seeds, of := 0, uint64(6), 8
+	points, seeds, of := 0, testmain.Size[uint64](2, 6), testmain.Size(32, 8)
 	if text := os.Getenv("FOCI_COMPACTION_CRASHES"); text != "" {
 		var err error
 		if seeds, err = strconv.ParseUint(text, 10, 32); err != nil {
@@ -302,6 +305,7 @@ func crashCompaction(t *testing.T, seed uint64, of int) int {
 
 // TestCompactionGivesWay: it does so to records that wait, and to readers.
 func TestCompactionGivesWay(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	r := storetest.Record(record.OpPut, "k", 1, make([]byte, 100), nil)

@@ -2,6 +2,7 @@ package store
 
 import (
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
@@ -16,6 +17,9 @@ type eager struct {
 	ended chan struct{}
 }
 
+// eagerPause keeps the compactor from spinning while it has nothing to do.
+const eagerPause = time.Millisecond
+
 func openEager(t testing.TB, versions int) storetest.Store {
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes, o.CompactRate, o.CompactGarbage = 16<<10, 6<<10, -1, 30
@@ -23,7 +27,7 @@ func openEager(t testing.TB, versions int) storetest.Store {
 	e := &eager{Backend: open(t, o), t: t, ended: make(chan struct{})}
 	go func() {
 		defer close(e.ended)
-		for {
+		for ; ; time.Sleep(eagerPause) {
 			if err := e.Compaction().Run(); err != nil {
 				if foci.KindOf(err) != foci.Closed {
 					t.Errorf("compaction: %v", err)
@@ -48,10 +52,12 @@ func (e *eager) Close() error {
 
 // TestConformanceCompacting: copies change nothing that the methods show.
 func TestConformanceCompacting(t *testing.T) {
+	t.Parallel()
 	storetest.Run(t, func(t testing.TB) storetest.Store { return openEager(t, compaction.MaxVersions) })
 }
 
 // TestModelForgetting: compaction drops all history, and nothing else.
 func TestModelForgetting(t *testing.T) {
+	t.Parallel()
 	storetest.RunForgetting(t, func(t testing.TB) storetest.Store { return openEager(t, 0) })
 }

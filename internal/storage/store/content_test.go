@@ -43,6 +43,7 @@ func opened(t *testing.T) (disk *vfs.Crashable, b *Backend, f *wire.Fetch, all [
 
 // TestContentIsRead in pieces of any size, from any offset, as it is at once.
 func TestContentIsRead(t *testing.T) {
+	t.Parallel()
 	_, b, f, all := opened(t)
 	defer closeIt(t, b)
 	for _, piece := range []int{1000, segment.Block, segment.Block - 100, 200 << 10, len(all)} {
@@ -87,6 +88,7 @@ func inPieces(c *reads.Content, size int) (got []byte, sums int, err error) {
 // TestDamageInContent: what is damaged in the first block is known before the
 // answer, what is damaged later ends the reading; no wrong byte comes out.
 func TestDamageInContent(t *testing.T) {
+	t.Parallel()
 	disk, b, f, all := opened(t)
 	defer closeIt(t, b)
 	rep, _, err := b.Fetch(f, nil)
@@ -119,6 +121,7 @@ func TestDamageInContent(t *testing.T) {
 
 // TestContentOfAClosedBackend ends; nothing is held open.
 func TestContentOfAClosedBackend(t *testing.T) {
+	t.Parallel()
 	_, b, f, _ := opened(t)
 	_, c, err := b.Open(f)
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // The crash test runs random workloads on files in memory, clones them at
@@ -23,7 +24,7 @@ import (
 //	FOCI_CRASH_POINTS=100000   how many moments
 //	FOCI_CRASH_SEED=123        one workload alone, to replay a failure
 const (
-	defaultCrashPoints = 200
+	defaultCrashPoints = 40
 	pointsPerWorkload  = 10
 	groupsPerWorkload  = 24
 )
@@ -37,10 +38,7 @@ func TestCrashPoints(t *testing.T) {
 		crashWorkload(t, seed)
 		return
 	}
-	points := defaultCrashPoints
-	if testing.Short() {
-		points /= 5
-	}
+	points := testmain.Size(defaultCrashPoints, 5*defaultCrashPoints)
 	if text := os.Getenv("FOCI_CRASH_POINTS"); text != "" {
 		var err error
 		if points, err = strconv.Atoi(text); err != nil {

@@ -55,6 +55,7 @@ func flip(t *testing.T, fs vfs.FS, path string, at int) {
 // TestRotInSyncedDataStopsABackend damages the head of a record that had been
 // acknowledged, and rebuilds the index, which has to find it.
 func TestRotInSyncedDataStopsABackend(t *testing.T) {
+	t.Parallel()
 	disk, _, head, _ := damaged(t)
 	flip(t, disk, firstSegment, head+40)
 	if err := disk.RemoveAll("/backend/index"); err != nil {
@@ -85,6 +86,7 @@ func TestRotInSyncedDataStopsABackend(t *testing.T) {
 // of the record is unknown. So it is at the next start, whatever becomes of the index
 // meanwhile, until the segment is as it was.
 func TestRebuildGoesOnBehindDamage(t *testing.T) {
+	t.Parallel()
 	disk, m, head, _ := damaged(t)
 	flip(t, disk, firstSegment, head+40)
 	r := storetest.Record(record.OpPut, "key", 5, nil, nil)
@@ -117,6 +119,7 @@ func TestRebuildGoesOnBehindDamage(t *testing.T) {
 // TestRotIsServedToNobody damages one payload: that record is Corrupt, never
 // another version in its place, and the others are as they were.
 func TestRotIsServedToNobody(t *testing.T) {
+	t.Parallel()
 	disk, m, _, payload := damaged(t)
 	flip(t, disk, firstSegment, payload+3)
 	for _, lose := range []bool{false, true} {
@@ -141,6 +144,7 @@ func TestRotIsServedToNobody(t *testing.T) {
 }
 
 func TestMissingSegmentStopsABackend(t *testing.T) {
+	t.Parallel()
 	for _, missing := range []string{firstSegment, "/backend/segments/0000000000000001.seg"} {
 		disk, _, _, _ := damaged(t)
 		if err := disk.Remove(missing); err != nil {
@@ -154,6 +158,7 @@ func TestMissingSegmentStopsABackend(t *testing.T) {
 }
 
 func TestDamagedIndexIsRebuilt(t *testing.T) {
+	t.Parallel()
 	disk, m, _, _ := damaged(t)
 	names, err := disk.List("/backend/index")
 	if err != nil {

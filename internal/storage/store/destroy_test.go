@@ -18,6 +18,7 @@ import (
 // seen. Most tombstones that are destroyed elsewhere do not change that, and the ranges of the
 // watermarks stay few.
 func TestDestroyLeavesOtherRepairsAlone(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	other := storetest.Record(record.OpPut, "other", 1, nil, nil).ID
@@ -45,6 +46,7 @@ func TestDestroyLeavesOtherRepairsAlone(t *testing.T) {
 // TestDestroyForgetsNothingElse: a backend has forgotten a part of the ring and owns it again.
 // A tombstone is destroyed. The scrub still notices when the index loses what was stored since.
 func TestDestroyForgetsNothingElse(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	m := storetest.NewModel()
@@ -74,6 +76,7 @@ func TestDestroyForgetsNothingElse(t *testing.T) {
 // TestDestroyBesideRottenTombstone: the first of some tombstones cannot be read. The second one
 // is destroyed.
 func TestDestroyBesideRottenTombstone(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)

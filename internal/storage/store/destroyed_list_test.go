@@ -40,6 +40,7 @@ func destroyOne(b *Backend, r *record.Record) (bool, error) {
 
 // An import stores a version again after its object was destroyed.
 func TestDestroyedErasuresStayDestroyed(t *testing.T) {
+	t.Parallel()
 	for _, rebuild := range []bool{false, true} {
 		disk := vfs.NewCrashable()
 		o := testOptions(disk)
@@ -69,6 +70,7 @@ func TestDestroyedErasuresStayDestroyed(t *testing.T) {
 }
 
 func TestEmptiedObjectIsKeptOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	full := fillingFrom(math.MaxInt64)
 	b := open(t, fullOptions(full.on(vfs.NewCrashable())))
 	defer closeIt(t, b)
@@ -85,6 +87,7 @@ func TestEmptiedObjectIsKeptOnAFullDisk(t *testing.T) {
 }
 
 func TestEmptiedObjectIsKeptWhileItMayBeACopy(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	stores(t, b, storetest.NewModel(), small(0))
@@ -96,6 +99,7 @@ func TestEmptiedObjectIsKeptWhileItMayBeACopy(t *testing.T) {
 }
 
 func TestDestroyedListNeedsLevel3(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.Allows = func(l feature.Level) bool { return l < feature.Recovery }
 	b := open(t, o)
@@ -116,6 +120,7 @@ func confirmed(b *Backend, r *record.Record) error {
 }
 
 func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
+	t.Parallel()
 	var finalized atomic.Bool
 	o := testOptions(vfs.NewCrashable())
 	o.Allows, o.NoCompaction = func(l feature.Level) bool { return l < feature.Recovery || finalized.Load() }, true
@@ -138,6 +143,7 @@ func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
 }
 
 func TestSearchForDestroyedRecordsSkipsDamage(t *testing.T) {
+	t.Parallel()
 	disk, _, head, _ := damaged(t)
 	var finalized atomic.Bool
 	o := testOptions(disk)
@@ -156,6 +162,7 @@ func TestSearchForDestroyedRecordsSkipsDamage(t *testing.T) {
 
 // If the index cannot be flushed, a crash brings back the rows of a destroyed object.
 func TestInsertionWaitsUntilADestructionIsDurable(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	b := open(t, fullOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
 		if full.Load() && op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "/index/") {

@@ -139,6 +139,7 @@ func wantNoPlainText(t *testing.T, fs vfs.FS) {
 }
 
 func TestEncryptedRecordsAreServed(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, _ := withKeys(testOptions(disk))
 	b := open(t, o)
@@ -160,6 +161,7 @@ func TestEncryptedRecordsAreServed(t *testing.T) {
 }
 
 func TestEncryptedRangeReadsOnlyItsBlocks(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, _ := withKeys(testOptions(disk))
 	b := open(t, o)
@@ -181,6 +183,7 @@ func TestEncryptedRangeReadsOnlyItsBlocks(t *testing.T) {
 }
 
 func TestEncryptedAndPlainAppendsInOneFetch(t *testing.T) {
+	t.Parallel()
 	o, _ := withKeys(testOptions(vfs.NewCrashable()))
 	b := open(t, o)
 	defer closeIt(t, b)
@@ -212,6 +215,7 @@ func TestEncryptedAndPlainAppendsInOneFetch(t *testing.T) {
 
 // Recovery after a crash, an index rebuild, compaction and the scrub all run while the key is lost.
 func TestMaintenanceNeedsNoKey(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, _ := withKeys(compactOptions(disk))
 	o.HistoryAge, o.ScrubRate = -1, 1<<40
@@ -246,6 +250,7 @@ func TestMaintenanceNeedsNoKey(t *testing.T) {
 }
 
 func TestMissingKeyIsNeitherDamageNorAbsence(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, keys := withKeys(testOptions(disk))
 	b := open(t, o)
@@ -283,6 +288,7 @@ func TestMissingKeyIsNeitherDamageNorAbsence(t *testing.T) {
 }
 
 func TestAppendInheritsEncryption(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, _ := withKeys(testOptions(disk))
 	b := open(t, o)
@@ -311,6 +317,7 @@ func TestAppendInheritsEncryption(t *testing.T) {
 
 // The copy for the repair has no mark, as if its replica had stored it before the default key was set.
 func TestRepairKeepsEncryption(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, keys := withKeys(swift(disk))
 	b := open(t, o)

@@ -40,6 +40,7 @@ func noted(t *testing.T, b *Backend, fs vfs.FS) segment.Pos {
 // TestMissingEndIsNoticed kills a backend, without more in its log than its length note
 // says, and takes from the end of the log what had been acknowledged.
 func TestMissingEndIsNoticed(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	m := storetest.NewModel()
@@ -91,6 +92,7 @@ func TestMissingEndIsNoticed(t *testing.T) {
 // TestNoteIsNeverAhead looks at the length note whenever the log is about to be synced:
 // it says no more than was synced before.
 func TestNoteIsNeverAhead(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var b *Backend
 	var watch atomic.Bool
@@ -126,6 +128,7 @@ func TestNoteIsNeverAhead(t *testing.T) {
 // TestNoteIsSyncedInTime takes the power away after each acknowledgement: the note says at
 // least what had been acknowledged a tenth of a second before.
 func TestNoteIsSyncedInTime(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	m := storetest.NewModel()
@@ -155,6 +158,7 @@ func TestNoteIsSyncedInTime(t *testing.T) {
 // TestNoRecordsWithoutANote: while the length note cannot be written, what is in the log
 // is acknowledged, and nothing more is taken. A failed sync is for good.
 func TestNoRecordsWithoutANote(t *testing.T) {
+	t.Parallel()
 	for _, failing := range []errorfs.OpKind{errorfs.OpFileWriteAt, errorfs.OpFileSyncData} {
 		disk := vfs.NewCrashable()
 		var broken atomic.Bool
@@ -205,6 +209,7 @@ func TestNoRecordsWithoutANote(t *testing.T) {
 // the next one. No record is taken, a crash is harmless, and as there is space the
 // segment that was created is used.
 func TestNoRecordsInAnUnlistedSegment(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var full atomic.Bool
 	o := testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -246,6 +251,7 @@ func TestNoRecordsInAnUnlistedSegment(t *testing.T) {
 // TestLostNoteIsWrittenAgain: a note that is missing, damaged or of a sealed segment
 // harms nothing.
 func TestLostNoteIsWrittenAgain(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	m := storetest.NewModel()
@@ -282,55 +288,52 @@ func TestLostNoteIsWrittenAgain(t *testing.T) {
 // was written, and some of it. Nothing that was acknowledged is lost, and no crash is
 // taken for damage.
 func TestCrashBeforeEveryOperation(t *testing.T) {
-	for k := int64(1); ; k++ {
-		disk := vfs.NewCrashable()
-		var n atomic.Int64
-		var mu sync.Mutex
-		m, acked := storetest.NewModel(), 0
-		var crashed []*vfs.Crashable
-		o := testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
-			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && n.Add(1) == k {
-				mu.Lock()
-				defer mu.Unlock()
-				for _, keep := range []int{0, 50, 100} {
-					crashed = append(crashed, disk.Clone(vfs.Crash{Keep: keep, Unit: vfs.Page, Source: uint64(k)}))
-				}
-				acked = len(m.Logs)
-			}
+	t.Parallel()
+	type crash struct {
+		disk      *vfs.Crashable
+		operation uint64
+		acked     []record.Record
+	}
+	var mu sync.Mutex // mu guards crashes, acked and operations.
+	var crashes []crash
+	var acked []record.Record
+	disk, operations := vfs.NewCrashable(), uint64(0)
+	o := testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
+		if op.Kind.ReadOrWrite() != errorfs.OpIsWrite || op.Kind == errorfs.OpFileClose {
 			return nil
-		}))
-		o.SegmentBytes = minSegmentBytes
-		b := open(t, o)
-		var records []record.Record
-		for i := range 4 {
-			r := storetest.Record(record.OpPut, fmt.Sprint("key ", i), int64(i+1), make([]byte, 2500), nil)
-			records = append(records, r)
-			if _, err := storetest.Put(b, r); err != nil {
-				t.Fatal(err)
-			}
-			mu.Lock()
-			_, err := m.Add(r)
-			mu.Unlock()
-			if err != nil {
-				t.Fatal(err)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		operations++
+		for _, keep := range []int{0, 50, 100} {
+			crashes = append(crashes, crash{disk.Clone(vfs.Crash{Keep: keep, Unit: vfs.Page, Source: operations}), operations, acked})
+		}
+		return nil
+	}))
+	o.SegmentBytes = minSegmentBytes
+	b := open(t, o)
+	for i := range 4 {
+		r := storetest.Record(record.OpPut, fmt.Sprint("key ", i), int64(i+1), make([]byte, 2500), nil)
+		_, err := storetest.Put(b, r)
+		noError(t, err)
+		mu.Lock()
+		acked = append(acked, r)
+		mu.Unlock()
+	}
+	closeIt(t, b)
+	mu.Lock()
+	defer mu.Unlock()
+	t.Logf("%d operations", operations)
+	for _, c := range crashes {
+		b := open(t, testOptions(c.disk))
+		if err := b.LogDamage(); err != nil {
+			t.Fatalf("crash before operation %d is taken for damage: %v", c.operation, err)
+		}
+		for _, r := range c.acked {
+			if s, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{}); s != wire.HaveStored || err != nil {
+				t.Fatalf("crash before operation %d: %v of %d acknowledged is lost: %v, %v", c.operation, r.Version, len(c.acked), s, err)
 			}
 		}
 		closeIt(t, b)
-		if crashed == nil {
-			t.Logf("%d operations", k-1)
-			return
-		}
-		for _, fs := range crashed {
-			b := open(t, testOptions(fs))
-			if b.reader.NotReady() != nil {
-				t.Fatalf("crash before operation %d is taken for damage: %v", k, b.reader.NotReady())
-			}
-			for _, r := range records[:acked] {
-				if s, err := b.Have(r.ID, r.Version, r.Hash, record.Shard{}); s != wire.HaveStored || err != nil {
-					t.Fatalf("crash before operation %d: %v of %d acknowledged is lost: %v, %v", k, r.Version, acked, s, err)
-				}
-			}
-			closeIt(t, b)
-		}
 	}
 }

@@ -73,6 +73,7 @@ func onSegment(op vfs.Op) bool { return strings.Contains(op.Path, ".seg") }
 const endNote = "/backend/segments/end"
 
 func TestIndexLostAfterEveryStep(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	m := storetest.NewModel()
 	rec := func(op record.Op, at int64, text string) record.Record {
@@ -111,6 +112,7 @@ func TestIndexLostAfterEveryStep(t *testing.T) {
 }
 
 func TestFailedSyncIsForGood(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var broken atomic.Bool
 	o := testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -146,6 +148,7 @@ func TestFailedSyncIsForGood(t *testing.T) {
 }
 
 func TestDiskFull(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var full atomic.Bool
 	o := testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -190,6 +193,7 @@ func TestDiskFull(t *testing.T) {
 // until a whole run needs fewer. Whatever fails, nothing that was acknowledged
 // is lost, and after a restart everything works again.
 func TestEveryOperationFails(t *testing.T) {
+	t.Parallel()
 	for k := int64(0); ; k++ {
 		disk := vfs.NewCrashable()
 		var n atomic.Int64
@@ -238,6 +242,7 @@ func TestEveryOperationFails(t *testing.T) {
 }
 
 func TestWrongDirectories(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	id := b.ID()
@@ -282,6 +287,7 @@ func TestWrongDirectories(t *testing.T) {
 }
 
 func TestReadOnlyDirectory(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	closeIt(t, b)
@@ -298,6 +304,7 @@ func TestReadOnlyDirectory(t *testing.T) {
 }
 
 func TestTooMuchWaiting(t *testing.T) {
+	t.Parallel()
 	var held atomic.Bool
 	release := make(chan struct{})
 	o := testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
@@ -337,6 +344,7 @@ func TestTooMuchWaiting(t *testing.T) {
 // TestRepeatOfTheFirstRecord repeats an object's first record in the very
 // group that brings its second: until then the first has no row of its own.
 func TestRepeatOfTheFirstRecord(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	m := storetest.NewModel()
 	first := storetest.Record(record.OpPut, "k", 1, []byte("first"), nil)
@@ -382,6 +390,7 @@ func (d *smallDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 }
 
 func TestReserveIsKept(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	disk.free.Store(1 << 30)
 	b := open(t, testOptions(disk))

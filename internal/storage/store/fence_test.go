@@ -14,6 +14,7 @@ import (
 // TestFencesStay: nothing takes the place of a tombstone with fencing tokens that would forget them, also after
 // a restart: neither a plain put nor the collector of tombstones.
 func TestFencesStay(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	b := open(t, o)
@@ -72,6 +73,7 @@ func TestFencesStay(t *testing.T) {
 // However often that is overwritten or removed, the tokens stay, and with them a tombstone; other
 // history goes.
 func TestFencesOutliveCompaction(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	defer func() { closeIt(t, b) }()
 	l := record.Lineage{Fences: record.Fences{{Lock: record.LockIDOf("lock"), Token: 7}}}

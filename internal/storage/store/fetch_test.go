@@ -53,6 +53,7 @@ func TestFetchCopiesOnce(t *testing.T) {
 // TestNoInlineOfNothing: a query for no content gets no record, even if the
 // object's content is empty; a query for some gets it.
 func TestNoInlineOfNothing(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	r := storetest.Record(record.OpPut, "empty", 1, nil, []byte("secret"))
@@ -70,6 +71,7 @@ func TestNoInlineOfNothing(t *testing.T) {
 // TestFetchedVoidsSayWhat: an entry that takes a version away has that part of its
 // metadata, even if no payload is asked for and wherever it stands in the page.
 func TestFetchedVoidsSayWhat(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	void := storetest.VoidMeta(1, true)
@@ -98,6 +100,7 @@ func TestFetchedVoidsSayWhat(t *testing.T) {
 
 // TestStat: the metadata of the base comes without payload, whatever was appended to it.
 func TestStat(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	for i, c := range []struct {

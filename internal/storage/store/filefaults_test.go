@@ -268,6 +268,7 @@ func documentedFaults(t *testing.T, heading string) map[string][]string {
 // What comes of it stands in docs/internals/storage-format.md. FOCI_FAULTS=all does each fault in
 // all ways.
 func TestFaultsOfFiles(t *testing.T) {
+	t.Parallel()
 	d := &faultDir{t: t, path: t.TempDir(), m: storetest.NewModel(), log: new(warnings)}
 	b := open(t, d.options())
 	d.puts(b, 0, 12)

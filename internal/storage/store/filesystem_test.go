@@ -15,6 +15,7 @@ import (
 )
 
 func TestFileSystemsUseTheReserve(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)
@@ -45,6 +46,7 @@ func TestFileSystemsUseTheReserve(t *testing.T) {
 
 // An idle backend never fills its open segment, so a remove by a file system must make it seal the segment.
 func TestFileSystemRemoveFreesTheOpenSegment(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.HistoryAge = 64*mib, -1
 	b := open(t, o)

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // movedAway is two thirds of all ids.
@@ -91,10 +92,11 @@ func holding(t *testing.T, b *Backend) string {
 // TestForget leaves a backend as if it had never had what has moved away, gives the space
 // back, and keeps to that after a crash.
 func TestForget(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: TestForgetBesideCompaction has more goroutines")
 	}
-	all := manyObjects(3000)
+	all := manyObjects(testmain.Size(600, 3000))
 	whole, stays := modelsOf(t, all)
 	disk := vfs.NewCrashable()
 	o := swift(disk)
@@ -154,7 +156,8 @@ func TestForget(t *testing.T) {
 // TestForgetCrashes: a crash between two steps loses nothing else, and the next run ends
 // the work.
 func TestForgetCrashes(t *testing.T) {
-	all := manyObjects(1500)
+	t.Parallel()
+	all := manyObjects(testmain.Size(600, 1500))
 	_, stays := modelsOf(t, all)
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
@@ -191,6 +194,7 @@ func TestForgetCrashes(t *testing.T) {
 
 // TestForgetCanBeCanceled between two steps.
 func TestForgetCanBeCanceled(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	putAll(t, b, manyObjects(1000))
@@ -221,6 +225,7 @@ func checkTotals(t *testing.T, b *Backend, m *storetest.Model) {
 // is stored after an object was looked at stays; what comes after it was forgotten begins a
 // new object.
 func TestForgetInLogOrder(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 4))
 	b, m := open(t, testOptions(vfs.NewCrashable())), storetest.NewModel()
 	defer closeIt(t, b)
@@ -279,7 +284,7 @@ func TestForgetInLogOrder(t *testing.T) {
 
 // TestForgetBesideCompaction: compaction copies, drops and removes what is being forgotten.
 func TestForgetBesideCompaction(t *testing.T) {
-	all := manyObjects(2000)
+	all := manyObjects(testmain.Size(800, 2000))
 	_, stays := modelsOf(t, all)
 	o := compactOptions(vfs.NewCrashable())
 	o.ScrubRate = 1 << 40

@@ -42,6 +42,7 @@ func withoutIndex(t *testing.T, b *Backend, disk *vfs.Crashable) *Backend {
 // the second time. The run that forgets it ends before it has noted that, and the next one
 // finds nothing to forget.
 func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	all := []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
@@ -76,6 +77,7 @@ func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
 // TestForgetNotesWhatIsGoneWhenCanceled: another layout has the backend own all again. What it
 // had forgotten until then does not come back with a new index, and the rest does.
 func TestForgetNotesWhatIsGoneWhenCanceled(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	storeUnder(t, b, 1, 3*forgetStep)
@@ -94,6 +96,7 @@ func TestForgetNotesWhatIsGoneWhenCanceled(t *testing.T) {
 // TestLeftIsChecked: no flipped bit of the file has other records left out, which may be all
 // that there is of an object.
 func TestLeftIsChecked(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)

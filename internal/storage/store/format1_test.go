@@ -76,6 +76,7 @@ func fillFormat1(t *testing.T, b *Backend) hints.Hint {
 
 // TestWriteFormat1 writes the directories anew, where FOCI_FORMAT1 says.
 func TestWriteFormat1(t *testing.T) {
+	t.Parallel()
 	out := os.Getenv("FOCI_FORMAT1")
 	if out == "" {
 		t.Skip("FOCI_FORMAT1 names no directory")
@@ -166,6 +167,7 @@ func holdsFormat1(b *Backend, more ...record.Record) error {
 // everything is there, new records follow, and the directory has format 3 from then on,
 // which older programs refuse.
 func TestFormat1IsMigrated(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
 		for _, lose := range []bool{false, true} {
 			disk := format1(t, how)
@@ -202,32 +204,10 @@ func TestFormat1IsMigrated(t *testing.T) {
 // TestMigrationSurvivesEveryCrash takes the power away before every change that opening
 // a directory of format 1 makes.
 func TestMigrationSurvivesEveryCrash(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
-		for k, keep := 0, 0; ; k, keep = k+1, 100-keep {
-			disk := format1(t, how)
-			n := 0
-			var crashed *vfs.Crashable
-			var mu sync.Mutex
-			b := open(t, testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
-				mu.Lock()
-				defer mu.Unlock()
-				if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
-					if n++; n == k+1 {
-						crashed = disk.Clone(vfs.Crash{Keep: keep, Unit: vfs.Page})
-					}
-				}
-				return nil
-			})))
-			_, err := storetest.Put(b, storetest.Record(record.OpPut, "new", 100, nil, nil))
-			if err != nil {
-				t.Fatal(err)
-			}
-			closeIt(t, b)
-			if crashed == nil {
-				t.Logf("%s: %d changes", how, k)
-				break
-			}
-			b = open(t, testOptions(crashed))
+		for k, crashed := range crashesOfMigration(t, how) {
+			b := open(t, testOptions(crashed))
 			if b.reader.NotReady() != nil || !b.Directory().KeepsHistory() {
 				t.Fatalf("%s, crash before change %d: %v; keeps history: %v", how, k, b.reader.NotReady(), b.Directory().KeepsHistory())
 			}
@@ -252,6 +232,7 @@ func TestMigrationSurvivesEveryCrash(t *testing.T) {
 // TestFormat1MustBeWhole: without a manifest each segment before the newest must be
 // there.
 func TestFormat1MustBeWhole(t *testing.T) {
+	t.Parallel()
 	for number := 1; number <= 3; number++ {
 		disk := format1(t, "closed")
 		if err := disk.Remove(fmt.Sprintf("/backend/segments/%016x.seg", number)); err != nil {
@@ -266,4 +247,28 @@ func TestFormat1MustBeWhole(t *testing.T) {
 			t.Errorf("a damaged directory is migrated: %s, %v", text, err)
 		}
 	}
+}
+
+// crashesOfMigration opens a directory of format 1 and stores the record "new". It returns the disk after a crash
+// before each change. The crashes alternate between losing and keeping the unsynced data.
+func crashesOfMigration(t *testing.T, how string) []*vfs.Crashable {
+	t.Helper()
+	disk := format1(t, how)
+	var mu sync.Mutex
+	var crashes []*vfs.Crashable
+	b := open(t, testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			crashes = append(crashes, disk.Clone(vfs.Crash{Keep: len(crashes) % 2 * 100, Unit: vfs.Page}))
+		}
+		return nil
+	})))
+	_, err := storetest.Put(b, storetest.Record(record.OpPut, "new", 100, nil, nil))
+	noError(t, err)
+	closeIt(t, b)
+	mu.Lock()
+	defer mu.Unlock()
+	t.Logf("%s: %d changes", how, len(crashes))
+	return crashes
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func wantFormUsage(t *testing.T, b *Backend, live ...record.Record) {
@@ -43,6 +44,7 @@ func endSegment(t *testing.T, b *Backend) {
 
 // TestFormUsageCountsLiveRecords follows shards through replacement, versioning, collection and a range drop.
 func TestFormUsageCountsLiveRecords(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	b := open(t, o)
 	put, first, chunk := codable(record.OpPut, "a", 1), versionAfter(0, 1, codablePayload), codableChunk(0, 1)
@@ -70,6 +72,7 @@ func TestFormUsageCountsLiveRecords(t *testing.T) {
 }
 
 func TestReplacedFormsAreReclaimed(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := compactOptions(disk)
 	o.SegmentBytes = 16 * mib
@@ -90,6 +93,7 @@ func TestReplacedFormsAreReclaimed(t *testing.T) {
 }
 
 func TestReaderDoesNotMixForms(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	r := codable(record.OpPut, "k", 1)
@@ -119,6 +123,7 @@ func leftForms(t *testing.T, b *Backend, all ...record.Record) record.Record {
 // TestTombstoneOutlastsReplacedForm drops a deleted object's shard while the replaced full copy is still in the
 // log. Without the tombstone, an index rebuild would bring the object back.
 func TestTombstoneOutlastsReplacedForm(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.ScrubRate = 16*mib, 1<<40
 	b := open(t, o)
@@ -156,6 +161,7 @@ func TestTombstoneOutlastsReplacedForm(t *testing.T) {
 
 // TestRebuildPrefersLaterForm stores a dropped record again while its earlier stub is still in the log.
 func TestRebuildPrefersLaterForm(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	b := open(t, o)
 	r := codable(record.OpPut, "k", 1)
@@ -169,6 +175,7 @@ func TestRebuildPrefersLaterForm(t *testing.T) {
 
 // TestCompactionCopyDoesNotOvertakeNewerForm replaces a stub after compaction has read it.
 func TestCompactionCopyDoesNotOvertakeNewerForm(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	b := open(t, o)
 	r := codableChunk(0, 1)
@@ -191,7 +198,8 @@ type formCrash struct {
 
 // TestCrashesWhileFormsChange changes forms at random while compaction runs, and crashes before some of the writes.
 func TestCrashesWhileFormsChange(t *testing.T) {
-	for seed := range uint64(3) {
+	t.Parallel()
+	for seed := range testmain.Size[uint64](1, 3) {
 		var records []record.Record
 		for i := range uint32(6) {
 			records = append(records, codableChunk(i, 1))
@@ -259,6 +267,7 @@ func changeFormsWithCrashes(t *testing.T, seed uint64, records []record.Record) 
 
 // TestDamagedFormIsRepairedByFullCopy damages a shard or stub, lets the scrub or a read find the damage, and repairs it.
 func TestDamagedFormIsRepairedByFullCopy(t *testing.T) {
+	t.Parallel()
 	read := func(b *Backend, r *record.Record) {
 		_, err := b.Forms().Read(r.ID, r.Version)
 		wantKind(t, err, foci.Corrupt)

@@ -92,6 +92,7 @@ func wantForm(t *testing.T, b *Backend, full *record.Record, form record.Shard) 
 }
 
 func TestFirstShardRaisesDirectoryFormat(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	r := codable(record.OpPut, "k", 1)
@@ -111,6 +112,7 @@ func TestFirstShardRaisesDirectoryFormat(t *testing.T) {
 
 // TestWriteOverAnotherForm checks Have and an ordinary Put for every pair of a held form and a sent form.
 func TestWriteOverAnotherForm(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	for i := range len(allForms) * len(allForms) {
@@ -129,6 +131,7 @@ func TestWriteOverAnotherForm(t *testing.T) {
 }
 
 func TestReformRules(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	r := codableChunk(0, 1)
@@ -160,6 +163,7 @@ func TestReformRules(t *testing.T) {
 
 // TestFormsAreDecidedInLogOrder queues several writes of one record before the first write is durable.
 func TestFormsAreDecidedInLogOrder(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	r := codableChunk(0, 1)
@@ -182,6 +186,7 @@ func TestFormsAreDecidedInLogOrder(t *testing.T) {
 
 // TestFormsAreInvisible checks that states, digests, usage and descriptions do not depend on the form.
 func TestFormsAreInvisible(t *testing.T) {
+	t.Parallel()
 	r, chunk := versionAfter(0, 1, codablePayload), codableChunk(0, 1)
 	var want string
 	for _, form := range allForms {
@@ -208,6 +213,7 @@ func TestFormsAreInvisible(t *testing.T) {
 }
 
 func TestFetchOfCodedContent(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	base, plain, coded := codable(record.OpPut, "k", 1), storetest.Record(record.OpAppend, "k", 2, []byte("tail"), nil), codable(record.OpAppend, "k", 3)
@@ -245,6 +251,7 @@ func TestFetchOfCodedContent(t *testing.T) {
 }
 
 func TestEncryptedForms(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, keys := withKeys(compactOptions(disk))
 	b := open(t, o)
@@ -282,6 +289,7 @@ func TestEncryptedForms(t *testing.T) {
 }
 
 func TestShrinkingUsesReserve(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	disk.free.Store(1 << 30)
 	b := open(t, testOptions(disk))
@@ -306,6 +314,7 @@ func scanAll(t *testing.T, b *Backend) (all []reads.HeldRecord, pages int) {
 }
 
 func TestScanOfForms(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	small := 0

@@ -12,6 +12,7 @@ import (
 // TestLostIdentityHarmsNoRecords starts a backend whose backend.json is lost. That is
 // refused, with the advice to restore the file, and then everything must be there.
 func TestLostIdentityHarmsNoRecords(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	m := storetest.NewModel()

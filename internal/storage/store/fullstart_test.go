@@ -18,6 +18,7 @@ import (
 // is loaded for the index in memory. The segment that the recovery creates then is not
 // taken for a missing one.
 func TestSpaceWhileALogIsLoaded(t *testing.T) {
+	t.Parallel()
 	disk, m := killed(t, 300)
 	var failed, space atomic.Bool
 	var once sync.Once
@@ -49,6 +50,7 @@ func TestSpaceWhileALogIsLoaded(t *testing.T) {
 // TestOldIndexOnAFullDisk starts on a full disk with an index from before a compaction,
 // whose position in the log is gone. The log is whole, so reads are served.
 func TestOldIndexOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	disk, live := halfLive(t)
 	old := disk.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})
 	b := open(t, compactOptions(disk))

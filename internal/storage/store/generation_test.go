@@ -26,6 +26,7 @@ func ended(b *Backend) (p wire.LogPos) {
 // TestBirth: a directory keeps its birth, and is new until it is settled. A lost one
 // gets another birth.
 func TestBirth(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	reopen := func(b *Backend) *Backend {
 		if b != nil {
@@ -63,6 +64,7 @@ func TestBirth(t *testing.T) {
 
 // TestNoBirth: a directory of an earlier version has no birth, and is not new.
 func TestNoBirth(t *testing.T) {
+	t.Parallel()
 	disk := format1(t, "closed")
 	for range 2 { // the first start migrates it
 		b := open(t, testOptions(disk))
@@ -77,6 +79,7 @@ func TestNoBirth(t *testing.T) {
 // log had reached, although the copy was open since. [TestCrashPoints] holds that no
 // crash looks like that.
 func TestOlderCopyBeginsEarlier(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b, m := open(t, testOptions(disk)), storetest.NewModel()
 	stores(t, b, m, newRecord(0, 1000))
@@ -99,6 +102,7 @@ func TestOlderCopyBeginsEarlier(t *testing.T) {
 
 // TestIdentityOnAFullDisk: a backend that cannot write its identity keeps the one it has.
 func TestIdentityOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	closeIt(t, b)

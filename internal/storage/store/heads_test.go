@@ -28,6 +28,7 @@ func headOf(at byte, parts int) record.Record {
 // TestHeadThatIsIndexedLateIsReferenced: a full disk fails the write of a head that is already in the
 // log. The head becomes current when there is space again, so its chunks must not be freed.
 func TestHeadThatIsIndexedLateIsReferenced(t *testing.T) {
+	t.Parallel()
 	first, late, upload := headOf(1, minListed), headOf(2, 1), foci.UploadID{2}
 	b, slow, heard := blockedAfter(t, vfs.NewCrashable(), 1, func(b *Backend) {
 		takes(t, b, storetest.NewModel(), first)

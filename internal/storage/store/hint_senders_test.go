@@ -24,6 +24,7 @@ func hintBy(b *Backend, k hints.Hint, by share.Who) error { return hintFor(b, k,
 // members find their quarter. It is the same after a restart, from the index or
 // from the log alone, and a hint that was delivered makes room.
 func TestHintsPerPrincipal(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.MaxHints = 16
 	b := open(t, o)

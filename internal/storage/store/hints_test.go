@@ -75,6 +75,7 @@ func follow(t *testing.T, b *Backend, k hints.Hint, brought bool) {
 }
 
 func TestHintsAreKept(t *testing.T) {
+	t.Parallel()
 	fs := vfs.NewCrashable()
 	b := open(t, testOptions(fs))
 	one, two, other := putHinted(t, b, 1, 2), putHinted(t, b, 2, 2), putHinted(t, b, 1, 3)
@@ -108,6 +109,7 @@ func TestHintsAreKept(t *testing.T) {
 }
 
 func TestExceeds(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	var log []record.Record
 	for i := range 5 {
@@ -131,6 +133,7 @@ func TestExceeds(t *testing.T) {
 // TestHintGivenWhileFollowed is why a hint is not simply removed: whoever
 // follows it may have compared before that which it was given again for.
 func TestHintGivenWhileFollowed(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	k := putHinted(t, b, 1, 2)
 	if err := hint(b, k); err != nil {
@@ -160,6 +163,7 @@ func TestHintGivenWhileFollowed(t *testing.T) {
 // followed: one that is given meanwhile relies on it, and it would be counted
 // out twice.
 func TestHintDroppedSinceListed(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	k, other := putHinted(t, b, 1, 2), putHinted(t, b, 2, 2)
 	for _, h := range []hints.Hint{k, other} {
@@ -187,6 +191,7 @@ func TestHintDroppedSinceListed(t *testing.T) {
 // TestHintGivenWhileDropped does both many times at once: whatever the order,
 // a hint that was acknowledged after its following had begun is there.
 func TestHintGivenWhileDropped(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	k := putHinted(t, b, 1, 2)
 	for range 300 {
@@ -211,6 +216,7 @@ func TestHintGivenWhileDropped(t *testing.T) {
 }
 
 func TestHintsAreBounded(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.MaxHints = 2
 	b := open(t, o)
@@ -239,6 +245,7 @@ func TestHintsAreBounded(t *testing.T) {
 // TestHintsSurviveCrashes cuts the power after each step: what was
 // acknowledged is there, and what was dropped is not back without being given.
 func TestHintsSurviveCrashes(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(20) {
 		fs := vfs.NewCrashable()
 		b := open(t, testOptions(fs))

@@ -15,6 +15,7 @@ import (
 // append would be read without the put. It says so after a restart, without the index,
 // and when more history is kept from then on.
 func TestDroppedHistoryIsTold(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := compactOptions(disk)
 	b := open(t, o)

@@ -44,6 +44,7 @@ func wantIdentity(t *testing.T, disk vfs.FS, want string) {
 // TestMigratedDirectoryKeepsHistory checks that a directory of format 1 keeps all history
 // across restarts, in a format that older programs refuse, until a retention is configured.
 func TestMigratedDirectoryKeepsHistory(t *testing.T) {
+	t.Parallel()
 	for name, configure := range map[string]func(*Options){
 		"closed": func(o *Options) { o.HistoryAge = time.Minute },
 		"killed": func(o *Options) { o.HistoryVersions = 1 },
@@ -75,6 +76,7 @@ func TestMigratedDirectoryKeepsHistory(t *testing.T) {
 // TestDirectoryMigratedByAReleaseKeepsHistory covers a directory that an older release
 // migrated without marking it. Its segments of format 1 identify it.
 func TestDirectoryMigratedByAReleaseKeepsHistory(t *testing.T) {
+	t.Parallel()
 	disk := format1(t, "closed")
 	o := compactOptions(disk)
 	o.HistoryAge = time.Minute // migrates to format 2, as the releases do
@@ -91,6 +93,7 @@ func TestDirectoryMigratedByAReleaseKeepsHistory(t *testing.T) {
 // TestOtherDirectoriesUseTheDefaultRetention covers new directories, and those of releases
 // that had a default retention already.
 func TestOtherDirectoriesUseTheDefaultRetention(t *testing.T) {
+	t.Parallel()
 	for name, disk := range map[string]vfs.FS{"new": vfs.NewCrashable(), "segments of format 2": unpacked(t, "segments2-closed")} {
 		b := open(t, compactOptions(disk))
 		if !dropsHistory(t, b, "k") {
@@ -104,6 +107,7 @@ func TestOtherDirectoriesUseTheDefaultRetention(t *testing.T) {
 // TestKeptHistoryHoldsChunksAndTombstones checks the answers on which the collector frees chunks
 // and destroys tombstones. The objects were replaced long before the default retention.
 func TestKeptHistoryHoldsChunksAndTombstones(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(format1(t, "closed")))
 	defer closeIt(t, b)
 	upload := foci.UploadID{7}
@@ -127,6 +131,7 @@ func TestKeptHistoryHoldsChunksAndTombstones(t *testing.T) {
 
 // TestConfiguredRetentionOverridesKeepHistory covers a range transfer to a node with [retention].
 func TestConfiguredRetentionOverridesKeepHistory(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.HistoryAge = time.Minute
 	b := open(t, o)

@@ -12,6 +12,7 @@ import (
 // When the copy is dropped with its segment, the scrub does not take the original, which
 // has no row any more, for damage to the index.
 func TestScrubOfLeftOriginal(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.ScrubRate, o.HistoryAge = 1<<40, -1
 	b := open(t, o)

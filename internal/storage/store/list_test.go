@@ -21,6 +21,7 @@ import (
 // late; after each record the listing must have the vote that a query has, and a tag
 // exactly when the content is one put or append: that record's.
 func TestListedAsStored(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		b, m := open(t, testOptions(vfs.NewCrashable())), storetest.NewModel()
 		at := func(op record.Op, time int64, payload string) record.Record {
@@ -74,6 +75,7 @@ func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 // TestPlaceOfListed: a listing finds the record of an object also when its row has no place, as above appends,
 // and when the record has moved since, or another one is there.
 func TestPlaceOfListed(t *testing.T) {
+	t.Parallel()
 	b, m := open(t, testOptions(vfs.NewCrashable())), storetest.NewModel()
 	defer closeIt(t, b)
 	r := storetest.Record(record.OpPut, "a", 1, []byte("content"), []byte("meta"))
@@ -132,6 +134,7 @@ func BenchmarkList(b *testing.B) {
 // TestPageOfRemovedKeys: a page reads a bounded number of rows, although nothing of a
 // common prefix is there, and the next one goes on where it ended.
 func TestPageOfRemovedKeys(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	const removed = reads.MaxScanned + 10

@@ -13,6 +13,7 @@ import (
 // TestMissedSinceWhen: a delivery begins with the oldest transaction that was missed. After a restart that
 // is not known, and all is compared.
 func TestMissedSinceWhen(t *testing.T) {
+	t.Parallel()
 	fs := vfs.NewCrashable()
 	b := open(t, testOptions(fs))
 	k := putHinted(t, b, 1, 2)

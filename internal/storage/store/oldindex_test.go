@@ -39,6 +39,7 @@ func copyDir(t *testing.T, from, to vfs.FS, dir string) {
 // place. One whose cursor is in a segment that is gone is rebuilt. Another may have rows
 // of versions that were dropped: those are corrupt. What counts is answered in any case.
 func TestIndexOlderThanARemoval(t *testing.T) {
+	t.Parallel()
 	disk, live := halfLive(t)
 	var old []*vfs.Crashable
 	keep := func() { old = append(old, disk.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})) }

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -71,6 +72,25 @@ func modelOf(t *testing.T, records int) *storetest.Model {
 		}
 	}
 	return m
+}
+
+// compareSample is a cheaper [compare] for sweeps over many faults. It checks the numbers of objects and records, but
+// reads only a few of the objects. If FOCI_FULL is set, it compares everything.
+func compareSample(t *testing.T, b *Backend, m *storetest.Model) {
+	t.Helper()
+	if testmain.Size(false, true) {
+		compare(t, b, m)
+		return
+	}
+	checkTotals(t, b, m)
+	const sampled = 8
+	read := 0
+	for id := range m.Logs {
+		noError(t, storetest.CompareObject(b, m, id))
+		if read++; read == sampled {
+			return
+		}
+	}
 }
 
 // killed is the disk of a backend that lost power with more in its log than in its
@@ -167,6 +187,7 @@ func refuses(t *testing.T, b *Backend, r record.Record) {
 // change on, for every k until opening needs fewer. Reads are served and writes
 // refused until there is space; then it takes records, without a restart.
 func TestStartOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	step := int64(1)
 	if testing.Short() {
 		step = 7
@@ -181,7 +202,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 			t.Fatalf("full from change %d on: %v", k, err)
 		}
 		needed := full.n.Load()
-		compare(t, b, m)
+		compareSample(t, b, m)
 		if b.Epoch() != 3 {
 			t.Fatalf("epoch %d", b.Epoch())
 		}
@@ -195,11 +216,11 @@ func TestStartOnAFullDisk(t *testing.T) {
 		power := disk.Clone(vfs.Crash{})
 		full.space.Store(true)
 		takes(t, b, m, small(1001))
-		compare(t, b, m)
+		compareSample(t, b, m)
 		closeIt(t, b)
 		for d, m := range map[*vfs.Crashable]*storetest.Model{power: was, disk.Clone(vfs.Crash{}): m} {
 			b := open(t, testOptions(d))
-			compare(t, b, m)
+			compareSample(t, b, m)
 			closeIt(t, b)
 		}
 	}
@@ -207,6 +228,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 
 // TestStopOnAFullDisk closes a backend that waits for space: Close does not.
 func TestStopOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	for _, k := range []int64{0, 3, 9} {
 		disk, m := killed(t, 300)
 		full := fillingFrom(k)
@@ -240,13 +262,14 @@ func (c *changes) on(fs vfs.FS) vfs.FS {
 // change on. Nothing of it tries to change the directory after that, while the
 // next one waits for space there, and finds it.
 func TestNothingGoesOnAfterClose(t *testing.T) {
+	t.Parallel()
 	killedDisk, _ := killed(t, 300)
 	for k := range int64(14) {
 		disk, m := killedDisk.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page}), modelOf(t, 300)
 		var old, next changes
 		full := fillingFrom(k)
 		b := open(t, fullOptions(old.on(full.on(disk))))
-		compare(t, b, m)
+		compareSample(t, b, m)
 		closeIt(t, b)
 		tried := old.n.Load()
 		b = open(t, fullOptions(next.on(full.on(disk))))
@@ -255,7 +278,7 @@ func TestNothingGoesOnAfterClose(t *testing.T) {
 		testwait.True(t, time.Minute, "ten tries of the next one", func() bool { return next.n.Load() >= seen+10 })
 		full.space.Store(true)
 		takes(t, b, m, small(1000))
-		compare(t, b, m)
+		compareSample(t, b, m)
 		closeIt(t, b)
 		if n := old.n.Load() - tried; n != 0 {
 			t.Fatalf("full from change %d on: %d changes tried after Close", k, n)
@@ -265,6 +288,7 @@ func TestNothingGoesOnAfterClose(t *testing.T) {
 
 // TestStartOnAFullDiskWithoutAnIndex rebuilds it in memory.
 func TestStartOnAFullDiskWithoutAnIndex(t *testing.T) {
+	t.Parallel()
 	for name, spoil := range map[string]func(fs vfs.FS) error{
 		"lost":    func(fs vfs.FS) error { return fs.RemoveAll("/backend/index") },
 		"damaged": func(fs vfs.FS) error { return vfs.WriteFile(fs, "/backend/index.damaged", nil) },
@@ -288,6 +312,7 @@ func TestStartOnAFullDiskWithoutAnIndex(t *testing.T) {
 
 // TestNewBackendOnAFullDisk is refused, and says why; there is nothing to serve.
 func TestNewBackendOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	_, err := Open(fullOptions(fillingFrom(0).on(vfs.NewCrashable())))
 	wantKind(t, err, foci.ReadOnly)
 	if !strings.Contains(err.Error(), "free space") {
@@ -298,7 +323,8 @@ func TestNewBackendOnAFullDisk(t *testing.T) {
 // TestDiskFullUnderLoad fills the disk at the k-th change of a run. Every record
 // that was acknowledged can be read then and later.
 func TestDiskFullUnderLoad(t *testing.T) {
-	step := int64(83)
+	t.Parallel()
+	step := testmain.Size[int64](199, 83)
 	if testing.Short() {
 		step = 311
 	}
@@ -354,6 +380,7 @@ func onlyIndex(fs vfs.FS, full *atomic.Bool) vfs.FS {
 // TestIndexOnAFullDisk: while the index waits for space no records are taken,
 // so that none waits with it; Close does not wait, and loses none.
 func TestIndexOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var full atomic.Bool
 	b := open(t, fullOptions(onlyIndex(disk, &full)))
@@ -391,6 +418,7 @@ func TestIndexOnAFullDisk(t *testing.T) {
 // TestTailIsSyncedBeforeItIsShown: what a backend shows that was opened on a
 // full disk survives a loss of power, also when an fsync of it had failed.
 func TestTailIsSyncedBeforeItIsShown(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var broken atomic.Bool
 	b := open(t, testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {

@@ -40,6 +40,7 @@ func withTail(t *testing.T) (*vfs.Crashable, *storetest.Model) {
 // every k, and while all readings of one kind of file fail. Either the backend opens, or
 // Open says why; the log is never called damaged, and the next start finds all of it.
 func TestDiskErrorAtStartIsNoDamage(t *testing.T) {
+	t.Parallel()
 	killed, m := withTail(t)
 	tryOpen := func(what any, inject func(op vfs.Op) error) {
 		disk := killed.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})

@@ -35,6 +35,7 @@ func putPlain(b *Backend, r record.Record) error {
 // TestPromisesSurvive: what was promised is refused after the power was cut, too. A backend that
 // has promised nothing has no file for that, and its puts write none.
 func TestPromisesSurvive(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	b := open(t, o)
@@ -83,6 +84,7 @@ func TestPromisesSurvive(t *testing.T) {
 // as an old owner may have promised not to take it; and the vote says where old owners differed. A
 // restart changes nothing.
 func TestTakenOver(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	b := open(t, o)
@@ -128,6 +130,7 @@ func TestTakenOver(t *testing.T) {
 // TestPlainPutsCostNoMore: a backend that has promised ballots, and forgets some for others, puts
 // as one does that has promised nothing: the same operations of the file system, and bytes in the log.
 func TestPlainPutsCostNoMore(t *testing.T) {
+	t.Parallel()
 	type cost struct {
 		ops   map[string]int
 		bytes uint64
@@ -186,6 +189,7 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 // TestUnwrittenPromises: while the file of the promises cannot be written nothing is promised, and
 // plain puts go on.
 func TestUnwrittenPromises(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	b := open(t, testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
 		if full.Load() && strings.Contains(op.Path, promises.File) {

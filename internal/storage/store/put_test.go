@@ -13,6 +13,7 @@ import (
 // TestUncheckedID: the store checks the id of a record itself, unless its caller says
 // that it has; the rest it checks in any case.
 func TestUncheckedID(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer func() { _ = b.Close() }()
 	whole := storetest.Record(record.OpPut, "key", 1, []byte("content"), nil)

@@ -21,8 +21,12 @@ import (
 // pattern is the content of one version: every byte follows from its time.
 func pattern(at int64, n int) []byte {
 	b := make([]byte, n)
-	for i := range b {
+	const period = 256
+	for i := range min(n, period) {
 		b[i] = byte(at*31 + int64(i))
+	}
+	for filled := period; filled < n; filled *= 2 {
+		copy(b[filled:], b[:filled])
 	}
 	return b
 }
@@ -140,6 +144,7 @@ func TestReadersDuringCompaction(t *testing.T) {
 // TestContentFollowsAMove reads the rest of a record that was moved, twice, and then
 // dropped: the right bytes, and then that it is gone.
 func TestContentFollowsAMove(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.HistoryAge = 1<<20, -1
 	b := open(t, o)

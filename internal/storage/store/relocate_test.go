@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // relocateNow copies or drops a record that is at a place, and reports whether there
@@ -43,6 +44,7 @@ func relocateNow(t *testing.T, b *Backend, p index.Placed, r record.Record, drop
 // TestCopiedTwice: a record is to be copied while its copy is on the way to the index.
 // That has ended only when readers find the copy: then its old segment may be removed.
 func TestCopiedTwice(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	r := storetest.Record(record.OpPut, "key", 1, []byte("content"), nil)
 	stores(t, b, storetest.NewModel(), r)
@@ -72,6 +74,7 @@ func TestCopiedTwice(t *testing.T) {
 // TestReplayOfMovedBases replays an append above a base that already has the maximum number of appends. A replay
 // meets this state if compaction has moved an object's bases behind the appends of several contents.
 func TestReplayOfMovedBases(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	b := open(t, o)
 	next := storetest.Record(record.OpAppend, "key", 2, nil, nil)
@@ -148,7 +151,8 @@ func drawn(rng *rand.Rand, i int) record.Record {
 // after its index was replayed or rebuilt. What was dropped is in the log still: it
 // comes back with a rebuilt index.
 func TestLivingIsCounted(t *testing.T) {
-	for seed := range uint64(20) {
+	t.Parallel()
+	for seed := range testmain.Size[uint64](6, 20) {
 		countLiving(t, seed)
 	}
 }

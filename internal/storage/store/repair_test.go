@@ -15,6 +15,7 @@ import (
 // served again, also after a restart and from a rebuilt index, and no longer listed. Another
 // transaction, also one of the same version, is refused.
 func TestMend(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	m := storetest.NewModel()

@@ -32,6 +32,7 @@ func (l lengthened) FormerRetentions(string) []compaction.Former {
 
 // The backend has never applied the former retention, as after a range transfer.
 func TestFormerRetentionLimitsHistory(t *testing.T) {
+	t.Parallel()
 	version := func(at int64) record.Record { return storetest.Record(record.OpPut, "k", at, make([]byte, 9000), nil) }
 	first := version(1)
 	var ended atomic.Int64
@@ -75,6 +76,7 @@ func (r raisedVersions) FormerRetentions(string) []compaction.Former {
 
 // A put that is far ahead of the clock looks as if it had been written after the retention grew.
 func TestRaisedVersionsExposeNoGapBelowFuturePut(t *testing.T) {
+	t.Parallel()
 	const future = storetest.Now + int64(time.Hour)
 	var log []record.Record
 	for _, at := range []int64{1, 2, 3, future} {

@@ -23,6 +23,7 @@ func (papers) Retentions() map[string]compaction.Retention {
 // TestBucketKeepsItsOwnHistory: a bucket with a retention of its own keeps what others lose,
 // and the log says that nothing is missing of it, whatever was dropped of others.
 func TestBucketKeepsItsOwnHistory(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.Buckets = func() Buckets { return papers{} }
 	b := open(t, o)
@@ -68,6 +69,7 @@ func (b before) AsOf() foci.Epoch { return foci.Epoch(b.epoch.Load()) }
 // TestOlderLayoutDropsNoHistory: a backend that is opened with an older layout than it had does
 // not know what buckets keep.
 func TestOlderLayoutDropsNoHistory(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	var epoch atomic.Uint64
 	epoch.Store(7) // a backend accepts writes only under a layout that it knows
@@ -92,6 +94,7 @@ func TestOlderLayoutDropsNoHistory(t *testing.T) {
 // TestLongHistory: compaction judges right by a history that it does not keep in memory as
 // a whole.
 func TestLongHistory(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.HistoryVersions = 2 * compactor.MaxHistory
 	b := open(t, o)

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -81,6 +82,7 @@ func segmentPath(number uint64) string { return fmt.Sprintf("/backend/segments/%
 // whose name the index knows. The list survives a restart, and loses what has been
 // repaired.
 func TestScrubFindsBadRecords(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	m := storetest.NewModel()
@@ -129,6 +131,7 @@ func TestScrubFindsBadRecords(t *testing.T) {
 
 // TestScrubComparesTheIndex: what is wrong with it makes the next start rebuild it.
 func TestScrubComparesTheIndex(t *testing.T) {
+	t.Parallel()
 	r := newRecord(3, 100)
 	for name, spoil := range map[string]func(x *index.Index, rows *index.Rows) error{
 		"row is gone": func(_ *index.Index, rows *index.Rows) error { return rows.DeleteVersion(&r.ID, r.Version) },
@@ -186,6 +189,7 @@ func entryAt(r *record.Record, at int64) record.Entry {
 // TestScrubGoesOn where it was after an orderly restart, and begins again when its
 // position is lost or damaged.
 func TestScrubGoesOn(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	o.ScrubRate = 1 // one step in a year
@@ -241,10 +245,7 @@ func TestScrubBesideWrites(t *testing.T) {
 	o := swift(vfs.NewCrashable())
 	o.SegmentBytes, o.CompactGarbage, o.CompactRate = 16<<10, 20, -1
 	b := open(t, o)
-	batches := 60
-	if testing.Short() { // the race detector makes the index a hundred times slower
-		batches = 15
-	}
+	batches := testmain.Size(15, 60)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -277,6 +278,7 @@ func TestScrubBesideWrites(t *testing.T) {
 // TestScrubForgetsWhatIsGone: bad records of segments that were removed are listed no
 // more.
 func TestScrubForgetsWhatIsGone(t *testing.T) {
+	t.Parallel()
 	b := open(t, swift(vfs.NewCrashable()))
 	b.integrity.bad.Add(damage.Record{Segment: 999, Offset: 64, End: 128})
 	b.integrity.bad.Add(damage.Record{Segment: 998})
@@ -287,6 +289,7 @@ func TestScrubForgetsWhatIsGone(t *testing.T) {
 
 // TestScrubOfALostSegment lists it; the rest is read.
 func TestScrubOfALostSegment(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	m := storetest.NewModel()
@@ -304,6 +307,7 @@ func TestScrubOfALostSegment(t *testing.T) {
 }
 
 func TestScrubOptions(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.ScrubRate = -1
 	_, err := Open(o)
@@ -312,6 +316,7 @@ func TestScrubOptions(t *testing.T) {
 
 // TestRatesChange while the backend runs: its scrub and its compaction keep to the new ones.
 func TestRatesChange(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.ScrubRate, o.CompactRate = 1<<20, 2<<20
 	b := open(t, o)

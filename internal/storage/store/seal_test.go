@@ -38,6 +38,7 @@ func wantSealed(t *testing.T, err error, e foci.Epoch) {
 // while the log is being synced. The first is acknowledged, and visible when the epoch is
 // adopted; the second is refused, although it came when its epoch was the backend's.
 func TestSealInLogOrder(t *testing.T) {
+	t.Parallel()
 	var held atomic.Bool
 	release := make(chan struct{})
 	b := open(t, testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
@@ -100,6 +101,7 @@ func TestSealInLogOrder(t *testing.T) {
 // TestSealByRange refuses stores only where the owners have changed since, and after a
 // restart everywhere, until the layout is adopted again. That writes nothing.
 func TestSealByRange(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	moved := storeAt(3, "moved", 1).Record.ID.Prefix()
@@ -145,6 +147,7 @@ func TestSealByRange(t *testing.T) {
 
 // TestSealOnAFullDisk takes the reserved space: a range must be able to move away.
 func TestSealOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	disk.free.Store(64 << 20)
 	b := open(t, testOptions(disk))
@@ -162,6 +165,7 @@ func TestSealOnAFullDisk(t *testing.T) {
 // TestSealWhileTheIndexIsFull: a new layout comes while the index waits for space. Its seal is
 // in effect all the same: a store that has passed the node's own check may still come.
 func TestSealWhileTheIndexIsFull(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	b := open(t, fullOptions(onlyIndex(vfs.NewCrashable(), &full)))
 	stores(t, b, storetest.NewModel(), small(0))

@@ -12,6 +12,7 @@ import (
 // segments of both formats. They were written by the store of commit 041f5da, the last of
 // that format, with fillFormat1; without the index.
 func TestSegments2AreRead(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
 		disk := unpacked(t, "segments2-"+how)
 		var more []record.Record

@@ -13,6 +13,7 @@ import (
 // acknowledged, and the process is killed. The index on the disk still has the old
 // place: the record counts nevertheless.
 func TestSentAgainAfterDrop(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, compactOptions(disk))
 	m := storetest.NewModel()

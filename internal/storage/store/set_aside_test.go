@@ -14,6 +14,7 @@ import (
 // TestInterruptedSetAside stops datadir.SetAside after each rename. The remaining files must never open as a healthy
 // backend, which would report its objects as missing.
 func TestInterruptedSetAside(t *testing.T) {
+	t.Parallel()
 	for limit := 1; ; limit++ {
 		disk := vfs.NewCrashable()
 		o := testOptions(disk)

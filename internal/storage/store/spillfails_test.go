@@ -20,6 +20,7 @@ import (
 // fails, although it has space. They are answered, and Close and Open do not wait for the
 // disk. What was acknowledged is there after a restart, on that disk or a sound one.
 func TestIndexThatCannotWrite(t *testing.T) {
+	t.Parallel()
 	disk, fails := vfs.NewCrashable(), make(chan struct{})
 	var broken atomic.Bool
 	o := fullOptions(vfs.WithErrors(disk, func(op vfs.Op) error {

@@ -10,9 +10,14 @@ import (
 )
 
 func testOptions(fs vfs.FS) Options {
+	// A wrapped file system injects faults. The small cache holds no block, so every lookup meets those faults.
+	cache := int64(64 << 10)
+	if _, isPlain := fs.(*vfs.Crashable); isPlain || fs == nil {
+		cache = 4 * mib
+	}
 	return Options{
 		FS: fs, Dir: "/backend", Cluster: "test", Now: func() int64 { return storetest.Now },
-		NoCompaction: true, SegmentBytes: 64 << 10, MemTableBytes: 64 << 10, CacheBytes: 64 << 10,
+		NoCompaction: true, SegmentBytes: 64 << 10, MemTableBytes: 64 << 10, CacheBytes: cache,
 		Logger: slog.New(slog.NewTextHandler(io.Discard, nil)),
 	}
 }
@@ -27,10 +32,12 @@ func open(t testing.TB, o Options) *Backend {
 }
 
 func TestConformanceInMemory(t *testing.T) {
+	t.Parallel()
 	storetest.Run(t, func(t testing.TB) storetest.Store { return open(t, testOptions(vfs.NewCrashable())) })
 }
 
 func TestConformanceOnDisk(t *testing.T) {
+	t.Parallel()
 	storetest.Run(t, func(t testing.TB) storetest.Store {
 		o := testOptions(nil)
 		o.Dir = t.TempDir()

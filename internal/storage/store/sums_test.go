@@ -105,6 +105,7 @@ func putAll(t *testing.T, b *Backend, list []record.Record) {
 // TestSumsAreThoseOfTheRows after random changes, which begin while the first scan is
 // under way, after orderly restarts, and after crashes.
 func TestSumsAreThoseOfTheRows(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(5, 6))
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
@@ -132,6 +133,7 @@ func TestSumsAreThoseOfTheRows(t *testing.T) {
 
 // TestEqualContentHasEqualSums whatever the order of arrival, restarts included.
 func TestEqualContentHasEqualSums(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(7, 8))
 	list := randomRecords(rng, 400)
 	var first *digest.Tree
@@ -164,6 +166,7 @@ func TestEqualContentHasEqualSums(t *testing.T) {
 
 // TestDamagedSumsAreNotUsed, nor those of another backend.
 func TestDamagedSumsAreNotUsed(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	b := open(t, o)
@@ -204,6 +207,7 @@ func differ(t *testing.T, w digest.Which, one, other *Backend, tokenRanges []rin
 // TestCompareBackends finds the objects that one of two backends lacks or has otherwise,
 // in the tokenRanges that they compare, and no others.
 func TestCompareBackends(t *testing.T) {
+	t.Parallel()
 	record := func(i int) record.Record {
 		return storetest.Record(record.OpPut, fmt.Sprint("key ", i), int64(1+i), []byte("content"), nil)
 	}
@@ -263,6 +267,7 @@ func TestCompareBackends(t *testing.T) {
 // for the one that takes a range over, and none for anti-entropy; also where the range
 // ends inside of a leaf.
 func TestTombstonesAreHandedOver(t *testing.T) {
+	t.Parallel()
 	one, other := open(t, testOptions(vfs.NewCrashable())), open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, one)
 	defer closeIt(t, other)

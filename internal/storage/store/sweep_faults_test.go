@@ -36,6 +36,7 @@ func locOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 
 // A sweep that finds nothing to drop must still make the drops of an interrupted sweep durable.
 func TestSweepAfterInterruptedSweep(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	putAll(t, b, manyObjects(20))
@@ -54,6 +55,7 @@ func TestSweepAfterInterruptedSweep(t *testing.T) {
 
 // TestSweepCrashes compacts and crashes after each step. The next sweep must finish the work.
 func TestSweepCrashes(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	defer closeIt(t, b)
@@ -73,6 +75,7 @@ func TestSweepCrashes(t *testing.T) {
 
 // An unreadable object is dropped with its bucket, unless the object may be a new copy.
 func TestSweepOfUnreadableObjects(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var set atomic.Uint32
 	o := swift(disk)
@@ -101,6 +104,7 @@ func TestSweepOfUnreadableObjects(t *testing.T) {
 
 // After a sweep, a scrub must still notice that a record which the sweep kept has lost its row.
 func TestSweepKeepsScrubStrict(t *testing.T) {
+	t.Parallel()
 	b := open(t, swift(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	putAll(t, b, manyObjects(5))
@@ -119,6 +123,7 @@ func TestSweepKeepsScrubStrict(t *testing.T) {
 
 // The space of dropped objects returns even if their segment is still open.
 func TestSweepFreesOpenSegment(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := swift(disk)
 	o.SegmentBytes = 64 * mib
@@ -134,6 +139,7 @@ func TestSweepFreesOpenSegment(t *testing.T) {
 }
 
 func TestSweepWithoutWork(t *testing.T) {
+	t.Parallel()
 	b := open(t, swift(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	putAll(t, b, manyObjects(5))
@@ -170,6 +176,7 @@ func (*crashRecorder) End(diskhealth.Ticket) {}
 // Compaction may remove a segment whose objects were erased only in memory. After a crash, the rows of those
 // objects must not point into the removed segment, or the backend would consider its log damaged.
 func TestCrashWhileCompactingErasedObjects(t *testing.T) {
+	t.Parallel()
 	for name, erase := range map[string]func(*Ranges, func(int)) (int, error){
 		"Sweep": func(r *Ranges, step func(int)) (int, error) {
 			return r.Sweep(t.Context(), 5, regrouping{drops: true}, step)

@@ -36,6 +36,7 @@ func mustSweep(t *testing.T, b *Backend, epoch foci.Epoch, p regrouping, wantDro
 }
 
 func TestSweepRenumbers(t *testing.T) {
+	t.Parallel()
 	all := manyObjects(600)
 	model, _ := modelsOf(t, all)
 	var set atomic.Uint32
@@ -63,6 +64,7 @@ func TestSweepRenumbers(t *testing.T) {
 // TestSweepDrops drops a bucket and copies a part of it again, like a group that leaves and rejoins. Only that
 // part may remain after a crash, an index rebuild, a compaction and another sweep.
 func TestSweepDrops(t *testing.T) {
+	t.Parallel()
 	all := manyObjects(600)
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))

@@ -12,6 +12,7 @@ import (
 
 // TestProgress is there after a kill, with its age.
 func TestProgress(t *testing.T) {
+	t.Parallel()
 	disk, now := vfs.NewCrashable(), int64(1e18)
 	o := testOptions(disk)
 	o.Now = func() int64 { return now }
@@ -43,6 +44,7 @@ func TestProgress(t *testing.T) {
 // TestProgressIsNotAhead of the log. The segments are put back from an older copy, and the note is
 // not.
 func TestProgressIsNotAhead(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	b := open(t, o)

@@ -21,6 +21,7 @@ func putEach(t *testing.T, b *Backend, records ...record.Record) {
 }
 
 func TestUsageSurvivesRestartAndRebuild(t *testing.T) {
+	t.Parallel()
 	fs := vfs.NewCrashable()
 	b := open(t, testOptions(fs))
 	defer func() { closeIt(t, b) }()
@@ -62,6 +63,7 @@ func TestUsageSurvivesRestartAndRebuild(t *testing.T) {
 }
 
 func TestDeletesUseTheReserve(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -138,6 +139,7 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 
 // TestFloorRisesInSteps erases more versions at once than one batch may delete.
 func TestFloorRisesInSteps(t *testing.T) {
+	t.Parallel()
 	const n = 2*plan.FloorStep + 100
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
@@ -156,6 +158,7 @@ func TestFloorRisesInSteps(t *testing.T) {
 
 // TestInsertedVersionBlocksAProposedFloor proposes a floor above an inserted version, with and without intermediate steps.
 func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct{ versions, inserted int }{{5, 5}, {2*plan.FloorStep + 100, 5}, {2*plan.FloorStep + 100, 15 * plan.FloorStep}} {
 		o := testOptions(vfs.NewCrashable())
 		o.SegmentBytes, o.MemTableBytes = 0, 0
@@ -185,6 +188,7 @@ func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
 
 // TestReplayRaisesFloorInSteps replays a log that has no intermediate erasures, as after compaction.
 func TestReplayRaisesFloorInSteps(t *testing.T) {
+	t.Parallel()
 	const n = 2*plan.FloorStep + 100
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
@@ -199,14 +203,15 @@ func TestReplayRaisesFloorInSteps(t *testing.T) {
 // TestInterruptedForgetOfManyVersions cancels Forget in the middle of an object. When the range returns,
 // storing the missing records must make the object complete again.
 func TestInterruptedForgetOfManyVersions(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
 	b, m := open(t, o), versionModel{}
 	defer func() { closeIt(t, b) }()
 	all := storetest.VersionedHistory(rand.New(rand.NewPCG(1, 1)), "k", maxErasedRecords)
 	id := all[0].ID
-	for _, r := range all {
-		m.inherit(t, b, r)
+	for group := range slices.Chunk(all, 64) {
+		m.inherit(t, b, group...)
 	}
 	summary := func() index.Summary {
 		s, _, err := b.reader.Index().Object(&id)
@@ -230,8 +235,8 @@ func TestInterruptedForgetOfManyVersions(t *testing.T) {
 			return
 		}
 		wantKind(t, err, foci.Canceled)
-		for _, r := range storetest.WithFacts(all) {
-			versionModel{}.inherit(t, b, r)
+		for group := range slices.Chunk(storetest.WithFacts(all), 64) {
+			versionModel{}.inherit(t, b, group...)
 		}
 		if got := summary(); got.Versions != complete.Versions {
 			t.Fatalf("after %d steps and a transfer, the version set is %+v, want %+v", steps, got.Versions, complete.Versions)

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func noError(t *testing.T, err error) {
@@ -144,10 +145,8 @@ func rebuilt(t *testing.T, b *Backend, o Options) *Backend {
 // TestVersionSetModel stores versioned records and facts in random order, between compactions, crashes
 // and index rebuilds. The backend must always agree with [versionset.Set].
 func TestVersionSetModel(t *testing.T) {
-	dropped, seeds := uint64(0), uint64(12)
-	if testing.Short() {
-		seeds = 4 // one for each batch size
-	}
+	t.Parallel()
+	dropped, seeds := uint64(0), testmain.Size[uint64](4, 12) // Four seeds cover the batch sizes.
 	for seed := range seeds {
 		rng, disk, m := rand.New(rand.NewPCG(seed, 1)), vfs.NewCrashable(), versionModel{}
 		o := compactOptions(disk)
@@ -183,6 +182,7 @@ func TestVersionSetModel(t *testing.T) {
 // Afterwards the backend must have every acknowledged record, and the one record that was in
 // progress either not at all or together with its facts.
 func TestVersionSetCrashes(t *testing.T) {
+	t.Parallel()
 	type crash struct {
 		disk   *vfs.Crashable
 		stored int // the number of records that had been acknowledged
@@ -196,7 +196,7 @@ func TestVersionSetCrashes(t *testing.T) {
 		b := open(t, compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && stored > 0 && rng.IntN(16) == 0 {
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && stored > 0 && rng.IntN(testmain.Size(48, 16)) == 0 {
 				how := vfs.Crash{Keep: keepChoices[rng.IntN(len(keepChoices))], Unit: 64, Source: rng.Uint64()}
 				crashes = append(crashes, crash{disk.Clone(how), stored})
 			}

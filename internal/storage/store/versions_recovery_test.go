@@ -18,6 +18,7 @@ import (
 // TestVersionedRecordRaisesFormat checks that a directory gets format 4 with its first versioned
 // record or fact, and keeps that format. Older programs would take such records for damage.
 func TestVersionedRecordRaisesFormat(t *testing.T) {
+	t.Parallel()
 	version := versionAfter(0, storetest.Now, nil)
 	for _, first := range []record.Record{version, erasureOf(&version, false)} {
 		disk := vfs.NewCrashable()
@@ -40,6 +41,7 @@ func TestVersionedRecordRaisesFormat(t *testing.T) {
 // TestKeepArrivesDuringCompaction stores a Keep fact for a record that compaction is about to drop. The
 // digest must then show the record as missing, so that anti-entropy restores the record.
 func TestKeepArrivesDuringCompaction(t *testing.T) {
+	t.Parallel()
 	for _, restart := range []bool{false, true} {
 		t.Run(fmt.Sprint("restart=", restart), func(t *testing.T) {
 			disk, gate := vfs.NewCrashable(), newDropGate()

@@ -53,6 +53,7 @@ func compactAll(t *testing.T, b *Backend, at int64) {
 }
 
 func TestVersionedBucketRefusesPlainWrites(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.Buckets = func() Buckets { return versioningOn{} }
 	b := open(t, o)
@@ -77,6 +78,7 @@ func TestVersionedBucketRefusesPlainWrites(t *testing.T) {
 // TestHistoryBelowVersionedBaseIsExempt: neither a watermark nor a promise keeps out a fact or a
 // repaired version, but both still apply to a record that could become current.
 func TestHistoryBelowVersionedBaseIsExempt(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	old, base := versionAfter(0, 100, nil), versionAfter(100, storetest.Now-30, nil)
@@ -93,6 +95,7 @@ func TestHistoryBelowVersionedBaseIsExempt(t *testing.T) {
 }
 
 func TestPrepareReportsVersionBelowUnversionedBase(t *testing.T) {
+	t.Parallel()
 	for _, base := range []record.Record{
 		storetest.Record(record.OpPut, "k", 300, nil, nil),
 		storetest.Record(record.OpSwap, "k", 300, nil, new(record.Lineage).Append(nil)),
@@ -112,6 +115,7 @@ func TestPrepareReportsVersionBelowUnversionedBase(t *testing.T) {
 // TestDigestCoversVersions: replicas with the same delete marker have different sums until they also
 // have the same noncurrent versions and erasures.
 func TestDigestCoversVersions(t *testing.T) {
+	t.Parallel()
 	old := versionAfter(0, 100, []byte("old"))
 	marker := storetest.Versioned(record.OpMarker, "k", 200, record.VersionHeader{ID: storetest.At(200), Prev: old.Version, PrevID: old.Version}, nil)
 	o := testOptions(vfs.NewCrashable())
@@ -133,6 +137,7 @@ func TestDigestCoversVersions(t *testing.T) {
 }
 
 func TestCompactionOfVersions(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.CompactGarbage = 1
 	now, payload := storetest.Now, make([]byte, 500)
@@ -164,6 +169,7 @@ func TestCompactionOfVersions(t *testing.T) {
 }
 
 func TestEmptyObjectIsDestroyed(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.CompactGarbage = 1
 	b := open(t, o)
@@ -195,6 +201,7 @@ func TestEmptyObjectIsDestroyed(t *testing.T) {
 }
 
 func TestForgetDeletesVersionSets(t *testing.T) {
+	t.Parallel()
 	b := open(t, swift(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	old, m := versionAfter(0, 100, []byte("old")), versionModel{}
@@ -210,6 +217,7 @@ func TestForgetDeletesVersionSets(t *testing.T) {
 }
 
 func TestRepairOfVersionAndFact(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	defer closeIt(t, b)
@@ -235,6 +243,7 @@ func TestRepairOfVersionAndFact(t *testing.T) {
 
 // TestResponsesAboutManyVersionsAreBounded uses the longest headers, and long metadata.
 func TestResponsesAboutManyVersionsAreBounded(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
 	b := open(t, o)
