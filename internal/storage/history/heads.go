@@ -157,7 +157,6 @@ func (t *HeadTracker) HoldsDropped(id *foci.ID, e *record.Entry) bool {
 // TakeChanged returns the objects that may have new expired heads, now or after their retention, and
 // forgets them. If complete is false, the list lacks objects, which only a scan of the index finds.
 func (t *HeadTracker) TakeChanged() (ids []foci.ID, complete bool) {
-
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	ids, complete = slices.Collect(maps.Keys(t.changed)), !t.watch.changed(t.opts.Buckets()) && !t.overflow

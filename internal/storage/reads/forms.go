@@ -70,7 +70,6 @@ func (f *Forms) Notify(r *record.Record) {
 //
 // Kinds of errors: NotFound, NotReady, Corrupt, Closed.
 func (f *Forms) Read(id foci.ID, v foci.Version) (r *record.Record, err error) {
-
 	if err := f.reader.Enter(); err != nil {
 		return nil, err
 	}

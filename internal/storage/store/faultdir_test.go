@@ -26,6 +26,8 @@ type faultDir struct {
 	path string
 	m    *storetest.Model
 	log  *warnings
+	// cached lets the index cache its blocks, which is faster but hides faults of the index's own files.
+	cached bool
 	// unknown holds the puts that failed with ReadOnly. Such a record may be in the log after a restart.
 	unknown []record.Record
 }
@@ -48,6 +50,9 @@ func (d *faultDir) options() Options {
 	o := testOptions(storetest.Unsynced(vfs.OS())) // These tests inject faults, not crashes.
 	o.Dir, o.SegmentBytes = d.path, 2*minSegmentBytes
 	o.Logger = slog.New(d.log)
+	if d.cached {
+		o.CacheBytes = 4 * mib
+	}
 	return o
 }
 
@@ -218,7 +223,7 @@ func (d *faultDir) served(b *Backend) string {
 
 func (d *faultDir) copyOf(path string) *faultDir {
 	d.t.Helper()
-	c := &faultDir{t: d.t, path: d.t.TempDir(), m: storetest.NewModel(), log: new(warnings)}
+	c := &faultDir{t: d.t, path: d.t.TempDir(), m: storetest.NewModel(), log: new(warnings), cached: d.cached}
 	if err := os.CopyFS(c.path, os.DirFS(path)); err != nil {
 		d.t.Fatal(err)
 	}

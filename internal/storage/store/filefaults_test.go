@@ -292,6 +292,8 @@ func TestFaultsOfFiles(t *testing.T) {
 			t.Parallel()
 			killed, closed := *killed, *d
 			killed.t, closed.t = t, t
+			cached := !strings.Contains(k.row, "index")
+			killed.cached, closed.cached = cached, cached
 			all := os.Getenv("FOCI_FAULTS") == "all"
 			stopped, running, later := faultRow(&killed, &closed, before, k.row, all)
 			for heading, got := range map[string][]cell{

@@ -93,9 +93,6 @@ func holding(t *testing.T, b *Backend) string {
 // back, and keeps to that after a crash.
 func TestForget(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("-short: TestForgetBesideCompaction has more goroutines")
-	}
 	all := manyObjects(testmain.Size(600, 3000))
 	whole, stays := modelsOf(t, all)
 	disk := vfs.NewCrashable()

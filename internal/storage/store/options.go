@@ -76,21 +76,7 @@ func (o *Options) fill() error {
 	if o.Dir == "" || o.Cluster == "" {
 		return foci.Errorf(foci.Invalid, "backend: a directory and a cluster name are required")
 	}
-	if o.FS == nil {
-		o.FS = vfs.OS()
-	}
-	if o.Now == nil {
-		o.Now = func() int64 { return time.Now().UnixNano() }
-	}
-	if o.Buckets == nil {
-		o.Buckets = func() Buckets { return defaultBuckets{} }
-	}
-	if o.Allows == nil {
-		o.Allows = func(feature.Level) bool { return true }
-	}
-	if o.Logger == nil {
-		o.Logger = slog.Default()
-	}
+	o.fillDependencies()
 	for _, d := range []struct {
 		name           string
 		value          *int64
@@ -134,6 +120,25 @@ func (o *Options) fill() error {
 		return foci.Errorf(foci.Invalid, "backend: MaxBatchRecords, MaxQueueRecords and MaxHints must be positive")
 	}
 	return o.fillCompaction()
+}
+
+// fillDependencies replaces a nil file system, function or logger with its default.
+func (o *Options) fillDependencies() {
+	if o.FS == nil {
+		o.FS = vfs.OS()
+	}
+	if o.Now == nil {
+		o.Now = func() int64 { return time.Now().UnixNano() }
+	}
+	if o.Buckets == nil {
+		o.Buckets = func() Buckets { return defaultBuckets{} }
+	}
+	if o.Allows == nil {
+		o.Allows = func(feature.Level) bool { return true }
+	}
+	if o.Logger == nil {
+		o.Logger = slog.Default()
+	}
 }
 
 const defaultCompactRate = 32 * mib
