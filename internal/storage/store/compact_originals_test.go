@@ -14,6 +14,7 @@ import (
 // their copies. The copy of one is dropped later. Its tombstone must not be destroyed while
 // the original is in the log: a new index would have that, and nothing else.
 func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := compactOptions(disk)
 	o.HistoryAge = -1
@@ -29,7 +30,7 @@ func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
 	put("garbage here", 1002, 4000)
 	put("garbage here", 1003, 100)
 	put("garbage", 1004, 7000)
-	p, _, _, err := b.locate(&findDamaged.ID, findDamaged.Version)
+	p, _, _, err := b.reader.Locate(&findDamaged.ID, findDamaged.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -41,7 +42,7 @@ func TestTombstoneOutlivesLeftOriginal(t *testing.T) {
 	put("garbage", 2002, 7000)
 	put("next segment", 2003, 7000)
 	compactNow(t, b)
-	if _, _, found, err := b.locate(&old.ID, old.Version); found || err != nil {
+	if _, _, found, err := b.reader.Locate(&old.ID, old.Version); found || err != nil {
 		t.Fatal("the copy was not dropped", err)
 	}
 	closeIt(t, b)

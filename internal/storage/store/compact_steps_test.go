@@ -14,8 +14,11 @@ import (
 
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/compactor"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // logDisk is a disk of a fixed size on which only the segments take space.
@@ -25,7 +28,7 @@ type logDisk struct {
 }
 
 func (d *logDisk) used(dir string) (bytes int64) {
-	dir = d.PathJoin(dir, segmentsDir)
+	dir = d.PathJoin(dir, datadir.SegmentsDir)
 	names, _ := d.List(dir) // A new backend has no such directory.
 	for _, name := range names {
 		if info, err := d.Stat(d.PathJoin(dir, name)); err == nil {
@@ -46,19 +49,21 @@ func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
 		free        int64
 	}{
 		"a tenth of small objects":               {40 << 10, 10, 12 * mib},
-		"a tenth of large objects":               {2 * mib, 10, 12 * mib},
-		"a few objects with the reserve used up": {200 << 10, 50, indexSlack},
+		"a tenth of large objects":               {testmain.Size(mib, 2*mib), 10, 12 * mib},
+		"a few objects with the reserve used up": {200 << 10, 50, compactor.IndexSlack},
 	} {
 		t.Run(name, func(t *testing.T) {
 			disk := &logDisk{FS: vfs.OS()}
 			disk.size.Store(1 << 30)
 			o := compactOptions(disk)
-			o.Dir, o.SegmentBytes, o.HistoryAge, o.ScrubRate = t.TempDir(), 21*mib, -1, 1<<40
+			o.CacheBytes = 4 * mib
+			segmentBytes := testmain.Size(13*mib, 21*mib)
+			o.Dir, o.SegmentBytes, o.HistoryAge, o.ScrubRate = t.TempDir(), int64(segmentBytes), -1, 1<<40
 			b := open(t, o)
 			defer closeIt(t, b)
 			m, deleted := storetest.NewModel(), int64(0)
 			var live []record.Record
-			for i := range 22 * mib / c.size {
+			for i := range (segmentBytes + mib) / c.size {
 				r := storetest.Record(record.OpPut, fmt.Sprint("key", i), int64(1000+i), pattern(int64(1000+i), c.size), nil)
 				if stores(t, b, m, r); i%c.every != 9 {
 					live = append(live, r)
@@ -73,7 +78,7 @@ func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
 			go func() { ended <- b.Compaction().Run() }()
 			for running := true; running; running = len(ended) == 0 {
 				for i := range live {
-					if there, err := reads(b, live[i].Name.Key, live[i].Version, func() {}); !there || err != nil {
+					if there, err := readsVersion(b, live[i].Name.Key, live[i].Version, func() {}); !there || err != nil {
 						t.Fatalf("%s: found %t, error %v", live[i].Name, there, err)
 					}
 				}
@@ -94,6 +99,7 @@ func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
 
 // Release 0.4.0 cannot open a directory in which a crash has interrupted a step.
 func TestSegmentsAreShortenedOnlyAfterFinalizing(t *testing.T) {
+	t.Parallel()
 	for _, level := range []feature.Level{feature.Protection, feature.Recovery} {
 		disk := &logDisk{FS: vfs.OS()}
 		disk.size.Store(1 << 30)
@@ -118,22 +124,23 @@ func TestSegmentsAreShortenedOnlyAfterFinalizing(t *testing.T) {
 func inSteps(t *testing.T, fs vfs.FS) *Backend {
 	t.Helper()
 	disk := &smallDisk{FS: fs}
-	disk.free.Store(indexSlack + 1500)
+	disk.free.Store(compactor.IndexSlack + 1500)
 	return open(t, compactOptions(disk))
 }
 
 func TestCrashWhileASegmentIsShortened(t *testing.T) {
+	t.Parallel()
 	c, rng := newCompacting(t, 1, 60), rand.New(rand.NewPCG(1, 1))
 	var mu sync.Mutex
 	var crashes []*vfs.Crashable
-	headers := 0
+	headers, oneIn := 0, testmain.Size(120, 24)
 	b := inSteps(t, vfs.WithErrors(c.disk, func(op vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
 		if writesHeader(op) {
 			headers++
 		}
-		if writesHeader(op) && headers <= 8 || op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && rng.IntN(24) == 0 {
+		if writesHeader(op) && headers <= 8 || op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && rng.IntN(oneIn) == 0 {
 			crashes = append(crashes, c.disk.Clone(vfs.Crash{Keep: keepChoices[rng.IntN(len(keepChoices))], Unit: vfs.Page, Source: rng.Uint64()}))
 		}
 		return nil
@@ -167,6 +174,7 @@ func writesHeader(op vfs.Op) bool {
 }
 
 func TestShorteningResumesAfterAnError(t *testing.T) {
+	t.Parallel()
 	for failing := range int64(4) {
 		c := newCompacting(t, 2, 60)
 		var writes atomic.Int64
@@ -179,7 +187,7 @@ func TestShorteningResumesAfterAnError(t *testing.T) {
 		if b.Compaction().Run() == nil {
 			t.Error("compaction did not report the failed write")
 		}
-		if !b.compaction.running.Load().originals.any() {
+		if !b.compaction.Originals().Any() {
 			t.Error("tombstones can be destroyed although the log holds records without rows")
 		}
 		compactNow(t, b)
@@ -189,6 +197,7 @@ func TestShorteningResumesAfterAnError(t *testing.T) {
 }
 
 func TestOldVersionInALiveSegmentKeepsNoOthers(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	m := storetest.NewModel()

@@ -15,6 +15,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/compactor"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -46,6 +48,7 @@ func halfLive(t *testing.T) (*vfs.Crashable, []record.Record) {
 // TestDamagedSegmentIsLeft: a segment with a record that does not match its checksums
 // is not compacted, the others are. What is damaged stays Corrupt, and is never copied.
 func TestDamagedSegmentIsLeft(t *testing.T) {
+	t.Parallel()
 	for what, in := range map[string]func(head, payload uint32) uint32{
 		"payload": func(_, payload uint32) uint32 { return payload + 3 },
 		"head":    func(head, _ uint32) uint32 { return head + 40 },
@@ -53,7 +56,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		disk, live := halfLive(t)
 		b := open(t, compactOptions(disk))
 		bad := live[10]
-		p, _, found, err := b.locate(&bad.ID, bad.Version)
+		p, _, found, err := b.reader.Locate(&bad.ID, bad.Version)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}
@@ -63,7 +66,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 		if s.Left != 1 || s.Removed < 4 || !strings.Contains(s.Why, "damaged") {
 			t.Errorf("%s: %+v", what, s)
 		}
-		if again, _, _, err := b.locate(&bad.ID, bad.Version); err != nil || again.Loc != p.Loc {
+		if again, _, _, err := b.reader.Locate(&bad.ID, bad.Version); err != nil || again.Loc != p.Loc {
 			t.Errorf("%s: it was copied: %+v, %v", what, again.Loc, err)
 		}
 		for i := range live {
@@ -82,6 +85,7 @@ func TestDamagedSegmentIsLeft(t *testing.T) {
 // TestUnreadableSegmentIsLeft: likewise when the disk cannot read it; it is tried again
 // when a caller asks.
 func TestUnreadableSegmentIsLeft(t *testing.T) {
+	t.Parallel()
 	disk, live := halfLive(t)
 	var broken atomic.Bool
 	b := open(t, compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -111,6 +115,7 @@ func TestUnreadableSegmentIsLeft(t *testing.T) {
 // TestInterruptedRemovalGoesOn: an error behind the point of no return. The next round
 // ends what was begun.
 func TestInterruptedRemovalGoesOn(t *testing.T) {
+	t.Parallel()
 	disk, live := halfLive(t)
 	var full atomic.Bool
 	b := open(t, compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -141,6 +146,7 @@ func TestInterruptedRemovalGoesOn(t *testing.T) {
 // TestCompactionOnFullIndex: the index has no space when a segment is to be removed. The
 // caller hears that, and the next round ends what was begun.
 func TestCompactionOnFullIndex(t *testing.T) {
+	t.Parallel()
 	disk, _ := halfLive(t)
 	var full atomic.Bool
 	o := compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -165,14 +171,15 @@ func TestCompactionOnFullIndex(t *testing.T) {
 // TestHintsAreNoGarbage: a segment full of hints that are kept is not compacted: its
 // copy would look the same, for ever.
 func TestHintsAreNoGarbage(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	for i := range 200 {
 		r := storetest.Record(record.OpPut, fmt.Sprint("key", i%50), int64(1000+i), nil, nil)
 		if _, err := storetest.Put(b, r); err != nil {
 			t.Fatal(err)
 		}
-		giveHint(t, b, Hint{Group: 7, ID: r.ID})
-		giveHint(t, b, Hint{Group: foci.Group(100 + i), ID: r.ID})
+		giveHint(t, b, hints.Hint{Group: 7, ID: r.ID})
+		giveHint(t, b, hints.Hint{Group: foci.Group(100 + i), ID: r.ID})
 	}
 	compactNow(t, b)
 	compactNow(t, b)
@@ -185,7 +192,7 @@ func TestHintsAreNoGarbage(t *testing.T) {
 	if s = b.Compaction().Stats(); s.Removed > before+1 {
 		t.Errorf("%d segments were compacted, then %d", before, s.Removed)
 	}
-	if hints, err := b.Hints().List(Hint{}, 1000); err != nil || len(hints) != 250 {
+	if hints, err := b.Hints().List(hints.Hint{}, 1000); err != nil || len(hints) != 250 {
 		t.Errorf("%d hints, %v", len(hints), err)
 	}
 	closeIt(t, b)
@@ -194,6 +201,7 @@ func TestHintsAreNoGarbage(t *testing.T) {
 // TestNoRoomForHistory: a segment has little content, but more history than the disk has
 // room for. Compaction leaves it for a while, and ends.
 func TestNoRoomForHistory(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	disk.free.Store(1 << 30)
 	o := compactOptions(disk)
@@ -207,7 +215,7 @@ func TestNoRoomForHistory(t *testing.T) {
 		}
 		stores(t, b, m, storetest.Record(record.OpPut, fmt.Sprint("key", i%10), at, pattern(at, 700), nil))
 	}
-	disk.free.Store(indexSlack + 2000)
+	disk.free.Store(compactor.IndexSlack + 2000)
 	if err := testwait.Return(t, storetest.Patience, "compaction ends", b.Compaction().Run); err != nil {
 		t.Fatal(err)
 	}
@@ -224,6 +232,7 @@ func TestNoRoomForHistory(t *testing.T) {
 // TestWatermarksAreCarriedOnce: a segment with many records of watermarks is compacted.
 // They are counted as they are carried: once for each range.
 func TestWatermarksAreCarriedOnce(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	for i := range uint64(10) {
 		if err := b.RaiseWatermark(10*i, 10*i+5, foci.Version{Time: 1 + int64(i), Nonce: 1}); err != nil {
@@ -239,7 +248,7 @@ func TestWatermarksAreCarriedOnce(t *testing.T) {
 		t.Errorf("%+v", s)
 	}
 	for i := range uint64(10) {
-		if w := b.visible.watermarks.Load().Of(10 * i); w.Drops != 1 || w.Version.Time != 1+int64(i) {
+		if w := b.reader.Visible().Watermarks().Of(10 * i); w.Drops != 1 || w.Version.Time != 1+int64(i) {
 			t.Errorf("watermark %d: %+v", i, w)
 		}
 	}
@@ -250,6 +259,7 @@ func TestWatermarksAreCarriedOnce(t *testing.T) {
 // and the index on the disk knows the first only. A crash at any step of the compaction
 // does not bring it back.
 func TestDeliveredHintStaysDelivered(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var mu sync.Mutex
 	var crashes []*vfs.Crashable
@@ -266,7 +276,7 @@ func TestDeliveredHintStaysDelivered(t *testing.T) {
 	if err := hint(b, k); err != nil {
 		t.Fatal(err)
 	}
-	if err := b.index.Flush(); err != nil {
+	if err := b.reader.Index().Flush(); err != nil {
 		t.Fatal(err)
 	}
 	follow(t, b, k, true)
@@ -283,7 +293,7 @@ func TestDeliveredHintStaysDelivered(t *testing.T) {
 	closeIt(t, b)
 	for i, disk := range taken {
 		b := open(t, compactOptions(disk))
-		if all, err := b.Hints().List(Hint{}, 10); err != nil || len(all) > 0 {
+		if all, err := b.Hints().List(hints.Hint{}, 10); err != nil || len(all) > 0 {
 			t.Errorf("after crash %d of %d: %v, %v", i, len(taken), all, err)
 		}
 		closeIt(t, b)

@@ -16,9 +16,11 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -57,7 +59,7 @@ func settled(t *testing.T, b *Backend, m *storetest.Model) (dropped int) {
 	for id, log := range m.Logs {
 		base := log.ReplicaState().Base
 		for _, r := range log.From(foci.Version{}) {
-			_, _, found, err := b.locate(&id, r.Version)
+			_, _, found, err := b.reader.Locate(&id, r.Version)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -77,6 +79,7 @@ func settled(t *testing.T, b *Backend, m *storetest.Model) (dropped int) {
 // TestCompaction: garbage is given back, and content stays, also when the index is
 // rebuilt afterwards.
 func TestCompaction(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := compactOptions(disk)
 	b := open(t, o)
@@ -103,7 +106,7 @@ func TestCompaction(t *testing.T) {
 	if after*2 > before || int64(s.Log) < after-padding || int64(s.Log) > after+padding {
 		t.Errorf("%d bytes, %d before: %+v", after, before, s)
 	}
-	rows, err := b.index.Dump()
+	rows, err := b.reader.Index().Dump()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -117,7 +120,7 @@ func TestCompaction(t *testing.T) {
 		b = open(t, o)
 		compare(t, b, m)
 		checkLive(t, b, m)
-		if again, err := b.index.Dump(); err != nil || string(again) != string(rows) {
+		if again, err := b.reader.Index().Dump(); err != nil || string(again) != string(rows) {
 			t.Fatalf("index lost %v: %v, the index differs:\n%s\nwas\n%s", lose, err, again, rows)
 		}
 	}
@@ -126,14 +129,15 @@ func TestCompaction(t *testing.T) {
 
 // TestCompactionCrashes takes a crash before each change of a file that compaction
 // makes. What is left opens, holds all content, and its index is the same when it is
-// rebuilt. It takes one crash of eight.
+// rebuilt. It samples the crashes, and takes more of them if FOCI_FULL is set.
 //
 //	FOCI_COMPACTION_CRASHES=20   all crashes, of so many workloads
 func TestCompactionCrashes(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: one goroutine works at a time")
 	}
-	points, seeds, of := 0, uint64(6), 8
+	points, seeds, of := 0, testmain.Size[uint64](2, 6), testmain.Size(32, 8)
 	if text := os.Getenv("FOCI_COMPACTION_CRASHES"); text != "" {
 		var err error
 		if seeds, err = strconv.ParseUint(text, 10, 32); err != nil {
@@ -153,7 +157,7 @@ type compacting struct {
 	disk      *vfs.Crashable
 	records   []record.Record
 	watermark record.Watermark
-	hints     []GivenHint
+	hints     []hints.GivenHint
 }
 
 func newCompacting(t *testing.T, seed uint64, n int) *compacting {
@@ -182,9 +186,9 @@ func (c *compacting) fill(t *testing.T, b *Backend, n int) {
 				t.Fatal(err)
 			}
 		case 9:
-			giveHint(t, b, Hint{Group: foci.Group(1 + i%3), ID: r.ID})
+			giveHint(t, b, hints.Hint{Group: foci.Group(1 + i%3), ID: r.ID})
 		case 11:
-			if all, err := b.Hints().List(Hint{}, 10); err != nil || len(all) == 0 {
+			if all, err := b.Hints().List(hints.Hint{}, 10); err != nil || len(all) == 0 {
 				t.Fatal(all, err)
 			} else {
 				follow(t, b, all[c.rng.IntN(len(all))].Hint, true)
@@ -193,12 +197,12 @@ func (c *compacting) fill(t *testing.T, b *Backend, n int) {
 	}
 	c.watermark = b.Watermark(foci.ID{})
 	var err error
-	if c.hints, err = b.Hints().List(Hint{}, 1000); err != nil {
+	if c.hints, err = b.Hints().List(hints.Hint{}, 1000); err != nil {
 		t.Fatal(err)
 	}
 }
 
-func giveHint(t *testing.T, b *Backend, k Hint) {
+func giveHint(t *testing.T, b *Backend, k hints.Hint) {
 	t.Helper()
 	if err := hintBy(b, k, share.Who{Principal: "somebody"}); err != nil {
 		t.Fatal(err)
@@ -223,13 +227,13 @@ func (c *compacting) holds(t *testing.T, b *Backend) string {
 	if w := b.Watermark(foci.ID{}); w != c.watermark {
 		t.Fatalf("watermark %+v, want %+v", w, c.watermark)
 	}
-	if hints, err := b.Hints().List(Hint{}, 1000); err != nil || !slices.Equal(hints, c.hints) {
+	if hints, err := b.Hints().List(hints.Hint{}, 1000); err != nil || !slices.Equal(hints, c.hints) {
 		t.Fatalf("hints %v, %v, want %v", hints, err, c.hints)
 	}
 	if want := foci.Epoch((len(c.records)-1)/20*20 + 5); b.Epoch() != want {
 		t.Fatalf("epoch %d, want %d", b.Epoch(), want)
 	}
-	rows, err := b.index.Dump()
+	rows, err := b.reader.Index().Dump()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -240,8 +244,8 @@ func (c *compacting) holds(t *testing.T, b *Backend) string {
 func (c *compacting) rebuilt(t *testing.T, disk *vfs.Crashable) {
 	t.Helper()
 	b := open(t, compactOptions(disk))
-	if b.notReady != nil {
-		t.Fatal(b.notReady)
+	if b.reader.NotReady() != nil {
+		t.Fatal(b.reader.NotReady())
 	}
 	rows := c.holds(t, b)
 	closeIt(t, b)
@@ -278,7 +282,7 @@ func crashCompaction(t *testing.T, seed uint64, of int) int {
 	})
 	b := open(t, compactOptions(faulty))
 	c.fill(t, b, 20)
-	if err := b.index.Flush(); err != nil { // the index on the disk lacks what follows
+	if err := b.reader.Index().Flush(); err != nil { // the index on the disk lacks what follows
 		t.Fatal(err)
 	}
 	c.fill(t, b, 20)
@@ -301,16 +305,17 @@ func crashCompaction(t *testing.T, seed uint64, of int) int {
 
 // TestCompactionGivesWay: it does so to records that wait, and to readers.
 func TestCompactionGivesWay(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	r := storetest.Record(record.OpPut, "k", 1, make([]byte, 100), nil)
 	stores(t, b, storetest.NewModel(), r)
-	k := b.compaction.running.Load()
-	testwait.True(t, time.Minute, "the backend to serve nothing", func() bool { return !k.busy() })
+
+	testwait.True(t, time.Minute, "the backend to serve nothing", func() bool { return !b.load.IsBusy(false) })
 	if _, _, err := b.Fetch(&wire.Fetch{ID: r.ID}, nil); err != nil {
 		t.Fatal(err)
 	}
-	if !k.busy() {
+	if !b.load.IsBusy(false) {
 		t.Error("after a read it does not")
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -42,6 +43,7 @@ func opened(t *testing.T) (disk *vfs.Crashable, b *Backend, f *wire.Fetch, all [
 
 // TestContentIsRead in pieces of any size, from any offset, as it is at once.
 func TestContentIsRead(t *testing.T) {
+	t.Parallel()
 	_, b, f, all := opened(t)
 	defer closeIt(t, b)
 	for _, piece := range []int{1000, segment.Block, segment.Block - 100, 200 << 10, len(all)} {
@@ -67,7 +69,7 @@ func TestContentIsRead(t *testing.T) {
 }
 
 // inPieces reads the content in pieces of at most a size, and counts those whose checksum is known.
-func inPieces(c *Content, size int) (got []byte, sums int, err error) {
+func inPieces(c *reads.Content, size int) (got []byte, sums int, err error) {
 	got = make([]byte, c.Size())
 	for off := 0; off < len(got) && err == nil; off += size {
 		p := got[off:min(off+size, len(got))]
@@ -86,13 +88,14 @@ func inPieces(c *Content, size int) (got []byte, sums int, err error) {
 // TestDamageInContent: what is damaged in the first block is known before the
 // answer, what is damaged later ends the reading; no wrong byte comes out.
 func TestDamageInContent(t *testing.T) {
+	t.Parallel()
 	disk, b, f, all := opened(t)
 	defer closeIt(t, b)
 	rep, _, err := b.Fetch(f, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	p, _, err := b.index.Version(&f.ID, rep.Entries[0].Version)
+	p, _, err := b.reader.Index().Version(&f.ID, rep.Entries[0].Version)
 	loc := p.Loc
 	if err != nil {
 		t.Fatal(err)
@@ -118,6 +121,7 @@ func TestDamageInContent(t *testing.T) {
 
 // TestContentOfAClosedBackend ends; nothing is held open.
 func TestContentOfAClosedBackend(t *testing.T) {
+	t.Parallel()
 	_, b, f, _ := opened(t)
 	_, c, err := b.Open(f)
 	if err != nil {

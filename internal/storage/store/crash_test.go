@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // The crash test runs random workloads on files in memory, clones them at
@@ -23,7 +24,7 @@ import (
 //	FOCI_CRASH_POINTS=100000   how many moments
 //	FOCI_CRASH_SEED=123        one workload alone, to replay a failure
 const (
-	defaultCrashPoints = 200
+	defaultCrashPoints = 40
 	pointsPerWorkload  = 10
 	groupsPerWorkload  = 24
 )
@@ -37,10 +38,7 @@ func TestCrashPoints(t *testing.T) {
 		crashWorkload(t, seed)
 		return
 	}
-	points := defaultCrashPoints
-	if testing.Short() {
-		points /= 5
-	}
+	points := testmain.Size(defaultCrashPoints, 5*defaultCrashPoints)
 	if text := os.Getenv("FOCI_CRASH_POINTS"); text != "" {
 		var err error
 		if points, err = strconv.Atoi(text); err != nil {
@@ -72,7 +70,7 @@ func TestCrashPoints(t *testing.T) {
 // crashPoint is a moment: what the crash left, and what had been promised.
 type crashPoint struct {
 	fs      *vfs.Crashable
-	promise *history
+	promise *crashHistory
 	how     vfs.Crash
 	lose    bool // the index
 	again   bool // crash once more, during recovery
@@ -126,8 +124,8 @@ func (p *crashPoint) check(t *testing.T) error {
 	if err != nil {
 		return fmt.Errorf("open: %w", err)
 	}
-	if b.notReady != nil {
-		return fmt.Errorf("a crash was taken for damage: %w", b.notReady)
+	if b.reader.NotReady() != nil {
+		return fmt.Errorf("a crash was taken for damage: %w", b.reader.NotReady())
 	}
 	if err := p.promise.kept(b); err != nil {
 		return err
@@ -141,7 +139,7 @@ func (p *crashPoint) check(t *testing.T) error {
 		st := scrubbed(t, b)
 		wantSound(t, &st)
 	}
-	replayed, err := b.index.Dump()
+	replayed, err := b.reader.Index().Dump()
 	if err != nil {
 		return err
 	}
@@ -160,10 +158,10 @@ func (p *crashPoint) rebuilt(replayed []byte) error {
 	if err != nil {
 		return fmt.Errorf("open without an index: %w", err)
 	}
-	if b.notReady != nil {
-		return fmt.Errorf("open without an index: %w", b.notReady)
+	if b.reader.NotReady() != nil {
+		return fmt.Errorf("open without an index: %w", b.reader.NotReady())
 	}
-	fresh, err := b.index.Dump()
+	fresh, err := b.reader.Index().Dump()
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -25,7 +26,7 @@ func (p *crashPoint) damaged() error {
 		return nil
 	}
 	fs := p.fs.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})
-	dir := fs.PathJoin("/backend", segmentsDir)
+	dir := fs.PathJoin("/backend", datadir.SegmentsDir)
 	names, _ := fs.List(dir) // none: the backend was not made yet
 	names = slices.DeleteFunc(names, func(n string) bool { return !strings.HasSuffix(n, ".seg") })
 	if len(names) == 0 {
@@ -39,7 +40,7 @@ func (p *crashPoint) damaged() error {
 	if err != nil {
 		return fmt.Errorf("open a damaged log: %w", err)
 	}
-	if b.notReady == nil {
+	if b.reader.NotReady() == nil {
 		if err := p.promise.kept(b); err != nil && foci.KindOf(err) != foci.Corrupt {
 			return fmt.Errorf("damage %d of %s was not noticed: %w", p.damage, newest, err)
 		}

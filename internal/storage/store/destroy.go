@@ -8,37 +8,31 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/changelog"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/compactor"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/destroyed"
+	"github.com/foci-store/foci/internal/storage/health"
+	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
 )
 
 // Garbage is the backend's side of garbage collection. It finds candidate chunks and tombstones,
 // reports whether an upload is still referenced, and destroys tombstones.
 type Garbage struct {
-	reader     *reader
-	queue      *queue
-	history    *historyPolicy
+	opts       *Options
+	dir        *datadir.Dir
+	health     *health.Monitor
+	reader     *reader.Reader
+	queue      *commit.Queue
+	history    *history.Policy
 	watermarks *WatermarkStore
-	compaction *Compaction
-	heads      *headTracker
+	compaction *compactor.Controls
+	heads      *history.HeadTracker
 	listings   *headListings
-	destroyed  *destroyedList
-}
-
-// onlyTombstone reports whether the index has only a destroyable tombstone for an object. A
-// tombstone with fencing tokens is never destroyed. The log may still hold other records of the
-// object; see [originals] and [noteReplaced].
-//
-// An object without versions may also have the erasures that still apply. Any other fact must be
-// dropped first, because an index rebuild could bring that fact back without its erasure.
-func onlyTombstone(s *index.Summary) bool {
-	if set := &s.Versions; s.ReplicaState.BaseOp == record.OpEmpty {
-		erasures := set.Erased
-		if !set.Floor.IsZero() {
-			erasures++
-		}
-		return s.Sole && set.Kept == 0 && s.Total == 1+erasures
-	}
-	return s.Total == 1 && s.ReplicaState.BaseOp.IsTombstone() && !s.ReplicaState.BaseOp.IsFenced()
+	destroyed  *destroyed.List
 }
 
 // OnlyTombstone reports whether the object consists of only the tombstone with version v, or is
@@ -46,22 +40,22 @@ func onlyTombstone(s *index.Summary) bool {
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) OnlyTombstone(id foci.ID, v foci.Version) (bool, error) {
-	if err := g.reader.enterUse(); err != nil {
+	if err := g.reader.Enter(); err != nil {
 		return false, err
 	}
-	defer g.reader.leaveUse()
-	seen, err := g.reader.lookupRow(&id, false)
-	s, k := &seen.sum, g.compaction.running.Load()
+	defer g.reader.Leave()
+	seen, err := g.reader.LookupRow(&id, false)
+	s := &seen.Row
 	switch {
 	case s.Total == 0:
-		return !g.reader.visible.watermark(id).Version.Less(v), err
-	case !onlyTombstone(s) || s.ReplicaState.Base != v || k == nil || k.originals.any():
+		return !g.reader.Visible().Watermark(id).Version.Less(v), err
+	case !index.OnlyTombstone(s) || s.ReplicaState.Base != v || !g.compaction.HasStarted() || g.compaction.Originals().Any():
 		return false, nil
-	case !g.history.dir.identity.Load().Shards:
+	case !g.dir.MayHold(datadir.ShardRecords):
 		return true, nil
 	}
-	replaced, err := g.reader.index.Replaced(&id)
-	return err == nil && !slices.ContainsFunc(replaced, func(number uint64) bool { return !isRemoved(k.manifest, number) }), err
+	replaced, err := g.reader.Index().Replaced(&id)
+	return err == nil && !slices.ContainsFunc(replaced, func(number uint64) bool { return !g.compaction.Manifest().IsRemoved(number) }), err
 }
 
 // maxWatermarkRanges is the number of watermark ranges at which Destroy stops creating new ones. Every
@@ -73,7 +67,7 @@ const maxWatermarkRanges = 16
 // given ids, which the garbage collector picks close together. Once there are maxWatermarkRanges watermark
 // ranges, the result spans all ids, which merges the ranges that have older watermarks.
 func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
-	if len(g.reader.visible.watermarks.Load().Ranges()) >= maxWatermarkRanges {
+	if len(g.reader.Visible().Watermarks().Ranges()) >= maxWatermarkRanges {
 		return 0, math.MaxUint64
 	}
 	from = math.MaxUint64
@@ -86,47 +80,47 @@ func (g *Garbage) rangeToRaise(ids []foci.ID) (from, to uint64) {
 // Destroy deletes tombstones. It first raises the watermark of their id range to the version of the
 // newest tombstone, so that a late repair cannot bring back deleted data. gone reports which
 // objects no longer exist; an object that has received another record is kept. If the index is
-// rebuilt, a destroyed tombstone reappears until compaction removes its segment, unless it is in the [destroyedList].
+// rebuilt, a destroyed tombstone reappears until compaction removes its segment, unless it is in the [destroyed.List].
 //
 // Kinds of errors: Busy, ReadOnly, NotReady, Closed.
 func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, err error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
-	g.destroyed.destructions.running.Add(1)
-	defer g.destroyed.destructions.running.Add(-1)
-	arrival, err := g.reader.latestArrival(ids, versions)
+	g.destroyed.Begin()
+	defer g.destroyed.End()
+	arrival, err := changelog.LatestArrival(g.reader, ids, versions)
 	if err != nil {
 		return nil, err
 	}
 	from, to := g.rangeToRaise(ids)
-	if err := g.watermarks.raise(from, to, slices.MaxFunc(versions, foci.Version.Compare), g.history.opts.origin(arrival)); err != nil {
+	if err := g.watermarks.raise(from, to, slices.MaxFunc(versions, foci.Version.Compare), changelog.Origin(g.opts.Allows, arrival)); err != nil {
 		return nil, err
 	}
 	gone = make([]bool, len(ids))
 	ended := make(chan error, len(ids))
-	var items []item
-	var listed []destroyedEntry
+	var items []commit.Item
+	var listed []destroyed.Entry
 	for i := range ids {
 		it, err := g.destroyItem(&ids[i], versions[i], &gone[i], ended)
 		if err != nil {
 			return gone, err
 		}
 		if it != nil {
-			items, listed = append(items, *it), append(listed, it.listed...)
+			items, listed = append(items, *it), append(listed, it.Listed...)
 		}
 	}
 	var listErr error
 	if len(listed) > 0 {
-		listErr = g.withCompactor(func(k *compactor) error { return g.destroyed.add(listed, k.manifest) })
+		listErr = g.withCompactor(func() error { return g.destroyed.Add(listed, g.compaction.Manifest()) })
 	}
 	if listErr != nil { // The tombstones that need no entries can still free a full disk.
 		listErr = foci.Errorf(foci.ReadOnly, "list the destroyed records: %w", listErr)
-		items = slices.DeleteFunc(items, func(it item) bool { return len(it.listed) > 0 })
+		items = slices.DeleteFunc(items, func(it commit.Item) bool { return len(it.Listed) > 0 })
 	}
 	sent := 0
 	for ; sent < len(items); sent++ {
-		if err = g.queue.put(items[sent]); err != nil {
+		if err = g.queue.Put(items[sent]); err != nil {
 			break
 		}
 	}
@@ -134,52 +128,80 @@ func (g *Garbage) Destroy(ids []foci.ID, versions []foci.Version) (gone []bool, 
 		err = cmp.Or(err, <-ended)
 	}
 	if len(listed) > 0 && listErr == nil { // Flush the index, so that a crash cannot bring back the erasures' rows.
-		err = cmp.Or(err, g.withCompactor(func(k *compactor) error { return g.destroyed.destructions.flush(k.health) }))
+		err = cmp.Or(err, g.withCompactor(func() error { return g.destroyed.Flush(g.health.FlushIndex) }))
 	}
 	return gone, cmp.Or(err, listErr)
 }
 
-// withCompactor calls f while the backend cannot be closed.
-func (g *Garbage) withCompactor(f func(*compactor) error) error {
-	if err := g.reader.enterUse(); err != nil {
+// withCompactor calls f while the backend cannot be closed. It fails if the compactor has not started.
+func (g *Garbage) withCompactor(f func() error) error {
+	if err := g.reader.Enter(); err != nil {
 		return err
 	}
-	defer g.reader.leaveUse()
-	k := g.compaction.running.Load()
-	if k == nil {
+	defer g.reader.Leave()
+	if !g.compaction.HasStarted() {
 		return foci.Errorf(foci.NotReady, "the backend is starting")
 	}
-	return f(k)
+	return f()
 }
 
 // destroyItem returns the item that destroys an object whose tombstone has version v, or nil if there is nothing to do. The
 // item sets gone, and then sends its result to ended.
-func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended chan<- error) (*item, error) {
-	r, seen, err := g.reader.anyRecord(id)
+func (g *Garbage) destroyItem(id *foci.ID, v foci.Version, gone *bool, ended chan<- error) (*commit.Item, error) {
+	r, seen, err := g.reader.AnyRecord(id)
 	switch {
 	case err != nil && foci.KindOf(err) == foci.Corrupt:
 		return nil, nil // The tombstone stays until it is repaired.
 	case err != nil || r == nil:
 		*gone = err == nil
 		return nil, err
-	case !onlyTombstone(&seen.sum) || seen.sum.ReplicaState.Base != v:
+	case !index.OnlyTombstone(&seen.Row) || seen.Row.ReplicaState.Base != v:
 		return nil, nil
 	}
-	it := eraseItem(r, seen, func(stays bool, err error) {
+	it := commit.EraseItem(r, seen, func(stays bool, err error) {
 		*gone = err == nil && !stays
 		ended <- err
 	})
-	if seen.sum.ReplicaState.BaseOp != record.OpEmpty || !g.history.opts.allows(feature.Recovery) {
+	if seen.Row.ReplicaState.BaseOp != record.OpEmpty || !g.opts.Allows(feature.Recovery) {
 		return &it, nil
 	}
 	hasOriginal := false
-	err = g.withCompactor(func(k *compactor) (err error) {
-		it.listed, err = destroyedEntries(g.reader.index, id, &seen.sum)
-		hasOriginal = slices.ContainsFunc(it.listed, func(e destroyedEntry) bool { return k.originals.mayBeCopiedTo(e.segment()) })
+	err = g.withCompactor(func() (err error) {
+		it.Listed, err = destroyedEntries(g.reader.Index(), id, &seen.Row)
+		hasOriginal = slices.ContainsFunc(it.Listed, func(e destroyed.Entry) bool { return g.compaction.Originals().MayBeCopiedTo(e.Segment()) })
 		return err
 	})
 	if err != nil || hasOriginal { // The entries would not name the original, which stays if its compaction is abandoned.
 		return nil, err
 	}
 	return &it, nil
+}
+
+// destroyedEntries returns the sorted entries for an emptied object, whose records are its base and its erasures.
+func destroyedEntries(x *index.Index, id *foci.ID, s *index.Summary) (all []destroyed.Entry, err error) {
+	if s.Total == 1 { // A single record has no version row.
+		return []destroyed.Entry{destroyed.EntryOf(id, s.ReplicaState.Base, s.Loc)}, nil
+	}
+	err = x.Versions(id, foci.Version{}, func(p index.Placed) bool {
+		all = append(all, destroyed.EntryOf(id, p.Entry.Version, p.Loc))
+		return true
+	})
+	slices.SortFunc(all, destroyed.Entry.Compare)
+	return all, err
+}
+
+// confirmDestroyed succeeds only if none of the erasures that have left the index can return.
+func (g *Garbage) confirmDestroyed() error {
+	if g.destroyed.MayBeUnflushed() {
+		if err := g.destroyed.Flush(g.health.FlushIndex); err != nil {
+			return err
+		}
+	}
+	if !g.reader.Visible().HasWatermark() || g.destroyed.IsComplete() {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.NotReady, Msg: "backend " + g.dir.ID().Short() + " cannot store old version IDs until it has searched its log for the versions that were deleted before the upgrade",
+		Fix: "try again later; the node's log reports if the search fails",
+	}
 }

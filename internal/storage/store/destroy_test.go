@@ -18,6 +18,7 @@ import (
 // seen. Most tombstones that are destroyed elsewhere do not change that, and the ranges of the
 // watermarks stay few.
 func TestDestroyLeavesOtherRepairsAlone(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	other := storetest.Record(record.OpPut, "other", 1, nil, nil).ID
@@ -33,7 +34,7 @@ func TestDestroyLeavesOtherRepairsAlone(t *testing.T) {
 		if now := b.Watermark(other); now != was {
 			changes, was = changes+1, now
 		}
-		if ranges := len(b.visible.watermarks.Load().Ranges()); ranges > maxWatermarkRanges+2 {
+		if ranges := len(b.reader.Visible().Watermarks().Ranges()); ranges > maxWatermarkRanges+2 {
 			t.Fatalf("%d ranges with watermarks", ranges)
 		}
 	}
@@ -45,6 +46,7 @@ func TestDestroyLeavesOtherRepairsAlone(t *testing.T) {
 // TestDestroyForgetsNothingElse: a backend has forgotten a part of the ring and owns it again.
 // A tombstone is destroyed. The scrub still notices when the index loses what was stored since.
 func TestDestroyForgetsNothingElse(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	m := storetest.NewModel()
@@ -61,11 +63,11 @@ func TestDestroyForgetsNothingElse(t *testing.T) {
 		r    record.Record
 		want bool
 	}{{lives, false}, {removed, true}} {
-		p, _, _, err := b.locate(&lives.ID, lives.Version)
+		p, _, _, err := b.reader.Locate(&lives.ID, lives.Version)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if may, err := b.history.mayLackRow(&c.r.ID, &c.r.Entry, p.Loc); err != nil || may != c.want {
+		if may, err := b.history.MayLackRow(&c.r.ID, &c.r.Entry, p.Loc); err != nil || may != c.want {
 			t.Errorf("%v: the index may lack it: %t, want %t, %v", c.r.Name, may, c.want, err)
 		}
 	}
@@ -74,12 +76,13 @@ func TestDestroyForgetsNothingElse(t *testing.T) {
 // TestDestroyBesideRottenTombstone: the first of some tombstones cannot be read. The second one
 // is destroyed.
 func TestDestroyBesideRottenTombstone(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)
 	findDamaged, sound := storetest.Record(record.OpRemove, "rotten", 1, nil, nil), storetest.Record(record.OpRemove, "sound", 2, nil, nil)
 	stores(t, b, storetest.NewModel(), findDamaged, sound)
-	p, _, _, err := b.locate(&findDamaged.ID, findDamaged.Version)
+	p, _, _, err := b.reader.Locate(&findDamaged.ID, findDamaged.Version)
 	if err != nil {
 		t.Fatal(err)
 	}

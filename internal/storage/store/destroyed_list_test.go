@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"math"
 	"slices"
 	"strings"
@@ -13,12 +14,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/destroyed"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
+
+const destroyedPath = "/backend/destroyed"
 
 // emptied stores an object that has lost its only version. It returns that version and the tombstone.
 func emptied(t *testing.T, b *Backend) (version, empty record.Record) {
@@ -36,6 +40,7 @@ func destroyOne(b *Backend, r *record.Record) (bool, error) {
 
 // An import stores a version again after its object was destroyed.
 func TestDestroyedErasuresStayDestroyed(t *testing.T) {
+	t.Parallel()
 	for _, rebuild := range []bool{false, true} {
 		disk := vfs.NewCrashable()
 		o := testOptions(disk)
@@ -51,7 +56,7 @@ func TestDestroyedErasuresStayDestroyed(t *testing.T) {
 			noError(t, index.Remove(o.FS, o.Dir))
 		}
 		b = open(t, o)
-		s, _, err := b.index.Object(&old.ID)
+		s, _, err := b.reader.Index().Object(&old.ID)
 		if err != nil || s.Total != 1 || s.ReplicaState.Base != again.Version || !s.Versions.Floor.IsZero() {
 			t.Errorf("rebuild %t: got %+v, %v; want only the new record", rebuild, s, err)
 		}
@@ -65,6 +70,7 @@ func TestDestroyedErasuresStayDestroyed(t *testing.T) {
 }
 
 func TestEmptiedObjectIsKeptOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	full := fillingFrom(math.MaxInt64)
 	b := open(t, fullOptions(full.on(vfs.NewCrashable())))
 	defer closeIt(t, b)
@@ -81,10 +87,11 @@ func TestEmptiedObjectIsKeptOnAFullDisk(t *testing.T) {
 }
 
 func TestEmptiedObjectIsKeptWhileItMayBeACopy(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	stores(t, b, storetest.NewModel(), small(0))
-	noError(t, b.compaction.running.Load().originals.addSource(1)) // A compaction of the first segment begins.
+	noError(t, b.compaction.Originals().AddSource(1)) // A compaction of the first segment begins.
 	_, empty := emptied(t, b)
 	if gone, err := destroyOne(b, &empty); gone || err != nil {
 		t.Errorf("destroyed %t, %v; want the object to stay", gone, err)
@@ -92,6 +99,7 @@ func TestEmptiedObjectIsKeptWhileItMayBeACopy(t *testing.T) {
 }
 
 func TestDestroyedListNeedsLevel3(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.Allows = func(l feature.Level) bool { return l < feature.Recovery }
 	b := open(t, o)
@@ -100,7 +108,7 @@ func TestDestroyedListNeedsLevel3(t *testing.T) {
 	if gone, err := destroyOne(b, &empty); !gone || err != nil {
 		t.Fatal(gone, err)
 	}
-	if _, err := o.FS.Stat(b.garbage.destroyed.name()); err == nil {
+	if _, err := o.FS.Stat(destroyedPath); err == nil {
 		t.Error("the list was written before the upgrade was finalized")
 	}
 }
@@ -112,6 +120,7 @@ func confirmed(b *Backend, r *record.Record) error {
 }
 
 func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
+	t.Parallel()
 	var finalized atomic.Bool
 	o := testOptions(vfs.NewCrashable())
 	o.Allows, o.NoCompaction = func(l feature.Level) bool { return l < feature.Recovery || finalized.Load() }, true
@@ -125,7 +134,7 @@ func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
 	wantKind(t, confirmed(b, &old), foci.NotReady)
 
 	finalized.Store(true)
-	b.compaction.wake()
+	b.compaction.Wake()
 	testwait.Until(t, storetest.Patience, "the search ends", func() error { return confirmed(b, &old) })
 	versionModel{}.inherit(t, b, storetest.Versioned(record.OpVersion, "k", 400, record.VersionHeader{ID: old.Version}, old.Payload))
 	b = rebuilt(t, b, o) // The rebuilt index must have the erasure of the other key, and not the destroyed erasure.
@@ -134,6 +143,7 @@ func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
 }
 
 func TestSearchForDestroyedRecordsSkipsDamage(t *testing.T) {
+	t.Parallel()
 	disk, _, head, _ := damaged(t)
 	var finalized atomic.Bool
 	o := testOptions(disk)
@@ -146,12 +156,13 @@ func TestSearchForDestroyedRecordsSkipsDamage(t *testing.T) {
 	}
 	flip(t, disk, firstSegment, head)
 	finalized.Store(true)
-	b.compaction.wake()
+	b.compaction.Wake()
 	testwait.Until(t, storetest.Patience, "the search ends", func() error { return confirmed(b, &old) })
 }
 
 // If the index cannot be flushed, a crash brings back the rows of a destroyed object.
 func TestInsertionWaitsUntilADestructionIsDurable(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	b := open(t, fullOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
 		if full.Load() && op.Kind == errorfs.OpCreate && strings.Contains(op.Path, "/index/") {
@@ -172,22 +183,25 @@ func TestInsertionWaitsUntilADestructionIsDurable(t *testing.T) {
 
 // FuzzDestroyedList starts from any file. A new entry must be readable, and a long file loses the entries of removed segments.
 func FuzzDestroyedList(f *testing.F) {
+	const prunedSize = 64 << 10 // The list prunes a file that is longer.
 	f.Add([]byte("torn"))
-	f.Add(make([]byte, minPrunedList+21))
+	f.Add(make([]byte, prunedSize+21))
 	f.Fuzz(func(t *testing.T, content []byte) {
 		b := open(t, testOptions(vfs.NewCrashable()))
 		defer closeIt(t, b)
-		l, r := b.garbage.destroyed, storetest.Versioned(record.OpEmpty, "k", 1, record.VersionHeader{}, nil)
-		noError(t, vfs.WriteFile(l.opts.FS, l.name(), content))
+		l, r := b.destroyed, storetest.Versioned(record.OpEmpty, "k", 1, record.VersionHeader{}, nil)
+		noError(t, vfs.WriteFile(b.opts.FS, destroyedPath, content))
 		at := segment.Loc{Segment: 1, Offset: 100}
-		noError(t, l.add([]destroyedEntry{destroyedEntryOf(&r.ID, r.Version, at)}, b.compaction.running.Load().manifest))
-		filter := destroyedFilter{list: l}
-		if found, err := filter.has(&r, at); !found || err != nil {
+		noError(t, l.Add([]destroyed.Entry{destroyed.EntryOf(&r.ID, r.Version, at)}, b.compaction.Manifest()))
+		filter := l.NewFilter()
+		if found, err := filter.Has(&r, at); !found || err != nil {
 			t.Errorf("found %t, %v", found, err)
 		}
-		var all []destroyedEntry
-		noError(t, l.each(func(e destroyedEntry) { all = append(all, e) }))
-		if len(content) >= minPrunedList+len(destroyedEntry{}) && slices.Contains(all, destroyedEntry{}) {
+		all, err := vfs.ReadFile(b.opts.FS, destroyedPath, int64(len(content))+1024)
+		noError(t, err)
+		var zero destroyed.Entry
+		isZero := func(e []byte) bool { return bytes.Equal(e, zero[:]) }
+		if len(content) >= prunedSize+len(zero) && slices.ContainsFunc(slices.Collect(slices.Chunk(all, len(zero))), isZero) {
 			t.Error("the list keeps an entry of a segment that does not exist")
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/envelope"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -78,7 +79,7 @@ func storeAll(t *testing.T, b *Backend, all ...record.Record) {
 
 func locationOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 	t.Helper()
-	at, _, found, err := b.locate(&r.ID, r.Version)
+	at, _, found, err := b.reader.Locate(&r.ID, r.Version)
 	if err != nil || !found {
 		t.Fatalf("record %v is not found: %v", r.Version, err)
 	}
@@ -138,6 +139,7 @@ func wantNoPlainText(t *testing.T, fs vfs.FS) {
 }
 
 func TestEncryptedRecordsAreServed(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, _ := withKeys(testOptions(disk))
 	b := open(t, o)
@@ -159,6 +161,7 @@ func TestEncryptedRecordsAreServed(t *testing.T) {
 }
 
 func TestEncryptedRangeReadsOnlyItsBlocks(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, _ := withKeys(testOptions(disk))
 	b := open(t, o)
@@ -180,6 +183,7 @@ func TestEncryptedRangeReadsOnlyItsBlocks(t *testing.T) {
 }
 
 func TestEncryptedAndPlainAppendsInOneFetch(t *testing.T) {
+	t.Parallel()
 	o, _ := withKeys(testOptions(vfs.NewCrashable()))
 	b := open(t, o)
 	defer closeIt(t, b)
@@ -211,6 +215,7 @@ func TestEncryptedAndPlainAppendsInOneFetch(t *testing.T) {
 
 // Recovery after a crash, an index rebuild, compaction and the scrub all run while the key is lost.
 func TestMaintenanceNeedsNoKey(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, _ := withKeys(compactOptions(disk))
 	o.HistoryAge, o.ScrubRate = -1, 1<<40
@@ -245,6 +250,7 @@ func TestMaintenanceNeedsNoKey(t *testing.T) {
 }
 
 func TestMissingKeyIsNeitherDamageNorAbsence(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, keys := withKeys(testOptions(disk))
 	b := open(t, o)
@@ -264,7 +270,7 @@ func TestMissingKeyIsNeitherDamageNorAbsence(t *testing.T) {
 	_, markedErr := storetest.Put(b, secretRecord(record.OpPut, "new", 1, 100, marked))
 	_, defaultErr := storetest.Put(b, secretRecord(record.OpPut, "new", 1, 100, ""))
 	for i, err := range []error{queryErr, statErr, fetchErr, markedErr, defaultErr} {
-		if !errors.Is(err, ErrNoKey) || foci.KindOf(err) != foci.NotReady || errors.Is(err, foci.NotFound) {
+		if !errors.Is(err, atrest.ErrNoKey) || foci.KindOf(err) != foci.NotReady || errors.Is(err, foci.NotFound) {
 			t.Errorf("request %d: %v", i, err)
 		}
 	}
@@ -282,6 +288,7 @@ func TestMissingKeyIsNeitherDamageNorAbsence(t *testing.T) {
 }
 
 func TestAppendInheritsEncryption(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, _ := withKeys(testOptions(disk))
 	b := open(t, o)
@@ -310,6 +317,7 @@ func TestAppendInheritsEncryption(t *testing.T) {
 
 // The copy for the repair has no mark, as if its replica had stored it before the default key was set.
 func TestRepairKeepsEncryption(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o, keys := withKeys(swift(disk))
 	b := open(t, o)

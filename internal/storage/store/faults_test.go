@@ -15,6 +15,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -61,7 +63,7 @@ func closeIt(t *testing.T, b *Backend) {
 	}
 }
 
-func inSegments(op vfs.Op) bool { return strings.Contains(op.Path, segmentsDir) }
+func inSegments(op vfs.Op) bool { return strings.Contains(op.Path, datadir.SegmentsDir) }
 
 // onSegment reports whether an operation is on a segment itself, which may have been
 // opened under its first name.
@@ -71,6 +73,7 @@ func onSegment(op vfs.Op) bool { return strings.Contains(op.Path, ".seg") }
 const endNote = "/backend/segments/end"
 
 func TestIndexLostAfterEveryStep(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	m := storetest.NewModel()
 	rec := func(op record.Op, at int64, text string) record.Record {
@@ -87,7 +90,7 @@ func TestIndexLostAfterEveryStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		compare(t, b, m)
-		before, err := b.index.Dump()
+		before, err := b.reader.Index().Dump()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -96,7 +99,7 @@ func TestIndexLostAfterEveryStep(t *testing.T) {
 			t.Fatal(err)
 		}
 		b = open(t, testOptions(disk))
-		after, err := b.index.Dump()
+		after, err := b.reader.Index().Dump()
 		if err != nil || string(before) != string(after) {
 			t.Fatalf("step %d: rebuilt\n%s\nwas\n%s\n%v", i, after, before, err)
 		}
@@ -109,6 +112,7 @@ func TestIndexLostAfterEveryStep(t *testing.T) {
 }
 
 func TestFailedSyncIsForGood(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var broken atomic.Bool
 	o := testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -144,6 +148,7 @@ func TestFailedSyncIsForGood(t *testing.T) {
 }
 
 func TestDiskFull(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var full atomic.Bool
 	o := testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -188,6 +193,7 @@ func TestDiskFull(t *testing.T) {
 // until a whole run needs fewer. Whatever fails, nothing that was acknowledged
 // is lost, and after a restart everything works again.
 func TestEveryOperationFails(t *testing.T) {
+	t.Parallel()
 	for k := int64(0); ; k++ {
 		disk := vfs.NewCrashable()
 		var n atomic.Int64
@@ -208,13 +214,13 @@ func TestEveryOperationFails(t *testing.T) {
 				}
 			}
 			_, _, _ = b.Query(newRecord(1, 0).ID, wire.MaxInline)
-			if b.notReady != nil {
-				t.Fatalf("operation %d failed, which was taken for damage: %v", k, b.notReady)
+			if b.reader.NotReady() != nil {
+				t.Fatalf("operation %d failed, which was taken for damage: %v", k, b.reader.NotReady())
 			}
 			_ = b.Close()
 		}
 		b, err = Open(testOptions(disk.Clone(vfs.Crash{})))
-		if err != nil || b.notReady != nil {
+		if err != nil || b.reader.NotReady() != nil {
 			t.Fatalf("operation %d failed; afterwards: %v, %v", k, err, b)
 		}
 		for _, r := range m.Logs {
@@ -236,6 +242,7 @@ func TestEveryOperationFails(t *testing.T) {
 }
 
 func TestWrongDirectories(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	id := b.ID()
@@ -280,6 +287,7 @@ func TestWrongDirectories(t *testing.T) {
 }
 
 func TestReadOnlyDirectory(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	closeIt(t, b)
@@ -296,6 +304,7 @@ func TestReadOnlyDirectory(t *testing.T) {
 }
 
 func TestTooMuchWaiting(t *testing.T) {
+	t.Parallel()
 	var held atomic.Bool
 	release := make(chan struct{})
 	o := testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
@@ -335,6 +344,7 @@ func TestTooMuchWaiting(t *testing.T) {
 // TestRepeatOfTheFirstRecord repeats an object's first record in the very
 // group that brings its second: until then the first has no row of its own.
 func TestRepeatOfTheFirstRecord(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	m := storetest.NewModel()
 	first := storetest.Record(record.OpPut, "k", 1, []byte("first"), nil)
@@ -346,7 +356,7 @@ func TestRepeatOfTheFirstRecord(t *testing.T) {
 	}
 	outcomes := make(chan outcome, 2)
 	done := func(dup bool, err error) { outcomes <- outcome{dup, err} }
-	if err := b.queue.put(item{store: &wire.Store{Record: second}, done: done}, item{store: &wire.Store{Record: first}, done: done}); err != nil {
+	if err := b.queue.Put(commit.Item{Store: &wire.Store{Record: second}, Done: done}, commit.Item{Store: &wire.Store{Record: first}, Done: done}); err != nil {
 		t.Fatal(err)
 	}
 	dups := 0
@@ -380,6 +390,7 @@ func (d *smallDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 }
 
 func TestReserveIsKept(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	disk.free.Store(1 << 30)
 	b := open(t, testOptions(disk))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
@@ -156,7 +157,7 @@ func (d *faultDir) age(b *Backend, first int) (before map[string][]byte) {
 	d.puts(b, first, 14)
 	before = d.files()
 	d.puts(b, first+14, 8)
-	if err := b.index.Flush(); err != nil {
+	if err := b.reader.Index().Flush(); err != nil {
 		d.t.Fatal(err)
 	}
 	newest := ""
@@ -167,7 +168,7 @@ func (d *faultDir) age(b *Backend, first int) (before map[string][]byte) {
 		}
 	}
 	before[newest] = now[newest]
-	before[IdentityFile] = bytes.Replace(now[IdentityFile], []byte(`"format":2`), []byte(`"format":1`), 1)
+	before[datadir.IdentityFile] = bytes.Replace(now[datadir.IdentityFile], []byte(`"format":2`), []byte(`"format":1`), 1)
 	d.puts(b, first+22, 2)
 	return before
 }
@@ -183,7 +184,7 @@ func (d *faultDir) running(row string, harm func(now, before []byte) []byte, sai
 		}
 	}()
 	if row == "`index.damaged`" {
-		b.index.Distrust(b.indexOptions())
+		b.reader.Index().Distrust(b.indexOptions())
 	}
 	before := c.age(b, 40)
 	now := c.files()
@@ -267,6 +268,7 @@ func documentedFaults(t *testing.T, heading string) map[string][]string {
 // What comes of it stands in docs/internals/storage-format.md. FOCI_FAULTS=all does each fault in
 // all ways.
 func TestFaultsOfFiles(t *testing.T) {
+	t.Parallel()
 	d := &faultDir{t: t, path: t.TempDir(), m: storetest.NewModel(), log: new(warnings)}
 	b := open(t, d.options())
 	d.puts(b, 0, 12)
@@ -290,6 +292,8 @@ func TestFaultsOfFiles(t *testing.T) {
 			t.Parallel()
 			killed, closed := *killed, *d
 			killed.t, closed.t = t, t
+			cached := !strings.Contains(k.row, "index")
+			killed.cached, closed.cached = cached, cached
 			all := os.Getenv("FOCI_FAULTS") == "all"
 			stopped, running, later := faultRow(&killed, &closed, before, k.row, all)
 			for heading, got := range map[string][]cell{

@@ -14,8 +14,11 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // movedAway is two thirds of all ids.
@@ -89,10 +92,8 @@ func holding(t *testing.T, b *Backend) string {
 // TestForget leaves a backend as if it had never had what has moved away, gives the space
 // back, and keeps to that after a crash.
 func TestForget(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: TestForgetBesideCompaction has more goroutines")
-	}
-	all := manyObjects(3000)
+	t.Parallel()
+	all := manyObjects(testmain.Size(600, 3000))
 	whole, stays := modelsOf(t, all)
 	disk := vfs.NewCrashable()
 	o := swift(disk)
@@ -102,7 +103,7 @@ func TestForget(t *testing.T) {
 	putAll(t, fresh, slices.DeleteFunc(slices.Clone(all), func(r record.Record) bool { return moved(r.ID) }))
 	want := holding(t, fresh)
 	closeIt(t, fresh)
-	hint := Hint{Group: 2, ID: all[1].ID}
+	hint := hints.Hint{Group: 2, ID: all[1].ID}
 	giveHint(t, b, hint)
 
 	steps, most := 0, 0
@@ -117,7 +118,7 @@ func TestForget(t *testing.T) {
 		if got := holding(t, b); got != want {
 			t.Errorf("the backend holds %s, a fresh one %s", got, want)
 		}
-		if hints, err := b.Hints().List(Hint{}, 9); err != nil || len(hints) != 1 || hints[0].Hint != hint {
+		if hints, err := b.Hints().List(hints.Hint{}, 9); err != nil || len(hints) != 1 || hints[0].Hint != hint {
 			t.Errorf("hints: %v, %v", hints, err)
 		}
 		st := scrubbed(t, b)
@@ -152,7 +153,8 @@ func TestForget(t *testing.T) {
 // TestForgetCrashes: a crash between two steps loses nothing else, and the next run ends
 // the work.
 func TestForgetCrashes(t *testing.T) {
-	all := manyObjects(1500)
+	t.Parallel()
+	all := manyObjects(testmain.Size(600, 1500))
 	_, stays := modelsOf(t, all)
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
@@ -162,7 +164,7 @@ func TestForgetCrashes(t *testing.T) {
 	forgetMoved(t, b, func(int) {
 		seed := uint64(len(crashes))
 		if seed%2 == 0 { // else the index on the disk lacks the last step, and the saved sums have it
-			if err := b.index.Flush(); err != nil {
+			if err := b.reader.Index().Flush(); err != nil {
 				t.Error(err)
 			}
 		}
@@ -189,6 +191,7 @@ func TestForgetCrashes(t *testing.T) {
 
 // TestForgetCanBeCanceled between two steps.
 func TestForgetCanBeCanceled(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	putAll(t, b, manyObjects(1000))
@@ -219,6 +222,7 @@ func checkTotals(t *testing.T, b *Backend, m *storetest.Model) {
 // is stored after an object was looked at stays; what comes after it was forgotten begins a
 // new object.
 func TestForgetInLogOrder(t *testing.T) {
+	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 4))
 	b, m := open(t, testOptions(vfs.NewCrashable())), storetest.NewModel()
 	defer closeIt(t, b)
@@ -237,12 +241,12 @@ func TestForgetInLogOrder(t *testing.T) {
 			s.r = drawn(rng, 12*round+i)
 			all.Add(1)
 			done := func(dup bool, err error) { s.dup, s.err = dup, err; all.Done() }
-			r, seen, err := b.anyRecord(&s.r.ID)
+			r, seen, err := b.reader.AnyRecord(&s.r.ID)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if s.erase = r != nil && rng.IntN(4) == 0; s.erase {
-				err = b.queue.put(eraseItem(r, seen, done))
+				err = b.queue.Put(commit.EraseItem(r, seen, done))
 			} else {
 				b.Put(&wire.Store{Record: s.r}, done)
 			}
@@ -277,7 +281,7 @@ func TestForgetInLogOrder(t *testing.T) {
 
 // TestForgetBesideCompaction: compaction copies, drops and removes what is being forgotten.
 func TestForgetBesideCompaction(t *testing.T) {
-	all := manyObjects(2000)
+	all := manyObjects(testmain.Size(800, 2000))
 	_, stays := modelsOf(t, all)
 	o := compactOptions(vfs.NewCrashable())
 	o.ScrubRate = 1 << 40

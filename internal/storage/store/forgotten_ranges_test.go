@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -41,6 +42,7 @@ func withoutIndex(t *testing.T, b *Backend, disk *vfs.Crashable) *Backend {
 // the second time. The run that forgets it ends before it has noted that, and the next one
 // finds nothing to forget.
 func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	all := []ring.TokenRange{{First: 0, Last: math.MaxUint64}}
@@ -53,13 +55,13 @@ func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
 	storeUnder(t, b, 1, 20)
 	forget(2)
 	storeUnder(t, b, 3, 20)
-	noted, err := vfs.ReadFile(disk, "/backend/"+leftFile, maxLeftBytes)
+	noted, err := vfs.ReadFile(disk, "/backend/"+datadir.LeftFile, mib)
 	if err != nil {
 		t.Fatal(err)
 	}
 	forget(4)
 	closeIt(t, b)
-	if err := vfs.WriteFile(disk, "/backend/"+leftFile, noted); err != nil { // as before the note
+	if err := vfs.WriteFile(disk, "/backend/"+datadir.LeftFile, noted); err != nil { // as before the note
 		t.Fatal(err)
 	}
 	b = open(t, testOptions(disk))
@@ -75,6 +77,7 @@ func TestForgetIsNotedAfterAnInterruptedRun(t *testing.T) {
 // TestForgetNotesWhatIsGoneWhenCanceled: another layout has the backend own all again. What it
 // had forgotten until then does not come back with a new index, and the rest does.
 func TestForgetNotesWhatIsGoneWhenCanceled(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	storeUnder(t, b, 1, 3*forgetStep)
@@ -93,14 +96,15 @@ func TestForgetNotesWhatIsGoneWhenCanceled(t *testing.T) {
 // TestLeftIsChecked: no flipped bit of the file has other records left out, which may be all
 // that there is of an object.
 func TestLeftIsChecked(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)
 	if _, err := b.Ranges().Forget(context.Background(), movedAway, 1234, func(int) {}); err != nil {
 		t.Fatal(err)
 	}
-	const name = "/backend/" + leftFile
-	sound, err := vfs.ReadFile(disk, name, maxLeftBytes)
+	const name = "/backend/" + datadir.LeftFile
+	sound, err := vfs.ReadFile(disk, name, mib)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -110,7 +114,8 @@ func TestLeftIsChecked(t *testing.T) {
 		if err := vfs.WriteFile(disk, name, text); err != nil {
 			t.Fatal(err)
 		}
-		if l, err := b.ranges.readForgotten(); err == nil && !reflect.DeepEqual(l.Times, b.ranges.forgottenFile.Load().Times) {
+		d, err := datadir.Open(datadir.Config{FS: disk, Dir: b.opts.Dir, Cluster: b.opts.Cluster, Logger: b.log})
+		if err == nil && !reflect.DeepEqual(d.Forgotten().Times, b.dir.Forgotten().Times) {
 			t.Fatalf("%s is read", text)
 		}
 	}

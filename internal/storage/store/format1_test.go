@@ -16,6 +16,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -49,7 +51,7 @@ func format1Records() []record.Record {
 }
 
 // fillFormat1 stores everything that a log can hold. It returns the hint that is left.
-func fillFormat1(t *testing.T, b *Backend) Hint {
+func fillFormat1(t *testing.T, b *Backend) hints.Hint {
 	t.Helper()
 	must := func(err error) {
 		t.Helper()
@@ -64,16 +66,17 @@ func fillFormat1(t *testing.T, b *Backend) Hint {
 		_, err := storetest.Put(b, r)
 		must(err)
 		if i == 2 {
-			must(hint(b, Hint{2, records[0].ID}))
-			must(hint(b, Hint{3, r.ID}))
-			follow(t, b, Hint{3, r.ID}, true)
+			must(hint(b, hints.Hint{Group: 2, ID: records[0].ID}))
+			must(hint(b, hints.Hint{Group: 3, ID: r.ID}))
+			follow(t, b, hints.Hint{Group: 3, ID: r.ID}, true)
 		}
 	}
-	return Hint{2, records[0].ID}
+	return hints.Hint{Group: 2, ID: records[0].ID}
 }
 
 // TestWriteFormat1 writes the directories anew, where FOCI_FORMAT1 says.
 func TestWriteFormat1(t *testing.T) {
+	t.Parallel()
 	out := os.Getenv("FOCI_FORMAT1")
 	if out == "" {
 		t.Skip("FOCI_FORMAT1 names no directory")
@@ -149,9 +152,9 @@ func holdsFormat1(b *Backend, more ...record.Record) error {
 	if err := storetest.Compare(withoutWatermark{b}, m); err != nil {
 		return err
 	}
-	hints, err := b.Hints().List(Hint{}, 9)
-	if want := (Hint{2, format1Records()[0].ID}); err != nil || len(hints) != 1 || hints[0].Hint != want {
-		return fmt.Errorf("hints %v, %w", hints, err)
+	list, err := b.Hints().List(hints.Hint{}, 9)
+	if want := (hints.Hint{Group: 2, ID: format1Records()[0].ID}); err != nil || len(list) != 1 || list[0].Hint != want {
+		return fmt.Errorf("hints %v, %w", list, err)
 	}
 	want := record.Watermark{}.Raise(format1Watermark).Raise(foci.Version{}) // follow raises it once
 	if b.Epoch() != format1Epoch || b.Watermark(foci.ID{}) != want || b.ID() != (foci.BackendID{0xf1}) {
@@ -164,6 +167,7 @@ func holdsFormat1(b *Backend, more ...record.Record) error {
 // everything is there, new records follow, and the directory has format 3 from then on,
 // which older programs refuse.
 func TestFormat1IsMigrated(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
 		for _, lose := range []bool{false, true} {
 			disk := format1(t, how)
@@ -183,9 +187,9 @@ func TestFormat1IsMigrated(t *testing.T) {
 					t.Fatal(err)
 				}
 				closeIt(t, b)
-				text, err := vfs.ReadFile(disk, "/backend/"+IdentityFile, 1000)
+				text, err := vfs.ReadFile(disk, "/backend/"+datadir.IdentityFile, 1000)
 				if err != nil || !strings.Contains(string(text), `"format":3`) {
-					t.Errorf("%s: %s, %v", IdentityFile, text, err)
+					t.Errorf("%s: %s, %v", datadir.IdentityFile, text, err)
 				}
 				if i == 1 && lose {
 					if err := disk.RemoveAll("/backend/index"); err != nil {
@@ -200,34 +204,12 @@ func TestFormat1IsMigrated(t *testing.T) {
 // TestMigrationSurvivesEveryCrash takes the power away before every change that opening
 // a directory of format 1 makes.
 func TestMigrationSurvivesEveryCrash(t *testing.T) {
+	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
-		for k, keep := 0, 0; ; k, keep = k+1, 100-keep {
-			disk := format1(t, how)
-			n := 0
-			var crashed *vfs.Crashable
-			var mu sync.Mutex
-			b := open(t, testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
-				mu.Lock()
-				defer mu.Unlock()
-				if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
-					if n++; n == k+1 {
-						crashed = disk.Clone(vfs.Crash{Keep: keep, Unit: vfs.Page})
-					}
-				}
-				return nil
-			})))
-			_, err := storetest.Put(b, storetest.Record(record.OpPut, "new", 100, nil, nil))
-			if err != nil {
-				t.Fatal(err)
-			}
-			closeIt(t, b)
-			if crashed == nil {
-				t.Logf("%s: %d changes", how, k)
-				break
-			}
-			b = open(t, testOptions(crashed))
-			if b.notReady != nil || !b.Directory().KeepsHistory() {
-				t.Fatalf("%s, crash before change %d: %v; keeps history: %v", how, k, b.notReady, b.Directory().KeepsHistory())
+		for k, crashed := range crashesOfMigration(t, how) {
+			b := open(t, testOptions(crashed))
+			if b.reader.NotReady() != nil || !b.Directory().KeepsHistory() {
+				t.Fatalf("%s, crash before change %d: %v; keeps history: %v", how, k, b.reader.NotReady(), b.Directory().KeepsHistory())
 			}
 			wantIdentity(t, crashed, `"keep_history":true`)
 			r := storetest.Record(record.OpPut, "new", 100, nil, nil)
@@ -250,6 +232,7 @@ func TestMigrationSurvivesEveryCrash(t *testing.T) {
 // TestFormat1MustBeWhole: without a manifest each segment before the newest must be
 // there.
 func TestFormat1MustBeWhole(t *testing.T) {
+	t.Parallel()
 	for number := 1; number <= 3; number++ {
 		disk := format1(t, "closed")
 		if err := disk.Remove(fmt.Sprintf("/backend/segments/%016x.seg", number)); err != nil {
@@ -259,9 +242,33 @@ func TestFormat1MustBeWhole(t *testing.T) {
 		_, _, err := b.Query(foci.ID{}, 0)
 		wantKind(t, err, foci.NotReady)
 		closeIt(t, b)
-		text, err := vfs.ReadFile(disk, "/backend/"+IdentityFile, 1000)
+		text, err := vfs.ReadFile(disk, "/backend/"+datadir.IdentityFile, 1000)
 		if err != nil || !strings.Contains(string(text), `"format":1`) {
 			t.Errorf("a damaged directory is migrated: %s, %v", text, err)
 		}
 	}
+}
+
+// crashesOfMigration opens a directory of format 1 and stores the record "new". It returns the disk after a crash
+// before each change. The crashes alternate between losing and keeping the unsynced data.
+func crashesOfMigration(t *testing.T, how string) []*vfs.Crashable {
+	t.Helper()
+	disk := format1(t, how)
+	var mu sync.Mutex
+	var crashes []*vfs.Crashable
+	b := open(t, testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if op.Kind.ReadOrWrite() == errorfs.OpIsWrite {
+			crashes = append(crashes, disk.Clone(vfs.Crash{Keep: len(crashes) % 2 * 100, Unit: vfs.Page}))
+		}
+		return nil
+	})))
+	_, err := storetest.Put(b, storetest.Record(record.OpPut, "new", 100, nil, nil))
+	noError(t, err)
+	closeIt(t, b)
+	mu.Lock()
+	defer mu.Unlock()
+	t.Logf("%s: %d changes", how, len(crashes))
+	return crashes
 }

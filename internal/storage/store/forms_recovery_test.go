@@ -13,13 +13,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func wantFormUsage(t *testing.T, b *Backend, live ...record.Record) {
 	t.Helper()
-	var want FormUsage
+	var want reads.FormUsage
 	for _, r := range live {
 		switch size := int64(r.Size); r.Shard.Form {
 		case record.FormShard:
@@ -30,18 +32,19 @@ func wantFormUsage(t *testing.T, b *Backend, live ...record.Record) {
 			want.Unwritten, want.UnwrittenSize = want.Unwritten+1, want.UnwrittenSize+size
 		}
 	}
-	if got, err := b.Forms().Usage(); err != nil || got["bucket"] != want || want == (FormUsage{}) && len(got) > 0 {
+	if got, err := b.Forms().Usage(); err != nil || got["bucket"] != want || want == (reads.FormUsage{}) && len(got) > 0 {
 		t.Fatalf("usage %+v (%v), want %+v", got, err, want)
 	}
 }
 
 func endSegment(t *testing.T, b *Backend) {
 	t.Helper()
-	noError(t, b.compaction.running.Load().sealOpen())
+	noError(t, b.queue.SealSegment())
 }
 
 // TestFormUsageCountsLiveRecords follows shards through replacement, versioning, collection and a range drop.
 func TestFormUsageCountsLiveRecords(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	b := open(t, o)
 	put, first, chunk := codable(record.OpPut, "a", 1), versionAfter(0, 1, codablePayload), codableChunk(0, 1)
@@ -69,6 +72,7 @@ func TestFormUsageCountsLiveRecords(t *testing.T) {
 }
 
 func TestReplacedFormsAreReclaimed(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := compactOptions(disk)
 	o.SegmentBytes = 16 * mib
@@ -89,6 +93,7 @@ func TestReplacedFormsAreReclaimed(t *testing.T) {
 }
 
 func TestReaderDoesNotMixForms(t *testing.T) {
+	t.Parallel()
 	b := open(t, compactOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	r := codable(record.OpPut, "k", 1)
@@ -98,7 +103,7 @@ func TestReaderDoesNotMixForms(t *testing.T) {
 	defer content.Close()
 	reform(t, b, &r, fullForm, secondShard)
 	compactNow(t, b)
-	_, err = content.all(nil)
+	_, err = content.ReadAt(make([]byte, content.Size()), 0)
 	wantKind(t, err, foci.NotReady)
 }
 
@@ -118,6 +123,7 @@ func leftForms(t *testing.T, b *Backend, all ...record.Record) record.Record {
 // TestTombstoneOutlastsReplacedForm drops a deleted object's shard while the replaced full copy is still in the
 // log. Without the tombstone, an index rebuild would bring the object back.
 func TestTombstoneOutlastsReplacedForm(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.ScrubRate = 16*mib, 1<<40
 	b := open(t, o)
@@ -155,6 +161,7 @@ func TestTombstoneOutlastsReplacedForm(t *testing.T) {
 
 // TestRebuildPrefersLaterForm stores a dropped record again while its earlier stub is still in the log.
 func TestRebuildPrefersLaterForm(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	b := open(t, o)
 	r := codable(record.OpPut, "k", 1)
@@ -168,6 +175,7 @@ func TestRebuildPrefersLaterForm(t *testing.T) {
 
 // TestCompactionCopyDoesNotOvertakeNewerForm replaces a stub after compaction has read it.
 func TestCompactionCopyDoesNotOvertakeNewerForm(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	b := open(t, o)
 	r := codableChunk(0, 1)
@@ -190,7 +198,8 @@ type formCrash struct {
 
 // TestCrashesWhileFormsChange changes forms at random while compaction runs, and crashes before some of the writes.
 func TestCrashesWhileFormsChange(t *testing.T) {
-	for seed := range uint64(3) {
+	t.Parallel()
+	for seed := range testmain.Size[uint64](1, 3) {
 		var records []record.Record
 		for i := range uint32(6) {
 			records = append(records, codableChunk(i, 1))
@@ -258,6 +267,7 @@ func changeFormsWithCrashes(t *testing.T, seed uint64, records []record.Record) 
 
 // TestDamagedFormIsRepairedByFullCopy damages a shard or stub, lets the scrub or a read find the damage, and repairs it.
 func TestDamagedFormIsRepairedByFullCopy(t *testing.T) {
+	t.Parallel()
 	read := func(b *Backend, r *record.Record) {
 		_, err := b.Forms().Read(r.ID, r.Version)
 		wantKind(t, err, foci.Corrupt)
@@ -274,8 +284,8 @@ func TestDamagedFormIsRepairedByFullCopy(t *testing.T) {
 	} {
 		disk := vfs.NewCrashable()
 		b := open(t, swift(disk))
-		var watched []HeldRecord
-		b.Forms().Watch(func(r HeldRecord) { watched = append(watched, r) })
+		var watched []reads.HeldRecord
+		b.Forms().Watch(func(r reads.HeldRecord) { watched = append(watched, r) })
 		r := codableChunk(0, 1)
 		stored := inForm(&r, c.form)
 		if c.wrongAtRest {
@@ -291,7 +301,7 @@ func TestDamagedFormIsRepairedByFullCopy(t *testing.T) {
 		shard := inForm(&r, parityShard)
 		wantKind(t, b.Integrity().Repair(&known(b)[0], &shard), foci.Invalid)
 		noError(t, b.Integrity().Repair(&known(b)[0], &r))
-		if want := []HeldRecord{{r.ID, "bucket", stored.Entry}, {r.ID, "bucket", r.Entry}}; !slices.Equal(watched, want) {
+		if want := []reads.HeldRecord{{ID: r.ID, Bucket: "bucket", Entry: stored.Entry}, {ID: r.ID, Bucket: "bucket", Entry: r.Entry}}; !slices.Equal(watched, want) {
 			t.Errorf("%s: watched %+v, want %+v", name, watched, want)
 		}
 		wantFormUsage(t, b)

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -17,16 +18,17 @@ var (
 	member = share.Who{Principal: rights.Node(foci.NodeID{1}), Member: true}
 )
 
-func hintBy(b *Backend, k Hint, by share.Who) error { return hintFor(b, k, foci.Version{}, by) }
+func hintBy(b *Backend, k hints.Hint, by share.Who) error { return hintFor(b, k, foci.Version{}, by) }
 
 // TestHintsPerPrincipal: of 16 hints one client leaves 2, another one 2, and
 // members find their quarter. It is the same after a restart, from the index or
 // from the log alone, and a hint that was delivered makes room.
 func TestHintsPerPrincipal(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.MaxHints = 16
 	b := open(t, o)
-	var all []Hint
+	var all []hints.Hint
 	for i := range 24 {
 		all = append(all, putHinted(t, b, i, 2))
 	}
@@ -71,21 +73,5 @@ func TestHintsPerPrincipal(t *testing.T) {
 	}
 	if err := b.Close(); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// TestGiverTags: what is kept of a giver is found again; of releases that kept
-// none the hints are as a member's.
-func TestGiverTags(t *testing.T) {
-	for _, w := range []share.Who{web, {}, {Member: true}} {
-		row := senderTag(w)
-		if got := senderOf(row); got != w {
-			t.Errorf("%+v became %+v", w, got)
-		}
-	}
-	for _, row := range [][]byte{nil, {1}, {77, 'x'}} {
-		if got := senderOf(row); got != (share.Who{Member: true}) {
-			t.Errorf("%v is of %+v", row, got)
-		}
 	}
 }

@@ -11,34 +11,39 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/hints"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
 // putHinted stores an object and is a hint for it.
-func putHinted(t *testing.T, b *Backend, i int, g foci.Group) Hint {
+func putHinted(t *testing.T, b *Backend, i int, g foci.Group) hints.Hint {
 	t.Helper()
 	r := storetest.Record(record.OpPut, fmt.Sprintf("key-%d", i), int64(100+i), []byte("content"), nil)
 	if _, err := storetest.Put(b, r); err != nil {
 		t.Fatal(err)
 	}
-	return Hint{g, r.ID}
+	return hints.Hint{Group: g, ID: r.ID}
 }
 
-func hint(b *Backend, k Hint) error { return hintFor(b, k, foci.Version{}, share.Who{Member: true}) }
+func hint(b *Backend, k hints.Hint) error {
+	return hintFor(b, k, foci.Version{}, share.Who{Member: true})
+}
 
 // hintFor keeps a hint of a peer for a transaction that the group has missed.
-func hintFor(b *Backend, k Hint, v foci.Version, by share.Who) error {
+func hintFor(b *Backend, k hints.Hint, v foci.Version, by share.Who) error {
 	done := make(chan error, 1)
 	b.Hints().Add(k, v, by, func(err error) { done <- err })
 	return <-done
 }
 
 // wantHints compares what is kept, in the index and in the count.
-func wantHints(t *testing.T, b *Backend, want ...Hint) {
+func wantHints(t *testing.T, b *Backend, want ...hints.Hint) {
 	t.Helper()
-	var got []Hint
-	for after := (Hint{}); ; after = got[len(got)-1] {
+	var got []hints.Hint
+	for after := (hints.Hint{}); ; after = got[len(got)-1] {
 		page, err := b.Hints().List(after, 2)
 		if err != nil {
 			t.Fatal(err)
@@ -50,7 +55,7 @@ func wantHints(t *testing.T, b *Backend, want ...Hint) {
 			got = append(got, k.Hint)
 		}
 	}
-	slices.SortFunc(want, func(a, b Hint) int {
+	slices.SortFunc(want, func(a, b hints.Hint) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), bytes.Compare(a.ID[:], b.ID[:]))
 	})
 	if n := b.Stats().Hints; !slices.Equal(got, want) || n != len(want) {
@@ -59,29 +64,30 @@ func wantHints(t *testing.T, b *Backend, want ...Hint) {
 }
 
 // follow follows a hint to its end and waits until it is dropped.
-func follow(t *testing.T, b *Backend, k Hint, brought bool) {
+func follow(t *testing.T, b *Backend, k hints.Hint, brought bool) {
 	t.Helper()
 	_, end := b.Hints().BeginDelivery(k)
 	if end == nil {
 		t.Fatalf("hint %v cannot be followed", k)
 	}
 	end(brought)
-	_ = commitControl(b.queue, &b.health, item{rec: watermarkRecord(0, 0, foci.Version{Time: 1})}) // what was queued before is in the index then
+	_ = b.queue.Commit(commit.Item{Rec: segment.WatermarkRecord(0, 0, foci.Version{Time: 1})}) // what was queued before is in the index then
 }
 
 func TestHintsAreKept(t *testing.T) {
+	t.Parallel()
 	fs := vfs.NewCrashable()
 	b := open(t, testOptions(fs))
 	one, two, other := putHinted(t, b, 1, 2), putHinted(t, b, 2, 2), putHinted(t, b, 1, 3)
 	for range 3 { // one, however often it is given
-		for _, k := range []Hint{one, two, other} {
+		for _, k := range []hints.Hint{one, two, other} {
 			if err := hint(b, k); err != nil {
 				t.Fatal(err)
 			}
 		}
 	}
 	wantHints(t, b, one, two, other)
-	if err := hint(b, Hint{2, foci.ID{9}}); foci.KindOf(err) != foci.NotFound {
+	if err := hint(b, hints.Hint{Group: 2, ID: foci.ID{9}}); foci.KindOf(err) != foci.NotFound {
 		t.Errorf("a hint for nothing: %v", err)
 	}
 	follow(t, b, two, true)
@@ -103,6 +109,7 @@ func TestHintsAreKept(t *testing.T) {
 }
 
 func TestExceeds(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	var log []record.Record
 	for i := range 5 {
@@ -126,6 +133,7 @@ func TestExceeds(t *testing.T) {
 // TestHintGivenWhileFollowed is why a hint is not simply removed: whoever
 // follows it may have compared before that which it was given again for.
 func TestHintGivenWhileFollowed(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	k := putHinted(t, b, 1, 2)
 	if err := hint(b, k); err != nil {
@@ -155,9 +163,10 @@ func TestHintGivenWhileFollowed(t *testing.T) {
 // followed: one that is given meanwhile relies on it, and it would be counted
 // out twice.
 func TestHintDroppedSinceListed(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	k, other := putHinted(t, b, 1, 2), putHinted(t, b, 2, 2)
-	for _, h := range []Hint{k, other} {
+	for _, h := range []hints.Hint{k, other} {
 		if err := hint(b, h); err != nil {
 			t.Fatal(err)
 		}
@@ -182,6 +191,7 @@ func TestHintDroppedSinceListed(t *testing.T) {
 // TestHintGivenWhileDropped does both many times at once: whatever the order,
 // a hint that was acknowledged after its following had begun is there.
 func TestHintGivenWhileDropped(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	k := putHinted(t, b, 1, 2)
 	for range 300 {
@@ -206,11 +216,12 @@ func TestHintGivenWhileDropped(t *testing.T) {
 }
 
 func TestHintsAreBounded(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.MaxHints = 2
 	b := open(t, o)
 	one, two, three := putHinted(t, b, 1, 2), putHinted(t, b, 2, 2), putHinted(t, b, 3, 2)
-	for _, k := range []Hint{one, two, one} {
+	for _, k := range []hints.Hint{one, two, one} {
 		if err := hint(b, k); err != nil {
 			t.Fatal(err)
 		}
@@ -234,10 +245,11 @@ func TestHintsAreBounded(t *testing.T) {
 // TestHintsSurviveCrashes cuts the power after each step: what was
 // acknowledged is there, and what was dropped is not back without being given.
 func TestHintsSurviveCrashes(t *testing.T) {
+	t.Parallel()
 	for seed := range uint64(20) {
 		fs := vfs.NewCrashable()
 		b := open(t, testOptions(fs))
-		var want []Hint
+		var want []hints.Hint
 		for i := range 8 {
 			k := putHinted(t, b, i, 2)
 			if err := hint(b, k); err != nil {

@@ -12,6 +12,7 @@ import (
 // When the copy is dropped with its segment, the scrub does not take the original, which
 // has no row any more, for damage to the index.
 func TestScrubOfLeftOriginal(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.ScrubRate, o.HistoryAge = 1<<40, -1
 	b := open(t, o)
@@ -24,7 +25,7 @@ func TestScrubOfLeftOriginal(t *testing.T) {
 	old := put("key", 1000, 300)
 	put("keeps the segment", 1001, 7000)
 	put("garbage", 1002, 7000)
-	p, _, _, err := b.locate(&old.ID, old.Version)
+	p, _, _, err := b.reader.Locate(&old.ID, old.Version)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -33,10 +34,10 @@ func TestScrubOfLeftOriginal(t *testing.T) {
 	put("garbage", 2001, 7000)
 	put("next segment", 2002, 7000)
 	compactNow(t, b)
-	if _, _, found, err := b.locate(&old.ID, old.Version); found || err != nil {
+	if _, _, found, err := b.reader.Locate(&old.ID, old.Version); found || err != nil {
 		t.Fatal("it was not dropped", err)
 	}
-	if _, err := b.files.Acquire(p.Loc.Segment); err != nil {
+	if _, err := b.reader.Files().Acquire(p.Loc.Segment); err != nil {
 		t.Fatal(err)
 	}
 	st := scrubbed(t, b)

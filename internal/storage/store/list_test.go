@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -20,6 +21,7 @@ import (
 // late; after each record the listing must have the vote that a query has, and a tag
 // exactly when the content is one put or append: that record's.
 func TestListedAsStored(t *testing.T) {
+	t.Parallel()
 	for _, late := range []bool{false, true} {
 		b, m := open(t, testOptions(vfs.NewCrashable())), storetest.NewModel()
 		at := func(op record.Op, time int64, payload string) record.Record {
@@ -49,7 +51,7 @@ func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, _, err := b.index.Object(&last.ID)
+	s, _, err := b.reader.Index().Object(&last.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -58,7 +60,7 @@ func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 		want = index.Tag{Has: true, Kind: index.Whole, Size: s.ReplicaState.Size, Time: s.Entry.Version.Time, Hash: s.Entry.Hash}
 	}
 	n := 0
-	err = b.index.Keys(index.Range{Bucket: last.Name.Bucket}, func(l *index.Listing) index.Step {
+	err = b.reader.Index().Keys(index.Range{Bucket: last.Name.Bucket}, func(l *index.Listing) index.Step {
 		n++
 		if l.Key != last.Name.Key || l.ReplicaState != replicaState || l.Tag != want || l.Loc != s.Loc {
 			t.Errorf("after %v at %d it is listed as %+v, want %+v, %+v and %+v", last.Op, last.Version.Time, l, replicaState, want, s.Loc)
@@ -73,26 +75,27 @@ func listedAsStored(t *testing.T, b *Backend, last *record.Record) {
 // TestPlaceOfListed: a listing finds the record of an object also when its row has no place, as above appends,
 // and when the record has moved since, or another one is there.
 func TestPlaceOfListed(t *testing.T) {
+	t.Parallel()
 	b, m := open(t, testOptions(vfs.NewCrashable())), storetest.NewModel()
 	defer closeIt(t, b)
 	r := storetest.Record(record.OpPut, "a", 1, []byte("content"), []byte("meta"))
 	other := storetest.Record(record.OpPut, "b", 1, []byte("content"), []byte("other"))
 	stores(t, b, m, r)
 	stores(t, b, m, other)
-	s, _, err := b.index.Object(&r.ID)
+	s, _, err := b.reader.Index().Object(&r.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
-	at, _, err := b.index.Object(&other.ID)
+	at, _, err := b.reader.Index().Object(&other.ID)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for name, place := range map[string]segment.Loc{"known": s.Loc, "unknown": {}, "removed": {Segment: 99, Offset: 64, Head: 64}, "another": at.Loc} {
-		if got := b.baseRecord(&r.ID, r.Version, place); got == nil || string(got.Meta) != "meta" {
+		if got := b.reader.BaseRecord(&r.ID, r.Version, place); got == nil || string(got.Meta) != "meta" {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := b.baseRecord(&r.ID, foci.Version{Time: 2}, s.Loc); got != nil {
+	if got := b.reader.BaseRecord(&r.ID, foci.Version{Time: 2}, s.Loc); got != nil {
 		t.Errorf("of another version: %+v", got)
 	}
 }
@@ -131,9 +134,10 @@ func BenchmarkList(b *testing.B) {
 // TestPageOfRemovedKeys: a page reads a bounded number of rows, although nothing of a
 // common prefix is there, and the next one goes on where it ended.
 func TestPageOfRemovedKeys(t *testing.T) {
+	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
 	defer closeIt(t, b)
-	const removed = maxScanned + 10
+	const removed = reads.MaxScanned + 10
 	var wg sync.WaitGroup
 	add := func(key string, op record.Op) {
 		r := storetest.Record(op, key, 1, nil, nil)
@@ -154,7 +158,7 @@ func TestPageOfRemovedKeys(t *testing.T) {
 	wg.Wait()
 	l := wire.List{Bucket: "bucket", Delimiter: "/"}
 	rep, err := b.List(&l)
-	if want := fmt.Sprintf("a/%06d", maxScanned-1); err != nil || len(rep.Keys) != 0 || !rep.More || rep.Until != want {
+	if want := fmt.Sprintf("a/%06d", reads.MaxScanned-1); err != nil || len(rep.Keys) != 0 || !rep.More || rep.Until != want {
 		t.Fatalf("%d keys, more %v until %q, want %q: %v", len(rep.Keys), rep.More, rep.Until, want, err)
 	}
 	l.After = rep.Until

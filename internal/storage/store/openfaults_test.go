@@ -40,19 +40,20 @@ func withTail(t *testing.T) (*vfs.Crashable, *storetest.Model) {
 // every k, and while all readings of one kind of file fail. Either the backend opens, or
 // Open says why; the log is never called damaged, and the next start finds all of it.
 func TestDiskErrorAtStartIsNoDamage(t *testing.T) {
+	t.Parallel()
 	killed, m := withTail(t)
 	tryOpen := func(what any, inject func(op vfs.Op) error) {
 		disk := killed.Clone(vfs.Crash{Keep: 100, Unit: vfs.Page})
 		b, err := Open(testOptions(vfs.WithErrors(disk, inject)))
 		if err == nil {
-			if b.notReady != nil {
-				t.Errorf("%v: an error of the disk is taken for damage: %v", what, b.notReady)
+			if b.reader.NotReady() != nil {
+				t.Errorf("%v: an error of the disk is taken for damage: %v", what, b.reader.NotReady())
 			}
 			_ = b.Close()
 		}
 		b = open(t, testOptions(disk))
-		if b.notReady != nil {
-			t.Fatalf("%v: afterwards: %v", what, b.notReady)
+		if b.reader.NotReady() != nil {
+			t.Fatalf("%v: afterwards: %v", what, b.reader.NotReady())
 		}
 		compare(t, b, m)
 		closeIt(t, b)

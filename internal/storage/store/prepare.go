@@ -3,8 +3,8 @@ package store
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/reader"
 )
 
 // Prepare promises a ballot, unless the backend has promised or stored something newer. The
@@ -18,69 +18,22 @@ func (b *Backend) Prepare(m *wire.Prepare, sender share.Who) (*wire.PrepareReply
 		rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
 		return rep, b.fillReplicaState(m, rep)
 	}
-	if err := b.health.writeRefusal(); err != nil {
-		return nil, err
-	}
-	it := item{prepare: &prepareRequest{m: m, sender: sender}, reserved: true}
-	ended := make(chan error, 1)
-	it.done = func(_ bool, err error) { ended <- err }
-	if err := b.queue.put(it); err != nil {
-		return nil, err
-	}
-	if err := <-ended; err != nil {
+	outbid, err := b.queue.Prepare(m, sender)
+	if err != nil {
 		return nil, err
 	}
 	rep := &wire.PrepareReply{Epoch: m.Epoch, Clock: b.opts.Now()}
-	if it.prepare.outbid.IsZero() {
+	if outbid.IsZero() {
 		return rep, b.fillReplicaState(m, rep)
 	}
-	rep.Outbid, rep.Promised = true, it.prepare.outbid
+	rep.Outbid, rep.Promised = true, outbid
 	return rep, nil
-}
-
-// prepareRequest is a Prepare request that is waiting in the commit queue.
-type prepareRequest struct {
-	m      *wire.Prepare
-	sender share.Who
-	outbid foci.Version
-}
-
-// promise handles a Prepare in log order, so every item queued earlier has been admitted or
-// rejected.
-func (c *committer) promise(batch *commitBatch, it *item) {
-	m := it.prepare.m
-	if err := c.checkEpoch(&wire.Store{Target: m.Target, Record: record.Record{ID: m.ID}}); err != nil {
-		c.refuse(it, err)
-		return
-	}
-	o := c.open(it, &m.ID)
-	if o == nil {
-		return
-	}
-	newest := o.sum.ReplicaState.Newest
-	c.plan.close(&m.ID, o)
-	if w := c.watermarks.Of(m.ID.Prefix()).Version; newest.Less(w) {
-		newest = w
-	}
-	p := c.promises
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	n, outbid, err := p.table.Prepare(m, it.prepare.sender, newest, c.opts.Now())
-	if err == nil {
-		err = p.persist(&n)
-	}
-	if err != nil {
-		c.refuse(it, err)
-		return
-	}
-	it.prepare.outbid = outbid
-	batch.items = append(batch.items, *it)
 }
 
 // fillReplicaState adds the replica state and log to a Prepare response. If a record newer than
 // the ballot has arrived meanwhile, it reports the ballot as outbid instead.
 func (b *Backend) fillReplicaState(m *wire.Prepare, rep *wire.PrepareReply) error {
-	for range maxReadAttempts {
+	for range reader.MaxAttempts {
 		v, _, err := b.Query(m.ID, 0)
 		if err != nil {
 			return err

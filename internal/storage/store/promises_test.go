@@ -1,6 +1,7 @@
 package store
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -19,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/promises"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -32,6 +35,7 @@ func putPlain(b *Backend, r record.Record) error {
 // TestPromisesSurvive: what was promised is refused after the power was cut, too. A backend that
 // has promised nothing has no file for that, and its puts write none.
 func TestPromisesSurvive(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	b := open(t, o)
@@ -39,9 +43,9 @@ func TestPromisesSurvive(t *testing.T) {
 	if err := putPlain(b, old); err != nil {
 		t.Fatal(err)
 	}
-	name := disk.PathJoin(o.Dir, promisesFile)
+	name := disk.PathJoin(o.Dir, promises.File)
 	if _, err := disk.Stat(name); !errors.Is(err, fs.ErrNotExist) {
-		t.Fatalf("%s after a put: %v", promisesFile, err)
+		t.Fatalf("%s after a put: %v", promises.File, err)
 	}
 	ballot := foci.Version{Time: storetest.Now, Nonce: 1}
 	rep, err := b.Prepare(&wire.Prepare{ID: old.ID, Ballot: ballot, Limit: 4}, share.Who{})
@@ -80,6 +84,7 @@ func TestPromisesSurvive(t *testing.T) {
 // as an old owner may have promised not to take it; and the vote says where old owners differed. A
 // restart changes nothing.
 func TestTakenOver(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	b := open(t, o)
@@ -125,12 +130,13 @@ func TestTakenOver(t *testing.T) {
 // TestPlainPutsCostNoMore: a backend that has promised ballots, and forgets some for others, puts
 // as one does that has promised nothing: the same operations of the file system, and bytes in the log.
 func TestPlainPutsCostNoMore(t *testing.T) {
+	t.Parallel()
 	type cost struct {
 		ops   map[string]int
 		bytes uint64
 	}
 	const puts = 50
-	measure := func(ballots int) (c cost) {
+	measure := func(withPromises bool) (c cost) {
 		c.ops = map[string]int{}
 		var mu sync.Mutex
 		o := testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
@@ -139,25 +145,21 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 			if op.Path == endNote && op.Kind == errorfs.OpFileSyncData { // The length note is synced at intervals of time.
 				return nil
 			}
-			if inSegments(op) || strings.Contains(op.Path, promisesFile) { // the index has work of its own
+			if inSegments(op) || strings.Contains(op.Path, promises.File) { // the index has work of its own
 				c.ops[fmt.Sprint(op.Kind)]++
 			}
 			return nil
 		}))
+		var now atomic.Int64
+		now.Store(storetest.Now)
+		o.Now = now.Load
 		b := open(t, o)
-		defer func() {
-			if err := b.Close(); err != nil {
-				t.Error(err)
-			}
-		}()
-		b.promises.table = promise.New(promise.Config{Limit: 2, Keep: -1}, promise.Durable{})
-		clock := int64(storetest.Now)
-		for i := range ballots {
-			clock++
-			if _, err := b.Prepare(&wire.Prepare{ID: foci.ID{byte(i)}, Ballot: foci.Version{Time: clock, Nonce: 1}}, share.Who{}); err != nil {
-				t.Fatal(err)
-			}
+		defer closeIt(t, b)
+		if withPromises {
+			overfillPromises(t, b, &now)
 		}
+
+		clock := now.Load()
 		put := func(i int) {
 			if err := putPlain(b, storetest.Record(record.OpPut, fmt.Sprintf("key%02d", i%40), clock+int64(i)+1, []byte("content"), nil)); err != nil {
 				t.Fatal(err)
@@ -177,7 +179,7 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 		c.ops = maps.Clone(c.ops)
 		return c
 	}
-	without, with := measure(0), measure(5)
+	without, with := measure(false), measure(true)
 	if !reflect.DeepEqual(without, with) || without.bytes == 0 {
 		t.Errorf("%d puts cost %+v, and %+v beside compare-and-set", puts, without, with)
 	}
@@ -187,9 +189,10 @@ func TestPlainPutsCostNoMore(t *testing.T) {
 // TestUnwrittenPromises: while the file of the promises cannot be written nothing is promised, and
 // plain puts go on.
 func TestUnwrittenPromises(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	b := open(t, testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
-		if full.Load() && strings.Contains(op.Path, promisesFile) {
+		if full.Load() && strings.Contains(op.Path, promises.File) {
 			return syscall.EIO
 		}
 		return nil
@@ -221,5 +224,26 @@ func TestUnwrittenPromises(t *testing.T) {
 	full.Store(false)
 	if kind := prepare(50); kind != foci.NumKinds {
 		t.Errorf("when the file can be written again: %v", kind)
+	}
+}
+
+// overfillPromises fills the table of promises, and then advances the clock so that further promises evict old ones.
+func overfillPromises(t *testing.T, b *Backend, now *atomic.Int64) {
+	t.Helper()
+	var m wire.Prepare
+	prepare := func() error {
+		m.Ballot = foci.Version{Time: now.Add(1), Nonce: 1}
+		binary.BigEndian.PutUint64(m.ID[:], uint64(m.Ballot.Time))
+		_, err := b.Promises().Prepare(&m, share.Who{}, foci.Version{})
+		return err
+	}
+	err := prepare()
+	for err == nil {
+		err = prepare()
+	}
+	wantKind(t, err, foci.Busy)
+	now.Add(int64(time.Minute))
+	for range 3 {
+		noError(t, prepare())
 	}
 }

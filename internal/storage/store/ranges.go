@@ -1,29 +1,39 @@
 package store
 
 import (
-	"log/slog"
 	"sync/atomic"
+	"time"
 
-	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/compactor"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/health"
+	"github.com/foci-store/foci/internal/storage/history"
+	"github.com/foci-store/foci/internal/storage/reader"
 )
 
 // Ranges handles token ranges that change owner. It saves the progress of a range
 // transfer to this backend, and deletes the ranges that have moved to other backends.
 type Ranges struct {
-	reader     *reader
-	health     *health
+	reader     *reader.Reader
+	health     *health.Monitor
 	opts       *Options
-	log        *slog.Logger
-	queue      *queue
-	dir        *Directory
-	compaction *Compaction
-	heads      *headTracker
+	queue      *commit.Queue
+	dir        *datadir.Dir
+	compaction *compactor.Controls
+	heads      *history.HeadTracker
 	closing    <-chan struct{}
 
 	sweptAt           atomic.Uint64 // sweptAt is the result of SweptAt.
 	hasUnflushedDrops atomic.Bool   // hasUnflushedDrops reports that a crash could undo deletions of a sweep.
+}
 
-	forgotten     atomic.Pointer[index.Forgotten]      // ranges that Forget has deleted
-	forgottenFile atomic.Pointer[forgottenRanges]      // content of left.json, for index rebuilds; nil: none
-	progress      atomic.Pointer[transferProgressJSON] // progress saved since Open; nil: none
+// SaveTransferProgress is short for [datadir.Dir.SaveTransferProgress].
+func (r *Ranges) SaveTransferProgress(progress []byte) error {
+	return r.dir.SaveTransferProgress(progress)
+}
+
+// TransferProgress is short for [datadir.Dir.TransferProgress].
+func (r *Ranges) TransferProgress() (progress []byte, age time.Duration) {
+	return r.dir.TransferProgress()
 }

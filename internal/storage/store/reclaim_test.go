@@ -21,15 +21,19 @@ import (
 // pattern is the content of one version: every byte follows from its time.
 func pattern(at int64, n int) []byte {
 	b := make([]byte, n)
-	for i := range b {
+	const period = 256
+	for i := range min(n, period) {
 		b[i] = byte(at*31 + int64(i))
+	}
+	for filled := period; filled < n; filled *= 2 {
+		copy(b[filled:], b[:filled])
 	}
 	return b
 }
 
-// reads reads a version of a key, a little at a time, and checks each byte. It reports
+// readsVersion reads a version of a key, a little at a time, and checks each byte. It reports
 // whether the version was still there.
-func reads(b *Backend, key string, v foci.Version, pause func()) (there bool, err error) {
+func readsVersion(b *Backend, key string, v foci.Version, pause func()) (there bool, err error) {
 	id := foci.ObjectID(foci.Name{Bucket: "bucket", Key: key})
 	rep, c, err := b.Open(&wire.Fetch{ID: id, From: v, To: v, Limit: 1, MaxBytes: foci.MaxPayload})
 	if err != nil && foci.KindOf(err) == foci.Gone { // it was dropped between its row and its segment
@@ -78,7 +82,7 @@ func (c *churn) put(t *testing.T, i int) {
 func (c *churn) read(k int, pause time.Duration) error {
 	key := fmt.Sprint("k", k)
 	before := *c.current[k].Load()
-	there, err := reads(c.b, key, before, func() { time.Sleep(pause) })
+	there, err := readsVersion(c.b, key, before, func() { time.Sleep(pause) })
 	switch {
 	case err != nil:
 		return err
@@ -140,6 +144,7 @@ func TestReadersDuringCompaction(t *testing.T) {
 // TestContentFollowsAMove reads the rest of a record that was moved, twice, and then
 // dropped: the right bytes, and then that it is gone.
 func TestContentFollowsAMove(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.HistoryAge = 1<<20, -1
 	b := open(t, o)
@@ -162,14 +167,14 @@ func TestContentFollowsAMove(t *testing.T) {
 	v := put("key", at)
 	where := func() (loc segment.Loc) {
 		id := foci.ObjectID(foci.Name{Bucket: "bucket", Key: "key"})
-		p, _, found, err := b.locate(&id, v)
+		p, _, found, err := b.reader.Locate(&id, v)
 		if err != nil || !found {
 			t.Fatal(found, err)
 		}
 		return p.Loc
 	}
 	n, from := 0, where()
-	there, err := reads(b, "key", v, func() {
+	there, err := readsVersion(b, "key", v, func() {
 		if n++; n == 2 || n == 4 {
 			move()
 		}
@@ -178,7 +183,7 @@ func TestContentFollowsAMove(t *testing.T) {
 		t.Fatalf("read in %d pieces: %v, %v", n, there, err)
 	}
 	n = 0
-	there, err = reads(b, "key", v, func() {
+	there, err = readsVersion(b, "key", v, func() {
 		if n++; n == 2 {
 			at++
 			put("key", at)

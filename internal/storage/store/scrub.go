@@ -6,8 +6,16 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
+	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/compactor"
 	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/health"
+	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/sums"
@@ -16,11 +24,13 @@ import (
 // Integrity finds and repairs damaged records. It owns the scrubber and the list of known damage.
 type Integrity struct {
 	id         foci.BackendID
-	reader     *reader
-	health     *health
-	queue      *queue
-	compaction *Compaction
-	forms      *Forms
+	opts       *Options
+	codec      atrest.Codec
+	reader     *reader.Reader
+	health     *health.Monitor
+	queue      *commit.Queue
+	compaction *compactor.Controls
+	forms      *reads.Forms
 
 	scrub     atomic.Pointer[scrubber.Scrubber] // nil until the backend accepts writes
 	scrubRate atomic.Int64                      // Options.ScrubRate, unless SetRates has changed it
@@ -39,8 +49,8 @@ func (b *Backend) startScrub(m *segment.Manifest) {
 	s := scrubber.New(scrubber.Config{
 		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.integrity.scrubRate.Load()}, Delay: b.opts.scrubDelay,
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Log: b.log, Now: b.opts.Now, Damage: &b.integrity.bad,
-		Files:  b.files,
-		Source: &scrubSource{reader: &b.reader, history: &b.history, sums: b.sums, manifest: m, log: b.log, indexOptions: b.indexOptions()},
+		Files:  b.reader.Files(),
+		Source: &scrubSource{reader: b.reader, history: b.history, dir: b.dir, sums: b.sums, manifest: m, log: b.log, indexOptions: b.indexOptions()},
 	})
 	b.integrity.scrub.Store(s)
 	s.SetRate(b.integrity.scrubRate.Load()) // the rate may have changed meanwhile
@@ -54,7 +64,7 @@ func (b *Backend) SetRates(scrub, compact int64) {
 		compact = defaultCompactRate
 	}
 	b.integrity.scrubRate.Store(scrub)
-	b.compaction.rate.Store(compact)
+	b.compactPace.SetRate(compact)
 	if s := b.integrity.scrub.Load(); s != nil {
 		s.SetRate(scrub)
 	}
@@ -66,7 +76,7 @@ func (b *Backend) SetRates(scrub, compact int64) {
 func (g *Integrity) RequestScrub() error {
 	s := g.scrub.Load()
 	if s == nil {
-		if err := g.health.writeRefusal(); err != nil {
+		if err := g.health.WriteRefusal(); err != nil {
 			return err
 		}
 		return foci.Errorf(foci.NotReady, "backend %s is starting", g.id.Short())
@@ -105,29 +115,30 @@ func (g *Integrity) ScrubStatus() (st ScrubStatus) {
 
 // scrubSource implements [scrubber.Source] for a backend.
 type scrubSource struct {
-	reader       *reader
-	history      *historyPolicy
+	reader       *reader.Reader
+	history      *history.Policy
+	dir          *datadir.Dir
 	sums         *sums.Sets
 	manifest     *segment.Manifest
 	log          *slog.Logger
 	indexOptions *index.Options
 }
 
-func (s *scrubSource) Use() error                { return s.reader.enterUse() }
-func (s *scrubSource) Done()                     { s.reader.leaveUse() }
-func (s *scrubSource) Index() *index.Index       { return s.reader.index }
+func (s *scrubSource) Use() error                { return s.reader.Enter() }
+func (s *scrubSource) Done()                     { s.reader.Leave() }
+func (s *scrubSource) Index() *index.Index       { return s.reader.Index() }
 func (s *scrubSource) Segments() []segment.Entry { return s.manifest.Entries() }
 func (s *scrubSource) Visible() segment.Pos      { return s.sums.At() }
-func (s *scrubSource) Work() uint64              { return s.reader.visible.batch.Load() + s.reader.files.Uses() }
+func (s *scrubSource) Work() uint64              { return s.reader.Visible().Batch() + s.reader.Files().Uses() }
 
 func (s *scrubSource) IndexDamaged(err error) {
 	s.log.Error("the index disagrees with the log; restart the node to rebuild the index", "err", err)
-	s.reader.index.Distrust(s.indexOptions)
+	s.reader.Index().Distrust(s.indexOptions)
 }
 
 func (s *scrubSource) Dropped(rec *segment.Record, loc segment.Loc) (bool, error) {
-	if s.history.ranges.forgottenFile.Load().swept(rec) {
+	if s.dir.Forgotten().Swept(rec) {
 		return true, nil
 	}
-	return s.history.mayLackRow(&rec.ID, &rec.Entry, loc)
+	return s.history.MayLackRow(&rec.ID, &rec.Entry, loc)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -68,7 +69,7 @@ func storesMany(t *testing.T, b *Backend, m *storetest.Model, n int, size func(i
 // placeOf is where the record of a version is.
 func placeOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 	t.Helper()
-	p, found, err := b.index.Version(&r.ID, r.Version)
+	p, found, err := b.reader.Index().Version(&r.ID, r.Version)
 	if err != nil || !found {
 		t.Fatalf("no row: %v", err)
 	}
@@ -81,6 +82,7 @@ func segmentPath(number uint64) string { return fmt.Sprintf("/backend/segments/%
 // whose name the index knows. The list survives a restart, and loses what has been
 // repaired.
 func TestScrubFindsBadRecords(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	m := storetest.NewModel()
@@ -129,6 +131,7 @@ func TestScrubFindsBadRecords(t *testing.T) {
 
 // TestScrubComparesTheIndex: what is wrong with it makes the next start rebuild it.
 func TestScrubComparesTheIndex(t *testing.T) {
+	t.Parallel()
 	r := newRecord(3, 100)
 	for name, spoil := range map[string]func(x *index.Index, rows *index.Rows) error{
 		"row is gone": func(_ *index.Index, rows *index.Rows) error { return rows.DeleteVersion(&r.ID, r.Version) },
@@ -157,8 +160,8 @@ func TestScrubComparesTheIndex(t *testing.T) {
 			for i := range 100 {
 				stores(t, b, m, newRecord(i, 100))
 			}
-			rows := b.index.NewRows()
-			if err := spoil(b.index, rows); err != nil {
+			rows := b.reader.Index().NewRows()
+			if err := spoil(b.reader.Index(), rows); err != nil {
 				t.Fatal(err)
 			}
 			if err := rows.Commit(); err != nil {
@@ -186,6 +189,7 @@ func entryAt(r *record.Record, at int64) record.Entry {
 // TestScrubGoesOn where it was after an orderly restart, and begins again when its
 // position is lost or damaged.
 func TestScrubGoesOn(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	o.ScrubRate = 1 // one step in a year
@@ -241,10 +245,7 @@ func TestScrubBesideWrites(t *testing.T) {
 	o := swift(vfs.NewCrashable())
 	o.SegmentBytes, o.CompactGarbage, o.CompactRate = 16<<10, 20, -1
 	b := open(t, o)
-	batches := 60
-	if testing.Short() { // the race detector makes the index a hundred times slower
-		batches = 15
-	}
+	batches := testmain.Size(15, 60)
 	ended := make(chan struct{})
 	go func() {
 		defer close(ended)
@@ -277,6 +278,7 @@ func TestScrubBesideWrites(t *testing.T) {
 // TestScrubForgetsWhatIsGone: bad records of segments that were removed are listed no
 // more.
 func TestScrubForgetsWhatIsGone(t *testing.T) {
+	t.Parallel()
 	b := open(t, swift(vfs.NewCrashable()))
 	b.integrity.bad.Add(damage.Record{Segment: 999, Offset: 64, End: 128})
 	b.integrity.bad.Add(damage.Record{Segment: 998})
@@ -287,6 +289,7 @@ func TestScrubForgetsWhatIsGone(t *testing.T) {
 
 // TestScrubOfALostSegment lists it; the rest is read.
 func TestScrubOfALostSegment(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	m := storetest.NewModel()
@@ -304,6 +307,7 @@ func TestScrubOfALostSegment(t *testing.T) {
 }
 
 func TestScrubOptions(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.ScrubRate = -1
 	_, err := Open(o)
@@ -312,15 +316,16 @@ func TestScrubOptions(t *testing.T) {
 
 // TestRatesChange while the backend runs: its scrub and its compaction keep to the new ones.
 func TestRatesChange(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.ScrubRate, o.CompactRate = 1<<20, 2<<20
 	b := open(t, o)
 	defer b.Close()
 	b.SetRates(3<<20, 4<<20)
-	if read, copied := b.Integrity().ScrubStatus().Limit, b.compaction.running.Load().limiter.rate.Load(); read != 3<<20 || copied != 4<<20 {
+	if read, copied := b.Integrity().ScrubStatus().Limit, b.compactPace.Rate(); read != 3<<20 || copied != 4<<20 {
 		t.Errorf("%d and %d bytes a second, want 3 MiB and 4 MiB", read, copied)
 	}
-	if b.SetRates(0, 0); b.compaction.rate.Load() != defaultCompactRate {
-		t.Errorf("0 is %d bytes a second, want the usual rate", b.compaction.rate.Load())
+	if b.SetRates(0, 0); b.compactPace.Rate() != defaultCompactRate {
+		t.Errorf("0 is %d bytes a second, want the usual rate", b.compactPace.Rate())
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -27,7 +28,7 @@ func storeAt(e foci.Epoch, key string, at int64) *wire.Store {
 // wantSealed checks that a store was refused, and that the error has the epoch.
 func wantSealed(t *testing.T, err error, e foci.Epoch) {
 	t.Helper()
-	var sealed Sealed
+	var sealed commit.Sealed
 	if foci.KindOf(err) != foci.StaleLayout || !errors.As(err, &sealed) || foci.Epoch(sealed) != e {
 		t.Fatalf("%v, want a refusal with epoch %d", err, e)
 	}
@@ -37,6 +38,7 @@ func wantSealed(t *testing.T, err error, e foci.Epoch) {
 // while the log is being synced. The first is acknowledged, and visible when the epoch is
 // adopted; the second is refused, although it came when its epoch was the backend's.
 func TestSealInLogOrder(t *testing.T) {
+	t.Parallel()
 	var held atomic.Bool
 	release := make(chan struct{})
 	b := open(t, testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
@@ -54,7 +56,7 @@ func TestSealInLogOrder(t *testing.T) {
 		t.Helper()
 		queued++
 		testwait.Until(t, storetest.Patience, "an item is queued", func() error {
-			if n := b.queue.len(); n != queued {
+			if n := b.queue.Len(); n != queued {
 				return fmt.Errorf("%d are", n)
 			}
 			return nil
@@ -99,6 +101,7 @@ func TestSealInLogOrder(t *testing.T) {
 // TestSealByRange refuses stores only where the owners have changed since, and after a
 // restart everywhere, until the layout is adopted again. That writes nothing.
 func TestSealByRange(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
 	moved := storeAt(3, "moved", 1).Record.ID.Prefix()
@@ -144,6 +147,7 @@ func TestSealByRange(t *testing.T) {
 
 // TestSealOnAFullDisk takes the reserved space: a range must be able to move away.
 func TestSealOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	disk := &smallDisk{FS: vfs.NewCrashable()}
 	disk.free.Store(64 << 20)
 	b := open(t, testOptions(disk))
@@ -158,30 +162,19 @@ func TestSealOnAFullDisk(t *testing.T) {
 	}
 }
 
-// TestSealIsNotBusy: stores that keep the queue full do not keep a seal out.
-func TestSealIsNotBusy(t *testing.T) {
-	q := newQueue(&Options{MaxQueueRecords: 1, MaxQueueBytes: mib})
-	if err := q.put(item{store: storeAt(1, "first", 1)}); err != nil {
-		t.Fatal(err)
-	}
-	wantKind(t, q.put(item{store: storeAt(1, "second", 1)}), foci.Busy)
-	if err := q.put(epochItem(sealOf(2))); err != nil {
-		t.Error(err)
-	}
-}
-
 // TestSealWhileTheIndexIsFull: a new layout comes while the index waits for space. Its seal is
 // in effect all the same: a store that has passed the node's own check may still come.
 func TestSealWhileTheIndexIsFull(t *testing.T) {
+	t.Parallel()
 	var full atomic.Bool
 	b := open(t, fullOptions(onlyIndex(vfs.NewCrashable(), &full)))
 	stores(t, b, storetest.NewModel(), small(0))
 	full.Store(true)
-	go func() { _ = b.index.Flush() }()
-	<-b.index.Full()
+	go func() { _ = b.reader.Index().Flush() }()
+	<-b.reader.Index().Full()
 	_ = b.Adopt(5, func(uint64) foci.Epoch { return 5 })
 	full.Store(false)
-	testwait.True(t, storetest.Patience, "the index to have space", func() bool { return b.health.writeRefusal() == nil })
+	testwait.True(t, storetest.Patience, "the index to have space", func() bool { return b.health.WriteRefusal() == nil })
 	heard := make(chan error, 1)
 	b.Put(&wire.Store{Target: wire.Target{Epoch: 4}, Record: small(1)}, func(_ bool, err error) { heard <- err })
 	wantKind(t, <-heard, foci.StaleLayout)

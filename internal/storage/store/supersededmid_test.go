@@ -14,6 +14,7 @@ import (
 // TestSupersededDuringCompaction: a record that becomes history after its segment was
 // looked at is dropped with its row, also when it is the only one that is dropped.
 func TestSupersededDuringCompaction(t *testing.T) {
+	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.CompactRate, o.HistoryAge = 300<<10, 400<<10, -1
 	b := open(t, o)
@@ -31,7 +32,7 @@ func TestSupersededDuringCompaction(t *testing.T) {
 	}
 	old := put("z", 1005, 1000)
 	put("next segment", 1006, 60_000)
-	p, _, _, err := b.locate(&garbage.ID, garbage.Version)
+	p, _, _, err := b.reader.Locate(&garbage.ID, garbage.Version)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/compactor"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -26,7 +27,7 @@ func wantEmpty(t *testing.T, b *Backend) {
 
 func locOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 	t.Helper()
-	p, _, found, err := b.locate(&r.ID, r.Version)
+	p, _, found, err := b.reader.Locate(&r.ID, r.Version)
 	if !found || err != nil {
 		t.Fatalf("%v has no row (%v)", r.Name, err)
 	}
@@ -35,6 +36,7 @@ func locOf(t *testing.T, b *Backend, r *record.Record) segment.Loc {
 
 // A sweep that finds nothing to drop must still make the drops of an interrupted sweep durable.
 func TestSweepAfterInterruptedSweep(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	putAll(t, b, manyObjects(20))
@@ -53,6 +55,7 @@ func TestSweepAfterInterruptedSweep(t *testing.T) {
 
 // TestSweepCrashes compacts and crashes after each step. The next sweep must finish the work.
 func TestSweepCrashes(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, swift(disk))
 	defer closeIt(t, b)
@@ -72,6 +75,7 @@ func TestSweepCrashes(t *testing.T) {
 
 // An unreadable object is dropped with its bucket, unless the object may be a new copy.
 func TestSweepOfUnreadableObjects(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	var set atomic.Uint32
 	o := swift(disk)
@@ -90,7 +94,7 @@ func TestSweepOfUnreadableObjects(t *testing.T) {
 	set.Store(7)
 	mustSweep(t, b, 5, regrouping{drops: true, receives: true}, 0)
 	for _, r := range all {
-		if row, _, err := b.index.Object(&r.ID); row.Set != 7 || err != nil {
+		if row, _, err := b.reader.Index().Object(&r.ID); row.Set != 7 || err != nil {
 			t.Errorf("%v has the set number %d (%v), want 7", r.Name, row.Set, err)
 		}
 	}
@@ -100,6 +104,7 @@ func TestSweepOfUnreadableObjects(t *testing.T) {
 
 // After a sweep, a scrub must still notice that a record which the sweep kept has lost its row.
 func TestSweepKeepsScrubStrict(t *testing.T) {
+	t.Parallel()
 	b := open(t, swift(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	putAll(t, b, manyObjects(5))
@@ -111,35 +116,37 @@ func TestSweepKeepsScrubStrict(t *testing.T) {
 		t.Fatal(err)
 	}
 	mustSweep(t, b, 5, regrouping{drops: true}, 5)
-	if may, err := b.history.mayLackRow(&kept.ID, &kept.Entry, locOf(t, b, &kept)); may || err != nil {
+	if may, err := b.history.MayLackRow(&kept.ID, &kept.Entry, locOf(t, b, &kept)); may || err != nil {
 		t.Errorf("a scrub would accept the loss of the row (%v)", err)
 	}
 }
 
 // The space of dropped objects returns even if their segment is still open.
 func TestSweepFreesOpenSegment(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := swift(disk)
 	o.SegmentBytes = 64 * mib
 	b := open(t, o)
 	defer closeIt(t, b)
-	putAll(t, b, []record.Record{storetest.Chunk(1, 0, 1, pattern(1, minSealedGarbage))})
+	putAll(t, b, []record.Record{storetest.Chunk(1, 0, 1, pattern(1, compactor.MinSealedGarbage))})
 	compactNow(t, b)
 	mustSweep(t, b, 5, regrouping{drops: true}, 1)
 	compactNow(t, b)
-	if freed := b.Stats().Freed; freed < minSealedGarbage {
-		t.Errorf("compaction freed %d bytes, want at least %d", freed, minSealedGarbage)
+	if freed := b.Stats().Freed; freed < compactor.MinSealedGarbage {
+		t.Errorf("compaction freed %d bytes, want at least %d", freed, compactor.MinSealedGarbage)
 	}
 }
 
 func TestSweepWithoutWork(t *testing.T) {
+	t.Parallel()
 	b := open(t, swift(vfs.NewCrashable()))
 	defer closeIt(t, b)
 	putAll(t, b, manyObjects(5))
 	if _, err := b.Ranges().Sweep(t.Context(), 5, regrouping{unaffected: true}, func(int) { t.Error("the sweep scanned the index") }); err != nil {
 		t.Fatal(err)
 	}
-	_ = b.health.stop(&foci.Error{Kind: foci.ReadOnly})
+	_ = b.health.Stop(&foci.Error{Kind: foci.ReadOnly})
 	mustSweep(t, b, 6, regrouping{}, 0)
 	_, err := b.Ranges().Sweep(t.Context(), 7, regrouping{drops: true}, func(int) {})
 	if wantKind(t, err, foci.ReadOnly); b.Ranges().SweptAt() != 6 {
@@ -169,6 +176,7 @@ func (*crashRecorder) End(diskhealth.Ticket) {}
 // Compaction may remove a segment whose objects were erased only in memory. After a crash, the rows of those
 // objects must not point into the removed segment, or the backend would consider its log damaged.
 func TestCrashWhileCompactingErasedObjects(t *testing.T) {
+	t.Parallel()
 	for name, erase := range map[string]func(*Ranges, func(int)) (int, error){
 		"Sweep": func(r *Ranges, step func(int)) (int, error) {
 			return r.Sweep(t.Context(), 5, regrouping{drops: true}, step)
@@ -178,8 +186,8 @@ func TestCrashWhileCompactingErasedObjects(t *testing.T) {
 		c := &crashRecorder{disk: vfs.NewCrashable(), crashes: make(chan *vfs.Crashable, 16)}
 		b := open(t, swift(vfs.Observe(c.disk, c)))
 		putAll(t, b, manyObjects(20))
-		noError(t, b.compaction.running.Load().sealOpen()) // A cursor in the removed segment would cause an index rebuild.
-		noError(t, b.index.Flush())
+		noError(t, b.queue.SealSegment()) // A cursor in the removed segment would cause an index rebuild.
+		noError(t, b.reader.Index().Flush())
 		_, err := erase(b.Ranges(), func(int) { c.armed.Store(true); compactNow(t, b) })
 		noError(t, err)
 		if b.Stats().Freed == 0 {

@@ -5,12 +5,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
 // TestProgress is there after a kill, with its age.
 func TestProgress(t *testing.T) {
+	t.Parallel()
 	disk, now := vfs.NewCrashable(), int64(1e18)
 	o := testOptions(disk)
 	o.Now = func() int64 { return now }
@@ -31,7 +33,7 @@ func TestProgress(t *testing.T) {
 		}
 		closeIt(t, b)
 	}
-	flip(t, o.FS, "/backend/"+takeoverFile, 40)
+	flip(t, o.FS, "/backend/"+datadir.TakeoverFile, 40)
 	b = open(t, o)
 	defer closeIt(t, b)
 	if p, _ := b.Ranges().TransferProgress(); p != nil {
@@ -42,6 +44,7 @@ func TestProgress(t *testing.T) {
 // TestProgressIsNotAhead of the log. The segments are put back from an older copy, and the note is
 // not.
 func TestProgressIsNotAhead(t *testing.T) {
+	t.Parallel()
 	disk := vfs.NewCrashable()
 	o := testOptions(disk)
 	b := open(t, o)
@@ -52,9 +55,9 @@ func TestProgressIsNotAhead(t *testing.T) {
 	if err := b.Ranges().SaveTransferProgress([]byte("key")); err != nil {
 		t.Fatal(err)
 	}
-	note, err := vfs.ReadFile(disk, "/backend/"+takeoverFile, maxTakeoverBytes)
+	note, err := vfs.ReadFile(disk, "/backend/"+datadir.TakeoverFile, mib)
 	if err == nil {
-		err = vfs.WriteFile(older, "/backend/"+takeoverFile, note)
+		err = vfs.WriteFile(older, "/backend/"+datadir.TakeoverFile, note)
 	}
 	if err != nil {
 		t.Fatal(err)

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -16,7 +17,9 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/plan"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -114,7 +117,7 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 		if growth > maxGrowth {
 			t.Errorf("%s: the heap grew by more than %d MiB", name, maxGrowth/mib)
 		}
-		if s, _, err := b.index.Object(&id); err != nil || s.Versions.Kept != uint64(wantRows) {
+		if s, _, err := b.reader.Index().Object(&id); err != nil || s.Versions.Kept != uint64(wantRows) {
 			t.Fatalf("%s: the version set is %+v, %v; want %d rows", name, s.Versions, err, wantRows)
 		}
 	}
@@ -136,7 +139,8 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 
 // TestFloorRisesInSteps erases more versions at once than one batch may delete.
 func TestFloorRisesInSteps(t *testing.T) {
-	const n = 2*floorStep + 100
+	t.Parallel()
+	const n = 2*plan.FloorStep + 100
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
 	b, m, empty := open(t, o), versionModel{}, afterLastVersion(n)
@@ -154,7 +158,8 @@ func TestFloorRisesInSteps(t *testing.T) {
 
 // TestInsertedVersionBlocksAProposedFloor proposes a floor above an inserted version, with and without intermediate steps.
 func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
-	for _, c := range []struct{ versions, inserted int }{{5, 5}, {2*floorStep + 100, 5}, {2*floorStep + 100, 15 * floorStep}} {
+	t.Parallel()
+	for _, c := range []struct{ versions, inserted int }{{5, 5}, {2*plan.FloorStep + 100, 5}, {2*plan.FloorStep + 100, 15 * plan.FloorStep}} {
 		o := testOptions(vfs.NewCrashable())
 		o.SegmentBytes, o.MemTableBytes = 0, 0
 		b, named, id := open(t, o), nthVersion(c.versions-1), storetest.At(int64(c.inserted+1))
@@ -183,13 +188,14 @@ func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
 
 // TestReplayRaisesFloorInSteps replays a log that has no intermediate erasures, as after compaction.
 func TestReplayRaisesFloorInSteps(t *testing.T) {
-	const n = 2*floorStep + 100
+	t.Parallel()
+	const n = 2*plan.FloorStep + 100
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
 	b, empty := open(t, o), afterLastVersion(n)
 	defer func() { closeIt(t, b) }()
 	storeChain(t, b, n)
-	noError(t, commitControl(b.queue, &b.health, item{store: &wire.Store{Record: empty, Repair: true, Held: true, Inherited: true}}))
+	noError(t, b.queue.Commit(commit.Item{Store: &wire.Store{Record: empty, Repair: true, Held: true, Inherited: true}}))
 	b = rebuilt(t, b, o)
 	versionModel{empty.ID: {empty}}.check(t, b)
 }
@@ -197,17 +203,18 @@ func TestReplayRaisesFloorInSteps(t *testing.T) {
 // TestInterruptedForgetOfManyVersions cancels Forget in the middle of an object. When the range returns,
 // storing the missing records must make the object complete again.
 func TestInterruptedForgetOfManyVersions(t *testing.T) {
+	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0
 	b, m := open(t, o), versionModel{}
 	defer func() { closeIt(t, b) }()
 	all := storetest.VersionedHistory(rand.New(rand.NewPCG(1, 1)), "k", maxErasedRecords)
 	id := all[0].ID
-	for _, r := range all {
-		m.inherit(t, b, r)
+	for group := range slices.Chunk(all, 64) {
+		m.inherit(t, b, group...)
 	}
 	summary := func() index.Summary {
-		s, _, err := b.index.Object(&id)
+		s, _, err := b.reader.Index().Object(&id)
 		noError(t, err)
 		return s
 	}
@@ -222,14 +229,14 @@ func TestInterruptedForgetOfManyVersions(t *testing.T) {
 		})
 		cancel()
 		if sumsHold(t, b); summary().Total == 0 {
-			if steps == 1 || len(b.visible.live.clone()) > 0 {
-				t.Fatalf("after %d steps, the live counts are %v", steps, b.visible.live.clone())
+			if steps == 1 || len(b.reader.Visible().Live()) > 0 {
+				t.Fatalf("after %d steps, the live counts are %v", steps, b.reader.Visible().Live())
 			}
 			return
 		}
 		wantKind(t, err, foci.Canceled)
-		for _, r := range storetest.WithFacts(all) {
-			versionModel{}.inherit(t, b, r)
+		for group := range slices.Chunk(storetest.WithFacts(all), 64) {
+			versionModel{}.inherit(t, b, group...)
 		}
 		if got := summary(); got.Versions != complete.Versions {
 			t.Fatalf("after %d steps and a transfer, the version set is %+v, want %+v", steps, got.Versions, complete.Versions)

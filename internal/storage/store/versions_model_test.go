@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func noError(t *testing.T, err error) {
@@ -65,7 +66,7 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 				noError(t, err)
 			}
 		}
-		if s, _, err := b.index.Object(&id); err != nil || s.Versions != want || s.ReplicaState != state.ReplicaState() {
+		if s, _, err := b.reader.Index().Object(&id); err != nil || s.Versions != want || s.ReplicaState != state.ReplicaState() {
 			t.Fatalf("summary %+v, %v; want %+v and %+v", s, err, want, state.ReplicaState())
 		}
 		usage.Versions += int64(want.Noncurrent)
@@ -77,7 +78,7 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 		for i := range log {
 			need, err := versionset.Classify(&log[i], set)
 			noError(t, err)
-			at, _, found, err := b.locate(&id, log[i].Version)
+			at, _, found, err := b.reader.Locate(&id, log[i].Version)
 			noError(t, err)
 			if found && need == versionset.Needed {
 				n := live[at.Loc.Segment]
@@ -86,7 +87,7 @@ func (m versionModel) check(t *testing.T, b *Backend) {
 		}
 	}
 	sumsHold(t, b)
-	if got := b.visible.live.clone(); !reflect.DeepEqual(got, live) {
+	if got := b.reader.Visible().Live(); !reflect.DeepEqual(got, live) {
 		t.Fatalf("live counts %v, want %v", got, live)
 	}
 	if got, err := b.Usage("bucket"); err != nil || got.Versions != usage.Versions || got.VersionBytes != usage.VersionBytes {
@@ -130,12 +131,12 @@ func versionedWorkload(rng *rand.Rand, seed uint64) (all []record.Record) {
 // rebuilt reopens the backend without its index, and checks that the new index is the same.
 func rebuilt(t *testing.T, b *Backend, o Options) *Backend {
 	t.Helper()
-	before, err := b.index.Dump()
+	before, err := b.reader.Index().Dump()
 	noError(t, err)
 	closeIt(t, b)
 	noError(t, index.Remove(o.FS, o.Dir))
 	b = open(t, o)
-	if after, err := b.index.Dump(); err != nil || !bytes.Equal(before, after) {
+	if after, err := b.reader.Index().Dump(); err != nil || !bytes.Equal(before, after) {
 		t.Fatalf("the rebuilt index differs (%v):\n%s\nwas\n%s", err, after, before)
 	}
 	return b
@@ -144,10 +145,8 @@ func rebuilt(t *testing.T, b *Backend, o Options) *Backend {
 // TestVersionSetModel stores versioned records and facts in random order, between compactions, crashes
 // and index rebuilds. The backend must always agree with [versionset.Set].
 func TestVersionSetModel(t *testing.T) {
-	dropped, seeds := uint64(0), uint64(12)
-	if testing.Short() {
-		seeds = 4 // one for each batch size
-	}
+	t.Parallel()
+	dropped, seeds := uint64(0), testmain.Size[uint64](4, 12) // Four seeds cover the batch sizes.
 	for seed := range seeds {
 		rng, disk, m := rand.New(rand.NewPCG(seed, 1)), vfs.NewCrashable(), versionModel{}
 		o := compactOptions(disk)
@@ -183,6 +182,7 @@ func TestVersionSetModel(t *testing.T) {
 // Afterwards the backend must have every acknowledged record, and the one record that was in
 // progress either not at all or together with its facts.
 func TestVersionSetCrashes(t *testing.T) {
+	t.Parallel()
 	type crash struct {
 		disk   *vfs.Crashable
 		stored int // the number of records that had been acknowledged
@@ -196,7 +196,7 @@ func TestVersionSetCrashes(t *testing.T) {
 		b := open(t, compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && stored > 0 && rng.IntN(16) == 0 {
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && stored > 0 && rng.IntN(testmain.Size(48, 16)) == 0 {
 				how := vfs.Crash{Keep: keepChoices[rng.IntN(len(keepChoices))], Unit: 64, Source: rng.Uint64()}
 				crashes = append(crashes, crash{disk.Clone(how), stored})
 			}
