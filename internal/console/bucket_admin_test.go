@@ -293,7 +293,7 @@ func (b bucketTest) fileSystems(t *testing.T, c *testCluster) {
 	testwait.Until(t, patience, "ten tabs that share one poll", func() error {
 		polls := map[*fileSystemCard]bool{}
 		for range 10 {
-			data, err := b.reader.server.fragments["filesystem-list"](t.Context(), nil)
+			data, err := b.reader.site.router.fragments["filesystem-list"](t.Context(), nil)
 			if err != nil {
 				return err
 			}

@@ -22,6 +22,23 @@ import (
 // createTimeout limits the wait for a new bucket. The creation continues afterwards.
 const createTimeout = time.Minute
 
+// newBucketHandlers serves the page that creates a bucket.
+type newBucketHandlers struct {
+	ui     *renderer
+	viewer *viewer
+	editor *bucketEditor
+	client *client.Client
+}
+
+func (h *newBucketHandlers) route(rt *router) {
+	if h.viewer.restricted() {
+		rt.page("/buckets/new", rt.adminOnly("Creating a bucket", nil))
+	} else {
+		rt.page("/buckets/new", h.newBucketPage)
+	}
+	rt.action("/buckets/new", h.editor.adminAction(h.createBucket))
+}
+
 // groupChoice is the checkbox of a group.
 type groupChoice struct {
 	Group   foci.Group
@@ -29,11 +46,11 @@ type groupChoice struct {
 	Checked bool
 }
 
-func (s *Server) newBucketPage(w http.ResponseWriter, r *http.Request) error {
+func (h *newBucketHandlers) newBucketPage(w http.ResponseWriter, r *http.Request) error {
 	v := r.URL.Query()
 	if !v.Has("bucket") {
 		v = url.Values{}
-		b := bucketadmin.Preview(s.client, "", &client.BucketOptions{})
+		b := bucketadmin.Preview(h.client, "", &client.BucketOptions{})
 		if b.Erasure != nil {
 			v.Set("erasure", b.Erasure.Code)
 		}
@@ -41,12 +58,12 @@ func (s *Server) newBucketPage(w http.ResponseWriter, r *http.Request) error {
 			v.Add("group", strconv.Itoa(int(g)))
 		}
 	}
-	return s.renderNewBucket(w, r, newBucketForm(v))
+	return h.renderNewBucket(w, r, newBucketForm(v))
 }
 
-func (s *Server) renderNewBucket(w http.ResponseWriter, r *http.Request, f *bucketForm) error {
+func (h *newBucketHandlers) renderNewBucket(w http.ResponseWriter, r *http.Request, f *bucketForm) error {
 	nodes := map[foci.Group]map[foci.NodeID]bool{}
-	backends := peer.Of(s.client).Layout().Backends
+	backends := peer.Of(h.client).Layout().Backends
 	for i := range backends {
 		b := &backends[i]
 		if nodes[b.Group] == nil {
@@ -59,10 +76,10 @@ func (s *Server) renderNewBucket(w http.ResponseWriter, r *http.Request, f *buck
 		groups = append(groups, groupChoice{g, len(members), slices.Contains(f.Values["group"], strconv.Itoa(int(g)))})
 	}
 	slices.SortFunc(groups, func(a, b groupChoice) int { return cmp.Compare(a.Group, b.Group) })
-	return s.render(w, r, view{Title: "New bucket", Nav: "buckets", Template: "bucket-new", Data: struct {
+	return h.ui.render(w, r, view{Title: "New bucket", Nav: "buckets", Template: "bucket-new", Data: struct {
 		settingsForm
 		Groups []groupChoice
-	}{s.settingsForm(r.Context(), &client.Bucket{}, f), groups}})
+	}{h.editor.settingsForm(r.Context(), &client.Bucket{}, f), groups}})
 }
 
 // placement returns the groups, the erasure code and the history retention of a new bucket. It records invalid fields in f.Errors.
@@ -98,7 +115,7 @@ func (f *bucketForm) placement() (o client.BucketOptions) {
 	return o
 }
 
-func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
+func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), createTimeout)
 	defer cancel()
 	f := newBucketForm(r.PostForm)
@@ -114,13 +131,13 @@ func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
 	o := &bucketadmin.Creation{BucketOptions: f.placement(), Encryption: client.Encryption{Key: f.Get("encryption")}, Lock: change.ObjectLock}
 	o.DryRun, o.Why = true, "foci console: create bucket "+b.Name
 	if len(f.Errors) == 0 {
-		f.refuse("", bucketadmin.Create(ctx, s.client, b.Name, o))
+		f.refuse("", bucketadmin.Create(ctx, h.client, b.Name, o))
 	}
 	if len(f.Errors) > 0 {
-		return s.renderNewBucket(w, r, f)
+		return h.renderNewBucket(w, r, f)
 	}
 	c := confirmation{Title: "Create bucket " + b.Name + "?", Button: "Create bucket", Cancel: cancelLink("/buckets/new", r.PostForm)}
-	if n := len(o.Groups); n < 3 && n < len(peer.Of(s.client).Layout().GroupsOf("")) {
+	if n := len(o.Groups); n < 3 && n < len(peer.Of(h.client).Layout().GroupsOf("")) {
 		c.Items = append(c.Items, "With "+display.Plural(n, "group")+", the bucket is unavailable as soon as one group fails. To add groups later, use foci bucket set --groups.")
 	}
 	if code, _ := layout.ParseErasure(o.Erasure); layout.RiskOf(*code) != "" {
@@ -130,17 +147,17 @@ func (s *Server) createBucket(w http.ResponseWriter, r *http.Request) error {
 		c.Items = append(c.Items, fmt.Sprintf("Without versioning, replaced content is deleted permanently after %v, except for %s of each object. "+
 			"To change these limits later, use foci bucket set.", keep.Age, display.Plural(keep.Versions, "earlier version")))
 	}
-	if ok, err := s.confirmBucketChange(w, r, b, &change, c); !ok {
+	if ok, err := h.editor.confirmChange(w, r, b, &change, c); !ok {
 		return err
 	}
 	o.DryRun = false
-	if err := bucketadmin.Create(ctx, s.client, b.Name, o); err != nil {
+	if err := bucketadmin.Create(ctx, h.client, b.Name, o); err != nil {
 		f.refuse("", err)
-		return s.renderNewBucket(w, r, f)
+		return h.renderNewBucket(w, r, f)
 	}
 	notice := "Bucket " + b.Name + " was created."
 	if n := len(o.Groups); n%2 == 0 && o.Erasure == client.ErasureOff {
 		notice += fmt.Sprintf(" Its %d groups tolerate no more failures than %d would.", n, n-1)
 	}
-	return s.redirect(w, r, link("/buckets/settings", "bucket", b.Name), notice)
+	return h.ui.redirect(w, r, link("/buckets/settings", "bucket", b.Name), notice)
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -26,6 +25,21 @@ const (
 )
 
 var errRulesChanged = foci.Errorf(foci.PreconditionFailed, "someone else changed the lifecycle rules after you opened this page; check the rules below, and try again")
+
+// lifecycleHandlers serves the page of a bucket's lifecycle rules.
+type lifecycleHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	policy  *policy
+	editor  *bucketEditor
+	session *client.Session
+}
+
+func (h *lifecycleHandlers) route(rt *router) {
+	rt.page("/buckets/lifecycle", h.lifecyclePage)
+	rt.action("/buckets/lifecycle/add", h.editor.adminAction(h.addRule))
+	rt.action("/buckets/lifecycle/remove", h.editor.adminAction(h.removeRule))
+}
 
 // ruleRow describes a lifecycle rule.
 type ruleRow struct {
@@ -81,18 +95,18 @@ type rulePreview struct {
 	Err          error
 }
 
-func (s *Server) previewRules(ctx context.Context, bucket string, rules []s3xml.LifecycleRule, at time.Time) *rulePreview {
+func (h *lifecycleHandlers) previewRules(ctx context.Context, bucket string, rules []s3xml.LifecycleRule, at time.Time) *rulePreview {
 	p := new(rulePreview)
-	if p.Err = s.authorizeListing(ctx, "ListObjectVersions", bucket, ""); p.Err != nil {
+	if p.Err = h.policy.authorizeListing(ctx, "ListObjectVersions", bucket, ""); p.Err != nil {
 		return p
 	}
-	if p.Err = bucketadmin.RequireMigrated(ctx, s.session, bucket); p.Err != nil {
+	if p.Err = bucketadmin.RequireMigrated(ctx, h.session, bucket); p.Err != nil {
 		return p
 	}
 	deadline := time.Now().Add(rulePreviewTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	run := lifecycle.Bucket{Name: bucket, Session: s.session, Now: at}
+	run := lifecycle.Bucket{Name: bucket, Session: h.session, Now: at}
 	p.Err = run.Preview(ctx, rules, func(d lifecycle.Deletion) error {
 		if p.Count++; d.Action != lifecycle.AddMarker {
 			p.Bytes += d.Size
@@ -126,34 +140,34 @@ func (p *rulePreview) nextRun() string {
 }
 
 // currentRules returns the bucket that a request names, and its lifecycle rules.
-func (s *Server) currentRules(r *http.Request) (*client.Bucket, *bucketadmin.Lifecycle, error) {
-	b, err := s.currentBucket(r)
+func (h *lifecycleHandlers) currentRules(r *http.Request) (*client.Bucket, *bucketadmin.Lifecycle, error) {
+	b, err := h.editor.current(r)
 	switch {
 	case err != nil:
 		return nil, nil, err
 	case b.FileSystem:
 		return nil, nil, invalidf("bucket %s holds a file system, so it cannot have lifecycle rules", b.Name)
-	case !s.rights.Allows(rights.Admin, ""):
+	case !h.viewer.isAdmin():
 		return b, new(bucketadmin.Lifecycle), nil // The page explains that the rules cannot be read.
 	}
 	call := "PutBucketLifecycleConfiguration"
 	if IsSafe(r) {
 		call = "GetBucketLifecycleConfiguration"
 	}
-	if err := s.authorizeBucket(r.Context(), call, b.Name); err != nil {
+	if err := h.policy.authorizeBucket(r.Context(), call, b.Name); err != nil {
 		return nil, nil, err
 	}
-	l, err := bucketadmin.ReadLifecycle(r.Context(), s.session, b.Name)
+	l, err := bucketadmin.ReadLifecycle(r.Context(), h.session, b.Name)
 	return b, l, err
 }
 
-func (s *Server) lifecyclePage(w http.ResponseWriter, r *http.Request) error {
-	return s.renderLifecycle(w, r, newBucketForm(r.URL.Query()))
+func (h *lifecycleHandlers) lifecyclePage(w http.ResponseWriter, r *http.Request) error {
+	return h.renderLifecycle(w, r, newBucketForm(r.URL.Query()))
 }
 
 // renderLifecycle sends the page with the bucket's stored rules.
-func (s *Server) renderLifecycle(w http.ResponseWriter, r *http.Request, f *bucketForm) error {
-	b, l, err := s.currentRules(r)
+func (h *lifecycleHandlers) renderLifecycle(w http.ResponseWriter, r *http.Request, f *bucketForm) error {
+	b, l, err := h.currentRules(r)
 	if err != nil {
 		return err
 	}
@@ -164,9 +178,9 @@ func (s *Server) renderLifecycle(w http.ResponseWriter, r *http.Request, f *buck
 	}
 	var preview *rulePreview
 	if days := f.number("days", 16); f.Has("days") && len(f.Errors) == 0 && len(rows) > 0 {
-		preview = s.previewRules(r.Context(), b.Name, l.Rules, time.Now().AddDate(0, 0, int(days)))
+		preview = h.previewRules(r.Context(), b.Name, l.Rules, time.Now().AddDate(0, 0, int(days)))
 	}
-	return s.render(w, r, view{Title: "Lifecycle rules of " + b.Name, Nav: "buckets", Template: "bucket-lifecycle", Data: struct {
+	return h.ui.render(w, r, view{Title: "Lifecycle rules of " + b.Name, Nav: "buckets", Template: "bucket-lifecycle", Data: struct {
 		Bucket  *client.Bucket
 		Form    *bucketForm
 		Rules   []ruleRow
@@ -204,8 +218,8 @@ func (f *bucketForm) rule() *bucketadmin.Rule {
 	return r
 }
 
-func (s *Server) addRule(w http.ResponseWriter, r *http.Request) error {
-	b, l, err := s.currentRules(r)
+func (h *lifecycleHandlers) addRule(w http.ResponseWriter, r *http.Request) error {
+	b, l, err := h.currentRules(r)
 	if err != nil {
 		return err
 	}
@@ -214,7 +228,7 @@ func (s *Server) addRule(w http.ResponseWriter, r *http.Request) error {
 		f.refuse("", plainFault(l.Add(rule)))
 	}
 	if len(f.Errors) > 0 {
-		return s.renderLifecycle(w, r, f)
+		return h.renderLifecycle(w, r, f)
 	}
 	last := len(l.Rules) - 1
 	row := describeRule(b, &l.Rules[last], last)
@@ -223,23 +237,23 @@ func (s *Server) addRule(w http.ResponseWriter, r *http.Request) error {
 		Text: "The rule applies to " + row.Scope + ", including the existing ones. It runs about once a day, and its deletions cannot be undone.",
 	}
 	if r.PostForm.Get("confirmed") == "" {
-		c.Items = append(c.Items, s.previewRules(r.Context(), b.Name, l.Rules[last:], time.Now()).nextRun())
+		c.Items = append(c.Items, h.previewRules(r.Context(), b.Name, l.Rules[last:], time.Now()).nextRun())
 	}
-	if ok, err := s.confirmedFor(w, r, string(b.Versioning), c); !ok { // Versioning decides whether an expiry is permanent.
+	if ok, err := h.ui.confirmedFor(w, r, string(b.Versioning), c); !ok { // Versioning decides whether an expiry is permanent.
 		return err
 	}
-	return s.saveRules(w, r, l, "The lifecycle rule was added.")
+	return h.saveRules(w, r, l, "The lifecycle rule was added.")
 }
 
-func (s *Server) removeRule(w http.ResponseWriter, r *http.Request) error {
-	b, l, err := s.currentRules(r)
+func (h *lifecycleHandlers) removeRule(w http.ResponseWriter, r *http.Request) error {
+	b, l, err := h.currentRules(r)
 	if err != nil {
 		return err
 	}
 	f := newBucketForm(r.PostForm)
 	if f.Get("version") != l.Version.String() { // The position may belong to another rule.
 		f.refuse("", errRulesChanged)
-		return s.renderLifecycle(w, r, f)
+		return h.renderLifecycle(w, r, f)
 	}
 	n, err := strconv.Atoi(f.Get("rule"))
 	if err != nil || n < 1 || n > len(l.Rules) {
@@ -249,24 +263,24 @@ func (s *Server) removeRule(w http.ResponseWriter, r *http.Request) error {
 		Title: fmt.Sprintf("Remove lifecycle rule %d?", n), Button: "Remove rule", Cancel: link("/buckets/lifecycle", "bucket", b.Name),
 		Text: "The rule for " + describeRule(b, &l.Rules[n-1], n-1).Scope + " stops deleting data. Data that it has already deleted does not return.",
 	}
-	if ok, err := s.confirmed(w, r, c); !ok {
+	if ok, err := h.ui.confirmed(w, r, c); !ok {
 		return err
 	}
 	if err := l.Remove(n - 1); err != nil {
 		return err
 	}
-	return s.saveRules(w, r, l, "The lifecycle rule was removed.")
+	return h.saveRules(w, r, l, "The lifecycle rule was removed.")
 }
 
-func (s *Server) saveRules(w http.ResponseWriter, r *http.Request, l *bucketadmin.Lifecycle, notice string) error {
-	err := l.Save(r.Context(), s.session)
+func (h *lifecycleHandlers) saveRules(w http.ResponseWriter, r *http.Request, l *bucketadmin.Lifecycle, notice string) error {
+	err := l.Save(r.Context(), h.session)
 	if err == nil {
-		return s.redirect(w, r, link("/buckets/lifecycle", "bucket", r.FormValue("bucket")), notice)
+		return h.ui.redirect(w, r, link("/buckets/lifecycle", "bucket", r.FormValue("bucket")), notice)
 	}
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		err = errRulesChanged
 	}
 	f := newBucketForm(r.PostForm)
 	f.refuse("", err)
-	return s.renderLifecycle(w, r, f)
+	return h.renderLifecycle(w, r, f)
 }

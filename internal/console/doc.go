@@ -1,12 +1,55 @@
 // Package console is the web interface that foci console and foci up serve. It is an ordinary client
 // of the cluster, and has exactly the rights of its credential.
 //
+// # Parts
+//
+// A [Server] owns only the listener and the HTTP server. Its console is a site, which wiring.go
+// assembles from these parts:
+//
+//   - viewer describes the credential or the person, and decides what the console hides.
+//   - guard owns the link's token, the session cookie, the CSRF token and the path prefix. It checks each
+//     request's host, origin and session.
+//   - router owns the routes and the table of live fragments. It applies the time limits, the size limits
+//     and the CSRF check, and renders the error that a handler returns.
+//   - navigation owns the list of sections.
+//   - templateSet owns the parsed templates.
+//   - renderer sends pages, errors, confirmations and redirects. It owns the notices that wait for the next page.
+//   - monitor owns the cached status of the cluster, the history for the charts, and all polling goroutines.
+//   - policy checks bucket policies, and has no state.
+//   - liveHandlers serves the streams of live updates, and counts the open streams.
+//
 // # Pages
 //
-// The server renders all HTML and SVG with html/template. A page consists of <page>.go,
-// templates/<page>.html and, optionally, static/<page>.css and static/<page>.js. Its route method
-// registers the page's handlers and live fragments. A handler returns an error, and the server
-// renders that error.
+// Each handler is a method of a struct whose fields are its dependencies and its own state. A source is a
+// cached value that the monitor polls.
+//
+//	section       handlers                 state
+//	Overview      overviewHandlers         the source of the free space
+//	Mesh          meshHandlers             the source of the graph
+//	Transactions  transactionHandlers      the source of the summary
+//	Nodes         nodeHandlers             the source of the comparisons
+//	              layoutHandlers           none
+//	Buckets       bucketListHandlers       none
+//	              newBucketHandlers        none
+//	              bucketSettingsHandlers   none
+//	              lifecycleHandlers        none
+//	              folderHandlers           none
+//	              objectHandlers           none
+//	              objectChangeHandlers     none
+//	              contentHandlers          none
+//	              uploadHandlers           none
+//	File systems  fileSystemHandlers       the source of the file systems
+//	Jobs          jobHandlers              the source of the jobs, which the overview also reads
+//	Users         userHandlers             new secret keys, until a page has shown them
+//	Access keys   keyHandlers              none
+//
+// The console renders all HTML and SVG with html/template. To add a page:
+//
+//  1. Write <page>.go with a struct of handlers, and with a route method that registers the handlers and
+//     live fragments. If the page needs its own entry in the navigation, declare a section too.
+//  2. Write templates/<page>.html and, optionally, static/<section>.css and static/<section>.js. A new section
+//     also needs an icon in static/icons.svg.
+//  3. Add one line to addPages in wiring.go, which supplies the dependencies.
 //
 // Handlers and templates use paths that start at the root, such as /mesh. The browser sees these paths
 // below a random prefix; guard.go explains why.

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
@@ -31,19 +32,34 @@ type fileSystemCard struct {
 // GroupList formats the file system's groups.
 func (c *fileSystemCard) GroupList() string { return layout.GroupList(c.Groups) }
 
-func (s *Server) routeFileSystems() {
-	all := newSource(s.monitor, fileSystemInterval, s.pollFileSystems)
-	s.fragment("filesystem-list", func(ctx context.Context, _ url.Values) (any, error) { return s.allowedCards(ctx, all.get(ctx)), nil })
-	s.page("/filesystems", func(w http.ResponseWriter, r *http.Request) error {
-		return s.render(w, r, view{Title: "File systems", Nav: "filesystems", Template: "filesystems", Data: s.allowedCards(r.Context(), all.get(r.Context()))})
+var fileSystemSection = section{Name: "filesystems", Title: "File systems", Path: "/filesystems", audience: everyone}
+
+// fileSystemHandlers serves the list of file systems.
+type fileSystemHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	policy  *policy
+	client  *client.Client
+	monitor *monitor
+
+	cards *source[[]*fileSystemCard]
+}
+
+func (h *fileSystemHandlers) route(rt *router) {
+	h.cards = newSource(h.monitor, fileSystemInterval, h.pollFileSystems)
+	rt.fragment("filesystem-list", func(ctx context.Context, _ url.Values) (any, error) { return h.allowedCards(ctx), nil })
+	rt.page("/filesystems", func(w http.ResponseWriter, r *http.Request) error {
+		return h.ui.render(w, r, view{Title: "File systems", Nav: "filesystems", Template: "filesystems", Data: h.allowedCards(r.Context())})
 	})
 }
 
-// allowedCards replaces the description of each file system whose bucket has a policy that denies listings.
-func (s *Server) allowedCards(ctx context.Context, all reading[[]*fileSystemCard]) reading[[]*fileSystemCard] {
+// allowedCards returns the latest cards. It replaces the description of each file system whose bucket has
+// a policy that denies listings.
+func (h *fileSystemHandlers) allowedCards(ctx context.Context) reading[[]*fileSystemCard] {
+	all := h.cards.get(ctx)
 	all.Value = slices.Clone(all.Value)
 	for i, c := range all.Value {
-		if err := s.authorizeListing(ctx, "ListObjects", c.Name, ""); err != nil {
+		if err := h.policy.authorizeListing(ctx, "ListObjects", c.Name, ""); err != nil {
 			all.Value[i] = &fileSystemCard{Summary: fsadmin.Summary{Name: c.Name}, Err: err}
 		}
 	}
@@ -52,19 +68,19 @@ func (s *Server) allowedCards(ctx context.Context, all reading[[]*fileSystemCard
 
 // pollFileSystems describes the file systems that the credential may read. The layout lists every file
 // system, so the buckets need not be listed. A file system that cannot be read does not hide the others.
-func (s *Server) pollFileSystems(ctx context.Context) ([]*fileSystemCard, error) {
-	s.monitor.nodes.demand() // Polling the nodes keeps the layout up to date.
+func (h *fileSystemHandlers) pollFileSystems(ctx context.Context) ([]*fileSystemCard, error) {
+	h.monitor.nodes.demand() // Polling the nodes keeps the layout up to date.
 	var cards []*fileSystemCard
 	var eg errgroup.Group
 	eg.SetLimit(fileSystemsAtOnce)
-	for _, name := range slices.Sorted(maps.Keys(peer.Of(s.client).Layout().Buckets)) {
-		if !s.client.Bucket(name).FileSystem || !s.rights.Allows(rights.Read, name) {
+	for _, name := range slices.Sorted(maps.Keys(peer.Of(h.client).Layout().Buckets)) {
+		if !h.client.Bucket(name).FileSystem || !h.viewer.rights.Allows(rights.Read, name) {
 			continue
 		}
 		c := new(fileSystemCard)
 		cards = append(cards, c)
 		eg.Go(func() error {
-			c.Summary, c.Err = fsadmin.Summarize(ctx, s.client, name)
+			c.Summary, c.Err = fsadmin.Summarize(ctx, h.client, name)
 			return nil
 		})
 	}

@@ -90,7 +90,7 @@ type diagnosis struct {
 
 // diagnose examines the latest reports of the nodes, and adds the findings of the network probe unless
 // they are outdated.
-func (s *Server) diagnose(ctx context.Context, nodes []client.NodeStatus) (d diagnosis) {
+func (h *overviewHandlers) diagnose(ctx context.Context, nodes []client.NodeStatus) (d diagnosis) {
 	for i := range nodes {
 		if n := &nodes[i]; !n.Up {
 			d.Findings = append(d.Findings, doctor.SilentNode(n.Name, n.Error))
@@ -99,14 +99,14 @@ func (s *Server) diagnose(ctx context.Context, nodes []client.NodeStatus) (d dia
 	l := &client.LayoutStatus{}
 	up := upNodes(nodes)
 	switch {
-	case !s.rights.Allows(rights.Read, ""):
+	case !h.viewer.rights.Allows(rights.Read, ""):
 		d.Skipped = "Checking the network and the keepers needs the right to read all buckets."
 	case len(up) == 0:
 		d.Skipped = "The network cannot be checked while no node responds."
 	default:
-		s.monitor.network.demand() // A probe takes too long to wait for.
-		l = cmp.Or(s.monitor.layout.get(ctx).Value, l)
-		if p := s.monitor.network.peek(); p.Value != nil && slices.Equal(p.Value.up, up) {
+		h.monitor.network.demand() // A probe takes too long to wait for.
+		l = cmp.Or(h.monitor.layout.get(ctx).Value, l)
+		if p := h.monitor.network.peek(); p.Value != nil && slices.Equal(p.Value.up, up) {
 			d.Findings = slices.DeleteFunc(d.Findings, func(down doctor.Finding) bool { // The probe knows why this node seems to be down.
 				return slices.ContainsFunc(p.Value.found, func(f doctor.Finding) bool { return f.Kind == doctor.Clock && f.Thing == down.Thing })
 			})
@@ -116,7 +116,7 @@ func (s *Server) diagnose(ctx context.Context, nodes []client.NodeStatus) (d dia
 		}
 	}
 	d.Findings = append(d.Findings, doctor.Health(nodes, l, time.Now())...)
-	d.Findings = append(d.Findings, doctor.Groups(s.monitor.peer.Layout(), nodes)...)
-	d.Findings = append(d.Findings, doctor.Jobs(s.jobStatuses())...)
+	d.Findings = append(d.Findings, doctor.Groups(h.monitor.peer.Layout(), nodes)...)
+	d.Findings = append(d.Findings, doctor.Jobs(h.jobs())...)
 	return d
 }

@@ -75,6 +75,7 @@ func (c *testCluster) configWith(t testing.TB, allowed string, cfg client.Config
 // fixture is a console, and a browser that has opened its link.
 type fixture struct {
 	server  *Server
+	site    *site
 	client  *client.Client
 	session *client.Session
 	http    *http.Client
@@ -100,7 +101,7 @@ func open(t testing.TB, cfg Config, transport *http.Transport) *fixture {
 		}
 	})
 	jar, _ := cookiejar.New(nil)
-	f := &fixture{server: s, client: s.client, session: s.session, http: &http.Client{
+	f := &fixture{server: s, site: s.site, client: cfg.Client, session: s.site.session, http: &http.Client{
 		Jar: jar, Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	f.origin, _, _ = strings.Cut(s.URL(), "/?")
@@ -141,16 +142,16 @@ func (f *fixture) send(t testing.TB, method, target string, body io.Reader, head
 }
 
 // url returns the full URL of a path of the console.
-func (f *fixture) url(path string) string { return f.origin + f.server.guard.prefix + path }
+func (f *fixture) url(path string) string { return f.origin + f.site.guard.prefix + path }
 
 // do sends a request with the CSRF header. It removes the path prefix from the response, and does not
 // follow redirects.
 func (f *fixture) do(t testing.TB, method, path string, body io.Reader, header ...string) response {
 	t.Helper()
-	r := f.send(t, method, f.url(path), body, append([]string{csrfHeader, f.server.guard.csrf}, header...)...)
-	r.Body = strings.ReplaceAll(r.Body, f.server.guard.prefix, "")
+	r := f.send(t, method, f.url(path), body, append([]string{csrfHeader, f.site.guard.csrf}, header...)...)
+	r.Body = strings.ReplaceAll(r.Body, f.site.guard.prefix, "")
 	if to := r.Header.Get("Location"); to != "" {
-		r.Header.Set("Location", strings.TrimPrefix(to, f.server.guard.prefix))
+		r.Header.Set("Location", strings.TrimPrefix(to, f.site.guard.prefix))
 	}
 	return r
 }

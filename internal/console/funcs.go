@@ -16,7 +16,7 @@ import (
 )
 
 // funcs returns the functions that templates can call.
-func (s *Server) funcs() template.FuncMap {
+func (t *templateSet) funcs() template.FuncMap {
 	return template.FuncMap{
 		"link":     link,
 		"text":     func(v any) string { return display.Text(fmt.Sprint(v)) },
@@ -27,34 +27,27 @@ func (s *Server) funcs() template.FuncMap {
 		"percent":  formatPercent,
 		"duration": formatDuration,
 		"ago":      formatAgo,
-		"when":     func(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 MST") },
+		"when":     func(at time.Time) string { return at.Local().Format("2006-01-02 15:04:05 MST") },
 
 		"code":               topology.CodeText,
 		"ratio":              topology.RatioText,
 		"tolerance":          topology.ToleranceText,
 		"redundancyProblems": topology.RedundancyProblems,
 
-		"personal":   func() bool { return s.personal },
-		"restricted": s.restricted,
-		"canAdmin":   func() bool { return s.rights.Allows(rights.Admin, "") },
-		"canRead":    func(bucket string) bool { return s.rights.Allows(rights.Read, bucket) },
-		"canWrite":   func(bucket string) bool { return s.rights.Allows(rights.Write, bucket) },
+		"personal":   func() bool { return t.viewer.personal },
+		"restricted": t.viewer.restricted,
+		"canAdmin":   t.viewer.isAdmin,
+		"canRead":    func(bucket string) bool { return t.viewer.rights.Allows(rights.Read, bucket) },
+		"canWrite":   func(bucket string) bool { return t.viewer.rights.Allows(rights.Write, bucket) },
 
-		"csrf":    func() (template.HTML, error) { return s.component("csrf", s.guard.csrf) },
-		"name":    func(v any) (template.HTML, error) { return s.component("name", v) },
-		"icon":    func(name string) (template.HTML, error) { return s.component("icon", name) },
-		"badge":   func(kind string, text any) (template.HTML, error) { return s.component("badge", []any{kind, text}) },
-		"empty":   func(title, text string) (template.HTML, error) { return s.component("empty", []string{title, text}) },
-		"loading": func(text string) (template.HTML, error) { return s.component("loading", text) },
-		"problem": func(err error) (template.HTML, error) { return s.component("problem", s.describe(err)) },
+		"csrf":    func() (template.HTML, error) { return t.component("csrf", t.csrf) },
+		"name":    func(v any) (template.HTML, error) { return t.component("name", v) },
+		"icon":    func(name string) (template.HTML, error) { return t.component("icon", name) },
+		"badge":   func(kind string, text any) (template.HTML, error) { return t.component("badge", []any{kind, text}) },
+		"empty":   func(title, text string) (template.HTML, error) { return t.component("empty", []string{title, text}) },
+		"loading": func(text string) (template.HTML, error) { return t.component("loading", text) },
+		"problem": func(err error) (template.HTML, error) { return t.component("problem", t.viewer.describe(err)) },
 	}
-}
-
-// component renders a template of components.html.
-func (s *Server) component(name string, data any) (template.HTML, error) {
-	var b strings.Builder
-	err := s.templates.ExecuteTemplate(&b, "component-"+name, data)
-	return template.HTML(b.String()), err
 }
 
 // link returns a path with a query, which is given as pairs of name and value. It omits empty values.

@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"crypto/rand"
 	"crypto/subtle"
 	"crypto/tls"
 	"errors"
@@ -12,7 +13,7 @@ import (
 	"time"
 )
 
-// guard holds the secrets of one run of the console.
+// guard admits only the browser that has opened the printed link. It holds the secrets of one run of the console.
 //
 // The printed link contains token. Opening the link sets a cookie that contains session, and redirects
 // to prefix, so the token leaves the address bar at once.
@@ -28,6 +29,15 @@ type guard struct {
 	session string
 	csrf    string
 	prefix  string // prefix starts with a slash and does not end with one.
+
+	certificate *tls.Certificate // certificate is nil without TLS.
+}
+
+func newGuard(cert *tls.Certificate) *guard {
+	return &guard{
+		token: rand.Text(), session: rand.Text(), csrf: rand.Text(),
+		prefix: "/" + strings.ToLower(rand.Text()[:16]), certificate: cert,
+	}
 }
 
 const (
@@ -59,30 +69,37 @@ func Secure(w http.ResponseWriter) bool {
 	return errors.Join(control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline)) == nil
 }
 
-// serve checks every request before a page sees it.
-func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
+// serve checks a request, and passes it to pages if the browser has a session.
+func (g *guard) serve(w http.ResponseWriter, r *http.Request, pages http.Handler) {
 	if !Secure(w) {
 		return
 	}
 	switch path := r.URL.Path; {
-	case !s.allowsHost(r.Host):
+	case !g.allowsHost(r.Host):
 		http.Error(w, "The console does not serve this host name. Use the link that foci console printed.", http.StatusMisdirectedRequest)
-	case !AllowsOrigin(r, s.scheme()+"://"+r.Host):
+	case !AllowsOrigin(r, g.scheme()+"://"+r.Host):
 		http.Error(w, "The console refuses requests from other sites.", http.StatusForbidden)
 	case IsAsset(r):
 		ServeAsset(w, r)
-	case IsSafe(r) && path == "/" && equal(r.URL.Query().Get("token"), s.guard.token):
-		http.SetCookie(w, s.cookie(sessionCookie, s.guard.session))
-		http.Redirect(w, r, s.guard.prefix+"/", http.StatusSeeOther)
-	case s.guard.hasSession(r):
-		http.StripPrefix(s.guard.prefix, s.mux).ServeHTTP(w, r)
+	case IsSafe(r) && path == "/" && equal(r.URL.Query().Get("token"), g.token):
+		http.SetCookie(w, g.cookie(sessionCookie, g.session))
+		http.Redirect(w, r, g.prefix+"/", http.StatusSeeOther)
+	case g.hasSession(r):
+		http.StripPrefix(g.prefix, pages).ServeHTTP(w, r)
 	default:
-		s.renderLocked(w)
+		renderLocked(w)
 	}
 }
 
-func (s *Server) cookie(name, value string) *http.Cookie {
-	return &http.Cookie{Name: name, Value: value, Path: s.guard.prefix + "/", HttpOnly: true, Secure: s.cfg.Certificate != nil, SameSite: http.SameSiteLaxMode}
+func (g *guard) scheme() string {
+	if g.certificate != nil {
+		return "https"
+	}
+	return "http"
+}
+
+func (g *guard) cookie(name, value string) *http.Cookie {
+	return &http.Cookie{Name: name, Value: value, Path: g.prefix + "/", HttpOnly: true, Secure: g.certificate != nil, SameSite: http.SameSiteLaxMode}
 }
 
 // hasSession reports whether the request is below the prefix and has the session cookie. Another
@@ -107,9 +124,9 @@ func (g *guard) hasCSRFToken(r *http.Request, field string) bool {
 
 // allowsHost defends against DNS rebinding. It accepts loopback names and the names in the
 // certificate. It ignores the port, so that the console works through a forwarded port.
-func (s *Server) allowsHost(hostPort string) bool {
+func (g *guard) allowsHost(hostPort string) bool {
 	host := HostName(hostPort)
-	return IsLoopback(host) || Certifies(s.cfg.Certificate, host)
+	return IsLoopback(host) || Certifies(g.certificate, host)
 }
 
 // HostName returns the name or address in a Host header.

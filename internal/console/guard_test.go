@@ -22,7 +22,7 @@ func TestLinkIsExchangedForACookie(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
 	f, other := c.console(t, "*=r"), c.console(t, "*=r")
-	g := &f.server.guard
+	g := f.site.guard
 
 	opened := f.send(t, "GET", f.server.URL(), nil)
 	cookie, err := http.ParseSetCookie(opened.Header.Get("Set-Cookie"))
@@ -48,10 +48,10 @@ func TestLinkIsExchangedForACookie(t *testing.T) {
 	for name, r := range map[string]response{
 		"no token":           other.send(t, "GET", f.origin+"/", nil),
 		"empty token":        other.send(t, "GET", f.origin+"/?token=", nil),
-		"another token":      other.send(t, "GET", f.origin+"/?token="+other.server.guard.token, nil),
+		"another token":      other.send(t, "GET", f.origin+"/?token="+other.site.guard.token, nil),
 		"only the prefix":    other.send(t, "GET", f.url("/"), nil),
 		"live updates":       other.send(t, "GET", f.url("/live"), nil),
-		"another cookie":     other.send(t, "GET", f.url("/"), nil, "Cookie", sessionCookie+"="+other.server.guard.session),
+		"another cookie":     other.send(t, "GET", f.url("/"), nil, "Cookie", sessionCookie+"="+other.site.guard.session),
 		"only the cookie":    other.send(t, "GET", f.origin+"/mesh", nil, "Cookie", sessionCookie+"="+g.session),
 		"below static files": other.send(t, "POST", f.origin+"/static/console.css", nil),
 	} {
@@ -71,10 +71,10 @@ func TestRequestsAreChecked(t *testing.T) {
 		w.WriteHeader(http.StatusNoContent)
 		return nil
 	}
-	f.server.page("/test", done)
-	f.server.action("/test", done)
-	f.server.stream("PUT /test", done)
-	token := csrfField + "=" + f.server.guard.csrf
+	f.site.router.page("/test", done)
+	f.site.router.action("/test", done)
+	f.site.router.stream("PUT /test", done)
+	token := csrfField + "=" + f.site.guard.csrf
 	for _, c := range []struct {
 		name, method, body string
 		header             []string
@@ -82,7 +82,7 @@ func TestRequestsAreChecked(t *testing.T) {
 	}{
 		{"page", "GET", "", nil, 204},
 		{"form", "POST", token, []string{"Origin", f.origin, "Sec-Fetch-Site", "same-origin"}, 204},
-		{"stream", "PUT", "", []string{csrfHeader, f.server.guard.csrf}, 204},
+		{"stream", "PUT", "", []string{csrfHeader, f.site.guard.csrf}, 204},
 		{"link on another site", "GET", "", []string{"Sec-Fetch-Site", "cross-site", "Sec-Fetch-Dest", "document"}, 204},
 		{"another host", "GET", "", []string{"Host", "console.example"}, 421},
 		{"host that starts like loopback", "GET", "", []string{"Host", "127.0.0.1.example:80"}, 421},

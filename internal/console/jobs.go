@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -28,19 +28,31 @@ func (c *jobCard) Badge() string {
 	return map[job.Health]string{job.Running: "ok", job.Paused: "info", job.Waiting: "warn", job.Failing: "warn", job.Stuck: "bad"}[c.Health]
 }
 
-func (s *Server) routeJobs() {
-	s.jobs = newSource(s.monitor, jobsInterval, s.pollJobs)
-	s.fragment("job-list", func(ctx context.Context, _ url.Values) (any, error) { return s.jobs.get(ctx), nil })
-	s.page("/jobs", s.adminOnly("Viewing jobs", func(w http.ResponseWriter, r *http.Request) error {
-		return s.render(w, r, view{Title: "Jobs", Nav: "jobs", Template: "jobs", Data: s.jobs.get(r.Context())})
+var jobSection = section{Name: "jobs", Title: "Jobs", Path: "/jobs"}
+
+// jobHandlers serves the page about mirrors and notification rules.
+type jobHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	session *client.Session
+	monitor *monitor
+
+	cards *source[[]*jobCard]
+}
+
+func (h *jobHandlers) route(rt *router) {
+	h.cards = newSource(h.monitor, jobsInterval, h.pollJobs)
+	rt.fragment("job-list", func(ctx context.Context, _ url.Values) (any, error) { return h.cards.get(ctx), nil })
+	rt.page("/jobs", rt.adminOnly("Viewing jobs", func(w http.ResponseWriter, r *http.Request) error {
+		return h.ui.render(w, r, view{Title: "Jobs", Nav: "jobs", Template: "jobs", Data: h.cards.get(r.Context())})
 	}))
 }
 
-func (s *Server) pollJobs(ctx context.Context) ([]*jobCard, error) {
-	if !s.rights.Allows(rights.Admin, "") {
+func (h *jobHandlers) pollJobs(ctx context.Context) ([]*jobCard, error) {
+	if !h.viewer.isAdmin() {
 		return nil, nil
 	}
-	store := job.Store{Session: s.session}
+	store := job.Store{Session: h.session}
 	all, err := store.Statuses(ctx)
 	cards, listed := make([]*jobCard, len(all)), 0
 	for i := range all {
@@ -54,10 +66,10 @@ func (s *Server) pollJobs(ctx context.Context) ([]*jobCard, error) {
 	return cards, err
 }
 
-// jobStatuses returns the latest status of the jobs without waiting, and keeps them polled.
-func (s *Server) jobStatuses() (all []job.Status) {
-	s.jobs.demand()
-	for _, c := range s.jobs.peek().Value {
+// statuses returns the latest status of the jobs without waiting, and keeps them polled.
+func (h *jobHandlers) statuses() (all []job.Status) {
+	h.cards.demand()
+	for _, c := range h.cards.peek().Value {
 		all = append(all, c.Status)
 	}
 	return all

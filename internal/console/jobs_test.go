@@ -17,7 +17,7 @@ func TestJobsPage(t *testing.T) {
 	admin.await(t, "/jobs", "No jobs")
 
 	const markup = `"><script>`
-	store := job.Store{Session: admin.server.session}
+	store := job.Store{Session: admin.session}
 	if _, err := store.Session.RegisterBucket(ctx, "photos"); err != nil {
 		t.Fatal(err)
 	}

@@ -9,11 +9,17 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// routeKeys registers the page on which a person manages their own named keys.
-func (s *Server) routeKeys() {
-	s.page("/keys", func(w http.ResponseWriter, r *http.Request) error { return s.renderKeys(w, r, keyForm{}) })
-	s.action("/keys", s.addOwnKey)
-	s.action("/keys/remove", s.removeOwnKey)
+var keySection = section{Name: "keys", Title: "Access keys", Path: "/keys", audience: people}
+
+// keyHandlers serves the page on which a person manages their own named keys. The request's [Visit] stores the keys.
+type keyHandlers struct {
+	ui *renderer
+}
+
+func (h *keyHandlers) route(rt *router) {
+	rt.page("/keys", func(w http.ResponseWriter, r *http.Request) error { return h.renderKeys(w, r, keyForm{}) })
+	rt.action("/keys", h.addOwnKey)
+	rt.action("/keys/remove", h.removeOwnKey)
 }
 
 // keyTable is the data of a table of named keys.
@@ -71,7 +77,7 @@ func (f *keyForm) spec(now time.Time) (account.KeySpec, error) {
 	return k, nil
 }
 
-func (s *Server) renderKeys(w http.ResponseWriter, r *http.Request, f keyForm) error {
+func (h *keyHandlers) renderKeys(w http.ResponseWriter, r *http.Request, f keyForm) error {
 	visit := visitOf(r.Context())
 	page := struct {
 		Client *account.Client
@@ -89,12 +95,12 @@ func (s *Server) renderKeys(w http.ResponseWriter, r *http.Request, f keyForm) e
 	if f.Err != nil {
 		v.Status = describe(f.Err).Status
 	}
-	return s.render(w, r, v)
+	return h.ui.render(w, r, v)
 }
 
 // addOwnKey shows the new key in its response, because another node may serve the browser's next request. A form
 // that is sent twice fails, because the key's name is then taken.
-func (s *Server) addOwnKey(w http.ResponseWriter, r *http.Request) error {
+func (h *keyHandlers) addOwnKey(w http.ResponseWriter, r *http.Request) error {
 	form := r.PostForm
 	f := keyForm{Name: form.Get("name"), Expires: strings.TrimSpace(form.Get("expires")), Narrow: form.Get("scope") == "some", Rights: readRightsForm(form)}
 	var pair account.Pair
@@ -104,10 +110,10 @@ func (s *Server) addOwnKey(w http.ResponseWriter, r *http.Request) error {
 	}
 	if f.Err = err; err != nil {
 		recordRefusal(r, err)
-		return s.renderKeys(w, r, f)
+		return h.renderKeys(w, r, f)
 	}
 	recordChange(r, "Created the access key "+pair.AccessKey+".")
-	return s.render(w, r, view{Title: "Secret key", Nav: "keys", Template: "keys-new", Data: struct {
+	return h.ui.render(w, r, view{Title: "Secret key", Nav: "keys", Template: "keys-new", Data: struct {
 		account.Pair
 		Name, Done string
 	}{pair, f.Name, "/keys"}})
@@ -121,26 +127,13 @@ func keyRemoval(name, cancel string) confirmation {
 	}
 }
 
-func (s *Server) removeOwnKey(w http.ResponseWriter, r *http.Request) error {
+func (h *keyHandlers) removeOwnKey(w http.ResponseWriter, r *http.Request) error {
 	name := r.PostForm.Get("key")
-	if ok, err := s.confirmed(w, r, keyRemoval(name, "/keys")); !ok {
+	if ok, err := h.ui.confirmed(w, r, keyRemoval(name, "/keys")); !ok {
 		return err
 	}
 	if err := visitOf(r.Context()).RemoveKey(r.Context(), name); err != nil {
 		return err
 	}
-	return s.redirect(w, r, "/keys", "Removed the key "+name+".")
-}
-
-// removeKey lets an administrator remove a named key of a user.
-func (p *userPages) removeKey(w http.ResponseWriter, r *http.Request) error {
-	user, name := r.FormValue("name"), r.PostForm.Get("key")
-	page := link("/users/user", "name", user)
-	if ok, err := p.confirmed(w, r, keyRemoval(name, page)); !ok {
-		return err
-	}
-	if err := p.users().RemoveKey(r.Context(), user, name); err != nil {
-		return err
-	}
-	return p.redirect(w, r, page, "Removed the key "+name+" of "+user+".")
+	return h.ui.redirect(w, r, "/keys", "Removed the key "+name+".")
 }

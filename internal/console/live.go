@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"sync/atomic"
 	"time"
 )
 
@@ -34,53 +35,59 @@ func EndLive(w http.ResponseWriter) {
 // fragment. It must read only the monitor's sources, because it runs every second for every tab.
 type fragmentFunc func(ctx context.Context, query url.Values) (any, error)
 
-// fragment registers a live fragment, which is rendered with the template of the same name. The
-// browser keeps the element whose data-live attribute has that name up to date.
-func (s *Server) fragment(name string, data fragmentFunc) { s.fragments[name] = data }
+// liveHandlers serves the streams of live updates.
+type liveHandlers struct {
+	viewer    *viewer
+	templates *templateSet
+	monitor   *monitor
+	fragments map[string]fragmentFunc // fragments is the router's table.
 
-func (s *Server) routeLive() {
-	s.stream("GET "+LivePath, s.serveLive)
-	if s.restricted() {
+	streams atomic.Int32 // streams counts the open streams.
+}
+
+func (h *liveHandlers) route(rt *router) {
+	rt.stream("GET "+LivePath, h.serveLive)
+	if h.viewer.restricted() {
 		return
 	}
 	for _, name := range []string{"health-badge", "health-banner"} {
-		s.fragment(name, func(ctx context.Context, _ url.Values) (any, error) {
-			s.monitor.nodes.get(ctx)
-			return s.monitor.health(), nil
+		rt.fragment(name, func(ctx context.Context, _ url.Values) (any, error) {
+			h.monitor.nodes.get(ctx)
+			return h.monitor.health(), nil
 		})
 	}
 }
 
 // serveLive sends server-sent events. Each event is a JSON object with the HTML of the fragments that
 // have changed. An empty object tells the browser that the console is still running.
-func (s *Server) serveLive(w http.ResponseWriter, r *http.Request) error {
+func (h *liveHandlers) serveLive(w http.ResponseWriter, r *http.Request) error {
 	names := r.URL.Query()["fragment"]
 	query, err := url.ParseQuery(r.URL.Query().Get("query"))
 	if err != nil || len(names) > maxFragments {
 		return invalidf("want a valid query and at most %d fragments", maxFragments)
 	}
 	for _, name := range names {
-		if s.fragments[name] == nil && s.personal { // The person has lost the right to see the page.
+		if h.fragments[name] == nil && h.viewer.personal { // The person has lost the right to see the page.
 			EndLive(w)
 			return nil
 		}
-		if s.fragments[name] == nil {
+		if h.fragments[name] == nil {
 			return invalidf("the console has no fragment named %.80q", name)
 		}
 	}
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
-	defer context.AfterFunc(s.monitor.ctx, cancel)()
+	defer context.AfterFunc(h.monitor.ctx, cancel)()
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("X-Accel-Buffering", "no") // Otherwise nginx would hold back the events.
-	defer s.streams.Add(-1)
-	crowded := s.streams.Add(1) > maxStreams
+	defer h.streams.Add(-1)
+	crowded := h.streams.Add(1) > maxStreams
 	sent := map[string]string{}
 	for ctx.Err() == nil && r.Method == http.MethodGet {
-		urgent := s.monitor.urgent.wait()
+		urgent := h.monitor.urgent.wait()
 		changed := map[string]string{}
 		for _, name := range names {
-			html := s.renderFragment(ctx, name, query)
+			html := h.renderFragment(ctx, name, query)
 			if old, ok := sent[name]; !ok || html != old {
 				sent[name], changed[name] = html, html
 			}
@@ -107,14 +114,14 @@ func sendEvent(w io.Writer, fragments map[string]string) error {
 }
 
 // renderFragment returns the HTML of a fragment, or of the error that prevents it.
-func (s *Server) renderFragment(ctx context.Context, name string, query url.Values) string {
+func (h *liveHandlers) renderFragment(ctx context.Context, name string, query url.Values) string {
 	html := ""
-	data, err := s.fragments[name](ctx, query)
+	data, err := h.fragments[name](ctx, query)
 	if err == nil {
-		html, err = s.execute(name, data)
+		html, err = h.templates.execute(name, data)
 	}
 	if err != nil {
-		html, _ = s.execute("component-problem", s.describe(err)) // This template accepts every problem.
+		html, _ = h.templates.execute("component-problem", h.viewer.describe(err)) // This template accepts every problem.
 	}
 	return html
 }

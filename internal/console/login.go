@@ -1,9 +1,7 @@
 package console
 
 import (
-	"html/template"
 	"net/http"
-	"strings"
 	"sync"
 )
 
@@ -17,23 +15,24 @@ type LoginPage struct {
 	Retry bool
 }
 
-// anonymousTemplates returns templates for the pages that need no session.
-var anonymousTemplates = sync.OnceValues(func() (*template.Template, error) {
-	s := new(Server)
-	err := s.parseTemplates()
-	return s.templates, err
-})
+// anonymousTemplates returns templates for the pages that need no session. They know no secret and no path prefix.
+var anonymousTemplates = sync.OnceValues(func() (*templateSet, error) { return parseTemplates(new(viewer), new(guard)) })
 
 // Render sends the page.
-func (p *LoginPage) Render(w http.ResponseWriter, status int) {
-	var b strings.Builder
+func (p *LoginPage) Render(w http.ResponseWriter, status int) { renderAnonymous(w, status, "login", p) }
+
+// renderLocked asks for the printed link. The page must not reveal the path prefix.
+func renderLocked(w http.ResponseWriter) { renderAnonymous(w, http.StatusUnauthorized, "locked", nil) }
+
+func renderAnonymous(w http.ResponseWriter, status int, name string, data any) {
+	var page string
 	t, err := anonymousTemplates()
 	if err == nil {
-		err = t.ExecuteTemplate(&b, "login", p)
+		page, err = t.execute(name, data)
 	}
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	writeHTML(w, status, revealControls(b.String()))
+	writeHTML(w, status, page)
 }

@@ -5,126 +5,66 @@ import (
 	"net/http"
 	"net/url"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/console/meshview"
-	"github.com/foci-store/foci/internal/console/txnview"
-	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// maxReadingAge is the age from which a reading is not shown. It is longer than the slowest poll.
-const maxReadingAge = 10 * time.Second
+var meshSection = section{Name: "mesh", Title: "Mesh", Path: "/mesh"}
 
-func (s *Server) routeMesh() {
-	var last *meshview.Graph // Only the source's goroutine uses last.
-	graphs := newSource(s.monitor, time.Second, func(ctx context.Context) (*meshview.Graph, error) {
-		began := time.Now()
-		if last != nil && began.Before(last.NextPoll()) {
-			return last, nil
-		}
-		reports, nodes, err := pollMembers(ctx, s.monitor, s.client.Mesh, s.client.GuestMesh)
-		if err != nil {
-			return nil, err
-		}
-		var members []meshview.Member
-		for _, r := range reports {
-			if !r.Self {
-				members = append(members, meshview.Member{ID: r.ID, Name: r.Name, Groups: nodes[r.ID].Groups, Report: r.Is, Error: r.Error})
-			}
-		}
-		last = meshview.Build(last, members, began)
-		return last, nil
-	})
-	data := func(ctx context.Context, q url.Values) (any, error) {
-		if err := s.mayObserve("the mesh"); err != nil {
-			return nil, err
-		}
-		return newMeshPage(current(graphs.get(ctx)), q)
-	}
+// meshHandlers serves the page that draws the links between the members.
+type meshHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	client  *client.Client
+	monitor *monitor
+
+	graphs *source[*meshview.Graph]
+	last   *meshview.Graph // last is the previous graph. Only the goroutine of graphs uses it.
+}
+
+func (h *meshHandlers) route(rt *router) {
+	h.graphs = newSource(h.monitor, time.Second, h.poll)
 	for _, name := range []string{"mesh-tiles", "mesh-drawing", "mesh-activity", "mesh-link"} {
-		s.fragment(name, data)
+		rt.fragment(name, h.data)
 	}
-	s.page("/mesh", func(w http.ResponseWriter, r *http.Request) error {
-		page, err := data(r.Context(), r.URL.Query())
-		if err != nil {
-			return err
-		}
-		return s.render(w, r, view{Title: "Mesh", Nav: "mesh", Template: "mesh", Data: page})
-	})
+	rt.page("/mesh", h.show)
 }
 
-// current removes the value of a reading that does not describe the present, because the last poll failed
-// or the source was idle. The first poll after a pause takes seconds if a node hangs, and the page
-// must not show the healthy cluster of an hour ago meanwhile.
-func current[T any](r reading[T]) reading[T] {
-	if time.Since(r.At) > maxReadingAge {
-		return reading[T]{}
+func (h *meshHandlers) poll(ctx context.Context) (*meshview.Graph, error) {
+	began := time.Now()
+	if h.last != nil && began.Before(h.last.NextPoll()) {
+		return h.last, nil
 	}
-	if r.Err != nil {
-		return reading[T]{Err: r.Err, At: r.At}
-	}
-	return r
-}
-
-// mayObserve returns an error if the nodes would refuse to report other clients' activity.
-func (s *Server) mayObserve(what string) error {
-	if s.rights.Allows(rights.Read, "") {
-		return nil
-	}
-	return foci.Errorf(foci.Denied, "showing %s needs the right to read all buckets, because the page reveals other clients' activity", what)
-}
-
-// reportsFunc is a method of the client that requests a report from several processes.
-type reportsFunc[T any] func(context.Context) ([]client.ProcessStatus[T], error)
-
-// pollMembers requests a report from the nodes and from the node clients at the same time. It also
-// returns what the monitor knows about each node. A member that does not respond in time has a
-// report with an error. A node that was added to the layout a moment ago is left out.
-func pollMembers[T any](ctx context.Context, m *monitor, ofNodes, ofGuests reportsFunc[T]) ([]client.ProcessStatus[T], map[foci.NodeID]client.NodeStatus, error) {
-	var guests []client.ProcessStatus[T]
-	var asked sync.WaitGroup
-	asked.Go(func() { guests, _ = ofGuests(ctx) }) // The only error is the end of ctx.
-	asked.Go(func() { m.guests.get(ctx) })
-	asked.Go(func() { m.nodes.get(ctx) })
-	nodes, err := partial(ofNodes)(ctx)
-	asked.Wait()
+	reports, nodes, err := pollMembers(ctx, h.monitor, h.client.Mesh, h.client.GuestMesh)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	if updated := m.nodes.updated.wait(); m.nodes.peek().Loading() {
-		pause(m.ctx, pollTimeout, updated)
-	}
-	known := map[foci.NodeID]client.NodeStatus{}
-	for _, n := range m.nodes.peek().Value {
-		known[n.ID] = n
-	}
-	var all []client.ProcessStatus[T]
-	for _, r := range nodes {
-		if _, found := known[r.ID]; found || r.Self {
-			all = append(all, r)
+	var members []meshview.Member
+	for _, r := range reports {
+		if !r.Self {
+			members = append(members, meshview.Member{ID: r.ID, Name: r.Name, Groups: nodes[r.ID].Groups, Report: r.Is, Error: r.Error})
 		}
 	}
-	names := m.memberNames()
-	for _, r := range guests {
-		r.Name = names.Of(r.ID)
-		all = append(all, r)
-	}
-	return all, known, nil
+	h.last = meshview.Build(h.last, members, began)
+	return h.last, nil
 }
 
-// memberNames returns the names of the layout's nodes, and of the node clients that the monitor knows.
-func (m *monitor) memberNames() txnview.Names {
-	names := txnview.Names{}
-	for _, g := range m.guests.peek().Value {
-		names[g.ID] = g.Name
+func (h *meshHandlers) data(ctx context.Context, q url.Values) (any, error) {
+	if err := h.viewer.mayObserve("the mesh"); err != nil {
+		return nil, err
 	}
-	for _, n := range m.peer.Layout().Nodes {
-		names[n.ID] = n.Name
+	return newMeshPage(current(h.graphs.get(ctx)), q)
+}
+
+func (h *meshHandlers) show(w http.ResponseWriter, r *http.Request) error {
+	page, err := h.data(r.Context(), r.URL.Query())
+	if err != nil {
+		return err
 	}
-	return names
+	return h.ui.render(w, r, view{Title: "Mesh", Nav: "mesh", Template: "mesh", Data: page})
 }
 
 // meshPage is the data of the mesh page and of its fragments.

@@ -70,7 +70,7 @@ func TestMeshRendersNamesAsText(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		html, err := f.server.execute("mesh", page)
+		html, err := f.site.templates.execute("mesh", page)
 		if err != nil || !strings.Contains(html, drawing) || strings.Contains(html, "<script") || !strings.Contains(html, "&lt;script") {
 			t.Errorf("%d nodes: want %s and escaped names, got error %v:\n%s", nodes, drawing, err, html)
 		}

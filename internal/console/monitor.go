@@ -5,8 +5,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/console/txnview"
 )
 
 // monitor polls the cluster on behalf of all pages.
@@ -70,4 +72,54 @@ func healthOf(nodes []client.NodeStatus) (h health) {
 		}
 	}
 	return h
+}
+
+// reportsFunc is a method of the client that requests a report from several processes.
+type reportsFunc[T any] func(context.Context) ([]client.ProcessStatus[T], error)
+
+// pollMembers requests a report from the nodes and from the node clients at the same time. It also
+// returns what the monitor knows about each node. A member that does not respond in time has a
+// report with an error. A node that was added to the layout a moment ago is left out.
+func pollMembers[T any](ctx context.Context, m *monitor, ofNodes, ofGuests reportsFunc[T]) ([]client.ProcessStatus[T], map[foci.NodeID]client.NodeStatus, error) {
+	var guests []client.ProcessStatus[T]
+	var asked sync.WaitGroup
+	asked.Go(func() { guests, _ = ofGuests(ctx) }) // The only error is the end of ctx.
+	asked.Go(func() { m.guests.get(ctx) })
+	asked.Go(func() { m.nodes.get(ctx) })
+	nodes, err := partial(ofNodes)(ctx)
+	asked.Wait()
+	if err != nil {
+		return nil, nil, err
+	}
+	if updated := m.nodes.updated.wait(); m.nodes.peek().Loading() {
+		pause(m.ctx, pollTimeout, updated)
+	}
+	known := map[foci.NodeID]client.NodeStatus{}
+	for _, n := range m.nodes.peek().Value {
+		known[n.ID] = n
+	}
+	var all []client.ProcessStatus[T]
+	for _, r := range nodes {
+		if _, found := known[r.ID]; found || r.Self {
+			all = append(all, r)
+		}
+	}
+	names := m.memberNames()
+	for _, r := range guests {
+		r.Name = names.Of(r.ID)
+		all = append(all, r)
+	}
+	return all, known, nil
+}
+
+// memberNames returns the names of the layout's nodes, and of the node clients that the monitor knows.
+func (m *monitor) memberNames() txnview.Names {
+	names := txnview.Names{}
+	for _, g := range m.guests.peek().Value {
+		names[g.ID] = g.Name
+	}
+	for _, n := range m.peer.Layout().Nodes {
+		names[n.ID] = n.Name
+	}
+	return names
 }

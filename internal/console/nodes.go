@@ -15,35 +15,37 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
-// nodePages serves the pages about nodes, disks and the layout.
-type nodePages struct {
-	*Server
+var nodeSection = section{Name: "nodes", Title: "Nodes", Path: "/nodes", nested: true}
+
+// nodeHandlers serves the pages about nodes, disks, repairs and events.
+type nodeHandlers struct {
+	ui      *renderer
+	client  *client.Client
+	monitor *monitor
+
 	comparisons *source[[]client.ProcessStatus[[]client.ComparisonReport]]
 }
 
-func (s *Server) routeNodes() {
-	p := &nodePages{Server: s}
-	p.comparisons = newSource(s.monitor, 2*time.Second, partial(func(ctx context.Context) ([]client.ProcessStatus[[]client.ComparisonReport], error) {
-		return s.client.Comparisons(ctx, false)
+func (h *nodeHandlers) route(rt *router) {
+	h.comparisons = newSource(h.monitor, 2*time.Second, partial(func(ctx context.Context) ([]client.ProcessStatus[[]client.ComparisonReport], error) {
+		return h.client.Comparisons(ctx, false)
 	}))
-	p.livePage("/nodes", "Nodes and layout", "nodes", func(ctx context.Context, _ url.Values) (any, error) { return p.cluster(ctx), nil })
-	p.livePage("/nodes/node", "Node", "node", p.node)
-	p.livePage("/nodes/repair", "Rebalancing and repair", "nodes-repair", p.repair)
-	p.livePage("/nodes/events", "Events", "nodes-events", p.events)
-	s.page("/nodes/change", s.adminOnly("Changing the layout", p.preview))
-	s.action("/nodes/change", s.adminOnly("Changing the layout", p.apply))
-	s.action("/nodes/repair", s.adminOnly("Starting a repair", p.startRepair))
+	h.livePage(rt, "/nodes", "Nodes and layout", "nodes", func(ctx context.Context, _ url.Values) (any, error) { return h.cluster(ctx), nil })
+	h.livePage(rt, "/nodes/node", "Node", "node", h.node)
+	h.livePage(rt, "/nodes/repair", "Rebalancing and repair", "nodes-repair", h.repair)
+	h.livePage(rt, "/nodes/events", "Events", "nodes-events", h.events)
+	rt.action("/nodes/repair", rt.adminOnly("Starting a repair", h.startRepair))
 }
 
 // livePage registers a page whose template includes the live fragment name+"-live", with the same data.
-func (p *nodePages) livePage(path, title, name string, data fragmentFunc) {
-	p.fragment(name+"-live", data)
-	p.page(path, func(w http.ResponseWriter, r *http.Request) error {
+func (h *nodeHandlers) livePage(rt *router, path, title, name string, data fragmentFunc) {
+	rt.fragment(name+"-live", data)
+	rt.page(path, func(w http.ResponseWriter, r *http.Request) error {
 		d, err := data(r.Context(), r.URL.Query())
 		if err != nil {
 			return err
 		}
-		return p.render(w, r, view{Title: title, Nav: "nodes", Template: name, Data: d})
+		return h.ui.render(w, r, view{Title: title, Nav: "nodes", Template: name, Data: d})
 	})
 }
 
@@ -137,11 +139,11 @@ type clusterView struct {
 }
 
 // cluster describes the cluster from the monitor's readings.
-func (p *nodePages) cluster(ctx context.Context) *clusterView {
-	p.monitor.layout.demand() // Start the polls together, so that their waits overlap.
-	p.monitor.guests.demand()
-	nodes, layout := p.monitor.nodes.get(ctx), p.monitor.layout.get(ctx)
-	v := &clusterView{Loading: nodes.Loading(), Layout: layout.Value, Frozen: layout.Err, Guests: p.monitor.guests.get(ctx).Value}
+func (h *nodeHandlers) cluster(ctx context.Context) *clusterView {
+	h.monitor.layout.demand() // Start the polls together, so that their waits overlap.
+	h.monitor.guests.demand()
+	nodes, layout := h.monitor.nodes.get(ctx), h.monitor.layout.get(ctx)
+	v := &clusterView{Loading: nodes.Loading(), Layout: layout.Value, Frozen: layout.Err, Guests: h.monitor.guests.get(ctx).Value}
 	if v.Layout == nil {
 		v.Layout = new(client.LayoutStatus)
 	} else if v.Frozen == nil {
@@ -190,9 +192,9 @@ type nodeView struct {
 
 const eventsPerNodePage = 15
 
-func (p *nodePages) node(ctx context.Context, query url.Values) (any, error) {
-	p.monitor.events.demand()
-	c := p.cluster(ctx)
+func (h *nodeHandlers) node(ctx context.Context, query url.Values) (any, error) {
+	h.monitor.events.demand()
+	c := h.cluster(ctx)
 	v := &nodeView{Loading: c.Loading}
 	i := slices.IndexFunc(c.Nodes, func(n nodeRow) bool { return n.ID.String() == query.Get("id") })
 	if i < 0 {
@@ -200,7 +202,7 @@ func (p *nodePages) node(ctx context.Context, query url.Values) (any, error) {
 	}
 	v.Row = &c.Nodes[i]
 	v.Moves = slices.DeleteFunc(c.Moves, func(m moveRow) bool { return m.Node != v.Row.Name })
-	v.Events = latestEvents(p.monitor.events.get(ctx).Value, eventsPerNodePage, func(node string, e *client.Event) bool {
+	v.Events = latestEvents(h.monitor.events.get(ctx).Value, eventsPerNodePage, func(node string, e *client.Event) bool {
 		return node == v.Row.Name || e.About["peer"] == v.Row.Name
 	})
 	return v, nil
@@ -253,15 +255,15 @@ func silentNodes[T any](all []client.ProcessStatus[T]) (silent []silentNode) {
 
 const eventsPerPage = 100
 
-func (p *nodePages) events(ctx context.Context, query url.Values) (any, error) {
-	p.monitor.layout.demand()
-	events := p.monitor.events.get(ctx)
+func (h *nodeHandlers) events(ctx context.Context, query url.Values) (any, error) {
+	h.monitor.layout.demand()
+	events := h.monitor.events.get(ctx)
 	v := &eventsView{Loading: events.Loading(), Problems: query.Get("show") == "problems", Silent: silentNodes(events.Value)}
 	v.Events = latestEvents(events.Value, eventsPerPage+1, func(_ string, e *client.Event) bool { return !v.Problems || e.Level != "INFO" })
 	if v.Cut = len(v.Events) > eventsPerPage; v.Cut {
 		v.Events = v.Events[:eventsPerPage]
 	}
-	if l := p.monitor.layout.get(ctx).Value; l != nil {
+	if l := h.monitor.layout.get(ctx).Value; l != nil {
 		v.History = slices.Clone(l.History)
 		slices.Reverse(v.History)
 	}

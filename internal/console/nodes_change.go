@@ -16,10 +16,21 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
+// layoutHandlers serves the pages that change the layout.
+//
 // A layout change takes two requests. The preview is a GET request, which plans the change for the
 // current epoch of the layout. Its form posts the same fields with that epoch, and the nodes apply the
 // change only if the layout still has the epoch. Applying a change starts a new epoch, so a form that is
 // sent twice takes effect once.
+type layoutHandlers struct {
+	ui     *renderer
+	client *client.Client
+}
+
+func (h *layoutHandlers) route(rt *router) {
+	rt.page("/nodes/change", rt.adminOnly("Changing the layout", h.preview))
+	rt.action("/nodes/change", rt.adminOnly("Changing the layout", h.apply))
+}
 
 // The operations of a changeForm.
 const (
@@ -183,42 +194,42 @@ func newPlanView(l *client.LayoutStatus, q *topology.Request, plan *client.Layou
 	return v
 }
 
-func (p *nodePages) preview(w http.ResponseWriter, r *http.Request) error {
+func (h *layoutHandlers) preview(w http.ResponseWriter, r *http.Request) error {
 	ctx, query := r.Context(), r.URL.Query()
 	f, err := readChangeForm(query)
 	if err != nil {
 		return err
 	}
-	l, err := p.client.Layout(ctx)
+	l, err := h.client.Layout(ctx)
 	if err != nil {
 		return err
 	}
 	v := &changeView{changeTexts: changeOps[f.Op], Form: f, Layout: l, Groups: layoutGroups(l), Stale: query.Has("stale")}
 	v.Title = fmt.Sprintf(v.Title, f.subject(l))
 	if f.Op == opAddNode {
-		v.Waiting = p.waiting(ctx)
+		v.Waiting = h.waiting(ctx)
 	}
 	if !f.Adds() || query.Has("preview") {
-		v.Refusal = p.plan(ctx, v)
+		v.Refusal = h.plan(ctx, v)
 	}
-	return p.render(w, r, view{Title: v.Title, Nav: "nodes", Template: "nodes-change", Data: v})
+	return h.ui.render(w, r, view{Title: v.Title, Nav: "nodes", Template: "nodes-change", Data: v})
 }
 
 // waiting returns the running data nodes that are not in the layout.
-func (p *nodePages) waiting(ctx context.Context) []client.NodeStatus {
+func (h *layoutHandlers) waiting(ctx context.Context) []client.NodeStatus {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	guests, _ := p.client.Guests(ctx) // After a timeout, the guests that did not respond are listed as down.
+	guests, _ := h.client.Guests(ctx) // After a timeout, the guests that did not respond are listed as down.
 	return slices.DeleteFunc(guests, func(n client.NodeStatus) bool { return !n.Up || n.Role != foci.RoleData })
 }
 
 // plan asks the cluster for the effects of the change, and sets v.Plan.
-func (p *nodePages) plan(ctx context.Context, v *changeView) error {
-	q, err := v.Form.request(ctx, p.client, v.Layout)
+func (h *layoutHandlers) plan(ctx context.Context, v *changeView) error {
+	q, err := v.Form.request(ctx, h.client, v.Layout)
 	if err != nil {
 		return err
 	}
-	plan, err := p.client.PlanLayout(ctx, &q.LayoutChange)
+	plan, err := h.client.PlanLayout(ctx, &q.LayoutChange)
 	if err != nil {
 		return err
 	}
@@ -232,7 +243,7 @@ func (p *nodePages) plan(ctx context.Context, v *changeView) error {
 	return nil
 }
 
-func (p *nodePages) apply(w http.ResponseWriter, r *http.Request) error {
+func (h *layoutHandlers) apply(w http.ResponseWriter, r *http.Request) error {
 	ctx := r.Context()
 	f, err := readChangeForm(r.URL.Query())
 	if err != nil {
@@ -242,31 +253,31 @@ func (p *nodePages) apply(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return invalidf("the form does not include the layout epoch of a preview; preview the change first")
 	}
-	l, err := p.client.Layout(ctx)
+	l, err := h.client.Layout(ctx)
 	if err != nil {
 		return err
 	}
-	previewAgain := func() error { return p.redirect(w, r, f.URL()+"&stale=yes", "") }
+	previewAgain := func() error { return h.ui.redirect(w, r, f.URL()+"&stale=yes", "") }
 	if uint64(l.Epoch) != epoch {
 		return previewAgain()
 	}
-	q, err := f.request(ctx, p.client, l)
+	q, err := f.request(ctx, h.client, l)
 	if err != nil {
 		return err
 	}
 	texts, subject := changeOps[f.Op], f.subject(l)
 	if q.Warning != "" {
 		c := confirmation{Title: fmt.Sprintf(texts.Title, subject) + "?", Text: texts.About, Button: texts.Button, Cancel: f.URL()}
-		if ok, err := p.confirmed(w, r, c); !ok {
+		if ok, err := h.ui.confirmed(w, r, c); !ok {
 			return err
 		}
 	}
-	_, err = p.client.ChangeLayout(ctx, &q.LayoutChange)
+	_, err = h.client.ChangeLayout(ctx, &q.LayoutChange)
 	switch {
 	case err != nil && foci.KindOf(err) == foci.PreconditionFailed:
 		return previewAgain()
 	case err != nil:
 		return err
 	}
-	return p.redirect(w, r, "/nodes", fmt.Sprintf(texts.Done, subject))
+	return h.ui.redirect(w, r, "/nodes", fmt.Sprintf(texts.Done, subject))
 }

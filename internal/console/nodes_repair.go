@@ -81,10 +81,10 @@ type repairView struct {
 // maxPairs limits the listed pairs, whose number grows with the square of the number of disks.
 const maxPairs = 60
 
-func (p *nodePages) repair(ctx context.Context, _ url.Values) (any, error) {
-	p.comparisons.demand()
-	v := &repairView{clusterView: p.cluster(ctx)}
-	reports := p.comparisons.get(ctx)
+func (h *nodeHandlers) repair(ctx context.Context, _ url.Values) (any, error) {
+	h.comparisons.demand()
+	v := &repairView{clusterView: h.cluster(ctx)}
+	reports := h.comparisons.get(ctx)
 	v.Comparing, v.Silent = reports.Loading(), silentNodes(reports.Value)
 	var behind, inSync []comparisonRow
 	for _, node := range reports.Value {
@@ -114,13 +114,13 @@ func (p *nodePages) repair(ctx context.Context, _ url.Values) (any, error) {
 	return v, nil
 }
 
-func (p *nodePages) startRepair(w http.ResponseWriter, r *http.Request) error {
+func (h *nodeHandlers) startRepair(w http.ResponseWriter, r *http.Request) error {
 	ctx, cancel := context.WithTimeout(r.Context(), pollTimeout) // A hung node must not hold up the page.
 	defer cancel()
-	all, _ := p.client.Comparisons(ctx, true) // A timeout is also reported for each node that it affects.
+	all, _ := h.client.Comparisons(ctx, true) // A timeout is also reported for each node that it affects.
 	silent := silentNodes(all)
 	if len(silent) > 0 && len(silent) == len(all) {
 		return foci.Errorf(foci.Unreachable, "no node confirmed the start of the repair: node %s: %s", silent[0].Name, silent[0].Error)
 	}
-	return p.redirect(w, r, "/nodes/repair", fmt.Sprintf("Started a repair on %d of %d nodes.", len(all)-len(silent), len(all)))
+	return h.ui.redirect(w, r, "/nodes/repair", fmt.Sprintf("Started a repair on %d of %d nodes.", len(all)-len(silent), len(all)))
 }

@@ -9,23 +9,19 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// routeBuckets registers the list of buckets and the object browser. Keys travel only in the query of
+// bucketSection has the list of buckets, their settings and the object browser. Keys travel only in the query of
 // a URL: browsers resolve ".." in a path, and rewrite the line breaks in a form field.
-func (s *Server) routeBuckets() {
-	s.page("/buckets", s.showBucketList)
-	s.page("/buckets/browse", s.showFolder)
-	s.action("/buckets/open", s.openFolder)
-	s.page("/buckets/object", s.showObject)
-	s.stream("GET /buckets/download", s.downloadObject)
-	s.stream("GET /buckets/image", s.serveImage)
-	s.page("/buckets/upload", s.checkUpload)
-	s.stream("POST /buckets/upload", s.uploadObject)
-	s.action("/buckets/delete", s.deleteObject)
-	s.action("/buckets/delete-version", s.deleteObjectVersion)
-	s.action("/buckets/restore", s.restoreVersion)
-	s.action("/buckets/undelete", s.undeleteObject)
-	s.action("/buckets/share", s.shareObject)
+var bucketSection = section{Name: "buckets", Title: "Buckets", Path: "/buckets", nested: true, audience: everyone}
+
+// bucketListHandlers serves the list of buckets.
+type bucketListHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	client  *client.Client
+	session *client.Session
 }
+
+func (h *bucketListHandlers) route(rt *router) { rt.page("/buckets", h.showBucketList) }
 
 const (
 	bucketPageSize = 100
@@ -47,17 +43,17 @@ type listedBucket struct {
 }
 
 // impatient returns a session whose timeout is shorter than usageTimeout, so that a slow backend does not fail the page's request.
-func (s *Server) impatient() *client.Session {
-	return s.client.Session(client.SessionOptions{Timeout: usageTimeout * 3 / 4})
+func impatient(c *client.Client) *client.Session {
+	return c.Session(client.SessionOptions{Timeout: usageTimeout * 3 / 4})
 }
 
-func (s *Server) showBucketList(w http.ResponseWriter, r *http.Request) error {
+func (h *bucketListHandlers) showBucketList(w http.ResponseWriter, r *http.Request) error {
 	page := bucketList{After: r.URL.Query().Get("after")}
-	for b, err := range s.session.Buckets(r.Context()) {
+	for b, err := range h.session.Buckets(r.Context()) {
 		if err != nil {
 			return err
 		}
-		if b.Name <= page.After || s.hides(b.Name) {
+		if b.Name <= page.After || h.viewer.hides(b.Name) {
 			continue
 		}
 		if len(page.Buckets) == bucketPageSize {
@@ -71,8 +67,8 @@ func (s *Server) showBucketList(w http.ResponseWriter, r *http.Request) error {
 	var usages map[string]client.Usage
 	var redundancies map[string]client.Redundancy
 	var reading sync.WaitGroup
-	reading.Go(func() { redundancies, _ = s.impatient().Redundancies(ctx) }) // The page shows dashes if this fails.
-	usages, page.UsageErr = s.session.Usages(ctx)
+	reading.Go(func() { redundancies, _ = impatient(h.client).Redundancies(ctx) }) // The page shows dashes if this fails.
+	usages, page.UsageErr = h.session.Usages(ctx)
 	reading.Wait()
 	for i := range page.Buckets {
 		b := &page.Buckets[i]
@@ -81,5 +77,5 @@ func (s *Server) showBucketList(w http.ResponseWriter, r *http.Request) error {
 			b.Redundancy = &known
 		}
 	}
-	return s.render(w, r, view{Title: "Buckets", Nav: "buckets", Template: "objects-buckets", Data: &page})
+	return h.ui.render(w, r, view{Title: "Buckets", Nav: "buckets", Template: "objects-buckets", Data: &page})
 }

@@ -5,48 +5,53 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/protocol/rights"
 )
+
+// objectChangeHandlers deletes and restores objects and their versions.
+type objectChangeHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	policy  *policy
+	client  *client.Client
+	session *client.Session
+}
+
+func (h *objectChangeHandlers) route(rt *router) {
+	rt.action("/buckets/delete", h.deleteObject)
+	rt.action("/buckets/delete-version", h.deleteObjectVersion)
+	rt.action("/buckets/restore", h.restoreVersion)
+	rt.action("/buckets/undelete", h.undeleteObject)
+}
 
 // label returns the object's name for use in a message.
 func (o objectRef) label() string { return display.Text(o.String()) }
 
-// checkWriteRight fails if the credential may not write to a bucket. The nodes enforce the right, but
-// this check spares the user a confirmation or an upload that is bound to fail.
-func (s *Server) checkWriteRight(bucket string) error {
-	if !s.rights.Allows(rights.Write, bucket) {
-		return foci.Errorf(foci.Denied, "your credential may not write to bucket %s", bucket)
-	}
-	return nil
-}
-
 // versionToChange returns the target of an action that applies to one version.
-func (s *Server) versionToChange(r *http.Request) (objectRef, error) {
+func (h *objectChangeHandlers) versionToChange(r *http.Request) (objectRef, error) {
 	ref, err := parseObjectRef(r)
 	if err == nil && ref.Version == "" {
 		err = invalidf("the request names no version of %s", ref.label())
 	}
-	return ref, cmp.Or(err, s.checkWriteRight(ref.Bucket))
+	return ref, cmp.Or(err, h.viewer.checkWriteRight(ref.Bucket))
 }
 
 // objectToChange returns the target of an action that applies to an object.
-func (s *Server) objectToChange(r *http.Request) (objectRef, error) {
+func (h *objectChangeHandlers) objectToChange(r *http.Request) (objectRef, error) {
 	ref, err := parseObjectRef(r)
 	if err == nil && ref.Version != "" {
 		err = invalidf("this action applies to the object %s, not to one of its versions", ref.label())
 	}
-	return ref, cmp.Or(err, s.checkWriteRight(ref.Bucket))
+	return ref, cmp.Or(err, h.viewer.checkWriteRight(ref.Bucket))
 }
 
-// finishChange is like [Server.redirect] for an action that has changed an object.
-func (s *Server) finishChange(w http.ResponseWriter, r *http.Request, ref objectRef, to, notice string) error {
+// finishChange is like [renderer.redirect] for an action that has changed an object.
+func (h *objectChangeHandlers) finishChange(w http.ResponseWriter, r *http.Request, ref objectRef, to, notice string) error {
 	recordObjectChange(r, ref.Name, notice)
-	return s.redirectUnlogged(w, r, to, notice)
+	return h.ui.redirectUnlogged(w, r, to, notice)
 }
 
 // overwrite describes what a put or a delete does to the existing content of an object.
@@ -57,9 +62,9 @@ type overwrite struct {
 	Lost client.ObjectVersion
 }
 
-func (s *Server) overwriteOf(ctx context.Context, n foci.Name) (overwrite, error) {
-	null, err := s.session.StatVersion(ctx, n, client.NullVersion)
-	o := overwrite{Versioning: s.client.Bucket(n.Bucket).Versioning} // The read has refreshed an outdated layout.
+func overwriteOf(ctx context.Context, c *client.Client, s *client.Session, n foci.Name) (overwrite, error) {
+	null, err := s.StatVersion(ctx, n, client.NullVersion)
+	o := overwrite{Versioning: c.Bucket(n.Bucket).Versioning} // The read has refreshed an outdated layout.
 	if foci.KindOf(err) == foci.NotFound {
 		return o, nil
 	}
@@ -97,18 +102,18 @@ func versionState(v *client.ObjectVersion) string {
 }
 
 // deleteObject removes an object, unless its content differs from the content that the user's page showed.
-func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request) error {
-	ref, err := s.objectToChange(r)
+func (h *objectChangeHandlers) deleteObject(w http.ResponseWriter, r *http.Request) error {
+	ref, err := h.objectToChange(r)
 	if err != nil {
 		return err
 	}
-	obj, err := s.open(r.Context(), s.sealedSession(), ref)
+	obj, err := h.policy.open(r.Context(), sealedSession(h.session), ref)
 	if err != nil {
 		return err
 	}
 	defer obj.Close()
 	info := obj.Info()
-	if err := s.authorizeOn(r.Context(), "DeleteObject", ref, &info); err != nil {
+	if err := h.policy.authorizeOn(r.Context(), "DeleteObject", ref, &info); err != nil {
 		return err
 	}
 	if q := r.URL.Query(); q.Has("content") && q.Get("content") != contentTag(info.Written, info.Size) {
@@ -117,26 +122,26 @@ func (s *Server) deleteObject(w http.ResponseWriter, r *http.Request) error {
 			Fix: "reload the page and check the new content",
 		}
 	}
-	effect, err := s.overwriteOf(r.Context(), ref.Name)
+	effect, err := overwriteOf(r.Context(), h.client, h.session, ref.Name)
 	if err != nil {
 		return err
 	}
 	text := "This deletes " + ref.label() + ". " + effect.consequence("The bucket keeps the object's versions, so you can restore it.")
-	if ok, err := s.confirmedFor(w, r, effect.state(), confirmation{Title: "Delete this object?", Text: text, Button: "Delete", Cancel: ref.URL("object")}); !ok {
+	if ok, err := h.ui.confirmedFor(w, r, effect.state(), confirmation{Title: "Delete this object?", Text: text, Button: "Delete", Cancel: ref.URL("object")}); !ok {
 		return err
 	}
 	if _, err := obj.RemoveIfUnchanged(r.Context()); err != nil {
 		return err
 	}
-	return s.finishChange(w, r, ref, ref.folderURL(), "Deleted "+ref.label()+".")
+	return h.finishChange(w, r, ref, ref.folderURL(), "Deleted "+ref.label()+".")
 }
 
-func (s *Server) deleteObjectVersion(w http.ResponseWriter, r *http.Request) error {
-	ref, err := s.versionToChange(r)
+func (h *objectChangeHandlers) deleteObjectVersion(w http.ResponseWriter, r *http.Request) error {
+	ref, err := h.versionToChange(r)
 	if err != nil {
 		return err
 	}
-	v, err := s.statVersion(r.Context(), ref, "DeleteObject")
+	v, err := h.policy.statVersion(r.Context(), ref, "DeleteObject")
 	if err != nil {
 		return err
 	}
@@ -148,58 +153,58 @@ func (s *Server) deleteObjectVersion(w http.ResponseWriter, r *http.Request) err
 		text += " If other versions remain, the newest one becomes current."
 	}
 	to := ref.Current().URL("object")
-	if ok, err := s.confirmedFor(w, r, versionState(&v), confirmation{Title: "Delete this version permanently?", Text: text, Button: "Delete version", Cancel: to}); !ok {
+	if ok, err := h.ui.confirmedFor(w, r, versionState(&v), confirmation{Title: "Delete this version permanently?", Text: text, Button: "Delete version", Cancel: to}); !ok {
 		return err
 	}
-	if _, err := s.session.DeleteVersion(r.Context(), ref.Name, exactID(&v)); err != nil {
+	if _, err := h.session.DeleteVersion(r.Context(), ref.Name, exactID(&v)); err != nil {
 		return err
 	}
-	if _, err := s.session.StatVersion(r.Context(), ref.Name, ""); err != nil {
+	if _, err := h.session.StatVersion(r.Context(), ref.Name, ""); err != nil {
 		to = ref.folderURL() // No version is left.
 	}
-	return s.finishChange(w, r, ref, to, fmt.Sprintf("Deleted version %s of %s.", v.ID, ref.label()))
+	return h.finishChange(w, r, ref, to, fmt.Sprintf("Deleted version %s of %s.", v.ID, ref.label()))
 }
 
 // restoreVersion copies an earlier version onto its own key, as foci cp --version does.
-func (s *Server) restoreVersion(w http.ResponseWriter, r *http.Request) error {
-	ref, err := s.versionToChange(r)
+func (h *objectChangeHandlers) restoreVersion(w http.ResponseWriter, r *http.Request) error {
+	ref, err := h.versionToChange(r)
 	if err != nil {
 		return err
 	}
-	v, err := s.statVersion(r.Context(), ref)
+	v, err := h.policy.statVersion(r.Context(), ref)
 	if err == nil {
-		err = s.authorizeRestore(r.Context(), ref.Name, &v)
+		err = h.policy.authorizeRestore(r.Context(), ref.Name, &v)
 	}
 	if err != nil {
 		return err
 	}
 	// Read the condition first, so that any write that the confirmation does not describe makes the restore fail.
-	o, err := s.ifUnchanged(r.Context(), ref.Name)
+	o, err := h.ifUnchanged(r.Context(), ref.Name)
 	if err != nil {
 		return err
 	}
-	effect, err := s.overwriteOf(r.Context(), ref.Name)
+	effect, err := overwriteOf(r.Context(), h.client, h.session, ref.Name)
 	if err != nil {
 		return err
 	}
 	text := fmt.Sprintf("A copy of version %s (%s) becomes the current version of %s. %s", v.ID, summarize(&v), ref.label(), effect.consequence("All existing versions are kept."))
 	page := ref.Current().URL("object")
-	if ok, err := s.confirmedFor(w, r, effect.state(), confirmation{Title: "Restore this version?", Text: text, Button: "Restore", Cancel: page}); !ok {
+	if ok, err := h.ui.confirmedFor(w, r, effect.state(), confirmation{Title: "Restore this version?", Text: text, Button: "Restore", Cancel: page}); !ok {
 		return err
 	}
-	if _, err := s.sealedSession().Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: exactID(&v), PutOptions: o}); err != nil {
+	if _, err := sealedSession(h.session).Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: exactID(&v), PutOptions: o}); err != nil {
 		return err
 	}
-	return s.finishChange(w, r, ref, page, fmt.Sprintf("Restored version %s.", v.ID))
+	return h.finishChange(w, r, ref, page, fmt.Sprintf("Restored version %s.", v.ID))
 }
 
 // ifUnchanged returns options that keep a put from destroying content that is written after this call. A
 // bucket with versioning enabled needs no condition, and no condition matches an object with appends.
-func (s *Server) ifUnchanged(ctx context.Context, n foci.Name) (o client.PutOptions, err error) {
-	if s.client.Bucket(n.Bucket).Versioning == client.VersioningEnabled {
+func (h *objectChangeHandlers) ifUnchanged(ctx context.Context, n foci.Name) (o client.PutOptions, err error) {
+	if h.client.Bucket(n.Bucket).Versioning == client.VersioningEnabled {
 		return o, nil
 	}
-	info, err := s.sealedSession().Stat(ctx, n)
+	info, err := sealedSession(h.session).Stat(ctx, n)
 	if foci.KindOf(err) == foci.NotFound {
 		return client.PutOptions{IfAbsent: true}, nil
 	}
@@ -210,46 +215,17 @@ func (s *Server) ifUnchanged(ctx context.Context, n foci.Name) (o client.PutOpti
 }
 
 // undeleteObject brings back a removed object, as foci undelete does. No content is lost, so it needs no confirmation.
-func (s *Server) undeleteObject(w http.ResponseWriter, r *http.Request) error {
-	ref, err := s.objectToChange(r)
+func (h *objectChangeHandlers) undeleteObject(w http.ResponseWriter, r *http.Request) error {
+	ref, err := h.objectToChange(r)
 	if err != nil {
 		return err
 	}
-	if err := s.authorizeUndelete(r.Context(), ref); err != nil {
+	if err := h.policy.authorizeUndelete(r.Context(), ref); err != nil {
 		return err
 	}
-	v, err := s.session.Undelete(r.Context(), ref.Name)
+	v, err := h.session.Undelete(r.Context(), ref.Name)
 	if err != nil {
 		return err
 	}
-	return s.finishChange(w, r, ref, ref.URL("object"), fmt.Sprintf("Restored %s (%s).", ref.label(), summarize(&v)))
-}
-
-// shareObject shows the object's page with a new share link. It does not redirect, so that the link never
-// becomes part of an address in the browser's history.
-func (s *Server) shareObject(w http.ResponseWriter, r *http.Request) error {
-	expires, err := time.ParseDuration(r.PostForm.Get("expires"))
-	if err != nil || expires <= 0 {
-		return invalidf("lifetime %.80q: want a positive duration, such as 1h", r.PostForm.Get("expires"))
-	}
-	page, err := s.loadObjectPage(r)
-	if err != nil {
-		return err
-	}
-	o := client.ShareOptions{Expires: expires, Endpoint: r.PostForm.Get("endpoint")}
-	if page.Ref.Version != "" {
-		o.VersionID = page.Shown.ID // S3 knows a null version only by the ID null.
-	}
-	share := s.session.Share
-	if visit := visitOf(r.Context()); visit != nil {
-		share = visit.Share // A link that is tied to the view's certificate would outlive the person's access.
-	}
-	shared, err := share(r.Context(), page.Ref.Name, o)
-	if o.VersionID == client.NullVersion && page.Settings.Versioning != client.VersioningEnabled {
-		shared.Warnings = append(shared.Warnings, "Versioning is not enabled, so the next write replaces the version null. The link then downloads the new content.")
-	}
-	if page.Expires, page.LinkErr = r.PostForm.Get("expires"), err; err == nil {
-		page.Link = &shared
-	}
-	return s.renderObject(w, r, page)
+	return h.finishChange(w, r, ref, ref.URL("object"), fmt.Sprintf("Restored %s (%s).", ref.label(), summarize(&v)))
 }

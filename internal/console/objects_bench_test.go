@@ -58,7 +58,7 @@ func BenchmarkUpload(b *testing.B) {
 			for b.Loop() {
 				req, _ := http.NewRequest("POST", f.url(uploadURL(refOf("large", "file"))+"&replace=1"), io.LimitReader(content, size))
 				req.ContentLength = size
-				req.Header.Set(csrfHeader, f.server.guard.csrf)
+				req.Header.Set(csrfHeader, f.site.guard.csrf)
 				resp, err := f.http.Do(req)
 				if err != nil {
 					b.Fatal(err)

@@ -17,6 +17,17 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
+// contentHandlers sends the content of objects.
+type contentHandlers struct {
+	policy  *policy
+	session *client.Session
+}
+
+func (h *contentHandlers) route(rt *router) {
+	rt.stream("GET /buckets/download", h.downloadObject)
+	rt.stream("GET /buckets/image", h.serveImage)
+}
+
 // Stored content reaches the browser in three ways, and none of them uses the stored content type:
 //
 //  1. A download has the type application/octet-stream, so it is neither rendered nor accepted as a script.
@@ -93,16 +104,16 @@ func previewOf(head []byte, size int64) objectPreview {
 }
 
 // openContent opens the version that a request selects. It fails for an SSE-C object.
-func (s *Server) openContent(r *http.Request) (*client.Object, error) {
+func (h *contentHandlers) openContent(r *http.Request) (*client.Object, error) {
 	ref, err := parseObjectRef(r)
 	if err != nil {
 		return nil, err
 	}
-	return s.open(r.Context(), s.session, ref)
+	return h.policy.open(r.Context(), h.session, ref)
 }
 
-func (s *Server) downloadObject(w http.ResponseWriter, r *http.Request) error {
-	obj, err := s.openContent(r)
+func (h *contentHandlers) downloadObject(w http.ResponseWriter, r *http.Request) error {
+	obj, err := h.openContent(r)
 	if err != nil {
 		return err
 	}
@@ -125,8 +136,8 @@ func downloadName(key string) string {
 	return cmp.Or(strings.TrimRight(name, ". "), "download")
 }
 
-func (s *Server) serveImage(w http.ResponseWriter, r *http.Request) error {
-	obj, err := s.openContent(r)
+func (h *contentHandlers) serveImage(w http.ResponseWriter, r *http.Request) error {
+	obj, err := h.openContent(r)
 	if err != nil {
 		return err
 	}

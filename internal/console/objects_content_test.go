@@ -49,7 +49,7 @@ func testTruncatedUpload(t *testing.T, _ *testCluster, f *fixture) {
 			t.Fatal(err)
 		}
 		defer conn.Close()
-		g := &f.server.guard
+		g := f.site.guard
 		_, err = fmt.Fprintf(conn, "POST %s&replace=1 HTTP/1.1\r\nHost: localhost\r\nCookie: %s=%s\r\n%s: %s\r\nContent-Length: %d\r\n\r\n%s",
 			g.prefix+uploadURL(o), sessionCookie, g.session, csrfHeader, g.csrf, sent+1, strings.Repeat("x", sent))
 		if err != nil || conn.(*net.TCPConn).CloseWrite() != nil {

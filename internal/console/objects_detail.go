@@ -12,6 +12,20 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
+// objectHandlers serves the page of an object, and creates share links.
+type objectHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	policy  *policy
+	client  *client.Client
+	session *client.Session
+}
+
+func (h *objectHandlers) route(rt *router) {
+	rt.page("/buckets/object", h.showObject)
+	rt.action("/buckets/share", h.shareObject)
+}
+
 // objectRef selects a version of an object. An empty Version selects the current version.
 type objectRef struct {
 	foci.Name
@@ -50,9 +64,9 @@ func exactID(v *client.ObjectVersion) client.VersionID { return client.VersionID
 // after a newer one changes the content but not the time of the last write.
 func contentTag(written foci.Version, size int64) string { return fmt.Sprintf("%v-%d", written, size) }
 
-// sealedSession can open SSE-C objects. Their content is ciphertext, which must not reach the browser.
-func (s *Server) sealedSession() *client.Session {
-	return s.session.With(client.SessionOptions{CustomerSealed: true})
+// sealedSession returns a session that can open SSE-C objects. Their content is ciphertext, which must not reach the browser.
+func sealedSession(s *client.Session) *client.Session {
+	return s.With(client.SessionOptions{CustomerSealed: true})
 }
 
 const versionPageSize = 50
@@ -90,21 +104,21 @@ type objectVersionRow struct {
 	Shown bool
 }
 
-func (s *Server) showObject(w http.ResponseWriter, r *http.Request) error {
-	page, err := s.loadObjectPage(r)
+func (h *objectHandlers) showObject(w http.ResponseWriter, r *http.Request) error {
+	page, err := h.loadObjectPage(r)
 	if err != nil {
 		return err
 	}
-	return s.renderObject(w, r, page)
+	return h.renderObject(w, r, page)
 }
 
-func (s *Server) renderObject(w http.ResponseWriter, r *http.Request, page *objectPage) error {
-	return s.render(w, r, view{Title: page.Ref.String(), Nav: "buckets", Template: "objects-object", Data: page})
+func (h *objectHandlers) renderObject(w http.ResponseWriter, r *http.Request, page *objectPage) error {
+	return h.ui.render(w, r, view{Title: page.Ref.String(), Nav: "buckets", Template: "objects-object", Data: page})
 }
 
 // loadObjectPage fails only if the version cannot be found. The preview, the lock and the list of versions
 // show their own errors, so that the user can still restore an earlier version of an unreadable object.
-func (s *Server) loadObjectPage(r *http.Request) (*objectPage, error) {
+func (h *objectHandlers) loadObjectPage(r *http.Request) (*objectPage, error) {
 	ctx := r.Context()
 	ref, err := parseObjectRef(r)
 	if err != nil {
@@ -112,13 +126,14 @@ func (s *Server) loadObjectPage(r *http.Request) (*objectPage, error) {
 	}
 	folder, name := splitKey(ref.Key)
 	p := &objectPage{Ref: ref, Title: cmp.Or(name, ref.Key), Crumbs: folderCrumbs(ref.Bucket, folder), Expires: "1h"}
-	if p.Shown, err = s.statVersion(ctx, ref); err != nil {
+	if p.Shown, err = h.policy.statVersion(ctx, ref); err != nil {
 		return nil, err
 	}
-	p.Settings, p.Writable = s.client.Bucket(ref.Bucket), s.mayChangeObjects(ref.Bucket)
+	p.Settings = h.client.Bucket(ref.Bucket)
+	p.Writable = h.viewer.mayChangeObjects(&p.Settings)
 	if p.Settings.Versioning != client.VersioningOff {
-		if p.VersionsErr = s.authorizeListing(ctx, "ListObjectVersions", ref.Bucket, ref.Key); p.VersionsErr == nil {
-			p.VersionsErr = p.loadVersions(ctx, s.session, client.VersionID(r.URL.Query().Get("after")))
+		if p.VersionsErr = h.policy.authorizeListing(ctx, "ListObjectVersions", ref.Bucket, ref.Key); p.VersionsErr == nil {
+			p.VersionsErr = p.loadVersions(ctx, h.session, client.VersionID(r.URL.Query().Get("after")))
 		}
 	}
 	if p.Shown.DeleteMarker {
@@ -126,18 +141,19 @@ func (s *Server) loadObjectPage(r *http.Request) (*objectPage, error) {
 	}
 	p.Info = objmeta.VersionInfo(ref.Bucket, &p.Shown)
 	if p.Settings.ObjectLock != nil {
-		if p.LockErr = cmp.Or(s.authorizeOn(ctx, "GetObjectRetention", ref, &p.Info), s.authorizeOn(ctx, "GetObjectLegalHold", ref, &p.Info)); p.LockErr == nil {
-			p.Lock, p.LockErr = s.session.ObjectLock(ctx, ref.Name, ref.Version)
+		p.LockErr = cmp.Or(h.policy.authorizeOn(ctx, "GetObjectRetention", ref, &p.Info), h.policy.authorizeOn(ctx, "GetObjectLegalHold", ref, &p.Info))
+		if p.LockErr == nil {
+			p.Lock, p.LockErr = h.session.ObjectLock(ctx, ref.Name, ref.Version)
 		}
 	}
-	if obj, err := s.open(ctx, s.sealedSession(), ref); err != nil {
+	if obj, err := h.policy.open(ctx, sealedSession(h.session), ref); err != nil {
 		p.Preview.Err = err
 	} else {
 		defer obj.Close()
 		p.Info, p.Preview = obj.Info(), previewObject(obj)
 	}
 	p.Attributes = objmeta.Of(&p.Info)
-	if p.Attributes.Tags != "" && s.authorizeOn(ctx, "GetObjectTagging", ref, &p.Info) != nil {
+	if p.Attributes.Tags != "" && h.policy.authorizeOn(ctx, "GetObjectTagging", ref, &p.Info) != nil {
 		p.Attributes.Tags = ""
 	}
 	p.Modified = p.Attributes.Modified(&p.Info)
@@ -165,4 +181,33 @@ func (p *objectPage) loadVersions(ctx context.Context, s *client.Session, after 
 		p.Versions = append(p.Versions, objectVersionRow{v, objectRef{n, exactID(&v)}, v.Cursor == p.Shown.Cursor})
 	}
 	return nil
+}
+
+// shareObject shows the object's page with a new share link. It does not redirect, so that the link never
+// becomes part of an address in the browser's history.
+func (h *objectHandlers) shareObject(w http.ResponseWriter, r *http.Request) error {
+	expires, err := time.ParseDuration(r.PostForm.Get("expires"))
+	if err != nil || expires <= 0 {
+		return invalidf("lifetime %.80q: want a positive duration, such as 1h", r.PostForm.Get("expires"))
+	}
+	page, err := h.loadObjectPage(r)
+	if err != nil {
+		return err
+	}
+	o := client.ShareOptions{Expires: expires, Endpoint: r.PostForm.Get("endpoint")}
+	if page.Ref.Version != "" {
+		o.VersionID = page.Shown.ID // S3 knows a null version only by the ID null.
+	}
+	share := h.session.Share
+	if visit := visitOf(r.Context()); visit != nil {
+		share = visit.Share // A link that is tied to the view's certificate would outlive the person's access.
+	}
+	shared, err := share(r.Context(), page.Ref.Name, o)
+	if o.VersionID == client.NullVersion && page.Settings.Versioning != client.VersioningEnabled {
+		shared.Warnings = append(shared.Warnings, "Versioning is not enabled, so the next write replaces the version null. The link then downloads the new content.")
+	}
+	if page.Expires, page.LinkErr = r.PostForm.Get("expires"), err; err == nil {
+		page.Link = &shared
+	}
+	return h.renderObject(w, r, page)
 }

@@ -13,6 +13,20 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
+// folderHandlers serves the folders of the object browser.
+type folderHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	policy  *policy
+	client  *client.Client
+	session *client.Session
+}
+
+func (h *folderHandlers) route(rt *router) {
+	rt.page("/buckets/browse", h.showFolder)
+	rt.action("/buckets/open", h.openFolder)
+}
+
 // browsingQuery returns the parameters of a request to the object browser. Unlike [url.URL.Query], it
 // fails for a malformed parameter, because dropping that parameter would select another object.
 func browsingQuery(r *http.Request) (url.Values, error) {
@@ -81,47 +95,47 @@ type folderPage struct {
 	OpenURL, ToggleURL string // ToggleURL shows or hides the deleted objects.
 }
 
-func (s *Server) showFolder(w http.ResponseWriter, r *http.Request) error {
+func (h *folderHandlers) showFolder(w http.ResponseWriter, r *http.Request) error {
 	q, err := parseFolderQuery(r)
 	if err != nil {
 		return err
 	}
-	if err := s.checkVisible(q.Bucket); err != nil {
+	if err := h.viewer.checkVisible(q.Bucket); err != nil {
 		return err
 	}
 	page := folderPage{folderQuery: q, Crumbs: folderCrumbs(q.Bucket, q.Prefix)}
 	var next string
-	switch page.Entries, next, err = s.listFolder(r.Context(), q); {
+	switch page.Entries, next, err = h.listFolder(r.Context(), q); {
 	case foci.KindOf(err) == foci.Denied:
 		page.Denied = err
 		recordRefusal(r, err)
 	case err != nil:
 		return err
 	case len(page.Entries) == 0:
-		exists, err := s.session.BucketExists(r.Context(), q.Bucket)
+		exists, err := h.session.BucketExists(r.Context(), q.Bucket)
 		page.Missing = err == nil && !exists
 	}
-	page.Settings = s.client.Bucket(q.Bucket) // The listing has refreshed an outdated layout.
-	page.Writable = s.mayChangeObjects(q.Bucket)
+	page.Settings = h.client.Bucket(q.Bucket) // The listing has refreshed an outdated layout.
+	page.Writable = h.viewer.mayChangeObjects(&page.Settings)
 	last := len(page.Crumbs) - 1
 	page.Title, page.Crumbs = page.Crumbs[last].Name, page.Crumbs[:last]
 	page.addLinks(next)
 	if next == "" && q.After == "" {
 		page.Entries = foldersFirst(page.Entries)
 	}
-	return s.render(w, r, view{Title: q.Bucket + "/" + q.Prefix, Nav: "buckets", Template: "objects-folder", Data: &page})
+	return h.ui.render(w, r, view{Title: q.Bucket + "/" + q.Prefix, Nav: "buckets", Template: "objects-folder", Data: &page})
 }
 
 // listFolder is like [folderQuery.list], but checks the bucket's policy.
-func (s *Server) listFolder(ctx context.Context, q folderQuery) (entries []folderEntry, next string, err error) {
+func (h *folderHandlers) listFolder(ctx context.Context, q folderQuery) (entries []folderEntry, next string, err error) {
 	call := "ListObjects"
 	if q.Deleted {
 		call = "ListObjectVersions"
 	}
-	if err := s.authorizeListing(ctx, call, q.Bucket, q.Prefix+q.Filter); err != nil {
+	if err := h.policy.authorizeListing(ctx, call, q.Bucket, q.Prefix+q.Filter); err != nil {
 		return nil, "", err
 	}
-	return q.list(ctx, s.session)
+	return q.list(ctx, h.session)
 }
 
 // foldersFirst moves the folders before the objects. It suits only a listing that has one page, because
@@ -144,19 +158,14 @@ func (p *folderPage) addLinks(next string) {
 	p.ToggleURL = q.URL()
 }
 
-// mayChangeObjects reports whether to offer the controls that change the objects of a bucket.
-func (s *Server) mayChangeObjects(bucket string) bool {
-	return s.rights.Allows(rights.Write, bucket) && !s.client.Bucket(bucket).FileSystem
-}
-
 // openFolder goes to the path that the user typed. The path is relative to the folder in the query, or
 // starts with a bucket if the query has none. The form uses POST, because a GET form could not send that
 // folder's name unchanged.
-func (s *Server) openFolder(w http.ResponseWriter, r *http.Request) error {
+func (h *folderHandlers) openFolder(w http.ResponseWriter, r *http.Request) error {
 	typed := r.PostForm.Get("path")
 	if r.URL.RawQuery == "" {
 		bucket, prefix, _ := strings.Cut(strings.TrimSpace(typed), "/")
-		return s.redirect(w, r, folderQuery{Bucket: bucket, Prefix: prefix}.URL(), "")
+		return h.ui.redirect(w, r, folderQuery{Bucket: bucket, Prefix: prefix}.URL(), "")
 	}
 	q, err := parseFolderQuery(r)
 	if err != nil {
@@ -165,5 +174,5 @@ func (s *Server) openFolder(w http.ResponseWriter, r *http.Request) error {
 	if q.Filter = typed; r.PostForm.Has("folder") {
 		q.Filter = strings.TrimSuffix(typed, "/") + "/"
 	}
-	return s.redirect(w, r, q.URL(), "")
+	return h.ui.redirect(w, r, q.URL(), "")
 }

@@ -14,9 +14,22 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
+// uploadHandlers stores the files that the browser uploads.
+//
 // An upload takes two requests to the same address. A GET checks whether the upload can succeed, and a POST
 // sends the file as its body. Unless the user has agreed to replace an object, the put is conditional, so
 // an object that appears between the two requests is not overwritten.
+type uploadHandlers struct {
+	viewer  *viewer
+	policy  *policy
+	client  *client.Client
+	session *client.Session
+}
+
+func (h *uploadHandlers) route(rt *router) {
+	rt.page("/buckets/upload", h.checkUpload)
+	rt.stream("POST /buckets/upload", h.uploadObject)
+}
 
 // uploadReply is the response to both requests. Its HTTP status is always 200, because the page shows the
 // outcome next to the file, and a browser would log any other status as an error of the page.
@@ -58,8 +71,8 @@ func parseUpload(r *http.Request) (n foci.Name, replace bool, err error) {
 	return n, q.Get("replace") == "1", n.Validate()
 }
 
-func (s *Server) checkUpload(w http.ResponseWriter, r *http.Request) error {
-	reply, err := s.previewUpload(r)
+func (h *uploadHandlers) checkUpload(w http.ResponseWriter, r *http.Request) error {
+	reply, err := h.previewUpload(r)
 	if err != nil {
 		recordRefusal(r, err)
 		reply = failedUpload(err)
@@ -67,25 +80,25 @@ func (s *Server) checkUpload(w http.ResponseWriter, r *http.Request) error {
 	return reply.send(w)
 }
 
-func (s *Server) previewUpload(r *http.Request) (uploadReply, error) {
+func (h *uploadHandlers) previewUpload(r *http.Request) (uploadReply, error) {
 	ready := uploadReply{Outcome: uploadReady}
 	n, replace, err := parseUpload(r)
 	if err != nil {
 		return ready, err
 	}
-	if err := cmp.Or(s.authorize(r.Context(), Access{Call: "PutObject", Name: n}), s.checkWriteRight(n.Bucket)); err != nil {
+	if err := cmp.Or(h.policy.authorize(r.Context(), Access{Call: "PutObject", Name: n}), h.viewer.checkWriteRight(n.Bucket)); err != nil {
 		return ready, err
 	}
-	if err := s.session.CheckWritable(r.Context(), n.Bucket); err != nil || replace {
+	if err := h.session.CheckWritable(r.Context(), n.Bucket); err != nil || replace {
 		return ready, err
 	}
-	effect, err := s.overwriteOf(r.Context(), n)
-	if err = cmp.Or(s.checkReadable(r.Context(), objectRef{Name: n}), err); foci.KindOf(err) == foci.Denied {
+	effect, err := overwriteOf(r.Context(), h.client, h.session, n)
+	if err = cmp.Or(h.policy.checkReadable(r.Context(), objectRef{Name: n}), err); foci.KindOf(err) == foci.Denied {
 		return uploadReply{uploadExists, "Your credential cannot check whether an object of this name exists. The upload would replace such an object."}, nil
 	} else if err != nil {
 		return ready, err
 	}
-	switch current, err := s.session.StatVersion(r.Context(), n, ""); {
+	switch current, err := h.session.StatVersion(r.Context(), n, ""); {
 	case err != nil && foci.KindOf(err) != foci.NotFound:
 		return ready, err
 	case err == nil && !current.DeleteMarker:
@@ -96,8 +109,8 @@ func (s *Server) previewUpload(r *http.Request) (uploadReply, error) {
 	return ready, nil
 }
 
-func (s *Server) uploadObject(w http.ResponseWriter, r *http.Request) error {
-	res, err := s.putUpload(r)
+func (h *uploadHandlers) uploadObject(w http.ResponseWriter, r *http.Request) error {
+	res, err := h.putUpload(r)
 	if err == nil {
 		return uploadReply{uploadStored, "Uploaded " + formatSize(res.Size)}.send(w)
 	}
@@ -113,7 +126,7 @@ func (s *Server) uploadObject(w http.ResponseWriter, r *http.Request) error {
 
 // putUpload streams the request's body into the cluster. Put holds a few chunks in memory, and stores
 // nothing unless it has read as many bytes as the request declares.
-func (s *Server) putUpload(r *http.Request) (client.Result, error) {
+func (h *uploadHandlers) putUpload(r *http.Request) (client.Result, error) {
 	n, replace, err := parseUpload(r)
 	if err != nil {
 		return client.Result{}, err
@@ -121,14 +134,14 @@ func (s *Server) putUpload(r *http.Request) (client.Result, error) {
 	if r.ContentLength < 0 {
 		return client.Result{}, invalidf("the request has no Content-Length")
 	}
-	if err := s.authorize(r.Context(), Access{Call: "PutObject", Name: n}); err != nil {
+	if err := h.policy.authorize(r.Context(), Access{Call: "PutObject", Name: n}); err != nil {
 		return client.Result{}, err
 	}
 	o := client.PutOptions{IfAbsent: !replace}
 	if t := mediatype.ForName(n.Key); t != "" {
 		o.Meta = (&objmeta.Attributes{ContentType: t}).Encode
 	}
-	res, err := s.session.Put(r.Context(), n, r.Body, r.ContentLength, o)
+	res, err := h.session.Put(r.Context(), n, r.Body, r.ContentLength, o)
 	if err == nil {
 		recordObjectChange(r, n, "Uploaded "+formatSize(res.Size)+".")
 	}

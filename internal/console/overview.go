@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // overview is the data of the overview page.
@@ -31,31 +32,44 @@ type overview struct {
 	Charts    []chart
 }
 
-func (s *Server) routeOverview() {
-	space := newSource(s.monitor, 15*time.Second, s.freeSpace)
-	s.fragment("overview-live", func(ctx context.Context, _ url.Values) (any, error) { return s.overview(ctx, space), nil })
-	s.page("/{$}", func(w http.ResponseWriter, r *http.Request) error {
-		return s.render(w, r, view{Title: "Overview", Nav: "overview", Template: "overview", Data: s.overview(r.Context(), space)})
+var overviewSection = section{Name: "overview", Title: "Overview", Path: "/"}
+
+// overviewHandlers serves the start page.
+type overviewHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	session *client.Session
+	monitor *monitor
+	jobs    func() []job.Status // jobs returns the latest status of the jobs without waiting.
+
+	space *source[client.Space]
+}
+
+func (h *overviewHandlers) route(rt *router) {
+	h.space = newSource(h.monitor, 15*time.Second, h.freeSpace)
+	rt.fragment("overview-live", func(ctx context.Context, _ url.Values) (any, error) { return h.overview(ctx), nil })
+	rt.page("/{$}", func(w http.ResponseWriter, r *http.Request) error {
+		return h.ui.render(w, r, view{Title: "Overview", Nav: "overview", Template: "overview", Data: h.overview(r.Context())})
 	})
 }
 
-func (s *Server) overview(ctx context.Context, space *source[client.Space]) *overview {
-	space.demand() // All sources start polling now, so that the waits for them overlap.
-	if s.rights.Allows(rights.Read, "") {
-		s.monitor.layout.demand()
+func (h *overviewHandlers) overview(ctx context.Context) *overview {
+	h.space.demand() // All sources start polling now, so that the waits for them overlap.
+	if h.viewer.rights.Allows(rights.Read, "") {
+		h.monitor.layout.demand()
 	}
-	nodes, l := s.monitor.nodes.get(ctx), s.monitor.peer.Layout()
+	nodes, l := h.monitor.nodes.get(ctx), h.monitor.peer.Layout()
 	o := &overview{Loading: nodes.Loading(), Cluster: l.Cluster, Epoch: l.Epoch, Moves: len(l.Moves), Regroup: l.Regroup}
 	if o.Loading {
 		return o
 	}
 	o.Health, o.Groups = healthOf(nodes.Value), groupStates(l, nodes.Value)
 	o.Verdict = verdictOf(quorumStates(l, o.Groups))
-	if !slices.ContainsFunc(append([]string{""}, s.rights.Named()...), func(bucket string) bool { return s.rights.Allows(rights.Write, bucket) }) {
+	if !slices.ContainsFunc(append([]string{""}, h.viewer.rights.Named()...), func(bucket string) bool { return h.viewer.rights.Allows(rights.Write, bucket) }) {
 		o.Verdict.Text += " Your credential cannot write to any bucket."
 	}
 	o.Objects, o.Bytes = currentObjects(nodes.Value)
-	o.Space, o.Diagnosis, o.Charts = space.get(ctx), s.diagnose(ctx, nodes.Value), charts(s.monitor.history.all())
+	o.Space, o.Diagnosis, o.Charts = h.space.get(ctx), h.diagnose(ctx, nodes.Value), charts(h.monitor.history.all())
 	return o
 }
 
@@ -77,12 +91,12 @@ func currentObjects(nodes []client.NodeStatus) (objects, bytes int64) {
 }
 
 // freeSpace returns the capacity of the default groups.
-func (s *Server) freeSpace(ctx context.Context) (client.Space, error) {
-	bucket, ok := bucketInDefaultGroups(s.monitor.peer.Layout(), s.rights)
+func (h *overviewHandlers) freeSpace(ctx context.Context) (client.Space, error) {
+	bucket, ok := bucketInDefaultGroups(h.monitor.peer.Layout(), h.viewer.rights)
 	if !ok {
 		return client.Space{}, foci.Errorf(foci.Denied, "the credential has no rights on a bucket in the default groups")
 	}
-	return s.session.FreeSpace(ctx, bucket)
+	return h.session.FreeSpace(ctx, bucket)
 }
 
 // bucketInDefaultGroups returns the name of a bucket that uses the default groups and that r may read or

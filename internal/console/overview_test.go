@@ -214,7 +214,7 @@ func BenchmarkOverview(b *testing.B) {
 	load()
 	first := time.Since(began)
 	// The first visit starts a network probe, whose work the nodes of a real cluster do on their own machines.
-	testwait.True(b, patience, "the network probe", func() bool { return !f.server.monitor.network.peek().Loading() })
+	testwait.True(b, patience, "the network probe", func() bool { return !f.site.monitor.network.peek().Loading() })
 	for b.Loop() {
 		load()
 	}

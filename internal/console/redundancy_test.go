@@ -12,10 +12,10 @@ import (
 func TestBucketPagesShowRedundancy(t *testing.T) {
 	t.Parallel()
 	f := newCluster(t, 3).console(t, "*=rw,admin")
-	if err := f.server.client.CreateBucket(t.Context(), "media", client.BucketOptions{Erasure: "2+1", AcceptLowerRedundancy: true}); err != nil {
+	if err := f.client.CreateBucket(t.Context(), "media", client.BucketOptions{Erasure: "2+1", AcceptLowerRedundancy: true}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.server.session.Put(t.Context(), foci.Name{Bucket: "media", Key: "film"}, bytes.NewReader(make([]byte, 1<<20)), 1<<20, client.PutOptions{}); err != nil {
+	if _, err := f.session.Put(t.Context(), foci.Name{Bucket: "media", Key: "film"}, bytes.NewReader(make([]byte, 1<<20)), 1<<20, client.PutOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	f.await(t, "/buckets", "Erasure code 2", ">1.50<", "or 1 node")

@@ -18,23 +18,23 @@ func TestRendering(t *testing.T) {
 	cfg := newCluster(t, 1).config(t, "*=r")
 	cfg.Context = "<b>a\u202eb\n</b>"
 	f := open(t, cfg, &http.Transport{})
-	s := f.server
-	s.page("/denied", func(http.ResponseWriter, *http.Request) error {
+	rt, ui := f.site.router, f.site.ui
+	rt.page("/denied", func(http.ResponseWriter, *http.Request) error {
 		return foci.Errorf(foci.Denied, "may not read <script> href=\"/x\" \u202e\x1b")
 	})
-	s.action("/remove", func(w http.ResponseWriter, r *http.Request) error {
-		if ok, err := s.confirmed(w, r, confirmation{Title: "Remove it?", Button: "Remove", Type: "docs"}); !ok {
+	rt.action("/remove", func(w http.ResponseWriter, r *http.Request) error {
+		if ok, err := ui.confirmed(w, r, confirmation{Title: "Remove it?", Button: "Remove", Type: "docs"}); !ok {
 			return err
 		}
-		return s.redirect(w, r, "/", "Removed "+r.FormValue("key")+r.FormValue("field"))
+		return ui.redirect(w, r, "/", "Removed "+r.FormValue("key")+r.FormValue("field"))
 	})
-	s.stream("GET /broken", func(w http.ResponseWriter, _ *http.Request) error {
+	rt.stream("GET /broken", func(w http.ResponseWriter, _ *http.Request) error {
 		_, _ = io.WriteString(w, "half")
 		return errors.Join(http.NewResponseController(w).Flush(), foci.Corrupt)
 	})
 
 	t.Run("unknown page", func(t *testing.T) {
-		f.send(t, "GET", f.url("/nowhere"), nil).want(t, http.StatusNotFound, "no page at this address", `href="`+s.guard.prefix+`/mesh"`, `href="/static/console.css"`)
+		f.send(t, "GET", f.url("/nowhere"), nil).want(t, http.StatusNotFound, "no page at this address", `href="`+rt.guard.prefix+`/mesh"`, `href="/static/console.css"`)
 	})
 	t.Run("names are text", func(t *testing.T) {
 		r := f.get(t, "/denied")

@@ -2,16 +2,13 @@ package console
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/tls"
 	"errors"
-	"html/template"
 	"log/slog"
 	"net"
 	"net/http"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -19,14 +16,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// Limits on requests.
+// Limits on connections.
 const (
 	maxHeaderBytes = 64 << 10
-	maxFormBytes   = 1 << 20
 	headerTimeout  = 10 * time.Second
 	idleTimeout    = 2 * time.Minute
-	pageTimeout    = 20 * time.Second // pageTimeout limits the work for a page.
-	actionTimeout  = 2 * time.Minute  // actionTimeout limits the work for a form.
 	writeTimeout   = 30 * time.Second // writeTimeout limits the sending of a page or an event.
 	closeGrace     = time.Second      // closeGrace is how long Close waits for requests to finish.
 )
@@ -50,22 +44,8 @@ type Config struct {
 
 // Server is a running console.
 type Server struct {
-	cfg     Config
-	client  *client.Client
-	session *client.Session
-	rights  rights.Rights
-	monitor *monitor
-	jobs    *source[[]*jobCard]
-	// personal reports whether the console is the [View] of a person. Each of its requests then has a [Visit].
-	personal bool
-
-	guard     guard
-	mux       *http.ServeMux
-	templates *template.Template
-	mounter   *strings.Replacer // mounter adds the path prefix to the links in rendered HTML.
-	fragments map[string]fragmentFunc
-	streams   atomic.Int32 // streams counts the open streams of live updates.
-	notices   notices
+	site    *site
+	address string // address is the host:port that the configuration asked for.
 
 	listener net.Listener
 	http     *http.Server
@@ -79,11 +59,13 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	s, err := newServer(cfg, guard{token: rand.Text(), session: rand.Text(), csrf: rand.Text(), prefix: "/" + strings.ToLower(rand.Text()[:16])}, false)
+	v := &viewer{context: cfg.Context, principal: cfg.Principal, rights: cfg.Rights}
+	site, err := newSite(cfg.Client, v, newGuard(cfg.Certificate))
 	if err != nil {
 		return nil, errors.Join(err, l.Close())
 	}
-	s.listener, s.done, s.http = l, make(chan struct{}), NewHTTPServer(http.HandlerFunc(s.serve), slog.Default())
+	guarded := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { site.guard.serve(w, r, site.router.mux) })
+	s := &Server{site: site, address: cfg.Listen, listener: l, http: NewHTTPServer(guarded, slog.Default()), done: make(chan struct{})}
 	go func() {
 		defer close(s.done)
 		s.err = s.http.Serve(l)
@@ -97,25 +79,6 @@ func NewHTTPServer(h http.Handler, log *slog.Logger) *http.Server {
 		Handler: h, MaxHeaderBytes: maxHeaderBytes, ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
-}
-
-// newServer returns a console that polls the cluster but does not listen.
-func newServer(cfg Config, g guard, personal bool) (*Server, error) {
-	s := &Server{
-		cfg: cfg, client: cfg.Client, session: cfg.Client.Session(client.SessionOptions{}), rights: cfg.Rights, personal: personal,
-		mux: http.NewServeMux(), fragments: map[string]fragmentFunc{}, guard: g, mounter: newMounter(g.prefix),
-	}
-	if err := s.parseTemplates(); err != nil {
-		return nil, err
-	}
-	s.monitor = newMonitor(cfg.Client)
-	s.route()
-	return s, nil
-}
-
-func (s *Server) parseTemplates() (err error) {
-	s.templates, err = template.New("").Funcs(s.funcs()).ParseFS(assets, "templates/*.html")
-	return err
 }
 
 // CheckListen reports whether the console may listen at addr, with or without TLS.
@@ -153,19 +116,13 @@ func listen(addr string, cert *tls.Certificate) (net.Listener, error) {
 // URL returns the link that opens the console. Anyone who has the link has the rights of the
 // console's credential.
 func (s *Server) URL() string {
+	g := s.site.guard
 	host, port, _ := net.SplitHostPort(s.listener.Addr().String())
-	if cert := s.cfg.Certificate; cert != nil {
-		given, _, _ := net.SplitHostPort(s.cfg.Listen)
-		host = certifiedHost(cert, given, host)
+	if g.certificate != nil {
+		given, _, _ := net.SplitHostPort(s.address)
+		host = certifiedHost(g.certificate, given, host)
 	}
-	return s.scheme() + "://" + net.JoinHostPort(host, port) + "/?token=" + s.guard.token
-}
-
-func (s *Server) scheme() string {
-	if s.cfg.Certificate != nil {
-		return "https"
-	}
-	return "http"
+	return g.scheme() + "://" + net.JoinHostPort(host, port) + "/?token=" + g.token
 }
 
 // Done returns a channel that is closed when the console stops serving.
@@ -174,7 +131,7 @@ func (s *Server) Done() <-chan struct{} { return s.done }
 // Close stops the console. Live updates end at once, and other requests get a short time to finish.
 // Close returns the error that stopped the console earlier, if there was one.
 func (s *Server) Close() error {
-	s.monitor.close()
+	s.site.close()
 	ctx, cancel := context.WithTimeout(context.Background(), closeGrace)
 	defer cancel()
 	if s.http.Shutdown(ctx) != nil {
@@ -185,101 +142,3 @@ func (s *Server) Close() error {
 	}
 	return s.err
 }
-
-func (s *Server) route() {
-	if s.restricted() {
-		s.routeRestricted()
-	} else {
-		s.routeOverview()
-		s.routeMesh()
-		s.routeTransactions()
-		s.routeNodes()
-		s.routeJobs()
-		s.routeUsers()
-	}
-	if s.personal {
-		s.routeKeys()
-	}
-	s.routeBuckets()
-	s.routeBucketAdmin()
-	s.routeFileSystems()
-	s.routeLive()
-	s.page("/", func(http.ResponseWriter, *http.Request) error {
-		return foci.Errorf(foci.NotFound, "the console has no page at this address")
-	})
-}
-
-// handler serves a request. If it returns an error, the server renders the error.
-type handler func(http.ResponseWriter, *http.Request) error
-
-// page registers a handler for GET requests. The handler must not change anything.
-func (s *Server) page(path string, h handler) {
-	s.mux.HandleFunc("GET "+path, s.limited(pageTimeout, func(w http.ResponseWriter, r *http.Request) error {
-		r.Body = http.NoBody // Otherwise FormValue would store a multipart body of any size in temporary files.
-		return h(w, r)
-	}))
-}
-
-// action registers a handler for a form that is sent with POST. The handler runs only if the form
-// has the CSRF token.
-func (s *Server) action(path string, h handler) {
-	s.mux.HandleFunc("POST "+path, s.limited(actionTimeout, func(w http.ResponseWriter, r *http.Request) error {
-		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
-		if err := r.ParseForm(); err != nil {
-			if _, large := errors.AsType[*http.MaxBytesError](err); large {
-				return foci.Errorf(foci.TooLarge, "the form is larger than %s", formatSize(maxFormBytes))
-			}
-			return invalidf("the form cannot be read: %v", err)
-		}
-		if !s.guard.hasCSRFToken(r, r.PostForm.Get(csrfField)) {
-			return errCSRF
-		}
-		return h(w, r)
-	}))
-}
-
-// limited limits the time of a handler, and renders its error as a page.
-func (s *Server) limited(timeout time.Duration, h handler) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), timeout)
-		defer cancel()
-		r = r.WithContext(ctx)
-		if err := h(w, r); err != nil {
-			recordRefusal(r, err)
-			s.renderError(w, r, err)
-		}
-	}
-}
-
-// stream registers a handler that transfers content of any size. The pattern includes the method.
-// Methods other than GET and HEAD need the CSRF token in a header. An error is sent as plain text, or
-// as a page if the browser is navigating. If the response has already begun, the connection is
-// aborted, so that a partial download does not look complete.
-func (s *Server) stream(pattern string, h handler) {
-	s.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-		sw := newStreamWriter(w)
-		r.Body = &streamBody{ReadCloser: r.Body, control: sw.control}
-		err := errCSRF
-		if IsSafe(r) || s.guard.hasCSRFToken(r, "") {
-			err = h(sw, r)
-		}
-		if err == nil {
-			sw.extend() // The end of the response has not been sent yet.
-			return
-		}
-		recordRefusal(r, err)
-		if sw.begun {
-			panic(http.ErrAbortHandler)
-		}
-		clear(w.Header()) // The handler may have described the content that it failed to send.
-		setSecurityHeaders(w.Header())
-		if r.Header.Get("Sec-Fetch-Mode") == "navigate" {
-			s.renderError(sw, r, err)
-			return
-		}
-		http.Error(sw, err.Error(), describe(err).Status)
-	})
-}
-
-// invalidf returns an error for bad input.
-func invalidf(format string, args ...any) error { return foci.Errorf(foci.Invalid, format, args...) }

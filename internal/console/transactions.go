@@ -28,42 +28,61 @@ const (
 	exampleObject = "docs/hello.txt"
 )
 
-func (s *Server) routeTransactions() {
-	var last *txnview.Summary // Only the source's goroutine uses last.
-	summaries := newSource(s.monitor, time.Second, func(ctx context.Context) (*txnview.Summary, error) {
-		began := time.Now()
-		reports, _, err := pollMembers(ctx, s.monitor, s.client.Txns, s.client.GuestTxns)
-		if err != nil {
-			return nil, err
-		}
-		for i := range reports {
-			if reports[i].Self {
-				reports[i].Name = ownProcess
-			}
-		}
-		last = txnview.Summarize(last, reports, s.monitor.memberNames(), began)
-		return last, nil
-	})
-	data := func(ctx context.Context, _ url.Values) (any, error) {
-		if err := s.mayObserve("transactions"); err != nil {
-			return nil, err
-		}
-		return current(summaries.get(ctx)), nil
+var transactionSection = section{Name: "transactions", Title: "Transactions", Path: "/transactions", nested: true}
+
+// transactionHandlers serves the pages about pending transactions and traces.
+type transactionHandlers struct {
+	ui      *renderer
+	viewer  *viewer
+	policy  *policy
+	client  *client.Client
+	session *client.Session
+	monitor *monitor
+
+	summaries *source[*txnview.Summary]
+	last      *txnview.Summary // last is the previous summary. Only the goroutine of summaries uses it.
+}
+
+func (h *transactionHandlers) route(rt *router) {
+	h.summaries = newSource(h.monitor, time.Second, h.poll)
+	rt.fragment("transactions-pending", h.data)
+	rt.fragment("transactions-processes", h.data)
+	rt.page("/transactions", h.show)
+	rt.page("/transactions/trace", h.showTrace)
+	rt.action("/transactions/trace", h.traceRead)
+}
+
+func (h *transactionHandlers) poll(ctx context.Context) (*txnview.Summary, error) {
+	began := time.Now()
+	reports, _, err := pollMembers(ctx, h.monitor, h.client.Txns, h.client.GuestTxns)
+	if err != nil {
+		return nil, err
 	}
-	s.fragment("transactions-pending", data)
-	s.fragment("transactions-processes", data)
-	s.page("/transactions", func(w http.ResponseWriter, r *http.Request) error {
-		summary, err := data(r.Context(), nil)
-		if err != nil {
-			return err
+	for i := range reports {
+		if reports[i].Self {
+			reports[i].Name = ownProcess
 		}
-		return s.render(w, r, view{Title: "Transactions", Nav: "transactions", Template: "transactions", Data: struct {
-			Summary any
-			Form    traceForm
-		}{summary, traceForm{Object: exampleObject}}})
-	})
-	s.page("/transactions/trace", s.showTrace)
-	s.action("/transactions/trace", s.traceRead)
+	}
+	h.last = txnview.Summarize(h.last, reports, h.monitor.memberNames(), began)
+	return h.last, nil
+}
+
+func (h *transactionHandlers) data(ctx context.Context, _ url.Values) (any, error) {
+	if err := h.viewer.mayObserve("transactions"); err != nil {
+		return nil, err
+	}
+	return current(h.summaries.get(ctx)), nil
+}
+
+func (h *transactionHandlers) show(w http.ResponseWriter, r *http.Request) error {
+	summary, err := h.data(r.Context(), nil)
+	if err != nil {
+		return err
+	}
+	return h.ui.render(w, r, view{Title: "Transactions", Nav: "transactions", Template: "transactions", Data: struct {
+		Summary any
+		Form    traceForm
+	}{summary, traceForm{Object: exampleObject}}})
 }
 
 // traceForm holds the values of the forms that start or open a trace.
@@ -77,29 +96,29 @@ type tracePage struct {
 	Failure   error              // Failure is the error of the read that the console traced, or nil.
 }
 
-func (s *Server) showTrace(w http.ResponseWriter, r *http.Request) error {
-	if err := s.mayObserve("a trace"); err != nil {
+func (h *transactionHandlers) showTrace(w http.ResponseWriter, r *http.Request) error {
+	if err := h.viewer.mayObserve("a trace"); err != nil {
 		return err
 	}
 	id, err := foci.ParseTraceID(strings.TrimSpace(r.URL.Query().Get("id")))
 	if err != nil {
 		return err
 	}
-	return s.renderTrace(w, r, id, r.URL.Query().Get("object"), nil)
+	return h.renderTrace(w, r, id, r.URL.Query().Get("object"), nil)
 }
 
 // renderTrace collects the steps of a trace and sends the page. The failure of the traced read may be nil.
-func (s *Server) renderTrace(w http.ResponseWriter, r *http.Request, id foci.TraceID, object string, failure error) error {
+func (h *transactionHandlers) renderTrace(w http.ResponseWriter, r *http.Request, id foci.TraceID, object string, failure error) error {
 	ctx := r.Context()
 	var guestSteps []client.TraceStep
 	var guestErr error
 	var asked sync.WaitGroup
-	asked.Go(func() { guestSteps, guestErr = s.client.GuestTrace(ctx, id) })
-	asked.Go(func() { s.monitor.guests.get(ctx) })
-	steps, err := s.client.Trace(ctx, id)
+	asked.Go(func() { guestSteps, guestErr = h.client.GuestTrace(ctx, id) })
+	asked.Go(func() { h.monitor.guests.get(ctx) })
+	steps, err := h.client.Trace(ctx, id)
 	asked.Wait()
 	steps = append(steps, guestSteps...)
-	names := s.monitor.memberNames()
+	names := h.monitor.memberNames()
 	for i := range steps {
 		if step := &steps[i]; step.Node.IsZero() {
 			step.Name = ownProcess
@@ -111,13 +130,13 @@ func (s *Server) renderTrace(w http.ResponseWriter, r *http.Request, id foci.Tra
 		Form:      traceForm{Object: cmp.Or(object, exampleObject), ID: id.String()},
 		Waterfall: txnview.Draw(steps, names), Missing: errors.Join(err, guestErr), Failure: failure,
 	}
-	return s.render(w, r, view{Title: "Trace " + id.String(), Nav: "transactions", Template: "trace", Data: page})
+	return h.ui.render(w, r, view{Title: "Trace " + id.String(), Nav: "transactions", Template: "trace", Data: page})
 }
 
 // traceRead reads an object with every step recorded, and opens the trace. A read that fails in the
 // cluster also has a trace, which shows why.
-func (s *Server) traceRead(w http.ResponseWriter, r *http.Request) error {
-	if err := s.mayObserve("a trace"); err != nil {
+func (h *transactionHandlers) traceRead(w http.ResponseWriter, r *http.Request) error {
+	if err := h.viewer.mayObserve("a trace"); err != nil {
 		return err
 	}
 	object := r.PostForm.Get("object")
@@ -126,13 +145,13 @@ func (s *Server) traceRead(w http.ResponseWriter, r *http.Request) error {
 	if err := name.Validate(); err != nil {
 		return invalidf("want an object as BUCKET/KEY: %v", err)
 	}
-	if err := s.checkReadable(r.Context(), objectRef{Name: name}); foci.KindOf(err) == foci.Denied {
+	if err := h.policy.checkReadable(r.Context(), objectRef{Name: name}); foci.KindOf(err) == foci.Denied {
 		return err
 	}
 	id := foci.TraceID(rand.Uint64()).Note()
 	ctx, cancel := context.WithTimeout(client.WithTrace(r.Context(), id), tracedReadTimeout)
 	defer cancel()
-	content, err := s.session.Get(ctx, name, client.GetOptions{})
+	content, err := h.session.Get(ctx, name, client.GetOptions{})
 	if err == nil {
 		_, err = io.Copy(io.Discard, io.LimitReader(content, tracedReadLimit))
 		err = errors.Join(err, content.Close())
@@ -142,7 +161,7 @@ func (s *Server) traceRead(w http.ResponseWriter, r *http.Request) error {
 	case foci.KindOf(err) == foci.NotFound:
 		notice = "The object does not exist. The trace shows how a quorum of replicas confirmed that."
 	case err != nil:
-		return s.renderTrace(w, r, id, object, err)
+		return h.renderTrace(w, r, id, object, err)
 	}
-	return s.redirectUnlogged(w, r, link("/transactions/trace", "id", id, "object", object), notice)
+	return h.ui.redirectUnlogged(w, r, link("/transactions/trace", "id", id, "object", object), notice)
 }

@@ -14,42 +14,28 @@ import (
 
 const usersPerPage = 100
 
-// userPages serves the pages that manage S3 users.
-type userPages struct {
-	*Server
+var userSection = section{Name: "users", Title: "Users", Path: "/users", nested: true}
+
+// userHandlers serves the pages that manage S3 users.
+type userHandlers struct {
+	ui     *renderer
+	viewer *viewer
+	users  account.Users
+
 	keys newKeys
 }
 
-func (s *Server) routeUsers() {
-	p := &userPages{Server: s}
-	s.page("/users", s.adminOnly("Managing users", p.list))
-	s.page("/users/new", s.adminOnly("Adding a user", p.showNew))
-	s.page("/users/user", s.adminOnly("Managing users", p.showUser))
-	s.page("/users/key", s.adminOnly("Managing users", p.showKey))
-	s.action("/users/new", s.adminOnly("Adding a user", p.add))
-	s.action("/users/rights", s.adminOnly("Changing rights", p.setRights))
-	s.action("/users/rotate", s.adminOnly("Rotating a key", p.rotate))
-	s.action("/users/remove", s.adminOnly("Removing a user", p.remove))
-	s.action("/users/remove-key", s.adminOnly("Removing a key", p.removeKey))
+func (h *userHandlers) route(rt *router) {
+	rt.page("/users", rt.adminOnly("Managing users", h.list))
+	rt.page("/users/new", rt.adminOnly("Adding a user", h.showNew))
+	rt.page("/users/user", rt.adminOnly("Managing users", h.showUser))
+	rt.page("/users/key", rt.adminOnly("Managing users", h.showKey))
+	rt.action("/users/new", rt.adminOnly("Adding a user", h.add))
+	rt.action("/users/rights", rt.adminOnly("Changing rights", h.setRights))
+	rt.action("/users/rotate", rt.adminOnly("Rotating a key", h.rotate))
+	rt.action("/users/remove", rt.adminOnly("Removing a user", h.remove))
+	rt.action("/users/remove-key", rt.adminOnly("Removing a key", h.removeKey))
 }
-
-// adminOnly explains the missing right instead of calling h, if the credential is not an
-// administrator's. The nodes enforce the right in any case.
-func (s *Server) adminOnly(activity string, h handler) handler {
-	return func(w http.ResponseWriter, r *http.Request) error {
-		if s.rights.Allows(rights.Admin, "") {
-			return h(w, r)
-		}
-		recordRefusal(r, foci.Errorf(foci.Denied, "the request needs the admin right"))
-		v := view{Title: "Administrator rights required", Nav: sectionOf(r), Template: "admin-only", Data: activity}
-		if !IsSafe(r) {
-			v.Status = http.StatusForbidden
-		}
-		return s.render(w, r, v)
-	}
-}
-
-func (p *userPages) users() account.Users { return account.Users{Session: p.session} }
 
 // userRow describes a user, without the secrets.
 type userRow struct {
@@ -68,12 +54,12 @@ func newUserRow(u *account.User) (userRow, error) {
 	return row, err
 }
 
-func (p *userPages) list(w http.ResponseWriter, r *http.Request) error {
+func (h *userHandlers) list(w http.ResponseWriter, r *http.Request) error {
 	page := struct {
 		Users       []userRow
 		After, Next string
 	}{After: r.URL.Query().Get("after")}
-	for u, err := range p.users().After(r.Context(), page.After) {
+	for u, err := range h.users.After(r.Context(), page.After) {
 		if err != nil {
 			return err
 		}
@@ -87,7 +73,7 @@ func (p *userPages) list(w http.ResponseWriter, r *http.Request) error {
 		}
 		page.Users = append(page.Users, row)
 	}
-	return p.render(w, r, view{Title: "Users", Nav: "users", Template: "users", Data: page})
+	return h.ui.render(w, r, view{Title: "Users", Nav: "users", Template: "users", Data: page})
 }
 
 // userForm is the data of the pages that add and edit a user.
@@ -97,19 +83,19 @@ type userForm struct {
 	Err   error    // Err is the reason why the submitted form was refused, or nil.
 }
 
-func (p *userPages) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) error {
+func (h *userHandlers) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) error {
 	v := view{Title: title, Nav: "users", Template: template, Data: f}
 	if f.Err != nil {
 		v.Status = describe(f.Err).Status
 	}
-	return p.render(w, r, v)
+	return h.ui.render(w, r, v)
 }
 
-func (p *userPages) showNew(w http.ResponseWriter, r *http.Request) error {
-	return p.renderForm(w, r, "Add a user", "user-new", userForm{userRow: userRow{Rights: rightsFormOf(rights.Data())}})
+func (h *userHandlers) showNew(w http.ResponseWriter, r *http.Request) error {
+	return h.renderForm(w, r, "Add a user", "user-new", userForm{userRow: userRow{Rights: rightsFormOf(rights.Data())}})
 }
 
-func (p *userPages) add(w http.ResponseWriter, r *http.Request) error {
+func (h *userHandlers) add(w http.ResponseWriter, r *http.Request) error {
 	f := userForm{userRow: userRow{Name: r.PostForm.Get("name"), Rights: readRightsForm(r.PostForm)}}
 	key := newKey{Pair: account.Pair{AccessKey: f.Name, SecretKey: account.NewSecret()}, Added: true}
 	allowed, err := f.Rights.parse()
@@ -117,36 +103,36 @@ func (p *userPages) add(w http.ResponseWriter, r *http.Request) error {
 		err = auth.CheckName(f.Name)
 	}
 	if err == nil {
-		key.Inherited, err = p.users().LeftoverGrants(r.Context(), f.Name)
+		key.Inherited, err = h.users.LeftoverGrants(r.Context(), f.Name)
 	}
 	if err == nil {
-		err = p.users().Add(r.Context(), f.Name, allowed, key.SecretKey)
+		err = h.users.Add(r.Context(), f.Name, allowed, key.SecretKey)
 	}
 	if f.Err = err; err != nil {
-		return p.renderForm(w, r, "Add a user", "user-new", f)
+		return h.renderForm(w, r, "Add a user", "user-new", f)
 	}
-	return p.revealKey(w, r, key, "Added the user "+f.Name+".")
+	return h.revealKey(w, r, key, "Added the user "+f.Name+".")
 }
 
 // revealKey ends an action that has created a key. A person sees the key in the action's response, because another
 // node may serve the next request, and because replacing their own key can end their session.
-func (p *userPages) revealKey(w http.ResponseWriter, r *http.Request, key newKey, change string) error {
-	if !p.personal {
-		return p.redirect(w, r, link("/users/key", "name", key.AccessKey, "once", p.keys.put(key)), "")
+func (h *userHandlers) revealKey(w http.ResponseWriter, r *http.Request, key newKey, change string) error {
+	if !h.viewer.personal {
+		return h.ui.redirect(w, r, link("/users/key", "name", key.AccessKey, "once", h.keys.put(key)), "")
 	}
 	recordChange(r, change)
-	return p.renderKey(w, r, key)
+	return h.renderKey(w, r, key)
 }
 
-func (p *userPages) renderKey(w http.ResponseWriter, r *http.Request, key newKey) error {
-	return p.render(w, r, view{Title: "Secret key", Nav: "users", Template: "user-key", Data: struct {
+func (h *userHandlers) renderKey(w http.ResponseWriter, r *http.Request, key newKey) error {
+	return h.ui.render(w, r, view{Title: "Secret key", Nav: "users", Template: "user-key", Data: struct {
 		newKey
 		Done string
 	}{key, "/users"}})
 }
 
 // find reads the user that the request names.
-func (p *userPages) find(r *http.Request, users account.Users) (userRow, error) {
+func (h *userHandlers) find(r *http.Request, users account.Users) (userRow, error) {
 	u, err := users.Find(r.Context(), r.FormValue("name"))
 	if err != nil {
 		return userRow{}, err
@@ -157,52 +143,52 @@ func (p *userPages) find(r *http.Request, users account.Users) (userRow, error) 
 // findUnchanged reads the user that a form names. It fails if the user has changed since the form was
 // shown. Changes through the returned Users have the same condition. A form that is sent twice therefore
 // takes effect once.
-func (p *userPages) findUnchanged(r *http.Request) (account.Users, userRow, error) {
-	users := p.users()
+func (h *userHandlers) findUnchanged(r *http.Request) (account.Users, userRow, error) {
+	users := h.users
 	version, err := foci.ParseVersion(r.PostForm.Get("version"))
 	if err != nil || version.IsZero() {
 		return users, userRow{}, invalidf("the form does not include the version of the user's record; reload the page and try again")
 	}
 	users.IfVersion = version
-	row, err := p.find(r, users)
+	row, err := h.find(r, users)
 	return users, row, err
 }
 
-func (p *userPages) showUser(w http.ResponseWriter, r *http.Request) error {
-	row, err := p.find(r, p.users())
+func (h *userHandlers) showUser(w http.ResponseWriter, r *http.Request) error {
+	row, err := h.find(r, h.users)
 	if err != nil {
 		return err
 	}
-	return p.renderUser(w, r, row, nil)
+	return h.renderUser(w, r, row, nil)
 }
 
 // renderUser sends the page of a user. The error of a refused form may be nil.
-func (p *userPages) renderUser(w http.ResponseWriter, r *http.Request, row userRow, refused error) error {
-	keys, err := p.users().Keys(r.Context(), row.Name)
+func (h *userHandlers) renderUser(w http.ResponseWriter, r *http.Request, row userRow, refused error) error {
+	keys, err := h.users.Keys(r.Context(), row.Name)
 	if err != nil {
 		return err
 	}
-	return p.renderForm(w, r, "User "+row.Name, "user", userForm{row, newKeyTable(keys, link("/users/remove-key", "name", row.Name)), refused})
+	return h.renderForm(w, r, "User "+row.Name, "user", userForm{row, newKeyTable(keys, link("/users/remove-key", "name", row.Name)), refused})
 }
 
-func (p *userPages) setRights(w http.ResponseWriter, r *http.Request) error {
-	users, row, err := p.findUnchanged(r)
+func (h *userHandlers) setRights(w http.ResponseWriter, r *http.Request) error {
+	users, row, err := h.findUnchanged(r)
 	if err != nil {
 		return err
 	}
 	row.Rights = readRightsForm(r.PostForm)
 	allowed, err := row.Rights.parse()
 	if err != nil {
-		return p.renderUser(w, r, row, err)
+		return h.renderUser(w, r, row, err)
 	}
 	if err := users.SetRights(r.Context(), row.Name, allowed); err != nil {
 		return err
 	}
-	return p.redirect(w, r, link("/users/user", "name", row.Name), "Saved the rights of "+row.Name+". They apply within a second.")
+	return h.ui.redirect(w, r, link("/users/user", "name", row.Name), "Saved the rights of "+row.Name+". They apply within a second.")
 }
 
-func (p *userPages) rotate(w http.ResponseWriter, r *http.Request) error {
-	users, row, err := p.findUnchanged(r)
+func (h *userHandlers) rotate(w http.ResponseWriter, r *http.Request) error {
+	users, row, err := h.findUnchanged(r)
 	if err != nil {
 		return err
 	}
@@ -217,21 +203,21 @@ func (p *userPages) rotate(w http.ResponseWriter, r *http.Request) error {
 	case len(row.Keys) > 1:
 		c.Text += " The previous key stops working within a second."
 	}
-	if ok, err := p.confirmed(w, r, c); !ok {
+	if ok, err := h.ui.confirmed(w, r, c); !ok {
 		return err
 	}
 	if err := users.Renew(r.Context(), row.Name, key.SecretKey, key.Revoked); err != nil {
 		return err
 	}
-	return p.revealKey(w, r, key, "Rotated the key of "+row.Name+".")
+	return h.revealKey(w, r, key, "Rotated the key of "+row.Name+".")
 }
 
-func (p *userPages) remove(w http.ResponseWriter, r *http.Request) error {
-	users, row, err := p.findUnchanged(r)
+func (h *userHandlers) remove(w http.ResponseWriter, r *http.Request) error {
+	users, row, err := h.findUnchanged(r)
 	if err != nil {
 		return err
 	}
-	if ok, err := p.confirmed(w, r, confirmation{
+	if ok, err := h.ui.confirmed(w, r, confirmation{
 		Title: "Remove the user " + row.Name + "?", Button: "Remove user", Cancel: link("/users/user", "name", row.Name),
 		Text: "The user's keys stop working within a second, and cannot be restored. Objects that the user stored are kept.",
 	}); !ok {
@@ -240,19 +226,32 @@ func (p *userPages) remove(w http.ResponseWriter, r *http.Request) error {
 	if err := users.Remove(r.Context(), row.Name); err != nil {
 		return err
 	}
-	return p.redirect(w, r, "/users", "Removed the user "+row.Name+".")
+	return h.ui.redirect(w, r, "/users", "Removed the user "+row.Name+".")
+}
+
+// removeKey lets an administrator remove a named key of a user.
+func (h *userHandlers) removeKey(w http.ResponseWriter, r *http.Request) error {
+	user, name := r.FormValue("name"), r.PostForm.Get("key")
+	page := link("/users/user", "name", user)
+	if ok, err := h.ui.confirmed(w, r, keyRemoval(name, page)); !ok {
+		return err
+	}
+	if err := h.users.RemoveKey(r.Context(), user, name); err != nil {
+		return err
+	}
+	return h.ui.redirect(w, r, page, "Removed the key "+name+" of "+user+".")
 }
 
 // showKey shows a new secret key on the first request, and an explanation on later requests.
-func (p *userPages) showKey(w http.ResponseWriter, r *http.Request) error {
+func (h *userHandlers) showKey(w http.ResponseWriter, r *http.Request) error {
 	var key newKey
 	if r.Method == http.MethodGet { // A response to HEAD has no body in which to show the key.
-		key = p.keys.take(r.URL.Query().Get("once"))
+		key = h.keys.take(r.URL.Query().Get("once"))
 	}
 	if key.SecretKey == "" {
 		key.AccessKey = r.URL.Query().Get("name")
 	}
-	return p.renderKey(w, r, key)
+	return h.renderKey(w, r, key)
 }
 
 // newKey is a key pair that was just created.

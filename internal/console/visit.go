@@ -57,35 +57,22 @@ func visitOf(ctx context.Context) Visit {
 
 // View is the console of one session. It has its own client and its own monitor, so it shares no data with
 // other views.
-type View struct{ server *Server }
+type View struct{ site *site }
 
 // NewView returns a console for a client that has the person's rights. The caller closes the client after
 // closing the view.
 func NewView(c *client.Client, p Person) (*View, error) {
-	s, err := newServer(Config{Client: c, Principal: p.Name, Rights: p.Rights}, guard{csrf: p.CSRF}, true)
+	s, err := newSite(c, &viewer{principal: p.Name, rights: p.Rights, personal: true}, &guard{csrf: p.CSRF})
 	return &View{s}, err
 }
 
 // Serve serves a request. The caller has called [Secure], and has checked the request's origin and session.
 func (v *View) Serve(w http.ResponseWriter, r *http.Request, visit Visit) {
-	v.server.mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), visitKey{}, visit)))
+	v.site.router.mux.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), visitKey{}, visit)))
 }
 
 // Close ends the view's live updates and its polling.
-func (v *View) Close() { v.server.monitor.close() }
-
-// restricted reports whether the console serves a person who is not an administrator. Such a person sees no
-// page about the cluster. The layout, the nodes' status, events and pending requests all name buckets and keys,
-// and the nodes send some of them to every client.
-func (s *Server) restricted() bool { return s.personal && !s.rights.Allows(rights.Admin, "") }
-
-// routeRestricted explains the pages that a restricted console lacks.
-func (s *Server) routeRestricted() {
-	s.page("/{$}", func(w http.ResponseWriter, r *http.Request) error { return s.redirect(w, r, "/buckets", "") })
-	for _, path := range []string{"/mesh", "/transactions", "/transactions/", "/nodes", "/nodes/", "/jobs", "/users", "/users/"} {
-		s.page(path, s.adminOnly("This page", nil))
-	}
-}
+func (v *View) Close() { v.site.close() }
 
 // recordChange records a completed change of a person. The nodes know only the address of the console, so
 // their own audit lines do not say from where the person connected.

@@ -137,6 +137,9 @@ func probe(t *testing.T, tree string) string {
 	if _, err := os.Stat(abs(tree, "internal/cli/command")); err == nil { // Releases up to 0.4.0 lack this package.
 		files[abs(tree, "internal/cli/zz_names.go")] = abs("testdata/probe/names.go.txt")
 	}
+	if _, err := os.Stat(abs(tree, "internal/console/wiring.go")); err == nil { // Releases up to 0.5.0 lack this file.
+		files[abs(tree, "internal/console/zz_probe.go")] = abs("testdata/probe/site.go.txt")
+	}
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": files})
 	if err != nil {
 		t.Fatal(err)

@@ -1,0 +1,134 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// detailTimeout limits each read of optional data for the settings page.
+const detailTimeout = 3 * time.Second
+
+// bucketEditor has the steps that the pages for new buckets, settings and lifecycle rules share.
+type bucketEditor struct {
+	ui      *renderer
+	viewer  *viewer
+	client  *client.Client
+	session *client.Session
+}
+
+// adminAction refuses a credential without the admin right at once, instead of after a confirmation.
+func (e *bucketEditor) adminAction(h handler) handler {
+	return func(w http.ResponseWriter, r *http.Request) error {
+		if !e.viewer.isAdmin() {
+			return foci.Errorf(foci.Denied, "creating, changing and removing buckets needs the admin right")
+		}
+		return h(w, r)
+	}
+}
+
+// current describes the bucket that a request names. It first fetches a node's layout, because a
+// change of a quota does not make the client's layout stale.
+func (e *bucketEditor) current(r *http.Request) (*client.Bucket, error) {
+	ctx, name := r.Context(), r.FormValue("bucket")
+	if err := cmp.Or(foci.ValidateBucket(name), e.viewer.checkVisible(name)); err != nil {
+		return nil, err
+	}
+	p := peer.Of(e.client)
+	var l *layout.Layout
+	err := p.AnyNode(func(n foci.NodeID) (err error) {
+		l, err = p.LayoutOf(ctx, n)
+		return err
+	})
+	if err == nil {
+		err = p.AwaitLayout(ctx, l.Epoch, p.Now()+pageTimeout)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if b := e.client.Bucket(name); b.Creating {
+		return &b, nil
+	}
+	b, err := e.session.StatBucket(ctx, name)
+	return &b, err
+}
+
+// usage returns the usage of a bucket, or nil if the usage cannot be read.
+func (e *bucketEditor) usage(ctx context.Context, b *client.Bucket) *client.Usage {
+	if b.Creating {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
+	defer cancel()
+	u, err := e.session.Usage(ctx, b.Name)
+	if err != nil {
+		return nil
+	}
+	return &u
+}
+
+// redundancy returns the redundancy of a bucket, or nil if the redundancy cannot be read.
+func (e *bucketEditor) redundancy(ctx context.Context, b *client.Bucket) *client.Redundancy {
+	if b.Creating {
+		return nil
+	}
+	r, err := impatient(e.client).Redundancy(ctx, b.Name)
+	if err != nil {
+		return nil
+	}
+	return &r
+}
+
+// settingsForm is the data of the templates that show the fields of a bucket's settings.
+type settingsForm struct {
+	Form    *bucketForm
+	Bucket  *client.Bucket
+	Keys    []string // Keys are the names of the master keys.
+	KeysErr error
+}
+
+func (e *bucketEditor) settingsForm(ctx context.Context, b *client.Bucket, f *bucketForm) settingsForm {
+	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
+	defer cancel()
+	out := settingsForm{Form: f, Bucket: b}
+	if e.viewer.isAdmin() {
+		out.Keys, out.KeysErr = e.client.EncryptionKeys(ctx)
+	}
+	// If the list lacked the bucket's current key, the browser would select "Off" and the next save would
+	// remove the encryption.
+	if key := f.Get("encryption"); key != "" && !slices.Contains(out.Keys, key) {
+		out.Keys = append(out.Keys, key)
+	}
+	return out
+}
+
+// confirmChange adds the consequences of a change to c, and asks for confirmation if c then lists any.
+func (e *bucketEditor) confirmChange(w http.ResponseWriter, r *http.Request, b *client.Bucket, change *client.BucketSettings, c confirmation) (bool, error) {
+	var usage *client.Usage
+	if change.Quota != nil {
+		usage = e.usage(r.Context(), b)
+	}
+	c.Items = append(c.Items, consequences(b, change, usage)...)
+	l := peer.Of(e.client).Layout()
+	switch protects := change.ObjectLock != nil || change.Encryption != nil && !change.Encryption.IsZero(); {
+	case protects && !l.Allows(feature.Protection):
+		c.Items = append(c.Items, "This is the cluster's first use of encryption or object lock. Afterwards, no node can be downgraded to a release without them.")
+	case *change != client.BucketSettings{} && !l.Allows(feature.ObjectModel):
+		c.Items = append(c.Items, "This is the cluster's first use of versioning or quotas. Afterwards, no node can be downgraded to a release without them.")
+	}
+	if lock := change.ObjectLock; lock != nil && (b.ObjectLock == nil || lock.Mode == client.Compliance) {
+		c.Type = b.Name
+	}
+	if len(c.Items) == 0 {
+		return true, nil
+	}
+	return e.ui.confirmed(w, r, c)
+}

@@ -1,0 +1,77 @@
+package console
+
+import (
+	"net/http"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+// site holds the parts of one console, for a [Server] or a [View]. Handlers never see the site: addPages gives
+// each group of handlers only the parts that the group needs.
+type site struct {
+	client    *client.Client
+	session   *client.Session
+	viewer    *viewer
+	guard     *guard
+	monitor   *monitor
+	templates *templateSet
+	ui        *renderer
+	router    *router
+}
+
+// newSite returns a console that polls the cluster but does not listen.
+func newSite(c *client.Client, v *viewer, g *guard) (*site, error) {
+	templates, err := parseTemplates(v, g)
+	if err != nil {
+		return nil, err
+	}
+	s := &site{client: c, session: c.Session(client.SessionOptions{}), viewer: v, guard: g, monitor: newMonitor(c), templates: templates}
+	s.wire()
+	return s, nil
+}
+
+// wire builds the renderer and the router, and registers all routes. It does not use the cluster.
+func (s *site) wire() {
+	nav, fragments := new(navigation), map[string]fragmentFunc{}
+	s.ui = &renderer{viewer: s.viewer, guard: s.guard, nav: nav, templates: s.templates, monitor: s.monitor}
+	s.router = &router{viewer: s.viewer, guard: s.guard, nav: nav, ui: s.ui, mux: http.NewServeMux(), fragments: fragments}
+	s.addPages()
+	live := &liveHandlers{viewer: s.viewer, templates: s.templates, monitor: s.monitor, fragments: fragments}
+	live.route(s.router)
+	s.router.page("/", noSuchPage)
+}
+
+// addPages lists the sections in the order of the sidebar, each with its handlers.
+func (s *site) addPages() {
+	add, ui, viewer, client, session, monitor := s.router.addSection, s.ui, s.viewer, s.client, s.session, s.monitor
+	policy := &policy{viewer: viewer, session: session}
+	editor := &bucketEditor{ui: ui, viewer: viewer, client: client, session: session}
+	jobs := &jobHandlers{ui: ui, viewer: viewer, session: session, monitor: monitor}
+
+	add(overviewSection, &overviewHandlers{ui: ui, viewer: viewer, session: session, monitor: monitor, jobs: jobs.statuses})
+	add(meshSection, &meshHandlers{ui: ui, viewer: viewer, client: client, monitor: monitor})
+	add(transactionSection, &transactionHandlers{ui: ui, viewer: viewer, policy: policy, client: client, session: session, monitor: monitor})
+	add(nodeSection,
+		&nodeHandlers{ui: ui, client: client, monitor: monitor},
+		&layoutHandlers{ui: ui, client: client},
+	)
+	add(bucketSection,
+		&bucketListHandlers{ui: ui, viewer: viewer, client: client, session: session},
+		&newBucketHandlers{ui: ui, viewer: viewer, editor: editor, client: client},
+		&bucketSettingsHandlers{ui: ui, policy: policy, editor: editor, client: client},
+		&lifecycleHandlers{ui: ui, viewer: viewer, policy: policy, editor: editor, session: session},
+		&folderHandlers{ui: ui, viewer: viewer, policy: policy, client: client, session: session},
+		&objectHandlers{ui: ui, viewer: viewer, policy: policy, client: client, session: session},
+		&objectChangeHandlers{ui: ui, viewer: viewer, policy: policy, client: client, session: session},
+		&contentHandlers{policy: policy, session: session},
+		&uploadHandlers{viewer: viewer, policy: policy, client: client, session: session},
+	)
+	add(fileSystemSection, &fileSystemHandlers{ui: ui, viewer: viewer, policy: policy, client: client, monitor: monitor})
+	add(jobSection, jobs)
+	add(userSection, &userHandlers{ui: ui, viewer: viewer, users: account.Users{Session: session}})
+	add(keySection, &keyHandlers{ui: ui})
+}
+
+// close ends the live updates and the polling.
+func (s *site) close() { s.monitor.close() }
