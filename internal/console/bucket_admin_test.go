@@ -27,6 +27,7 @@ const bucketMarkup = `"><script>alert(1)</script>`
 type bucketTest struct{ admin, other, reader *fixture }
 
 func TestBucketAdmin(t *testing.T) {
+	t.Parallel()
 	c := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(1), Groups: 1, Level: new(feature.Base)})
 	b := bucketTest{c.console(t, "*=rw,admin"), c.console(t, "*=rw,admin"), c.console(t, "*=r")}
 	t.Run("create", b.create) // The first subtest also checks the warning about downgrades.

@@ -9,6 +9,7 @@ import (
 )
 
 func TestCreateCodedBucket(t *testing.T) {
+	t.Parallel()
 	const path = "/buckets/new"
 	admin := newClusterWith(t, testcluster.Config{Tables: testcluster.Nodes(3), Groups: 3}).console(t, "*=rw,admin")
 	if err := admin.client.SetDefaultErasure(t.Context(), "2+1", nil, client.GroupOptions{AcceptLowerRedundancy: true}); err != nil {

@@ -16,9 +16,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
+
+func TestMain(m *testing.M) {
+	testmain.Parallel()
+	m.Run()
+}
 
 // patience limits every wait for a condition.
 const patience = time.Minute
@@ -174,12 +180,20 @@ func (f *fixture) confirm(t testing.TB, path string, form url.Values) response {
 	return f.post(t, path, all)
 }
 
+// reloadPause slows down the reloads of a page. Most pages change only when the monitor polls, which happens at most
+// once a second, so faster reloads would only use CPU time.
+const reloadPause = 40 * time.Millisecond
+
 // await loads a page until it contains all texts.
 func (f *fixture) await(t testing.TB, path string, texts ...string) (r response) {
 	t.Helper()
 	testwait.Until(t, patience, "the page "+path, func() error {
 		r = f.get(t, path)
-		return r.contains(texts)
+		err := r.contains(texts)
+		if err != nil {
+			pause(t.Context(), reloadPause, nil)
+		}
+		return err
 	})
 	return r
 }

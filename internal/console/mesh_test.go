@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/console/meshview"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -58,7 +59,10 @@ func TestOutdatedReadingIsNotShown(t *testing.T) {
 // TestMeshRendersNamesAsText also checks the switch from the picture to the matrix.
 func TestMeshRendersNamesAsText(t *testing.T) {
 	t.Parallel()
-	f := newCluster(t, 1).console(t, "*=r")
+	templates, err := parseTemplates(&viewer{rights: rights.Data()}, newGuard(nil))
+	if err != nil {
+		t.Fatal(err)
+	}
 	const hostile = `"><script>x</script>`
 	for nodes, drawing := range map[int]string{20: `id="mesh-picture"`, 21: `id="mesh-matrix"`} {
 		var members []meshview.Member
@@ -70,7 +74,7 @@ func TestMeshRendersNamesAsText(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		html, err := f.site.templates.execute("mesh", page)
+		html, err := templates.execute("mesh", page)
 		if err != nil || !strings.Contains(html, drawing) || strings.Contains(html, "<script") || !strings.Contains(html, "&lt;script") {
 			t.Errorf("%d nodes: want %s and escaped names, got error %v:\n%s", nodes, drawing, err, html)
 		}

@@ -25,6 +25,7 @@ import (
 )
 
 func TestObjectBrowser(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)
 	f := c.console(t, "*=rw,admin")
 	for _, test := range []struct {

@@ -205,7 +205,8 @@ func BenchmarkOverview(b *testing.B) {
 		return err
 	})
 	load := func() {
-		f.await(b, "/", "30 of 30")
+		// The pauses of fixture.await would add to the measured time.
+		testwait.Until(b, patience, "the overview", func() error { return f.get(b, "/").contains([]string{"30 of 30"}) })
 		for _, name := range []string{"console.css", "overview.css", "theme.js", "console.js", "icons.svg", "icon.svg"} {
 			f.send(b, "GET", f.origin+"/static/"+name, nil).want(b, http.StatusOK)
 		}

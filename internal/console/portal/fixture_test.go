@@ -30,9 +30,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
+
+func TestMain(m *testing.M) {
+	testmain.Parallel()
+	m.Run()
+}
 
 // patience limits every wait for a condition.
 const patience = 2 * time.Minute
@@ -357,39 +363,55 @@ func (r response) find(pattern string) string {
 	return m[1]
 }
 
-// TestPortal runs the tests that can share a cluster. They run one after another, because they share a clock.
+// siteTest is a test that can share a site with other tests.
+type siteTest struct {
+	name string
+	run  func(*testing.T, *site)
+}
+
+// TestPortal runs groups of tests in parallel, each on its own site. A group has several nodes only if its tests move
+// between the portals of different nodes, because each session connects to the nodes with TLS.
 func TestPortal(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, 3, feature.Newest, nil)
-	for _, test := range []struct {
-		name string
-		run  func(*testing.T, *site)
-	}{
+	t.Run("sessions", onSite(3, []siteTest{
 		{"Logout", testLogout},
 		{"Revocation", testRevocation},
+		{"Provider", testProvider},
+		{"BadTokens", testBadTokens},
+		{"OwnKeys", testOwnKeys},
+		{"Administrator", testAdministrator},
+		{"ViewLimits", testViewLimits},
+		{"Expiry", testExpiry},
+	}))
+	t.Run("logins", onSite(1, []siteTest{
 		{"Cookies", testCookies},
 		{"WrongSecrets", testWrongSecrets},
 		{"ReturnAddress", testReturnAddress},
 		{"CrossSite", testCrossSite},
 		{"Transport", testTransport},
-		{"Provider", testProvider},
-		{"BadTokens", testBadTokens},
+	}))
+	t.Run("rights", onSite(1, []siteTest{
 		{"Isolation", testIsolation},
 		{"BucketPolicy", testBucketPolicy},
-		{"OwnKeys", testOwnKeys},
-		{"Administrator", testAdministrator},
 		{"ShareLink", testShareLink},
 		{"RoleLimits", testRoleLimits},
 		{"Audit", testAudit},
-		{"ViewLimits", testViewLimits},
-		{"Expiry", testExpiry},
-	} {
-		t.Run(test.name, func(t *testing.T) {
-			s.expireCaches()
-			test.run(t, s)
-		})
-	}
-	if text := s.audited(); strings.Contains(text, "the-secret-of-") {
-		t.Errorf("the audit log has a secret:\n%s", text)
+	}))
+}
+
+// onSite returns a test that runs tests on one site. They run one after another, because they share the site's clock.
+func onSite(nodes int, tests []siteTest) func(*testing.T) {
+	return func(t *testing.T) {
+		t.Parallel()
+		s := newSite(t, nodes, feature.Newest, nil)
+		for _, test := range tests {
+			t.Run(test.name, func(t *testing.T) {
+				s.expireCaches()
+				test.run(t, s)
+			})
+		}
+		if text := s.audited(); strings.Contains(text, "the-secret-of-") {
+			t.Errorf("the audit log has a secret:\n%s", text)
+		}
 	}
 }
