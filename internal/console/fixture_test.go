@@ -16,9 +16,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
+
+func TestMain(m *testing.M) {
+	testmain.Parallel()
+	m.Run()
+}
 
 // patience limits every wait for a condition.
 const patience = time.Minute
@@ -75,6 +81,7 @@ func (c *testCluster) configWith(t testing.TB, allowed string, cfg client.Config
 // fixture is a console, and a browser that has opened its link.
 type fixture struct {
 	server  *Server
+	site    *site
 	client  *client.Client
 	session *client.Session
 	http    *http.Client
@@ -100,7 +107,7 @@ func open(t testing.TB, cfg Config, transport *http.Transport) *fixture {
 		}
 	})
 	jar, _ := cookiejar.New(nil)
-	f := &fixture{server: s, client: s.client, session: s.session, http: &http.Client{
+	f := &fixture{server: s, site: s.site, client: cfg.Client, session: s.site.session, http: &http.Client{
 		Jar: jar, Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}
 	f.origin, _, _ = strings.Cut(s.URL(), "/?")
@@ -141,16 +148,16 @@ func (f *fixture) send(t testing.TB, method, target string, body io.Reader, head
 }
 
 // url returns the full URL of a path of the console.
-func (f *fixture) url(path string) string { return f.origin + f.server.guard.prefix + path }
+func (f *fixture) url(path string) string { return f.origin + f.site.guard.prefix + path }
 
 // do sends a request with the CSRF header. It removes the path prefix from the response, and does not
 // follow redirects.
 func (f *fixture) do(t testing.TB, method, path string, body io.Reader, header ...string) response {
 	t.Helper()
-	r := f.send(t, method, f.url(path), body, append([]string{csrfHeader, f.server.guard.csrf}, header...)...)
-	r.Body = strings.ReplaceAll(r.Body, f.server.guard.prefix, "")
+	r := f.send(t, method, f.url(path), body, append([]string{csrfHeader, f.site.guard.csrf}, header...)...)
+	r.Body = strings.ReplaceAll(r.Body, f.site.guard.prefix, "")
 	if to := r.Header.Get("Location"); to != "" {
-		r.Header.Set("Location", strings.TrimPrefix(to, f.server.guard.prefix))
+		r.Header.Set("Location", strings.TrimPrefix(to, f.site.guard.prefix))
 	}
 	return r
 }
@@ -173,12 +180,20 @@ func (f *fixture) confirm(t testing.TB, path string, form url.Values) response {
 	return f.post(t, path, all)
 }
 
+// reloadPause slows down the reloads of a page. Most pages change only when the monitor polls, which happens at most
+// once a second, so faster reloads would only use CPU time.
+const reloadPause = 40 * time.Millisecond
+
 // await loads a page until it contains all texts.
 func (f *fixture) await(t testing.TB, path string, texts ...string) (r response) {
 	t.Helper()
 	testwait.Until(t, patience, "the page "+path, func() error {
 		r = f.get(t, path)
-		return r.contains(texts)
+		err := r.contains(texts)
+		if err != nil {
+			pause(t.Context(), reloadPause, nil)
+		}
+		return err
 	})
 	return r
 }
