@@ -187,6 +187,11 @@ in_browser() {
   return $status
 }
 
+# crashed runs the store's sweeps over crashes and full disks at their full size.
+crashed() {
+  FOCI_FULL=1 FOCI_CRASH_POINTS=2000 go test -timeout 20m -run 'Crash|StartOnAFullDisk|NothingGoesOnAfterClose' ./internal/storage/store
+}
+
 # mutated runs the mutation tests. The test of each rule must pass with the rule enabled and fail
 # with the rule disabled.
 mutated() { FOCI_MUTANTS=run go test -parallel 4 -timeout 15m ./test/mutants; }

@@ -237,7 +237,7 @@ func (r *replayer) flush() error {
 	return nil
 }
 
-// segment.WatermarkRecord returns a record that raises the watermark of the prefixes from..to to v.
+// raiseFloorInSteps prepares the index for an erasure that is about to be replayed. Compaction may have
 // dropped the intermediate erasures, so these steps have no records. If the process ends between
 // two steps, the next start replays the erasure again.
 func (r *replayer) raiseFloorInSteps(erasure *record.Record) error {

@@ -148,6 +148,9 @@ func TestCompactionCrashes(t *testing.T) {
 	for seed := range seeds {
 		points += crashCompaction(t, seed, of)
 	}
+	if points == 0 {
+		t.Error("the sample has no crash")
+	}
 	t.Logf("%d crashes", points)
 }
 

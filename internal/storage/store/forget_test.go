@@ -93,7 +93,7 @@ func holding(t *testing.T, b *Backend) string {
 // back, and keeps to that after a crash.
 func TestForget(t *testing.T) {
 	t.Parallel()
-	all := manyObjects(testmain.Size(600, 3000))
+	all := manyObjects(testmain.Size(1000, 3000))
 	whole, stays := modelsOf(t, all)
 	disk := vfs.NewCrashable()
 	o := swift(disk)
@@ -108,7 +108,7 @@ func TestForget(t *testing.T) {
 
 	steps, most := 0, 0
 	n := forgetMoved(t, b, func(objects int) { steps, most = steps+1, max(most, objects) })
-	if n != len(whole.Logs)-len(stays.Logs) || most > forgetStep || steps < n/forgetStep {
+	if n != len(whole.Logs)-len(stays.Logs) || most > forgetStep || steps < n/forgetStep || steps <= len(movedAway) {
 		t.Errorf("%d objects of %d forgotten in %d steps of at most %d", n, len(whole.Logs), steps, most)
 	}
 	holds := func(b *Backend) {
@@ -154,7 +154,7 @@ func TestForget(t *testing.T) {
 // the work.
 func TestForgetCrashes(t *testing.T) {
 	t.Parallel()
-	all := manyObjects(testmain.Size(600, 1500))
+	all := manyObjects(testmain.Size(1000, 1500))
 	_, stays := modelsOf(t, all)
 	disk := vfs.NewCrashable()
 	b := open(t, testOptions(disk))
@@ -281,7 +281,7 @@ func TestForgetInLogOrder(t *testing.T) {
 
 // TestForgetBesideCompaction: compaction copies, drops and removes what is being forgotten.
 func TestForgetBesideCompaction(t *testing.T) {
-	all := manyObjects(testmain.Size(800, 2000))
+	all := manyObjects(testmain.Size(1000, 2000))
 	_, stays := modelsOf(t, all)
 	o := compactOptions(vfs.NewCrashable())
 	o.ScrubRate = 1 << 40

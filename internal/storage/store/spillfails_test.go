@@ -19,8 +19,8 @@ import (
 // TestIndexThatCannotWrite: records wait for an index whose disk is slow, and then
 // fails, although it has space. They are answered, and Close and Open do not wait for the
 // disk. What was acknowledged is there after a restart, on that disk or a sound one.
+// The test is serial, because a busy CPU would look like a blocked index.
 func TestIndexThatCannotWrite(t *testing.T) {
-	t.Parallel()
 	disk, fails := vfs.NewCrashable(), make(chan struct{})
 	var broken atomic.Bool
 	o := fullOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
@@ -49,7 +49,7 @@ func TestIndexThatCannotWrite(t *testing.T) {
 	}
 	close(fails)
 	m := storetest.NewModel()
-	late := time.After(10 * time.Second)
+	late := time.After(storetest.Patience)
 	for i := range records {
 		select {
 		case r := <-heard:
@@ -85,7 +85,7 @@ func closesSoon(t *testing.T, b *Backend) {
 		if err != nil {
 			t.Fatal(err)
 		}
-	case <-time.After(10 * time.Second):
+	case <-time.After(storetest.Patience):
 		t.Fatal("Close waits")
 	}
 }

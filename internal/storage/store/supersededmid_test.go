@@ -13,8 +13,8 @@ import (
 
 // TestSupersededDuringCompaction: a record that becomes history after its segment was
 // looked at is dropped with its row, also when it is the only one that is dropped.
+// The test is serial, because its write must arrive during a short copy.
 func TestSupersededDuringCompaction(t *testing.T) {
-	t.Parallel()
 	o := compactOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.CompactRate, o.HistoryAge = 300<<10, 400<<10, -1
 	b := open(t, o)

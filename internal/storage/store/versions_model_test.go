@@ -212,6 +212,9 @@ func TestVersionSetCrashes(t *testing.T) {
 			}
 		}
 		closeIt(t, b)
+		if len(crashes) == 0 {
+			t.Errorf("seed %d: the sample has no crash", seed)
+		}
 		for _, c := range crashes {
 			checkCrashed(t, c.disk, all, c.stored)
 		}
