@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -14,6 +16,9 @@ const (
 	minAwait        = 50 * time.Millisecond // minAwait is the shortest remaining time that is worth another request.
 	awaitRetryDelay = time.Second           // awaitRetryDelay is the delay before a failed wait is retried.
 )
+
+// readablePolls spaces the reads that wait for a reported version.
+var readablePolls = backoff.Policy{First: time.Millisecond, Max: awaitRetryDelay}
 
 // Await waits until an object has a transaction that is newer than the known version, and returns
 // the version of that transaction. The replicas hold the request until the object changes, so Await
@@ -68,15 +73,12 @@ func (s *Session) Await(ctx context.Context, n foci.Name, known foci.Version) (f
 // report v before the other replicas have it. If the write never reaches those replicas, repair
 // eventually delivers it. awaitReadable returns the zero version when ctx ends.
 func (s *Session) awaitReadable(ctx context.Context, n foci.Name, v foci.Version) foci.Version {
-	for delay := time.Millisecond; ctx.Err() == nil; delay = min(2*delay, awaitRetryDelay) {
+	for attempt := 0; ctx.Err() == nil; attempt++ {
 		found, err := s.find(ctx, n, readNoContent, nil)
 		if (err == nil || foci.KindOf(err) == foci.NotFound) && !found.ReplicaState.Newest.Less(v) {
 			return found.ReplicaState.Newest
 		}
-		select {
-		case <-time.After(delay):
-		case <-ctx.Done():
-		}
+		wait.For(ctx, readablePolls.Delay(attempt))
 	}
 	return foci.Version{}
 }

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/membership"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/feed"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -100,11 +102,12 @@ type ChangeFeed struct {
 }
 
 const (
-	minFeedPause     = 50 * time.Millisecond
-	maxFeedPause     = 500 * time.Millisecond
 	feedHeartbeat    = time.Second // feedHeartbeat is how long Next waits for a change.
 	feedRoundTimeout = 10 * time.Second
 )
+
+// feedPolls spaces the rounds of a feed that has caught up.
+var feedPolls = backoff.Policy{First: 50 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // Changes starts or resumes a change feed for a bucket. It requires the right to read the bucket, and feature level 3.
 // It fails with Invalid if the cursor is damaged or belongs to another feed, and with NoQuorum if a new feed
@@ -151,18 +154,15 @@ func (f *ChangeFeed) annotate(err error) error {
 // and loses nothing.
 func (f *ChangeFeed) Next(ctx context.Context) (ChangeBatch, error) {
 	for began := time.Now(); ; {
-		select {
-		case <-time.After(f.pause - time.Since(f.ended)):
-		case <-ctx.Done():
-		}
+		wait.For(ctx, f.pause-time.Since(f.ended))
 		b, err := f.round(ctx)
 		switch f.ended = time.Now(); {
 		case b.More:
 			f.pause = 0
 		case len(b.Changes) > 0:
-			f.pause = minFeedPause
+			f.pause = feedPolls.First
 		default:
-			f.pause = min(max(2*f.pause, minFeedPause), maxFeedPause)
+			f.pause = feedPolls.Next(f.pause)
 		}
 		if err != nil {
 			return ChangeBatch{}, f.annotate(err)

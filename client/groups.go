@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
@@ -99,10 +101,8 @@ func (c *Client) requestGroups(ctx context.Context, q *status.GroupsRequest, o G
 	return plan, nil
 }
 
-const (
-	minGroupPoll = 20 * time.Millisecond
-	maxGroupPoll = 500 * time.Millisecond
-)
+// groupPolls spaces the polls of [Client.WaitForGroups].
+var groupPolls = backoff.Policy{First: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // WaitForGroups waits until a change of groups or a conversion has finished. It uses only the plan's Epoch, Bucket,
 // Target and Erasure. It fails with Conflict if the change is canceled. If ctx ends, the change continues in the background.
@@ -111,7 +111,7 @@ const (
 // either the state of the change or the error of the poll.
 func (c *Client) WaitForGroups(ctx context.Context, p *GroupPlan, progress func(*GroupChange, error)) error {
 	conversion := conversionWait{plan: p, progress: progress, goals: make(map[foci.BackendID]int64)}
-	for pause := minGroupPoll; ; pause = min(2*pause, maxGroupPoll) {
+	for attempt := 0; ; attempt++ {
 		l, _, err := c.fetchLayout(ctx)
 		switch kind := foci.KindOf(err); {
 		case ctx.Err() != nil:
@@ -130,10 +130,7 @@ func (c *Client) WaitForGroups(ctx context.Context, p *GroupPlan, progress func(
 		case progress != nil:
 			progress(c.groupChange(ctx, l), nil)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		wait.For(ctx, groupPolls.Delay(attempt))
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/lockstate"
 )
 
@@ -126,11 +127,14 @@ func (s *Session) write(ctx context.Context, n foci.Name, text []byte, token uin
 // maxBackoffAttempt is the attempt at which the backoff reaches its cap of about a quarter of a second.
 const maxBackoffAttempt = 8
 
+// retryBackoff gives the upper bound of each random pause.
+var retryBackoff = backoff.Policy{First: time.Millisecond, Max: time.Millisecond << maxBackoffAttempt}
+
 // pause waits before a retry, with randomized exponential backoff. Attempt 0 does not wait.
 func pause(ctx context.Context, attempt int) error {
 	maxDelay := time.Duration(0)
 	if attempt > 0 {
-		maxDelay = time.Millisecond << min(attempt, maxBackoffAttempt)
+		maxDelay = retryBackoff.Delay(attempt)
 	}
 	timer := time.NewTimer(rand.N(maxDelay + 1))
 	defer timer.Stop()

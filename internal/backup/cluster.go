@@ -7,7 +7,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -16,10 +18,11 @@ import (
 const (
 	requestTimeout = 30 * time.Second // timeout of one request
 	firstTimeout   = 3 * time.Second  // timeout of the first read attempt; short, because another owner may be faster
-	firstPause     = 20 * time.Millisecond
-	longestPause   = 2 * time.Second
-	bulkHedge      = time.Second // delay before a chunk is also requested from the next group
+	bulkHedge      = time.Second      // delay before a chunk is also requested from the next group
 )
+
+// retryBackoff spaces the attempts of a request.
+var retryBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: 2 * time.Second}
 
 // cluster sends the requests of a backup or restore, with retries.
 type cluster struct {
@@ -38,8 +41,8 @@ func newCluster(c *client.Client, o *Options) *cluster {
 // receives the number of earlier attempts. describe names the object for error messages.
 func (c *cluster) retry(ctx context.Context, describe func() string, f func(attempt int) error) error {
 	began := time.Now()
-	for n, pause := 0, firstPause; ; n, pause = n+1, min(2*pause, longestPause) {
-		err := f(n)
+	for attempt := 0; ; attempt++ {
+		err := f(attempt)
 		switch {
 		case err == nil:
 			return nil
@@ -54,13 +57,10 @@ func (c *cluster) retry(ctx context.Context, describe func() string, f func(atte
 			}
 		}
 		if epoch := peer.StaleEpoch(err); epoch > 0 {
-			_ = c.peer.AwaitLayout(ctx, epoch, c.peer.Now()+longestPause) // the next attempt reports any failure
+			_ = c.peer.AwaitLayout(ctx, epoch, c.peer.Now()+retryBackoff.Max) // the next attempt reports any failure
 			continue
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		wait.For(ctx, retryBackoff.Delay(attempt))
 	}
 }
 

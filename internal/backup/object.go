@@ -131,7 +131,7 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 			}
 			select { // the object may be in the middle of being removed
 			case <-ctx.Done():
-			case <-time.After(time.Duration(lost) * firstPause):
+			case <-time.After(time.Duration(lost) * retryBackoff.First):
 			}
 		case err != nil:
 			return err

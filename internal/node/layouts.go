@@ -13,9 +13,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/keeper"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -25,9 +27,10 @@ const (
 	keeperIdle    = 10 * time.Second // see Config.KeepersNow
 	changeTimeout = 20 * time.Second
 	maintainEvery = 3 * time.Second
-	claimRetry    = 2 * time.Second
-	maxClaimRetry = time.Minute
 )
+
+// claimBackoff spaces the attempts of [layoutService.reclaim].
+var claimBackoff = backoff.Policy{First: 2 * time.Second, Max: time.Minute}
 
 // layoutService changes and adopts layouts. It runs the node's keeper and serves the layout changes
 // that administrators request. The adoption of a committed layout is in adopt.go.
@@ -350,7 +353,7 @@ func (ls *layoutService) maintainMembers(ctx context.Context) {
 // groups.
 func (ls *layoutService) reclaim(id foci.BackendID) {
 	ls.tasks.Go(func() {
-		for again := claimRetry; ; again = min(2*again, maxClaimRetry) {
+		for attempt := 0; ; attempt++ {
 			b := ls.backends.find(id)
 			_, err := ls.changeLayout(ls.running, true, "backend "+id.Short()+" begins with a new directory", func(l *layout.Snapshot) (*layout.Layout, error) {
 				if b.Backend == nil { // the loss was detected before the backend is served
@@ -365,10 +368,8 @@ func (ls *layoutService) reclaim(id foci.BackendID) {
 				return
 			}
 			ls.log.Warn("cannot start to refill a lost backend yet; the node keeps trying", "backend", id.Short(), "dir", b.dir, "err", err)
-			select {
-			case <-ls.running.Done():
+			if !wait.For(ls.running, claimBackoff.Delay(attempt)) {
 				return
-			case <-time.After(again):
 			}
 		}
 	})

@@ -11,6 +11,8 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/remote/s3store"
 )
 
@@ -49,25 +51,23 @@ type Store struct {
 	Patience time.Duration
 }
 
-const (
-	firstPause   = 100 * time.Millisecond
-	longestPause = 5 * time.Second
-	// partSize lets one request store any pack, so that a killed backup leaves no open upload.
-	partSize = 64 << 20
-)
+// partSize lets one request store any pack, so that a killed backup leaves no open upload.
+const partSize = 64 << 20
+
+// retryBackoff spaces the attempts of a request while the store is down.
+var retryBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: 5 * time.Second}
 
 // retry calls f until it succeeds, the store refuses the request, or the store has been down for s.Patience.
 func (s *Store) retry(ctx context.Context, f func() error) error {
 	began := time.Now()
-	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+	for attempt := 0; ; attempt++ {
 		err := f()
+		pause := retryBackoff.Delay(attempt)
 		if s3store.Classify(err) != s3store.Down || time.Since(began)+pause > s.Patience || needsOperator[s3store.Code(err)] {
 			return err
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, pause) {
 			return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
-		case <-time.After(pause):
 		}
 	}
 }

@@ -9,15 +9,17 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/backoff"
 )
 
 const (
-	firstPause  = 50 * time.Millisecond
-	maxPause    = 2 * time.Second
 	remindEvery = time.Minute // remindEvery is the interval at which a lasting obstacle is logged again.
 	// quietFor is how long an error stays unlogged, because races between nodes resolve within that time.
 	quietFor = 3 * time.Second
 )
+
+// retryBackoff gives the upper bound of each pause of [retry].
+var retryBackoff = backoff.Policy{First: 50 * time.Millisecond, Max: 2 * time.Second}
 
 // fatal marks an error that ends [retry].
 type fatal struct{ error }
@@ -31,7 +33,7 @@ func (w waiting) Error() string { return string(w) }
 func retry(ctx context.Context, log *slog.Logger, msg string, step func() error) error {
 	var logged waiting
 	remindAt := time.Now().Add(quietFor)
-	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+	for attempt := 0; ; attempt++ {
 		err := step()
 		if f, ok := errors.AsType[fatal](err); ok {
 			return f.error
@@ -43,6 +45,7 @@ func retry(ctx context.Context, log *slog.Logger, msg string, step func() error)
 			log.Warn(msg, "why", err)
 			logged, remindAt = w, time.Now().Add(remindEvery)
 		}
+		pause := retryBackoff.Delay(attempt)
 		if !wait.For(ctx, pause/2+rand.N(pause/2)) {
 			return foci.Errorf(foci.Canceled, "%s: %v; the wait was stopped: %w", msg, err, context.Cause(ctx))
 		}

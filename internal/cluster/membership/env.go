@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -37,14 +38,7 @@ func (e *env) Layout() *layout.Snapshot { return e.cfg.Layout.Load() }
 func (e *env) epoch() foci.Epoch { return e.cfg.Layout.Epoch() }
 
 // pause sleeps for d. It returns false if the process stops first.
-func (e *env) pause(d time.Duration) bool {
-	select {
-	case <-e.ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
+func (e *env) pause(d time.Duration) bool { return wait.For(e.ctx, d) }
 
 // Alone reports whether no link is up.
 func (e *env) Alone() bool { return len(e.linksUp()) == 0 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/lockorder"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -16,13 +17,14 @@ import (
 const (
 	minFetchTimeout = 2 * time.Second // limits of layouts.fetchTimeout
 	maxFetchTimeout = 32 * time.Second
-	minSearchPause  = 100 * time.Millisecond
-	maxSearchPause  = 10 * time.Second // longest pause between two rounds of a layout search
-	maxSearched     = 32               // maximum number of random peers asked in one round
+	maxSearched     = 32 // maximum number of random peers asked in one round
 	// claimEvery is the minimum interval between searches triggered by requests
 	// that name a newer epoch.
 	claimEvery = 5 * time.Second
 )
+
+// searchBackoff spaces the rounds of a layout search.
+var searchBackoff = backoff.Policy{First: 100 * time.Millisecond, Max: 10 * time.Second}
 
 // layouts keeps the layout in Config.Layout up to date.
 type layouts struct {
@@ -209,21 +211,21 @@ func (l *layouts) SearchLayout() {
 // search polls peers for their layout while there are waiters. It backs off
 // exponentially, and a new waiter resets the backoff.
 func (l *layouts) search() {
-	for pause := minSearchPause; ; pause = min(2*pause, maxSearchPause) {
+	for pause := searchBackoff.First; ; pause = searchBackoff.Next(pause) {
 		for _, id := range l.peersUp(maxSearched) {
 			l.exchange(id)
 		}
-		if !l.pause(minSearchPause) || l.endSearchIfIdle(l.cfg.Host.Clock()) {
+		if !l.pause(searchBackoff.First) || l.endSearchIfIdle(l.cfg.Host.Clock()) {
 			return
 		}
-		backoff := time.NewTimer(pause - minSearchPause)
+		rest := time.NewTimer(pause - searchBackoff.First)
 		select {
 		case <-l.needed:
-			pause = minSearchPause / 2
-		case <-backoff.C:
+			pause = 0
+		case <-rest.C:
 		case <-l.ctx.Done():
 		}
-		backoff.Stop()
+		rest.Stop()
 	}
 }
 

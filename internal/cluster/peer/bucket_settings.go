@@ -13,15 +13,17 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/backoff"
 )
 
 const (
 	setBucketTimeout = time.Minute // limit for SetBucket if the context has no earlier deadline
-	minPollPause     = 5 * time.Millisecond
-	maxPollPause     = 500 * time.Millisecond
-	maxAsked         = 32 // concurrent status requests
-	maxNamed         = 8  // nodes listed in one error message
+	maxAsked         = 32          // concurrent status requests
+	maxNamed         = 8           // nodes listed in one error message
 )
+
+// pollBackoff spaces the attempts of a layout change, and the polls for its epoch.
+var pollBackoff = backoff.Policy{First: 5 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // AnyNode runs the call function for one node after another, reachable nodes first, until a node
 // responds.
@@ -82,7 +84,7 @@ func (p *Peer) senderOf(q *status.ChangeRequest) changeSender {
 // changeIdempotently requests a layout change that is safe to repeat. It retries while the keepers are busy,
 // and after an unknown outcome.
 func (p *Peer) changeIdempotently(ctx context.Context, send changeSender) (epoch foci.Epoch, err error) {
-	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
+	for attempt := 0; ; attempt++ {
 		err = p.AnyNode(func(n foci.NodeID) (err error) {
 			epoch, err = send(ctx, n)
 			return err
@@ -90,6 +92,7 @@ func (p *Peer) changeIdempotently(ctx context.Context, send changeSender) (epoch
 		if err == nil {
 			return epoch, nil
 		}
+		pause := pollBackoff.Delay(attempt)
 		if k := foci.KindOf(err); k != foci.Busy && k != foci.StaleLayout && k != foci.OutcomeUnknown || !wait.For(ctx, pause+rand.N(pause)) {
 			return 0, err
 		}
@@ -181,11 +184,11 @@ func errNotInEffect(bucket, why string, cause error) error {
 
 // pollEpoch waits until a node reports at least the given epoch. It returns false if ctx ends first.
 func (p *Peer) pollEpoch(ctx context.Context, node foci.NodeID, epoch foci.Epoch) bool {
-	for pause := minPollPause; ; pause = min(2*pause, maxPollPause) {
+	for attempt := 0; ; attempt++ {
 		if s, err := p.reportOf(ctx, node); err == nil && s.Epoch >= epoch {
 			return true
 		}
-		if !wait.For(ctx, pause) {
+		if !wait.For(ctx, pollBackoff.Delay(attempt)) {
 			return false
 		}
 	}

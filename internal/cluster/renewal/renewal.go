@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -139,7 +140,7 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 		case err == nil:
 			pause = minPause
 		case ctx.Err() == nil:
-			pause = min(maxPause, max(minPause, 2*pause))
+			pause = backoff.Policy{First: minPause, Max: maxPause}.Next(pause)
 			r.log.Warn("the certificate of this process cannot be renewed yet", "err", err)
 		}
 	}

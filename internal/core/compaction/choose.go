@@ -3,6 +3,8 @@ package compaction
 import (
 	"maps"
 	"time"
+
+	"github.com/foci-store/foci/internal/core/backoff"
 )
 
 // Segment is a sealed segment of a log.
@@ -115,7 +117,8 @@ func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes
 	if c.skipped == nil {
 		c.skipped = map[uint64]skipped{}
 	}
-	b := skipped{wait: max(c.Recheck, min(2*c.skipped[s.Number].wait, maxRecheck)), garbage: s.garbage(), drops: s.Bytes - min(keepBytes, s.Bytes)}
+	rechecks := backoff.Policy{First: c.Recheck, Max: max(c.Recheck, maxRecheck)}
+	b := skipped{wait: rechecks.Next(c.skipped[s.Number].wait), garbage: s.garbage(), drops: s.Bytes - min(keepBytes, s.Bytes)}
 	b.until = now + b.wait
 	b.waits = c.enough(s.Bytes-min(keepBytes-blockedBytes, s.Bytes), s.Bytes, space)
 	if worth {

@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"slices"
 	"time"
+
+	"github.com/foci-store/foci/internal/core/backoff"
 )
 
 // lane names one of the queues of entries that are ready to run.
@@ -33,10 +35,8 @@ const (
 	maxStrikes = 3
 )
 
-// backoff returns a delay that starts at the argument first, and doubles with each attempt up to limit.
-func backoff(first, limit time.Duration, attempts int) time.Duration {
-	return min(first<<min(max(attempts-1, 0), 20), limit)
-}
+// retryBackoff spaces probes, and the attempts of keys that have not been refused.
+var retryBackoff = backoff.Policy{First: firstDelay, Max: maxDelay}
 
 // outage describes the failures since the last success.
 type outage struct {
@@ -104,7 +104,7 @@ func (w *Window[C]) pickProbe(now time.Time) *entry[C] {
 	for l := range lanes {
 		if len(w.queues[l]) > 0 && !now.Before(o.nextProbe) {
 			o.probes++
-			o.nextProbe = now.Add(backoff(firstDelay, maxDelay, o.probes+1))
+			o.nextProbe = now.Add(retryBackoff.Delay(o.probes))
 			e := w.take(l, l != retryLane && o.probes%2 == 0)
 			e.probe = true
 			return e
@@ -256,15 +256,15 @@ func (w *Window[C]) fail(e *entry[C], r Result, now time.Time) {
 				o.nextProbe = now.Add(firstDelay)
 			}
 		}
-		w.delay(e, now.Add(backoff(firstDelay, maxDelay, e.attempts)))
+		w.delay(e, now.Add(retryBackoff.Delay(e.attempts-1)))
 		return
 	}
 	w.record(e)
 	limit := min(max(unblamedDelay, time.Duration(w.failing)*delayPerKey), maxRefusedDelay)
-	delay := backoff(firstRefusedDelay, limit, e.attempts)
+	delay := backoff.Policy{First: firstRefusedDelay, Max: limit}.Delay(e.attempts - 1)
 	if r.Outcome == Refused {
 		e.refusals++
-		delay = backoff(firstRefusedDelay, maxRefusedDelay, e.refusals)
+		delay = backoff.Policy{First: firstRefusedDelay, Max: maxRefusedDelay}.Delay(e.refusals - 1)
 	}
 	w.delay(e, now.Add(delay))
 	if e.changed {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/route"
@@ -16,7 +17,7 @@ func Backoff(failures int, minDelay, maxDelay time.Duration, r float64) time.Dur
 	if failures <= 0 {
 		return 0
 	}
-	ceiling := min(maxDelay, minDelay<<min(failures, 20))
+	ceiling := backoff.Policy{First: minDelay, Max: maxDelay}.Delay(failures)
 	return minDelay + time.Duration(r*float64(ceiling-min(minDelay, ceiling)))
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
@@ -162,7 +163,7 @@ func (t *target) refused(relay foci.NodeID, now time.Duration) {
 		return
 	}
 	r.until = now + r.next
-	r.next = min(2*r.next, MaxRelayBackoff)
+	r.next = backoff.Policy{First: RelayBackoff, Max: MaxRelayBackoff}.Next(r.next)
 }
 
 // Reachable records a report that a node is reachable again: relays that refused requests for it

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
@@ -210,7 +211,7 @@ func (p *Proposer) retry(now time.Duration, above foci.Version) quorum.Out {
 		return p.peek(now)
 	}
 	unit := max(p.cfg.Hedge, 2*time.Millisecond)
-	return p.backOff(now, min(unit<<min(p.outbid, 8), max(4*unit, maxBackoff)))
+	return p.backOff(now, backoff.Policy{First: unit, Max: max(4*unit, maxBackoff)}.Delay(p.outbid))
 }
 
 // maxBackoff is the longest backoff when replicas are near.
@@ -254,7 +255,7 @@ func (p *Proposer) peek(now time.Duration) quorum.Out {
 			if p.backoffs++; len(p.sent) > 0 {
 				p.backoffs = 1 // check again soon, before other clients have made many changes
 			}
-			return p.backOff(now, yieldTime/16<<min(p.backoffs, 6))
+			return p.backOff(now, backoff.Policy{First: yieldTime / 16, Max: 4 * yieldTime}.Delay(p.backoffs))
 		}
 		return p.propose(now)
 	})

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
@@ -153,7 +154,7 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	m.inPass += moved
 	s := &m.sources[from]
 	if s.err = err; err != nil {
-		s.retry = now + min(minBackoff<<min(s.failures, 10), maxBackoff)
+		s.retry = now + backoff.Policy{First: minBackoff, Max: maxBackoff}.Delay(s.failures)
 		s.failures++
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
@@ -52,7 +53,7 @@ func (s *Seeds) Dialled(n int, err error, random func(time.Duration) time.Durati
 		return seedLookEvery
 	}
 	pause = d.pause/2 + random(d.pause)
-	d.pause = min(2*d.pause, maxSeedPause)
+	d.pause = backoff.Policy{First: minSeedPause, Max: maxSeedPause}.Next(d.pause)
 	return pause
 }
 

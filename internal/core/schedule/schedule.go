@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -24,13 +25,14 @@ const (
 	// maxSkew is how far in the future a snapshot may be and still count for the current period. A node whose clock
 	// is behind then takes no second snapshot, and a snapshot with a far later time does not stop the schedule.
 	maxSkew = time.Hour
-	// The time between two attempts doubles from firstRetry to lastRetry.
-	firstRetry, lastRetry = 30 * time.Second, 8 * time.Minute
 	// Lateness is how long a snapshot may be due before the schedule counts as failing.
 	Lateness = 15 * time.Minute
 	// maxError limits the stored text of an error, in bytes.
 	maxError = 512
 )
+
+// retryBackoff spaces the attempts to take a snapshot.
+var retryBackoff = backoff.Policy{First: 30 * time.Second, Max: 8 * time.Minute}
 
 type rule struct {
 	keep   uint16
@@ -84,7 +86,7 @@ func Kept(c *fsformat.Catalog) []fsformat.Snapshot {
 // Claim records the start of an attempt. It returns false if no snapshot is due, or if the last attempt is too recent.
 func Claim(c *fsformat.Catalog, now int64) bool {
 	a := &c.Attempts
-	if !Due(c, now) || a.Count > 0 && time.Duration(now-a.Began).Abs() < min(firstRetry<<min(a.Count-1, 10), lastRetry) {
+	if !Due(c, now) || a.Count > 0 && time.Duration(now-a.Began).Abs() < retryBackoff.Delay(int(a.Count-1)) {
 		return false
 	}
 	a.Count, a.Began = a.Count+1, now

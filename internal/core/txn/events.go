@@ -209,11 +209,11 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 		switch {
 		case m.now >= p.deadline:
 			out = m.expire(out, p)
-		case p.delegated && (p.state == parked || p.state == backoff && p.backoffs >= maxDelegatedBackoffs):
+		case p.delegated && (p.state == parked || p.state == backingOff && p.backoffs >= maxDelegatedBackoffs):
 			out = m.giveUp(out, p)
 		case p.isCopy():
 			out = m.copyTimedOut(out, p)
-		case p.state == backoff, p.state == queued:
+		case p.state == backingOff, p.state == queued:
 			out = m.send(out, p, p.asked)
 		default:
 			out = m.stalled(out, p)

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 )
 
 // These constants are the initial and maximum backoffs of a forwarder, in units of half of
@@ -50,7 +51,7 @@ func (m *Machine) nextBackoff(b forwardBackoff, first time.Duration) forwardBack
 	if b.active(m.now) && b.length >= first*unit {
 		return b
 	}
-	length := min(max(2*b.length, first*unit), maxForwardBackoff*unit)
+	length := backoff.Policy{First: first * unit, Max: maxForwardBackoff * unit}.Next(b.length)
 	return forwardBackoff{until: m.now + length, length: length}
 }
 

@@ -102,7 +102,7 @@ func (m *Machine) unlink(p *pending) {
 // for. The prober is the one waiting request that periodically looks for another path.
 func (m *Machine) becomesProber(p *pending, at uint16) bool {
 	q := m.peers[at]
-	if s := q.prober; s == nil || s == p || s.state != backoff {
+	if s := q.prober; s == nil || s == p || s.state != backingOff {
 		q.prober = p
 	}
 	return q.prober == p

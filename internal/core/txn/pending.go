@@ -10,13 +10,13 @@ import (
 type state uint8
 
 const (
-	parked    state = iota // has no path; waits for its peer, for new routes or for its deadline
-	inFlight               // transmitted, no response yet
-	asking                 // Have was sent, no response yet
-	storing                // the Have response said that the replica is still storing the record
-	backoff                // will be resent when its timer fires
-	queued                 // waits for its turn in a send window
-	following              // a copy request that waits until its lead is sent
+	parked     state = iota // has no path; waits for its peer, for new routes or for its deadline
+	inFlight                // transmitted, no response yet
+	asking                  // Have was sent, no response yet
+	storing                 // the Have response said that the replica is still storing the record
+	backingOff              // will be resent when its timer fires
+	queued                  // waits for its turn in a send window
+	following               // a copy request that waits until its lead is sent
 )
 
 var stateNames = [...]string{"parked", "in flight", "asking", "storing", "backoff", "queued", "queued"}
@@ -97,5 +97,5 @@ func (p *pending) waiting() bool { return p.state == inFlight || p.state == aski
 
 // lacksPath reports whether the request waits for a path, not for its timer.
 func (p *pending) lacksPath() bool {
-	return p.state == parked || p.state == backoff && p.cause != foci.Busy
+	return p.state == parked || p.state == backingOff && p.cause != foci.Busy
 }

@@ -38,7 +38,7 @@ func (m *Machine) LastProgress(id ReplicaRequestID) time.Duration {
 	if p.isCopy() {
 		return m.now // the request has its own timer, and needs a whole timeout if it falls back
 	}
-	waits := p.state == queued || p.state == backoff && p.cause == foci.Busy
+	waits := p.state == queued || p.state == backingOff && p.cause == foci.Busy
 	if waits && p.setbacks <= maxSetbacks {
 		return max(p.moved, m.windowOf(p).moved)
 	}

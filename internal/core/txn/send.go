@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/invariant"
 )
 
@@ -160,12 +161,12 @@ func (m *Machine) retryLater(out []Effect, p *pending, minDelay time.Duration) [
 // backOff delays a request by an exponential backoff with jitter. The minDelay argument is a minimum
 // delay, and is itself capped at maxRetryAfter.
 func (m *Machine) backOff(p *pending, minDelay time.Duration) {
-	wait := min(firstBackoff<<min(p.backoffs, 10), maxBackoff)
+	wait := backoff.Policy{First: firstBackoff, Max: maxBackoff}.Delay(int(p.backoffs))
 	wait = max(wait, min(minDelay, maxRetryAfter))
 	spread := uint64(p.id) * 0x9e3779b97f4a7c15 >> 54 // 0..1023
 	wait += wait / 4 * time.Duration(spread) / 1024
 	p.backoffs = min(p.backoffs+1, 16)
-	p.state = backoff
+	p.state = backingOff
 	m.stats.Backoffs++
 	m.schedule(p, m.now+wait)
 }

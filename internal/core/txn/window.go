@@ -57,7 +57,7 @@ func (m *Machine) fits(w *window, p *pending) bool {
 // always keep it. A request that an overloaded peer refused may keep it only if it still fits the
 // shrunken window.
 func (m *Machine) keepsWindowSpace(p *pending) bool {
-	if p.state != backoff {
+	if p.state != backingOff {
 		return p.state == queued
 	}
 	w := m.windowOf(p)

@@ -9,16 +9,15 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/calltrace"
 	"github.com/foci-store/foci/internal/filesys/fusecall"
 )
 
-const (
-	// The delay between attempts doubles from minRetryDelay to maxRetryDelay.
-	minRetryDelay = 20 * time.Millisecond
-	maxRetryDelay = time.Second
-)
+// retryBackoff spaces the attempts of a request while the cluster is unavailable.
+var retryBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: time.Second}
 
 // serve runs one operation with a context that ends when the calling thread abandons the operation.
 func (fs *fileSystem) serve(op string, interrupt <-chan struct{}, thread uint32, do func(context.Context) error) fuse.Status {
@@ -69,7 +68,7 @@ func errnoOf(err error) syscall.Errno {
 
 // retry repeats a request for as long as the cluster is unavailable, or until ctx ends.
 func (fs *fileSystem) retry(ctx context.Context, request func() error) error {
-	for delay := minRetryDelay; ; delay = min(2*delay, maxRetryDelay) {
+	for attempt := 0; ; attempt++ {
 		err := request()
 		if ctx.Err() != nil {
 			return err
@@ -84,10 +83,8 @@ func (fs *fileSystem) retry(ctx context.Context, request func() error) error {
 		if fs.unavailable.CompareAndSwap(false, true) {
 			fs.opts.Logger.Warn("the cluster is unavailable, so operations wait", "err", err)
 		}
-		select {
-		case <-ctx.Done():
+		if !wait.For(ctx, retryBackoff.Delay(attempt)) {
 			return err
-		case <-time.After(delay):
 		}
 	}
 }

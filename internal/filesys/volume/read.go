@@ -5,18 +5,17 @@ import (
 	"slices"
 	"time"
 
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-const (
-	// maxRead is the most that one call of the machine reads. It bounds the time under the lock and
-	// the memory of the fetches.
-	maxRead = 16 << 20
-	// A read that finds no quorum waits between these two delays before it tries again.
-	minReadBackoff = 10 * time.Millisecond
-	maxReadBackoff = time.Second
-)
+// maxRead is the most that one call of the machine reads. It bounds the time under the lock and
+// the memory of the fetches.
+const maxRead = 16 << 20
+
+// readBackoff spaces the attempts of a read that finds no quorum.
+var readBackoff = backoff.Policy{First: 10 * time.Millisecond, Max: time.Second}
 
 // Reader reads the content of one open file, and reads ahead if the reads are sequential. It is safe
 // for concurrent use and need not be closed.
@@ -47,7 +46,7 @@ func (r *Reader) ReadAt(ctx context.Context, p []byte, off int64) (n int, err er
 // read then repeats the read with fresh extents. If those still name the block, the data is lost.
 func (r *Reader) read(ctx context.Context, p []byte, off int64) (int, error) {
 	var missing []fsformat.BlockID
-	for first, backoff := true, minReadBackoff; ; first = false {
+	for first, pause := true, readBackoff.First; ; first = false {
 		plan, err := r.plan(ctx, p, off, first, missing)
 		if err != nil {
 			return 0, err
@@ -64,10 +63,10 @@ func (r *Reader) read(ctx context.Context, p []byte, off int64) (int, error) {
 			return 0, mount.EACCES
 		case failed.status == mount.Unavailable:
 			observeWait(ctx, mount.Wait{Kind: mount.WaitQuorum})
-			if err := r.v.sleep(ctx, backoff); err != nil {
+			if err := r.v.sleep(ctx, pause); err != nil {
 				return 0, err
 			}
-			backoff = min(2*backoff, maxReadBackoff)
+			pause = readBackoff.Next(pause)
 		default:
 			return 0, mount.EIO
 		}

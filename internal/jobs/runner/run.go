@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -26,10 +27,10 @@ const (
 	// grace is how long after a takeover the former runner's requests may still arrive. That runner cancels its
 	// requests before its lock expires, so the period must cover only the network and the destination.
 	grace = 15 * time.Second
-	// firstRetry and maxRetry bound the backoff of a step that concerns the whole job, such as opening the worker.
-	firstRetry = 250 * time.Millisecond
-	maxRetry   = 10 * time.Second
 )
+
+// stepBackoff spaces the attempts of a step that concerns the whole job, such as opening the worker.
+var stepBackoff = backoff.Policy{First: 250 * time.Millisecond, Max: 10 * time.Second}
 
 // driver is the part of a run that differs between jobs with a feed and periodic jobs. The caller holds run.mu during
 // every call except drive.
@@ -200,7 +201,7 @@ func (r *run) supervise(ctx context.Context) (heldAt time.Time) {
 		switch {
 		case !sameRun(o.job, r.job):
 			r.end(errChanged)
-		case now.Sub(preferredAt) > min(firstYield<<min(r.yields, 10), maxYield) && !r.driver.busy():
+		case now.Sub(preferredAt) > yieldBackoff.Delay(r.yields) && !r.driver.busy():
 			r.yields++
 			r.end(errYielded)
 		default:
@@ -259,7 +260,7 @@ func (r *run) work(ctx context.Context) {
 // retry repeats a step with backoff until it succeeds, and shows its errors in the status. It returns false if ctx
 // ends first.
 func (r *run) retry(ctx context.Context, s step, try func() error) bool {
-	for delay := firstRetry; ctx.Err() == nil; delay = min(2*delay, maxRetry) {
+	for attempt := 0; ctx.Err() == nil; attempt++ {
 		err := r.protect(try)
 		if err != nil && ctx.Err() != nil {
 			break
@@ -267,7 +268,7 @@ func (r *run) retry(ctx context.Context, s step, try func() error) bool {
 		if r.report(s, err); err == nil {
 			return true
 		}
-		wait.For(ctx, delay)
+		wait.For(ctx, stepBackoff.Delay(attempt))
 	}
 	return false
 }
@@ -314,8 +315,8 @@ func (r *run) finish(ctx context.Context, heldAt time.Time) {
 		return
 	}
 	// The process was frozen with requests in flight, and the next runner's grace period may not have covered them.
-	for delay := firstRetry; ; delay = min(2*delay, maxRetry) {
-		if err := r.store.Compare(ctx, r.job.Name); err == nil || foci.KindOf(err) == foci.NotFound || !wait.For(ctx, delay) {
+	for attempt := 0; ; attempt++ {
+		if err := r.store.Compare(ctx, r.job.Name); err == nil || foci.KindOf(err) == foci.NotFound || !wait.For(ctx, stepBackoff.Delay(attempt)) {
 			return
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -18,12 +19,12 @@ const (
 	lockTTL = 10 * time.Second
 	// standbyDelay lets the preferred node reach the lock of a new job first.
 	standbyDelay = pollInterval + time.Second
-	// firstYield and maxYield bound how long a node keeps a job that prefers another node.
-	firstYield = time.Minute
-	maxYield   = time.Hour
 	// partingTimeout limits each write that a stopping node attempts, because the other nodes may be stopping too.
 	partingTimeout = time.Second
 )
+
+// yieldBackoff says how long a node keeps a job that prefers another node.
+var yieldBackoff = backoff.Policy{First: time.Minute, Max: time.Hour}
 
 // order is the poller's latest view of a job.
 type order struct {

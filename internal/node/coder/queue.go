@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -173,7 +174,7 @@ func (q *queue) attempted(r *queued, o outcome, now time.Time) {
 	case o == ignored:
 		r.delay = ignoreDelay
 	default:
-		r.delay = min(max(2*r.delay, settleTime), maxDelay)
+		r.delay = backoff.Policy{First: settleTime, Max: maxDelay}.Next(r.delay)
 	}
 	r.outcome, r.due = o, now.Add(r.delay)
 }

@@ -27,7 +27,7 @@ const (
 func (r *Detector) Serve(in *mesh.Incoming, m *wire.Generations) {
 	l := r.cfg.Host.Layout()
 	if l == nil {
-		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node has no layout yet", RetryAfter: reportRetry})
+		in.Fail(&foci.Error{Kind: foci.Busy, Msg: "this node has no layout yet", RetryAfter: reportBackoff.First})
 		return
 	}
 	reply := wire.GenerationsReply{Founding: r.founding}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -15,10 +16,11 @@ import (
 const (
 	reportEvery       = time.Minute
 	segmentCheckEvery = time.Second // interval between checks for a new log segment
-	reportRetry       = 20 * time.Millisecond
-	maxReportRetry    = 5 * time.Second // limit of the exponential backoff between failed reports
 	reportTimeout     = 5 * time.Second
 )
+
+// reportBackoff spaces the attempts of a report that fails.
+var reportBackoff = backoff.Policy{First: 20 * time.Millisecond, Max: 5 * time.Second}
 
 // Run reports to the other nodes and acts on their responses until ctx ends.
 func (r *Detector) Run(ctx context.Context) {
@@ -70,20 +72,21 @@ func (r *Detector) startReporting(ctx context.Context, n foci.NodeID) {
 // reportLoop reports to a node whenever its link comes up, and periodically. Repeats are needed
 // because logs grow, and because a node ignores backends that are not in its layout yet.
 func (r *Detector) reportLoop(ctx context.Context, n foci.NodeID, up <-chan struct{}) {
-	backoff := reportRetry
+	failures := 0
 	for {
 		next := reportEvery
 		if err := r.report(ctx, n); err != nil {
 			r.cfg.Log.Debug("cannot report this node's backends to another node yet", "node", n.Short(), "err", err)
-			next, backoff = backoff, min(2*backoff, maxReportRetry)
+			next = reportBackoff.Delay(failures)
+			failures++
 		} else {
-			backoff = reportRetry
+			failures = 0
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-up:
-			backoff = reportRetry
+			failures = 0
 		case <-time.After(next):
 		}
 	}

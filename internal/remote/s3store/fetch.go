@@ -16,12 +16,15 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 	"github.com/minio/minio-go/v7/pkg/signer"
+
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/backoff"
 )
 
-const (
-	emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
-	retryPause  = 200 * time.Millisecond
-)
+const emptySHA256 = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"
+
+// fetchBackoff gives the upper bound of each pause between the attempts of [Store.Fetch].
+var fetchBackoff = backoff.Policy{First: 200 * time.Millisecond, Max: 3200 * time.Millisecond}
 
 // Fetch sends a GET or HEAD request for a bucket or an object, and returns the successful response as the store sent
 // it. The caller must close the body. The key, the query and the header may be empty.
@@ -36,13 +39,11 @@ func (s *Store) Fetch(ctx context.Context, method, bucket, key string, query url
 			return res, nil
 		}
 		if attempt < s.attempts && Classify(err) == Down && storeWide[Code(err)] == "" {
-			pause := retryPause << min(attempt-1, 4)
-			select {
-			case <-time.After(pause/2 + rand.N(pause/2)):
+			pause := fetchBackoff.Delay(attempt - 1)
+			if wait.For(ctx, pause/2+rand.N(pause/2)) {
 				continue
-			case <-ctx.Done():
-				err = ctx.Err()
 			}
+			err = ctx.Err()
 		}
 		return nil, s.Explain(err, strings.ToLower(method), bucket, key)
 	}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/time/rate"
+
+	"github.com/foci-store/foci/internal/core/backoff"
 )
 
 const (
@@ -113,7 +115,8 @@ func (t *transport) observe(res *http.Response, now time.Time) {
 		t.pause /= 2
 	case now.After(t.resume):
 		seconds, _ := strconv.ParseUint(res.Header.Get("Retry-After"), 10, 16) // A missing or malformed header counts as 0.
-		t.pause = min(max(2*t.pause, minPause, time.Duration(seconds)*time.Second), maxPause)
+		first := max(minPause, time.Duration(seconds)*time.Second)
+		t.pause = backoff.Policy{First: first, Max: maxPause}.Next(t.pause)
 		t.resume = now.Add(t.pause)
 	}
 }

@@ -14,6 +14,7 @@ type layer struct {
 }
 
 var layers = []layer{
+	{"internal/core/backoff", 1},
 	{"internal/core/invariant", 1},
 	{"internal/core/mutant", 1},
 	{"internal/core/rate", 1},

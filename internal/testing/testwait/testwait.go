@@ -10,21 +10,19 @@ import (
 	"errors"
 	"testing"
 	"time"
+
+	"github.com/foci-store/foci/internal/core/backoff"
 )
 
-// The pause between polls of [Until] grows from shortestPause to longestPause. It is never
-// shorter than the last poll took.
-const (
-	shortestPause = time.Millisecond
-	longestPause  = 10 * time.Millisecond
-)
+// polls spaces the polls of [Until]. A pause is also never shorter than the last poll took.
+var polls = backoff.Policy{First: time.Millisecond, Max: 10 * time.Millisecond}
 
 // Until calls check until it returns nil, and returns how long that took. After
 // timeout it fails the test with what was awaited and the last error.
 func Until(t testing.TB, timeout time.Duration, what string, check func() error) time.Duration {
 	t.Helper()
 	began := time.Now()
-	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
+	for attempt := 0; ; attempt++ {
 		pollStart := time.Since(began)
 		err := check()
 		pollEnd := time.Since(began)
@@ -34,7 +32,7 @@ func Until(t testing.TB, timeout time.Duration, what string, check func() error)
 		if pollStart >= timeout { // measured before check, so that a slow machine gets a final poll
 			t.Fatalf("after %v: %s: %v", timeout, what, err)
 		}
-		time.Sleep(max(pause, pollEnd-pollStart))
+		time.Sleep(max(polls.Delay(attempt), pollEnd-pollStart))
 	}
 }
 
