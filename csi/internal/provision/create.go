@@ -48,7 +48,7 @@ func (s *Store) Create(ctx context.Context, r Request) (Volume, error) {
 // claim returns the volume's record, which either is ready or names this process as its creator.
 func (s *Store) claim(ctx context.Context, r *Request) (Volume, error) {
 	key := keyOfName(r.Name)
-	old, _, err := s.volumes.read(ctx, key)
+	old, err := s.volumes.read(ctx, key)
 	if err == nil && old.State == deleting {
 		err = s.release(ctx, old.ID, func(*Volume) {})
 	}

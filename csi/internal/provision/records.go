@@ -7,13 +7,13 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"io"
 	"regexp"
 	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/table"
 )
 
 const (
@@ -59,31 +59,22 @@ func keyOfID(id string) string {
 // record is a [Volume] or a [Snapshot]. The zero value stands for a missing record.
 type record interface{ id() string }
 
-// table stores the records of one type under a common prefix.
-type table[R record] struct {
-	session *client.Session
-	prefix  string
-}
+// catalog stores the records of one type, and finds them by key or by ID.
+type catalog[R record] struct{ table table.Table[R] }
 
-func (t table[R]) name(key string) foci.Name {
-	return foci.Name{Bucket: recordBucket, Key: t.prefix + key}
+func newCatalog[R record](s *client.Session, prefix string) catalog[R] {
+	t := table.New[R](s, recordBucket, prefix)
+	t.Decode, t.MaxSize = decodeRecord[R], maxRecord
+	t.MaxAttempts, t.RetryUnknown = maxSwaps, true
+	return catalog[R]{t}
 }
 
 // read returns the zero value if the record does not exist.
-func (t table[R]) read(ctx context.Context, key string) (r R, version foci.Version, err error) {
-	if key == "" {
-		return r, version, nil
+func (c catalog[R]) read(ctx context.Context, key string) (r R, err error) {
+	if key != "" {
+		r, _, err = c.table.Get(ctx, key)
 	}
-	object, err := t.session.Get(ctx, t.name(key), client.GetOptions{})
-	if err != nil {
-		return r, version, unless(foci.NotFound, err)
-	}
-	defer func() { _ = object.Close() }() // The object was only read.
-	data, err := io.ReadAll(io.LimitReader(object, maxRecord))
-	if err == nil {
-		r, err = decodeRecord[R](key, data)
-	}
-	return r, object.Version, err
+	return r, err
 }
 
 // decodeRecord refuses unknown fields, because rewriting the record would drop them.
@@ -100,8 +91,8 @@ func decodeRecord[R record](key string, data []byte) (r R, err error) {
 }
 
 // find returns the record that has an ID, or the zero value.
-func (t table[R]) find(ctx context.Context, id string) (R, error) {
-	r, _, err := t.read(ctx, keyOfID(id))
+func (c catalog[R]) find(ctx context.Context, id string) (R, error) {
+	r, err := c.read(ctx, keyOfID(id))
 	if r.id() != id {
 		r = *new(R)
 	}
@@ -110,34 +101,29 @@ func (t table[R]) find(ctx context.Context, id string) (R, error) {
 
 // update changes a record by compare-and-set, and returns the result. Setting the zero value removes the record.
 // After an unknown outcome, edit may see its own change.
-func (t table[R]) update(ctx context.Context, key string, edit func(*R) error) (r R, err error) {
-	for range maxSwaps {
-		var version foci.Version
-		if r, version, err = t.read(ctx, key); err != nil {
-			return r, err
-		}
+func (c catalog[R]) update(ctx context.Context, key string, edit func(*R) error) (result R, err error) {
+	err = c.table.Update(ctx, key, func(r *R, _ foci.Version) (table.Action, error) {
 		before, _ := json.Marshal(r) // The records have only plain fields.
-		if err := edit(&r); err != nil {
-			return r, err
-		}
+		err := edit(r)
+		result = *r
 		switch after, _ := json.Marshal(r); {
-		case bytes.Equal(before, after):
-			return r, nil
-		case r.id() == "":
-			_, err = t.session.RemoveIf(ctx, t.name(key), client.Condition{IfVersion: version})
-		default:
-			_, err = t.session.Put(ctx, t.name(key), bytes.NewReader(after), int64(len(after)), client.PutOptions{IfAbsent: version.IsZero(), IfVersion: version})
+		case err != nil || bytes.Equal(before, after):
+			return table.Keep, err
+		case result.id() == "":
+			return table.Delete, nil
 		}
-		if !is(foci.PreconditionFailed, err) && !is(foci.OutcomeUnknown, err) {
-			return r, err
-		}
-	}
-	return r, &foci.Error{Kind: foci.Busy, Where: "record " + key, Msg: "cannot be changed", Err: err, Fix: "repeat the request"}
+		return table.Put, nil
+	})
+	return result, err
 }
 
 // edit is like update, but changes only the record that has an ID. It returns the zero value if there is no such record.
-func (t table[R]) edit(ctx context.Context, id string, edit func(*R)) (R, error) {
-	r, err := t.update(ctx, keyOfID(id), func(r *R) error {
+func (c catalog[R]) edit(ctx context.Context, id string, edit func(*R)) (R, error) {
+	key := keyOfID(id)
+	if key == "" {
+		return *new(R), nil
+	}
+	r, err := c.update(ctx, key, func(r *R) error {
 		if (*r).id() == id {
 			edit(r)
 		}
@@ -153,7 +139,7 @@ func (t table[R]) edit(ctx context.Context, id string, edit func(*R)) (R, error)
 const tokenPrefix = "after:"
 
 // page returns up to limit records for which keep is true, and the token of the next page. A limit of 0 means [MaxPage].
-func (t table[R]) page(ctx context.Context, token string, limit int, keep func(R) bool) (records []R, next string, err error) {
+func (c catalog[R]) page(ctx context.Context, token string, limit int, keep func(R) bool) (records []R, next string, err error) {
 	after, valid := strings.CutPrefix(token, tokenPrefix)
 	switch {
 	case limit < 0:
@@ -163,10 +149,10 @@ func (t table[R]) page(ctx context.Context, token string, limit int, keep func(R
 	case limit == 0 || limit > MaxPage:
 		limit = MaxPage
 	}
-	for item, err := range t.session.List(ctx, recordBucket, client.ListOptions{Prefix: t.prefix, After: t.prefix + after}) {
+	for key, err := range c.table.Keys(ctx, after) {
 		var r R
 		if err == nil {
-			r, _, err = t.read(ctx, strings.TrimPrefix(item.Key, t.prefix))
+			r, err = c.read(ctx, key)
 		}
 		switch {
 		case err != nil:

@@ -72,7 +72,7 @@ func (s *Store) CreateSnapshot(ctx context.Context, name, volumeID string) (Snap
 
 // claimSnapshot returns the snapshot's record, which is in the state creating or ready.
 func (s *Store) claimSnapshot(ctx context.Context, key, name, volumeID string) (Snapshot, error) {
-	old, _, err := s.snapshots.read(ctx, key)
+	old, err := s.snapshots.read(ctx, key)
 	if err == nil && old.State == deleting {
 		err = s.removeSnapshot(ctx, old)
 	}

@@ -72,8 +72,8 @@ func (s Snapshot) id() string { return s.ID }
 type Store struct {
 	client    *client.Client
 	process   string // process is this store's value of Volume.Creator.
-	volumes   table[Volume]
-	snapshots table[Snapshot]
+	volumes   catalog[Volume]
+	snapshots catalog[Snapshot]
 	runner    serial.Runner
 	copies    chan struct{} // copies is a semaphore with MaxCopies slots.
 }
@@ -86,7 +86,7 @@ func New(c *client.Client) *Store {
 	s := c.Session(client.SessionOptions{})
 	return &Store{
 		client: c, process: rand.Text(), copies: make(chan struct{}, MaxCopies),
-		volumes: table[Volume]{s, "volume/"}, snapshots: table[Snapshot]{s, "snapshot/"},
+		volumes: newCatalog[Volume](s, "volume/"), snapshots: newCatalog[Snapshot](s, "snapshot/"),
 	}
 }
 

@@ -7,13 +7,13 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/table"
 )
 
 // history records what earlier runs from one source did with a bucket. The histories of a bucket are stored as one
@@ -29,13 +29,16 @@ type history struct {
 	Settings map[string]string `json:"settings,omitempty"`
 }
 
+// histories holds the histories of one bucket by source.
+type histories map[string]*history
+
 func (h *history) origin(source string) origin { return origin(fmt.Sprint(source, " ", h.Began)) }
 
 func (b *bucket) sourceName() string { return b.source.name + "/" + b.from }
 
 // loadHistory reads the history of the import, or begins one.
 func (b *bucket) loadHistory(ctx context.Context) error {
-	all, _, err := b.readHistories(ctx, b.to)
+	all, _, err := b.historyTable().Get(ctx, b.to)
 	if err != nil {
 		return err
 	}
@@ -58,20 +61,18 @@ func (b *bucket) loadHistory(ctx context.Context) error {
 	return nil
 }
 
-func (r *run) readHistories(ctx context.Context, bucket string) (map[string]*history, foci.Version, error) {
-	all := map[string]*history{}
-	stored, err := r.session.Get(ctx, reserved.Name(reserved.Import, bucket), client.GetOptions{})
-	if foci.KindOf(err) == foci.NotFound {
-		return all, foci.Version{}, nil
+// historyTable returns the table of each bucket's histories.
+func (r *run) historyTable() table.Table[histories] {
+	t := table.New[histories](r.session, reserved.Bucket, reserved.Import)
+	t.Decode, t.MaxSize = decodeHistories, foci.MaxPayload
+	return t
+}
+
+func decodeHistories(bucket string, data []byte) (all histories, err error) {
+	if err := json.NewDecoder(bytes.NewReader(data)).Decode(&all); err != nil || all == nil {
+		return nil, foci.Errorf(foci.Corrupt, "the record of earlier imports into bucket %s cannot be read: %v", bucket, err)
 	}
-	if err != nil {
-		return nil, foci.Version{}, err
-	}
-	defer stored.Close()
-	if err := json.NewDecoder(io.LimitReader(stored, foci.MaxPayload)).Decode(&all); err != nil || all == nil {
-		return nil, foci.Version{}, foci.Errorf(foci.Corrupt, "the record of earlier imports into bucket %s cannot be read: %v", bucket, err)
-	}
-	return all, stored.Version, nil
+	return all, nil
 }
 
 // remember records that Foci has the source's value of each given setting. An empty value means an absent setting.
@@ -99,25 +100,20 @@ func (b *bucket) saveHistory(ctx context.Context, hashes map[string]string) erro
 	if err != nil && foci.KindOf(err) != foci.PreconditionFailed {
 		return err
 	}
-	for {
-		all, version, err := b.readHistories(ctx, b.to)
-		if err != nil {
-			return err
+	return b.historyTable().Update(ctx, b.to, func(all *histories, version foci.Version) (table.Action, error) {
+		if version.IsZero() {
+			*all = histories{}
 		}
-		if stored := all[b.sourceName()]; stored != nil {
+		if stored := (*all)[b.sourceName()]; stored != nil {
 			b.history = stored
 		}
 		if b.history.Settings == nil {
 			b.history.Settings = map[string]string{}
 		}
 		maps.Copy(b.history.Settings, hashes)
-		all[b.sourceName()] = b.history
-		text, _ := json.Marshal(all) // These types always have an encoding.
-		_, err = b.session.Put(ctx, reserved.Name(reserved.Import, b.to), bytes.NewReader(text), int64(len(text)), client.PutOptions{IfAbsent: version.IsZero(), IfVersion: version})
-		if foci.KindOf(err) != foci.PreconditionFailed {
-			return err
-		}
-	}
+		(*all)[b.sourceName()] = b.history
+		return table.Put, nil
+	})
 }
 
 // settingHash returns "" for an absent setting.

@@ -195,7 +195,7 @@ func (r *run) removeUnusedLedgers(ctx context.Context) error {
 // keepsLedger reports whether a ledger is in use. Otherwise it records that the ledger's bucket was removed.
 func (r *run) keepsLedger(ctx context.Context, name string) (bool, error) {
 	bucket, _, _ := strings.Cut(strings.TrimPrefix(name, ledgerPrefix), "/")
-	all, _, err := r.readHistories(ctx, bucket)
+	all, _, err := r.historyTable().Get(ctx, bucket)
 	for source, h := range all {
 		if h != nil && ledgerName(bucket, h.origin(source)) == name {
 			return true, nil

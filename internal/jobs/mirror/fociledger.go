@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"io"
 	"slices"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/table"
 )
 
 // A copy in another Foci cluster has exactly the source's ID and metadata, so it has no room for a stamp. The
@@ -48,60 +48,56 @@ type entry struct {
 
 // page is one record of the ledger.
 type page struct {
-	name    foci.Name
+	key     string
 	version foci.Version // version is zero if the record is missing.
 	entries []entry
 }
 
-// name returns the name of a version's record, or of the key's own record if id is zero.
-func (l ledger) name(key string, id foci.Version) foci.Name {
+// pageKey returns the key of a version's record, or of the object's own record if id is zero.
+func pageKey(key string, id foci.Version) string {
 	sum := sha256.Sum256([]byte(key))
-	n := foci.Name{Bucket: LedgerBucket, Key: fmt.Sprintf("%s/%x", l.mirror, sum[:20])}
-	if !id.IsZero() {
-		n.Key += "/" + id.String()
+	if id.IsZero() {
+		return fmt.Sprintf("%x", sum[:20])
 	}
-	return n
+	return fmt.Sprintf("%x/%s", sum[:20], id.String())
 }
 
 // maxEntries limits the entries of a record. A record has several only after unfinished puts.
 const maxEntries = 16
 
-func (l ledger) read(ctx context.Context, key string, id foci.Version) (*page, error) {
-	p := &page{name: l.name(key, id)}
-	r, err := l.session.Get(ctx, p.name, client.GetOptions{})
-	if isKind(foci.NotFound, err) {
-		return p, nil
+func (l ledger) table() table.Table[[]entry] {
+	t := table.New[[]entry](l.session, LedgerBucket, l.mirror+"/")
+	t.Decode, t.MaxSize = decodeEntries, maxEntries<<10
+	return t
+}
+
+func decodeEntries(_ string, data []byte) (entries []entry, _ error) {
+	if json.Unmarshal(data, &entries) != nil {
+		return nil, nil // A damaged record proves nothing.
 	}
-	if err != nil {
-		return nil, err
-	}
-	defer r.Close()
-	data, err := io.ReadAll(io.LimitReader(r, maxEntries<<10))
-	if p.version = r.Version; err == nil && json.Unmarshal(data, &p.entries) != nil {
-		p.entries = nil // A damaged record proves nothing.
-	}
+	return entries, nil
+}
+
+func (l ledger) read(ctx context.Context, key string, id foci.Version) (p *page, err error) {
+	p = &page{key: pageKey(key, id)}
+	p.entries, p.version, err = l.table().Get(ctx, p.key)
 	return p, err
 }
 
 // write replaces the entries of a record by compare-and-set. It fails with [errMoved] if the record has changed.
 func (l ledger) write(ctx context.Context, p *page, e client.Encryption, entries ...entry) error {
-	data, err := json.Marshal(entries)
-	if err != nil {
-		return err
-	}
-	res, err := l.session.Put(ctx, p.name, bytes.NewReader(data), int64(len(data)), client.PutOptions{IfAbsent: p.version.IsZero(), IfVersion: p.version, Encryption: e})
+	t := l.table()
+	t.Encryption = e
+	version, err := t.Put(ctx, p.key, entries, p.version)
 	if err == nil {
-		p.version, p.entries = res.Version, entries
+		p.version, p.entries = version, entries
 	}
 	return orMoved(err)
 }
 
 // remove removes a record unless it has changed.
 func (l ledger) remove(ctx context.Context, p *page) error {
-	if p.version.IsZero() {
-		return nil
-	}
-	if _, err := l.session.Delete(ctx, p.name, client.Condition{IfVersion: p.version}); !isKind(foci.PreconditionFailed, err) {
+	if err := l.table().DeleteIf(ctx, p.key, p.version); !isKind(foci.PreconditionFailed, err) {
 		return err
 	}
 	return nil
@@ -119,14 +115,12 @@ func RemoveLedger(ctx context.Context, s *client.Session, spec Spec) error {
 	eg, removing := errgroup.WithContext(ctx)
 	eg.SetLimit(64)
 	var listed error
-	for item, err := range s.List(removing, LedgerBucket, client.ListOptions{Prefix: spec.ID + "/"}) {
+	pages := ledger{s, spec.ID}.table()
+	for key, err := range pages.Keys(removing, "") {
 		if listed = cmp.Or(err, context.Cause(removing)); listed != nil {
 			break
 		}
-		eg.Go(func() error {
-			_, err := s.Remove(removing, foci.Name{Bucket: LedgerBucket, Key: item.Key})
-			return err
-		})
+		eg.Go(func() error { return pages.Delete(removing, key) })
 	}
 	return cmp.Or(eg.Wait(), listed)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
@@ -32,9 +31,8 @@ func (b *Bucket) check() error {
 // bucket creates a declared bucket, and applies the changes to its declaration.
 func (a applier) bucket(ctx context.Context, b Bucket) error {
 	b.Versioning = b.Versioning || b.ObjectLock
-	var last Bucket
-	name := recordName(reserved.Marker + b.Name)
-	version, err := sealing.Load(ctx, a.session, name, &last)
+	buckets := declared[Bucket](a.session, reserved.Marker)
+	last, version, err := buckets.Get(ctx, b.Name)
 	if err != nil || last == b {
 		return err
 	}
@@ -42,7 +40,7 @@ func (a applier) bucket(ctx context.Context, b Bucket) error {
 		if err := a.createBucket(ctx, b.Name); err != nil {
 			return err
 		}
-		if err := sealing.Save(ctx, a.session, name, Bucket{Name: b.Name}, version); err != nil {
+		if _, err := buckets.Put(ctx, b.Name, Bucket{Name: b.Name}, version); err != nil {
 			return err
 		}
 		return a.bucket(ctx, b)
@@ -64,7 +62,8 @@ func (a applier) bucket(ctx context.Context, b Bucket) error {
 			return err
 		}
 	}
-	return sealing.Save(ctx, a.session, name, b, version)
+	_, err = buckets.Put(ctx, b.Name, b, version)
+	return err
 }
 
 // createBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists.

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -115,8 +116,11 @@ type applier struct {
 	log     *slog.Logger
 }
 
-// recordName returns the name of a record, such as provisioned/user/alice.
-func recordName(key string) foci.Name { return reserved.Name(reserved.Declared, key) }
+// declared returns the table of the applied declarations of one type. Its records have names such as
+// provisioned/user/alice.
+func declared[T any](s *client.Session, prefix string) table.Table[T] {
+	return table.New[T](s, reserved.Bucket, reserved.Declared+prefix)
+}
 
 func about(kind, name string, err error) error {
 	if err == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -45,13 +46,16 @@ type rootRecord struct {
 	Name string `json:"name"`
 }
 
+func (a applier) users() table.Table[userRecord] {
+	return declared[userRecord](a.session, reserved.Users)
+}
+
 func secretPurpose(name string) string { return "foci provisioned secret " + name }
 
 // user creates a declared user, or applies the changes to its declaration. The record is written before the
 // user is created, so a user without a record was created by an administrator.
 func (a applier) user(ctx context.Context, u User) error {
-	var last userRecord
-	version, err := sealing.Load(ctx, a.session, recordName(reserved.Users+u.Name), &last)
+	last, version, err := a.users().Get(ctx, u.Name)
 	if err != nil {
 		return err
 	}
@@ -146,7 +150,8 @@ func (a applier) saveUser(ctx context.Context, u User, r userRecord, version foc
 	if r.Secret, err = sealing.Seal(ctx, a.session, secretPurpose(u.Name), []byte(u.Secret)); err != nil {
 		return err
 	}
-	return sealing.Save(ctx, a.session, recordName(reserved.Users+u.Name), &r, version)
+	_, err = a.users().Put(ctx, u.Name, r, version)
+	return err
 }
 
 // root applies the root user, and then removes its predecessor.
@@ -154,8 +159,8 @@ func (a applier) root(ctx context.Context, d *Declaration) error {
 	if err := a.user(ctx, *d.Root); err != nil {
 		return err
 	}
-	var last rootRecord
-	version, err := sealing.Load(ctx, a.session, recordName("root"), &last)
+	roots := declared[rootRecord](a.session, "")
+	last, version, err := roots.Get(ctx, "root")
 	if err != nil || last.Name == d.Root.Name {
 		return err
 	}
@@ -167,13 +172,13 @@ func (a applier) root(ctx context.Context, d *Declaration) error {
 			return err
 		}
 	}
-	return sealing.Save(ctx, a.session, recordName("root"), rootRecord{d.Root.Name}, version)
+	_, err = roots.Put(ctx, "root", rootRecord{d.Root.Name}, version)
+	return err
 }
 
 // retire removes a former root user.
 func (a applier) retire(ctx context.Context, name string) error {
-	var r userRecord
-	version, err := sealing.Load(ctx, a.session, recordName(reserved.Users+name), &r)
+	r, version, err := a.users().Get(ctx, name)
 	if err != nil || r.Adopted {
 		return err
 	}
@@ -184,7 +189,7 @@ func (a applier) retire(ctx context.Context, name string) error {
 		return account.Roles{Session: a.session}.DropUser(ctx, name)
 	}
 	r.Retired = true
-	if err := sealing.Save(ctx, a.session, recordName(reserved.Users+name), &r, version); err != nil {
+	if _, err := a.users().Put(ctx, name, r, version); err != nil {
 		return err
 	}
 	if err := (account.Users{Session: a.session}).Remove(ctx, name); err != nil {

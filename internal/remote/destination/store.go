@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -48,24 +49,30 @@ type record struct {
 	Secret *sealing.Secret `json:"secret,omitempty"`
 }
 
-func recordName(name string) foci.Name { return reserved.Name(reserved.Destinations, name) }
+func (s *Store) table() table.Table[record] {
+	return table.New[record](s.session, reserved.Bucket, reserved.Destinations)
+}
+
+// destination returns the destination of a record that was read. It fails with NotFound if the record does not exist.
+func (r record) destination(name string, version foci.Version) (*Destination, error) {
+	d := &r.Destination
+	d.Name, d.Version, d.sealed = name, version, r.Secret
+	if version.IsZero() {
+		return nil, d.fail(foci.NotFound, "there is no such destination", "list the destinations with foci destination ls")
+	}
+	return d, nil
+}
 
 // Get returns a destination without its secret. It fails with NotFound if the destination does not exist.
 func (s *Store) Get(ctx context.Context, name string) (*Destination, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
-	var r record
-	version, err := sealing.Load(ctx, s.session, recordName(name), &r)
-	d := &r.Destination
-	d.Name, d.Version, d.sealed = name, version, r.Secret
-	switch {
-	case err != nil:
+	r, version, err := s.table().Get(ctx, name)
+	if err != nil {
 		return nil, explain(err)
-	case version.IsZero():
-		return nil, d.fail(foci.NotFound, "there is no such destination", "list the destinations with foci destination ls")
 	}
-	return d, nil
+	return r.destination(name, version)
 }
 
 // explain rewords a denial, whose message names the reserved bucket.
@@ -78,7 +85,7 @@ func explain(err error) error {
 
 // All returns the destinations in the order of their names.
 func (s *Store) All(ctx context.Context) ([]*Destination, error) {
-	all, err := sealing.LoadAll(ctx, s.session, reserved.Destinations, s.Get)
+	all, err := table.Collect(ctx, s.table(), s.Get)
 	return all, explain(err)
 }
 
@@ -129,43 +136,52 @@ func (s *Store) Add(ctx context.Context, d Destination, secret Secret) error {
 // has changed the record first. A nil secret keeps the stored secret, which is possible only if the address stays
 // the same. The name and the kind cannot change.
 func (s *Store) Update(ctx context.Context, name string, secret *Secret, change func(*Destination) error) error {
-	for {
-		old, err := s.Get(ctx, name)
+	if err := CheckName(name); err != nil {
+		return err
+	}
+	return explain(s.table().Update(ctx, name, func(r *record, version foci.Version) (table.Action, error) {
+		old, err := r.destination(name, version)
 		if err != nil {
-			return err
+			return table.Keep, err
 		}
 		d := *old
 		if err := change(&d); err != nil {
-			return err
+			return table.Keep, err
 		}
 		switch {
 		case d.Name != old.Name || d.Kind != old.Kind:
-			return old.fail(foci.Invalid, "the name and the kind of a destination cannot change", "add another destination")
+			return table.Keep, old.fail(foci.Invalid, "the name and the kind of a destination cannot change", "add another destination")
 		case secret == nil && old.sealed != nil && d.Address != old.Address:
-			return old.fail(foci.Invalid, "the stored secret is valid only for the current address", "supply the secret together with the new address")
+			return table.Keep, old.fail(foci.Invalid, "the stored secret is valid only for the current address", "supply the secret together with the new address")
 		}
-		d.Created, d.Version, d.sealed = old.Created, old.Version, old.sealed
-		if err := s.write(ctx, d, secret); foci.KindOf(err) != foci.PreconditionFailed {
-			return err
-		}
-	}
+		d.Created, d.sealed = old.Created, old.sealed
+		*r, err = s.newRecord(ctx, d, secret)
+		return table.Put, err
+	}))
 }
 
-// write stores d if the record still has d's version. A nil secret keeps d's sealed secret.
-func (s *Store) write(ctx context.Context, d Destination, secret *Secret) (err error) {
+// write stores d with a new secret if the record still has d's version.
+func (s *Store) write(ctx context.Context, d Destination, secret *Secret) error {
+	r, err := s.newRecord(ctx, d, secret)
+	if err == nil {
+		_, err = s.table().Put(ctx, d.Name, r, d.Version)
+	}
+	return explain(err)
+}
+
+// newRecord validates d, and returns its stored form. A nil secret keeps d's sealed secret.
+func (s *Store) newRecord(ctx context.Context, d Destination, secret *Secret) (r record, err error) {
 	if err := d.Validate(); err != nil {
-		return err
+		return r, err
 	}
 	if !peer.Of(s.session.Client()).Layout().Allows(feature.Recovery) {
-		return feature.Recovery.Refuse("a destination")
+		return r, feature.Recovery.Refuse("a destination")
 	}
-	r := record{d, d.sealed}
+	r = record{d, d.sealed}
 	if secret != nil {
-		if r.Secret, err = s.seal(ctx, &d, *secret); err != nil {
-			return explain(err)
-		}
+		r.Secret, err = s.seal(ctx, &d, *secret)
 	}
-	return explain(sealing.Save(ctx, s.session, recordName(d.Name), r, d.Version))
+	return r, err
 }
 
 // seal encrypts a secret for d. It returns nil for the zero secret.
@@ -187,8 +203,7 @@ func (s *Store) Remove(ctx context.Context, name string) error {
 	if _, err := s.Get(ctx, name); err != nil && foci.KindOf(err) != foci.Corrupt {
 		return err
 	}
-	_, err := s.session.Remove(ctx, recordName(name))
-	return err
+	return s.table().Delete(ctx, name)
 }
 
 // LockedOut returns the destinations whose secret needs a cluster key that no responding node is known to have.

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -41,29 +42,35 @@ type record struct {
 	Secrets sealedSecrets `json:"secrets,omitzero"`
 }
 
-func recordName(name string) foci.Name { return reserved.Name(reserved.Providers, name) }
+func (s Store) table() table.Table[record] {
+	return table.New[record](s.Session, reserved.Bucket, reserved.Providers)
+}
+
+// provider returns the provider of a record that was read. It fails with NotFound if the record does not exist.
+func (r record) provider(name string, version foci.Version) (*Provider, error) {
+	p := &r.Provider
+	p.Name, p.Version, p.sealed = name, version, r.Secrets
+	if version.IsZero() {
+		return nil, p.fail(foci.NotFound, "there is no such provider", "list the providers with foci provider ls")
+	}
+	return p, nil
+}
 
 // Get returns a provider. It fails with NotFound if the provider does not exist.
 func (s Store) Get(ctx context.Context, name string) (*Provider, error) {
 	if err := CheckName(name); err != nil {
 		return nil, err
 	}
-	var r record
-	version, err := sealing.Load(ctx, s.Session, recordName(name), &r)
-	p := &r.Provider
-	p.Name, p.Version, p.sealed = name, version, r.Secrets
-	switch {
-	case err != nil:
+	r, version, err := s.table().Get(ctx, name)
+	if err != nil {
 		return nil, err
-	case version.IsZero():
-		return nil, p.fail(foci.NotFound, "there is no such provider", "list the providers with foci provider ls")
 	}
-	return p, nil
+	return r.provider(name, version)
 }
 
 // All returns the providers in the order of their names.
 func (s Store) All(ctx context.Context) ([]*Provider, error) {
-	return sealing.LoadAll(ctx, s.Session, reserved.Providers, s.Get)
+	return table.Collect(ctx, s.table(), s.Get)
 }
 
 // Add registers a provider without contacting it. It fails with PreconditionFailed if the name is taken.
@@ -72,7 +79,11 @@ func (s Store) Add(ctx context.Context, p Provider, secrets Secrets) error {
 	for i := range p.Rules {
 		p.Rules[i].ID = ""
 	}
-	err := s.write(ctx, p, secrets)
+	r, err := s.newRecord(ctx, p, secrets)
+	if err != nil {
+		return err
+	}
+	_, err = s.table().Put(ctx, p.Name, r, foci.Version{})
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return p.fail(foci.PreconditionFailed, "the provider already exists", "change it with foci provider set "+p.Name)
 	}
@@ -82,52 +93,54 @@ func (s Store) Add(ctx context.Context, p Provider, secrets Secrets) error {
 // Update changes a provider. It calls change with the current definition, and again whenever another request has
 // changed the record first. The name and the issuer cannot change.
 func (s Store) Update(ctx context.Context, name string, secrets Secrets, change func(*Provider) error) error {
-	for {
-		old, err := s.Get(ctx, name)
+	if err := CheckName(name); err != nil {
+		return err
+	}
+	return s.table().Update(ctx, name, func(r *record, version foci.Version) (table.Action, error) {
+		old, err := r.provider(name, version)
 		if err != nil {
-			return err
+			return table.Keep, err
 		}
 		p := *old
 		if err := change(&p); err != nil {
-			return err
+			return table.Keep, err
 		}
 		if p.Name != old.Name || p.Issuer != old.Issuer {
-			return old.fail(foci.Invalid, "the name and the issuer of a provider cannot change", "add another provider")
+			return table.Keep, old.fail(foci.Invalid, "the name and the issuer of a provider cannot change", "add another provider")
 		}
 		p.Created, p.Version, p.sealed = old.Created, old.Version, old.sealed
-		if err := s.write(ctx, p, secrets); foci.KindOf(err) != foci.PreconditionFailed {
-			return err
-		}
-	}
+		*r, err = s.newRecord(ctx, p, secrets)
+		return table.Put, err
+	})
 }
 
-// write stores p if the record still has p's version.
-func (s Store) write(ctx context.Context, p Provider, secrets Secrets) (err error) {
+// newRecord validates p, and returns its stored form.
+func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r record, err error) {
 	if err := p.Validate(); err != nil {
-		return err
+		return r, err
 	}
 	if err := s.checkOthers(ctx, &p); err != nil {
-		return err
+		return r, err
 	}
 	if !peer.Of(s.Session.Client()).Layout().Allows(feature.Recovery) {
-		return feature.Recovery.Refuse("an OpenID provider")
+		return r, feature.Recovery.Refuse("an OpenID provider")
 	}
 	for i := range p.Rules {
 		if p.Rules[i].ID == "" {
 			p.Rules[i].ID = rand.Text()
 		}
 	}
-	r := record{Provider: p}
+	r.Provider = p
 	if r.Secrets.ClientSecret, err = s.seal(ctx, &p, clientSecret, secrets.ClientSecret, p.sealed.ClientSecret); err != nil {
-		return err
+		return r, err
 	}
 	if r.Secrets.BearerToken, err = s.seal(ctx, &p, bearerToken, secrets.BearerToken, p.sealed.BearerToken); err != nil {
-		return err
+		return r, err
 	}
 	if p.ClientID == "" && r.Secrets.ClientSecret != nil {
-		return p.fail(foci.Invalid, "a client secret has no effect without a client ID", `set --client-id, or remove the secret with --client-secret ""`)
+		return r, p.fail(foci.Invalid, "a client secret has no effect without a client ID", `set --client-id, or remove the secret with --client-secret ""`)
 	}
-	return sealing.Save(ctx, s.Session, recordName(p.Name), r, p.Version)
+	return r, nil
 }
 
 // checkOthers fails if p exceeds the number of providers, or if a token could belong to p and to another provider.
@@ -188,8 +201,7 @@ func (s Store) Remove(ctx context.Context, name string) error {
 	if _, err := s.Get(ctx, name); err != nil && foci.KindOf(err) != foci.Corrupt {
 		return err
 	}
-	_, err := s.Session.Remove(ctx, recordName(name))
-	return err
+	return s.table().Delete(ctx, name)
 }
 
 // LockedOut returns the providers that have a secret whose cluster key none of the responding nodes is known to have.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/table"
 )
 
 // AddFormer adds the gateway keys of another cluster to the former keys, so that the secrets from that cluster's backup work
@@ -16,25 +18,21 @@ import (
 func AddFormer(ctx context.Context, s *client.Session, text []byte) error {
 	var other gatewayKeys
 	if json.Unmarshal(text, &other) != nil || slices.Contains(other.Former, nil) { // The JSON error might quote the record.
-		return foci.Errorf(foci.Corrupt, "%v in the backup is not a record that this version of Foci can read", gatewayRecord)
+		name := foci.Name{Bucket: reserved.Bucket, Key: reserved.GatewayKey}
+		return foci.Errorf(foci.Corrupt, "%v in the backup is not a record that this version of Foci can read", name)
 	}
-	for {
-		var r gatewayKeys
-		version, err := Load(ctx, s, gatewayRecord, &r)
-		if err != nil {
-			return err
-		}
+	return gatewayTable(s).Update(ctx, reserved.GatewayKey, func(r *gatewayKeys, version foci.Version) (table.Action, error) {
 		added := slices.DeleteFunc(other.all(), func(k *gatewayKey) bool {
 			return slices.ContainsFunc(r.all(), func(has *gatewayKey) bool { return bytes.Equal(has.Public, k.Public) })
 		})
-		if len(added) == 0 {
-			return nil
+		switch {
+		case len(added) == 0:
+			return table.Keep, nil
+		case version.IsZero():
+			*r = other
+		default:
+			r.Former = append(added, r.Former...)
 		}
-		if r.Former = append(added, r.Former...); version.IsZero() {
-			r = other
-		}
-		if err := Save(ctx, s, gatewayRecord, &r, version); foci.KindOf(err) != foci.PreconditionFailed {
-			return err
-		}
-	}
+		return table.Put, nil
+	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -38,7 +39,15 @@ type gatewayKeys struct {
 // all returns the keys, oldest first.
 func (r *gatewayKeys) all() []*gatewayKey { return append(slices.Clip(r.Former), &r.gatewayKey) }
 
-var gatewayRecord = foci.Name{Bucket: reserved.Bucket, Key: reserved.GatewayKey}
+// gatewayTable returns the table that holds the record [reserved.GatewayKey].
+func gatewayTable(s *client.Session) table.Table[gatewayKeys] {
+	return table.New[gatewayKeys](s, reserved.Bucket, "")
+}
+
+// readGatewayKeys returns the record of the gateway keys. The version is zero if the record does not exist.
+func readGatewayKeys(ctx context.Context, s *client.Session) (gatewayKeys, foci.Version, error) {
+	return gatewayTable(s).Get(ctx, reserved.GatewayKey)
+}
 
 // sealGateway seals a gateway key for the given public sealing keys.
 func sealGateway(pair hpke.PrivateKey, sealing [][]byte) (gatewayKey, error) {
@@ -84,8 +93,7 @@ func (k *gatewayKey) mayOpenOn(n *client.NodeReport) bool {
 // A record from an older release does not say which cluster key opens it. Such a key counts as lost only if no
 // node has added its copies by the given time.
 func publicKey(ctx context.Context, s *client.Session, resealedBy time.Time) ([]byte, error) {
-	var r gatewayKeys
-	version, err := Load(ctx, s, gatewayRecord, &r)
+	r, version, err := readGatewayKeys(ctx, s)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +131,7 @@ func publicKey(ctx context.Context, s *client.Session, resealedBy time.Time) ([]
 		r.gatewayKey, err = sealGateway(pair, sealing)
 	}
 	if err == nil {
-		err = Save(ctx, s, gatewayRecord, &r, version)
+		_, err = gatewayTable(s).Put(ctx, reserved.GatewayKey, r, version)
 	}
 	if foci.KindOf(err) == foci.PreconditionFailed { // Another process has changed the record first.
 		return publicKey(ctx, s, resealedBy)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -82,8 +83,7 @@ func (r *Resealer) Reseal(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	var record gatewayKeys
-	version, err := Load(ctx, r.Session, gatewayRecord, &record)
+	record, version, err := readGatewayKeys(ctx, r.Session)
 	if err != nil || version.IsZero() {
 		return err
 	}
@@ -105,7 +105,8 @@ func (r *Resealer) Reseal(ctx context.Context) error {
 	if r.opened = opened; !changed {
 		return nil
 	}
-	return Save(ctx, r.Session, gatewayRecord, &record, version)
+	_, err = gatewayTable(r.Session).Put(ctx, reserved.GatewayKey, record, version)
+	return err
 }
 
 // currentKeys returns the public sealing keys of the node, and remembers their private keys.

@@ -33,8 +33,8 @@ func Seal(ctx context.Context, s *client.Session, purpose string, text []byte) (
 // PrivateKeys returns the private gateway keys that the cluster keys can open. It also reports whether every
 // gateway key was opened.
 func PrivateKeys(ctx context.Context, s *client.Session, keys *auth.Keys, now time.Time) (pairs []hpke.PrivateKey, complete bool, err error) {
-	var r gatewayKeys
-	if _, err := Load(ctx, s, gatewayRecord, &r); err != nil {
+	r, _, err := readGatewayKeys(ctx, s)
+	if err != nil {
 		return nil, false, err
 	}
 	sealing, err := keys.SealingKeys(now)
@@ -52,8 +52,8 @@ func PrivateKeys(ctx context.Context, s *client.Session, keys *auth.Keys, now ti
 // SealedKey returns the sealed copies of the private gateway key that opens a secret. The result is empty if
 // the cluster does not have that key.
 func SealedKey(ctx context.Context, s *client.Session, secret Secret) ([][]byte, error) {
-	var r gatewayKeys
-	if _, err := Load(ctx, s, gatewayRecord, &r); err != nil {
+	r, _, err := readGatewayKeys(ctx, s)
+	if err != nil {
 		return nil, err
 	}
 	for _, k := range r.all() {
@@ -72,9 +72,9 @@ func (l Lost) Seals(s Secret) bool { return l[string(s.Gateway)] }
 
 // LostKeys returns the gateway keys that need a cluster key that no responding node is known to have.
 func LostKeys(ctx context.Context, s *client.Session, nodes []client.NodeStatus) (Lost, error) {
-	var r gatewayKeys
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n client.NodeStatus) bool { return n.Node == nil })
-	if version, err := Load(ctx, s, gatewayRecord, &r); err != nil || version.IsZero() || len(nodes) == 0 {
+	r, version, err := readGatewayKeys(ctx, s)
+	if err != nil || version.IsZero() || len(nodes) == 0 {
 		return nil, err
 	}
 	lost := Lost{}

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/remote/table"
 )
 
 // keyring is the record of an owner's named keys.
@@ -81,19 +81,15 @@ func (r *keyring) anchor(user *User, more ...string) {
 
 // anchorKeys keeps a user's keys valid after the user gets a new secret.
 func (u Users) anchorKeys(ctx context.Context, user *User, next Secret) error {
-	for {
-		ring, err := u.readKeyring(ctx, user.Name)
-		switch {
-		case err != nil && foci.KindOf(err) != foci.Corrupt: // A damaged keyring must not prevent a rotation.
-			return err
-		case err != nil || !ring.belongsTo(user):
-			return nil
+	keyrings := u.keyringTable()
+	keyrings.IgnoreDamage = true // A damaged keyring must not prevent a rotation.
+	return u.updateKeyring(ctx, keyrings, user.Name, func(ring *keyring) (table.Action, error) {
+		if !ring.belongsTo(user) {
+			return table.Keep, nil
 		}
 		ring.anchor(user, fingerprint(next.Sealed))
-		if err := u.writeKeyring(ctx, user.Name, ring); foci.KindOf(err) != foci.PreconditionFailed {
-			return err
-		}
-	}
+		return table.Put, nil
+	})
 }
 
 // Fingerprints identifies the secrets in the content of a user's record. It returns nil if the record is malformed.
@@ -123,24 +119,45 @@ func (u Users) AdoptKeys(ctx context.Context, name string, former []string) erro
 	return u.writeKeyring(ctx, name, ring)
 }
 
+func (u Users) keyringTable() table.Table[keyring] {
+	return table.New[keyring](u.Session, reserved.Bucket, reserved.AccessKeys)
+}
+
 // readKeyring returns an empty keyring if the record does not exist.
-func (u Users) readKeyring(ctx context.Context, owner string) (ring *keyring, err error) {
-	ring = new(keyring)
-	ring.version, err = sealing.Load(ctx, u.Session, reserved.Name(reserved.AccessKeys, owner), ring)
-	return ring, err
+func (u Users) readKeyring(ctx context.Context, owner string) (*keyring, error) {
+	ring, version, err := u.keyringTable().Get(ctx, owner)
+	ring.version = version
+	return &ring, err
 }
 
 // writeKeyring stores a keyring if the record has not changed since it was read. It deletes an empty keyring.
 func (u Users) writeKeyring(ctx context.Context, owner string, ring *keyring) error {
-	name := reserved.Name(reserved.AccessKeys, owner)
 	if len(ring.Keys) > 0 {
-		return sealing.Save(ctx, u.Session, name, ring, ring.version)
-	}
-	if _, err := u.RemoveIf(ctx, name, client.Condition{IfVersion: ring.version}); err != nil {
+		_, err := u.keyringTable().Put(ctx, owner, *ring, ring.version)
 		return err
 	}
-	_, _ = u.Session.Remove(ctx, reserved.Name(reserved.KeyUse, owner)) // A leftover only takes space.
-	return nil
+	err := u.keyringTable().DeleteIf(ctx, owner, ring.version)
+	if err == nil {
+		u.dropUses(ctx, owner)
+	}
+	return err
+}
+
+// updateKeyring is like [table.Table.Update], but deletes an empty keyring instead of storing it.
+func (u Users) updateKeyring(ctx context.Context, keyrings table.Table[keyring], owner string, change func(*keyring) (table.Action, error)) error {
+	var action table.Action
+	err := keyrings.Update(ctx, owner, func(ring *keyring, version foci.Version) (_ table.Action, err error) {
+		ring.version = version
+		action, err = change(ring)
+		if action == table.Put && len(ring.Keys) == 0 {
+			action = table.Delete
+		}
+		return action, err
+	})
+	if err == nil && action == table.Delete {
+		u.dropUses(ctx, owner)
+	}
+	return err
 }
 
 // requireLevel fails unless the cluster's feature level allows the records and tokens of this package.

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -176,46 +177,61 @@ func (u Users) RemoveKeysOfProvider(ctx context.Context, provider string) error 
 
 // changeKeys atomically changes an owner's keys. It may call change several times. The user is nil for a person.
 func (u Users) changeKeys(ctx context.Context, owner string, change func(*keyring, *User) error) error {
-	for {
-		ring, user, err := u.ownedKeyring(ctx, owner)
-		if err != nil {
-			return err
+	if err := auth.CheckName(owner); err != nil {
+		return err
+	}
+	return u.updateKeyring(ctx, u.keyringTable(), owner, func(ring *keyring) (table.Action, error) {
+		user, stale, err := u.findOwner(ctx, owner, ring)
+		if err != nil || stale {
+			return table.Retry, err
 		}
 		if err := change(ring, user); err != nil {
-			return err
+			return table.Keep, err
 		}
 		if user != nil {
 			ring.anchor(user)
 		}
-		if err := u.writeKeyring(ctx, owner, ring); foci.KindOf(err) != foci.PreconditionFailed {
-			return err
+		return table.Put, nil
+	})
+}
+
+// ownedKeyring returns the keys of an owner, without the keys of a removed user of the same name.
+func (u Users) ownedKeyring(ctx context.Context, owner string) (*keyring, error) {
+	if err := auth.CheckName(owner); err != nil {
+		return nil, err
+	}
+	for {
+		ring, err := u.readKeyring(ctx, owner)
+		if err != nil {
+			return nil, err
+		}
+		if _, stale, err := u.findOwner(ctx, owner, ring); err != nil || !stale {
+			return ring, err
 		}
 	}
 }
 
-// ownedKeyring returns the keys of an owner, without the keys of a removed user of the same name. The user is nil
-// for a person.
-func (u Users) ownedKeyring(ctx context.Context, owner string) (ring *keyring, user *User, err error) {
-	if err := auth.CheckName(owner); err != nil {
-		return nil, nil, err
-	}
-	if ring, err = u.readKeyring(ctx, owner); err != nil || IsPerson(owner) {
-		return ring, nil, err
+// findOwner returns the user who owns a keyring, or nil for a person. It empties the keyring of a removed user of the
+// same name. If stale is true, the caller must read the keyring again.
+func (u Users) findOwner(ctx context.Context, owner string, ring *keyring) (user *User, stale bool, err error) {
+	if IsPerson(owner) {
+		return nil, false, nil
 	}
 	if user, _, err = u.existing(ctx, owner); err != nil {
-		return nil, nil, err
+		return nil, false, err
 	}
 	if ring.version.IsZero() || ring.belongsTo(user) {
-		return ring, user, nil
+		return user, false, nil
 	}
 	// If a secret was rotated between the two reads, the user looks new. The keyring has then changed too.
 	switch again, err := u.readKeyring(ctx, owner); {
 	case err != nil:
-		return nil, nil, err
+		return nil, false, err
 	case again.version != ring.version:
-		return u.ownedKeyring(ctx, owner)
+		return nil, true, nil
 	}
-	return &keyring{version: ring.version}, user, nil
+	*ring = keyring{version: ring.version}
+	return user, false, nil
 }
 
 // Keys returns the named keys of a user or a person in the order of their names, including expired and
@@ -230,11 +246,11 @@ func (u Users) lister() resolver {
 }
 
 func (r resolver) listKeys(ctx context.Context, owner string) (keys []Key, err error) {
-	ring, _, err := r.users.ownedKeyring(ctx, owner)
+	ring, err := r.users.ownedKeyring(ctx, owner)
 	if err != nil || len(ring.Keys) == 0 {
 		return nil, err
 	}
-	used, _, err := r.users.readUses(ctx, owner)
+	used, _, err := r.users.useTable().Get(ctx, owner)
 	if err != nil {
 		return nil, err
 	}
@@ -269,19 +285,9 @@ func (r resolver) describeLogin(ctx context.Context, key *Key, login *Identity) 
 }
 
 // AllKeys returns the named keys of all users and people.
-func (u Users) AllKeys(ctx context.Context) (all []Key, err error) {
-	r := u.lister()
-	for item, err := range u.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.AccessKeys}) {
-		if err != nil {
-			return nil, err
-		}
-		keys, err := r.listKeys(ctx, strings.TrimPrefix(item.Key, reserved.AccessKeys))
-		if err != nil && foci.KindOf(err) != foci.NotFound {
-			return nil, err
-		}
-		all = append(all, keys...)
-	}
-	return all, nil
+func (u Users) AllKeys(ctx context.Context) ([]Key, error) {
+	byOwner, err := table.Collect(ctx, u.keyringTable(), u.lister().listKeys)
+	return slices.Concat(byOwner...), err
 }
 
 // LockedOutKeys is like [Users.LockedOut] for named keys that are neither expired nor revoked. It returns their access keys.

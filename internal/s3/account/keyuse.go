@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
@@ -88,41 +88,36 @@ func (r *useRecorder) next() (string, uses) {
 	return "", nil
 }
 
-// readUses returns no uses if the record is missing or damaged.
-func (u Users) readUses(ctx context.Context, owner string) (used uses, version foci.Version, err error) {
-	version, err = sealing.Load(ctx, u.Session, reserved.Name(reserved.KeyUse, owner), &used)
-	if err != nil && foci.KindOf(err) == foci.Corrupt {
-		return nil, version, nil
-	}
-	return used, version, err
+// useTable returns the table of each owner's uses. A damaged record counts as having no uses.
+func (u Users) useTable() table.Table[uses] {
+	t := table.New[uses](u.Session, reserved.Bucket, reserved.KeyUse)
+	t.IgnoreDamage = true
+	return t
 }
 
 // saveUses merges uses into the owner's record, and drops the uses of removed keys.
 func (u Users) saveUses(ctx context.Context, owner string, more uses) error {
-	for {
-		old, version, err := u.readUses(ctx, owner)
-		if err != nil {
-			return err
-		}
+	return u.useTable().Update(ctx, owner, func(stored *uses, _ foci.Version) (table.Action, error) {
 		ring, err := u.readKeyring(ctx, owner)
 		if err != nil {
-			return err
+			return table.Keep, err
 		}
-		merged, changed := uses{}, false
+		merged, action := uses{}, table.Keep
 		for _, k := range ring.Keys {
-			last := old[k.ID]
+			last := (*stored)[k.ID]
 			if more[k.ID].After(last) {
-				last, changed = more[k.ID], true
+				last, action = more[k.ID], table.Put
 			}
 			if !last.IsZero() {
 				merged[k.ID] = last
 			}
 		}
-		if !changed {
-			return nil
-		}
-		if err := sealing.Save(ctx, u.Session, reserved.Name(reserved.KeyUse, owner), merged, version); foci.KindOf(err) != foci.PreconditionFailed {
-			return err
-		}
-	}
+		*stored = merged
+		return action, nil
+	})
+}
+
+// dropUses deletes the uses of an owner who has no keys left.
+func (u Users) dropUses(ctx context.Context, owner string) {
+	_ = u.useTable().Delete(ctx, owner) // A leftover only takes space.
 }

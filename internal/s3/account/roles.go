@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -43,7 +43,6 @@ type Role struct {
 
 	ID      string    `json:"id"` // ID changes if the role is removed and created again.
 	Created time.Time `json:"created"`
-	version foci.Version
 	// memberships has a random ID for each user. The ID changes if the user is taken off the role and added again.
 	memberships map[string]string
 }
@@ -53,6 +52,16 @@ type roleRecord struct {
 	Role
 	MaxSeconds  int64             `json:"max_seconds"`
 	Memberships map[string]string `json:"memberships,omitempty"`
+}
+
+// role returns the role of a record that was read. It fails with NotFound if the record does not exist.
+func (record roleRecord) role(name string, version foci.Version) (*Role, error) {
+	r := &record.Role
+	r.Name, r.MaxDuration, r.memberships = name, time.Duration(record.MaxSeconds)*time.Second, record.Memberships
+	if version.IsZero() {
+		return nil, r.fail(foci.NotFound, "there is no such role", "list the roles with foci role ls")
+	}
+	return r, nil
 }
 
 // CheckRoleName fails with Invalid unless name can be the name of a role.
@@ -73,27 +82,25 @@ type Roles struct {
 	Session *client.Session
 }
 
+func (s Roles) table() table.Table[roleRecord] {
+	return table.New[roleRecord](s.Session, reserved.Bucket, reserved.Roles)
+}
+
 // Get returns a role. It fails with NotFound if the role does not exist.
 func (s Roles) Get(ctx context.Context, name string) (*Role, error) {
 	if err := CheckRoleName(name); err != nil {
 		return nil, err
 	}
-	var record roleRecord
-	version, err := sealing.Load(ctx, s.Session, reserved.Name(reserved.Roles, name), &record)
-	r := &record.Role
-	r.Name, r.MaxDuration, r.version, r.memberships = name, time.Duration(record.MaxSeconds)*time.Second, version, record.Memberships
-	switch {
-	case err != nil:
+	record, version, err := s.table().Get(ctx, name)
+	if err != nil {
 		return nil, err
-	case version.IsZero():
-		return nil, r.fail(foci.NotFound, "there is no such role", "list the roles with foci role ls")
 	}
-	return r, nil
+	return record.role(name, version)
 }
 
 // All returns the roles in the order of their names.
 func (s Roles) All(ctx context.Context) ([]*Role, error) {
-	return sealing.LoadAll(ctx, s.Session, reserved.Roles, s.Get)
+	return table.Collect(ctx, s.table(), s.Get)
 }
 
 // Add creates a role. It fails with PreconditionFailed if the name is taken, and with NotFound if one of the role's
@@ -102,7 +109,11 @@ func (s Roles) Add(ctx context.Context, r Role) error {
 	if err := CheckRoleName(r.Name); err != nil {
 		return err
 	}
-	err := s.write(ctx, r, &Role{Name: r.Name, ID: rand.Text(), Created: time.Now().UTC()})
+	record, err := s.newRecord(ctx, r, &Role{Name: r.Name, ID: rand.Text(), Created: time.Now().UTC()})
+	if err != nil {
+		return err
+	}
+	_, err = s.table().Put(ctx, r.Name, record, foci.Version{})
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return r.fail(foci.PreconditionFailed, "the role already exists", "change it with foci role set "+r.Name)
 	}
@@ -112,52 +123,51 @@ func (s Roles) Add(ctx context.Context, r Role) error {
 // Update changes a role. It calls change with the current role, and again whenever another request has changed the
 // record first.
 func (s Roles) Update(ctx context.Context, name string, change func(*Role) error) error {
-	for {
-		old, err := s.Get(ctx, name)
+	if err := CheckRoleName(name); err != nil {
+		return err
+	}
+	return s.table().Update(ctx, name, func(record *roleRecord, version foci.Version) (table.Action, error) {
+		old, err := record.role(name, version)
 		if err != nil {
-			return err
+			return table.Keep, err
 		}
 		r := *old
 		r.Users = slices.Clone(old.Users)
 		if err := change(&r); err != nil {
-			return err
+			return table.Keep, err
 		}
-		if err := s.write(ctx, r, old); foci.KindOf(err) != foci.PreconditionFailed {
-			return err
-		}
-	}
+		*record, err = s.newRecord(ctx, r, old)
+		return table.Put, err
+	})
 }
 
-// write validates r, and stores it if the record is still in the state old.
-func (s Roles) write(ctx context.Context, r Role, old *Role) error {
+// newRecord validates r as the successor of old, and returns its stored form.
+func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRecord, err error) {
 	parsed, err := rights.Parse(r.Rights)
 	if err != nil {
-		return err
+		return record, err
 	}
 	r.Rights, r.MaxDuration = parsed.String(), cmp.Or(r.MaxDuration, DefaultRoleDuration)
 	r.ID, r.Created, r.Users = old.ID, old.Created, slices.Compact(slices.Sorted(slices.Values(r.Users)))
 	switch {
 	case r.Name != old.Name:
-		return old.fail(foci.Invalid, "the name of a role cannot change", "add another role")
+		return record, old.fail(foci.Invalid, "the name of a role cannot change", "add another role")
 	case r.MaxDuration < MinDuration || r.MaxDuration > MaxRoleDuration:
-		return r.fail(foci.Invalid, fmt.Sprintf("the maximum duration %v is out of range", r.MaxDuration), "choose a duration from 15 minutes to 90 days")
+		return record, r.fail(foci.Invalid, fmt.Sprintf("the maximum duration %v is out of range", r.MaxDuration), "choose a duration from 15 minutes to 90 days")
 	case len(r.Users) > MaxRoleUsers:
-		return r.fail(foci.Invalid, fmt.Sprintf("a role can name at most %d users", MaxRoleUsers), "add a second role with the same rights")
+		return record, r.fail(foci.Invalid, fmt.Sprintf("a role can name at most %d users", MaxRoleUsers), "add a second role with the same rights")
 	}
-	record := roleRecord{r, int64(r.MaxDuration / time.Second), map[string]string{}}
+	record = roleRecord{r, int64(r.MaxDuration / time.Second), map[string]string{}}
 	for _, name := range r.Users {
 		record.Memberships[name] = cmp.Or(old.memberships[name], rand.Text())
 		if slices.Contains(old.Users, name) {
 			continue
 		}
 		if _, err := (Users{Session: s.Session}).Find(ctx, name); err != nil {
-			return err
+			return record, err
 		}
 	}
-	if err := requireLevel(s.Session, "a role"); err != nil {
-		return err
-	}
-	return sealing.Save(ctx, s.Session, reserved.Name(reserved.Roles, r.Name), record, old.version)
+	return record, requireLevel(s.Session, "a role")
 }
 
 // userGrant returns the grant of the role to a user, and reports whether the role lists the user.
@@ -167,7 +177,7 @@ func (r *Role) userGrant(user string) (RoleGrant, bool) {
 
 // DropUser takes a user off all roles. It skips damaged roles, which grant nothing.
 func (s Roles) DropUser(ctx context.Context, user string) error {
-	_, err := sealing.LoadAll(ctx, s.Session, reserved.Roles, func(ctx context.Context, name string) (*Role, error) {
+	_, err := table.Collect(ctx, s.table(), func(ctx context.Context, name string) (*Role, error) {
 		r, err := s.Get(ctx, name)
 		switch {
 		case err != nil && foci.KindOf(err) != foci.Corrupt:
@@ -188,6 +198,5 @@ func (s Roles) Remove(ctx context.Context, name string) error {
 	if _, err := s.Get(ctx, name); err != nil && foci.KindOf(err) != foci.Corrupt {
 		return err
 	}
-	_, err := s.Session.Remove(ctx, reserved.Name(reserved.Roles, name))
-	return err
+	return s.table().Delete(ctx, name)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
-	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -45,8 +45,8 @@ const (
 	userPrefix = reserved.Users
 )
 
-func userRecord(name string) foci.Name {
-	return foci.Name{Bucket: upload.Reserved, Key: userPrefix + name}
+func (u Users) userTable() table.Table[User] {
+	return table.New[User](u.Session, reserved.Bucket, userPrefix)
 }
 
 // NewSecret returns a random secret.
@@ -194,10 +194,10 @@ func (u Users) All(ctx context.Context) iter.Seq2[*User, error] { return u.After
 // After yields the users whose names sort after name, in order.
 func (u Users) After(ctx context.Context, name string) iter.Seq2[*User, error] {
 	return func(yield func(*User, error) bool) {
-		for item, err := range u.List(ctx, upload.Reserved, client.ListOptions{Prefix: userPrefix, After: userPrefix + name}) {
+		for key, err := range u.userTable().Keys(ctx, name) {
 			var user *User
 			if err == nil {
-				user, _, err = u.read(ctx, strings.TrimPrefix(item.Key, userPrefix))
+				user, _, err = u.read(ctx, key)
 			}
 			switch {
 			case err != nil:
@@ -227,18 +227,18 @@ func (u Users) existing(ctx context.Context, name string) (*User, foci.Version, 
 
 // read returns the record of the named user, or nil if there is no such record.
 func (u Users) read(ctx context.Context, name string) (*User, foci.Version, error) {
-	user := new(User)
-	version, err := sealing.Load(ctx, u.Session, userRecord(name), user)
-	if version.IsZero() {
+	user, version, err := u.userTable().Get(ctx, name)
+	if err != nil || version.IsZero() {
 		return nil, version, err
 	}
 	// The record's key decides the name, so a record that is copied to another key does not act as the original user.
 	user.Name, user.Version = name, version
-	return user, version, err
+	return &user, version, nil
 }
 
 func (u Users) write(ctx context.Context, user *User, version foci.Version) error {
-	return sealing.Save(ctx, u.Session, userRecord(user.Name), user, version)
+	_, err := u.userTable().Put(ctx, user.Name, *user, version)
+	return err
 }
 
 // LockedOut returns the users whose newest secret needs a cluster key that no responding node is known to have.
