@@ -225,21 +225,21 @@ type lockChange struct {
 }
 
 func compareLocks(have, want client.ObjectLock, overwrite bool, now time.Time) (c lockChange) {
-	if c.hold = have.LegalHold != want.LegalHold && (want.LegalHold || overwrite); have.LegalHold && !want.LegalHold && !overwrite {
-		c.kept = "the copy has a legal hold that the source lacks" + useOverwrite
-	}
-	until := want.RetainUntil.Add(time.Microsecond - 1).Truncate(time.Microsecond) // Foci rounds up.
-	weaker := until.Before(have.RetainUntil) || have.Mode == client.Compliance && want.Mode != client.Compliance
+	want.RetainUntil = want.RetainUntil.Add(time.Microsecond - 1).Truncate(time.Microsecond) // Foci rounds up.
+	retention, hold := objmeta.CompareLocks(have, want, now)
 	switch {
-	case have.Mode == want.Mode && have.RetainUntil.Equal(until):
-	case !weaker || !have.RetainUntil.After(now):
-		c.retention = true
-	case have.Mode == client.Compliance:
+	case hold == objmeta.Weakens && !overwrite:
+		c.kept = "the copy has a legal hold that the source lacks" + useOverwrite
+	case hold != objmeta.Unchanged:
+		c.hold = true
+	}
+	switch {
+	case retention == objmeta.Forbidden:
 		c.kept = "the copy has a stronger compliance retention than the source, which cannot be changed"
-	case overwrite:
-		c.retention = true
-	default:
+	case retention == objmeta.Weakens && !overwrite:
 		c.kept = "the copy has a longer retention than the source" + useOverwrite
+	case retention != objmeta.Unchanged:
+		c.retention = true
 	}
 	return c
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
 // versionBatch is the number of versions of one key that are held in memory, and copied oldest first.
@@ -147,17 +148,20 @@ func (k *fociKey) setMeta(ctx context.Context, p versionPair) error {
 // syncLock copies the lock of a version. It weakens only the locks of the mirror's own copies.
 func (k *fociKey) syncLock(ctx context.Context, v *client.ObjectVersion) error {
 	want, has, err := k.locks(ctx, v.Cursor)
-	if err != nil || sameRetention(want, has) && want.LegalHold == has.LegalHold {
+	if err != nil {
 		return err
 	}
+	retention, hold := objmeta.CompareLocks(has, want, time.Now())
+	if retention == objmeta.Unchanged && hold == objmeta.Unchanged {
+		return nil
+	}
 	own, _, err := k.owner(ctx, v)
-	if err == nil && want.LegalHold != has.LegalHold && (want.LegalHold || own != nil) {
+	if err == nil && (hold == objmeta.Extends || hold == objmeta.Weakens && own != nil) {
 		err = k.session.SetLegalHold(ctx, k.to, exactID(v.Cursor), want.LegalHold)
 	}
-	extends := want.RetainUntil.After(has.RetainUntil) && (want.Mode == has.Mode || !has.RetainUntil.After(time.Now()))
 	switch {
-	case err != nil || sameRetention(want, has):
-	case extends:
+	case err != nil || retention == objmeta.Unchanged:
+	case retention == objmeta.Extends:
 		err = k.session.SetRetention(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil)
 	case own != nil:
 		err = k.bypass.SetRetention(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil)

@@ -66,20 +66,21 @@ func (k *s3Key) compareAttributes(ctx context.Context, p mirrorplan.Pair) (c att
 	}
 	lock, err := k.sourceLock(ctx, p.Source)
 	have, _ := objmeta.ParseLock(info.Metadata) // A malformed lock counts as missing.
+	retention, hold := objmeta.CompareLocks(have, lock, time.Now())
 	c.tighten = lock.Mode == client.Compliance && have.Mode == client.Governance
-	if c.tighten || have.RetainUntil.Before(lock.RetainUntil) {
+	// If one lock has the stronger mode and the other lock has the later date, the copy gets both.
+	switch {
+	case retention == objmeta.Extends, retention == objmeta.Tightens:
 		c.retention = lock
-		if have.RetainUntil.After(lock.RetainUntil) {
-			c.retention.RetainUntil = have.RetainUntil
-		}
-		if have.Mode == client.Compliance && have.RetainUntil.After(time.Now()) {
-			c.retention.Mode = have.Mode
-		}
+	case retention == objmeta.Weakens && c.tighten:
+		c.retention = client.ObjectLock{Mode: client.Compliance, RetainUntil: have.RetainUntil}
+	case retention == objmeta.Forbidden && lock.RetainUntil.After(have.RetainUntil):
+		c.retention = client.ObjectLock{Mode: client.Compliance, RetainUntil: lock.RetainUntil}
 	}
 	switch {
-	case lock.LegalHold && !have.LegalHold:
+	case hold == objmeta.Extends:
 		c.hold = minio.LegalHoldEnabled
-	case lock.HoldReleased && have.LegalHold && k.Owns(&k.Copies[p.Copy]):
+	case hold == objmeta.Weakens && lock.HoldReleased && k.Owns(&k.Copies[p.Copy]):
 		c.hold = minio.LegalHoldDisabled
 	}
 	return c, err
