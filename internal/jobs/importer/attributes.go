@@ -208,12 +208,8 @@ func (k *keySync) refreshLock(ctx context.Context, e *entry, h *held) (changed b
 	if c.retention {
 		k.announceRetention(e, want)
 	}
-	s := k.session.With(client.SessionOptions{BypassGovernance: true}) // A change from governance to compliance needs it too.
-	if c.retention && !k.DryRun {
-		err = s.SetRetention(ctx, k.name(), id, want.Mode, want.RetainUntil)
-	}
-	if c.hold && !k.DryRun && err == nil {
-		err = s.SetLegalHold(ctx, k.name(), id, want.LegalHold)
+	if !k.DryRun {
+		err = c.apply(ctx, k.session, k.name(), id, want)
 	}
 	return err == nil && (c.retention || c.hold), err
 }
@@ -221,7 +217,22 @@ func (k *keySync) refreshLock(ctx context.Context, e *entry, h *held) (changed b
 // lockChange says which parts of a lock follow the source.
 type lockChange struct {
 	retention, hold bool
-	kept            string // kept explains why a part stays different.
+	// bypass reports that the change may bypass a governance retention. Otherwise the cluster refuses to shorten the
+	// retention, even if this process has a wrong clock or has read an outdated lock.
+	bypass bool
+	kept   string // kept explains why a part stays different.
+}
+
+// apply gives a version the chosen parts of the lock want.
+func (c lockChange) apply(ctx context.Context, s *client.Session, n foci.Name, id client.VersionID, want client.ObjectLock) (err error) {
+	s = s.With(client.SessionOptions{BypassGovernance: c.bypass})
+	if c.retention {
+		err = s.SetRetention(ctx, n, id, want.Mode, want.RetainUntil)
+	}
+	if c.hold && err == nil {
+		err = s.SetLegalHold(ctx, n, id, want.LegalHold)
+	}
+	return err
 }
 
 func compareLocks(have, want client.ObjectLock, overwrite bool, now time.Time) (c lockChange) {
@@ -240,6 +251,7 @@ func compareLocks(have, want client.ObjectLock, overwrite bool, now time.Time) (
 		c.kept = "the copy has a longer retention than the source" + useOverwrite
 	case retention != objmeta.Unchanged:
 		c.retention = true
+		c.bypass = overwrite || retention == objmeta.Tightens
 	}
 	return c
 }
