@@ -14,6 +14,7 @@ type layer struct {
 }
 
 var layers = []layer{
+	{"internal/core/backoff", 1},
 	{"internal/core/invariant", 1},
 	{"internal/core/mutant", 1},
 	{"internal/core/rate", 1},
@@ -146,6 +147,9 @@ var sideways = map[string]string{
 	"internal/core/path -> internal/core/route":                  "a path begins at a parsed address",
 	"internal/core/link -> internal/core/*":                      "a link dials the parsed addresses that package path picks",
 	"internal/node -> internal/node/*":                           "a node wires its background services",
+	"internal/remote/sealing -> internal/remote/table":           "the gateway keys are a record",
+	"internal/remote/destination -> internal/remote/table":       "destinations are records",
+	"internal/remote/openid -> internal/remote/table":            "providers are records",
 	"internal/remote/destination -> internal/remote/sealing":     "a destination's secret is sealed like a user's",
 	"internal/remote/openid -> internal/remote/sealing":          "a provider's secrets are sealed like a user's",
 	"internal/remote/job -> internal/remote/*":                   "a job names its destination",
