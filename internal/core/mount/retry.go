@@ -1,6 +1,10 @@
 package mount
 
-import "time"
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/core/backoff"
+)
 
 // retrier repeats the requests of tasks, and records what their failures say about the store.
 type retrier struct {
@@ -17,7 +21,7 @@ const firstRetryDelay = 5 * time.Millisecond
 
 // backoff returns the pause after a number of failed attempts.
 func (c *Config) backoff(failures int) time.Duration {
-	return min(firstRetryDelay<<min(failures, 20), c.pollInterval())
+	return backoff.Policy{First: firstRetryDelay, Max: c.pollInterval()}.Delay(failures)
 }
 
 // do implements [task.do].
