@@ -137,7 +137,7 @@ func environmentUse(pkg *packages.Package, node ast.Node) string {
 		switch callee.FullName() {
 		case "os.UserConfigDir":
 			return "env XDG_CONFIG_HOME read"
-		case "os.Getenv", "os.LookupEnv":
+		case "os.Getenv", "os.LookupEnv", "(*" + module + "/internal/cli/command.App).getenv":
 			if name, ok := stringConstant(pkg, node.Args[0]); ok {
 				return "env " + name + " read"
 			}

@@ -21,12 +21,24 @@ type App struct {
 	Stderr io.Writer
 	JSON   bool // --json: one JSON object per line on stdout
 
+	// Env holds the variables that select and configure the connection to a cluster, such as FOCI_REMOTE.
+	// Nil means the environment of the process.
+	Env map[string]string
+
 	Now func() int64 // Now is the clock of foci serve. Nil means the system clock; tests skew it.
 
 	Verbose        bool   // --verbose: show each attempt behind an error
 	omittedColumns string // omittedColumns lists the columns that were last reported as dropped from a table.
 
 	knownNodes atomic.Pointer[[]layout.Node] // knownNodes lists the cluster's nodes once the command has connected.
+}
+
+// getenv returns a variable of the command's environment; see App.Env.
+func (a *App) getenv(name string) string {
+	if a.Env == nil {
+		return os.Getenv(name)
+	}
+	return a.Env[name]
 }
 
 // Execute runs root, prints its error, and returns the exit status. It returns soon after ctx is

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -195,7 +194,7 @@ func (r *Remote) Config() (client.Config, error) {
 func (r *Remote) forwarding() (mode foci.Forwarding, err error) {
 	source, text := "--forward", r.forward
 	if text == "" {
-		source, text = "FOCI_FORWARD", os.Getenv("FOCI_FORWARD")
+		source, text = "FOCI_FORWARD", r.app.getenv("FOCI_FORWARD")
 	}
 	if text != "" && mode.UnmarshalText([]byte(text)) != nil {
 		return mode, Usagef("%s %.80q: want auto, always or never", source, text)

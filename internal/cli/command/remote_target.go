@@ -2,7 +2,6 @@ package command
 
 import (
 	"cmp"
-	"os"
 	"strings"
 
 	"github.com/foci-store/foci"
@@ -21,8 +20,8 @@ func (r *Remote) target() (contexts.Context, error) {
 	remotes, name := r.remotes, r.context
 	if len(remotes) == 0 && name == "" {
 		// FOCI_REMOTE may list several nodes.
-		remotes = strings.FieldsFunc(os.Getenv("FOCI_REMOTE"), func(c rune) bool { return c == ',' || c == ' ' })
-		name = os.Getenv("FOCI_CONTEXT")
+		remotes = strings.FieldsFunc(r.app.getenv("FOCI_REMOTE"), func(c rune) bool { return c == ',' || c == ' ' })
+		name = r.app.getenv("FOCI_CONTEXT")
 	}
 	for _, remote := range remotes {
 		if _, err := route.ParseRemote(remote); err != nil {
@@ -42,9 +41,9 @@ func (r *Remote) target() (contexts.Context, error) {
 	default:
 		r.UsedContext, r.usesDefaultRemote = t, t.Name == ""
 	}
-	t.Cluster = cmp.Or(r.cluster, os.Getenv("FOCI_CLUSTER"), t.Cluster)
+	t.Cluster = cmp.Or(r.cluster, r.app.getenv("FOCI_CLUSTER"), t.Cluster)
 	t.Tables = cmp.Or(r.tables, t.Tables)
-	t.Credential = cmp.Or(r.credential, os.Getenv("FOCI_CREDENTIAL"), t.Credential)
+	t.Credential = cmp.Or(r.credential, r.app.getenv("FOCI_CREDENTIAL"), t.Credential)
 	return t, nil
 }
 

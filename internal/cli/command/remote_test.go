@@ -17,7 +17,7 @@ func TestForwardFlagOverridesEnvironment(t *testing.T) {
 		{"", "1", `FOCI_FORWARD "1": want auto, always or never`},
 	} {
 		t.Setenv("FOCI_FORWARD", c.env)
-		r := Remote{remotes: []string{defaultRemote}, Timeout: DefaultTimeout, stall: defaultStall, forward: c.flag}
+		r := Remote{app: new(App), remotes: []string{defaultRemote}, Timeout: DefaultTimeout, stall: defaultStall, forward: c.flag}
 		cfg, err := r.Config()
 		got := cfg.Forward.String()
 		if err != nil {
