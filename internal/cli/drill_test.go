@@ -23,7 +23,6 @@ import (
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testports"
-	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/test/process"
 )
@@ -34,7 +33,8 @@ const clockOff = "FOCI_TEST_CLOCK_OFF"
 func TestMain(m *testing.M) {
 	off, err := time.ParseDuration(os.Getenv(clockOff))
 	if err != nil {
-		os.Exit(m.Run())
+		clitest.Main(m)
+		return
 	}
 	now := func() int64 { return time.Now().Add(off).UnixNano() }
 	os.Exit(cli.Start(&command.App{Stdin: os.Stdin, Stdout: os.Stdout, Stderr: os.Stderr, Now: now}, os.Args[1:]))
@@ -46,11 +46,11 @@ const drillPatience = time.Minute
 // soon, and one a wrong clock. foci doctor finds that, and nothing else, and so do the alerts of
 // deploy/prometheus, by the metrics that the nodes serve.
 func TestOperatorsDrill(t *testing.T) {
+	t.Parallel()
 	disk := process.SmallDisk(t)
 	if disk == "" {
 		return
 	}
-	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	d := newDrill(t, disk)
 	down := d.start(t, 1, "0s")
 	d.start(t, 2, "0s")
@@ -65,13 +65,13 @@ func TestOperatorsDrill(t *testing.T) {
 	want := map[doctor.Kind]string{
 		doctor.Silent: "n1", doctor.Disk: "n2", doctor.Certificate: "n2", doctor.Clock: "n3",
 	}
-	testwait.Until(t, drillPatience, "foci doctor finds it", func() error {
+	clitest.Until(t, "foci doctor finds it", func() error {
 		if found := d.found(t); !maps.Equal(found, want) {
 			return fmt.Errorf("it found %v, want %v", found, want)
 		}
 		return nil
 	})
-	testwait.Until(t, drillPatience, "all others miss the node that is down", func() error {
+	clitest.Until(t, "all others miss the node that is down", func() error {
 		if n := d.missing(t); n != drillNodes-1 {
 			return fmt.Errorf("%d do", n)
 		}
@@ -142,8 +142,9 @@ func (d *drill) age(t *testing.T, text []byte) {
 // start runs a node, counted from 1, with a clock that is so far ahead.
 func (d *drill) start(t *testing.T, node int, ahead string) *process.Server {
 	t.Helper()
-	t.Setenv(clockOff, ahead)
-	s, err := process.Serve(os.Args[0], filepath.Join(d.dirs[node-1], "foci.toml"), t.Output(), drillPatience)
+	cmd := exec.Command(os.Args[0], "serve", "--json", "--config", filepath.Join(d.dirs[node-1], "foci.toml"))
+	cmd.Env = append(os.Environ(), clockOff+"="+ahead)
+	s, err := process.Start(cmd, t.Output(), drillPatience)
 	if err != nil {
 		t.Fatal(err)
 	}

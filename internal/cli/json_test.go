@@ -4,6 +4,7 @@ import (
 	"go/ast"
 	"go/types"
 	"maps"
+	"os"
 	"reflect"
 	"regexp"
 	"slices"
@@ -16,6 +17,7 @@ import (
 // TestJSONHasOneSpelling examines the types of everything that commands print as JSON: all keys
 // are snake_case, and every duration is in nanoseconds, which its key says.
 func TestJSONHasOneSpelling(t *testing.T) {
+	t.Parallel()
 	info := commandTypes(t)
 	w := &jsonTypes{seen: map[types.Type]bool{}, t: t}
 	printed := 0
@@ -43,6 +45,9 @@ func TestJSONHasOneSpelling(t *testing.T) {
 	}
 }
 
+// userEnviron is the environment before clitest.Main replaces the home directory, where the go command has its caches.
+var userEnviron = os.Environ()
+
 // commandTypes type-checks the packages that implement commands, and merges the results.
 func commandTypes(t *testing.T) *types.Info {
 	t.Helper()
@@ -50,7 +55,7 @@ func commandTypes(t *testing.T) *types.Info {
 	for _, dir := range commandDirs(t) {
 		patterns = append(patterns, "./"+dir)
 	}
-	loaded, err := packages.Load(&packages.Config{Context: t.Context(), Mode: packages.LoadSyntax}, patterns...)
+	loaded, err := packages.Load(&packages.Config{Context: t.Context(), Mode: packages.LoadSyntax, Env: userEnviron}, patterns...)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -51,6 +51,7 @@ func TestURLInNodesFileIsRefused(t *testing.T) {
 }
 
 func TestKeyMayContainAURL(t *testing.T) {
+	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	const key = "cache/https://example.com/page"
 	clitest.MustRun(t, "put", key)

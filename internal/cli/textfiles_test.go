@@ -43,7 +43,9 @@ func TestSettingsFromEveryEditor(t *testing.T) {
 		return id, err
 	})
 
-	clitest.WithoutContexts(t)
+	for _, name := range clitest.ConfigDirVariables { // Other tests must not see the new context.
+		t.Setenv(name, t.TempDir())
+	}
 	if err := contexts.Change(func(all *contexts.All) error {
 		return all.Add(contexts.Context{Name: "home", Remotes: []string{"127.0.0.1:1"}})
 	}); err != nil {
@@ -99,6 +101,7 @@ func TestSecretsFromEveryEditor(t *testing.T) {
 }
 
 func TestBackupManifestFromEveryEditor(t *testing.T) {
+	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	dir := filepath.Join(t.TempDir(), "backup")
 	clitest.MustRun(t, "put", "docs/empty")

@@ -143,7 +143,7 @@ func checkAudit(t *testing.T, secret string) {
 func checkRestore(t *testing.T, key account.Pair) {
 	clusterKey := auth.Key{1}
 	cluster := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(clusterKey) })
-	t.Setenv("FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, clusterKey), "admin", "admin,*=rw"))
+	clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, clusterKey), "admin", "admin,*=rw"))
 	runLine(t, true, "restore saved", "(?s)revoked later works again.*2 named keys and 1 OpenID provider need the cluster key")
 	runLine(t, false, "doctor", "(?s)access key key~~alice~~gallery: .*provider corp: ")
 	runLine(t, true, "role ls", "analysts +sales=rw")

@@ -11,6 +11,7 @@ import (
 )
 
 func TestBucketLifecycleDryRun(t *testing.T) {
+	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	rules := filepath.Join(t.TempDir(), "rules.xml")
 	const text = "<LifecycleConfiguration><Rule><ID>short</ID><Status>Enabled</Status><Prefix>tmp/</Prefix><Expiration><Days>5</Days></Expiration></Rule></LifecycleConfiguration>"

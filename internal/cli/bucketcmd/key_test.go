@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -87,15 +88,16 @@ func restartNodes(t *testing.T, c *testcluster.Cluster) {
 }
 
 func TestMasterKeyRotation(t *testing.T) {
-	t.Chdir(t.TempDir())
-	paths, old := []string{"n1.key", "n2.key", "n3.key"}, keyring.NewFile(keyring.Default)
+	t.Parallel()
+	dir, old := t.TempDir(), keyring.NewFile(keyring.Default)
+	paths := []string{filepath.Join(dir, "n1.key"), filepath.Join(dir, "n2.key"), filepath.Join(dir, "n3.key")}
 	writeKeyFiles(t, old, paths...)
 	c := clitest.StartNodes(t, 3, func(i int, cfg *node.Config) { cfg.MasterKeys, cfg.MasterKeyFile = nil, paths[i] })
 	clitest.WantOutput(t, true, `default +\w+ +unused +n1,n2,n3 +-`, "key", "ls")
 	clitest.WantOutput(t, false, "nothing to rotate", "key", "rotate")
 	clitest.MustRun(t, "put", "photos/plain", os.DevNull)
 	clitest.WantOutput(t, true, "encryption master key default", "bucket", "set", "photos", "--encrypt")
-	clitest.MustRun(t, "put", "photos/before", "n1.key")
+	clitest.MustRun(t, "put", "photos/before", paths[0])
 	awaitSameLayout(t, c)
 	first := c.Nodes[0].Layout().DataKeys[0]
 	secret, err := c.Nodes[0].Keys().ByID(first.ID)
@@ -144,6 +146,7 @@ func TestMasterKeyRotation(t *testing.T) {
 }
 
 func TestBucketEncryptionFlags(t *testing.T) {
+	t.Parallel()
 	c := clitest.StartNodes(t, 1, nil)
 	clitest.WantOutput(t, false, "absent", "bucket", "create", "photos", "--encrypt=absent")
 	clitest.WantOutput(t, false, "absent", "fs", "create", "home", "--encrypt=absent")

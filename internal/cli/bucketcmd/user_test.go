@@ -15,6 +15,7 @@ import (
 
 // A user that is added again inherits the grants of the removed user with the same name.
 func TestUserIsAddedAgainWithAWarning(t *testing.T) {
+	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	policy := filepath.Join(t.TempDir(), "policy.json")
 	const text = `{"Statement":{"Effect":"Allow","Principal":"alice","Action":"s3:*","Resource":"arn:aws:s3:::photos/*"}}`

@@ -45,7 +45,6 @@ type auditedNode struct {
 func serveAudited(t *testing.T) *auditedNode {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	clitest.WithoutContexts(t)
 	addr, n := testports.Addr(t), &auditedNode{t: t, s3: testports.Addr(t), metrics: testports.Addr(t)}
 	for name, text := range map[string]string{
 		"nodes.toml": fmt.Sprintf("cluster = 'foci'\n[[node]]\nname = 'a'\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = 1\n", addr),
@@ -70,8 +69,8 @@ func serveAudited(t *testing.T) *auditedNode {
 		t.Fatal("the node did not start")
 	}
 	running.Go(func() { _, _ = io.Copy(io.Discard, ready) })
-	t.Setenv("FOCI_REMOTE", addr)
-	t.Setenv("FOCI_CREDENTIAL", "admin.credential")
+	clitest.Setenv(t, "FOCI_REMOTE", addr)
+	clitest.Setenv(t, "FOCI_CREDENTIAL", "admin.credential")
 	return n
 }
 
@@ -235,7 +234,7 @@ func TestAuditOfDeniedMount(t *testing.T) {
 	clitest.MustRun(t, "fs", "create", "home")
 	for name, rights := range map[string]string{"stranger": "photos=rw", "reader": "home=r"} {
 		clitest.MustRun(t, "credential", name, "--key", "cluster.key", "--rights", rights, "--out", name)
-		c, err := client.Dial(t.Context(), client.Config{Remotes: []string{os.Getenv("FOCI_REMOTE")}, Credential: name})
+		c, err := client.Dial(t.Context(), client.Config{Remotes: []string{clitest.Env(t)["FOCI_REMOTE"]}, Credential: name})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -249,6 +248,7 @@ func TestAuditOfDeniedMount(t *testing.T) {
 
 // One node logs a change of the layout, and each replica logs a change of a user.
 func TestAuditOnSeveralNodes(t *testing.T) {
+	t.Parallel()
 	var dirs [3]string
 	var logs [3]*audit.Log
 	for i := range logs {
@@ -297,7 +297,7 @@ func TestRunningNodeGetsAMasterKey(t *testing.T) {
 	if err := errors.Join(os.WriteFile("foci.toml", config, 0o600), syscall.Kill(os.Getpid(), syscall.SIGHUP)); err != nil {
 		t.Fatal(err)
 	}
-	testwait.Until(t, time.Minute, "the reload", func() error {
+	clitest.Until(t, "the reload", func() error {
 		if out, _ := clitest.MustRun(t, "key", "ls"); !strings.Contains(out, "unused") {
 			return errors.New(out)
 		}

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/url"
+	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -22,17 +23,18 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// servePortal runs foci serve in the working directory, with further lines in the table [console]. It returns the
+// servePortal runs foci serve with the files in dir, and with further lines in the table [console]. It returns the
 // console's address.
-func servePortal(t *testing.T, lines string) (addr string, stop func()) {
+func servePortal(t *testing.T, dir, lines string) (addr string, stop func()) {
 	t.Helper()
-	clitest.WriteFile(t, "foci.toml", []byte("name = 'a'\nkey = 'cluster.key'\n[console]\nlisten = '127.0.0.1:0'\n"+lines))
+	config := filepath.Join(dir, "foci.toml")
+	clitest.WriteFile(t, config, []byte("name = 'a'\nkey = 'cluster.key'\ndir = '.'\n[console]\nlisten = '127.0.0.1:0'\n"+lines))
 	ctx, cancel := context.WithCancel(t.Context())
 	output, stdout := io.Pipe()
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer stdout.Close()
-		cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output()}, []string{"serve", "--json"})
+		cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output()}, []string{"serve", "--json", "--config", config})
 	})
 	stop = func() { cancel(); running.Wait() }
 	t.Cleanup(stop)
@@ -55,14 +57,14 @@ func presentedCertificate(t *testing.T, addr string) []byte {
 }
 
 func TestServeConsole(t *testing.T) {
-	t.Chdir(t.TempDir())
-	clitest.WithoutContexts(t)
-	node := testports.Addr(t)
-	clitest.WriteFile(t, "nodes.toml", fmt.Appendf(nil, "cluster = 'foci'\n[[node]]\nname = 'a'\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = 1\n", node))
-	clitest.WriteFile(t, "secret", []byte("the-secret"))
-	clitest.MustRun(t, "init", "--nodes", "nodes.toml", "--out", "layout.json")
-	addr, stop := servePortal(t, "self_signed = true")
-	clitest.MustRun(t, "user", "add", "root", "--rights", "*=rw,admin", "--secret", "secret", "-R", node, "--credential", "admin.credential")
+	t.Parallel()
+	dir, node := t.TempDir(), testports.Addr(t)
+	file := func(name string) string { return filepath.Join(dir, name) }
+	clitest.WriteFile(t, file("nodes.toml"), fmt.Appendf(nil, "cluster = 'foci'\n[[node]]\nname = 'a'\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = 1\n", node))
+	clitest.WriteFile(t, file("secret"), []byte("the-secret"))
+	clitest.MustRun(t, "init", "--nodes", file("nodes.toml"), "--out", file("layout.json"))
+	addr, stop := servePortal(t, dir, "self_signed = true")
+	clitest.MustRun(t, "user", "add", "root", "--rights", "*=rw,admin", "--secret", file("secret"), "-R", node, "--credential", file("admin.credential"))
 	for _, scheme := range []string{"http", "https"} {
 		jar, _ := cookiejar.New(nil)
 		browser := &http.Client{Jar: jar, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
@@ -78,18 +80,18 @@ func TestServeConsole(t *testing.T) {
 	selfSigned := presentedCertificate(t, addr)
 	stop()
 
-	if addr, stop = servePortal(t, "self_signed = true"); !bytes.Equal(presentedCertificate(t, addr), selfSigned) {
+	if addr, stop = servePortal(t, dir, "self_signed = true"); !bytes.Equal(presentedCertificate(t, addr), selfSigned) {
 		t.Error("a restart has replaced the self-signed certificate")
 	}
 	stop()
 
-	clitest.WriteLoopbackKeyPair(t, "console.pem", "console.key")
-	addr, _ = servePortal(t, "cert = 'console.pem'\nkey = 'console.key'")
+	clitest.WriteLoopbackKeyPair(t, file("console.pem"), file("console.key"))
+	addr, _ = servePortal(t, dir, "cert = 'console.pem'\nkey = 'console.key'")
 	if bytes.Equal(presentedCertificate(t, addr), selfSigned) {
 		t.Fatal("the configured certificate is not used")
 	}
-	for _, path := range []string{"console.pem", "console.key"} {
-		clitest.WriteFile(t, path, clitest.ReadFile(t, "console-self-signed.pem"))
+	for _, path := range []string{file("console.pem"), file("console.key")} {
+		clitest.WriteFile(t, path, clitest.ReadFile(t, file("console-self-signed.pem")))
 	}
 	testwait.True(t, 2*time.Minute, "the replaced certificate", func() bool { return bytes.Equal(presentedCertificate(t, addr), selfSigned) })
 }

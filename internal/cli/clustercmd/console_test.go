@@ -30,10 +30,10 @@ func runConsole(t *testing.T, args ...string) (link string, stop func()) {
 	t.Helper()
 	ctx, interrupt := context.WithCancel(t.Context())
 	output, stdout := io.Pipe()
-	status := make(chan int, 1)
+	status, env := make(chan int, 1), clitest.Env(t)
 	go func() {
 		defer stdout.Close()
-		status <- cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output()}, append([]string{"console", "--json", "--listen", "127.0.0.1:0"}, args...))
+		status <- cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output(), Env: env}, append([]string{"console", "--json", "--listen", "127.0.0.1:0"}, args...))
 	}()
 	stop = sync.OnceFunc(func() {
 		interrupt()
@@ -66,6 +66,7 @@ func awaitOverview(t *testing.T, link string, trust *tls.Config, text string) {
 }
 
 func TestConsoleCommand(t *testing.T) {
+	t.Parallel()
 	c := clitest.StartNodes(t, 2, nil)
 	if err := c.Stop(0); err != nil {
 		t.Fatal(err)
@@ -83,6 +84,7 @@ func TestConsoleCommand(t *testing.T) {
 }
 
 func TestConsoleWithTLSFiles(t *testing.T) {
+	t.Parallel()
 	c := clitest.StartNodes(t, 1, nil)
 	cert, key := filepath.Join(t.TempDir(), "console.pem"), filepath.Join(t.TempDir(), "console.key")
 	trust := clitest.WriteLoopbackKeyPair(t, cert, key)
@@ -97,6 +99,7 @@ func TestConsoleWithTLSFiles(t *testing.T) {
 }
 
 func TestConsoleOnATakenPort(t *testing.T) {
+	t.Parallel()
 	c := clitest.StartNodes(t, 1, nil)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -122,7 +125,6 @@ func TestConsoleOnATakenPort(t *testing.T) {
 }
 
 func TestConsoleUsage(t *testing.T) {
-	clitest.WithoutContexts(t)
 	for args, want := range map[string]string{
 		"console --listen 0.0.0.0:0":      "needs TLS",
 		"console --listen 9001":           "want host:port",

@@ -5,18 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestErasureNeedsFinalizedUpgrade(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := &faultyCluster{t: t}
 	var err error
 	c.Cluster, err = testcluster.New(testcluster.Config{
@@ -36,7 +33,7 @@ func TestErasureNeedsFinalizedUpgrade(t *testing.T) {
 }
 
 func TestConversionWaitsForShardsAndChecksSpace(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	const size = 8 << 20
 	c.put("docs/large", strings.Repeat("x", size))
@@ -56,7 +53,7 @@ func (c *faultyCluster) awaitFinding(kind doctor.Kind) {
 }
 
 func TestLostShardsAsAdvised(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	c.put("docs/large", strings.Repeat("x", 5<<20))
 	c.foci("bucket set docs --erasure 2+1 --yes --wait")
@@ -64,7 +61,7 @@ func TestLostShardsAsAdvised(t *testing.T) {
 	c.restartAfter(2, os.RemoveAll)
 	c.foci("backend refill --accept-loss --yes " + c.backend(1))
 	c.foci("backend refill --accept-loss --yes --wait " + c.backend(2))
-	testwait.True(t, 2*time.Minute, "both refills to finish", func() bool { return strings.Contains(c.foci("layout show --json"), `"moves":[]`) })
+	c.awaitMoves()
 	c.awaitFinding(doctor.MissingShards)
 	c.refuses("bucket check docs", "2 versions: 1 unreadable")
 	c.refuses("repair run --wait", "shards are missing on 2 backends")
@@ -75,7 +72,7 @@ func TestLostShardsAsAdvised(t *testing.T) {
 }
 
 func TestCrowdedNodeAsAdvised(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket set docs --erasure 2+1 --yes --wait")
 	c.foci("backend add n1 --group 2 --yes --wait --dir " + t.TempDir())

@@ -3,16 +3,15 @@ package clustercmd_test
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // prints runs a command line that must succeed and print all the given texts.
@@ -28,7 +27,7 @@ func (c *faultyCluster) prints(line string, texts ...string) {
 }
 
 func TestGroupCommandsCheckTheirInput(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	for line, want := range map[string]string{
 		"layout groups 1,,2":                           "want group numbers",
@@ -61,7 +60,7 @@ func TestGroupCommandsCheckTheirInput(t *testing.T) {
 }
 
 func TestComplianceRetentionKeepsGroups(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket create vault --encrypt --object-lock --default-retention compliance:1d")
 	c.refuses("layout groups 1 --yes", "compliance retention forbids")
@@ -81,14 +80,18 @@ func TestComplianceRetentionKeepsGroups(t *testing.T) {
 
 // awaitLeader waits until a running keeper is the leader.
 func (c *faultyCluster) awaitLeader() {
-	testwait.True(c.t, time.Minute, "a leader of the keepers", func() bool {
+	clitest.Until(c.t, "a leader of the keepers", func() error {
 		var l client.LayoutStatus
 		c.check(json.Unmarshal([]byte(c.foci("layout show --json")), &l))
-		return slices.ContainsFunc(l.Keepers, func(k client.KeeperStatus) bool { return k.Leader && k.Up })
+		if !slices.ContainsFunc(l.Keepers, func(k client.KeeperStatus) bool { return k.Leader && k.Up }) {
+			return fmt.Errorf("the keepers are %+v", l.Keepers)
+		}
+		return nil
 	})
 }
 
 func TestWaitForGroups(t *testing.T) {
+	t.Parallel()
 	rate := int64(1) // The copy cannot finish until the joining node restarts with a higher rate.
 	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 2, func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, rate })}
 	c.foci("bucket create docs --groups 1")
@@ -113,7 +116,7 @@ func TestWaitForGroups(t *testing.T) {
 	c.check(c.Stop(1))
 	c.interruptAfter("layout groups --wait", "node n2, group 2: the node does not respond")
 	c.check(c.Stop(0))
-	rate = 1 << 30
+	rate = unlimitedRate
 	c.check(cl.WaitForGroups(t.Context(), plan, func(_ *client.GroupChange, err error) {
 		if err != nil && c.Nodes[0] == nil {
 			c.check(errors.Join(c.Start(0), c.Start(1)))

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/node"
@@ -38,9 +39,9 @@ func (c *faultyCluster) withFileSystem(name string, use func(*focifs.FS)) {
 
 // TestReplaceTwoOfThreeMachines runs the documented commands, and then reads everything from the two new nodes alone.
 func TestReplaceTwoOfThreeMachines(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
-	large := strings.Repeat("chunked ", 1<<20)
+	large := strings.Repeat("chunked ", foci.MaxPayload/8+1)
 	c.foci("bucket create vault --encrypt --object-lock --default-retention compliance:30d")
 	c.put("vault/report", large)
 	var old struct{ Version string }
@@ -76,7 +77,7 @@ func TestReplaceTwoOfThreeMachines(t *testing.T) {
 
 // TestRefillKeepsDamagedFiles damages the only replica of a bucket.
 func TestRefillKeepsDamagedFiles(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket create single --groups 3")
 	damageSegmentHeader(c)
@@ -103,8 +104,10 @@ func onlyFinding(kind doctor.Kind, thing string) func([]doctor.Finding) bool {
 }
 
 func TestDoctorNamesClockThatIsDaysOff(t *testing.T) {
+	t.Parallel()
 	for _, wrong := range []time.Duration{48 * time.Hour, -48 * time.Hour} {
 		t.Run(wrong.String(), func(t *testing.T) {
+			t.Parallel()
 			var offset time.Duration
 			c := clitest.StartNodes(t, 3, func(_ int, cfg *node.Config) {
 				offset := offset
@@ -127,7 +130,7 @@ func TestDoctorNamesClockThatIsDaysOff(t *testing.T) {
 
 // TestRemoveLostNodeWithOnlyReplica loses the node that holds the only replica of one bucket.
 func TestRemoveLostNodeWithOnlyReplica(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket create single --groups 3")
 	c.put("single/key", "lost")

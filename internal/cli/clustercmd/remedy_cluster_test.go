@@ -28,7 +28,6 @@ import (
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testports"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // faultyCluster is a cluster of three nodes in three groups, in which a test causes faults. Commands connect to
@@ -41,13 +40,16 @@ type faultyCluster struct {
 
 const keptContent = "content that survives every fault"
 
+// unlimitedRate is a FillRate that never pauses a copy. By default, a node pauses seven times as long as it copies.
+const unlimitedRate = 1 << 30
+
 // newFaultyCluster starts the cluster, and stores docs/kept on every node.
 func newFaultyCluster(t *testing.T) *faultyCluster {
 	c := &faultyCluster{t: t, disk: newFaultyDisk()}
 	var err error
 	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
 		cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
-		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate = true, -1, -1, 1<<30
+		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate = true, -1, -1, unlimitedRate
 		if i == 2 {
 			cfg.FS = c.disk
 		}
@@ -74,7 +76,8 @@ func (c *faultyCluster) try(line, input string) (status int, stdout, stderr stri
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	defer cancel()
 	var out, errs bytes.Buffer
-	status = cli.Run(ctx, &command.App{Stdin: strings.NewReader(input), Stdout: &out, Stderr: &errs}, append(strings.Fields(line), "-R", c.Addrs[0]))
+	a := &command.App{Stdin: strings.NewReader(input), Stdout: &out, Stderr: &errs, Env: clitest.Env(c.t)}
+	status = cli.Run(ctx, a, append(strings.Fields(line), "-R", c.Addrs[0]))
 	return status, out.String(), errs.String()
 }
 
@@ -96,15 +99,32 @@ func (c *faultyCluster) refuses(line, want string) {
 	}
 }
 
+// awaitLayout waits until the JSON form of the layout contains a text n times.
+func (c *faultyCluster) awaitLayout(what, text string, n int) {
+	c.t.Helper()
+	clitest.Until(c.t, what, func() error {
+		if out := c.foci("layout show --json"); strings.Count(out, text) != n {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+func (c *faultyCluster) awaitMoves() {
+	c.t.Helper()
+	c.awaitLayout("the moves to finish", `"moves":[]`, 1)
+}
+
 // interruptAfter runs a command line until it prints a message with the given text.
 func (c *faultyCluster) interruptAfter(line, want string) {
 	c.t.Helper()
 	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
 	defer cancel()
 	r, w := io.Pipe()
+	a := &command.App{Stdout: io.Discard, Stderr: w, Env: clitest.Env(c.t)}
 	go func() {
 		defer w.Close()
-		cli.Run(ctx, &command.App{Stdout: io.Discard, Stderr: w}, append(strings.Fields(line), "-R", c.Addrs[0]))
+		cli.Run(ctx, a, append(strings.Fields(line), "-R", c.Addrs[0]))
 	}()
 	printed := ""
 	for lines := bufio.NewScanner(r); lines.Scan(); {
@@ -144,6 +164,7 @@ func (c *faultyCluster) join() string {
 	n, err := node.New(node.Config{
 		Cluster: "test", Dir: c.t.TempDir(), Role: foci.RoleData, MasterKeys: testcluster.MasterKeys, Logger: testcluster.Logger(),
 		Addresses: []route.Bind{{Addr: addr}}, Seeds: []route.Remote{c.Layout.Nodes[0].Addrs[0].Remote()},
+		FillRate: unlimitedRate, Grace: 100 * time.Millisecond,
 	})
 	c.check(err)
 	c.Nodes = append(c.Nodes, n)
@@ -154,7 +175,7 @@ func (c *faultyCluster) join() string {
 // ignores the limit of open files, which belongs to the machine.
 func awaitFindings(t *testing.T, what string, done func([]doctor.Finding) bool, flags ...string) (found []doctor.Finding) {
 	t.Helper()
-	testwait.Until(t, 2*time.Minute, what, func() error {
+	clitest.Until(t, what, func() error {
 		status, out, errs := clitest.Run(t, append([]string{"doctor", "--json"}, flags...)...)
 		found = nil
 		for line := range strings.Lines(out) {

@@ -18,7 +18,6 @@ import (
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/operate/doctor"
-	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -135,7 +134,7 @@ func fillDisk(c *faultyCluster) {
 }
 
 func TestRemedies(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	var running errgroup.Group // The tests mostly wait for timeouts, so more of them run at once than t.Parallel allows.
 	running.SetLimit(5)
 	for _, test := range remedyTests {
@@ -158,7 +157,7 @@ func (test remedyTest) run(t *testing.T) {
 		}
 		c.foci(line)
 	}
-	testwait.True(t, 2*time.Minute, "the moves to finish", func() bool { return strings.Contains(c.foci("layout show --json"), `"moves":[]`) })
+	c.awaitMoves()
 	awaitFindings(t, "the finding to go away", func(found []doctor.Finding) bool {
 		return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind != doctor.Silent || !test.nodesStayDown })
 	}, "-R", c.Addrs[0])

@@ -16,6 +16,7 @@ import (
 
 // A new container or Helm release always has a declared user, and must still accept a backup of a whole cluster.
 func TestRestoreIntoDeclaredCluster(t *testing.T) {
+	t.Parallel()
 	key, dir := auth.Key{1}, t.TempDir()
 	keys := auth.FixedKeys(key)
 	start := func(secret string, buckets ...provision.Bucket) *client.Client {

@@ -17,6 +17,7 @@ import (
 
 // TestRestoredJobsAsAdvised restores two notification rules into a cluster with another key, and follows the advice of foci doctor.
 func TestRestoredJobsAsAdvised(t *testing.T) {
+	t.Parallel()
 	var delivered atomic.Bool
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), "kept/new") {

@@ -21,11 +21,11 @@ func (c *faultyCluster) advised(advice string) string {
 
 // awaitKeepers waits until three keepers vote, so that one of them may fail.
 func (c *faultyCluster) awaitKeepers() {
-	testwait.True(c.t, time.Minute, "three keepers", func() bool { return strings.Count(c.foci("layout show --json"), `"joined":true`) == 3 })
+	c.awaitLayout("three keepers", `"joined":true`, 3)
 }
 
 func TestGrowAsAdvised(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("layout groups 1,2 --yes --wait")
 	c.foci("backend add n3 --group 2 --wait --dir shared")
@@ -39,7 +39,7 @@ func TestGrowAsAdvised(t *testing.T) {
 }
 
 func TestFreeAndRemoveGroup(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	c.prints("backend add n3 --group 4 --dir extra", "group 4: no bucket uses the group", "--groups 1,2,4")
 	remove := c.advised("if the group is not needed") + " --yes --wait"
@@ -65,7 +65,7 @@ func TestFreeAndRemoveGroup(t *testing.T) {
 // TestRemoveDeadGroup loses both nodes of a group during a move between them. One node is a keeper, and the other
 // would be its successor.
 func TestRemoveDeadGroup(t *testing.T) {
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	c := newFaultyCluster(t)
 	moveToLostNode(c)
 	c.awaitKeepers()
@@ -83,6 +83,7 @@ func TestRemoveDeadGroup(t *testing.T) {
 }
 
 func TestStuckChange(t *testing.T) {
+	t.Parallel()
 	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 2, func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, 1 })}
 	c.foci("bucket create docs --groups 1")
 	c.put("docs/large", strings.Repeat("x", 9<<20)) // The copy cannot finish at this rate.

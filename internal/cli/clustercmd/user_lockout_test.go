@@ -47,7 +47,7 @@ func startKeyed(t *testing.T, key auth.Key) *keyedCluster {
 	}
 	c.stop = sync.OnceFunc(stop)
 	t.Cleanup(c.stop)
-	t.Setenv("FOCI_CREDENTIAL", c.file+".copy")
+	clitest.Setenv(t, "FOCI_CREDENTIAL", c.file+".copy")
 	return c
 }
 
@@ -62,7 +62,7 @@ func (c *keyedCluster) find(user string, key auth.Key) error {
 // awaitKeyFindings waits until foci doctor has the given number of findings about the cluster key.
 func awaitKeyFindings(t *testing.T, want int) (out string) {
 	t.Helper()
-	testwait.Until(t, time.Minute, fmt.Sprint(want, " findings about the cluster key"), func() error {
+	clitest.Until(t, fmt.Sprint(want, " findings about the cluster key"), func() error {
 		var errs string
 		if _, out, errs = clitest.Run(t, "doctor"); errs != "" || strings.Count("\n"+out, "\ncluster key: ") != want {
 			return errors.New(out + errs)
@@ -74,6 +74,7 @@ func awaitKeyFindings(t *testing.T, want int) (out string) {
 
 // The operator is so quick that the node never sees both keys in the file, and no node serves S3.
 func TestUsersSurviveAQuickRotation(t *testing.T) {
+	t.Parallel()
 	c := startKeyed(t, auth.Key{1})
 	clitest.MustRun(t, "user", "add", "alice")
 	clitest.WriteFile(t, c.file, auth.Key{2}.Text())
@@ -81,6 +82,7 @@ func TestUsersSurviveAQuickRotation(t *testing.T) {
 }
 
 func TestUsersSurviveAStopRightAfterARotation(t *testing.T) {
+	t.Parallel()
 	c := startKeyed(t, auth.Key{1})
 	clitest.MustRun(t, "user", "add", "alice")
 	clitest.WriteFile(t, c.file, auth.Key{2}.Text())
@@ -91,6 +93,7 @@ func TestUsersSurviveAStopRightAfterARotation(t *testing.T) {
 }
 
 func TestRestoreWithAnotherClusterKey(t *testing.T) {
+	t.Parallel()
 	old, fresh, dir := auth.Key{1}, auth.Key{2}, t.TempDir()
 	startKeyed(t, old)
 	clitest.MustRun(t, "user", "add", "alice")
@@ -117,6 +120,7 @@ func TestRestoreWithAnotherClusterKey(t *testing.T) {
 }
 
 func TestRestoredAccessAsAdvised(t *testing.T) {
+	t.Parallel()
 	dir, secret, fresh := t.TempDir(), filepath.Join(t.TempDir(), "client-secret"), auth.Key{2}
 	clitest.WriteFile(t, secret, []byte("a client secret"))
 	startKeyed(t, auth.Key{1})
@@ -140,6 +144,7 @@ func TestRestoredAccessAsAdvised(t *testing.T) {
 }
 
 func TestDoctorReportsInvalidClusterKey(t *testing.T) {
+	t.Parallel()
 	c := startKeyed(t, auth.Key{1})
 	clitest.WriteFile(t, c.file, []byte("not a key\n"))
 	if out := awaitKeyFindings(t, 1); !strings.Contains(out, "will not start again") || !strings.Contains(out, c.file) {

@@ -1,21 +1,21 @@
 package diagcmd_test
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
-	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 func TestDoctorReportsUnusableDenyFile(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	key, deny, bob := filepath.Join(dir, "cluster.key"), filepath.Join(dir, "deny"), filepath.Join(dir, "bob")
 	clitest.WriteFile(t, key, auth.Key{1}.Text())
@@ -27,15 +27,19 @@ func TestDoctorReportsUnusableDenyFile(t *testing.T) {
 			t.Fatal(err)
 		}
 	})
-	t.Setenv("FOCI_CREDENTIAL", key)
+	clitest.Setenv(t, "FOCI_CREDENTIAL", key)
 	expect := func(finding string) {
 		t.Helper()
-		testwait.True(t, time.Minute, "foci doctor to report "+finding, func() bool {
+		clitest.Until(t, "foci doctor to report "+finding, func() error {
 			_, out, errs := clitest.Run(t, "doctor")
+			reported := strings.Contains(out, "deny list: n1: ") && strings.Contains(out, finding)
 			if finding == "" {
-				return errs == "" && !strings.Contains(out, "deny list")
+				reported = errs == "" && !strings.Contains(out, "deny list")
 			}
-			return strings.Contains(out, "deny list: n1: ") && strings.Contains(out, finding)
+			if !reported {
+				return errors.New(out + errs)
+			}
+			return nil
 		})
 		if status, _, errs := clitest.Run(t, "put", "docs/a", "--credential", bob); status == command.StatusDone || !strings.Contains(errs, "denied") {
 			t.Errorf("with the finding %q, bob's put ends with status %d: %s", finding, status, errs)

@@ -30,6 +30,7 @@ func (h *home) putDeadSession(slots ...fsformat.Slot) {
 }
 
 func TestSchedulerRefusesOddObjects(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name, want string
 		store      func(*home)
@@ -58,6 +59,7 @@ func TestSchedulerRefusesOddObjects(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			h := openHome(t)
 			h.must(h.Close())
 			setRareSchedule(t)
@@ -72,6 +74,7 @@ func TestSchedulerRefusesOddObjects(t *testing.T) {
 }
 
 func TestSchedulerRecoversADeadMount(t *testing.T) {
+	t.Parallel()
 	h := openHome(t)
 	setRareSchedule(t)
 	h.putDeadSession(fsformat.Slot{Changes: []fsformat.PageChange{{Page: fsformat.Ino(1 << 20).Page(), Created: true}}})

@@ -98,6 +98,7 @@ func (h *home) wantStored(mib int64) {
 }
 
 func TestSnapshotSpace(t *testing.T) {
+	t.Parallel()
 	h := openHome(t)
 	h.writeAt("both", 0, 1)
 	h.writeAt("mapped", 1<<30, 2)
@@ -126,6 +127,7 @@ func TestSnapshotSpace(t *testing.T) {
 }
 
 func TestSnapshotNames(t *testing.T) {
+	t.Parallel()
 	h := openHome(t)
 	clitest.WantOutput(t, true, `snapshot \d{4}-\d\d-\d\dT\d{6}Z .* paused for \d`, "fs", "snapshot", "create", "home")
 	name, err := h.CreateSnapshot("a\x1b[2J")
@@ -146,6 +148,7 @@ func TestSnapshotNames(t *testing.T) {
 }
 
 func TestSnapshotsNeedFormat2(t *testing.T) {
+	t.Parallel()
 	h := openHome(t)
 	h.must(h.Close())
 	_, err := h.objects.Remove(t.Context(), foci.Name{Bucket: "home", Key: fsformat.CatalogKey})
@@ -167,6 +170,7 @@ func setRareSchedule(t *testing.T) {
 }
 
 func TestSchedule(t *testing.T) {
+	t.Parallel()
 	h := openHome(t)
 	for _, flags := range []string{"--every 1s --keep 1", "--every 1h", "--keep 1", "--daily 0", "--daily -1", "--daily 2000", "--daily 1 --off"} {
 		fsFails(t, command.StatusUsage, "", strings.Fields("snapshot schedule home "+flags)...)
@@ -192,6 +196,7 @@ func TestSchedule(t *testing.T) {
 }
 
 func TestFailingScheduleIsReported(t *testing.T) {
+	t.Parallel()
 	h := openHome(t)
 	h.must(h.Close())
 	setRareSchedule(t)
@@ -215,6 +220,7 @@ func TestFailingScheduleIsReported(t *testing.T) {
 }
 
 func TestSnapshotSpaceOfAMovedFile(t *testing.T) {
+	t.Parallel()
 	h := openHome(t)
 	h.writeAt("file", 0, 2)
 	clitest.MustRun(t, "fs", "snapshot", "create", "home", "a")

@@ -41,6 +41,7 @@ func startFileSystem(t *testing.T) *client.Client {
 	return cl
 }
 
+// The test is serial, because its mount must keep renewing a short lease.
 func TestFileSystemCommands(t *testing.T) {
 	cl := startFileSystem(t)
 	v, err := volume.Open(t.Context(), cl, "home", volume.Options{Path: "/mnt/\x1b[2J"})
@@ -102,6 +103,7 @@ func TestFileSystemCommands(t *testing.T) {
 }
 
 func TestDamagedFileSystemIsReportedAndRemoved(t *testing.T) {
+	t.Parallel()
 	s := startFileSystem(t).Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
 	for _, key := range []string{fsformat.Root.Page().Key(), fsformat.BlockID{Session: 1}.Key()} {
 		if _, err := s.Put(t.Context(), foci.Name{Bucket: "home", Key: key}, strings.NewReader("x"), 1, client.PutOptions{}); err != nil {

@@ -13,6 +13,7 @@ import (
 )
 
 func TestInterruptedUpgradeWithRunningMount(t *testing.T) {
+	t.Parallel()
 	cl, ctx := startFileSystem(t), t.Context()
 	expect := func(text string, args ...string) {
 		t.Helper()

@@ -10,7 +10,6 @@ import (
 )
 
 func TestMountRefusesBadFlags(t *testing.T) {
-	clitest.WithoutContexts(t)
 	for args, want := range map[string]string{
 		"mount home":                                    "want foci mount NAME[/PATH] DIR",
 		"mount home/a/../b dir":                         "want a path such as a/b",
@@ -37,7 +36,6 @@ func TestMountRefusesBadFlags(t *testing.T) {
 }
 
 func TestMountExplainsAMissingDirectoryOrPlatform(t *testing.T) {
-	clitest.WithoutContexts(t)
 	dir := t.TempDir() + "/missing"
 	wantMount, wantUnmount := "create it with mkdir -p", "Foci is not mounted here"
 	if runtime.GOOS != "linux" {

@@ -38,7 +38,7 @@ func (destinationRig) run(t *testing.T, status int, pattern, stdin, line string,
 	t.Helper()
 	var out bytes.Buffer
 	args := append(strings.Fields("destination "+line), more...)
-	got := cli.Run(t.Context(), &command.App{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &out}, args)
+	got := cli.Run(t.Context(), &command.App{Stdin: strings.NewReader(stdin), Stdout: &out, Stderr: &out, Env: clitest.Env(t)}, args)
 	if got != status || !regexp.MustCompile(pattern).Match(out.Bytes()) || strings.Contains(out.String(), destinationSecret) {
 		t.Fatalf("foci %q: status %d, want %d and %q without the secret:\n%s", args, got, status, pattern, &out)
 	}
@@ -46,11 +46,12 @@ func (destinationRig) run(t *testing.T, status int, pattern, stdin, line string,
 }
 
 func TestDestinationCommands(t *testing.T) {
+	t.Parallel()
 	dir, key := t.TempDir(), auth.Key{1}
 	log := audit.New(audit.Config{Dir: dir})
 	c := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth, cfg.Audit = auth.WithKey(key), log })
 	r := destinationRig{c.Addrs[0], authtest.Authority(t, key), client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})}
-	t.Setenv("FOCI_CREDENTIAL", authtest.File(t, r.ca, "root", "*=rw,admin"))
+	clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, r.ca, "root", "*=rw,admin"))
 	clitest.MustRun(t, "bucket", "create", "photos")
 
 	t.Run("s3", r.s3)
@@ -150,9 +151,10 @@ func (r destinationRig) badInput(t *testing.T) {
 
 // A restored secret works with the old cluster key. With another key, it must be stored again.
 func TestDestinationsAreRestored(t *testing.T) {
+	t.Parallel()
 	start := func(key auth.Key) {
 		clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) })
-		t.Setenv("FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, key), "root", "*=rw,admin"))
+		clitest.Setenv(t, "FOCI_CREDENTIAL", authtest.File(t, authtest.Authority(t, key), "root", "*=rw,admin"))
 	}
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	defer hook.Close()

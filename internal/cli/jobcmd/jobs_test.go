@@ -16,6 +16,7 @@ import (
 
 // No node of this cluster runs jobs, so the test writes the status itself.
 func TestJobsCommands(t *testing.T) {
+	t.Parallel()
 	c, ctx := clitest.StartNodes(t, 1, nil), t.Context()
 	clitest.WantOutput(t, true, `no jobs`, "jobs")
 	clitest.WantOutput(t, false, `no such job`, "jobs", "show", "photos")

@@ -11,6 +11,7 @@ import (
 
 // The nodes of this test run no jobs, so nothing connects to the destinations.
 func TestNotify(t *testing.T) {
+	t.Parallel()
 	c := clitest.StartNodes(t, 1, nil)
 	secret := filepath.Join(t.TempDir(), "secret")
 	clitest.WriteFile(t, secret, []byte("the signing key of the test\n"))

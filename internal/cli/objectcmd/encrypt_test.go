@@ -12,6 +12,7 @@ import (
 )
 
 func TestEncryptFlagAppliesToEveryWrite(t *testing.T) {
+	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	dir := t.TempDir()
 	file := filepath.Join(dir, "a")
@@ -58,6 +59,7 @@ func TestEncryptFlagAppliesToEveryWrite(t *testing.T) {
 }
 
 func TestCustomerKeyObjectIsDescribedButNotRead(t *testing.T) {
+	t.Parallel()
 	c, err := client.Dial(t.Context(), client.Config{Remotes: clitest.StartNodes(t, 1, nil).Addrs})
 	if err != nil {
 		t.Fatal(err)

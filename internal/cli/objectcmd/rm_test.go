@@ -11,6 +11,7 @@ import (
 )
 
 func TestRemoveWarnsOfMissingObject(t *testing.T) {
+	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	clitest.MustRun(t, "put", "site/folder/a.css")
 	clitest.MustRun(t, "put", "site/*.txt")
@@ -38,6 +39,7 @@ func TestRemoveWarnsOfMissingObject(t *testing.T) {
 
 // The null version has the ID of its last append. Removing that append must not delete the whole content.
 func TestRemoveVersionOfAnAppend(t *testing.T) {
+	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	write := func(args ...string) string {
 		out, _ := clitest.MustRun(t, args...)

@@ -31,25 +31,33 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// sharingCluster is three nodes with a cluster key, which foci serve runs in the working directory. The
+// sharingCluster is three nodes with a cluster key, which foci serve runs in this process. The
 // nodes a and b serve S3, and b has a public address.
 type sharingCluster struct {
 	t     *testing.T
+	dir   string            // dir is the base of the relative paths that the methods take.
 	s3    map[string]string // s3 maps a node's name to its gateway's address.
 	stops map[string]func()
 }
 
+// newSharingCluster reserves an S3 address for each of the named nodes, and starts nothing.
+func newSharingCluster(t *testing.T, gateways ...string) *sharingCluster {
+	c := &sharingCluster{t: t, dir: t.TempDir(), s3: map[string]string{}, stops: map[string]func(){}}
+	for _, name := range gateways {
+		c.s3[name] = testports.Addr(t)
+	}
+	return c
+}
+
 func startSharingCluster(t *testing.T) *sharingCluster {
-	t.Chdir(t.TempDir())
-	clitest.WithoutContexts(t)
-	c := &sharingCluster{t: t, s3: map[string]string{"a": testports.Addr(t), "b": testports.Addr(t)}, stops: map[string]func(){}}
+	c := newSharingCluster(t, "a", "b")
 	plan, remotes := "cluster = 'foci'\n", []string{}
 	for i, name := range []string{"a", "b", "c"} {
 		remotes = append(remotes, testports.Addr(t))
 		plan += fmt.Sprintf("[[node]]\nname = %q\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = %d\n", name, remotes[i], i+1)
 	}
 	c.write("nodes.toml", plan)
-	clitest.MustRun(t, "init", "--nodes", "nodes.toml", "--out", "layout.json")
+	clitest.MustRun(t, "init", "--nodes", c.path("nodes.toml"), "--out", c.path("layout.json"))
 	for name, s3 := range map[string]string{
 		"a": fmt.Sprintf("[s3]\nlisten = %q\n", c.s3["a"]), "c": "",
 		"b": fmt.Sprintf("[s3]\nlisten = %q\npublic_url = 'http://Files.test:80/'\n", c.s3["b"]),
@@ -58,8 +66,8 @@ func startSharingCluster(t *testing.T) *sharingCluster {
 		c.write(name+"/layout.json", c.read("layout.json"))
 		c.start(name)
 	}
-	t.Setenv("FOCI_REMOTE", strings.Join(remotes, ","))
-	t.Setenv("FOCI_CREDENTIAL", "admin.credential")
+	clitest.Setenv(t, "FOCI_REMOTE", strings.Join(remotes, ","))
+	clitest.Setenv(t, "FOCI_CREDENTIAL", c.path("admin.credential"))
 	return c
 }
 
@@ -70,14 +78,17 @@ func (c *sharingCluster) check(err error) {
 	}
 }
 
-func (c *sharingCluster) write(path, text string) {
+func (c *sharingCluster) path(name string) string { return filepath.Join(c.dir, name) }
+
+func (c *sharingCluster) write(name, text string) {
+	path := c.path(name)
 	c.check(os.MkdirAll(filepath.Dir(path), 0o700))
 	c.check(os.WriteFile(path+".new", []byte(text), 0o600))
 	c.check(os.Rename(path+".new", path))
 }
 
-func (c *sharingCluster) read(path string) string {
-	text, err := os.ReadFile(path)
+func (c *sharingCluster) read(name string) string {
+	text, err := os.ReadFile(c.path(name))
 	c.check(err)
 	return string(text)
 }
@@ -88,7 +99,7 @@ func (c *sharingCluster) start(name string, flags ...string) {
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer stdout.Close()
-		cli.Run(ctx, &command.App{Stdin: strings.NewReader(""), Stdout: stdout, Stderr: c.t.Output()}, append([]string{"serve", "--config", name + "/foci.toml"}, flags...))
+		cli.Run(ctx, &command.App{Stdin: strings.NewReader(""), Stdout: stdout, Stderr: c.t.Output()}, append([]string{"serve", "--config", c.path(name + "/foci.toml")}, flags...))
 	})
 	c.stops[name] = func() { cancel(); running.Wait() }
 	c.t.Cleanup(c.stops[name])
@@ -100,7 +111,7 @@ func (c *sharingCluster) start(name string, flags ...string) {
 // put stores an object.
 func (c *sharingCluster) put(key, content string) {
 	c.write("content", content)
-	clitest.MustRun(c.t, "put", key, "content")
+	clitest.MustRun(c.t, "put", key, c.path("content"))
 }
 
 // share runs foci share.
@@ -171,14 +182,15 @@ func (c *sharingCluster) credential(key auth.Key, name, allowed string, issued t
 	c.check(err)
 	text, err := authority.Client(name, r, issued)
 	c.check(err)
-	path := name + "-" + rand.Text() + ".credential"
-	c.write(path, string(text))
-	return "--credential=" + path
+	file := name + "-" + rand.Text() + ".credential"
+	c.write(file, string(text))
+	return "--credential=" + c.path(file)
 }
 
 func TestShare(t *testing.T) {
+	t.Parallel()
 	c := startSharingCluster(t)
-	key, err := auth.LoadKey(files.OS(), "cluster.key")
+	key, err := auth.LoadKey(files.OS(), c.path("cluster.key"))
 	c.check(err)
 	c.put("docs/a", "hello")
 	c.put("other/a", "private")
@@ -203,14 +215,14 @@ func (c *sharingCluster) checkLinks() {
 	c.wantContent("b", link, "hello")
 	var log string
 	c.await("the audit log has the link", func() bool {
-		text, _ := os.ReadFile("b/audit/shares.log") // The first line creates the file.
+		text, _ := os.ReadFile(c.path("b/audit/shares.log")) // The first line creates the file.
 		log = string(text)
 		return regexp.MustCompile(`"object.share","principal":"client/admin".*"bucket":"docs","key":"a".*"endpoint":"http://files.test","expires":"20`).MatchString(log)
 	})
 	if _, signature, _ := strings.Cut(link.URL, "X-Amz-Signature="); strings.Contains(log, signature) {
 		t.Errorf("the audit log has the signature: %s", log)
 	}
-	if changes, _ := os.ReadFile("b/audit/changes.log"); strings.Contains(string(changes), "object.share") {
+	if changes, _ := os.ReadFile(c.path("b/audit/changes.log")); strings.Contains(string(changes), "object.share") {
 		t.Errorf("a client that may only read could displace administrative changes: %s", changes)
 	}
 
@@ -252,7 +264,7 @@ func (c *sharingCluster) checkRefusals(key auth.Key) {
 func (c *sharingCluster) checkRevocation(key auth.Key) {
 	lostFlag := c.credential(key, "alice", "*=r", time.Now())
 	lost, kept := c.share("docs/a", lostFlag), c.share("docs/a", c.credential(key, "alice", "*=r", time.Now()))
-	block, _ := pem.Decode([]byte(c.read(strings.TrimPrefix(lostFlag, "--credential="))))
+	block, _ := pem.Decode(clitest.ReadFile(c.t, strings.TrimPrefix(lostFlag, "--credential=")))
 	cert, err := x509.ParseCertificate(block.Bytes)
 	c.check(err)
 	deny := func(line string) {
@@ -287,9 +299,9 @@ func (c *sharingCluster) checkFailures() {
 
 // A transport client has no link to a member that stores no data, and must dial it.
 func TestShareThroughAGatewayWithoutData(t *testing.T) {
+	t.Parallel()
 	nodes := clitest.StartNodes(t, 1, nil)
-	t.Chdir(t.TempDir())
-	c := &sharingCluster{t: t, s3: map[string]string{"g": testports.Addr(t)}, stops: map[string]func(){}}
+	c := newSharingCluster(t, "g")
 	c.put("docs/a", "hello")
 	c.refused("no node serves S3", "docs/a")
 

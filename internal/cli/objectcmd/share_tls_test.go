@@ -14,16 +14,15 @@ import (
 // TestShareWithASeparateCAOverHTTPS uses a node whose gateway serves HTTPS, and whose clients have
 // certificates from a separate authority.
 func TestShareWithASeparateCAOverHTTPS(t *testing.T) {
-	t.Chdir(t.TempDir())
-	clitest.WithoutContexts(t)
+	t.Parallel()
 	addr := testports.Addr(t)
-	c := &sharingCluster{t: t, s3: map[string]string{"a": testports.Addr(t)}, stops: map[string]func(){}}
+	c := newSharingCluster(t, "a")
 	c.write("nodes.toml", fmt.Sprintf("cluster = 'foci'\n[[node]]\nname = 'a'\naddr = ['%s:2-0']\n[[node.backend]]\ngroup = 1\n", addr))
-	clitest.MustRun(t, "init", "--nodes", "nodes.toml", "--out", "a/layout.json", "--tls")
-	t.Setenv("FOCI_REMOTE", addr)
-	t.Setenv("FOCI_CREDENTIAL", "a/admin.credential")
+	clitest.MustRun(t, "init", "--nodes", c.path("nodes.toml"), "--out", c.path("a/layout.json"), "--tls")
+	clitest.Setenv(t, "FOCI_REMOTE", addr)
+	clitest.Setenv(t, "FOCI_CREDENTIAL", c.path("a/admin.credential"))
 
-	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: clitest.WriteLoopbackKeyPair(t, "a/s3.pem", "a/s3.key")}}
+	browser := &http.Client{Transport: &http.Transport{TLSClientConfig: clitest.WriteLoopbackKeyPair(t, c.path("a/s3.pem"), c.path("a/s3.key"))}}
 	download := func(url string) string {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, url, nil)
 		c.check(err)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestWatchPrefixResumes(t *testing.T) {
+	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	dir := t.TempDir()
 	cursor, content := filepath.Join(dir, "cursor"), filepath.Join(dir, "content")

@@ -1,5 +1,8 @@
 // Package clitest runs foci command lines and nodes inside a test's process. It imports every command,
 // so a test of a command package must be in the external test package to use it.
+//
+// Each test has its own environment, so tests can run in parallel. The working directory belongs to the process,
+// so a test that changes it must stay serial. One lock guards the environments of all tests.
 package clitest
 
 import (
@@ -7,15 +10,17 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // StartNodes starts n nodes in this process, each in a group of its own. The commands of the
-// test connect to the first node and do not see the user's contexts.
+// test connect to the first node.
 func StartNodes(t *testing.T, n int, change func(int, *node.Config)) *testcluster.Cluster {
 	t.Helper()
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(n), Groups: n, Change: change})
@@ -27,17 +32,8 @@ func StartNodes(t *testing.T, n int, change func(int, *node.Config)) *testcluste
 			t.Error(err)
 		}
 	})
-	WithoutContexts(t)
-	t.Setenv("FOCI_REMOTE", c.Addrs[0])
+	Setenv(t, "FOCI_REMOTE", c.Addrs[0])
 	return c
-}
-
-// WithoutContexts hides the user's contexts from the commands of the test.
-func WithoutContexts(t *testing.T) {
-	t.Helper()
-	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
-		t.Setenv(name, t.TempDir())
-	}
 }
 
 // MustRun runs a command that has to succeed, and returns its standard output and standard error.
@@ -65,14 +61,30 @@ func WantOutput(t *testing.T, succeeds bool, pattern string, args ...string) {
 func Run(t *testing.T, args ...string) (int, string, string) {
 	t.Helper()
 	var stdout, stderr bytes.Buffer
-	a := &command.App{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr}
+	a := &command.App{Stdin: strings.NewReader(""), Stdout: &stdout, Stderr: &stderr, Env: Env(t)}
 	return cli.Run(t.Context(), a, args), stdout.String(), stderr.String()
+}
+
+// pollPause is the pause between the polls of Until. A command connects to every node, so faster polls
+// would keep a CPU busy.
+const pollPause = 200 * time.Millisecond
+
+// Until is like [testwait.Until], for a check that runs commands. It polls less often, and for two minutes.
+func Until(t *testing.T, what string, check func() error) {
+	t.Helper()
+	testwait.Until(t, 2*time.Minute, what, func() error {
+		err := check()
+		if err != nil {
+			time.Sleep(pollPause)
+		}
+		return err
+	})
 }
 
 // OneNode is the nodes file of a cluster with one node.
 const OneNode = "cluster = \"home\"\n[[node]]\nname = \"a\"\naddr = [\"127.0.0.1:1:2-0\"]\n[[node.backend]]\ngroup = 1\ndir = \"/srv/größe\"\n"
 
-// InitTLS runs foci init --tls in a new working directory.
+// InitTLS runs foci init --tls in a new working directory, so the test must be serial.
 func InitTLS(t *testing.T) {
 	t.Helper()
 	t.Chdir(t.TempDir())
