@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/operate/doctor"
@@ -135,18 +133,13 @@ func fillDisk(c *faultyCluster) {
 
 func TestRemedies(t *testing.T) {
 	t.Parallel()
-	var running errgroup.Group // The tests mostly wait for timeouts, so more of them run at once than t.Parallel allows.
-	running.SetLimit(5)
 	for _, test := range remedyTests {
-		running.Go(func() error {
-			t.Run(test.name, test.run)
-			return nil
-		})
+		t.Run(test.name, test.run)
 	}
-	_ = running.Wait() // The subtests report their own failures.
 }
 
 func (test remedyTest) run(t *testing.T) {
+	t.Parallel()
 	c := newFaultyCluster(t)
 	test.fault(c)
 	found := awaitFindings(t, "the finding", func(found []doctor.Finding) bool { return len(test.commands(found)) > 0 }, "-R", c.Addrs[0])
