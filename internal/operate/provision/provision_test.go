@@ -70,6 +70,7 @@ func (f fixture) wantRights(name, want string) {
 }
 
 func TestUsers(t *testing.T) {
+	t.Parallel()
 	f, ctx := start(t), t.Context()
 	declare := func(may, secret string) provision.Declaration {
 		return provision.Declaration{Users: []provision.User{{Name: "app", Rights: may, Secret: secret}}}
@@ -102,6 +103,7 @@ func TestUsers(t *testing.T) {
 }
 
 func TestRoot(t *testing.T) {
+	t.Parallel()
 	f, ctx := start(t), t.Context()
 	root := func(name string) {
 		f.apply(provision.Declaration{Root: &provision.User{Name: name, Rights: "docs=r", Secret: "root-secret"}})
@@ -130,6 +132,7 @@ func TestRoot(t *testing.T) {
 }
 
 func TestBuckets(t *testing.T) {
+	t.Parallel()
 	f, ctx := start(t), t.Context()
 	declare := func(b ...provision.Bucket) provision.Declaration { return provision.Declaration{Buckets: b} }
 	f.apply(declare(provision.Bucket{Name: "docs", Versioning: true, Quota: 1000}, provision.Bucket{Name: "scratch"}, provision.Bucket{Name: "vault", ObjectLock: true}))
@@ -152,6 +155,7 @@ func TestBuckets(t *testing.T) {
 }
 
 func TestNodesApplyAtOnce(t *testing.T) {
+	t.Parallel()
 	f := start(t)
 	d := provision.Declaration{Root: &provision.User{Name: "root", Rights: "*=r", Secret: "root-secret"}, Buckets: []provision.Bucket{{Name: "docs", Versioning: true}}}
 	var nodes sync.WaitGroup

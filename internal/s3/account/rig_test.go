@@ -52,6 +52,7 @@ func (r *rig) server(t testing.TB, keys ...auth.Key) *rig {
 }
 
 func TestAccounts(t *testing.T) {
+	t.Parallel()
 	shared := startRig(t, feature.Newest)
 	for name, test := range map[string]func(*testing.T, *rig){
 		"key rights": testKeyRights, "key expiry": testKeyExpiry, "key limits": testKeyLimits, "key use": testKeyUse,
@@ -70,6 +71,7 @@ func TestAccounts(t *testing.T) {
 }
 
 func TestNewRecordsNeedTheFeatureLevel(t *testing.T) {
+	t.Parallel()
 	r, ctx := startRig(t, feature.Protection), t.Context()
 	user := r.client(r.addUser("alice", "*=rw"))
 	_, key := r.AddKey(ctx, "alice", KeySpec{Name: "app"}, NewSecret())

@@ -97,6 +97,7 @@ func want507(t *testing.T, err error) {
 }
 
 func TestWritesToFullDisks(t *testing.T) {
+	t.Parallel()
 	c := newDiskCluster(t)
 	c.setFree(60)
 	for _, bucket := range []string{"plain", "versioned"} {
@@ -107,6 +108,7 @@ func TestWritesToFullDisks(t *testing.T) {
 }
 
 func TestReadsWithAFullDiskAndANodeDown(t *testing.T) {
+	t.Parallel()
 	c := newDiskCluster(t)
 	c.disks[0].freeMiB.Store(30)
 	objects := map[foci.Name]int{{Bucket: "plain", Key: "small"}: 100, {Bucket: "plain", Key: "large"}: 5 << 20, {Bucket: "versioned", Key: "k"}: 1 << 20}
@@ -123,6 +125,7 @@ func TestReadsWithAFullDiskAndANodeDown(t *testing.T) {
 
 // The objects were appended to before versioning was enabled, and do not fit into one record.
 func TestDeleteAppendedObjectsWithoutSpace(t *testing.T) {
+	t.Parallel()
 	c, ctx := newDiskCluster(t), t.Context()
 	marked, erased := foci.Name{Bucket: "plain", Key: "marked"}, foci.Name{Bucket: "plain", Key: "erased"}
 	for _, n := range []foci.Name{marked, erased} {

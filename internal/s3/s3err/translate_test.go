@@ -10,6 +10,7 @@ import (
 )
 
 func TestQuotaRefusalWhileAGroupIsDown(t *testing.T) {
+	t.Parallel()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

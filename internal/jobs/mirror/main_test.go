@@ -1,0 +1,12 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
+)
+
+func TestMain(m *testing.M) {
+	testmain.Parallel()
+	m.Run()
+}
