@@ -13,6 +13,7 @@ func (d *door) denyWhen(bucket, actions, operator, key, value string) {
 }
 
 func TestExistingTagCondition(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("tag-existing")
 	for key, tags := range map[string]string{"open": "Class=open", "secret": "Class=secret", "both": "Class=open&class=secret", "none": ""} {
@@ -33,6 +34,7 @@ func TestExistingTagCondition(t *testing.T) {
 }
 
 func TestRequestTagConditionsOnEveryPath(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket, key, actions = "tag-request", "/tag-request/k", `"s3:PutObject","s3:PutObjectTagging"`
 	d.bucket(bucket)
@@ -59,6 +61,7 @@ func TestRequestTagConditionsOnEveryPath(t *testing.T) {
 }
 
 func TestHeaderConditions(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket, key, put = "header-keys", "/header-keys/k", `"s3:PutObject"`
 	d.bucket(bucket)
@@ -93,6 +96,7 @@ func TestHeaderConditions(t *testing.T) {
 }
 
 func TestStoredPolicyDoesNotWidenAfterAnUpgrade(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("old-negation")
 	d.want(d.do("PUT", "/old-negation/a", "x"), 200, "")
@@ -105,6 +109,7 @@ func TestStoredPolicyDoesNotWidenAfterAnUpgrade(t *testing.T) {
 }
 
 func TestAnonymousForm(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket = "anonymous-form"
 	d.want(d.do("PUT", "/"+bucket, "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
@@ -127,6 +132,7 @@ func TestAnonymousForm(t *testing.T) {
 }
 
 func TestAnonymousFormNeedsAValidKey(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.want(d.do("PUT", "/form-keys", "", "X-Amz-Acl: public-read-write"), 200, "")
 	for _, key := range []string{"", "a\x00b", "a\xffb"} {

@@ -44,6 +44,7 @@ func (d *door) readsOf(user, key string) map[string]answer {
 }
 
 func TestPrivateObjectStaysPrivateInASharedBucket(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	for bucket, c := range map[string]struct{ header, reader string }{"acl-public": {"X-Amz-Acl: public-read", ""}, "acl-shared": {"X-Amz-Grant-Read: id=ben", "ben"}} {
 		d.want(d.do("PUT", "/"+bucket, "", c.header), 200, "")
@@ -64,6 +65,7 @@ func TestPrivateObjectStaysPrivateInASharedBucket(t *testing.T) {
 }
 
 func TestPublicObjectInAPrivateBucket(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.want(d.do("PUT", "/acl-object", "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
 	for _, key := range d.writeEachWay("acl-object", "public-read") {
@@ -93,6 +95,7 @@ func TestPublicObjectInAPrivateBucket(t *testing.T) {
 }
 
 func TestEachVersionHasItsOwnACL(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("acl-versions")
 	d.want(d.do("DELETE", "/acl-versions?ownershipControls", ""), 204, "")
@@ -108,6 +111,7 @@ func TestEachVersionHasItsOwnACL(t *testing.T) {
 }
 
 func TestObjectACLAndNativeWrites(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.want(d.do("PUT", "/acl-native", "", "X-Amz-Acl: public-read"), 200, "")
 	ctx, n := t.Context(), foci.Name{Bucket: "acl-native", Key: "k"}
@@ -133,6 +137,7 @@ func TestObjectACLAndNativeWrites(t *testing.T) {
 
 // The object is replaced between the decision and the read.
 func TestAccessIsDecidedOnTheVersionThatIsRead(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.want(d.do("PUT", "/acl-race", "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
 	d.want(d.do("PUT", "/acl-race/k", "x", "X-Amz-Acl: public-read"), 200, "")
@@ -146,6 +151,7 @@ func TestAccessIsDecidedOnTheVersionThatIsRead(t *testing.T) {
 }
 
 func TestPrivateUploadStaysPrivateInABucketThatBecamePublic(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("acl-later")
 	id := d.begun("/acl-later/k", "X-Amz-Acl: private")
@@ -157,6 +163,7 @@ func TestPrivateUploadStaysPrivateInABucketThatBecamePublic(t *testing.T) {
 }
 
 func TestPrivateObjectIsAcceptedWhereAPolicySharesIt(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("acl-policy")
 	d.putPolicy("acl-policy", allowPublicRead)
@@ -167,6 +174,7 @@ func TestPrivateObjectIsAcceptedWhereAPolicySharesIt(t *testing.T) {
 const enforcedOwnership = "<OwnershipControls><Rule><ObjectOwnership>BucketOwnerEnforced</ObjectOwnership></Rule></OwnershipControls>"
 
 func TestEnforcedOwnershipDisablesTheACL(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.want(d.do("PUT", "/acl-enforced", "", "X-Amz-Acl: public-read"), 200, "")
 	d.want(d.do("PUT", "/acl-enforced/k", "x"), 200, "")
@@ -179,6 +187,7 @@ func TestEnforcedOwnershipDisablesTheACL(t *testing.T) {
 
 // After each copy, s3cmd puts the source's ACL on the new object.
 func TestPrivateACLIsAcceptedWhileACLsAreDisabled(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("acl-disabled")
 	const key = "/acl-disabled/k"

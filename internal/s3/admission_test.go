@@ -15,6 +15,7 @@ import (
 )
 
 func TestUploadOverload(t *testing.T) {
+	t.Parallel()
 	const size = 2 * limit.MaxSmall
 	content := strings.Repeat("x", size)
 	budget := limit.NewBudget()
@@ -67,6 +68,8 @@ func TestUploadOverload(t *testing.T) {
 }
 
 // The node must not refuse content as Busy after the gateway has admitted and read it.
+//
+// The test is serial, because it takes all of the shared node's memory for uploads.
 func TestNodeHoldsAllAdmittedUploads(t *testing.T) {
 	release, err := cluster.Nodes[0].Peer().Admit(limit.MaxStoring)
 	if err != nil {
@@ -76,6 +79,8 @@ func TestNodeHoldsAllAdmittedUploads(t *testing.T) {
 }
 
 // Every operation gets its response although the gateway takes longer than the stall timeout.
+//
+// The test is serial, because its gateway has a short stall timeout.
 func TestLongOperationsAreAnswered(t *testing.T) {
 	const stall = 40 * time.Millisecond
 	d := newDoor(t)
@@ -109,6 +114,7 @@ func TestLongOperationsAreAnswered(t *testing.T) {
 }
 
 func TestLongCopyKeepsClientWaiting(t *testing.T) {
+	t.Parallel()
 	var ticks atomic.Int64
 	d := newDoor(t)
 	slow := newDoorWith(t, func(cfg *Config) {
@@ -132,6 +138,7 @@ func TestLongCopyKeepsClientWaiting(t *testing.T) {
 
 // A download lasts as long as its client wants, so its unread body must not hold the memory of small writes.
 func TestIgnoredBodyReservesNothing(t *testing.T) {
+	t.Parallel()
 	budget := limit.NewBudget()
 	budget.Small = limit.NewGate(limit.GateConfig{Memory: limit.MaxSmall})
 	d, full := newDoor(t), newDoorWith(t, func(cfg *Config) { cfg.budget = budget })

@@ -15,6 +15,7 @@ import (
 
 // TestEachCallIsTold: with its context, its name and its status, also when it is refused.
 func TestEachCallIsTold(t *testing.T) {
+	t.Parallel()
 	own := client.Hosted(cluster.Nodes[0].Peer())
 	type mark struct{}
 	var told []string

@@ -29,6 +29,7 @@ func (d *door) closeAudit(log *audit.Log) {
 
 // The audit log has the address that a trusted proxy reports, and never one that a client claims.
 func TestAuditBehindProxy(t *testing.T) {
+	t.Parallel()
 	for proxy, want := range map[string]string{"127.0.0.1/32": "192.0.2.2", "10.0.0.0/8": "127.0.0.1"} {
 		dir := t.TempDir()
 		log := audit.New(audit.Config{Dir: dir})

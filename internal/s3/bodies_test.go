@@ -27,6 +27,7 @@ func sumOf(kind checksum.Algorithm, content string) string {
 // Each checksum is verified in the header and in the trailer, kept, and returned. What does
 // not match is not stored.
 func TestSums(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("sums-test")
 	const content = "some content"
@@ -57,6 +58,7 @@ func TestSums(t *testing.T) {
 
 // A body that ends early stores nothing, whether it is one record or several chunks.
 func TestTruncatedBody(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("truncated-test")
 	for _, size := range []int{100, 3 << 20, 9 << 20} {
@@ -83,6 +85,7 @@ func TestTruncatedBody(t *testing.T) {
 
 // Bodies that arrive in pieces of any size leave the connection ready for the next request.
 func TestPiecesThenAnotherRequest(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("pieces-test")
 	content := strings.Repeat("0123456789abcdef", 3<<12)
@@ -110,6 +113,7 @@ func (p *pieces) Read(b []byte) (int, error) { return p.Reader.Read(b[:min(len(b
 // A client that sends no content, and waits for leave to send it, gets that: botocore needs
 // it.
 func TestContinueWithoutContent(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("continue-test")
 	r := d.request("PUT", "/continue-test/a", "")

@@ -46,6 +46,7 @@ func (d *door) formTo(bucket, policy, file string, fields map[string]string) ans
 }
 
 func TestForm(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("form-test")
 	policy := func(conditions string) string {
@@ -80,6 +81,7 @@ func TestForm(t *testing.T) {
 }
 
 func TestCORS(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("cors-test")
 	ask := func(origin, method string) answer {
@@ -104,6 +106,7 @@ func TestCORS(t *testing.T) {
 }
 
 func TestTags(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("tags-test")
 	const tags = "<Tagging><TagSet><Tag><Key>a+b</Key><Value>1 2</Value></Tag></TagSet></Tagging>"

@@ -43,7 +43,7 @@ func (d *door) hasRecord(prefix, bucket string) bool {
 // settings: the layout lists the bucket, and it has no marker.
 func configuredBucket(t *testing.T, bucket string) (*door, *client.Client) {
 	t.Helper()
-	d := newDoor(t)
+	d := newPrivateDoor(t)
 	c := d.s.s.Client()
 	d.check(c.CreateBucket(t.Context(), bucket, client.BucketOptions{}))
 	d.configure(bucket)
@@ -60,15 +60,16 @@ func TestInterruptedBucketRemovalCanBeRepeated(t *testing.T) {
 			d, c := configuredBucket(t, bucket)
 			ctx, interrupt := context.WithCancel(t.Context())
 			defer interrupt()
-			if c.RemoveBucket(when(ctx, func() bool { return !d.hasRecord(last, bucket) }, interrupt), bucket, client.BucketOptions{}) == nil {
-				t.Fatal("the removal was not interrupted")
+			err := c.RemoveBucket(when(ctx, func() bool { return !d.hasRecord(last, bucket) }, interrupt), bucket, client.BucketOptions{})
+			if err == nil || ctx.Err() == nil {
+				t.Fatalf("the removal was not interrupted: %v", err)
 			}
 			// The keepers may refuse the layout change, so nothing may be destroyed before it.
 			if c.HasBucket(bucket) {
 				t.Error("settings were removed while the layout listed the bucket")
 			}
 			if last == reserved.ACL {
-				other := newDoor(t)
+				other := d.another()
 				other.want(other.do("GET", "/"+bucket+"?policy", ""), 200, "Allow")
 			}
 			// After the last setting, the interrupted request for the marker may still succeed.
@@ -76,7 +77,7 @@ func TestInterruptedBucketRemovalCanBeRepeated(t *testing.T) {
 				t.Errorf("repeating the removal: %d %s", a.status, a.body)
 			}
 			d.putNative(bucket, "secret")
-			newDoor(t).wantPristine(bucket)
+			d.another().wantPristine(bucket)
 		})
 	}
 }

@@ -75,7 +75,7 @@ func TestRemovedBucketLeavesNothing(t *testing.T) {
 		if native.remove {
 			d.check(c.RemoveBucket(t.Context(), bucket, client.BucketOptions{}))
 		} else {
-			other := newDoor(t) // d must notice despite its cache
+			other := d.another() // d must notice despite its cache
 			other.want(other.do("DELETE", "/"+bucket, ""), 204, "")
 		}
 		d.want(d.do("HEAD", "/"+bucket, ""), 404, "")
@@ -85,6 +85,7 @@ func TestRemovedBucketLeavesNothing(t *testing.T) {
 }
 
 func TestBucketWithVersionsIsNotEmpty(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	c := d.s.s.Client()
 	d.check(c.CreateBucket(t.Context(), "rm-versions", client.BucketOptions{}))
@@ -102,7 +103,8 @@ func TestBucketWithVersionsIsNotEmpty(t *testing.T) {
 }
 
 // orphan removes only the record of a bucket, which leaves what foci bucket rm of release
-// 0.3.0 left.
+// 0.3.0 left. A parallel test must use orphan with newPrivateDoor, because every gateway that has run for
+// ten seconds repairs the orphans of its cluster.
 func (d *door) orphan(bucket string) {
 	d.t.Helper()
 	_, err := d.s.s.Remove(d.t.Context(), foci.Name{Bucket: "foci.s3", Key: "bucket/" + bucket})
@@ -112,6 +114,8 @@ func (d *door) orphan(bucket string) {
 
 // A bucket that an object creates inherits no setting that release 0.3.0 left behind, and a bucket
 // that exists keeps its settings.
+//
+// The test is serial, because it removes the orphaned settings of all buckets.
 func TestOrphanedSettingsAreRemoved(t *testing.T) {
 	d := newDoor(t)
 	d.putNative("tidy-live", "a")
@@ -122,13 +126,13 @@ func TestOrphanedSettingsAreRemoved(t *testing.T) {
 	d.putNative("tidy-gone", "secret")
 	d.wantPristine("tidy-gone")
 	d.want(d.do("DELETE", "/tidy-live/a", ""), 204, "")
-	other := newDoor(t)
+	other := d.another()
 	other.want(other.do("GET", "/tidy-live?policy", ""), 200, "Allow")
 }
 
 func TestNewBucketInheritsNoLeftovers(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
+	d := newPrivateDoor(t)
 	c := d.s.s.Client()
 	for bucket, create := range map[string]func(string){
 		"left-s3": d.bucket,
@@ -145,7 +149,8 @@ func TestNewBucketInheritsNoLeftovers(t *testing.T) {
 }
 
 func TestNewBucketInheritsNoVersions(t *testing.T) {
-	d := newDoor(t)
+	t.Parallel()
+	d := newPrivateDoor(t)
 	d.versioned("left-versions")
 	id := d.want(d.do("PUT", "/left-versions/a", "old"), 200, "").header.Get("X-Amz-Version-Id")
 	d.want(d.do("DELETE", "/left-versions/a", ""), 204, "")
@@ -158,6 +163,7 @@ func TestNewBucketInheritsNoVersions(t *testing.T) {
 }
 
 func TestCreateBucketKeepsTheSettingsOfALiveBucket(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	c := d.s.s.Client()
 	d.bucket("live-s3")
@@ -177,16 +183,18 @@ func TestCreateBucketKeepsTheSettingsOfALiveBucket(t *testing.T) {
 // A bucket that its first object created must not vanish with its last object while it has
 // settings, which would be invisible until the next object inherited them.
 func TestBucketWithSettingsOutlivesItsObjects(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.putNative("implicit-policy", "a")
 	d.putPolicy("implicit-policy", allowPublicRead)
 	d.want(d.do("DELETE", "/implicit-policy/a", ""), 204, "")
-	other := newDoor(t)
+	other := d.another()
 	other.want(other.do("GET", "/implicit-policy?policy", ""), 200, "Allow")
 	other.want(other.do("GET", "/", ""), 200, "implicit-policy")
 }
 
 func TestReusedNameOfLockedBucketHasNoDeleteMarkers(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.lockedBucket("once-locked")
 	for _, key := range []string{"/once-locked/written", "/once-locked/missing"} {

@@ -16,6 +16,7 @@ import (
 // TestBucketsAtTheSameTime: of several clients that create a bucket at once one does, and its tags stay; of
 // several that delete it one does. One with an object stays.
 func TestBucketsAtTheSameTime(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const racers = 8
 	race := func(method string, body func(int) string) (won []int) {
@@ -54,6 +55,7 @@ func TestBucketsAtTheSameTime(t *testing.T) {
 // TestBucketOfObjects: a bucket that no S3 client created is there as long as it has an object, also when the one that
 // the server has seen is removed.
 func TestBucketOfObjects(t *testing.T) {
+	t.Parallel()
 	var later atomic.Int64
 	d := newDoorWith(t, func(cfg *Config) {
 		cfg.Now = func() time.Time { return time.Now().Add(time.Duration(later.Load())) }

@@ -10,6 +10,7 @@ import (
 // TestConditionsOfPuts: a condition is judged together with the write, so of many that create one
 // object, or replace one content, one succeeds; what was refused has changed nothing.
 func TestConditionsOfPuts(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("condition-test")
 	race := func(name string, header ...string) {
@@ -57,6 +58,7 @@ func TestConditionsOfPuts(t *testing.T) {
 
 // Of deletes with the same condition, and puts beside them, the object that a put has made stays.
 func TestConditionsOfDeletes(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("delete-condition")
 	const target = "/delete-condition/a"

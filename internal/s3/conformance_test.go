@@ -14,6 +14,7 @@ import (
 )
 
 func TestConditionalDeleteOfAMissingKey(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("missing-plain")
 	d.versioned("missing-versioned")
@@ -30,6 +31,7 @@ func TestConditionalDeleteOfAMissingKey(t *testing.T) {
 }
 
 func TestCreateBucketAgain(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("again")
 	for i, r := range []struct{ body, header string }{
@@ -50,6 +52,7 @@ func TestCreateBucketAgain(t *testing.T) {
 }
 
 func TestXMLTimesAreWholeSeconds(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("seconds")
 	d.want(d.do("PUT", "/seconds/k", "x"), 200, "")
@@ -62,6 +65,7 @@ func TestXMLTimesAreWholeSeconds(t *testing.T) {
 }
 
 func TestEscapedVersionIDIsPartOfTheSourceKey(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("escaped-source")
 	const source = "/escaped-source/k%3FversionId%3Dnull"
@@ -74,6 +78,7 @@ func TestEscapedVersionIDIsPartOfTheSourceKey(t *testing.T) {
 }
 
 func TestFormPolicyTestsTheStoredValues(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("form-values")
 	post := func(key, condition string) answer {
@@ -88,6 +93,7 @@ func TestFormPolicyTestsTheStoredValues(t *testing.T) {
 }
 
 func TestAnonymousWriterSetsAnACL(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket = "anonymous-acl"
 	var b strings.Builder
@@ -117,6 +123,7 @@ func TestAnonymousWriterSetsAnACL(t *testing.T) {
 }
 
 func TestVersion2SignsTheTargetAsSent(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("v2-raw")
 	d.want(d.do("PUT", "/v2-raw/a%7C%5Eb", "x"), 200, "")
@@ -130,6 +137,7 @@ func TestVersion2SignsTheTargetAsSent(t *testing.T) {
 }
 
 func TestStorageClassesAreLabels(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("classes")
 	const header = "X-Amz-Storage-Class"
@@ -160,6 +168,7 @@ func TestStorageClassesAreLabels(t *testing.T) {
 }
 
 func TestExpirationDaysRemovesALoneMarker(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	s.put("hidden", "x")
@@ -175,6 +184,7 @@ func TestExpirationDaysRemovesALoneMarker(t *testing.T) {
 }
 
 func TestKMSAliasesAndARNs(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket, name, arn = "kms-aliases", testcluster.NamedKey, "arn:aws:kms:eu-west-1:111122223333:"
 	d.bucket(bucket)

@@ -59,7 +59,7 @@ func (d *door) dial() *rawClient {
 		d.t.Fatal(err)
 	}
 	d.t.Cleanup(func() { _ = conn.Close() })
-	_ = conn.SetDeadline(time.Now().Add(20 * time.Second)) // Ends a test that would hang.
+	_ = conn.SetDeadline(time.Now().Add(2 * time.Minute)) // Ends a test that would hang.
 	return &rawClient{d, conn, bufio.NewReader(conn)}
 }
 
@@ -99,6 +99,7 @@ func (c *rawClient) want(status int, text string) *http.Response {
 const expectContinue = "Expect: 100-continue"
 
 func TestRefusalDoesNotWaitForBody(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("refusals")
 	for _, size := range []int{10, 8 << 20} {
@@ -127,6 +128,7 @@ func TestRefusalDoesNotWaitForBody(t *testing.T) {
 
 // A refusal that follows the body leaves the connection usable.
 func TestRefusalKeepsConnection(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("refusals-kept")
 	c := d.start("PUT", "/refusals-kept/a", 5, expectContinue, "X-Amz-Checksum-Crc32: AAAAAA==")

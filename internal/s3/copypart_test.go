@@ -40,6 +40,7 @@ func (d *door) deleteAndRelease(n foci.Name, completion answer, p client.Part) (
 }
 
 func TestCopiedPartOutlivesOtherUploads(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("held")
 	content := noise(minPart)
@@ -79,7 +80,8 @@ func TestCopiedPartOutlivesOtherUploads(t *testing.T) {
 }
 
 func TestCopiedPartsKeepTheirEncryption(t *testing.T) {
-	d := newDoor(t)
+	t.Parallel()
+	d := newPrivateDoor(t)
 	d.bucket("part-sse")
 	const source, target = "/part-sse/source", "/part-sse/copy"
 	for _, sse := range [][]string{useS3, useKMS} {
@@ -98,14 +100,15 @@ func TestCopiedPartsKeepTheirEncryption(t *testing.T) {
 		parts = complete(d.copyPart(target, id, 1, source), d.part(target, id, 2, "plain"))
 		d.encrypted(d.do("POST", target+"?uploadId="+id, parts), sse...)
 		d.encrypted(d.holds(target, content+"plain"), sse...)
-		if onDisk(t, content[:100]) || onDisk(t, content[minPart:]) {
+		if d.onDisk(content[:100]) || d.onDisk(content[minPart:]) {
 			t.Errorf("%q: the copy is on disk in plain text", sse)
 		}
 	}
 }
 
 func TestCopyKeepsTheEncryptionOfAnAppend(t *testing.T) {
-	d := newDoor(t)
+	t.Parallel()
+	d := newPrivateDoor(t)
 	d.bucket("append-sse")
 	d.want(d.do("PUT", "/append-sse/source", "plain"), 200, "")
 	secret, s := noise(100), d.s.s.With(client.SessionOptions{Encryption: client.Encryption{Key: client.DefaultKey}})
@@ -113,7 +116,7 @@ func TestCopyKeepsTheEncryptionOfAnAppend(t *testing.T) {
 	d.check(err)
 	d.bucket("append-sse-copy")
 	d.encrypted(d.do("PUT", "/append-sse-copy/a", "", request.CopySourceHeader+": append-sse/source"), useS3...)
-	if d.holds("/append-sse-copy/a", "plain"+secret); onDisk(t, secret) {
+	if d.holds("/append-sse-copy/a", "plain"+secret); d.onDisk(secret) {
 		t.Error("the copy is on disk in plain text")
 	}
 }

@@ -32,6 +32,7 @@ func documented(t *testing.T) map[string]bool {
 // TestCallsAreDocumented asks for each call: those that docs/reference/s3.md does not promise answer
 // 501 with their name, the others something else.
 func TestCallsAreDocumented(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("calls-test")
 	calls := documented(t)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"flag"
 	"io"
 	"net/http"
 	"os"
@@ -12,10 +13,12 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // Values that the S3 API defines.
@@ -24,10 +27,15 @@ const (
 	transitionSizeHeader = "X-Amz-Transition-Default-Minimum-Object-Size"
 )
 
-// cluster serves all tests of this package.
+// cluster serves most tests of this package. Parallel tests use different names for their buckets and users. A test
+// that examines or changes all buckets, all users or the gateway key must be serial, or use newPrivateDoor.
 var cluster *testcluster.Cluster
 
 func TestMain(m *testing.M) {
+	testmain.Parallel()
+	if err := flag.Set("rapid.checks", testmain.Size("25", "100")); err != nil {
+		panic(err)
+	}
 	code := 1
 	dir, err := os.MkdirTemp("", "s3")
 	if err == nil {
@@ -47,27 +55,71 @@ func TestMain(m *testing.M) {
 
 // door is a server with a client of it.
 type door struct {
-	t    testing.TB
-	url  string
-	pair account.Pair
-	s    *Server
+	t       testing.TB
+	url     string
+	pair    account.Pair
+	s       *Server
+	cluster *testcluster.Cluster
+	http    *http.Client
 }
 
 func newDoor(t *testing.T) *door {
 	t.Helper()
-	return newDoorWith(t, func(*Config) {})
+	return newDoorOn(t, cluster)
 }
 
 func newDoorWith(t testing.TB, change func(*Config)) *door {
 	t.Helper()
-	n := cluster.Nodes[0]
+	return newDoorOn(t, cluster, change)
+}
+
+// startCluster starts a cluster for one test, with each node in its own group.
+func startCluster(t *testing.T, nodes int, change func(int, *node.Config)) *testcluster.Cluster {
+	t.Helper()
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: change})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	return c
+}
+
+// newPrivateDoor returns a server whose cluster holds only the test's own data.
+func newPrivateDoor(t *testing.T, changes ...func(*Config)) *door {
+	t.Helper()
+	return newDoorOn(t, startCluster(t, 3, nil), changes...)
+}
+
+// another returns a second server of the same cluster, with empty caches.
+func (d *door) another() *door {
+	d.t.Helper()
+	return newDoorOn(d.t, d.cluster)
+}
+
+// newHTTPClient returns a client with its own connections. Call newHTTPClient after registering the server's
+// cleanup, so that the connections close first: Server.Close waits for a connection that has sent no request yet.
+func newHTTPClient(t interface{ Cleanup(func()) }) *http.Client {
+	c := &http.Client{Transport: new(http.Transport)}
+	t.Cleanup(c.CloseIdleConnections)
+	return c
+}
+
+func newDoorOn(t testing.TB, c *testcluster.Cluster, changes ...func(*Config)) *door {
+	t.Helper()
+	n := c.Nodes[0]
 	own := client.Hosted(n.Peer())
 	session := own.Session(client.SessionOptions{})
 	cfg := Config{
 		Listen: "127.0.0.1:0", Domain: "s3.test", Session: session, Ready: func() bool { return true },
 		Clients: account.NewDirectory(nil, account.Users{Session: session}), Denied: n.Denied, Log: testcluster.Logger(),
 	}
-	change(&cfg)
+	for _, change := range changes {
+		change(&cfg)
+	}
 	s, err := Serve(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +129,7 @@ func newDoorWith(t testing.TB, change func(*Config)) *door {
 			t.Error(err)
 		}
 	})
-	d := &door{t: t, url: "http://" + s.Addr().String(), s: s}
+	d := &door{t: t, url: "http://" + s.Addr().String(), s: s, cluster: c, http: newHTTPClient(t)}
 	return d.as("tester", rights.Data())
 }
 
@@ -87,7 +139,7 @@ func (d *door) as(name string, r rights.Rights) *door {
 	if err != nil {
 		d.t.Fatal(err)
 	}
-	return &door{d.t, d.url, pair, d.s}
+	return d.with(pair).door
 }
 
 // answer is what a request got.
@@ -122,7 +174,7 @@ func (d *door) do(method, target, body string, headers ...string) answer {
 
 func (d *door) send(r *http.Request) answer {
 	d.t.Helper()
-	res, err := http.DefaultClient.Do(r)
+	res, err := d.http.Do(r)
 	if err != nil {
 		d.t.Fatal(err)
 	}

@@ -40,19 +40,19 @@ func newCustomer() customer {
 	return c
 }
 
-// newSecureDoor returns a server whose requests arrive as if a trusted proxy had terminated TLS.
+// behindTLSProxy makes requests arrive as if a trusted proxy had terminated TLS.
+func behindTLSProxy(c *Config) {
+	c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
+	c.Begin = func(r *http.Request) *http.Request {
+		r.Header.Set("X-Forwarded-Proto", "https")
+		return r
+	}
+}
+
+// newSecureDoor returns a server of the shared cluster behind a TLS proxy.
 func newSecureDoor(t testing.TB, changes ...func(*Config)) *door {
 	t.Helper()
-	return newDoorWith(t, func(c *Config) {
-		c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
-		c.Begin = func(r *http.Request) *http.Request {
-			r.Header.Set("X-Forwarded-Proto", "https")
-			return r
-		}
-		for _, change := range changes {
-			change(c)
-		}
-	})
+	return newDoorOn(t, cluster, append([]func(*Config){behindTLSProxy}, changes...)...)
 }
 
 func hexMD5(content string) string {
@@ -61,6 +61,7 @@ func hexMD5(content string) string {
 }
 
 func TestCustomerKeyNeedsTLS(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("ssec-tls")
 	d.want(d.do("PUT", "/ssec-tls/a", "x", append(newCustomer().key, "X-Forwarded-Proto: https")...), 400, "secure connection")
@@ -68,6 +69,7 @@ func TestCustomerKeyNeedsTLS(t *testing.T) {
 }
 
 func TestCustomerEncryption(t *testing.T) {
+	t.Parallel()
 	d, c := newSecureDoor(t), newCustomer()
 	d.bucket("ssec")
 	d.versioned("ssec-versions")
@@ -102,7 +104,8 @@ func TestCustomerEncryption(t *testing.T) {
 }
 
 func TestEncryptedObjectsSurviveVersioning(t *testing.T) {
-	d, c := newSecureDoor(t), newCustomer()
+	t.Parallel()
+	d, c := newPrivateDoor(t, behindTLSProxy), newCustomer()
 	d.bucket("ssec-late")
 	small, large := noise(100), noise(foci.MaxPayload+1)
 	for i, content := range []string{small, large} {
@@ -118,13 +121,14 @@ func TestEncryptedObjectsSurviveVersioning(t *testing.T) {
 			d.want(d.do("DELETE", target+"?versionId="+newer, ""), 204, "")
 			d.encrypted(d.holds(target, content, h.read...), h.shown...)
 		}
-		if onDisk(t, content[:100]) {
+		if d.onDisk(content[:100]) {
 			t.Error("the content is on disk")
 		}
 	}
 }
 
 func TestCustomerKeyIsRequired(t *testing.T) {
+	t.Parallel()
 	d, c := newSecureDoor(t), newCustomer()
 	d.bucket("ssec-keys")
 	const target = "/ssec-keys/a"
@@ -153,6 +157,7 @@ func TestCustomerKeyIsRequired(t *testing.T) {
 }
 
 func TestCustomerUpload(t *testing.T) {
+	t.Parallel()
 	d, c, other := newSecureDoor(t), newCustomer(), newCustomer()
 	d.bucket("ssec-parts")
 	const target = "/ssec-parts/a"
@@ -180,7 +185,8 @@ func TestCustomerUpload(t *testing.T) {
 }
 
 func TestCustomerUploadWithChecksums(t *testing.T) {
-	d, c := newSecureDoor(t), newCustomer()
+	t.Parallel()
+	d, c := newPrivateDoor(t, behindTLSProxy), newCustomer()
 	d.bucket("ssec-sums")
 	const target = "/ssec-sums/a"
 	content := noise(50)
@@ -199,13 +205,14 @@ func TestCustomerUploadWithChecksums(t *testing.T) {
 	}
 	d.wantHeaders(d.holds(target+"?partNumber=1", content, append(c.key, "X-Amz-Checksum-Mode: ENABLED")...), "X-Amz-Checksum-Sha256: "+sum)
 	for _, text := range []string{content, sum[:40], strings.ReplaceAll(sum, "/", "_"), whole[:40], c.raw, c.text, c.md5} {
-		if onDisk(t, text) {
+		if d.onDisk(text) {
 			t.Errorf("%q is on disk", text)
 		}
 	}
 }
 
 func TestModifiedCustomerContentIsNotServed(t *testing.T) {
+	t.Parallel()
 	d, c := newSecureDoor(t), newCustomer()
 	d.bucket("ssec-damage")
 	n, content := foci.Name{Bucket: "ssec-damage", Key: "a"}, noise(100_000)
@@ -245,6 +252,7 @@ func (l *lockedText) Write(p []byte) (int, error) {
 }
 
 func TestCustomerKeyInFormsIsNotLogged(t *testing.T) {
+	t.Parallel()
 	var log lockedText
 	d, c := newSecureDoor(t, func(c *Config) {
 		c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))

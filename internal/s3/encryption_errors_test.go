@@ -14,6 +14,7 @@ import (
 
 // Clients and proxies log error responses, so a response must not repeat a customer key.
 func TestErrorsOmitCustomerKeys(t *testing.T) {
+	t.Parallel()
 	d, c := newSecureDoor(t), newCustomer()
 	d.bucket("ssec-errors")
 	const target, field = "/ssec-errors/a", "x-amz-server-side-encryption-customer-key"
@@ -52,6 +53,7 @@ func TestErrorsOmitCustomerKeys(t *testing.T) {
 
 // The policy of a form does not cover headers. Ignoring these headers would store plain text.
 func TestFormRefusesEncryptionHeaders(t *testing.T) {
+	t.Parallel()
 	d := newSecureDoor(t)
 	d.bucket("sse-form-headers")
 	for _, headers := range [][]string{useS3, useKMS, newCustomer().key} {
@@ -62,6 +64,7 @@ func TestFormRefusesEncryptionHeaders(t *testing.T) {
 
 // A client repeats a completion whose response was lost. The upload's headers are gone by then.
 func TestCompletionCanBeRepeatedUnderEncryptionPolicy(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("sse-repeat")
 	const target = "/sse-repeat/a"

@@ -11,6 +11,7 @@ import (
 // The hash of a record's metadata and content is readable on disk. If that hash followed from the
 // content and the request, it would confirm a guess of the content.
 func TestHashOfEncryptedObjectIsUnpredictable(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("sse-salt")
 	seen := map[string]bool{}

@@ -2,10 +2,10 @@ package s3
 
 import (
 	"bytes"
+	"crypto/rand"
 	"encoding/base64"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -28,17 +28,16 @@ var (
 // noise returns content that neither compresses nor occurs in other tests.
 func noise(size int) string {
 	b := make([]byte, size)
-	for i := range b {
-		b[i] = byte(rand.Uint32())
-	}
+	_, _ = rand.Read(b) // Read never fails.
 	return string(b)
 }
 
-// onDisk reports whether any file of the cluster contains a text.
-func onDisk(t *testing.T, text string) (found bool) {
-	t.Helper()
-	for i := range cluster.Nodes {
-		err := filepath.WalkDir(cluster.Dir(i), func(path string, e fs.DirEntry, err error) error {
+// onDisk reports whether any file of the cluster contains a text. Use it with newPrivateDoor, because the
+// shared cluster holds hundreds of megabytes.
+func (d *door) onDisk(text string) (found bool) {
+	d.t.Helper()
+	for i := range d.cluster.Nodes {
+		err := filepath.WalkDir(d.cluster.Dir(i), func(path string, e fs.DirEntry, err error) error {
 			if err == nil && e.Type().IsRegular() && !found {
 				var b []byte
 				b, err = os.ReadFile(path)
@@ -49,9 +48,7 @@ func onDisk(t *testing.T, text string) (found bool) {
 			}
 			return err
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		d.check(err)
 	}
 	return found
 }
@@ -83,7 +80,8 @@ func (d *door) holds(target, content string, headers ...string) answer {
 }
 
 func TestManagedEncryption(t *testing.T) {
-	d := newDoor(t)
+	t.Parallel()
+	d := newPrivateDoor(t)
 	d.bucket("sse")
 	bucketKey, context := request.BucketKeyHeader+": true", request.ContextHeader+": "+base64.StdEncoding.EncodeToString([]byte(`{"team":"a"}`))
 	defaultKMS := []string{request.SSEHeader + ": aws:kms", request.KMSKeyHeader + ": default"}
@@ -100,7 +98,7 @@ func TestManagedEncryption(t *testing.T) {
 		d.encrypted(d.holds(target, content), c.read...)
 		d.encrypted(d.do("HEAD", target, ""), c.read...)
 		d.holds(target, content[10:20], "Range: bytes=10-19")
-		if found := onDisk(t, content); found != (c.request == nil) {
+		if found := d.onDisk(content); found != (c.request == nil) {
 			t.Errorf("%q: content on disk: %t", c.request, found)
 		}
 	}
@@ -110,6 +108,7 @@ func TestManagedEncryption(t *testing.T) {
 }
 
 func TestInvalidEncryptionIsRefused(t *testing.T) {
+	t.Parallel()
 	d := newSecureDoor(t)
 	d.bucket("sse-bad")
 	for _, c := range []struct {
@@ -140,7 +139,8 @@ func TestInvalidEncryptionIsRefused(t *testing.T) {
 }
 
 func TestEncryptedUpload(t *testing.T) {
-	d := newDoor(t)
+	t.Parallel()
+	d := newPrivateDoor(t)
 	d.bucket("sse-parts")
 	const target = "/sse-parts/a"
 	first, last, note := noise(minPart), noise(40), hexSHA256(noise(8))
@@ -157,7 +157,7 @@ func TestEncryptedUpload(t *testing.T) {
 	d.encrypted(d.do("POST", target+"?uploadId="+id, body), useKMS...)
 	d.wantHeaders(d.encrypted(d.holds(target, first+last, "X-Amz-Checksum-Mode: ENABLED"), useKMS...), "X-Amz-Checksum-Crc64nvme: "+sumOf(checksum.Default, first+last))
 	for what, text := range map[string]string{"content": last, "metadata": note, "MD5": strings.Trim(etag, `"`), "checksum": sumOf(checksum.Default, last)} {
-		if onDisk(t, text) {
+		if d.onDisk(text) {
 			t.Errorf("the %s of an encrypted upload is on disk", what)
 		}
 	}
@@ -180,7 +180,8 @@ func byDefault(algorithm, key string) string {
 }
 
 func TestBucketEncryption(t *testing.T) {
-	d := newSecureDoor(t)
+	t.Parallel()
+	d := newPrivateDoor(t, behindTLSProxy)
 	const setting, target, missing = "/sse-default?encryption", "/sse-default/a", "ServerSideEncryptionConfigurationNotFoundError"
 	d.want(d.do("GET", setting, ""), 404, "NoSuchBucket")
 	d.bucket("sse-default")
@@ -202,7 +203,7 @@ func TestBucketEncryption(t *testing.T) {
 		d.encrypted(d.do("PUT", target, content), c.headers...)
 		d.encrypted(d.holds(target, content), c.headers...)
 		d.encrypted(d.do("POST", target+"?uploads", ""), c.headers...)
-		if onDisk(t, content) {
+		if d.onDisk(content) {
 			t.Errorf("%s: the content is on disk", c.rule)
 		}
 	}
@@ -232,6 +233,7 @@ func TestBucketEncryption(t *testing.T) {
 }
 
 func TestDefaultEncryptionChangesDuringAnUpload(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("sse-late")
 	const target, setting = "/sse-late/a", "/sse-late?encryption"
@@ -249,13 +251,9 @@ func TestDefaultEncryptionChangesDuringAnUpload(t *testing.T) {
 }
 
 func TestEncryptionWithoutMasterKey(t *testing.T) {
-	bare, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, c *node.Config) { c.MasterKeys = nil }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = bare.Close() })
-	own := client.Hosted(bare.Nodes[0].Peer())
-	d, c := newSecureDoor(t, func(c *Config) { c.Session = own.Session(client.SessionOptions{}) }), newCustomer()
+	t.Parallel()
+	bare := startCluster(t, 1, func(_ int, c *node.Config) { c.MasterKeys = nil })
+	d, c := newDoorOn(t, bare, behindTLSProxy), newCustomer()
 	d.bucket("bare")
 	d.want(d.do("PUT", "/bare/a", "x", useS3...), 501, "needs a master key")
 	d.want(d.do("PUT", "/bare?encryption", encryptionConfig(byDefault("AES256", ""))), 501, "needs a master key")
@@ -266,6 +264,7 @@ func TestEncryptionWithoutMasterKey(t *testing.T) {
 }
 
 func TestCopiesBetweenEncryptions(t *testing.T) {
+	t.Parallel()
 	d := newSecureDoor(t)
 	d.bucket("sse-copy")
 	type kind struct{ write, source, read, shown []string }
@@ -303,6 +302,7 @@ func TestCopiesBetweenEncryptions(t *testing.T) {
 
 // A copy that adds encryption must not keep the plain chunks of its source.
 func TestOnlyEquallyEncryptedChunksAreShared(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("sse-share")
 	for name, headers := range map[string][]string{"plain": nil, "s3": useS3, "kms": useKMS} {
@@ -317,6 +317,7 @@ func TestOnlyEquallyEncryptedChunksAreShared(t *testing.T) {
 }
 
 func TestPoliciesSeeEncryption(t *testing.T) {
+	t.Parallel()
 	d := newSecureDoor(t)
 	d.bucket("sse-policy")
 	const target, prefix = "/sse-policy/a", "s3:x-amz-server-side-encryption"

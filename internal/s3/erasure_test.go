@@ -7,26 +7,12 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 func TestCreateBucketAppliesDefaultErasure(t *testing.T) {
 	t.Parallel()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(_ int, cfg *node.Config) { cfg.KeepersNow = true }})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(); err != nil {
-			t.Error(err)
-		}
-	})
-	cl := client.Hosted(c.Nodes[0].Peer())
-	d := newDoorWith(t, func(cfg *Config) {
-		cfg.Session = cl.Session(client.SessionOptions{})
-		cfg.Clients = account.NewDirectory(nil, account.Users{Session: cfg.Session})
-	})
+	d := newDoorOn(t, startCluster(t, 3, func(_ int, cfg *node.Config) { cfg.KeepersNow = true }))
+	cl := d.s.s.Client()
 	d.bucket("before")
 	d.bucket("reused")
 	d.want(d.do("PUT", "/reused/key", "x"), 200, "")

@@ -10,6 +10,7 @@ import (
 // The order of the parts is checked before their sizes. Otherwise the short last part of a valid upload
 // would be blamed for a list that is only out of order.
 func TestPartsOutOfOrder(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("part-order")
 	const target = "/part-order/a"
@@ -21,6 +22,7 @@ func TestPartsOutOfOrder(t *testing.T) {
 }
 
 func TestErrorsLackResultHeaders(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("error-headers")
 	const target = "/error-headers/a"
@@ -33,6 +35,7 @@ func TestErrorsLackResultHeaders(t *testing.T) {
 }
 
 func TestRefusedWriteHeaders(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("write-headers")
 	d.want(d.do("PUT", "/write-headers/source", "content"), 200, "")
@@ -58,6 +61,7 @@ func TestRefusedWriteHeaders(t *testing.T) {
 
 // An ACL that names another owner is refused. A grant to that owner would otherwise be dropped.
 func TestACLCannotChangeOwner(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.want(d.do("PUT", "/acl-owner", "", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
 	d.want(d.do("PUT", "/acl-owner/a", "content"), 200, "")

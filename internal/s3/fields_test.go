@@ -14,6 +14,7 @@ import (
 
 // A request with a field that Foci does not honor fails and changes nothing.
 func TestUnsupportedFieldsAreRefused(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("fields")
 	d.bucket("fields-empty")
@@ -71,6 +72,7 @@ func TestUnsupportedFieldsAreRefused(t *testing.T) {
 
 // Header values come back unchanged, whichever call stores them.
 func TestUnusualHeaderValues(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("values")
 	d.want(d.do("PUT", "/values/source", "x"), 200, "")
@@ -102,6 +104,7 @@ func TestUnusualHeaderValues(t *testing.T) {
 }
 
 func TestUnusualKeys(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("odd-keys")
 	for _, key := range []string{

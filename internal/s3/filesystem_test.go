@@ -9,6 +9,7 @@ import (
 )
 
 func TestFileSystemRefusesChanges(t *testing.T) {
+	t.Parallel()
 	d, ctx := newDoor(t), t.Context()
 	fs := d.s.s.With(client.SessionOptions{FileSystem: client.FileSystemData})
 	name, asFileSystem := foci.Name{Bucket: "mounted", Key: "super"}, client.BucketOptions{FileSystem: true}

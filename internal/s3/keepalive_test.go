@@ -46,6 +46,7 @@ func longCopy(d *door, bucket string, meanwhile func()) answer {
 
 // The store assigns the version ID when the copy ends, so the early headers must not have one.
 func TestLongCopyAnnouncesNoVersion(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("announced")
 	d.want(d.do("PUT", "/announced/source", "new"), 200, "")
@@ -61,6 +62,7 @@ func TestLongCopyAnnouncesNoVersion(t *testing.T) {
 }
 
 func TestLongCopyKeepsVersionsIfVersioningIsEnabled(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("enabled-meanwhile")
 	content := strings.Repeat("x", foci.MaxPayload+1)

@@ -12,6 +12,7 @@ import (
 )
 
 func TestLateWriteChangesTheETag(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	for op, content := range map[record.Op]string{record.OpAppend: "abc", record.OpPut: "bc"} {
 		n := foci.Name{Bucket: "late-" + content, Key: "k"}
@@ -46,6 +47,7 @@ func TestLateWriteChangesTheETag(t *testing.T) {
 }
 
 func TestAppendsOfEarlierReleasesKeepTheirETag(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("early-appends")
 	n, v := foci.Name{Bucket: "early-appends", Key: "k"}, foci.Version{Time: time.Now().UnixNano(), Nonce: 7}
@@ -55,6 +57,7 @@ func TestAppendsOfEarlierReleasesKeepTheirETag(t *testing.T) {
 }
 
 func TestWrittenSelectsAppendedContent(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("by-written")
 	s, n := d.s.s, foci.Name{Bucket: "by-written", Key: "k"}

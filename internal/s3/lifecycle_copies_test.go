@@ -21,6 +21,7 @@ func (s *sandbox) putWithMeta(n foci.Name, body string, meta []byte) {
 // Tagging stores an object's age in its metadata. That age must not apply to another object
 // that has the same metadata.
 func TestExpirationIgnoresAgeInCopiedMetadata(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.put("old", "x")
 	s.must("PUT", "", "lifecycle", oneRule("<Expiration><Days>5</Days></Expiration>"))
@@ -48,6 +49,7 @@ func TestExpirationIgnoresAgeInCopiedMetadata(t *testing.T) {
 
 // A copy by foci cp or foci mv is the newest version of its key, however old its source is.
 func TestNativeCopyIsANewVersion(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	s.put("source", "copied")

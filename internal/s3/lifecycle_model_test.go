@@ -146,6 +146,7 @@ func (m *bucketModel) compare(t *rapid.T) {
 
 // TestLifecycleMatchesModel runs random rules over random histories that span several days.
 func TestLifecycleMatchesModel(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newBucketModel(t)
 		keys := []string{"logs/a", "logs/b", "logs", "other"}

@@ -31,6 +31,7 @@ func (s *sandbox) wantContent(key, query, want string) {
 }
 
 func TestNoncurrentExpirationKeepsRestoredVersion(t *testing.T) {
+	t.Parallel()
 	for _, method := range []string{"DELETE", "PUT"} {
 		s := newSandbox(t)
 		s.put("null", "kept")
@@ -48,6 +49,7 @@ func TestNoncurrentExpirationKeepsRestoredVersion(t *testing.T) {
 
 // A version that was restored counts once among the versions to keep, and only while it is noncurrent.
 func TestNoncurrentExpirationCountsRestoredVersionOnce(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	oldest := s.put("a", "oldest")
@@ -64,6 +66,7 @@ func TestNoncurrentExpirationCountsRestoredVersionOnce(t *testing.T) {
 }
 
 func TestNoncurrentExpirationUsesLatestTags(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	s.must("PUT", "", "lifecycle", oneRule("<Filter>"+tagA+"</Filter>"+expireNoncurrent))
@@ -80,6 +83,7 @@ func TestNoncurrentExpirationUsesLatestTags(t *testing.T) {
 
 // A time.Duration overflows after 106,751 days.
 func TestLifecycleWithHugeDayCounts(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	s.put("a", "x")
@@ -128,8 +132,10 @@ var ambiguousRules = map[string]struct{ text, expires string }{
 }
 
 func TestAmbiguousLifecycleRules(t *testing.T) {
+	t.Parallel()
 	for name, c := range ambiguousRules {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			s := newSandbox(t)
 			if a := s.do("PUT", "", "lifecycle", c.text); a.status != 400 {
 				t.Errorf("the rule gets %d %s, want 400", a.status, a.body)
@@ -163,6 +169,7 @@ func TestAmbiguousLifecycleRules(t *testing.T) {
 }
 
 func TestLifecycleAcceptsCommonForms(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	for _, text := range []string{
 		"\ufeff<?xml version=\"1.0\"?>\r\n" + strings.ReplaceAll(oneRule("<Filter><!-- all --></Filter>"+expireInADay), "><", ">\r\n  <"),
@@ -195,6 +202,7 @@ func (s *sandbox) duringRun(n int64, change func()) bool {
 
 // The object is overwritten at each point of the run at which the gateway reads its clock.
 func TestOverwriteDuringLifecycleRun(t *testing.T) {
+	t.Parallel()
 	const pastDate = "<Expiration><Date>2019-01-01T00:00:00Z</Date></Expiration>"
 	for _, versioning := range []string{"", "Enabled", "Suspended"} {
 		for _, action := range []string{expireInADay + expireNoncurrent, pastDate, expireMarkers} {
@@ -226,6 +234,7 @@ func TestOverwriteDuringLifecycleRun(t *testing.T) {
 
 // A run can take hours, so it must notice that its rule was deleted or that versioning was enabled.
 func TestSettingsChangeDuringLifecycleRun(t *testing.T) {
+	t.Parallel()
 	text := strings.Replace(oneRule("<Prefix>b</Prefix>"+expireInADay), "<Rule>", "<Rule><Status>Enabled</Status><Prefix>a</Prefix>"+expireInADay+"</Rule><Rule>", 1)
 	for name, change := range map[string]func(*sandbox){
 		"rules deleted":      func(s *sandbox) { s.must("DELETE", "", "lifecycle", "") },

@@ -113,6 +113,7 @@ func keyText(stem string, minParts int) *rapid.Generator[string] {
 // TestListingsMatchModel compares ListObjects, ListObjectsV2, ListObjectVersions and
 // ListMultipartUploads with one model.
 func TestListingsMatchModel(t *testing.T) {
+	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newBucketModel(t)
 		stem := rapid.SampledFrom([]string{"", "", "", longStem, longStem + longStem[:50]}).Draw(t, "stem")
@@ -142,6 +143,7 @@ func TestListingsMatchModel(t *testing.T) {
 }
 
 func TestListVersionsWithDelimiterAndNoPrefix(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	s.put("dir/f", "x")
@@ -156,6 +158,7 @@ func TestListVersionsWithDelimiterAndNoPrefix(t *testing.T) {
 
 // A common prefix counts if only the older versions of the marker's key are left in it.
 func TestVersionMarkerInsideCommonPrefix(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	older, newer, top := s.put("dir/f", "x"), s.put("dir/f", "x"), row{"Version", "top", s.put("top", "x"), true}
@@ -167,6 +170,7 @@ func TestVersionMarkerInsideCommonPrefix(t *testing.T) {
 
 // SDK paginators repeat start-after beside the continuation token.
 func TestContinuationTokenOverridesStartAfter(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.put("a/2", "x")
 	s.put("b", "x")
@@ -176,6 +180,7 @@ func TestContinuationTokenOverridesStartAfter(t *testing.T) {
 
 // A client that empties a bucket deletes each page, so its markers name deleted versions.
 func TestListVersionsWhileDeletingThem(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.put("a", "x")
 	s.setVersioning("Enabled")
@@ -197,6 +202,7 @@ func TestListVersionsWhileDeletingThem(t *testing.T) {
 
 // A put by the Go client must not make paging lose versions, repeat them or go on forever.
 func TestListVersionsAfterNativePut(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.put("a", "x")
 	s.setVersioning("Enabled")
@@ -215,6 +221,7 @@ func TestListVersionsAfterNativePut(t *testing.T) {
 }
 
 func TestListVersionsRefusesInvalidMarker(t *testing.T) {
+	t.Parallel()
 	if a := newSandbox(t).do("GET", "", "versions&key-marker=a&version-id-marker=x", ""); a.status != 400 {
 		t.Errorf("%d %s, want 400", a.status, a.body)
 	}

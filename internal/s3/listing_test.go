@@ -34,6 +34,7 @@ func parsed[T any](d *door, a answer) T {
 }
 
 func TestStrangeKeys(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("strange-test")
 	for _, key := range strange {
@@ -86,6 +87,7 @@ func TestStrangeKeys(t *testing.T) {
 }
 
 func TestListing(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("list-test")
 	for _, key := range []string{"a", "b/1", "b/2", "b/3", "c", "d/1", "e"} {
@@ -131,6 +133,7 @@ func TestListing(t *testing.T) {
 }
 
 func TestDeleteObjects(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("deletes-test")
 	var body strings.Builder
@@ -148,6 +151,7 @@ func TestDeleteObjects(t *testing.T) {
 }
 
 func TestStartAfterBeyondContinuationToken(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("both-markers")
 	for _, key := range []string{"a", "ab", "b"} {

@@ -9,6 +9,7 @@ import (
 // TestPartWithoutContentIsRefused completes an upload whose part is listed but has no chunks,
 // as after a restore by release 0.3.0.
 func TestPartWithoutContentIsRefused(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("missing-part")
 	const target = "/missing-part/k"

@@ -30,6 +30,7 @@ func complete(parts ...string) string {
 }
 
 func TestMultipart(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("parts-test")
 	const target = "/parts-test/a/b"
@@ -88,6 +89,7 @@ func TestMultipart(t *testing.T) {
 
 // The record of an empty part has nothing that differs when the part is sent once more.
 func TestEmptyPartIsSentAgain(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("empty-part-test")
 	const target = "/empty-part-test/a"
@@ -98,6 +100,7 @@ func TestEmptyPartIsSentAgain(t *testing.T) {
 }
 
 func TestAbortedUpload(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("abort-test")
 	const target = "/abort-test/a"
@@ -112,6 +115,7 @@ func TestAbortedUpload(t *testing.T) {
 }
 
 func TestUploadsAreListed(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("uploads-test")
 	for _, key := range []string{"a", "a", "b/1", "b/2", "c"} {
@@ -138,6 +142,7 @@ func TestUploadsAreListed(t *testing.T) {
 }
 
 func TestCopy(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("copy-test")
 	content := strings.Repeat("0123456789", 1<<19)

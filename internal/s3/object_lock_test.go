@@ -60,6 +60,7 @@ func lockShown(a answer) string {
 }
 
 func TestLockConfiguration(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket, setting, versioning = "/lock-config", "/lock-config?object-lock", "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>"
 	d.want(d.do("PUT", bucket, "", objlock.BucketHeader+": yes"), 400, "InvalidArgument")
@@ -94,6 +95,7 @@ func TestLockConfiguration(t *testing.T) {
 }
 
 func TestEveryWriteAppliesItsLock(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const b = "/lock-writes/"
 	d.lockedBucket("lock-writes")
@@ -132,6 +134,7 @@ func TestEveryWriteAppliesItsLock(t *testing.T) {
 // Tags and ACLs can change under a lock, also for encrypted objects and those of the Go client. The lock
 // calls do not need a customer's key.
 func TestLockedVersionsAcceptTagsAndACLs(t *testing.T) {
+	t.Parallel()
 	d := newDoorWith(t, func(cfg *Config) { cfg.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} })
 	d.want(d.do("PUT", "/lock-meta", "", objlock.BucketHeader+": true", "X-Amz-Object-Ownership: ObjectWriter"), 200, "")
 	native, err := d.s.s.Put(t.Context(), foci.Name{Bucket: "lock-meta", Key: "native"}, strings.NewReader("x"), 1, client.PutOptions{})
@@ -159,6 +162,7 @@ func TestLockedVersionsAcceptTagsAndACLs(t *testing.T) {
 }
 
 func TestLockPermissions(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket = "lock-rights"
 	d.lockedBucket(bucket)
@@ -197,6 +201,7 @@ func TestLockPermissions(t *testing.T) {
 }
 
 func TestLockConditionKeys(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket, key, actions = "lock-keys", "/lock-keys/k", `"s3:PutObject","s3:PutObjectRetention"`
 	d.lockedBucket(bucket)
@@ -228,6 +233,7 @@ func TestLockConditionKeys(t *testing.T) {
 }
 
 func TestLockChangesAreAudited(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	log := audit.New(audit.Config{Dir: dir})
 	d := newDoorWith(t, func(cfg *Config) { cfg.Audit = log })
@@ -258,6 +264,7 @@ func TestLockChangesAreAudited(t *testing.T) {
 }
 
 func TestLifecycleSkipsLockedVersions(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	s.must("PUT", "", "object-lock", lockXML(""))

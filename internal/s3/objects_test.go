@@ -16,6 +16,7 @@ import (
 )
 
 func TestObject(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.want(d.do("PUT", "/object-test/a", "x"), 404, "NoSuchBucket")
 	d.bucket("object-test")
@@ -77,6 +78,7 @@ func TestObject(t *testing.T) {
 
 // A bucket is named by the path or by the host.
 func TestHostNamesBucket(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("host-test")
 	d.want(d.do("PUT", "/host-test/a/b", "by path"), 200, "")
@@ -88,6 +90,7 @@ func TestHostNamesBucket(t *testing.T) {
 
 // What one client may do on a bucket, another may not.
 func TestRightsOfAccessKeys(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("rights-test")
 	d.bucket("rights-other")
@@ -126,6 +129,7 @@ func mustParse(t *testing.T, text string) rights.Rights {
 
 // What the Go client has updated is served without the checksums of its old content, and keeps its type.
 func TestUpdatedObject(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("updated-test")
 	n := foci.Name{Bucket: "updated-test", Key: "a"}

@@ -88,6 +88,7 @@ func deleteBody(key, version string) string {
 const oneTag = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 
 func TestDenyAppliesOnEveryPath(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const key, other, source = "/deny-paths/ro/tester/a", "/deny-paths/free", "X-Amz-Copy-Source: "
 	d.versioned("deny-paths")
@@ -121,6 +122,7 @@ func TestDenyAppliesOnEveryPath(t *testing.T) {
 
 // The version in s3:VersionId is the one that is accessed, wherever the request names it.
 func TestVersionConditionOnEveryPath(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("deny-version")
 	id := d.want(d.do("PUT", "/deny-version/a", "x"), 200, "").header.Get("X-Amz-Version-Id")
@@ -134,6 +136,7 @@ func TestVersionConditionOnEveryPath(t *testing.T) {
 }
 
 func TestACLConditionOnEveryPath(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("deny-acl")
 	const deny, acl = `{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"ARN/*","Condition":{%q:{"s3:x-amz-acl":"private"}}}`, "X-Amz-Acl: private"
@@ -152,6 +155,7 @@ func TestACLConditionOnEveryPath(t *testing.T) {
 
 // Some requests perform a second action, and a Deny of that action stops them.
 func TestDenyOfImpliedActions(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("deny-implied")
 	d.want(d.do("PUT", "/deny-implied/tagged", "x", "X-Amz-Tagging: a=b"), 200, "")
@@ -169,6 +173,7 @@ func TestDenyOfImpliedActions(t *testing.T) {
 }
 
 func TestPrefixConditionIsOnlyForListings(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("prefix-only")
 	d.want(d.do("PUT", "/prefix-only/secret", "x"), 200, "")
@@ -178,6 +183,7 @@ func TestPrefixConditionIsOnlyForListings(t *testing.T) {
 }
 
 func TestStoredPolicyThatIsRefusedFailsClosed(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("old-policy")
 	d.want(d.do("PUT", "/old-policy/a", "x"), 200, "")
@@ -198,6 +204,7 @@ func TestStoredPolicyThatIsRefusedFailsClosed(t *testing.T) {
 }
 
 func TestPolicyWithByteOrderMark(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("marked-policy")
 	text := policyOf("marked-policy", allowPublicRead) + "\r\n"

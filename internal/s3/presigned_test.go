@@ -60,6 +60,7 @@ func (d *door) presignPayload(payload, method, path, body string, args ...string
 func hexSHA256(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 func TestPresignedParametersAreHeaders(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("presigned")
 	d.want(d.send(d.presign("PUT", "/presigned/a", "hello", "x-amz-meta-owner=u 42", "X-AMZ-META-City=Köln", "X-Amz-Tagging=a=b", "x-amz-meta-both=1", "X-Amz-Meta-Both: 1")), 200, "")
@@ -82,6 +83,7 @@ func TestPresignedParametersAreHeaders(t *testing.T) {
 }
 
 func TestPresignedParametersAreValidated(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("presigned-bad")
 	for _, c := range []struct {
@@ -113,6 +115,7 @@ func TestPresignedParametersAreValidated(t *testing.T) {
 
 // Signers disagree on whether a payload hash in the query also ends the canonical request.
 func TestPresignedPayloadHash(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("presigned-hash")
 	for _, payload := range []string{"UNSIGNED-PAYLOAD", hexSHA256("hello")} {
@@ -122,6 +125,7 @@ func TestPresignedPayloadHash(t *testing.T) {
 }
 
 func TestPresignedChecksumOfEmptyBody(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("presigned-empty")
 	const target = "/presigned-empty/a"
@@ -146,6 +150,7 @@ func TestPresignedChecksumOfEmptyBody(t *testing.T) {
 }
 
 func TestUnsignedInputHasNoEffect(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("unsigned")
 	r := d.presign("PUT", "/unsigned/a", "x")
@@ -170,6 +175,7 @@ func TestUnsignedInputHasNoEffect(t *testing.T) {
 
 // Boto3 presigns with version 2 by default, and moves metadata into the query.
 func TestVersion2URLIsRefusedForItsSignature(t *testing.T) {
+	t.Parallel()
 	d := newDoorWith(t, func(c *Config) { c.DisableSignatureV2 = true })
 	d.want(d.send(d.request("PUT", "/version2/a?AWSAccessKeyId=k&Signature=s&Expires=1&x-amz-meta-a=1", "x")), 400, "AWS4-HMAC-SHA256")
 }

@@ -6,6 +6,7 @@ import (
 )
 
 func TestPoliciesSeeTheForwardedClient(t *testing.T) {
+	t.Parallel()
 	direct := newDoor(t)
 	d := newDoorWith(t, func(c *Config) { c.TrustedProxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")} })
 	d.bucket("proxied")
@@ -23,6 +24,7 @@ func TestPoliciesSeeTheForwardedClient(t *testing.T) {
 }
 
 func TestMismatchShowsTheCanonicalRequest(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	r := d.presign("GET", "/bucket/a", "")
 	r.Host = "changed.by.proxy"

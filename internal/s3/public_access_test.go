@@ -17,6 +17,7 @@ func (d *door) blockPublic(bucket, setting string) {
 }
 
 func TestPublicAccessBlockOfACLs(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket, public, block = "/block-acls", "X-Amz-Acl: public-read", "/block-acls?publicAccessBlock"
 	d.want(d.do("PUT", bucket, "", public), 200, "")
@@ -57,6 +58,7 @@ func TestPublicAccessBlockOfACLs(t *testing.T) {
 }
 
 func TestPublicAccessBlockOfPolicies(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("block-policy")
 	d.want(d.do("PUT", "/block-policy/k", "x"), 200, "")

@@ -15,6 +15,7 @@ func split(r *http.Request, name string) *http.Request {
 }
 
 func TestSplitHeaderKeepsItsSignedMeaning(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("split")
 	d.want(d.do("PUT", "/split/a", "secret"), 200, "")
@@ -28,6 +29,7 @@ func TestSplitHeaderKeepsItsSignedMeaning(t *testing.T) {
 }
 
 func TestEmptyHeaderDoesNotHideItsRepetition(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.want(d.do("PUT", "/repeated", "", "X-Amz-Acl: public-read-write"), 200, "")
 	const sse = "X-Amz-Server-Side-Encryption"

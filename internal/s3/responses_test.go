@@ -30,6 +30,7 @@ func (d *door) wantHeaders(a answer, headers ...string) {
 }
 
 func TestNotModifiedHasCachingHeaders(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("not-modified")
 	const expires = "Expires: Tue, 01 Jan 2030 00:00:00 GMT"
@@ -51,6 +52,7 @@ func TestNotModifiedHasCachingHeaders(t *testing.T) {
 }
 
 func TestChecksumsOfParts(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("part-sums")
 	const target, mode = "/part-sums/a", "X-Amz-Checksum-Mode: ENABLED"
@@ -105,6 +107,7 @@ func (d *door) postFile(bucket, file string, fields map[string]string, headers .
 }
 
 func TestFormFields(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("form-fields")
 	post := func(name, value string) answer {
@@ -124,6 +127,7 @@ func TestFormFields(t *testing.T) {
 }
 
 func TestLifecycleRuleIDs(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("rule-ids")
 	put := func(ids ...string) answer {
@@ -147,6 +151,7 @@ func TestLifecycleRuleIDs(t *testing.T) {
 }
 
 func TestExpirationHeaders(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("expiry")
 	rule := func(id, status, rest string) string {
@@ -182,6 +187,7 @@ func TestExpirationHeaders(t *testing.T) {
 }
 
 func TestBucketResponses(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("bucket-responses")
 	d.wantHeaders(d.do("HEAD", "/bucket-responses", ""), "X-Amz-Bucket-Arn: arn:aws:s3:::bucket-responses", "X-Amz-Access-Point-Alias: false")
@@ -193,6 +199,7 @@ func TestBucketResponses(t *testing.T) {
 }
 
 func TestListingsHaveEmptyElements(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("empty-elements")
 	d.want(d.do("GET", "/empty-elements", ""), 200, "<Prefix></Prefix><Marker></Marker><MaxKeys>")
@@ -200,6 +207,7 @@ func TestListingsHaveEmptyElements(t *testing.T) {
 }
 
 func TestCORSCredentials(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("credentials")
 	rule := func(origin string) string {

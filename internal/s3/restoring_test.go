@@ -11,6 +11,7 @@ import (
 
 // A restore may load a bucket's policy long before the bucket's marker and objects.
 func TestBackgroundTasksWaitForARestore(t *testing.T) {
+	t.Parallel()
 	s, ctx, policy := newSandbox(t), t.Context(), reserved.Name(reserved.Policy, "restored")
 	s.putWithMeta(rights.Restoring, "{}", nil)
 	s.putWithMeta(policy, policyOf("restored", allowPublicRead), nil)

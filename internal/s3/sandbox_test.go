@@ -42,6 +42,7 @@ type sandboxT interface {
 type sandbox struct {
 	t       sandboxT
 	server  *Server
+	http    *http.Client
 	session *client.Session
 	pair    account.Pair
 	began   time.Time
@@ -70,6 +71,7 @@ func newSandbox(t sandboxT) *sandbox {
 	})
 	s.check(err)
 	t.Cleanup(func() { s.check(s.server.Close()) })
+	s.http = newHTTPClient(t)
 	s.pair, err = account.NewPair(account.Open, "tester", rights.Data())
 	s.check(err)
 	s.must("PUT", "", "", "")
@@ -106,7 +108,7 @@ func (s *sandbox) do(method, key, query, body string, headers ...string) answer 
 	}
 	sum := sha256.Sum256([]byte(body))
 	sigv4.Sign(r, s.pair.AccessKey, s.pair.SecretKey, hex.EncodeToString(sum[:]), s.now())
-	res, err := http.DefaultClient.Do(r)
+	res, err := s.http.Do(r)
 	s.check(err)
 	defer res.Body.Close()
 	text, err := io.ReadAll(res.Body)

@@ -206,6 +206,7 @@ func (f *family) compare(t *rapid.T, heirs map[string]heir, exact bool) {
 }
 
 func TestSessionNeverExceedsItsParent(t *testing.T) {
+	t.Parallel()
 	f, provider := new(family), testprovider.Start(t)
 	f.door = newDoorWith(t, f.clock.apply)
 	f.want(f.do("PUT", "/"+heirBucket, "", "X-Amz-Object-Ownership: BucketOwnerPreferred"), 200, "")

@@ -65,6 +65,7 @@ func (h holder) writes(owner *door, bucket, key, version string) map[string]answ
 }
 
 func TestSessionPolicyAppliesOnEveryPath(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket = "scope"
 	d.openBucket(bucket, "scope-ann")
@@ -97,6 +98,7 @@ func TestSessionPolicyAppliesOnEveryPath(t *testing.T) {
 }
 
 func TestSessionPolicyCoversSideEffects(t *testing.T) {
+	t.Parallel()
 	d := newSecureDoor(t)
 	const bucket = "effects"
 	d.openBucket(bucket, "tester")
@@ -133,6 +135,7 @@ func TestSessionPolicyCoversSideEffects(t *testing.T) {
 }
 
 func TestNamedKeyIsNotWidened(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket = "narrow"
 	d.openBucket(bucket, "narrow-ann")
@@ -158,6 +161,7 @@ func TestNamedKeyIsNotWidened(t *testing.T) {
 
 // An expiry alone restricts a key, and ends the key's sessions too.
 func TestExpiringKeyLeavesNoAccessBehind(t *testing.T) {
+	t.Parallel()
 	var clock skew
 	dir := t.TempDir()
 	log := audit.New(audit.Config{Dir: dir})
@@ -186,6 +190,7 @@ func TestExpiringKeyLeavesNoAccessBehind(t *testing.T) {
 }
 
 func TestDenyListAppliesToKeysAndSessions(t *testing.T) {
+	t.Parallel()
 	var blocked sync.Map
 	provider := testprovider.Start(t)
 	d := newDoorWith(t, func(c *Config) {
@@ -225,6 +230,7 @@ func TestDenyListAppliesToKeysAndSessions(t *testing.T) {
 }
 
 func TestBucketPoliciesNameRolesAndPeople(t *testing.T) {
+	t.Parallel()
 	d, provider := newDoor(t), testprovider.Start(t)
 	const bucket, role = "named", "arn:aws:iam::000000000000:role/named-a"
 	d.bucket(bucket)
@@ -266,6 +272,7 @@ func TestBucketPoliciesNameRolesAndPeople(t *testing.T) {
 }
 
 func TestSessionsCannotOwnNotificationRules(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	const bucket = "session-events"
 	d.bucket(bucket)

@@ -60,7 +60,7 @@ func (g linkGateway) want(status int, text, method, link string, header ...strin
 	if len(header) > 0 {
 		r.Header.Set(header[0], header[1])
 	}
-	res, err := http.DefaultClient.Do(r)
+	res, err := g.http.Do(r)
 	g.check(err)
 	defer res.Body.Close()
 	body, err := io.ReadAll(res.Body)
@@ -71,6 +71,7 @@ func (g linkGateway) want(status int, text, method, link string, header ...strin
 }
 
 func TestLinksToUnusualKeys(t *testing.T) {
+	t.Parallel()
 	g := newLinkGateway(t)
 	for _, key := range []string{
 		"a b+c", "100%", "%2F", "a?b=c&d#e", "ü/日本語/🙂", "<script>'\"\\", "a//b", "/a", "a/", "a\nb", "a;b~*",
@@ -86,6 +87,7 @@ func TestLinksToUnusualKeys(t *testing.T) {
 }
 
 func TestLinkReadsOneObject(t *testing.T) {
+	t.Parallel()
 	g := newLinkGateway(t)
 	g.put("a", "hello")
 	g.put("b", "private")
@@ -143,6 +145,7 @@ func TestLinkReadsOneObject(t *testing.T) {
 
 // A page that ran in the gateway's origin could install a service worker and collect other links.
 func TestLinksSandboxStoredPages(t *testing.T) {
+	t.Parallel()
 	g := newLinkGateway(t)
 	for contentType, sandboxed := range map[string]bool{
 		"text/html": true, "image/svg+xml": true, "video/x+xml": true, "application/pdf, text/html": true,
@@ -165,6 +168,7 @@ func TestLinksSandboxStoredPages(t *testing.T) {
 }
 
 func TestLinksObeyDenyStatements(t *testing.T) {
+	t.Parallel()
 	g := newLinkGateway(t)
 	g.put("open", "hello")
 	g.put("closed", "private")
@@ -182,6 +186,7 @@ func TestLinksObeyDenyStatements(t *testing.T) {
 }
 
 func TestLinksThatAreRefused(t *testing.T) {
+	t.Parallel()
 	g := newLinkGateway(t)
 	g.put("a", "hello")
 	key := bytes.Repeat([]byte{1}, 32)

@@ -43,6 +43,7 @@ func (d *door) completeWith(n foci.Name, p client.Part) error {
 }
 
 func TestUnusedPartsAreFreed(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("freed-parts")
 	const target = "/freed-parts/a"
@@ -72,6 +73,7 @@ func TestUnusedPartsAreFreed(t *testing.T) {
 
 // A gateway may abort an upload that another gateway has just completed.
 func TestAbortKeepsCompletedContent(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("late-abort")
 	const target = "/late-abort/a"
@@ -86,6 +88,7 @@ func TestAbortKeepsCompletedContent(t *testing.T) {
 }
 
 func TestCopiesShareChunks(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("shared")
 	const source = "X-Amz-Copy-Source: shared/source"
@@ -132,6 +135,7 @@ func chunksOf(t testing.TB, p client.Part) string {
 }
 
 func TestDeleteBucketFreesOpenUploads(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("removed-parts")
 	const target = "/removed-parts/a"

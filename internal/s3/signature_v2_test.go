@@ -52,6 +52,7 @@ func (d *door) formV2(bucket string, pairs ...string) answer {
 }
 
 func TestVersion2Header(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("v2-header")
 	now, old := time.Now().UTC().Format(http.TimeFormat), time.Now().Add(-time.Hour).UTC().Format(http.TimeFormat)
@@ -90,6 +91,7 @@ func TestVersion2Header(t *testing.T) {
 }
 
 func TestVersion2URL(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("v2-url")
 	put := "/v2-url/a?content-type=text%2Fx&x-amz-meta-a=1&" + d.queryV2("PUT\n\ntext/x\nDATE\nx-amz-meta-a:1\n/v2-url/a")
@@ -111,6 +113,7 @@ func TestVersion2URL(t *testing.T) {
 }
 
 func TestVersion2URLCannotChangeItsOperation(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("v2-fixed")
 	d.want(d.do("PUT", "/v2-fixed/k", "content"), 200, "")
@@ -140,6 +143,7 @@ func TestVersion2URLCannotChangeItsOperation(t *testing.T) {
 }
 
 func TestVersion2Form(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("v2-form")
 	d.want(d.formV2("v2-form", "signature", d.signV2("other")), 403, "SignatureDoesNotMatch")
@@ -152,6 +156,7 @@ func TestVersion2Form(t *testing.T) {
 }
 
 func TestVersion2CanBeDisabled(t *testing.T) {
+	t.Parallel()
 	d := newDoorWith(t, func(c *Config) { c.DisableSignatureV2 = true })
 	d.bucket("v2-off")
 	now := time.Now().UTC().Format(http.TimeFormat)

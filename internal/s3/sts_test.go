@@ -49,7 +49,11 @@ func (h holder) do(method, target, body string, headers ...string) answer {
 // at returns the same client at another gateway.
 func (h holder) at(d *door) holder { return holder{d.with(h.pair).door, h.token, h.expires} }
 
-func (d *door) with(pair account.Pair) holder { return holder{door: &door{d.t, d.url, pair, d.s}} }
+func (d *door) with(pair account.Pair) holder {
+	other := *d
+	other.pair = pair
+	return holder{door: &other}
+}
 
 func (d *door) addUser(name, text string) holder {
 	d.t.Helper()
@@ -145,6 +149,7 @@ func (s *skew) expireCaches() { s.Add(int64(account.CacheTTL) + 1) }
 
 // Programs pass the account from GetCallerIdentity as the expected owner of a bucket.
 func TestAccountOwnsAllBuckets(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("sts-owned")
 	const owner, sourceOwner, source = "X-Amz-Expected-Bucket-Owner: ", "X-Amz-Source-Expected-Bucket-Owner: ", "X-Amz-Copy-Source: sts-owned/a"
@@ -156,6 +161,7 @@ func TestAccountOwnsAllBuckets(t *testing.T) {
 }
 
 func TestSTSParametersAreHonoredOrRefused(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	h := d.addUser("sts-ann", "*=rw")
 	d.want(h.sts("GetCallerIdentity"), 200, "<UserId>sts-ann</UserId><Account>000000000000</Account><Arn>arn:aws:iam::000000000000:user/sts-ann</Arn>")
@@ -185,6 +191,7 @@ func TestSTSParametersAreHonoredOrRefused(t *testing.T) {
 }
 
 func TestSignatureIsValidForOneService(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	body := stsForm("AssumeRole", "Policy="+policyOf("a", allowing("s3:GetObject", "ARN/*")))
 	d.want(d.send(d.request("POST", "/", body, formType)), 403, "MissingAuthenticationToken")
@@ -218,9 +225,10 @@ func (h holder) eachSignature(bucket string) map[string]answer {
 }
 
 func TestSessionTokens(t *testing.T) {
+	t.Parallel()
 	var clock skew
 	var log lockedText
-	d := newDoorWith(t, func(c *Config) {
+	d := newPrivateDoor(t, func(c *Config) {
 		clock.apply(c)
 		c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	})
@@ -230,7 +238,7 @@ func TestSessionTokens(t *testing.T) {
 	clock.Store(int64(-10 * time.Minute))
 	s, other := d.with(d.pair).assume("DurationSeconds=900"), d.with(d.pair).assume()
 	d.expect(200, "", s.eachSignature(bucket))
-	if stored := d.do("HEAD", "/tokens/form", ""); strings.Contains(fmt.Sprint(stored.header), s.token) || onDisk(t, s.token) {
+	if stored := d.do("HEAD", "/tokens/form", ""); strings.Contains(fmt.Sprint(stored.header), s.token) || d.onDisk(s.token) {
 		t.Error("the token was stored")
 	}
 
@@ -271,6 +279,7 @@ func (d *door) reservedRecords() (all []string) {
 	return all
 }
 
+// The test is serial, because it lists all reserved records.
 func TestSessionsAreStatelessAndEndWithTheirParent(t *testing.T) {
 	var clock skew
 	d, second, provider := newDoorWith(t, clock.apply), newDoorWith(t, clock.apply), testprovider.Start(t)
@@ -321,6 +330,7 @@ func TestSessionsAreStatelessAndEndWithTheirParent(t *testing.T) {
 }
 
 func TestSessionEndsWithTheSecretThatRequestedIt(t *testing.T) {
+	t.Parallel()
 	var clock skew
 	d := newDoorWith(t, clock.apply)
 	previous, current := d.addUser("rotates-ann", "*=r"), account.Pair{AccessKey: "rotates-ann", SecretKey: account.NewSecret()}
@@ -333,6 +343,7 @@ func TestSessionEndsWithTheSecretThatRequestedIt(t *testing.T) {
 }
 
 func TestChainingCannotExtendOrWiden(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("chain")
 	user := d.addUser("chain-ann", "chain=rw")
@@ -367,6 +378,7 @@ func auditLines(t *testing.T, path string) (text string, all []audit.Entry) {
 }
 
 func TestRefusalsAndSessionsAreAudited(t *testing.T) {
+	t.Parallel()
 	dir, provider, down := t.TempDir(), testprovider.Start(t), testprovider.Start(t)
 	log := audit.New(audit.Config{Dir: dir})
 	d := newDoorWith(t, func(c *Config) { c.Audit = log })

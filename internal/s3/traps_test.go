@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -17,13 +16,14 @@ import (
 
 // A client that goes away in the middle of an answer leaves no memory held.
 func TestClientGoneDuringGet(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("gone-test")
 	d.want(d.do("PUT", "/gone-test/a", strings.Repeat("x", 24<<20)), 200, "")
 	for range 8 {
 		r := d.request("GET", "/gone-test/a", "")
 		signed(d, r)
-		res, err := http.DefaultClient.Do(r)
+		res, err := d.http.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -32,7 +32,7 @@ func TestClientGoneDuringGet(t *testing.T) {
 		}
 		_ = res.Body.Close() // closes the connection: there is more
 	}
-	testwait.True(t, 30*time.Second, "all memory is given back", func() bool {
+	testwait.True(t, time.Minute, "all memory is given back", func() bool {
 		reserved, _ := d.s.budget.Reads.Usage()
 		return reserved == 0
 	})
@@ -40,6 +40,7 @@ func TestClientGoneDuringGet(t *testing.T) {
 
 // An object that is overwritten while a client reads it is read as it was, or not to its end.
 func TestOverwrittenDuringGet(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("overwritten-test")
 	const size = 24 << 20
@@ -47,7 +48,7 @@ func TestOverwrittenDuringGet(t *testing.T) {
 		d.want(d.do("PUT", "/overwritten-test/a", strings.Repeat("a", size)), 200, "")
 		r := d.request("GET", "/overwritten-test/a", "", "Range: "+header)
 		signed(d, r)
-		res, err := http.DefaultClient.Do(r)
+		res, err := d.http.Do(r)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -67,6 +68,7 @@ func TestOverwrittenDuringGet(t *testing.T) {
 
 // A client that does not end its headers is given up.
 func TestHalfAHeader(t *testing.T) {
+	t.Parallel()
 	d := newDoorWith(t, func(cfg *Config) { cfg.headerTimeout = 100 * time.Millisecond })
 	conn, err := net.Dial("tcp", d.s.Addr().String())
 	if err != nil {
@@ -86,6 +88,7 @@ func TestHalfAHeader(t *testing.T) {
 
 // What is too large is refused before it is sent.
 func TestTooLargeBody(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("large-test")
 	id := d.begun("/large-test/a")
@@ -113,6 +116,7 @@ func TestTooLargeBody(t *testing.T) {
 
 // A request counts for a quarter of an hour, whatever it is for.
 func TestSkewedDates(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("skewed-test")
 	for skew, status := range map[time.Duration]int{-16 * time.Minute: 403, -14 * time.Minute: 200, 14 * time.Minute: 200, 16 * time.Minute: 403} {
@@ -129,6 +133,7 @@ func TestSkewedDates(t *testing.T) {
 // Nobody reaches anything without a signature, unless a policy or an ACL says so, and a policy
 // denies also those who may do everything.
 func TestPublicBuckets(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("public-test")
 	d.want(d.do("PUT", "/public-test/open/a", "x"), 200, "")
@@ -162,6 +167,8 @@ func TestPublicBuckets(t *testing.T) {
 }
 
 // Lifecycle rules remove what is old enough, and one of two servers runs them.
+//
+// The test is serial, because it runs the rules of all buckets.
 func TestLifecycle(t *testing.T) {
 	d := newDoor(t)
 	d.versioned("lifecycle-test")

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
+// The test is serial, because it searches the grants of all buckets.
 func TestGrantsOfARemovedUserAreFound(t *testing.T) {
 	d, u, ctx := newDoor(t), users(t), t.Context()
 	add := func() error { return u.Add(ctx, "leaver", rights.Rights{}, account.NewSecret()) }

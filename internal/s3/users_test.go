@@ -28,6 +28,8 @@ func users(t *testing.T) account.Users {
 }
 
 // TestUsersAreKnownWithinASecond: each server refuses or admits what was changed, by its clock.
+//
+// The test is serial, because it lists all users.
 func TestUsersAreKnownWithinASecond(t *testing.T) {
 	u := users(t)
 	var later atomic.Int64
@@ -47,7 +49,7 @@ func TestUsersAreKnownWithinASecond(t *testing.T) {
 		later.Add(int64(account.CacheTTL) + 1)
 		for _, d := range doors {
 			for secret, want := range status {
-				as := &door{t, d.url, account.Pair{AccessKey: "ada", SecretKey: secret}, d.s}
+				as := d.with(account.Pair{AccessKey: "ada", SecretKey: secret})
 				if a := as.do("GET", "/users-test/a", ""); a.status != want {
 					t.Errorf("%s: %s got %d, want %d", what, secret, a.status, want)
 				}
@@ -81,6 +83,7 @@ func TestUsersAreKnownWithinASecond(t *testing.T) {
 
 // TestSecretsAreSealed: a record has no secret, and is of no use under another name.
 func TestSecretsAreSealed(t *testing.T) {
+	t.Parallel()
 	u, d := users(t), newDoor(t)
 	const secret = "a-secret-that-is-searched-for"
 	if err := u.Add(t.Context(), "sealed", rights.Data(), secret); err != nil {
@@ -103,7 +106,7 @@ func TestSecretsAreSealed(t *testing.T) {
 		t.Fatal(err)
 	}
 	for name, status := range map[string]int{"sealed": 200, "thief": 500} {
-		as := &door{t, d.url, account.Pair{AccessKey: name, SecretKey: secret}, d.s}
+		as := d.with(account.Pair{AccessKey: name, SecretKey: secret})
 		as.want(as.do("GET", "/", ""), status, "")
 	}
 	for _, bad := range []string{"", "short", "with a space", "ümläute-here", string(make([]byte, 200))} {
@@ -115,6 +118,8 @@ func TestSecretsAreSealed(t *testing.T) {
 
 // TestUsersOutliveTheClusterKey checks that the first step of a rotation is enough for the new key, and
 // that the last step locks out the old key.
+//
+// The test is serial, because it reseals the gateway key.
 func TestUsersOutliveTheClusterKey(t *testing.T) {
 	u, old, next := users(t), account.Open, auth.Key{7}
 	find := func(name string, keys ...auth.Key) error {
@@ -146,6 +151,7 @@ func TestUsersOutliveTheClusterKey(t *testing.T) {
 }
 
 func TestPairsAreFound(t *testing.T) {
+	t.Parallel()
 	key, other := auth.Key{1}, auth.Key{2}
 	photos, err := rights.Parse("photos=r")
 	if err != nil {
@@ -185,6 +191,8 @@ func TestPairsAreFound(t *testing.T) {
 }
 
 // Release 0.4.0 stores the gateway key without copies, and cannot use a gateway key that was replaced.
+//
+// The test is serial, because it replaces the record of the gateway key.
 func TestGatewayKeyOfAnOldReleaseIsNotReplaced(t *testing.T) {
 	u, name := users(t), foci.Name{Bucket: upload.Reserved, Key: reserved.GatewayKey}
 	check := func(err error) {

@@ -27,6 +27,7 @@ func copyFrom(key, id string) string {
 }
 
 func TestS3AndGoClientShareVersions(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	first := s.put("a", "first")
@@ -45,6 +46,7 @@ func TestS3AndGoClientShareVersions(t *testing.T) {
 }
 
 func TestWrongVersionIDs(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	s.put("a", "kept")
@@ -68,6 +70,7 @@ func TestWrongVersionIDs(t *testing.T) {
 
 // Tagging and undeleting store a version again, which must change neither its ETag nor its time.
 func TestVersionKeepsETagAndTime(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	s.putWithMeta(sandboxName("a"), "native", nil)
@@ -95,6 +98,7 @@ func TestVersionKeepsETagAndTime(t *testing.T) {
 }
 
 func TestCopyRestoresOlderVersion(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	s.setVersioning("Enabled")
 	old, newer := s.put("a", "old", "X-Amz-Meta-Colour: blue"), s.put("a", "newer")
@@ -112,6 +116,7 @@ func TestCopyRestoresOlderVersion(t *testing.T) {
 }
 
 func TestDeleteObjectsWithManyVersionsOfOneKey(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	ids := []string{s.put("a", "null")}
 	s.setVersioning("Enabled")
@@ -134,6 +139,7 @@ func TestDeleteObjectsWithManyVersionsOfOneKey(t *testing.T) {
 }
 
 func TestUnmigratedBucketServesOnlyCurrentVersions(t *testing.T) {
+	t.Parallel()
 	s := newSandbox(t)
 	const id = "0ryk90mcwcdkh0000000000007"
 	s.putWithMeta(sandboxName("a"), "x", []byte(`{"version":"`+id+`","written":1500000000000000000}`))

@@ -62,6 +62,7 @@ func (d *door) versions(bucket string, size int) (all []string) {
 }
 
 func TestVersions(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("versions-test")
 	const target = "/versions-test/a"
@@ -109,6 +110,7 @@ func TestVersions(t *testing.T) {
 
 // No version of writes at the same time is lost, and each has the content that it was given.
 func TestVersionsAtTheSameTime(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("versions-race")
 	var mu sync.Mutex
@@ -139,6 +141,7 @@ func TestVersionsAtTheSameTime(t *testing.T) {
 
 // While versions are written, removed and deleted for good, all others stay.
 func TestVersionsBesideDeletes(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("versions-mix")
 	const target = "/versions-mix/a"
@@ -179,6 +182,7 @@ func TestVersionsBesideDeletes(t *testing.T) {
 
 // Keys of any kind have versions, in the order of the keys, and a bucket is empty without them.
 func TestVersionsOfStrangeKeys(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.versioned("versions-strange")
 	for _, key := range strange {
@@ -202,6 +206,7 @@ func TestVersionsOfStrangeKeys(t *testing.T) {
 
 // Tags that are set while the object is replaced do not bring its old content back.
 func TestTagsKeepNewContent(t *testing.T) {
+	t.Parallel()
 	d := newDoor(t)
 	d.bucket("tags-race")
 	const tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
@@ -218,6 +223,7 @@ func TestTagsKeepNewContent(t *testing.T) {
 
 // A setting that is changed at one server is in force at the others within a second.
 func TestSettingsOfOtherServers(t *testing.T) {
+	t.Parallel()
 	var elapsed atomic.Int64
 	began := time.Now()
 	d, other := newDoor(t), newDoorWith(t, func(cfg *Config) {
