@@ -65,7 +65,7 @@ func (j *s3Job) await() job.Status {
 
 func (j *s3Job) until(what string, holds func(*job.Status) bool) (s job.Status) {
 	j.t.Helper()
-	poll := time.Tick(100 * time.Millisecond) // A job saves its state only every few seconds.
+	poll := time.Tick(250 * time.Millisecond) // A job saves its state only every few seconds.
 	testwait.Until(j.t, s3Patience, what, func() (err error) {
 		<-poll
 		if s, err = j.admin.jobs().Status(j.t.Context(), j.name); err == nil && !holds(&s) {

@@ -132,7 +132,7 @@ func (f *fake) fail(prefix string, err error) {
 // await waits until a condition holds. The condition runs with f.mu held.
 func (f *fake) await(what string, holds func(s *job.Status) bool) (s job.Status) {
 	f.t.Helper()
-	poll := time.Tick(100 * time.Millisecond) // A job saves its state only every few seconds.
+	poll := time.Tick(250 * time.Millisecond) // A job saves its state only every few seconds.
 	testwait.Until(f.t, patience, what, func() (err error) {
 		<-poll
 		s = must(f.Status(f.t.Context(), f.name))
