@@ -65,9 +65,9 @@ func Run(t *testing.T, args ...string) (int, string, string) {
 	return cli.Run(t.Context(), a, args), stdout.String(), stderr.String()
 }
 
-// pollPause is the pause between the polls of Until. A command connects to every node, so faster polls
-// would keep a CPU busy.
-const pollPause = 200 * time.Millisecond
+// pollPause prolongs each failed poll of Until, and [testwait.Until] then pauses for as long as the poll took.
+// A command connects to every node, so faster polls would keep a CPU busy.
+const pollPause = 100 * time.Millisecond
 
 // Until is like [testwait.Until], for a check that runs commands. It polls less often, and for two minutes.
 func Until(t *testing.T, what string, check func() error) {

@@ -150,7 +150,7 @@ var sideways = map[string]string{
 	"internal/cli -> internal/cli/*":                             "the root command lists the commands of each section",
 	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",
 	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",
-	"internal/testing/clitest -> internal/testing/test*":         "command tests run in parallel, and wait for a test cluster",
+	"internal/testing/clitest -> internal/testing/*":             "command tests run in parallel, and wait for a test cluster",
 	"internal/testing/sim -> internal/testing/*":                 "the simulator uses its parts and the checkers",
 	"internal/testing/sim/simmesh -> internal/testing/*":         "the simulated mesh runs on the simulation engine",
 	"internal/testing/fssim -> internal/testing/*":               "the file system simulator uses the engine and the model",
