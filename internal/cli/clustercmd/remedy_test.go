@@ -13,12 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/operate/doctor"
-	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -135,19 +132,14 @@ func fillDisk(c *faultyCluster) {
 }
 
 func TestRemedies(t *testing.T) {
-	clitest.WithoutContexts(t)
-	var running errgroup.Group // The tests mostly wait for timeouts, so more of them run at once than t.Parallel allows.
-	running.SetLimit(5)
+	t.Parallel()
 	for _, test := range remedyTests {
-		running.Go(func() error {
-			t.Run(test.name, test.run)
-			return nil
-		})
+		t.Run(test.name, test.run)
 	}
-	_ = running.Wait() // The subtests report their own failures.
 }
 
 func (test remedyTest) run(t *testing.T) {
+	t.Parallel()
 	c := newFaultyCluster(t)
 	test.fault(c)
 	found := awaitFindings(t, "the finding", func(found []doctor.Finding) bool { return len(test.commands(found)) > 0 }, "-R", c.Addrs[0])
@@ -158,7 +150,7 @@ func (test remedyTest) run(t *testing.T) {
 		}
 		c.foci(line)
 	}
-	testwait.True(t, 2*time.Minute, "the moves to finish", func() bool { return strings.Contains(c.foci("layout show --json"), `"moves":[]`) })
+	c.awaitMoves()
 	awaitFindings(t, "the finding to go away", func(found []doctor.Finding) bool {
 		return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind != doctor.Silent || !test.nodesStayDown })
 	}, "-R", c.Addrs[0])
