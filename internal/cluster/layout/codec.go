@@ -56,8 +56,8 @@ func newStored(l *Layout) *stored {
 	}
 }
 
-// MarshalJSON makes package json produce the same fields as [Layout.Marshal].
-func (l *Layout) MarshalJSON() ([]byte, error) { return json.Marshal(newStored(l)) }
+// MarshalJSON makes package json produce the same fields as [Layout.Marshal], for a value and for a pointer.
+func (l Layout) MarshalJSON() ([]byte, error) { return json.Marshal(newStored(&l)) }
 
 // UnmarshalJSON makes package json decode a layout with [Parse].
 func (l *Layout) UnmarshalJSON(b []byte) error {

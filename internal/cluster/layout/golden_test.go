@@ -40,7 +40,7 @@ func TestGoldenEncoding(t *testing.T) {
 		if got, err := s.Compact(); err != nil || string(got) != compact.String()+"\n" {
 			t.Errorf("protocol %d: the compact encoding differs from %s.json (error %v):\n%s", protocol, name, err, got)
 		}
-		if got, err := json.Marshal(l); err != nil || string(got) != compact.String() {
+		if got, err := json.Marshal(*l); err != nil || string(got) != compact.String() {
 			t.Errorf("protocol %d: the result of json.Marshal differs from %s.json (error %v):\n%s", protocol, name, err, got)
 		}
 	}
