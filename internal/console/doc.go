@@ -3,8 +3,8 @@
 //
 // # Parts
 //
-// A [Server] owns only the listener and the HTTP server. Its console is a site, which wiring.go
-// assembles from these parts:
+// A [Server] owns only the listener and the HTTP server. The rest of the console is in the type site, which
+// wiring.go assembles from these parts:
 //
 //   - viewer describes the credential or the person, and decides what the console hides.
 //   - guard owns the link's token, the session cookie, the CSRF token and the path prefix. It checks each

@@ -53,8 +53,8 @@ func (h *fileSystemHandlers) route(rt *router) {
 	})
 }
 
-// allowedCards returns the latest cards. It replaces the description of each file system whose bucket has
-// a policy that denies listings.
+// allowedCards returns the latest cards. If a bucket's policy denies listings, the card of that file system has
+// only the name and the error.
 func (h *fileSystemHandlers) allowedCards(ctx context.Context) reading[[]*fileSystemCard] {
 	all := h.cards.get(ctx)
 	all.Value = slices.Clone(all.Value)

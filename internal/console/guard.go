@@ -23,7 +23,7 @@ import (
 // to the random path prefix, which other servers do not know. The prefix alone grants nothing. It also
 // keeps the cookies of two consoles apart.
 //
-// The guard of a [View] has only csrf, because package portal checks the view's requests.
+// The guard of a [View] has no secret other than the CSRF token, because package portal checks the view's requests.
 type guard struct {
 	token   string
 	session string

@@ -22,7 +22,7 @@ type meshHandlers struct {
 	monitor *monitor
 
 	graphs *source[*meshview.Graph]
-	last   *meshview.Graph // last is the previous graph. Only the goroutine of graphs uses it.
+	last   *meshview.Graph // last is the previous graph. Only the goroutine that polls graphs uses last.
 }
 
 func (h *meshHandlers) route(rt *router) {

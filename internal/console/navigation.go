@@ -6,15 +6,16 @@ import (
 	"strings"
 )
 
-// audience selects the consoles that have a section.
+// audience says which viewers see a section.
 type audience int
 
 const (
-	// operators excludes the restricted consoles. It is the default, so that a new section reveals nothing by mistake.
+	// operators selects all viewers except logged-in people who are not administrators. It is the default, so that a
+	// new section reveals nothing by mistake.
 	operators audience = iota
-	// people selects the consoles of people who have logged in.
+	// people selects the people who have logged in.
 	people
-	// everyone selects all consoles. The section's handlers must hide the buckets that the viewer may not see.
+	// everyone selects all viewers. The section's handlers must hide the buckets that the viewer may not see.
 	everyone
 )
 

@@ -9,8 +9,8 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// bucketSection has the list of buckets, their settings and the object browser. Keys travel only in the query of
-// a URL: browsers resolve ".." in a path, and rewrite the line breaks in a form field.
+// bucketSection has the list of buckets, their settings and the object browser. These pages pass object keys only
+// in the query of a URL, because browsers resolve ".." in a path, and rewrite the line breaks in a form field.
 var bucketSection = section{Name: "buckets", Title: "Buckets", Path: "/buckets", nested: true, audience: everyone}
 
 // bucketListHandlers serves the list of buckets.

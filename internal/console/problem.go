@@ -16,7 +16,7 @@ type problem struct {
 	Title, Text, Hint string
 }
 
-// describe is like the function of the same name, with hints that suit the viewer.
+// describe calls the package-level function [describe], and adapts the title and the hint to the viewer.
 func (v *viewer) describe(err error) problem {
 	p := describe(err)
 	if v.personal && foci.KindOf(err) == foci.Denied && p.Hint != "" {

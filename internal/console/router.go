@@ -48,7 +48,8 @@ func (rt *router) addSection(s section, groups ...handlers) {
 	}
 }
 
-// withhold explains a section that a restricted console lacks. The start page leads to the buckets instead.
+// withhold replaces a section's pages with a notice that only administrators may see them. The start page redirects
+// to the list of buckets instead.
 func (rt *router) withhold(s section) {
 	if s.Path == "/" {
 		rt.page("/{$}", func(w http.ResponseWriter, r *http.Request) error { return rt.ui.redirect(w, r, "/buckets", "") })

@@ -40,7 +40,7 @@ type transactionHandlers struct {
 	monitor *monitor
 
 	summaries *source[*txnview.Summary]
-	last      *txnview.Summary // last is the previous summary. Only the goroutine of summaries uses it.
+	last      *txnview.Summary // last is the previous summary. Only the goroutine that polls summaries uses last.
 }
 
 func (h *transactionHandlers) route(rt *router) {

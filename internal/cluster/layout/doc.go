@@ -51,12 +51,11 @@
 //
 // # Encoding, validation and previews
 //
-// The encoding does not depend on the parts. The type stored fixes the fields that
-// [Layout.Marshal] writes and their order, the type file limits the input of
-// [Parse], and the table reductions hides new fields from older clients. The type
-// validator has the rules that [Layout.Validate] checks. A [Forecast] predicts the
-// state after the running changes.
+// The encoding does not depend on the parts. The type [stored] defines the fields that [Layout.Marshal] writes, and
+// their order. The type [file] limits the input of [Parse]. The table [reductions] hides new fields from older
+// clients. The type [validator] has the rules that [Layout.Validate] checks. A [Forecast] predicts the state after
+// the running changes.
 //
-// To add a field, add it to its part and to that part's clone method, to stored,
-// file, reductions and validator, and to a new file in testdata/golden.
+// To add a field, add it to its part and to that part's clone method. Then add the field to [stored], [file],
+// [reductions] and [validator], and use it in a new golden file in testdata/golden.
 package layout

@@ -49,7 +49,8 @@ func (ed KeyEditor) WithKeys(keys []keyring.DataKey) *Layout {
 }
 
 // WithKeysOf is like [KeyEditor.WithKeys] for the keys of a layout that a recovery of the keepers discards. If both
-// layouts have a data key, the copy of the base layout stays, unless the available master keys can unwrap only the other copy.
+// layouts have the same data key, the result keeps the base layout's copy of the key, unless the available master
+// keys can unwrap only the other copy.
 func (ed KeyEditor) WithKeysOf(other *Layout, available []keyring.Master) *Layout {
 	c := ed.WithKeys(other.DataKeys)
 	for _, d := range other.DataKeys {

@@ -60,8 +60,8 @@ func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
 	return next.validated()
 }
 
-// acceptBlockedMoves accepts the blocked moves whose groups share a bucket with a touched group. Those
-// moves still wait for every surviving owner.
+// acceptBlockedMoves accepts the loss of data for each blocked move whose group shares a bucket with a group in
+// mc.touched. Those moves still wait for every surviving owner.
 func (mc *memberChange) acceptBlockedMoves() error {
 	s, err := NewSnapshot(mc.Layout)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Timeline is the part of a layout that places the layout in the cluster's sequence of layouts.
+// Timeline is the part of a layout that records its position in the cluster's sequence of layouts.
 type Timeline struct {
 	Epoch foci.Epoch // Epoch starts at 1.
 	// Lineage is a random ID, generated when the cluster is created and whenever

@@ -33,7 +33,7 @@ type nameLease struct {
 // nameLeaseTime is the duration of a name lease. All mounts of a file system must agree on it.
 func (c *Config) nameLeaseTime() time.Duration { return min(c.Super.TTL/4, time.Second) }
 
-// join applies rule 2, once the session object is stored. The wait is 25% longer than a lease,
+// join applies rule 2 of [nameLease], once the session object is stored. The wait is 25% longer than a lease,
 // because clocks run at different rates, and because the kernel starts a name's timeout only when it
 // receives the response.
 func (nl *nameLease) join() {

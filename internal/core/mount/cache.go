@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// pageCache holds the pages that the mount has read or leases, and decides which of them stay in memory.
+// pageCache holds the pages that the mount has read or leased, and decides which of them stay in memory.
 type pageCache struct {
 	*env
 

@@ -33,11 +33,11 @@
 //	pageCache     the cached pages, their memory and the order of eviction
 //	catalogView * the mount's copy of the snapshot catalog
 //	journal       the open batch of changes, and the numbers of the committed slots
-//	stall         the refusals of a full store
+//	stall         the reason and the time of a full store's refusal to accept writes
 //	session       the session's ID, its stored object and its heartbeat
 //	space *       the estimate of the store's free space
-//	trash         the request for a pass of the janitor; it also stores lists of garbage
-//	retrier       the store's denial of requests; it repeats failed requests
+//	trash         the flag that wakes the janitor early; it also stores lists of garbage
+//	retrier       whether the store denies access; it repeats failed requests
 //	peerTable *   the known state of other sessions
 //	pageStore     no state; it reads stored pages and saves their copies for snapshots
 //	recoverer     no state; it replays the journals of dead sessions
@@ -63,8 +63,8 @@
 // The parts follow these rules:
 //
 //  1. Only a part's own methods change its fields. Other code may read them. The counters in [Stats] are shared.
-//  2. Parts pass records to each other: a page, a batch, a block, a peer and an open file. Any part or call that
-//     holds a record may change the record.
+//  2. Parts pass five kinds of values to each other: pages, batches, blocks, peers and open files. Any part or call
+//     that holds such a value may change it.
 //  3. A part has a field for each part that it uses, and uses only parts that are listed above it. There are three
 //     exceptions. The scheduler passes requests to the retrier, space wakes the janitor through trash, and four
 //     parts run calls through a callSource.

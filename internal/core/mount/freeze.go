@@ -45,7 +45,7 @@ func (v *freezeView) read(t *task) object {
 	}
 }
 
-// watch follows the freeze object, starting with its state obj.
+// watch follows the changes of the freeze object. obj is the object's initial state.
 func (v *freezeView) watch(t *task, obj object) {
 	var seen foci.Version
 	for {

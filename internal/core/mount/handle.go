@@ -63,8 +63,8 @@ type lossReport struct {
 	reported, reportedAtClose bool
 }
 
-// report returns the error of a loss that a call must report, or 0. atBegin is the count when the call began. The
-// handle may be nil.
+// report returns the error of a loss that a call must report, or 0. atBegin is the value of l.count when the call
+// began. The handle may be nil.
 func (l *lossReport) report(h *Handle, atBegin uint64) Errno {
 	if l.count == 0 || l.reported && atBegin == l.count && (h == nil || h.losses == l.count) {
 		return 0

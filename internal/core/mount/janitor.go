@@ -145,8 +145,8 @@ func (j *janitor) reapAll(t *task, g fsformat.Trash) (left []Ino, deleted bool) 
 	return left, deleted
 }
 
-// call runs a call that needs the given page. When space is short, it gives up with ErrWait after a while,
-// because a stalled mount may keep the page until the janitor has deleted the rest of the trash.
+// call runs a file system operation that needs the given page. When space is short, call gives up with ErrWait
+// after a while, because a stalled mount may keep the page until the janitor has deleted the rest of the trash.
 func (j *janitor) call(t *task, id fsformat.PageID, attempt func(*Call) error) error {
 	deadline := j.now + j.cfg.heartbeatInterval()
 	var err error

@@ -179,8 +179,8 @@ func (j *journal) noteUnlinked(u unlink) { j.batch.unlinks = append(j.batch.unli
 // noteReaped records the deletion of a file's rows, which may be committed ahead of the open batch.
 func (j *journal) noteReaped(ino Ino) { j.batch.reaped = append(j.batch.reaped, ino) }
 
-// mergeBatch moves the changes of a closed batch into the open batch. It hands over the deletions of both batches
-// that may be committed ahead of the other changes.
+// mergeBatch moves the changes of a closed batch into the open batch. It removes and returns those deletions of
+// both batches that may be committed ahead of the other changes.
 func (j *journal) mergeBatch(b *batch) (unlinks []unlink, reaped []Ino) {
 	next := j.extendBatch(b.bytes)
 	for _, p := range b.pages {

@@ -16,7 +16,7 @@ type originals struct {
 	released, releasedEarlier map[Ino]time.Duration
 	// closedIn is the last slot with changes to a file whose close has succeeded without waiting.
 	closedIn uint64
-	// closedSince is no later than the oldest successful close that closedIn covers.
+	// closedSince is a lower bound for the times of the successful closes that closedIn covers.
 	closedSince time.Duration
 }
 

@@ -14,8 +14,8 @@ type pageStore struct {
 	session *session
 }
 
-// fetch reads a page's object. If known is not nil and still current, its rows are reused,
-// unless calls are waiting for rows that it has shed.
+// fetch reads a page's object. If known is not nil and still current, fetch reuses its rows, unless calls are
+// waiting for rows that were dropped from known.
 func (ps *pageStore) fetch(t *task, id fsformat.PageID, known *fetched) fetched {
 	var s fetched
 	if known != nil && known.state == pageLoaded &&

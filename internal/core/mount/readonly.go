@@ -27,8 +27,8 @@ type tail struct {
 }
 
 // run does the periodic work of a read-only mount. The file system can be removed under such a mount,
-// and a new one would reuse the numbers of the cached pages and blocks. A journal must be dropped once its session
-// has ended, even if no call reads one of its pages again.
+// and a new file system would reuse the numbers of the cached pages and blocks. A journal must be dropped once its
+// session has ended, even if no call reads one of its pages again.
 func (f *follower) run(t *task) {
 	for {
 		t.sleep(f.cfg.Super.TTL)

@@ -20,7 +20,7 @@ type stall struct {
 	*env
 	journal *journal
 
-	errno          Errno         // errno is the store's reason, or 0 if there is no stall.
+	errno          Errno         // errno is why the store refused the block, or 0 if there is no stall.
 	since          time.Duration // since is when the stall began.
 	blockRefusedAt time.Duration // blockRefusedAt is when the last refused block was sent.
 	// stuck is set while the store refuses even metadata for lack of space. That can happen without a stall.

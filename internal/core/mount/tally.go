@@ -48,7 +48,7 @@ func (ty *tally) read(t *task) (fsformat.Tally, revision, bool) {
 	return stored, obj.revision, err == nil || obj.missing()
 }
 
-// deposit performs step 2, after the session's last slot.
+// deposit adds the session's balance to the stored tally, after the session's last slot. See step 2 of [tally].
 func (ty *tally) deposit(t *task) {
 	for ty.session.record.Inodes != 0 {
 		stored, rev, intact := ty.read(t)
@@ -167,7 +167,7 @@ func (c *Call) CountInodes(census *Census, snapshot fsformat.Generation) (err er
 	return c.jobErrno.asError()
 }
 
-// recount performs step 3, and reports whether it could read all objects.
+// recount finds the constant in step 3 of [tally], and reports whether it could read all objects.
 func (ty *tally) recount(t *task, census *Census, snapshot fsformat.Generation) bool {
 	count, intact := ty.countNamed(t, snapshot)
 	for done := false; intact && !done; {

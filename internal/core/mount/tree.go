@@ -92,7 +92,7 @@ func (tl *treeLease) update(t *task) bool {
 	return true
 }
 
-// skipWaitIfAlone applies rule 3.
+// skipWaitIfAlone ends the wait for earlier leases if all other sessions have ended. See rule 3 of [treeLease].
 func (tl *treeLease) skipWaitIfAlone(t *task) {
 	from := tl.changesFrom
 	if !slices.ContainsFunc(tl.peers.list(t), func(p *peer) bool { return !p.ended }) && tl.changesFrom == from {
@@ -101,7 +101,7 @@ func (tl *treeLease) skipWaitIfAlone(t *task) {
 }
 
 // replace writes a tree object that is missing or damaged. A new object lists all other sessions, because they
-// may not have noticed format 2 yet. Each session removes itself when it does.
+// may not have noticed format 2 yet. Each session removes itself from the list when it notices format 2.
 func (tl *treeLease) replace(t *task, obj object) {
 	tree := fsformat.Tree{Disabled: !obj.missing()}
 	if tree.Disabled {

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// Locate answers a [wire.Locate] for the disk generation birth. The caller must have entered rd.
+// Locate responds to a [wire.Locate]. birth is the backend's disk generation. The caller must have entered rd.
 func Locate(rd *reader.Reader, birth foci.Birth, m *wire.Locate) (*wire.Located, error) {
 	reply, o := &wire.Located{Records: make([]wire.Presence, len(m.Records))}, locatedObject{reader: rd}
 	if m.Settled.Birth == birth {
@@ -63,8 +63,9 @@ func (o *locatedObject) Presence(v foci.Version) (wire.Presence, error) {
 	return wire.Present, nil
 }
 
-// arrivalOf returns the position at which a record arrived. If the record lies before the argument enough, or if its head is
-// unreadable, arrivalOf returns the record's current position, which may be later.
+// arrivalOf returns the position at which a record arrived. In two cases it returns the record's current position
+// instead, which may be later: if that position is less than the parameter enough, and if the record's head is
+// unreadable.
 func arrivalOf(rd *reader.Reader, id *foci.ID, v foci.Version, enough segment.Pos) (p segment.Pos, found bool, err error) {
 	err = reader.RetryIfMoved(func() (err error) {
 		var at index.Placed

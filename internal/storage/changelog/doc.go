@@ -2,7 +2,7 @@
 // for a follower. Instead:
 //
 //  1. A copy of a record has the position of the original as its origin.
-//  2. The watermark that precedes the destruction of tombstones has the latest of their arrivals as its origin.
+//  2. A watermark is written before tombstones are destroyed. Its origin is the latest arrival among those tombstones.
 //  3. The backend remembers the position after which compaction has removed nothing; see [reader.Visible.Intact].
 //
 // The package has no state, goroutines or locks.

@@ -83,7 +83,7 @@ func (c *committer) admitWrite(batch *commitBatch, it *Item) {
 	c.appendItem(batch, o, it)
 }
 
-// validate returns an error if a new record must be rejected. ReplicaState is the current state of
+// validate returns an error if a new record must be rejected. replicaState is the current state of
 // the record's object.
 func (c *committer) validate(s *wire.Store, replicaState *record.ReplicaState) error {
 	if exempt, err := c.admitVersions(s, replicaState); exempt || err != nil {

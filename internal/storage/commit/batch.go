@@ -66,7 +66,7 @@ func (batch *commitBatch) answered() bool {
 }
 
 // claim finishes the batch with err and returns copies of the items whose callers still need an
-// answer. The copies stay valid when the batch is reused. claim counts the batch as late in heads.
+// answer. The copies stay valid when the batch is reused. claim also reports the batch to [history.HeadTracker.AddLate].
 func (batch *commitBatch) claim(err error, heads *history.HeadTracker) []Item {
 	batch.mu.Lock()
 	defer batch.mu.Unlock()

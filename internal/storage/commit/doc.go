@@ -1,6 +1,7 @@
 // Package commit is the only writer of a backend's log after recovery. The other parts put an [Item] into the [Queue],
 // and client writes enter through the [Intake]. The committer, which [Start] creates, owns the open segment, the length
-// note and the plan. A [Sealer] owns the cutoff of a layout that could not be written.
+// note and the plan. A seal makes the committer reject writes that use an older layout. If a seal cannot be written
+// to the log, the [Sealer] keeps it in memory.
 //
 // A record becomes visible to readers only after its fsync. Writes use group commit: while one batch is being fsynced,
 // the next batch collects in the queue and the previous batch is applied to the index.
@@ -17,8 +18,8 @@
 //  5. Run the callers' callbacks.
 //
 // If the index has failed or is waiting for disk space, the workers can block, and the watcher fails their callers
-// instead. Workers and watcher exit when the queue is closed and empty. The Intake runs at most one more goroutine, while
-// it raises a floor in steps.
+// instead. Workers and watcher exit when the queue is closed and empty. The Intake runs at most one more goroutine,
+// while it raises the floor of an object's versions in steps.
 //
 // A callback may run with committer.turn held, so it must be quick.
 //

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// erase deletes an object from the index, unless the object has received a record since Forget
-// or Destroy looked it up.
+// erase deletes an object from the index, unless the object has received a record since [store.Ranges.Forget] or
+// [store.Garbage.Destroy] looked it up.
 func (c *committer) erase(batch *commitBatch, it *Item) {
 	r, saw := &it.Rec.Record, it.Cached.Row
 	o := c.open(it, &r.ID)
@@ -44,7 +44,7 @@ func (c *committer) erase(batch *commitBatch, it *Item) {
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)
 }
 
-// lists reports whether it.listed names every given record. It returns true if the erase needs no list.
+// lists reports whether it.Listed names every given record. It returns true if the erase needs no list.
 func (it *Item) lists(records []index.Placed) bool {
 	return len(it.Listed) == 0 || !slices.ContainsFunc(records, func(p index.Placed) bool {
 		return !destroyed.Contains(it.Listed, destroyed.EntryOf(&it.Rec.ID, p.Entry.Version, p.Loc))

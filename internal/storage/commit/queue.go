@@ -28,7 +28,7 @@ type Item struct {
 	bytes   int64           // size in the log and in the queue; set by Queue.Put
 	Cached  reader.CachedRow
 
-	Listed []destroyed.Entry // Listed holds an erase's entries in the [destroyed.List]. If it has any, it must name every record.
+	Listed []destroyed.Entry // Listed holds an erase's entries in the [destroyed.List]. Unless empty, it must name every record.
 
 	renumberAs string     // give the object the set number of this bucket; the batch writes one Mark record
 	sweptAt    foci.Epoch // set for a Mark record that ends a sweep

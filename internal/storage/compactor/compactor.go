@@ -49,7 +49,7 @@ type compactor struct {
 	destroyed *destroyed.List
 	search    destroyedSearch
 
-	thorough *atomic.Bool // Controls.thorough
+	thorough *atomic.Bool // thorough points to the field of the same name in [Controls].
 	// lastEligible, if not zero, is the newest segment that the running compaction may rewrite.
 	lastEligible uint64
 	// newestAtStart is the newest sealed segment at the start of the running round.

@@ -26,7 +26,7 @@ type Config struct {
 	Dir            string
 	ID             foci.BackendID
 	SegmentBytes   int64
-	CompactGarbage int  // CompactGarbage is the percentage of garbage from which a segment is compacted.
+	CompactGarbage int  // CompactGarbage is the percentage of a segment that must be garbage for compaction.
 	NoCompaction   bool // NoCompaction makes the compactor run only on request.
 	Now            func() int64
 	Allows         func(feature.Level) bool
@@ -41,11 +41,11 @@ type Config struct {
 	Destroyed *destroyed.List
 	Limiter   *pace.Limiter
 	Load      *pace.Load
-	Closing   <-chan struct{} // Closing stops the compactor when it is closed.
+	Closing   <-chan struct{} // Closing is closed to stop the compactor.
 }
 
-// Controls controls a backend's compactor and reports its statistics. It is safe for concurrent use, and is usable
-// before the compactor has started.
+// Controls starts and wakes a backend's compactor, requests compactions, and reports the statistics. It is safe for
+// concurrent use, and is usable before the compactor has started.
 type Controls struct {
 	opts Config
 

@@ -34,7 +34,7 @@ type sweep struct {
 	hints            map[hints.Hint]bool
 	destroyed        segment.Pos // destroyed is the latest origin of the watermarks.
 
-	// retention is a copy of the backend's retention from the start of the sweep. KeepHistory may
+	// retention is a copy of the backend's retention from the start of the sweep. [datadir.Dir.KeepHistory] may
 	// extend the backend's retention during the sweep.
 	retention compaction.Retention
 }

@@ -81,9 +81,8 @@ func (d *Dir) LoadLog(fs vfs.FS) (*segment.Chain, error) {
 // generations.
 func (d *Dir) Birth() foci.Birth { return d.identity.Load().Birth }
 
-// IsNew reports whether [Dir.ClearNew] has not been called since the directory was created or
-// given a new generation. Until then it is unknown whether the directory is the backend's first
-// or replaces a lost one.
+// IsNew returns true from when the directory is created or given a new generation until [Dir.ClearNew] is called.
+// During that time, it is unknown whether the directory is the backend's first or replaces a lost one.
 func (d *Dir) IsNew() bool { return d.identity.Load().New }
 
 // ClearNew durably clears the flag that [Dir.IsNew] reports.

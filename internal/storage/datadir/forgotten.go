@@ -22,7 +22,7 @@ const (
 	maxForgottenRanges  = 1 << 18  // most token ranges in all entries, up to 45 bytes each; a single ring has fewer
 )
 
-// Forgotten is the content of left.json: the token ranges that Forget has deleted. The index has the
+// Forgotten is the content of left.json: the token ranges that [store.Ranges.Forget] has deleted. The index has the
 // same information but can be lost. Without this file, an index rebuild would restore the
 // forgotten records from the log. If the backend then owned the range again, objects that the
 // cluster has since deleted would reappear.
@@ -42,7 +42,7 @@ func (l *Forgotten) sum() uint32 {
 	return crc32.Checksum(text, crc32.MakeTable(crc32.Castagnoli))
 }
 
-// forgottenEntry describes one call of Forget.
+// forgottenEntry describes one call of [store.Ranges.Forget].
 type forgottenEntry struct {
 	Before      foci.Epoch  `json:"before"` // records of earlier epochs are ignored
 	TokenRanges [][2]uint64 `json:"arcs"`   // first and last prefix, ascending
@@ -135,8 +135,8 @@ func (d *Dir) readForgotten() (*Forgotten, error) {
 	return l, nil
 }
 
-// SaveForgotten adds an entry to left.json unless the entry exists. It does so even if this call of
-// Forget deleted nothing, because an earlier call may have stopped before writing the file.
+// SaveForgotten adds an entry to left.json unless the entry exists. [store.Ranges.Forget] calls SaveForgotten even
+// if it has deleted nothing, because an earlier call may have stopped before writing the file.
 func (d *Dir) SaveForgotten(tokenRanges []ring.TokenRange, cutoffEpoch foci.Epoch) error {
 	d.fileMu.Lock()
 	defer d.fileMu.Unlock()

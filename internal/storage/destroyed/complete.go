@@ -30,7 +30,7 @@ func (l *List) End() { l.destructions.running.Add(-1) }
 // IsDestroying reports whether a destruction is running.
 func (l *List) IsDestroying() bool { return l.destructions.running.Load() > 0 }
 
-// Flush makes the destructions durable by calling FlushIndex, and remembers a failure.
+// Flush makes the destructions durable by calling flushIndex, and remembers a failure.
 func (l *List) Flush(flushIndex func() error) error {
 	d := &l.destructions
 	before := d.failures.Load()

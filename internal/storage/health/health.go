@@ -20,7 +20,7 @@ type Monitor struct {
 	inMemory atomic.Pointer[foci.Error] // why writes are rejected after a start on a full disk
 }
 
-// New returns the health of the backend in dir. The channel closing must be closed when the backend
+// New returns a monitor for the backend in dir. The channel closing must be closed when the backend
 // begins to close.
 func New(dir string, rd *reader.Reader, log *slog.Logger, closing <-chan struct{}) *Monitor {
 	return &Monitor{dir: dir, log: log, reader: rd, closing: closing}
@@ -34,7 +34,8 @@ func (h *Monitor) WriteRefusal() error {
 	return h.indexRefusal()
 }
 
-// CompactionRefusal is like [Monitor.WriteRefusal] for the compactor, which starts before [Monitor.EndInMemory].
+// CompactionRefusal is like [Monitor.WriteRefusal], but ignores [Monitor.BeginInMemory], because the compactor
+// starts before [Monitor.EndInMemory] is called.
 func (h *Monitor) CompactionRefusal() error {
 	if e := h.stopped.Load(); e != nil {
 		return e

@@ -21,8 +21,8 @@ func (hp *Policy) ExpiredBelow(id *foci.ID) (foci.Version, error) {
 	return hp.cutoff(id, foci.Version{}, expiredHistory)
 }
 
-// MayLackRow reports whether a record may legitimately have no index row, because compaction,
-// Forget or Destroy deleted it.
+// MayLackRow reports whether a record may legitimately have no index row, because compaction, [store.Ranges.Forget]
+// or [store.Garbage.Destroy] deleted the row.
 func (hp *Policy) MayLackRow(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
 	if hp.reader.Visible().Forgotten().Has(id.Prefix(), at) || e.Op.IsTombstone() && !hp.reader.Visible().Watermark(*id).Version.Less(e.Version) {
 		return true, nil

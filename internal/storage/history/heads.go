@@ -89,7 +89,7 @@ func (t *HeadTracker) Stored(s *wire.Store, mayExpire, replacesForm bool) {
 	}
 }
 
-// NoteFreed notes that space has been freed that may lie in the open segment.
+// NoteFreed notes that the open segment may contain newly freed space.
 func (t *HeadTracker) NoteFreed() { t.freedSince.CompareAndSwap(0, t.opts.Now()) }
 
 // FreedSince returns the time of the first [HeadTracker.NoteFreed] since the open segment was examined, or 0.
@@ -144,7 +144,7 @@ func (t *HeadTracker) Holds(id *foci.ID, e *record.Entry) bool {
 	return e.Manifest && t.opts.HoldHeads != nil && t.opts.HoldHeads() && !t.isReleased(id, e.Version)
 }
 
-// HoldsDropped is like holds for a record of the history. It also reports a held record to the collector,
+// HoldsDropped is like [HeadTracker.Holds] for a record of the history. It also reports a held record to the collector,
 // in case the backend has forgotten that the record was released.
 func (t *HeadTracker) HoldsDropped(id *foci.ID, e *record.Entry) bool {
 	held := t.Holds(id, e)

@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/core/rate"
 )
 
-// Limiter decides how long background work rests. Any goroutine may use the rate. Everything else belongs to
-// the goroutine that does the work.
+// Limiter decides how long background work rests. Any goroutine may call SetRate and Rate. The other methods and
+// the fields belong to the goroutine that does the work.
 type Limiter struct {
 	Urgent     bool // Urgent ignores the limit, for example because the disk is nearly full.
 	Backlogged bool // Backlogged allows the full rate even under foreground load, because the work is piling up.

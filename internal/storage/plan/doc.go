@@ -11,6 +11,6 @@
 //  5. Call [Plan.WriteLive] once for the whole batch, and commit the rows.
 //  6. Call [Plan.Release] for each record of the batch, or [Plan.Forget] for all of them.
 //
-// The package has no goroutines or locks. A Plan belongs to recovery at startup, and then to the committer's worker that
-// has the turn.
+// The package has no goroutines or locks. A Plan belongs to recovery at startup, and then to the commit worker that
+// holds the lock committer.turn.
 package plan

@@ -77,8 +77,8 @@ func (p *Plan) RaiseFloor(rows *index.Rows, erasure *record.Record, v foci.Versi
 	return true, setObject(rows, erasure, &o.sum)
 }
 
-// IsFloorBlocked reports whether raising the object's floor to floor would erase a version that blocks the proposed
-// floor; see [versionset.Blocks].
+// IsFloorBlocked reports whether raising the object's floor to the given version would erase a version that blocks
+// the proposed floor; see [versionset.Blocks].
 func (p *Plan) IsFloorBlocked(o *Object, id *foci.ID, floor, proposed foci.Version) (blocked bool, err error) {
 	e := p.editSet(o, id)
 	if e.set.Floor.Less(floor) {

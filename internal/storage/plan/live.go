@@ -62,7 +62,8 @@ func (l *liveCounter) write(rows *index.Rows, dst []index.SegmentLive) ([]index.
 	return dst, nil
 }
 
-// WriteLive adds the live counts that have changed since the last call to rows, and appends them to dst.
+// WriteLive takes the live counts that have changed since the previous call. It adds those counts to rows, and
+// appends them to dst.
 func (p *Plan) WriteLive(rows *index.Rows, dst []index.SegmentLive) ([]index.SegmentLive, error) {
 	return p.live.write(rows, dst)
 }
@@ -82,7 +83,7 @@ func (p *Plan) lose(rows *index.Rows, bucket string, at *index.Placed) {
 	rows.CountForm(bucket, &at.Entry, -1)
 }
 
-// Move changes a transaction's location and form from old to moved. moved.live must be set.
+// Move changes a transaction's location and form from old to moved. moved.Live must be set.
 func (p *Plan) Move(rows *index.Rows, o *Object, r *record.Record, old *index.Placed, moved Record, t *index.Totals) error {
 	t.Bytes += uint64(moved.Entry.Length) - uint64(old.Entry.Length)
 	if moved.Live {
@@ -106,7 +107,7 @@ func (p *Plan) Move(rows *index.Rows, o *Object, r *record.Record, old *index.Pl
 }
 
 // Remove deletes the rows of a transaction below the object's base. target must be the result of
-// [Plan.Find], with its live field set.
+// [Plan.Find], with its Live field set.
 func (p *Plan) Remove(rows *index.Rows, o *Object, r *record.Record, target Record, t *index.Totals) error {
 	invariant.Check(r.Version.Less(o.sum.ReplicaState.Base) && o.sum.Total > 1, "only history is dropped")
 	t.Records--

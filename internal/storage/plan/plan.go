@@ -54,7 +54,7 @@ type Record struct {
 	Batch   any // Batch identifies the batch for the caller. It is nil if the record is not pending.
 	dropped bool
 	erased  bool // marks an erase of the object and all earlier entries; not a transaction
-	Live    bool // the result of Plan.IsLive, which Plan.Move and Plan.Remove need
+	Live    bool // Live is the result of [Plan.IsLive]. [Plan.Move] and [Plan.Remove] need it.
 
 	// setsRow reports that this entry replaced the set row of the version ID About with row. A zero
 	// row means that the set row was deleted.
@@ -62,7 +62,7 @@ type Record struct {
 	row     versionset.Row
 }
 
-// maxReusedEntries is the capacity up to which the entries of a Object are reused.
+// maxReusedEntries is the capacity up to which the entries of an [Object] are reused.
 const maxReusedEntries = 16
 
 // New returns a plan for an index with the given per-segment live counts.
@@ -75,8 +75,8 @@ func (p *Plan) CollectChanges(key digest.Key, changes *[]digest.Change) {
 	p.key, p.changes = key, changes
 }
 
-// Open returns the object's state including its pending records. If cached is not nil, it is the object's
-// row, and open skips the index lookup.
+// Open returns the object's state including its pending records. If cached is not nil, it is the object's row, and
+// Open skips the index lookup.
 func (p *Plan) Open(id *foci.ID, cached *index.Summary) (*Object, error) {
 	if o := p.objects[*id]; o != nil {
 		return o, nil
@@ -145,7 +145,7 @@ func (p *Plan) Reset(live map[uint64]index.Live) {
 	p.live = liveCounter{bySegment: live}
 }
 
-// Find looks up a version among the pending records and then in the index. at.batch is nil if
+// Find looks up a version among the pending records and then in the index. at.Batch is nil if
 // the version is not pending.
 func (p *Plan) Find(o *Object, id *foci.ID, v foci.Version) (at Record, ok bool, err error) {
 	if o.sum.Total == 0 || o.sum.ReplicaState.Newest.Less(v) {

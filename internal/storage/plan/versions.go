@@ -306,7 +306,7 @@ func (p *Plan) applySetChange(rows *index.Rows, r *record.Record, v foci.Version
 // the record. There are two causes:
 //
 //   - A Keep fact arrived after compaction had classified the record as superseded.
-//   - Forget deletes an object with many versions in steps.
+//   - [store.Ranges.Forget] deletes an object with many versions in steps.
 func (p *Plan) dropReferenced(rows *index.Rows, o *Object, r *record.Record, at *index.Placed) error {
 	id := &r.ID
 	before, e := o.sum, p.editSet(o, id)

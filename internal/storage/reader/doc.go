@@ -3,7 +3,7 @@
 //
 // A Reader owns the index, the set of open segments, a cache of recently read rows, and the [Visible] state, which
 // describes the part of the log that the index reflects. Only recovery, the committer and the compactor change that
-// state, apart from the forgotten ranges.
+// state, except that [store.Ranges.Forget] also changes the forgotten ranges.
 //
 // The package has no goroutines. The lock order is Reader.life, then either sharedLive.mu or one rowCacheSlot.mu.
 // [Reader.Enter] read-locks Reader.life, so a goroutine must not enter twice.

@@ -64,8 +64,8 @@ func (rd *Reader) Exclusive(f func()) {
 	f()
 }
 
-// Close waits until all users have left, calls before, closes the index and the files, and calls after. Later calls
-// wait for the first call and do nothing.
+// Close waits until all users have left. It then calls before(), closes the index and the files, and calls after().
+// Later calls wait for the first call and do nothing.
 func (rd *Reader) Close(before func(), after func() error) error {
 	rd.life.Lock()
 	defer rd.life.Unlock()

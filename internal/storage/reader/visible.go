@@ -107,7 +107,8 @@ func (v *Visible) ChangeForgotten(change func(*index.Forgotten) index.Forgotten)
 	}
 }
 
-// Intact returns a log position from which compaction has removed nothing, and the number of removals so far.
+// Intact returns a log position and the number of removals so far. Compaction has removed nothing at or after that
+// position.
 func (v *Visible) Intact() (from segment.Pos, count uint64) {
 	r := v.removals.Load()
 	return r.intact, r.count

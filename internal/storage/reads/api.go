@@ -29,7 +29,7 @@ type API struct {
 	confirmDestroyed func() error
 }
 
-// New returns the read requests of a backend.
+// New returns an API that serves the reads of a backend.
 func New(c Config) *API {
 	forms := &Forms{now: c.Now, codec: c.Codec, reader: c.Reader, dir: c.Dir, bad: c.Damage}
 	return &API{reader: c.Reader, codec: c.Codec, history: c.History, forms: forms, confirmDestroyed: c.ConfirmDestroyed}

@@ -139,7 +139,7 @@ func (c *Content) next(p []byte) error {
 	return c.load(p)
 }
 
-// load implements next. The block must exist, and the caller must have called Enter.
+// load implements next. The block must exist, and the caller must have called [reader.Reader.Enter].
 func (c *Content) load(p []byte) error {
 	first := true
 	return reader.RetryIfMoved(func() error {

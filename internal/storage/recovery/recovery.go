@@ -49,7 +49,7 @@ type State struct {
 	Log Log
 }
 
-// Log holds the files with which commits continue.
+// Log holds the files that the committer takes over after recovery.
 type Log struct {
 	Manifest *segment.Manifest
 	End      *segment.End    // End is the length note.
@@ -61,7 +61,7 @@ type Log struct {
 // Recover replays the records that the index lacks, and makes the tail, which may have been acknowledged, durable
 // again. It writes through fs.
 //
-// If a synced part of the log is damaged, Recover indexes the rest, and returns both a result and a Corrupt error.
+// If a synced part of the log is damaged, Recover indexes the rest, and returns both a State and a Corrupt error.
 // An error that wraps [index.ErrDamaged] means that the caller must rebuild the index and call Recover again.
 func Recover(o *Config, x *index.Index, fs vfs.FS) (*State, error) {
 	chain, err := o.Directory.LoadLog(fs)

@@ -16,7 +16,7 @@ import (
 //     has the same limit.
 //   - Small metadata records of a file system may use three quarters of the reserve.
 //   - Small records that a deletion needs may use seven eighths of the reserve.
-//   - Items with the reserved flag have no limit here. They write almost nothing or, like compaction,
+//   - Items that set [commit.Item.Reserved] have no limit here. They write almost nothing or, like compaction,
 //     check the free space themselves.
 //
 // The last eighth is left for the index, because compaction cannot remove a segment without flushing

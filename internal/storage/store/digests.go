@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/sums"
 )
 
-// scanStates is like [Backend.Scan], but it reports each object's set of groups and leaves out the
+// scanStates is like [reads.API.Scan], but it reports each object's set of groups and leaves out the
 // watermarks.
 func (b *Backend) scanStates(from, to foci.ID, yield func(foci.ID, uint32, *record.ReplicaState) bool) error {
 	if err := b.reader.Enter(); err != nil {

@@ -39,7 +39,7 @@ func (b *Backend) encryptWrite(it *commit.Item) (*buffer.Buffer, error) {
 	return ciphertext, err
 }
 
-// markOfWrite is like MarkOf, but a new append inherits the mark of the content that it extends. A current
+// markOfWrite is like [atrest.Codec.MarkOf], but a new append inherits the mark of the content that it extends. A current
 // client sets that mark itself, but an older client does not.
 func (b *Backend) markOfWrite(s *wire.Store) (record.Encryption, error) {
 	if s.Record.Op != record.OpAppend || s.Repair || !b.dir.MayHold(datadir.EncryptedRecords) {
@@ -67,7 +67,7 @@ func (b *Backend) markOfReplaced(r *record.Record) (mark record.Encryption) {
 	return mark
 }
 
-// AppendState is like [Backend.ReplicaState], but also returns the encryption mark that an append to the
+// AppendState is like [reads.API.ReplicaState], but also returns the encryption mark that an append to the
 // object inherits. It needs no key.
 //
 // Kinds of errors: the same as for Query.

@@ -77,7 +77,7 @@ func (b *Backend) connectServices() {
 		opts: o, dir: b.dir, health: b.health, reader: b.reader, queue: b.queue, heads: heads,
 		compaction: b.compaction, closing: b.closing,
 	}
-	g := &b.integrity // It already holds the scrub rate, so it is not replaced.
+	g := &b.integrity // b.integrity already holds the scrub rate, so its fields are set in place.
 	g.id, g.opts, g.codec, g.reader, g.health = b.id, o, b.codec, b.reader, b.health
 	g.queue, g.compaction, g.forms = b.queue, b.compaction, b.Forms()
 }

@@ -33,7 +33,7 @@ type Stats = report.BackendReport
 
 // Backend is an open backend directory. It is safe for concurrent use.
 type Backend struct {
-	*reads.API // The requests that only read, such as Query, Fetch and List.
+	*reads.API // API provides the requests that only read, such as Query, Fetch and List.
 
 	opts Options
 	id   foci.BackendID

@@ -65,9 +65,10 @@ func (w *WatermarkStore) raise(from, to uint64, v foci.Version, origin segment.P
 	if from > to || v.Time < 0 || v.Time >= foci.MaxTime {
 		return foci.Errorf(foci.Invalid, "invalid watermark %v for prefixes %x to %x", v, from, to)
 	}
-	// A backend that reaches feature level 3 without a watermark has destroyed nothing, so its list is complete.
+	// A backend that reaches feature level 3 without a watermark has destroyed nothing, so its list of destroyed
+	// records is complete.
 	if w.opts.Allows(feature.Recovery) && !w.visible.HasWatermark() {
-		_ = w.destroyed.MarkComplete() // Without the mark, the compactor searches the log.
+		_ = w.destroyed.MarkComplete() // If this fails, the compactor completes the list by searching the log.
 	}
 	rec := segment.WatermarkRecord(from, to, v)
 	rec.Origin = origin

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// waitingTests is the number of tests that keep one CPU busy if the tests mostly wait.
+// waitingTests is how many tests it takes to keep one CPU busy, given that each test mostly waits.
 const waitingTests = 4
 
 // maxParallel bounds the ports, files and memory that the clusters of one test binary use.
@@ -28,8 +28,9 @@ func Parallel() {
 	}
 }
 
-// Size returns full if FOCI_FULL is set, as in the nightly run, and otherwise returns usual. Use Size for
-// a number of repetitions or an amount of data. The usual size must still reach every case that the test checks.
+// Size returns its argument full if FOCI_FULL is set, as in the nightly run, and its argument usual otherwise. Use
+// Size for a number of repetitions or an amount of data. The usual size must still reach every case that the test
+// checks.
 func Size[T any](usual, full T) T {
 	if os.Getenv("FOCI_FULL") != "" {
 		return full
