@@ -64,11 +64,14 @@ func find(manifests []object, kind, name string) object {
 	return nil
 }
 
-// releasedChart extracts the chart of the last release from the repository's history.
-func releasedChart(t *testing.T) string {
-	commit, dir := release.Earlier[len(release.Earlier)-1].Commit, t.TempDir()
+// chartReleases lists the releases whose charts can be upgraded to this tree's chart, oldest first.
+var chartReleases = release.Since("0.4.0")
+
+// releasedChart extracts the chart of a release from the repository's history.
+func releasedChart(t *testing.T, r release.Release) string {
+	dir := t.TempDir()
 	archive := filepath.Join(dir, "chart.tar")
-	if out, err := exec.Command(need(t, "git"), "-C", "../..", "archive", "-o", archive, commit, "deploy/helm/foci").CombinedOutput(); err != nil {
+	if out, err := exec.Command(need(t, "git"), "-C", "../..", "archive", "-o", archive, r.Commit, "deploy/helm/foci").CombinedOutput(); err != nil {
 		t.Skipf("the released chart is not in this clone: %s", out)
 	}
 	run(t, need(t, "tar"), "-xf", archive, "-C", dir)
@@ -93,14 +96,17 @@ func TestChartIsPure(t *testing.T) {
 func TestChartWithReusedValues(t *testing.T) {
 	reused := t.TempDir()
 	check(t, os.CopyFS(reused, os.DirFS(chart)))
-	write(t, filepath.Join(reused, "values.yaml"), read(t, filepath.Join(releasedChart(t), "values.yaml")))
 	set := "--set=zones={a,b},serviceMonitor.enabled=true,rootUser.secret=root,console.enabled=false"
-	if got, want := render(t, reused, set), render(t, chart, set); !reflect.DeepEqual(got, want) {
-		t.Errorf("the released values render as\n%v\nwant\n%v", got, want)
+	want := render(t, chart, set)
+	for _, r := range chartReleases {
+		write(t, filepath.Join(reused, "values.yaml"), read(t, filepath.Join(releasedChart(t, r), "values.yaml")))
+		if got := render(t, reused, set); !reflect.DeepEqual(got, want) {
+			t.Errorf("the values of %s render as\n%v\nwant\n%v", r.Version, got, want)
+		}
 	}
 }
 
-// The released chart ignored unknown values, and a parent chart passes global and its own switches to a subchart.
+// The chart of 0.4.0 ignores unknown values, and a parent chart passes global and its own switches to a subchart.
 func TestChartAsSubchart(t *testing.T) {
 	parent := t.TempDir()
 	check(t, os.CopyFS(filepath.Join(parent, "charts/foci"), os.DirFS(chart)))
@@ -122,7 +128,7 @@ func TestChartWarnsAboutUnknownValues(t *testing.T) {
 	}
 }
 
-// A user of the released chart may have given a Secret the name of the pods' Secret. The pods must not write that Secret.
+// A user of the chart of 0.4.0 may have given a Secret the name of the pods' Secret. The pods must not write that Secret.
 func TestChartAvoidsGivenSecrets(t *testing.T) {
 	for _, value := range []string{"secret", "masterKeySecret"} {
 		manifests := render(t, chart, "--set="+value+"=foci-keys")

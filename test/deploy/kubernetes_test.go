@@ -82,12 +82,16 @@ func podOf(set object) object {
 	return object{"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec}
 }
 
-// testImmutableFields upgrades the released chart with all of its values set.
+// testImmutableFields upgrades through all released charts, with all values of the first chart set.
 func testImmutableFields(t *testing.T, c *controlPlane) {
 	const namespace = "immutable"
 	c.createNamespace(t, namespace, "baseline")
 	flags := []string{"-n", namespace, "-f", "testdata/values/released.yaml", "--set=replicas=0"}
-	for _, dir := range []string{releasedChart(t), chart} {
+	var charts []string
+	for _, r := range chartReleases {
+		charts = append(charts, releasedChart(t, r))
+	}
+	for _, dir := range append(charts, chart) {
 		for _, m := range render(t, dir, flags...) {
 			check(t, c.apply(t, namespace, m, false))
 		}

@@ -202,7 +202,7 @@ func testGrowsInZones(t *testing.T, c *controlPlane) {
 	wantClosed(t, in.s3Addr(0))
 }
 
-// testReleasedChart upgrades an installation of the last released chart, whose layout and keys the user has created.
+// testReleasedChart upgrades an installation of the chart of 0.4.0, whose layout and keys the user has created.
 func testReleasedChart(t *testing.T, c *controlPlane) {
 	in := newInstallation(t, c, "released", "baseline")
 	dir := t.TempDir()
@@ -212,7 +212,7 @@ func testReleasedChart(t *testing.T, c *controlPlane) {
 		given[name] = read(t, filepath.Join(dir, name))
 	}
 	in.putSecret("foci", given)
-	in.helm("install", releasedChart(t), "replicas: 1")
+	in.helm("install", releasedChart(t, chartReleases[0]), "replicas: 1")
 	admin := []string{fmt.Sprint("FOCI_REMOTE=", podIP(0), ":", in.port), "FOCI_CREDENTIAL=" + filepath.Join(dir, "admin.credential")}
 	write(t, filepath.Join(dir, "batch/0"), "released")
 	_, err := runFoci(admin, "cp", filepath.Join(dir, "batch/0"), "foci://docs/old")

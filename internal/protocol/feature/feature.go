@@ -22,7 +22,8 @@ import (
 // Level is a feature level. Each level includes all lower levels. The numbers are stored.
 type Level uint8
 
-// The feature levels. The table below says what each level adds.
+// The feature levels. The table below says what each level adds. A level is closed once its release is in
+// release.Earlier, because the nodes of that release could not read a format that was added later.
 const (
 	Base Level = iota
 	ObjectModel
