@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// cluster is three nodes with a cluster key. The first node serves S3 if the release can.
+// cluster is a set of nodes with a cluster key. The first node serves S3 if the release can.
 type cluster struct {
 	*process.Cluster
 	t          *testing.T
@@ -27,22 +27,24 @@ type cluster struct {
 	halfUpgraded bool
 }
 
-// startRelease starts a cluster whose layout, key and credentials the release has made.
-func startRelease(t *testing.T, r release) *cluster {
+// startRelease starts a cluster of three nodes whose layout, key and credentials the release has made.
+func startRelease(t *testing.T, r release) *cluster { return startNodes(t, r, 3) }
+
+// startNodes is like startRelease for any number of nodes.
+func startNodes(t *testing.T, r release, nodes int) *cluster {
 	keys := t.TempDir()
 	init := exec.Command(r.binary, "init", "--nodes", "-", "--out", filepath.Join(keys, "unused.json"))
 	init.Stdin = strings.NewReader("cluster = \"test\"\n[[node]]\nname = \"n\"\naddr = [\"127.0.0.1:1025:2-0\"]\n[[node.backend]]\ngroup = 1\n")
 	if out, err := init.CombinedOutput(); err != nil {
 		t.Fatalf("foci init: %v\n%s", err, out)
 	}
-	c := newCluster(t, r, keys)
+	c := newCluster(t, r, keys, nodes)
 	c.start(r.binary)
 	return c
 }
 
 // newCluster makes the directories of a cluster that uses existing keys.
-func newCluster(t *testing.T, r release, keys string) *cluster {
-	const nodes = 3
+func newCluster(t *testing.T, r release, keys string, nodes int) *cluster {
 	port := testports.Reserve(t, nodes+1)
 	c := &cluster{t: t, keys: keys, credential: filepath.Join(keys, "client.credential"), s3: fmt.Sprintf("127.0.0.1:%d", port+nodes)}
 	settings := fmt.Sprintf("key = %q\n", filepath.Join(keys, "cluster.key"))
@@ -99,6 +101,23 @@ func (c *cluster) stop() {
 func (c *cluster) restart(n *process.Member, binary string) {
 	must(c.t, n.Stop(patience))
 	must(c.t, n.Start(binary, patience))
+}
+
+// startRestored starts a new cluster with the keys of c, for the restore of a backup.
+func (c *cluster) startRestored(r release) *cluster {
+	restored := newCluster(c.t, r, c.keys, len(c.Nodes))
+	restored.restored = true
+	restored.start(r.binary)
+	return restored
+}
+
+// rebuildIndexes kills all nodes, and starts the given build with only their logs.
+func (c *cluster) rebuildIndexes(binary string) {
+	c.Kill()
+	for _, n := range c.Nodes {
+		must(c.t, os.RemoveAll(filepath.Join(backendDir(c.t, n), "index")))
+	}
+	c.start(binary)
 }
 
 // issueCredential replaces a credential of protocol 1, as docs/operations/upgrade.md describes.

@@ -3,7 +3,9 @@ package upgrade
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -74,7 +76,7 @@ func store(c *cluster, r release) *data {
 			change(s.op, key, s.size)
 		}
 	}
-	d.part = c.run(r.writer, random(large), c.Remotes()[0], c.credential, bucket, metadata)
+	d.part = c.program(r.binary, random(large), "write", bucket, metadata)
 	d.content[bucket+"/go-metadata"] = []byte("content")
 	if r.has >= protocol2 {
 		first := change("put", "voided", 20)
@@ -118,8 +120,14 @@ type described struct {
 	Void                          bool
 }
 
-// observe checks the current content of all objects, and returns what a client reports of them:
+// sampled lists objects that together have appends, chunks, a deleted version and a removal.
+var sampled = []string{bucket + "/log", bucket + "/voided", bucket + "/removed"}
+
+// observe checks the current content of all objects, and returns what the clients report of them:
 // listing, status, history, and the content as of each version.
+//
+// A command costs far more than its requests, so one session reads all objects, and the given build's commands read
+// only the sampled objects. The commands read all objects in the exhaustive mode, and if the release cannot serve the session.
 func (d *data) observe(c *cluster, binary string) map[string]string {
 	c.t.Helper()
 	seen := map[string]string{}
@@ -128,8 +136,14 @@ func (d *data) observe(c *cluster, binary string) map[string]string {
 		seen[strings.Join(args, " ")] = fmt.Sprintf("%+v", all)
 		return all
 	}
+	if d.has >= protocol2 {
+		d.observeBySession(c, seen)
+	}
 	describe("ls", "-r", bucket)
 	for name, want := range d.content {
+		if d.has >= protocol2 && !exhaustive() && !slices.Contains(sampled, name) {
+			continue
+		}
 		got := c.try(binary, nil, "get", name)
 		if want == nil && got.status != notFound || want != nil && (got.status != 0 || !bytes.Equal(got.stdout, want)) {
 			c.t.Errorf("get %s: status %d, %s, want %s\n%s", name, got.status, digest(got.stdout), digest(want), got.stderr)
@@ -156,6 +170,42 @@ func (d *data) observe(c *cluster, binary string) map[string]string {
 		d.gateway.observe(c, seen)
 	}
 	return seen
+}
+
+// observeBySession is the part of observe that uses this tree's Go client.
+func (d *data) observeBySession(c *cluster, seen map[string]string) {
+	s, done := c.session()
+	defer done()
+	for name, want := range d.content {
+		n, err := foci.ParseName(name)
+		must(c.t, err)
+		got, info, err := c.get(s, n, client.GetOptions{})
+		if want == nil && !errors.Is(err, foci.NotFound) || want != nil && (err != nil || !bytes.Equal(got, want)) {
+			c.t.Errorf("Get %s: %s (%v), want %s", name, digest(got), err, digest(want))
+		}
+		seen["Get "+name] = fmt.Sprint(info.Version, info.Base, info.Size, info.Appends)
+		for h, err := range s.History(c.t.Context(), n) {
+			must(c.t, err)
+			seen["History "+name] += fmt.Sprintln(h.Version, h.Op, h.Size, h.Voids, h.Void)
+			if h.Op == client.OpPut && !h.Void || h.Op == client.OpAppend {
+				got, _, err := c.get(s, n, client.GetOptions{Version: h.Version})
+				must(c.t, err)
+				seen[fmt.Sprint("Get ", name, " as of ", h.Version)] = digest(got)
+			}
+		}
+	}
+}
+
+// get reads a whole object.
+func (c *cluster) get(s *client.Session, n foci.Name, o client.GetOptions) ([]byte, client.Info, error) {
+	r, err := s.Get(c.t.Context(), n, o)
+	if err != nil {
+		return nil, client.Info{}, err
+	}
+	info := r.Info
+	content := make([]byte, info.Size)
+	_, err = io.ReadFull(r, content)
+	return content, info, errors.Join(err, r.Close())
 }
 
 // compare fails unless a client sees what the release saw after storing the data.

@@ -5,7 +5,11 @@
 //
 // TestReleases runs only if FOCI_RELEASES is set. It has each release store everything that it
 // supports, opens that data with this tree's build, and compares. It also runs mixed clusters
-// with the releases that speak protocol 2.
+// with the releases that speak protocol 2. FOCI_RELEASES=all adds the repetitions: every scenario runs
+// with every release that it applies to, and the commands of both builds read every object.
+//
+// The binaries of old commits stay in the folder foci-releases of the user's cache directory. Delete
+// that folder to build them again.
 //
 // The nodes are plain processes on loopback, so nothing here needs root.
 package upgrade

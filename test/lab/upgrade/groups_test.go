@@ -27,7 +27,7 @@ func followsGroupChanges(t *testing.T, old release, current string) {
 	c.run(old.binary, nil, "bucket", "create", "swaps")
 	c.run(old.binary, []byte("first"), "put", "swaps/object")
 	idle := c.startGateway(old.binary) // This gateway gets its first request after all changes.
-	w := startTraffic(c, alice, old.binary, current)
+	w := startTraffic(c, alice, old, current)
 	w.smallOnly.Store(true) // Each writer has stored a large object by now.
 	w.add("old-swaps", w.bySwaps(w.oldGateway, alice))
 	for _, change := range []string{

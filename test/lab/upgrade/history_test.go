@@ -49,6 +49,7 @@ func keepsHistory(t *testing.T, old release, current string, built []release) {
 	c.Kill()
 	c.start(current)
 
+	t.Parallel() // The steps above run before all other scenarios, so that the wait overlaps with those scenarios.
 	testwait.True(t, 2*compaction.DefaultAge, "the default retention has passed", func() bool { return time.Now().After(expires) })
 	c.run(current, nil, "compact", "--wait")
 	if got := c.keepingHistory(current); got != "n1, n2, n3" {

@@ -15,10 +15,10 @@ type protectedData struct {
 // encrypted lists the encrypted objects and their sizes.
 var encrypted = map[string]int{"sealed/small": 70, "sealed/large": large, "other/secret": 71, "locked/compliance": large + 3}
 
-// files runs the program from testdata that uses the package focifs of the given build.
+// files runs the task of the test program that fills and describes a file system.
 func (c *cluster) files(binary string, args ...string) string {
 	c.t.Helper()
-	return string(c.run(binary+filesSuffix, nil, append([]string{c.Remotes()[0], c.credential}, args...)...))
+	return string(c.program(binary, nil, append([]string{"files"}, args...)...))
 }
 
 func storeProtected(c *cluster, binary string) *protectedData {

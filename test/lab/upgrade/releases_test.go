@@ -1,8 +1,8 @@
 package upgrade
 
 import (
+	"math"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -17,6 +17,7 @@ var featuresOf = map[string]features{
 	"0.3.0": s3,
 	"0.3.1": fileSystems,
 	"0.4.0": protection,
+	"0.5.0": recovery,
 }
 
 // features names what a release supports. Each value includes the earlier ones.
@@ -28,14 +29,62 @@ const (
 	s3                          // S3, users, conditional puts, locks, created buckets, backups
 	fileSystems                 // protocol 4, versioning, quotas, shared copies, file systems
 	protection                  // protocol 6, encryption, object lock, forwarding
+	recovery                    // protocol 7, erasure coding, snapshots, mirrors, incremental backups, roles, named keys
+
+	// everything stands for the features of this tree's build, which include those of all releases.
+	everything features = math.MaxInt
 )
+
+// span selects releases by their features. Both ends are included.
+type span struct{ first, last features }
+
+func only(f features) span  { return span{f, f} }
+func since(f features) span { return span{f, everything} }
+
+func (s span) includes(f features) bool { return s.first <= f && f <= s.last }
 
 // release is a release that has been built.
 type release struct {
 	has    features
 	binary string
-	writer string // the program from testdata that uses the release's Go client
 }
+
+// scenario is a test of an old release together with this tree's build.
+type scenario struct {
+	name     string
+	releases span // releases selects the releases that the scenario applies to.
+	usual    span // usual selects the releases for which the scenario is more than a repetition.
+	run      func(t *testing.T, old release, current string)
+}
+
+// scenarios returns the scenarios, with the longest first. newest is the features of the last release.
+func scenarios(newest features) []scenario {
+	all, none := since(objects), span{everything, objects}
+	return []scenario{
+		{"level 3", since(recovery), all, keepsRecoveryData},
+		{"rolling", since(protection), all, rollsBackAndFinalizes},
+		// Later releases change groups themselves, so their clients see the same layouts as this tree's clients.
+		{"groups", since(protection), only(protection), followsGroupChanges},
+		{"mixed", since(protocol2), all, runsMixed},
+		{"killed", all, all, func(t *testing.T, old release, current string) { opensData(t, old, current, (*cluster).Kill) }},
+		// The scenarios "history" and "mixed" also open the directories of nodes that have stopped cleanly.
+		{"stopped", all, none, func(t *testing.T, old release, current string) { opensData(t, old, current, (*cluster).stop) }},
+		{"downgrade", since(protection), all, opensUnfinalizedData},
+		{"backup", since(s3), all, restoresBackup},
+		{"under load", since(protocol2), only(newest), func(t *testing.T, old release, current string) { upgradeUnderLoad(t, old.binary, current) }},
+		{"erasure coding", only(protection), all, refusesCodedBuckets},
+		{"format 2", only(protection), all, upgradesFileSystems},
+		{"format 2 with mounts", only(protection), all, fencesMounts},
+		{"encryption and object lock", only(fileSystems), all, usesProtection},
+		{"backup of copies", only(fileSystems), all, readsBackupOfCopies},
+		{"reversible", only(s3), all, staysReversible},
+		{"object model", only(s3), all, usesObjectModel},
+		{"file system", only(s3), all, usesFileSystem},
+	}
+}
+
+// exhaustive reports whether the repetitions run too.
+func exhaustive() bool { return os.Getenv("FOCI_RELEASES") == "all" }
 
 // TestReleases upgrades each release directly to this tree's build.
 func TestReleases(t *testing.T) {
@@ -44,96 +93,36 @@ func TestReleases(t *testing.T) {
 	}
 	current, err := process.Build(t.TempDir())
 	must(t, err)
-	tree := withPrograms(t, release{has: protection, binary: current}, "../../..")
+	buildProgram(t, current, "../../..", sourcesFor(t, everything))
 	built := make([]release, len(releases.Earlier))
 	for i, r := range releases.Earlier {
-		built[i] = buildRelease(t, r.Version)
+		built[i] = buildRelease(t, r)
 	}
-	for i, old := range built {
-		run := func(name string, test func(*testing.T)) {
-			t.Run(releases.Earlier[i].Version+"/"+name, func(t *testing.T) {
-				t.Parallel()
-				test(t)
-			})
-		}
-		if old.has < fileSystems { // To save time, "mixed" covers the clean stop of later releases.
-			run("stopped", func(t *testing.T) { opensData(t, old, current, (*cluster).stop) })
-		}
-		if old.has >= protection {
-			run("downgrade", func(t *testing.T) { opensUnfinalizedData(t, old, tree) })
-			run("rolling", func(t *testing.T) { rollsBackAndFinalizes(t, old, current) })
-			run("groups", func(t *testing.T) { followsGroupChanges(t, old, current) })
-		}
-		if old.has == protection {
-			run("erasure coding", func(t *testing.T) { refusesCodedBuckets(t, old, current) })
-			run("format 2", func(t *testing.T) { upgradesFileSystems(t, old, current) })
-			run("format 2 with mounts", func(t *testing.T) { fencesMounts(t, old, current) })
-		}
-		run("killed", func(t *testing.T) { opensData(t, old, current, (*cluster).Kill) })
-		if old.has < protocol2 {
-			run("history", func(t *testing.T) { keepsHistory(t, old, current, built) })
-			continue
-		}
-		run("mixed", func(t *testing.T) { runsMixed(t, old, current) })
-		run("under load", func(t *testing.T) { upgradeUnderLoad(t, old.binary, current) })
-		if old.has >= s3 {
-			run("backup", func(t *testing.T) { restoresBackup(t, old, current) })
-		}
-		if old.has == fileSystems {
-			run("encryption and object lock", func(t *testing.T) { usesProtection(t, old, current) })
-			run("backup of copies", func(t *testing.T) { readsBackupOfCopies(t, old, current) })
-		}
-		if old.has == s3 {
-			run("reversible", func(t *testing.T) { staysReversible(t, old, current) })
-			run("object model", func(t *testing.T) { usesObjectModel(t, old, current) })
-			run("file system", func(t *testing.T) { usesFileSystem(t, old, current) })
+	t.Run(releases.Earlier[0].Version+"/history", func(t *testing.T) { keepsHistory(t, built[0], current, built) })
+	for _, s := range scenarios(built[len(built)-1].has) {
+		for i, old := range built {
+			if s.releases.includes(old.has) && (s.usual.includes(old.has) || exhaustive()) {
+				t.Run(releases.Earlier[i].Version+"/"+s.name, func(t *testing.T) {
+					t.Parallel()
+					s.run(t, old, current)
+				})
+			}
 		}
 	}
 }
 
 // buildRelease builds a release. A missing commit is a failure, so that CI cannot pass by skipping.
-func buildRelease(t *testing.T, version string) release {
+func buildRelease(t *testing.T, r releases.Release) release {
 	t.Helper()
-	rows := releases.Since(version)
-	has, ok := featuresOf[version]
-	if !ok || len(rows) == 0 {
-		t.Fatalf("add release %s to both featuresOf and internal/base/release", version)
+	has, ok := featuresOf[r.Version]
+	if !ok {
+		t.Fatalf("add release %s to featuresOf", r.Version)
 	}
-	dir := t.TempDir()
-	binary, why, err := process.BuildAt(rows[0].Commit, dir)
-	must(t, err)
-	if why != "" {
-		t.Fatalf("%s; the test needs a clone with the full history", why)
+	binary, missing := buildCommit(t, r.Commit, sourcesFor(t, has))
+	if missing != "" {
+		t.Fatalf("%s; the test needs a clone with the full history", missing)
 	}
-	return withPrograms(t, release{has: has, binary: binary}, filepath.Join(dir, "src")) // BuildAt has put the module in src.
-}
-
-// filesSuffix turns the path of a build's binary into the path of that build's file system test program.
-const filesSuffix = "-files"
-
-// withPrograms builds the programs in testdata against the module of a release.
-func withPrograms(t *testing.T, r release, module string) release {
-	t.Helper()
-	build := func(source, program string) {
-		text, err := os.ReadFile(source)
-		must(t, err)
-		must(t, os.WriteFile(program+".go", text, 0o600))
-		cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-o", program, program+".go")
-		cmd.Dir = module
-		if out, err := cmd.CombinedOutput(); err != nil {
-			t.Fatalf("building %s in %s: %v\n%s", source, module, err, out)
-		}
-	}
-	r.writer = r.binary + "-writer"
-	if r.has < protocol2 {
-		build("testdata/writer_0.1.0.go", r.writer)
-	} else {
-		build("testdata/writer_0.2.0.go", r.writer)
-	}
-	if r.has >= protection {
-		build("testdata/files_0.4.0.go", r.binary+filesSuffix)
-	}
-	return r
+	return release{has: has, binary: binary}
 }
 
 // opensData ends all nodes of a release and starts the current build on their directories.
@@ -143,11 +132,11 @@ func opensData(t *testing.T, old release, current string, end func(*cluster)) {
 
 // opensUnfinalizedData checks that an old release can open everything that the current build stores before
 // the upgrade is finalized.
-func opensUnfinalizedData(t *testing.T, old, tree release) {
+func opensUnfinalizedData(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
 	c.stop()
-	c.start(tree.binary)
-	storesAndOpens(c, tree, old.binary, (*cluster).Kill)
+	c.start(current)
+	storesAndOpens(c, release{has: old.has, binary: current}, old.binary, (*cluster).Kill)
 }
 
 // storesAndOpens stores data with the running build, ends all nodes, and compares the data with another build.
@@ -166,11 +155,7 @@ func storesAndOpens(c *cluster, old release, current string, end func(*cluster))
 
 	// The log alone must be enough, in the formats of both builds.
 	c.run(current, []byte("new"), "put", "other/new")
-	c.Kill()
-	for _, n := range c.Nodes {
-		must(t, os.RemoveAll(filepath.Join(backendDir(t, n), "index")))
-	}
-	c.start(current)
+	c.rebuildIndexes(current)
 	d.compare(c, current)
 	d.resume(c, current)
 }
@@ -202,8 +187,13 @@ func runsMixed(t *testing.T, old release, current string) {
 				t.Errorf("%d copies were forwarded, want 2", copies)
 			}
 		}
-		d.compare(c, old.binary)
-		d.compare(c, current)
+		// The commands of each build read in one mixed state. The session in compare reads in every state.
+		if i > 0 || exhaustive() {
+			d.compare(c, old.binary)
+		}
+		if i == 0 || exhaustive() {
+			d.compare(c, current)
+		}
 	}
 	d.resume(c, old.binary)
 }
@@ -216,9 +206,7 @@ func restoresBackup(t *testing.T, old release, current string) {
 	c.run(old.binary, nil, "backup", backup)
 	c.Kill()
 
-	restored := newCluster(t, release{has: old.has, binary: current}, c.keys)
-	restored.restored = true
-	restored.start(current)
+	restored := c.startRestored(release{has: old.has, binary: current})
 	restored.run(current, nil, "backup", "--verify", backup)
 	restored.run(current, nil, "restore", backup)
 	d.gateway.uploadPartAgain(restored, d.seen)

@@ -18,38 +18,37 @@ import (
 )
 
 // rollsBackAndFinalizes upgrades a cluster under load, downgrades it, upgrades it again and finalizes the
-// upgrade. A gateway, a mount and commands of the old release keep working throughout.
+// upgrade. A gateway, a mount and commands of the old release keep working throughout. If the release has
+// the newest level, finalizing changes nothing, and the release's nodes can still start afterwards.
 func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	c := startRelease(t, old)
 	d := store(c, old)
 	level := c.upgradeStatus(current).Current
-	w := startTraffic(c, d.gateway.alice, old.binary, current)
-	putWithClass := func() response {
-		return c.send(d.gateway.alice, "PUT", "/sealed/cold", nil, "X-Amz-Storage-Class", "STANDARD_IA")
+	pending := level.Level < int(feature.Newest)
+	w := startTraffic(c, d.gateway.alice, old, current)
+	upgrade := func() {
+		w.roll(current, func() {
+			if pending {
+				c.refuses(current, "run an older release", "upgrade", "finalize")
+			}
+		})
 	}
 
-	w.roll(current, true)
-	if r := putWithClass(); r.status != http.StatusNotImplemented || !bytes.Contains(r.body, []byte("foci upgrade finalize")) {
-		t.Errorf("a new feature before finalizing: %d %s", r.status, r.body)
+	upgrade()
+	if old.has < recovery {
+		c.refusesRecovery(current, d.gateway.alice)
 	}
-	const unfinalized = "foci upgrade finalize"
-	c.refuses(current, unfinalized, "bucket", "create", "coded", "--erasure", "2+1", "--yes")
-	c.refuses(current, unfinalized, "fs", "create", "coded", "--erasure", "2+1", "--yes")
-	c.refuses(current, unfinalized, "bucket", "set", "sealed", "--erasure", "2+1", "--yes")
-	c.refuses(current, unfinalized, "layout", "erasure", "2+1", "--yes")
-	c.refuses(current, unfinalized, "watch", "-r", "sealed", "--changes", "1")
-	c.refuses(current, unfinalized, "destination", "add", "bus", "nats", "nats://"+testports.Addr(t), "--subject", "events", "--no-secret")
-	w.roll(old.binary, false)
+	w.roll(old.binary, func() {})
 	w.paused(func() { d.compare(c, old.binary) })
-	w.roll(current, true)
-	if s := c.upgradeStatus(current); s.Current != level || !s.Ready {
-		t.Fatalf("before finalizing: %+v, want to be ready at level %d", s, level.Level)
+	upgrade()
+	if s := c.upgradeStatus(current); s.Current != level || s.Ready != pending {
+		t.Fatalf("before finalizing: %+v, want level %d, and ready only if level %d is higher", s, level.Level, feature.Newest)
 	}
 	c.run(current, nil, "upgrade", "finalize")
 	if s := c.upgradeStatus(current); s.Current.Level != int(feature.Newest) {
 		t.Fatalf("after finalizing: %+v", s)
 	}
-	if r := putWithClass(); r.status != http.StatusOK {
+	if r := c.putWithClass(d.gateway.alice); r.status != http.StatusOK {
 		t.Errorf("a new feature after finalizing: %d %s", r.status, r.body)
 	}
 	w.progress()
@@ -66,16 +65,47 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	c.run(old.binary, nil, "layout", "show")
 	backup := filepath.Join(t.TempDir(), "backup")
 	c.run(old.binary, nil, "backup", backup)
-	restored := newCluster(t, release{has: old.has, binary: current}, c.keys)
-	restored.start(current)
+	restored := c.startRestored(release{has: old.has, binary: current})
 	restored.run(current, nil, "restore", backup)
 	w.compareObjects(restored)
 	w.compareFiles(restored.mount(old.binary, trafficFiles))
 
-	must(t, c.Nodes[2].Stop(patience))
-	if err := c.Nodes[2].Start(old.binary, patience); err == nil || !strings.Contains(c.Said(), "needs_release_with_feature_level") {
-		t.Errorf("a node of the release must refuse the finalized layout, and its start returned %v", err)
+	c.returnsAfterFinalizing(old, pending)
+}
+
+// returnsAfterFinalizing starts a node of the old release, which must refuse the layout if finalizing has raised the level.
+func (c *cluster) returnsAfterFinalizing(old release, raised bool) {
+	must(c.t, c.Nodes[2].Stop(patience))
+	err := c.Nodes[2].Start(old.binary, patience)
+	if !raised {
+		must(c.t, err)
+		return
 	}
+	refusal := fmt.Sprintf("the cluster has feature level %d, and this release supports", feature.Newest)
+	if old.has < recovery { // The release does not know the field that holds the level.
+		refusal = "needs_release_with_feature_level"
+	}
+	if err == nil || !strings.Contains(c.Said(), refusal) {
+		c.t.Errorf("a node of the release must refuse the finalized layout with %q, and its start returned %v", refusal, err)
+	}
+}
+
+func (c *cluster) putWithClass(u user) response {
+	return c.send(u, "PUT", "/sealed/cold", nil, "X-Amz-Storage-Class", "STANDARD_IA")
+}
+
+// refusesRecovery checks that the features of level 3 fail in a cluster with a lower level.
+func (c *cluster) refusesRecovery(current string, u user) {
+	const unfinalized = "foci upgrade finalize"
+	if r := c.putWithClass(u); r.status != http.StatusNotImplemented || !bytes.Contains(r.body, []byte(unfinalized)) {
+		c.t.Errorf("a new feature before finalizing: %d %s", r.status, r.body)
+	}
+	c.refuses(current, unfinalized, "bucket", "create", "coded", "--erasure", "2+1", "--yes")
+	c.refuses(current, unfinalized, "fs", "create", "coded", "--erasure", "2+1", "--yes")
+	c.refuses(current, unfinalized, "bucket", "set", "sealed", "--erasure", "2+1", "--yes")
+	c.refuses(current, unfinalized, "layout", "erasure", "2+1", "--yes")
+	c.refuses(current, unfinalized, "watch", "-r", "sealed", "--changes", "1")
+	c.refuses(current, unfinalized, "destination", "add", "bus", "nats", "nats://"+testports.Addr(c.t), "--subject", "events", "--no-secret")
 }
 
 // followsWrites checks that the change feed reports the writes of an old release's command.

@@ -29,8 +29,9 @@ const (
 
 // user is the key pair of an S3 user. The zero value sends anonymous requests.
 type user struct {
-	AccessKey string `json:"access_key"`
-	SecretKey string `json:"secret_key"`
+	AccessKey string `json:"access_key" xml:"AccessKeyId"`
+	SecretKey string `json:"secret_key" xml:"SecretAccessKey"`
+	Token     string `xml:"SessionToken"` // Token is set only in temporary credentials.
 }
 
 // gatewayData is what a release has stored through S3.
@@ -61,13 +62,21 @@ func (c *cluster) sendTo(addr string, u user, method, target string, body []byte
 	if err != nil {
 		return response{}, err
 	}
-	r.Close = true // nodes are restarted between requests
 	for pair := range slices.Chunk(header, 2) {
 		r.Header.Set(pair[0], pair[1])
+	}
+	if u.Token != "" {
+		r.Header.Set(sigv4.TokenHeader, u.Token)
 	}
 	if u != (user{}) {
 		sigv4.Sign(r, u.AccessKey, u.SecretKey, "", time.Now())
 	}
+	return roundTrip(r)
+}
+
+// roundTrip sends a request on a new connection, because nodes are restarted between requests.
+func roundTrip(r *http.Request) (response, error) {
+	r.Close = true
 	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return response{}, err
@@ -220,7 +229,7 @@ func (g *gatewayData) checkAccess(c *cluster) {
 			{g.bob, "secret", 403},
 			{user{}, "public", 200},
 			{user{}, "cat", 403},
-			{user{"alice", g.bob.SecretKey}, "cat", 403},
+			{user{AccessKey: "alice", SecretKey: g.bob.SecretKey}, "cat", 403},
 		} {
 			if got := c.send(want.user, "GET", "/photos/"+want.key, nil); got.status != want.status {
 				return fmt.Errorf("GET %s by %q: status %d, want %d", want.key, want.user.AccessKey, got.status, want.status)

@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"os"
@@ -34,6 +33,7 @@ var trafficBuckets = []string{"busy-versioned", "busy-locked", "busy-encrypted"}
 // traffic writes and reads through commands, gateways and mounts. It never retries a request.
 type traffic struct {
 	c              *cluster
+	old            release
 	stop           func()
 	add            func(name string, round roundFunc) // add starts another writer.
 	oldGateway     string                             // oldGateway is the address of the old release's gateway.
@@ -41,7 +41,7 @@ type traffic struct {
 	smallOnly      atomic.Bool  // smallOnly keeps the writers from storing more large objects.
 	running        sync.RWMutex // running is held for reading during each round of a writer.
 	gatewayRestart window       // gatewayRestart is open while the first node, which serves S3, restarts.
-	oldNodeStop    window       // oldNodeStop is open while a node of the old release stops.
+	oldNodeStop    window       // oldNodeStop is open while a node of 0.4.0 stops.
 
 	mu      sync.Mutex
 	objects map[string]bool   // objects holds the name and digest of each acknowledged version.
@@ -54,7 +54,8 @@ type writer struct {
 	rounds atomic.Int64
 }
 
-func startTraffic(c *cluster, u user, old, current string) *traffic {
+func startTraffic(c *cluster, u user, r release, current string) *traffic {
+	old := r.binary
 	c.run(old, nil, "bucket", "create", "busy-versioned")
 	c.run(old, nil, "bucket", "create", "busy-locked", "--object-lock", "--default-retention", "compliance:1d")
 	c.run(old, nil, "bucket", "create", "busy-encrypted", "--encrypt")
@@ -67,7 +68,7 @@ func startTraffic(c *cluster, u user, old, current string) *traffic {
 		_, err := c.succeed(gateway, u, "GET", "/busy-locked", nil)
 		return err
 	})
-	w := &traffic{c: c, oldGateway: gateway, objects: map[string]bool{}, files: map[string]string{}}
+	w := &traffic{c: c, old: r, oldGateway: gateway, objects: map[string]bool{}, files: map[string]string{}}
 	rounds := map[string]roundFunc{
 		"old-command": w.byCommand(old), "new-command": w.byCommand(current),
 		"old-gateway": w.byS3(gateway, u), "node-gateway": w.byS3(c.s3, u),
@@ -93,9 +94,13 @@ func startTraffic(c *cluster, u user, old, current string) *traffic {
 type roundFunc func(n foci.Name, content []byte) error
 
 func (w *traffic) run(ctx context.Context, one *writer, round roundFunc) {
+	largeEvery := 25 // The period is no multiple of the number of buckets, so each bucket gets large objects.
+	if exhaustive() {
+		largeEvery = 8
+	}
 	for i := 0; ctx.Err() == nil; i++ {
 		size := 100 + i
-		if i%8 == 1 && !w.smallOnly.Load() {
+		if i%largeEvery == 1 && !w.smallOnly.Load() {
 			size += large
 		}
 		w.running.RLock()
@@ -146,14 +151,12 @@ func (w *window) watch() func() bool {
 	return func() bool { return before%2 == 1 || before != w.Load() }
 }
 
-// roll restarts each node with the given binary, and lets all writers work after each step.
-func (w *traffic) roll(binary string, upgrade bool) {
+// roll restarts each node with the given binary, and lets all writers work after each step. It calls before ahead of each restart.
+func (w *traffic) roll(binary string, before func()) {
 	for i, n := range w.c.Nodes {
-		if upgrade {
-			w.c.refuses(binary, "run an older release", "upgrade", "finalize")
-		}
+		before()
 		w.gatewayRestart.during(i == 0, func() {
-			w.oldNodeStop.during(upgrade, func() { must(w.c.t, n.Stop(patience)) })
+			w.oldNodeStop.during(binary != w.old.binary && w.old.has == protection, func() { must(w.c.t, n.Stop(patience)) })
 			w.progress()
 			must(w.c.t, n.Start(binary, patience))
 		})
@@ -257,10 +260,8 @@ func (w *traffic) compareObjects(c *cluster) {
 		for v, err := range s.ListVersions(c.t.Context(), b, client.ListVersionsOptions{}) {
 			must(c.t, err)
 			n := foci.Name{Bucket: b, Key: v.Key}
-			r, err := s.Get(c.t.Context(), n, client.GetOptions{VersionID: v.ID})
+			got, _, err := c.get(s, n, client.GetOptions{VersionID: v.ID})
 			must(c.t, err)
-			got, err := io.ReadAll(r)
-			must(c.t, errors.Join(err, r.Close()))
 			delete(missing, n.String()+": "+digest(got))
 			if v.Encryption.IsZero() == (b == "busy-encrypted") {
 				c.t.Errorf("version %s of %v has the encryption %v", v.ID, n, v.Encryption)

@@ -62,8 +62,7 @@ func build(t *testing.T) (old, fresh string) {
 	t.Helper()
 	from, err := os.ReadFile("FROM")
 	must(t, err)
-	old, why, err := process.BuildAt(strings.TrimSpace(string(from)), t.TempDir())
-	must(t, err)
+	old, why := buildCommit(t, strings.TrimSpace(string(from)), nil)
 	if why != "" {
 		t.Skip("the older foci cannot be built: " + why)
 	}

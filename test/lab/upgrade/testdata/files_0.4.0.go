@@ -1,8 +1,3 @@
-// This program is compiled inside the source tree of 0.4.0 or a later build. It describes every file of
-// a file system. If a folder is given, it first fills that folder, and exits like a crashed mount:
-// its last changes are only in its journal.
-//
-// Arguments: a node's address, a credential file, a file system, and optionally a folder.
 package main
 
 import (
@@ -12,24 +7,23 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log"
-	"os"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 )
 
-func main() {
-	ctx := context.Background()
-	c := must(client.Dial(ctx, client.Config{Remotes: os.Args[1:2], Credential: os.Args[2]}))
-	defer c.Close()
-	f := must(focifs.Open(ctx, c, os.Args[3], focifs.Options{}))
-	if len(os.Args) == 4 {
+func init() { tasks["files"] = files }
+
+// files describes every file of a file system. If a folder is given, it first fills that folder, and ends like a
+// crashed mount: its last changes are only in its journal. Its arguments are a file system and optionally a folder.
+func files(ctx context.Context, c *client.Client, args []string) {
+	f := must(focifs.Open(ctx, c, args[0], focifs.Options{}))
+	if len(args) == 1 {
 		describe(f)
 		must(0, f.Close())
 		return
 	}
-	dir := os.Args[4]
+	dir := args[1]
 	must(0, errors.Join(
 		f.Mkdir(dir, 0o750),
 		f.WriteFile(dir+"/small", []byte("small"), 0o640),
@@ -39,7 +33,7 @@ func main() {
 		f.Link(dir+"/small", dir+"/hard"),
 		f.Close(),
 	))
-	f = must(focifs.Open(ctx, c, os.Args[3], focifs.Options{}))
+	f = must(focifs.Open(ctx, c, args[0], focifs.Options{}))
 	must(0, errors.Join(f.Rename(dir+"/large", dir+"/renamed"), f.WriteFile(dir+"/journaled", []byte("synced"), 0o600), f.Sync()))
 	describe(f)
 }
@@ -57,11 +51,4 @@ func describe(f *focifs.FS) {
 		fmt.Println()
 		return nil
 	}))
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return v
 }

@@ -1,13 +1,7 @@
-// This program is compiled inside the source tree of 0.2.0 or a later release. It stores an
-// object with metadata. It also stores its standard input as the first part of an upload that it
-// leaves open, and prints the part's text.
-//
-// Arguments: a node's address, a credential file, a bucket and the metadata.
 package main
 
 import (
 	"context"
-	"log"
 	"os"
 	"strings"
 
@@ -15,21 +9,15 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-func main() {
-	ctx := context.Background()
-	c := must(client.Dial(ctx, client.Config{Remotes: os.Args[1:2], Credential: os.Args[2]}))
-	defer c.Close()
+func init() { tasks["write"] = write }
+
+// write stores an object with metadata. It also stores the standard input as the first part of an upload that it
+// leaves open, and prints the part's text. Its arguments are a bucket and the metadata.
+func write(ctx context.Context, c *client.Client, args []string) {
 	s := c.Session(client.SessionOptions{})
-	meta := client.PutOptions{Meta: client.Meta([]byte(os.Args[4]))}
-	must(s.Put(ctx, foci.Name{Bucket: os.Args[3], Key: "go-metadata"}, strings.NewReader("content"), 7, meta))
-	upload := must(s.Upload(foci.Name{Bucket: os.Args[3], Key: "go-upload"}))
+	meta := client.PutOptions{Meta: client.Meta([]byte(args[1]))}
+	must(s.Put(ctx, foci.Name{Bucket: args[0], Key: "go-metadata"}, strings.NewReader("content"), 7, meta))
+	upload := must(s.Upload(foci.Name{Bucket: args[0], Key: "go-upload"}))
 	part := must(upload.Part(ctx, 1, os.Stdin, -1))
 	must(os.Stdout.Write(must(part.MarshalText())))
-}
-
-func must[T any](v T, err error) T {
-	if err != nil {
-		log.Fatal(err)
-	}
-	return v
 }
