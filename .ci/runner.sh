@@ -53,7 +53,8 @@ in_background() {
   set +m
 }
 
-# await NAME… waits for the background steps. It fails if a named step has no result, because its shell was killed.
+# await NAME… waits for the background steps. It fails if a named step has no result, which happens if
+# the step's shell was killed.
 await() {
   local name
   wait

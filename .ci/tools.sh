@@ -34,7 +34,7 @@ need_postgres() {
   local settings=/etc/postgresql-common/createcluster.d/foci-ci.conf status=0
   mkdir -p "${settings%/*}" && echo 'create_main_cluster = false' >"$settings" && apt_install postgresql || status=1
   rm -f "$settings"
-  # Without a cluster, the unit runs no process. The machine may have no systemd.
+  # Without a database cluster, the systemd unit runs no process. The machine may have no systemd.
   systemctl disable --now postgresql.service >/dev/null 2>&1 || true
   return $status
 }
@@ -73,7 +73,7 @@ browser_tools() {
   npm --prefix test/console ci --prefer-offline
 }
 
-# tools installs the programs that the steps need, and those without which some tests are skipped.
+# tools installs the programs that the steps and their tests need.
 tools() {
   need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \

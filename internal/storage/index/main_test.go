@@ -9,7 +9,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if !testmain.Race { // The race step runs with -short, which already divides the number by five.
+	if !testmain.Race { // The race step runs with -short, which already divides rapid.checks by five.
 		if err := flag.Set("rapid.checks", testmain.Size("25", "100")); err != nil {
 			panic(err)
 		}

@@ -45,9 +45,8 @@ func putMany(t testing.TB, b *Backend, n int, next func() record.Record) {
 	wg.Wait()
 }
 
-// TestWriteAmplification overwrites keys at random, several times their bytes, and compacts on
-// the way. Every byte is written 2.5 times at most, and the log never takes more than 1.6
-// times what lives.
+// TestWriteAmplification overwrites random keys until it has written several times the live data, and compacts
+// meanwhile. Each byte may be written at most 2.5 times, and the log may take at most 1.6 times the live data.
 func TestWriteAmplification(t *testing.T) {
 	t.Parallel()
 	if testing.Short() {

@@ -127,9 +127,8 @@ func TestCompaction(t *testing.T) {
 	closeIt(t, b)
 }
 
-// TestCompactionCrashes takes a crash before each change of a file that compaction
-// makes. What is left opens, holds all content, and its index is the same when it is
-// rebuilt. It samples the crashes, and takes more of them if FOCI_FULL is set.
+// TestCompactionCrashes simulates crashes before compaction's writes. Each crashed disk must open and hold all
+// content, and a rebuilt index must equal the recovered index. FOCI_FULL enlarges the sample of crashes.
 //
 //	FOCI_COMPACTION_CRASHES=20   all crashes, of so many workloads
 func TestCompactionCrashes(t *testing.T) {

@@ -183,7 +183,7 @@ func TestInsertionWaitsUntilADestructionIsDurable(t *testing.T) {
 
 // FuzzDestroyedList starts from any file. A new entry must be readable, and a long file loses the entries of removed segments.
 func FuzzDestroyedList(f *testing.F) {
-	const prunedSize = 64 << 10 // The list prunes a file that is longer.
+	const prunedSize = 64 << 10 // The list prunes its file above this size.
 	f.Add([]byte("torn"))
 	f.Add(make([]byte, prunedSize+21))
 	f.Fuzz(func(t *testing.T, content []byte) {

@@ -12,7 +12,7 @@ import (
 // changes the garbage collector, or if it polls in a loop, which would use a CPU for as long as other tests delay it.
 func TestMain(m *testing.M) {
 	testmain.Parallel()
-	if !testmain.Race { // The race step runs with -short, which already divides the number by five.
+	if !testmain.Race { // The race step runs with -short, which already divides rapid.checks by five.
 		if err := flag.Set("rapid.checks", testmain.Size("20", "100")); err != nil {
 			panic(err)
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// TestIndexThatCannotWrite: records wait for an index whose disk is slow, and then
-// fails, although it has space. They are answered, and Close and Open do not wait for the
+// TestIndexThatCannotWrite queues records behind an index whose disk hangs and then returns I/O
+// errors. Every put gets a response, and Close and Open do not wait for the
 // disk. What was acknowledged is there after a restart, on that disk or a sound one.
 // The test is serial, because a busy CPU would look like a blocked index.
 func TestIndexThatCannotWrite(t *testing.T) {

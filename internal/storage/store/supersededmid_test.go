@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
 
-// TestSupersededDuringCompaction: a record that becomes history after its segment was
-// looked at is dropped with its row, also when it is the only one that is dropped.
+// TestSupersededDuringCompaction supersedes a record after compaction has examined its segment. Compaction
+// must drop the record and its index row, even if it drops no other record.
 // The test is serial, because its write must arrive during a short copy.
 func TestSupersededDuringCompaction(t *testing.T) {
 	o := compactOptions(vfs.NewCrashable())
