@@ -1,5 +1,6 @@
 // Package testcluster runs a small cluster in one process, on loopback and real disks. It
-// serves tests and examples of code that uses a client.
+// serves tests and examples of code that uses a client. In tests, the nodes skip fsync unless
+// Config.Change gives them another file system.
 package testcluster
 
 import (
@@ -102,7 +103,7 @@ func (c *Cluster) Dir(i int) string { return filepath.Join(c.cfg.Dir, Name(i)) }
 func (c *Cluster) Start(i int) (err error) {
 	cfg := node.Config{
 		Cluster: "test", Dir: c.Dir(i), Name: Name(i),
-		Layout: c.Layout, Role: foci.RoleData, Grace: 100 * time.Millisecond, Logger: Logger(), MasterKeys: MasterKeys,
+		Layout: c.Layout, Role: foci.RoleData, Grace: 100 * time.Millisecond, Logger: Logger(), MasterKeys: MasterKeys, FS: defaultDisk(),
 	}
 	if c.cfg.Change != nil {
 		c.cfg.Change(i, &cfg)
