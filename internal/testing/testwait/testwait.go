@@ -12,11 +12,13 @@ import (
 	"time"
 )
 
-// The pause between polls of [Until] grows from shortestPause to longestPause. It is never
+// The pause between polls of [Until] is the time waited so far divided by pauseDivisor, so that a long wait
+// uses little CPU time and still ends promptly. The pause lies between shortestPause and longestPause, but is never
 // shorter than the last poll took.
 const (
 	shortestPause = time.Millisecond
-	longestPause  = 10 * time.Millisecond
+	longestPause  = 100 * time.Millisecond
+	pauseDivisor  = 10
 )
 
 // Until calls check until it returns nil, and returns how long that took. After
@@ -24,7 +26,7 @@ const (
 func Until(t testing.TB, timeout time.Duration, what string, check func() error) time.Duration {
 	t.Helper()
 	began := time.Now()
-	for pause := shortestPause; ; pause = min(2*pause, longestPause) {
+	for {
 		pollStart := time.Since(began)
 		err := check()
 		pollEnd := time.Since(began)
@@ -34,7 +36,7 @@ func Until(t testing.TB, timeout time.Duration, what string, check func() error)
 		if pollStart >= timeout { // measured before check, so that a slow machine gets a final poll
 			t.Fatalf("after %v: %s: %v", timeout, what, err)
 		}
-		time.Sleep(max(pause, pollEnd-pollStart))
+		time.Sleep(max(shortestPause, min(pollEnd/pauseDivisor, longestPause), pollEnd-pollStart))
 	}
 }
 
