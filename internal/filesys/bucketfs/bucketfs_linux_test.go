@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -30,6 +31,11 @@ const (
 	bucket   = "photos"
 	patience = time.Minute
 )
+
+func TestMain(m *testing.M) {
+	testmain.Parallel()
+	m.Run()
+}
 
 // fixture is a bucket on real nodes, and its mount.
 type fixture struct {
@@ -132,6 +138,7 @@ func randomBytes(seed byte, n int) []byte {
 }
 
 func TestKeysArePaths(t *testing.T) {
+	t.Parallel()
 	f := mountBucket(t, 1, Options{})
 	keys := []string{"top", "2026/cat.jpg", "2026/june/ü ñ.jpg", strings.Repeat("n", 255)}
 	f.putKeys(keys...)
@@ -158,6 +165,7 @@ func TestKeysArePaths(t *testing.T) {
 }
 
 func TestKeysThatCannotBePaths(t *testing.T) {
+	t.Parallel()
 	f := mountBucket(t, 1, Options{AttrTimeout: -1})
 	long := strings.Repeat("x", 256)
 	longest := strings.Repeat(strings.Repeat("d", 204)+"/", 4) + strings.Repeat("f", 204)
@@ -185,6 +193,7 @@ func TestKeysThatCannotBePaths(t *testing.T) {
 // The directory spans three pages. The key "k" is on the first page, and the directory that hides it
 // is on the last.
 func TestLargeDirectory(t *testing.T) {
+	t.Parallel()
 	const maxInodes = 200
 	f := mountBucket(t, 1, Options{MaxInodes: maxInodes})
 	var want []string
@@ -211,6 +220,7 @@ func TestLargeDirectory(t *testing.T) {
 }
 
 func TestOpenFileKeepsItsVersion(t *testing.T) {
+	t.Parallel()
 	for _, versioning := range []bool{false, true} {
 		t.Run(fmt.Sprint("versioning=", versioning), func(t *testing.T) {
 			f := mountBucket(t, 1, Options{AttrTimeout: time.Hour})
@@ -244,6 +254,7 @@ func TestOpenFileKeepsItsVersion(t *testing.T) {
 
 // An open must succeed even if the object changes again between the kernel's two attempts.
 func TestOpenWhileTheObjectKeepsChanging(t *testing.T) {
+	t.Parallel()
 	var f *fixture
 	var mu sync.Mutex
 	line := []byte("line\n")
@@ -268,6 +279,7 @@ func TestOpenWhileTheObjectKeepsChanging(t *testing.T) {
 }
 
 func TestAttributeTimeout(t *testing.T) {
+	t.Parallel()
 	for timeout, want := range map[time.Duration]int64{time.Hour: 1, -1: 2} {
 		f := mountBucket(t, 1, Options{AttrTimeout: timeout})
 		var size int64
@@ -284,6 +296,7 @@ func TestAttributeTimeout(t *testing.T) {
 }
 
 func TestReadAheadIsBounded(t *testing.T) {
+	t.Parallel()
 	const limit = 3 * blockSize
 	f := mountBucket(t, 1, Options{CacheBytes: limit})
 	want := randomBytes(3, 13<<20+17)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestMountDecryptsButRefusesCustomerKeys(t *testing.T) {
+	t.Parallel()
 	f := mountBucket(t, 1, Options{})
 	for key, e := range map[string]client.Encryption{"server": {Key: client.DefaultKey}, "customer": {Customer: true}} {
 		f.session = f.session.With(client.SessionOptions{Encryption: e})

@@ -28,6 +28,7 @@ func statWithoutQuorum(t *testing.T) (f *fixture, thread int, result chan error)
 }
 
 func TestHandledSignalDoesNotInterrupt(t *testing.T) {
+	t.Parallel()
 	f, thread, result := statWithoutQuorum(t)
 	f.check(syscall.Tgkill(os.Getpid(), thread, syscall.SIGALRM))
 	testwait.True(t, patience, "more attempts", func() bool { return f.Stats().Retries > 6 || len(result) > 0 })
@@ -36,6 +37,7 @@ func TestHandledSignalDoesNotInterrupt(t *testing.T) {
 }
 
 func TestRequestsEndWithTheConnection(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("a forced unmount needs root")
 	}

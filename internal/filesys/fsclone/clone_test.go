@@ -75,6 +75,7 @@ func verify(t *testing.T, c *client.Client, bucket string, want map[string]strin
 }
 
 func TestCloneOfEachSnapshot(t *testing.T) {
+	t.Parallel()
 	c, home := start(t)
 	want := map[string]map[string]string{}
 	for round, name := range []string{"first", "second", ""} {
@@ -123,6 +124,7 @@ func TestCloneOfEachSnapshot(t *testing.T) {
 }
 
 func TestUnfinishedCloneCannotBeMountedAndIsResumed(t *testing.T) {
+	t.Parallel()
 	c, home := start(t)
 	ctx, s := t.Context(), c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
 	must(t, home.Mkdir("old", 0o755))

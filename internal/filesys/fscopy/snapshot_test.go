@@ -31,6 +31,7 @@ func startHome(t *testing.T) *client.Client {
 }
 
 func TestChangesDuringTheCopyAreLeftOut(t *testing.T) {
+	t.Parallel()
 	ctx, c := t.Context(), startHome(t)
 	m, err := focifs.Open(ctx, c, "home", focifs.Options{})
 	must(t, err)
@@ -59,6 +60,7 @@ func TestChangesDuringTheCopyAreLeftOut(t *testing.T) {
 
 // A restored file system must not reuse the ID of a session that holds a lease in the backup.
 func TestExportedCounterCoversSessionsThatStartDuringTheCopy(t *testing.T) {
+	t.Parallel()
 	ctx, c := t.Context(), startHome(t)
 	s, err := Take(ctx, c, "home", Options{})
 	must(t, err)

@@ -51,6 +51,7 @@ func pinned(t *testing.T, path string) string {
 
 // Each change keeps the mode, so only the ACL shows the revocation.
 func TestACLChangeReachesOtherMounts(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	a := c.mount()
 	others := []*mounted{c.mountWith(volume.Options{AttrTimeout: -1}), c.mountWith(volume.Options{AttrTimeout: -1, ReadOnly: true})}
@@ -76,6 +77,7 @@ func TestACLChangeReachesOtherMounts(t *testing.T) {
 
 // When the kernel finds an inode under a new name, it renews the attributes but keeps its cached ACL.
 func TestNewNameDoesNotProlongOldACL(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "")
 	write(t, a.path("same page"), "")
@@ -92,6 +94,7 @@ func TestNewNameDoesNotProlongOldACL(t *testing.T) {
 
 // The owning group has no access before or after the change. The old mode without the old ACL would admit the group.
 func TestOldModeIsNotCombinedWithNewACL(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "")
 	write(t, a.path("same page"), "")
@@ -136,6 +139,7 @@ func TestACLsInSnapshotsAndSubdirectories(t *testing.T) {
 }
 
 func TestACLClearsSetgidOutsideTheGroup(t *testing.T) {
+	t.Parallel()
 	path := newCluster(t).mount().path("f")
 	write(t, path, "")
 	for user, want := range map[int]uint32{0: 0o2770, alice: 0o770, bob: 0o2770, 1002: 0o2770} {
@@ -150,6 +154,7 @@ func TestACLClearsSetgidOutsideTheGroup(t *testing.T) {
 }
 
 func TestLargestACL(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	a := c.mount()
 	var users []uint32
@@ -167,6 +172,7 @@ func TestLargestACL(t *testing.T) {
 }
 
 func TestOwnerCausesNoRequestsForACLs(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	got := m.count(func() {
 		must(t, os.Mkdir(m.path("d"), 0o755))

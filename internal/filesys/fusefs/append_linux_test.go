@@ -12,6 +12,7 @@ import (
 )
 
 func TestAppendFlagKeepsDataOfOtherMounts(t *testing.T) {
+	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)
 	for _, mode := range []int{os.O_WRONLY, os.O_RDWR} {
@@ -36,6 +37,7 @@ func TestAppendFlagKeepsDataOfOtherMounts(t *testing.T) {
 }
 
 func TestNoAppendFlagWritesAtOffset(t *testing.T) {
+	t.Parallel()
 	needSystemCalls(t)
 	m := newCluster(t).mount()
 	f := open(t, m.path("log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND)
@@ -50,6 +52,7 @@ func TestNoAppendFlagWritesAtOffset(t *testing.T) {
 
 // The calls of fstat send sizes to the kernel that race with the writes.
 func TestConcurrentAppendFlagsLoseNothing(t *testing.T) {
+	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)
 	const records = 300

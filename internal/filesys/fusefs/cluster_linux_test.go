@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fusefs"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const (
@@ -30,6 +31,8 @@ const (
 	mapEnv = "FOCI_TEST_MAP"
 )
 
+// TestMain runs the tests. A test that starts a process or changes the umask must not be parallel. A child
+// process briefly shares the open files of all tests, which changes the moment at which their locks are released.
 func TestMain(m *testing.M) {
 	if path := os.Getenv(mapEnv); path != "" {
 		if err := overwriteMapped(path); err != nil {
@@ -39,6 +42,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	syscall.Umask(0)
+	testmain.Parallel()
 	os.Exit(m.Run())
 }
 

@@ -15,6 +15,7 @@ import (
 )
 
 func TestCloseToOpen(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	for i, content := range []string{"one", "two", "longer", strings.Repeat("x", 9000), strings.Repeat("y", 9000), "short", ""} {
 		write(t, a.path("f"), content)
@@ -27,6 +28,7 @@ func TestCloseToOpen(t *testing.T) {
 
 // sendfile uses the kernel's cached size without asking whether it has expired.
 func TestOpenReplacesCachedSize(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "short")
 	wantContent(t, b.path("f"), "short")
@@ -41,6 +43,7 @@ func TestOpenReplacesCachedSize(t *testing.T) {
 }
 
 func TestUnchangedFileStaysCached(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "content")
 	wantContent(t, b.path("f"), "content")
@@ -50,6 +53,7 @@ func TestUnchangedFileStaysCached(t *testing.T) {
 }
 
 func TestOpenSeesChangedNames(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	rename := func(from, to string) { must(t, os.Rename(a.path(from), a.path(to))) }
 	_, err := os.Stat(b.path("d"))
@@ -97,6 +101,7 @@ func TestOpenSeesChangedNames(t *testing.T) {
 
 // These opens do not pass the outdated names, so the kernel's retry does not look them up.
 func TestOpenThroughDescriptors(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	must(t, os.MkdirAll(a.path("d/e"), 0o755))
 	write(t, a.path("d/e/f"), "content")
@@ -114,6 +119,7 @@ func TestOpenThroughDescriptors(t *testing.T) {
 
 // The kernel retries only once, so a name that changes again during the retry must not fail the open.
 func TestOpenWhileFileIsReplaced(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "content")
 	stop := make(chan struct{})
@@ -142,6 +148,7 @@ func TestOpenWhileFileIsReplaced(t *testing.T) {
 
 // Both mounts find no file, and then both send a request to create it.
 func TestRacingCreates(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	race := func(name string, flags int, users [2]int) (failures []error) {
 		var wg sync.WaitGroup
@@ -184,6 +191,7 @@ func TestRacingCreates(t *testing.T) {
 }
 
 func TestConcurrentAppends(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	const lines, length = 200, 1500 // A third of the lines cross a page boundary.
 	var wg sync.WaitGroup
@@ -211,6 +219,7 @@ func TestConcurrentAppends(t *testing.T) {
 }
 
 func TestAppendsAreNotCachedAtWrongOffset(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("log"), "0")
 	reader, local := open(t, a.path("log"), os.O_RDONLY), open(t, a.path("log"), os.O_WRONLY|os.O_APPEND)
@@ -231,6 +240,7 @@ func TestAppendsAreNotCachedAtWrongOffset(t *testing.T) {
 }
 
 func TestDirectWritesReachReadersOnSameMount(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	write(t, m.path("f"), "aaaa")
 	wantContent(t, m.path("f"), "aaaa")
@@ -248,6 +258,7 @@ func TestDirectWritesReachReadersOnSameMount(t *testing.T) {
 
 // The kernel decides EEXIST itself, from a lookup that does not say what it is for.
 func TestExclusiveCreateSeesRemoval(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	for name, create := range map[string]func(path string) error{
 		"mkdir": func(path string) error { return os.Mkdir(path, 0o755) },
@@ -268,6 +279,7 @@ func TestExclusiveCreateSeesRemoval(t *testing.T) {
 
 // A reader that follows a file, as tail -f does, has cached the last page with zeros after the old end.
 func TestFollowingGrowingFile(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	a, b := c.mount(), c.mountWith(volume.Options{AttrTimeout: -1})
 	writer, reader := open(t, a.path("log"), os.O_CREATE|os.O_WRONLY|os.O_APPEND), open(t, b.path("log"), os.O_RDONLY)

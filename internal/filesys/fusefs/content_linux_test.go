@@ -26,6 +26,7 @@ func wantKernelSize(t *testing.T, fd, want int) {
 }
 
 func TestLockReplacesCachedSize(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "first")
 	fd := int(open(t, b.path("f"), os.O_RDONLY).Fd())
@@ -44,6 +45,7 @@ func TestLockReplacesCachedSize(t *testing.T) {
 
 // An open through /proc makes no lookup that could carry the new size.
 func TestReopenReplacesCachedSize(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "first")
 	path := fmt.Sprint("/proc/self/fd/", open(t, b.path("f"), os.O_RDONLY).Fd())
@@ -57,6 +59,7 @@ func TestReopenReplacesCachedSize(t *testing.T) {
 }
 
 func TestOffsetAfterAppend(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("log"), "first")
 	f := open(t, b.path("log"), os.O_WRONLY|os.O_APPEND)
@@ -82,6 +85,7 @@ func TestOffsetAfterAppend(t *testing.T) {
 }
 
 func TestNewAttributesRefreshContent(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	a, b := c.mount(), c.mountWith(volume.Options{AttrTimeout: -1})
 	write(t, a.path("f"), "-")
@@ -105,6 +109,7 @@ func TestNewAttributesRefreshContent(t *testing.T) {
 
 // The kernel puts at most 256 buffers into a request, so each record takes four requests.
 func TestVectoredAppendsAreAtomic(t *testing.T) {
+	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)
 	const records, buffers = 500, 1000
@@ -135,6 +140,7 @@ func TestVectoredAppendsAreAtomic(t *testing.T) {
 }
 
 func TestLockReplacesSizeAfterLazyUnmount(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "short")
 	f := open(t, b.path("f"), os.O_RDONLY)

@@ -18,6 +18,7 @@ func lockRange(f *os.File, cmd int, kind int16, start, length int64) error {
 }
 
 func TestLocksAcrossMounts(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "")
 	for name, lock := range map[string]func(f *os.File, wait bool) error{
@@ -52,6 +53,7 @@ func TestLocksAcrossMounts(t *testing.T) {
 }
 
 func TestClosingAnotherDescriptor(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	holder, other := open(t, a.path("f"), os.O_CREATE|os.O_RDWR), open(t, b.path("f"), os.O_RDWR)
 	must(t, lockRange(holder, unix.F_SETLK, unix.F_WRLCK, 0, 10))
@@ -71,6 +73,7 @@ func TestClosingAnotherDescriptor(t *testing.T) {
 
 // SQLite keeps its database open and relies on locks alone to see the changes of other processes.
 func TestLockRefreshesContentAndSize(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	files := []*os.File{open(t, a.path("db"), os.O_CREATE|os.O_RDWR), open(t, b.path("db"), os.O_RDWR)}
 	want := ""
@@ -122,6 +125,7 @@ func (c *call) returned() bool { return len(c.result) > 0 }
 
 // Go's signal handlers have SA_RESTART, so the kernel repeats the interrupted request.
 func TestSignalInterruptsBlockingLock(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	holder, waiter := open(t, a.path("f"), os.O_CREATE|os.O_RDWR), open(t, b.path("f"), os.O_RDWR)
 	must(t, flock(holder, unix.LOCK_EX))

@@ -55,6 +55,7 @@ func currentCtime(t *testing.T, path string) unix.StatxTimestamp {
 }
 
 func TestCallsByPathUseCurrentNames(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	for _, kind := range []string{"directory", "symlink"} {
 		for name, call := range callsByPath {
@@ -80,6 +81,7 @@ func TestCallsByPathUseCurrentNames(t *testing.T) {
 }
 
 func TestDescriptorsFollowRenamedFiles(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	must(t, os.Mkdir(a.path("work"), 0o755))
 	write(t, a.path("work/f"), "old")
@@ -104,6 +106,7 @@ func awaitCached(t *testing.T, m *mounted, name string) {
 }
 
 func TestOnlyMountCachesNames(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	a := c.mount()
 	write(t, a.path("log"), "precious")
@@ -127,6 +130,7 @@ func needSystemCalls(t *testing.T) {
 }
 
 func TestStatOnSharedMountUsesCache(t *testing.T) {
+	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)
 	must(t, os.MkdirAll(a.path("d/e/f"), 0o755))
@@ -150,6 +154,7 @@ func TestStatOnSharedMountUsesCache(t *testing.T) {
 }
 
 func TestListingCachesNames(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	first := c.mount()
 	write(t, first.path("f"), "")
@@ -170,6 +175,7 @@ func TestListingCachesNames(t *testing.T) {
 }
 
 func TestParentFollowsMovedDirectory(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	a, b := c.mountWith(volume.Options{AttrTimeout: -1}), c.mount()
 	must(t, errors.Join(os.MkdirAll(b.path("old/work/sub"), 0o755), os.MkdirAll(b.path("some/new"), 0o755)))

@@ -2,6 +2,7 @@ package fusefs
 
 import (
 	"fmt"
+	"os"
 	"runtime"
 	"slices"
 	"testing"
@@ -19,6 +20,9 @@ func liveHeap() int64 {
 }
 
 func TestNodeTableMemory(t *testing.T) {
+	if os.Getenv("FOCI_SYSTEM") == "" {
+		t.Skip("measures the memory of a million files: set FOCI_SYSTEM=1")
+	}
 	const files = 1_000_000
 	before, table := liveHeap(), newNodeTable()
 	for i := range mount.Ino(files) {

@@ -18,6 +18,7 @@ import (
 )
 
 func TestSignalsWithoutQuorum(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	m := c.mount()
 	f, g := open(t, m.path("f"), os.O_CREATE|os.O_WRONLY), open(t, m.path("g"), os.O_CREATE|os.O_WRONLY|os.O_APPEND|unix.O_DSYNC)
@@ -55,6 +56,7 @@ func unflushed(m *mounted) bool {
 }
 
 func TestSynchronousWrites(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	for _, flags := range []int{os.O_WRONLY | os.O_SYNC, os.O_RDWR | unix.O_DSYNC, os.O_RDWR | os.O_APPEND | unix.O_DSYNC} {
 		writeString(t, open(t, m.path("f"), os.O_CREATE|flags), "content")
@@ -128,6 +130,7 @@ func killWithoutQuorum(t *testing.T, s unix.Signal) {
 }
 
 func TestSignalDoesNotInterruptClose(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	a, b := c.mount(), c.mount()
 	holder, waiter := open(t, a.path("f"), os.O_CREATE|os.O_RDWR), open(t, b.path("f"), os.O_RDWR)

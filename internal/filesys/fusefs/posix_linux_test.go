@@ -31,6 +31,7 @@ func TestPosix(t *testing.T) {
 }
 
 func TestNamesAndSpecialFiles(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	longest, binary := strings.Repeat("n", 255), "\xff\xfe\n"
 	write(t, a.path(longest), "long")
@@ -63,6 +64,7 @@ func TestNamesAndSpecialFiles(t *testing.T) {
 }
 
 func TestSparseFile(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	const far = 8 << 40
 	f := open(t, a.path("sparse"), os.O_CREATE|os.O_RDWR)
@@ -84,6 +86,7 @@ func TestSparseFile(t *testing.T) {
 }
 
 func TestLargeRequests(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	content := strings.Repeat("0123456789abcdef", 8<<20/16)
 	if n := a.count(func() { write(t, a.path("f"), content) })["write"]; n > 9 {
@@ -104,6 +107,7 @@ func TestSharedMapping(t *testing.T) {
 }
 
 func TestUnknownXattrNamespacesAreRefused(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	for _, name := range []string{"other.name", "system.nfs4_acl"} {
 		wantErrno(t, name, unix.Setxattr(m.dir, name, []byte("x"), 0), unix.EOPNOTSUPP)
@@ -111,6 +115,7 @@ func TestUnknownXattrNamespacesAreRefused(t *testing.T) {
 }
 
 func TestChangesRemoveCapabilities(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	const name = "security.capability"
 	netRaw := append([]byte{1, 0, 0, 2, 0, 0x20}, make([]byte, 14)...)
@@ -131,6 +136,7 @@ func TestChangesRemoveCapabilities(t *testing.T) {
 }
 
 func TestOtherUsersCannotClearSetuid(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	write(t, m.path("f"), "code")
 	must(t, unix.Chmod(m.path("f"), 0o4755))
@@ -141,6 +147,7 @@ func TestOtherUsersCannotClearSetuid(t *testing.T) {
 }
 
 func TestWritesCauseNoOtherRequests(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	for _, flags := range []int{os.O_WRONLY, os.O_RDWR, os.O_WRONLY | os.O_APPEND} {
 		f := open(t, m.path(fmt.Sprint(flags)), os.O_CREATE|flags)
@@ -158,6 +165,7 @@ func TestWritesCauseNoOtherRequests(t *testing.T) {
 
 // A listing returns every lasting entry exactly once, although the directory changes between its parts.
 func TestListingWhileDirectoryChanges(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	must(t, os.MkdirAll(a.path("parent/d"), 0o755))
 	want := map[string]uint64{".": stat(t, a.path("parent/d")).Ino, "..": stat(t, a.path("parent")).Ino}
@@ -190,6 +198,7 @@ func TestListingWhileDirectoryChanges(t *testing.T) {
 }
 
 func TestReadOnly(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	a := c.mount()
 	write(t, a.path("f"), "content")

@@ -16,11 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var (
 	firstSeed = flag.Uint64("seed", 1, "first seed of TestRandomOperations")
-	seedCount = flag.Uint64("seeds", 4, "number of seeds of TestRandomOperations")
+	seedCount = flag.Uint64("seeds", testmain.Size[uint64](1, 4), "number of seeds of TestRandomOperations")
 )
 
 // TestRandomOperations makes the same system calls on a mount and in a local directory, as several users,

@@ -79,6 +79,7 @@ func TestRestoreFromSnapshotsDirectory(t *testing.T) {
 }
 
 func TestSnapshotsRefuseChanges(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	write(t, m.path("file"), "old")
 	must(t, os.Mkdir(m.path("dir"), 0o755))
@@ -112,6 +113,7 @@ func TestSnapshotsRefuseChanges(t *testing.T) {
 }
 
 func TestSnapshotKeepsPermissions(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	must(t, os.WriteFile(m.path("file"), nil, 0o600))
 	private := m.snapshot(t, "private")
@@ -145,6 +147,7 @@ func TestSnapshotGrantsNoPrivileges(t *testing.T) {
 }
 
 func TestSnapshotNameIsReused(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	m, reader := c.mount(), c.mountWith(volume.Options{ReadOnly: true, AttrTimeout: time.Hour})
 	path := reader.path(".snapshots/daily/file")
@@ -160,6 +163,7 @@ func TestSnapshotNameIsReused(t *testing.T) {
 
 // The test has more snapshots than a mount keeps views, and its listings need several responses.
 func TestOpenFilesOutliveTheirViews(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	var names []string
 	var files []*os.File
@@ -178,6 +182,7 @@ func TestOpenFilesOutliveTheirViews(t *testing.T) {
 }
 
 func TestStoredFileNamedSnapshotsKeepsWorking(t *testing.T) {
+	t.Parallel()
 	m := newCluster(t).mount()
 	wantListing(t, m.snapshot(t, "s"))
 	must(t, m.volume.Do(t.Context(), func(c *mount.Call) error {
@@ -193,6 +198,7 @@ func TestStoredFileNamedSnapshotsKeepsWorking(t *testing.T) {
 }
 
 func TestUpgradeAddsSnapshotsDirectory(t *testing.T) {
+	t.Parallel()
 	c := newClusterWithFormat(t, 1)
 	m, reader := c.mount(), c.mountWith(volume.Options{ReadOnly: true})
 	wantErrno(t, "in format 1", tryOpen(reader.path(".snapshots"), 0), syscall.ENOENT)
@@ -208,6 +214,7 @@ func TestUpgradeAddsSnapshotsDirectory(t *testing.T) {
 }
 
 func TestSubdirectoryMount(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	m := c.mount()
 	must(t, os.MkdirAll(m.path("users/ann/predecessor"), 0o755))

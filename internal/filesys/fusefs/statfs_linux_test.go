@@ -12,6 +12,7 @@ import (
 )
 
 func TestStatfsCountsTheInodesOfAllMounts(t *testing.T) {
+	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("file"), "content")
 	must(t, os.Mkdir(b.path("dir"), 0o755))

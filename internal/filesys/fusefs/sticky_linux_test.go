@@ -9,6 +9,7 @@ import (
 
 // Mount a caches a file as the user's own, and then mount b gives the file to another user.
 func TestStickyBitUsesCurrentOwners(t *testing.T) {
+	t.Parallel()
 	const user, other = 1000, 1001
 	a, b := twoMounts(t)
 	for name, remove := range map[string]func(dir string) error{

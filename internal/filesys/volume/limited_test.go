@@ -9,6 +9,7 @@ import (
 )
 
 func TestPanicStopsOnlyALimitedVolume(t *testing.T) {
+	t.Parallel()
 	v, err := volume.Open(t.Context(), newCluster(t, 1)(), "home", volume.Options{Limited: true})
 	must(t, err)
 	for _, call := range []func(*mount.Call) error{func(*mount.Call) error { panic("a defect") }, (*mount.Call).Ready} {

@@ -16,6 +16,7 @@ import (
 )
 
 func TestViewsAreBounded(t *testing.T) {
+	t.Parallel()
 	v := open(t, newCluster(t, 1)(), volume.Options{ReadOnly: true})
 	var views []*volume.Volume
 	keep := func(view *volume.Volume) error { views = append(views, view); return nil }
@@ -44,6 +45,7 @@ func TestViewsAreBounded(t *testing.T) {
 }
 
 func TestMissingBlockOfSnapshot(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 1)()
 	v := open(t, c, volume.Options{})
 	content := writeFile(t, v, "file", mib)

@@ -21,9 +21,13 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testmain.Parallel()
+	goleak.VerifyTestMain(m)
+}
 
 const mib = 1 << 20
 
