@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/conntest"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -46,57 +47,59 @@ func (c *cluster) recover(n *node) *layout.Snapshot {
 
 // A majority of the keepers is lost, others take their place, and then the lost ones return.
 func TestRecovery(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, planned(t, 5))
-	c.change(c.nodes[0])
-	for _, n := range c.nodes[1:] { // the mesh tells them
-		n.layout.Adopt(c.nodes[0].layout.Load())
-	}
-	c.outlook(c.nodes[4], true)
-	lost := c.nodes[1:3]
-	for _, n := range lost {
-		c.stop(n)
-	}
-	left := []*node{c.nodes[0], c.nodes[3], c.nodes[4]}
-	s := c.recover(c.nodes[4])
-	if e := c.change(c.nodes[3]); e != s.Epoch+1 {
-		t.Fatalf("the next layout is %d, want %d", e, s.Epoch+1)
-	}
-	for _, n := range left {
-		n.layout.Adopt(c.nodes[3].layout.Load())
-	}
-	c.outlook(c.nodes[4], true)
-	for _, n := range lost {
-		c.start(n) // two of the three old keepers: a majority of them
-	}
-	for _, n := range lost {
-		n.layout.Adopt(c.nodes[0].layout.Load())
-		n.k.Adopted()
-		testwait.Until(t, long, "the old log is void", func() error {
-			if names, err := n.fs.List("/data"); n.k.server.Load() != nil || err == nil && len(names) > 0 {
-				return errors.New("it is still there")
-			}
-			return nil
-		})
-	}
-	if e := c.change(lost[0]); e != s.Epoch+2 {
-		t.Errorf("the next layout is %d, want %d", e, s.Epoch+2)
-	}
+	conntest.InBubble(t, func(t *testing.T) {
+		c := newCluster(t, planned(t, 5))
+		c.change(c.nodes[0])
+		for _, n := range c.nodes[1:] { // the mesh tells them
+			n.layout.Adopt(c.nodes[0].layout.Load())
+		}
+		c.outlook(c.nodes[4], true)
+		lost := c.nodes[1:3]
+		for _, n := range lost {
+			c.stop(n)
+		}
+		left := []*node{c.nodes[0], c.nodes[3], c.nodes[4]}
+		s := c.recover(c.nodes[4])
+		if e := c.change(c.nodes[3]); e != s.Epoch+1 {
+			t.Fatalf("the next layout is %d, want %d", e, s.Epoch+1)
+		}
+		for _, n := range left {
+			n.layout.Adopt(c.nodes[3].layout.Load())
+		}
+		c.outlook(c.nodes[4], true)
+		for _, n := range lost {
+			c.start(n) // two of the three old keepers: a majority of them
+		}
+		for _, n := range lost {
+			n.layout.Adopt(c.nodes[0].layout.Load())
+			n.k.Adopted()
+			testwait.Until(t, long, "the old log is void", func() error {
+				if names, err := n.fs.List("/data"); n.k.server.Load() != nil || err == nil && len(names) > 0 {
+					return errors.New("it is still there")
+				}
+				return nil
+			})
+		}
+		if e := c.change(lost[0]); e != s.Epoch+2 {
+			t.Errorf("the next layout is %d, want %d", e, s.Epoch+2)
+		}
+	})
 }
 
 // The keepers of a new cluster have had nothing to decide on, and a node that is none of them is
 // down. There is nothing to recover.
 func TestNothingToRecover(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, planned(t, 5))
-	requester := c.nodes[3].id
-	c.net.partition(func(from, _ foci.NodeID) bool { return from != requester }) // else they begin before they are asked
-	c.stop(c.nodes[4])
-	if o, err := c.nodes[3].k.Outlook(t.Context()); err != nil || !o.Works {
-		t.Errorf("%+v, %v", o, err)
-	}
-	c.stop(c.nodes[2])
-	if o, err := c.nodes[3].k.Outlook(t.Context()); err != nil || o.Works {
-		t.Errorf("without a keeper: %+v, %v", o, err)
-	}
+	conntest.InBubble(t, func(t *testing.T) {
+		c := newCluster(t, planned(t, 5))
+		requester := c.nodes[3].id
+		c.net.partition(func(from, _ foci.NodeID) bool { return from != requester }) // else they begin before they are asked
+		c.stop(c.nodes[4])
+		if o, err := c.nodes[3].k.Outlook(t.Context()); err != nil || !o.Works {
+			t.Errorf("%+v, %v", o, err)
+		}
+		c.stop(c.nodes[2])
+		if o, err := c.nodes[3].k.Outlook(t.Context()); err != nil || o.Works {
+			t.Errorf("without a keeper: %+v, %v", o, err)
+		}
+	})
 }
