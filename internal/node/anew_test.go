@@ -37,6 +37,7 @@ func threeDisks(t *testing.T) node.Config {
 // it has begun to use the new one. No other node knows that there was another directory. The
 // backend must not say that what it held never existed.
 func TestRefillIsCutOff(t *testing.T) {
+	t.Parallel()
 	cfg := threeDisks(t)
 	n := start(t, cfg)
 	link := dial(t, n)
@@ -69,6 +70,7 @@ func TestRefillIsCutOff(t *testing.T) {
 // TestNewGroupOnANamedDisk: an administrator adds a backend in a group that is new, and names
 // its directory. It is served at once, and after a restart.
 func TestNewGroupOnANamedDisk(t *testing.T) {
+	t.Parallel()
 	cfg := threeDisks(t)
 	n := start(t, cfg)
 	var next *layout.Layout
@@ -93,6 +95,7 @@ func TestNewGroupOnANamedDisk(t *testing.T) {
 
 // TestNewDirectoryNeverVotes: a query may come at the moment when a backend begins anew.
 func TestNewDirectoryNeverVotes(t *testing.T) {
+	t.Parallel()
 	for range 10 {
 		cfg := threeDisks(t)
 		restart(t, cfg)
@@ -131,6 +134,7 @@ func TestNewDirectoryNeverVotes(t *testing.T) {
 // TestOneDiskFails: the disk of one of three backends gives errors when the node is started.
 // The others are served.
 func TestOneDiskFails(t *testing.T) {
+	t.Parallel()
 	for _, where := range []string{"/one", "/one/segments", "/one/index"} {
 		cfg := threeDisks(t)
 		restart(t, cfg)

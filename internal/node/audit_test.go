@@ -44,6 +44,7 @@ func audited(t *testing.T, cfg *node.Config) func() []audit.Entry {
 // The target of a relayed request logs the client's name with the relay's address. The relay logs the
 // client's own address.
 func TestAuditOfRelayedDenial(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	sealed(&cfg)
 	atTarget := audited(t, &cfg)

@@ -35,6 +35,7 @@ func (g *guarded) created(t *testing.T, name string, on foci.Group) (b layout.Bu
 // TestBucketGetsGroups: once a bucket has other groups, no owner stores or reads by a layout of
 // before, by which the object would be looked for elsewhere.
 func TestBucketGetsGroups(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.second(t)
 	if b, known := g.created(t, "scratch", 1); !known || b.Since != 3 || len(b.Groups) != 1 {
@@ -54,6 +55,7 @@ func TestBucketGetsGroups(t *testing.T) {
 
 // TestBucketWithObjectsKeepsGroups, also if only a tombstone is left.
 func TestBucketWithObjectsKeepsGroups(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.second(t)
 	remove := g.store("photos", "key")
@@ -69,6 +71,7 @@ func TestBucketWithObjectsKeepsGroups(t *testing.T) {
 // TestUploadOfAnotherBucket: an upload that began before its bucket got its groups has chunks
 // elsewhere.
 func TestUploadOfAnotherBucket(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.second(t)
 	g.created(t, "scratch", 1)
@@ -91,6 +94,7 @@ func TestUploadOfAnotherBucket(t *testing.T) {
 
 // TestBucketNames: a client hears the names of those buckets alone that it may read.
 func TestBucketNames(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	for rights, want := range map[string]string{"*=r": "music photos", "music=r,photos=w": "music", "*=rw,admin": "music photos", "*=w": ""} {
 		g.become(t, rights, 2)
@@ -105,6 +109,7 @@ func TestBucketNames(t *testing.T) {
 // TestPageOfBucketsNamesNoOthers: a page ends with a bucket that the client may read, however
 // many others there are.
 func TestPageOfBucketsNamesNoOthers(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	const others = wire.MaxBuckets + 10
 	for i := range others {

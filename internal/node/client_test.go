@@ -12,6 +12,7 @@ import (
 // TestClientsLayout: all nodes were put back from older copies, and members that store nothing
 // remember what came after these. Nodes vote all the same, and the others go on with them.
 func TestClientsLayout(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	n := start(t, cfg)
 	var clients []*node.Node

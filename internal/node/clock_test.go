@@ -108,6 +108,7 @@ func (c *timed) judge() (stopped []int) {
 // voting, says so, and votes again when it is right. Of two that differ neither
 // stops.
 func TestOnlyTheWrongClockStops(t *testing.T) {
+	t.Parallel()
 	for _, ahead := range []time.Duration{70 * time.Second, -70 * time.Second} {
 		c := newTimed(t, 0, 0, ahead)
 		if got := fmt.Sprint(c.judge()); got != "[2]" {
@@ -136,6 +137,7 @@ func TestOnlyTheWrongClockStops(t *testing.T) {
 // TestStoppedNodeDoesNotVote: a node whose clock is wrong answers no question
 // that counts as a vote; content that others have voted for it serves.
 func TestStoppedNodeDoesNotVote(t *testing.T) {
+	t.Parallel()
 	c := newTimed(t, 70*time.Second, 0, 0)
 	if got := fmt.Sprint(c.judge()); got != "[0]" {
 		t.Fatalf("these stop: %s", got)
@@ -165,6 +167,7 @@ func TestStoppedNodeDoesNotVote(t *testing.T) {
 // TestClientClocksAreIgnored checks that node clients with wrong clocks cannot take a storage node out of
 // quorum, even if they are the majority of the members.
 func TestClientClocksAreIgnored(t *testing.T) {
+	t.Parallel()
 	n := newTimed(t, 0).nodes[0]
 	for range 2 {
 		c := member(t, func(c *node.Config) {

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -30,7 +31,7 @@ type codedCluster struct {
 func startCodedCluster(t *testing.T, bucket client.BucketOptions) *codedCluster {
 	c := &codedCluster{movingCluster: newMovingCluster(t, len(sixGroups))}
 	for i := range c.disks {
-		c.disks[i] = vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
+		c.disks[i] = vfs.WithErrors(testcluster.Unsynced(vfs.NewCrashable()), func(op vfs.Op) error {
 			switch op.Kind {
 			case errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpFilePreallocate:
 				if c.full[i].Load() && strings.Contains(op.Path, "segments") {

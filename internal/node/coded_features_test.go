@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"io"
+	"os"
 	"reflect"
 	"slices"
 	"testing"
@@ -97,6 +98,10 @@ func (c *codedCluster) listVersions() (all []client.ObjectVersion) {
 
 // TestFeaturesSurviveConversions writes with every feature before and after a conversion to 4+2, and then converts the bucket back.
 func TestFeaturesSurviveConversions(t *testing.T) {
+	t.Parallel()
+	if os.Getenv("FOCI_SYSTEM") == "" {
+		t.Skip("converts a bucket on six nodes twice: set FOCI_SYSTEM=1")
+	}
 	c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()
 	c.must(nil, c.client.CreateBucket(ctx, "plain", client.BucketOptions{Groups: sixGroups[:3]}))
 	c.enableLock()
@@ -132,6 +137,7 @@ func TestFeaturesSurviveConversions(t *testing.T) {
 }
 
 func TestQuotaOfCodedBucketCountsContent(t *testing.T) {
+	t.Parallel()
 	c, ctx := startCodedCluster(t, coded42()), t.Context()
 	c.must(nil, c.client.SetBucket(ctx, "moving", client.BucketSettings{Quota: &client.Quota{Bytes: 5 << 20}}))
 	c.put(moving("first"), 4<<20, client.PutOptions{})
@@ -148,6 +154,7 @@ func TestQuotaOfCodedBucketCountsContent(t *testing.T) {
 
 // TestCodedWritesWithAFullDisk checks that a write keeps full copies until the group with the full disk has its shard.
 func TestCodedWritesWithAFullDisk(t *testing.T) {
+	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.full[1].Store(true)
 	c.put(moving("large"), foci.MaxPayload+mediumSize, client.PutOptions{})

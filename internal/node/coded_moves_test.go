@@ -56,6 +56,7 @@ func (c *codedCluster) putSeveral() {
 
 // TestShardsMove drains a backend, and then replaces a lost node. A chunk with too few shards blocks neither move.
 func TestShardsMove(t *testing.T) {
+	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.putSeveral()
 	c.plant(shardsOfNewChunk()[:2])
@@ -77,6 +78,7 @@ func TestShardsMove(t *testing.T) {
 
 // TestUndecodableChunkDoesNotBlockAMove drains a group that a failed upload has not reached. The upload has left k shards, of which one is wrong.
 func TestUndecodableChunkDoesNotBlockAMove(t *testing.T) {
+	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	shards := shardsOfNewChunk()[:4]
 	shards[1] = shards[1].InForm(shards[1].Shard, make([]byte, shards[1].Length))
@@ -89,6 +91,7 @@ func TestUndecodableChunkDoesNotBlockAMove(t *testing.T) {
 }
 
 func TestClientCannotStoreAShard(t *testing.T) {
+	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	shard, link := shardsOfNewChunk()[0], dial(t, c.Nodes[0])
 	for _, r := range []record.Record{shard, shard.Stub(record.FormUnwritten)} {
@@ -103,6 +106,7 @@ func TestClientCannotStoreAShard(t *testing.T) {
 
 // TestWrongShardIsReplacedBeforeShrinking gives one group a shard with wrong content and a valid checksum.
 func TestWrongShardIsReplacedBeforeShrinking(t *testing.T) {
+	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	full := newChunk()
 	right := shardsOf(&full)
@@ -118,6 +122,7 @@ func TestWrongShardIsReplacedBeforeShrinking(t *testing.T) {
 // TestSpreadInLockedBucket resends two chunks while one group is down. The first writes have stored some or all of the shards.
 // The node must accept the same content, and refuse forged content.
 func TestSpreadInLockedBucket(t *testing.T) {
+	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.enableLock()
 	c.put(moving("direct"), mediumSize, client.PutOptions{})

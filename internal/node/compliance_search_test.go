@@ -11,6 +11,7 @@ import (
 )
 
 func TestCachedSearchSeesNewerLocks(t *testing.T) {
+	t.Parallel()
 	check := func(err error) {
 		t.Helper()
 		if err != nil {

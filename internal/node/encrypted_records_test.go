@@ -44,6 +44,7 @@ func encrypting(t *testing.T) *guarded {
 }
 
 func TestOldClientsCannotLoseAMark(t *testing.T) {
+	t.Parallel()
 	g := encrypting(t)
 	now := func(m wire.Aimed) codec.Message {
 		m.Aim().Epoch = g.layout.Epoch

@@ -13,6 +13,7 @@ import (
 // TestInquiriesAreBounded: one search for evidence too many is refused at once,
 // and those that have not begun end with the node.
 func TestInquiriesAreBounded(t *testing.T) {
+	t.Parallel()
 	q := newEvidenceFinder(new(env))
 	var ends []error
 	end := func(_ int64, err error) { ends = append(ends, err) }
@@ -43,6 +44,7 @@ func TestInquiriesAreBounded(t *testing.T) {
 // TestInquiryAfterTheEnd: a record that needs evidence when the node has ended
 // its searches is answered.
 func TestInquiryAfterTheEnd(t *testing.T) {
+	t.Parallel()
 	q := newEvidenceFinder(new(env))
 	ctx, stop := context.WithCancel(t.Context())
 	stop()
@@ -57,6 +59,7 @@ func TestInquiryAfterTheEnd(t *testing.T) {
 // TestInquiriesPerPrincipal: a client that sends forged times without end does
 // not take the evidence from honest ones.
 func TestInquiriesPerPrincipal(t *testing.T) {
+	t.Parallel()
 	q := newEvidenceFinder(new(env))
 	refused := 0
 	end := func(int64, error) { refused++ }

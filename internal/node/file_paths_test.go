@@ -13,6 +13,7 @@ import (
 
 // TestNamesStayOutOfFilePaths watches every file operation of a node while it stores, reads and lists objects.
 func TestNamesStayOutOfFilePaths(t *testing.T) {
+	t.Parallel()
 	const marker = "from-client"
 	var operations atomic.Int64
 	cfg := config(t)

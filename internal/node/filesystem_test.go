@@ -30,6 +30,7 @@ func withFileSystem(t *testing.T) *guarded {
 
 // The replica itself must refuse the writes, because older clients do not know the mark.
 func TestReplicaGuardsFileSystem(t *testing.T) {
+	t.Parallel()
 	g := withFileSystem(t)
 	g.become(t, "*=rw,admin", 3)
 	confirmation := (&record.Lineage{Of: record.State{Newest: foci.Version{Time: 1, Nonce: 1}}}).Append(nil)
@@ -64,6 +65,7 @@ func TestReplicaGuardsFileSystem(t *testing.T) {
 
 // A backup by an older client would copy a file system while it changes, and would lose its mark.
 func TestOldBackupIsRefusedWithFileSystems(t *testing.T) {
+	t.Parallel()
 	g := withFileSystem(t)
 	for protocol, refused := range map[uint16]bool{3: true, 4: false} {
 		g.become(t, "*=rw,admin", protocol)
@@ -76,6 +78,7 @@ func TestOldBackupIsRefusedWithFileSystems(t *testing.T) {
 }
 
 func TestFormat2RefusesOlderClients(t *testing.T) {
+	t.Parallel()
 	g := withFileSystem(t)
 	store := func() *wire.Store {
 		s := g.store("home", "page")

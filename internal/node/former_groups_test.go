@@ -118,6 +118,7 @@ func (r *regrouping) quorumRequests(bucket string) []wire.Aimed {
 }
 
 func TestFormerGroupIsOnlyASource(t *testing.T) {
+	t.Parallel()
 	r := newRegrouping(t, 1, 2, 3)
 	r.expect(r.link, nil, r.store("photos", "key"), r.store("music", "key"))
 	r.adopt(r.layout.ChangeGroups("", []foci.Group{2, 3}, nil))
@@ -142,6 +143,7 @@ func TestFormerGroupIsOnlyASource(t *testing.T) {
 }
 
 func TestFormerGroupReleasesWaitersAndHints(t *testing.T) {
+	t.Parallel()
 	r := newRegrouping(t, 1, 2, 3)
 	r.expect(r.link, nil, r.store("photos", "key"), r.hint("photos", "key"))
 	q, ended := r.query("photos", "absent"), make(chan error, 1)
@@ -159,6 +161,7 @@ func TestFormerGroupReleasesWaitersAndHints(t *testing.T) {
 }
 
 func TestComparisonsWaitForSweep(t *testing.T) {
+	t.Parallel()
 	r := newRegrouping(t, 1, 2, 3)
 	r.expect(r.link, nil, r.store("photos", "key"))
 	r.disk.hang(t, segmentReads) // The sweep must read the record that it drops.
@@ -172,6 +175,7 @@ func TestComparisonsWaitForSweep(t *testing.T) {
 }
 
 func TestOldClientInUnsettledBucket(t *testing.T) {
+	t.Parallel()
 	r := newRegrouping(t, 1, 2, 3)
 	doubted := r.store("photos", "doubted")
 	r.expect(r.link, nil, doubted)
@@ -193,6 +197,7 @@ func TestOldClientInUnsettledBucket(t *testing.T) {
 }
 
 func TestOldClientRepairsJoinedGroup(t *testing.T) {
+	t.Parallel()
 	r := newRegrouping(t, 2)
 	r.adopt(r.layout.ChangeGroups("", []foci.Group{1, 2}, nil))
 	r.advanceUntil(func() bool { return r.layout.Unsettled("photos") == 1 })
@@ -215,6 +220,7 @@ func (r *regrouping) heldBelowPromise(bucket, key string) *wire.Store {
 }
 
 func TestReplicaRefusesCollectionInChangingBucket(t *testing.T) {
+	t.Parallel()
 	r := newRegrouping(t, 1)
 	r.adopt(r.layout.ChangeGroups("", []foci.Group{1, 2}, nil))
 	for bucket, want := range map[string]error{"photos": foci.Conflict, "music": nil} {

@@ -118,6 +118,7 @@ func wantFrom(t *testing.T, err error, kind foci.Kind, author *node.Node) {
 }
 
 func TestForwarding(t *testing.T) {
+	t.Parallel()
 	p := newForwardingPair(t)
 	web := p.client(t, "web", "photos=rw,secret=rw,limited=rw")
 	replicas := []*mesh.Link{web, p.dial(t, p.target)}

@@ -35,6 +35,7 @@ func nodeDiskFull(fs vfs.FS, full *atomic.Bool, k int64) vfs.FS {
 // TestStartsOnAFullDisk: a node whose directory is full starts, as often as it
 // has to, never twice under one incarnation, even if its clock stands.
 func TestStartsOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	for k := range int64(5) {
 		cfg := config(t)
 		cfg.Now = func() int64 { return 1e18 }
@@ -70,6 +71,7 @@ func TestStartsOnAFullDisk(t *testing.T) {
 
 // TestSpareIsWholeOrOlder damages the slot that was written last.
 func TestSpareIsWholeOrOlder(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	cfg.Now = func() int64 { return 1e18 }
 	var full atomic.Bool
@@ -110,6 +112,7 @@ func TestSpareIsWholeOrOlder(t *testing.T) {
 
 // TestFirstStartOnAFullDisk is refused, and says why.
 func TestFirstStartOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	var full atomic.Bool
 	full.Store(true)

@@ -19,6 +19,7 @@ import (
 // TestHintOfAnotherOwner is a hint that is kept where the object was before a
 // change of layout: it is not followed by asking somebody else.
 func TestHintOfAnotherOwner(t *testing.T) {
+	t.Parallel()
 	p := &layout.Plan{Cluster: "c"}
 	for i, name := range []string{"a", "b"} {
 		p.Nodes = append(p.Nodes, layout.PlanNode{
@@ -42,6 +43,7 @@ func TestHintOfAnotherOwner(t *testing.T) {
 
 // TestHintBudget: only comparisons that find little cost anything, and only long ones wait.
 func TestHintBudget(t *testing.T) {
+	t.Parallel()
 	b, err := store.Open(store.Options{FS: vfs.NewCrashable(), Dir: "/backend", Cluster: "c", ID: foci.BackendID{1}})
 	if err != nil {
 		t.Fatal(err)

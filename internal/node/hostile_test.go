@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -88,7 +89,7 @@ func call(t testing.TB, l *mesh.Link, m codec.Message) (*mesh.Reply, error) {
 // ask fails the test unless an answer comes in time: a reply, or the peer's error.
 func ask(t testing.TB, l *mesh.Link, method wire.Method, head, body []byte) (*mesh.Reply, error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	r, err := l.Call(ctx, foci.Reg, method, head, body)
 	var said *mesh.PeerError
@@ -184,6 +185,7 @@ func hostileQuestions(cfg *node.Config) []hostile {
 // TestHostileRequests: whatever a client asks, it gets a typed error; nothing is
 // stored of it, and the node goes on.
 func TestHostileRequests(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	n := start(t, cfg)
 	l := dial(t, n)
@@ -209,6 +211,7 @@ func TestHostileRequests(t *testing.T) {
 
 // TestForwardRefused: what may not be passed on is refused, each for its reason.
 func TestForwardRefused(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	n := start(t, cfg)
 	l := dial(t, n)
@@ -254,6 +257,7 @@ func serves(t testing.TB, l *layout.Layout, k *mesh.Link) {
 
 // TestEdgeRequests is what is odd and allowed.
 func TestEdgeRequests(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	n := start(t, cfg)
 	l := dial(t, n)
@@ -312,6 +316,7 @@ func earlierEnds(m codec.Message) []int {
 
 // TestMalformedHeads cuts and changes the head of each question at every byte.
 func TestMalformedHeads(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	n := start(t, cfg)
 	l := dial(t, n)
@@ -351,7 +356,8 @@ func TestManyReads(t *testing.T) {
 	cfg := config(t)
 	n := start(t, cfg)
 	l := dial(t, n)
-	big := store(cfg.Layout, "key", strings.Repeat("x", foci.MaxPayload))
+	size := testmain.Size(512<<10, foci.MaxPayload) // Either size exceeds a stream's credit.
+	big := store(cfg.Layout, "key", strings.Repeat("x", size))
 	if _, err := call(t, l, big); err != nil {
 		t.Fatal(err)
 	}
@@ -361,7 +367,7 @@ func TestManyReads(t *testing.T) {
 	for range reads {
 		q := &mesh.Request{Class: foci.Bulk, Method: wire.MethodFetch, Head: f.Append(nil)}
 		q.Done = func(r *mesh.Reply, err error) {
-			if err == nil && len(r.Body) != foci.MaxPayload {
+			if err == nil && len(r.Body) != size {
 				err = fmt.Errorf("%d bytes", len(r.Body))
 			}
 			ends <- err

@@ -94,6 +94,7 @@ func (c *hangingCluster) awaitEvent(what string) {
 }
 
 func TestHungDiskLeavesTheQuorumAndRejoins(t *testing.T) {
+	t.Parallel()
 	c := startHangingCluster(t, hungAfter)
 	n2 := c.Nodes[1]
 	c.disks[1].hang(t, under(n2.Status().Backends[0].Dir))
@@ -124,6 +125,7 @@ func TestHungDiskLeavesTheQuorumAndRejoins(t *testing.T) {
 }
 
 func TestHungDiskCanBeReplaced(t *testing.T) {
+	t.Parallel()
 	c := startHangingCluster(t, hungAfter)
 	n2 := c.Nodes[1]
 	old := n2.Status().Backends[0]
@@ -143,6 +145,7 @@ func TestHungDiskCanBeReplaced(t *testing.T) {
 
 // TestHungKeeperLeaderIsReplaced hangs the whole disk of the node that leads the keepers.
 func TestHungKeeperLeaderIsReplaced(t *testing.T) {
+	t.Parallel()
 	c := startHangingCluster(t, hungAfter)
 	leader := -1
 	testwait.True(t, hungPatience, "the keepers have a leader", func() bool {
@@ -166,6 +169,7 @@ func TestHungKeeperLeaderIsReplaced(t *testing.T) {
 
 // TestHungDiskDoesNotBlockTheNodesOwnClient covers the S3 gateway, before the disk is reported.
 func TestHungDiskDoesNotBlockTheNodesOwnClient(t *testing.T) {
+	t.Parallel()
 	c := startHangingCluster(t, time.Hour)
 	own := client.Hosted(c.Nodes[1].Peer())
 	t.Cleanup(func() { c.must(own.Close()) })

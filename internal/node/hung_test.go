@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -41,7 +42,7 @@ type blockingDisk struct {
 
 func newBlockingDisk() *blockingDisk {
 	d := new(blockingDisk)
-	d.FS = vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
+	d.FS = vfs.WithErrors(testcluster.Unsynced(vfs.NewCrashable()), func(op vfs.Op) error {
 		d.mu.Lock()
 		blocks, thawed := d.blocks, d.thawed
 		d.mu.Unlock()
@@ -142,6 +143,7 @@ func (d *twoDisks) hangReads() {
 // TestHungWriteIsNeverReportedAsNotApplied checks both sides: a write that has reached the disk
 // has an unknown outcome, and a write that is refused as not applied stays so after the recovery.
 func TestHungWriteIsNeverReportedAsNotApplied(t *testing.T) {
+	t.Parallel()
 	d := startTwoDisks(t)
 	l := dial(t, d.Node)
 	d.put(l, 1, "before")
@@ -179,6 +181,7 @@ func TestHungWriteIsNeverReportedAsNotApplied(t *testing.T) {
 }
 
 func TestHungReadsDoNotStarveOtherBackends(t *testing.T) {
+	t.Parallel()
 	d := startTwoDisks(t)
 	l := dial(t, d.Node)
 	d.put(l, 1, "content")
@@ -204,6 +207,7 @@ func TestHungReadsDoNotStarveOtherBackends(t *testing.T) {
 // TestHungReadDoesNotBlockItsChannel blocks the goroutine that reads the channel with a query, and
 // the goroutine that writes it with a long response.
 func TestHungReadDoesNotBlockItsChannel(t *testing.T) {
+	t.Parallel()
 	for _, side := range []string{"reader", "writer"} {
 		t.Run(side, func(t *testing.T) {
 			d := startTwoDisks(t)

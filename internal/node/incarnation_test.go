@@ -14,6 +14,7 @@ import (
 // of its cluster again when its clock is right, and says why its incarnation went
 // back. What it used before is not used again.
 func TestFarFutureStart(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	const today, year = int64(1_900_000_000e9), int64(365 * 24 * time.Hour)
 	clock := today

@@ -41,6 +41,7 @@ func TestRecoveryWaitsForLinks(t *testing.T) {
 
 // TestCanceledRecoveryLosesNoNode checks that a recovery fails if its query is canceled, for example at shutdown.
 func TestCanceledRecoveryLosesNoNode(t *testing.T) {
+	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	o, err := settledOutlook(ctx, func(context.Context) (*keeper.Outlook, error) {

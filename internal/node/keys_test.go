@@ -31,6 +31,7 @@ func withProtection(t *testing.T) *guarded {
 }
 
 func TestFirstUseNeedsTheRightToWrite(t *testing.T) {
+	t.Parallel()
 	g := withProtection(t)
 	bucket := strings.Repeat("b", 63)
 	for rights, want := range map[string]foci.Kind{"*=r": foci.Denied, "other=rw": foci.Denied, bucket + "=rw": foci.Invalid} {
@@ -43,6 +44,7 @@ func TestFirstUseNeedsTheRightToWrite(t *testing.T) {
 }
 
 func TestOldBackupIsRefusedWithProtection(t *testing.T) {
+	t.Parallel()
 	g := withProtection(t)
 	for protocol, refused := range map[uint16]bool{4: true, 5: false} {
 		g.become(t, "*=rw,admin", protocol)
@@ -56,6 +58,7 @@ func TestOldBackupIsRefusedWithProtection(t *testing.T) {
 
 // The S3 gateway of a node uses the node's own peer, which has no link to the node.
 func TestSingleNodeCreatesItsOwnDataKey(t *testing.T) {
+	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
 	if err != nil {
 		t.Fatal(err)
@@ -70,6 +73,7 @@ func TestSingleNodeCreatesItsOwnDataKey(t *testing.T) {
 }
 
 func TestUnsafeMasterKeyFileIsRefused(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		at, link string // the file, and a symbolic link to it that the node is given
 		mode     os.FileMode

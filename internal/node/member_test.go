@@ -100,6 +100,7 @@ func silent(t testing.TB) route.Address {
 // connects to them, asks them for information about all the nodes they know and
 // then attempts to connect to them all and officially join the cluster."
 func TestNewcomerLearnsTheClusterFromOneMember(t *testing.T) {
+	t.Parallel()
 	first := member(t, nil)
 	all := []*node.Node{first}
 	for range 4 {
@@ -113,6 +114,7 @@ func TestNewcomerLearnsTheClusterFromOneMember(t *testing.T) {
 // TestOneLiveSeedIsEnough joins through the last of five seeds. TestDeadSeedsDelayNobody in package peer
 // checks the time that joining takes.
 func TestOneLiveSeedIsEnough(t *testing.T) {
+	t.Parallel()
 	first := member(t, nil)
 	second := member(t, nil, silent(t), address(t), silent(t), address(t), at(first))
 	whole(t, first, second)
@@ -121,6 +123,7 @@ func TestOneLiveSeedIsEnough(t *testing.T) {
 // Two nodes that start at the same moment and name each other find each other;
 // so does one that names itself as well.
 func TestNodesThatNameEachOther(t *testing.T) {
+	t.Parallel()
 	a, b := address(t), address(t)
 	bind := func(x route.Address) func(*node.Config) {
 		return func(c *node.Config) { c.Addresses = []route.Bind{{Addr: x}} }
@@ -132,6 +135,7 @@ func TestNodesThatNameEachOther(t *testing.T) {
 
 // "… and sends multicast messages looking for other nodes in the same cluster."
 func TestNodesFindEachOtherByMulticast(t *testing.T) {
+	t.Parallel()
 	group := netip.AddrPortFrom(netip.MustParseAddr("239.17.19.23"), uint16(20000+rand.IntN(10000)))
 	key, err := auth.NewKey(bytes.NewReader(bytes.Repeat([]byte{7}, 32)))
 	if err != nil {
@@ -162,6 +166,7 @@ func TestNodesFindEachOtherByMulticast(t *testing.T) {
 }
 
 func TestMulticastWithoutAKeyIsRefused(t *testing.T) {
+	t.Parallel()
 	cfg := node.Config{
 		Cluster: "test", Dir: "/data", Role: foci.RoleData, FS: vfs.NewCrashable(), Addresses: []route.Bind{{Addr: address(t)}},
 		Multicast: netip.MustParseAddrPort("239.17.19.23:20001"),
@@ -173,6 +178,7 @@ func TestMulticastWithoutAKeyIsRefused(t *testing.T) {
 
 // Peers that a node knew last are its seeds when it starts again.
 func TestPeersAreRemembered(t *testing.T) {
+	t.Parallel()
 	fs := vfs.NewCrashable()
 	home := address(t)
 	keep := func(c *node.Config) { c.FS, c.Addresses = fs, []route.Bind{{Addr: home}} }
@@ -189,6 +195,7 @@ func TestPeersAreRemembered(t *testing.T) {
 // nodes in the cluster will connect back to the instance … Whenever a node client
 // joins or leaves it causes … updating the cluster state."
 func TestNodeClientIsAMember(t *testing.T) {
+	t.Parallel()
 	a := member(t, nil)
 	b := member(t, nil, at(a))
 	whole(t, a, b)

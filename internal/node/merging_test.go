@@ -43,6 +43,7 @@ func merges(t *testing.T, added foci.BackendID) (*node.Node, *layout.Snapshot) {
 // TestMergingDoesNotVote: a backend must not say that objects do not exist which it has yet
 // to bring.
 func TestMergingDoesNotVote(t *testing.T) {
+	t.Parallel()
 	n, s := merges(t, foci.BackendID{7})
 	link := dial(t, n)
 	asked := map[bool]bool{}
@@ -59,6 +60,7 @@ func TestMergingDoesNotVote(t *testing.T) {
 
 // TestMergingDoesNotList: nor must it list them without those.
 func TestMergingDoesNotList(t *testing.T) {
+	t.Parallel()
 	n, s := merges(t, foci.BackendID{7})
 	_, err := call(t, dial(t, n), &wire.List{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}, Bucket: "bucket"})
 	if !errors.Is(err, foci.Busy) {
@@ -68,6 +70,7 @@ func TestMergingDoesNotList(t *testing.T) {
 
 // TestMergingGivesNothing: no other backend may fill itself from it.
 func TestMergingGivesNothing(t *testing.T) {
+	t.Parallel()
 	n, s := merges(t, foci.BackendID{7})
 	var id foci.ID
 	for i := 0; !s.Merging(1, id.Prefix()); i++ {
@@ -79,6 +82,7 @@ func TestMergingGivesNothing(t *testing.T) {
 // TestWaitingGivesNothing: a directory is new, and the only other node, which would know
 // whether the backend had another one before, is down. No backend may fill itself from it.
 func TestWaitingGivesNothing(t *testing.T) {
+	t.Parallel()
 	l := twoNodes(t, "test")
 	n := start(t, node.Config{
 		Cluster: "test", Dir: "/data", Name: "a", Layout: l, Role: foci.RoleData, FS: vfs.NewCrashable(), Grace: 50 * time.Millisecond,

@@ -13,6 +13,7 @@ import (
 // TestWatermarksMove: what a replica refuses because it is older than what was destroyed,
 // a backend refuses as well that takes its ids over.
 func TestWatermarksMove(t *testing.T) {
+	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(2), Groups: 2})
 	if err != nil {
 		t.Fatal(err)

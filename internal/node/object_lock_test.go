@@ -11,6 +11,7 @@ import (
 
 // An older client would not store the Keep fact that protects its version.
 func TestOldClientCannotWriteToALockedBucket(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	next, err := g.layout.SetBucket(&layout.BucketChange{Name: "photos", Versioning: record.VersioningEnabled, ObjectLock: &record.BucketLock{}})
 	if err == nil {

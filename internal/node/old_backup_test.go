@@ -12,6 +12,7 @@ import (
 // TestOldBackupIsRefusedOnceChunksMayBeShared: a restore of such a backup could leave a copy without
 // its claim.
 func TestOldBackupIsRefusedOnceChunksMayBeShared(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	pull := func() error {
 		target := wire.Target{Epoch: g.node.Layout().Epoch, Group: 1, Backend: g.layout.Backends[0].ID}

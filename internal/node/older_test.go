@@ -19,6 +19,7 @@ import (
 //
 // Neither may it by one that has been recovered from that.
 func TestNothingIsForgottenByAnOlderLayout(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	first, now := takenOver(t)
 	one := first.Backends[0].ID

@@ -12,6 +12,7 @@ import (
 // TestHintsArePaced: a client whose hint has had a long history compared waits for the delivery
 // of its next hint for that history.
 func TestHintsArePaced(t *testing.T) {
+	t.Parallel()
 	// The history is compared twice: before and after its base is copied. 32 transactions are
 	// free, and a second's 2,000.
 	const versions, debt = 4016, 3 * time.Second

@@ -10,6 +10,7 @@ import (
 )
 
 func TestReadsPerPrincipalOnANode(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	fetch := g.fetch("photos", "key")
 	_, endOther := g.node.BeginReads(share.Who{Principal: rights.Client("other")})

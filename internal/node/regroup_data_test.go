@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -132,6 +133,7 @@ func (c *movingCluster) verify() {
 }
 
 func TestBucketMovesBesideAppendsAndCAS(t *testing.T) {
+	t.Parallel()
 	c, ctx := startMovingCluster(t, 6, 0, 1), t.Context()
 	for _, name := range []string{"staying", "empty"} {
 		c.must(nil, c.client.CreateBucket(ctx, name, client.BucketOptions{Groups: []foci.Group{1}}))
@@ -159,7 +161,7 @@ func TestBucketMovesBesideAppendsAndCAS(t *testing.T) {
 	defer writer.Wait()
 	defer stop()
 	writer.Go(func() {
-		for i := 0; i < 300 && writing.Err() == nil; i++ {
+		for i := 0; i < testmain.Size(100, 300) && writing.Err() == nil; i++ {
 			if err := write(10); err != nil {
 				t.Error(err)
 				return
@@ -179,6 +181,7 @@ func TestBucketMovesBesideAppendsAndCAS(t *testing.T) {
 }
 
 func TestVersionsMoveBesideANewBackend(t *testing.T) {
+	t.Parallel()
 	c, ctx := startMovingCluster(t, 3, 0, 1), t.Context()
 	c.put(moving("plain"), 10, client.PutOptions{})
 	c.must(nil, c.client.SetBucket(ctx, "moving", client.BucketSettings{Versioning: client.VersioningEnabled}))
@@ -204,6 +207,7 @@ func TestVersionsMoveBesideANewBackend(t *testing.T) {
 // TestRemovedObjectStaysRemovedWhenAGroupReturns drops group 3 while it is down. The group returns after the
 // others have removed an object and destroyed its tombstone.
 func TestRemovedObjectStaysRemovedWhenAGroupReturns(t *testing.T) {
+	t.Parallel()
 	c, ctx := startMovingCluster(t, 3, 7*time.Second, 1, 2, 3), t.Context() // A short upload age makes collections frequent.
 	n, old := moving("removed"), foci.Version{Time: time.Now().Add(-72 * time.Hour).UnixNano(), Nonce: 1}
 	c.must(nil, c.StoreAt(ctx, n, record.OpPut, old, strings.Repeat("x", 2<<20))) // The content fills a segment.

@@ -133,6 +133,7 @@ func (g *guarded) allowed(t *testing.T, all ...codec.Message) {
 }
 
 func TestReaderCannotWrite(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.become(t, "*=r", 2)
 	g.allowed(t, g.query("photos", "key"), g.fetch("photos", "key"), g.versions("photos", "key"), g.have("photos", "key"), g.list("photos"))
@@ -148,6 +149,7 @@ func TestReaderCannotWrite(t *testing.T) {
 }
 
 func TestWriterCannotRead(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.become(t, "*=w", 2)
 	states := g.query("photos", "key")
@@ -159,6 +161,7 @@ func TestWriterCannotRead(t *testing.T) {
 // TestDeniedTellsNothing: of a bucket without rights the answers for an object
 // that exists and for one that does not are the same, byte by byte.
 func TestDeniedTellsNothing(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.become(t, "music=rw", 2)
 	g.allowed(t, g.query("music", "key"), g.fetch("music", "key"), g.store("music", "key"))
@@ -186,6 +189,7 @@ func TestDeniedTellsNothing(t *testing.T) {
 
 // TestReservedBucketNeedsAdmin, whatever the rights on all buckets.
 func TestReservedBucketNeedsAdmin(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	all := func() []codec.Message {
 		const b = "foci.policy"
@@ -199,6 +203,7 @@ func TestReservedBucketNeedsAdmin(t *testing.T) {
 
 // TestForgedScopeIsDenied: the bucket that a request names is not believed.
 func TestForgedScopeIsDenied(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.become(t, "music=rw", 2)
 	q, f := g.query("photos", "key"), g.fetch("photos", "key")
@@ -211,6 +216,7 @@ func TestForgedScopeIsDenied(t *testing.T) {
 // TestBlindRequests: a client of protocol 1 names no bucket. With rights on all
 // it is served, but for it the objects of reserved buckets do not exist.
 func TestBlindRequests(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	blind := func(m codec.Message) codec.Message {
 		m.(interface{ Declare(wire.Scope) }).Declare(wire.Scope{})
@@ -244,6 +250,7 @@ func (g *guarded) relayed(t *testing.T, relay *mesh.Link, m codec.Message) (*mes
 // TestRelayedRights: what a client asks by way of a member it may do as if it
 // had asked itself, and no more; the refusal names the client, not the member.
 func TestRelayedRights(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	relay := member(t, sealed, at(g.node))
 	whole(t, relay, g.node)
@@ -275,6 +282,7 @@ func TestRelayedRights(t *testing.T) {
 
 // TestClientsDoNotRelay: a peer that is no member cannot name another asker.
 func TestClientsDoNotRelay(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.become(t, "photos=r", 2)
 	m := wire.Relayed{Requester: rights.Client("root"), Rights: rights.Full(), Protocol: 2, Method: wire.MethodQuery, Head: g.query("music", "key").Append(nil)}
@@ -286,6 +294,7 @@ func TestClientsDoNotRelay(t *testing.T) {
 // TestDeniedAskers: a client that this node denies is denied here, too, when
 // another member, whose list lacks it, asks for it.
 func TestDeniedAskers(t *testing.T) {
+	t.Parallel()
 	list := filepath.Join(t.TempDir(), "deny")
 	if err := os.WriteFile(list, []byte("name client/lost\n"), 0o600); err != nil {
 		t.Fatal(err)
@@ -309,6 +318,7 @@ func TestDeniedAskers(t *testing.T) {
 // TestRelayedIsOneHop: what is in the envelope is what a replica serves, and
 // travels by the classes for it.
 func TestRelayedIsOneHop(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	link := dialWith(t, g.node, mesh.Config{Cluster: "test", Role: foci.RoleClient, Node: foci.NodeID{1}, Incarnation: 1, Auth: auth.WithKey(auth.Key{1})})
 	head := g.query("music", "key").Append(nil)
@@ -329,6 +339,7 @@ func TestRelayedIsOneHop(t *testing.T) {
 
 // TestHintNeedsARecord: nothing is remembered of an object that is not here.
 func TestHintNeedsARecord(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.become(t, "*=rw", 2)
 	if _, err := call(t, g.link, g.hint("photos", "none")); !errors.Is(err, foci.NotFound) {
@@ -343,6 +354,7 @@ func TestHintNeedsARecord(t *testing.T) {
 // TestReaderHasItBrought: a reader that finds that a group lacks something has
 // a replica that has it bring it there, and gets its answer when it is there.
 func TestReaderHasItBrought(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	other := g.second(t)
 	g.become(t, "photos=r", 2)
@@ -380,6 +392,7 @@ func TestReaderHasItBrought(t *testing.T) {
 // TestWriteBacksPerPrincipal: a reader has at most an eighth of the write-backs
 // under way that a node does for readers.
 func TestWriteBacksPerPrincipal(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	g.second(t)
 	g.become(t, "photos=r", 2)

@@ -11,6 +11,7 @@ import (
 // TestSealedStoreNamesTheEpoch: a store that its backend refuses because the layout has
 // changed while it waited is answered with the epoch that the sender needs.
 func TestSealedStoreNamesTheEpoch(t *testing.T) {
+	t.Parallel()
 	g, _ := divided(t)
 	if err := g.node.Seal(); err != nil {
 		t.Fatal(err)

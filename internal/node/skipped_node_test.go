@@ -13,6 +13,7 @@ import (
 
 // A node that was skipped when the upgrade was finalized may return with its old release.
 func TestOldNodeCannotLeadTheKeepers(t *testing.T) {
+	t.Parallel()
 	const statusRequest, appendEntries, requestVote = 1, 3, 4 // The first byte of a keeper message is its kind.
 	for _, level := range []feature.Level{feature.Protection, feature.Recovery} {
 		cfg := atLevel(config(t), level)
@@ -32,6 +33,7 @@ func TestOldNodeCannotLeadTheKeepers(t *testing.T) {
 // A skipped node can get a reduced layout from an old gateway. After its upgrade, the node must not use
 // that layout, but must listen so that it can receive the complete layout.
 func TestNodeWithAReducedLayoutListensAtItsAddress(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	restart(t, cfg)
 	if err := identity.SaveLayout(cfg.FS, cfg.Dir, identity.LayoutFile, cfg.Layout.ForProtocol(6)); err != nil {

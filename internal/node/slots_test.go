@@ -11,6 +11,7 @@ import (
 // TestReadsPerPrincipal: a client that reads without end leaves slots for the
 // others, and all clients together for members.
 func TestReadsPerPrincipal(t *testing.T) {
+	t.Parallel()
 	r := readSlots(16)
 	var held []*share.Part
 	enter := func(who share.Who) (n int, err error) {

@@ -21,12 +21,15 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 // TestMain finds goroutines that are left, but for those of an index whose disk failed an
 // fsync: Pebble must not go on then, and cannot be told to end.
 func TestMain(m *testing.M) {
+	testmain.Parallel()
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/foci-store/foci/internal/storage/vfs.(*waitingFile).sync"))
 }
 
@@ -63,7 +66,7 @@ func config(t testing.TB) node.Config {
 	t.Helper()
 	cfg := node.Config{
 		Cluster: "test", Dir: "/data", Name: "a", Layout: twoNodes(t, "test"), Role: foci.RoleData,
-		FS: vfs.NewCrashable(), Grace: 50 * time.Millisecond,
+		FS: testcluster.Unsynced(vfs.NewCrashable()), Grace: 50 * time.Millisecond,
 	}
 	if err := node.MakeSettled(&cfg, cfg.Layout.Backends[0].ID); err != nil {
 		t.Fatal(err)
@@ -195,6 +198,7 @@ var damagedStarts = []refusal{
 // TestRefusedStarts is what a node does not start with: the error says what is
 // wrong, and where.
 func TestRefusedStarts(t *testing.T) {
+	t.Parallel()
 	for _, c := range slices.Concat(wrongStarts, damagedStarts) {
 		t.Run(c.name, func(t *testing.T) {
 			cfg := config(t)
@@ -219,6 +223,7 @@ func TestRefusedStarts(t *testing.T) {
 
 // TestEmptiedBackend: a node whose disk is not mounted, or was replaced, starts and says so.
 func TestEmptiedBackend(t *testing.T) {
+	t.Parallel()
 	for _, gone := range []bool{false, true} {
 		cfg := config(t)
 		restart(t, cfg)
@@ -249,6 +254,7 @@ func TestEmptiedBackend(t *testing.T) {
 // TestStartsWithoutFailedDisk: of two disks one gives errors. The node serves the other one, and
 // says why not this.
 func TestStartsWithoutFailedDisk(t *testing.T) {
+	t.Parallel()
 	l, err := layout.Init(&layout.Plan{Cluster: "test", Nodes: []layout.PlanNode{{
 		Name: "a", Addrs: []route.Address{address(t)}, Backends: []layout.PlanBackend{{Group: 1}, {Group: 2}},
 	}}}, rand.Reader)
@@ -275,6 +281,7 @@ func TestStartsWithoutFailedDisk(t *testing.T) {
 
 // TestLockedDirectory is on a real disk, whose locks it is about.
 func TestLockedDirectory(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	cfg.FS, cfg.Dir = nil, t.TempDir()
 	start(t, cfg)
@@ -286,6 +293,7 @@ func TestLockedDirectory(t *testing.T) {
 // TestRestart: identity stays, the incarnation grows even when the clock does
 // not, name and layout are needed once, and the directory may be moved.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	cfg.Now = func() int64 { return 1e18 }
 	cfg.FS, cfg.Dir = nil, filepath.Join(t.TempDir(), "one")
@@ -314,6 +322,7 @@ func TestRestart(t *testing.T) {
 // TestOlderLayout: a node whose layout is older than what its backend has voted
 // by does not vote.
 func TestOlderLayout(t *testing.T) {
+	t.Parallel()
 	cfg := config(t)
 	old := cfg.Layout
 	cfg.Layout = old.Clone()
@@ -334,6 +343,7 @@ func TestOlderLayout(t *testing.T) {
 // start: it ends with an error or goes well, leaves nothing behind that runs,
 // and a later start on what it left goes well.
 func TestFailingStarts(t *testing.T) {
+	t.Parallel()
 	for n := int64(1); ; n++ {
 		cfg := config(t)
 		disk := vfs.NewCrashable()

@@ -12,6 +12,7 @@ import (
 // TestWriteBackWhileStarting: a write-back needs the node's part in the mesh. One
 // that comes while that is being made is told to come again.
 func TestWriteBackWhileStarting(t *testing.T) {
+	t.Parallel()
 	rs := &replicaService{env: new(env)}
 	m, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Handler: mesh.HandlerFunc(func(in *mesh.Incoming) { rs.readRepair(in, nil, &wire.Hint{}) })})
 	if err != nil {

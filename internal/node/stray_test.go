@@ -60,6 +60,7 @@ func heldElsewhere(t *testing.T, g *guarded, other *node.Node) []byte {
 // TestStrayRecords: a group takes no record, chunk or repair of a bucket that
 // does not live in it, whatever its sender may do.
 func TestStrayRecords(t *testing.T) {
+	t.Parallel()
 	g, other := divided(t)
 	link := g.dial(t, other)
 	put, repair, chunk, good := g.store("photos", "key"), g.store("photos", "key"), g.store("photos", "key"), g.store("music", "key")
@@ -88,6 +89,7 @@ func TestStrayRecords(t *testing.T) {
 // TestStrayHints: no client has an object brought to a group in which its bucket
 // does not live, with or without naming the object.
 func TestStrayHints(t *testing.T) {
+	t.Parallel()
 	g, _ := divided(t)
 	for _, c := range []struct {
 		rights   string
@@ -111,6 +113,7 @@ func TestStrayHints(t *testing.T) {
 // TestStrayHintsAreDropped: a hint that was kept under a layout in which the
 // bucket lived in that group ends, and nothing is sent.
 func TestStrayHintsAreDropped(t *testing.T) {
+	t.Parallel()
 	g, other := divided(t)
 	n := foci.Name{Bucket: "photos", Key: "key"}
 	kept := make(chan error, 1)
@@ -141,6 +144,7 @@ func (g *guarded) replicaState(t *testing.T, key string) (v wire.QueryReply) {
 
 // TestWriterGetsNoMetadata, even of an object without content.
 func TestWriterGetsNoMetadata(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	s := g.store("photos", "empty")
 	s.Record.Payload, s.Record.Size, s.Record.Meta = nil, 0, []byte("secret")
@@ -163,6 +167,7 @@ func TestWriterGetsNoMetadata(t *testing.T) {
 // TestStatQuery: a query for the metadata is answered without content, and needs the
 // right to read, however little content it asks for.
 func TestStatQuery(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	s := g.store("photos", "short")
 	s.Record.Meta = []byte("secret")
@@ -185,6 +190,7 @@ func TestStatQuery(t *testing.T) {
 // TestWriterGetsNoSum: from the sum of a vote and its version a client could test
 // guesses of the content by itself. The rest of the vote is as for readers.
 func TestWriterGetsNoSum(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	for _, reader := range []string{"*=rw", "photos=r", "photos=rw,music=w"} {
 		g.become(t, reader, 2)

@@ -55,6 +55,7 @@ func dialUploader(t *testing.T, n *node.Node) *mesh.Link {
 // its chunks are freed. Then it must refuse a head that names it, whether that has waited for
 // days or gets its version from a slow clock.
 func TestFreedUploadIsNotNamed(t *testing.T) {
+	t.Parallel()
 	cfg, m := atLevel(config(t), feature.Base), began(8*24*time.Hour)
 	link := dialUploader(t, start(t, cfg))
 	denied(t, link, &cfg, m)
@@ -70,6 +71,7 @@ func TestFreedUploadIsNotNamed(t *testing.T) {
 // The administrator gives uploads more time, or has nothing freed any more, and restarts the
 // node: an object that named the upload now would have no content.
 func TestFreedUploadStaysSo(t *testing.T) {
+	t.Parallel()
 	for _, later := range []time.Duration{30 * 24 * time.Hour, -1} {
 		cfg, m := atLevel(config(t), feature.Base), began(8*24*time.Hour)
 		cfg.UploadAge = 24 * time.Hour
@@ -91,6 +93,7 @@ func TestFreedUploadStaysSo(t *testing.T) {
 // TestLargeContentAheadOfTheClocks: a key was written while the clocks were far ahead. Large
 // content replaces it all the same.
 func TestLargeContentAheadOfTheClocks(t *testing.T) {
+	t.Parallel()
 	replacesAheadOfTheClocks(t, atLevel(onlyNode(t), feature.Base))
 	replacesAheadOfTheClocks(t, onlyNode(t))
 }
@@ -118,6 +121,7 @@ func replacesAheadOfTheClocks(t *testing.T, cfg node.Config) {
 // TestFreedByAgeStaysSoWithReferenceRecords: an upload that was freed by age has no reference record.
 // Neither its own key nor a copy may reference it later, and collection by age must stop.
 func TestFreedByAgeStaysSoWithReferenceRecords(t *testing.T) {
+	t.Parallel()
 	cfg, m := atLevel(onlyNode(t), feature.Base), began(8*24*time.Hour)
 	n := start(t, cfg)
 	link := dialUploader(t, n)

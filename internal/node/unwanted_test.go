@@ -11,6 +11,7 @@ import (
 // TestUnwantedReadsAreNotServed: a read whose asker has given it up, or has sent
 // it again, before its turn came costs no work.
 func TestUnwantedReadsAreNotServed(t *testing.T) {
+	t.Parallel()
 	for _, cancel := range []bool{false, true} {
 		sr := &slowRequests{env: new(env), reads: readSlots(4)}
 		done := make(chan error, 1)

@@ -10,6 +10,7 @@ import (
 )
 
 func TestUsageNeedsARightOnTheBucket(t *testing.T) {
+	t.Parallel()
 	g := guard(t)
 	usage := func(buckets ...string) (string, error) {
 		r, err := ask(t, g.link, wire.MethodUsage, (&wire.Usage{Target: g.list("").Target, Buckets: buckets}).Append(nil), nil)
