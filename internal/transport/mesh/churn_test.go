@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
@@ -32,7 +33,8 @@ func (h *heard) of(id foci.NodeID) bool {
 // TestChurn: dialled by hand and by themselves, cut and restarted all the time,
 // links to peers that are up become usable soon, and OnPeer says so.
 func TestChurn(t *testing.T) {
-	const peers, rounds = 3, 12
+	const peers = 3
+	rounds := testmain.Size(6, 12)
 	var c cable
 	h := heard{up: map[foci.NodeID]bool{}}
 	client := startClient(t, func(cfg *Config) { cfg.Dial, cfg.Observer = c.dial, PeerFunc(h.note) })

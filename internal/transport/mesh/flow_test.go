@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/stream"
@@ -372,7 +373,7 @@ func TestManyAtOnce(t *testing.T) {
 	var workers sync.WaitGroup
 	for w := range 16 {
 		workers.Go(func() {
-			for i := range 60 {
+			for i := range testmain.Size(15, 60) {
 				n := []int{0, 100, 20 << 10, 100 << 10, 700 << 10}[(w+i)%5]
 				class := foci.Class((w + i) % int(foci.NumClasses))
 				body := pattern(n).bytes()

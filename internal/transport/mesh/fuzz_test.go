@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -140,7 +141,7 @@ func TestRandomFrames(t *testing.T) {
 	for range 1 << 14 {
 		nd.slow <- struct{}{}
 	}
-	for seed := range uint64(150) {
+	for seed := range testmain.Size[uint64](50, 150) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		b := make([]byte, 6*(1+rng.IntN(40)))
 		for i := range b {

@@ -168,9 +168,17 @@ type pattern uint32
 
 func (p pattern) Size() int64 { return int64(p) }
 
-func (p pattern) ReadAt(b []byte, off int64) (int, error) {
+// period is the part of a pattern that repeats.
+var period = func() (b [7 * 256]byte) {
 	for i := range b {
-		b[i] = byte((off + int64(i)) / 7)
+		b[i] = byte(i / 7)
+	}
+	return b
+}()
+
+func (p pattern) ReadAt(b []byte, off int64) (int, error) {
+	for n := 0; n < len(b); {
+		n += copy(b[n:], period[(off+int64(n))%int64(len(period)):])
 	}
 	return len(b), nil
 }
@@ -228,13 +236,7 @@ func TestEcho(t *testing.T) {
 			if n > 4<<20 && hn > 10 {
 				continue
 			}
-			head, body := make([]byte, hn), make([]byte, n)
-			for i := range head {
-				head[i] = byte(rng.Uint32())
-			}
-			for i := range body {
-				body[i] = byte(i / 3)
-			}
+			head, body := noise(hn), pattern(n).bytes()
 			r, err := l.Call(ctx, foci.Class(rng.IntN(int(foci.NumClasses))), methodEcho, head, body)
 			if err != nil {
 				t.Fatalf("head %d, body %d: %v", hn, n, err)

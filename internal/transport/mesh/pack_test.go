@@ -2,11 +2,12 @@ package mesh
 
 import (
 	"bytes"
-	"math/rand/v2"
+	"crypto/rand"
 	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -19,11 +20,8 @@ func packing(c *Config) {
 func text(n int) []byte { return []byte(strings.Repeat("what shrinks ", n/13+1)[:n]) }
 
 func noise(n int) []byte {
-	rng := rand.New(rand.NewPCG(3, uint64(n)))
 	b := make([]byte, n)
-	for i := range b {
-		b[i] = byte(rng.Uint32())
-	}
+	_, _ = rand.Read(b) // Read never fails.
 	return b
 }
 
@@ -40,7 +38,7 @@ func TestPacking(t *testing.T) {
 			server, client := startNode(t, 1, oneChannel, changes[1]), startClient(t, oneChannel, changes[0])
 			l := connect(t, client, server, false)
 			for _, class := range []foci.Class{foci.Reg, foci.Bulk} {
-				for _, n := range []int{0, 1, packLeast, packLeast + 1, copyMax + 1, 64 << 10, frame.MaxFrame - 10, frame.MaxFrame, 300 << 10, 2<<20 + 7} {
+				for _, n := range []int{0, 1, packLeast, packLeast + 1, copyMax + 1, 64 << 10, frame.MaxFrame - 10, frame.MaxFrame, 300 << 10, testmain.Size(1<<20+7, 2<<20+7)} {
 					for _, head := range []int{0, 10, 100 << 10} {
 						for what, body := range map[string][]byte{"text": text(n), "noise": noise(n)} {
 							r, err := l.Call(t.Context(), class, methodEcho, text(head), body)

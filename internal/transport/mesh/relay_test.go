@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -13,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -62,7 +62,6 @@ func (c *chain) rest() {
 
 func TestRelayEcho(t *testing.T) {
 	c := startChain(t)
-	rng := rand.New(rand.NewPCG(1, 2))
 	sizes := []int{0, 1, copyMax, copyMax + 1, frame.MaxFragment, frame.MaxFrame - 100, frame.MaxFrame + 1, 300 << 10, 4 << 20, wire.MaxBody}
 	n := int64(0)
 	for _, size := range sizes {
@@ -70,10 +69,7 @@ func TestRelayEcho(t *testing.T) {
 			if size > 4<<20 && headSize > 10 {
 				continue
 			}
-			head, body := pattern(headSize).bytes(), make([]byte, size)
-			for i := range body {
-				body[i] = byte(rng.Uint32())
-			}
+			head, body := pattern(headSize).bytes(), noise(size)
 			o := c.call(methodEcho, head, body)
 			if o.err != nil {
 				t.Fatalf("head %d, body %d: %v", headSize, size, o.err)
@@ -325,7 +321,7 @@ func TestRelayManyAtOnce(t *testing.T) {
 	})
 	for w := range 8 {
 		workers.Go(func() {
-			for i := range 60 {
+			for i := range testmain.Size(30, 60) {
 				c.oneOfMany(w, i)
 			}
 		})

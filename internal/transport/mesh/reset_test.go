@@ -11,22 +11,23 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/link"
 	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
 // TestOneReset: the busiest of six channels is reset under the load of 256
 // callers. No request fails, no other channel closes, those that were on it are
 // answered by its siblings. It shows the p99 of the requests that were on other
-// channels, after and before, the median of five.
+// channels, after and before, the median of the rounds.
 func TestOneReset(t *testing.T) {
 	server := startNode(t, 1)
 	client := startNode(t, 2, func(cfg *Config) { cfg.Eager = true })
 	l := connect(t, client, server, true)
 	waitFor(t, "all channels", func() bool { return openOf(l, foci.Reg) == DefaultChannels[foci.Reg] })
 	load := newResetLoad(t, l)
-	const window = 200 * time.Millisecond
+	window := testmain.Size(50*time.Millisecond, 200*time.Millisecond)
 	var ratios []float64
-	for range 5 {
+	for range testmain.Size(3, 5) {
 		load.window()
 		time.Sleep(window) // of measuring
 		before := load.window()
@@ -47,7 +48,7 @@ func TestOneReset(t *testing.T) {
 	}
 	slices.Sort(ratios)
 	load.end()
-	t.Logf("p99 of the others × %.2f (median of %.2f), %d requests moved, %d answered", ratios[2], ratios, l.Stats().Moved, load.answered)
+	t.Logf("p99 of the others × %.2f (median of %.2f), %d requests moved, %d answered", ratios[len(ratios)/2], ratios, l.Stats().Moved, load.answered)
 	if l.Stats().Moved == 0 {
 		t.Error("nothing was on the channel that was reset")
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // storm is a dialler most of whose connections break with a reset, at some byte
@@ -78,10 +79,7 @@ func (c *stormy) Read(p []byte) (int, error) {
 // welcome, some in the middle of a body. Each request is done exactly once, with
 // its own bytes or with an error; when the storm is over nothing is left.
 func TestStorm(t *testing.T) {
-	requests := 4000
-	if testing.Short() {
-		requests = 1000
-	}
+	requests := testmain.Size(1000, 4000)
 	var s storm
 	server := startNode(t, 1)
 	client := startNode(t, 2, func(cfg *Config) { cfg.Dial, cfg.Eager = s.dial, true })
@@ -133,11 +131,8 @@ type stormSum struct{ ok, away, busy, canceled atomic.Int64 }
 
 // one sends a request and waits for its end.
 func (sum *stormSum) one(t *testing.T, l *Link) {
-	body := make([]byte, 10<<rand.IntN(17)+rand.IntN(10))
+	body := noise(10<<rand.IntN(17) + rand.IntN(10))
 	key := rand.Uint32()
-	for i := range body {
-		body[i] = byte((uint32(i)*2654435761 + key) >> 24)
-	}
 	q := &Request{Class: 1 + foci.Class(rand.IntN(int(foci.NumClasses)-1)), Method: methodEcho, Head: []byte{byte(key)}}
 	if rand.IntN(2) == 0 {
 		q.Body = body

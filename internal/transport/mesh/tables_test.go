@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // breaker dials, and breaks what leads to one address.
@@ -78,7 +79,7 @@ func TestTablesOfAClass(t *testing.T) {
 	}
 	load := newResetLoad(t, l)
 	waitFor(t, "table 1 to be used", only(1))
-	for range 3 {
+	for range testmain.Size(2, 3) {
 		net.breaks(fast.HostPort())
 		waitFor(t, "table 0 to be used", only(0))
 		net.breaks("")

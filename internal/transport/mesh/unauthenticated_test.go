@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"net"
 	"net/netip"
+	"os"
 	"runtime"
 	"syscall"
 	"testing"
@@ -162,6 +163,9 @@ func TestUnauthenticatedMemory(t *testing.T) {
 // TestTenThousandUnauthenticated: of so many connections that say nothing only the
 // newest stay, memory does not grow, and those who know what to say come in.
 func TestTenThousandUnauthenticated(t *testing.T) {
+	if os.Getenv("FOCI_SYSTEM") == "" {
+		t.Skip("opens 30,000 connections: set FOCI_SYSTEM=1")
+	}
 	const all = 10_000
 	home := newPKI(t, "test")
 	for name, creds := range map[string][2]*auth.Credentials{
