@@ -3,8 +3,8 @@ package backup
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -18,12 +18,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", "6"); err != nil { // The tests wait more than they compute.
-		panic(err)
-	}
+	testmain.Parallel()
 	goleak.VerifyTestMain(m)
 }
 
@@ -35,7 +34,12 @@ func start(t *testing.T, n, groups int) (*testcluster.Cluster, *client.Client) {
 
 func startWith(t *testing.T, n, groups int, change func(int, *node.Config)) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(n), Groups: groups, Change: change})
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(n), Groups: groups, Change: func(i int, cfg *node.Config) {
+		cfg.HistoryAge = time.Hour // The tests compare histories, which must not expire on a slow machine.
+		if change != nil {
+			change(i, cfg)
+		}
+	}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,10 +72,10 @@ func put(t *testing.T, s *client.Session, n foci.Name, content []byte) client.Re
 }
 
 func random(n int, seed uint64) []byte {
-	b, rng := make([]byte, n), rand.NewPCG(seed, 1)
-	for i := range b {
-		b[i] = byte(rng.Uint64())
-	}
+	var key [32]byte
+	binary.LittleEndian.PutUint64(key[:], seed)
+	b := make([]byte, n)
+	_, _ = rand.NewChaCha8(key).Read(b) // Read never fails.
 	return b
 }
 

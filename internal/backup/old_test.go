@@ -72,6 +72,7 @@ func restores(t *testing.T, to *client.Client, dir string, n foci.Name) {
 // TestRestoreOldUpload: a replica refuses a head that names an old upload for the first time if
 // a client sends it, but not if a restore does.
 func TestRestoreOldUpload(t *testing.T) {
+	t.Parallel()
 	n := key("old")
 	dir, _, _ := oldUpload(t, n)
 	_, to := start(t, 1, 1)

@@ -20,6 +20,7 @@ import (
 // TestOnlyTheDefaultPatienceIsExtended: progress extends neither the deadline of a short record nor
 // any deadline of a restore whose patience the caller has set.
 func TestOnlyTheDefaultPatienceIsExtended(t *testing.T) {
+	t.Parallel()
 	_, cl := start(t, 1, 1)
 	for what, tc := range map[string]struct {
 		patience time.Duration

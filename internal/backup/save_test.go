@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // same compares what two clusters have of a bucket.
@@ -317,7 +318,7 @@ func TestRestoreGoesOn(t *testing.T) {
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	s := from.Session(client.SessionOptions{})
-	fill(t, s, 200)
+	fill(t, s, testmain.Size(60, 200))
 	dir, other := t.TempDir(), t.TempDir()
 	for _, d := range []string{dir, other} {
 		if _, err := Save(t.Context(), from, d, Options{}); err != nil {

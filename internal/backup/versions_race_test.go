@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +22,9 @@ import (
 // part of the log that was already read, and no remaining record implies that fact.
 func TestSaveWhileVersionsChange(t *testing.T) {
 	t.Parallel()
+	if os.Getenv("FOCI_SYSTEM") == "" {
+		t.Skip("stores two thousand versions, one after the other: set FOCI_SYSTEM=1")
+	}
 	_, from := start(t, 1, 1)
 	ctx, s, n := t.Context(), from.Session(client.SessionOptions{}), key("many")
 	put(t, s, n, nil)

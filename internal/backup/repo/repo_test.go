@@ -17,9 +17,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-var seeds = flag.Int("seeds", 100, "number of seeds for TestConcurrentProcesses")
+var seeds = flag.Int("seeds", testmain.Size(25, 100), "number of seeds for TestConcurrentProcesses")
 
 // world maps the keys of a bucket to their generations.
 type world map[string]int
