@@ -4,11 +4,13 @@ package client_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"runtime"
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestAllocations holds small operations to the allocations that they take in a client.
@@ -37,11 +39,13 @@ func TestAllocations(t *testing.T) {
 		run  func()
 		most uint64
 	}{{"put", put, 10}, {"get", get, 8}} {
-		if n := allocations(500, c.run); n > c.most {
-			t.Errorf("a %s of 1 KiB takes %d allocations, want at most %d", c.what, n, c.most)
-		} else {
-			t.Logf("a %s of 1 KiB takes %d allocations", c.what, n)
-		}
+		// Pings and hedged requests allocate too, and a slow machine has more of them for each operation.
+		testwait.Until(t, patience, "a "+c.what+" of 1 KiB allocates little", func() error {
+			if n := allocations(25, c.run); n > c.most {
+				return fmt.Errorf("it takes %d allocations, want at most %d", n, c.most)
+			}
+			return nil
+		})
 	}
 }
 

@@ -12,6 +12,8 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/usage"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -87,7 +89,9 @@ func (a *apart) took() time.Duration {
 // serveApart is the other process: it prints its addresses, and its processor time for
 // each line that it reads.
 func serveApart(dir string) error {
-	c, err := testcluster.New(testcluster.Config{Dir: dir, Tables: testcluster.Nodes(3), Groups: 3})
+	c, err := testcluster.New(testcluster.Config{Dir: dir, Tables: testcluster.Nodes(3), Groups: 3, Change: func(_ int, cfg *node.Config) {
+		cfg.FS = vfs.OS() // The benchmarks include the cost of fsync.
+	}})
 	if err != nil {
 		return err
 	}

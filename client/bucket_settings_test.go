@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -49,7 +50,7 @@ func TestSetBucketConcurrently(t *testing.T) {
 		t.Errorf("a missing bucket: %v, want %v", err, foci.NotFound)
 	}
 	var eg errgroup.Group
-	for i := range 24 {
+	for i := range testmain.Size(8, 24) {
 		name := fmt.Sprintf("bucket-%d", i)
 		registerBuckets(t, s, name)
 		eg.Go(func() error {

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestReadersKeepTheirBytes: readers pause while others read, give up, are closed
@@ -31,7 +32,7 @@ func TestReadersKeepTheirBytes(t *testing.T) {
 		put(t, s, fmt.Sprint(i), b)
 	}
 	hasty := s.With(client.SessionOptions{Stall: 5 * time.Millisecond, Resends: 10}) // asks again, and may fail
-	rounds := 40
+	rounds := testmain.Size(12, 40)
 	if testing.Short() {
 		rounds = 6
 	}
@@ -143,7 +144,7 @@ func TestLongGetsAllocateLittle(t *testing.T) {
 			}
 			_ = r.Close()
 		}
-		least := allocated(100, read)
+		least := allocated(testmain.Size[uint64](5, 100), read)
 		t.Logf("a get of %d bytes allocates %d", size, least)
 		if most := uint64(size/8 + 16<<10); least > most {
 			t.Errorf("a get of %d bytes allocates %d, want at most %d", size, least, most)

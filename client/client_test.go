@@ -3,12 +3,13 @@ package client_test
 import (
 	"bytes"
 	"context"
+	"crypto/aes"
+	"crypto/cipher"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"strings"
 	"sync"
 	"testing"
@@ -37,7 +38,11 @@ func get(t *testing.T, s *client.Session, key string, o client.GetOptions) []byt
 	if err != nil {
 		t.Fatal(err)
 	}
-	b, err := io.ReadAll(obj)
+	size := obj.Size - o.Offset
+	if o.Length > 0 {
+		size = min(size, o.Length)
+	}
+	b, err := readToEnd(obj, size)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -47,12 +52,20 @@ func get(t *testing.T, s *client.Session, key string, o client.GetOptions) []byt
 	return b
 }
 
+// random returns an AES key stream, because the race detector does not slow down assembly code.
 func random(n int, seed uint64) []byte {
-	b := make([]byte, n)
-	var key [32]byte
+	var key, iv [aes.BlockSize]byte
 	binary.LittleEndian.PutUint64(key[:], seed)
-	_, _ = rand.NewChaCha8(key).Read(b) // never fails
+	b := make([]byte, n)
+	cipher.NewCTR(must(aes.NewCipher(key[:])), iv[:]).XORKeyStream(b, b)
 	return b
+}
+
+// readToEnd is like [io.ReadAll], but allocates only once if r has at most size bytes.
+func readToEnd(r io.Reader, size int64) ([]byte, error) {
+	b := bytes.NewBuffer(make([]byte, 0, size+bytes.MinRead))
+	_, err := b.ReadFrom(r)
+	return b.Bytes(), err
 }
 
 func TestPutGetAppendRemove(t *testing.T) {

@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"context"
+	"os"
 	"testing"
 	"time"
 
@@ -20,6 +21,14 @@ var briefly = client.SessionOptions{Timeout: 300 * time.Millisecond}
 // neverGivesUp is for an operation that must be refused at once. If the client waited or retried
 // instead, the operation would outlast patience.
 var neverGivesUp = client.SessionOptions{Timeout: time.Hour, Stall: time.Hour}
+
+// systemOnly skips a test that takes a lot of CPU time, unless FOCI_SYSTEM is set, as it is in CI.
+func systemOnly(t *testing.T) {
+	t.Helper()
+	if os.Getenv("FOCI_SYSTEM") == "" {
+		t.Skip("takes a lot of CPU time: set FOCI_SYSTEM=1")
+	}
+}
 
 // cluster is a few nodes of a test.
 type cluster struct {

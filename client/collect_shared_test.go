@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // shares copies an object, and fails unless the copy shares the chunks.
@@ -74,7 +75,7 @@ func TestCopyRacesWithDeletion(t *testing.T) {
 	c := newCollected(t, nil)
 	c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
 	content := random(foci.MaxPayload+1, 1)
-	for range 6 {
+	for range testmain.Size(2, 6) {
 		put(t, c.s, "source", content)
 		source := open(t, c.s, "source", client.OpenOptions{})
 		c.remove("source")
@@ -151,6 +152,7 @@ func TestErasedVersionIsFreed(t *testing.T) {
 // TestCopiesBeyondTheLimitAreStreamed: the reference record stays bounded, and all copies are readable.
 func TestCopiesBeyondTheLimitAreStreamed(t *testing.T) {
 	t.Parallel()
+	systemOnly(t)
 	if testing.Short() {
 		t.Skip("a thousand copies take long under the race detector")
 	}

@@ -203,7 +203,9 @@ func TestRefusedChunksAreFreed(t *testing.T) {
 // TestCounter: callers that read a number and put the next one under the condition that it
 // has not changed lose none, while a node restarts, and while the numbers move to another.
 func TestCounter(t *testing.T) {
+	t.Parallel()
 	t.Run("restart", func(t *testing.T) {
+		t.Parallel()
 		c := newCluster(t, 3, 3)
 		count(t, c, 1, func() {
 			c.stop(1)
@@ -211,12 +213,14 @@ func TestCounter(t *testing.T) {
 		})
 	})
 	t.Run("move", func(t *testing.T) {
+		t.Parallel()
 		c := newCluster(t, 4, 3)
 		count(t, c, 8, func() {
 			c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
 		})
 	})
 	t.Run("move the only replica", func(t *testing.T) {
+		t.Parallel()
 		c := newCluster(t, 2, 1)
 		count(t, c, 8, func() {
 			c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})

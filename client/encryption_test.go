@@ -343,6 +343,7 @@ func TestUploadNeedsPartsWithItsEncryption(t *testing.T) {
 }
 
 func TestCustomerKeyContentIsNeverReturned(t *testing.T) {
+	t.Parallel()
 	inBothBuckets(t, func(t *testing.T, v *vault) {
 		ctx, gateway := t.Context(), v.with(customerKey)
 		for key, content := range map[string][]byte{"small": []byte("ciphertext"), "medium": random(1<<20, 1), "large": random(chunkedSize, 2)} {

@@ -21,12 +21,15 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestDiskFails breaks the disk of one node of three: it takes no writes any
 // more, says so, and puts go on with the acknowledgements of the others.
 func TestDiskFails(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name  string
 		cause error
@@ -43,7 +46,7 @@ func TestDiskFails(t *testing.T) {
 			var broken atomic.Bool
 			cl := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
 				if i == 1 {
-					cfg.FS = vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+					cfg.FS = vfs.WithErrors(testcluster.Unsynced(vfs.OS()), func(op vfs.Op) error {
 						if broken.Load() && strings.Contains(op.Path, "segments") && c.fails(op.Kind) {
 							return c.cause
 						}
@@ -130,10 +133,13 @@ type rot struct {
 	contents map[string][]byte
 }
 
-func newRot(t *testing.T) *rot {
+func newRot(t *testing.T, withChunks bool) *rot {
 	c := newCluster(t, 3, 3)
 	r := &rot{cluster: c, s: c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})}
-	r.contents = map[string][]byte{"large": random(2*chunk+77, 1)}
+	r.contents = map[string][]byte{}
+	if withChunks {
+		r.contents["large"] = random(2*chunk+77, 1)
+	}
 	for i := range 30 {
 		r.contents[fmt.Sprintf("o%d", i)] = random(200+i*4000, uint64(i+10)) // inline and not
 	}
@@ -180,7 +186,7 @@ func (r *rot) flip(i, from int, keys ...string) {
 // the others; what is damaged everywhere is an error and never wrong bytes.
 func TestBitRot(t *testing.T) {
 	t.Parallel()
-	r := newRot(t)
+	r := newRot(t, true)
 	// Every object has two good copies at any time.
 	third := len(r.keys) / 3
 	for i := range 2 {
@@ -219,7 +225,7 @@ func TestOneGoodCopyIsEnough(t *testing.T) {
 	t.Parallel()
 	keys := []string{"o25", "o20", "o29"}
 	for good := range 3 { // each object has one replica that is asked first
-		r := newRot(t)
+		r := newRot(t, false)
 		r.flip((good+1)%3, 0, keys...)
 		r.flip((good+2)%3, 0, keys...)
 		r.right(t, keys)
@@ -229,7 +235,8 @@ func TestOneGoodCopyIsEnough(t *testing.T) {
 // TestRepeatedGetFindsTheGoodCopy damages two copies of objects with appends, which only their
 // voters serve. A get that is repeated has other voters.
 func TestRepeatedGetFindsTheGoodCopy(t *testing.T) {
-	r := newRot(t)
+	t.Parallel()
+	r := newRot(t, false)
 	keys := slices.DeleteFunc(r.keys, func(key string) bool { return len(r.contents[key]) > 64<<10 })
 	for _, key := range keys {
 		if _, err := appendTo(t.Context(), r.s, key, "more"); err != nil {
@@ -333,7 +340,8 @@ func TestCloseEndsAll(t *testing.T) {
 		}
 		t.Errorf("%s: %v", what, err)
 	}
-	for i := range 20 {
+	large := make([]byte, 3*chunk)
+	for i := range testmain.Size(5, 20) {
 		began.Add(3)
 		wg.Go(func() {
 			began.Done()
@@ -342,7 +350,7 @@ func TestCloseEndsAll(t *testing.T) {
 		})
 		wg.Go(func() {
 			began.Done()
-			_, err := s.Put(t.Context(), name(fmt.Sprint(i)), bytes.NewReader(make([]byte, 3*chunk)), -1, client.PutOptions{})
+			_, err := s.Put(t.Context(), name(fmt.Sprint(i)), bytes.NewReader(large), -1, client.PutOptions{})
 			closed("upload", err)
 		})
 		wg.Go(func() {

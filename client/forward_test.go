@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -57,7 +58,7 @@ func TestForwarded(t *testing.T) {
 	if up := linksUp(cl); up != 1 {
 		t.Fatalf("%d links: it is in the table of one node", up)
 	}
-	large := make([]byte, 20<<20)
+	large := make([]byte, testmain.Size(9<<20, 20<<20))
 	rng := rand.NewChaCha8([32]byte{1})
 	_, _ = rng.Read(large)
 	want := map[string][]byte{"large": large}
@@ -153,6 +154,7 @@ func TestForwarderDies(t *testing.T) {
 // TestNoBridge: when no node is in the client's table and in the owners', the
 // client hears so at once, with the tables' numbers.
 func TestNoBridge(t *testing.T) {
+	t.Parallel()
 	c := newClusterIn(t, [][]foci.Table{{1}, {0}, {0}}, 3, nil)
 	cl := c.dialWith(client.Config{Remotes: c.remotesIn(1)})
 	s := cl.Session(neverGivesUp)

@@ -87,6 +87,7 @@ func TestHostileListing(t *testing.T) {
 // TestHostileManifest: a record that claims to be a manifest and is none is
 // read once, and not for ever.
 func TestHostileManifest(t *testing.T) {
+	t.Parallel()
 	whole := (&record.Manifest{Chunk: 1 << 20, Size: 5 << 20, Version: foci.Version{Time: 1, Nonce: 1}}).Append(nil)
 	if len(whole) != record.ManifestSize {
 		t.Fatalf("a manifest of %d bytes, want %d", len(whole), record.ManifestSize)

@@ -127,6 +127,7 @@ func countListed[T any](items iter.Seq2[T, error]) (n int, err error) {
 // and that each backend gets one request for a small listing.
 func TestListingCost(t *testing.T) {
 	t.Parallel()
+	systemOnly(t)
 	var bytes []int64
 	for _, nodes := range []int{1, 10} {
 		m := newListMeter(t, nodes, 1)

@@ -18,6 +18,7 @@ import (
 // directory of another one is emptied, and the third is down: that is no reason to say that
 // the object never existed.
 func TestEmptiedDirectory(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: patience})

@@ -3,10 +3,12 @@ package client_test
 import (
 	"flag"
 	"os"
-	"slices"
+	"runtime/debug"
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestMain finds goroutines that outlive the tests. A check of a model here
@@ -19,15 +21,14 @@ func TestMain(m *testing.M) {
 		}
 		return
 	}
-	for name, value := range map[string]string{"rapid.checks": "25", "test.parallel": "4"} { // most tests wait more than they compute
-		if err := flag.Set(name, value); err != nil {
-			panic(err)
-		}
-	}
-	if slices.Contains(os.Args, "-test.short=true") { // CI uses -short with the race detector, where four tests starve each other.
-		_ = flag.Set("test.parallel", "2") // The flag exists, as the loop has shown.
+	testmain.Parallel()
+	if err := flag.Set("rapid.checks", testmain.Size("10", "25")); err != nil {
+		panic(err)
 	}
 	flag.Parse()
+	if !testmain.Race { // The race detector multiplies the memory use.
+		debug.SetGCPercent(300)
+	}
 	status := m.Run()
 	if err := closeExamples(); err != nil {
 		_, _ = os.Stderr.WriteString(err.Error() + "\n")

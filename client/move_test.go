@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -19,6 +18,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // content of some objects of all kinds, by key; nil: removed.
@@ -37,7 +37,7 @@ func fill(t *testing.T, s *client.Session, objects int) content {
 	if err := puts.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	all["large"] = random(9<<20, 3)
+	all["large"] = random(twoChunks, 3)
 	put(t, s, "large", all["large"])
 	put(t, s, "log", []byte("one"))
 	if _, err := s.Append(t.Context(), name("log"), bytes.NewReader([]byte(" two")), 4); err != nil {
@@ -70,7 +70,7 @@ func read(ctx context.Context, s *client.Session, key string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := io.ReadAll(obj)
+	b, err := readToEnd(obj, obj.Size)
 	return b, errors.Join(err, obj.Close())
 }
 
@@ -142,7 +142,7 @@ func TestBackendIsAdded(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Timeout: patience})
-	all := fill(t, s, 300)
+	all := fill(t, s, testmain.Size(100, 300))
 	stop := work(t, s)
 	c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[1].ID, Group: 1}}})
 	stop()
@@ -181,7 +181,7 @@ func TestMoveWithoutOneNode(t *testing.T) {
 	s := c.dial(client.SessionOptions{Timeout: patience})
 	c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[1].ID, Group: 1}}})
 	c.stop(2)
-	all := fill(t, s, 300)
+	all := fill(t, s, testmain.Size(100, 300))
 	c.change(&layout.Change{Remove: []foci.BackendID{c.Layout.Backends[0].ID}})
 	c.start(2)
 	soon(t, "nothing is kept for others", func() bool {
@@ -209,9 +209,10 @@ func TestMoveWithoutOneNode(t *testing.T) {
 
 // TestLostBackendIsFilled: a node whose directory was emptied gets everything back.
 func TestLostBackendIsFilled(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Timeout: patience})
-	all := fill(t, s, 300)
+	all := fill(t, s, testmain.Size(100, 300))
 	c.stop(0)
 	empty(t, c.Dir(0))
 	c.start(0)
@@ -226,6 +227,7 @@ func TestLostBackendIsFilled(t *testing.T) {
 // when indexes are lost and built anew from the logs.
 func TestRemovedStaysRemoved(t *testing.T) {
 	t.Parallel()
+	systemOnly(t)
 	if testing.Short() {
 		t.Skip("the race detector sees the same goroutines in TestTombstonesAreDestroyed")
 	}
@@ -234,9 +236,10 @@ func TestRemovedStaysRemoved(t *testing.T) {
 	})
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: patience})
-	all := fill(t, s, 300)
+	objects := testmain.Size(90, 300)
+	all := fill(t, s, objects)
 	c.stop(2)
-	for i := range 100 {
+	for i := range objects / 3 {
 		key := fmt.Sprintf("small/%d", i*3)
 		if _, err := s.Remove(t.Context(), name(key)); err != nil {
 			t.Fatal(err)

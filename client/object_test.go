@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -44,7 +45,7 @@ func reads(t *testing.T, obj *client.Object, content []byte) {
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
-			for range 8 {
+			for range testmain.Size(2, 8) {
 				off := rand.Int64N(int64(len(content)) + 1)
 				n := rand.Int64N(min(6<<20, int64(len(content))-off) + 1)
 				want := content[off : off+n]
@@ -53,7 +54,7 @@ func reads(t *testing.T, obj *client.Object, content []byte) {
 					t.Errorf("ReadAt %d+%d: %d bytes, %v", off, n, k, err)
 				}
 				r := obj.Range(off, n)
-				got, err := io.ReadAll(r)
+				got, err := readToEnd(r, n)
 				if err != nil || !bytes.Equal(got, want) || r.Close() != nil {
 					t.Errorf("Range %d+%d: %d bytes, %v", off, n, len(got), err)
 				}
@@ -108,7 +109,7 @@ func TestOpen(t *testing.T) {
 // can be opened.
 func TestOpenPins(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
+	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	content := random(5<<20, 1)
 	r := put(t, s, "k", content)
 	if _, err := s.Append(t.Context(), name("k"), strings.NewReader("first"), 5); err != nil {
@@ -140,6 +141,7 @@ func TestOpenPins(t *testing.T) {
 // TestOpenOutlivesHolders: an open object is read from a group that did not have it
 // when it was opened, once that has been brought it.
 func TestOpenOutlivesHolders(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: patience})

@@ -50,6 +50,7 @@ func TestOptionsCanBeSetBack(t *testing.T) {
 
 // TestOddOptions: what is not defined inherits, and a stall has a minimum.
 func TestOddOptions(t *testing.T) {
+	t.Parallel()
 	base := newCluster(t, 1, 1).dial(client.SessionOptions{Ack: foci.All, Read: foci.One, Ask: client.AskAll, Stall: time.Second})
 	for _, o := range []client.SessionOptions{{Ack: 77}, {Read: 77}, {Ask: 77}, {Stall: client.Off}, {Stall: -time.Second}} {
 		if got, want := base.With(o).Options(), base.Options(); got != want {

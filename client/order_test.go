@@ -57,6 +57,7 @@ func TestOrderOfOneSession(t *testing.T) {
 // TestTurnsEnd checks that a queued write ends with its timeout or its context, even if the write
 // ahead of it never ends, and that the key then passes to the next write.
 func TestTurnsEnd(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(neverGivesUp)
 	put(t, s, "k", []byte("x"))
@@ -107,6 +108,7 @@ func TestTurnsEnd(t *testing.T) {
 // TestCanceled: a context that has ended before the call changes nothing and
 // says so; one that ends during it ends the call.
 func TestCanceled(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	put(t, s, "k", []byte("old"))

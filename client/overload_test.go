@@ -16,12 +16,13 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // beforeLogSync returns a file system that calls f before each fsync of a segment.
 func beforeLogSync(f func()) vfs.FS {
-	return vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+	return vfs.WithErrors(testcluster.Unsynced(vfs.OS()), func(op vfs.Op) error {
 		if (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) && strings.Contains(op.Path, ".seg") {
 			f()
 		}
@@ -114,6 +115,7 @@ func TestDefaultTimeoutWithoutQuorum(t *testing.T) {
 // TestUpdateWaitsBehindLongWrites: the default timeout does not end an update that waits for a
 // long put or update of the same key. A timeout that the caller has set does.
 func TestUpdateWaitsBehindLongWrites(t *testing.T) {
+	t.Parallel()
 	key, content := name("key"), random(1<<20, 1)
 	update := func(ctx context.Context, s *client.Session) (client.Result, error) {
 		return s.Update(ctx, key, client.UpdateOptions{}, func([]byte, *client.Info) ([]byte, error) { return content, nil })

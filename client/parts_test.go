@@ -331,6 +331,7 @@ func TestLatePartIsFreed(t *testing.T) {
 // TestCompleteAgain: a Complete whose outcome is unknown is sent again as the
 // same transaction.
 func TestCompleteAgain(t *testing.T) {
+	t.Parallel()
 	var heads []record.Record
 	var mu sync.Mutex
 	s := storing(t, &mu, func(r *record.Record) bool {

@@ -17,6 +17,7 @@ import (
 // TestCompleteKeepsItsParts: Complete never frees a part of the object, also when
 // another part of its number was stored later.
 func TestCompleteKeepsItsParts(t *testing.T) {
+	t.Parallel()
 	stored := &chunks{t: t}
 	stored.count()
 	heads := 0
@@ -66,6 +67,7 @@ func TestCompleteKeepsItsParts(t *testing.T) {
 
 // TestCompleteFreesTheRest: what Complete could not free, another call frees.
 func TestCompleteFreesTheRest(t *testing.T) {
+	t.Parallel()
 	var mu sync.Mutex
 	freed := 0
 	s := storing(t, &mu, func(r *record.Record) bool {

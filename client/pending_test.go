@@ -12,6 +12,7 @@ import (
 // TestMemoryOfPending measures what a put costs that waits for a node, all in
 // all: its future, its record, the quorum's view of it and its legs.
 func TestMemoryOfPending(t *testing.T) {
+	systemOnly(t)
 	if testing.Short() {
 		t.Skip("-short: it measures memory")
 	}

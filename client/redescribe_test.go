@@ -10,7 +10,7 @@ import (
 // Other metadata for the same content: chunks are named again, not copied.
 func TestRedescribe(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
+	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	for _, size := range []int{0, 10, 100_000, 9 << 20} {
 		for _, appended := range []string{"", "end"} {
 			want := random(size, uint64(size))

@@ -14,6 +14,7 @@ import (
 // orders. The client uses the table of the first, whichever answers sooner, and leaves it
 // when it fails.
 func TestRemotesInTheirOrder(t *testing.T) {
+	t.Parallel()
 	c := newClusterIn(t, [][]foci.Table{{0, 1}, {0, 1}, {0, 1}}, 3, nil)
 	for _, order := range [][]foci.Table{{1, 0}, {0, 1}} {
 		remotes := []string{c.remotesIn(order[0])[0], c.remotesIn(order[1])[1]}

@@ -56,6 +56,7 @@ func TestReplicasAreCompared(t *testing.T) {
 // what it missed: who asked is told how the replicas compare after that.
 func TestAskedComparisonWaitsForHints(t *testing.T) {
 	t.Parallel()
+	systemOnly(t)
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: patience})

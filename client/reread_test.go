@@ -14,6 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -136,7 +137,7 @@ func TestContentIsNotReadLater(t *testing.T) {
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	b := make([]byte, 9<<20)
-	for i := range 5 {
+	for i := range testmain.Size(2, 5) {
 		copy(b, bytes.Repeat([]byte{byte(i)}, len(b)))
 		if _, err := s.Put(t.Context(), name("k"), bytes.NewReader(b), int64(len(b)), client.PutOptions{}); err != nil {
 			t.Fatal(err)

@@ -66,6 +66,7 @@ func last[T any](seq func(yield func(T, error) bool)) (err error) {
 // by way of a node that passes its requests on; what it may not do is denied
 // at once, as itself, and changes nothing.
 func TestRightsOfClients(t *testing.T) {
+	t.Parallel()
 	reads, writes := []string{"get", "stat", "history", "list"}, []string{"put", "put large", "append", "remove"}
 	c := newClusterIn(t, [][]foci.Table{{0, 1}, {0}, {0}}, 3, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
 	owner := c.dialWith(client.Config{Credential: credential(t, "*=rw")}).Session(client.SessionOptions{})

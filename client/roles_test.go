@@ -14,11 +14,12 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-var visits = flag.Int("visits", 200, "how many transport clients come and go")
+var visits = flag.Int("visits", testmain.Size(60, 200), "how many transport clients come and go")
 
 // soon waits for a condition. The wait is shorter than a minute, because the nodes compare their replicas
 // and report their logs once a minute. That periodic work would hide a missing event.

@@ -11,6 +11,7 @@ import (
 // TestTrace puts an object while one of three nodes is away, and finds every
 // step of that at whoever took it.
 func TestTrace(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
 	c.stop(2)

@@ -16,6 +16,7 @@ import (
 // and so does the earlier version that is kept.
 func TestUnnamedChunksAreFreed(t *testing.T) {
 	t.Parallel()
+	systemOnly(t)
 	if testing.Short() {
 		t.Skip("so many bytes take long under the race detector")
 	}

@@ -176,6 +176,7 @@ func TestStrictUpdates(t *testing.T) {
 // TestUpdatesOfTwoSessions: a change whose object another session has changed meanwhile is called again on
 // what that has left.
 func TestUpdatesOfTwoSessions(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s, other := c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{})
 	calls := 0
@@ -193,6 +194,7 @@ func TestUpdatesOfTwoSessions(t *testing.T) {
 // TestUpdateWithinItself: a change that updates its own object fails instead of waiting for ever, and so does a
 // caller whose context ends while it waits.
 func TestUpdateWithinItself(t *testing.T) {
+	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	ctx, cancel := context.WithCancel(t.Context())
 	updated(t, s, "k", func([]byte, *client.Info) ([]byte, error) {

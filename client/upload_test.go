@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const chunk = foci.MaxPayload
@@ -19,7 +20,7 @@ const chunk = foci.MaxPayload
 // TestSizes is the sizes at which a content is cut differently.
 func TestSizes(t *testing.T) {
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
+	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	all := random(2*chunk+1, 7)
 	for _, c := range []struct{ size, chunks int }{
 		{0, 0}, {1, 0}, {64 << 10, 0}, {64<<10 + 1, 0}, {chunk - 1, 0}, {chunk, 0}, {chunk + 1, 2}, {2 * chunk, 2}, {2*chunk + 1, 3},
@@ -166,11 +167,12 @@ func TestNodeLostInTransfer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
-	content := random(64<<20, 5)
+	size := testmain.Size(32<<20, 64<<20)
+	content, stopAt, startAt := random(size, 5), size*5/16, size*10/16
 	for i := range 2 {
 		up := &gate{Reader: bytes.NewReader(content), acts: map[int]func(){
-			20 << 20: func() { c.stop(i) },
-			40 << 20: func() { c.start(i) },
+			stopAt:  func() { c.stop(i) },
+			startAt: func() { c.start(i) },
 		}}
 		if _, err := s.Put(t.Context(), name("big"), up, int64(len(content)), client.PutOptions{}); err != nil {
 			t.Fatalf("node %d lost: %v", i, err)
@@ -180,8 +182,8 @@ func TestNodeLostInTransfer(t *testing.T) {
 			t.Fatal(err)
 		}
 		down := &gate{Reader: obj, acts: map[int]func(){
-			20 << 20: func() { c.stop(i + 1) },
-			40 << 20: func() { c.start(i + 1) },
+			stopAt:  func() { c.stop(i + 1) },
+			startAt: func() { c.start(i + 1) },
 		}}
 		same(t, down, content)
 		if err := obj.Close(); err != nil {

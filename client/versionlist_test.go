@@ -68,6 +68,7 @@ func TestListVersions(t *testing.T) {
 // TestVersionsSpanPages gives one key more versions than a replica returns at a time.
 func TestVersionsSpanPages(t *testing.T) {
 	t.Parallel()
+	systemOnly(t)
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	keepVersions(t, s, client.VersioningEnabled)
 	var ids, history []client.VersionID

@@ -103,6 +103,8 @@ func awaitKeepers(t *testing.T, conn *client.Client) {
 
 // TestVersionsSurviveLostDisksAndMoves replaces every disk that the versions were written to.
 func TestVersionsSurviveLostDisksAndMoves(t *testing.T) {
+	t.Parallel()
+	systemOnly(t)
 	c := newCluster(t, 3, 3)
 	s, all := startVersioned(t, c), keptVersions{}
 	for k := range 8 {

@@ -17,6 +17,7 @@ import (
 // TestClientIsWokenWhenANodeIsBack: a client that would try again only after an
 // hour hears of it by the node that it watches.
 func TestClientIsWokenWhenANodeIsBack(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t, 3, 3)
 	settled(t, c)
 	cfg := peer.Config{

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestLongPutsAreSentOnce: a client puts more at a time than a link and a node hold. No
@@ -29,7 +30,7 @@ func TestLongPutsAreSentOnce(t *testing.T) {
 	put(t, s, "first", content)
 	before := resent()
 	var puts []*client.Future[client.Result]
-	for i := range 48 {
+	for i := range testmain.Size(34, 48) { // A link holds 32 of these bodies.
 		puts = append(puts, s.PutAsync(t.Context(), name(strconv.Itoa(i)), bytes.NewReader(content), int64(len(content)), client.PutOptions{}, nil))
 	}
 	for _, f := range puts {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"flag"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -15,13 +14,12 @@ import (
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestMain fails if a goroutine outlives the tests.
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", "6"); err != nil { // The tests wait more than they compute.
-		panic(err)
-	}
+	testmain.Parallel()
 	goleak.VerifyTestMain(m)
 }
 

@@ -14,7 +14,13 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
+
+func TestMain(m *testing.M) {
+	testmain.Parallel()
+	m.Run()
+}
 
 const bucket = "jobs"
 
@@ -123,6 +129,7 @@ func TestLostHolder(t *testing.T) {
 
 // TestOrder: those that wait are served in order, each with the next token.
 func TestOrder(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	s := c.session(time.Minute)
 	m := s.Mutex("m")
@@ -173,6 +180,7 @@ func TestOrder(t *testing.T) {
 
 // TestGivenUp: who no longer waits is not served.
 func TestGivenUp(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	s := c.session(time.Minute)
 	held, err := s.Mutex("m").Lock(t.Context())
@@ -195,6 +203,7 @@ func TestGivenUp(t *testing.T) {
 
 // TestRemovedLock: tokens go on above those before a lock's object was removed.
 func TestRemovedLock(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	s := c.session(time.Minute)
 	store := c.dial().Session(client.SessionOptions{})
@@ -213,6 +222,7 @@ func TestRemovedLock(t *testing.T) {
 }
 
 func TestKinds(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	s := c.session(time.Minute)
 	rw := s.RWMutex("rw")

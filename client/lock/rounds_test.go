@@ -7,6 +7,7 @@ import (
 
 // TestRoundTrips: to lock and to unlock without others takes one round trip each, after the first time.
 func TestRoundTrips(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	m, requester := c.session(time.Minute).Mutex("alone"), c.dial()
 	served := func() (n map[string]uint64) {

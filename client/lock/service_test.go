@@ -30,6 +30,7 @@ var service = porcupine.Model{
 // TestService: processes that lock and unlock while the nodes restart, one after the other, hold the lock one at
 // a time, each with a greater token.
 func TestService(t *testing.T) {
+	t.Parallel()
 	const processes, rounds = 10, 4
 	c := newCluster(t)
 	var mu sync.Mutex
