@@ -18,7 +18,7 @@ import (
 // TestOneReset: the busiest of six channels is reset under the load of 256
 // callers. No request fails, no other channel closes, those that were on it are
 // answered by its siblings. It shows the p99 of the requests that were on other
-// channels, after and before, the median of the rounds.
+// channels, after and before, the median of five.
 func TestOneReset(t *testing.T) {
 	server := startNode(t, 1)
 	client := startNode(t, 2, func(cfg *Config) { cfg.Eager = true })
@@ -27,7 +27,7 @@ func TestOneReset(t *testing.T) {
 	load := newResetLoad(t, l)
 	window := testmain.Size(50*time.Millisecond, 200*time.Millisecond)
 	var ratios []float64
-	for range testmain.Size(3, 5) {
+	for range 5 {
 		load.window()
 		time.Sleep(window) // of measuring
 		before := load.window()
@@ -44,11 +44,13 @@ func TestOneReset(t *testing.T) {
 			}
 		}
 		ratios = append(ratios, float64(after)/float64(before))
-		waitFor(t, "it to be dialled again", func() bool { return openOf(l, foci.Reg) == DefaultChannels[foci.Reg] })
+		waitFor(t, "it to be dialled again", func() bool {
+			return !slices.Contains(ids(l), ch.ID) && openOf(l, foci.Reg) == DefaultChannels[foci.Reg]
+		})
 	}
 	slices.Sort(ratios)
 	load.end()
-	t.Logf("p99 of the others × %.2f (median of %.2f), %d requests moved, %d answered", ratios[len(ratios)/2], ratios, l.Stats().Moved, load.answered)
+	t.Logf("p99 of the others × %.2f (median of %.2f), %d requests moved, %d answered", ratios[2], ratios, l.Stats().Moved, load.answered)
 	if l.Stats().Moved == 0 {
 		t.Error("nothing was on the channel that was reset")
 	}
