@@ -10,19 +10,23 @@ import (
 	"errors"
 	"testing"
 	"time"
-
-	"github.com/foci-store/foci/internal/core/backoff"
 )
 
-// polls spaces the polls of [Until]. A pause is also never shorter than the last poll took.
-var polls = backoff.Policy{First: time.Millisecond, Max: 10 * time.Millisecond}
+// The pause between polls of [Until] is the time waited so far divided by pauseDivisor, so that a long wait
+// uses little CPU time and still ends promptly. The pause lies between shortestPause and longestPause, but is never
+// shorter than the last poll took.
+const (
+	shortestPause = time.Millisecond
+	longestPause  = 100 * time.Millisecond
+	pauseDivisor  = 10
+)
 
 // Until calls check until it returns nil, and returns how long that took. After
 // timeout it fails the test with what was awaited and the last error.
 func Until(t testing.TB, timeout time.Duration, what string, check func() error) time.Duration {
 	t.Helper()
 	began := time.Now()
-	for attempt := 0; ; attempt++ {
+	for {
 		pollStart := time.Since(began)
 		err := check()
 		pollEnd := time.Since(began)
@@ -32,7 +36,7 @@ func Until(t testing.TB, timeout time.Duration, what string, check func() error)
 		if pollStart >= timeout { // measured before check, so that a slow machine gets a final poll
 			t.Fatalf("after %v: %s: %v", timeout, what, err)
 		}
-		time.Sleep(max(polls.Delay(attempt), pollEnd-pollStart))
+		time.Sleep(max(shortestPause, min(pollEnd/pauseDivisor, longestPause), pollEnd-pollStart))
 	}
 }
 

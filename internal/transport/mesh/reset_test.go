@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/link"
 	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
@@ -24,7 +25,7 @@ func TestOneReset(t *testing.T) {
 	l := connect(t, client, server, true)
 	waitFor(t, "all channels", func() bool { return openOf(l, foci.Reg) == DefaultChannels[foci.Reg] })
 	load := newResetLoad(t, l)
-	const window = 200 * time.Millisecond
+	window := testmain.Size(50*time.Millisecond, 200*time.Millisecond)
 	var ratios []float64
 	for range 5 {
 		load.window()
@@ -43,7 +44,9 @@ func TestOneReset(t *testing.T) {
 			}
 		}
 		ratios = append(ratios, float64(after)/float64(before))
-		waitFor(t, "it to be dialled again", func() bool { return openOf(l, foci.Reg) == DefaultChannels[foci.Reg] })
+		waitFor(t, "it to be dialled again", func() bool {
+			return !slices.Contains(ids(l), ch.ID) && openOf(l, foci.Reg) == DefaultChannels[foci.Reg]
+		})
 	}
 	slices.Sort(ratios)
 	load.end()
