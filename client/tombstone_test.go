@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestTombstonesAreDestroyed: once all groups have nothing but the tombstones of removed
@@ -62,9 +63,12 @@ func TestTombstonesAreDestroyed(t *testing.T) {
 	c.stop(2)
 	c.putBack(2, older) // it has all of them
 	c.start(2)
-	soon(t, "the older copy is brought up to date", func() bool {
+	testwait.Until(t, patience, "the older copy is brought up to date", func() error {
 		l := c.Nodes[2].Layout()
-		return len(l.Moves) == 0 && !l.Backend(c.Layout.Backends[2].ID).Birth.IsZero()
+		if birth := l.Backend(c.Layout.Backends[2].ID).Birth; len(l.Moves) > 0 || birth.IsZero() {
+			return fmt.Errorf("epoch %d has the moves %+v and the disk generation %v; status: %+v", l.Epoch, l.Moves, birth, c.Nodes[2].Status())
+		}
+		return nil
 	})
 	c.stop(0)
 	gone("after an older copy was put back")
