@@ -9,14 +9,26 @@ import (
 	"strings"
 )
 
+// BinaryVariable is the environment variable that lets several test processes share one build of foci.
+const BinaryVariable = "FOCI_BINARY"
+
 // Build builds foci into dir. It builds from Foci's own module, because the calling tests may
 // be in a module that lacks some of the command's dependencies.
+//
+// If FOCI_BINARY holds the absolute path of a binary, Build copies that binary instead.
 func Build(dir string) (binary string, err error) {
+	binary = filepath.Join(dir, "foci")
+	if built := os.Getenv(BinaryVariable); built != "" {
+		// If this process wrote the copy, a concurrent fork could hold the file open, and running it would fail.
+		if out, err := exec.Command("cp", built, binary).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("copying the binary in %s: %w\n%s", BinaryVariable, err, out)
+		}
+		return binary, nil
+	}
 	top, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/foci-store/foci").Output()
 	if err != nil {
 		return "", fmt.Errorf("locating the foci module: %w", err)
 	}
-	binary = filepath.Join(dir, "foci")
 	build := exec.Command("go", "build", "-buildvcs=false", "-o", binary, "./cmd/foci")
 	build.Dir = strings.TrimSpace(string(top))
 	out, err := build.CombinedOutput()

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"strconv"
 )
 
 // SystemOff is the reason that a skipped system test gives.
@@ -14,6 +15,17 @@ const SystemOff = "system tests take minutes: set FOCI_SYSTEM=1, or select tests
 func System() bool {
 	run := flag.Lookup("test.run")
 	return os.Getenv("FOCI_SYSTEM") != "" || run != nil && run.Value.String() != ""
+}
+
+// UsualParallel is the number of tests with real processes that a small machine runs at once without starving them.
+const UsualParallel = 4
+
+// Parallel lets n parallel tests run at once, whatever the number of CPUs. Call Parallel in TestMain before the flags
+// are parsed, so that -parallel still applies.
+func Parallel(n int) {
+	if err := flag.Set("test.parallel", strconv.Itoa(n)); err != nil {
+		panic(err)
+	}
 }
 
 // RunSystem is the TestMain of a long system suite. It builds foci, stores the path in binary, and returns the result of run.
