@@ -64,6 +64,7 @@ func TestInitIsReady(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			c, made := guarded(t, tc.settings, tc.init...)
 			expect := c.expects(t)
 			admin := filepath.Join(made, "client.credential")

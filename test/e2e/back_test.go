@@ -55,6 +55,7 @@ func nodeID(t *testing.T, cl *client.Client, name string) foci.NodeID {
 // back they are acknowledged without an error, each made once, and a newer put
 // of the same key comes after the one that waited. FOCI_AWAY says for how long.
 func TestBack(t *testing.T) {
+	t.Parallel()
 	const puts = 5000
 	c := startCluster(t)
 	cl := dial(t, c)

@@ -42,6 +42,7 @@ const (
 // so small that removing one takes as many syncs as filling it: while it writes, the disk
 // decides how far compaction is behind.
 func TestChurn(t *testing.T) {
+	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: it writes some hundred MiB")
 	}

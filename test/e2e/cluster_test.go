@@ -1,7 +1,7 @@
 package e2e
 
 import (
-	"flag"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -24,26 +24,20 @@ import (
 // binary is foci, built once for all tests; configHome is their configuration directory.
 var binary, configHome string
 
-func TestMain(m *testing.M) { os.Exit(buildAndRun(m)) }
+func TestMain(m *testing.M) {
+	if full() {
+		process.Parallel(1) // At their full sizes, several tests need the whole machine.
+	} else {
+		process.Parallel(process.UsualParallel)
+	}
+	os.Exit(process.RunSystem(func() int { return runIsolated(m) }, &binary))
+}
 
-func buildAndRun(m *testing.M) int {
-	if flag.Parse(); !process.System() {
-		fmt.Println("skipped:", process.SystemOff)
-		return 0
-	}
-	dir, err := os.MkdirTemp("", "foci-e2e-*")
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer os.RemoveAll(dir)
-	if binary, err = process.Build(dir); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	// No test touches the configuration of the user who runs it.
-	configHome = filepath.Join(dir, "config")
-	if err := os.Setenv("XDG_CONFIG_HOME", configHome); err != nil {
+// runIsolated runs the tests without the configuration of the user who starts them.
+func runIsolated(m *testing.M) int {
+	configHome = filepath.Join(filepath.Dir(binary), "config")
+	// The tests of full disks run again in child processes, which need not build foci again.
+	if err := errors.Join(os.Setenv("XDG_CONFIG_HOME", configHome), os.Setenv(process.BinaryVariable, binary)); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
@@ -64,6 +58,7 @@ type cluster struct {
 	s3   string   // where S3 is served
 	args []string // of up, beyond directory, port and size
 	home string   // configuration directory of up's user; empty: configHome
+	env  []string // env holds additional environment variables for run.
 
 	cmd    *exec.Cmd
 	events chan process.Event
@@ -274,10 +269,18 @@ func (c *cluster) stop() {
 	}
 }
 
+// useAdmin makes run use the administrator's credential, and returns the credential's path.
+func (c *cluster) useAdmin() string {
+	credential := filepath.Join(c.dir, "admin.credential")
+	c.env = append(c.env, "FOCI_CREDENTIAL="+credential)
+	return credential
+}
+
 // run is one command line of foci against the cluster.
 func (c *cluster) run(stdin io.Reader, args ...string) (stdout, stderr string, status int) {
 	cmd := exec.Command(binary, args...)
 	cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
+	cmd.Env = append(cmd.Env, c.env...)
 	var out, errs strings.Builder
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, &out, &errs
 	_ = cmd.Run()

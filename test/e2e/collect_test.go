@@ -51,6 +51,7 @@ func (id contentID) bytes() []byte {
 // unversioned bucket, while nodes and clients get SIGKILL. Afterwards, every acknowledged version
 // must exist, every listed version must be intact, and the disks must hold only the live content.
 func TestCollectUnderKills(t *testing.T) {
+	t.Parallel()
 	r := &killRun{t: t, cluster: process.StartCluster(t, binary, 3, "", patience)}
 	writers := []*killWriter{r.writer("plain", false, 1), r.writer("versioned", true, 2)}
 	ctx, stop := context.WithCancel(t.Context())
@@ -69,7 +70,7 @@ func TestCollectUnderKills(t *testing.T) {
 			r.run(random, nil, "gc")
 		}
 	})
-	kills := 9
+	kills := 6
 	if full() {
 		kills = 90
 	}

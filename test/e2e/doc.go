@@ -2,6 +2,9 @@
 // SIGKILL, and command-line scripts from testdata. With FOCI_E2E=full, the tests use the sizes
 // of the nightly run.
 //
+// Tests that depend on a time limit or measure memory run first, one at a time. The scripts run beside each other,
+// and all other tests run afterwards, in parallel.
+//
 // Scripts are named after their subject. The scripts context, mistakes, cp, trees, usage and
 // golden cover interactive use. The scripts up, events, refuse, scrub, repair, compact, backup
 // and operate_… cover operations. Related tests are the operator's drill in internal/cli,

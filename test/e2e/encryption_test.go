@@ -62,6 +62,7 @@ func startSafe(t *testing.T) *safe {
 	}
 	c.args = []string{"--s3", ""}
 	must(t, c.start())
+	c.useAdmin()
 	return &safe{cluster: c, t: t}
 }
 
@@ -69,7 +70,6 @@ func (s *safe) file(name string) string { return filepath.Join(s.dir, name) }
 
 // try runs a command as the administrator.
 func (s *safe) try(stdin string, args ...string) (stdout string, err error) {
-	s.t.Setenv("FOCI_CREDENTIAL", s.file("admin.credential"))
 	stdout, stderr, status := s.run(strings.NewReader(stdin), args...)
 	if s.output.WriteString(stderr); args[0] != "get" && args[0] != "stat" {
 		s.output.WriteString(stdout)
@@ -232,6 +232,7 @@ func (s *safe) search(n needles) {
 }
 
 func TestEncryptedDataIsNeverStoredInPlainText(t *testing.T) {
+	t.Parallel()
 	s, backup := startSafe(t), filepath.Join(t.TempDir(), "backup")
 	w := secrets{objects: map[string]string{}, files: map[string]string{}, customer: map[string]string{}, customerKey: []byte(rand.Text() + "012345")}
 	n := needles{}

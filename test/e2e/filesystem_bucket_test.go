@@ -20,8 +20,7 @@ import (
 // createFileSystemBucket creates the bucket "home", and returns a session that may change its objects.
 func createFileSystemBucket(t *testing.T, c *cluster) *client.Session {
 	t.Helper()
-	credential := filepath.Join(c.dir, "admin.credential")
-	t.Setenv("FOCI_CREDENTIAL", credential)
+	credential := c.useAdmin()
 	cl, err := client.Dial(t.Context(), client.Config{Remotes: c.remotes(), Credential: credential, Timeout: patience})
 	must(t, err)
 	t.Cleanup(func() { _ = cl.Close() })
@@ -30,6 +29,7 @@ func createFileSystemBucket(t *testing.T, c *cluster) *client.Session {
 }
 
 func TestObjectCommandsRefuseFileSystems(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	s, dir := createFileSystemBucket(t, c), t.TempDir()
 	res, err := s.Put(t.Context(), foci.Name{Bucket: "home", Key: "p/1"}, strings.NewReader("page"), 4, client.PutOptions{})
@@ -58,6 +58,7 @@ func TestObjectCommandsRefuseFileSystems(t *testing.T) {
 // TestFileSystemBucketOnAFullDisk fills a small disk with each priority in turn. Removes must still work,
 // and the space must return without a command.
 func TestFileSystemBucketOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	disk := process.SmallDisk(t)
 	if disk == "" {
 		return

@@ -15,10 +15,16 @@ import (
 
 // TestDeletingFreesAFullDisk fills a small disk with objects. Deleting them must work, and must make the
 // node accept writes again without a restart.
-func TestDeletingFreesAFullDisk(t *testing.T) { fillAndDelete(t, false) }
+func TestDeletingFreesAFullDisk(t *testing.T) {
+	t.Parallel()
+	fillAndDelete(t, false)
+}
 
 // TestDeletingVersionsFreesAFullDisk also adds delete markers, removes one, and erases all versions.
-func TestDeletingVersionsFreesAFullDisk(t *testing.T) { fillAndDelete(t, true) }
+func TestDeletingVersionsFreesAFullDisk(t *testing.T) {
+	t.Parallel()
+	fillAndDelete(t, true)
+}
 
 func fillAndDelete(t *testing.T, versioned bool) {
 	disk := process.SmallDisk(t)
@@ -29,7 +35,7 @@ func fillAndDelete(t *testing.T, versioned bool) {
 	must(t, err)
 	c.endWith(t)
 	must(t, c.start())
-	t.Setenv("FOCI_CREDENTIAL", filepath.Join(c.dir, "admin.credential"))
+	c.useAdmin()
 	foci := func(args ...string) string {
 		t.Helper()
 		stdout, stderr, status := c.run(nil, args...)

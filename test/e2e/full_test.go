@@ -16,6 +16,7 @@ import (
 // the node runs or as it starts, it serves reads and refuses writes; it takes
 // writes again when there is space, without a restart.
 func TestFullDisk(t *testing.T) {
+	t.Parallel()
 	disk := process.SmallDisk(t)
 	if disk == "" {
 		return
@@ -64,6 +65,7 @@ func TestFullDisk(t *testing.T) {
 // Another disk takes over a part
 // of what a full one has, which then has space again.
 func TestFullDiskIsRelieved(t *testing.T) {
+	t.Parallel()
 	disk := process.SmallDisk(t)
 	if disk == "" {
 		return
@@ -72,7 +74,7 @@ func TestFullDiskIsRelieved(t *testing.T) {
 	must(t, err)
 	c.endWith(t)
 	must(t, c.start())
-	t.Setenv("FOCI_CREDENTIAL", filepath.Join(c.dir, "admin.credential"))
+	c.useAdmin()
 	foci := func(args ...string) string {
 		t.Helper()
 		stdout, stderr, status := c.run(nil, args...)

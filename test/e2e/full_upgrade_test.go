@@ -12,6 +12,7 @@ import (
 
 // Compacting a full disk needs a finalized upgrade, so finalizing must work on a disk that refuses objects.
 func TestFinalizeOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	disk := process.SmallDisk(t)
 	if disk == "" {
 		return
@@ -33,7 +34,7 @@ func TestFinalizeOnAFullDisk(t *testing.T) {
 		must(t, os.WriteFile(path, text, 0o600))
 	}
 	must(t, c.start())
-	t.Setenv("FOCI_CREDENTIAL", filepath.Join(c.dir, "admin.credential"))
+	c.useAdmin()
 	stored := 0
 	for _, size := range []int{16 << 20, 1 << 20} {
 		for putUnlessFull(t, c, stored, size) == nil {

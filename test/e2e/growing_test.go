@@ -20,6 +20,7 @@ import (
 // TestGrowingGuide runs the guide that grows a cluster from one machine to three. It destroys the first
 // node at the point where the guide says that the node is lost.
 func TestGrowingGuide(t *testing.T) {
+	t.Parallel()
 	const a, b, c, d = 0, 1, 2, 3
 	g := &growingGuide{t: t, dir: t.TempDir(), home: t.TempDir(), port: testports.Reserve(t, 2*guideMachines)}
 	grow, replace, _ := strings.Cut(g.page(), "## Replace a lost machine")

@@ -137,6 +137,7 @@ func (c *watchedCluster) page(path string) string {
 //
 // # Handle a hung disk
 func TestFrozenDisk(t *testing.T) {
+	t.Parallel()
 	disk := mountLoopDisk(t)
 	c := startWatchedCluster(t, fmt.Sprintf("[[backend]]\ndir = %q\n", filepath.Join(disk.dir, "data")))
 	disk.freeze()

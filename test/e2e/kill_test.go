@@ -131,6 +131,7 @@ func readAll(ctx context.Context, s *client.Session, n foci.Name) ([]byte, error
 // TestTree copies a tree of source files while a node is killed half way, and
 // reads it back with that node dead, and then with another one dead.
 func TestTree(t *testing.T) {
+	t.Parallel()
 	src := sourceTree(t)
 	files := filesBelow(t, src)
 	c := startCluster(t)

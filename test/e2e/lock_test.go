@@ -82,6 +82,7 @@ func TestLockOfTheDead(t *testing.T) {
 
 // TestWatch: a change is shown when it happens.
 func TestWatch(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	cmd := exec.Command(binary, "watch", "config/web", "--changes", "2")
 	cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
@@ -110,6 +111,7 @@ func TestWatch(t *testing.T) {
 
 // TestNightlyJob: the job of docs/guides/locks.md runs once, however many machines start it.
 func TestNightlyJob(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../docs/guides/locks.md")
 	must(t, err)
 	var job string

@@ -13,6 +13,7 @@ import (
 // TestRacers: of 64 callers that put the same absent object at once one wins, on each of many
 // keys, while nodes are killed one after the other.
 func TestRacers(t *testing.T) {
+	t.Parallel()
 	racers, keys := 64, 20
 	if full() {
 		keys = 1000

@@ -8,6 +8,7 @@ import (
 // TestRightsOfCommands: a command does what its credential allows; what it may
 // not do ends with status 1 and says who lacks which right on which bucket.
 func TestRightsOfCommands(t *testing.T) {
+	t.Parallel()
 	c, made := guarded(t, "key = \"cluster.key\"")
 	expect := c.expects(t)
 	file := func(name string) string { return filepath.Join(made, name) }

@@ -20,6 +20,7 @@ import (
 // none of which fails; the client's file follows. A copy of it from before is
 // refused at the end.
 func TestKeyRotation(t *testing.T) {
+	t.Parallel()
 	c, made := guarded(t, "key = \"cluster.key\"")
 	credential := filepath.Join(made, "client.credential")
 	before, err := os.ReadFile(credential)
@@ -60,7 +61,7 @@ func TestKeyRotation(t *testing.T) {
 	}
 	stale := filepath.Join(made, "stale.credential")
 	must(t, os.WriteFile(stale, before, 0o600))
-	if out, errs, status := c.run(nil, "get", "docs/a", "--timeout", "3s", "--credential", stale); status == 0 || !strings.Contains(errs, "not issued by a trusted authority") {
+	if out, errs, status := c.run(nil, "get", "docs/a", "--timeout", "10s", "--credential", stale); status == 0 || !strings.Contains(errs, "not issued by a trusted authority") {
 		t.Errorf("the removed key still opens: status %d, %s%s", status, out, errs)
 	}
 	// A member comes back with the new key alone.

@@ -249,6 +249,7 @@ func TestTimeoutEndsTheInput(t *testing.T) {
 // TestServersEndInOrder: a signal ends up and serve, and what was acknowledged
 // is there when they run again.
 func TestServersEndInOrder(t *testing.T) {
+	t.Parallel()
 	c := startCluster(t)
 	if _, said, status := c.run(strings.NewReader("kept"), "put", "sig/kept"); status != 0 {
 		t.Fatal(said)

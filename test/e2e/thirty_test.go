@@ -14,6 +14,7 @@ import (
 // and starts them again: each time the whole mesh is soon there. With
 // FOCI_E2E=full there are thirty.
 func TestManyNodesAtOnce(t *testing.T) {
+	t.Parallel()
 	nodes, limit := 8, patience
 	if full() {
 		nodes = 30

@@ -26,6 +26,7 @@ var tutorialMasks = []struct {
 // output with the page. The test cluster stands in for foci up, so that the ports are
 // free, and performs the two steps that kill and restart a node.
 func TestTutorial(t *testing.T) {
+	t.Parallel()
 	page, err := os.ReadFile("../../docs/getting-started/tutorial.md")
 	must(t, err)
 	steps := tutorialSteps(string(page))
