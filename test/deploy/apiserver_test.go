@@ -21,7 +21,6 @@ import (
 
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
-	"github.com/foci-store/foci/test/process"
 )
 
 // controlPlane is a real etcd, kube-apiserver and kube-controller-manager on loopback. It has no scheduler and no kubelet.
@@ -37,9 +36,7 @@ type controlPlane struct {
 var zones = []string{"zone-a", "zone-b", "zone-c"}
 
 func startControlPlane(t *testing.T) *controlPlane {
-	if !process.System() {
-		t.Skip(process.SystemOff)
-	}
+	needSystem(t)
 	for _, program := range []string{"helm", "etcd", "kube-apiserver", "kube-controller-manager"} {
 		need(t, program)
 	}

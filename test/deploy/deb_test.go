@@ -8,15 +8,12 @@ import (
 
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/testing/testports"
-	"github.com/foci-store/foci/test/process"
 )
 
 // TestDebPackage builds and unpacks the Debian package. It starts a node with the packaged binary and
 // configuration, and verifies the systemd unit.
 func TestDebPackage(t *testing.T) {
-	if !process.System() {
-		t.Skip(process.SystemOff)
-	}
+	needSystem(t)
 	dpkg := need(t, "dpkg-deb")
 	deb, root := filepath.Join(t.TempDir(), "foci.deb"), t.TempDir()
 	run(t, "../../deploy/deb/build.sh", deb)

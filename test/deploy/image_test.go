@@ -12,17 +12,13 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/foci-store/foci/test/process"
 )
 
 // TestImage builds deploy/Containerfile with Buildah, and runs the image's default command with runc, in a network of its own.
 //
 // The test pulls nothing. Both base images are replaced by a static BusyBox, and the build stage uses this machine's Go and its caches.
 func TestImage(t *testing.T) {
-	if !process.System() {
-		t.Skip(process.SystemOff)
-	}
+	needSystem(t)
 	if os.Geteuid() != 0 {
 		t.Skip("Buildah and runc need root")
 	}

@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -12,22 +13,23 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// binary is foci.
+// binary is foci. It is built only for the system tests.
 var binary string
 
 func TestMain(m *testing.M) {
-	dir, err := os.MkdirTemp("", "foci-deploy")
-	if err == nil {
-		binary, err = process.Build(dir)
+	process.Parallel(process.UsualParallel)
+	if flag.Parse(); !process.System() {
+		os.Exit(m.Run())
 	}
-	status := 1
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-	} else {
-		status = m.Run()
+	os.Exit(process.RunSystem(m.Run, &binary))
+}
+
+// needSystem skips the test unless the system tests run.
+func needSystem(t *testing.T) {
+	t.Helper()
+	if !process.System() {
+		t.Skip(process.SystemOff)
 	}
-	os.RemoveAll(dir)
-	os.Exit(status)
 }
 
 // need returns the path of a program, or skips the test.

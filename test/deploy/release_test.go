@@ -16,6 +16,7 @@ import (
 
 // TestVersions checks that the binary, the release script and the chart have the version of the source.
 func TestVersions(t *testing.T) {
+	needSystem(t)
 	if got := run(t, binary, "version"); !strings.HasPrefix(got, "foci "+release.Version+" ") {
 		t.Errorf("foci version prints %q", got)
 	}

@@ -24,7 +24,10 @@ type box struct {
 	port int // port is the first of the ports for the mesh, the metrics, S3 and the console.
 }
 
-func newBox(t *testing.T) *box { return &box{t: t, dir: t.TempDir(), port: testports.Reserve(t, 4)} }
+func newBox(t *testing.T) *box {
+	needSystem(t)
+	return &box{t: t, dir: t.TempDir(), port: testports.Reserve(t, 4)}
+}
 
 func (b *box) addr(offset int) string { return fmt.Sprint("127.0.0.1:", b.port+offset) }
 
@@ -157,6 +160,7 @@ func TestContainerGrowsToThree(t *testing.T) {
 }
 
 func TestCompose(t *testing.T) {
+	needSystem(t)
 	config := func(env []string, files ...string) (object, error) {
 		cmd := exec.Command(need(t, "docker-compose"), slices.Concat([]string{"--env-file", os.DevNull}, files, []string{"config", "--format", "json"})...)
 		cmd.Dir, cmd.Env = "../../deploy/compose", append(env, "HOME="+t.TempDir())

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -37,6 +38,10 @@ func TestMain(m *testing.M) {
 	if binary != "" {
 		enterNamespace()
 		os.Exit(m.Run())
+	}
+	if flag.Parse(); !process.System() {
+		fmt.Println("skipped:", process.SystemOff)
+		return
 	}
 	err := runInNamespace()
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {

@@ -14,6 +14,7 @@ import (
 )
 
 func TestComplianceRetention(t *testing.T) {
+	t.Parallel()
 	c, ctx := newLocked(t, client.BucketLock{}), t.Context()
 	lock := retained(client.Compliance, time.Hour)
 	v := c.put("doc", []byte("one"), lock)

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/test/process"
 )
 
 const (
@@ -28,8 +29,10 @@ const (
 var clusterKey = auth.Key{1}
 
 func TestMain(m *testing.M) {
-	if err := flag.Set("test.parallel", "6"); err != nil { // The tests wait more than they compute.
-		panic(err)
+	process.Parallel(6) // The tests wait more than they compute.
+	if flag.Parse(); !process.System() {
+		fmt.Println("skipped:", process.SystemOff)
+		return
 	}
 	m.Run()
 }

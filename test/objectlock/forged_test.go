@@ -177,6 +177,7 @@ func TestForgedRecordsDestroyNothing(t *testing.T) {
 
 // A relay must not lend its identity to a member that stores nothing.
 func TestGatewayCannotRepairThroughARelay(t *testing.T) {
+	t.Parallel()
 	c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
 	v := c.put("doc", []byte("one"), client.ObjectLock{})
 	p, r := c.gateway(), c.recordOf(v)

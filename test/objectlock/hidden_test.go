@@ -34,6 +34,7 @@ func (c *cluster) send(g foci.Group, r record.Record) error {
 
 // Readers find the null version through the header of the current version.
 func TestNullVersionKeepsItsName(t *testing.T) {
+	t.Parallel()
 	c := newCluster(t)
 	null := c.put("doc", []byte("one"), client.ObjectLock{})
 	c.enable(client.BucketLock{})
@@ -121,6 +122,7 @@ func TestGatewayCannotAddItselfToTheLayout(t *testing.T) {
 
 // Lock records are not encrypted, so that a version can be deleted without its key.
 func TestLockRecordDoesNotRevealEncryptedContent(t *testing.T) {
+	t.Parallel()
 	c := newLocked(t, client.BucketLock{Mode: client.Compliance, Days: 1})
 	r, err := c.s.Put(t.Context(), name("pin"), strings.NewReader("1234"), 4, client.PutOptions{Encryption: client.Encryption{Key: client.DefaultKey}})
 	c.must(err)
