@@ -114,6 +114,7 @@ func isData(r *s3fault.Request) bool { return strings.Contains(r.Key, "/data/") 
 
 // After a chain of incremental backups to MinIO, with the oldest removed, each remaining backup restores exactly.
 func TestChainInMinIO(t *testing.T) {
+	t.Parallel()
 	s := startStore(t)
 	c := s.startCluster(t, 3, auth.Key{1})
 	c.addDestination("second", s.URL, s.server.Secret())
@@ -217,6 +218,7 @@ func (c *cluster) checkDestinations(old auth.Key, secret string) {
 
 // Two clusters share a repository. A restore into one of them must not take the newer backup of the other.
 func TestRestorePrefersItsOwnCluster(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	own, other := startCluster(t, 1, auth.Key{1}), startCluster(t, 1, auth.Key{2})
 	own.put("docs", "plan", []byte("own"), client.PutOptions{})

@@ -26,6 +26,11 @@ import (
 
 const patience = 3 * time.Minute
 
+func TestMain(m *testing.M) {
+	process.Parallel(process.UsualParallel)
+	m.Run()
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

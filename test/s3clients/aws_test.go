@@ -27,6 +27,7 @@ func awsClientFor(endpoint string, pair keys) *s3.Client {
 }
 
 func TestAWS(t *testing.T) {
+	t.Parallel()
 	c, ctx := awsClient(), t.Context()
 	bucket := aws.String("aws-sdk")
 	if _, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: bucket}); err != nil {
@@ -70,6 +71,7 @@ func TestAWS(t *testing.T) {
 }
 
 func TestAWSManager(t *testing.T) {
+	t.Parallel()
 	c, ctx := awsClient(), t.Context()
 	bucket := aws.String("aws-manager")
 	if _, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: bucket}); err != nil {
@@ -100,6 +102,7 @@ func TestAWSManager(t *testing.T) {
 }
 
 func TestAWSLists(t *testing.T) {
+	t.Parallel()
 	c, ctx := awsClient(), t.Context()
 	bucket := aws.String("aws-lists")
 	if _, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: bucket}); err != nil {

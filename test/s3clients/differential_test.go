@@ -17,6 +17,7 @@ import (
 // between the responses that the list of deviations does not explain, and for every deviation that does
 // not occur. FOCI_DIFF_SEED, FOCI_DIFF_SEEDS and FOCI_DIFF_STEPS select another run.
 func TestDifferential(t *testing.T) {
+	t.Parallel()
 	addr, minioPair := startMinIO(t)
 	fociAddr, fociPair := ownCluster(t)
 	first, seeds, steps := envNumber(t, "FOCI_DIFF_SEED", 1), envNumber(t, "FOCI_DIFF_SEEDS", 7), envNumber(t, "FOCI_DIFF_STEPS", 500)

@@ -47,7 +47,8 @@ func unique(size int) []byte {
 	return b
 }
 
-// leaked returns the names of the secrets that occur in a node's directory or log.
+// leaked returns the names of the secrets that occur in a node's directory or log. Its callers are not
+// parallel, so that leaked need not search the content of the parallel tests.
 func leaked(t *testing.T, secrets map[string][]byte) (names []string) {
 	t.Helper()
 	search := func(where string, text []byte) {

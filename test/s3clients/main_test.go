@@ -39,6 +39,7 @@ const (
 )
 
 func TestMain(m *testing.M) {
+	process.Parallel(process.UsualParallel)
 	code, err := serve(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -9,9 +9,12 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestMinIO(t *testing.T) {
+	t.Parallel()
 	ctx := t.Context()
 	c, err := minio.New(endpoint, &minio.Options{Creds: credentials.NewStaticV4(pair.AccessKey, pair.SecretKey, ""), TrailingHeaders: true})
 	if err != nil {
@@ -31,7 +34,8 @@ func TestMinIO(t *testing.T) {
 		got, err := io.ReadAll(o)
 		same(t, key, got, want, err)
 	}
-	small, large := random(70_000), random(37<<20)
+	partSize := testmain.Size(minPart, 16<<20)
+	small, large := random(70_000), random(2*partSize+partSize/4)
 	for name, o := range map[string]minio.PutObjectOptions{
 		"plain": {}, "md5": {SendContentMd5: true}, "streamed": {DisableContentSha256: true}, "crc32c": {Checksum: minio.ChecksumCRC32C}, "crc32": {Checksum: minio.ChecksumCRC32},
 		"crc64": {Checksum: minio.ChecksumCRC64NVME}, "sha256": {Checksum: minio.ChecksumSHA256}, "sha1": {Checksum: minio.ChecksumSHA1}, "tags": {UserTags: map[string]string{"a": "1"}},
@@ -41,7 +45,7 @@ func TestMinIO(t *testing.T) {
 			continue
 		}
 		get(name, small)
-		o.PartSize = 16 << 20
+		o.PartSize = uint64(partSize)
 		if _, err := c.PutObject(ctx, bucket, name+"/large", bytes.NewReader(large), int64(len(large)), o); err != nil {
 			t.Errorf("%s, in parts: %v", name, err)
 			continue

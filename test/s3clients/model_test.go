@@ -55,6 +55,7 @@ var (
 // line. After each operation, all three must agree with a model on content, tags, version IDs and
 // listings. FOCI_MODEL_SEED and FOCI_MODEL_STEPS select another run.
 func TestModel(t *testing.T) {
+	t.Parallel()
 	if !process.System() {
 		t.Skip(process.SystemOff)
 	}

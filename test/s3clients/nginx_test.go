@@ -101,6 +101,7 @@ func clientAt(t *testing.T, ip string, base *http.Transport) func(status int, me
 }
 
 func TestNginx(t *testing.T) {
+	t.Parallel()
 	if runtime.GOOS != "linux" {
 		t.Skip("the test needs several loopback addresses")
 	}

@@ -39,6 +39,7 @@ func addWebhook(t *testing.T, c *cluster, name string) <-chan notification.Event
 
 // TestNotifications configures a rule with the calls that mc event makes, and writes through the gateway.
 func TestNotifications(t *testing.T) {
+	t.Parallel()
 	const bucket = "notifications"
 	ctx, events := t.Context(), addWebhook(t, running, "minio-go")
 	c, err := minio.New(endpoint, &minio.Options{Creds: credentials.NewStaticV4(pair.AccessKey, pair.SecretKey, "")})
@@ -82,6 +83,7 @@ func TestNotifications(t *testing.T) {
 }
 
 func TestMCEvent(t *testing.T) {
+	t.Parallel()
 	if version, _ := exec.Command("mc", "--version").Output(); !strings.Contains(string(version), "MinIO") { // Midnight Commander has the same name.
 		t.Skip("MinIO's mc is not in PATH: install minio-client from conda-forge")
 	}

@@ -85,6 +85,7 @@ func unchanged(t *testing.T, dir, other string) {
 }
 
 func TestAWSCommand(t *testing.T) {
+	t.Parallel()
 	dir := tree(t)
 	s3 := func(args ...string) string {
 		return program(t, dir, "aws", append([]string{"--endpoint-url", "http://" + endpoint, "s3"}, args...)...)
@@ -109,6 +110,7 @@ func TestAWSCommand(t *testing.T) {
 }
 
 func TestRclone(t *testing.T) {
+	t.Parallel()
 	dir := tree(t)
 	rcloneConfig(t, dir, endpoint, pair)
 	program(t, dir, "rclone", "sync", "files", "foci:rclone-program/a")
@@ -119,6 +121,7 @@ func TestRclone(t *testing.T) {
 }
 
 func TestS3cmd(t *testing.T) {
+	t.Parallel()
 	dir := tree(t)
 	s3cmd := func(args ...string) string {
 		return program(t, dir, "s3cmd", append([]string{
@@ -137,6 +140,7 @@ func TestS3cmd(t *testing.T) {
 }
 
 func TestRestic(t *testing.T) {
+	t.Parallel()
 	dir := tree(t)
 	restic := func(args ...string) string {
 		return program(t, dir, "restic", append([]string{"--repo", "s3:http://" + endpoint + "/restic-program"}, args...)...)

@@ -11,6 +11,7 @@ import (
 
 // foci and rclone restore the modification times and permissions that the other has stored.
 func TestRcloneSharesFileAttributes(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	rcloneConfig(t, dir, endpoint, pair)
 	mtime, file := time.Unix(1700000000, 123456700), filepath.Join(dir, "files", "run.html")

@@ -9,6 +9,7 @@ import (
 
 // TestBoto3 runs boto3 with its default settings, which presign with signature version 2.
 func TestBoto3(t *testing.T) {
+	t.Parallel()
 	script, err := filepath.Abs("testdata/boto3_client.py")
 	must(t, err)
 	t.Log(program(t, t.TempDir(), pythonsWithBoto3(t)[0], script, "http://"+endpoint))
@@ -34,6 +35,7 @@ func pythonsWithBoto3(t *testing.T) (found []string) {
 
 // TestS3cmdVersion2 runs a multipart upload and a multi-delete with version 2 signatures in headers.
 func TestS3cmdVersion2(t *testing.T) {
+	t.Parallel()
 	dir, content := t.TempDir(), random(6<<20)
 	s3cmd := func(args ...string) {
 		program(t, dir, "s3cmd", append([]string{
@@ -54,6 +56,7 @@ func TestS3cmdVersion2(t *testing.T) {
 
 // TestJavaScriptSDK runs the AWS SDK for JavaScript v3 with its default settings.
 func TestJavaScriptSDK(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	program(t, dir, "npm", "--version")
 	if err := os.CopyFS(dir, os.DirFS("testdata/js")); err != nil {

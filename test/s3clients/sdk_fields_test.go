@@ -30,6 +30,7 @@ import (
 // changed call must be refused and change nothing, or its response or the state after it must differ. Each
 // output field must be set in some response. noEffect and neverSet list the exceptions.
 func TestSDKFields(t *testing.T) {
+	t.Parallel()
 	r := newSDKRun(t)
 	calls := supportedCalls(t)
 	for _, op := range calls {

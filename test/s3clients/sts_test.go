@@ -74,6 +74,7 @@ func (w webIdentity) run(t *testing.T, interpreter, script string) {
 }
 
 func TestWebIdentityBoto3(t *testing.T) {
+	t.Parallel()
 	script, err := filepath.Abs("testdata/boto3_web_identity.py")
 	must(t, err)
 	for i, python := range pythonsWithBoto3(t) { // Old and new versions find the endpoint in different ways.
@@ -157,6 +158,7 @@ func tablePolicy(bucket string) string {
 }
 
 func TestAssumeRoleMinIO(t *testing.T) {
+	t.Parallel()
 	const bucket = "assume-minio"
 	_, err := awsClient().CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: aws.String(bucket)})
 	must(t, err)
@@ -173,6 +175,7 @@ func TestAssumeRoleMinIO(t *testing.T) {
 }
 
 func TestAssumeRoleCLI(t *testing.T) {
+	t.Parallel()
 	dir := t.TempDir()
 	fields := strings.Fields(program(t, dir, "aws", "--endpoint-url", "http://"+endpoint, "sts", "assume-role", "--role-arn", "arn:aws:iam::000000000000:role/self",
 		"--role-session-name", "backup", "--output", "text", "--query", "Credentials.[AccessKeyId,SecretAccessKey,SessionToken]"))
