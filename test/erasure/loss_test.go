@@ -13,31 +13,45 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/operate/bucketcheck"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
+// typicalPairs lose two data shards, a data shard and a parity shard, and both parity shards. They include every group.
+var typicalPairs = [][2]int{{0, 1}, {2, 4}, {3, 5}, {4, 5}}
+
+// allPairs returns every pair of nodes, and ends with the last two nodes.
+func allPairs(nodes int) (pairs [][2]int) {
+	for b := range nodes {
+		for a := range b {
+			pairs = append(pairs, [2]int{a, b})
+		}
+	}
+	return pairs
+}
+
 // Every pair of groups loses its disks in turn. While a pair is down, reads depend on the shards that earlier rounds have rebuilt.
+// Without FOCI_FULL, only the typical pairs lose their disks.
 func TestEveryPairIsRefilled(t *testing.T) {
 	t.Parallel()
 	c := startCoded(t)
 	c.fill()
 	backends := c.awaitShards()
-	for a := range c.Nodes {
-		for b := range a {
-			round := fmt.Sprintf("groups %d and %d", b+1, a+1)
-			c.kill(a, b)
-			c.put("written without "+round, 300<<10)
-			c.compare("without " + round)
-			for _, node := range []int{a, b} {
-				must(t, os.RemoveAll(c.dirs[node]))
-				must(t, os.Mkdir(c.dirs[node], 0o700))
-			}
-			c.start(a, b)
-			for _, node := range []int{a, b} {
-				c.eventually("backend", "refill", backends[node].ID.String(), "--yes")
-			}
-			backends = c.awaitShards()
-			c.compare("after the refill of " + round)
+	for _, pair := range testmain.Size(typicalPairs, allPairs(len(c.Nodes))) {
+		a, b := pair[0], pair[1]
+		round := fmt.Sprintf("groups %d and %d", a+1, b+1)
+		c.kill(a, b)
+		c.put("written without "+round, 300<<10)
+		c.compare("without " + round)
+		for _, node := range []int{a, b} {
+			must(t, os.RemoveAll(c.dirs[node]))
+			must(t, os.Mkdir(c.dirs[node], 0o700))
 		}
+		c.start(a, b)
+		for _, node := range []int{a, b} {
+			c.eventually("backend", "refill", backends[node].ID.String(), "--yes")
+		}
+		backends = c.awaitShards()
+		c.compare("after the refill of " + round)
 	}
 	c.kill(4, 5) // Groups 5 and 6 were refilled last. Read first without these groups, and then with reads that need their shards.
 	c.compare("at the end")

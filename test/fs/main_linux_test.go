@@ -25,9 +25,7 @@ func TestMain(m *testing.M) {
 		os.Exit(runWriter(name, os.Args[1], os.Args[2]))
 	}
 	// The parallel tests mostly wait, so they all run at once unless -parallel is given.
-	if err := flag.Set("test.parallel", "16"); err != nil {
-		panic(err)
-	}
+	process.Parallel(16)
 	flag.Parse()
 	status, err := buildAndRun(m)
 	if err != nil {

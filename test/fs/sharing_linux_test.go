@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// TestCloseToOpen changes a file on one mount and reads it at once on the other, 1,000 times. The
+// TestCloseToOpen changes a file on one mount and reads it at once on the other, many times. The
 // reader has usually cached the previous content. The kinds of change include those that keep the
 // file's size or give its name to another inode.
 func TestCloseToOpen(t *testing.T) {
@@ -22,7 +22,8 @@ func TestCloseToOpen(t *testing.T) {
 	sizes := []int{10, 2048, 5000, 100, 70_000, 0, 3}
 	var want []byte
 	began := time.Now()
-	for i := range 1000 {
+	checks := sized(210, 1000) // The combinations of writer, size and kind of change repeat after 70 checks.
+	for i := range checks {
 		writer, reader := mounts[i/7%2], mounts[1-i/7%2]
 		file, data := writer.path("file"), content(i, sizes[i%len(sizes)])
 		switch i % 5 {
@@ -44,7 +45,7 @@ func TestCloseToOpen(t *testing.T) {
 		want = data
 		reader.expect("file", want)
 	}
-	t.Logf("1,000 checks took %v", time.Since(began).Round(time.Millisecond))
+	t.Logf("%d checks took %v", checks, time.Since(began).Round(time.Millisecond))
 	mounts[0].finish()
 }
 
@@ -64,7 +65,7 @@ func TestConcurrentAppends(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	mounts := []*mount{c.mount(), c.mount()}
-	lines := sized(2000, 20_000)
+	lines := sized(500, 20_000)
 	line := func(writer, i int) string {
 		return fmt.Sprintf("%d %d %s\n", writer, i, strings.Repeat("x", (i*37+writer)%300))
 	}
@@ -115,7 +116,7 @@ func TestSQLiteWriters(t *testing.T) {
 	need(t, "sqlite3")
 	c := startCluster(t)
 	mounts := []*mount{c.mount(), c.mount()}
-	rows := sized(200, 2000)
+	rows := sized(60, 2000)
 	run(t, mounts[0].Dir, "sqlite3", "db", `CREATE TABLE rows (seq INTEGER UNIQUE, writer INTEGER, n INTEGER, body BLOB, PRIMARY KEY (writer, n));
 		CREATE TABLE counter (value INTEGER); INSERT INTO counter VALUES (0);`)
 	var writers errgroup.Group

@@ -25,7 +25,7 @@ func TestFio(t *testing.T) {
 	m := startCluster(t).mount()
 	fio := func(name string, more ...string) {
 		run(t, t.TempDir(), "fio", slices.Concat([]string{
-			"--name=" + name, "--directory=" + m.Dir, "--size=" + sized("32m", "256m"), "--randseed=1",
+			"--name=" + name, "--directory=" + m.Dir, "--size=" + sized("12m", "256m"), "--randseed=1",
 			"--verify=crc32c", "--verify_fatal=1", "--verify_state_save=0",
 		}, strings.Fields(fioJobs[name]), more)...)
 	}
@@ -44,7 +44,7 @@ func TestFio(t *testing.T) {
 func TestDbench(t *testing.T) {
 	need(t, "dbench")
 	m := startCluster(t).mount()
-	out := run(t, m.Dir, "dbench", "--directory", m.Dir, "--timelimit", sized("10", "60"), "--xattr", "4")
+	out := run(t, m.Dir, "dbench", "--directory", m.Dir, "--timelimit", sized("5", "60"), "--xattr", "4")
 	lines := strings.Split(out, "\n")
 	last := lines[len(lines)-1]
 	// dbench prints some failed operations without changing its exit status. It also mistakes the

@@ -42,13 +42,13 @@ func TestGitAndGo(t *testing.T) {
 	m.finish()
 }
 
-// TestRsync copies a tree with every kind of file, and the source of the Go tools or, in the full
+// TestRsync copies a tree with every kind of file, and the source of the go command or, in the full
 // test, the whole Go distribution. After a remount, rsync must find no difference in content,
 // links, owners, modes, nanosecond times or extended attributes.
 func TestRsync(t *testing.T) {
 	need(t, "rsync")
 	m := startCluster(t).mount()
-	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src/cmd", "."))
+	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src/cmd/go", "."))
 	trees := map[string]string{"go": goSource, "kinds": everyKindOfFile(t)}
 	// By default, rsync does not set the time of a directory, symlink or special file if the time is
 	// already right in whole seconds. That is the case for a source created in the same second.

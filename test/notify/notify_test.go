@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
@@ -132,7 +133,8 @@ func (c *cluster) write(first, end int, fault func()) {
 
 // Every new key produces an event at a webhook and in JetStream, while the nodes that run the rules and both receivers are killed.
 func TestEveryKeyProducesAnEvent(t *testing.T) {
-	const keys, step = 10_000, 2_500
+	step := testmain.Size(750, 2_500)
+	keys := 4 * step
 	server := process.StartNATS(t)
 	withJetStream(t, server, func(js jetstream.JetStream) {
 		_, err := js.CreateStream(t.Context(), jetstream.StreamConfig{Name: "events", Subjects: []string{subject}, Duplicates: time.Hour})
