@@ -109,6 +109,7 @@ func TestNames(t *testing.T) {
 // IPv4 and IPv6; a stranger with another key, which sends to the same group,
 // finds nobody and harms nobody.
 func TestMulticast(t *testing.T) {
+	t.Parallel()
 	for family, group := range map[string]string{"ip4": "239.17.19.23:1026", "ip6": "[ff05::f0c1]:1026"} {
 		t.Run(family, func(t *testing.T) {
 			t.Parallel()

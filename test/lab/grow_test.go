@@ -20,6 +20,7 @@ const hurry = "[repair]\nrate = \"1GiB\"\n"
 func TestGrowAndShrink(t *testing.T) {
 	// Not beside others: it takes all of the processor, and some of them measure times.
 	l := New(t)
+	l.callPause = 0 // The transfers must have enough data to last until the faults.
 	c, cl, load, lines, registers := l.busy()
 
 	added, removed := []string{"d"}, []string{"a"}

@@ -19,7 +19,13 @@ type Lab struct {
 	dir   string // directory for the hosts' files
 	lan   *Network
 	hosts []*Host
+	// callPause follows each call of a [Load] and of [Lines].
+	callPause time.Duration
 }
+
+// shortCallPause limits the loads of short scenarios to a few hundred calls a second. Without a pause, each load
+// takes all CPU time for as long as its scenario waits, and then has to read all of its objects back.
+const shortCallPause = 20 * time.Millisecond
 
 // New creates a lab with one network. The lab is torn down when the test ends. If the test
 // failed, the output of its processes is logged.
@@ -29,6 +35,9 @@ func New(t testing.TB) *Lab {
 		t.Skip(unavailableReason)
 	}
 	l := &Lab{t: t, dir: t.TempDir()}
+	if !Full() {
+		l.callPause = shortCallPause
+	}
 	l.lan = l.Network()
 	t.Cleanup(l.close)
 	return l
