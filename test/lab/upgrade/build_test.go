@@ -42,7 +42,7 @@ func sourcesFor(t *testing.T, has features) (paths []string) {
 // buildProgram builds the test program against a module, and puts the program beside the module's binary.
 func buildProgram(t *testing.T, binary, module string, sources []string) {
 	t.Helper()
-	cmd := exec.Command("go", append([]string{"build", "-buildvcs=false", "-o", binary + programSuffix}, sources...)...)
+	cmd := exec.Command("go", append([]string{"build", "-trimpath", "-buildvcs=false", "-o", binary + programSuffix}, sources...)...)
 	cmd.Dir = module
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("building the test program in %s: %v\n%s", module, err, out)

@@ -52,6 +52,7 @@ type traffic struct {
 type writer struct {
 	name   string
 	rounds atomic.Int64
+	limit  atomic.Int64 // limit is the number of rounds after which the writer waits, or 0 for no limit.
 }
 
 func startTraffic(c *cluster, u user, r release, current string) *traffic {
@@ -111,14 +112,20 @@ func (w *traffic) run(ctx context.Context, one *writer, round roundFunc) {
 		}
 		one.rounds.Add(1)
 		time.Sleep(trafficPause)
+		for ctx.Err() == nil && one.limit.Load() == one.rounds.Load() {
+			time.Sleep(trafficPause / 10)
+		}
 	}
 }
 
-// progress waits until each writer has used each bucket again.
+// progress waits until each writer has used each bucket again. The fast writers then wait for the slow writers, so that
+// a slow machine does not get more load and more data.
 func (w *traffic) progress() {
 	want := map[*writer]int64{}
 	for _, one := range w.writers {
 		want[one] = one.rounds.Load() + int64(len(trafficBuckets))
+		one.limit.Store(want[one])
+		defer one.limit.Store(0)
 	}
 	for one, rounds := range want {
 		testwait.Until(w.c.t, patience, one.name+" makes progress", func() error {
