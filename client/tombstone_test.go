@@ -63,19 +63,25 @@ func TestTombstonesAreDestroyed(t *testing.T) {
 	c.stop(2)
 	c.putBack(2, older) // it has all of them
 	c.start(2)
-	testwait.Until(t, patience, "the older copy is brought up to date", func() error {
-		l := c.Nodes[2].Layout()
-		if birth := l.Backend(c.Layout.Backends[2].ID).Birth; len(l.Moves) > 0 || birth.IsZero() {
-			return fmt.Errorf("epoch %d has the moves %+v and the disk generation %v; status: %+v", l.Epoch, l.Moves, birth, c.Nodes[2].Status())
-		}
-		return nil
-	})
+	c.awaitRefill(2)
 	c.stop(0)
 	gone("after an older copy was put back")
 	c.start(0)
 
 	c.change(&layout.Change{AddBackends: []layout.Backend{{Node: c.Layout.Nodes[2].ID, Group: 1}}})
 	gone("after a move")
+}
+
+// awaitRefill waits until the backend of node i has a new disk generation and is refilled.
+func (c *cluster) awaitRefill(i int) {
+	c.t.Helper()
+	testwait.Until(c.t, patience, "the older copy is brought up to date", func() error {
+		l := c.Nodes[i].Layout()
+		if birth := l.Backend(c.Layout.Backends[i].ID).Birth; len(l.Moves) > 0 || birth.IsZero() {
+			return fmt.Errorf("epoch %d has the moves %+v and the disk generation %v; status: %+v", l.Epoch, l.Moves, birth, c.Nodes[i].Status())
+		}
+		return nil
+	})
 }
 
 // rarely returns litter with pauses between its calls. Compaction takes the emptiest segments first:

@@ -112,6 +112,16 @@ func (c *cluster) killAt(s *store, m s3fault.Match, args ...string) {
 
 func isData(r *s3fault.Request) bool { return strings.Contains(r.Key, "/data/") }
 
+// injectTransientFaults makes a few requests of each kind fail in ways that a backup must survive.
+func (s *store) injectTransientFaults() {
+	for i, f := range []s3fault.Fault{s3fault.Throttle, s3fault.ErrorIn200, s3fault.LoseResponse, s3fault.CutResponse} {
+		s.Inject(s3fault.Match{Ops: []s3fault.Op{s3fault.Put}, Skip: 2 * i, Times: 1}, f)
+		s.Inject(s3fault.Match{Ops: []s3fault.Op{s3fault.List}, Skip: 2 * i, Times: 1}, f)
+	}
+	s.Inject(s3fault.Match{Ops: []s3fault.Op{s3fault.Get}, If: isData, Times: 2}, s3fault.CutResponse)
+	s.Inject(s3fault.On(s3fault.List), s3fault.EmptyPages())
+}
+
 // After a chain of incremental backups to MinIO, with the oldest removed, each remaining backup restores exactly.
 func TestChainInMinIO(t *testing.T) {
 	t.Parallel()
@@ -126,12 +136,7 @@ func TestChainInMinIO(t *testing.T) {
 		case 1:
 			c.killAt(s, s3fault.Match{Ops: []s3fault.Op{s3fault.Put}, If: isData, Skip: 3}, "backup", repository)
 		case 2:
-			for i, f := range []s3fault.Fault{s3fault.Throttle, s3fault.ErrorIn200, s3fault.LoseResponse, s3fault.CutResponse} {
-				s.Inject(s3fault.Match{Ops: []s3fault.Op{s3fault.Put}, Skip: 2 * i, Times: 1}, f)
-				s.Inject(s3fault.Match{Ops: []s3fault.Op{s3fault.List}, Skip: 2 * i, Times: 1}, f)
-			}
-			s.Inject(s3fault.Match{Ops: []s3fault.Op{s3fault.Get}, If: isData, Times: 2}, s3fault.CutResponse)
-			s.Inject(s3fault.On(s3fault.List), s3fault.EmptyPages())
+			s.injectTransientFaults()
 		}
 		r := c.backup(repository)
 		if s.Clear(); round > 0 && (r.Parent == "" || r.Written > r.Size/50) {
