@@ -101,7 +101,10 @@ raced() {
   [ "$1" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
   # The same applies to these tests, which take 10 to 30 s each under the detector.
   [ "$1" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
-  local test=(env CGO_ENABLED=1 go test -race -short -timeout 40m -tags "invariants,poison" -skip "$skip") others status=0
+  [ "$1" = all ] || skip+='|VersionSetModel|BlocksAProposedFloor|ForgetOfManyVersions|FloorRisesInSteps|RaisesFloorInSteps|AboutManyVersions'
+  # The cluster tests that need FOCI_SYSTEM take minutes under the detector.
+  [ "$1" = all ] || local -x FOCI_SYSTEM=
+  local test=(env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -timeout 40m -tags "invariants,poison" -skip "$skip") others status=0
   mapfile -t others < <(go list "${concurrent[@]}" | grep -v '/client$')
   # The tests of ./client need all CPUs of a small machine, so they run alone.
   "${test[@]}" ./client || status=1
