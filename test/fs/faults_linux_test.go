@@ -122,7 +122,8 @@ func (s *series) play(number int, fault func(*round)) {
 	}
 	seed := rand.Uint64()
 	s.t.Logf("round %d has seed %d", number, seed)
-	r.onA, r.onB = startWriter(s.t, "a", s.a.path(r.dir), seed), startWriter(s.t, "b", s.b.path(r.dir), seed)
+	r.onA = startWriter(s.t, "a", s.a.path(r.dir), seed, stepPause)
+	r.onB = startWriter(s.t, "b", s.b.path(r.dir), seed, stepPause)
 	r.onB.advance(1)
 	r.onA.advance(8 + int(seed%64))
 	fault(r)

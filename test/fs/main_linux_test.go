@@ -22,7 +22,7 @@ const patience = 2 * time.Minute
 
 func TestMain(m *testing.M) {
 	if name := os.Getenv(writerVariable); name != "" {
-		os.Exit(runWriter(name, os.Args[1], os.Args[2]))
+		os.Exit(runWriter(name, os.Args[1], os.Args[2], os.Args[3]))
 	}
 	// The parallel tests mostly wait, so they all run at once unless -parallel is given.
 	process.Parallel(16)

@@ -26,15 +26,19 @@ const writerVariable = "FOCI_FS_WRITER"
 const stepPause = 10 * time.Millisecond
 
 // runWriter locks the writer's lock file and performs its script in root. It prints the number of
-// completed steps after each step. It exits at the first error, or at the first fsync after its
+// completed steps after each step, and then pauses. It exits at the first error, or at the first fsync after its
 // standard input has ended.
-func runWriter(name, root, seed string) (status int) {
+func runWriter(name, root, seed, pause string) (status int) {
 	var ending atomic.Bool
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin) // an error also ends the input
 		ending.Store(true)
 	}()
 	number, err := strconv.ParseUint(seed, 10, 64)
+	if err != nil {
+		panic(err)
+	}
+	delay, err := time.ParseDuration(pause)
 	if err != nil {
 		panic(err)
 	}
@@ -47,7 +51,7 @@ func runWriter(name, root, seed string) (status int) {
 			_ = lock.Close() // fails if the mount has lost the lock, which does not affect the script
 			return 0
 		}
-		time.Sleep(stepPause)
+		time.Sleep(delay)
 	}
 	fmt.Fprintln(os.Stderr, err)
 	return 1
@@ -80,10 +84,10 @@ type writer struct {
 	err    error // set before ended is closed
 }
 
-func startWriter(t *testing.T, name, root string, seed uint64) *writer {
+func startWriter(t *testing.T, name, root string, seed uint64, pause time.Duration) *writer {
 	t.Helper()
 	w := &writer{script: newScript(name, seed), t: t, ended: make(chan struct{})}
-	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", root, fmt.Sprint(seed))
+	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", root, fmt.Sprint(seed), pause.String())
 	cmd.Env, cmd.Stderr = append(os.Environ(), writerVariable+"="+name), &w.stderr
 	stdout, err := cmd.StdoutPipe()
 	must(t, err)
