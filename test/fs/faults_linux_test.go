@@ -20,7 +20,7 @@ import (
 const longestDelay = 15 * time.Second
 
 // longestStepsWithoutNode is how long two writers may take for 16 steps each after a node has died. With
-// FOCI_FS=ci, all other tests start at the same time and compete for the CPU. The limit is below the client's
+// FOCI_FS=ci, other CI steps compete for the CPU. The limit is below the client's
 // timeout of 30 s, so the test fails if a writer waits for the dead node.
 var longestStepsWithoutNode = sized(25*time.Second, longestDelay)
 
@@ -96,9 +96,8 @@ type round struct {
 }
 
 // repeatFault runs 2 rounds, or 50 in the full test. A round mostly waits for a lease to expire,
-// so the rounds are divided among several clusters.
+// so the rounds are divided among several clusters. No other test runs meanwhile, because the rounds have time limits.
 func repeatFault(t *testing.T, clusters int, fault func(*round)) {
-	t.Parallel()
 	for i := range clusters {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
