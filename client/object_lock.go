@@ -204,6 +204,7 @@ func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLoc
 func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.ObjectLockReply, error) {
 	var failed error
 	for range maxTries {
+		failed = nil
 		cfg, err := s.config(ctx, q.Name, q.About(), foci.Quorum)
 		if err != nil {
 			return nil, err
@@ -224,7 +225,8 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 			case foci.Denied, foci.Invalid, foci.NotFound, foci.PreconditionFailed, foci.Conflict, foci.Gone:
 				return nil, err
 			}
-			failed = err // Even NoQuorum is not final, because this replica may be stopping or cut off.
+			// Even NoQuorum is not final, because this replica may be stopping or cut off.
+			failed = clearerFailure(failed, err)
 			if foci.KindOf(err) == foci.StaleLayout {
 				break // The other groups may be gone for good.
 			}
@@ -234,6 +236,15 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 		}
 	}
 	return nil, lockFailure(ctx, q.Action, failed)
+}
+
+// clearerFailure returns the later of two errors, unless that error only says that a node is unreachable. The
+// earlier error may come from a replica, and then explains why the request failed.
+func clearerFailure(earlier, later error) error {
+	if kind := foci.KindOf(later); earlier != nil && (kind == foci.Unreachable || kind == foci.NoRoute) {
+		return earlier
+	}
+	return later
 }
 
 func lockFailure(ctx context.Context, action wire.LockAction, failed error) error {
