@@ -13,12 +13,13 @@ import (
 )
 
 // The pause between polls of [Until] is the time waited so far divided by pauseDivisor, so that a long wait
-// uses little CPU time and still ends promptly. The pause lies between shortestPause and longestPause, but is never
-// shorter than the last poll took.
+// uses little CPU time and still ends promptly. The pause lies between shortestPause and longestPause. After a slow
+// poll, such as one that runs a command, the pause lies between one and slowPollFactor times the poll's duration.
 const (
-	shortestPause = time.Millisecond
-	longestPause  = 100 * time.Millisecond
-	pauseDivisor  = 10
+	shortestPause  = time.Millisecond
+	longestPause   = 100 * time.Millisecond
+	pauseDivisor   = 10
+	slowPollFactor = 8
 )
 
 // Until calls check until it returns nil, and returns how long that took. After
@@ -36,7 +37,8 @@ func Until(t testing.TB, timeout time.Duration, what string, check func() error)
 		if pollStart >= timeout { // measured before check, so that a slow machine gets a final poll
 			t.Fatalf("after %v: %s: %v", timeout, what, err)
 		}
-		time.Sleep(max(shortestPause, min(pollEnd/pauseDivisor, longestPause), pollEnd-pollStart))
+		poll := pollEnd - pollStart
+		time.Sleep(max(shortestPause, poll, min(pollEnd/pauseDivisor, max(longestPause, slowPollFactor*poll))))
 	}
 }
 

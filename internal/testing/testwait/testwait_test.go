@@ -61,6 +61,21 @@ func TestUntil(t *testing.T) {
 	})
 }
 
+func TestUntilRepeatsSlowPollsRarely(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const poll, wait = 100 * time.Millisecond, time.Minute
+		began, polls := time.Now(), 0
+		True(t, 2*wait, "a minute", func() bool {
+			polls++
+			time.Sleep(poll)
+			return time.Since(began) >= wait
+		})
+		if busy, took := time.Duration(polls)*poll, time.Since(began); busy > wait/5 || took > wait+wait/pauseDivisor {
+			t.Errorf("the polls took %v of %v", busy, took)
+		}
+	})
+}
+
 // TestReceive covers a value, a closed channel and silence.
 func TestReceive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
