@@ -38,6 +38,7 @@ var reductions = [feature.Newest + 1]struct {
 			l.dropRegroup(l.Regroup.Groups)
 		}
 	}},
+	feature.Autonomy: {"foci.hidden-level-4", func(*Layout) {}},
 }
 
 // hiddenFileSystemsMark names the placeholder bucket of a layout whose FileSystem fields were cleared.

@@ -29,9 +29,10 @@ const (
 	ObjectModel
 	Protection
 	Recovery
+	Autonomy
 
 	// Newest is the level of a new cluster, and of a cluster whose upgrade is finalized.
-	Newest = Recovery
+	Newest = Autonomy
 	// MaxAutomatic is the highest level that the use of a feature may set. Only an operator sets higher levels.
 	MaxAutomatic = Protection
 )
@@ -57,6 +58,8 @@ var table = [Newest + 1]Info{
 	// have format 2. Buckets with data may change their groups and retention. The log may hold shards, and records with
 	// an origin. The cluster may hold destinations, jobs, named access keys, roles and OpenID providers.
 	Recovery: {"0.5.0", 7, "compaction of full disks, removal of lost nodes, exact ETags for appends, storage classes, changes of groups and retention, erasure coding, file system format 2, the change feed, mirrors, notifications, named access keys, temporary credentials and single sign-on"},
+
+	Autonomy: {"0.6.0", 8, "the formats of 0.6.0"},
 }
 
 // Info describes the level, which must not be above [Newest].
