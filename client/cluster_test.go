@@ -2,7 +2,6 @@ package client_test
 
 import (
 	"context"
-	"os"
 	"testing"
 	"time"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // patience limits an operation or a wait that must succeed. Only a failing test waits this long.
@@ -25,9 +25,7 @@ var neverGivesUp = client.SessionOptions{Timeout: time.Hour, Stall: time.Hour}
 // systemOnly skips a test that takes a lot of CPU time, unless FOCI_SYSTEM is set, as it is in CI.
 func systemOnly(t *testing.T) {
 	t.Helper()
-	if os.Getenv("FOCI_SYSTEM") == "" {
-		t.Skip("takes a lot of CPU time: set FOCI_SYSTEM=1")
-	}
+	testmain.SystemOnly(t, "takes a lot of CPU time")
 }
 
 // cluster is a few nodes of a test.

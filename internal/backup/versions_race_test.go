@@ -2,7 +2,6 @@ package backup
 
 import (
 	"bytes"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -22,9 +22,7 @@ import (
 // part of the log that was already read, and no remaining record implies that fact.
 func TestSaveWhileVersionsChange(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("FOCI_SYSTEM") == "" {
-		t.Skip("stores two thousand versions, one after the other: set FOCI_SYSTEM=1")
-	}
+	testmain.SystemOnly(t, "stores two thousand versions, one after the other")
 	_, from := start(t, 1, 1)
 	ctx, s, n := t.Context(), from.Session(client.SessionOptions{}), key("many")
 	put(t, s, n, nil)

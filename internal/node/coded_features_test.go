@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"io"
-	"os"
 	"reflect"
 	"slices"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -99,9 +99,7 @@ func (c *codedCluster) listVersions() (all []client.ObjectVersion) {
 // TestFeaturesSurviveConversions writes with every feature before and after a conversion to 4+2, and then converts the bucket back.
 func TestFeaturesSurviveConversions(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("FOCI_SYSTEM") == "" {
-		t.Skip("converts a bucket on six nodes twice: set FOCI_SYSTEM=1")
-	}
+	testmain.SystemOnly(t, "converts a bucket on six nodes twice")
 	c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()
 	c.must(nil, c.client.CreateBucket(ctx, "plain", client.BucketOptions{Groups: sixGroups[:3]}))
 	c.enableLock()

@@ -2,7 +2,6 @@ package fusefs
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"slices"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func liveHeap() int64 {
@@ -20,9 +20,7 @@ func liveHeap() int64 {
 }
 
 func TestNodeTableMemory(t *testing.T) {
-	if os.Getenv("FOCI_SYSTEM") == "" {
-		t.Skip("measures the memory of a million files: set FOCI_SYSTEM=1")
-	}
+	testmain.SystemOnly(t, "measures the memory of a million files")
 	const files = 1_000_000
 	before, table := liveHeap(), newNodeTable()
 	for i := range mount.Ino(files) {

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/plan"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // nthVersion returns version i of a chain of versions of the object "k". The first version has i = 1.
@@ -98,9 +99,7 @@ func peakHeapGrowth(work func()) int64 {
 // TestManyVersionsOfOneKey checks that no operation needs memory in proportion to the number of an
 // object's versions. FOCI_VERSIONS changes that number.
 func TestManyVersionsOfOneKey(t *testing.T) {
-	if os.Getenv("FOCI_SYSTEM") == "" {
-		t.Skip("stores hundreds of thousands of versions: set FOCI_SYSTEM=1")
-	}
+	testmain.SystemOnly(t, "stores hundreds of thousands of versions")
 	n, err := strconv.Atoi(os.Getenv("FOCI_VERSIONS"))
 	if err != nil {
 		n = 200_000

@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"strconv"
+	"testing"
 )
 
 // waitingTests is how many tests it takes to keep one CPU busy, given that each test mostly waits.
@@ -36,4 +37,12 @@ func Size[T any](usual, full T) T {
 		return full
 	}
 	return usual
+}
+
+// SystemOnly skips a long test unless FOCI_SYSTEM is set, as it is in CI. The reason says why the test is long.
+func SystemOnly(t testing.TB, reason string) {
+	t.Helper()
+	if os.Getenv("FOCI_SYSTEM") == "" {
+		t.Skip(reason + ": set FOCI_SYSTEM=1")
+	}
 }

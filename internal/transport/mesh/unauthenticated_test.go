@@ -5,13 +5,13 @@ import (
 	"crypto/tls"
 	"net"
 	"net/netip"
-	"os"
 	"runtime"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
@@ -163,9 +163,7 @@ func TestUnauthenticatedMemory(t *testing.T) {
 // TestTenThousandUnauthenticated: of so many connections that say nothing only the
 // newest stay, memory does not grow, and those who know what to say come in.
 func TestTenThousandUnauthenticated(t *testing.T) {
-	if os.Getenv("FOCI_SYSTEM") == "" {
-		t.Skip("opens 30,000 connections: set FOCI_SYSTEM=1")
-	}
+	testmain.SystemOnly(t, "opens 30,000 connections")
 	const all = 10_000
 	home := newPKI(t, "test")
 	for name, creds := range map[string][2]*auth.Credentials{
