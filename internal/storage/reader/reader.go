@@ -199,15 +199,7 @@ func (rd *Reader) RecordHead(id *foci.ID, at segment.Loc) (*record.Record, error
 }
 
 func (rd *Reader) logHead(id *foci.ID, at segment.Loc) (*segment.Record, error) {
-	f, err := rd.files.Acquire(at.Segment)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Done()
-	h, err := f.ReadHead(at)
-	if err == nil {
-		err = SameObject(h, id)
-	}
+	h, err := rd.Head(id, at)
 	if err != nil {
 		return nil, err
 	}
