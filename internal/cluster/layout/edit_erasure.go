@@ -176,7 +176,8 @@ func (next draft) setScheme(bucket string, s *erasure.Scheme) {
 	if !known {
 		b.Groups = slices.Clone(next.DefaultGroups)
 	}
-	if b.Erasure = nil; s != nil {
+	b.Erasure = nil
+	if s != nil {
 		b.Erasure = &Erasure{Scheme: *s, Since: next.Epoch}
 	}
 	next.setBucket(bucket, b)

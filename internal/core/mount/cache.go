@@ -112,7 +112,8 @@ func (pc *pageCache) page(id fsformat.PageID) *page {
 	case p.element != nil:
 		pc.evictable.MoveToBack(p.element)
 	}
-	if p.touchedAt = pc.now; p.shedElement != nil {
+	p.touchedAt = pc.now
+	if p.shedElement != nil {
 		pc.sheddable.MoveToBack(p.shedElement)
 	}
 	return p

@@ -186,7 +186,8 @@ func (j *journal) mergeBatch(b *batch) (unlinks []unlink, reaped []Ino) {
 	for _, p := range b.pages {
 		j.enlist(p)
 		maps.Copy(p.undoOpen, p.undoFlushing)
-		if p.undoFlushing = nil; p.Born == b.slot {
+		p.undoFlushing = nil
+		if p.Born == b.slot {
 			p.Born = next.slot
 		}
 	}
@@ -210,7 +211,8 @@ func (j *journal) shrinkBatch(slot *fsformat.Slot) {
 				delete(p.undoOpen, row.Key)
 			}
 		}
-		if p.committedIn = j.written; len(p.undoOpen) == 0 {
+		p.committedIn = j.written
+		if len(p.undoOpen) == 0 {
 			p.undoOpen, p.changedIn = nil, j.committed
 		}
 	}

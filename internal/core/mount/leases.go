@@ -90,7 +90,8 @@ func (lt *leaseTable) closeDue() (unpinned []*page) {
 		case lt.stall.holds(p):
 			p.lease = leaseHeld
 		case p.lease == leaseClosing || p.recalled && due <= lt.now:
-			if p.lease = leaseClosing; p.pins == 0 {
+			p.lease = leaseClosing
+			if p.pins == 0 {
 				unpinned = append(unpinned, p)
 			}
 		case p.recalled:

@@ -142,7 +142,8 @@ func (c *Call) BeginCensus(census *Census) (err error) {
 			t.remove(fsformat.TallyKey)
 		}
 		sum, _, intact := m.tally.sumBalances(t)
-		if census.balances = sum + m.tally.balance; !intact {
+		census.balances = sum + m.tally.balance
+		if !intact {
 			c.jobErrno = EIO
 		}
 	})

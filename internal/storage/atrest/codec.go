@@ -79,7 +79,8 @@ func (k Codec) MarkOf(r *record.Record) record.Encryption {
 // rec's metadata and payload, and does not modify the caller's memory, which other replicas in this
 // process may share. The caller must free the returned buffer once rec is in the log.
 func (k Codec) Encrypt(rec *segment.Record, mark record.Encryption) (*buffer.Buffer, error) {
-	if rec.Encrypted = true; mark.IsCustomer() {
+	rec.Encrypted = true
+	if mark.IsCustomer() {
 		rec.Extension = envelope.ForCustomer()
 		return nil, nil
 	}
@@ -119,7 +120,8 @@ func (k Codec) DecryptHead(h *segment.Head) (*envelope.Cipher, error) {
 		return nil, nil
 	}
 	e, err := envelope.Parse(h.Extension, &h.Entry)
-	if h.Encryption = e.Mark; err != nil || e.Mark.IsCustomer() {
+	h.Encryption = e.Mark
+	if err != nil || e.Mark.IsCustomer() {
 		return nil, err
 	}
 	secret, err := k.keys.ByID(e.KeyID)

@@ -147,7 +147,8 @@ func (c *committer) relocate(batch *commitBatch, it *Item) {
 		return
 	}
 	if it.Drop {
-		if at.Batch = batch; at.Live {
+		at.Batch = batch
+		if at.Live {
 			c.advanceLog(batch)
 		}
 		err = c.plan.Remove(batch.rows, o, r, at, &batch.totals)

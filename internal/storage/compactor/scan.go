@@ -138,7 +138,8 @@ func (w *sweep) walkByID(fn func(*locatedHead) error, inLogOrder func(*segment.H
 		}
 		all = append(all, locatedHead{h.Record.Record, loc, w.record})
 		last := &all[len(all)-1]
-		if last.Meta = nil; index.InVersionSet(h.Op) {
+		last.Meta = nil
+		if index.InVersionSet(h.Op) {
 			last.Meta = bytes.Clone(record.Standing(h.Op, h.Meta)) // h.Meta aliases the walk's memory
 		}
 		if len(all) < headsPerSort {

@@ -291,7 +291,8 @@ func (c *Content) loadEncrypted(f *segment.File, p []byte, from, n uint32) error
 	if err == nil {
 		err = c.cipher.OpenBlock(p[:length], int(start/segment.Block), sealed)
 	}
-	if c.sumValid = false; err == nil {
+	c.sumValid = false
+	if err == nil {
 		c.block = p[from-start:][:n]
 	}
 	return err
