@@ -45,6 +45,8 @@ func TestRetentionIsShortenedOnlyWithOverwrite(t *testing.T) {
 		"extended after the read": {read: lock(client.Governance, 1), source: shorter, err: foci.ErrLocked},
 		"overwrite":               {read: stored, source: shorter, overwrite: true},
 		"tightened":               {read: stored, source: lock(client.Compliance, 3)},
+
+		"extended before it is tightened": {read: lock(client.Governance, 1), source: lock(client.Compliance, 2), err: foci.PreconditionFailed},
 	} {
 		n := foci.Name{Bucket: "locked", Key: name}
 		put, err := s.Put(ctx, n, strings.NewReader("x"), 1, client.PutOptions{Lock: stored})
