@@ -100,9 +100,16 @@ func (s *Session) ObjectLock(ctx context.Context, n foci.Name, id VersionID) (Ob
 	if err != nil {
 		return ObjectLock{}, annotate("read the lock of", n, err)
 	}
-	l := &reply.Lock
+	return objectLockOf(reply.Lock), nil
+}
+
+func objectLockOf(l record.Lock) ObjectLock {
 	l.Until = min(l.Until, record.MaxUntil)
-	return ObjectLock{Mode: RetentionMode(l.Mode.String()), RetainUntil: l.Date(), LegalHold: l.Hold == record.HoldOn, HoldReleased: l.Hold == record.HoldOff}, nil
+	return ObjectLock{Mode: RetentionMode(l.Mode.String()), RetainUntil: l.Date(), LegalHold: l.Hold == record.HoldOn, HoldReleased: l.Hold == record.HoldOff}
+}
+
+func (o *ObjectLock) sameRetention(other ObjectLock) bool {
+	return o.Mode == other.Mode && o.RetainUntil.Equal(other.RetainUntil)
 }
 
 // SetRetention replaces the retention of a version. An empty id selects the current version. An empty
@@ -116,9 +123,21 @@ func (s *Session) ObjectLock(ctx context.Context, n foci.Name, id VersionID) (Ob
 // object lock, its first lock needs every group to be up. SetRetention fails with NotFound if a deletion of
 // the version has begun, and otherwise as [Session.ObjectLock] does. After OutcomeUnknown, call it again.
 func (s *Session) SetRetention(ctx context.Context, n foci.Name, id VersionID, mode RetentionMode, until time.Time) error {
+	return s.setRetention(ctx, n, id, mode, until, nil)
+}
+
+// SetRetentionIf is like [Session.SetRetention], but fails with PreconditionFailed unless the version still has
+// the retention of old, which is a result of [Session.ObjectLock]. The check and the change are atomic. Use
+// SetRetentionIf with BypassGovernance, so that the bypass cannot undo another client's extension. The call also
+// succeeds if the version already has the new retention.
+func (s *Session) SetRetentionIf(ctx context.Context, n foci.Name, id VersionID, mode RetentionMode, until time.Time, old ObjectLock) error {
+	return s.setRetention(ctx, n, id, mode, until, &old)
+}
+
+func (s *Session) setRetention(ctx context.Context, n foci.Name, id VersionID, mode RetentionMode, until time.Time, old *ObjectLock) error {
 	l, err := (&ObjectLock{Mode: mode, RetainUntil: until}).toInternal()
 	if err == nil {
-		err = s.changeLock(ctx, id, wire.ObjectLock{Name: n, Action: wire.SetRetention, Lock: l, Bypass: s.opts.BypassGovernance})
+		err = s.changeLock(ctx, id, wire.ObjectLock{Name: n, Action: wire.SetRetention, Lock: l, Bypass: s.opts.BypassGovernance}, old)
 	}
 	return annotate("set the retention of", n, err)
 }
@@ -130,7 +149,7 @@ func (s *Session) SetLegalHold(ctx context.Context, n foci.Name, id VersionID, o
 	if on {
 		q.Lock.Hold = record.HoldOn
 	}
-	return annotate("set the legal hold of", n, s.changeLock(ctx, id, q))
+	return annotate("set the legal hold of", n, s.changeLock(ctx, id, q, nil))
 }
 
 // lockable describes a version that can have a lock.
@@ -145,8 +164,9 @@ func (s *Session) lockable(ctx context.Context, n foci.Name, id VersionID) (Obje
 	return v, err
 }
 
-// changeLock sends a change, based on the lock's latest revision.
-func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLock) error {
+// changeLock sends a change, based on the lock's latest revision. If old is not nil, that revision must have the
+// retention of old or the requested retention.
+func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLock, old *ObjectLock) error {
 	v, err := s.lockable(ctx, q.Name, id)
 	if err == nil && v.ID == NullVersion { // Unversioned content may need a copy to become a version.
 		v, err = s.inOrder(ctx, "", q.Name, func(s *Session) (ObjectVersion, error) {
@@ -167,6 +187,9 @@ func (s *Session) changeLock(ctx context.Context, id VersionID, q wire.ObjectLoc
 		read, err := s.callLock(ctx, wire.ObjectLock{Name: q.Name, Version: q.Version})
 		if err != nil {
 			return err
+		}
+		if has := objectLockOf(read.Lock); old != nil && !has.sameRetention(*old) && !has.sameRetention(objectLockOf(q.Lock)) {
+			return &foci.Error{Kind: foci.PreconditionFailed, Msg: "another request has changed the retention", Fix: "read the lock again"}
 		}
 		q.Revision = read.Revision
 		if _, err = s.callLock(ctx, q); err == nil || foci.KindOf(err) != foci.PreconditionFailed {

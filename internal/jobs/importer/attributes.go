@@ -217,16 +217,20 @@ func (k *keySync) refreshLock(ctx context.Context, e *entry, h *held) (changed b
 // lockChange says which parts of a lock follow the source.
 type lockChange struct {
 	retention, hold bool
-	// bypass reports that the change may bypass a governance retention. Otherwise the cluster refuses to shorten the
-	// retention, even if this process has a wrong clock or has read an outdated lock.
+	// bypass reports that the change may bypass the governance retention in have, and no other retention. Otherwise
+	// the cluster refuses to shorten the retention, even if this process has a wrong clock or has read an outdated lock.
 	bypass bool
-	kept   string // kept explains why a part stays different.
+	have   client.ObjectLock // have is the copy's lock when it was read.
+	kept   string            // kept explains why a part stays different.
 }
 
 // apply gives a version the chosen parts of the lock want.
 func (c lockChange) apply(ctx context.Context, s *client.Session, n foci.Name, id client.VersionID, want client.ObjectLock) (err error) {
 	s = s.With(client.SessionOptions{BypassGovernance: c.bypass})
-	if c.retention {
+	switch {
+	case c.bypass:
+		err = s.SetRetentionIf(ctx, n, id, want.Mode, want.RetainUntil, c.have)
+	case c.retention:
 		err = s.SetRetention(ctx, n, id, want.Mode, want.RetainUntil)
 	}
 	if c.hold && err == nil {
@@ -252,6 +256,7 @@ func compareLocks(have, want client.ObjectLock, overwrite bool, now time.Time) (
 	case retention != objmeta.Unchanged:
 		c.retention = true
 		c.bypass = overwrite || retention == objmeta.Tightens
+		c.have = have
 	}
 	return c
 }
