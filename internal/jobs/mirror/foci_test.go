@@ -80,6 +80,7 @@ func TestFociTarget(t *testing.T) {
 		"encrypted":   {versioned, to, (*fociRig).encrypted},
 		"keyless":     {versioned, keyless, (*fociRig).keyless},
 		"locks":       {client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}}, to, (*fociRig).locks},
+		"stale-lock":  {client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}}, to, (*fociRig).staleLock},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -151,6 +151,11 @@ func (k *fociKey) syncLock(ctx context.Context, v *client.ObjectVersion) error {
 	if err != nil {
 		return err
 	}
+	return k.changeLock(ctx, v, has, want)
+}
+
+// changeLock gives a copy the lock want. The argument has is the lock that the copy had before the source was read.
+func (k *fociKey) changeLock(ctx context.Context, v *client.ObjectVersion, has, want client.ObjectLock) error {
 	retention, hold := objmeta.CompareLocks(has, want, time.Now())
 	if retention == objmeta.Unchanged && hold == objmeta.Unchanged {
 		return nil
@@ -164,7 +169,10 @@ func (k *fociKey) syncLock(ctx context.Context, v *client.ObjectVersion) error {
 	case retention == objmeta.Extends:
 		err = k.session.SetRetention(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil)
 	case own != nil:
-		err = k.bypass.SetRetention(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil)
+		err = k.bypass.SetRetentionIf(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil, has)
+		if isKind(foci.PreconditionFailed, err) { // A newer runner may have copied an extension.
+			return errMoved
+		}
 	}
 	return err
 }
