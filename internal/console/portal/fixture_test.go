@@ -395,6 +395,7 @@ func TestPortal(t *testing.T) {
 		{"BucketPolicy", testBucketPolicy},
 		{"ShareLink", testShareLink},
 		{"RoleLimits", testRoleLimits},
+		{"KeyOfAdministrator", testKeyOfAdministrator},
 		{"Audit", testAudit},
 	}))
 }

@@ -208,6 +208,17 @@ func testAdministrator(t *testing.T, s *site) {
 	b.loginWith("ada", secret)
 }
 
+// testKeyOfAdministrator checks that a login with a named key cannot change a bucket, even if the key's user can.
+func testKeyOfAdministrator(t *testing.T, s *site) {
+	s.versioned(t, "keyed-bucket")
+	s.addUser(t, "kira", "*=rw,admin")
+	key := must(s.users.AddKey(t.Context(), "kira", account.KeySpec{Name: "backup", Expires: s.now().Add(time.Hour)}, account.NewSecret()))
+	b := s.browser(t).loginWith(key.AccessKey, key.SecretKey)
+	for _, form := range []string{"new", "settings", "remove", "lifecycle/add", "lifecycle/remove"} {
+		b.post("/buckets/"+form+"?bucket=keyed-bucket", "versioning", "suspended", "confirmed", "yes").want(http.StatusForbidden, "needs the admin right")
+	}
+}
+
 func testShareLink(t *testing.T, s *site) {
 	gateway := must(s3.Serve(s3.Config{
 		Listen: "127.0.0.1:0", Session: s.admin, Ready: func() bool { return true }, Now: s.now, Denied: func(rights.Principal) error { return nil },
@@ -228,7 +239,10 @@ func testShareLink(t *testing.T, s *site) {
 		defer resp.Body.Close()
 		return response{t, resp.StatusCode, resp.Header, string(must(io.ReadAll(resp.Body)))}
 	}
-	download().want(http.StatusOK, "the-content")
+	shared := download().want(http.StatusOK, "the-content").Header
+	if !strings.HasPrefix(shared.Get("Content-Security-Policy"), "sandbox") || shared.Get("X-Content-Type-Options") != "nosniff" {
+		t.Errorf("the download is not in a sandbox: %v", shared)
+	}
 	s.awaitAudit(t, `"object.share"`, `"principal":"client/sam"`, `"key":"a b"`)
 	check(t, s.users.SetRights(t.Context(), "sam", rights.Rights{}))
 	s.expireCaches()

@@ -179,3 +179,55 @@ func TestProviderNeedsATrustedCertificate(t *testing.T) {
 	r.definition.CA = r.CA()
 	r.accepts(r.Token(nil))
 }
+
+func TestSharedAudienceNeedsAKnownClient(t *testing.T) {
+	r := newRig(t, testprovider.Start(t))
+	wantError(t, r.verify(r.Token(testprovider.Claims{"aud": "account", "azp": "wiki"})), openid.ErrInvalid, "audience mapper")
+	r.definition.Audiences = []string{"account", "s3", "realm-management", r.Issuer() + "/userinfo"}
+	for _, c := range []testprovider.Claims{
+		{"aud": "account"},
+		{"aud": "account", "azp": testprovider.ClientID},
+		{"aud": "account", "azp": "s3"},
+		{"aud": testprovider.ClientID, "azp": "wiki"},
+		{"aud": []string{"account", "s3"}, "azp": "wiki"},
+	} {
+		r.accepts(r.Token(c))
+	}
+	for _, c := range []testprovider.Claims{
+		{"aud": "account", "azp": "wiki"},
+		{"aud": "account", "azp": "account"},
+		{"aud": "account", "azp": []string{"wiki"}},
+		{"aud": []string{"wiki", "realm-management", "account"}, "azp": "wiki"},
+		{"aud": r.Issuer() + "/userinfo", "azp": "wiki"},
+	} {
+		wantError(t, r.verify(r.Token(c)), openid.ErrInvalid, "issued to the other client")
+	}
+}
+
+func TestAdviceAboutHostsLeadsToAWorkingProvider(t *testing.T) {
+	p, keys := testprovider.Start(t), testprovider.Start(t)
+	p.Advertise("jwks_uri", keys.Issuer()+"/keys")
+	p.Advertise("token_endpoint", "https://token.example/token")
+	definition := newRig(t, p).definition
+	for c := 'a'; c < 'k'; c++ { // The advice must stay complete if it is long.
+		definition.Hosts = append(definition.Hosts, "https://"+strings.Repeat(string(c), 50)+".example")
+	}
+	hosts := len(definition.Hosts)
+	for range 2 {
+		_, err := definition.Check(t.Context(), nil)
+		if err == nil {
+			t.Fatal("the check accepts a host that is not registered")
+		}
+		_, flags, _ := strings.Cut(err.Error(), "foci provider set corp --allow-host ")
+		definition.Hosts = strings.Split(flags, " --allow-host ")
+	}
+	if _, err := definition.Check(t.Context(), nil); err != nil || len(definition.Hosts) != hosts+2 {
+		t.Fatalf("with the hosts %q: %v", definition.Hosts, err)
+	}
+
+	// The provider's text must not become a part of a command.
+	p.Advertise("token_endpoint", "https://a;b/token")
+	if _, err := definition.Check(t.Context(), nil); err == nil || !strings.HasSuffix(err.Error(), " --allow-host URL") {
+		t.Errorf("got %v", err)
+	}
+}

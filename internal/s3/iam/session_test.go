@@ -45,6 +45,32 @@ func TestSessionPolicyElements(t *testing.T) {
 	}
 }
 
+// An Allow of something that Foci lacks grants nothing, so it is accepted. A mistake in an exception would grant too much.
+func TestSessionPolicyMayAllowUnknownActions(t *testing.T) {
+	const key = `"arn:aws:kms:us-east-1:1:key/*"`
+	for statement, want := range map[string]Decision{
+		`"Action":["s3:GetObject","kms:Decrypt","s3:ReplicateObject","sts:Get*"],"Resource":"*"`: Allowed,
+		`"Action":["s3:GetObject","kms:*"],"Resource":[` + key + `,"arn:aws:s3:::photos/*"]`:     Allowed,
+		`"Action":["s3:GetObject","kms:*"],"Resource":` + key:                                    NoMatch,
+		`"Action":["s3:GetObjekt","s3-object-lambda:*","s3:PutObject"],"Resource":"*"`:           NoMatch,
+		`"Action":"glue:*","Resource":"*","Condition":{"StringEquals":{"glue:Name":"a"}}`:        NoMatch,
+	} {
+		encoded, err := AddSessionPolicy(nil, []byte(`{"Statement":{"Effect":"Allow",`+statement+`}}`))
+		all, again := ParseSessionPolicies(encoded)
+		if err = errors.Join(err, again); err != nil || all.Decide(get("anna", "a")) != want {
+			t.Errorf("%s: %v, want the decision %d", statement, err, want)
+		}
+	}
+	for _, statement := range []string{
+		`"NotAction":"s3:DeleteObjekt","Resource":"*"`, `"Action":"s3:GetObject","NotResource":` + key,
+		`"Action":"GetObject","Resource":"*"`, `"Action":["kms:*",1],"Resource":"*"`, `"Action":"s3:GetObject","Resource":"photos/*"`,
+	} {
+		if _, err := AddSessionPolicy(nil, []byte(`{"Statement":{"Effect":"Allow",`+statement+`}}`)); !errors.Is(err, s3err.MalformedSessionPolicy) {
+			t.Errorf("%s: %v, want MalformedPolicyDocument", statement, err)
+		}
+	}
+}
+
 // An upgrade must neither activate an Allow nor narrow a Deny that was stored in the basic dialect.
 func TestBasicDialectLacksRolesAndUserID(t *testing.T) {
 	role := principal(`"arn:aws:iam::1:role/anna"`)
