@@ -45,11 +45,23 @@ func compilePolicies(encoded []byte) any {
 	return policies
 }
 
-// controlsAccess lists the operations that decide who may use a bucket. With them, a restricted key could grant its
-// holder access that is wider than the key, or that outlasts the key.
-var controlsAccess = map[string]bool{
+// ownerOnly lists the operations that a restricted key may never call. The operations that set versioning, object lock,
+// encryption and notifications are not listed, because they can also add protection. Their handlers return
+// [RestrictedKeyError] for any other change.
+var ownerOnly = map[string]bool{
+	// These operations could give the key's holder access that is wider than the key, or that outlasts the key.
 	"PutBucketPolicy": true, "DeleteBucketPolicy": true, "PutBucketAcl": true, "PutPublicAccessBlock": true, "DeletePublicAccessBlock": true,
-	"PutBucketOwnershipControls": true, "DeleteBucketOwnershipControls": true,
+	"PutBucketOwnershipControls": true, "DeleteBucketOwnershipControls": true, "PutBucketCors": true, "DeleteBucketCors": true,
+	// Lifecycle rules delete with the cluster's rights, whatever the policy denies, and keep running after the key has ended.
+	"PutBucketLifecycleConfiguration": true, "DeleteBucketLifecycle": true,
+	// A bucket that is removed and created again has none of its settings.
+	"DeleteBucket": true, "DeleteBucketEncryption": true,
+}
+
+// RestrictedKeyError returns the denial of a change that a named key with its own rights or an expiry may not make.
+// The argument completes the phrase "The key cannot".
+func RestrictedKeyError(change string) error {
+	return s3err.AccessDenied.With("An access key with its own rights or an expiry cannot %s. Use the credentials of the key's owner.", change)
 }
 
 // checkKeyScope applies the restrictions of a named key, which also bind the key's sessions.
@@ -59,8 +71,8 @@ func (c *Checker) checkKeyScope(q *access) error {
 	case !client.Restricted() || q.implied || bucket == "":
 	case !client.Within(q.right, bucket):
 		return s3err.AccessDenied.With("The rights of this access key do not allow %s in bucket %s. Use a key with the right %s=%s.", q.call, bucket, bucket, q.right)
-	case controlsAccess[q.call]:
-		return s3err.AccessDenied.With("An access key with its own rights or an expiry cannot call %s. Use the credentials of the key's owner.", q.call)
+	case ownerOnly[q.call]:
+		return RestrictedKeyError("call " + q.call)
 	case q.call == "PutObjectAcl" && !client.Within(rights.Read, bucket):
 		return s3err.AccessDenied.With("An access key that may not read bucket %s cannot grant access to its objects. Use a key with the right %s=rw.", bucket, bucket)
 	}

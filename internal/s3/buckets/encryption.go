@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -35,6 +36,9 @@ func (h Settings) PutEncryption() error {
 		return err
 	}
 	rule, err := s3xml.ReadEncryption(bytes.NewReader(text))
+	if err == nil && h.Req.Client.Restricted() {
+		err = h.requireFirstDefault(rule)
+	}
 	if err == nil && rule.Default != nil {
 		key := catalog.MasterKeyOf(rule.Default)
 		if err = h.Catalog.RequireMasterKey(h.Req.Context(), key, rule.Default.SSEAlgorithm == s3xml.KMS); err == nil {
@@ -48,6 +52,24 @@ func (h Settings) PutEncryption() error {
 		return err
 	}
 	h.Req.W.WriteHeader(http.StatusOK)
+	return nil
+}
+
+// requireFirstDefault fails unless a rule only adds a default encryption to a bucket that has none. A restricted key
+// can succeed only once, so it cannot repeat its request until the request overwrites a concurrent change.
+func (h Settings) requireFirstDefault(rule s3xml.EncryptionRule) error {
+	b, err := h.Catalog.StatBucket(h.Req.Context(), h.Req.Bucket)
+	if err != nil {
+		return err
+	}
+	h.Catalog.Forget(h.Req.Bucket, catalog.Encryption)
+	old, err := h.Catalog.EncryptionRule(h.Req.Context(), h.Req.Bucket, b.Encryption)
+	if err != nil {
+		return err
+	}
+	if rule.Default == nil || old.Default != nil || old.BlocksCustomerKeys() && !rule.BlocksCustomerKeys() {
+		return access.RestrictedKeyError("change a bucket's encryption, except to add the first default")
+	}
 	return nil
 }
 

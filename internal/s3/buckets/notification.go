@@ -61,6 +61,9 @@ func (h Notifications) Put() error {
 			return err
 		}
 	}
+	if req.Client.Restricted() {
+		h.Store.MayRemove = h.requireOwnRule
+	}
 	user, mayOwn := h.owner()
 	err = h.Store.Edit(req.Context(), req.Bucket, user, func(old []notification.Rule) ([]notification.Rule, error) {
 		if !mayOwn && hasNewRule(old, rules) {
@@ -95,6 +98,14 @@ func (h Notifications) owner() (user job.Owner, mayOwn bool) {
 		return job.Owner{Name: "session/" + c.Name}, false
 	}
 	return job.Owner{Name: c.Name, Rights: c.Rights.String(), Key: c.Identity.KeyID, Conditions: h.Access.Conditions()}, true
+}
+
+// requireOwnRule fails unless a rule belongs to the request's named key.
+func (h Notifications) requireOwnRule(owner job.Owner) error {
+	if owner.Key != h.Settings.Req.Client.Identity.KeyID {
+		return access.RestrictedKeyError("change or remove a notification rule that other credentials have set")
+	}
+	return nil
 }
 
 func hasNewRule(old, rules []notification.Rule) bool {

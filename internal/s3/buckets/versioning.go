@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
@@ -18,6 +19,9 @@ func (h Settings) PutVersioning() error {
 	status, err := s3xml.ReadVersioning(bytes.NewReader(text))
 	if err != nil {
 		return err
+	}
+	if status != s3xml.Enabled && h.Req.Client.Restricted() {
+		return access.RestrictedKeyError("suspend versioning")
 	}
 	settings := client.BucketSettings{Versioning: client.VersioningSuspended, Why: "S3 PutBucketVersioning " + h.Req.Bucket + " " + status}
 	if status == s3xml.Enabled {

@@ -1,6 +1,7 @@
 package notification
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -57,6 +58,9 @@ func (r *Rule) DefaultID() string {
 type Store struct {
 	// Session must have administrator rights, as a node's own session has.
 	Session *client.Session
+	// MayRemove, if not nil, is called with the owner of each rule that an edit would remove or change. Its error
+	// fails the edit.
+	MayRemove func(job.Owner) error
 }
 
 // Rules returns the rules of a bucket, sorted by ID.
@@ -104,8 +108,28 @@ func (s Store) Edit(ctx context.Context, bucket string, user job.Owner, change f
 			}
 			jobs = append(jobs, j)
 		}
-		return jobs, nil
+		return jobs, s.checkRemovals(oldJobs, old, rules)
 	})
+}
+
+// checkRemovals calls s.MayRemove for each old rule that the new rules lack. old[i] is the rule of oldJobs[i].
+func (s Store) checkRemovals(oldJobs []job.Job, old, rules []Rule) error {
+	if s.MayRemove == nil {
+		return nil
+	}
+	for i := range old {
+		kept := slices.ContainsFunc(rules, func(r Rule) bool {
+			r.ID = cmp.Or(r.ID, r.DefaultID())
+			return r.Equal(old[i])
+		})
+		if kept {
+			continue
+		}
+		if err := s.MayRemove(oldJobs[i].Owner); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // takesOver reports whether a user who puts an unchanged rule replaces the rule's record of its owner. A named key

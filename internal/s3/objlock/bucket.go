@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -48,8 +49,16 @@ func (l *Locks) PutConfiguration() error {
 	if err != nil {
 		return err
 	}
-	if b.Versioning != client.VersioningEnabled {
+	// A restricted key may only add the first default retention. If it could also extend a default or write the same
+	// setting again, it could repeat its request until the request overwrites an administrator's concurrent change.
+	switch limited := l.Req.Client.Restricted() && b.ObjectLock != nil; {
+	case b.Versioning != client.VersioningEnabled:
 		return s3err.LockNeedsVersioning
+	case limited && *b.ObjectLock == *lock:
+		l.Req.W.WriteHeader(http.StatusOK)
+		return nil
+	case limited && b.ObjectLock.Mode != "":
+		return access.RestrictedKeyError("change or remove a bucket's default retention")
 	}
 	if err := l.Catalog.SetBucket(l.Req.Context(), l.Req.Bucket, client.BucketSettings{ObjectLock: lock, Why: "S3 PutObjectLockConfiguration " + l.Req.Bucket}); err != nil {
 		return err
