@@ -33,7 +33,7 @@ func (v *visit) Share(ctx context.Context, n foci.Name, o client.ShareOptions) (
 		o.Expires = end.Sub(now).Truncate(time.Second)
 		warnings = append(warnings, "The link expires earlier than you chose, because your own access ends then.")
 	}
-	creds, err := v.directory.Issue(ctx, v.client, account.SessionRequest{Name: "share-link", Duration: max(o.Expires, account.MinDuration)}, now)
+	creds, err := v.directory.Issue(ctx, v.client, account.SessionRequest{Name: account.ShareSession, Duration: max(o.Expires, account.MinDuration)}, now)
 	if err != nil {
 		return link, err
 	}

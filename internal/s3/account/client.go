@@ -138,6 +138,11 @@ func (c *Client) Within(op rights.Op, bucket string) bool {
 // Restricted reports whether the client uses a named key with a limit or an expiry, or a session of such a key.
 func (c *Client) Restricted() bool { return c.restricted }
 
+// IsShareLink reports whether the client is a link of foci share or of a node's console.
+func (c *Client) IsShareLink() bool {
+	return c.Link != nil || c.Session != nil && c.Session.Name == ShareSession
+}
+
 // MayManageKeys reports whether the client may add and remove the named keys of its owner. Named keys and sessions may
 // not, because a new key would outlive them.
 func (c *Client) MayManageKeys() bool {

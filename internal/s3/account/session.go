@@ -23,6 +23,10 @@ const (
 	MaxSessionName  = 64
 )
 
+// ShareSession is the name of the sessions that sign the console's share links. Any client may choose this name, so
+// the name must not grant a right.
+const ShareSession = "share-link"
+
 var sessionName = regexp.MustCompile(`^[\w+=,.@-]*$`)
 
 // Session describes temporary credentials.

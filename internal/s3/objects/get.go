@@ -179,7 +179,7 @@ func (h Reads) checkRead(info *client.Info, a *objmeta.Attributes) error {
 // show sets the response headers that describe an object. id is the version ID in the request, or "".
 func (h Reads) show(info *client.Info, a *objmeta.Attributes, id string) {
 	a.Show(h.Req.W.Header(), info, h.Req.Query)
-	if h.Req.Client.Link != nil {
+	if h.Req.Client.IsShareLink() {
 		sandboxShared(h.Req.W.Header())
 	}
 	h.SSE.Show(info.Encryption, a.KMS)
