@@ -84,7 +84,7 @@ func (c *call) serve() error {
 	if !ok {
 		h = handler{rights.Write, (*call).notImplemented}
 	}
-	if err := c.access.Authorize(h.right); err != nil {
+	if err := c.authorize(h.right); err != nil {
 		c.req.Refused = true
 		return err
 	}
@@ -102,6 +102,15 @@ func (c *call) serve() error {
 		defer release()
 	}
 	return h.run(c)
+}
+
+// authorize returns the response to a request that the client may not make, and otherwise nil.
+func (c *call) authorize(right rights.Op) error {
+	err := c.access.Authorize(right)
+	if err != nil && c.finder.ReadsObject() {
+		return c.finder.RevealAbsence(c.req.Name(), c.req.Query.Get("versionId"), err)
+	}
+	return err
 }
 
 var errNoLayout = s3err.ServiceUnavailable.With("this node has no layout yet")

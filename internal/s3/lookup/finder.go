@@ -110,9 +110,13 @@ func (f *Finder) NotFound(n foci.Name, id string, err error) error {
 }
 
 // Missing is like [Finder.NotFound] for the request's own object. It also sets the response headers
-// that describe a delete marker.
+// that describe a delete marker, and calls [Finder.HideAbsence] for a read.
 func (f *Finder) Missing(id string, err error) error {
-	if marker, ok := DeleteMarkerIn(err); ok {
+	fault := f.NotFound(f.Req.Name(), id, err)
+	if f.ReadsObject() {
+		fault = f.HideAbsence(f.Req.Name(), fault)
+	}
+	if marker, ok := DeleteMarkerIn(err); ok && !errors.Is(fault, s3err.AccessDenied) {
 		h := f.Req.W.Header()
 		h.Set("X-Amz-Delete-Marker", "true")
 		h.Set("X-Amz-Version-Id", string(marker.ID))
@@ -121,5 +125,5 @@ func (f *Finder) Missing(id string, err error) error {
 			h.Set("Last-Modified", time.Unix(0, marker.Written.Time).UTC().Format(http.TimeFormat))
 		}
 	}
-	return f.NotFound(f.Req.Name(), id, err)
+	return fault
 }

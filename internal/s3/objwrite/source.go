@@ -82,7 +82,7 @@ func (src *Sources) openSource() (*Source, error) {
 		return nil, err
 	}
 	if err := src.Access.May(rights.Read, "GetObject", id, n.Bucket, n.Key); err != nil {
-		return nil, err
+		return nil, src.Finder.RevealAbsence(n, id, err)
 	}
 	if owner := src.Req.HTTP.Header.Get("X-Amz-Source-Expected-Bucket-Owner"); owner != "" && !iam.IsOwner(owner) {
 		return nil, s3err.AccessDenied
@@ -92,7 +92,7 @@ func (src *Sources) openSource() (*Source, error) {
 		if _, marker := lookup.DeleteMarkerIn(err); marker && id != "" {
 			return nil, s3err.InvalidRequest.With("The source of a copy request may not specifically refer to a delete marker by version id.")
 		}
-		return nil, src.Finder.NotFound(n, id, err)
+		return nil, src.Finder.HideAbsence(n, src.Finder.NotFound(n, id, err))
 	}
 	s := &Source{Info: lookup.Describe(o, a), Attributes: a, Version: id}
 	if id != "" || s.Info.VersionID != client.NullVersion {

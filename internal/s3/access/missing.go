@@ -1,0 +1,23 @@
+package access
+
+import (
+	"net/url"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3op"
+)
+
+// MayLearnOfAbsence fails with AccessDenied unless a read may report that a key does not exist. As in AWS, the client
+// must be allowed to list the bucket with that key as the prefix. A Deny of reading the key also hides its absence.
+func (c *Checker) MayLearnOfAbsence(n foci.Name) error {
+	if err := c.NotDeniedOn("GetObject", "", n, new(objmeta.Attributes)); err != nil {
+		return err
+	}
+	listing := *c.req
+	listing.Bucket, listing.Key = n.Bucket, ""
+	listing.Op, listing.Query = &s3op.Operation{Name: "ListObjects"}, url.Values{"prefix": {n.Key}}
+	lister := NewChecker(&listing, c.catalog, c.uploads)
+	return lister.May(rights.Read, listing.Op.Name, "", n.Bucket, "")
+}
