@@ -127,11 +127,11 @@ func (h Puts) answerPost(etag string, fields map[string]string) error {
 	location := h.Req.BaseURL() + strings.TrimSuffix(h.Req.HTTP.URL.EscapedPath(), "/") + "/" + (&url.URL{Path: h.Req.Key}).EscapedPath()
 	header.Set("Location", location)
 	if to, err := url.Parse(cmp.Or(fields["success_action_redirect"], fields["redirect"])); err == nil && to.IsAbs() {
-		q := to.Query()
-		q.Set("bucket", h.Req.Bucket)
-		q.Set("key", h.Req.Key)
-		q.Set("etag", objmeta.Quoted(etag))
-		to.RawQuery = q.Encode()
+		if to.RawQuery != "" {
+			to.RawQuery += "&"
+		}
+		// The order is that of AWS. url.Values would sort the parameters, including those of the page.
+		to.RawQuery += "bucket=" + url.QueryEscape(h.Req.Bucket) + "&key=" + url.QueryEscape(h.Req.Key) + "&etag=" + url.QueryEscape(objmeta.Quoted(etag))
 		header.Set("Location", to.String())
 		h.Req.W.WriteHeader(http.StatusSeeOther)
 		return nil

@@ -77,9 +77,9 @@ type OpenUpload struct {
 	ChecksumType      string `xml:",omitempty"`
 }
 
-// Posted is the response to a form upload that asks for status 201.
+// Posted is the response to a form upload that asks for status 201. As in AWS, it has no namespace.
 type Posted struct {
-	XMLName  xml.Name `xml:"http://s3.amazonaws.com/doc/2006-03-01/ PostResponse"`
+	XMLName  xml.Name `xml:"PostResponse"`
 	Location string
 	Bucket   string
 	Key      string
