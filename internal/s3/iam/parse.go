@@ -171,9 +171,6 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 	ok = p.checkMembers(o, p.elementNames()...)
 	p.checkLabel(o, "Sid")
 	s := statement{deny: p.denies(o.get("Effect"))}
-	if p.session && !s.deny && onlyKMS(o) {
-		return s, false
-	}
 	element := func(name string) (values []json.RawMessage, not bool) {
 		values, negated := o.get(name), o.get("Not"+name)
 		switch {
@@ -194,17 +191,25 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 
 	// A negated list fails closed in the opposite direction: it must shrink in a Deny and grow in an Allow.
 	s.principals = p.principals(principals, s.deny != s.notPrincipal)
-	covered, named := stringsOf(resources), stringsOf(actions)
+	covered, listed := stringsOf(resources), stringsOf(actions)
+	if p.session && !s.deny {
+		var grants bool
+		listed, covered, grants = p.dropUnknown(&s, listed, covered)
+		if !grants {
+			return s, false
+		}
+	}
 	s.resources = p.resources(covered, s.deny != s.notResource)
 	if s.notAction || s.notResource {
 		covered = []string{"*"} // The listed actions need not fit the listed resources.
 	}
+	named := listed
 	if s.notAction || p.session {
 		named = nil // The condition keys need not fit the excluded actions, or the actions of a session policy.
 	}
 	var complete bool
 	s.conditions, complete = p.conditions(o.get("Condition"), named)
-	s.actions = p.actions(stringsOf(actions), covered, s.deny != s.notAction)
+	s.actions = p.actions(listed, covered, s.deny != s.notAction)
 	return s, s.deny || ok && complete
 }
 

@@ -3,6 +3,7 @@ package iam
 import (
 	"bytes"
 	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -85,10 +86,37 @@ func (all SessionPolicies) Decide(r *Request) Decision {
 	return d
 }
 
-// onlyKMS reports whether all actions of a statement belong to AWS KMS. Iceberg catalogs allow such actions. Using a
-// master key needs no permission in Foci, so such an Allow has nothing to grant.
-func onlyKMS(statement object) bool {
-	actions := stringsOf(statement.get("Action"))
-	return len(actions) > 0 && statement.get("NotAction") == nil &&
-		!slices.ContainsFunc(actions, func(a string) bool { return !strings.HasPrefix(strings.ToLower(a), "kms:") })
+// anyAction matches a well-formed action of any AWS service, in lower case.
+var anyAction = regexp.MustCompile(`^[a-z0-9-]+:[a-z0-9*?]+$`)
+
+// isUnknownAction reports whether an action is well-formed, but names no operation of Foci. Catalogs and other programs
+// allow such actions in their session policies, for example those of KMS. Foci has nothing to grant for them.
+func (p *parser) isUnknownAction(action string) bool {
+	name := strings.ToLower(action)
+	return anyAction.MatchString(name) && actionAliases[name] == "" && p.checkAction(action, nil) != nil
+}
+
+// isForeignResource reports whether a resource is the ARN of another service than S3.
+func isForeignResource(resource string) bool {
+	fields := strings.SplitN(resource, ":", 6)
+	return len(fields) == 6 && fields[0] == "arn" && fields[2] != "s3" && !strings.ContainsAny(fields[2], "*?")
+}
+
+// dropUnknown removes the unknown actions and the foreign resources from an Allow of a session policy. It reports
+// false if the statement then grants nothing. The lists of NotAction and NotResource stay complete, because a
+// misspelled exception would grant more than its author meant.
+func (p *parser) dropUnknown(s *statement, actions, resources []string) (_, _ []string, grants bool) {
+	if !s.notAction && len(actions) > 0 {
+		actions = slices.DeleteFunc(actions, p.isUnknownAction)
+		if len(actions) == 0 {
+			return nil, nil, false
+		}
+	}
+	if !s.notResource && len(resources) > 0 {
+		resources = slices.DeleteFunc(resources, isForeignResource)
+		if len(resources) == 0 {
+			return nil, nil, false
+		}
+	}
+	return actions, resources, true
 }
