@@ -7,9 +7,24 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
-// Misuse returns an error for a malformed request that Find would mistake for a different
+// extensions lists the query parameters that select an operation of MinIO, by level. S3 has no such operations.
+var extensions = [...][]string{
+	Service: {"events"},
+	Bucket: {
+		"events", "minio-inventory", "qos", "qos-metrics",
+		"replication-check", "replication-metrics", "replication-reset", "replication-reset-cancel", "replication-reset-status",
+	},
+	Object: {"lambdaArn"},
+}
+
+// Misuse returns an error for a malformed or nonstandard request that Find would mistake for a different
 // operation, and nil for all other requests.
 func Misuse(r *http.Request, level Level, query url.Values) error {
+	for _, name := range extensions[level] {
+		if query.Has(name) {
+			return s3err.NotImplemented("MinIO's extension ?" + name)
+		}
+	}
 	upload, part := query.Has("uploadId"), query.Has("partNumber")
 	if from := r.Header.Get("X-Amz-Copy-Source"); from != "" && r.Method != http.MethodPut && (r.Method != http.MethodPost || upload) {
 		return s3err.Argument("x-amz-copy-source", from, "You can only specify a copy source header for copy requests.")
