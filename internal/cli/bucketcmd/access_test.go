@@ -110,6 +110,7 @@ func addProvider(t *testing.T, p *testprovider.Provider) {
 	runLine(t, true, "provider map corp analysts groups=analytics", "^$")
 	runLine(t, true, "provider map corp analysts groups=analytics", "^$")
 	runLine(t, true, "provider map corp analysts sub=job:* team=data", "^$")
+	runLine(t, true, "provider set corp --audience account", "share the audience")
 	runLine(t, true, "provider set corp --audience s3 --block ann --block bob", "^$")
 	runLine(t, true, "provider set corp --unblock ann", "^$")
 	runLine(t, false, "provider set corp --unblock ann", "not blocked")

@@ -61,6 +61,7 @@ and for each --audience. The nodes contact only the hosts of ISSUER, --jwks and 
 		if err := p.Validate(); err != nil {
 			return command.Usage(err)
 		}
+		flags.warnAboutAudiences(a, &p)
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			return openid.Store{Session: s}.Add(c.Context(), p, flags.secrets)
 		})
@@ -97,6 +98,7 @@ A name such as an email address also works, but it blocks only the tokens that h
 			return err
 		}
 		flags.warnAboutNames(a)
+		flags.warnAboutAudiences(a, &flags.given)
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			return openid.Store{Session: s}.Update(c.Context(), args[0], flags.secrets, func(p *openid.Provider) error {
 				flags.apply(c, p)

@@ -26,7 +26,7 @@ func (f *providerFlags) add(c *cobra.Command) {
 	flags, p := c.Flags(), &f.given
 	flags.StringVar(&p.ClientID, "client-id", "", "ID of Foci at the provider, for logins to the console")
 	flags.StringVar(&f.secretFile, "client-secret", "", "file with the client secret, or - for standard input")
-	flags.StringArrayVar(&p.Audiences, "audience", nil, "accepted audience besides the client ID; can be repeated")
+	flags.StringArrayVar(&p.Audiences, "audience", nil, "accepted audience besides the client ID, which no other application may use; can be repeated")
 	flags.StringSliceVar(&p.Scopes, "scope", nil, "scopes to request at a login besides openid, separated by commas (default: profile,email)")
 	flags.BoolVar(&p.UserInfo, "user-info", false, "at a login, also read the claims of the UserInfo endpoint")
 	flags.StringVar(&p.NameClaim, "name-claim", "", "claim that names a person (default: email, preferred_username or sub)")
@@ -88,6 +88,15 @@ func (f *providerFlags) warnAboutNames(a *command.App) {
 	for _, value := range f.block {
 		if strings.Contains(value, "@") {
 			a.Message("%q looks like an email address, and a token without that address is not blocked; also block the person's subject, which the audit log shows", foci.Clip(value))
+		}
+	}
+}
+
+// warnAboutAudiences warns about each value of --audience that the tokens of other applications have too.
+func (f *providerFlags) warnAboutAudiences(a *command.App, p *openid.Provider) {
+	for _, audience := range f.given.Audiences {
+		if p.IsSharedAudience(audience) {
+			a.Message("all clients of the provider share the audience %q, so a token that names another client in its claim azp is refused; prefer an audience that only Foci uses", audience)
 		}
 	}
 }

@@ -114,6 +114,7 @@ type unverified struct {
 	header   jose.Header
 	Issuer   string       `json:"iss"`
 	Audience jwt.Audience `json:"aud"`
+	Party    any          `json:"azp"` // Party names the client to which the token was issued, or is nil.
 }
 
 func parseToken(raw string) (*unverified, error) {
@@ -135,16 +136,6 @@ func parseToken(raw string) (*unverified, error) {
 	return t, nil
 }
 
-// audienceIn returns the first accepted audience that is in the list, or "".
-func (p *Provider) audienceIn(list []string) string {
-	for _, audience := range p.audiences() {
-		if slices.Contains(list, audience) {
-			return audience
-		}
-	}
-	return ""
-}
-
 // Verify verifies a token of one of the given providers, and applies that provider's rules.
 func (v *Verifier) Verify(ctx context.Context, providers []*Provider, token string, now time.Time) (*Person, error) {
 	t, err := parseToken(token)
@@ -158,8 +149,12 @@ func (v *Verifier) Verify(ctx context.Context, providers []*Provider, token stri
 		}
 		audience := p.audienceIn(t.Audience)
 		if audience == "" {
-			err = invalid("its audience %s is not accepted", foci.Clip(fmt.Sprintf("%q", []string(t.Audience))))
+			err = invalid("its audience %s is not accepted; %s", foci.Clip(fmt.Sprintf("%q", []string(t.Audience))), audienceAdvice)
 			continue
+		}
+		err = p.checkParty(t, audience)
+		if err != nil {
+			continue // Another provider of this issuer may accept another audience of the token.
 		}
 		verified, c, err := v.verify(ctx, p, t, audience, now)
 		if err != nil {
