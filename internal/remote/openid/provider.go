@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -157,7 +158,30 @@ func (p *Provider) checkRegistered(u *url.URL) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the provider refers to %q, which is not registered; an administrator can allow it with foci provider set %s --allow-host URL", foci.Clip(origin(u)), p.Name)
+	return unregisteredError(origin(u))
+}
+
+// unregisteredError is an origin that the provider refers to, and that the administrator has not registered.
+type unregisteredError string
+
+func (e unregisteredError) Error() string {
+	return fmt.Sprintf("the provider refers to %q, which is not registered", foci.Clip(string(e)))
+}
+
+// plainURL matches the addresses that are safe to paste into a shell.
+var plainURL = regexp.MustCompile(`^https?://[\w.:\[\]-]{1,300}/?$`)
+
+// allowHostCommand returns the command that registers another host. The flag replaces the list, so the command repeats
+// the present hosts. An unusual address, which the provider may have chosen, becomes a placeholder.
+func (p *Provider) allowHostCommand(host string) string {
+	words := []string{"foci provider set", p.Name}
+	for _, address := range append(slices.Clone(p.Hosts), host) {
+		if !plainURL.MatchString(address) {
+			address = "URL"
+		}
+		words = append(words, "--allow-host", address)
+	}
+	return strings.Join(words, " ")
 }
 
 func (p *Provider) checkCA() error {

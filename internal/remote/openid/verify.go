@@ -45,7 +45,11 @@ func (p *Provider) unavailable(cause error) error {
 	const maxCause = 400
 	text := strconv.QuoteToASCII(cause.Error()) // The cause can include text from the provider.
 	text = strings.ReplaceAll(text[1:len(text)-1], `\"`, `"`)
-	return foci.Errorf(foci.Unreachable, "%w: provider %s: %.*s", ErrUnavailable, p.Name, maxCause, text)
+	var advice string
+	if host, ok := errors.AsType[unregisteredError](cause); ok {
+		advice = "; an administrator who trusts that host can allow it with " + p.allowHostCommand(string(host))
+	}
+	return foci.Errorf(foci.Unreachable, "%w: provider %s: %.*s%s", ErrUnavailable, p.Name, maxCause, text, advice)
 }
 
 // algorithms lists the accepted signature algorithms. All of them use public keys.
