@@ -52,6 +52,9 @@ func testWebIdentity(t *testing.T, r *rig) {
 	wantRights(t, r.issue(both, SessionRequest{Role: "web-r"}).Client, "photos=r")
 	wantError(t, errorOf(r.Issue(ctx, reader, SessionRequest{Role: "web-w"}, r.now)), foci.Denied, "may not assume")
 	all := r.issue(both, SessionRequest{Duration: 2 * time.Hour})
+	if want := time.Unix(both.Identity.Since, 0).Add(time.Hour); !all.Expires.Equal(want) {
+		t.Errorf("the session claims to last until %v, and its shorter role until %v", all.Expires, want)
+	}
 	wantError(t, errorOf(r.Issue(ctx, all.Client, SessionRequest{Role: "web-r"}, r.now)), foci.Denied, "cannot assume")
 
 	owner := both.Identity.Owner()
@@ -64,7 +67,8 @@ func testWebIdentity(t *testing.T, r *rig) {
 	p.SetDown(true)
 	r = r.server(t, r.key)
 	r.now = r.now.Add(time.Hour)
-	wantRights(t, must(r.session(all))(t), "photos=r")
+	wantError(t, errorOf(r.session(all)), ErrExpired, "")
+	wantRights(t, must(r.Resolve(ctx, both.Identity, r.now))(t), "photos=r")
 	wantError(t, errorOf(r.Resolve(ctx, both.Identity, r.now.Add(time.Hour))), ErrExpired, "")
 }
 

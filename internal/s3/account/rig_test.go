@@ -61,6 +61,8 @@ func TestAccounts(t *testing.T) {
 		"no escalation": testNoEscalation, "cluster key rotation": testClusterKeyRotation, "stale cache": testStaleCache, "derived pair": testDerivedPair,
 		"web identity": testWebIdentity, "revoked person": testRevokedPerson, "person's key": testPersonsKey, "code flow": testCodeFlow,
 		"UserInfo": testUserInfo, "Kubernetes": testKubernetes, "signer": testSigner, "listed keys": testListedKeys,
+		"key loses group": testKeyLosesGroup, "login loses group": testLoginLosesGroup, "token shows lost group": testTokenShowsLostGroup,
+		"longer duration": testLongerDuration, "unblock": testUnblock,
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := shared.server(t, shared.key)
