@@ -29,9 +29,9 @@ func (v *visit) Share(ctx context.Context, n foci.Name, o client.ShareOptions) (
 		return link, err
 	}
 	now := v.cfg.Now().UTC().Truncate(time.Second)
-	if end := v.client.Expires; !end.IsZero() && end.Sub(now) < o.Expires {
+	if end := v.client.SessionLimit(); !end.IsZero() && end.Sub(now) < o.Expires {
 		o.Expires = end.Sub(now).Truncate(time.Second)
-		warnings = append(warnings, "The link expires earlier than you chose, because your own access ends then.")
+		warnings = append(warnings, "The link expires earlier than you chose, because your own access ends then, completely or in part.")
 	}
 	creds, err := v.directory.Issue(ctx, v.client, account.SessionRequest{Name: account.ShareSession, Duration: max(o.Expires, account.MinDuration)}, now)
 	if err != nil {

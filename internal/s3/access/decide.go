@@ -118,13 +118,14 @@ func (c *Checker) accessRequest(q *access) *iam.Request {
 	r.Value = func(key string) (string, bool) { return c.value(q, key) }
 	r.Values = func(key string) ([]string, bool) { return c.extendedValues(q, key) }
 	if len(c.req.Client.Identity.Roles) > 0 {
-		addRoles(r, &c.req.Client.Identity)
+		addRoles(r, c.req.Client)
 	}
 	return r
 }
 
 // addRoles completes the request of a client that acts in one or more roles.
-func addRoles(r *iam.Request, id *account.Identity) {
+func addRoles(r *iam.Request, client *account.Client) {
+	id := &client.Identity
 	if id.User == "" {
 		r.Aliases = []string{id.Owner()}
 	} else {
@@ -139,6 +140,9 @@ func addRoles(r *iam.Request, id *account.Identity) {
 	}
 	for _, role := range id.Roles {
 		r.Aliases = append(r.Aliases, iam.RolePrefix+role.Name)
+	}
+	for _, name := range client.EndedRoles {
+		r.Ended = append(r.Ended, iam.RolePrefix+name)
 	}
 }
 

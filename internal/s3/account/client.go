@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -42,10 +43,14 @@ type Client struct {
 	Identity Identity  // Identity is zero for a link and for an anonymous client.
 	Expires  time.Time // Expires is the end of the client's access, or zero.
 	Session  *Session  // Session is nil unless the credentials are temporary.
+	// EndedRoles lists the roles that the client has had, and that Identity.Roles lacks. They grant nothing, but a
+	// Deny for such a role still applies. Otherwise the client's access would grow when the role ends.
+	EndedRoles []string
 
 	stored      bool          // stored reports whether the client has a record.
 	restricted  bool          // restricted reports whether a named key has a limit or an expiry.
 	maxDuration time.Duration // maxDuration is the longest session that one of the client's roles allows.
+	firstEnd    time.Time     // firstEnd is the earliest end of one of the client's present roles, or zero.
 	proofs      []proof       // proofs[i] recognizes Secrets[i].
 }
 
@@ -76,7 +81,8 @@ type Identity struct {
 // RoleGrant is a role that a client has obtained.
 type RoleGrant struct {
 	Name string `json:"name"`
-	// Proof is a fingerprint of the role's ID, and of the ID of the rule or the membership that gave the role.
+	// Proof is a fingerprint of the role's ID, and of the ID of the rule or the membership that gave the role. It is
+	// empty if the role has ended for good.
 	Proof string `json:"proof"`
 }
 
@@ -149,12 +155,30 @@ func (c *Client) MayManageKeys() bool {
 	return c.stored && c.Identity.KeyID == "" && !c.Identity.Temporary
 }
 
-// endBy makes the client expire no later than t. A zero t changes nothing.
-func (c *Client) endBy(t time.Time) {
-	if !t.IsZero() && (c.Expires.IsZero() || t.Before(c.Expires)) {
-		c.Expires = t
+// SessionLimit returns the latest expiry of a new session of the client, or zero if there is none. A session ends with
+// the first of its roles, because programs renew their credentials only shortly before the stated expiry.
+func (c *Client) SessionLimit() time.Time { return earliest(c.Expires, c.firstEnd) }
+
+// childIdentity returns the identity for a new session or key of the client. It includes the ended roles.
+func (c *Client) childIdentity() Identity {
+	id := c.Identity
+	id.Roles = slices.Clone(id.Roles)
+	for _, name := range c.EndedRoles {
+		id.Roles = append(id.Roles, RoleGrant{Name: name})
 	}
+	return id
 }
+
+// earliest returns the earlier of two times. The zero time stands for never.
+func earliest(a, b time.Time) time.Time {
+	if a.IsZero() || !b.IsZero() && b.Before(a) {
+		return b
+	}
+	return a
+}
+
+// endBy makes the client expire no later than t. A zero t changes nothing.
+func (c *Client) endBy(t time.Time) { c.Expires = earliest(c.Expires, t) }
 
 // checkExpiry fails with ErrExpired if the client's access has ended.
 func (c *Client) checkExpiry(now time.Time) error {

@@ -129,9 +129,11 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 	case id.KeyID == "" && !slices.Contains(user.fingerprints(), id.Secret):
 		return nil, refuse(ErrRevoked, "the user was removed, or the user's secret key was replaced")
 	case len(id.Roles) > 0:
-		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) bool {
-			current, listed := role.userGrant(id.User)
-			return listed && g == current
+		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) time.Duration {
+			if !slices.Contains(role.Users, id.User) {
+				return 0
+			}
+			return role.lifetime(g, role.memberships[id.User])
 		})
 	}
 	c.Rights, err = rights.Parse(user.Rights)
@@ -149,19 +151,20 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 	case p.Blocks(c.Identity.Subject, c.Identity.Person):
 		return refuse(ErrRevoked, "the person is blocked")
 	}
-	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) bool {
-		return slices.ContainsFunc(p.Rules, func(rule openid.Rule) bool { return rule.Role == role.Name && g == grantOf(role, rule.ID) })
+	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) (lasts time.Duration) {
+		for _, rule := range p.Rules {
+			if rule.Role == role.Name {
+				lasts = max(lasts, role.lifetime(g, rule.ID))
+			}
+		}
+		return lasts
 	})
 }
 
-// grantOf returns the grant of a role. sourceID is the ID of a provider's rule, or of a user's membership.
-func grantOf(role *Role, sourceID string) RoleGrant {
-	return RoleGrant{role.Name, fingerprint(role.ID + " " + sourceID)}
-}
-
 // applyRoles gives a client the rights of those of its roles that exist, are still granted, and have not ended. It
-// also sets the client's expiry if it fails with [ErrExpired].
-func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGrant, *Role) bool) error {
+// also sets the client's expiry if it fails with [ErrExpired]. The function lifetime returns how long a grant
+// lasts, or zero if the grant was withdrawn.
+func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleGrant, *Role) time.Duration) error {
 	id, since := &c.Identity, time.Unix(c.Identity.Since, 0).UTC()
 	var current []RoleGrant
 	for _, g := range id.Roles {
@@ -169,10 +172,14 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGr
 		if err != nil {
 			return err
 		}
-		if role == nil || !granted(g, role) {
-			continue
+		var lasts time.Duration
+		if role != nil {
+			lasts = lifetime(g, role)
 		}
-		if c.maxDuration = max(c.maxDuration, role.MaxDuration); !r.now.Before(since.Add(role.MaxDuration)) {
+		c.maxDuration = max(c.maxDuration, lasts)
+		end := since.Add(lasts)
+		if lasts == 0 || !r.now.Before(end) {
+			c.EndedRoles = append(c.EndedRoles, g.Name)
 			continue
 		}
 		more, err := rights.Parse(role.Rights)
@@ -180,6 +187,7 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGr
 			return err
 		}
 		current, c.Rights = append(current, g), c.Rights.Union(more)
+		c.firstEnd = earliest(c.firstEnd, end)
 	}
 	switch c.Expires = since.Add(c.maxDuration); {
 	case c.maxDuration == 0:

@@ -65,8 +65,8 @@ type Credentials struct {
 	Client  *Client   `json:"-"` // Client is the new session.
 }
 
-// Issue returns temporary credentials for an authenticated client, and stores nothing. The credentials end with the
-// parent's access at the latest. The caller must check the deny list.
+// Issue returns temporary credentials for an authenticated client, and stores nothing. The credentials end at the
+// parent's [Client.SessionLimit] at the latest. The caller must check the deny list.
 //
 // Only a user with its own secret can assume a role that it does not have yet. Issue fails with Denied if the role does
 // not exist or is not permitted, and with Invalid or TooLarge if the request is malformed.
@@ -94,9 +94,8 @@ func (b *Directory) Issue(ctx context.Context, parent *Client, q SessionRequest,
 	if _, err := rights.Parse(c.Rights.String()); err != nil {
 		return nil, &foci.Error{Kind: foci.TooLarge, Msg: fmt.Sprintf("the session's rights would name more than %d buckets", rights.MaxBuckets), Fix: "request a single role"}
 	}
-	end := *c
-	end.endBy(now.Add(duration))
-	content := tokenContent{Identity: c.Identity, Rights: c.Rights.String(), Name: q.Name, Issued: now.Unix(), Expires: end.Expires.Unix(), policy: q.Policy}
+	end := earliest(now.Add(duration), c.SessionLimit())
+	content := tokenContent{Identity: c.childIdentity(), Rights: c.Rights.String(), Name: q.Name, Issued: now.Unix(), Expires: end.Unix(), policy: q.Policy}
 	if len(q.Policy) == 0 && parent.Session != nil {
 		content.policy = parent.Session.Policy
 	}

@@ -31,6 +31,8 @@ type Request struct {
 	Principal string
 	// Aliases lists further names of the principal: a person's own name, and each of the person's roles.
 	Aliases []string
+	// Ended lists the names of roles that the principal has lost. They match only the Principal of a Deny.
+	Ended []string
 	// AsUser is nil unless a user has assumed the principal's role. It is then the same request with that user as its
 	// principal, and is checked only against the Deny statements that name the user.
 	AsUser *Request
@@ -125,10 +127,17 @@ func (s *statement) covers(r *Request, action string) bool {
 		}
 		return p.match(r.Resource)
 	}
-	return (slices.Contains(s.principals, everybody) || slices.ContainsFunc(s.principals, r.isFrom)) != s.notPrincipal &&
+	return s.coversPrincipal(r) &&
 		slices.ContainsFunc(s.actions, func(p pattern) bool { return p.match(action) }) != s.notAction &&
 		slices.ContainsFunc(s.resources, resource) != s.notResource &&
 		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !c.holds(r, s.deny) })
+}
+
+func (s *statement) coversPrincipal(r *Request) bool {
+	if slices.Contains(s.principals, everybody) || slices.ContainsFunc(s.principals, r.isFrom) {
+		return !s.notPrincipal
+	}
+	return s.notPrincipal || s.deny && slices.ContainsFunc(r.Ended, func(name string) bool { return slices.Contains(s.principals, name) })
 }
 
 // Grants reports whether an Allow statement names the user as a principal.
