@@ -83,6 +83,7 @@ secret. --audience, --scope and --allow-host replace their lists.
 --block takes all roles from one person within two seconds, including the roles of existing logins,
 temporary credentials and keys. Give the person's subject (the claim sub), which the audit log shows.
 A name such as an email address also works, but it blocks only the tokens that have that name.
+After --unblock, the person must log in again and create new keys.
 
   # Replace the client secret
   foci provider set corp --client-secret new-secret.txt

@@ -116,7 +116,8 @@ func roleSet(a *command.App) *cobra.Command {
 		Use:   "set NAME",
 		Short: "Change a role",
 		Long: `Change the settings that the flags name, and keep the others. --allow-user replaces the list. Existing
-temporary credentials lose removed rights within two seconds, and do not gain new rights.
+temporary credentials lose removed rights within two seconds, and do not gain new rights. A longer
+--max-duration applies only to new logins and credentials.
 
   # Change the rights
   foci role set analysts --rights sales=r,reports=rw

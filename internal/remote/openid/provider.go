@@ -31,6 +31,8 @@ const (
 	MaxList      = 16       // MaxList limits the audiences, the scopes, the hosts, and the conditions of a rule.
 	MaxRules     = 256
 	MaxBlocked   = 1024
+
+	maxEndedBlocks = 2 * MaxBlocked
 )
 
 // Provider is the definition of an OpenID provider. It holds no secret in plain text, so it may be printed.
@@ -63,6 +65,7 @@ type Provider struct {
 	Created time.Time    `json:"created,omitzero"`
 	Version foci.Version `json:"-"` // Version is the version of the record that was read.
 	sealed  sealedSecrets
+	ended   []endedBlock
 }
 
 // sealedSecrets holds the encrypted secrets of a provider. A field is nil if that secret is not set.
@@ -74,11 +77,6 @@ type sealedSecrets struct {
 // HasSecrets reports which secrets are stored.
 func (p *Provider) HasSecrets() (clientSecret, bearerToken bool) {
 	return p.sealed.ClientSecret != nil, p.sealed.BearerToken != nil
-}
-
-// Blocks reports whether a person gets no role. A name, such as an email address, matches in any letter case.
-func (p *Provider) Blocks(subject, name string) bool {
-	return slices.ContainsFunc(p.Blocked, func(b string) bool { return b == subject || strings.EqualFold(b, name) })
 }
 
 // CheckName fails with Invalid unless name can be the name of a provider.

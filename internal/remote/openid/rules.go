@@ -132,11 +132,13 @@ type Person struct {
 	// Rules lists the rules that the token meets. It is empty if the person is blocked.
 	Rules   []Rule
 	Blocked bool // Blocked reports whether an administrator has blocked the person.
+	// BlockStamp is the argument for later calls of [Provider.BlockedSince].
+	BlockStamp int64
 }
 
 // person applies the provider's rules to the claims of a verified token.
 func (p *Provider) person(subject, audience string, c claims) *Person {
-	person := &Person{Provider: p.Name, Issuer: p.Issuer, Audience: audience, Subject: subject, Name: subject}
+	person := &Person{Provider: p.Name, Issuer: p.Issuer, Audience: audience, Subject: subject, Name: subject, BlockStamp: p.blockStamp()}
 	candidates := []string{"email", "preferred_username"}
 	if p.NameClaim != "" {
 		candidates = []string{p.NameClaim}

@@ -40,16 +40,21 @@ const (
 type record struct {
 	Provider
 	Secrets sealedSecrets `json:"secrets,omitzero"`
+	Ended   []endedBlock  `json:"ended_blocks,omitempty"` // Ended needs feature level 4.
 }
 
 func (s Store) table() table.Table[record] {
 	return table.New[record](s.Session, reserved.Bucket, reserved.Providers)
 }
 
+func (s Store) allows(level feature.Level) bool {
+	return peer.Of(s.Session.Client()).Layout().Allows(level)
+}
+
 // provider returns the provider of a record that was read. It fails with NotFound if the record does not exist.
 func (r record) provider(name string, version foci.Version) (*Provider, error) {
 	p := &r.Provider
-	p.Name, p.Version, p.sealed = name, version, r.Secrets
+	p.Name, p.Version, p.sealed, p.ended = name, version, r.Secrets, r.Ended
 	if version.IsZero() {
 		return nil, p.fail(foci.NotFound, "there is no such provider", "list the providers with foci provider ls")
 	}
@@ -102,13 +107,17 @@ func (s Store) Update(ctx context.Context, name string, secrets Secrets, change 
 			return table.Keep, err
 		}
 		p := *old
+		p.Blocked = slices.Clone(old.Blocked)
 		if err := change(&p); err != nil {
 			return table.Keep, err
 		}
 		if p.Name != old.Name || p.Issuer != old.Issuer {
 			return table.Keep, old.fail(foci.Invalid, "the name and the issuer of a provider cannot change", "add another provider")
 		}
-		p.Created, p.Version, p.sealed = old.Created, old.Version, old.sealed
+		p.Created, p.Version, p.sealed, p.ended = old.Created, old.Version, old.sealed, old.ended
+		if err := p.endBlocks(old, s.allows(feature.Autonomy), time.Now()); err != nil {
+			return table.Keep, err
+		}
 		*r, err = s.newRecord(ctx, p, secrets)
 		return table.Put, err
 	})
@@ -122,7 +131,7 @@ func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r re
 	if err := s.checkOthers(ctx, &p); err != nil {
 		return r, err
 	}
-	if !peer.Of(s.Session.Client()).Layout().Allows(feature.Recovery) {
+	if !s.allows(feature.Recovery) {
 		return r, feature.Recovery.Refuse("an OpenID provider")
 	}
 	for i := range p.Rules {
@@ -130,7 +139,7 @@ func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r re
 			p.Rules[i].ID = rand.Text()
 		}
 	}
-	r.Provider = p
+	r.Provider, r.Ended = p, p.ended
 	if r.Secrets.ClientSecret, err = s.seal(ctx, &p, clientSecret, secrets.ClientSecret, p.sealed.ClientSecret); err != nil {
 		return r, err
 	}

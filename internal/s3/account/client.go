@@ -70,6 +70,8 @@ type Identity struct {
 	Person   string `json:"person,omitempty"` // Person is the name to display, which is neither unique nor stable.
 	// SubjectHash is a hash of the issuer and the subject.
 	SubjectHash string `json:"hash,omitempty"`
+	// BlockStamp is [openid.Person.BlockStamp] at the login. It is zero below feature level 4.
+	BlockStamp int64 `json:"block_stamp,omitempty"`
 
 	Roles []RoleGrant `json:"roles,omitempty"`
 	// Since is the Unix time at which the roles were granted. A role ends after its maximum duration.

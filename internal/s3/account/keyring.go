@@ -171,6 +171,12 @@ func requireLevel(s *client.Session, action string) error {
 	return nil
 }
 
+// hasAutonomy reports whether the cluster allows the records and fields of feature level 4.
+func hasAutonomy(s *client.Session) bool {
+	l := peer.Of(s.Client()).Layout()
+	return l != nil && l.Allows(feature.Autonomy)
+}
+
 // narrowToKey applies the limits of the key c.Identity.KeyID to the rights of its owner. The user is nil for a person.
 func (c *Client) narrowToKey(ring *keyring, user *User) (err error) {
 	i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.ID == c.Identity.KeyID })

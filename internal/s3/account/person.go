@@ -121,7 +121,10 @@ func (b *Directory) FinishLogin(ctx context.Context, login openid.Login, query u
 // admit grants a person the existing roles of the matching rules.
 func (b *Directory) admit(ctx context.Context, person *openid.Person, now time.Time) (*Client, error) {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", person.Issuer, person.Subject))
-	id := Identity{Provider: person.Provider, Subject: person.Subject, Person: person.Name, SubjectHash: hex.EncodeToString(sum[:16]), Since: now.Unix()}
+	id := Identity{
+		Provider: person.Provider, Subject: person.Subject, Person: person.Name, SubjectHash: hex.EncodeToString(sum[:16]),
+		BlockStamp: person.BlockStamp, Since: now.Unix(),
+	}
 	for _, rule := range person.Rules {
 		if slices.ContainsFunc(id.Roles, func(g RoleGrant) bool { return g.Name == rule.Role }) {
 			continue

@@ -148,8 +148,8 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 		return err
 	case p == nil:
 		return refuse(ErrRevoked, "the OpenID provider was removed")
-	case p.Blocks(c.Identity.Subject, c.Identity.Person):
-		return refuse(ErrRevoked, "the person is blocked")
+	case p.BlockedSince(c.Identity.Subject, c.Identity.Person, c.Identity.BlockStamp):
+		return refuse(ErrRevoked, "the person was blocked after the login")
 	}
 	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) (lasts time.Duration) {
 		for _, rule := range p.Rules {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/table"
@@ -41,10 +42,11 @@ type Role struct {
 
 	// The store sets the remaining fields.
 
-	ID      string    `json:"id"` // ID changes if the role is removed and created again.
+	ID      string    `json:"id"` // ID changes if the role is removed and created again, or if MaxDuration rises.
 	Created time.Time `json:"created"`
 	// memberships has a random ID for each user. The ID changes if the user is taken off the role and added again.
 	memberships map[string]string
+	former      []formerID // former is ordered newest first.
 }
 
 // roleRecord is the stored form of a role.
@@ -52,12 +54,14 @@ type roleRecord struct {
 	Role
 	MaxSeconds  int64             `json:"max_seconds"`
 	Memberships map[string]string `json:"memberships,omitempty"`
+	Former      []formerID        `json:"former,omitempty"` // Former needs feature level 4.
 }
 
 // role returns the role of a record that was read. It fails with NotFound if the record does not exist.
 func (record roleRecord) role(name string, version foci.Version) (*Role, error) {
 	r := &record.Role
 	r.Name, r.MaxDuration, r.memberships = name, time.Duration(record.MaxSeconds)*time.Second, record.Memberships
+	r.former = record.Former
 	if version.IsZero() {
 		return nil, r.fail(foci.NotFound, "there is no such role", "list the roles with foci role ls")
 	}
@@ -157,7 +161,14 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 	case len(r.Users) > MaxRoleUsers:
 		return record, r.fail(foci.Invalid, fmt.Sprintf("a role can name at most %d users", MaxRoleUsers), "add a second role with the same rights")
 	}
-	record = roleRecord{r, int64(r.MaxDuration / time.Second), map[string]string{}}
+	r.former = old.former
+	if old.MaxDuration != 0 && r.MaxDuration.Truncate(time.Second) > old.MaxDuration {
+		if !hasAutonomy(s.Session) {
+			return record, feature.Autonomy.Refuse("raising a role's duration without bringing back its expired sessions")
+		}
+		r.renewID(old)
+	}
+	record = roleRecord{r, int64(r.MaxDuration / time.Second), map[string]string{}, r.former}
 	for _, name := range r.Users {
 		record.Memberships[name] = cmp.Or(old.memberships[name], rand.Text())
 		if slices.Contains(old.Users, name) {

@@ -1,0 +1,69 @@
+package openid
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// A block ends a person's sessions, logins and keys for good. Sessions are not stored, so the provider remembers each
+// block that has ended, with a stamp that is higher than all earlier stamps. A login notes the highest stamp, and is
+// invalid if a block of its person has a higher one. No two clocks are compared.
+
+// endedBlock is a block that an administrator has removed.
+type endedBlock struct {
+	Value string `json:"value"` // Value is the former element of [Provider.Blocked].
+	Stamp int64  `json:"stamp"` // Stamp is close to the Unix time at which the block ended.
+}
+
+// blockMemory is how long an ended block is remembered. It must exceed the longest duration of a role.
+const blockMemory = 100 * 24 * time.Hour
+
+func matchesPerson(value, subject, name string) bool {
+	return value == subject || strings.EqualFold(value, name)
+}
+
+// Blocks reports whether a person gets no role. A name, such as an email address, matches in any letter case.
+func (p *Provider) Blocks(subject, name string) bool {
+	return slices.ContainsFunc(p.Blocked, func(value string) bool { return matchesPerson(value, subject, name) })
+}
+
+// BlockedSince reports whether a person has been blocked at any time after the login with the given [Person.BlockStamp].
+func (p *Provider) BlockedSince(subject, name string, stamp int64) bool {
+	return p.Blocks(subject, name) ||
+		slices.ContainsFunc(p.ended, func(b endedBlock) bool { return b.Stamp > stamp && matchesPerson(b.Value, subject, name) })
+}
+
+func (p *Provider) blockStamp() (highest int64) {
+	for _, b := range p.ended {
+		highest = max(highest, b.Stamp)
+	}
+	return highest
+}
+
+// endBlocks remembers the blocks that old has and p lacks. allowed reports whether the cluster has feature level 4.
+func (p *Provider) endBlocks(old *Provider, allowed bool, now time.Time) error {
+	lifted := slices.DeleteFunc(slices.Clone(old.Blocked), func(value string) bool { return slices.Contains(p.Blocked, value) })
+	switch {
+	case len(lifted) == 0:
+		return nil
+	case !allowed:
+		return feature.Autonomy.Refuse("unblocking a person without bringing back the person's earlier sessions")
+	}
+	p.ended = slices.DeleteFunc(slices.Clone(old.ended), func(b endedBlock) bool {
+		return slices.Contains(lifted, b.Value) || b.Stamp < now.Add(-blockMemory).Unix()
+	})
+	stamp := max(now.Unix(), old.blockStamp()+1)
+	for _, value := range lifted {
+		p.ended = append(p.ended, endedBlock{value, stamp})
+	}
+	if len(p.ended) > maxEndedBlocks {
+		msg := fmt.Sprintf("more than %d people would have been unblocked within %d days", maxEndedBlocks, blockMemory/(24*time.Hour))
+		return p.fail(foci.TooLarge, msg, "unblock fewer people, or try again later")
+	}
+	return nil
+}
