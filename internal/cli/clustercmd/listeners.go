@@ -166,6 +166,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 		Session: session, Ready: func() bool { return n.Peer().Layout() != nil },
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}
+	cfg.Clients.Log = cfg.Log
 	if c.S3.Cert != "" {
 		f.certificate = new(atomic.Pointer[tls.Certificate])
 		if err := f.reload(c); err != nil {

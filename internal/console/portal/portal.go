@@ -108,6 +108,7 @@ func Start(cfg Config) (*Server, error) {
 		failures: newLimiter(failureBurst, failureInterval), logins: newLimiter(loginBurst, loginInterval), newKeys: newLimiter(keyBurst, keyInterval),
 	}
 	s.directory = account.NewDirectory(own.Keys(), s.users)
+	s.directory.Log = cfg.Log
 	s.running, s.stop = context.WithCancel(context.Background())
 	s.http = console.NewHTTPServer(http.HandlerFunc(s.serve), cfg.Log)
 	s.http.ConnContext = withConn

@@ -47,6 +47,8 @@ const (
 	AccessKeys = "access-keys/"
 	// KeyUse is followed by the same name as AccessKeys. The record says when each named key was last used.
 	KeyUse = "key-use/"
+	// People is followed by the name of an OpenID person. The record says which roles the person has had and lost.
+	People = "person/"
 	// Roles is followed by the name of a role.
 	Roles = "role/"
 	// Providers is followed by the name of an OpenID provider.

@@ -134,7 +134,7 @@ func (v *Verifier) FinishLogin(ctx context.Context, p *Provider, l Login, query 
 		return nil, err
 	case !equal(l.Nonce, verified.Nonce):
 		return nil, invalid("its nonce belongs to another login")
-	case c["azp"] != nil && !slices.Equal(c.values("azp"), []string{p.ClientID}):
+	case c.hasOtherParty(p.ClientID):
 		return nil, invalid("it was issued to another client")
 	}
 	if p.UserInfo {
@@ -142,7 +142,7 @@ func (v *Verifier) FinishLogin(ctx context.Context, p *Provider, l Login, query 
 			return nil, err
 		}
 	}
-	return p.person(verified.Subject, p.ClientID, c), nil
+	return p.loginPerson(verified.Subject, c, now), nil
 }
 
 // authStyle chooses how the client authenticates itself to the token endpoint. If the provider supports several

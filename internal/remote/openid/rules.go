@@ -6,6 +6,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
+
+	"github.com/coreos/go-oidc/v3/oidc"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -134,6 +137,12 @@ type Person struct {
 	Blocked bool // Blocked reports whether an administrator has blocked the person.
 	// BlockStamp is the argument for later calls of [Provider.BlockedSince].
 	BlockStamp int64
+
+	// Login reports whether the claims come from a login to the console, and not from a token that a program has sent.
+	Login bool
+	// Lacks lists the roles that the claims prove the person not to have had at the time AsOf.
+	Lacks []string
+	AsOf  time.Time
 }
 
 // person applies the provider's rules to the claims of a verified token.
@@ -158,4 +167,50 @@ func (p *Provider) person(subject, audience string, c claims) *Person {
 		}
 	}
 	return person
+}
+
+// rolesRuledOut returns the roles all of whose rules have a condition that fails.
+func (p *Provider) rolesRuledOut(fails func(Match) bool) (roles []string) {
+	possible := map[string]bool{}
+	for _, r := range p.Rules {
+		possible[r.Role] = possible[r.Role] || !slices.ContainsFunc(r.Claims, fails)
+	}
+	for role, may := range possible {
+		if !may {
+			roles = append(roles, role)
+		}
+	}
+	return roles
+}
+
+// loginPerson is like [Provider.person] for the claims of a login. Every login requests the same scopes, so a missing
+// claim counts as a lost membership.
+func (p *Provider) loginPerson(subject string, c claims, now time.Time) *Person {
+	person := p.person(subject, p.ClientID, c)
+	person.Login, person.AsOf = true, now
+	person.Lacks = p.rolesRuledOut(func(m Match) bool { return !c.meet(m) })
+	return person
+}
+
+// tokenPerson is like [Provider.person] for a token that a program has sent. A provider may give other clients and scopes
+// fewer claims than a login has. A token therefore proves a loss only if it belongs to Foci's client and has the claim.
+func (p *Provider) tokenPerson(token *oidc.IDToken, audience string, c claims) *Person {
+	person := p.person(token.Subject, audience, c)
+	if audience != p.ClientID || c.hasOtherParty(p.ClientID) || token.IssuedAt.IsZero() {
+		return person
+	}
+	person.AsOf = token.IssuedAt
+	person.Lacks = p.rolesRuledOut(func(m Match) bool { return c.has(m.Claim) && !c.meet(m) })
+	return person
+}
+
+// has reports whether a claim has a value, or is an empty list.
+func (c claims) has(name string) bool {
+	_, isList := c[name].([]any)
+	return isList || len(c.values(name)) > 0
+}
+
+// hasOtherParty reports whether the token was issued to another client than the given one.
+func (c claims) hasOtherParty(clientID string) bool {
+	return c["azp"] != nil && !slices.Equal(c.values("azp"), []string{clientID})
 }

@@ -164,7 +164,7 @@ func (v *Verifier) Verify(ctx context.Context, providers []*Provider, token stri
 		if err != nil {
 			return nil, err
 		}
-		return p.person(verified.Subject, audience, c), nil
+		return p.tokenPerson(verified, audience, c), nil
 	}
 	return nil, err
 }

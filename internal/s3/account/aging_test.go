@@ -56,6 +56,11 @@ func testLoginLosesGroup(t *testing.T, r *rig) {
 	wantRights(t, must(r.Resolve(ctx, first.Identity, r.later()))(t), "photos=r")
 	wantRights(t, must(r.session(link))(t), "photos=r")
 	wantRights(t, r.client(late), "photos=r")
+
+	check(t, r.RemoveKeysOfProvider(ctx, "tabs"))
+	if h := must(r.readHistory(ctx, first.Identity.Owner()))(t); h.Held != nil {
+		t.Errorf("the history %+v is left", h)
+	}
 }
 
 // testTokenShowsLostGroup checks that only a token that is comparable to a login takes a role from a key.
@@ -128,6 +133,9 @@ func TestRevivalIsRefusedBelowLevel4(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, feature.Recovery)
 	testKeyLosesGroup(t, r)
+	for owner, err := range r.historyTable().Keys(t.Context(), "") {
+		t.Errorf("a history was stored for %s: %v", owner, err)
+	}
 	check(t, r.setDuration("left-r", time.Hour))
 	wantError(t, r.setDuration("left-r", 2*time.Hour), foci.Invalid, "foci upgrade finalize")
 	r.changeProvider("left", func(p *openid.Provider) { p.Blocked = []string{"alice"} })

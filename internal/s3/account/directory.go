@@ -5,6 +5,7 @@ import (
 	"crypto/hpke"
 	"crypto/sha256"
 	"crypto/subtle"
+	"log/slog"
 	"strings"
 	"sync"
 	"time"
@@ -18,6 +19,9 @@ import (
 
 // Directory finds clients by their access keys and tokens. It is safe for concurrent use.
 type Directory struct {
+	// Log gets the failures that do not fail a request. By default they are discarded. Set Log before the first use.
+	Log *slog.Logger
+
 	keys  *auth.Keys
 	users Users
 	open  bool // open reports whether the cluster has no key.
@@ -54,7 +58,7 @@ func NewDirectory(keys *auth.Keys, users Users) *Directory {
 		keys = auth.FixedKeys(Open)
 	}
 	return &Directory{
-		keys: keys, users: users, open: open,
+		Log: slog.New(slog.DiscardHandler), keys: keys, users: users, open: open,
 		cache: ttlcache.New[outcome](maxCached, CacheTTL), sessions: ttlcache.New[outcome](maxCached, CacheTTL), records: newRecordCaches(),
 		verifier: openid.NewVerifier(openid.Store{Session: users.Session}, keys), uses: newUseRecorder(users.saveUses),
 	}

@@ -16,7 +16,8 @@
 //
 // An Identity names the records on which a client's access depends, each with a value that changes if the
 // record is removed and created again. The rights always come from the present records, so the removal of a
-// record ends the keys, sessions and console logins that depend on it.
+// record ends the keys, sessions and console logins that depend on it. Access that has ended never returns; see
+// lifetime.go and lost_roles.go.
 //
 // A Directory runs one goroutine while it has uses of keys to record. Its mutexes are never held with another
 // lock or during I/O.

@@ -162,7 +162,7 @@ func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
 	})
 }
 
-// RemoveKeysOfProvider deletes the keys of all people from a provider that was removed.
+// RemoveKeysOfProvider deletes the keys and the histories of all people from a provider that was removed.
 func (u Users) RemoveKeysOfProvider(ctx context.Context, provider string) error {
 	for item, err := range u.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.AccessKeys + personPrefix + provider + "."}) {
 		if owner := strings.TrimPrefix(item.Key, reserved.AccessKeys); err == nil && IsPerson(owner) {
@@ -172,7 +172,7 @@ func (u Users) RemoveKeysOfProvider(ctx context.Context, provider string) error 
 			return err
 		}
 	}
-	return nil
+	return u.removeHistories(ctx, provider)
 }
 
 // changeKeys atomically changes an owner's keys. It may call change several times. The user is nil for a person.

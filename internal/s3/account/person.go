@@ -137,6 +137,7 @@ func (b *Directory) admit(ctx context.Context, person *openid.Person, now time.T
 			id.Roles = append(id.Roles, grantOf(role, rule.ID))
 		}
 	}
+	b.noteLostRoles(ctx, id, person)
 	switch {
 	case len(id.Roles) == 0:
 		return nil, &NoRoleError{rights.Client(id.Owner()), id.Person, id.Subject, person.Blocked}

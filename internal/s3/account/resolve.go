@@ -16,6 +16,7 @@ import (
 type recordCaches struct {
 	users     *ttlcache.Map[*User]
 	keyrings  *ttlcache.Map[*keyring]
+	histories *ttlcache.Map[history]
 	roles     *ttlcache.Map[*Role]
 	providers *ttlcache.Map[*openid.Provider]
 	listing   *ttlcache.Map[[]*openid.Provider] // listing holds all providers under the empty key.
@@ -23,7 +24,8 @@ type recordCaches struct {
 
 func newRecordCaches() recordCaches {
 	return recordCaches{
-		ttlcache.New[*User](maxCached, CacheTTL), ttlcache.New[*keyring](maxCached/4, CacheTTL), ttlcache.New[*Role](maxCached, CacheTTL),
+		ttlcache.New[*User](maxCached, CacheTTL), ttlcache.New[*keyring](maxCached/4, CacheTTL),
+		ttlcache.New[history](maxCached, CacheTTL), ttlcache.New[*Role](maxCached, CacheTTL),
 		ttlcache.New[*openid.Provider](openid.MaxProviders, CacheTTL), ttlcache.New[[]*openid.Provider](1, CacheTTL),
 	}
 }
@@ -100,12 +102,18 @@ func (r resolver) resolve(ctx context.Context, id Identity) (c *Client, err erro
 	if err != nil || id.KeyID == "" {
 		return c, err
 	}
-	if r.ring == nil {
-		if r.ring, err = load(ctx, r, r.records.keyrings, id.Owner(), r.users.readKeyring); err != nil {
-			return nil, err
-		}
+	ring, err := r.keyring(ctx, id.Owner())
+	if err != nil {
+		return nil, err
 	}
-	return c, c.narrowToKey(r.ring, user)
+	return c, c.narrowToKey(ring, user)
+}
+
+func (r resolver) keyring(ctx context.Context, owner string) (*keyring, error) {
+	if r.ring != nil {
+		return r.ring, nil
+	}
+	return load(ctx, r, r.records.keyrings, owner, r.users.readKeyring)
 }
 
 // resolveUser sets the rights of a user or of a derived pair. It returns the user's record, if there is one.
@@ -151,7 +159,14 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 	case p.BlockedSince(c.Identity.Subject, c.Identity.Person, c.Identity.BlockStamp):
 		return refuse(ErrRevoked, "the person was blocked after the login")
 	}
+	lost, err := r.lostRoles(ctx, c.Identity)
+	if err != nil {
+		return err
+	}
 	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) (lasts time.Duration) {
+		if slices.Contains(lost, g.Name) {
+			return 0
+		}
 		for _, rule := range p.Rules {
 			if rule.Role == role.Name {
 				lasts = max(lasts, role.lifetime(g, rule.ID))
