@@ -2,6 +2,7 @@ package account
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"net/url"
 	"strings"
@@ -23,6 +24,8 @@ func (r *rig) startProvider(name string) *testprovider.Provider {
 	check(r.t, r.roles.Add(r.t.Context(), Role{Name: name + "-r", Rights: "photos=r", MaxDuration: 2 * time.Hour}))
 	check(r.t, r.roles.Add(r.t.Context(), Role{Name: name + "-w", Rights: "music=w,admin", MaxDuration: time.Hour}))
 	p.Register(r.t, r.Session, name, testprovider.Group("r", name+"-r"), testprovider.Group("w", name+"-w"), testprovider.Group("x", "missing"))
+	// A later provider may get the same port, and thus the same issuer.
+	r.t.Cleanup(func() { check(r.t, r.providers.Remove(context.Background(), name)) })
 	return p
 }
 
