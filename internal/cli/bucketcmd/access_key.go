@@ -87,6 +87,7 @@ func accessKeyAdd(a *command.App) *cobra.Command {
 
 The key never has more rights than the user has at the time of a request, and never has the admin
 right. --rights narrows the key further, and also limits what bucket policies and ACLs grant to it.
+A key with --rights or an expiry can create a bucket, but cannot remove one or weaken its settings.
 
   # Add a key with the rights of the user
   foci access-key add alice laptop
