@@ -61,6 +61,7 @@ and for each --audience. The nodes contact only the hosts of ISSUER, --jwks and 
 		if err := p.Validate(); err != nil {
 			return command.Usage(err)
 		}
+		flags.warnAboutAudiences(a, &p)
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			return openid.Store{Session: s}.Add(c.Context(), p, flags.secrets)
 		})
@@ -82,6 +83,7 @@ secret. --audience, --scope and --allow-host replace their lists.
 --block takes all roles from one person within two seconds, including the roles of existing logins,
 temporary credentials and keys. Give the person's subject (the claim sub), which the audit log shows.
 A name such as an email address also works, but it blocks only the tokens that have that name.
+After --unblock, the person must log in again and create new keys.
 
   # Replace the client secret
   foci provider set corp --client-secret new-secret.txt
@@ -97,6 +99,7 @@ A name such as an email address also works, but it blocks only the tokens that h
 			return err
 		}
 		flags.warnAboutNames(a)
+		flags.warnAboutAudiences(a, &flags.given)
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			return openid.Store{Session: s}.Update(c.Context(), args[0], flags.secrets, func(p *openid.Provider) error {
 				flags.apply(c, p)

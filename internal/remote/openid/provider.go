@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -30,6 +31,8 @@ const (
 	MaxList      = 16       // MaxList limits the audiences, the scopes, the hosts, and the conditions of a rule.
 	MaxRules     = 256
 	MaxBlocked   = 1024
+
+	maxEndedBlocks = 2 * MaxBlocked
 )
 
 // Provider is the definition of an OpenID provider. It holds no secret in plain text, so it may be printed.
@@ -62,6 +65,7 @@ type Provider struct {
 	Created time.Time    `json:"created,omitzero"`
 	Version foci.Version `json:"-"` // Version is the version of the record that was read.
 	sealed  sealedSecrets
+	ended   []endedBlock
 }
 
 // sealedSecrets holds the encrypted secrets of a provider. A field is nil if that secret is not set.
@@ -73,11 +77,6 @@ type sealedSecrets struct {
 // HasSecrets reports which secrets are stored.
 func (p *Provider) HasSecrets() (clientSecret, bearerToken bool) {
 	return p.sealed.ClientSecret != nil, p.sealed.BearerToken != nil
-}
-
-// Blocks reports whether a person gets no role. A name, such as an email address, matches in any letter case.
-func (p *Provider) Blocks(subject, name string) bool {
-	return slices.ContainsFunc(p.Blocked, func(b string) bool { return b == subject || strings.EqualFold(b, name) })
 }
 
 // CheckName fails with Invalid unless name can be the name of a provider.
@@ -157,7 +156,30 @@ func (p *Provider) checkRegistered(u *url.URL) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("the provider refers to %q, which is not registered; an administrator can allow it with foci provider set %s --allow-host URL", foci.Clip(origin(u)), p.Name)
+	return unregisteredError(origin(u))
+}
+
+// unregisteredError is an origin that the provider refers to, and that the administrator has not registered.
+type unregisteredError string
+
+func (e unregisteredError) Error() string {
+	return fmt.Sprintf("the provider refers to %q, which is not registered", foci.Clip(string(e)))
+}
+
+// plainURL matches the addresses that are safe to paste into a shell.
+var plainURL = regexp.MustCompile(`^https?://[\w.:\[\]-]{1,300}/?$`)
+
+// allowHostCommand returns the command that registers another host. The flag replaces the list, so the command repeats
+// the present hosts. An unusual address, which the provider may have chosen, becomes a placeholder.
+func (p *Provider) allowHostCommand(host string) string {
+	words := []string{"foci provider set", p.Name}
+	for _, address := range append(slices.Clone(p.Hosts), host) {
+		if !plainURL.MatchString(address) {
+			address = "URL"
+		}
+		words = append(words, "--allow-host", address)
+	}
+	return strings.Join(words, " ")
 }
 
 func (p *Provider) checkCA() error {

@@ -45,7 +45,11 @@ func (p *Provider) unavailable(cause error) error {
 	const maxCause = 400
 	text := strconv.QuoteToASCII(cause.Error()) // The cause can include text from the provider.
 	text = strings.ReplaceAll(text[1:len(text)-1], `\"`, `"`)
-	return foci.Errorf(foci.Unreachable, "%w: provider %s: %.*s", ErrUnavailable, p.Name, maxCause, text)
+	var advice string
+	if host, ok := errors.AsType[unregisteredError](cause); ok {
+		advice = "; an administrator who trusts that host can allow it with " + p.allowHostCommand(string(host))
+	}
+	return foci.Errorf(foci.Unreachable, "%w: provider %s: %.*s%s", ErrUnavailable, p.Name, maxCause, text, advice)
 }
 
 // algorithms lists the accepted signature algorithms. All of them use public keys.
@@ -114,6 +118,7 @@ type unverified struct {
 	header   jose.Header
 	Issuer   string       `json:"iss"`
 	Audience jwt.Audience `json:"aud"`
+	Party    any          `json:"azp"` // Party names the client to which the token was issued, or is nil.
 }
 
 func parseToken(raw string) (*unverified, error) {
@@ -135,16 +140,6 @@ func parseToken(raw string) (*unverified, error) {
 	return t, nil
 }
 
-// audienceIn returns the first accepted audience that is in the list, or "".
-func (p *Provider) audienceIn(list []string) string {
-	for _, audience := range p.audiences() {
-		if slices.Contains(list, audience) {
-			return audience
-		}
-	}
-	return ""
-}
-
 // Verify verifies a token of one of the given providers, and applies that provider's rules.
 func (v *Verifier) Verify(ctx context.Context, providers []*Provider, token string, now time.Time) (*Person, error) {
 	t, err := parseToken(token)
@@ -158,14 +153,18 @@ func (v *Verifier) Verify(ctx context.Context, providers []*Provider, token stri
 		}
 		audience := p.audienceIn(t.Audience)
 		if audience == "" {
-			err = invalid("its audience %s is not accepted", foci.Clip(fmt.Sprintf("%q", []string(t.Audience))))
+			err = invalid("its audience %s is not accepted; %s", foci.Clip(fmt.Sprintf("%q", []string(t.Audience))), audienceAdvice)
 			continue
+		}
+		err = p.checkParty(t, audience)
+		if err != nil {
+			continue // Another provider of this issuer may accept another audience of the token.
 		}
 		verified, c, err := v.verify(ctx, p, t, audience, now)
 		if err != nil {
 			return nil, err
 		}
-		return p.person(verified.Subject, audience, c), nil
+		return p.tokenPerson(verified, audience, c), nil
 	}
 	return nil, err
 }

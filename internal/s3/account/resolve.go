@@ -16,6 +16,7 @@ import (
 type recordCaches struct {
 	users     *ttlcache.Map[*User]
 	keyrings  *ttlcache.Map[*keyring]
+	histories *ttlcache.Map[history]
 	roles     *ttlcache.Map[*Role]
 	providers *ttlcache.Map[*openid.Provider]
 	listing   *ttlcache.Map[[]*openid.Provider] // listing holds all providers under the empty key.
@@ -23,7 +24,8 @@ type recordCaches struct {
 
 func newRecordCaches() recordCaches {
 	return recordCaches{
-		ttlcache.New[*User](maxCached, CacheTTL), ttlcache.New[*keyring](maxCached/4, CacheTTL), ttlcache.New[*Role](maxCached, CacheTTL),
+		ttlcache.New[*User](maxCached, CacheTTL), ttlcache.New[*keyring](maxCached/4, CacheTTL),
+		ttlcache.New[history](maxCached, CacheTTL), ttlcache.New[*Role](maxCached, CacheTTL),
 		ttlcache.New[*openid.Provider](openid.MaxProviders, CacheTTL), ttlcache.New[[]*openid.Provider](1, CacheTTL),
 	}
 }
@@ -100,12 +102,18 @@ func (r resolver) resolve(ctx context.Context, id Identity) (c *Client, err erro
 	if err != nil || id.KeyID == "" {
 		return c, err
 	}
-	if r.ring == nil {
-		if r.ring, err = load(ctx, r, r.records.keyrings, id.Owner(), r.users.readKeyring); err != nil {
-			return nil, err
-		}
+	ring, err := r.keyring(ctx, id.Owner())
+	if err != nil {
+		return nil, err
 	}
-	return c, c.narrowToKey(r.ring, user)
+	return c, c.narrowToKey(ring, user)
+}
+
+func (r resolver) keyring(ctx context.Context, owner string) (*keyring, error) {
+	if r.ring != nil {
+		return r.ring, nil
+	}
+	return load(ctx, r, r.records.keyrings, owner, r.users.readKeyring)
 }
 
 // resolveUser sets the rights of a user or of a derived pair. It returns the user's record, if there is one.
@@ -129,9 +137,11 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 	case id.KeyID == "" && !slices.Contains(user.fingerprints(), id.Secret):
 		return nil, refuse(ErrRevoked, "the user was removed, or the user's secret key was replaced")
 	case len(id.Roles) > 0:
-		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) bool {
-			current, listed := role.userGrant(id.User)
-			return listed && g == current
+		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) time.Duration {
+			if !slices.Contains(role.Users, id.User) {
+				return 0
+			}
+			return role.lifetime(g, role.memberships[id.User])
 		})
 	}
 	c.Rights, err = rights.Parse(user.Rights)
@@ -146,22 +156,30 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 		return err
 	case p == nil:
 		return refuse(ErrRevoked, "the OpenID provider was removed")
-	case p.Blocks(c.Identity.Subject, c.Identity.Person):
-		return refuse(ErrRevoked, "the person is blocked")
+	case p.BlockedSince(c.Identity.Subject, c.Identity.Person, c.Identity.BlockStamp):
+		return refuse(ErrRevoked, "the person was blocked after the login")
 	}
-	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) bool {
-		return slices.ContainsFunc(p.Rules, func(rule openid.Rule) bool { return rule.Role == role.Name && g == grantOf(role, rule.ID) })
+	lost, err := r.lostRoles(ctx, c.Identity)
+	if err != nil {
+		return err
+	}
+	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) (lasts time.Duration) {
+		if slices.Contains(lost, g.Name) {
+			return 0
+		}
+		for _, rule := range p.Rules {
+			if rule.Role == role.Name {
+				lasts = max(lasts, role.lifetime(g, rule.ID))
+			}
+		}
+		return lasts
 	})
 }
 
-// grantOf returns the grant of a role. sourceID is the ID of a provider's rule, or of a user's membership.
-func grantOf(role *Role, sourceID string) RoleGrant {
-	return RoleGrant{role.Name, fingerprint(role.ID + " " + sourceID)}
-}
-
 // applyRoles gives a client the rights of those of its roles that exist, are still granted, and have not ended. It
-// also sets the client's expiry if it fails with [ErrExpired].
-func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGrant, *Role) bool) error {
+// also sets the client's expiry if it fails with [ErrExpired]. The function lifetime returns how long a grant
+// lasts, or zero if the grant was withdrawn.
+func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleGrant, *Role) time.Duration) error {
 	id, since := &c.Identity, time.Unix(c.Identity.Since, 0).UTC()
 	var current []RoleGrant
 	for _, g := range id.Roles {
@@ -169,10 +187,14 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGr
 		if err != nil {
 			return err
 		}
-		if role == nil || !granted(g, role) {
-			continue
+		var lasts time.Duration
+		if role != nil {
+			lasts = lifetime(g, role)
 		}
-		if c.maxDuration = max(c.maxDuration, role.MaxDuration); !r.now.Before(since.Add(role.MaxDuration)) {
+		c.maxDuration = max(c.maxDuration, lasts)
+		end := since.Add(lasts)
+		if lasts == 0 || !r.now.Before(end) {
+			c.EndedRoles = append(c.EndedRoles, g.Name)
 			continue
 		}
 		more, err := rights.Parse(role.Rights)
@@ -180,6 +202,7 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, granted func(RoleGr
 			return err
 		}
 		current, c.Rights = append(current, g), c.Rights.Union(more)
+		c.firstEnd = earliest(c.firstEnd, end)
 	}
 	switch c.Expires = since.Add(c.maxDuration); {
 	case c.maxDuration == 0:
