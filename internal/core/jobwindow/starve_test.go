@@ -1,0 +1,48 @@
+package jobwindow
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// Keys that fail like an outage surround the other keys, so neither the oldest nor the newest key succeeds.
+func TestRunsOfFailingKeysDoNotStarveOthers(t *testing.T) {
+	s := newScript(1 << 20)
+	good := numbered("good", 40)
+	s.read(numbered("bad-a", 100)...)
+	s.run(time.Minute, badKeys(Failed))
+	s.read(slices.Concat(numbered("bad-b", 100), good[:20], numbered("bad-c", 100), good[20:], numbered("bad-d", 100))...)
+	tried := s.run(10*time.Second, badKeys(Failed))
+	for _, key := range good {
+		if !slices.Contains(tried, key) {
+			t.Fatalf("%s was not tried within 10 s, and the status is %+v", key, s.Status())
+		}
+	}
+}
+
+// Most keys fail. They must move to the retry records faster than they arrive, or the window stops reading.
+func TestRareSuccessesKeepTheWindowOpen(t *testing.T) {
+	s := newScript(1 << 22)
+	for _, key := range numbered("good", 30) {
+		if !s.CanRead() {
+			t.Fatalf("the window is full before %s, and the status is %+v", key, s.Status())
+		}
+		s.read(append(numbered("bad-"+key, 100), key)...)
+		s.run(15*time.Second, badKeys(Failed))
+	}
+}
+
+func TestOneFailingKeyCannotFillTheWindow(t *testing.T) {
+	s := newScript(1 << 20)
+	cfg := s.cfg
+	cfg.Gap = func(_, _ time.Time) int { return 0 } // A notification rule cannot merge the changes of a key.
+	s.Window = New(cfg, s.head, nil, time.Time{}, s.now)
+	for s.CanRead() {
+		s.read("bad")
+	}
+	s.run(time.Minute, badKeys(Failed))
+	if !s.CanRead() || s.Status().Failing != 1 {
+		t.Errorf("CanRead returns %t, and the status is %+v", s.CanRead(), s.Status())
+	}
+}
