@@ -24,9 +24,17 @@
 // # Outages
 //
 // An error either concerns one key or may concern the whole destination. If several keys in a row fail with errors that may
-// concern the whole destination, the destination counts as down. The window then starts one task per backoff interval, as
-// a probe, and records nothing. A key that fails several times while other keys succeed counts as refused.
-// Only errors that concern the key itself cause a long backoff, so the key is retried soon after an outage.
+// concern the whole destination, the destination counts as down, and the window slows down:
+//
+//  1. Each key that has not been tried since the last success gets one attempt, at a limited rate. Keys that always fail
+//     therefore cannot hide the keys that would succeed.
+//  2. All other keys share one attempt per backoff interval.
+//
+// A key counts as refused if it fails several times while other keys succeed, or if the changes of a few failing keys
+// fill the window. Only errors that concern the key itself cause a long backoff, so the key is retried soon after an outage.
+//
+// A [Deferred] key is recorded like a refused key, but proves that the destination is up. If a mirror cannot record a
+// deferred key, it leaves the key to a comparison and keeps reading.
 //
 // # Takeovers
 //

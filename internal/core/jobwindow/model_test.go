@@ -223,7 +223,7 @@ func (m *model) step() {
 	case n < 197:
 		m.w.Ask(m.now, m.now)
 	default:
-		m.bad[modelKey(m.rnd.IntN(6))] = []Outcome{0, Refused, Failed}[m.rnd.IntN(3)]
+		m.bad[modelKey(m.rnd.IntN(6))] = []Outcome{0, Refused, Failed, Deferred}[m.rnd.IntN(4)]
 	}
 	m.start()
 }
@@ -251,7 +251,7 @@ func (m *model) settle() {
 	m.t.Fatalf("the job has not caught up: %+v", m.w.Status())
 }
 
-// Every change arrives despite outages, refusals, gaps and takeovers, and the lag is never too low.
+// Every change arrives despite outages, refusals, deferrals, gaps and takeovers, and the lag is never too low.
 func TestModel(t *testing.T) {
 	for seed := range uint64(200) {
 		t.Run(strconv.FormatUint(seed, 10), func(t *testing.T) {

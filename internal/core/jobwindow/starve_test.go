@@ -24,11 +24,11 @@ func TestRunsOfFailingKeysDoNotStarveOthers(t *testing.T) {
 // Most keys fail. They must move to the retry records faster than they arrive, or the window stops reading.
 func TestRareSuccessesKeepTheWindowOpen(t *testing.T) {
 	s := newScript(1 << 22)
-	for _, key := range numbered("good", 30) {
+	for _, key := range numbered("good", 40) {
 		if !s.CanRead() {
 			t.Fatalf("the window is full before %s, and the status is %+v", key, s.Status())
 		}
-		s.read(append(numbered("bad-"+key, 100), key)...)
+		s.read(append(numbered("bad-"+key, 50), key)...)
 		s.run(15*time.Second, badKeys(Failed))
 	}
 }

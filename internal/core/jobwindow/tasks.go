@@ -29,24 +29,14 @@ const (
 	// is at least delayPerKey for each refused key, which bounds the rate of such attempts.
 	unblamedDelay = 10 * time.Second
 	delayPerKey   = 100 * time.Millisecond
-	// downKeys is the number of keys that must fail in a row before the destination counts as down.
-	downKeys = 4
+	// fewKeys is the largest number of refused keys that are all retried within unblamedDelay.
+	fewKeys = int(unblamedDelay / delayPerKey)
 	// maxStrikes is the number of failures, each after another key's success, at which a key counts as refused.
 	maxStrikes = 3
 )
 
 // retryBackoff spaces probes, and the attempts of keys that have not been refused.
 var retryBackoff = backoff.Policy{First: firstDelay, Max: maxDelay}
-
-// outage describes the failures since the last success.
-type outage struct {
-	keys        int // keys counts the different keys that have failed.
-	probes      int
-	nextProbe   time.Time
-	key, reason string
-}
-
-func (o *outage) down() bool { return o.keys >= downKeys }
 
 // Task is one attempt to deliver the work of a key.
 type Task[C comparable] struct {
@@ -68,7 +58,7 @@ func (w *Window[C]) Next(now time.Time) (Task[C], bool) {
 	}
 	var e *entry[C]
 	if w.outage.down() {
-		e = w.pickProbe(now)
+		e = w.pickInOutage(now)
 	} else {
 		e = w.pick()
 	}
@@ -93,22 +83,6 @@ func (w *Window[C]) pick() *entry[C] {
 		return w.take(other, false)
 	case hasFeed:
 		return w.take(feedLane, false)
-	}
-	return nil
-}
-
-// pickProbe prefers keys that have not failed, and alternates between the oldest and the newest key. A run of keys
-// that the destination cannot store then does not look like an outage for long.
-func (w *Window[C]) pickProbe(now time.Time) *entry[C] {
-	o := &w.outage
-	for l := range lanes {
-		if len(w.queues[l]) > 0 && !now.Before(o.nextProbe) {
-			o.probes++
-			o.nextProbe = now.Add(retryBackoff.Delay(o.probes))
-			e := w.take(l, l != retryLane && o.probes%2 == 0)
-			e.probe = true
-			return e
-		}
 	}
 	return nil
 }
@@ -163,6 +137,7 @@ func (w *Window[C]) Wake(now time.Time) (at time.Time) {
 		consider(w.delayed[0].due)
 	}
 	if w.outage.down() {
+		consider(w.outage.nextTrial)
 		consider(w.outage.nextProbe)
 	}
 	if w.recheck != nil {
@@ -184,6 +159,8 @@ const (
 	Refused
 	// Failed means that the work has failed for a reason that may concern the whole destination.
 	Failed
+	// Deferred means that the destination is up, but that a part of the work must wait, for example for one of its nodes.
+	Deferred
 )
 
 // Result is the result of a task.
@@ -202,16 +179,20 @@ func (w *Window[C]) Finish(key string, r Result, now time.Time) {
 		w.background--
 	}
 	if e.taken = 0; e.probe && (r.Outcome == Skipped || r.Outcome == Refused) {
-		w.outage.nextProbe = now // The probe has shown nothing.
+		w.outage.nextTrial, w.outage.nextProbe = now, now // The task has shown nothing.
 	}
-	if r.Outcome == Refused || r.Outcome == Failed {
+	if r.Outcome == Delivered || r.Outcome == Deferred {
+		w.successes++
+		w.outage = outage{}
+	}
+	if r.Outcome == Delivered && e.deferred {
+		w.releaseDeferred(now)
+	}
+	e.deferred = r.Outcome == Deferred
+	if r.Outcome != Delivered && r.Outcome != Skipped {
 		w.drop(e, 0, max(min(r.Done, done-1), 0))
 		w.fail(e, r, now)
 		return
-	}
-	if r.Outcome == Delivered {
-		w.successes++
-		w.outage = outage{}
 	}
 	w.drop(e, 0, done)
 	if e.recorded == 0 { // An entry with recorded items keeps its reason until they are delivered.
@@ -243,7 +224,9 @@ func (w *Window[C]) fail(e *entry[C], r Result, now time.Time) {
 	if !e.refused || r.Outcome == Refused || !w.outage.down() { // An outage must not hide why a key was refused.
 		e.reason = r.Reason
 	}
-	if !e.refused && (r.Outcome == Refused || e.strikes >= maxStrikes) {
+	// If the changes of a few keys fill the window, no other key can be read to show that the destination is up.
+	blocksFeed := !first && w.pending >= w.cfg.MaxPending && len(w.entries) <= fewKeys
+	if !e.refused && (r.Outcome != Failed || e.strikes >= maxStrikes || blocksFeed) {
 		e.refused = true
 		if w.failing++; len(w.entries) == w.failing {
 			w.outage = outage{}
@@ -260,6 +243,9 @@ func (w *Window[C]) fail(e *entry[C], r Result, now time.Time) {
 		return
 	}
 	w.record(e)
+	if e.deferred && w.leaveToComparison(e, now) {
+		return
+	}
 	limit := min(max(unblamedDelay, time.Duration(w.failing)*delayPerKey), maxRefusedDelay)
 	delay := backoff.Policy{First: firstRefusedDelay, Max: limit}.Delay(e.attempts - 1)
 	if r.Outcome == Refused {

@@ -58,12 +58,13 @@ type entry[C comparable] struct {
 
 	taken   int  // taken counts the leading items that the running task covers. It is 0 if no task runs.
 	lane    lane // lane is the queue from which the running task came.
-	probe   bool // probe reports that the running task is a probe.
+	probe   bool // probe reports that the running task is a trial or a probe of an outage.
 	changed bool // changed reports that a change has arrived since the last task began.
 	delayed int  // delayed is the entry's index in the heap plus 1, or 0.
 	due     time.Time
 
 	refused      bool
+	deferred     bool // deferred reports that the last task had the outcome Deferred.
 	reason       string
 	attempts     int
 	refusals     int // refusals counts the attempts with the outcome Refused.
@@ -90,6 +91,8 @@ type Window[C comparable] struct {
 
 	successes uint64 // successes counts the tasks that the destination has acknowledged.
 	outage    outage
+	// nextRelease is the earliest time at which all deferred keys are retried together.
+	nextRelease time.Time
 
 	head      Position // head is the position after all work that the window has received.
 	safe      Position // safe is the position of the latest checkpoint.
@@ -244,7 +247,7 @@ type Status struct {
 	FailingSince time.Time
 	// Full reports that a refused key does not fit into the retry records, so that the position has stopped.
 	Full bool
-	// Down reports that the window only sends probes.
+	// Down reports that the window only starts trials and probes.
 	Down bool
 	// Error is the latest error that may concern the whole destination, and ErrorKey is its key. A success clears Error.
 	Error, ErrorKey string

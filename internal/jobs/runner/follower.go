@@ -118,6 +118,8 @@ func (f *follower) perform(deliver func(*Work, *jobwindow.Task[job.Change]) erro
 		result.Outcome = jobwindow.Delivered
 	case errors.Is(err, ErrSkipped):
 		result.Outcome = jobwindow.Skipped
+	case IsDeferred(err):
+		result.Outcome = jobwindow.Deferred
 	case IsRefused(err):
 		result.Outcome = jobwindow.Refused
 	}

@@ -74,7 +74,7 @@ const Concurrency = 32
 type Mirror interface {
 	Worker
 	// Apply reads the present state of a key, and returns nil when the destination has acknowledged that state.
-	// See [Refused] for errors. The runner sets no deadline, so the worker must time out requests that stall.
+	// See [Refused] and [Deferred] for errors. The runner sets no deadline, so the worker must time out requests that stall.
 	Apply(ctx context.Context, w *Work) error
 	// Compare finds the keys that may differ at the destination, and passes them to c.Check. It must not write to
 	// the destination. It runs concurrently with Apply: when the job starts, after a gap in the feed, after a change
@@ -141,3 +141,15 @@ func IsRefused(err error) bool { return errors.As(err, new(refusal)) }
 type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
+
+// Deferred marks the error of a destination that is up, but that cannot finish the work of a key at present, for example
+// because one of its nodes is down. The job continues with other keys at full speed. The key appears in the status as a
+// refused key does, but is retried sooner.
+func Deferred(err error) error { return deferral{err} }
+
+// IsDeferred reports whether [Deferred] has marked err.
+func IsDeferred(err error) bool { return errors.As(err, new(deferral)) }
+
+type deferral struct{ error }
+
+func (d deferral) Unwrap() error { return d.error }

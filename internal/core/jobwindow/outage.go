@@ -1,0 +1,48 @@
+package jobwindow
+
+import "time"
+
+const (
+	// downKeys is the number of keys that must fail in a row before the destination counts as down.
+	downKeys = 4
+	// trialInterval is the time between two trials.
+	trialInterval = 20 * time.Millisecond
+)
+
+// outage describes the failures since the last success.
+type outage struct {
+	keys                 int // keys counts the different keys that have failed.
+	trials, probes       int
+	nextTrial, nextProbe time.Time
+	key, reason          string
+}
+
+func (o *outage) down() bool { return o.keys >= downKeys }
+
+// pickInOutage returns a trial or a probe. A trial is the first attempt of a key since the last success. Only a trial of
+// every key can show that the destination is down, and does not just fail for many keys. A probe repeats a trial.
+//
+// Trials alternate between the oldest and the newest key, so that a new change does not wait for a backlog of failing keys.
+func (w *Window[C]) pickInOutage(now time.Time) *entry[C] {
+	o := &w.outage
+	l := feedLane
+	for l < lanes && len(w.queues[l]) == 0 {
+		l++
+	}
+	if l == lanes || l != feedLane && w.background >= w.cfg.Concurrency-w.cfg.Concurrency/4 {
+		return nil
+	}
+	switch isTrial := l != retryLane || w.queues[l][0].successes != w.successes; {
+	case isTrial && !now.Before(o.nextTrial):
+		o.trials++
+		o.nextTrial = now.Add(trialInterval)
+	case !isTrial && !now.Before(o.nextProbe):
+		o.probes++
+		o.nextProbe = now.Add(retryBackoff.Delay(o.probes))
+	default:
+		return nil
+	}
+	e := w.take(l, l != retryLane && o.trials%2 == 0)
+	e.probe = true
+	return e
+}
