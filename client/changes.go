@@ -20,7 +20,8 @@ type ChangeKind uint8
 // The kinds of changes.
 const (
 	// ChangePut is a put, a copy or an append. In a versioned bucket it is a new version with content.
-	// In other buckets it also covers new metadata.
+	// In other buckets it also covers new metadata. A replica that cannot tell whether a noncurrent version is new
+	// reports that version's new metadata as a put too.
 	ChangePut ChangeKind = iota + 1
 	// ChangeRemove left the object without content. In a versioned bucket, no version is left.
 	ChangeRemove

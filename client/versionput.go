@@ -35,6 +35,9 @@ type PutVersionOptions struct {
 	// refuses every ID that a destroyed tombstone may cover, so that it never reuses a deleted ID.
 	// Store the versions of such an object with increasing IDs.
 	Undelete bool
+	// NoWait makes PutVersion fail at once if the version needs every group, and the client knows that a group is down.
+	// Otherwise PutVersion waits for that group until its timeout.
+	NoWait bool
 }
 
 // PutVersion stores a version with a given ID in a versioned bucket, for an import or a mirror. It reads size
@@ -97,7 +100,7 @@ func (s *Session) putVersion(ctx context.Context, c *change, o *PutVersionOption
 	v := versioning.Import{ID: o.ID, Written: o.Written, Null: o.Null, Undelete: o.Undelete}
 	v.Record.Size = uint64(c.size)
 	if locks := o.Lock != (ObjectLock{}); chunked || locks && !s.client.layout.Load().IsLocked(n.Bucket) {
-		present, _, err := s.insert(ctx, n, &v) // The request also refreshes the layout.
+		present, _, err := s.insert(ctx, n, &v, o.NoWait) // The request also refreshes the layout.
 		if err == nil && locks && !s.client.layout.Load().IsLocked(n.Bucket) {
 			err = wire.NoObjectLockError(n.Bucket)
 		}
@@ -107,7 +110,7 @@ func (s *Session) putVersion(ctx context.Context, c *change, o *PutVersionOption
 	}
 	var head record.Head
 	if v.Record, head, err = s.versionRecord(ctx, c, o, chunked); err == nil {
-		_, sent, err = s.insert(ctx, n, &v)
+		_, sent, err = s.insert(ctx, n, &v, o.NoWait)
 	}
 	if !sent && len(head) > 0 {
 		_ = s.free(ctx, n, head) // If this fails, garbage collection frees the chunks later.
@@ -116,10 +119,11 @@ func (s *Session) putVersion(ctx context.Context, c *change, o *PutVersionOption
 }
 
 // insert runs an insertion. It reports whether the object has the version, and whether the record was sent.
-func (s *Session) insert(ctx context.Context, n foci.Name, v *versioning.Import) (present, sent bool, err error) {
+func (s *Session) insert(ctx context.Context, n foci.Name, v *versioning.Import, noWait bool) (present, sent bool, err error) {
 	var last *versioning.Machine[bool]
 	present, err = editVersions(ctx, s, n, func(cfg quorum.Config) *versioning.Machine[bool] {
 		sent = sent || last != nil && last.Sent()
+		v.Degraded = noWait && len(s.client.peer.Down(n.Bucket, foci.ObjectID(n))) > 0
 		last = versioning.NewInsert(cfg, n, *v)
 		return last
 	})

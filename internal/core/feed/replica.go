@@ -75,7 +75,7 @@ func (p *Page) Add(r, kept *record.Record) {
 		e, _ := record.ErasureOf(r.Meta) // A stored record is valid.
 		c.Kind, c.At, c.ID, c.AndOlder = wire.ChangeVersionDelete, e.ID.Next(), e.ID, e.AndOlder
 	case r.Op == record.OpKeep:
-		if !describeKeep(&c, r, kept) {
+		if !p.describeKeep(&c, r, kept) {
 			return
 		}
 	case r.Op.IsVersioned():
@@ -110,15 +110,19 @@ func describeVersion(c *wire.Changed, r *record.Record, h *record.VersionHeader)
 	}
 }
 
-// describeKeep describes a Keep fact, and reports whether the fact may add a version. Most facts only repeat
+// describeKeep describes a Keep fact, and reports whether the fact may add or change a version. Most facts only repeat
 // a record that was current, and that record is reported itself.
-func describeKeep(c *wire.Changed, r, kept *record.Record) bool {
+func (p *Page) describeKeep(c *wire.Changed, r, kept *record.Record) bool {
 	k, _ := record.KeepOf(r.Meta)
 	if c.At, c.ID = k.At, k.ID; kept == nil {
 		return true
 	}
 	h, _ := record.VersionHeaderOf(kept.Meta)
 	describeVersion(c, kept, &h)
+	// After a hole, the record that added the version may be gone unread, so the new metadata must stand for it.
+	if l, _ := record.LineageOf(kept.Meta); h.Imported && !l.Blind.IsZero() && !p.hasHole() {
+		c.Kind = wire.ChangeVersionUpdate
+	}
 	return h.Imported && !mutant.On(mutant.ImportsUnreported)
 }
 

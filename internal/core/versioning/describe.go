@@ -62,7 +62,7 @@ func (o *operation) describeOlder(now time.Duration, v *Version, meta []byte, ne
 		rec = plain(rec)
 		rec.Name, rec.Meta = o.name, meta
 		o.cfg.AddSalt(&rec) // storeOlder computes the hash
-		return o.storeOlder(now, rec, at, &v.Header, func(now time.Duration) quorum.Out {
+		return o.storeOlder(now, rec, at, v.Entry.Version, &v.Header, func(now time.Duration) quorum.Out {
 			return o.settle(now, func(now time.Duration, c Current) quorum.Out {
 				if c.ID == v.ID || !c.State.BaseOp.IsVersioned() {
 					return o.restart(now, again)
@@ -80,10 +80,11 @@ func (o *operation) describeOlder(now time.Duration, v *Version, meta []byte, ne
 
 // storeOlder stores a put or remove as the noncurrent version that h identifies, in a record with
 // version at. The record reaches a quorum before its fact is sent, because the fact makes replicas
-// drop the version's earlier record.
-func (o *operation) storeOlder(now time.Duration, rec record.Record, at foci.Version, h *record.VersionHeader, next step) quorum.Out {
+// drop the version's earlier record. If only the metadata changes, described is that earlier record.
+func (o *operation) storeOlder(now time.Duration, rec record.Record, at, described foci.Version, h *record.VersionHeader, next step) quorum.Out {
 	header := record.VersionHeader{ID: h.ID, Written: h.Written, Null: h.Null, Older: true, Imported: true}
-	prefix := header.Append(new(record.Lineage).Append(nil))
+	lineage := record.Lineage{Blind: described}
+	prefix := header.Append(lineage.Append(nil))
 	if limit := foci.MaxMetaLen - len(prefix); len(rec.Meta) > limit {
 		return o.fail(foci.Errorf(foci.TooLarge, "the metadata has %d bytes, the limit for a version is %d", len(rec.Meta), limit))
 	}

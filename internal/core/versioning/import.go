@@ -18,6 +18,8 @@ type Import struct {
 	Null    bool
 	// Undelete makes an insertion into an object without records refuse the IDs that a destroyed floor may cover.
 	Undelete bool
+	// Degraded reports that some group is down. An insertion that needs every group then fails at once, with [ErrDegraded].
+	Degraded bool
 }
 
 // recordVersion returns the version of the record that holds v as a noncurrent version. It depends on
@@ -82,7 +84,7 @@ func (o *operation) add(now time.Duration, c *Current, v *Import, next, again st
 		described := func(now time.Duration) quorum.Out { return o.restart(now, again) }
 		return o.describeCurrent(now, c, c.Meta, edit, described, again)
 	}
-	return o.storeOlder(now, v.Record, at, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: v.Null}, o.settled(next))
+	return o.storeOlder(now, v.Record, at, foci.Version{}, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: v.Null}, o.settled(next))
 }
 
 // settled returns a step that settles the object first. A concurrent deleter may have missed the

@@ -36,6 +36,11 @@ var (
 	}
 )
 
+// ErrDegraded is the error, or the cause of the error, of an insertion that needs a group that is down.
+var ErrDegraded error = &foci.Error{
+	Kind: foci.NoQuorum, Msg: "storing this version needs every group, and a group is down", Fix: "run foci nodes to see which nodes are down",
+}
+
 type insertion struct {
 	*Machine[bool]
 	v         Import
@@ -49,6 +54,8 @@ type insertion struct {
 	belowBase bool
 	// contested reports that a deletion may be stating a floor above the ID.
 	contested bool
+	// raised reports that the remaining steps must reach every group.
+	raised bool
 }
 
 // minWatermarkAge is half of the age at which tombstones are destroyed by default. The other half allows for wrong clocks.
@@ -74,6 +81,9 @@ func (o *operation) Sent() bool { return o.offered }
 func (m *insertion) again(now time.Duration) quorum.Out { return m.restart(now, m.read) }
 
 func (m *insertion) read(now time.Duration) quorum.Out {
+	if m.v.Degraded && m.raised {
+		return m.fail(ErrDegraded)
+	}
 	return m.versioned(now, foci.Version{}, func(now time.Duration, c Current) quorum.Out {
 		m.watermark = later(m.watermark, c.State.Watermark.Version)
 		if c.State.BaseOp.IsVersioned() && c.ID.IsZero() && !c.Header.Older {
@@ -191,6 +201,9 @@ func askAll[R codec.Message](now time.Duration, o *operation, level foci.Level, 
 // add stores a version that the object does not have. Every group must first report its floor. A check after the store would not
 // be enough: if it failed, the caller would find the version later and consider it safe.
 func (m *insertion) add(now time.Duration, c *Current) quorum.Out {
+	if m.v.Degraded && m.mayBeBelowFloor() {
+		return m.fail(ErrDegraded)
+	}
 	return m.checkFloors(now, foci.All, func(now time.Duration) quorum.Out {
 		m.raiseLevel()
 		return m.addChecked(now, c)
@@ -258,7 +271,7 @@ func (m *insertion) storeNoncurrent(now time.Duration, c *Current, above foci.Ve
 	}
 	m.cfg.AddSalt(&v.Record)
 	m.offered = true
-	return m.storeOlder(now, v.Record, at, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: null}, m.settled(m.again))
+	return m.storeOlder(now, v.Record, at, foci.Version{}, &record.VersionHeader{ID: v.ID, Written: v.Written, Null: null}, m.settled(m.again))
 }
 
 // recordSpread is the number of record versions from which an insertion picks one at random.

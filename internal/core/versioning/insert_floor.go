@@ -61,7 +61,7 @@ func (m *insertion) raiseLevel() bool {
 	if m.cfg.Level == foci.All || m.cfg.Plan.Locked || !m.mayBeBelowFloor() {
 		return false
 	}
-	m.cfg.Level = foci.All
+	m.cfg.Level, m.raised = foci.All, true
 	return true
 }
 

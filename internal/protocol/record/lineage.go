@@ -17,7 +17,8 @@ type Lineage struct {
 	Of State
 	// Since bounds Done: every newer transaction that took effect is in Done.
 	Since foci.Version
-	// Blind is the newest put or remove without a condition that took effect.
+	// Blind is the newest put or remove without a condition that took effect. A record that is stored directly as a
+	// noncurrent version has no history. Its Blind is the record whose metadata it changes, or zero if it brings content.
 	Blind foci.Version
 	Done  []foci.Version // transactions that took effect, oldest first
 	// Fences holds the tokens that the object has seen, at most [MaxFences]. It is
