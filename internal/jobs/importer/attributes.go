@@ -178,8 +178,10 @@ func (k *keySync) refreshTags(ctx context.Context, e *entry, h *held) (changed b
 	defer o.Close()
 	info := o.Info()
 	a := objmeta.Decode(info.Meta)
-	a.KeepAge(&info)
 	meta, err := retag(a)
+	if err == nil {
+		meta, err = a.EncodeRewrite(ctx, k.session, &info)
+	}
 	if err == nil {
 		_, err = o.Redescribe(ctx, client.PutOptions{Meta: client.Meta(meta), IfVersion: h.cursor})
 	}

@@ -93,9 +93,9 @@ func (e *event) describe(bucket string, o *client.ChangeOutcome) {
 	if appended := o.Version.Written != o.Version.Cursor; o.Versioned || appended {
 		return
 	}
-	// New tags or a new ACL rewrite an unversioned object, and save the time of the content's write in the metadata.
-	e.write = o.Newest
-	if i := slices.IndexFunc(o.Earlier, func(v foci.Version) bool { return v.Time == a.Written }); i >= 0 && a.Size != nil {
+	// New tags or a new ACL rewrite an unversioned object. Without a mark, only the saved time shows the content's write.
+	e.write = objmeta.ContentWrite(o)
+	if i := slices.IndexFunc(o.Earlier, func(v foci.Version) bool { return v.Time == a.Written }); i >= 0 && a.Size != nil && a.Rewrite == nil {
 		e.write = o.Earlier[i]
 	}
 }

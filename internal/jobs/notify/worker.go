@@ -8,7 +8,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/notification"
@@ -142,6 +144,9 @@ func (w *worker) eventsOf(ctx context.Context, c *client.Change) (events []event
 	e, ok := eventOf(&bucket, c, &outcome)
 	if !ok {
 		return nil, nil
+	}
+	if !outcome.Versioned && !peer.Of(w.session.Client()).Layout().Allows(feature.Autonomy) {
+		w.history.recognize(&e, &outcome)
 	}
 	if e.restated || outcome.Versioned {
 		if horizon, err := w.horizon(ctx); err != nil || e.restated && e.time.Before(horizon) {

@@ -30,19 +30,24 @@ func TestEvents(t *testing.T) {
 		"deleted-versions": testDeletedVersions, "null-versions": testNullVersions, "failed-writes": testFailedWrites,
 		"gap": testGap, "permission": testPermission, "protected": testProtected, "compacted": testCompacted,
 		"compacted-in-a-pause": testCompactedInAPause, "takeover": testTakeover, "owner": testOwner, "redefined": testRedefined,
-		"owners-key": testOwnersKey,
+		"owners-key": testOwnersKey, "tags-of-any-object": testTagsOfAnyObject, "tags-of-old-versions": testTagsOfOldVersions,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{t: t, s: s, bucket: name, layoutChanges: &layoutChanges, ids: map[string]bool{}, owner: job.Owner{Name: "alice", Rights: "*=rw"}}
-			must(s.RegisterBucket(t.Context(), name))(t)
-			server := httptest.NewServer(r)
-			t.Cleanup(server.Close)
-			hook := destination.Destination{Name: name, Kind: destination.Webhook, Address: server.URL, Users: []string{"alice"}}
-			check(t, destination.NewStore(s).Add(t.Context(), hook, destination.Secret{SigningKey: testKey}))
-			test(r)
+			test(newRig(t, s, name, &layoutChanges))
 		})
 	}
+}
+
+// newRig creates a bucket and a webhook with the given name.
+func newRig(t *testing.T, s *client.Session, name string, layoutChanges *sync.Mutex) *rig {
+	r := &rig{t: t, s: s, bucket: name, layoutChanges: layoutChanges, ids: map[string]bool{}, owner: job.Owner{Name: "alice", Rights: "*=rw"}}
+	must(s.RegisterBucket(t.Context(), name))(t)
+	server := httptest.NewServer(r)
+	t.Cleanup(server.Close)
+	hook := destination.Destination{Name: name, Kind: destination.Webhook, Address: server.URL, Users: []string{"alice"}}
+	check(t, destination.NewStore(s).Add(t.Context(), hook, destination.Secret{SigningKey: testKey}))
+	return r
 }
 
 // s3Meta is the metadata that the gateway stores for "content".
@@ -85,9 +90,9 @@ func (r *rig) tag(key string) {
 	defer o.Close()
 	info := o.Info()
 	a := objmeta.Of(&info)
-	a.KeepAge(&info)
 	a.Tags += "x"
-	must(o.Redescribe(r.t.Context(), client.PutOptions{Meta: a.EncodeChanged, IfVersion: info.Version}))(r.t)
+	meta := must(a.EncodeRewrite(r.t.Context(), r.s, &info))(r.t)
+	must(o.Redescribe(r.t.Context(), client.PutOptions{Meta: client.Meta(meta), IfVersion: info.Version}))(r.t)
 }
 
 // A receiver that tags each new object must not be sent another event for the tags.

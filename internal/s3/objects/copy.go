@@ -122,6 +122,7 @@ func (h Copies) inherit(a *objmeta.Attributes, from *objwrite.Source) error {
 	if !replace {
 		*a = *from.Attributes
 		a.Content, a.Version, a.Written, a.WrittenFor, a.Key = objmeta.Content{}, "", 0, 0, nil
+		a.Rewrite = nil
 	}
 	a.Redirect, a.StorageClass = redirect, class // These attributes are never copied.
 	a.Tags, a.KMS = from.Attributes.Tags, kms

@@ -184,8 +184,11 @@ func (h Metadata) changeUnversioned(id string, change func(*objmeta.Attributes))
 	}
 	info := o.Info()
 	change(a)
-	a.KeepAge(&info)
-	options := client.PutOptions{Meta: a.EncodeChanged}
+	meta, err := a.EncodeRewrite(h.Req.Context(), h.Session, &info)
+	if err != nil {
+		return err
+	}
+	options := client.PutOptions{Meta: client.Meta(meta)}
 	if info.Appends == 0 {
 		options.IfVersion = info.Version
 	}

@@ -1,0 +1,80 @@
+package notify
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/s3/notification"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+// importedMeta is s3Meta with the modification time that the object had in another store.
+const importedMeta = `{"written":1000000000,"size":7,"md5":"mgNkuembtIDdJeHwKEyFVQ=="}`
+
+// New tags cause no event, however the object was written, and even if the worker does not remember the object.
+func testTagsOfAnyObject(r *rig) {
+	t, ctx := r.t, r.t.Context()
+	r.put("before", importedMeta)
+	r.start(notification.Rule{})
+	r.put("imported", importedMeta)
+	r.put("native", "")
+	r.want("Put imported", "Put native")
+	r.open()
+	for range record.MaxDone + 2 { // The lineage forgets the content's write.
+		r.tag("imported")
+	}
+	r.tag("native")
+	r.tag("before")
+	r.put("unread", importedMeta)
+	r.tag("unread")
+	r.want("Put unread")
+
+	// New content causes an event although it has the metadata of a rewrite.
+	info := must(r.s.Stat(ctx, r.name("imported")))(t)
+	must(r.s.Put(ctx, info.Name, strings.NewReader("CONTENT"), 7, client.PutOptions{Meta: client.Meta(info.Meta), IfVersion: info.Version}))(t)
+	r.tag("imported")
+	must(r.s.Append(ctx, r.name("native"), strings.NewReader("!"), 1))(t)
+	r.want("Put imported", "Put native")
+}
+
+func testTagsOfOldVersions(r *rig) {
+	t, ctx := r.t, r.t.Context()
+	r.set(client.BucketSettings{Versioning: client.VersioningEnabled})
+	inserted := foci.Version{Time: time.Now().Add(-time.Minute).UnixNano(), Nonce: 1}
+	old := r.put("k", "")
+	r.put("k", "")
+	r.start(notification.Rule{})
+	must(r.s.SetMeta(ctx, r.name("k"), client.VersionID(old), func([]byte) ([]byte, error) { return []byte("tags"), nil }))(t)
+	r.want()
+	must(r.s.PutVersion(ctx, r.name("k"), strings.NewReader("x"), 1, client.PutVersionOptions{ID: inserted}))(t)
+	r.want("Put k " + inserted.String())
+}
+
+// Below feature level 4 a rewrite has no mark, but a receiver that tags new objects must not loop.
+func TestTagsBeforeTheUpgradeIsFinalized(t *testing.T) {
+	t.Parallel()
+	level := feature.Recovery
+	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: &level})
+	check(t, err)
+	t.Cleanup(func() { check(t, cluster.Close()) })
+	r := newRig(t, client.Hosted(cluster.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: patience}), "level3", new(sync.Mutex))
+	r.start(notification.Rule{})
+	r.put("k", importedMeta)
+	r.want("Put k")
+	r.tag("k")
+	r.tag("k")
+	r.want()
+	if info := must(r.s.Stat(t.Context(), r.name("k")))(t); strings.Contains(string(info.Meta), "rewrite") {
+		t.Errorf("the metadata %s has a field of level 4", info.Meta)
+	}
+	r.remove("k")
+	r.want("Delete k")
+	must(r.s.Put(t.Context(), r.name("k"), strings.NewReader("content"), 7, client.PutOptions{Meta: client.Meta([]byte(importedMeta)), IfAbsent: true}))(t)
+	r.want("Put k")
+}
