@@ -136,6 +136,7 @@ type fociKey struct {
 	refused error
 	// blocked reports that the destination's object lock has refused a deletion.
 	blocked bool
+	alias   alias
 }
 
 func (t *fociTarget) key(key string) *fociKey {
@@ -173,7 +174,7 @@ func isKind(kind foci.Kind, err error) bool { return err != nil && foci.KindOf(e
 // markRefusal marks the errors that concern only one key.
 func markRefusal(err error) error {
 	switch {
-	case err == nil, runner.IsRefused(err), errors.Is(err, foci.ErrQuotaExceeded):
+	case err == nil, runner.IsRefused(err), runner.IsDeferred(err), errors.Is(err, foci.ErrQuotaExceeded):
 		return err
 	case errors.Is(err, foci.ErrLocked), slices.Contains([]foci.Kind{foci.Gone, foci.TooLarge, foci.Invalid, foci.Conflict, foci.Corrupt}, foci.KindOf(err)):
 		return runner.Refused(err)

@@ -7,7 +7,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"io"
-	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -48,7 +47,7 @@ func (k *fociKey) syncObject(ctx context.Context) error {
 	case own.Source == p.src.Written && own.Size == p.src.Size:
 		return nil
 	}
-	return k.copyObject(ctx, record, own, client.PutOptions{IfVersion: p.dst.Cursor})
+	return k.updateObject(ctx, p, record, own)
 }
 
 // copyObject copies the source's current content under the condition in o. The entry own describes the copy that
@@ -71,13 +70,8 @@ func (k *fociKey) copyObject(ctx context.Context, record *page, own *entry, o cl
 	e := entry{Source: c.info.Written, Size: c.info.Size, MetaSum: sumOf(meta)}
 	var entered error
 	o.Meta = func() ([]byte, error) {
-		// Earlier entries stay, because the puts of other runners may still take effect.
-		entries := slices.Clone(record.entries[max(0, len(record.entries)-maxEntries+2):])
-		if own != nil {
-			entries = append(slices.DeleteFunc(entries, func(e entry) bool { return e.Source == own.Source }), *own)
-		}
 		e.Sum = sum.Sum(nil)
-		entered = k.ledger.write(ctx, record, source, append(entries, e)...)
+		entered = k.ledger.write(ctx, record, source, append(record.unsettled(own), e)...)
 		return meta, entered
 	}
 	res, err := k.session.Put(ctx, k.to, io.TeeReader(c, sum), c.info.Size, o)
@@ -98,9 +92,6 @@ func attributesOf(meta []byte) *objmeta.Attributes {
 	return a
 }
 
-// lineageRoom is the part of the metadata limit that a conditional put may need for itself.
-const lineageRoom = 512
-
 // withTime returns the metadata for a copy of unversioned content. S3 metadata gets the original time.
 func withTime(info *client.Info, to foci.Name) []byte {
 	a := attributesOf(info.Meta)
@@ -108,10 +99,10 @@ func withTime(info *client.Info, to foci.Name) []byte {
 		return info.Meta
 	}
 	original := client.Info{Name: to, Written: foci.Version{Time: a.Modified(info).UnixNano()}}
-	a.Written = 0
+	a.Written, a.Rewrite = 0, nil
 	a.KeepAge(&original)
 	meta, err := json.Marshal(a)
-	if err != nil || len(meta) > foci.MaxMetaLen-lineageRoom {
+	if err != nil || len(meta) > foci.MaxMetaLen-objmeta.LineageRoom {
 		return info.Meta
 	}
 	return meta
@@ -123,7 +114,7 @@ func withoutTime(meta []byte) []byte {
 	if a == nil {
 		return meta
 	}
-	a.Written, a.WrittenFor = 0, 0
+	a.Written, a.WrittenFor, a.Rewrite = 0, 0, nil
 	plain, _ := json.Marshal(a) // It has just succeeded.
 	return plain
 }

@@ -34,9 +34,13 @@ type versionPair struct{ src, dst *client.ObjectVersion }
 
 // stat reads a version from both sides. It reads the destination first, so that the source's state is never older.
 func (k *fociKey) stat(ctx context.Context, id foci.Version) (p versionPair, err error) {
+	if !id.IsZero() && (id == k.alias.source || id == k.alias.copy) {
+		return k.statAliased(ctx)
+	}
 	if p.dst, err = statVersion(ctx, k.session, k.to, id); err == nil {
 		p.src, err = statVersion(ctx, k.src.Session, k.from, id)
 	}
+	k.alias.rename(p.src)
 	return p, err
 }
 
@@ -82,6 +86,7 @@ func (k *fociKey) pairs(ctx context.Context) iter.Seq2[versionPair, error] {
 			return &v
 		}
 		for dst, src := pull(nextDst), pull(nextSrc); failed == nil && (dst != nil || src != nil); {
+			k.alias.rename(src)
 			p := versionPair{src, dst}
 			if src != nil && dst != nil && src.Cursor.Less(dst.Cursor) {
 				p.src = nil
@@ -174,7 +179,7 @@ func (k *fociKey) sameBytes(ctx context.Context, p versionPair) (bool, error) {
 	if p.src.Size != p.dst.Size {
 		return false, nil
 	}
-	want, err := k.contentSum(ctx, k.src.Session, k.from, p.src)
+	want, err := k.contentSum(ctx, k.src.Session, k.from, k.alias.restore(p.src))
 	if err != nil {
 		return false, err
 	}

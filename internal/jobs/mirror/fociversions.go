@@ -26,6 +26,11 @@ func (k *fociKey) syncVersions(ctx context.Context, w *Work) error {
 			return err
 		}
 	}
+	if w.Full || k.src.Settings().Versioning == client.VersioningOff {
+		if err := k.findAlias(ctx); err != nil {
+			return err
+		}
+	}
 	var batch []versionPair
 	// The feed does not name the copies that a write to an unversioned source has made obsolete.
 	if w.Full || k.spec.Delete && (!w.DeletedThrough.IsZero() || k.src.Settings().Versioning == client.VersioningOff) {
@@ -61,6 +66,10 @@ func (k *fociKey) syncVersions(ctx context.Context, w *Work) error {
 
 // tolerate notes an error that concerns only one version, and returns any other error.
 func (k *fociKey) tolerate(err error) error {
+	if errors.Is(err, errLockWaits) { // This error takes precedence, so that the lock is retried soon.
+		k.refused = err
+		return nil
+	}
 	if err = markRefusal(err); runner.IsRefused(err) {
 		k.refused = cmp.Or(k.refused, err)
 		return nil
@@ -166,7 +175,7 @@ func (k *fociKey) syncLock(ctx context.Context, v *client.ObjectVersion) error {
 	case own != nil:
 		err = k.bypass.SetRetention(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil)
 	}
-	return err
+	return deferLock(err)
 }
 
 // copyVersion stores a version of the source at the destination, under its own ID or as a substitute.
@@ -212,6 +221,7 @@ func (k *fociKey) putVersion(ctx context.Context, c *fociContent, e entry, o cli
 		return err
 	}
 	stored := false
+	o.NoWait = true
 	if c == nil {
 		stored, err = k.session.PutVersion(ctx, k.to, nil, 0, o)
 	} else {
@@ -222,8 +232,10 @@ func (k *fociKey) putVersion(ctx context.Context, c *fociContent, e entry, o cli
 			Kind: foci.Gone, Msg: fmt.Sprintf("version %v cannot be copied, because the destination has permanently deleted it or the key's older versions", o.ID),
 			Fix: "delete the version in the source too, or mirror to a new bucket",
 		}
-	} else if stored || err != nil {
-		return err
+	} else if stored { // Only the lock can have failed.
+		return deferLock(err)
+	} else if err != nil {
+		return deferInsertion(err)
 	}
 	return cmp.Or(err, k.ledger.remove(ctx, record)) // This call stored nothing, so its new entry proves nothing.
 }

@@ -117,7 +117,7 @@ func (k *s3Key) addLock(ctx context.Context, i int, o *s3store.PutOptions) error
 // retention. A copy that another mirror wrote gets new tags only if the source's tags have just changed.
 func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 	to, updated := &k.Copies[p.Copy], slices.Contains(k.work.Updated, k.Source[p.Source].ID)
-	if p.Upstream || !updated && !k.work.Full {
+	if p.Upstream || !updated && !k.mayHaveNewTags(p) {
 		return nil
 	}
 	change, err := k.compareAttributes(ctx, p)

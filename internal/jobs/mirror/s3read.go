@@ -40,11 +40,14 @@ type s3Key struct {
 	removed bool
 	// listed reports that Copies comes from a listing. bounded reports that older copies may be missing.
 	listed, bounded bool
+	// retagged reports that a copy has the content of a rewritten object, but may lack its tags.
+	retagged bool
 }
 
 // s3Details holds the facts about a version that a plan does not need.
 type s3Details struct {
 	null, customer bool
+	rewritten      bool           // rewritten reports that unversioned content may have been stored again.
 	tags           mirrorplan.Sum // tags is zero if the version has no tags.
 	badTags        bool           // badTags reports that the tags cannot be sent.
 }
@@ -93,7 +96,7 @@ func (k *s3Key) read(ctx context.Context) error {
 		case k.Versioned && !k.listed && len(k.Copies) == 0 && (len(k.Source) != 1 || k.Source[0].Marker):
 			list = true // Not every store reports a delete marker in its response to HEAD.
 		default:
-			return nil
+			return k.matchRewritten(ctx)
 		}
 	}
 }
@@ -243,7 +246,7 @@ func (k *s3Key) readSource(ctx context.Context, low foci.Version) (current foci.
 		}
 		info := objmeta.VersionInfo(name.Bucket, &v)
 		version, details, _ := k.versionOf(&info, v.Cursor)
-		version.Marker = v.DeleteMarker
+		version.Marker, details.rewritten = v.DeleteMarker, mayBeRewritten(&v)
 		if k.Source, k.details = append(k.Source, version), append(k.details, details); len(k.Source) > maxVersions {
 			return current, errTooManyVersions
 		}

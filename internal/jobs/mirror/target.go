@@ -65,7 +65,8 @@ type Work struct {
 	// Full requires a comparison of all versions with their tags and locks. The other fields are then empty.
 	Full bool
 	// Added holds the IDs ([client.ObjectVersion.Cursor]) of new versions and delete markers. An ID can be
-	// lower than the IDs of copied versions, and can belong to a write that never took effect.
+	// lower than the IDs of copied versions, and can belong to a write that never took effect. It can also name
+	// a copied version that has new metadata.
 	Added []foci.Version
 	// Updated holds the IDs of versions whose content, metadata or lock may have changed.
 	Updated []foci.Version

@@ -30,6 +30,7 @@ func TestRunner(t *testing.T) {
 	var stories sync.WaitGroup
 	for name, story := range map[string]func(*testing.T, *rig){
 		"a refused key":                   refusedKey,
+		"deferred keys":                   deferredKeys,
 		"an outage":                       outage,
 		"a new address":                   newAddress,
 		"events survive in retry records": recordedEvents,
@@ -64,6 +65,18 @@ func refusedKey(t *testing.T, r *rig) {
 	if s := f.drain("bad:2 new:3 old:1"); s.Failing > 0 || len(must(r.Failures(t.Context(), s.ID))) > 0 {
 		t.Errorf("the status is %+v", s)
 	}
+}
+
+func deferredKeys(t *testing.T, r *rig) {
+	f := r.bucket(t, "deferred")
+	f.fail("", runner.Deferred(errors.New("a node is down")))
+	f.define(job.Mirror)
+	for _, key := range []string{"a", "b", "c", "d", "e"} {
+		f.put(key, "1")
+	}
+	f.await("the keys are recorded without an outage", func(s *job.Status) bool { return s.Failing == 5 && s.State.Problem == "" })
+	f.fail("", nil)
+	f.drain("a:1 b:1 c:1 d:1 e:1")
 }
 
 func outage(t *testing.T, r *rig) {
