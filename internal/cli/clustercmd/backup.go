@@ -287,7 +287,7 @@ func showBackup(a *command.App, p *backup.Progress) (finish func()) {
 	if !a.OnTerminal() {
 		return func() {}
 	}
-	all := mpb.New(mpb.WithOutput(a.Stderr))
+	all := a.NewProgressLine()
 	line := all.New(0, mpb.NopStyle(), mpb.PrependDecorators(decor.Any(func(decor.Statistics) string {
 		s := fmt.Sprintf("%d objects, %v", p.Objects.Load(), settings.Size(p.Bytes.Load()))
 		if total := p.Total.Load(); total > 0 {

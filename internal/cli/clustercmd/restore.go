@@ -88,6 +88,7 @@ func restoreCommand(a *command.App) *cobra.Command {
 func restoreAll(a *command.App, c *cobra.Command, f *backupFlags, name string) error {
 	return runBackup(a, c, f, "restored", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
 		err = withLocation(ctx, &f.Remote, name, true, o.Patience, func(ctx context.Context, cl *client.Client, l location) error {
+			defer explainRestoreStalls(ctx, a, cl, o.Progress)()
 			from, err := l.open(ctx, f.id)
 			if err != nil {
 				return err
@@ -109,6 +110,7 @@ func restorePart(a *command.App, c *cobra.Command, f *backupFlags, name string, 
 	var r backup.PartReport
 	began, finish := time.Now(), showBackup(a, o.Progress)
 	err = withLocation(c.Context(), &f.Remote, name, true, o.Patience, func(ctx context.Context, cl *client.Client, l location) error {
+		defer explainRestoreStalls(ctx, a, cl, o.Progress)()
 		from, err := l.openForBucket(ctx, cl, f.id, q.Bucket)
 		if err == nil {
 			r, err = backup.RestorePart(ctx, cl, from, q, o)
@@ -129,6 +131,12 @@ func restorePart(a *command.App, c *cobra.Command, f *backupFlags, name string, 
 		return a.Line("restored %s to bucket %s from backup %s: %v in %s; %d unchanged, %d kept with other content",
 			command.Plural(int(r.Restored), "object"), r.Bucket, r.Backup, size, took, r.Unchanged, r.Conflicts)
 	}))
+}
+
+// explainRestoreStalls names the nodes for which a restore waits, until stop is called.
+func explainRestoreStalls(ctx context.Context, a *command.App, cl *client.Client, p *backup.Progress) (stop func()) {
+	steps := func() int64 { return p.Objects.Load() + p.Bytes.Load() }
+	return a.ExplainStalls(ctx, cl, steps, "a restore needs a quorum, and every group for locks and for old versions with --bucket")
 }
 
 // lockoutWarnings returns warnings if restored users or destinations need a cluster key that the nodes may lack. A backup from

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/spf13/cobra"
+	"github.com/vbauerster/mpb/v8"
 
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
@@ -31,6 +32,8 @@ type App struct {
 	omittedColumns string // omittedColumns lists the columns that were last reported as dropped from a table.
 
 	knownNodes atomic.Pointer[[]layout.Node] // knownNodes lists the cluster's nodes once the command has connected.
+	// progressLine is the display that occupies the terminal's last line, or nil.
+	progressLine atomic.Pointer[mpb.Progress]
 }
 
 // getenv returns a variable of the command's environment; see App.Env.

@@ -124,7 +124,9 @@ func runImport(ctx context.Context, a *command.App, store *s3store.Store, s *cli
 			printErr = cmp.Or(printErr, display.print(&f))
 		}
 	}
+	stop := a.ExplainStalls(ctx, s.Client(), o.Progress.Steps, "an import needs a quorum, and every group for old versions and for locks")
 	err := importer.Run(ctx, store, s, o)
+	stop()
 	display.finish()
 	result := importResult{Kind: "summary", Summary: o.Progress.Summary(), DryRun: o.DryRun, Took: time.Since(display.began)}
 	if err != nil && result.Buckets == 0 {

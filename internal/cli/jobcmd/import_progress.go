@@ -33,7 +33,7 @@ func showImport(a *command.App, p *importer.Progress) *importDisplay {
 		d.finish = d.logPeriodically()
 		return d
 	}
-	all := mpb.New(mpb.WithOutput(a.Stderr))
+	all := a.NewProgressLine()
 	line := all.New(0, mpb.NopStyle(), mpb.PrependDecorators(decor.Any(func(decor.Statistics) string { return d.status() })))
 	if f, ok := a.Stdout.(*os.File); ok && cwriter.IsTerminal(int(f.Fd())) {
 		d.out = &command.App{Stdout: all, Stderr: all}

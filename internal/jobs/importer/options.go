@@ -97,6 +97,11 @@ func (p *Progress) Summary() Summary {
 	}
 }
 
+// Steps returns a number that grows whenever the run reads content or finishes a version.
+func (p *Progress) Steps() int64 {
+	return p.bytes.Load() + p.copied.Load() + p.unchanged.Load() + p.updated.Load() + p.removed.Load() + p.kept.Load()
+}
+
 // Position returns the bucket and the key that the run has reached.
 func (p *Progress) Position() string {
 	if at := p.position.Load(); at != nil {
