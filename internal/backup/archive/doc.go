@@ -14,5 +14,7 @@
 //
 // The packs of package repo use the same frames, and can be read at any frame; see [Packer].
 //
+// A [Reader] stops at the first damage. [Salvage] and [SalvageFileSystem] find the intact frames after it.
+//
 // The package has no goroutines. Only an [Unpacker] has a lock and is safe for concurrent use.
 package archive

@@ -65,6 +65,9 @@ type Description struct {
 
 	// Jobs holds the definitions of the mirrors and notification rules, all paused.
 	Jobs []byte `json:"jobs,omitempty"`
+
+	// Omissions lists the data that the backup lacks. It is recorded from feature level 4 on.
+	Omissions []Omission `json:"omissions,omitempty"`
 }
 
 // Manifest lists the files of a whole backup.
@@ -151,6 +154,9 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 			m.Format = catalogFormat
 		}
 	}
+	if len(m.Omissions) > 0 {
+		m.Format = omissionFormat
+	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	for i := range m.Files {
 		m.Total.Add(&m.Files[i].Counts)
@@ -224,7 +230,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(b, m); err != nil {
 		return nil, damaged("%w", err)
 	}
-	if m.Format > catalogFormat {
+	if m.Format > omissionFormat {
 		return nil, foci.Errorf(foci.Invalid, "the manifest was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()
