@@ -31,6 +31,9 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 			return err
 		}
 	}
+	if l.Allows(feature.Autonomy) {
+		m.Omissions = c.omissions
+	}
 	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
 	m.ObjectModel, m.Protection, m.DataKeys = l.Allows(feature.ObjectModel), l.Allows(feature.Protection), l.DataKeys
 	m.Groups, m.Settings = map[string][]foci.Group{}, map[string]archive.BucketSettings{}
@@ -60,7 +63,7 @@ func (c *cluster) pausedJobs(ctx context.Context, s *client.Session) ([]byte, er
 		return nil, ignoreNotFound(err)
 	}
 	if text, err = job.Restored(text); err != nil {
-		c.failures.add(fmt.Errorf("the mirrors and notification rules are not in the backup: %w", err))
+		c.failures.add(fmt.Errorf("%s: %w", c.omit("", "the mirrors and notification rules are not in the backup"), err))
 	}
 	return text, nil
 }

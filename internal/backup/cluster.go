@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/backoff"
@@ -30,7 +31,8 @@ type cluster struct {
 	peer          *peer.Peer
 	patience      time.Duration
 	failures      failures
-	extendTimeout bool // progress restarts the timeout of a record with a large payload
+	omissions     []archive.Omission // omissions lists the data that a new backup lacks.
+	extendTimeout bool               // progress restarts the timeout of a record with a large payload
 }
 
 func newCluster(c *client.Client, o *Options) *cluster {

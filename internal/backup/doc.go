@@ -47,6 +47,12 @@
 // manifest holds the wrapped data keys. Restore asks a node of the new cluster to unwrap the file's key, and
 // stores the records with their marks. Neither function ever has a data key or a master key.
 //
+// # Damage
+//
+// A restore first verifies the backup. It streams the intact units, and reads each damaged unit object by object, so that
+// it can leave out the unusable records; see [salvage]. [VerifySource] marks the damaged files of a repository, and SaveTo
+// treats a marked file like a missing one.
+//
 // # Goroutines
 //
 // Save and Restore work on several ranges or files in parallel, and return when all goroutines have

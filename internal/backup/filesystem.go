@@ -59,11 +59,11 @@ func (b *saving) saveFileSystems(ctx context.Context, m *archive.Manifest) error
 func (c *cluster) listFileSystem(m *archive.Description, s archive.FileSystem, err error) error {
 	switch {
 	case errors.Is(err, volume.ErrNotFormatted):
-		c.warn("file system %s is not in the backup, because its creation, removal or restore is unfinished", s.Bucket)
+		c.warn("%s", c.omit(s.Bucket, "file system %s is not in the backup, because its creation, removal or restore is unfinished", s.Bucket))
 	case errors.Is(err, volume.ErrReplica):
-		c.warn("file system %s is not in the backup, because it is the destination of a mirror: back it up in its source cluster", s.Bucket)
+		c.warn("%s: back it up in its source cluster", c.omit(s.Bucket, "file system %s is not in the backup, because it is the destination of a mirror", s.Bucket))
 	case err != nil && foci.KindOf(err) == foci.Corrupt, errors.Is(err, volume.ErrMountStalled):
-		c.failures.add(fmt.Errorf("file system %s is not in the backup: %w", s.Bucket, err))
+		c.failures.add(fmt.Errorf("%s: %w", c.omit(s.Bucket, "file system %s is not in the backup", s.Bucket), err))
 	case err != nil:
 		return &foci.Error{Kind: foci.KindOf(err), Op: "back up", Where: "file system " + s.Bucket, Msg: err.Error(), Err: foci.Cause(err)}
 	default:
@@ -84,7 +84,8 @@ func (c *cluster) takeCopy(ctx context.Context, s *archive.FileSystem) (*fscopy.
 
 func (c *cluster) warnOfDamage(bucket string, pages, blocks int) {
 	if pages > 0 || blocks > 0 {
-		c.warn("file system %s is damaged and was saved as it is (invalid pages: %d, missing blocks: %d): run foci fs check %s", bucket, pages, blocks, bucket)
+		text := c.omit(bucket, "file system %s is damaged and was saved as it is (invalid pages: %d, missing blocks: %d)", bucket, pages, blocks)
+		c.warn("%s: run foci fs check %s", text, bucket)
 	}
 }
 

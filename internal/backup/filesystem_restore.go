@@ -80,11 +80,22 @@ func (r *restoring) createFileSystemBucket(ctx context.Context, from, name strin
 	return c.SetBucket(ctx, name, client.BucketSettings{Quota: b.Quota, Why: why})
 }
 
-// loadFileSystem stores the objects of one unit in a bucket.
+// loadFileSystem stores the intact objects of one unit in a bucket.
 func (r *restoring) loadFileSystem(ctx context.Context, unit int, bucket string) error {
+	// Every run reads a damaged unit, to list its losses. An earlier run may have made the file system mountable.
+	complete := false
+	if r.damaged[unit] {
+		var err error
+		if complete, err = r.exists(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey}); err != nil {
+			return err
+		}
+	}
 	eg, ctx := errgroup.WithContext(ctx)
 	budget := semaphore.NewWeighted(maxBytesInFlight)
 	err := r.from.fileSystemObjects(ctx, unit, r.unwrap(ctx), func(key string, data []byte, sealedWith string) error {
+		if complete {
+			return nil
+		}
 		cost := min(max(int64(len(data)), maxBytesInFlight/maxPutsInFlight), maxBytesInFlight)
 		if err := budget.Acquire(ctx, cost); err != nil {
 			return err
@@ -96,15 +107,60 @@ func (r *restoring) loadFileSystem(ctx context.Context, unit int, bucket string)
 			return err
 		})
 		return nil
+	}, func(damage error) {
+		r.salvaged.Store(bucket, true)
+		r.failures.add(fmt.Errorf("file system %s is damaged: %w", bucket, damage))
 	})
 	return cmp.Or(eg.Wait(), err)
 }
 
-// skipFileSystem handles the error of loading a file. If the cluster has refused an object of a file
-// system, the restore continues without that file system.
+func (r *restoring) exists(ctx context.Context, n foci.Name) (found bool, err error) {
+	s := r.client.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted})
+	err = r.retry(ctx, n.String, func(int) error {
+		_, err := s.Stat(ctx, n)
+		found = err == nil
+		return ignoreNotFound(err)
+	})
+	return found, err
+}
+
+// requireMountable fails with Corrupt if damage has cost a file system an object that every mount needs. The loss of any
+// other object makes only the calls on some files fail.
+func (r *restoring) requireMountable(ctx context.Context, s *archive.FileSystem, bucket string) error {
+	if _, salvaged := r.salvaged.Load(bucket); !salvaged {
+		return nil
+	}
+	required := []string{fsformat.CounterKey}
+	if s.Format2 {
+		required = append(required, fsformat.CatalogKey)
+	}
+	for _, key := range required {
+		n := foci.Name{Bucket: bucket, Key: key}
+		found, err := r.exists(ctx, n)
+		if err != nil {
+			return err
+		}
+		if !found {
+			return &foci.Error{
+				Kind: foci.Corrupt, Where: n.String(), Msg: "the backup has lost this object, without which the file system cannot be mounted",
+				Fix: "run foci fs rm " + bucket + ", and restore the file system from another backup with --bucket",
+			}
+		}
+	}
+	r.warn("file system %s is restored without its damaged blocks and pages: run foci fs check %s to list the affected files", bucket, bucket)
+	return nil
+}
+
+// skipFileSystem handles an error that leaves a file system unusable. If the cluster has refused one of its objects, or
+// if the cause is damage, the restore continues without that file system.
 func (r *restoring) skipFileSystem(bucket string, err error) error {
 	r.broken.Store(bucket, true)
-	return r.failures.tolerate(fmt.Errorf("file system %s is not restored: %w", bucket, err))
+	err = fmt.Errorf("file system %s is not restored: %w", bucket, err)
+	if isDamage(err) {
+		r.failures.add(err)
+		return nil
+	}
+	return r.failures.tolerate(err)
 }
 
 // maxPutsInFlight limits the objects of one file that are stored at a time.
@@ -127,6 +183,12 @@ func (r *restoring) writeSuperblocks(ctx context.Context) error {
 	for i := range r.m.FileSystems {
 		s := &r.m.FileSystems[i]
 		if _, broken := r.broken.Load(s.Bucket); broken {
+			continue
+		}
+		if err := r.requireMountable(ctx, s, s.Bucket); err != nil {
+			if err := r.skipFileSystem(s.Bucket, err); err != nil {
+				return err
+			}
 			continue
 		}
 		err := r.put(ctx, foci.Name{Bucket: s.Bucket, Key: fsformat.SuperKey}, s.Superblock, client.PutOptions{IfAbsent: true})

@@ -223,7 +223,7 @@ func (b *updating) saveAll(ctx context.Context) error {
 		}
 	}
 	b.draft.Update(func(now *repo.Manifest) {
-		now.Description, now.Incomplete = m.Description, b.failures.total() > 0
+		now.Description, now.Incomplete = m.Description, len(b.omissions) > 0
 		for bucket := range now.Volumes {
 			if m.FileSystem(bucket) == nil {
 				delete(now.Volumes, bucket)

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
@@ -98,6 +99,14 @@ func (l *loader) lacksChunks(r *record.Record) bool {
 		_, lost := l.lostChunks.Load(m.Version)
 		return lost
 	})
+}
+
+// settle blocks until all records so far are stored, and completes their object. The loader stays usable.
+func (l *loader) settle() error {
+	err := l.completeObject()
+	l.object = versionedLog{}
+	l.storing.Wait()
+	return cmp.Or(err, context.Cause(l.ctx))
 }
 
 // wait blocks until all records are stored. It returns an error if a record could not be stored.

@@ -150,7 +150,7 @@ func (r *restoring) applyLocks(ctx context.Context) error {
 			return r.failures.tolerate(r.retry(applying, describe, func(int) error { return ignoreNotFound(applyLock(applying, s, l)) }))
 		})
 		return context.Cause(applying)
-	})
+	}, r.failures.add)
 	if err := cmp.Or(eg.Wait(), read); err != nil {
 		return err
 	}

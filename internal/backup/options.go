@@ -62,6 +62,10 @@ type Report struct {
 
 	// FileSystems lists the file systems. Files and Size include them, and the other counts do not.
 	FileSystems []FileSystemReport `json:"file_systems,omitempty"`
+	// Incomplete reports that the backup lacks data of the cluster, such as a mirrored file system.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Omitted describes the data that an incomplete backup lacks, if its manifest says so.
+	Omitted []string `json:"omitted,omitempty"`
 	// Warnings describes problems that did not stop the operation, such as a damaged file system.
 	Warnings []string `json:"warnings,omitempty"`
 	// Failures describes the items that were left out; see [ErrIncomplete].

@@ -192,5 +192,10 @@ func (p *partial) notFound() error {
 	if buckets := p.from.report().Buckets; len(buckets) > 0 && !slices.Contains(buckets, p.Bucket) {
 		fix = "choose another backup: this one covers only " + strings.Join(buckets, ", ")
 	}
+	for _, o := range p.m.Omissions {
+		if o.FileSystem == p.Bucket {
+			fix = "choose another backup: " + o.Text
+		}
+	}
 	return &foci.Error{Kind: foci.NotFound, Where: p.dir, Msg: "the backup has no " + what, Fix: fix}
 }

@@ -113,7 +113,12 @@ func (p *partial) adoptSettings(ctx context.Context) error {
 		}
 	}
 	for _, prefix := range s3Settings {
-		if err := p.restoreSetting(ctx, prefix); err != nil {
+		err := p.restoreSetting(ctx, prefix)
+		if isDamage(err) { // The grants that follow could allow too much without a lost restriction.
+			p.failures.add(fmt.Errorf("some S3 settings of bucket %s are not restored, so set them again: %w", p.Bucket, err))
+			return nil
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -152,10 +157,14 @@ func (p *partial) readSetting(ctx context.Context, prefix string) (s setting, fo
 			if err != nil || len(h.plain.records) == 0 {
 				return err
 			}
-			s.meta, found = h.plain.meta, true
+			s.meta = h.plain.meta
 			s.data, err = io.ReadAll(&contentReader{ctx: ctx, object: o, pending: h.plain.records})
+			found = err == nil
 			return err
 		}, func() error { return nil })
+	}
+	if found && isDamage(err) { // The damage concerns other objects.
+		err = nil
 	}
 	return s, found && err == nil, err
 }
@@ -186,7 +195,7 @@ func (p *partial) restoreLocks(ctx context.Context) error {
 			return p.failures.tolerate(p.retry(applying, describe, func(int) error { return ignoreNotFound(p.restoreLock(applying, l)) }))
 		})
 		return context.Cause(applying)
-	})
+	}, p.failures.add)
 	return cmp.Or(eg.Wait(), read)
 }
 

@@ -44,6 +44,9 @@ func (p *partial) restoreFileSystem(ctx context.Context) error {
 	if err := p.loadFileSystemAs(ctx); err != nil {
 		return err
 	}
+	if err := p.requireMountable(ctx, saved, p.ToBucket); err != nil {
+		return err
+	}
 	if err := p.skipSessions(ctx); err != nil {
 		return err
 	}
@@ -93,11 +96,12 @@ func (p *partial) requireVacant(ctx context.Context, progress foci.Name, origin 
 	}))
 }
 
-// verifyFileSystem checks the units and the keys of the file system, because a part of a file system is useless.
+// verifyFileSystem checks that the cluster has all master keys of the file system, before anything is stored. The load
+// reports any damage.
 func (p *partial) verifyFileSystem(ctx context.Context) error {
 	o := p.Options
 	o.Progress = new(Progress)
-	if err := p.from.verify(ctx, &o, p.unwrap(ctx), func(i int) bool { return i < len(p.units) && p.units[i].fileSystem == p.Bucket }); err != nil {
+	if _, err := p.from.verify(ctx, &o, p.unwrap(ctx), func(i int) bool { return i < len(p.units) && p.units[i].fileSystem == p.Bucket }); err != nil {
 		return err
 	}
 	if key := p.m.Settings[p.Bucket].Encryption; key != "" {

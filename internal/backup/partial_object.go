@@ -38,14 +38,28 @@ type objectRestore struct {
 	changed  bool
 	conflict bool
 	unread   error // unread is an error of reading the backup, which no retry of the write can cure.
+
+	// currentLost reports that the backup has lost the current version, so that all of versions are noncurrent.
+	currentLost bool
+	inserted    foci.Version // inserted is the highest ID under which a version was stored.
 }
 
 func (p *partial) restoreObject(ctx context.Context, o savedObject) error {
-	h, err := readHistory(ctx, o, p.Selection)
+	r := &objectRestore{partial: p, object: o}
+	err := r.restore(ctx)
+	if isDamage(err) {
+		return r.restoreUsable(ctx, err)
+	}
+	return err
+}
+
+func (r *objectRestore) restore(ctx context.Context) error {
+	p := r.partial
+	h, err := readHistory(ctx, r.object, p.Selection)
 	if err != nil {
 		return stopAtKey(err)
 	}
-	r := &objectRestore{partial: p, object: o, versions: h.versions()}
+	r.versions = h.versions()
 	if len(r.versions) == 0 {
 		return nil
 	}
@@ -77,7 +91,7 @@ func (p *partial) restoreObject(ctx context.Context, o savedObject) error {
 	if r.unread != nil {
 		return stopAtKey(&foci.Error{Kind: foci.KindOf(r.unread), Where: h.name.String(), Msg: "the object cannot be read from the backup", Err: r.unread})
 	}
-	if err == nil {
+	if err == nil && !r.currentLost {
 		r.count()
 	}
 	return err
@@ -118,7 +132,7 @@ func (r *objectRestore) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if current.marker {
+	if current.marker || r.currentLost {
 		return nil
 	}
 	return r.makeCurrent(ctx, current)
@@ -257,6 +271,9 @@ func (r *objectRestore) putVersion(ctx context.Context, v *savedVersion, id foci
 		stored, err := r.session.PutVersion(ctx, r.name, content, v.size, o)
 		if stored {
 			r.stored(v)
+		}
+		if stored && r.inserted.Less(id) {
+			r.inserted = id
 		}
 		return err
 	})

@@ -26,9 +26,9 @@ import (
 // those of the original. Nothing else may write to the cluster meanwhile. The client needs
 // administrator rights and read and write access to all buckets.
 //
-// Restore verifies the backup first and stores nothing if it is damaged, or if the nodes lack a master key that
-// the backup needs. Calling Restore again resumes an interrupted run. It returns when every object, version and
-// chunk is on a quorum of its groups. If the cluster refuses individual items, Restore loads all others and
+// Restore verifies the backup first and stores nothing if the nodes lack a master key that the backup needs.
+// Calling Restore again resumes an interrupted run. It returns when every object, version and chunk is on a quorum
+// of its groups. If individual items are damaged in the backup or refused by the cluster, Restore loads all others and
 // returns [ErrIncomplete].
 func Restore(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
 	from, err := OpenDirectory(dir, o)
@@ -52,9 +52,11 @@ func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) 
 		}
 	}
 	r.reloadMasterKeys(ctx)
-	if err := from.verify(ctx, &r.Options, r.unwrap(ctx), func(i int) bool { return !r.done.has(i) }); err != nil {
+	found, err := from.verify(ctx, &r.Options, r.unwrap(ctx), func(i int) bool { return !r.done.has(i) })
+	if err != nil {
 		return Report{}, err
 	}
+	r.damaged = found.units
 	if err := r.requireDefaultKeys(ctx); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
@@ -75,8 +77,8 @@ func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) 
 	if err := r.finish(ctx); err != nil {
 		return Report{}, err
 	}
-	sum, err := r.failures.report(sum)
-	sum.Warnings = append(sum.Warnings, r.accessWarnings(ctx)...)
+	sum, err = r.failures.report(sum)
+	sum.Warnings = slices.Concat(omissionWarnings(&sum), sum.Warnings, r.accessWarnings(ctx))
 	return sum, err
 }
 
@@ -129,8 +131,12 @@ type restoring struct {
 	m     *archive.Description
 	units []unit
 	done  *progress
-	// broken holds the names of the file systems that lack an object. They get no superblock.
+	// damaged holds the units in which the verification has found damage.
+	damaged map[int]bool
+	// broken holds the names of the file systems that are unusable. They get no superblock.
 	broken sync.Map
+	// salvaged holds the names of the file systems that have lost objects to damage.
+	salvaged sync.Map
 }
 
 func newRestoring(c *client.Client, from Source, o Options) *restoring {
@@ -220,7 +226,7 @@ func (r *restoring) loadAll(ctx context.Context) error {
 				return err
 			}
 			r.Progress.Objects.Add(int64(u.objects))
-			if u.fileSystem == "" && r.failures.total() > failed { // A resumed run must report the failures again.
+			if r.damaged[i] || u.fileSystem == "" && r.failures.total() > failed { // A resumed run must report the failures again.
 				return nil
 			}
 			return r.done.finish(ctx, i)
@@ -234,7 +240,7 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 	l := newLoader(ctx, r.cluster)
 	l.shared = r.m.ObjectModel
 	var gatewayKeys []byte
-	err := r.from.records(ctx, unit, r.unwrap(ctx), func(rec *record.Record) error {
+	store := func(rec *record.Record) error {
 		// A bucket may have been emptied and become a file system during the backup. An earlier release saves running jobs.
 		if r.m.FileSystem(rec.Name.Bucket) != nil || rec.Name.Bucket == job.Bucket {
 			r.done.skipCount()
@@ -249,7 +255,13 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 		}
 		r.Progress.Bytes.Add(int64(rec.Length))
 		return l.store(rec)
-	})
+	}
+	var err error
+	if r.damaged[unit] {
+		err = r.salvageUnit(ctx, unit, l, store)
+	} else {
+		err = r.from.records(ctx, unit, r.unwrap(ctx), store)
+	}
 	if err == nil {
 		err = l.completeObject()
 	}

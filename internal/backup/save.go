@@ -76,7 +76,7 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 		return Report{}, err
 	}
 	r := report(&m)
-	r.Kept = b.kept
+	r.Kept, r.Incomplete = b.kept, len(b.omissions) > 0
 	return b.failures.report(r)
 }
 
@@ -299,6 +299,9 @@ func report(m *archive.Manifest) Report {
 	r := Report{
 		Backup: m.Backup.String(), Cluster: m.Cluster, Began: m.Began, Ended: m.Ended, Files: numFiles(m), Size: m.Bytes(),
 		Objects: m.Total.Objects, Live: m.Total.Live, Records: m.Total.Records, Chunks: m.Total.Chunks,
+	}
+	for _, o := range m.Omissions {
+		r.Incomplete, r.Omitted = true, append(r.Omitted, o.Text)
 	}
 	for i := range m.FileSystems {
 		s := FileSystemReport{Name: m.FileSystems[i].Bucket, Frozen: m.FileSystems[i].Frozen, OmittedSnapshots: m.FileSystems[i].OmittedSnapshots}

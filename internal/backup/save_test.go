@@ -282,7 +282,7 @@ func TestEnoughOwners(t *testing.T) {
 	}
 }
 
-// TestRestoreRefuses a cluster with an object, and a damaged backup, and says which.
+// A restore refuses a cluster that has an object. It also refuses a file that it may not read, which is not damage.
 func TestRestoreRefuses(t *testing.T) {
 	t.Parallel()
 	_, from := start(t, 1, 1)
@@ -296,19 +296,18 @@ func TestRestoreRefuses(t *testing.T) {
 		t.Errorf("into a cluster with objects: %v", err)
 	}
 	files, _ := filepath.Glob(filepath.Join(dir, "*.foci"))
-	damage(t, files[2])
-	if err := os.Remove(files[4]); err != nil {
-		t.Fatal(err)
-	}
-	_, to := start(t, 1, 1)
-	_, err := Restore(t.Context(), to, dir, Options{})
-	for _, f := range []string{files[2], files[4]} {
-		if foci.KindOf(err) != foci.Corrupt && !errors.Is(err, foci.Corrupt) || !strings.Contains(fmt.Sprint(err), f) {
-			t.Errorf("%s is damaged: %v", f, err)
+	forbidden := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+		if op.Path == files[2] {
+			return os.ErrPermission
 		}
+		return nil
+	})
+	_, to := start(t, 1, 1)
+	if _, err := Restore(t.Context(), to, dir, Options{fs: forbidden}); !errors.Is(err, os.ErrPermission) || !strings.Contains(err.Error(), files[2]) {
+		t.Errorf("without the permission to read %s: %v", files[2], err)
 	}
 	if p, err := readProgress(t.Context(), to.Session(client.SessionOptions{})); p != nil || err != nil {
-		t.Errorf("a damaged backup left %+v, %v", p, err)
+		t.Errorf("the refused restore left %+v, %v", p, err)
 	}
 }
 

@@ -21,17 +21,20 @@ type Source interface {
 	units() []unit
 	// verifiedBytes returns the amount by which verify advances Progress.Bytes.
 	verifiedBytes() int64
-	// verify reads the wanted units. If unwrap is not nil, it also decrypts them.
-	verify(ctx context.Context, o *Options, unwrap archive.UnwrapFunc, wanted func(unit int) bool) error
-	// records calls visit for the records of one object after the other. Each chunk precedes its first head.
+	// verify reads the wanted units and returns their damage. If unwrap is not nil, it also decrypts them.
+	verify(ctx context.Context, o *Options, unwrap archive.UnwrapFunc, wanted func(unit int) bool) (*findings, error)
+	// records calls visit for the records of one object after the other. Each chunk precedes its first head. It stops at
+	// the first damage, which may be in the middle of an object.
 	records(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(*record.Record) error) error
 	// objects calls visit for the selected objects, and perhaps for others. visit may pass an object to another
 	// goroutine. An object stays readable until the wait function has returned, which objects calls last.
+	// It continues after damage. The objects report their own damage, and the result reports any other damage.
 	objects(ctx context.Context, unit int, sel Selection, unwrap archive.UnwrapFunc, visit func(savedObject) error, wait func() error) error
-	// fileSystemObjects calls visit for the objects of a file system's unit. visit may keep the data.
-	fileSystemObjects(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(key string, data []byte, sealedWith string) error) error
-	// locks calls visit for the locks of the selected objects, one at a time.
-	locks(ctx context.Context, sel Selection, visit func(*archive.VersionLock) error) error
+	// fileSystemObjects calls visit for the objects of a file system's unit. visit may keep the data, and may get
+	// an object twice. It passes the damage that it can skip to lost.
+	fileSystemObjects(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(key string, data []byte, sealedWith string) error, lost func(error)) error
+	// locks calls visit for the locks of the selected objects, one at a time. It passes damage to lost, and continues.
+	locks(ctx context.Context, sel Selection, visit func(*archive.VersionLock) error, lost func(error)) error
 }
 
 // unit is a file of a directory, or a part of a repository.
@@ -54,6 +57,8 @@ type savedObject interface {
 	Read(ctx context.Context, position int) (*record.Record, error)
 	// ChunksOf returns the positions of the chunks that a head lists.
 	ChunksOf(head *record.Record) ([]int, error)
+	// Name returns the object's name, even if its records are damaged. It returns the zero name if the name is lost too.
+	Name(ctx context.Context) (foci.Name, error)
 }
 
 // Selection selects objects of a backup. The zero value selects everything.

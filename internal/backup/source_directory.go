@@ -60,15 +60,12 @@ func (d *directory) units() (all []unit) {
 	return all
 }
 
-func (d *directory) verify(ctx context.Context, o *Options, unwrap archive.UnwrapFunc, wanted func(int) bool) error {
+func (d *directory) verify(ctx context.Context, o *Options, unwrap archive.UnwrapFunc, wanted func(int) bool) (*findings, error) {
 	return verify(ctx, d.m, d.dir, o, unwrap, wanted)
 }
 
 // unreadable names the file in an error of reading it.
 func (d *directory) unreadable(name string, err error) error {
-	if noKey := new(archive.KeyError); err == nil || errors.As(err, &noKey) {
-		return err
-	}
 	return fileError(d.fs.PathJoin(d.dir, name), true, err)
 }
 
@@ -101,27 +98,34 @@ func (d *directory) records(_ context.Context, unit int, unwrap archive.UnwrapFu
 	return d.scan(unit, unwrap, func(_ *archive.Reader, r *record.Record) error { return visit(r) })
 }
 
-func (d *directory) fileSystemObjects(_ context.Context, unit int, unwrap archive.UnwrapFunc, visit func(string, []byte, string) error) error {
+func (d *directory) fileSystemObjects(_ context.Context, unit int, unwrap archive.UnwrapFunc, visit func(string, []byte, string) error, lost func(error)) error {
 	want := d.m.FileSystemFiles()[unit-len(d.m.Files)]
 	var stopped error
 	r, err := archive.ReadFileSystemFileWith(d.fs, d.dir, want.Name, unwrap, func(key string, data []byte, sealedWith string) error {
 		stopped = visit(key, data, sealedWith)
 		return stopped
 	})
-	if err != nil {
-		return cmp.Or(stopped, d.unreadable(want.Name, err))
+	if stopped != nil {
+		return stopped
 	}
-	return fileError(d.fs.PathJoin(d.dir, want.Name), r.File == want, nil)
+	if err = fileError(d.fs.PathJoin(d.dir, want.Name), err == nil && r.File == want, err); isDamage(err) {
+		return d.salvageFileSystem(&want, err, unwrap, visit, lost)
+	}
+	return err
 }
 
-func (d *directory) locks(ctx context.Context, sel Selection, visit func(*archive.VersionLock) error) error {
+func (d *directory) locks(ctx context.Context, sel Selection, visit func(*archive.VersionLock) error, lost func(error)) error {
 	if d.m.Locks == nil {
 		return nil
 	}
-	if sel.Bucket != "" { // A partial restore has not verified the file yet.
-		if err := verifyLocks(ctx, d.m, d.dir, &Options{fs: d.fs, Progress: new(Progress)}); err != nil {
-			return d.unreadable(archive.LockFileName, err)
-		}
+	// The file has only one checksum. No line of a damaged file is used, because a wrong retention could not be undone.
+	err := d.unreadable(archive.LockFileName, verifyLocks(ctx, d.m, d.dir, &Options{fs: d.fs, Progress: new(Progress)}))
+	if isDamage(err) {
+		lost(lostLocks(d.m.Locks.Versions, err))
+		return nil
+	}
+	if err != nil {
+		return err
 	}
 	return archive.ReadLocks(d.fs, d.dir, d.m.Locks, func(l *archive.VersionLock) error {
 		if !sel.has(l.Name()) {
@@ -133,18 +137,23 @@ func (d *directory) locks(ctx context.Context, sel Selection, visit func(*archiv
 
 // objects reads the file without keys, and notes where the frames of each selected object are.
 func (d *directory) objects(ctx context.Context, unit int, sel Selection, unwrap archive.UnwrapFunc, visit func(savedObject) error, wait func() error) error {
-	name := d.m.Files[unit].Name
-	file, err := d.fs.Open(d.fs.PathJoin(d.dir, name))
+	want := &d.m.Files[unit]
+	file, err := d.fs.Open(d.fs.PathJoin(d.dir, want.Name))
 	if err != nil {
-		return cmp.Or(wait(), d.unreadable(name, err))
+		return cmp.Or(wait(), lostFile(want, d.unreadable(want.Name, err)))
 	}
 	defer func() { _ = file.Close() }() // The file was only read.
-	x := &fileIndex{source: d, name: name, file: file, sel: sel, unpacker: &archive.Unpacker{Unwrap: unwrap}, visit: visit, chunks: map[foci.ID]span{}}
+	x := &fileIndex{source: d, name: want.Name, file: file, sel: sel, unpacker: &archive.Unpacker{Unwrap: unwrap}, visit: visit, chunks: map[foci.ID]span{}}
+	var stopped error
 	err = d.scan(unit, nil, func(from *archive.Reader, r *record.Record) error {
-		return cmp.Or(context.Cause(ctx), x.add(from, r))
+		offset, length := from.Position()
+		stopped = cmp.Or(context.Cause(ctx), x.add(from.Keys, span{offset, length}, r))
+		return stopped
 	})
 	if err == nil {
-		err = x.endObject()
+		err = x.endObject(nil)
+	} else if stopped == nil && isDamage(err) {
+		err = x.salvage(ctx, want, err)
 	}
 	return cmp.Or(wait(), err)
 }
@@ -164,48 +173,69 @@ type fileIndex struct {
 	object *fileObject
 	chunks map[foci.ID]span // chunks holds the chunks since the last record.
 	before *fileObject      // before is the preceding object, whose chunks a copy may use.
+	gaps   []gap            // gaps holds the gaps since the last record.
+
+	last foci.ID // last is the last object that has ended.
+	done foci.ID // done is the last object that an earlier scan has visited.
 }
 
-func (x *fileIndex) add(from *archive.Reader, r *record.Record) error {
-	if r.Name.Bucket != x.sel.Bucket {
-		return nil
+// add notes the next intact frame. keys holds the file's keys so far.
+func (x *fileIndex) add(keys []archive.WrappedKey, at span, r *record.Record) error {
+	if len(keys) > len(x.unpacker.Keys) {
+		x.unpacker = &archive.Unpacker{Keys: slices.Clone(keys), Unwrap: x.unpacker.Unwrap}
 	}
-	if len(from.Keys) > len(x.unpacker.Keys) {
-		x.unpacker = &archive.Unpacker{Keys: slices.Clone(from.Keys), Unwrap: x.unpacker.Unwrap}
-	}
-	var at span
-	if at.offset, at.length = from.Position(); r.Op == record.OpChunk {
+	if r.Op == record.OpChunk {
 		x.chunks[r.ID] = at
 		return nil
 	}
 	if x.object == nil || x.object.name != r.Name {
-		if err := x.endObject(); err != nil {
+		if err := x.endObject(&fileObject{index: x, id: r.ID, name: r.Name, chunks: map[foci.ID]int{}}); err != nil {
 			return err
 		}
-		x.before, x.object = x.object, &fileObject{index: x, name: r.Name, chunks: map[foci.ID]int{}}
 	}
 	o := x.object
+	for _, g := range x.gaps { // These gaps lie between two records of the object.
+		o.addUnreadable(g.err)
+	}
+	x.gaps = nil
 	for _, id := range chunkIDs(r) {
-		chunk, ok := x.chunks[id]
 		if _, has := o.chunks[id]; has {
 			continue
 		}
-		if !ok && x.before != nil {
-			chunk = x.before.spans[x.before.chunks[id]] // The reader has verified that the chunk is there.
+		if chunk, ok := x.takeChunk(id); ok {
+			o.chunks[id], o.spans = len(o.spans), append(o.spans, chunk)
 		}
-		o.chunks[id], o.spans = len(o.spans), append(o.spans, chunk)
-		delete(x.chunks, id)
 	}
 	o.records, o.spans = append(o.records, len(o.spans)), append(o.spans, at)
 	return nil
 }
 
-func (x *fileIndex) endObject() error {
-	if x.object == nil || !x.sel.has(x.object.name) {
+// takeChunk returns the frame of a chunk for the current object. Only a damaged file can lack the chunk.
+func (x *fileIndex) takeChunk(id foci.ID) (span, bool) {
+	chunk, ok := x.chunks[id]
+	delete(x.chunks, id)
+	if ok || x.before == nil {
+		return chunk, ok
+	}
+	position, ok := x.before.chunks[id]
+	return x.before.spans[position], ok
+}
+
+// endObject visits the current object, and begins the next one. At the end of the file, next is nil.
+func (x *fileIndex) endObject(next *fileObject) error {
+	if err := x.assignGaps(next); err != nil {
+		return err
+	}
+	o := x.object
+	x.before, x.object = o, next
+	if o == nil {
 		return nil
 	}
-	x.object.unpacker = x.unpacker
-	return x.visit(x.object)
+	o.unpacker, x.last = x.unpacker, o.id
+	if !x.sel.has(o.name) || compareIDs(&o.id, &x.done) <= 0 {
+		return nil
+	}
+	return x.visit(o)
 }
 
 // chunkIDs returns the chunks that a validated record lists.
@@ -224,17 +254,24 @@ func chunkIDs(r *record.Record) (ids []foci.ID) {
 
 // fileObject is a [savedObject] in a file.
 type fileObject struct {
-	index    *fileIndex
-	unpacker *archive.Unpacker
-	name     foci.Name
-	spans    []span
-	records  []int
-	chunks   map[foci.ID]int
+	index      *fileIndex
+	unpacker   *archive.Unpacker
+	id         foci.ID
+	name       foci.Name
+	spans      []span
+	records    []int
+	chunks     map[foci.ID]int
+	unreadable map[int]error // unreadable holds the errors of the positions that stand for gaps.
 }
 
 func (o *fileObject) Records() []int { return o.records }
 
+func (o *fileObject) Name(context.Context) (foci.Name, error) { return o.name, nil }
+
 func (o *fileObject) Read(_ context.Context, position int) (r *record.Record, err error) {
+	if err := o.unreadable[position]; err != nil {
+		return nil, err
+	}
 	frame := make([]byte, o.spans[position].length)
 	if _, err = o.index.file.ReadAt(frame, o.spans[position].offset); err == nil {
 		r, err = o.unpacker.Record(frame)
@@ -243,8 +280,12 @@ func (o *fileObject) Read(_ context.Context, position int) (r *record.Record, er
 }
 
 func (o *fileObject) ChunksOf(head *record.Record) (positions []int, err error) {
-	for _, id := range chunkIDs(head) {
-		positions = append(positions, o.chunks[id])
+	for i, id := range chunkIDs(head) {
+		position, ok := o.chunks[id]
+		if !ok {
+			return nil, o.index.source.unreadable(o.index.name, foci.Errorf(foci.Corrupt, "chunk %d is missing or does not match its checksum", i))
+		}
+		positions = append(positions, position)
 	}
 	return positions, nil
 }

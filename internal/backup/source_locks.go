@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	hexadecimal "encoding/hex"
+	"fmt"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -48,7 +49,7 @@ func parseLock(r *record.Record) (l savedLock, err error) {
 	return savedLock{repo.Key(name), codec.NewReader(name[32:]).Version(), content.Lock}, nil
 }
 
-func (s *stored) locks(ctx context.Context, sel Selection, visit func(*archive.VersionLock) error) error {
+func (s *stored) locks(ctx context.Context, sel Selection, visit func(*archive.VersionLock) error, lost func(error)) error {
 	var buckets []string
 	for _, name := range lockedBuckets(&s.m.Description) {
 		if sel.Bucket == "" || sel.Bucket == name {
@@ -57,14 +58,15 @@ func (s *stored) locks(ctx context.Context, sel Selection, visit func(*archive.V
 	}
 	spool := lockSpool{limit: lockMemory, tails: make([][]byte, len(s.m.Parts)), spans: make([][]span, len(s.m.Parts))}
 	defer spool.close()
-	if err := s.sortLocks(ctx, buckets, sel, &spool); err != nil {
+	if err := s.sortLocks(ctx, buckets, sel, &spool, lost); err != nil {
 		return err
 	}
 	selected := selects(sel)
 	for i := range s.m.Parts {
 		locks, err := spool.read(i)
 		if err == nil && len(locks) > 0 {
-			err = s.each(ctx, i, nil, func(e *repo.Entry) bool { return selected(e) && locks[e.Key] != nil }, func(o *repo.Object) error {
+			// The restore of the objects reports the damage of this catalog.
+			_, err = s.each(ctx, i, nil, func(e *repo.Entry) bool { return selected(e) && locks[e.Key] != nil }, func(o *repo.Object) error {
 				return visitLocks(ctx, o, locks[o.Key], sel, visit)
 			})
 		}
@@ -76,8 +78,8 @@ func (s *stored) locks(ctx context.Context, sel Selection, visit func(*archive.V
 }
 
 // sortLocks adds the locks in the given reserved buckets to the spool.
-func (s *stored) sortLocks(ctx context.Context, buckets []string, sel Selection, spool *lockSpool) error {
-	tags, only := map[uint32]bool{}, repo.KeyOf(sel.id())
+func (s *stored) sortLocks(ctx context.Context, buckets []string, sel Selection, spool *lockSpool, lost func(error)) error {
+	tags, only := map[uint32]bool{repo.AnyBucket: true}, repo.KeyOf(sel.id())
 	for _, name := range buckets {
 		tags[repo.BucketTag(name)] = true
 	}
@@ -85,8 +87,12 @@ func (s *stored) sortLocks(ctx context.Context, buckets []string, sel Selection,
 		if s.m.Parts[i].Locks == 0 || len(buckets) == 0 {
 			continue
 		}
-		err := s.each(ctx, i, nil, func(e *repo.Entry) bool { return e.Kind == repo.Lock && tags[e.Bucket] }, func(o *repo.Object) error {
+		c, err := s.each(ctx, i, nil, func(e *repo.Entry) bool { return e.Kind == repo.Lock && tags[e.Bucket] }, func(o *repo.Object) error {
 			r, err := o.Read(ctx, len(o.Pieces)-1)
+			if isDamage(err) {
+				lost(lostLocks(1, withName(ctx, o, err)))
+				return nil
+			}
 			if err != nil || !slices.Contains(buckets, r.Name.Bucket) || r.Op.IsTombstone() {
 				return err
 			}
@@ -99,17 +105,25 @@ func (s *stored) sortLocks(ctx context.Context, buckets []string, sel Selection,
 		if err != nil {
 			return err
 		}
+		if c.Partial {
+			lost(lostLocks(s.m.Parts[i].Locks, c.Damage))
+		}
 	}
 	return nil
 }
 
+// lostLocks returns the error for damage that has cost up to n locks.
+func lostLocks(n uint64, damage error) error {
+	return fmt.Errorf("object locks are lost (at most %d), so their versions are not protected until you set the locks again: %w", n, damage)
+}
+
 func visitLocks(ctx context.Context, o *repo.Object, locks []savedLock, sel Selection, visit func(*archive.VersionLock) error) error {
-	r, err := o.Read(ctx, o.Records()[0])
-	if err != nil || !sel.has(r.Name) {
+	name, err := o.Name(ctx)
+	if err != nil || name == (foci.Name{}) || !sel.has(name) { // An object without a readable name is not restored.
 		return err
 	}
 	for _, l := range locks {
-		v := archive.VersionLock{Bucket: r.Name.Bucket, Key: r.Name.Key, Version: l.version.String(), Mode: l.lock.Mode, Until: l.lock.Until, Hold: l.lock.Hold}
+		v := archive.VersionLock{Bucket: name.Bucket, Key: name.Key, Version: l.version.String(), Mode: l.lock.Mode, Until: l.lock.Until, Hold: l.lock.Hold}
 		if err := visit(&v); err != nil {
 			return err
 		}

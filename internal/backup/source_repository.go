@@ -3,10 +3,9 @@ package backup
 import (
 	"cmp"
 	"context"
-	"errors"
+	"fmt"
 	"math"
 	"slices"
-	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -17,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // OpenRepository returns a backup that [SaveTo] has written. If id is empty, it returns the newest backup of a whole
@@ -95,7 +95,7 @@ func (s *stored) report() Report {
 		m.Total.Add(&s.m.Parts[i].Counts)
 	}
 	r := report(&m)
-	r.InRepository = true
+	r.InRepository, r.Incomplete = true, s.m.Incomplete
 	r.Backup, r.Buckets, r.Parent, r.Written = s.m.ID, s.m.Buckets, s.m.Parent, s.m.Written
 	for i, p := range s.parts {
 		r.Files, r.Size = r.Files+p.Files, r.Size+p.Size
@@ -107,67 +107,89 @@ func (s *stored) report() Report {
 	return r
 }
 
-// each calls visit for the wanted objects of a unit.
-func (s *stored) each(ctx context.Context, unit int, unwrap archive.UnwrapFunc, want func(*repo.Entry) bool, visit func(*repo.Object) error) error {
-	c, err := repo.Load(ctx, s.store, s.parts[unit])
+// each calls visit for the wanted objects of a unit. It returns the catalog, which may be damaged; see [repo.Salvage].
+func (s *stored) each(ctx context.Context, unit int, unwrap archive.UnwrapFunc, want func(*repo.Entry) bool, visit func(*repo.Object) error) (*repo.Catalog, error) {
+	c, err := repo.Salvage(ctx, s.store, s.parts[unit])
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return c.Each(ctx, unwrap, want, visit)
+	return c, c.Each(ctx, unwrap, want, visit)
+}
+
+// catalogLoss describes the effect of a catalog's damage. It returns nil for an intact catalog.
+func catalogLoss(c *repo.Catalog) error {
+	switch {
+	case c.Damage == nil:
+		return nil
+	case c.Partial:
+		return fmt.Errorf("the objects of a catalog are lost (%d in total): %w", c.Missing, c.Damage)
+	}
+	return fmt.Errorf("a catalog does not match its checksum, and was used because it matches its totals: %w", c.Damage)
 }
 
 func isObject(e *repo.Entry) bool { return e.Kind == repo.Live || e.Kind == repo.Removed }
 
-func (s *stored) verify(caller context.Context, o *Options, unwrap archive.UnwrapFunc, wanted func(int) bool) error {
+func (s *stored) verify(caller context.Context, o *Options, unwrap archive.UnwrapFunc, wanted func(int) bool) (*findings, error) {
 	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(o.Parallel)
-	var mu sync.Mutex
-	var bad []error // guarded by mu
+	found := newFindings()
 	for i, u := range s.all {
 		if !wanted(i) {
 			o.Progress.Bytes.Add(int64(u.bytes))
 			continue
 		}
 		eg.Go(func() error {
-			err := s.each(ctx, i, unwrap, func(*repo.Entry) bool { return true }, func(object *repo.Object) error { return verifyObject(ctx, object, o.Progress) })
-			if noKey := new(archive.KeyError); errors.As(err, &noKey) {
-				return noKey.Err
+			c, err := repo.Load(ctx, s.store, s.parts[i])
+			if err != nil {
+				return found.note(i, err)
 			}
-			if !repo.IsDamage(err) {
-				return err
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if len(bad) < maxListedDamage {
-				bad = append(bad, err)
-			}
-			return nil
+			return c.Each(ctx, unwrap, func(*repo.Entry) bool { return true }, func(object *repo.Object) error {
+				return verifyObject(ctx, object, o.Progress, func(err error) error { return found.note(i, err) })
+			})
 		})
 	}
-	if err := eg.Wait(); err != nil {
-		return orCanceled(caller, err)
-	}
-	return errors.Join(bad...)
+	return found, orCanceled(caller, eg.Wait())
 }
 
-func verifyObject(ctx context.Context, o *repo.Object, p *Progress) error {
+// verifyObject reads all pieces of an object, which may lie in several packs. It passes the first error of each file to note.
+func verifyObject(ctx context.Context, o *repo.Object, p *Progress, note func(error) error) error {
+	var noted []string
 	for i := range o.Pieces {
 		r, err := o.Read(ctx, i)
 		if err == nil && r.Manifest {
 			_, err = o.ChunksOf(r)
 		}
-		if err != nil {
-			return err
-		}
 		if o.Kind != repo.Lock {
 			p.Bytes.Add(o.Pieces[i].Size())
+		}
+		if err == nil || isDamage(err) && slices.Contains(noted, repo.DamagedFile(err)) {
+			continue
+		}
+		if isDamage(err) {
+			noted = append(noted, repo.DamagedFile(err))
+			err = withName(ctx, o, err)
+		}
+		if err := note(err); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
+// withName adds the name of a damaged object to an error, if the name is readable.
+func withName(ctx context.Context, o *repo.Object, damage error) error {
+	if name, _ := o.Name(ctx); name != (foci.Name{}) { // The damage matters more than a failure to read the name.
+		return fmt.Errorf("%v: %w", name, damage)
+	}
+	return damage
+}
+
 func (s *stored) records(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(*record.Record) error) error {
-	return s.each(ctx, unit, unwrap, isObject, func(o *repo.Object) error {
+	c, err := repo.Load(ctx, s.store, s.parts[unit])
+	if err != nil {
+		return err
+	}
+	return c.Each(ctx, unwrap, isObject, func(o *repo.Object) error {
 		for i := range o.Pieces {
 			r, err := o.Read(ctx, i)
 			if err == nil {
@@ -185,29 +207,57 @@ func (s *stored) records(ctx context.Context, unit int, unwrap archive.UnwrapFun
 func selects(sel Selection) func(*repo.Entry) bool {
 	tag, key := repo.BucketTag(sel.Bucket), repo.KeyOf(sel.id())
 	return func(e *repo.Entry) bool {
-		return isObject(e) && (sel.Bucket == "" || e.Bucket == tag && (sel.Key == "" || e.Key == key))
+		return isObject(e) && (sel.Bucket == "" || (e.Bucket == tag || e.Bucket == repo.AnyBucket) && (sel.Key == "" || e.Key == key))
 	}
 }
 
 func (s *stored) objects(ctx context.Context, unit int, sel Selection, unwrap archive.UnwrapFunc, visit func(savedObject) error, wait func() error) error {
-	err := s.each(ctx, unit, unwrap, selects(sel), func(o *repo.Object) error { return visit(o) })
+	c, err := s.each(ctx, unit, unwrap, selects(sel), func(o *repo.Object) error { return visit(o) })
+	if err == nil && c.Partial && sel.Key == "" { // One key does not justify reading all packs.
+		cause := fmt.Errorf("no intact catalog lists it, so it may also have been deleted before the backup: %w", c.Damage)
+		err = c.LostNames(ctx, func(n foci.Name) error {
+			if !sel.has(n) || rights.IsLocks(n.Bucket) {
+				return nil
+			}
+			return visit(lostObject{n, cause})
+		})
+	}
+	if err == nil {
+		err = catalogLoss(c)
+	}
 	return cmp.Or(wait(), err)
 }
 
-func (s *stored) fileSystemObjects(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(string, []byte, string) error) error {
-	return s.each(ctx, unit, unwrap, isObject, func(o *repo.Object) error {
-		first, err := o.Read(ctx, 0)
+func (s *stored) fileSystemObjects(ctx context.Context, unit int, unwrap archive.UnwrapFunc, visit func(string, []byte, string) error, lost func(error)) error {
+	c, err := s.each(ctx, unit, unwrap, isObject, func(o *repo.Object) error {
+		first, data, err := readJoined(ctx, o)
+		if isDamage(err) {
+			lost(withName(ctx, o, err))
+			return nil
+		}
 		if err != nil {
 			return err
 		}
-		data := slices.Clip(first.Payload)
-		for i := 1; i < len(o.Pieces); i++ {
-			r, err := o.Read(ctx, i)
-			if err != nil {
-				return err
-			}
-			data = append(data, r.Payload...)
-		}
 		return visit(first.Name.Key, data, first.Encryption.Key())
 	})
+	if err == nil && c.Damage != nil {
+		lost(catalogLoss(c))
+	}
+	return err
+}
+
+// readJoined returns the first record of a file system's object, and the object's content.
+func readJoined(ctx context.Context, o *repo.Object) (first *record.Record, data []byte, err error) {
+	if first, err = o.Read(ctx, 0); err != nil {
+		return nil, nil, err
+	}
+	data = slices.Clip(first.Payload)
+	for i := 1; i < len(o.Pieces); i++ {
+		r, err := o.Read(ctx, i)
+		if err != nil {
+			return nil, nil, err
+		}
+		data = append(data, r.Payload...)
+	}
+	return first, data, nil
 }

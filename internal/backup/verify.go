@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"sync"
 
@@ -11,10 +12,43 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/backup/repo"
 )
 
-// maxListedDamage limits the number of damaged files that an error lists.
+// maxListedDamage limits the number of damaged files and objects that an error lists.
 const maxListedDamage = 10
+
+// findings collects the damage that a verification has found.
+type findings struct {
+	mu     sync.Mutex
+	units  map[int]bool    // units holds the damaged units.
+	files  map[string]bool // files holds the damaged files of a repository.
+	listed []error
+	count  int
+}
+
+func newFindings() *findings { return &findings{units: map[int]bool{}, files: map[string]bool{}} }
+
+// note records the result of reading from a unit. It returns the errors that are not damage.
+func (d *findings) note(unit int, err error) error {
+	if noKey := new(archive.KeyError); errors.As(err, &noKey) {
+		return noKey.Err
+	}
+	if !isDamage(err) {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.units[unit] = true
+	if file := repo.DamagedFile(err); file != "" {
+		d.files[file] = true
+	}
+	d.count++
+	if d.count <= maxListedDamage {
+		d.listed = append(d.listed, err)
+	}
+	return nil
+}
 
 // Verify reads a whole backup and returns an error unless every byte is intact. It needs no keys.
 func Verify(ctx context.Context, dir string, o Options) (Report, error) {
@@ -25,20 +59,40 @@ func Verify(ctx context.Context, dir string, o Options) (Report, error) {
 	return VerifySource(ctx, from, o)
 }
 
-// VerifySource is like [Verify] for any backup.
+// VerifySource is like [Verify] for any backup. In a repository, it also marks the damaged files, so that the next backup
+// stores their content again.
 func VerifySource(ctx context.Context, from Source, o Options) (Report, error) {
 	o = o.defaults()
 	o.Progress.Total.Store(from.verifiedBytes())
-	return from.report(), from.verify(ctx, &o, nil, func(int) bool { return true })
+	r := from.report()
+	r.Warnings = omissionWarnings(&r)
+	found, err := from.verify(ctx, &o, nil, func(int) bool { return true })
+	if err != nil {
+		return r, err
+	}
+	errs := found.listed
+	if n := found.count - len(errs); n > 0 {
+		errs = append(errs, fmt.Errorf("further damaged files and objects: %d", n))
+	}
+	if s, ok := from.(*stored); ok {
+		switch err := repo.UpdateMarks(ctx, s.store, s.m, found.files); {
+		case err != nil && found.count == 0:
+			r.Warnings = append(r.Warnings, "the marks of damaged files cannot be updated: "+err.Error())
+		case err != nil:
+			errs = append(errs, fmt.Errorf("the damaged files cannot be marked, so later backups would share them; run foci backup --full: %w", err))
+		case len(found.files) > 0:
+			errs = append(errs, errors.New("the damaged files are marked: run foci backup, which stores their content again if the cluster still has it"))
+		}
+	}
+	return r, errors.Join(errs...)
 }
 
-// verify checks the wanted files of a backup and reports up to ten damaged ones. If unwrap is not
-// nil, verify also decrypts the files, and stops at the first key that cannot be unwrapped.
-func verify(caller context.Context, m *archive.Manifest, dir string, o *Options, unwrap archive.UnwrapFunc, wanted func(file int) bool) error {
+// verify checks the wanted files of a backup. If unwrap is not nil, verify also decrypts the files, and stops at the
+// first key that cannot be unwrapped.
+func verify(caller context.Context, m *archive.Manifest, dir string, o *Options, unwrap archive.UnwrapFunc, wanted func(file int) bool) (*findings, error) {
 	eg, ctx := errgroup.WithContext(caller)
 	eg.SetLimit(o.Parallel)
-	var mu sync.Mutex
-	var bad []error // guarded by mu
+	found := newFindings()
 	start := func(i int, name string, size int64, check func() (matches bool, err error)) {
 		if !wanted(i) {
 			o.Progress.Bytes.Add(size)
@@ -46,19 +100,10 @@ func verify(caller context.Context, m *archive.Manifest, dir string, o *Options,
 		}
 		eg.Go(func() error {
 			matches, err := check()
-			if noKey := new(archive.KeyError); errors.As(err, &noKey) {
-				return noKey.Err
-			}
-			err = fileError(o.fs.PathJoin(dir, name), matches, err)
-			if err == nil || ctx.Err() != nil {
+			if ctx.Err() != nil {
 				return nil
 			}
-			mu.Lock()
-			defer mu.Unlock()
-			if len(bad) < maxListedDamage {
-				bad = append(bad, err)
-			}
-			return nil
+			return found.note(i, fileError(o.fs.PathJoin(dir, name), matches, err))
 		})
 	}
 	for i := range m.Files {
@@ -71,10 +116,7 @@ func verify(caller context.Context, m *archive.Manifest, dir string, o *Options,
 	if m.Locks != nil {
 		start(numFiles(m), archive.LockFileName, m.Locks.Size, func() (bool, error) { return true, verifyLocks(ctx, m, dir, o) })
 	}
-	if err := cmp.Or(eg.Wait(), caller.Err()); err != nil {
-		return orCanceled(caller, err)
-	}
-	return errors.Join(bad...)
+	return found, orCanceled(caller, cmp.Or(eg.Wait(), caller.Err()))
 }
 
 func verifyFile(ctx context.Context, m *archive.Manifest, want *archive.File, dir string, o *Options, unwrap archive.UnwrapFunc) (matches bool, err error) {
@@ -97,16 +139,19 @@ func verifyFileSystemFile(ctx context.Context, m *archive.Manifest, want *archiv
 	return r.Header.Backup == m.Backup && r.File == *want, nil
 }
 
-// fileError returns the error for the result of verifying a file, or nil if the file is intact.
+// fileError returns the error for the result of verifying a file, or nil if the file is intact. A missing key or
+// permission is not damage, because a restore must not give up the file's content for such a reason.
 func fileError(path string, matches bool, err error) error {
 	if err == nil && !matches {
 		err = foci.Errorf(foci.Corrupt, "the file does not match its entry in the manifest")
 	}
-	switch {
-	case err == nil:
-		return nil
+	switch noKey := new(archive.KeyError); {
+	case err == nil, errors.As(err, &noKey):
+		return err
 	case errors.Is(err, fs.ErrNotExist):
 		err = foci.Errorf(foci.Corrupt, "the file is missing")
+	case foci.KindOf(err) == foci.Internal && !archive.IsBadSector(err):
+		return &foci.Error{Kind: foci.Internal, Where: path, Msg: "the file cannot be read", Err: err, Fix: "check the file's permissions and its disk"}
 	}
 	return &foci.Error{Kind: foci.Corrupt, Where: path, Msg: "the backup is damaged", Err: err, Fix: "use another copy of this file"}
 }

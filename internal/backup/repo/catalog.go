@@ -13,6 +13,12 @@ type Catalog struct {
 	// Entries is ascending and must not be modified.
 	Entries []Entry
 
+	// Damage describes the damage of a catalog from [Salvage], or is nil.
+	Damage error
+	// Partial reports that the damage has cost entries. Missing is then the number of objects that they listed.
+	Partial bool
+	Missing uint64
+
 	store Store
 	part  Part
 	all   []Entry // all also has the entries of deleted keys.
@@ -21,10 +27,15 @@ type Catalog struct {
 
 // Load reads the catalog of a part.
 func Load(ctx context.Context, s Store, p Part) (*Catalog, error) {
+	return loadWith(s, p, func(file Layer) (layer, error) { return readLayer(ctx, s, &p, file) })
+}
+
+// loadWith merges the layers that read returns, beginning with the oldest.
+func loadWith(s Store, p Part, read func(Layer) (layer, error)) (*Catalog, error) {
 	c := &Catalog{store: s, part: p}
 	var upper []Entry // The upper layers are small, so they are merged with each other first.
 	for i, file := range p.Layers {
-		l, err := readLayer(ctx, s, &p, file)
+		l, err := read(file)
 		if err != nil {
 			return nil, err
 		}

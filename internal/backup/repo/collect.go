@@ -37,8 +37,8 @@ func deleteRoots(ctx context.Context, s Store, id string) error {
 }
 
 // Policy selects old backups. It applies to each series separately, and always keeps the newest complete backup
-// of a series. If both fields are set, a backup must meet both conditions. A backup that is
-// [Manifest.Incomplete] does not count, because an older backup may hold the last copy of the missing items.
+// of a series. If both fields are set, a backup must meet both conditions. A backup that is [Backup.Marked] or
+// [Manifest.Incomplete] does not count against an older backup that may hold the last copy of the missing data.
 type Policy struct {
 	Keep      int           // Keep, if positive, selects all but this many complete backups.
 	OlderThan time.Duration // OlderThan, if positive, selects the backups that began longer ago.
@@ -56,7 +56,7 @@ func (p Policy) Select(all []Backup, now time.Time) (ids []string) {
 		}
 		newer := 0
 		for _, later := range all[i+1:] {
-			if later.Complete && later.Manifest != nil && !later.Manifest.Incomplete && later.Manifest.SameSeries(b.Manifest) {
+			if later.Complete && later.Manifest != nil && !later.Marked && later.Manifest.replaces(b.Manifest) {
 				newer++
 			}
 		}
@@ -80,18 +80,27 @@ type Freed struct {
 // deletesAtOnce is how many files are deleted concurrently.
 const deletesAtOnce = 16
 
-// Collect deletes the data files that no backup needs. It may run at the same time as any other operation, and may be
+// Collect deletes the data files that no backup needs, and their marks. It may run at the same time as any other operation, and may be
 // interrupted at any point. It stops if a manifest or a catalog is damaged, because any file could belong to it.
 func Collect(ctx context.Context, s Store) (Freed, error) {
 	c := collector{store: s, roots: map[root]*Manifest{}, files: map[string]int64{}}
-	err := s.List(ctx, "data", func(name string, size int64) error {
+	if err := c.collect(ctx, dataDir); err != nil {
+		return c.freed, err
+	}
+	freed := c.freed // The marks take no space that is worth reporting.
+	return freed, c.collect(ctx, marksDir)
+}
+
+// collect sweeps the directories of the parts below top, which holds either the data files or their marks.
+func (c *collector) collect(ctx context.Context, top string) error {
+	err := c.store.List(ctx, top, func(name string, size int64) error {
 		if dir := path.Dir(name); dir != c.dir {
 			if err := c.sweep(ctx); err != nil {
 				return err
 			}
 			c.dir = dir
 		}
-		if path.Dir(c.dir) == "data" && dataName.MatchString(path.Base(name)) {
+		if path.Dir(c.dir) == top && dataName.MatchString(path.Base(name)) {
 			c.files[path.Base(name)] = size
 		}
 		return nil
@@ -99,7 +108,7 @@ func Collect(ctx context.Context, s Store) (Freed, error) {
 	if err == nil {
 		err = c.sweep(ctx)
 	}
-	return c.freed, err
+	return err
 }
 
 // collector collects the garbage of one directory after the other.
@@ -181,7 +190,7 @@ func (c *collector) mark(ctx context.Context, r root, read map[string]bool) erro
 		}
 	}
 	for p := range c.roots[r].AllParts() {
-		if "data/"+p.Dir != c.dir || len(p.Layers) == 0 {
+		if p.Dir != path.Base(c.dir) || len(p.Layers) == 0 {
 			continue
 		}
 		for _, l := range p.Layers {

@@ -9,6 +9,7 @@
 //	backups/ID.removed  a mark that cancels an unfinished backup
 //	data/PART/ID-N.cat  a layer of a catalog
 //	data/PART/ID-N.pack records, as frames of package archive
+//	damaged/PART/NAME   a mark that keeps new backups from using the damaged file data/PART/NAME
 //
 // A backup divides its objects among parts. The catalog of a part has one [Entry] for each object, which gives the
 // object's state in the cluster and the positions of its records in the packs. A catalog is a stack of layers, in

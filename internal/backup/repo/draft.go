@@ -30,6 +30,7 @@ const maxAttempts = 100
 type Draft struct {
 	store   Store
 	id      string
+	marks   marks        // marks holds the files that were known to be damaged when the backup began.
 	files   atomic.Int64 // files counts the data files.
 	written atomic.Int64
 
@@ -43,6 +44,10 @@ type Draft struct {
 // Begin starts a backup with the manifest m. The parent is the newest suitable backup of the same series. If there is a
 // parent, the draft begins with the parent's parts and data keys.
 func Begin(ctx context.Context, s Store, m Manifest, suits func(parent *Manifest) bool) (*Draft, error) {
+	marked, err := readMarks(ctx, s)
+	if err != nil {
+		return nil, err
+	}
 	for range maxAttempts {
 		roots, err := listRoots(ctx, s)
 		if err != nil {
@@ -59,7 +64,7 @@ func Begin(ctx context.Context, s Store, m Manifest, suits func(parent *Manifest
 		if isMissing(err) {
 			continue
 		}
-		d := &Draft{store: s, id: own.ID, m: &own}
+		d := &Draft{store: s, id: own.ID, marks: marked, m: &own}
 		if err == nil {
 			err = d.Checkpoint(ctx)
 		}

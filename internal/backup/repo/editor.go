@@ -47,22 +47,22 @@ func (d *Draft) Edit(ctx context.Context, p Part) (*Editor, error) {
 	return e, nil
 }
 
-// Retire chooses the packs that the new backup stops using: the missing packs, the packs that are mostly garbage,
-// and the smallest packs if there are too many. It returns the number of missing packs. The caller must then
-// replace or delete each entry with a piece that is not [Editor.Usable].
+// Retire chooses the packs that the new backup stops using: the packs that are missing or marked as damaged, the packs
+// that are mostly garbage, and the smallest packs if there are too many. It returns the number of missing and damaged packs.
+// The caller must then replace or delete each entry with a piece that is not [Editor.Usable].
 func (e *Editor) Retire(ctx context.Context) (missing int, err error) {
 	if len(e.packs) == 0 {
 		return 0, nil
 	}
 	sizes := map[string]int64{}
-	err = e.store.List(ctx, "data/"+e.part.Dir, func(name string, size int64) error {
+	err = e.store.List(ctx, dataDir+"/"+e.part.Dir, func(name string, size int64) error {
 		sizes[path.Base(name)] = size
 		return nil
 	})
 	var small []pack
 	for i, used := range e.usedBytes() {
 		switch p := e.packs[i]; {
-		case sizes[p.name] != int64(p.size):
+		case sizes[p.name] != int64(p.size), e.draft.marks[e.part.path(p.name)]:
 			e.retired[p.number] = true
 			missing++
 		case 2*used < int64(p.size):

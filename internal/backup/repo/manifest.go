@@ -47,7 +47,7 @@ type Manifest struct {
 	Volumes map[string]Volume `json:"volumes,omitempty"`
 	// Tentative marks a draft whose parent may have been removed, so that its files may be gone.
 	Tentative bool `json:"tentative,omitempty"`
-	// Incomplete marks a backup that has finished without some items, such as a damaged file system.
+	// Incomplete marks a backup that has finished without some items, such as a mirrored or damaged file system.
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Written is the size of the data files that this backup has added.
 	Written int64 `json:"written"`
@@ -79,7 +79,7 @@ type Layer struct {
 	SHA256 string `json:"sha256"`
 }
 
-func (p *Part) path(name string) string { return "data/" + p.Dir + "/" + name }
+func (p *Part) path(name string) string { return dataDir + "/" + p.Dir + "/" + name }
 
 // NewParts returns n empty parts whose directories begin with a prefix.
 func NewParts(prefix string, n int) []Part {
@@ -108,6 +108,18 @@ func (m *Manifest) AllParts() iter.Seq[Part] {
 // SameSeries reports whether two backups cover the same buckets of the same cluster.
 func (m *Manifest) SameSeries(o *Manifest) bool {
 	return m.SameCluster(o) && slices.Equal(m.Buckets, o.Buckets)
+}
+
+// replaces reports whether a later backup of a series has everything that would be lost with an earlier backup. An incomplete
+// backup qualifies only if the earlier backup lacks the same data.
+func (m *Manifest) replaces(earlier *Manifest) bool {
+	for _, o := range m.Omissions {
+		absent := o.FileSystem != "" && earlier.FileSystem(o.FileSystem) == nil
+		if !absent && !slices.Contains(earlier.Omissions, o) {
+			return false
+		}
+	}
+	return m.SameSeries(earlier) && (!m.Incomplete || len(m.Omissions) > 0)
 }
 
 // SameCluster reports whether two backups come from the same cluster.

@@ -70,6 +70,8 @@ type Backup struct {
 	Complete bool
 	Manifest *Manifest // Manifest is nil if it is damaged.
 	Err      error     // Err describes the damage.
+	// Marked reports that the backup needs a file in which a verification has found damage.
+	Marked bool
 }
 
 // List returns the complete and the unfinished backups, oldest first.
@@ -91,7 +93,14 @@ func List(ctx context.Context, s Store) (all []Backup, err error) {
 			return nil, err
 		}
 	}
-	return all, nil
+	marked, err := readMarks(ctx, s)
+	known := map[string]bool{}
+	for i := 0; i < len(all) && len(marked) > 0 && err == nil; i++ {
+		if b := &all[i]; b.Manifest != nil {
+			b.Marked, err = marked.affect(ctx, s, b.Manifest, known)
+		}
+	}
+	return all, err
 }
 
 // Open returns the manifest of a complete backup. If id is empty, it selects the newest suitable backup. It then

@@ -7,8 +7,10 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -18,7 +20,7 @@ type Store interface {
 	// Put creates or replaces a file, atomically and durably.
 	Put(ctx context.Context, name string, data []byte) error
 	// Get reads up to length bytes, and returns fewer only at the end of the file. It fails with NotFound if the
-	// file does not exist.
+	// file does not exist, and with Corrupt if the disk has lost the bytes.
 	Get(ctx context.Context, name string, offset, length int64) ([]byte, error)
 	// List calls each for the files below a directory, which need not exist. The files of one directory are
 	// ascending and adjacent.
@@ -80,6 +82,9 @@ func (d *directory) Get(ctx context.Context, name string, offset, length int64) 
 	n, err := f.ReadAt(b, offset)
 	if errors.Is(err, io.EOF) {
 		err = nil
+	}
+	if archive.IsBadSector(err) {
+		return nil, corrupt("the disk cannot read the file: %v", err)
 	}
 	return b[:n], d.explain(ctx, err)
 }
@@ -152,10 +157,14 @@ func damaged(s Store, name string, err error) error {
 	if err == nil || foci.KindOf(err) != foci.NotFound && foci.KindOf(err) != foci.Corrupt {
 		return err
 	}
-	return &foci.Error{
+	err = &foci.Error{
 		Kind: foci.Corrupt, Where: s.String() + "/" + name, Msg: "the backup is damaged, or has just been removed", Err: foci.Errorf(foci.Corrupt, "%v", err),
-		Fix: "use another backup or another copy of this file, and create an independent backup with foci backup --full",
+		Fix: "use another backup or another copy of this file",
 	}
+	if strings.HasPrefix(name, dataDir+"/") && dataName.MatchString(path.Base(name)) {
+		return &fileDamage{err, name}
+	}
+	return err
 }
 
 func corrupt(format string, args ...any) error { return foci.Errorf(foci.Corrupt, format, args...) }

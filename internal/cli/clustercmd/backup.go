@@ -55,6 +55,9 @@ restore needs it.
 
 If the command is interrupted, run it again: it keeps the saved data and fetches the rest.
 
+With --verify, the command reads a whole backup and reports its damage. In a repository, it also marks
+the damaged files, so that the next backup stores their content again.
+
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 See docs/operations/backup.md for details.
 

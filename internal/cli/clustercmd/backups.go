@@ -63,7 +63,9 @@ func backupsListCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use: "ls LOCATION", Aliases: []string{"list"}, Short: "List the backups of a repository", Args: locationArg,
 		Long: `List the backups, oldest first. SIZE is the size of all files that a backup needs, and ADDED is the
-size of the files that it stored itself. An unfinished backup is running or was interrupted.
+size of the files that it stored itself. An unfinished backup is running or was interrupted. An
+incomplete backup has left something out, such as a mirrored file system. A damaged backup has an
+unreadable manifest, or needs a file in which foci backup --verify has found damage.
 
   # List the backups in an S3 store
   foci backups ls dest://offsite/backups/foci`,
@@ -75,16 +77,25 @@ size of the files that it stored itself. An unfinished backup is running or was 
 	return c
 }
 
+// stateOf returns the state of a backup whose manifest is intact.
+func stateOf(b *repo.Backup) string {
+	switch {
+	case !b.Complete:
+		return "unfinished"
+	case b.Marked:
+		return "damaged"
+	case b.Manifest.Incomplete:
+		return "incomplete"
+	}
+	return "complete"
+}
+
 func printBackups(a *command.App, all []repo.Backup) error {
 	var rows [][]string
 	for _, b := range all {
 		item, row := listedBackup{backup.Report{Backup: b.ID}, "damaged"}, []string{b.ID, "damaged", "-", "-", "-", "-", "-", "-"}
 		if b.Manifest != nil {
-			if item.Report, item.State = backup.Describe(b.Manifest), "complete"; !b.Complete {
-				item.State = "unfinished"
-			} else if b.Manifest.Incomplete {
-				item.State = "incomplete"
-			}
+			item.Report, item.State = backup.Describe(b.Manifest), stateOf(&b)
 			row = []string{
 				b.ID, item.State, command.FormatTime(item.Began), command.Printable(item.Cluster), command.Printable(cmp.Or(strings.Join(item.Buckets, ","), "all")),
 				strconv.FormatUint(item.Live, 10), settings.Size(item.Size).String(), settings.Size(item.Written).String(),
@@ -108,7 +119,8 @@ complete. The command may run during a backup. If it is interrupted, run it agai
 
 Name the backups, or select them with --keep and --older-than. With both flags, a backup must meet both
 conditions. The flags count the backups of each cluster and selection of buckets separately, and never
-remove the newest one. Without IDs, the command also removes each interrupted backup that a later backup
+remove the newest one. A damaged or incomplete backup does not count against an older backup that may
+have the missing data. Without IDs, the command also removes each interrupted backup that a later backup
 has replaced.
 
   # Keep the 30 newest backups

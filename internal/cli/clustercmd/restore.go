@@ -26,15 +26,14 @@ byte for byte, with its versions, appends and metadata. The new cluster may have
 groups than the original. The command refuses a cluster that contains or has ever contained an object,
 except for its destinations and the users that a container or a Helm release has declared. Nothing else
 may write to the cluster during the restore. The whole backup is verified first, and nothing is stored
-if it is damaged, or if the nodes lack a master key that the backup needs. Mirrors and notification
-rules come back paused.
+if the nodes lack a master key that the backup needs. Mirrors and notification rules come back paused.
 
 With --bucket, one bucket, prefix, object or file system is restored into a running cluster. The command
 deletes nothing. If an object has other content than in the backup, the command keeps that content and
 lists the object, unless you pass --overwrite. A file system needs a name that is not in use.
 
-If the command is interrupted, run it again to resume. If single items cannot be restored, the command
-restores the rest, lists those items and exits with status 1.
+If the command is interrupted, run it again to resume. If single items are damaged in the backup or
+cannot be stored, the command restores the rest, lists those items and exits with status 1.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 
