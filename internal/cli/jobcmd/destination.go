@@ -65,6 +65,9 @@ func destinationAdd(a *command.App) *cobra.Command {
 The secret comes from the --secret file, or from a prompt on a terminal. It is never an argument,
 because other users of the machine can see arguments. The address is not secret.
 
+For s3, the file may also be the CSV file that AWS offers for a new access key. For a webhook, a
+second line such as "Authorization: Bearer TOKEN" adds that header to every request.
+
   # Define a MinIO server that has a private CA
   foci destination add old s3 https://minio.example.com:9000 --secret minio.keys --ca ca.pem
   # Define a second cluster

@@ -111,7 +111,7 @@ func (f *destinationFlags) readCA(a *command.App) error {
 // secretPrompts lists the lines of a secret that can be typed.
 var secretPrompts = map[destination.Kind][]string{
 	destination.S3:      {"Access key", "Secret key"},
-	destination.Webhook: {"Signing key"},
+	destination.Webhook: {"Signing key", "Authorization header (empty for none)"},
 	destination.NATS:    {"User (empty for a token)", "Password or token"},
 }
 
@@ -130,6 +130,9 @@ func (f *destinationFlags) readSecret(ctx context.Context, a *command.App, kind 
 		lines, err := a.AskHidden(ctx, prompts...)
 		if err != nil {
 			return nil, err
+		}
+		if kind == destination.Webhook && strings.TrimSpace(lines[1]) != "" {
+			lines[1] = destination.AuthorizationPrefix + strings.TrimPrefix(lines[1], destination.AuthorizationPrefix)
 		}
 		text = []byte(strings.Join(lines, ""))
 	case f.secretFile == "":

@@ -82,7 +82,7 @@ func (r destinationRig) s3(t *testing.T) {
 	defer store.Close()
 	r.run(t, 0, "^$", "\ufefffirst\r\n\r\n"+destinationSecret+"\r\n", "add old s3 "+store.URL+" --secret - --region here")
 	r.run(t, command.StatusFailed, "InvalidAccessKeyId.*store a valid key pair", "", "check old")
-	r.run(t, 0, "^$", "second\n"+destinationSecret, "set old --secret -")
+	r.run(t, 0, "^$", "Access key ID,Secret access key\r\nsecond,"+destinationSecret, "set old --secret -")
 	r.run(t, 0, "^old: the store lists 1 bucket\n$", "", "check old")
 	r.run(t, command.StatusNotFound, "create the bucket", "", "check old absent")
 	r.run(t, 0, `(?s)region +here\nsecret +set 2.*allowed +administrators\n`, "", "show old")
@@ -102,9 +102,15 @@ func (r destinationRig) s3(t *testing.T) {
 }
 
 func (r destinationRig) webhook(t *testing.T) {
-	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	hook := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if req.Header.Get("Authorization") != "Bearer "+destinationSecret {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	}))
 	defer hook.Close()
 	r.run(t, 0, "^$", destinationSecret, "add hook webhook "+hook.URL+" --secret - --allow-user bob,ann,bob --allow-bucket photos")
+	r.run(t, command.StatusFailed, "401.*Authorization header", "", "check hook")
+	r.run(t, 0, "^$", destinationSecret+"\nAuthorization: Bearer "+destinationSecret, "set hook --secret -")
 	r.run(t, 0, "test event was accepted", "", "check hook")
 	r.run(t, 0, "^$", "", "set hook --allow-bucket", "")
 	var shown struct{ Users, Buckets []string }

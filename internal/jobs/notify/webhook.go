@@ -26,12 +26,14 @@ const maxResponse = 64 << 10
 type webhook struct {
 	url string
 	key []byte
+	// authorization is the value of the Authorization header, or empty.
+	authorization string
 	// transport is used without an [http.Client], so no redirect is ever followed.
 	transport *http.Transport
 }
 
 func newWebhook(d *destination.Opened) *webhook {
-	return &webhook{url: d.Address, key: signingKey(d.Secret.SigningKey), transport: &http.Transport{
+	return &webhook{url: d.Address, key: signingKey(d.Secret.SigningKey), authorization: d.Secret.Authorization, transport: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: sendTimeout}).DialContext,
 		TLSClientConfig: d.TLS(), TLSHandshakeTimeout: sendTimeout,
 		MaxConnsPerHost: runner.Concurrency, MaxIdleConnsPerHost: runner.Concurrency, IdleConnTimeout: 30 * time.Second,
@@ -69,6 +71,9 @@ func (h *webhook) send(ctx context.Context, id string, body []byte) error {
 		// This header also lets the transport repeat a request if the server has just closed an idle connection.
 		"Idempotency-Key": {id},
 	}
+	if h.authorization != "" {
+		req.Header.Set("Authorization", h.authorization)
+	}
 	res, err := h.transport.RoundTrip(req)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
@@ -91,7 +96,7 @@ func statusError(status int) error {
 	case status/100 == 3:
 		return fmt.Errorf("%w, and redirects are not followed; set the destination's address to the final URL", err)
 	case status == http.StatusUnauthorized, status == http.StatusForbidden:
-		return fmt.Errorf("%w; check that the receiver has the destination's signing key and a correct clock", err)
+		return fmt.Errorf("%w; check that the receiver has the destination's signing key and a correct clock, and that the secret has any Authorization header that the receiver needs", err)
 	case status == http.StatusBadRequest, status == http.StatusRequestEntityTooLarge, status == http.StatusUnprocessableEntity:
 		return runner.Refused(err)
 	}

@@ -89,10 +89,23 @@ func TestParseSecret(t *testing.T) {
 		{S3, "aws_access_key_id = \"AK\" ; old\naws_secret_access_key = hunter2== # new\n", pair},
 		{S3, "[a]\naws_access_key_id=A\naws_secret_access_key=hunter2\n[b]\naws_access_key_id=B\n", Secret{}},
 		{S3, "aws_secret_access_key=hunter2\n", Secret{}},
+		{S3, "\ufeffAccess key ID,Secret access key\r\nAK,hunter2==\r\n", pair},
+		{S3, "User name,Password,Access key ID,Secret access key,Console login link\nann,\"a,b\",AK,hunter2==,https://h.example\n", pair},
+		{S3, "\"Access Key Id\";\"Secret Access Key\"\n\"AK\";\"hunter2==\"", pair},
+		{S3, "Access key ID,Secret access key\nA,hunter2\nB,hunter2\n", Secret{}},
+		{S3, "Access key ID,Secret access key\nhunter2\n", Secret{}},
+		{S3, "Access key ID,Secret access key\n", Secret{}},
+		{S3, "User name,Password,Console sign-in URL\nann,hunter2,https://h.example\n", Secret{}},
 		{S3, "hunter2", Secret{}},
 		{S3, "\n\n", Secret{}},
 		{Webhook, "hunter2-hunter2-hunter2\r\n", Secret{SigningKey: "hunter2-hunter2-hunter2"}},
 		{Webhook, "hunter2", Secret{}},
+		{Webhook, "hunter2-hunter2-hunter2\nAuthorization: Bearer a.b\n", Secret{SigningKey: "hunter2-hunter2-hunter2", Authorization: "Bearer a.b"}},
+		{Webhook, "authorization:Basic YQ==\r\n\r\nhunter2-hunter2-hunter2", Secret{SigningKey: "hunter2-hunter2-hunter2", Authorization: "Basic YQ=="}},
+		{Webhook, "Authorization: Bearer hunter2-hunter2-hunter2", Secret{}},
+		{Webhook, "hunter2-hunter2-hunter2\nAuthorization:", Secret{}},
+		{Webhook, "hunter2-hunter2-hunter2\nAuthorization: a\rHost: hunter2", Secret{}},
+		{Webhook, "hunter2-hunter2-hunter2\nhunter2-hunter2-hunter3", Secret{}},
 		{NATS, "hunter2\n", Secret{Token: "hunter2"}},
 		{NATS, "ann\nhunter2\n", Secret{User: "ann", Password: "hunter2"}},
 		{NATS, strings.ReplaceAll(creds, "\n", "\r\n\r\n"), Secret{Credential: creds}},
@@ -122,6 +135,8 @@ func TestSecretIsNeverFormatted(t *testing.T) {
 // Blank lines and carriage returns around a valid secret change nothing.
 func FuzzParseSecret(f *testing.F) {
 	f.Add("s3", "AK\nSK")
+	f.Add("s3", "Access key ID,Secret access key\nAK,SK")
+	f.Add("webhook", "0123456789abcdef\nAuthorization: Bearer token")
 	f.Add("nats", "token")
 	f.Add("foci", string(auth.Key{1}.Text()))
 	f.Fuzz(func(t *testing.T, kind, text string) {

@@ -26,6 +26,8 @@ type Secret struct {
 	Token string `json:"token,omitempty"`
 	// SigningKey signs the requests to a webhook. Every webhook has one.
 	SigningKey string `json:"signing_key,omitempty"`
+	// Authorization is the optional value of a webhook's Authorization header. It needs feature level 4.
+	Authorization string `json:"authorization,omitempty"`
 	// User and Password log in to a NATS server.
 	User     string `json:"user,omitempty"`
 	Password string `json:"password,omitempty"`
@@ -51,19 +53,19 @@ func (s Secret) IsZero() bool { return s == Secret{} }
 func SecretHelp(k Kind) string {
 	switch k {
 	case S3:
-		return "the access key and the secret key on two lines, and optionally a session token on a third"
+		return "the access key and the secret key on two lines, and optionally a session token on a third, or AWS's CSV file of one key"
 	case Foci:
 		return "a credential that foci credential created for the other cluster"
 	case Webhook:
-		return fmt.Sprintf("one line with a signing key of at least %d characters", minSigningKey)
+		return fmt.Sprintf("one line with a signing key of at least %d characters, and optionally a line such as \"Authorization: Bearer TOKEN\"", minSigningKey)
 	}
 	return "a token on one line, a user and a password on two lines, or a NATS credentials file"
 }
 
 // ParseSecret parses the content of a secret's file, as [SecretHelp] describes it. It ignores byte order marks,
 // carriage returns, blank lines and the space around a line, and accepts UTF-16. For an S3 store it also accepts
-// one profile of an AWS credentials file, assignments to AWS's environment variables, or the output of foci user add.
-// Errors never quote the text.
+// one profile of an AWS credentials file, the CSV file of a new AWS key, assignments to AWS's environment variables, or
+// the output of foci user add. Errors never quote the text.
 func ParseSecret(k Kind, raw []byte) (Secret, error) {
 	text, err := files.DecodeText(raw)
 	if err != nil || len(text) > MaxSecret {
@@ -91,6 +93,9 @@ func secretOf(k Kind, lines []string) Secret {
 	switch n := len(lines); {
 	case n == 0:
 	case k == S3:
+		if s, found := csvSecret(lines); found {
+			return s
+		}
 		if s, found := awsSecret(lines); found {
 			return s
 		}
@@ -99,8 +104,8 @@ func secretOf(k Kind, lines []string) Secret {
 		}
 	case k == Foci, k == NATS && strings.Contains(lines[0], "BEGIN NATS USER JWT"):
 		return Secret{Credential: strings.Join(lines, "\n") + "\n"}
-	case k == Webhook && n == 1:
-		return Secret{SigningKey: lines[0]}
+	case k == Webhook:
+		return webhookSecret(lines)
 	case k == NATS && n == 1:
 		return Secret{Token: lines[0]}
 	case k == NATS && n == 2:
@@ -156,7 +161,8 @@ func (s Secret) validate(k Kind) error {
 		valid = s == Secret{AccessKey: s.AccessKey, SecretKey: s.SecretKey, Token: s.Token} &&
 			s.AccessKey != "" && s.SecretKey != "" && isWord(s.AccessKey+s.Token)
 	case k == Webhook:
-		valid = s == Secret{SigningKey: s.SigningKey} && len(s.SigningKey) >= minSigningKey
+		valid = s == Secret{SigningKey: s.SigningKey, Authorization: s.Authorization} &&
+			len(s.SigningKey) >= minSigningKey && isHeaderValue(s.Authorization)
 	case k == NATS && s.Credential != "":
 		valid = s == Secret{Credential: s.Credential} && strings.Contains(s.Credential, "BEGIN USER NKEY SEED")
 	case k == NATS:

@@ -189,6 +189,9 @@ func (s *Store) seal(ctx context.Context, d *Destination, secret Secret) (*seali
 	if err := secret.validate(d.Kind); err != nil || secret.IsZero() {
 		return nil, err
 	}
+	if secret.Authorization != "" && !peer.Of(s.session.Client()).Layout().Allows(feature.Autonomy) { // An older node would not send it.
+		return nil, feature.Autonomy.Refuse("an Authorization header for a webhook")
+	}
 	text, err := json.Marshal(plainSecret(secret))
 	if err != nil || len(text) > MaxSecret+MaxSecret/2 { // Escapes make the JSON longer than the text.
 		return nil, malformedSecret(d.Kind)

@@ -213,3 +213,15 @@ func TestDialAnotherCluster(t *testing.T) {
 		check(t, checked(checked(here.Open(ctx, "aging"))(t).Dial(ctx, nil))(t).Close())
 	})
 }
+
+// A node of an earlier release would send the events without the header.
+func TestAuthorizationNeedsLevel4(t *testing.T) {
+	t.Parallel()
+	r, ctx := startRig(t, auth.Key{1}, feature.Recovery), t.Context()
+	hook, signed := Destination{Name: "hook", Kind: Webhook, Address: "https://h.example"}, Secret{SigningKey: "0123456789abcdef"}
+	authorized := Secret{SigningKey: signed.SigningKey, Authorization: "Bearer token"}
+	wantKind(t, foci.Invalid, r.Add(ctx, hook, authorized))
+	check(t, r.Add(ctx, hook, signed))
+	wantKind(t, foci.Invalid, r.Update(ctx, hook.Name, &authorized, func(*Destination) error { return nil }))
+	wantSecret(t, r.Store, hook.Name, signed)
+}
