@@ -173,7 +173,7 @@ type (
 )
 
 // encode returns the event in S3's format. The logs do not record who made a request, so the fields that
-// describe the request are empty. They are present because some parsers require them.
+// describe the request are empty, and the address is 0.0.0.0. They are present because some parsers require them.
 func (e *event) encode(bucket, rule string) []byte {
 	var gap gapEntity
 	if e.name == notification.Gap {
@@ -183,16 +183,20 @@ func (e *event) encode(bucket, rule string) []byte {
 	if e.andOlder { // Compaction drops the deletions of those older versions, so the rule may never read them.
 		response["x-foci-and-older"] = "true"
 	}
+	size := e.size
+	if size == nil && e.name != notification.Delete && e.name != notification.MarkerCreated { // See [objectEntity.MarshalJSON].
+		size = new(int64)
+	}
 	body, _ := json.Marshal(message{[]eventRecord{{ // The message holds only strings and numbers.
 		EventVersion: "2.1", EventSource: "aws:s3", Region: "us-east-1", EventName: e.name, EventTime: formatTime(e.time), Gap: gap,
-		RequestParameters: map[string]string{"sourceIPAddress": ""},
+		RequestParameters: map[string]string{"sourceIPAddress": "0.0.0.0"},
 		ResponseElements:  response,
 		S3: s3Entity{
 			SchemaVersion: "1.0", ConfigurationID: rule,
 			Bucket: bucketEntity{Name: bucket, OwnerIdentity: identity{iam.OwnerID}, ARN: "arn:aws:s3:::" + bucket},
 			Object: objectEntity{
 				Key:  strings.ReplaceAll(url.QueryEscape(e.key), "%2F", "/"),
-				Size: e.size, ETag: e.etag, VersionID: e.versionID, Sequencer: e.sequencer(),
+				Size: size, ETag: e.etag, VersionID: e.versionID, Sequencer: e.sequencer(),
 			},
 		},
 	}}})
