@@ -48,6 +48,7 @@ func importCommand(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	var o importer.Options
 	var bandwidth settings.Size
+	var keyFile string
 	c := &cobra.Command{
 		Use:   "import STORE[/BUCKET[/PREFIX]] [NEW-NAME]",
 		Short: "Copy buckets with their versions and settings from another S3 store",
@@ -55,6 +56,9 @@ func importCommand(a *command.App) *cobra.Command {
 		Args:  command.UsageArgs(cobra.RangeArgs(1, 2)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := parseImportArgs(args, &o)
+			if err == nil && c.Flags().Changed("hidden-keys") {
+				err = readHiddenKeys(a, keyFile, &o)
+			}
 			if err != nil {
 				return err
 			}
@@ -81,6 +85,7 @@ func importCommand(a *command.App) *cobra.Command {
 	f.BoolVar(&o.EnableLifecycle, "enable-lifecycle", false, "enable the lifecycle rules that the source has enabled, once a bucket is complete")
 	f.BoolVar(&o.OpaqueETags, "opaque-etags", false, "accept content that does not match its ETag, for a store whose ETags are not MD5 sums")
 	f.BoolVar(&o.AllowPlaintext, "allow-plaintext", false, "store objects that the source encrypts in plain text if the cluster has no default master key")
+	f.StringVar(&keyFile, "hidden-keys", "", "also import the keys in this `FILE`, one on each line, which MinIO does not list because they lie below an object")
 	f.IntVar(&o.Parallel, "parallel", 16, "number of keys to copy concurrently")
 	f.Var(&bandwidth, "bandwidth", "most bytes per second to read from the source, such as 50MiB; 0 means no limit")
 	r.Add(a, c)

@@ -94,6 +94,9 @@ func (b *bucket) copyAll(ctx context.Context) error {
 	}
 	b.copyDocuments(ctx)
 	b.listUnsupported(ctx)
+	if err := b.warnOfHiddenKeys(ctx); err != nil {
+		return err
+	}
 	if err := b.walk(ctx); err != nil {
 		return err
 	}

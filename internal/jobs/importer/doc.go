@@ -14,6 +14,7 @@
 //  2. Without [Options.Overwrite], no newer write in Foci is replaced or hidden, and no lock is weakened. A copy that
 //     was deleted in Foci stays deleted (ledger.go).
 //  3. A copy is deleted only with [Options.Delete], and only after a second request has confirmed that its original is gone.
+//     A listing alone does not prove that a key is gone (hidden.go).
 //  4. Everything that is not carried over is reported as a [Finding].
 //
 // The caller's goroutine reads both listings, and starts up to [Options.Parallel] workers. One mutex

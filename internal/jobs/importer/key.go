@@ -20,6 +20,8 @@ type keySync struct {
 	readAt  time.Time // readAt is a time before have was read.
 	earlier facts     // earlier has the ledger's facts from earlier runs.
 	stale   bool      // stale reports that both lists must be read again.
+	named   bool      // named reports that the key comes only from [Options.HiddenKeys].
+	hidden  bool      // hidden reports that the source does not list the key, so listed lacks its noncurrent versions.
 
 	confirmed  bool            // confirmed reports that listed comes from a request for only this key.
 	last       bool            // last reports that no further attempt follows.
@@ -101,6 +103,11 @@ func (k *keySync) attempt(ctx context.Context) (err error) {
 	if k.stale || recent {
 		k.readAt = time.Now()
 		if k.have, err = k.readHeld(ctx, k.key); err != nil {
+			return err
+		}
+	}
+	if k.stale && len(k.listed) == 0 {
+		if sync, err := k.findHidden(ctx); !sync {
 			return err
 		}
 	}
@@ -241,6 +248,9 @@ func (k *keySync) restore(ctx context.Context, p *planner, source []entry, pl *p
 
 // removeLeftovers deletes or reports the copies whose originals are gone.
 func (k *keySync) removeLeftovers(ctx context.Context, leftovers []*held) error {
+	if k.hidden {
+		return nil
+	}
 	if len(leftovers) > 0 && !k.confirmed {
 		return errUnconfirmed
 	}

@@ -14,6 +14,9 @@ type Options struct {
 	Prefix string
 	// Into is the name of the bucket in Foci. If it is empty, the source's name is used.
 	Into string
+	// HiddenKeys names keys of Bucket that the source may not list. They must begin with Prefix. If HiddenKeys is nil, a run
+	// warns if the source is known to hide keys.
+	HiddenKeys []string
 
 	DryRun          bool // DryRun reports what a run would do, and changes nothing.
 	Overwrite       bool // Overwrite lets the source's state replace newer changes in Foci.

@@ -25,6 +25,8 @@ type source struct {
 	store *s3store.Store
 	name  string
 	lead  atomic.Int64 // lead is the most by which the source's clock was seen ahead of this machine's clock.
+	// isMinIO reports that a response has named MinIO as the server.
+	isMinIO atomic.Bool
 }
 
 var (
@@ -97,6 +99,9 @@ func (s *source) send(ctx context.Context, method, bucket, key string, query url
 	if err != nil {
 		return nil, err
 	}
+	if strings.HasPrefix(res.Header.Get("Server"), "MinIO") {
+		s.isMinIO.Store(true)
+	}
 	if date, err := http.ParseTime(res.Header.Get("Date")); err == nil {
 		if lead := int64(time.Until(date)); lead > s.lead.Load() {
 			s.lead.Store(lead) // A concurrent request stores nearly the same value.
@@ -153,9 +158,10 @@ func (s *source) setting(ctx context.Context, bucket, subresource, root string) 
 	return text, err
 }
 
-// isAbsent reports whether an error says that a setting or a lock does not exist. Stores differ in the status of
-// such an error.
+// isAbsent reports whether an error says that a setting or a lock does not exist. Stores differ in the status and
+// the code of such an error.
 func isAbsent(err error) bool {
 	code := s3store.Code(err)
-	return strings.HasSuffix(code, "NotFoundError") || code == "NoSuchObjectLockConfiguration" || code == "NoSuchTagSet"
+	isAbout := func(part string) bool { return strings.HasPrefix(code, "NoSuch") && strings.Contains(code, part) }
+	return strings.HasSuffix(code, "NotFoundError") || slices.ContainsFunc([]string{"ObjectLock", "LegalHold", "Retention", "Tag"}, isAbout)
 }

@@ -133,7 +133,8 @@ func (b *bucket) walk(ctx context.Context) (err error) {
 		})
 		return nil
 	}
-	err = join(grouped(b.source.list(ctx, b.from, listing{prefix: b.Prefix, versions: b.sourceVersioned})), grouped(b.listHeld(ctx)), start)
+	listed := grouped(b.source.list(ctx, b.from, listing{prefix: b.Prefix, versions: b.sourceVersioned}))
+	err = b.joinWithHidden(start, func(start func(*keySync) error) error { return join(listed, grouped(b.listHeld(ctx)), start) })
 	_ = workers.Wait() // The workers report their errors as findings.
 	return cmp.Or(err, b.ledger.flush(ctx))
 }

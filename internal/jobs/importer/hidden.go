@@ -1,0 +1,134 @@
+package importer
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/foci-store/foci/internal/remote/s3store"
+)
+
+// MinIO stores an object as a directory, and its listings never look inside such a directory. While it has the object a,
+// it therefore serves a/b but does not list that key, whatever the prefix. No S3 request finds such a key, so an import
+// takes these precautions:
+//
+//  1. It warns that the source is MinIO, and accepts the hidden keys in [Options.HiddenKeys].
+//  2. It fails if the selected prefix lies directly below an object.
+//  3. It asks for a key by name before it concludes that the key is gone.
+
+const hiddenKeysHelp = "see \"Keys that MinIO hides\" in docs/guides/import.md"
+
+// ParseKeys returns the keys in a text with one key on each line. It ignores empty lines, and keeps the spaces of a key.
+func ParseKeys(text []byte) (keys []string) {
+	for line := range strings.Lines(string(text)) {
+		if key := strings.TrimRight(line, "\r\n"); key != "" {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// current returns the current version or delete marker of a key without listing the key, or nil if the key has neither. A
+// delete marker has no time.
+func (s *source) current(ctx context.Context, bucket, key string) (*entry, error) {
+	info, err := s.store.Stat(ctx, bucket, key, minio.StatObjectOptions{})
+	switch {
+	case info.IsDeleteMarker:
+		return &entry{id: cmp.Or(info.VersionID, nullID), marker: true, latest: true}, nil
+	case s3store.Classify(err) == s3store.NotFound:
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	// The header has whole seconds. The end of that second keeps the version above the older versions of the same second.
+	at := time.UnixMilli(max(info.LastModified.UnixMilli(), 0)).Add(time.Second - time.Millisecond)
+	return &entry{id: cmp.Or(info.VersionID, nullID), time: at.UnixNano(), etag: info.ETag, size: info.Size, latest: true}, nil
+}
+
+// warnOfHiddenKeys reports the keys that the source's listing may omit. Call it after a request to the source has succeeded.
+func (b *bucket) warnOfHiddenKeys(ctx context.Context) error {
+	if !b.source.isMinIO.Load() || b.HiddenKeys != nil {
+		return nil
+	}
+	b.minIONote.Do(func() {
+		b.reportf(Note, "MinIO does not list a key such as a/b while the object a exists, so the import misses such keys in every bucket "+
+			"unless you name them with --hidden-keys; %s", hiddenKeysHelp)
+	})
+	end := strings.LastIndexByte(b.Prefix, '/')
+	if end <= 0 {
+		return nil
+	}
+	folder, err := b.source.current(ctx, b.from, b.Prefix[:end])
+	if folder != nil {
+		b.reportf(Failed, "MinIO lists no key with this prefix, because it has the object %q; name the keys with --hidden-keys, and %s", b.Prefix[:end], hiddenKeysHelp)
+	}
+	return err
+}
+
+// joinWithHidden calls walk, and then calls start for each of [Options.HiddenKeys] that walk has not started.
+func (b *bucket) joinWithHidden(start func(*keySync) error, walk func(start func(*keySync) error) error) error {
+	rest := map[string]bool{}
+	for _, key := range b.HiddenKeys {
+		rest[key] = true
+	}
+	err := walk(func(k *keySync) error {
+		delete(rest, k.key)
+		return start(k)
+	})
+	for _, key := range slices.Sorted(maps.Keys(rest)) {
+		if err == nil {
+			err = start(&keySync{key: key, stale: true, named: true})
+		}
+	}
+	return err
+}
+
+// findHidden asks for a key that its own listing does not show. If the key has content, findHidden sets k.listed to its current
+// version. It reports whether the key needs to be synced.
+func (k *keySync) findHidden(ctx context.Context) (sync bool, err error) {
+	e, err := k.source.current(ctx, k.from, k.key)
+	switch {
+	case err != nil:
+		return false, fmt.Errorf("cannot check whether the source still has the key: %w", err)
+	case e == nil && k.named:
+		return false, errors.New("the key is in the file of --hidden-keys, but the source does not have it")
+	case e == nil:
+		return true, nil
+	}
+	// The key may also have been created just after its listing.
+	if k.listed, err = k.source.versionsOf(ctx, k.from, k.key, k.sourceVersioned); err != nil || len(k.listed) > 0 {
+		return err == nil, err
+	}
+	if k.sourceVersioned && !k.hidden {
+		k.reportOn(nil, Omitted, "the noncurrent versions, if there are any: the source does not list this key; "+hiddenKeysHelp)
+	}
+	k.hidden = true
+	if !e.marker {
+		e.adoptTime(k.have)
+		k.listed = []entry{*e}
+		return true, nil
+	}
+	if len(k.have) > 0 && !k.have[0].marker {
+		return false, errors.New("the source has deleted the key, but does not list the delete marker; delete the key in Foci too")
+	}
+	return false, nil
+}
+
+// adoptTime gives a version the exact time of its copy, which an earlier run may have made while the source listed the key.
+func (e *entry) adoptTime(have []held) {
+	for i := range have {
+		exact := *e
+		exact.time = have[i].written - have[i].written%int64(time.Millisecond)
+		if have[i].ours && exact.fingerprint() == have[i].fingerprint {
+			*e = exact
+			return
+		}
+	}
+}

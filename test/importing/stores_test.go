@@ -1,0 +1,68 @@
+package importing
+
+import (
+	"net/http"
+	"os"
+	"path/filepath"
+
+	"github.com/minio/minio-go/v7"
+
+	"github.com/foci-store/foci/internal/jobs/importer"
+	"github.com/foci-store/foci/internal/testing/s3fault"
+)
+
+// Each store has its own error code for a lock that does not exist. SeaweedFS uses the first of these codes.
+func absentLocks(s *scenario) {
+	must(s.t, s.from.MakeBucket(s.t.Context(), s.bucket, minio.MakeBucketOptions{ObjectLocking: true}))
+	locks := func(r *s3fault.Request) bool {
+		return r.URL.Query().Has("legal-hold") || r.URL.Query().Has("retention")
+	}
+	for _, key := range []string{"NoSuchObjectLegalHold", "NoSuchObjectRetention", "NoSuchKey"} {
+		s.from.put(key, "content")
+		s.proxy.Inject(s3fault.Match{Key: key, If: locks}, s3fault.Fail(http.StatusNotFound, key))
+	}
+	s.run(1).counts(summary{Copied: 2, Failed: 1}).lists(importer.Failed, "NoSuchKey", "retention")
+}
+
+func (s *scenario) keyFile(text string) string {
+	path := filepath.Join(s.t.TempDir(), "keys.txt")
+	must(s.t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+// MinIO stops listing a/old and a/new when it gets the object a.
+func hiddenKeys(s *scenario) {
+	s.from.create(false)
+	s.from.put("a/old", "old")
+	s.run(0).counts(summary{Copied: 1}).lists(importer.Note, "", "--hidden-keys")
+	s.from.put("a/new", "new")
+	s.from.put("a", "folder")
+	s.run(0, "--delete").counts(summary{Copied: 1, Unchanged: 1})
+	s.runFrom(s.bucket+"/"+s.bucket+"/a/", 1).lists(importer.Failed, "", `has the object "a"`)
+
+	keys := s.keyFile("\ufeffa/new\r\n\r\na/old\r\na\r\n")
+	s.run(0, "--hidden-keys", keys).counts(summary{Copied: 1, Unchanged: 2})
+	s.run(0, "--hidden-keys", keys, "--delete").counts(summary{Unchanged: 3})
+	s.to.has(map[string]string{"a": "folder", "a/old": "old", "a/new": "new"})
+	s.run(1, "--hidden-keys", s.keyFile("a/typo\n")).lists(importer.Failed, "a/typo", "does not have it")
+	s.runFrom(s.bucket, 2, "--hidden-keys", keys)
+}
+
+// An import keeps the copies of the versions that MinIO has stopped listing, and adds each new current version once.
+func hiddenVersions(s *scenario) {
+	s.from.create(true)
+	s.from.put("a/b", "1")
+	s.from.put("a/b", "2")
+	s.run(0).counts(summary{Copied: 2})
+	s.from.put("a", "folder")
+	s.run(0, "--delete").counts(summary{Copied: 1, Unchanged: 1, Omitted: 1}).lists(importer.Omitted, "a/b", "noncurrent versions")
+	s.from.put("a/b", "3")
+	s.run(0, "--delete").counts(summary{Copied: 1, Unchanged: 1, Omitted: 1})
+	s.run(0, "--delete").counts(summary{Unchanged: 2, Omitted: 1})
+	s.to.has(map[string]string{"a/b": "3"})
+	s.from.remove("a/b", "")
+	s.run(1, "--delete").counts(summary{Unchanged: 1, Omitted: 1, Failed: 1}).lists(importer.Failed, "a/b", "delete marker")
+	if versions := s.to.dump(); len(versions) != 4 {
+		s.t.Errorf("Foci has the versions %q, want one of a and three of a/b", versions)
+	}
+}
