@@ -37,6 +37,8 @@ type s3Target struct {
 type s3Settings struct {
 	versioned, locked bool
 	encryption        encrypt.ServerSide // encryption is the bucket's default, or nil.
+	// untagged is the result of [s3Target.lacksTags], or nil.
+	untagged atomic.Pointer[bool]
 }
 
 func newS3Target(src *Source, store *s3store.Store, spec Spec) (*s3Target, error) {
@@ -156,15 +158,21 @@ func (t *s3Target) Prepare(ctx context.Context) (notes []string, err error) {
 	if !to.versioned {
 		notes = append(notes, "the destination has no versioning, so it keeps only the current version of each key")
 	}
+	if t.lacksTags(ctx) {
+		notes = append(notes, noTags)
+	}
 	if from.ObjectLock != nil && !to.locked {
 		notes = append(notes, "the destination has no object lock, so retention and legal holds are not copied")
 	}
 	return notes, nil
 }
 
+// probeKey returns a key that never has an object.
+func (t *s3Target) probeKey() string { return "foci-mirror-probe-" + t.spec.ID }
+
 // probe tests that the bucket is writable and is not the source, by starting an upload and aborting it.
 func (t *s3Target) probe(ctx context.Context) error {
-	key := "foci-mirror-probe-" + t.spec.ID
+	key := t.probeKey()
 	id, err := t.store.Core().NewMultipartUpload(ctx, t.spec.Bucket, key, minio.PutObjectOptions{ServerSideEncryption: t.settings.Load().encryption})
 	if err != nil {
 		return t.failed(err, "test the right to write to", "")

@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"net/url"
@@ -118,7 +119,12 @@ func (k *s3Key) readCopies(ctx context.Context, floor foci.Version, list bool) e
 	case !k.Versioned || !info.IsDeleteMarker && !list:
 		return nil
 	}
-	return k.listCopies(ctx, floor)
+	exists := err == nil || info.IsDeleteMarker
+	err = k.listCopies(ctx, floor)
+	if exists && len(k.Copies) == 0 && (err == nil || errors.Is(err, errChanged)) {
+		return cmp.Or(k.refuseHidden(ctx), err)
+	}
+	return err
 }
 
 // copiesPage is the size of a page of one key's versions. The rest of a page holds other keys.

@@ -36,7 +36,7 @@ func (k *s3Key) verify(ctx context.Context, content bool) (found []Difference, e
 		}
 		plan = k.Plan()
 	}
-	found = k.differences(&plan)
+	found = append(k.differences(&plan), k.omitTags(ctx)...)
 	for _, p := range plan.Pairs {
 		differs := func(detail string) {
 			found = append(found, Difference{k.work.Key, Differs, string(k.sourceID(p.Source)), detail})

@@ -23,6 +23,7 @@ import (
 
 // sync performs the plan, and then updates tags and locks.
 func (k *s3Key) sync(ctx context.Context) error {
+	k.omitTags(ctx)
 	plan := k.Plan()
 	if len(plan.Steps) > 0 {
 		if err := k.confirmVersioning(ctx); err != nil {
@@ -124,6 +125,9 @@ func (k *s3Key) copy(ctx context.Context, step mirrorplan.Step) error {
 	}
 	defer obj.Close()
 	o := s3store.PutOptions{PutObjectOptions: headersOf(a)}
+	if len(o.UserTags) > 0 && k.lacksTags(ctx) { // Some stores would refuse the upload.
+		o.UserTags = nil
+	}
 	switch e, err := obj.ContentEncryption(ctx); {
 	case err != nil:
 		return sourceFailed(err)
