@@ -148,7 +148,7 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	from := slices.IndexFunc(m.sources, func(s source) bool { return s.Member == m.pulling.From })
 	m.pulling = Step{}
 	if m.cfg.Parts > 0 {
-		m.adapt(now-m.since, err)
+		m.adapt(now-m.since, moved, err)
 	}
 	m.moved += moved
 	m.inPass += moved

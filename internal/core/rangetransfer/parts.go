@@ -13,6 +13,14 @@ const (
 	slowPull  = time.Second            // after a slower pull, the next pull takes half as many parts
 )
 
+// The duration of a pull that copies few objects is mostly a fixed cost of round trips and fsyncs, which a smaller pull
+// would not save. Such a pull may take longer by the factor lightPullPatience. Otherwise a distant or busy node would
+// stay at one part per pull, and would need minutes to transfer a backend that is nearly empty or nearly in sync.
+const (
+	lightPullObjects  = 64
+	lightPullPatience = 16
+)
+
 // cut splits fragments into parts of equal size, aiming for the given total number of parts. It
 // never joins fragments.
 func cut(fragments []ring.Fragment, parts int) (all []ring.Fragment) {
@@ -55,7 +63,10 @@ func cutFragment(p *ring.Fragment, unit uint64) (parts []ring.Fragment) {
 }
 
 // adapt decides how many parts the next pull takes.
-func (m *Machine) adapt(took time.Duration, err error) {
+func (m *Machine) adapt(took time.Duration, moved int, err error) {
+	if moved <= lightPullObjects {
+		took /= lightPullPatience
+	}
 	switch {
 	case err != nil || took > slowPull:
 		m.partsPerPull = max(1, m.partsPerPull/2)

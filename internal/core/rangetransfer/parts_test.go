@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"reflect"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
@@ -60,5 +61,22 @@ func TestNoteOfAnotherMove(t *testing.T) {
 		if m.Resume(&Checkpoint{Through: pulled}, 0); m.Next(0).Do != Pull {
 			t.Errorf("%x is taken for progress", pulled)
 		}
+	}
+}
+
+// TestSlowRoundTripsDoNotMultiplyPulls refills a nearly empty backend on a machine where every pull takes two seconds.
+func TestSlowRoundTripsDoNotMultiplyPulls(t *testing.T) {
+	owners := []ring.Member{{Group: 2, Backend: foci.BackendID{2}}, {Group: 3, Backend: foci.BackendID{3}}}
+	m := New(Config{
+		Group: 1, Switched: true, Sets: [][]foci.Group{{1, 2, 3}}, Parts: 256,
+		Fragments: []ring.Fragment{{TokenRanges: []ring.TokenRange{{Last: math.MaxUint64}}, Owners: owners}},
+	})
+	now := time.Duration(0)
+	for m.Next(now).Do == Pull {
+		now += 2 * time.Second
+		m.Pulled(now, 1, nil)
+	}
+	if step := m.Next(now); step.Do != Finish || now > 30*time.Second {
+		t.Errorf("after %v, the next step is %+v, want the end of the transfer within 30 s", now, step)
 	}
 }
