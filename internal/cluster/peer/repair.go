@@ -10,92 +10,55 @@ import (
 	"github.com/foci-store/foci/internal/cluster/membership"
 	"github.com/foci-store/foci/internal/cluster/oprunner"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// repairRestarts limits how often the read of a repair restarts. The limit is small because each
-// restart sends the missing records again, and the caller repeats a failed repair anyway.
-const repairRestarts = 2
-
 // Repair makes two groups agree on an object: on its current content, and on the voids in its
-// history from firstVersion on. A void is a transaction that deletes one version.
+// history from firstVersion on. A void is a transaction that deletes one version. If both group
+// arguments are the same, Repair instead confirms the content that is in doubt in that group.
 //
-// Repair runs a read with read repair against just these groups: both report their state, and
-// each receives the records that it lacks. Two groups need not form a quorum, so the result of
-// the read is discarded. If both group arguments are the same, Repair instead confirms the
-// content with a compare-and-set.
-//
-// The done callback is called once with the work performed. An Outbid error means that a
-// quorum agrees, but one of the two groups still rejects a record that it lacks.
+// The done callback is called once, with the results of [repair.Repair.Result].
 func (p *Peer) Repair(id foci.ID, firstVersion foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
-	r := &repair{p: p, id: id, from: firstVersion, groups: []foci.Group{one, other}, deadline: p.Now() + timeout, done: done}
-	r.start()
+	p.startRepair(repair.Job{ID: id, From: firstVersion, One: one, Other: other}, timeout, done)
 }
 
-// RepairForRead is like [Peer.Repair] for a reader that waits. The copies may use the reserve of a full disk.
+// RepairForRead is like [Peer.Repair] for a reader that waits; see [repair.Job.ForRead].
 func (p *Peer) RepairForRead(id foci.ID, firstVersion foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
-	r := &repair{p: p, id: id, from: firstVersion, groups: []foci.Group{one, other}, deadline: p.Now() + timeout, access: wire.AccessCopy, done: done}
-	r.start()
+	p.startRepair(repair.Job{ID: id, From: firstVersion, One: one, Other: other, ForRead: true}, timeout, done)
 }
 
-func (r *repair) start() {
-	switch {
-	case r.p.Layout() == nil:
-		r.finish(membership.NoLayout())
-	case r.groups[0] == r.groups[1]: // the content that the group received in a range transfer has not been confirmed
-		r.groups = r.groups[:1]
-		r.confirm()
-	default:
-		r.compare(func(err error) {
-			if foci.KindOf(err) == foci.Outbid {
-				r.confirm()
-				return
-			}
-			r.finish(err)
-		})
+func (p *Peer) startRepair(job repair.Job, timeout time.Duration, done func(quorum.Effort, error)) {
+	l := p.Layout()
+	if l == nil {
+		done(quorum.Effort{}, membership.NoLayout())
+		return
 	}
-}
-
-// repair is one call of [Peer.Repair]. Its operations run one after the other.
-type repair struct {
-	p        *Peer
-	id       foci.ID
-	from     foci.Version
-	groups   []foci.Group
-	deadline time.Duration
-	access   wire.Access
-	effort   quorum.Effort // summed over all operations of the repair
-	done     func(quorum.Effort, error)
-}
-
-func (r *repair) finish(err error) { r.done(r.effort, err) }
-
-// config returns the configuration for an operation on the groups being repaired.
-func (r *repair) config() quorum.Config {
-	return quorum.Config{
-		Plan: quorum.Plan{Epoch: r.p.Layout().Epoch, Groups: r.groups}, Level: foci.All, Deadline: r.deadline, Restarts: repairRestarts,
-		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Owners: foci.MaxGroups, Access: r.access,
-		CopiesStubs: r.p.Layout().Allows(feature.Recovery),
+	cfg := quorum.Config{
+		Plan: quorum.Plan{Epoch: l.Epoch}, Deadline: p.Now() + timeout,
+		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, CopiesStubs: l.Allows(feature.Recovery),
 	}
-}
-
-// compare compares the groups being repaired and copies the missing records to each group.
-func (r *repair) compare(done func(error)) {
-	r.read(r.config(), oprunner.Op{ID: r.id, Class: foci.Recovery, Deadline: r.deadline, Among: r.groups}, done)
-}
-
-// read runs one comparison of the replicas' logs and adds its work to r.effort.
-func (r *repair) read(cfg quorum.Config, op oprunner.Op, done func(error)) {
-	m := quorum.NewRepair(cfg, r.id, r.from)
-	op.Done = func() {
-		r.effort.Add(m.Effort())
-		_, err := m.Result()
-		done(err)
+	plan := func(n foci.Name, level foci.Level) (quorum.Config, error) {
+		return p.Config(n.Bucket, job.ID, level, cfg.Deadline)
 	}
-	r.p.Run(m, op)
+	p.continueRepair(repair.New(cfg, job, plan), job.ID, done)
+}
+
+// continueRepair runs the remaining operations of a repair, one after the other.
+func (p *Peer) continueRepair(r *repair.Repair, id foci.ID, done func(quorum.Effort, error)) {
+	step := r.Next(p.Now())
+	if step == nil {
+		done(r.Result())
+		return
+	}
+	op := oprunner.Op{ID: id, Class: foci.Recovery, Deadline: step.Deadline, Among: step.Among, Done: func() { p.continueRepair(r, id, done) }}
+	if step.Among == nil {
+		op.Scope, op.Bucket = wire.ObjectScope(step.Name), step.Name.Bucket
+	}
+	p.Run(step.Machine, op)
 }
 
 // copyHedge is how long Copy waits for a group before it also asks the next

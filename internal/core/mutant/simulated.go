@@ -21,6 +21,10 @@ const (
 	// InheritedCounts counts a replica toward a quorum although it received records on which the
 	// old owners disagreed.
 	InheritedCounts Name = "inherited-counts"
+	// DoubtOutvoted ends a reader's repair without a confirmation if enough replicas in all groups are sure of the content.
+	DoubtOutvoted Name = "doubt-outvoted"
+	// DisputesIgnored makes a repair's confirmation store nothing if the confirmation's own quorum agrees.
+	DisputesIgnored Name = "disputes-ignored"
 	// StrictUnseen makes a plain change skip the check whether the object accepts only
 	// compare-and-set.
 	StrictUnseen Name = "strict-unseen"

@@ -32,6 +32,8 @@ type Change struct {
 	// Asked is when the change was requested, if it had to wait for the caller's previous
 	// change. Otherwise it is zero.
 	Asked time.Duration
+	// Disputed lists replica states that a read must supersede, even if its own quorum agrees; see dispute.go.
+	Disputed []wire.QueryReply
 }
 
 // Proposer is the state machine that performs one change or read by compare-and-set.
@@ -86,6 +88,9 @@ func Level(l foci.Level) foci.Level {
 // requires.
 func New(cfg quorum.Config, c Change) *Proposer {
 	cfg.Level = Level(cfg.Level)
+	if newest := c.newestDisputed(); c.Edit.Above.Less(newest) {
+		c.Edit.Above = newest
+	}
 	p := &Proposer{cfg: cfg, change: c, limit: firstLimit, known: map[foci.Group]record.Watermark{}}
 	expected := c.If.Version
 	if c.If.Is != nil {
@@ -287,6 +292,7 @@ func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum
 	if err != nil {
 		return p.fail(err)
 	}
+	u.agreed = u.agreed && u.supersedesAll(p.change.Disputed)
 	p.versioning, p.migrating = p.cfg.Plan.Versioning, p.cfg.Plan.Migrating
 	settled := u.settled(promises, p.known)
 	for i := range promises {

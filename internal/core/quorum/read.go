@@ -25,6 +25,7 @@ type Read struct {
 	remoteRepair   *remoteRepair // replaces reconcile when this caller may not write
 	repairDeadline time.Duration // time at which a stalled write-back restarts without the silent replicas
 	content        awaited
+	doubt          doubt
 	restarts       int
 	full           []foci.Group                    // full lists the groups that have refused a write-back because their disks are full.
 	watermarks     map[foci.Group]record.Watermark // watermarks reported before the current version query
@@ -125,6 +126,8 @@ func (r *Read) Wake(now time.Duration) Out {
 	switch {
 	case r.content.waits && !r.done:
 		r.wakeContent(now)
+	case r.waitsForWiderQuorum() && !r.expired(now):
+		r.resolveDoubt(now)
 	case r.querying() || r.expired(now):
 		r.query.wake(&r.op, now)
 	case !r.done && r.awaiting == 0 && r.canReplaceReplica() && now >= r.repairDeadline:
@@ -140,7 +143,7 @@ func (r *Read) querying() bool { return r.remoteRepair == nil && r.reconcile == 
 func (r *Read) Replan(now time.Duration, p Plan) Out {
 	if r.replan(p) {
 		r.remoteRepair, r.reconcile, r.watermarks = nil, nil, nil // in the new layout, a different backend may serve a group
-		r.content = awaited{}
+		r.content, r.doubt.waitsUntil = awaited{}, 0
 		r.query.start(&r.op, now, p.Groups)
 	}
 	return r.output()
@@ -168,6 +171,8 @@ func (r *Read) output() Out {
 	switch {
 	case r.content.waits:
 		next = r.content.until
+	case r.waitsForWiderQuorum():
+		next = r.doubt.waitsUntil
 	case r.querying():
 		next = r.query.next(&r.op)
 	case r.awaiting == 0 && r.canReplaceReplica():
@@ -182,11 +187,11 @@ func (r *Read) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 	switch {
 	case err != nil:
 		r.finish(err)
-	case !enough:
-	case r.unconfirmed() && r.compareLogs:
+	case !enough && !r.waitsForWiderQuorum():
+	case r.InDoubt() && r.compareLogs:
 		r.finish(outbid())
-	case r.unconfirmed():
-		r.startRemoteRepair(now, r.query.states[0].group, r.query.states[len(r.query.states)-1].group, foci.Outbid)
+	case r.InDoubt():
+		r.resolveDoubt(now)
 	case !r.compareLogs && r.agreed() && r.expects():
 		r.awaitContent(now)
 	case !r.compareLogs && r.agreed():
@@ -195,24 +200,6 @@ func (r *Read) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 		r.reconcile = newReconcile(&r.op, r)
 		r.wait(now)
 	}
-}
-
-// unconfirmed reports whether the responses cannot be trusted, because too many of them describe
-// records inherited in a range transfer: see [wire.Promises].
-func (r *Read) unconfirmed() bool {
-	var base foci.Version
-	for i := range r.query.states {
-		if b := r.query.states[i].reply.ReplicaState.Base; base.Less(b) {
-			base = b
-		}
-	}
-	sure := 0
-	for i := range r.query.states {
-		if !r.query.states[i].reply.IsUnconfirmed(base) {
-			sure++
-		}
-	}
-	return sure < len(r.query.states) && !mutant.On(mutant.InheritedCounts) && (sure < r.cfg.Holders() || !r.agreed())
 }
 
 // outbid returns the error for a repair whose records a replica refused because of a promise. The
@@ -321,14 +308,14 @@ func (r *Read) canReplaceReplica() bool {
 // unreachable in the meantime, is simply queried again.
 func (r *Read) restart(now time.Duration, last []foci.Group) {
 	if r.restarts++; r.restarts > cmp.Or(r.cfg.Restarts, maxRestarts) {
-		r.finish(r.noQuorum(0))
+		r.finish(r.tooManyRestarts())
 		return
 	}
 	order := slices.Clone(r.cfg.Plan.Groups)
 	slices.SortStableFunc(order, func(a, b foci.Group) int {
 		return cmp.Compare(slices.Index(last, a), slices.Index(last, b))
 	})
-	r.remoteRepair, r.reconcile = nil, nil
+	r.remoteRepair, r.reconcile, r.doubt.waitsUntil = nil, nil, 0
 	if r.watermarks == nil {
 		r.watermarks = map[foci.Group]record.Watermark{}
 	}
@@ -337,6 +324,14 @@ func (r *Read) restart(now time.Duration, last []foci.Group) {
 		r.watermarks[v.group] = v.reply.ReplicaState.Watermark
 	}
 	r.query.start(&r.op, now, order)
+}
+
+// tooManyRestarts returns the error for a read that gives up.
+func (r *Read) tooManyRestarts() error {
+	if r.remoteRepair != nil && r.remoteRepair.outbid {
+		return r.explain(foci.NoQuorum, "a quorum has responded, but the object's content could not be confirmed", "run foci doctor")
+	}
+	return r.noQuorum(0)
 }
 
 // inOrder sorts groups into the order that they have in the plan.

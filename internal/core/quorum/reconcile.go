@@ -55,6 +55,8 @@ type transfer struct {
 	held  bool  // the value of the Held flag to send; see [wire.Store]
 	to    []int // indexes of the responders that lack the record
 	open  int   // number of store requests in flight
+	// dispensable reports that a replica may keep its promise to reject the record; see [reconcile.isDispensable].
+	dispensable bool
 }
 
 // repairTask is the purpose of a request: fetching a page of a log, fetching a record to copy, or
@@ -225,6 +227,13 @@ func (r *reconcile) isHeld(cfg *Config, op record.Op, holders []int) bool {
 	return r.holders(holders) >= need
 }
 
+// isDispensable reports whether a record is a void in the history that no quorum has acknowledged. A confirmation replaces
+// only the current content, so a promise against such a record is final, and the repair must finish without the record.
+func (r *reconcile) isDispensable(cfg *Config, e *record.Entry, holders []int) bool {
+	comparesAll := cfg.Owners == 0 && len(r.responders) == len(cfg.Plan.Groups)
+	return comparesAll && e.Op.Voids() && e.Version.Less(r.base) && len(holders) < cfg.Holders()
+}
+
 // copyTo fetches a record for the replicas that lack it. This includes a tombstone at or below
 // a replica's watermark: the watermark covers a whole range, and does not prove that the
 // replica ever had this tombstone.
@@ -237,7 +246,7 @@ func (r *reconcile) isHeld(cfg *Config, op record.Op, holders []int) bool {
 // History is copied only to a replica that has the base. Otherwise, if copying a tombstone
 // failed, a restore record below it would become content again.
 func (r *reconcile) copyTo(o *op, e *record.Entry, holders []int) error {
-	t := &transfer{entry: *e, held: r.isHeld(&o.cfg, e.Op, holders)}
+	t := &transfer{entry: *e, held: r.isHeld(&o.cfg, e.Op, holders), dispensable: r.isDispensable(&o.cfg, e, holders)}
 	if e.Version.Less(r.base) && (e.Op.IsVersioned() || e.Op.IsFact()) {
 		t.held = true // the record goes only to replicas that have the base, so it cannot become current
 	}
@@ -286,6 +295,9 @@ func (r *reconcile) answer(o *op, g foci.Group, request RequestID, a *Answer) (b
 	delete(r.pending, request)
 	err := a.Err
 	switch {
+	case err != nil && e.storing && e.transfer.dispensable && foci.KindOf(err) == foci.Outbid:
+		r.stored(e.transfer)
+		err = nil
 	case err != nil:
 	case !ok:
 		err = foci.Errorf(foci.Internal, "unknown replica request %d", request)
@@ -310,10 +322,7 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 	case e.unchecked != nil:
 		return r.recheckPage(o, g, e, a)
 	case e.storing && isStore && stored.Epoch == o.cfg.Plan.Epoch:
-		if e.transfer.open--; e.transfer.open == 0 {
-			r.copies--
-			r.effort.Copied++
-		}
+		r.stored(e.transfer)
 		return nil
 	case e.storing || !isFetch || fetched.Epoch != o.cfg.Plan.Epoch:
 		return foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T) or is not for layout epoch %d", g, a.Msg, o.cfg.Plan.Epoch)
@@ -321,6 +330,14 @@ func (r *reconcile) run(o *op, g foci.Group, e repairTask, a *Answer) error {
 		return r.receivePage(o, e.responder, fetched)
 	}
 	return r.storeCopies(o, e.transfer, fetched, a.Body)
+}
+
+// stored records that one store request of a transfer has ended.
+func (r *reconcile) stored(t *transfer) {
+	if t.open--; t.open == 0 {
+		r.copies--
+		r.effort.Copied++
+	}
 }
 
 // takePage validates and accepts the next page of a replica's log. Versions must ascend, or a

@@ -152,7 +152,7 @@ func TestSmallPullsInheritDoubts(t *testing.T) {
 	}
 	s := switched(t)
 	to, _, _ := takeOver(t, s, owners{s.Moves[0].TokenRanges[0].Owner: from, {}: backend(t, 2)}, 1<<20)
-	if until := to.Promises().Of(id, new(record.ReplicaState)).Inherited; until != v {
+	if until := to.Promises().Of(id, &record.ReplicaState{Newest: v}).Inherited; until != v {
 		t.Errorf("the object is in doubt until %v, want %v", until, v)
 	}
 }

@@ -1,6 +1,8 @@
 package promises
 
 import (
+	"slices"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos/promise"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -60,6 +62,13 @@ func (p *Store) Distrust(id foci.ID, v foci.Version, isContent bool) error {
 		err = p.persist(&n)
 	}
 	return err
+}
+
+// Doubts returns the token ranges that are marked as in doubt, in ascending order.
+func (p *Store) Doubts() []wire.UnconfirmedRange {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.table.Doubts)
 }
 
 // CheckAcknowledgeable returns an error if the backend must not acknowledge a version, even though the backend

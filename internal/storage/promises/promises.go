@@ -160,10 +160,10 @@ func (p *Store) AddEvidence(s *wire.Store) {
 
 // Of returns the promises for an object, which are sent along with its replica state v.
 func (p *Store) Of(id foci.ID, v *record.ReplicaState) (w wire.Promises) {
-	if p.hasPromises.Load() && v.BaseOp != record.OpChunk { // chunks never have promises
+	if p.hasPromises.Load() && v.BaseOp != record.OpChunk { // Chunks have no promises, so their requests need not wait for mu.
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		w.Promised, w.Inherited = p.table.Of(id), p.table.Inherited(id)
+		w = p.table.Report(id, v)
 	}
 	return w
 }

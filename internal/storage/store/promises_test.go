@@ -111,7 +111,7 @@ func TestTakenOver(t *testing.T) {
 		if s, err := b.Have(old.ID, old.Version, old.Hash, record.Shard{}); s != wire.HaveNo || err != nil {
 			t.Errorf("it is asked for: %v, %v", s, err)
 		}
-		if p := b.Promises().Of(old.ID, new(record.ReplicaState)); p.Inherited != promised || p.Promised.Less(promised) {
+		if p := b.Promises().Of(old.ID, &record.ReplicaState{Newest: old.Version}); p.Inherited != promised || p.Promised.Less(promised) {
 			t.Errorf("the vote says %+v", p)
 		}
 	}

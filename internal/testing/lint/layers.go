@@ -37,6 +37,7 @@ var layers = []layer{
 	{"internal/core/feed", 6},
 	{"internal/core/versioning", 7},
 	{"internal/core/casrecord", 7},
+	{"internal/core/repair", 7},
 	{"internal/core/claims", 8},
 	{"internal/core/objectlock", 9},
 	{"internal/core", 5},

@@ -34,6 +34,7 @@ var composed = map[string][]string{
 	"internal/core/paxos":         {"internal/core/quorum", "internal/core/object"},
 	"internal/core/versioning":    {"internal/core/paxos", "internal/core/quorum"},
 	"internal/core/casrecord":     {"internal/core/paxos", "internal/core/quorum"},
+	"internal/core/repair":        {"internal/core/paxos", "internal/core/quorum"},
 	"internal/core/claims":        {"internal/core/casrecord", "internal/core/quorum"},
 	"internal/core/objectlock":    {"internal/core/casrecord", "internal/core/claims", "internal/core/paxos", "internal/core/quorum", "internal/core/versioning"},
 	"internal/core/paxos/promise": {"internal/core/share"},                           // its table is shared fairly among principals

@@ -125,6 +125,7 @@ type client struct {
 	lastSwaps  map[string]swapResult // result of the last swap of each key; lost on restart, like swapQueues
 	swapQueues map[string][]func()   // by key: swaps queued behind the running swap
 	token      uint64                // fencing token with which the client believes it holds the lock
+	onlyGroups []foci.Group          // the quorum that reads must use; nil means any quorum
 	proc       *simmesh.Process
 	shell      *shell
 }

@@ -27,6 +27,8 @@ type cluster struct {
 	mutant             Mutant
 	forwards           bool       // clients send payloads through forwarders
 	regroups           bool       // the bucket's groups change
+	refills            bool       // disks are often lost, and are replaced in turn after the other faults
+	replacesDisks      bool       // the other faults have ended, and the disks are being replaced
 	groups             int        // number of replica groups, including those that the bucket does not use
 	clockRand          *rand.Rand // random source for clock faults and forged records
 	ambush             *ambush    // scripted compare-and-set scenario; nil in most runs
@@ -83,11 +85,12 @@ func drawGroups(seed uint64) int {
 func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)).IntN(16) == 0 }
 
 func newCluster(seed uint64, v Mutant) *cluster {
-	world, forwards, feeds := engine.New(seed, 0x666f6369), seed%Feeds >= Forwards, seed >= Feeds
+	world, refills := engine.New(seed, 0x666f6369), seed >= Refills
+	forwards, feeds := seed%Feeds >= Forwards, seed%Refills >= Feeds
 	regroups := seed%Forwards >= Regroups || seed%Regroups >= Codes
 	seed %= Regroups
 	c := &cluster{
-		Network: engine.NewNetwork(world), workload: workloadOf(seed), forwards: forwards, regroups: regroups,
+		Network: engine.NewNetwork(world), workload: workloadOf(seed), forwards: forwards, regroups: regroups, refills: refills,
 		mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed, regroups),
 		destroyedUpTo:      map[foci.ID]foci.Version{},
 		destroyedTombstone: map[foci.ID]foci.Version{},
@@ -170,7 +173,7 @@ func (c *cluster) firstLayout() *layout {
 func (c *cluster) drawLinks(seed uint64) simmesh.Config {
 	return simmesh.Config{
 		Mutants: c.mutant.links(),
-		Direct:  c.versioned || c.journal || c.regroups || c.following != nil,
+		Direct:  c.versioned || c.journal || c.regroups || c.refills || c.following != nil,
 		Linked:  c.Rand.IntN(5) == 0,
 		Eager:   c.Rand.IntN(2) == 0,
 		Alike:   drawAlike(seed),

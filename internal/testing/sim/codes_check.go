@@ -119,10 +119,10 @@ func (n *node) checkRebuilt(tokenRange int) {
 // unconverged describes the first difference from the final state, in which all owners have the same records in the right forms.
 func (c *cluster) unconverged() (id foci.ID, what string) {
 	l := c.layouts[c.epoch]
-	if s := l.coding.scheme; len(l.moves) > 0 || l.regroup != nil || s != nil && !s.IsCoding() || c.lostDirectories() > 0 {
+	if c.isLayoutChanging() {
 		return cmp.Or(c.coding.blocked, objectID(c.keys[0])), "the layout has not settled"
 	}
-	if slices.ContainsFunc(c.nodes, func(n *node) bool { return !n.up && !n.dead }) { // A crash may have been scheduled before the faults ended.
+	if c.isAnyNodeDown() {
 		return objectID(c.keys[0]), "a node is down"
 	}
 	for _, k := range c.coding.needed {

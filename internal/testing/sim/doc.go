@@ -5,7 +5,7 @@
 // [Run] executes one seed in three steps. Clients first run random operations while faults are
 // injected. Then all faults are healed and the remaining work drains. Finally, package check
 // validates the clients' history against the documented guarantees, and simmesh validates the
-// guarantees of links.
+// guarantees of links. Before that, every object must be readable through every quorum.
 //
 // # Faults
 //
@@ -55,6 +55,11 @@
 // Whenever a write succeeds, a form or the layout changes, or a disk is lost, each acknowledged record must
 // survive as many further failures as the bucket tolerates. After the faults end, every replica must reach
 // the right form. Chunks have no heads in these runs. The runs from seed [Copies] on test when a chunk may be freed.
+//
+// # Refills
+//
+// Adding [Refills] to a seed runs the same workload, without links or relays, while crashed nodes often lose their disks.
+// After the faults have ended, the disks of two or more groups are replaced in turn, while no client reads.
 //
 // # Forwarding
 //

@@ -24,10 +24,11 @@ func (c *cluster) lostDirectories() (lost int) {
 }
 
 // diskLossChance returns the probability that a crashed node loses its directory. The probability is
-// high in a coded run, during a change of groups, and for the sources of a range transfer, including the old owner.
+// high in a coded run, in a run with refills, during a change of groups, and for the sources of a range transfer,
+// including the old owner.
 func (n *node) diskLossChance() float64 {
 	l := n.layouts[n.cluster.epoch]
-	if n.codes || l.regroup != nil || slices.ContainsFunc(l.moves, func(m move) bool {
+	if n.codes || n.refills || l.regroup != nil || slices.ContainsFunc(l.moves, func(m move) bool {
 		return m.from == n.at || m.switched != 0 && m.to != n.at && l.isSource(n.at, m.tokenRange)
 	}) {
 		return 0.6

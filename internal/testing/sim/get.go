@@ -15,7 +15,7 @@ import (
 // get resolves the object and then reads its content as a client does. If the object
 // changes or is destroyed in between, get starts again.
 func (c *client) get(i int, level foci.Level, then func()) {
-	cfg := c.config(level)
+	cfg := c.readConfig(level)
 	id := objectID(c.history[i].Key)
 	r := quorum.NewRead(cfg, id, uint32(c.Rand.IntN(2)*wire.MaxInline))
 	c.run(r, cfg.Deadline, func() {

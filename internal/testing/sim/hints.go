@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -35,43 +36,6 @@ func newHintService(n *node) *hintService {
 		n.receive(payload.(*envelope), func(a quorum.Answer) { reply(a) })
 	}
 	return &hintService{node: n, client: newClient(n.cluster, 100+int(n.at), n), stored: map[hint]object.Missed{}}
-}
-
-// repair makes two groups agree on one object by read repair: an ordinary read that asks only the
-// given groups. A nil list stands for all groups of the bucket.
-func (k *hintService) repair(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
-	k.client.adoptNewest()
-	cfg := k.client.config(foci.All)
-	if groups != nil {
-		cfg.Plan.Groups, cfg.Owners = groups, k.groups // the bucket may grow to that many groups during the repair
-	}
-	cfg.CopiesStubs = k.codes
-	r := quorum.NewRepair(cfg, id, from)
-	k.client.runAmong(r, cfg.Deadline, groups, func() {
-		_, err := r.Result()
-		done(err)
-	})
-}
-
-// repairNow serves a Hint request that has Now set. It replies once the other group is up to date.
-func (k *hintService) repairNow(m *wire.Hint, reply func(quorum.Answer)) {
-	if m.Missed == m.Group { // the records that this replica received by transfer are unconfirmed
-		k.confirm(m, reply)
-		return
-	}
-	incarnation := k.incarnation
-	k.repair(m.ID, k.disk.log(m.ID).ReplicaState().Base, []foci.Group{m.Group, m.Missed}, func(err error) {
-		switch {
-		case !k.up || k.incarnation != incarnation:
-		case foci.KindOf(err) == foci.Outbid:
-			k.confirm(m, reply)
-		case err != nil:
-			reply(quorum.Answer{Err: err})
-		default:
-			k.Brought++
-			reply(quorum.Answer{Msg: &wire.HintReply{Epoch: m.Epoch}})
-		}
-	})
 }
 
 // storeHint serves Hint. It replies when the hint is on disk.
@@ -140,7 +104,7 @@ func (k *hintService) deliver() {
 	}
 	from := k.stored[h].From
 	k.delivering, k.storedAgain, k.stored[h] = h, false, object.Missed{}
-	k.reconcile(h.id, from, []foci.Group{own, h.missed}, func(err error) {
+	k.repair(repair.Job{ID: h.id, From: from, One: own, Other: h.missed}, func(err error) {
 		switch missed, kept := k.stored[h]; {
 		case err != nil && kept:
 			missed.Add(from)

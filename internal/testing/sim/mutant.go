@@ -166,6 +166,10 @@ const (
 	ReformUnsealed      Mutant = "reform-unsealed"        // a replica changes a form although the layout has changed since its census
 	StageWithStubs      Mutant = "stage-with-stubs"       // a stage of a change of groups finishes while shards are missing
 
+	// Mutants of refills, for runs from seed [Refills] on.
+
+	DoubtOutvoted Mutant = "doubt-outvoted" // a node confirms nothing for a reader if enough replicas in all groups are sure
+
 	// Mutants of forwarding, for runs from seed [Forwards] on.
 
 	ForwarderAcks     Mutant = "forwarder-acks"       // a forwarder that has stored a record acknowledges it for the other replicas
@@ -228,6 +232,9 @@ var CodeMutants = []Mutant{
 	AbandonedUnproven, AbandonedDropped, MovedShardTrusted, MovedWithStubs, LeftUnexpanded, WideCode, ReformUnsealed, StageWithStubs,
 }
 
+// RefillMutants lists the mutants of refills.
+var RefillMutants = []Mutant{DoubtOutvoted}
+
 // ForwardMutants lists the mutants of forwarding.
 var ForwardMutants = []Mutant{ForwarderAcks, CopyLossIsRefusal, LostUploadUnsent}
 
@@ -237,6 +244,7 @@ var ForwardMutants = []Mutant{ForwarderAcks, CopyLossIsRefusal, LostUploadUnsent
 var inCore = map[Mutant][]mutant.Name{
 	AppendsUnnamed:      {mutant.AppendsUnnamed},
 	BlindByBallot:       {mutant.BlindByBallot},
+	DoubtOutvoted:       {mutant.DoubtOutvoted},
 	FailAtOnce:          {mutant.FailAtOnce},
 	FenceOfOne:          {mutant.FenceOfOne},
 	FenceRemoved:        {mutant.RemovesUnfence},

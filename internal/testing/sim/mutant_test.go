@@ -159,6 +159,7 @@ var caughtBy = map[Mutant]uint64{
 	WideCode:              Codes + 4,
 	ReformUnsealed:        Codes + 235,
 	StageWithStubs:        Codes + 78,
+	DoubtOutvoted:         Refills + Swaps,
 
 	CopiesUnreported:      Feeds + Regroups + Versions + 4,
 	HoleForgotten:         Feeds + Regroups + Versions + 4,
@@ -173,6 +174,10 @@ var caughtBy = map[Mutant]uint64{
 	DestructionUnreported: Feeds + Voids + 862,
 	FormerOwnersIgnored:   Feeds + 1360,
 }
+
+var allMutants = slices.Concat(
+	Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, RefillMutants, ForwardMutants, FeedMutants,
+)
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
 const searchSeeds = 10_000
@@ -192,15 +197,15 @@ func TestMutantsAreCaught(t *testing.T) {
 	if !mutant.Available {
 		t.Skip("needs the build tag mutants")
 	}
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants, FeedMutants) {
+	for _, v := range allMutants {
 		t.Run(string(v), func(t *testing.T) {
 			seed, ok := caughtBy[v]
 			if !ok {
-				t.Fatalf("no seed is known that catches %q: search with FOCI_SEARCH_MUTANTS=1 go test -tags mutants ./internal/testing/sim -run TestMutantsSearch -v", v)
+				t.Fatalf("no seed is known that catches %q: search with FOCI_SEARCH_MUTANTS=stale go test -tags mutants ./internal/testing/sim -run TestMutantsSearch -v", v)
 			}
 			_, err := Run(seed, v)
 			if !broken(err) {
-				t.Fatalf("seed %d does not catch %q any more (%v): search with FOCI_SEARCH_MUTANTS=1 go test -tags mutants ./internal/testing/sim -run TestMutantsSearch -v", seed, v, err)
+				t.Fatalf("seed %d does not catch %q any more (%v): search with FOCI_SEARCH_MUTANTS=stale go test -tags mutants ./internal/testing/sim -run TestMutantsSearch -v", seed, v, err)
 			}
 			if _, err := runSeed(seed, Correct); err != nil {
 				t.Fatalf("seed %d fails without the mutant too: %v", seed, err)
@@ -210,41 +215,28 @@ func TestMutantsAreCaught(t *testing.T) {
 }
 
 // TestMutantsSearch finds seeds for each mutant anew: the first few, and how
-// many runs each took on the average.
+// many runs each took on the average. With FOCI_SEARCH_MUTANTS=stale, it finds
+// one seed for each mutant that its seed in caughtBy does not catch.
 func TestMutantsSearch(t *testing.T) {
 	if os.Getenv("FOCI_SEARCH_MUTANTS") == "" && budget() < searchSeeds {
 		t.Skipf("takes minutes: set FOCI_SEARCH_MUTANTS=1, or run %d seeds or more", searchSeeds)
 	}
-	const enough = 3
-	for _, v := range slices.Concat(Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, ForwardMutants, FeedMutants) {
+	enough, onlyStale := 3, os.Getenv("FOCI_SEARCH_MUTANTS") == "stale"
+	if onlyStale {
+		enough = 1
+	}
+	for _, v := range allMutants {
 		t.Run(string(v), func(t *testing.T) {
 			if err := v.available(); err != nil {
 				t.Skip(err)
 			}
-			var found []uint64
-			first := uint64(1)
-			switch {
-			case slices.Contains(SwapMutants, v):
-				first = Swaps
-			case slices.Contains(FenceMutants, v):
-				first = Fences
-			case caughtBy[v] >= Inserts && slices.Contains(VersionMutants, v):
-				first = Inserts
-			case slices.Contains(VersionMutants, v):
-				first = Versions
-			case slices.Contains(CopyMutants, v):
-				first = Copies
-			case slices.Contains(SlotMutants, v):
-				first = Slots
-			case slices.Contains(CodeMutants, v):
-				first = Codes
-			case slices.Contains(ForwardMutants, v):
-				first = Forwards
-			case slices.Contains(FeedMutants, v):
-				first = max(Feeds, caughtBy[v]-caughtBy[v]%Swaps)
-			case slices.Contains(RegroupMutants, v): // keep the workload of the known seed
-				first = max(Regroups, caughtBy[v]-caughtBy[v]%Swaps)
+			if onlyStale {
+				if _, err := Run(caughtBy[v], v); broken(err) {
+					return
+				}
 			}
+			var found []uint64
+			first := firstSeedFor(v)
 			for seed := first; seed < first+searchSeeds && len(found) < enough; seed++ {
 				if _, err := Run(seed, v); broken(err) {
 					found = append(found, seed)
@@ -256,4 +248,34 @@ func TestMutantsSearch(t *testing.T) {
 			}
 		})
 	}
+}
+
+// firstSeedFor returns the first seed of the runs that can catch a mutant.
+func firstSeedFor(v Mutant) uint64 {
+	known := caughtBy[v] - caughtBy[v]%Swaps // the workload of the known seed
+	switch {
+	case slices.Contains(SwapMutants, v):
+		return Swaps
+	case slices.Contains(FenceMutants, v):
+		return Fences
+	case caughtBy[v] >= Inserts && slices.Contains(VersionMutants, v):
+		return Inserts
+	case slices.Contains(VersionMutants, v):
+		return Versions
+	case slices.Contains(CopyMutants, v):
+		return Copies
+	case slices.Contains(SlotMutants, v):
+		return Slots
+	case slices.Contains(CodeMutants, v):
+		return Codes
+	case slices.Contains(RefillMutants, v):
+		return Refills + Swaps
+	case slices.Contains(ForwardMutants, v):
+		return Forwards
+	case slices.Contains(FeedMutants, v):
+		return max(Feeds, known)
+	case slices.Contains(RegroupMutants, v):
+		return max(Regroups, known)
+	}
+	return 1
 }

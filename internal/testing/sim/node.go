@@ -240,7 +240,7 @@ func (n *node) stale(e foci.Epoch) error {
 
 func (n *node) query(q *wire.Query) (*wire.QueryReply, []byte) {
 	rep := &wire.QueryReply{Epoch: q.Epoch, Clock: n.wall(), ReplicaState: n.disk.replicaState(q.ID)}
-	rep.Promised, rep.Inherited = n.disk.promises.Of(q.ID), n.disk.promises.Inherited(q.ID)
+	rep.Promises = n.disk.promises.Report(q.ID, &rep.ReplicaState)
 	if rep.ReplicaState.Count != 1 {
 		return rep, nil
 	}
@@ -267,7 +267,7 @@ func (n *node) fetch(f *wire.Fetch, records []record.Record) quorum.Answer {
 			rep.More = true
 			break
 		}
-		if !f.Backend.IsZero() && n.Chance(0.01) {
+		if !f.Backend.IsZero() && !n.replacesDisks && n.Chance(0.01) {
 			n.Unreadable++
 			if n.mutant != CorruptDonor {
 				return quorum.Answer{Err: foci.Errorf(foci.Corrupt, "a record is unreadable")}

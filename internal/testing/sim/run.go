@@ -63,6 +63,8 @@ type Counts struct {
 	Undecided            int // records that are not versions, and that a replica cannot drop in the end
 	Guessed, Misguessed  int // writes that succeeded under a guessed version; guesses that fell back
 	Anchored             int // inquiries that asked the owners of an anchor
+	Refilled             int // disks that were replaced in turn after the other faults
+	QuorumReads          int // reads through a fixed quorum after the faults
 	Steps                int
 	Regroup              RegroupCounts
 	Code                 CodeCounts
@@ -108,6 +110,11 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	}
 	c.runWithFaults()
 	c.heal()
+	if c.refills {
+		if err := c.replaceDisks(); err != nil {
+			return c.report(), err
+		}
+	}
 	if c.codes {
 		if err := c.convergeCodes(); err != nil {
 			return c.report(), err
@@ -150,7 +157,7 @@ func (c *cluster) runWithFaults() {
 		c.After(0, c.scheduleAmbushes)
 	}
 	c.After(c.Between(0, 300*time.Millisecond), c.destroyTombstones)
-	if c.versioned || c.regroups || c.following != nil {
+	if c.versioned || c.regroups || c.refills || c.following != nil {
 		c.calmDown()
 	}
 	if c.codes {
@@ -261,7 +268,7 @@ func livenessError(format string, args ...any) error {
 	return &check.Broken{Promise: "E", What: fmt.Sprintf(format, args...)}
 }
 
-// readBack reads every key from all groups, so that read repair brings the replicas in sync.
+// readBack reads every key through every quorum. It then reads from all groups, so that read repair brings the replicas in sync.
 func (c *cluster) readBack() error {
 	c.After(path.MaxRelayBackoff, func() {}) // wait until relays that had no path are retried
 	if err := c.drain(); err != nil {
@@ -269,6 +276,9 @@ func (c *cluster) readBack() error {
 	}
 	if len(c.regrouping.dead) > 0 { // under an old layout, a read from all groups fails before any replica reports the new layout
 		c.clients[0].adoptNewest()
+	}
+	if err := c.readThroughQuorums(); err != nil {
+		return err
 	}
 	if err := c.must(check.Get, check.Get); err != nil || !c.versioned {
 		return err

@@ -160,6 +160,11 @@ func TestFaultsHappen(t *testing.T) {
 		t.Fatal(err)
 	}
 	sum.Add(&forwards)
+	refills, err := runSeeds(Refills+Swaps, 5, Correct)
+	if err != nil {
+		t.Fatal(err)
+	}
+	sum.Add(&refills)
 	for _, first := range []uint64{Versions, Copies, Slots} {
 		more, err := runSeeds(first, 100, Correct)
 		if err != nil {
@@ -185,7 +190,7 @@ func TestFaultsHappen(t *testing.T) {
 // TestSameSeedSameRun is what makes a failure worth reporting: a seed decides
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
-	workloads := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups}
+	workloads := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups, Refills + Swaps}
 	for i := range min(48, budget()/2) {
 		seed := workloads[i%len(workloads)] + uint64(i/len(workloads))
 		a, errA := Run(seed, Correct)

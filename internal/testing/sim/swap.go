@@ -122,64 +122,6 @@ func (c *client) retryWithPaxos(i int, rec record.Record, tried foci.Version, cf
 	})
 }
 
-// confirm serves a Hint request with Now set that needs a Paxos round. It replies once a
-// quorum holds the content. That quorum may not include the hinted group.
-func (k *hintService) confirm(m *wire.Hint, reply func(quorum.Answer)) {
-	incarnation := k.incarnation
-	k.read(m.ID, foci.Quorum, []foci.Group{m.Missed}, func(err error) {
-		switch {
-		case !k.up || k.incarnation != incarnation:
-		case err != nil:
-			reply(quorum.Answer{Err: err})
-		default:
-			reply(quorum.Answer{Msg: &wire.HintReply{Epoch: m.Epoch}})
-		}
-	})
-}
-
-// read reads an object through Paxos, which confirms its content. The preferred groups are asked
-// first.
-func (k *hintService) read(id foci.ID, level foci.Level, preferred []foci.Group, done func(error)) {
-	k.Confirmed++
-	if k.regroups {
-		k.client.adopt(k.node.epoch)
-	}
-	at := slices.IndexFunc(k.keys, func(key string) bool { return objectID(key) == id })
-	cfg := k.client.config(level)
-	cfg.Plan.Ask(preferred)
-	rec := record.Record{ID: id, Name: nameOf(k.keys[at])}
-	p := k.client.propose(&cfg, paxos.Change{Record: rec})
-	var m quorum.Machine = p
-	if rec.Name.Bucket != bucket {
-		cfg.Plan.Versioning = record.VersioningOff
-		p = paxos.New(cfg, paxos.Change{Record: rec})
-		m = unversioned{p}
-	}
-	k.client.run(m, cfg.Deadline, func() {
-		_, err := p.Result()
-		done(err)
-	})
-}
-
-// reconcile makes two groups agree on one object. A group may refuse the missing records because of
-// a Paxos promise. In that case reconcile repeats the repair with all groups, because a repair
-// overrides a promise if enough replicas hold the records. If that repair fails too, reconcile
-// confirms the content through Paxos.
-func (k *hintService) reconcile(id foci.ID, from foci.Version, groups []foci.Group, done func(error)) {
-	k.repair(id, from, groups, func(err error) {
-		switch {
-		case foci.KindOf(err) != foci.Outbid:
-			done(err)
-		case k.regroups && groups != nil:
-			k.reconcile(id, from, nil, done)
-		case !k.regroups && len(groups) < k.groups:
-			k.reconcile(id, from, k.client.plan().Groups, done)
-		default:
-			k.read(id, foci.All, nil, done)
-		}
-	})
-}
-
 // prepare serves a Prepare request. It responds once the promise and all earlier writes are
 // durable.
 func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
@@ -236,7 +178,8 @@ func (n *node) prepare(m *wire.Prepare, reply func(quorum.Answer)) {
 
 // query adds the replica's state to a Prepare response.
 func (n *node) replicaState(m *wire.Prepare, rep *wire.PrepareReply) {
-	rep.ReplicaState, rep.Promised, rep.Inherited = n.disk.replicaState(m.ID), n.disk.promises.Of(m.ID), n.disk.promises.Inherited(m.ID)
+	rep.ReplicaState = n.disk.replicaState(m.ID)
+	rep.Promises = n.disk.promises.Report(m.ID, &rep.ReplicaState)
 	for _, r := range n.disk.from(m.ID, rep.ReplicaState.Base) {
 		if len(rep.Entries) == int(m.Limit) {
 			rep.More = true

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/core/versioning"
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -89,7 +90,7 @@ func (c *cluster) antiEntropy(id foci.ID, i, k int) bool {
 	}
 	if a.up {
 		c.Compared++
-		a.hints.reconcile(id, foci.Version{}, []foci.Group{c.members()[i], c.members()[k]}, func(error) {})
+		a.hints.repair(repair.Job{ID: id, One: c.members()[i], Other: c.members()[k]}, func(error) {})
 	}
 	return true
 }

@@ -101,9 +101,21 @@ func (t *Table) Distrust(id foci.ID, v foci.Version, isContent bool, now int64) 
 }
 
 // Inherited returns the version up to which an object's records are unconfirmed (see
-// [TransferTracker]), or zero. The replica reports it in version responses: see [wire.Promises].
+// [TransferTracker]), or zero.
 func (t *Table) Inherited(id foci.ID) foci.Version {
 	return later(unconfirmedUntil(t.Doubts, id), t.ahead[id].Taken)
+}
+
+// Report returns the promises that a replica sends with its state of an object. An object without records is never
+// in doubt, because a doubt concerns records that the replica holds.
+func (t *Table) Report(id foci.ID, state *record.ReplicaState) wire.Promises {
+	switch {
+	case state.BaseOp == record.OpChunk: // Chunks have no promises.
+		return wire.Promises{}
+	case state.Newest.IsZero():
+		return wire.Promises{Promised: t.Of(id)}
+	}
+	return wire.Promises{Promised: t.Of(id), Inherited: t.Inherited(id)}
 }
 
 // MustNotAcknowledge reports whether the replica must not acknowledge a version that it holds. The replica
