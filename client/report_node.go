@@ -134,6 +134,9 @@ type BackendReport struct {
 	LostRecords   int64 `json:"lost_records,omitempty"`   // LostRecords counts the records that the backend needs and cannot decode at the moment.
 	WaitingBytes  int64 `json:"waiting_bytes,omitempty"`  // WaitingBytes is the content size of the records that wait for conversion.
 
+	// Unconfirmed counts the objects that are in doubt after a refill or a move, and whose last confirmation has failed.
+	Unconfirmed int `json:"unconfirmed,omitempty"`
+
 	// KeepsHistory reports that the backend keeps all history. This is the case if the backend holds
 	// data from a release that kept every version, and the node's configuration has no [retention]
 	// section.

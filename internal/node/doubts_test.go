@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // putEverywhere stores content in all groups, and returns its version.
@@ -62,4 +64,50 @@ func TestObjectsInDoubtAreReadable(t *testing.T) {
 	if err := c.readAt(foci.Quorum, "absent", nil); !errors.Is(err, foci.NotFound) {
 		t.Errorf("an absent object in a marked token range: %v, want NotFound", err)
 	}
+}
+
+// TestRepairConfirmsObjectsInDoubt checks that anti-entropy confirms an object that nobody reads, and reports an
+// object that is too large to confirm until that object is replaced.
+func TestRepairConfirmsObjectsInDoubt(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1, 2, 3)
+	half := randomBytes(foci.MaxPayload/2 + 1)
+	small, log := c.putEverywhere("small", []byte("small")), c.putEverywhere("log", half)
+	everywhere := c.client.Session(client.SessionOptions{Timeout: regroupPatience, Ack: foci.All})
+	c.must(everywhere.Append(t.Context(), moving("log"), bytes.NewReader(half), int64(len(half))))
+	content := slices.Concat(half, half)
+	c.doubt("small", small, 1)
+	c.doubt("log", log, 1)
+
+	c.awaitUnconfirmed(1)
+	testwait.Until(t, regroupPatience, "the small object is confirmed", func() error {
+		state, err := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID).ReplicaState(foci.ObjectID(moving("small")))
+		if err == nil && !small.Less(state.Base) {
+			err = fmt.Errorf("its base is still %v", state.Base)
+		}
+		return err
+	})
+	c.must(nil, c.readAt(foci.Quorum, "small", []byte("small")))
+	c.must(nil, c.readAt(foci.Quorum, "log", content)) // Two replicas are sure of the content.
+
+	c.doubt("log", log, 2, 3)
+	if err := c.readAt(foci.Quorum, "log", content); !errors.Is(err, foci.NoQuorum) {
+		t.Errorf("a read of content that is in doubt everywhere: %v, want NoQuorum", err)
+	}
+	c.must(nil, c.readAt(foci.One, "log", content))
+	c.putEverywhere("log", content)
+	c.must(nil, c.readAt(foci.Quorum, "log", content))
+	c.awaitUnconfirmed(0)
+}
+
+// awaitUnconfirmed requests repairs until the first backend reports the given number of objects that it cannot confirm.
+func (c *movingCluster) awaitUnconfirmed(want int) {
+	c.t.Helper()
+	testwait.Until(c.t, regroupPatience, "the backend reports its objects in doubt", func() error {
+		if got := c.Nodes[0].Status().Backends[0].Unconfirmed; got != want {
+			_, err := c.client.Comparisons(c.t.Context(), true)
+			return errors.Join(fmt.Errorf("%d objects are unconfirmed, want %d", got, want), err)
+		}
+		return nil
+	})
 }

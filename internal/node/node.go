@@ -99,6 +99,7 @@ func (n *Node) createParts() {
 	n.replicas = &replicaService{
 		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector, coder: n.coder,
 		awaiting:    awaiting,
+		repairer:    n.repairer,
 		quotas:      newQuotaGuard(e, n.backends),
 		lockChecks:  newSlots(maxLockChecks, "too many object locks are being checked on this node", 20*time.Millisecond),
 		spreads:     newSlots(maxSpreads, "too many chunks are being encoded on this node", busyRetry),

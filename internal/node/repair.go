@@ -59,7 +59,8 @@ func (rs *replicaService) hint(in *mesh.Incoming, m *wire.Hint) {
 }
 
 // readRepair performs read repair for a reader without the write right. It sends this replica's
-// durable records of the object to the lagging group, and then responds. It stores no hint.
+// durable records of the object to the lagging group, and then responds. It stores no hint. If the request
+// names this replica's own group, readRepair confirms the content that is in doubt.
 func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wire.Hint) {
 	p := rs.peerOrFail(in)
 	if p == nil {
@@ -85,6 +86,9 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 	}
 	p.RepairForRead(id, replicaState.Base, m.Group, m.Missed, readRepairTimeout, func(_ quorum.Effort, err error) {
 		rs.readRepairs.release(slot)
+		if m.Missed == m.Group {
+			rs.repairer.NoteConfirmation(b.ID(), id, err)
+		}
 		if err != nil && foci.KindOf(err) != foci.Outbid { // Outbid: a quorum agrees, and the reader will query it
 			in.Fail(err)
 			return

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/node/antientropy"
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/coder"
 	"github.com/foci-store/foci/internal/node/watchlist"
@@ -30,6 +31,7 @@ type replicaService struct {
 	collector *chunkgc.Collector
 	coder     *coder.Coder
 	quotas    *quotaGuard
+	repairer  *antientropy.Repairer
 
 	awaiting    *watchlist.List // requests of clients that wait for an object to change
 	interrupted atomic.Uint64   // interrupted is the epoch of the stage for which interruptAwaits last ended those requests.

@@ -50,6 +50,7 @@ func (ad *adminService) describe(s *report.NodeReport) {
 			stats.Syncs = latency.Empty()
 		}
 		stats.ID, stats.Group, stats.Dir, stats.Hung = lb.ID, lb.Group, o.dir, hung != nil
+		stats.Unconfirmed = ad.repairer.Unconfirmed(lb.ID)
 		for _, left := range ad.coder.Backlog(lb.ID) {
 			stats.LostRecords, stats.WaitingBytes = stats.LostRecords+left.Lost, stats.WaitingBytes+left.Bytes
 		}

@@ -41,6 +41,7 @@ has one of these kinds:
   redundancy          a bucket loses its quorum with one node, although three storage nodes are up
   crowded node        a node holds more groups of a bucket than the bucket's erasure code tolerates
   missing shards      a backend has shards to rebuild, or cannot decode a record
+  in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
   certificate         a node's certificate expires within 14 days
   cluster key         a key or certificate file is invalid, or a stored secret needs a missing key

@@ -10,10 +10,12 @@
 //     objects of the leaves that differ.
 //  3. Wait for [settleTime] and compare again, because writes in flight also show up as differences.
 //  4. Repair the objects that differed both times, using only the two groups concerned.
+//  5. Confirm the content that a refill or a move has left in doubt.
 //
 // Each pair of backends is compared by one side only. The cost depends on the number of
 // differences, not on the number of objects.
 //
 // Goroutines: [Repairer.Run] does the work, and waits for the few goroutines that it starts for
-// repairs. Repairer.mu guards the reports and is never held with another lock.
+// repairs. Repairer.mu guards the reports, and doubts.mu guards the objects in doubt. Neither is held
+// with another lock.
 package antientropy

@@ -48,7 +48,8 @@ type Host interface {
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
 	// Copy fetches version v of an object from any group except excluded, and calls done once.
 	Copy(id foci.ID, v foci.Version, excluded foci.Group, timeout time.Duration, done func(*record.Record, error))
-	// Repair synchronizes an object between two groups, and calls done once.
+	// Repair synchronizes an object between two groups, and calls done once. If the groups are equal, Repair
+	// confirms the content that is in doubt in that group.
 	Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))
 }
 
@@ -72,6 +73,7 @@ type Repairer struct {
 	known   map[pair][]ring.TokenRange // token ranges of the last successful comparison
 	layout  *layout.Snapshot           // layout from which the field "all" was computed
 	all     []task
+	doubts  map[foci.BackendID]*doubts
 }
 
 // New returns a Repairer that does nothing until Run is called.
@@ -79,7 +81,10 @@ func New(cfg Config) *Repairer {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
 	}
-	return &Repairer{cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*report.ComparisonReport{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.TokenRange{}}
+	return &Repairer{
+		cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*report.ComparisonReport{}, failed: map[pair]foci.Kind{},
+		known: map[pair][]ring.TokenRange{}, doubts: map[foci.BackendID]*doubts{},
+	}
 }
 
 // Ask requests an immediate round, and clears the errors of earlier rounds.
@@ -134,6 +139,7 @@ func (c *Repairer) Run(ctx context.Context) {
 		c.replaceDamaged(ctx)
 		for c.round(ctx, func(*task) bool { return true }) && ctx.Err() == nil { // there is more to repair
 		}
+		c.confirmDoubts(ctx)
 		if answered > 0 {
 			c.retryFailed(ctx)
 		}

@@ -33,6 +33,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.hungDisks(n)
 		e.disks(n)
 		e.shards(n)
+		e.doubts(n)
 		e.certificate(n, now)
 		e.denyList(n)
 		e.authFiles(n)

@@ -1,0 +1,17 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+)
+
+func TestObjectsInDoubt(t *testing.T) {
+	report := client.NodeReport{Backends: []client.BackendReport{{Dir: "/sure"}, {Dir: "/refilled", Unconfirmed: 3}}}
+	found := Health([]client.NodeStatus{{Name: "n2", Node: &report}}, new(client.LayoutStatus), time.Now())
+	if len(found) != 1 || found[0].Kind != InDoubt || found[0].Thing != "n2 /refilled" || !strings.Contains(found[0].Why, "3 objects") {
+		t.Errorf("found %+v, want one finding for the 3 objects of /refilled", found)
+	}
+}
