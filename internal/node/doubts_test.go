@@ -1,0 +1,113 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// putEverywhere stores content in all groups, and returns its version.
+func (c *movingCluster) putEverywhere(key string, content []byte) foci.Version {
+	c.t.Helper()
+	s := c.client.Session(client.SessionOptions{Timeout: regroupPatience, Ack: foci.All})
+	r, err := s.Put(c.t.Context(), moving(key), bytes.NewReader(content), int64(len(content)), client.PutOptions{})
+	c.must(nil, err)
+	return r.Version
+}
+
+// doubt marks an object as in doubt up to a version, as a refill does.
+func (c *movingCluster) doubt(key string, until foci.Version, groups ...foci.Group) {
+	c.t.Helper()
+	for _, g := range groups {
+		b := c.Nodes[g-1].OwnBackend(c.Layout.Backends[g-1].ID)
+		c.must(nil, b.Promises().Distrust(foci.ObjectID(moving(key)), until, true))
+	}
+}
+
+// readAt reads an object at a consistency level, and compares the content.
+func (c *movingCluster) readAt(level foci.Level, key string, want []byte) error {
+	s := c.client.Session(client.SessionOptions{Timeout: regroupPatience, Read: level})
+	obj, err := s.Get(c.t.Context(), moving(key), client.GetOptions{})
+	if err != nil {
+		return err
+	}
+	got, err := io.ReadAll(obj)
+	if err == nil && !bytes.Equal(got, want) {
+		err = fmt.Errorf("read %d bytes that differ from the %d bytes that were written", len(got), len(want))
+	}
+	return errors.Join(err, obj.Close())
+}
+
+// TestObjectsInDoubtAreReadable marks objects on half of six groups. The other half is enough for a comparison of
+// all groups, but most quorums contain too few of those groups.
+func TestObjectsInDoubtAreReadable(t *testing.T) {
+	t.Parallel()
+	c := startCodedCluster(t, coded42())
+	content := randomBytes(300 << 10)
+	var newest foci.Version
+	for i := range 8 {
+		key := fmt.Sprint("doubted ", i)
+		newest = c.putEverywhere(key, content)
+		c.doubt(key, newest, 1, 2, 3)
+		if err := c.readAt(foci.Quorum, key, content); err != nil {
+			t.Errorf("%s: %v", key, err)
+		}
+	}
+	c.doubt("absent", newest, sixGroups...)
+	if err := c.readAt(foci.Quorum, "absent", nil); !errors.Is(err, foci.NotFound) {
+		t.Errorf("an absent object in a marked token range: %v, want NotFound", err)
+	}
+}
+
+// TestRepairConfirmsObjectsInDoubt checks that anti-entropy confirms an object that nobody reads, and reports an
+// object that is too large to confirm until that object is replaced.
+func TestRepairConfirmsObjectsInDoubt(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1, 2, 3)
+	half := randomBytes(foci.MaxPayload/2 + 1)
+	small, log := c.putEverywhere("small", []byte("small")), c.putEverywhere("log", half)
+	everywhere := c.client.Session(client.SessionOptions{Timeout: regroupPatience, Ack: foci.All})
+	c.must(everywhere.Append(t.Context(), moving("log"), bytes.NewReader(half), int64(len(half))))
+	content := slices.Concat(half, half)
+	c.doubt("small", small, 1)
+	c.doubt("log", log, 1)
+
+	c.awaitUnconfirmed(1)
+	testwait.Until(t, regroupPatience, "the small object is confirmed", func() error {
+		state, err := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID).ReplicaState(foci.ObjectID(moving("small")))
+		if err == nil && !small.Less(state.Base) {
+			err = fmt.Errorf("its base is still %v", state.Base)
+		}
+		return err
+	})
+	c.must(nil, c.readAt(foci.Quorum, "small", []byte("small")))
+	c.must(nil, c.readAt(foci.Quorum, "log", content)) // Two replicas are sure of the content.
+
+	c.doubt("log", log, 2, 3)
+	if err := c.readAt(foci.Quorum, "log", content); !errors.Is(err, foci.NoQuorum) {
+		t.Errorf("a read of content that is in doubt everywhere: %v, want NoQuorum", err)
+	}
+	c.must(nil, c.readAt(foci.One, "log", content))
+	c.putEverywhere("log", content)
+	c.must(nil, c.readAt(foci.Quorum, "log", content))
+	c.awaitUnconfirmed(0)
+}
+
+// awaitUnconfirmed requests repairs until the first backend reports the given number of objects that it cannot confirm.
+func (c *movingCluster) awaitUnconfirmed(want int) {
+	c.t.Helper()
+	testwait.Until(c.t, regroupPatience, "the backend reports its objects in doubt", func() error {
+		if got := c.Nodes[0].Status().Backends[0].Unconfirmed; got != want {
+			_, err := c.client.Comparisons(c.t.Context(), true)
+			return errors.Join(fmt.Errorf("%d objects are unconfirmed, want %d", got, want), err)
+		}
+		return nil
+	})
+}
