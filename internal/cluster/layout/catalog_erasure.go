@@ -104,13 +104,3 @@ func (cat *Catalog) refuseRecoding(bucket string) error {
 	}
 	return refuse(foci.Invalid, RegroupSubject(bucket), subject+" stores shards of erasure code "+s.Code.String()+", so it cannot get another code or other groups", fix)
 }
-
-// refuseMovingShards fails if a change of the subject's groups would move a bucket that has erasure coding.
-func (cat *Catalog) refuseMovingShards(subject string) error {
-	for _, name := range cat.CodedBuckets() {
-		if cat.MovesWith(name, subject) {
-			return cat.refuseRecoding(name)
-		}
-	}
-	return nil
-}

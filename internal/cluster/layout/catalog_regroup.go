@@ -10,7 +10,7 @@ import (
 // Regroup is a running change of groups. A layout has at most one. Until the change ends, the fields
 // [Catalog.DefaultGroups] and [Bucket.Groups] keep their values, and only [Catalog.GroupsOf] is current.
 type Regroup struct {
-	// Bucket names the bucket that moves. If it is empty, all buckets on the default groups move.
+	// Bucket names the bucket that moves. If it is empty, all replicated buckets on the default groups move.
 	Bucket string `json:"bucket,omitempty"`
 	regroup.Change
 	// Since is the epoch at which the current stage began.
@@ -28,10 +28,11 @@ func (cat *Catalog) RegroupOf(bucket string) *Regroup {
 }
 
 // MovesWith reports whether a bucket moves when the subject's groups change. The subject is the name of a bucket,
-// or empty for the default groups.
+// or empty for the default groups. A bucket with erasure coding never moves with the default groups.
 func (cat *Catalog) MovesWith(bucket, subject string) bool {
 	if subject == "" {
-		return sameGroups(cat.configuredGroups(bucket), cat.DefaultGroups)
+		b, listed := cat.Buckets[cat.placedLike(bucket)]
+		return !listed || b.Erasure == nil && sameGroups(b.Groups, cat.DefaultGroups)
 	}
 	return cat.placedLike(bucket) == subject
 }
@@ -64,6 +65,12 @@ func (cat *Catalog) HasRegroupWork(b *Backend) bool {
 
 // dropRegroup removes the running change from the layout, and gives its buckets the given groups.
 func (cat *Catalog) dropRegroup(groups []foci.Group) {
+	cat.configureMoving(groups)
+	cat.Regroup = nil
+}
+
+// configureMoving replaces the configured groups of the buckets that the running change moves.
+func (cat *Catalog) configureMoving(groups []foci.Group) {
 	for name, b := range cat.Buckets {
 		if cat.RegroupOf(name) == nil {
 			continue
@@ -77,7 +84,6 @@ func (cat *Catalog) dropRegroup(groups []foci.Group) {
 	if cat.Regroup.Bucket == "" {
 		cat.DefaultGroups = slices.Clone(groups)
 	}
-	cat.Regroup = nil
 }
 
 // refusal returns the error for a request that conflicts with the running change.

@@ -74,6 +74,9 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 	if r := ed.base.Regroup; r != nil && (r.Bucket == name || r.Bucket == "" && sameGroups(groups, ed.base.DefaultGroups)) {
 		return nil, r.refusal(where) // The bucket would follow the change and leave the requested groups.
 	}
+	if ed.base.isStaying(name) {
+		return nil, ed.base.Regroup.refusal(where) // Without its erasure coding, the bucket would join the change halfway.
+	}
 	if len(groups) == 0 {
 		groups = have
 	}

@@ -16,12 +16,13 @@ func (l *Layout) EditGroups() GroupEditor { return GroupEditor{l} }
 
 // ChangeGroups begins to move a bucket to the target groups. An empty bucket name stands for the default
 // groups. The change does not wait for the absent groups. If the same change is already running,
-// ChangeGroups only replaces its absent groups. A bucket with erasure coding cannot move.
+// ChangeGroups only replaces its absent groups. A bucket with erasure coding cannot move, and stays where it is when the
+// default groups change.
 func (ed GroupEditor) ChangeGroups(bucket string, target, absent []foci.Group) (*Layout, error) {
 	if r := ed.base.Regroup; r != nil && r.Bucket == bucket && sameGroups(r.Target, target) {
 		return newDraft(ed.base).withStage(r.Redirect(target, absent, ed.base.neighbors))
 	}
-	if err := cmp.Or(ed.base.checkNewGroups(bucket, target, absent), ed.base.refuseMovingShards(bucket)); err != nil {
+	if err := cmp.Or(ed.base.checkNewGroups(bucket, target, absent), ed.base.checkShardsStay(bucket)); err != nil {
 		return nil, err
 	}
 	return newDraft(ed.base).startRegroup(bucket, target, absent)
@@ -75,7 +76,7 @@ func (next draft) startRegroup(bucket string, target, absent []foci.Group) (*Lay
 		next.setBucket(bucket, Bucket{Groups: slices.Clone(from)})
 	}
 	next.Regroup, next.Regrouped = &Regroup{Bucket: bucket}, next.Epoch
-	if bucket != "" {
+	if bucket != "" || next.hasStayingBuckets() {
 		next.Renumbered = next.Epoch
 	}
 	return next.withStage(regroup.Start(from, target, absent, next.neighbors))

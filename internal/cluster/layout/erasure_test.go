@@ -122,9 +122,6 @@ func TestConversionIsRefused(t *testing.T) {
 	refusalWith(t, "wait for the running conversion")(expanding.EditErasure().StartCoding("named", code32, groupsOf("12345"), nil))
 	refusalWith(t, "not ready to leave")(expanding.EditErasure().BeginLeaving("named", nil))
 	refusalWith(t, "no shards")(expanding.EditErasure().FinishExpansion("named", expanding.Backends[0].ID))
-
-	onDefaults := must(t)(made(t, plan(6, 6)).EditErasure().StartCoding("named", code42, six, nil))
-	refusalWith(t, "bucket named")(onDefaults.EditGroups().ChangeGroups("", groupsOf("123"), nil))
 }
 
 func TestCanceledConversionExpandsBeforeItEnds(t *testing.T) {
@@ -177,7 +174,7 @@ func TestInvalidErasureIsNotParsed(t *testing.T) {
 		"low level":        func(l *Layout, _ *Erasure) { l.StoredLevel = StoreLevel(feature.Protection) },
 		"bad default":      func(l *Layout, _ *Erasure) { l.DefaultErasure = &Placement{code42, groupsOf("123457")} },
 	} {
-		l := must(t)(made(t, plan(6, 6)).EditErasure().StartCoding("named", code42, groupsOf("123456"), nil))
+		l := codedOnDefaults(t)
 		change(l, l.Buckets["named"].Erasure)
 		text, err := l.Marshal()
 		if err == nil {

@@ -146,6 +146,20 @@ func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) erro
 	return nil
 }
 
+// checkShardsStay fails if a change of the subject's groups would move a bucket that has erasure coding.
+func (l *Layout) checkShardsStay(subject string) error {
+	switch {
+	case l.SchemeOf(subject) != nil:
+		return l.refuseRecoding(subject)
+	case subject != "" || l.Allows(feature.Autonomy):
+		return nil
+	}
+	if coded := l.CodedOnDefaultGroups(); len(coded) > 0 {
+		return feature.Autonomy.Refuse("changing the default groups while bucket " + coded[0] + " stores its shards on them")
+	}
+	return nil
+}
+
 // NeedsGeneration reports whether a backend should call [GroupEditor.RecordGeneration]. That is the case if it is about
 // to copy data for a change of groups, has no recorded disk generation, and no quorum depends on its group yet.
 func (l *Layout) NeedsGeneration(b *Backend) bool {
@@ -177,7 +191,8 @@ func (l *Layout) MayLeave(bucket string) bool {
 // nextScheme calls [erasure.Scheme.Advance] for a bucket that has erasure coding.
 func (l *Layout) nextScheme(bucket string) *erasure.Scheme {
 	e := l.Buckets[bucket].Erasure
-	return e.Advance(l.GroupsOf(bucket), l.RegroupOf(bucket) != nil, func(g foci.Group) bool { return l.coversGroup(e.Done, g) })
+	mustWait := l.RegroupOf(bucket) != nil || l.isStaying(bucket)
+	return e.Advance(l.GroupsOf(bucket), mustWait, func(g foci.Group) bool { return l.coversGroup(e.Done, g) })
 }
 
 func refuse(k foci.Kind, where, msg, fix string) error {

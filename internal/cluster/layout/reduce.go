@@ -38,7 +38,9 @@ var reductions = [feature.Newest + 1]struct {
 			l.dropRegroup(l.Regroup.Groups)
 		}
 	}},
-	feature.Autonomy: {"foci.hidden-level-4", func(*Layout) {}},
+	feature.Autonomy: {"foci.hidden-level-4", func(l *Layout) {
+		l.hideStaying()
+	}},
 }
 
 // hiddenFileSystemsMark names the placeholder bucket of a layout whose FileSystem fields were cleared.

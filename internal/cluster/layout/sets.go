@@ -28,7 +28,7 @@ type sets struct {
 func (cat *Catalog) findSets() (s sets) {
 	for name, b := range cat.Buckets {
 		moving := cat.Regroup != nil && cat.Regroup.Bucket == name
-		if !moving && sameGroups(b.Groups, cat.DefaultGroups) {
+		if !moving && sameGroups(b.Groups, cat.DefaultGroups) && !cat.isStaying(name) {
 			continue
 		}
 		if s.byBucket == nil {
@@ -103,9 +103,9 @@ func (s *Snapshot) StoresAllBuckets(g foci.Group) bool {
 // checkSets checks that there are at most MaxSets group sets and that their
 // numbers do not collide.
 func (cat *Catalog) checkSets() error {
-	numbers := make(map[uint32][]foci.Group)
+	numbers, hasStaying := make(map[uint32][]foci.Group), cat.hasStayingBuckets()
 	add := func(groups []foci.Group) error {
-		if sameGroups(groups, cat.DefaultGroups) {
+		if sameGroups(groups, cat.DefaultGroups) && !hasStaying {
 			return nil
 		}
 		n := setNumber(groups)

@@ -39,6 +39,9 @@ func (l *Layout) Follows(current *Layout) error {
 func (l *Layout) CheckSuccessor(next *Layout) error {
 	isStale := next.switchesWholeRing(next.Epoch)
 	for _, name := range slices.Concat(l.CodedBuckets(), next.CodedBuckets()) {
+		if l.Regroup != nil && next.Regroup != nil && l.isStaying(name) != next.isStaying(name) {
+			return refuse(foci.Internal, RegroupSubject(name), "the bucket would join or leave the running change of groups, so the layout change was not applied", "report this as a bug")
+		}
 		old, s := l.SchemeOf(name), next.SchemeOf(name)
 		isKept := old != nil && s != nil && old.Code == s.Code && slices.Equal(old.Groups, s.Groups)
 		if isKept && old.State == s.State && slices.Equal(old.Keep, s.Keep) {

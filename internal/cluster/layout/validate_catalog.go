@@ -192,5 +192,19 @@ func (v *validator) checkRegroup() error {
 	}
 	final := v.Catalog.clone()
 	final.dropRegroup(r.Target)
-	return cmp.Or(r.Check(), final.checkSets())
+	return cmp.Or(r.Check(), final.checkSets(), v.checkStaying())
+}
+
+// checkStaying validates a change of the default groups beside buckets with erasure coding.
+func (v *validator) checkStaying() error {
+	switch {
+	case !v.hasStayingBuckets():
+		return nil
+	case !v.Allows(feature.Autonomy):
+		return foci.Errorf(foci.Invalid, "a change of the default groups beside a bucket with erasure coding needs feature level 4")
+	case len(v.standIns()) < neededStandIns:
+		return refuse(foci.TooLarge, RegroupSubject(""), "buckets use nearly every subset of groups "+GroupList(v.Regroup.Involved)+", so older clients cannot follow the change",
+			"move some buckets to a set of groups that another bucket already uses")
+	}
+	return nil
 }
