@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
-// Cluster is a set of foci serve processes on loopback. No two nodes share a group.
+// Cluster is a set of foci serve processes on loopback. No two nodes share a group, and all groups are default groups.
 type Cluster struct {
 	Nodes []*Member
 	port  int
@@ -35,7 +35,11 @@ func NewCluster(binary, dir string, port, nodes int, settings string) (*Cluster,
 // newCluster is like NewCluster, and assigns the given number of groups to the nodes in turn.
 func newCluster(binary, dir string, port, nodes, groups int, settings string) (*Cluster, error) {
 	c := &Cluster{port: port}
-	plan := "cluster = \"test\"\n"
+	all := make([]string, groups)
+	for g := range all {
+		all[g] = fmt.Sprint(g + 1)
+	}
+	plan := "cluster = \"test\"\ndefault_groups = [" + strings.Join(all, ", ") + "]\n"
 	for i := range nodes {
 		plan += fmt.Sprintf("[[node]]\nname = \"n%d\"\naddr = [\"127.0.0.1:%d:2-0\"]\n[[node.backend]]\ngroup = %d\n", i+1, port+i, i+1)
 		for g := i + 1 + nodes; g <= groups; g += nodes {

@@ -40,6 +40,11 @@ nodes.toml looks like this:
   [[node]]
   …
 
+Each default group stores one replica of the users, the settings and every bucket that names no groups
+of its own. In a cluster of up to five groups, all groups are default groups. A larger cluster gets
+three default groups, on separate nodes if possible, and keeps the other groups for erasure coding.
+To choose yourself, add a line such as default_groups = [1, 2, 3, 4, 5] below the cluster's name.
+
 The command writes these files next to the layout, and prints where to copy each one:
 
   cluster.key        needed by every node (key in foci.toml)
@@ -104,6 +109,9 @@ func (i *initFlags) run(a *command.App) error {
 	if text, err = made.Marshal(); err != nil {
 		return err
 	}
+	if len(plan.DefaultGroups) == 0 {
+		explainDefaultGroups(a, made)
+	}
 	if i.out == "" {
 		_, err = a.Stdout.Write(text)
 		return err
@@ -118,4 +126,13 @@ func (i *initFlags) run(a *command.App) error {
 		return err
 	}
 	return bucketcmd.PrintCreatedFiles(a, filepath.Dir(i.out), files)
+}
+
+// explainDefaultGroups names the default groups of a cluster that has too many groups for the choice to be obvious.
+func explainDefaultGroups(a *command.App, l *layout.Layout) {
+	const obvious = 3
+	if len(l.DefaultGroups)+len(l.UnusedGroups()) > obvious {
+		a.Message("the default groups are %s, so buckets without an erasure code get %d replicas; to choose other groups, set default_groups in the nodes file, or run foci layout groups later",
+			layout.GroupList(l.DefaultGroups), len(l.DefaultGroups))
+	}
 }

@@ -50,10 +50,10 @@ yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes dow
   foci up
   # Run six nodes in three groups, with their own directory and ports
   foci up --nodes 6 --groups 3 --dir /tmp/six --port 2000
-  # Run six groups for erasure coding, and keep three replicas of other buckets
-  foci up --nodes 6 --groups 6 --replicas 3
+  # Run six groups for erasure coding; other buckets get three replicas
+  foci up --nodes 6 --groups 6
   # Run three nodes with two groups each
-  foci up --nodes 3 --groups 6 --replicas 3`
+  foci up --nodes 3 --groups 6`
 
 func upCommand(a *command.App) *cobra.Command {
 	var l localcluster.Spec
@@ -79,8 +79,8 @@ func upCommand(a *command.App) *cobra.Command {
 	}
 	f := c.Flags()
 	f.IntVar(&l.Nodes, "nodes", 3, "number of nodes")
-	f.IntVar(&l.Groups, "groups", 3, "number of groups; each group stores one replica of every object, and nodes are assigned round-robin")
-	f.IntVar(&l.Replicas, "replicas", 0, "number of default groups in a new cluster; the other groups store only the buckets that name them (default: all groups)")
+	f.IntVar(&l.Groups, "groups", 3, "number of groups; nodes are assigned round-robin")
+	f.IntVar(&l.Replicas, "replicas", 0, "number of default groups in a new cluster, each with one replica; the other groups store only the buckets that name them (default: all of up to five groups, otherwise 3)")
 	f.IntVar(&l.Port, "port", 1025, "port of the first node; the other nodes use the following ports")
 	f.StringVar(&l.Dir, "dir", defaultDir, "directory of the cluster")
 	f.StringVar(&l.Cluster, "cluster", settings.DefaultCluster, "name of the cluster")

@@ -131,5 +131,6 @@ func (p *Pod) plan(ctx context.Context, founders map[string]founder) (*layout.Pl
 	if len(missing) > 0 {
 		return nil, waiting("a new cluster needs every pod to start with empty volumes; waiting for " + strings.Join(missing, ", "))
 	}
+	plan.DefaultGroups = plan.Groups() // The chart's values groups and zones set the number of replicas.
 	return plan, nil
 }

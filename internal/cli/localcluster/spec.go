@@ -16,7 +16,7 @@ type Spec struct {
 	Groups  int    `json:"groups"`
 	Port    int    `json:"port"`          // port of the first node; the other nodes use the following ports
 	Key     bool   `json:"key,omitempty"` // whether a cluster key is required; false in directories from older releases
-	// Replicas is the number of default groups, or 0 for all groups.
+	// Replicas is the number of default groups, or 0 for the default of [layout.Plan].
 	Replicas int `json:"replicas,omitempty"`
 
 	Dir string `json:"-"` // absolute path of the cluster's directory

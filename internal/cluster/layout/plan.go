@@ -17,7 +17,7 @@ import (
 // Plan is the content of the nodes file, which an operator writes to create a cluster.
 //
 //	cluster = "home"
-//	default_groups = [1, 2, 3]     # optional: all groups
+//	default_groups = [1, 2, 3]     # optional: see Plan.DefaultGroups
 //	[[node]]
 //	name = "a"
 //	addr = ["10.0.0.17:1025:2-0"]
@@ -26,7 +26,8 @@ import (
 //	weight = 100                   # optional: 100
 //	dir = "/srv/foci/a"            # optional
 type Plan struct {
-	Cluster       string       `toml:"cluster"`
+	Cluster string `toml:"cluster"`
+	// DefaultGroups may be empty. A cluster of up to five groups then uses all of its groups, and a larger cluster uses three.
 	DefaultGroups []foci.Group `toml:"default_groups"`
 	Nodes         []PlanNode   `toml:"node"`
 }
@@ -78,7 +79,6 @@ func ParsePlan(b []byte) (*Plan, error) {
 func Init(p *Plan, random io.Reader) (*Layout, error) {
 	l := &Layout{Cluster: p.Cluster, StoredLevel: StoreLevel(feature.Newest)}
 	l.Epoch, l.DefaultGroups, l.Initial = 1, slices.Clone(p.DefaultGroups), feature.Newest
-	groups := make(map[foci.Group]bool)
 	for i := range p.Nodes {
 		pn := &p.Nodes[i]
 		id, err := foci.NewUUID(random)
@@ -94,15 +94,11 @@ func Init(p *Plan, random io.Reader) (*Layout, error) {
 			if pb.Weight == 0 {
 				pb.Weight = DefaultWeight
 			}
-			groups[pb.Group] = true
 			l.Backends = append(l.Backends, Backend{ID: foci.BackendID(bid), Node: foci.NodeID(id), Group: pb.Group, Weight: pb.Weight, Dir: pb.Dir})
 		}
 	}
 	if len(l.DefaultGroups) == 0 {
-		for g := range groups {
-			l.DefaultGroups = append(l.DefaultGroups, g)
-		}
-		slices.Sort(l.DefaultGroups)
+		l.DefaultGroups = p.chooseDefaultGroups()
 	}
 	lineage, err := foci.NewUUID(random)
 	if err != nil {

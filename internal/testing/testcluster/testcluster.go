@@ -33,7 +33,7 @@ var MasterKeys = keyring.Generate(keyring.Default, NamedKey)
 type Config struct {
 	Dir    string                        // directory for the nodes' files
 	Tables [][]foci.Table                // by node: the route tables in which it has an address
-	Groups int                           // number of groups; nodes are assigned round-robin
+	Groups int                           // number of groups, which are all default groups; nodes are assigned round-robin
 	Change func(i int, cfg *node.Config) // adjusts a node's configuration before it starts; may be nil
 	Level  *feature.Level                // Level is the initial feature level. If it is nil, the cluster has the newest level.
 }
@@ -78,6 +78,7 @@ func (c *Cluster) init(port int) error {
 		c.Addrs = append(c.Addrs, n.Addrs[0].Remote().String())
 		plan.Nodes = append(plan.Nodes, n)
 	}
+	plan.DefaultGroups = plan.Groups()
 	var err error
 	if c.Layout, err = layout.Init(plan, rand.Reader); err != nil {
 		return err
