@@ -40,7 +40,11 @@ type BucketSettings struct {
 	// every later write to the bucket under this master key, unless the write names another key. Stored
 	// objects do not change. Customer must be false.
 	Encryption *Encryption
-	Why        string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
+	// LowRedundancyAccepted says whether foci doctor accepts that the bucket depends on one node. The setting needs
+	// feature level 4, and ends when the bucket's groups change.
+	LowRedundancyAccepted *bool
+
+	Why string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
 }
 
 // KeepLimit, as a field of BucketSettings.Quota, leaves one limit of the quota unchanged.
@@ -75,7 +79,7 @@ func (s *BucketSettings) change(name string) (*layout.BucketChange, error) {
 	if err := validateUserBucket(name); err != nil {
 		return nil, err
 	}
-	c := &layout.BucketChange{Name: name}
+	c := &layout.BucketChange{Name: name, LowRedundancyAccepted: s.LowRedundancyAccepted}
 	switch s.Versioning {
 	case VersioningOff:
 	case VersioningEnabled:
@@ -129,7 +133,7 @@ func (b *Bucket) addSettings(entry *layout.Bucket) {
 	if entry.Versioning != record.VersioningOff {
 		b.Versioning = Versioning(entry.Versioning.String())
 	}
-	b.Migrating = entry.Migrating
+	b.Migrating, b.LowRedundancyAccepted = entry.Migrating, entry.LowRedundancyAccepted
 	if l := &entry.ObjectLock; l.Enabled {
 		b.ObjectLock = &BucketLock{Mode: RetentionMode(l.Mode.String()), Days: l.Days, Years: l.Years}
 	}

@@ -34,6 +34,9 @@ With --erasure off, it returns to one replica on each group, or on those of its 
 lists. A bucket with an erasure code can get another code or other groups only after --erasure off.
 Neither flag can be combined with other settings.
 
+With --accept-low-redundancy, foci doctor stops reporting that the bucket depends on one node. The
+setting ends when the bucket's groups change, or with --accept-low-redundancy=false.
+
 --versions and --age change how much replaced content the bucket keeps, and cannot be combined with
 other settings. Lower limits delete history and need confirmation. Higher limits, and a bucket's
 first limits, need all of its nodes to be up. S3 versions and object locks are not affected.
@@ -74,6 +77,7 @@ func bucketSet(a *command.App) *cobra.Command {
 	versioning := f.String("versioning", "", "versioning state: enabled or suspended")
 	f.Var(&bytes, "quota-bytes", "maximum total size, such as 100GiB; 0 removes the limit")
 	objects := f.Int64("quota-objects", 0, "maximum number of objects and versions; 0 removes the limit")
+	accepted := f.Bool("accept-low-redundancy", false, "keep foci doctor from reporting that the bucket depends on one node")
 	var encryption bucketEncryptionFlags
 	encryption.add(c)
 	var locking bucketLockFlags
@@ -91,6 +95,9 @@ func bucketSet(a *command.App) *cobra.Command {
 		if f.Changed("quota-objects") {
 			quota.Objects, s.Quota = *objects, &quota
 		}
+		if f.Changed("accept-low-redundancy") {
+			s.LowRedundancyAccepted = accepted
+		}
 		switch s.Encryption, err = encryption.setting(); {
 		case err != nil:
 			return err
@@ -98,8 +105,8 @@ func bucketSet(a *command.App) *cobra.Command {
 			return command.Usagef("--versioning %.40q: want enabled or suspended; versioning cannot be turned off", *versioning)
 		case *objects < 0:
 			return command.Usagef("--quota-objects %d: want a positive number, or 0 for no limit", *objects)
-		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && locking.change == bucketadmin.LockChange{}:
-			return command.Usagef("nothing to change: give --groups, --erasure, --versions, --age, --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock or --default-retention")
+		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && s.LowRedundancyAccepted == nil && locking.change == bucketadmin.LockChange{}:
+			return command.Usagef("nothing to change: give --groups, --erasure, --versions, --age, --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock, --default-retention or --accept-low-redundancy")
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
@@ -124,10 +131,14 @@ func setBucket(ctx context.Context, a *command.App, cl *client.Client, name stri
 	if err != nil {
 		return err
 	}
+	suffix := lockSuffix(&b)
+	if b.LowRedundancyAccepted {
+		suffix += ", low redundancy accepted"
+	}
 	return a.Print(b, func() error {
 		if s.Encryption != nil {
-			return a.Line("bucket %s: versioning %s, quota %s, encryption %v%s", name, versioningText(&b), QuotaText(b.Quota), b.Encryption, lockSuffix(&b))
+			return a.Line("bucket %s: versioning %s, quota %s, encryption %v%s", name, versioningText(&b), QuotaText(b.Quota), b.Encryption, suffix)
 		}
-		return a.Line("bucket %s: versioning %s, quota %s%s", name, versioningText(&b), QuotaText(b.Quota), lockSuffix(&b))
+		return a.Line("bucket %s: versioning %s, quota %s%s", name, versioningText(&b), QuotaText(b.Quota), suffix)
 	})
 }

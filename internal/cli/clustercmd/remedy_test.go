@@ -57,6 +57,7 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"create groups with foci backend add":    TestGrowAsAdvised,
 	"\"foci backend remove":                  TestFreeAndRemoveGroup,
 	"end the change with foci layout groups": TestStuckChange,
+	"is deliberate, run foci bucket set":     TestAcceptLowRedundancyAsAdvised,
 
 	"store the secret again with foci destination set": TestRestoredJobsAsAdvised,
 	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,

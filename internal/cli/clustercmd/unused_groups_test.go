@@ -92,3 +92,13 @@ func TestStuckChange(t *testing.T) {
 	c.foci(c.advised("end the change with"))
 	c.prints("layout groups", "no change of groups is running")
 }
+
+func TestAcceptLowRedundancyAsAdvised(t *testing.T) {
+	t.Parallel()
+	c := newFaultyCluster(t)
+	c.foci("bucket create scratch --groups 1")
+	c.prints(c.advised("is deliberate"), "low redundancy accepted")
+	c.awaitFinding("")
+	c.foci("bucket set scratch --groups 2 --yes --wait") // The acceptance does not cover other groups.
+	c.awaitFinding(doctor.Redundancy)
+}

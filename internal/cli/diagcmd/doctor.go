@@ -51,7 +51,8 @@ has one of these kinds:
   stuck job           a mirror or a notification rule is stuck, or is paused after a restore
   versions            nodes run different versions
 
-The exit status is 1 if there are any findings.
+The exit status is 1 if there are any findings. To accept a bucket that deliberately depends on one
+node, run foci bucket set BUCKET --accept-low-redundancy.
 
   # Check the cluster
   foci doctor

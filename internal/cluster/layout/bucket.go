@@ -48,6 +48,10 @@ type Bucket struct {
 
 	// Erasure is nil in a replicated bucket.
 	Erasure *Erasure `json:"erasure,omitempty"`
+
+	// LowRedundancyAccepted reports that an administrator knows that the bucket depends on one node. A change of the
+	// bucket's groups clears the field.
+	LowRedundancyAccepted bool `json:"low_redundancy_accepted,omitempty"`
 }
 
 // Creating holds the pending settings of a bucket that is being created.

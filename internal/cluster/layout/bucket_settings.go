@@ -37,10 +37,16 @@ type BucketChange struct {
 
 	// FileSystemFormat raises [Bucket.FileSystemFormat].
 	FileSystemFormat uint8 `json:"file_system_format,omitempty"`
+
+	// LowRedundancyAccepted sets or clears [Bucket.LowRedundancyAccepted].
+	LowRedundancyAccepted *bool `json:"low_redundancy_accepted,omitempty"`
 }
 
 // Level returns the feature level that the change needs.
 func (c *BucketChange) Level() feature.Level {
+	if c.LowRedundancyAccepted != nil {
+		return feature.Autonomy
+	}
 	if c.FileSystemFormat != 0 {
 		return feature.Recovery
 	}
@@ -68,6 +74,9 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 		b.ObjectLock = *c.ObjectLock
 		b.ObjectLock.Enabled, b.ObjectLock.Pending, b.ObjectLock.Closing = true, pending, false
 	}
+	if c.LowRedundancyAccepted != nil {
+		b.LowRedundancyAccepted = *c.LowRedundancyAccepted
+	}
 	if c.QuotaBytes != nil {
 		b.Quota.Bytes = *c.QuotaBytes
 	}
@@ -84,7 +93,7 @@ func (b *Bucket) hasSettings() bool {
 
 func (b *Bucket) clearSettings() {
 	b.Versioning, b.Migrating, b.Quota, b.FileSystem = record.VersioningOff, false, Quota{}, false
-	b.FileSystemFormat = 0
+	b.FileSystemFormat, b.LowRedundancyAccepted = 0, false
 	b.clearProtection()
 }
 

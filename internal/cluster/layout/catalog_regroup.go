@@ -78,6 +78,7 @@ func (cat *Catalog) configureMoving(groups []foci.Group) {
 		if b.Creating != nil && sameGroups(b.Creating.Groups, b.Groups) {
 			b.Creating.Groups = slices.Clone(groups)
 		}
+		b.LowRedundancyAccepted = b.LowRedundancyAccepted && sameGroups(b.Groups, groups)
 		b.Groups = slices.Clone(groups)
 		cat.Buckets[name] = b
 	}

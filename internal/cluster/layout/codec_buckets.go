@@ -27,6 +27,8 @@ type fileBucket struct {
 	PastRetention *PastRetention `json:"past_retention"`
 
 	Erasure *fileErasure `json:"erasure"`
+
+	LowRedundancyAccepted bool `json:"low_redundancy_accepted"`
 }
 
 type fileErasure struct {
@@ -66,6 +68,7 @@ func (f *fileBucket) bucket() Bucket {
 	b.FileSystemFormat = f.FileSystemFormat
 	b.PastRetention = f.PastRetention
 	b.Encryption = f.Encryption
+	b.LowRedundancyAccepted = f.LowRedundancyAccepted
 	if e := f.Erasure; e != nil {
 		b.Erasure = &Erasure{Scheme: erasure.Scheme{Code: e.Code, Groups: e.Groups, State: e.State, Keep: e.Keep}, Since: e.Since, Done: e.Done}
 	}

@@ -6,6 +6,8 @@ import (
 	"os"
 	"reflect"
 	"testing"
+
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // goldenSum is the checksum that release 0.5.0 computes for the layouts in testdata/golden.
@@ -46,13 +48,28 @@ func TestGoldenEncoding(t *testing.T) {
 	}
 }
 
-func TestGoldenLayoutUsesEveryField(t *testing.T) {
-	var l Layout
-	if err := json.Unmarshal(golden(t, "level3"), &l); err != nil {
-		t.Fatal(err)
+// TestGoldenLevel4 uses level4.json, which is level3.json with the fields of feature level 4.
+func TestGoldenLevel4(t *testing.T) {
+	l := must(t)(Parse(golden(t, "level4")))
+	if got := encoded(t, l); got != string(golden(t, "level4")) {
+		t.Errorf("the encoding differs from level4.json:\n%s", got)
 	}
+	reduced := l.ForProtocol(feature.Recovery.Info().Protocol)
+	delete(reduced.Buckets, reductions[feature.Autonomy].mark)
+	if got := encoded(t, reduced); got != string(golden(t, "level3")) {
+		t.Errorf("the reduced layout differs from level3.json:\n%s", got)
+	}
+}
+
+func TestGoldenLayoutUsesEveryField(t *testing.T) {
 	used := make(map[string]bool)
-	markUsedFields(reflect.ValueOf(l), used)
+	for _, name := range []string{"level3", "level4"} {
+		var l Layout
+		if err := json.Unmarshal(golden(t, name), &l); err != nil {
+			t.Fatal(err)
+		}
+		markUsedFields(reflect.ValueOf(l), used)
+	}
 	for field, isUsed := range used {
 		if !isUsed {
 			t.Errorf("no golden layout sets the field %s", field)

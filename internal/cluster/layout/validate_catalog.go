@@ -64,6 +64,8 @@ func (v *validator) checkSettings(name string, b *Bucket) error {
 		problem = "a file system cannot have versioning or its own retention"
 	case b.FileSystemFormat != 0 && (b.FileSystemFormat != fsformat.Format2 || !b.FileSystem || !v.Allows(feature.Recovery)):
 		problem = "the file system format must be 2, and needs a file system and feature level 3"
+	case b.LowRedundancyAccepted && !v.Allows(feature.Autonomy):
+		problem = "accepting low redundancy needs feature level 4"
 	case !b.hasSettings():
 		return nil
 	case b.Versioning > record.VersioningSuspended:

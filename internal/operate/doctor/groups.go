@@ -136,14 +136,14 @@ func (p *placement) adviseUse(g foci.Group) string {
 }
 
 // fragileBuckets returns a finding for each set of groups that loses its quorum with one node. It skips the buckets
-// whose placement is changing, and those with erasure coding.
+// whose placement is changing, those with erasure coding, and those whose low redundancy an administrator has accepted.
 func (p *placement) fragileBuckets() (found []Finding) {
 	if len(p.working) < safeGroups {
 		return nil
 	}
 	buckets := map[uint32][]string{0: {""}}
 	for _, name := range slices.Sorted(maps.Keys(p.Buckets)) {
-		if b, set := p.Buckets[name], p.SetOf(name); set != 0 && !b.Removed && b.Creating == nil && b.Erasure == nil {
+		if b, set := p.Buckets[name], p.SetOf(name); set != 0 && !b.Removed && b.Creating == nil && b.Erasure == nil && !b.LowRedundancyAccepted {
 			buckets[set] = append(buckets[set], name)
 		}
 	}
@@ -175,6 +175,9 @@ func (p *placement) fragile(names []string, t layout.Tolerance) Finding {
 	} else {
 		f.Remedy = fmt.Sprintf("until three groups share no node, create groups with foci backend add NODE --group %d --dir DIR; then run %s",
 			all[len(all)-1]+1, layout.GroupsCommand(names[0], "GROUPS"))
+	}
+	if names[0] != "" {
+		f.Remedy += "; if the low redundancy is deliberate, run foci bucket set " + names[0] + " --accept-low-redundancy"
 	}
 	return f
 }
