@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,10 +28,10 @@ days.
 A requested scrub still obeys the rate in the [scrub] section of foci.toml, and yields to regular
 work. It continues after this command exits, and resumes after a node restart.
 
-The command lists the records that are known to be bad. A node returns the error Corrupt for such a
-record, and the other replicas serve it instead. An inconsistent index is rebuilt when you restart
-its node. The exit status is 1 if anything is corrupt, or if a node does not report or does not
-scrub.
+The command lists the records that are known to be bad, each with its object's bucket and key, or with
+an ID if the name is unreadable too. A node returns the error Corrupt for such a record, and the other
+replicas serve it instead. An inconsistent index is rebuilt when you restart its node. The exit status
+is 1 if anything is corrupt, or if a node does not report or does not scrub.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 With --status, an ordinary credential is enough.
@@ -68,7 +69,7 @@ func runScrub(ctx context.Context, a *command.App, c *client.Client, s *taskFlag
 		return scrubRow(node, r)
 	})
 	if err == nil && len(bad) > 0 {
-		err = errors.Join(a.Line(""), a.Table("NODE GROUP SEGMENT OFFSET ID VERSION FOUND", bad))
+		err = errors.Join(a.Line(""), a.Table("NODE GROUP SEGMENT OFFSET VERSION FOUND OBJECT", bad))
 	}
 	if err != nil {
 		return err
@@ -117,17 +118,29 @@ func orDash(t time.Time) string {
 // shortID is the number of digits of an object ID that a table shows.
 const shortID = 16
 
+// objectOf names the object of a bad record. It falls back on the object's ID if the node could not read the name.
+func objectOf(b *client.BadRecord) string {
+	switch {
+	case b.Key != "":
+		return b.Bucket + "/" + b.Key
+	case b.ID == "":
+		return "-"
+	}
+	id := "ID " + b.ID[:min(len(b.ID), shortID)]
+	if b.Bucket != "" {
+		return id + " in " + b.Bucket
+	}
+	return id
+}
+
 func badRows(node string, r *client.ScrubReport) (rows [][]string) {
 	for i := range r.Bad {
 		b := &r.Bad[i]
-		id, version, offset := "-", "-", strconv.FormatUint(uint64(b.Offset), 10)
-		if b.ID != "" {
-			id, version = b.ID[:min(len(b.ID), shortID)], b.Version
-		}
+		offset := strconv.FormatUint(uint64(b.Offset), 10)
 		if b.Offset == 0 {
 			offset = "all"
 		}
-		rows = append(rows, []string{node, strconv.Itoa(int(r.Group)), strconv.FormatUint(b.Segment, 10), offset, id, version, command.FormatTime(b.Seen)})
+		rows = append(rows, []string{node, strconv.Itoa(int(r.Group)), strconv.FormatUint(b.Segment, 10), offset, cmp.Or(b.Version, "-"), command.FormatTime(b.Seen), objectOf(b)})
 	}
 	if r.MoreBad > 0 {
 		rows = append(rows, []string{node, strconv.Itoa(int(r.Group)), fmt.Sprintf("and %d more", r.MoreBad)})

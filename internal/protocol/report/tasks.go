@@ -39,6 +39,11 @@ type BadRecord struct {
 	ID      string    `json:"id,omitempty"`      // ID of the object or chunk; empty: unknown
 	Version string    `json:"version,omitempty"` // empty: unknown
 	Seen    time.Time `json:"seen"`              // when it was first found
+
+	// Bucket and Key name the object. For a chunk, they name the object for which the chunk was uploaded. Both are
+	// empty if the name cannot be read, and Key is empty in the cluster's own buckets.
+	Bucket string `json:"bucket,omitempty"`
+	Key    string `json:"key,omitempty"`
 }
 
 // CompactionReport is the compaction status of one backend. Compaction reclaims the space of
