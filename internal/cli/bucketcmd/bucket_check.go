@@ -27,7 +27,8 @@ the key. The number -N means that at least N groups must return. The states are:
 
 The last two states are listed only with --reduced. The command also works without a quorum. It then
 uses the listings of the backends that respond, which may lack recent writes and deletes. A backend
-that does not respond within --timeout counts as failed for the rest of the check.
+counts as failed for the rest of the check if its node refuses connections, or if it does not respond
+within --timeout.
 
 The exit status is 1 if a version is listed, or if some keys have no quorum.
 

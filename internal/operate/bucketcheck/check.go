@@ -9,8 +9,9 @@
 // A backend that fails once counts as unavailable for the rest of the check. Memory use is one page of keys for each
 // backend and a few heads.
 //
-// [Run] checks several keys at a time, and waits for its goroutines before it returns. One mutex guards the set of
-// unavailable backends, and is never held during a request.
+// [Run] checks several keys at a time, and waits for those goroutines before it returns. A slow request also has a
+// goroutine that probes its node, and is canceled when the request ends. One mutex guards the set of unavailable
+// backends, and is never held during a request.
 package bucketcheck
 
 import (
@@ -67,6 +68,7 @@ type Options struct {
 	Bucket string // Bucket must be a valid name.
 	Prefix string // Prefix selects the keys that start with it.
 	// Timeout is how long a backend may take to respond before it counts as unavailable. It must be positive.
+	// A node that refuses connections counts as unavailable sooner.
 	Timeout time.Duration
 }
 

@@ -2,6 +2,7 @@ package bucketcheck_test
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -164,5 +165,19 @@ func TestCheckPagesAndErrors(t *testing.T) {
 		if foci.KindOf(err) != want {
 			t.Errorf("got %v, want the kind %v", err, want)
 		}
+	}
+}
+
+// TestCheckDoesNotWaitForStoppedNode fails by its deadline if the check waits for the timeout.
+func TestCheckDoesNotWaitForStoppedNode(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.put("small", 10)
+	f.must(nil, f.Stop(5))
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	sum, err := bucketcheck.Run(ctx, f.client, bucketcheck.Options{Bucket: bucket, Timeout: time.Hour}, func(bucketcheck.Result) error { return nil })
+	if err != nil || len(sum.Unavailable) != 1 || !strings.Contains(sum.Unavailable[0], "node n6") || sum.Versions[bucketcheck.Reduced] != 1 {
+		t.Errorf("got %+v, %v", sum, err)
 	}
 }

@@ -58,7 +58,7 @@ func (r *replicas) call(ctx context.Context, b foci.BackendID, q wire.Aimed) (re
 	if r.failure(b) != nil {
 		return nil, nil, nil
 	}
-	reply, body, err = r.peer.Call(ctx, q, foci.Reg, r.peer.Now()+r.timeout)
+	reply, body, err = r.callWhileReachable(ctx, b, q)
 	switch kind, epoch := foci.KindOf(err), peer.StaleEpoch(err); {
 	case err == nil:
 		return reply, body, nil
