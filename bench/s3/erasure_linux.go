@@ -40,9 +40,10 @@ func compareErasure(ctx context.Context, out io.Writer, o options) error {
 }
 
 // startSixFoci returns a function that starts six nodes in six groups, and creates the bucket with the given flags.
+// All groups are default groups, so that S3 survives the two nodes that the benchmark kills.
 func startSixFoci(bucketFlags ...string) func(*server) error {
 	return func(s *server) error {
-		if err := startFoci(false, "--nodes", "6", "--groups", "6")(s); err != nil {
+		if err := startFoci(false, "--nodes", "6", "--groups", "6", "--replicas", "6")(s); err != nil {
 			return err
 		}
 		_, err := s.command("", append([]string{"bucket", "create", bucket}, bucketFlags...)...)
