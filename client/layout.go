@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"reflect"
 	"slices"
 	"strings"
@@ -216,6 +217,9 @@ type NewBackend struct {
 type LayoutPlan struct {
 	Epoch     foci.Epoch `json:"epoch"` // epoch of the layout that includes the change
 	Transfers []Transfer `json:"transfers"`
+	// Impact describes the resulting space and tolerance. Only [Client.PlanLayout] sets it, and only if the node's
+	// release computes it.
+	Impact *LayoutImpact `json:"impact,omitempty"`
 }
 
 // Transfer is the data that one backend takes over from another.
@@ -228,8 +232,8 @@ type Transfer struct {
 	Bytes   uint64         `json:"bytes"`
 }
 
-// PlanLayout validates a layout change and returns the transfers that it would cause. It changes
-// nothing.
+// PlanLayout validates a layout change, and returns the transfers that it would cause and their impact. It changes
+// nothing. [Client.ChangeLayout] does not ask for confirmation, so check [LayoutImpact.LowersRedundancy] first.
 func (c *Client) PlanLayout(ctx context.Context, ch *LayoutChange) (*LayoutPlan, error) {
 	return c.changeLayout(ctx, ch, true)
 }
@@ -260,7 +264,13 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 	if err != nil {
 		return nil, c.explainChangeError(ch, err)
 	}
-	return c.estimate(ctx, done), nil
+	p := c.estimate(ctx, done)
+	if len(done.Impact) > 0 {
+		if err := json.Unmarshal(done.Impact, &p.Impact); err != nil {
+			return nil, foci.Errorf(foci.Protocol, "invalid response to a layout change: %w", err)
+		}
+	}
+	return p, nil
 }
 
 // explainChangeError adds the likely cause to the error of a layout change.
@@ -335,33 +345,4 @@ func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
 		return nil, foci.Errorf(foci.Invalid, "IfEpoch cannot be combined with Cancel, GiveUp or Refill")
 	}
 	return &status.ChangeRequest{Conditional: &status.ConditionalChange{Epoch: ch.IfEpoch, Change: q.Change}, Why: q.Why}, nil
-}
-
-// estimate builds the plan of a change, and estimates the size of each transfer from the backends'
-// reports.
-func (c *Client) estimate(ctx context.Context, done *status.Change) *LayoutPlan {
-	p := &LayoutPlan{Epoch: done.Epoch, Transfers: []Transfer{}}
-	if len(done.Transfers) == 0 {
-		return p
-	}
-	l := c.layout.Load()
-	share := sharesOf(l)
-	var all BackendReport // sum over all backends that responded
-	var rings float64
-	for _, n := range askAll[NodeReport](ctx, c, l, status.AskNode) {
-		if n.Is == nil {
-			continue
-		}
-		for _, b := range n.Is.Backends {
-			all.Objects, all.Bytes, rings = all.Objects+b.Objects, all.Bytes+b.Bytes, rings+share[b.ID]
-		}
-	}
-	for _, t := range done.Transfers {
-		out := Transfer{Group: t.Group, From: t.From, To: t.To, Share: t.Fraction}
-		if rings > 0 {
-			out.Objects, out.Bytes = uint64(float64(all.Objects)*t.Fraction/rings), uint64(float64(all.Bytes)*t.Fraction/rings)
-		}
-		p.Transfers = append(p.Transfers, out)
-	}
-	return p
 }

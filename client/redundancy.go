@@ -34,7 +34,10 @@ type Redundancy struct {
 	// DiskBytes is extrapolated, and their shards do not count in MissingShards.
 	UnavailableBackends int `json:"unavailable_backends"`
 	// Tolerance is a lower bound. A backend that lacks a shard of the bucket, or has a damaged record, counts as failed.
+	// Except in a file system, Nodes and Disks include the default groups, which store the users and the settings that S3 needs.
 	Tolerance Tolerance `json:"tolerance"`
+	// ObjectTolerance is like Tolerance for clients other than S3, which reach the objects without the default groups.
+	ObjectTolerance Tolerance `json:"object_tolerance"`
 }
 
 // Redundancy returns the redundancy of a bucket. It reads counters, and waits up to three seconds for a backend that does
@@ -94,7 +97,8 @@ func redundancyIn(ctx context.Context, l *layout.Snapshot, inv *bucketusage.Inve
 	}
 	out := Redundancy{
 		State: "replicated", ContentBytes: r.ContentBytes, DiskBytes: r.DiskBytes, WaitingBytes: r.WaitingBytes, Scanning: r.Scanning,
-		MissingShards: r.MissingShards, LostRecords: r.LostRecords, UnavailableBackends: r.Unavailable, Tolerance: Tolerance(r.Tolerance),
+		MissingShards: r.MissingShards, LostRecords: r.LostRecords, UnavailableBackends: r.Unavailable,
+		Tolerance: Tolerance(r.Tolerance), ObjectTolerance: Tolerance(r.ObjectTolerance),
 	}
 	if scheme := l.SchemeOf(bucket); scheme != nil {
 		out.Code, out.State = scheme.Code.String(), string(scheme.State)

@@ -33,6 +33,9 @@ func (t *templateSet) funcs() template.FuncMap {
 		"ratio":              topology.RatioText,
 		"tolerance":          topology.ToleranceText,
 		"redundancyProblems": topology.RedundancyProblems,
+		"defaultGroupsLimit": topology.DefaultGroupsLimit,
+		"placement":          topology.PlacementName,
+		"room":               topology.RoomText,
 
 		"personal":   func() bool { return t.viewer.personal },
 		"restricted": t.viewer.restricted,

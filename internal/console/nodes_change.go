@@ -174,6 +174,9 @@ type planView struct {
 	Transfers      []transferRow
 	Objects, Bytes uint64
 	Duration       time.Duration
+	Impact         *client.LayoutImpact // Impact is nil if the node's release does not compute it.
+	Warnings       []string
+	Risky          bool // Risky reports whether the change lowers the redundancy or overfills a disk.
 }
 
 type transferRow struct {
@@ -183,6 +186,7 @@ type transferRow struct {
 
 func newPlanView(l *client.LayoutStatus, q *topology.Request, plan *client.LayoutPlan) *planView {
 	v := &planView{Removes: q.Warning != "", Duration: topology.EstimateDuration(l, plan)}
+	v.Impact, v.Warnings, v.Risky = plan.Impact, topology.ImpactWarnings(plan.Impact), topology.NeedsConfirmation(plan.Impact)
 	v.NewGroup = len(q.AddBackends) > 0 && !slices.Contains(layoutGroups(l), q.AddBackends[0].Group)
 	for _, t := range plan.Transfers {
 		row := transferRow{t, topology.BackendName(l, t.From), topology.BackendName(l, t.To)}

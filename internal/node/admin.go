@@ -56,6 +56,9 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	if bucket, is := strings.CutPrefix(name, status.AskSurvey); is {
 		return ad.layouts.surveyBackends(bucket), nil
 	}
+	if text, is := strings.CutPrefix(name, wire.AskNewDisk); is {
+		return ad.layouts.serveNewDisk(text)
+	}
 	if bucket, is := strings.CutPrefix(name, status.AskCompliance); is {
 		return ad.layouts.searchCompliance(bucket), nil
 	}
@@ -105,6 +108,7 @@ func (ad *adminService) scrubs(start bool) []report.ScrubReport {
 		s.Backend, s.Group, s.Dir, s.Error = lb.ID, lb.Group, ad.backends.find(lb.ID).dir, why
 		all = append(all, s)
 	})
+	ad.nameBadRecords(all)
 	return all
 }
 

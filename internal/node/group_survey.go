@@ -5,6 +5,7 @@ import (
 	"context"
 	"path/filepath"
 	"sync"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -20,19 +21,7 @@ type surveyor struct{ *layoutService }
 
 func (s surveyor) Survey(ctx context.Context, l *layout.Snapshot, bucket string) status.Survey {
 	byNode := askStorageNodes(ctx, s.layoutService, l, status.AskSurvey+bucket, func() status.Survey { return s.surveyBackends(bucket) })
-	all := make(status.Survey)
-	for _, b := range l.Backends {
-		response, up := byNode[b.Node]
-		entry, known := response[b.ID]
-		switch {
-		case !up:
-			entry.Failure = "the node is down or does not respond"
-		case !known:
-			entry.Failure = "the node has not opened the backend yet"
-		}
-		all[b.ID] = entry
-	}
-	return all
+	return status.JoinSurveys(l, byNode)
 }
 
 func (s surveyor) Compliance(ctx context.Context, l *layout.Snapshot, bucket string) (all status.Compliance) {
@@ -51,17 +40,18 @@ func (s surveyor) NewDisks(next *layout.Layout) map[foci.BackendID]uint64 {
 	for i := range next.Backends {
 		if b := &next.Backends[i]; b.Node == s.self && now.Backend(b.ID) == nil {
 			dir := s.backends.freeDir(next, b, taken)
-			disks[b.ID], taken[dir] = futureDisk(s.cfg.FS, dir), true
+			disks[b.ID], _ = vfs.DiskID(s.cfg.FS, existingParent(s.cfg.FS, dir)) // The ID of an unknown disk is 0.
+			taken[dir] = true
 		}
 	}
 	return disks
 }
 
-// futureDisk returns the disk of a directory that may not exist yet, or 0.
-func futureDisk(fs vfs.FS, dir string) uint64 {
+// existingParent returns the nearest directory that exists, starting at dir itself.
+func existingParent(fs vfs.FS, dir string) string {
 	for ; ; dir = filepath.Dir(dir) {
-		if id, err := vfs.DiskID(fs, dir); err == nil || dir == filepath.Dir(dir) {
-			return id
+		if _, err := fs.Stat(dir); err == nil || dir == filepath.Dir(dir) {
+			return dir
 		}
 	}
 }
@@ -101,30 +91,73 @@ func (ls *layoutService) surveyBackends(subject string) status.Survey {
 	for id, r := range ls.backends.refusals() {
 		all[id] = status.BackendSurvey{Failure: r.why.Error()}
 	}
+	var mu sync.Mutex
+	var surveying sync.WaitGroup
 	for id, b := range ls.backends.list() {
-		var s status.BackendSurvey
-		err := ls.failureOf(b)
-		if err == nil {
-			s.Disk, s.ReadOnly = b.DiskSpace(), b.stats().ReadOnly
-			err = b.Usages("", func(bucket string, u record.Usage) bool {
-				if l.MovesWith(bucket, subject) {
-					s.Bytes += groupcheck.StoredBytes(u)
-					s.Codable += groupcheck.CodableBytes(u)
-				}
-				return true
-			})
-		}
-		if err == nil && l.SchemeOf(subject) != nil {
-			var forms map[string]store.FormUsage
-			forms, err = b.Forms().Usage()
-			s.Coded = min(s.Bytes, uint64(max(0, forms[subject].ShardSize+forms[subject].MissingSize)))
-		}
-		if err != nil {
-			s.Failure = err.Error()
-		}
-		all[id] = s
+		surveying.Go(func() {
+			var s status.BackendSurvey
+			err := ls.failureOf(b)
+			if err == nil {
+				s, err = surveyBackend(l, b, subject)
+			}
+			if err != nil {
+				s.Failure = err.Error()
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			all[id] = s
+		})
 	}
+	surveying.Wait()
 	return all
+}
+
+// surveyBackend describes a working backend.
+func surveyBackend(l *layout.Snapshot, b servedBackend, subject string) (status.BackendSurvey, error) {
+	s := status.BackendSurvey{Disk: b.DiskSpace(), ReadOnly: b.stats().ReadOnly, Stored: map[uint32]uint64{}}
+	forms, err := b.Forms().Usage()
+	if err != nil {
+		return s, err
+	}
+	var ofSubject record.Usage
+	err = b.Usages("", func(bucket string, u record.Usage) bool {
+		f, bytes := forms[bucket], groupcheck.StoredBytes(u)
+		s.Stored[l.SetOf(bucket)] += uint64(max(0, int64(bytes)-f.ShardSize-f.MissingSize-f.UnwrittenSize) + max(0, f.ShardBytes))
+		if l.MovesWith(bucket, subject) {
+			s.Bytes += bytes
+		}
+		if bucket == subject {
+			ofSubject = u
+		}
+		return true
+	})
+	if err != nil {
+		return s, err
+	}
+	if l.SchemeOf(subject) != nil {
+		s.Coded = min(s.Bytes, uint64(max(0, forms[subject].ShardSize+forms[subject].MissingSize)))
+	}
+	s.Codable, err = codableBytes(b.Backend, subject, ofSubject)
+	return s, err
+}
+
+// A sample of a bucket's record sizes ends at the first of these limits. The time is far below the timeout of a survey.
+const (
+	sampleRecords = 16384
+	sampleTime    = time.Second
+)
+
+// codableBytes estimates how much of a bucket erasure coding would split into shards.
+func codableBytes(b *store.Backend, bucket string, u record.Usage) (uint64, error) {
+	inline := u.ContentBytes() - u.ChunkBytes
+	if inline <= record.MinCoded { // Only the chunks can be codable.
+		return groupcheck.CodableBytes(u, 0, 0), nil
+	}
+	began := time.Now()
+	sample, err := b.Forms().SampleSizes(bucket, func(s *store.SizeSample) bool {
+		return s.Records >= sampleRecords || s.Bytes >= uint64(inline) || time.Since(began) > sampleTime
+	})
+	return groupcheck.CodableBytes(u, sample.Bytes, sample.Codable), err
 }
 
 // failureOf returns the reason why the records of an open backend cannot be used, or nil.

@@ -106,7 +106,7 @@ func (ls *layoutService) serveWithBody(in *mesh.Incoming, answer func(context.Co
 	})
 }
 
-// change serves an administrator's layout change. For a dry run it only reports the transfers.
+// change serves an administrator's layout change. For a dry run it only reports the transfers and their impact.
 func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 	if ls.keeper.Load() == nil {
 		in.Fail(errStarting)
@@ -174,6 +174,11 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 		}
 		defer leave()
 	}
+	return ls.changeMembersOrBucket(ctx, q, commit)
+}
+
+// changeMembersOrBucket serves the requests that [layoutService.buildLayout] applies.
+func (ls *layoutService) changeMembersOrBucket(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	if err := ls.checkGiveUp(ctx, q.GiveUp); err != nil {
 		return nil, err
 	}
@@ -187,6 +192,7 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 			return nil, err
 		}
 	}
+	var impact json.RawMessage
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		next, err := ls.buildLayout(l, q)
 		if err == nil && len(q.Remove)+len(q.RemoveNodes)+len(q.LostNodes) > 0 {
@@ -194,6 +200,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 		}
 		if err == nil && q.Bucket == nil {
 			err = groupcheck.CheckBackends(ctx, surveyor{ls}, l, next)
+		}
+		if err == nil && q.Bucket == nil && !commit {
+			impact, err = ls.describeImpact(ctx, l, next)
 		}
 		return next, err
 	})
@@ -203,7 +212,9 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	if err != nil {
 		return nil, err
 	}
-	return describeChange(next, q.Refill), nil
+	done := describeChange(next, q.Refill)
+	done.Impact = impact
+	return done, nil
 }
 
 // describeChange describes the range transfers that the new layout starts. It includes the running moves to

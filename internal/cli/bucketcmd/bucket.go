@@ -126,6 +126,7 @@ func createBucket(ctx context.Context, a *command.App, cl *client.Client, name s
 	if o.DryRun {
 		b = bucketadmin.Preview(cl, name, &o.BucketOptions)
 	}
+	defer ExplainPlacement(ctx, a, cl, &b)
 	return a.Print(b, func() error {
 		state := "created"
 		switch {

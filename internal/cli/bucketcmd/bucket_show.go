@@ -167,7 +167,8 @@ is fast for a bucket of any size. They may lack the latest writes.
 
 The last lines show the erasure code, the size of all copies and shards, the content that waits for
 conversion, the shards that have to be rebuilt, and how many more disks or nodes may fail before an
-object cannot be read. Backends on the same file system count as one disk.
+object cannot be read. That number includes the default groups, which store the users and settings
+that S3 needs. Backends on the same file system count as one disk.
 
   # Print the figures as JSON
   foci bucket stat photos --json`,
@@ -238,6 +239,9 @@ func redundancyRows(a *command.App, bucket string, r *client.Redundancy) [][]str
 	}
 	for _, problem := range topology.RedundancyProblems(bucket, r) {
 		a.Message("%s", problem)
+	}
+	if limit := topology.DefaultGroupsLimit(r.Tolerance, r.ObjectTolerance); limit != "" {
+		a.Message("%s", limit)
 	}
 	return [][]string{
 		{"code", topology.CodeText(r)},

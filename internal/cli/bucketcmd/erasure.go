@@ -8,6 +8,9 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // ErasureFlags are the flags that choose the erasure code of a new bucket.
@@ -57,6 +60,26 @@ func riskOf(text string) string {
 		return layout.RiskOf(*code)
 	}
 	return ""
+}
+
+// ExplainPlacement prints the space and the tolerance of a new bucket, unless the bucket is replicated on the default
+// groups. A bucket without a name stands for all new buckets.
+func ExplainPlacement(ctx context.Context, a *command.App, cl *client.Client, b *client.Bucket) {
+	l := peer.Of(cl).Layout()
+	p := layout.Placement{Groups: b.Groups}
+	switch e := b.Erasure; {
+	case e == nil:
+	case e.State == "coding":
+		p.Code, _ = record.ParseCode(e.Code) // A node has validated the code.
+	default: // The bucket is still converting.
+		p = l.TargetOf(b.Name)
+	}
+	if p.Equal(l.TargetOf("")) {
+		return
+	}
+	for _, text := range topology.DescribePlacement(ctx, cl, b.Name, p) {
+		a.Message("%s", text)
+	}
 }
 
 // PlacementText describes the groups and the code of a new bucket. It also warns of an even number of replicas.

@@ -101,11 +101,11 @@ func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Cl
 	if p.Unchanged && (p.Erasure == "" || !q.Wait || q.DryRun) { // A bucket that already has the requested code may still be shrinking its copies.
 		return nil
 	}
-	for _, g := range p.Absent {
-		a.Message("group %d is down or has a failed backend, so the change does not wait for that group", g)
+	for _, note := range planNotes(p) {
+		a.Message("%s", note)
 	}
-	if len(p.Target) == 2 {
-		a.Message("two groups tolerate no outage, because a quorum needs both; use three groups to stay available")
+	if p.LowersRedundancy && !q.DryRun && q.Yes {
+		a.Message("the change lowers the redundancy")
 	}
 	switch {
 	case !p.Fits:

@@ -3,6 +3,7 @@ package bucketcmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 func groupsLabel(bucket string) string {
@@ -44,12 +46,19 @@ func printGroupPlan(a *command.App, p *client.GroupPlan, dryRun bool) error {
 	return a.Line("%s %s change from %s to %s; %s", label, verb, layout.GroupList(p.From), target, copied)
 }
 
-// printPlanTables prints the copies and the tolerance of a plan. The kept argument, such as "a replica", labels the rows about data loss.
+// printPlanTables prints the copies, the space and the tolerance of a plan. The kept argument, such as "a replica", labels the rows about data loss.
 func printPlanTables(a *command.App, p *client.GroupPlan, kept string) error {
 	var tables []command.Section
 	if len(p.Copies) > 0 {
 		tables = append(tables, command.Section{Header: "GROUP BACKEND NODE BYTES FREE FITS", Rows: copyRows(p.Copies)})
 	}
+	if s := p.Space; s != nil {
+		tables = append(tables, command.Section{Header: "SPACE BEFORE AFTER", Rows: [][]string{
+			{"size on disk", settings.Size(s.DiskBefore).String(), settings.Size(s.DiskAfter).String()},
+			{"room for large objects", topology.RoomText(s.Room.Before), topology.RoomText(s.Room.After)},
+		}})
+	}
+	failures := topology.FailuresText
 	return a.Tables(append(tables, command.Section{Header: "TOLERATES BEFORE AFTER", Rows: [][]string{
 		{"node failures, keeping a quorum", failures(p.Before.Nodes), failures(p.After.Nodes)},
 		{"disk failures, keeping a quorum", failures(p.Before.Disks), failures(p.After.Disks)},
@@ -74,11 +83,29 @@ func copyRows(copies []client.GroupCopy) (rows [][]string) {
 	return rows
 }
 
-func failures(n int) string {
-	if n < 0 {
-		return "exceeded"
+// planNotes returns the messages about a plan's limits and side effects.
+func planNotes(p *client.GroupPlan) (notes []string) {
+	for _, g := range p.Absent {
+		if !slices.Contains(p.Awaited, g) {
+			notes = append(notes, fmt.Sprintf("group %d is down or has a failed backend, so the change does not wait for that group", g))
+		}
 	}
-	return strconv.Itoa(n)
+	for _, g := range p.Awaited {
+		notes = append(notes, fmt.Sprintf("group %d is down or has a failed backend, and the conversion ends only when that group has returned or its failed backends are replaced", g))
+	}
+	if p.Staying > 0 {
+		notes = append(notes, "the change does not move "+command.Plural(p.Staying, "bucket")+" with an erasure code")
+	}
+	if len(p.Target) == 2 {
+		notes = append(notes, "two groups tolerate no outage, because a quorum needs both; use three groups to stay available")
+	}
+	if limit := topology.DefaultGroupsLimit(p.After, p.ObjectsAfter); limit != "" && p.Space != nil { // An older node sets neither field.
+		notes = append(notes, limit)
+	}
+	if s := p.Space; s != nil && !p.Running && topology.HasLessRoom(s.Room) {
+		notes = append(notes, fmt.Sprintf("the change leaves room for %s instead of %s", topology.RoomText(s.Room.After), topology.RoomText(s.Room.Before)))
+	}
+	return notes
 }
 
 // stageText summarizes the current stage of a change of groups.
@@ -114,7 +141,7 @@ func obstacles(c *client.GroupChange) (all []string) {
 func PrintGroupChange(a *command.App, c *client.GroupChange) error {
 	text := stageText(c)
 	if len(c.Absent) > 0 {
-		text += "; not waiting for groups " + layout.GroupList(c.Absent)
+		text += "; this stage does not wait for groups " + layout.GroupList(c.Absent)
 	}
 	title := fmt.Sprintf("%s are changing from %s to %s", groupsLabel(c.Bucket), layout.GroupList(c.From), layout.GroupList(c.Target))
 	if c.Erasure != "" {

@@ -30,8 +30,10 @@ func layoutChangeCommand(a *command.App, c *cobra.Command, buildRequest func(ctx
 	s := changeFlags{Remote: command.Remote{TimeoutPerOperation: true}}
 	c.Long += `
 
-Objects move in the background, and stay readable and writable while they move. This command needs
-an administrator credential, such as the admin.credential that foci init creates.`
+Objects move in the background, and stay readable and writable while they move. The command shows
+how many node and disk failures the buckets tolerate before and after the change, and how much room
+they have. A change that lowers the redundancy or overfills a disk needs confirmation. This command
+needs an administrator credential, such as the admin.credential that foci init creates.`
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return s.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			l, err := fetchLayout(ctx, &s.Remote, cl)
@@ -47,7 +49,7 @@ an administrator credential, such as the admin.credential that foci init creates
 		})
 	}
 	f := c.Flags()
-	f.BoolVar(&s.dry, "dry-run", false, "show what would move, and change nothing")
+	f.BoolVar(&s.dry, "dry-run", false, "show what would move and the effect, and change nothing")
 	f.BoolVar(&s.yes, "yes", false, "skip the confirmation prompt")
 	f.BoolVar(&s.wait, "wait", false, "wait until all objects have moved")
 	s.Add(a, c)
@@ -67,26 +69,27 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 		defer cancel()
 		return do(ctx, &q.LayoutChange)
 	}
-	if asks := q.Warning != "" && !s.yes; s.dry || asks {
-		plan, err := one(cl.PlanLayout)
-		switch {
-		case err != nil:
-			return err
-		case s.dry:
-			return printPlan(a, l, plan, "would move")
-		case !a.Interactive():
-			return command.Usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.Warning)
-		}
-		if err := printPlan(a, l, plan, "will move"); err != nil {
-			return err
-		}
-		if err := a.Confirm(ctx, q.Warning); err != nil {
+	plan, err := one(cl.PlanLayout)
+	isShown := false
+	switch {
+	case err != nil && (s.dry || !s.yes):
+		return err
+	case err != nil: // The operator has already decided, so only the change itself may fail.
+		plan = new(client.LayoutPlan)
+	case s.dry:
+		return printPlan(a, l, plan, "would move")
+	case !s.yes && (q.Warning != "" || topology.NeedsConfirmation(plan.Impact)):
+		if err := confirmPlan(ctx, a, l, q, plan); err != nil {
 			return err
 		}
+		isShown = true
 	}
 	done, err := one(cl.ChangeLayout)
 	if err != nil {
 		return err
+	}
+	if !isShown || a.JSON {
+		done.Impact = withAssignedIDs(plan, done)
 	}
 	if err := printPlan(a, l, done, "will move in the background"); err != nil {
 		return err
@@ -117,11 +120,15 @@ func warnIfUnused(ctx context.Context, a *command.App, cl *client.Client, timeou
 	return nil
 }
 
-// printPlan prints the transfers of a layout change. verbPhrase is used in the summary line,
+// printPlan prints the transfers of a layout change, their impact and the warnings. verbPhrase is used in the summary line,
 // for example "would move".
 func printPlan(a *command.App, l *client.LayoutStatus, p *client.LayoutPlan, verbPhrase string) error {
+	defer warnAboutImpact(a, p.Impact)
 	return a.Print(p, func() error {
 		if len(p.Transfers) == 0 {
+			if err := a.Tables(impactTable(p.Impact)); err != nil {
+				return err
+			}
 			return a.Line("nothing %s; layout epoch %d", verbPhrase, p.Epoch)
 		}
 		var rows [][]string
@@ -137,7 +144,7 @@ func printPlan(a *command.App, l *client.LayoutStatus, p *client.LayoutPlan, ver
 				strconv.FormatUint(t.Objects, 10), settings.Size(t.Bytes).String(),
 			})
 		}
-		if err := a.Table("GROUP FROM TO SHARE OBJECTS BYTES", rows); err != nil {
+		if err := a.Tables(command.Section{Header: "GROUP FROM TO SHARE OBJECTS BYTES", Rows: rows}, impactTable(p.Impact)); err != nil {
 			return err
 		}
 		return a.Line("about %d objects, %v, %s; estimated time %s; layout epoch %d", objects, settings.Size(bytes), verbPhrase, command.FormatAge(topology.EstimateDuration(l, p)), p.Epoch)

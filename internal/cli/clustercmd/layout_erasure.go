@@ -2,13 +2,16 @@ package clustercmd
 
 import (
 	"context"
+	"slices"
 
 	"github.com/spf13/cobra"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
 const layoutErasureHelp = `Set the erasure code of new buckets, or turn that default off. Without CODE, the command shows the
@@ -31,34 +34,60 @@ func layoutErasure(a *command.App) *cobra.Command {
 	c := &cobra.Command{Use: "erasure [CODE]", Short: "Show or set the erasure code of new buckets", Long: layoutErasureHelp, Args: command.UsageArgs(cobra.MaximumNArgs(1))}
 	numbers := c.Flags().UintSlice("groups", nil, "one group for each shard, such as 1,2,3,4,5,6 (default: the layout's default groups)")
 	c.Flags().BoolVar(&e.Yes, "yes", false, "accept the risk of a code with one parity shard without a prompt")
+	dryRun := c.Flags().Bool("dry-run", false, "show the space and the tolerance of new buckets, and change nothing")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		groups, err := bucketcmd.ParseGroups(*numbers)
 		switch {
 		case err != nil:
 		case len(args) > 0:
-			if e.Code, err = args[0], bucketcmd.CheckErasure(args[0]); err == nil {
+			if e.Code, err = args[0], bucketcmd.CheckErasure(args[0]); err == nil && !*dryRun {
 				err = e.Confirm(c.Context(), a)
 			}
-		case len(groups) > 0 || e.Yes:
-			err = command.Usagef("--groups and --yes need a code, such as 4+2")
+		case len(groups) > 0 || e.Yes || *dryRun:
+			err = command.Usagef("--groups, --dry-run and --yes need a code, such as 4+2")
 		}
 		if err != nil {
 			return err
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-			if e.Code != "" {
-				if err := cl.SetDefaultErasure(ctx, e.Code, groups, client.GroupOptions{AcceptLowerRedundancy: true, Why: command.Invocation()}); err != nil {
-					return err
-				}
+			if e.Code == "" {
+				return showDefaultErasure(a, cl.DefaultErasure(), false)
 			}
-			d := cl.DefaultErasure()
-			return a.Print(struct {
-				DefaultErasure *client.DefaultErasure `json:"default_erasure"`
-			}{d}, func() error { return printDefaultErasure(a, d) })
+			return setDefaultErasure(ctx, a, cl, e.Code, groups, *dryRun)
 		})
 	}
 	r.Add(a, c)
 	return c
+}
+
+func setDefaultErasure(ctx context.Context, a *command.App, cl *client.Client, code string, groups []foci.Group, dryRun bool) error {
+	o := client.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: true, Why: command.Invocation()}
+	if err := cl.SetDefaultErasure(ctx, code, groups, o); err != nil {
+		return err
+	}
+	parsed, err := layout.ParseErasure(code)
+	if err != nil {
+		return err
+	}
+	if code == client.ErasureOff {
+		return showDefaultErasure(a, nil, dryRun)
+	}
+	if len(groups) == 0 {
+		groups = peer.Of(cl).Layout().DefaultGroups
+	}
+	d := &client.DefaultErasure{Code: parsed.String(), Groups: slices.Sorted(slices.Values(groups))}
+	defer bucketcmd.ExplainPlacement(ctx, a, cl, &client.Bucket{Groups: d.Groups, Erasure: &client.BucketErasure{Code: d.Code, State: "coding"}})
+	return showDefaultErasure(a, d, dryRun)
+}
+
+// showDefaultErasure prints the default code in the form that --json selects.
+func showDefaultErasure(a *command.App, d *client.DefaultErasure, dryRun bool) error {
+	if dryRun {
+		a.Message("this is a preview, and nothing was changed")
+	}
+	return a.Print(struct {
+		DefaultErasure *client.DefaultErasure `json:"default_erasure"`
+	}{d}, func() error { return printDefaultErasure(a, d) })
 }
 
 func printDefaultErasure(a *command.App, d *client.DefaultErasure) error {

@@ -86,7 +86,8 @@ func nodeRemove(a *command.App) *cobra.Command {
 		Short: "Move all objects off a node, then remove it from the layout",
 		Long: `Move all of a node's objects to other nodes, then remove the node from the layout. If the node is
 permanently down, the objects are copied from the other groups. Each of the node's groups must have
-a backend on another node; add one with foci backend add if necessary. You can stop the node once
+a backend on another node; add one with foci backend add if necessary. To replace a node that has
+several groups, give the new node a backend in each of these groups. You can stop the node once
 foci layout show stops listing it.
 
 If nodes of most groups are permanently lost, too few replicas remain to prove that a copy is

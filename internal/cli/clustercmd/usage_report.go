@@ -33,7 +33,7 @@ LIVE, OLD and UPLOADS count towards the bucket's quota. The other columns descri
   DISK, RATIO    size of all copies and shards, and that size per byte of content
   WAITING        content that has yet to be converted, to shards or to full copies
   MISSING        shards that the backends have to rebuild
-  TOLERATES      how many more disks or nodes may fail before an object cannot be read
+  TOLERATES      how many more disks or nodes may fail before an object cannot be read, or S3 stops
 
 With --backends, each backend has one row. LOG is the size of its log, and GARBAGE is the part of
 the log that is replaced or deleted. Compaction frees the garbage once its retention has ended.

@@ -113,8 +113,9 @@ func createFileSystem(ctx context.Context, a *command.App, cl *client.Client, na
 	if err != nil {
 		return fmt.Errorf("file system %s was created, but its state cannot be read: %w", name, err)
 	}
+	b := cl.Bucket(name)
+	defer bucketcmd.ExplainPlacement(ctx, a, cl, &b)
 	return a.Print(s, func() error {
-		b := cl.Bucket(name)
 		return a.Line("file system %s %s created", name, bucketcmd.PlacementText(a, &b))
 	})
 }

@@ -20,14 +20,16 @@ type Redundancy struct {
 	LostRecords   int64 // LostRecords counts the records that cannot be decoded, in the group that has the most.
 	Unavailable   int   // Unavailable counts the bucket's backends that are down or out of quorum.
 	Scanning      bool  // Scanning reports that WaitingBytes and LostRecords are incomplete.
-	Tolerance     layout.Tolerance
+	// Tolerance includes the default groups; see [layout.Buckets.StatedTolerance]. ObjectTolerance does not.
+	Tolerance, ObjectTolerance layout.Tolerance
 }
 
 // Inventory holds the counters of all backends that responded.
 type Inventory struct {
 	layout   *layout.Snapshot
 	backends map[foci.BackendID]*counters
-	err      error // err is the most useful error of a backend.
+	defaults layout.Tolerance // defaults is the tolerance of the default groups.
+	err      error            // err is the most useful error of a backend.
 }
 
 // TakeInventory asks every backend for its counters, including those of shards. Unlike [Collect], it waits for all backends.
@@ -44,6 +46,7 @@ func TakeInventory(ctx context.Context, q Request) *Inventory {
 			inv.backends[a.backend.ID] = &a.counters
 		}
 	}
+	inv.defaults = inv.defaultTolerance()
 	return inv
 }
 
@@ -110,12 +113,26 @@ func (inv *Inventory) Of(bucket string) (r Redundancy, err error) {
 		return Redundancy{}, noCounters(inv.err)
 	}
 	r.DiskBytes += int64(stored/covered*uncovered + 0.5)
-	r.Unavailable, r.Tolerance = len(health.Failed), l.BucketTolerance(bucket, health, incomplete)
+	r.Unavailable, r.ObjectTolerance = len(health.Failed), l.BucketTolerance(bucket, health, incomplete)
 	if s := l.SchemeOf(bucket); s != nil && s.State == erasure.Growing { // No group shrinks its copies in this state.
 		r.WaitingBytes = r.ContentBytes
 	}
 	if r.LostRecords > 0 {
-		r.Tolerance = layout.Tolerance{Nodes: -1, Disks: -1, DataNodes: -1, DataDisks: -1}
+		r.ObjectTolerance = layout.Tolerance{Nodes: -1, Disks: -1, DataNodes: -1, DataDisks: -1}
 	}
+	r.Tolerance = l.StatedTolerance(bucket, r.ObjectTolerance, inv.defaults)
 	return r, nil
+}
+
+// defaultTolerance returns how many more failures the default groups survive.
+func (inv *Inventory) defaultTolerance() layout.Tolerance {
+	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: map[foci.BackendID]uint64{}}
+	for _, b := range inv.layout.Backends {
+		if c := inv.backends[b.ID]; c != nil {
+			health.Disks[b.ID] = c.disk.ID
+		} else {
+			health.Failed[b.ID] = true
+		}
+	}
+	return inv.layout.Tolerance(inv.layout.GroupsOf(""), health)
 }

@@ -126,6 +126,28 @@ func TestRedundancy(t *testing.T) {
 	}
 }
 
+func TestToleranceIncludesTheDefaultGroups(t *testing.T) {
+	for _, c := range []struct {
+		backends   string
+		fileSystem bool
+		want       string // want has the stated tolerance and the tolerance of the objects.
+	}{
+		{"ssssss", false, "{1 1 2 2} {2 2 2 2}"},
+		{"sssss-", false, "{1 1 1 1} {1 1 1 1}"},
+		{"--ssss", false, "{-1 -1 0 0} {0 0 0 0}"},
+		{"ssssss", true, "{2 2 2 2} {2 2 2 2}"},
+	} {
+		l := codedLayout(t, "1 2 3 4 5 6", "4+2", erasure.Coding)
+		b := l.Buckets["media"]
+		b.FileSystem = c.fileSystem
+		l.DefaultGroups, l.Buckets["media"] = []foci.Group{1, 2, 3}, b
+		r, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, c.backends)}).Of("media")
+		if got := fmt.Sprint(r.Tolerance, r.ObjectTolerance); err != nil || got != c.want {
+			t.Errorf("%+v: got %s, %v", c, got, err)
+		}
+	}
+}
+
 func TestFreeSpaceFollowsTheCode(t *testing.T) {
 	l := codedLayout(t, "1 2 3 4 5 6", "4+2", erasure.Coding)
 	for bucket, factor := range map[string]float64{"media": 4, "replicated": 1} {

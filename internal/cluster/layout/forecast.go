@@ -19,8 +19,8 @@ type Forecast struct {
 // Forecast returns the forecast for l.
 func (l *Layout) Forecast() Forecast { return Forecast{&l.Members, l.Moves, l.Regroup} }
 
-// ring returns the ring after all running moves have finished.
-func (f Forecast) ring() (*ring.Ring, error) {
+// Ring returns the ring after all running moves have finished.
+func (f Forecast) Ring() (*ring.Ring, error) {
 	final := f.members.clone()
 	for _, m := range f.moves {
 		if m.Switched != 0 {
@@ -41,11 +41,11 @@ func (f Forecast) ring() (*ring.Ring, error) {
 
 // ToleranceAfterMoves is like [Snapshot.CodedTolerance], but assumes that all running moves have finished.
 func (f Forecast) ToleranceAfterMoves(groups []foci.Group, code record.Code, h Health) (Tolerance, error) {
-	r, err := f.ring()
+	r, err := f.Ring()
 	if err != nil {
 		return Tolerance{}, err
 	}
-	return codedTolerance(r, groups, code, h), nil
+	return Placement{code, groups}.ToleranceOn(r, h), nil
 }
 
 // RemainingSets returns the current and all later quorum sets of the running change of groups.

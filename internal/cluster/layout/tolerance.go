@@ -37,11 +37,23 @@ func (s *Snapshot) Tolerance(groups []foci.Group, h Health) Tolerance {
 
 // CodedTolerance is like [Snapshot.Tolerance] for a bucket with an erasure code. The zero code means replication.
 func (s *Snapshot) CodedTolerance(groups []foci.Group, code record.Code, h Health) Tolerance {
-	return codedTolerance(s.Ring, groups, code, h)
+	return Placement{code, groups}.ToleranceOn(s.Ring, h)
 }
 
-func codedTolerance(r *ring.Ring, groups []foci.Group, code record.Code, h Health) Tolerance {
-	return toleranceFor(r, groups, foci.Quorum.Need(len(groups)), max(1, int(code.Data)), h)
+// ToleranceOn returns how many failures the objects of a bucket with this placement survive on the given ring.
+func (p Placement) ToleranceOn(r *ring.Ring, h Health) Tolerance {
+	return toleranceFor(r, p.Groups, foci.Quorum.Need(len(p.Groups)), max(1, int(p.Code.Data)), h)
+}
+
+// StatedTolerance returns the tolerance that Foci states for a bucket, given the tolerances of the bucket's objects and
+// of the default groups. S3 needs the users and the settings, so it stops when the default groups lose their quorum.
+// A file system does not depend on the default groups.
+func (bs Buckets) StatedTolerance(bucket string, objects, defaults Tolerance) Tolerance {
+	if b := bs[bucket]; b.FileSystem || b.Creating != nil && b.Creating.FileSystem {
+		return objects
+	}
+	objects.Nodes, objects.Disks = min(objects.Nodes, defaults.Nodes), min(objects.Disks, defaults.Disks)
+	return objects
 }
 
 // BucketTolerance returns how many more failures every object of a bucket survives. A read needs a quorum of the

@@ -2,6 +2,7 @@ package status
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -35,6 +36,24 @@ type DefaultErasureRequest struct {
 // Survey describes backends before a change of groups.
 type Survey map[foci.BackendID]BackendSurvey
 
+// JoinSurveys combines the responses of the nodes. The result describes every backend of the layout, and the
+// backends of a node without a response have a Failure.
+func JoinSurveys(l *layout.Snapshot, byNode map[foci.NodeID]Survey) Survey {
+	all := make(Survey)
+	for _, b := range l.Backends {
+		response, up := byNode[b.Node]
+		entry, known := response[b.ID]
+		switch {
+		case !up:
+			entry.Failure = "the node is down or does not respond"
+		case !known:
+			entry.Failure = "the node has not opened the backend yet"
+		}
+		all[b.ID] = entry
+	}
+	return all
+}
+
 // BackendSurvey is one backend's entry in a [Survey].
 type BackendSurvey struct {
 	Failure  string         `json:"failure,omitempty"`   // Failure says why the backend serves no requests.
@@ -45,6 +64,8 @@ type BackendSurvey struct {
 	Codable uint64 `json:"codable,omitempty"`
 	// Coded is the part of Bytes that the backend holds only as shards or stubs.
 	Coded uint64 `json:"coded,omitempty"`
+	// Stored estimates the disk space of all buckets on the backend, by the number of their set of groups.
+	Stored map[uint32]uint64 `json:"stored,omitempty"`
 }
 
 // Compliance is the result of a node's search for versions under compliance retention.

@@ -128,4 +128,5 @@ type Change struct {
 	Retention *RetentionPlan    `json:"retention,omitempty"`
 	Recovery  *Recovery         `json:"recovery,omitempty"`
 	Groups    json.RawMessage   `json:"groups,omitempty"` // Groups is a report.GroupPlan.
+	Impact    json.RawMessage   `json:"impact,omitempty"` // Impact is a report.LayoutImpact, and is set only in a dry run.
 }

@@ -98,6 +98,9 @@ func answer(s Source, what string) (any, error) {
 	if name, start := strings.CutPrefix(what, wire.Do); strings.HasPrefix(name, AskCollect) || strings.HasPrefix(name, AskCompliance) {
 		return s.Task(name, start)
 	}
+	if strings.HasPrefix(what, wire.AskNewDisk) {
+		return s.Task(what, false)
+	}
 	if what == AskRetention || strings.HasPrefix(what, AskEvents) || strings.HasPrefix(what, AskSurvey) || strings.HasPrefix(what, wire.AskSharing) || strings.HasPrefix(what, wire.AskKey) {
 		return s.Task(what, false)
 	}

@@ -1,5 +1,6 @@
-// Package groupcheck decides whether a change of groups may start, and describes its effect. It also keeps
-// layout changes from lowering the redundancy of a bucket under compliance retention.
+// Package groupcheck decides whether a change of groups may start, and describes its effect on the space and on
+// the tolerated failures. It describes changes of backends and new buckets in the same terms. It also keeps layout
+// changes from lowering the redundancy of a bucket under compliance retention.
 //
 // The checks have no goroutines, locks or clock. They learn the state of the nodes from a [Cluster].
 package groupcheck

@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/erasure"
 )
 
 // requested returns the placement that a request asks for. The groups of a cancellation are empty.
@@ -44,6 +45,17 @@ func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement,
 		return l.EditErasure().BeginLeaving(q.Bucket, absent)
 	}
 	return l.EditErasure().StopCoding(q.Bucket, want.Groups, absent)
+}
+
+// awaitedGroups returns the failed groups without which a bucket's conversion cannot end. Even if the change of groups
+// does not wait for such a group, the group must afterwards shrink its copies, or confirm that it has only full copies.
+// The latter also follows a canceled conversion, because the group may have pulled stubs from a group that has joined.
+func awaitedGroups(next *layout.Layout, bucket string, survey status.Survey) []foci.Group {
+	s, target := next.SchemeOf(bucket), sorted(next.TargetOf(bucket).Groups)
+	if s == nil || s.State == erasure.Leaving && slices.Equal(target, s.Keep) {
+		return nil
+	}
+	return slices.DeleteFunc(target, func(g foci.Group) bool { return !hasFailed(next, g, survey) })
 }
 
 // originOf returns the placement from which the running change of groups started.

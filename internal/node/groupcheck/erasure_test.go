@@ -64,8 +64,12 @@ func TestConversionPlan(t *testing.T) {
 			c.search = nil
 		}
 		p := c.convert(test.code, test.target, "")
-		if got := [4]int{p.After.Nodes, p.After.Disks, p.After.DataNodes, p.After.DataDisks}; got != test.after || p.LowersRedundancy != test.lowers {
+		after := p.ObjectsAfter
+		if got := [4]int{after.Nodes, after.Disks, after.DataNodes, after.DataDisks}; got != test.after || p.LowersRedundancy != test.lowers {
 			t.Errorf("%+v: got %+v", test, p)
+		}
+		if p.After.Nodes != 1 || p.After.Disks != 1 {
+			t.Errorf("%+v: the stated tolerance %+v ignores the three default groups", test, p.After)
 		}
 		c.want(c.advance(""), "")
 		if p := c.request(conversion(test.code, ""), ""); !p.Unchanged {
@@ -95,8 +99,11 @@ func TestConversionMustFit(t *testing.T) {
 }
 
 func TestCodableBytesExcludeSmallObjects(t *testing.T) {
-	if got := groupcheck.CodableBytes(record.Usage{Objects: 1000, Bytes: 1000 * record.MinCoded, ChunkBytes: 5}); got != 5 {
+	if got := groupcheck.CodableBytes(record.Usage{Objects: 1000, Bytes: 1000 * record.MinCoded, ChunkBytes: 5}, 0, 0); got != 5 {
 		t.Errorf("got %d codable bytes, want only the 5 bytes of chunks", got)
+	}
+	if got := groupcheck.CodableBytes(record.Usage{Objects: 10, Bytes: 4 << 20, ChunkBytes: 5}, 400, 300); got != 3<<20+5 {
+		t.Errorf("got %d codable bytes, want the chunks and three quarters of the inline content", got)
 	}
 }
 

@@ -30,12 +30,12 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 	survey := c.Survey(ctx, l, p.Bucket)
 	health, planned := healthOf(survey), l.TargetOf(p.Bucket)
 	p.From = sorted(l.GroupsOf(p.Bucket))
-	p.Before = report.Tolerance(l.BucketTolerance(p.Bucket, health, nil))
+	p.ObjectsBefore, p.Before = tolerancesOf(l, p.Bucket, l.BucketTolerance(p.Bucket, health, nil), health)
 	if q.Erasure != "" {
 		p.Erasure = want.Erasure()
 	}
 	if !l.IsChanging(p.Bucket) && slices.Equal(p.From, p.Target) && (q.Erasure == "" || want.Equal(planned)) {
-		p.Unchanged, p.After = true, p.Before
+		p.Unchanged, p.ObjectsAfter, p.After = true, p.ObjectsBefore, p.Before
 		return nil, p, nil
 	}
 	next, err := apply(l, q, want, p, survey)
@@ -46,7 +46,11 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 	if p.Target = sorted(want.Groups); l.SchemeOf(p.Bucket) != nil {
 		p.Erasure = want.Erasure()
 	}
-	p.After = report.Tolerance(l.CodedTolerance(want.Groups, want.Code, health))
+	p.ObjectsAfter, p.After = tolerancesOf(l, p.Bucket, toleranceOf(l, want, health), health)
+	p.Space, p.Awaited = spaceOf(l, p.Bucket, want, survey), awaitedGroups(next, p.Bucket, survey)
+	if p.Bucket == "" {
+		p.Staying = len(slices.DeleteFunc(l.CodedOnDefaultGroups(), func(name string) bool { return l.Buckets[name].Removed }))
+	}
 	p.Running = l.IsChanging(p.Bucket) && want.Equal(planned)
 	if own := l.RegroupOf(p.Bucket); p.Running && (own != nil && slices.Equal(own.Absent, p.Absent) || own == nil && !l.MayLeave(p.Bucket)) {
 		return nil, p, nil // A new layout would restart the current stage.
@@ -56,6 +60,14 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 		addCopies(l, next, p, survey)
 	}
 	return next, p, checkRedundancy(ctx, c, l, next, q, p, health)
+}
+
+// tolerancesOf returns the tolerance of the subject's objects, and the tolerance that a plan states for them.
+func tolerancesOf(l *layout.Snapshot, subject string, objects layout.Tolerance, h layout.Health) (ofObjects, stated report.Tolerance) {
+	if subject == "" {
+		return report.Tolerance(objects), report.Tolerance(objects)
+	}
+	return report.Tolerance(objects), report.Tolerance(l.StatedTolerance(subject, objects, l.Tolerance(l.GroupsOf(""), h)))
 }
 
 // checkRedundancy sets the plan's LowersRedundancy, and applies the compliance rules.
@@ -141,7 +153,7 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 		mayBeAbsent = r.Involved
 	}
 	for _, g := range mayBeAbsent {
-		if slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && survey[b.ID].Failure != "" }) {
+		if hasFailed(l.Layout, g, survey) {
 			p.Absent = append(p.Absent, g)
 		}
 	}
@@ -158,6 +170,11 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 		err = requireWorking(l, p, survey)
 	}
 	return next, err
+}
+
+// hasFailed reports whether a backend of a group has failed.
+func hasFailed(l *layout.Layout, g foci.Group, survey status.Survey) bool {
+	return slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && survey[b.ID].Failure != "" })
 }
 
 // requireWorking fails unless every backend of the target groups accepts writes.

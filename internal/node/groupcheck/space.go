@@ -1,6 +1,7 @@
 package groupcheck
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -23,18 +24,21 @@ func StoredBytes(u record.Usage) uint64 {
 }
 
 // CodableBytes estimates the part of [StoredBytes] that erasure coding splits into shards. The counters do not show
-// the sizes of single objects, so the estimate assumes that up to 256 KiB of each object's inline content stays replicated.
-func CodableBytes(u record.Usage) uint64 {
+// the sizes of single records, so the caller measures in a sample which share of the inline content is codable. Without
+// a sample, the estimate assumes that 256 KiB of each object's inline content stays replicated.
+func CodableBytes(u record.Usage, sampledBytes, sampledCodable uint64) uint64 {
 	inline := max(0, u.Bytes+u.VersionBytes-u.HeadBytes)
-	return uint64(max(0, u.ChunkBytes) + max(0, inline-(u.Objects+u.Versions)*record.MinCoded))
+	codable := max(0, inline-(u.Objects+u.Versions)*record.MinCoded)
+	if sampledBytes > 0 {
+		codable = int64(float64(sampledCodable) / float64(sampledBytes) * float64(inline))
+	}
+	return uint64(max(0, u.ChunkBytes) + codable)
 }
 
 // addCopies estimates the data that each backend receives because it joins or expands its shards, and checks that the data fits.
 func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, survey status.Survey) {
-	perDisk := make(map[uint64]uint64)
 	add := func(o ring.Owner, bytes uint64) {
-		perDisk[survey[o.Backend].Disk.ID] += bytes
-		p.Copies = append(p.Copies, report.GroupCopy{Backend: o.Backend, Node: l.NodeName(o.Node), Group: l.Backend(o.Backend).Group, Bytes: bytes, DiskBytes: bytes, Free: -1, Fits: true})
+		p.Copies = append(p.Copies, report.GroupCopy{Backend: o.Backend, Node: l.NodeName(o.Node), Group: l.Backend(o.Backend).Group, Bytes: bytes})
 	}
 	scheme := next.SchemeOf(p.Bucket)
 	for _, g := range without(p.Target, p.From) {
@@ -60,13 +64,50 @@ func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, sur
 			}
 		}
 	}
-	for i := range p.Copies {
-		c := &p.Copies[i]
+	p.Fits = fitCopies(p.Copies, survey)
+}
+
+// fitCopies sets the fields DiskBytes, Free and Fits of the copies, and reports whether all copies fit.
+func fitCopies(copies []report.GroupCopy, survey status.Survey) bool {
+	perDisk, allFit := make(map[uint64]uint64), true
+	for _, c := range copies {
+		perDisk[survey[c.Backend].Disk.ID] += c.Bytes
+	}
+	for i := range copies {
+		c := &copies[i]
+		c.DiskBytes, c.Free, c.Fits = c.Bytes, -1, true
 		if disk := survey[c.Backend].Disk; disk.ID != 0 {
 			c.DiskBytes, c.Free, c.Fits = perDisk[disk.ID], int64(disk.Free), perDisk[disk.ID] <= disk.Free
 		}
-		p.Fits = p.Fits && c.Fits
+		allFit = allFit && c.Fits
 	}
+	return allFit
+}
+
+// spaceOf estimates the disk space of the subject's buckets now, and once they have the wanted placement.
+func spaceOf(l *layout.Snapshot, subject string, want layout.Placement, survey status.Survey) *report.GroupSpace {
+	now := layout.Placement{Code: l.CodeOf(subject), Groups: l.GroupsOf(subject)}
+	dataShards := uint64(1)
+	if s := l.SchemeOf(subject); s != nil {
+		dataShards = uint64(s.Code.Data)
+	}
+	held := func(b status.BackendSurvey) uint64 { return b.Bytes - b.Coded + b.Coded/dataShards }
+	wanted := replicaSize(l, now.Groups, survey, func(b status.BackendSurvey) uint64 {
+		codable := min(b.Bytes, max(b.Codable, b.Coded))
+		return b.Bytes - codable + codable/uint64(max(1, want.Code.Data))
+	})
+	space, after := &report.GroupSpace{DiskAfter: wanted * uint64(len(want.Groups))}, newDisks(survey)
+	for _, g := range now.Groups {
+		// A group that is down is assumed to hold as much as the fullest group.
+		bytes := cmp.Or(replicaSize(l, []foci.Group{g}, survey, held), replicaSize(l, now.Groups, survey, held))
+		space.DiskBefore += bytes
+		after.spread(l.Ring, g, -float64(bytes))
+	}
+	for _, g := range want.Groups {
+		after.spread(l.Ring, g, float64(wanted))
+	}
+	space.Room = report.Room{Before: newDisks(survey).room(l.Ring, now), After: after.room(l.Ring, want)}
+	return space
 }
 
 // replicaSize returns the largest sum of size for any group. It extrapolates the data of failed backends.

@@ -9,6 +9,10 @@ type GroupPlan struct {
 	From   []foci.Group `json:"from"`             // From lists the groups at the time of the request.
 	Target []foci.Group `json:"target"`
 	Absent []foci.Group `json:"absent,omitempty"` // Absent lists the failed groups, for which the change does not wait.
+	// Awaited lists the failed groups that must return, or be replaced, before a conversion can end.
+	Awaited []foci.Group `json:"awaited,omitempty"`
+	// Staying counts the buckets with erasure coding that stay on the former default groups.
+	Staying int `json:"staying,omitempty"`
 	// Erasure is the code that the bucket will have, or "off". It is empty unless the change involves erasure coding.
 	Erasure string `json:"erasure,omitempty"`
 	// Unchanged reports that the groups already equal the target, and that no change is needed.
@@ -20,13 +24,62 @@ type GroupPlan struct {
 	Copies        []GroupCopy `json:"copies"`          // Copies lists the backends of those groups.
 	Fits          bool        `json:"fits"`            // Fits reports whether all copies fit on their disks.
 
+	// Before and After include the default groups, which store the users and the settings that S3 needs.
 	Before Tolerance `json:"tolerance_before"`
 	After  Tolerance `json:"tolerance_after"`
+	// ObjectsBefore and ObjectsAfter cover only the objects, which clients other than S3 reach without the default groups.
+	ObjectsBefore Tolerance `json:"object_tolerance_before"`
+	ObjectsAfter  Tolerance `json:"object_tolerance_after"`
+
+	// Space is nil if the node's release does not estimate it.
+	Space *GroupSpace `json:"space,omitempty"`
+
 	// LowersRedundancy reports that the result has fewer replicas or survives fewer failures.
 	LowersRedundancy bool `json:"lowers_redundancy"`
 }
 
-// GroupCopy estimates the data that one backend receives in a change of groups.
+// GroupSpace estimates the disk space before a change of groups, and after compaction has followed the change.
+type GroupSpace struct {
+	// DiskBefore and DiskAfter are the sizes of all copies and shards of the buckets that move.
+	DiskBefore uint64 `json:"disk_bytes_before"`
+	DiskAfter  uint64 `json:"disk_bytes_after"`
+	Room       Room   `json:"room"`
+}
+
+// Room is the size of the large objects that a bucket can still take until the first disk is full, before and after a
+// change. A value of -1 means that the disks cannot be measured.
+type Room struct {
+	Before int64 `json:"bytes_before"`
+	After  int64 `json:"bytes_after"`
+}
+
+// LayoutImpact describes the effect of a change of nodes, backends or weights, after all moves have finished.
+type LayoutImpact struct {
+	// Placements has an entry for each combination of groups and erasure code that uses a changed group.
+	Placements []PlacementImpact `json:"placements"`
+	Copies     []GroupCopy       `json:"copies"` // Copies lists the backends that receive data.
+	Fits       bool              `json:"fits"`   // Fits reports whether all copies fit on their disks.
+	// LowersRedundancy reports that the field of the same name is set in one of the placements.
+	LowersRedundancy bool `json:"lowers_redundancy"`
+}
+
+// PlacementImpact describes the effect of a layout change on the buckets that have the same groups and erasure code.
+type PlacementImpact struct {
+	// Bucket names one of the buckets. It is empty for the default groups, and for a default code that no bucket has yet.
+	Bucket      string       `json:"bucket,omitempty"`
+	MoreBuckets int          `json:"more_buckets,omitempty"` // MoreBuckets counts the other buckets if Bucket is set.
+	Groups      []foci.Group `json:"groups"`
+	Erasure     string       `json:"erasure"` // Erasure is a code such as "4+2", or "off".
+
+	// Before and After include the default groups, which store the users and the settings that S3 needs.
+	Before Tolerance `json:"tolerance_before"`
+	After  Tolerance `json:"tolerance_after"`
+	Room   Room      `json:"room"`
+	// LowersRedundancy reports that the objects survive fewer failures, either now or once all backends work.
+	LowersRedundancy bool `json:"lowers_redundancy"`
+}
+
+// GroupCopy estimates the data that one backend receives in a change of groups or of backends.
 type GroupCopy struct {
 	Backend foci.BackendID `json:"backend"`
 	Node    string         `json:"node"` // Node is the name of the backend's node.

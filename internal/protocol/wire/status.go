@@ -25,8 +25,12 @@ const AskKey = "="
 // AskCompliance, followed by a bucket's name, asks a node to search the bucket's lock records for compliance retention.
 const AskCompliance = "compliance "
 
-// maxAsk is the maximum length of Ask.What. Releases before protocol 5 accept 64 bytes.
-const maxAsk = 128
+// AskNewDisk, followed by a group's number, a space and a directory, asks a node for the [DiskSpace] that a new backend
+// would have. The directory may be empty.
+const AskNewDisk = "new disk "
+
+// MaxAsk is the maximum length of Ask.What. Releases before protocol 5 accept 64 bytes.
+const MaxAsk = 128
 
 // Ask requests a named status report from a process; see package status. The
 // response is JSON in the body.
@@ -36,7 +40,7 @@ type Ask struct{ What string }
 func (a *Ask) Append(b []byte) []byte { return codec.AppendString(b, a.What) }
 
 // Decode reads the encoding that Append writes.
-func (a *Ask) Decode(r *codec.Reader) { a.What = r.String(maxAsk) }
+func (a *Ask) Decode(r *codec.Reader) { a.What = r.String(MaxAsk) }
 
 // needs opens AskNode to every client, because clients need it to choose a
 // path. Actions require Admin, because they cost disk time. Other reports
@@ -53,6 +57,8 @@ func (a *Ask) needs() Need {
 		return Need{Op: rights.Write, Verb: "write", Bucket: bucket}
 	case strings.HasPrefix(a.What, Do), strings.HasPrefix(a.What, AskCompliance):
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
+	case strings.HasPrefix(a.What, AskNewDisk):
+		return Need{Op: rights.Admin, Verb: "measure the disks of nodes"}
 	}
 	return Need{Op: rights.Read, Verb: "see other clients' activity"}
 }

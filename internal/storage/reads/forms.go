@@ -213,24 +213,27 @@ type formScan struct {
 
 // object offers the records of one object. name is the name from [index.Index.NamedObjects].
 func (s *formScan) object(id *foci.ID, name []byte, row *index.Summary) {
-	offer := func(at *index.Placed) {
+	s.eachRecord(id, row, func(at *index.Placed) bool {
 		mayBeHistory := !at.Entry.Shard.IsFull() && at.Entry.Op != record.OpChunk // A freed chunk is never read.
 		if s.rows++; at.Entry.IsCodable() && (mayBeHistory || s.isLive(id, row, at)) && s.want(&at.Entry) {
 			bucket, _, _ := bytes.Cut(name, []byte{0})
 			s.found = append(s.found, HeldRecord{ID: *id, Bucket: string(bucket), Entry: at.Entry})
 		}
-	}
-	if row.Sole { // This record loses its version row if compaction drops the history meanwhile.
-		offer(&row.Placed)
+		return true
+	})
+}
+
+// eachRecord calls yield once for each record of an object, until yield returns false.
+func (s *formScan) eachRecord(id *foci.ID, row *index.Summary, yield func(*index.Placed) bool) {
+	if row.Sole && !yield(&row.Placed) { // This record loses its version row if compaction drops the history meanwhile.
+		return
 	}
 	if row.Total == 1 {
 		return
 	}
 	err := s.index.Versions(id, foci.Version{}, func(at index.Placed) bool {
-		if !row.Sole || at.Entry.Version != row.Entry.Version {
-			offer(&at)
-		}
-		return s.err == nil
+		isSole := row.Sole && at.Entry.Version == row.Entry.Version
+		return (isSole || yield(&at)) && s.err == nil
 	})
 	s.err = cmp.Or(s.err, err)
 }

@@ -105,7 +105,7 @@ func (o *Options) fill() error {
 		o.spaceRetry = 100 * time.Millisecond
 	}
 	if o.ReserveBytes == 0 {
-		o.ReserveBytes = 64 * mib
+		o.ReserveBytes = defaultReserve
 	}
 	if o.MaxBatchRecords == 0 {
 		o.MaxBatchRecords = 1024

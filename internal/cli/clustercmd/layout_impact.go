@@ -1,0 +1,74 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+// confirmPlan shows a plan and asks for confirmation. Without a terminal, it fails with the reasons for the question.
+func confirmPlan(ctx context.Context, a *command.App, l *client.LayoutStatus, q *topology.Request, plan *client.LayoutPlan) error {
+	if !a.Interactive() {
+		reasons := topology.ImpactWarnings(plan.Impact)
+		if q.Warning != "" {
+			reasons = slices.Insert(reasons, 0, q.Warning)
+		}
+		return command.Usagef("%s: pass --yes to confirm, or --dry-run to see what would move", strings.Join(reasons, "; "))
+	}
+	if err := printPlan(a, l, plan, "will move"); err != nil {
+		return err
+	}
+	return a.Confirm(ctx, cmp.Or(q.Warning, "this change puts the buckets at risk"))
+}
+
+// withAssignedIDs returns the impact of a plan for the output of the applied change. A new backend has another ID in
+// each request, so its ID is taken from the applied transfers.
+func withAssignedIDs(plan, done *client.LayoutPlan) *client.LayoutImpact {
+	if plan.Impact == nil {
+		return nil
+	}
+	receives := func(transfers []client.Transfer, id foci.BackendID) bool {
+		return slices.ContainsFunc(transfers, func(t client.Transfer) bool { return t.To == id })
+	}
+	for i := range plan.Impact.Copies {
+		c := &plan.Impact.Copies[i]
+		added := slices.IndexFunc(done.Transfers, func(t client.Transfer) bool { return t.Group == c.Group && !receives(plan.Transfers, t.To) })
+		if added >= 0 && !receives(done.Transfers, c.Backend) {
+			c.Backend = done.Transfers[added].To
+		}
+	}
+	return plan.Impact
+}
+
+// impactTable returns a table with the tolerance and the room of each placement. The impact may be nil.
+func impactTable(impact *client.LayoutImpact) command.Section {
+	table := command.Section{Header: "BUCKETS EFFECT BEFORE AFTER"}
+	if impact == nil {
+		return table
+	}
+	failures := topology.FailuresText
+	for i := range impact.Placements {
+		p := &impact.Placements[i]
+		table.Rows = append(table.Rows,
+			[]string{topology.PlacementName(p), "node failures, keeping a quorum", failures(p.Before.Nodes), failures(p.After.Nodes)},
+			[]string{"  " + layout.DescribeErasure(p.Erasure, p.Groups), "disk failures, keeping a quorum", failures(p.Before.Disks), failures(p.After.Disks)},
+			[]string{"", "node failures, keeping the data", failures(p.Before.DataNodes), failures(p.After.DataNodes)},
+			[]string{"", "disk failures, keeping the data", failures(p.Before.DataDisks), failures(p.After.DataDisks)},
+			[]string{"", "room for large objects", topology.RoomText(p.Room.Before), topology.RoomText(p.Room.After)},
+		)
+	}
+	return table
+}
+
+func warnAboutImpact(a *command.App, impact *client.LayoutImpact) {
+	for _, warning := range topology.ImpactWarnings(impact) {
+		a.Message("%s", warning)
+	}
+}

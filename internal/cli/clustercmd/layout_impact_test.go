@@ -1,0 +1,82 @@
+package clustercmd_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/clitest"
+)
+
+func TestCrowdingNeedsConfirmation(t *testing.T) {
+	t.Parallel()
+	c := newFaultyCluster(t)
+	const warning = "lowers the redundancy of the default groups: the data survives 1 node failure instead of 2"
+	add := "backend add n1 --group 2 --dir " + t.TempDir()
+	c.prints(add+" --dry-run", warning, "node failures, keeping a quorum", "room for large objects")
+	c.refuses(add, warning)
+	c.prints(add+" --yes", warning)
+	c.prints("bucket create scratch --groups 3", "may still fail: 0 disks or 0 nodes", "lower than on the default groups")
+
+	// The node that plans the change asks the joining node for its disk.
+	preview := "node add --group 3 --dry-run --json " + c.join()
+	clitest.Until(t, "the nodes to reach the joining node", func() error {
+		var plan client.LayoutPlan
+		c.check(json.Unmarshal([]byte(c.foci(preview)), &plan))
+		if i := plan.Impact; i == nil || i.LowersRedundancy || len(i.Copies) != 1 || i.Copies[0].Free <= 0 {
+			return fmt.Errorf("a new node has the impact %+v", i)
+		}
+		return nil
+	})
+}
+
+// TestConversionEstimateUsesRecordSizes stores objects that the counters cannot tell from a mix of small and large objects.
+func TestConversionEstimateUsesRecordSizes(t *testing.T) {
+	t.Parallel()
+	c := newFaultyCluster(t)
+	const objects, size = 8, 300 << 10
+	c.foci("bucket create photos --groups 1,2")
+	for i := range objects {
+		key := fmt.Sprint(i, strings.Repeat("x", i%2*900)) // The index has no room for a long name.
+		c.put("photos/"+key, strings.Repeat("x", size))
+	}
+	var p client.GroupPlan
+	c.check(json.Unmarshal([]byte(c.foci("bucket set photos --groups 1,2,3 --erasure 2+1 --dry-run --json")), &p))
+	if want := uint64(objects * size / 2); p.BytesPerGroup < want || p.BytesPerGroup > want*101/100 || p.Space.DiskAfter != 3*p.BytesPerGroup {
+		t.Errorf("the shards take %d bytes in each group, but the plan is %+v with %+v", want, p, p.Space)
+	}
+}
+
+func TestDefaultGroupsChangeBesideCodedBucket(t *testing.T) {
+	t.Parallel()
+	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 4, func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, unlimitedRate })}
+	large := strings.Repeat("shard", 100<<10)
+	c.foci("bucket create media --erasure 2+2")
+	c.put("media/large", large)
+	c.put("docs/large", large)
+	c.prints("layout groups 1,2,3 --yes --wait", "does not move 1 bucket with an erasure code", "the default groups are 1,2,3")
+	clitest.Until(t, "group 4 to drop the replicated bucket", func() error {
+		if b := c.Nodes[3].Status().Backends[0]; b.ObjectBytes/int64(len(large)) != 1 || b.Shards != 1 {
+			return fmt.Errorf("group 4 has %d bytes of objects and %d shards", b.ObjectBytes, b.Shards)
+		}
+		return nil
+	})
+	c.foci("repair run --wait") // The digests of the coded bucket must agree under its new set number.
+	if c.foci("get --read all media/large") != large || c.foci("get --read all docs/large") != large {
+		t.Error("an object has changed")
+	}
+}
+
+func TestScrubNamesDamagedObjects(t *testing.T) {
+	t.Parallel()
+	c := newFaultyCluster(t)
+	c.put("docs/later", "a later record")
+	c.check(editSegment(func(segment []byte, contentAt int) { segment[contentAt]++ })(filepath.Join(c.Dir(2), backendDirName)))
+	if _, out, errs := c.try("scrub --wait", ""); !strings.Contains(out, " docs/kept\n") {
+		t.Errorf("foci scrub printed %s%s", out, errs)
+	}
+}

@@ -1,0 +1,55 @@
+package groupcheck
+
+import (
+	"math"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// contentShare is the part of a disk that is expected to hold content. The free space that a client reports uses the same value.
+const contentShare = 0.97
+
+// disks predicts the free space of the disks in a survey.
+type disks struct {
+	survey status.Survey
+	added  map[uint64]float64 // added holds the bytes that each disk gains. A negative value frees space.
+}
+
+func newDisks(survey status.Survey) disks { return disks{survey, map[uint64]float64{}} }
+
+// spread adds bytes to a group, in proportion to the shares of the group's backends on the given ring.
+func (d disks) spread(r *ring.Ring, g foci.Group, bytes float64) {
+	for o, share := range r.Shares(g) {
+		d.added[d.survey[o.Backend].Disk.ID] += share * bytes
+	}
+}
+
+// room returns the size of the large objects that a placement can take until the first disk is full. It ignores failed
+// backends. The result is -1 if no backend works, or if the disk of a working backend cannot be measured.
+func (d disks) room(r *ring.Ring, p layout.Placement) int64 {
+	perByte, free := map[uint64]float64{}, map[uint64]float64{}
+	for _, g := range p.Groups {
+		for o, share := range r.Shares(g) {
+			b := d.survey[o.Backend]
+			if b.Failure != "" || share == 0 {
+				continue
+			}
+			if b.Disk.ID == 0 {
+				return -1
+			}
+			perByte[b.Disk.ID] += share / float64(max(1, p.Code.Data))
+			free[b.Disk.ID] = max(0, float64(b.Disk.Free)-d.added[b.Disk.ID])
+		}
+	}
+	if len(free) == 0 {
+		return -1
+	}
+	room := float64(math.MaxInt64 / 2)
+	for id, bytes := range free {
+		room = min(room, contentShare*bytes/perByte[id])
+	}
+	return int64(room)
+}

@@ -1,0 +1,70 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/groupcheck"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// describeImpact returns the value of [status.Change.Impact] for a change of nodes, backends or weights.
+func (ls *layoutService) describeImpact(ctx context.Context, l *layout.Snapshot, next *layout.Layout) (json.RawMessage, error) {
+	survey := ls.peer.Load().Survey(ctx, l, func() status.Survey { return ls.surveyBackends("") })
+	if survey == nil { // This node is not in the layout, and reaches no node that is.
+		return nil, nil
+	}
+	for i := range next.Backends {
+		if b := &next.Backends[i]; l.Backend(b.ID) == nil {
+			survey[b.ID] = status.BackendSurvey{Disk: ls.askNewDisk(ctx, b)}
+		}
+	}
+	impact, err := groupcheck.Impact(l, next, survey)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(impact)
+}
+
+// askNewDisk returns the disk of a backend that is about to be added. The result is zero if the disk is unknown.
+func (ls *layoutService) askNewDisk(ctx context.Context, b *layout.Backend) (disk wire.DiskSpace) {
+	if b.Node == ls.self {
+		return ls.measureNewDisk(b)
+	}
+	request := fmt.Sprintf("%s%d %s", wire.AskNewDisk, b.Group, b.Dir)
+	if len(request) > wire.MaxAsk || ls.peer.Load().Ask(ctx, b.Node, request, &disk) != nil {
+		return wire.DiskSpace{}
+	}
+	return disk
+}
+
+// serveNewDisk serves [wire.AskNewDisk]. The argument is the rest of the request.
+func (ls *layoutService) serveNewDisk(text string) (wire.DiskSpace, error) {
+	number, dir, _ := strings.Cut(text, " ")
+	g, err := strconv.ParseUint(number, 10, 32)
+	if err != nil {
+		return wire.DiskSpace{}, foci.Errorf(foci.Invalid, "new disk %.40q: want a group and a directory", text)
+	}
+	return ls.measureNewDisk(&layout.Backend{Group: foci.Group(g), Dir: dir}), nil
+}
+
+// measureNewDisk returns the disk on which this node would create a backend, or zero.
+func (ls *layoutService) measureNewDisk(b *layout.Backend) wire.DiskSpace {
+	taken := make(map[string]bool)
+	for _, dir := range ls.backends.dirs() {
+		taken[dir] = true
+	}
+	next := &layout.Layout{Timeline: layout.Timeline{Epoch: ls.layout.Epoch() + 1}} // freeDir needs only the epoch.
+	dir := ls.backends.freeDir(next, b, taken)
+	if dir == "" {
+		return wire.DiskSpace{}
+	}
+	return store.SpaceAt(ls.cfg.FS, existingParent(ls.cfg.FS, dir))
+}

@@ -1,0 +1,118 @@
+package topology
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/node/groupcheck"
+)
+
+// PlacementName names the buckets of a placement.
+func PlacementName(p *client.PlacementImpact) string {
+	switch {
+	case p.MoreBuckets > 0:
+		return fmt.Sprintf("bucket %s and %d more", p.Bucket, p.MoreBuckets)
+	case p.Bucket == "" && p.Erasure != client.ErasureOff:
+		return "new buckets"
+	}
+	return layout.RegroupSubject(p.Bucket)
+}
+
+// FailuresText formats one field of a tolerance.
+func FailuresText(n int) string {
+	if n < 0 {
+		return "exceeded"
+	}
+	return fmt.Sprint(n)
+}
+
+// RoomText formats one field of a [client.Room].
+func RoomText(bytes int64) string {
+	if bytes < 0 {
+		return "unknown"
+	}
+	return display.Size(bytes).String()
+}
+
+// HasLessRoom reports whether a change costs room. It ignores small differences, which the uneven shares of the ring cause.
+func HasLessRoom(r client.Room) bool { return r.After >= 0 && r.After < r.Before-r.Before/10 }
+
+// NeedsConfirmation reports whether a layout change lowers the redundancy or overfills a disk. The impact may be nil.
+func NeedsConfirmation(i *client.LayoutImpact) bool {
+	return i != nil && (i.LowersRedundancy || !i.Fits)
+}
+
+// ImpactWarnings returns a sentence for each way in which a layout change makes the tolerance or the space worse. The
+// impact may be nil.
+func ImpactWarnings(i *client.LayoutImpact) (warnings []string) {
+	if i == nil {
+		return nil
+	}
+	for j := range i.Placements {
+		p := &i.Placements[j]
+		if p.LowersRedundancy {
+			warnings = append(warnings, "the change lowers the redundancy of "+PlacementName(p)+": "+lossText(p.Before, p.After))
+		}
+		if HasLessRoom(p.Room) {
+			warnings = append(warnings, fmt.Sprintf("the change leaves %s room for %s instead of %s", PlacementName(p), RoomText(p.Room.After), RoomText(p.Room.Before)))
+		}
+	}
+	for _, c := range i.Copies {
+		if !c.Fits {
+			warnings = append(warnings, fmt.Sprintf("the data does not fit: a disk of node %s in group %d receives about %v, and has %v free",
+				c.Node, c.Group, display.Size(c.DiskBytes), display.Size(c.Free)))
+		}
+	}
+	return warnings
+}
+
+// lossText describes the most serious way in which a tolerance falls.
+func lossText(before, after client.Tolerance) string {
+	for _, f := range []struct {
+		before, after    int
+		subject, failure string
+	}{
+		{before.DataNodes, after.DataNodes, "the data survives", "node failure"},
+		{before.Nodes, after.Nodes, "reads and writes survive", "node failure"},
+		{before.DataDisks, after.DataDisks, "the data survives", "disk failure"},
+		{before.Disks, after.Disks, "reads and writes survive", "disk failure"},
+	} {
+		if f.after < f.before {
+			return fmt.Sprintf("%s %s instead of %s", f.subject, display.Plural(max(f.after, 0), f.failure), FailuresText(f.before))
+		}
+	}
+	return "more of the groups share a node or a disk"
+}
+
+// DefaultGroupsLimit explains why a stated tolerance is below the tolerance of the objects. It returns "" if it is not.
+func DefaultGroupsLimit(stated, objects client.Tolerance) string {
+	if stated.Nodes >= objects.Nodes && stated.Disks >= objects.Disks {
+		return ""
+	}
+	return "the objects alone tolerate the failure of " + ToleranceText(objects) +
+		", but S3 also needs the users and settings on the default groups; to protect them better, see foci help layout groups"
+}
+
+// DescribePlacement returns sentences about the space and the tolerance of a new bucket, including warnings if the bucket
+// is worse off than one on the default groups. An empty name stands for any new bucket.
+func DescribePlacement(ctx context.Context, cl *client.Client, bucket string, p layout.Placement) []string {
+	l := peer.Of(cl).Layout()
+	o := groupcheck.OutlookOf(l, bucket, p, peer.Of(cl).Survey(ctx, l, nil))
+	stated, objects, defaults := client.Tolerance(o.Stated), client.Tolerance(o.Objects), client.Tolerance(o.Defaults)
+	perByte := float64(len(p.Groups)) / float64(max(1, p.Code.Data))
+	texts := []string{fmt.Sprintf("disk per byte of large objects: %.2f; room: %s; may still fail: %s", perByte, RoomText(o.Room.After), ToleranceText(stated))}
+	if limit := DefaultGroupsLimit(stated, objects); limit != "" {
+		texts = append(texts, limit)
+	}
+	if layout.Tolerance(objects).Below(layout.Tolerance(defaults)) {
+		texts = append(texts, "the redundancy is lower than on the default groups: "+lossText(defaults, objects))
+	}
+	if HasLessRoom(client.Room(o.Room)) {
+		texts = append(texts, "the room is smaller than on the default groups, which have "+RoomText(o.Room.Before))
+	}
+	return texts
+}
