@@ -38,7 +38,10 @@ var reductions = [feature.Newest + 1]struct {
 			l.dropRegroup(l.Regroup.Groups)
 		}
 	}},
-	feature.Autonomy: {"foci.hidden-level-4", func(*Layout) {}},
+	feature.Autonomy: {"foci.hidden-level-4", func(l *Layout) {
+		l.hideStaying()
+		l.editBuckets(func(b *Bucket) { b.LowRedundancyAccepted = false })
+	}},
 }
 
 // hiddenFileSystemsMark names the placeholder bucket of a layout whose FileSystem fields were cleared.

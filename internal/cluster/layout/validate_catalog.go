@@ -64,6 +64,8 @@ func (v *validator) checkSettings(name string, b *Bucket) error {
 		problem = "a file system cannot have versioning or its own retention"
 	case b.FileSystemFormat != 0 && (b.FileSystemFormat != fsformat.Format2 || !b.FileSystem || !v.Allows(feature.Recovery)):
 		problem = "the file system format must be 2, and needs a file system and feature level 3"
+	case b.LowRedundancyAccepted && !v.Allows(feature.Autonomy):
+		problem = "accepting low redundancy needs feature level 4"
 	case !b.hasSettings():
 		return nil
 	case b.Versioning > record.VersioningSuspended:
@@ -192,5 +194,19 @@ func (v *validator) checkRegroup() error {
 	}
 	final := v.Catalog.clone()
 	final.dropRegroup(r.Target)
-	return cmp.Or(r.Check(), final.checkSets())
+	return cmp.Or(r.Check(), final.checkSets(), v.checkStaying())
+}
+
+// checkStaying validates a change of the default groups beside buckets with erasure coding.
+func (v *validator) checkStaying() error {
+	switch {
+	case !v.hasStayingBuckets():
+		return nil
+	case !v.Allows(feature.Autonomy):
+		return foci.Errorf(foci.Invalid, "a change of the default groups beside a bucket with erasure coding needs feature level 4")
+	case len(v.standIns()) < neededStandIns:
+		return refuse(foci.TooLarge, RegroupSubject(""), "buckets use nearly every subset of groups "+GroupList(v.Regroup.Involved)+", so older clients cannot follow the change",
+			"move some buckets to a set of groups that another bucket already uses")
+	}
+	return nil
 }
