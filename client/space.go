@@ -13,10 +13,13 @@ import (
 type Space struct {
 	Total int64 `json:"total"`
 	Free  int64 `json:"free"`
+	// Pending is the space that the nodes are about to free, in addition to Free, by turning full copies into shards
+	// and by compaction. It is zero unless the bucket has erasure coding.
+	Pending int64 `json:"pending,omitempty"`
 }
 
 // FreeSpace estimates how much more content a bucket can take before the first of its disks is full.
-// The estimate excludes the disks' reserves and the space that compaction has not freed yet. It ignores
+// Space.Free excludes the disks' reserves and the space that compaction has not freed yet. It ignores
 // the bucket's quota, and the backends that do not respond. FreeSpace sends one small request to each
 // backend of the bucket's groups, and needs the right to read or to write the bucket. For a bucket with
 // erasure coding, it assumes that new content has the same proportion of small objects as the existing content.

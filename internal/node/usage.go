@@ -17,7 +17,7 @@ func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 	if b == nil {
 		return
 	}
-	reply, may := wire.UsageReply{Epoch: m.Epoch, Disk: b.DiskSpace()}, serve.Requester(in).Rights
+	reply, may := wire.UsageReply{Epoch: m.Epoch}, serve.Requester(in).Rights
 	var err error
 	if len(m.Buckets) > 0 {
 		err = namedUsage(b, may, m.Buckets, &reply)
@@ -31,6 +31,8 @@ func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 		in.Fail(err)
 		return
 	}
+	// Space passes from the coder's backlog to the garbage, and then to the disk. Measuring in that order misses none.
+	reply.Disk = b.DiskSpace()
 	in.Reply(reply.Append(nil), nil)
 }
 
@@ -41,6 +43,7 @@ func (rs *replicaService) addForms(b *store.Backend, reply *wire.UsageReply) err
 		return err
 	}
 	backlog := rs.coder.Backlog(b.ID())
+	reply.Garbage = b.ReclaimableBytes()
 	reply.Damaged = rs.backends.find(b.ID()).stats().Damaged > 0
 	for i := range reply.Buckets {
 		u := &reply.Buckets[i]

@@ -12,8 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Space is the capacity of a bucket's groups, in bytes of content.
-type Space struct{ Total, Free int64 }
+// Space is the capacity of a bucket's groups, in bytes of content. Pending is the space that the backends of a coded
+// bucket are about to free.
+type Space struct{ Total, Free, Pending int64 }
 
 const (
 	// contentShare is the part of a disk that is expected to hold content. Record headers, checksums and
@@ -29,7 +30,9 @@ const (
 type diskReport struct {
 	disk  wire.DiskSpace
 	share float64 // share is the fraction of the bucket's content that the backend stores.
-	err   error
+	// garbage is the disk space that compaction will free, and shrinking is the space that conversion will free.
+	garbage, shrinking float64
+	err                error
 }
 
 // Measure estimates how much content a bucket's groups can take before the first disk is full. It fails
@@ -59,7 +62,7 @@ func Measure(ctx context.Context, l *layout.Snapshot, bucket string, call Call) 
 				reports = append(reports, r)
 			}
 		case <-giveUp:
-			return estimate(reports), nil
+			return estimate(withoutShrinking(reports)), nil
 		}
 		if giveUp == nil && 2*len(reports) > asked {
 			giveUp = time.After(stragglerWait)
@@ -68,7 +71,19 @@ func Measure(ctx context.Context, l *layout.Snapshot, bucket string, call Call) 
 	if len(reports) == 0 {
 		return Space{}, &foci.Error{Kind: foci.NoQuorum, Msg: "no backend reported its free space", Fix: "run foci nodes to see which nodes are down or not upgraded", Err: failure}
 	}
+	if failure != nil {
+		reports = withoutShrinking(reports)
+	}
 	return estimate(reports), nil
+}
+
+// withoutShrinking corrects the reports for a backend that does not respond. A full copy shrinks only while all its
+// replicas respond.
+func withoutShrinking(reports []diskReport) []diskReport {
+	for i := range reports {
+		reports[i].shrinking = 0
+	}
+	return reports
 }
 
 func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket string, call Call) diskReport {
@@ -88,10 +103,15 @@ func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket 
 	if share < minCovered {
 		share = 0
 	}
+	report := diskReport{disk: reply.Disk, share: share}
 	if scheme.IsCoding() {
-		share *= codedShare(scheme.Code, reply.Buckets)
+		report.share *= codedShare(scheme.Code, reply.Buckets)
+		report.garbage = float64(reply.Garbage)
+		for i := range reply.Buckets {
+			report.shrinking += float64(max(reply.Buckets[i].Forms.WaitingBytes, 0)) * (1 - 1/float64(scheme.Code.Data))
+		}
 	}
-	return diskReport{disk: reply.Disk, share: share}
+	return report
 }
 
 // assumedCoded is the number of bytes of coded content that [codedShare] adds to a backend's real content.
@@ -112,14 +132,18 @@ func codedShare(c record.Code, counters []wire.BucketUsage) float64 {
 // estimate returns the space of the disk that fills up first. A disk fills at a rate that is the sum of its
 // backends' shares, so a disk that holds three replicas fills three times as fast.
 func estimate(reports []diskReport) Space {
-	shares := map[uint64]float64{}
+	shares, pending := map[uint64]float64{}, map[uint64]float64{}
 	for _, r := range reports {
 		shares[r.disk.ID] += r.share
+		pending[r.disk.ID] += r.garbage + r.shrinking
 	}
-	total, free := float64(maxSpace), float64(maxSpace)
+	total, free, eventual := float64(maxSpace), float64(maxSpace), float64(maxSpace)
 	for _, r := range reports {
 		perByte := contentShare / shares[r.disk.ID]
 		total, free = min(total, float64(r.disk.Total)*perByte), min(free, float64(r.disk.Free)*perByte)
+		eventual = min(eventual, (float64(r.disk.Free)+pending[r.disk.ID])*perByte)
 	}
-	return Space{Total: int64(total), Free: int64(min(free, total))}
+	space := Space{Total: int64(total), Free: int64(min(free, total))}
+	space.Pending = int64(min(eventual, total)) - space.Free
+	return space
 }

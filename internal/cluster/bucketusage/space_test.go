@@ -25,3 +25,24 @@ func TestEstimateFollowsTheFirstFullDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestEstimateOfPendingSpace(t *testing.T) {
+	backend := func(disk, free uint64, garbage, shrinking float64) diskReport {
+		return diskReport{disk: wire.DiskSpace{ID: disk, Total: 1000, Free: free}, share: 0.25, garbage: garbage, shrinking: shrinking}
+	}
+	for name, c := range map[string]struct {
+		reports       []diskReport
+		free, pending float64
+	}{
+		"full copies fill the disks": {[]diskReport{backend(1, 0, 500, 300), backend(2, 100, 200, 400)}, 0, 2800},
+		"one disk is really full":    {[]diskReport{backend(1, 0, 500, 300), backend(2, 0, 0, 0)}, 0, 0},
+		"two backends on a disk":     {[]diskReport{backend(1, 100, 200, 0), backend(1, 100, 100, 0)}, 200, 600},
+		"more than the disk":         {[]diskReport{backend(1, 500, 900, 0)}, 2000, 2000},
+		"a backend is down":          {withoutShrinking([]diskReport{backend(1, 0, 100, 700)}), 0, 400},
+	} {
+		got := estimate(c.reports)
+		if d, e := got.Free-int64(c.free*contentShare), got.Pending-int64(c.pending*contentShare); d*d > 1 || e*e > 4 {
+			t.Errorf("%s: %+v, want %v of %v and %v", name, got, contentShare, c.free, c.pending)
+		}
+	}
+}

@@ -91,6 +91,9 @@ type UsageReply struct {
 	// Damaged reports that the backend has damaged records in some bucket. Damaged and the buckets' Forms are omitted from
 	// the encoding if all of them are zero.
 	Damaged bool
+	// Garbage is the disk space that compaction frees if the disk fills up. It is zero unless Forms was requested, and
+	// on a node of 0.5.0 or earlier. It is omitted from the encoding when zero.
+	Garbage uint64
 }
 
 // DiskSpace is the size of a disk in bytes, without the backend's reserve.
@@ -107,11 +110,14 @@ func (a *UsageReply) Append(b []byte) []byte {
 	}
 	b = codec.AppendString(b, a.Next)
 	b = codec.AppendU64(codec.AppendU64(codec.AppendU64(b, a.Disk.ID), a.Disk.Total), a.Disk.Free)
-	if a.Damaged || slices.ContainsFunc(a.Buckets, func(u BucketUsage) bool { return u.Forms != Forms{} }) {
+	if a.Damaged || a.Garbage != 0 || slices.ContainsFunc(a.Buckets, func(u BucketUsage) bool { return u.Forms != Forms{} }) {
 		b = codec.AppendBool(codec.AppendBool(b, true), a.Damaged)
 		for i := range a.Buckets {
 			b = a.Buckets[i].Forms.append(b)
 		}
+	}
+	if a.Garbage != 0 {
+		b = codec.AppendU64(b, a.Garbage)
 	}
 	return b
 }
@@ -128,10 +134,14 @@ func (a *UsageReply) Decode(r *codec.Reader) {
 	if a.Disk = (DiskSpace{}); r.More() {
 		a.Disk = DiskSpace{ID: r.U64(), Total: r.U64(), Free: r.U64()}
 	}
-	if a.Damaged = false; readOptional(r) {
+	a.Damaged, a.Garbage = false, 0
+	if readOptional(r) {
 		a.Damaged = r.Bool()
 		for i := range a.Buckets {
 			a.Buckets[i].Forms.decode(r)
+		}
+		if r.More() {
+			a.Garbage = r.U64()
 		}
 	}
 }

@@ -18,6 +18,7 @@ func TestUsageForms(t *testing.T) {
 	for _, c := range []struct{ with, without, got codec.Message }{
 		{&Usage{Buckets: []string{"a"}, Forms: true}, &Usage{Buckets: []string{"a"}}, new(Usage)},
 		{sampleUsageForms(), &UsageReply{Buckets: []BucketUsage{{Bucket: "a"}, {Bucket: "b"}}}, new(UsageReply)},
+		{&UsageReply{Damaged: true, Garbage: 7}, &UsageReply{Damaged: true}, &UsageReply{}},
 	} {
 		if !bytes.HasPrefix(c.with.Append(nil), c.without.Append(nil)) {
 			t.Errorf("%T does not extend the earlier encoding", c.with)
@@ -32,5 +33,6 @@ func TestUsageForms(t *testing.T) {
 
 func FuzzUsageReply(f *testing.F) {
 	f.Add(sampleUsageForms().Append(nil))
+	f.Add((&UsageReply{Garbage: 7}).Append(nil))
 	f.Fuzz(func(t *testing.T, b []byte) { testcodec.Stable(t, b, new(UsageReply), new(UsageReply)) })
 }

@@ -69,8 +69,9 @@ type compactor struct {
 	asyncRequests chan struct{}     // like runRequests, but the caller does not wait for the end
 	ended         chan struct{}
 
-	mu    sync.Mutex // guards stats
+	mu    sync.Mutex // guards stats and kept
 	stats Stats
+	kept  compaction.Kept
 }
 
 // Tuning values that are not configurable.
@@ -202,6 +203,7 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 	if err := k.stopped(); err != nil {
 		return compaction.Segment{}, false, err
 	}
+	k.publishKept()
 	all, _, live := k.segments()
 	k.updateStats(func(c *Stats) { c.Left = len(k.chooser.Excluded()) })
 	if k.lastEligible != 0 {

@@ -67,3 +67,29 @@ func TestFileSystemRemoveFreesTheOpenSegment(t *testing.T) {
 		return nil
 	})
 }
+
+func TestReclaimableBytes(t *testing.T) {
+	t.Parallel()
+	o := testOptions(vfs.NewCrashable())
+	o.SegmentBytes, o.HistoryAge, o.NoCompaction = 64*mib, -1, false
+	b := open(t, o)
+	defer closeIt(t, b)
+	for i, r := range []record.Record{
+		storetest.Record(record.OpPut, "block", 1, make([]byte, 2*mib), nil),
+		storetest.Record(record.OpRemove, "block", 2, nil, nil),
+	} {
+		if _, err := storetest.PutStore(b, &wire.Store{Access: wire.AccessData, Record: r}); err != nil {
+			t.Fatal(err)
+		}
+		if got := b.ReclaimableBytes() + b.Compaction().Stats().Freed; got/(2*mib) != uint64(i) {
+			t.Fatalf("after the %v, %d bytes are reclaimable or freed", r.Op, got)
+		}
+	}
+	testwait.Until(t, time.Minute, "nothing is left to reclaim", func() error {
+		err := b.Compaction().Run()
+		if left := b.ReclaimableBytes(); left > 0 {
+			return fmt.Errorf("%d bytes are reclaimable: %w", left, err)
+		}
+		return nil
+	})
+}

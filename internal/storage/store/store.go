@@ -246,6 +246,9 @@ func (b *Backend) addUsageStats(s *Stats) {
 // both without the reserve. The result is zero if the disk cannot be measured.
 func (b *Backend) DiskSpace() wire.DiskSpace { return b.disk.Report() }
 
+// ReclaimableBytes estimates the disk space that compaction frees if the disk fills up.
+func (b *Backend) ReclaimableBytes() uint64 { return b.compaction.Reclaimable() }
+
 // addCompactionStats fills in the compaction fields of s.
 func (b *Backend) addCompactionStats(s *Stats) {
 	c := b.compaction.Stats()
