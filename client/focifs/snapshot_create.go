@@ -3,7 +3,8 @@ package focifs
 import "github.com/foci-store/foci/internal/core/mount"
 
 // CreateSnapshot takes a snapshot of the whole file system and returns its name. An empty name selects the current
-// time in UTC. The snapshot includes the completed writes of all mounts, which pause briefly.
+// time in UTC. The snapshot includes the completed writes of all mounts, which pause briefly. If a mount does
+// not respond, the call waits until that mount returns or is recovered, which takes at most 30 lease TTLs.
 //
 // The error matches [io/fs.ErrExist] if the name is in use, and [errors.ErrUnsupported] if the file system needs
 // foci fs upgrade. If the view's context ends during the call, the snapshot may still be taken.

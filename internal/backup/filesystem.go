@@ -73,8 +73,11 @@ func (c *cluster) listFileSystem(m *archive.Description, s archive.FileSystem, e
 }
 
 // takeCopy copies the metadata of a file system, and describes the copy in s.
-func (c *cluster) takeCopy(ctx context.Context, s *archive.FileSystem) (*fscopy.Copy, error) {
-	snap, err := fscopy.Take(ctx, c.client, s.Bucket, fscopy.Options{Purpose: "(foci backup)", Patience: c.patience})
+func (c *cluster) takeCopy(ctx context.Context, s *archive.FileSystem, p *Progress) (*fscopy.Copy, error) {
+	snap, err := fscopy.Take(ctx, c.client, s.Bucket, fscopy.Options{
+		Purpose: "(foci backup)", Patience: c.patience, Waiting: func(reason string) { p.AwaitedMount.Store(&reason) },
+	})
+	p.AwaitedMount.Store(nil)
 	if err == nil {
 		s.Frozen, s.Superblock = snap.Time.UTC(), snap.Super.Encode()
 		s.Format2, s.OmittedSnapshots = snap.Super.Format2, len(snap.Catalog.Visible())
@@ -154,7 +157,7 @@ type fileSystemSaver struct {
 
 func (s *fileSystemSaver) run(ctx context.Context) (err error) {
 	bucket := s.saved.Bucket
-	if s.snap, err = s.takeCopy(ctx, &s.saved); err != nil {
+	if s.snap, err = s.takeCopy(ctx, &s.saved, s.Progress); err != nil {
 		return err
 	}
 	defer s.snap.Close()

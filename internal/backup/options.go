@@ -35,6 +35,8 @@ type Progress struct {
 	Objects atomic.Int64
 	Bytes   atomic.Int64 // payload bytes; file bytes for [Verify]
 	Total   atomic.Int64 // expected final value of Bytes; 0: unknown
+	// AwaitedMount describes the mount of a file system that the backup is waiting for. It is nil at other times.
+	AwaitedMount atomic.Pointer[string]
 }
 
 // Report summarizes a backup.

@@ -33,7 +33,7 @@ type listedBlock struct {
 // saveVolume saves a file system as of one moment.
 func (b *updating) saveVolume(ctx context.Context, bucket string) (archive.FileSystem, error) {
 	s, saved := &volumeSaver{updating: b, bucket: bucket}, archive.FileSystem{Bucket: bucket}
-	snap, err := b.takeCopy(ctx, &saved)
+	snap, err := b.takeCopy(ctx, &saved, b.Progress)
 	if err != nil {
 		return saved, err
 	}

@@ -108,6 +108,25 @@ func TestFullDisks(t *testing.T) {
 	fillAndRecover(t, startWithDisks(t, "160m"), syscall.ENOSPC, 160<<20)
 }
 
+// TestFreeSpaceIsUsable writes most of the free space at once. With FOCI_CODED=1, the blocks fit only as shards.
+func TestFreeSpaceIsUsable(t *testing.T) {
+	t.Parallel()
+	m := startWithDisks(t, "160m").mount()
+	var disk syscall.Statfs_t
+	must(t, syscall.Statfs(m.Dir, &disk))
+	const size = 8 << 20
+	files := int(disk.Bavail) * int(disk.Bsize) * 2 / 3 / size
+	if files < 5 {
+		t.Fatalf("the empty file system has room for only %d files", files)
+	}
+	for i := range files {
+		must(t, os.WriteFile(m.path(fmt.Sprint(i)), content(i, size), 0o644))
+	}
+	m.remount()
+	m.expect(fmt.Sprint(files-1), content(files-1, size))
+	m.finish()
+}
+
 // TestDisksFillAfterClose shrinks the disks while a closed file is still in the mount's memory. Deleting another
 // file must make room for the closed file.
 func TestDisksFillAfterClose(t *testing.T) {

@@ -169,7 +169,7 @@ func (s *Store) removeSnapshot(ctx context.Context, snapshot Snapshot) error {
 func (s *Store) withSession(ctx context.Context, bucket string, f func(context.Context, *volume.Volume) error) error {
 	opening, cancel := context.WithTimeout(ctx, sessionPatience)
 	defer cancel()
-	fs, err := volume.Open(opening, s.client, bucket, volume.Options{Path: "(foci-csi controller)", Limited: true})
+	fs, err := volume.Open(opening, s.client, bucket, volume.Options{Path: "(foci-csi controller)", Limited: true, Patient: true})
 	if err != nil {
 		return err
 	}

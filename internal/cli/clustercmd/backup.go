@@ -293,6 +293,9 @@ func showBackup(a *command.App, p *backup.Progress) (finish func()) {
 		if total := p.Total.Load(); total > 0 {
 			s += fmt.Sprintf(" of about %v", settings.Size(total))
 		}
+		if reason := p.AwaitedMount.Load(); reason != nil {
+			s += "; " + *reason
+		}
 		return s
 	})))
 	return func() {

@@ -28,6 +28,9 @@ format 1, the mounts cannot make changes during that copy. In format 2, they pau
 command also verifies that the snapshots are complete. It needs the rights to read and to write the
 bucket. It does not read the content of files, which foci scrub verifies.
 
+The command recovers each mount that is silent for one lease TTL. If such a mount returns, it has lost
+its locks and its unflushed changes.
+
   # Verify the file system home
   foci fs check home
   # Also free the space of deleted files now

@@ -36,8 +36,10 @@ const snapshotCreateHelp = `Take a snapshot that is consistent across all mounts
 name is the time in UTC. Names that start with "auto-" are reserved for the schedule.
 
 Changes pause until every mount has stored its unsaved data. If that takes more than a second, the
-mounts resume while the command waits for dead mounts to expire. The command then tries once more, for
-up to --max-pause. It needs the rights to read and to write the bucket.
+mounts resume, and the command tries again when the slow or silent mount is ready. A mount that stays
+silent for 30 lease TTLs counts as dead, and the snapshot then holds what that mount had flushed. If
+you know that a mount is dead, run foci fs check to end the wait. The command needs the rights to read
+and to write the bucket.
 
   # Take a snapshot that is named after the current time
   foci fs snapshot create home
@@ -60,7 +62,7 @@ func snapshotCreate(a *command.App) *cobra.Command {
 	create := fileSystemArg(&r, func(ctx context.Context, cl *client.Client, name string) error {
 		ctx, cancel := withGivenTimeout(ctx, &r)
 		defer cancel()
-		waited := a.Waiting("waiting for the mounts; if a mount has died, its lease must expire first")
+		waited := a.Waiting("waiting for the mounts, for up to 30 lease TTLs if one is silent; foci fs stat " + name + " lists them")
 		s, err := fsadmin.CreateSnapshot(ctx, cl, name, request)
 		if waited(); err != nil {
 			return err

@@ -70,7 +70,7 @@ func TestRevocationNeedsNoSpace(t *testing.T) {
 	h.must((*Call).Upgrade)
 	dir := h.mkdir(fsformat.Root, "d")
 	h.must(settingXattr(dir, fsformat.AccessACL, sharedACL(0o770, 7)))
-	h.SetSpace(0, EDQUOT)
+	h.SetSpace(SpaceReport{Full: EDQUOT})
 	check[error](t, "a new ACL", h.do(settingXattr(dir, fsformat.DefaultACL, sharedACL(0o770, 7))), EDQUOT)
 	h.must(settingXattr(dir, fsformat.AccessACL, sharedACL(0o770, 0)))
 	h.expectAccess(dir, 0o770, sharedACL(0o770, 0))

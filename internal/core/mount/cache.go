@@ -80,9 +80,10 @@ type page struct {
 	emptying           bool          // emptying reports that the lease is part of a [bulkRemoval].
 
 	// These fields serve the [journal] and the parts that store its changes.
-	changedIn   uint64              // changedIn is the slot of the last change.
-	committedIn uint64              // committedIn is the slot of the last committed change.
-	reservedIn  fsformat.Generation // reservedIn is the last generation in which space was reserved for a saved copy.
+	changedIn     uint64              // changedIn is the slot of the last change.
+	committedIn   uint64              // committedIn is the slot of the last committed change.
+	reservedIn    fsformat.Generation // reservedIn is the last generation in which space was reserved for a saved copy.
+	reservedBytes int64               // reservedBytes is the size of that copy.
 	// undoOpen and undoFlushing map the keys that the open batch and the batch being flushed have changed to
 	// their previous values.
 	undoOpen, undoFlushing map[string]string

@@ -27,6 +27,7 @@ type Call struct {
 	user         User // user is nil if the call ignores the sticky bit.
 	unprivileged bool
 	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
+	reaping      bool // reaping reports that the call removes the rows of a file that has no name.
 	// ignoresContent reports that the attempt neither reads nor changes inline rows of the pages that it leases.
 	ignoresContent bool
 
@@ -36,13 +37,14 @@ type Call struct {
 	waitKind     WaitKind
 	waitHolder   fsformat.SessionID
 
-	used, pinned []*page // used and pinned are the pages whose users and pins count this call.
-	staleLink    int
-	suspect      Ino // suspect is the inode that the last retry was for, and retries counts those retries.
-	retries      int
-	listed       uint64 // listed is the name hash up to which ReadDir has found only empty pages.
-	lockWait     lockWait
-	unlocking    bool // unlocking reports that the call drops locks or a keeper, which would stay if it failed.
+	used, pinned  []*page // used and pinned are the pages whose users and pins count this call.
+	staleLink     int
+	suspect       Ino // suspect is the inode that the last retry was for, and retries counts those retries.
+	retries       int
+	listed        uint64 // listed is the name hash up to which ReadDir has found only empty pages.
+	lockWait      lockWait
+	freezeOptions FreezeOptions
+	unlocking     bool // unlocking reports that the call drops locks or a keeper, which would stay if it failed.
 	progress
 }
 
@@ -61,6 +63,8 @@ type progress struct {
 	doubting  bool
 	doubtedAt time.Duration
 	holeCheck holeCheck
+	// roomDeadline is when the call stops waiting for a better report of the free space, or 0 before it has waited.
+	roomDeadline time.Duration
 }
 
 // abort is the panic value that ends an attempt.

@@ -71,7 +71,7 @@ func TestRequestsOfAnFsync(t *testing.T) {
 		"format 1":      {false, 1 << 40, 8 << 10, 2},
 	} {
 		a := fullSizeWorld(t, c.format2).mount()
-		a.SetSpace(c.free, ENOSPC)
+		a.SetSpace(SpaceReport{Free: c.free, Full: ENOSPC})
 		f := a.create("f", "")
 		for range 3 {
 			writes := a.tallyWrites()

@@ -26,6 +26,9 @@ type Config struct {
 	// Limited bounds the memory and the CPU time of a short session that only maintains snapshots. If the stored
 	// objects exceed a limit, the machine panics, and only Stop and Stats may be called afterwards.
 	Limited bool
+	// Patient makes the session recover a silent mount only after SilenceLimit instead of one TTL. It is for the
+	// sessions of snapshots, backups and mirrors.
+	Patient bool
 
 	// For each of the following fields, zero selects the default that ends the field's comment.
 
@@ -34,6 +37,7 @@ type Config struct {
 	MinHold            time.Duration // MinHold is how long a mount keeps a new lease despite recalls; 20 ms.
 	IdleRelease        time.Duration // IdleRelease is how long a mount keeps a lease that it does not use; 5 s.
 	JanitorInterval    time.Duration // JanitorInterval is the time between scans of the trash; one TTL.
+	SilenceLimit       time.Duration // SilenceLimit is how long a patient session spares a silent mount; 30 TTLs.
 	MaxDirty           int64         // MaxDirty limits the bytes of file data that are not stored yet; 64 MiB.
 	CacheBytes         int64         // CacheBytes limits the memory of cached pages; 96 MiB.
 }
@@ -45,6 +49,7 @@ func (c Config) withDefaults() Config {
 	c.MinHold = cmp.Or(c.MinHold, 20*time.Millisecond)
 	c.IdleRelease = cmp.Or(c.IdleRelease, 5*time.Second)
 	c.JanitorInterval = cmp.Or(c.JanitorInterval, c.Super.TTL)
+	c.SilenceLimit = cmp.Or(c.SilenceLimit, SilenceLimit(c.Super.TTL))
 	c.MaxDirty = cmp.Or(c.MaxDirty, 64<<20)
 	c.CacheBytes = cmp.Or(c.CacheBytes, 96<<20)
 	return c

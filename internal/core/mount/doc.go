@@ -35,7 +35,7 @@
 //	journal       the open batch of changes, and the numbers of the committed slots
 //	stall         the reason and the time of a full store's refusal to accept writes
 //	session       the session's ID, its stored object and its heartbeat
-//	space *       the estimate of the store's free space
+//	space *       the estimate of the store's free and pending space, and the copies saved beyond it
 //	trash         the flag that wakes the janitor early; it also stores lists of garbage
 //	retrier       whether the store denies access; it repeats failed requests
 //	peerTable *   the known state of other sessions
@@ -57,7 +57,7 @@
 //	tally         the count of inodes
 //	janitor       the progress of deleting garbage
 //	flusher       the batch that is being stored as a slot
-//	freezer       the freeze that this mount owns; it also acknowledges all freezes
+//	freezer       the freeze that this mount owns; it also acknowledges all freezes and notices
 //	snapshotter   no state; it performs the steps of a snapshot
 //
 // The parts follow these rules:

@@ -10,7 +10,8 @@ import (
 //
 // The owner creates the freeze object. Each mount then stops changing pages and deleting garbage, checkpoints,
 // and writes the freeze's ID into its session object. The owner waits for that in every session. A mount
-// removes the freeze object if the owner's session has ended.
+// removes the freeze object if the owner's session has ended. freeze_attempts.go explains how the owner keeps the
+// pause short if a mount is dead or slow.
 //
 // The [freezer] writes this mount's acknowledgments, and runs the freezes that this mount owns.
 type freezeView struct {
@@ -21,11 +22,20 @@ type freezeView struct {
 	peers    *peerTable
 	recovery *recoverer
 
-	current fsformat.Freeze // current is the freeze of any mount, or the zero value.
+	current   fsformat.Freeze // current is the freeze of any mount, or the zero value.
+	inAdvance bool            // inAdvance reports that current is a notice, and that this mount has stopped its changes for it.
 }
 
 // stopsChanges reports whether a freeze forbids changes.
-func (v *freezeView) stopsChanges() bool { return v.current.Owner != 0 && !v.current.Thawed }
+func (v *freezeView) stopsChanges() bool {
+	if mutant.On(mutant.ChangesAfterEarlyAcknowledgment) && v.inAdvance {
+		return v.session.record.Frozen != v.current.AnnouncedID()
+	}
+	return v.current.Owner != 0 && !v.current.Thawed || v.inAdvance
+}
+
+// stopInAdvance stops the mount's changes for as long as the current notice lasts.
+func (v *freezeView) stopInAdvance() { v.inAdvance = true }
 
 // read updates the mount's view of the freeze object.
 func (v *freezeView) read(t *task) object {
@@ -37,6 +47,7 @@ func (v *freezeView) read(t *task) object {
 			if (freeze != v.current && !mutant.On(mutant.ResumeWithoutCatalog)) || !v.session.ready {
 				v.requireCatalog(t)
 			}
+			v.inAdvance = v.inAdvance && freeze == v.current
 			v.current = freeze
 			return obj
 		}
@@ -52,7 +63,9 @@ func (v *freezeView) watch(t *task, obj object) {
 		wait := v.cfg.Super.TTL
 		if owner := v.current.Owner; owner != 0 && owner != v.session.id {
 			p := v.peers.get(owner)
-			if v.recovery.inspect(t, p); p.ended {
+			// A silent owner blocks every mount, so even a patient session recovers it after one TTL.
+			v.recovery.inspectAs(t, p, false)
+			if p.ended {
 				t.removeIf(fsformat.FreezeKey, obj.revision)
 			}
 			wait = v.cfg.pollInterval()
@@ -80,5 +93,5 @@ func (v *freezeView) requireCatalog(t *task) {
 // waitsForStall reports whether a freeze is waiting for this mount's stalled changes. The freeze's owner has
 // read no pages yet, so the mount may go on deleting.
 func (v *freezeView) waitsForStall() bool {
-	return v.stall.active() && v.stopsChanges() && v.session.record.Frozen != v.current.ID()
+	return v.stall.active() && v.stopsChanges() && v.session.record.Frozen != v.current.AnnouncedID()
 }

@@ -1,6 +1,10 @@
 package mount
 
-import "github.com/foci-store/foci/internal/protocol/fsformat"
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
 
 // freezer acknowledges freezes, and takes the freeze that this mount owns through its stages. [freezeView] describes
 // the protocol.
@@ -8,6 +12,7 @@ type freezer struct {
 	*env
 	catalog     *catalogView
 	journal     *journal
+	stall       *stall
 	session     *session
 	peers       *peerTable
 	recovery    *recoverer
@@ -22,6 +27,14 @@ type freezer struct {
 	count           uint32 // count is the number of freezes that the session has begun.
 	snapshotWanted  bool
 	taken           fsformat.Snapshot // taken is the snapshot of this freeze, once the attempt to take it has ended.
+
+	// These fields serve the attempts of that freeze; see freeze_attempts.go.
+	options      FreezeOptions
+	attempts     uint32   // attempts is the number of attempts that the session has begun.
+	revision     revision // revision is that of the freeze object while the object belongs to this mount.
+	pausing      bool     // pausing reports that the object has paused all mounts since pausingSince.
+	pausingSince time.Duration
+	awaited      *peer // awaited is a session that the freeze is waiting for, or nil.
 }
 
 type freezeStage uint8
@@ -34,20 +47,46 @@ const (
 
 // acknowledgeFreezes is the task that acknowledges the freezes of all mounts, including this one.
 func (f *freezer) acknowledgeFreezes(t *task) {
-	pending := func() bool { return f.freeze.stopsChanges() && f.session.record.Frozen != f.freeze.current.ID() }
+	pending := func() bool {
+		return f.freeze.stopsChanges() && f.session.record.Frozen != f.freeze.current.AnnouncedID()
+	}
 	for {
 		t.until(pending)
 		f.checkpoints.storeAll(t)
 		t.until(func() bool { return f.janitor.deleting == 0 })
 		if pending() && f.session.stored.First > f.journal.lastSlot() {
-			f.session.recordFreeze(f.freeze.current)
+			f.session.recordFreeze(f.freeze.current.AnnouncedID())
+		}
+	}
+}
+
+// acknowledgeNotices is the task that finds out, for each notice, whether this mount is slow. A slow mount stops its
+// changes, and acknowledgeFreezes then acknowledges the announced freeze.
+func (f *freezer) acknowledgeNotices(t *task) {
+	var notice fsformat.Freeze
+	replaced := func() bool { return f.freeze.current != notice }
+	for {
+		t.until(func() bool { return replaced() && f.freeze.current.IsNotice() })
+		notice = f.freeze.current
+		trial := f.spawn(func(t *task) {
+			f.checkpoints.storeAll(t)
+			f.session.awaitNewBeat(t)
+		})
+		t.wait(func() bool { return trial.done || replaced() }, f.now+firstPause)
+		switch {
+		case replaced():
+		case trial.done:
+			f.session.recordFreeze(notice.ID())
+		default:
+			f.freeze.stopInAdvance()
 		}
 	}
 }
 
 // begin starts a freeze that this mount owns. The mount's previous freeze must have ended.
-func (f *freezer) begin() {
-	f.running, f.wanted, f.errno = true, frozen, 0
+func (f *freezer) begin(o FreezeOptions) {
+	f.count++
+	f.running, f.wanted, f.errno, f.options = true, frozen, 0, o.withDefaults(&f.cfg)
 	f.snapshotWanted, f.taken = false, fsformat.Snapshot{}
 	f.spawn(f.run)
 }
@@ -66,60 +105,33 @@ func (f *freezer) requestSnapshot() {
 	}
 }
 
-// run takes a freeze that this mount owns through its stages.
+// run takes a freeze that this mount owns through its stages. After a failure, run continues until the call has seen
+// the error, so that the next freeze cannot overwrite the error.
 func (f *freezer) run(t *task) {
-	f.count++
-	freeze := fsformat.Freeze{Owner: f.session.id, Seq: f.count}
-	canceled := func() bool { return f.wanted == notFrozen }
-	var rev revision
-	for polls, ok := 0, false; !ok && !canceled(); polls++ {
-		if rev, ok = t.swap(fsformat.FreezeKey, revision{}, freeze.Encode()); !ok {
-			t.sleep(f.cfg.backoff(polls)) // another mount has a freeze
-		}
-	}
-	var snapshot fsformat.Snapshot
-	if !canceled() {
-		snapshot = f.awaitAcknowledgments(t, freeze, canceled)
-	}
-	if !canceled() {
+	snapshot, errno := f.pauseMounts(t)
+	f.errno = errno
+	if errno == 0 && !f.canceled() {
 		f.reached = frozen
 	}
-	if t.until(func() bool { return f.wanted != frozen || f.snapshotWanted }); f.wanted == frozen {
+	t.until(func() bool { return f.wanted != frozen || f.snapshotWanted })
+	if f.wanted == frozen {
 		f.taken, f.errno = f.recordSnapshot(t, snapshot)
 	}
 	t.until(func() bool { return f.wanted != frozen })
-	if freeze.Thawed = f.wanted == thawed; freeze.Thawed {
-		rev, _ = t.swap(fsformat.FreezeKey, rev, freeze.Encode())
+	if f.wanted == thawed {
+		f.replace(t, fsformat.Freeze{Owner: snapshot.Owner, Seq: snapshot.Seq, Thawed: true})
 		f.reached = thawed
-		t.until(canceled)
+		t.until(f.canceled)
 	}
-	t.removeIf(fsformat.FreezeKey, rev)
+	f.withdraw(t)
 	f.reached, f.running = notFrozen, false
-}
-
-// awaitAcknowledgments waits until every session has acknowledged a freeze or has ended. It returns the part of a
-// snapshot that says which blocks exist.
-func (f *freezer) awaitAcknowledgments(t *task, freeze fsformat.Freeze, canceled func() bool) fsformat.Snapshot {
-	s := fsformat.Snapshot{Owner: freeze.Owner, Seq: freeze.Seq, LastSession: fsformat.MaxSession}
-	// A session that takes its ID after this read sees the freeze before its first change.
-	if counter, err := fsformat.DecodeCounter(t.get(fsformat.CounterKey).data); err == nil {
-		s.LastSession = counter.Last
-	}
-	inParallel(t, f.peers.list(t), func(t *task, p *peer) {
-		f.recovery.watchPeer(t, p, func() bool { return p.record.Frozen == freeze.ID() || canceled() })
-		if p.damaged {
-			f.errno, f.wanted = EIO, notFrozen
-		} else if !p.ended {
-			s.NextBlocks = append(s.NextBlocks, fsformat.BlockID{Session: p.id, Seq: p.record.NextBlock})
-		}
-	})
-	t.until(func() bool { return f.session.stored.Frozen == freeze.ID() || canceled() })
-	s.NextBlocks = append(s.NextBlocks, fsformat.BlockID{Session: f.session.id, Seq: f.session.stored.NextBlock})
-	return s
 }
 
 // Freeze waits until all mounts have stored their changes in the pages, and have stopped making changes and
 // deleting garbage. Dead mounts are recovered. The freeze lasts until EndFreeze or the end of the session.
+//
+// Freeze fails with ENOSPC if a mount has no space for its changes, with EAGAIN if a mount is too slow, and with EIO if
+// a session is damaged. [Call.SetFreezeOptions] sets the limits.
 func (c *Call) Freeze() (err error) {
 	defer c.finish(&err)
 	c.enterWritable()
@@ -129,18 +141,15 @@ func (c *Call) Freeze() (err error) {
 			c.wait()
 		}
 		c.freezing = true
-		m.freezer.begin()
+		m.freezer.begin(c.freezeOptions)
 	}
-	if m.freezer.errno == 0 && m.freezer.reached != frozen {
+	if m.freezer.errno != 0 {
+		m.freezer.wantStage(notFrozen)
+	} else if m.freezer.reached != frozen {
 		c.wait()
 	}
 	c.freezing = false
 	return m.freezer.errno.asError()
-}
-
-// OwnsFreeze reports whether the current freeze belongs to this mount. Freeze then waits only for acknowledgments.
-func (c *Call) OwnsFreeze() bool {
-	return c.m.freeze.current.Owner != 0 && c.m.freeze.current.Owner == c.m.session.id
 }
 
 // Thaw lets mounts make changes again, while deletion stays paused. It fails with ESTALE if the freeze has expired.

@@ -147,11 +147,13 @@ func (j *janitor) reapAll(t *task, g fsformat.Trash) (left []Ino, deleted bool) 
 
 // call runs a file system operation that needs the given page. When space is short, call gives up with ErrWait
 // after a while, because a stalled mount may keep the page until the janitor has deleted the rest of the trash.
+// A patient session also gives up if a silent mount has the page.
 func (j *janitor) call(t *task, id fsformat.PageID, attempt func(*Call) error) error {
 	deadline := j.now + j.cfg.heartbeatInterval()
 	var err error
 	_ = t.call(j.calls, func(c *Call) error { // The result is in err.
-		if err = attempt(c); err == ErrWait && j.space.isShort() && (j.now >= deadline || j.withheld[id]) {
+		err = attempt(c)
+		if err == ErrWait && (c.waitsForSilentMount() || j.space.isShort() && (j.now >= deadline || j.withheld[id])) {
 			j.withheld[id] = true
 			return nil
 		}
@@ -224,7 +226,7 @@ var errStillOpen = errors.New("the file is still open")
 // errStillOpen if this mount or the file's keeper has the file open.
 func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	defer c.finish(&err)
-	c.deleting = true
+	c.deleting, c.reaping = true, true
 	c.enterToChange()
 	m := c.m
 	if m.files.open[ino] != nil {
@@ -260,7 +262,7 @@ func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 const reclaimRounds = 4
 
 // Reclaim recovers all dead sessions and empties the trash. If all is set, it ignores the grace period. It
-// takes up to one TTL to tell a dead session from a live one.
+// takes up to one TTL to tell a dead session from a live one, or up to [Config.SilenceLimit] in a patient session.
 func (c *Call) Reclaim(all bool) (err error) {
 	defer c.finish(&err)
 	c.enterWritable()

@@ -19,6 +19,7 @@ func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 	m.spawn(m.checkpoints.run)
 	m.spawn(m.leases.watchRecalls)
 	m.spawn(m.freezer.acknowledgeFreezes)
+	m.spawn(m.freezer.acknowledgeNotices)
 	m.spawn(m.defrag.run)
 	m.spawn(m.janitor.run)
 	m.spawn(m.recovery.watchSessions)

@@ -120,9 +120,9 @@ func (m *Machine) Stop() {
 // Deliver passes the result of a request to the machine. Call it exactly once for each request.
 func (m *Machine) Deliver(id uint64, r Response) { m.deliver(id, r) }
 
-// SetSpace reports how many more bytes the store can take, and the error for writes beyond that.
-func (m *Machine) SetSpace(available int64, full Errno) {
-	m.space.update(available, m.uploads.dirtyLength, full)
+// SetSpace reports how many more bytes the store can take.
+func (m *Machine) SetSpace(r SpaceReport) {
+	m.space.update(r, m.uploads.dirtyLength+m.leases.unsavedBytes())
 	if m.uploads.carriesTooMuch() {
 		m.wake()
 	}

@@ -28,7 +28,7 @@ func TestCrashDuringAStallKeepsTheOriginalOfALostFile(t *testing.T) {
 		},
 		"unlink before the stall": func(a *host) {
 			a.save("new", longText)
-			a.SetSpace(1<<20, ENOSPC)
+			a.SetSpace(SpaceReport{Free: 1 << 20, Full: ENOSPC})
 			a.must(unlinking("old"))
 			stall(a)
 		},

@@ -27,6 +27,7 @@ type peer struct {
 
 	checkedAt  time.Duration // checkedAt is when the last read of the session object was sent.
 	quietSince time.Duration // quietSince is when the mount first saw the current heartbeat.
+	beatTime   int64         // beatTime is the timestamp of the session object, in Unix nanoseconds.
 	inspecting bool
 }
 
@@ -56,7 +57,7 @@ func (pt *peerTable) read(t *task, p *peer) object {
 			p.quietSince = pt.now
 		}
 		pt.limits.retain(len(record.Host) + len(record.Path) - len(p.record.Host) - len(p.record.Path))
-		p.record = record
+		p.record, p.beatTime = record, obj.version.Time
 		if !p.ended && (obj.missing() || record.State >= fsformat.Recovered) {
 			p.ended, p.endedAt = true, pt.now
 		}

@@ -31,7 +31,7 @@ func TestOpenFileInTheTrashCausesNoWrites(t *testing.T) {
 	a := w.mount()
 	f := a.create("f", longText)
 	a.must(unlinking("f"))
-	a.SetSpace(0, ENOSPC)
+	a.SetSpace(SpaceReport{Full: ENOSPC})
 	w.run(w.super.TTL)
 	slots := a.Stats().SlotsWritten
 	w.run(2 * w.super.Grace)

@@ -259,7 +259,10 @@ func (rc *recoverer) sweep(t *task, p *peer) {
 
 // inspect checks whether a session has ended, and recovers the session if its heartbeat has stopped. If
 // another task is already inspecting the session, inspect waits for that task instead.
-func (rc *recoverer) inspect(t *task, p *peer) {
+func (rc *recoverer) inspect(t *task, p *peer) { rc.inspectAs(t, p, rc.cfg.Patient) }
+
+// inspectAs is like inspect, but its argument replaces [Config.Patient].
+func (rc *recoverer) inspectAs(t *task, p *peer, patient bool) {
 	if p.inspecting {
 		t.until(func() bool { return !p.inspecting })
 		return
@@ -270,28 +273,22 @@ func (rc *recoverer) inspect(t *task, p *peer) {
 	p.inspecting = true
 	defer func() { p.inspecting = false }()
 	obj := rc.peers.read(t, p)
-	// After an outage of the store, every session has missed heartbeats. The time therefore counts only
-	// while this mount's own heartbeats succeed.
-	expired := rc.session.leasesValid() && obj.asked-max(p.quietSince, rc.session.healthySince) >= rc.cfg.Super.TTL
-	if !p.ended && !p.damaged && (expired || p.record.State == fsformat.Dead) {
+	if !p.ended && !p.damaged && (p.record.State == fsformat.Dead || rc.isExpired(p, obj.asked, patient)) {
 		rc.recover(t, p, obj)
 	}
 }
 
-// watchPeer inspects a session until it has ended, it is damaged, or done reports true.
-func (rc *recoverer) watchPeer(t *task, p *peer, done func() bool) {
+// awaitHeartbeat inspects a session until it has sent a heartbeat, has ended or is damaged.
+func (rc *recoverer) awaitHeartbeat(t *task, p *peer) {
+	rc.inspect(t, p)
+	beat := p.record.Beat
 	for polls := 0; ; polls++ {
-		if rc.inspect(t, p); p.ended || p.damaged || done() {
+		rc.inspect(t, p)
+		if p.ended || p.damaged || p.record.Beat != beat {
 			return
 		}
 		t.sleep(rc.cfg.backoff(polls))
 	}
-}
-
-func (rc *recoverer) awaitHeartbeat(t *task, p *peer) {
-	rc.inspect(t, p)
-	beat := p.record.Beat
-	rc.watchPeer(t, p, func() bool { return p.record.Beat != beat })
 }
 
 // watchSessions recovers dead sessions even if no call needs their leases, so that their space is freed. It

@@ -26,7 +26,7 @@ func (c *Config) backoff(failures int) time.Duration {
 
 // do implements [task.do].
 func (rt *retrier) do(t *task, r Request) (Response, time.Duration) {
-	refused, deniedSince := false, never
+	refused, deniedSince, fullSince := false, never, never
 	for failures := 0; ; failures++ {
 		asked := rt.now
 		response := t.send(r)
@@ -38,6 +38,11 @@ func (rt *retrier) do(t *task, r Request) (Response, time.Duration) {
 			deniedSince = min(deniedSince, rt.now)
 			rt.noteDenial(t, deniedSince)
 		case NoSpace, OverQuota:
+			fullSince = min(fullSince, rt.now)
+			if response.Status == NoSpace && r.Priority != Accepted && rt.space.expectsRoom(fullSince) {
+				t.sleep(min(rt.cfg.pollInterval(), maxRoomPoll))
+				continue
+			}
 			if r.Priority != Essential {
 				return response, asked
 			}
@@ -49,6 +54,9 @@ func (rt *retrier) do(t *task, r Request) (Response, time.Duration) {
 			if response.Status != Damaged || r.Kind == Get {
 				if refused {
 					rt.stall.setStuck(0)
+				}
+				if r.Kind == Put && r.Priority == Normal {
+					rt.space.noteBlockStored()
 				}
 				return response, asked
 			}

@@ -49,33 +49,58 @@ const maxOverdraft = 4 << 20
 // reserveCopy accounts for the saved copy that a change of a leased page would cause.
 func (c *Call) reserveCopy(p *page) {
 	m := c.m
-	g := m.catalog.current.Generation
-	if p.reservedIn == g || !m.catalog.current.Needs(fsformat.Span{From: p.Generation, To: g}) {
+	span := fsformat.Span{From: p.Generation, To: m.catalog.current.Generation}
+	if p.reservedIn == span.To || !m.catalog.current.Needs(span) {
 		return
 	}
 	size := int64(fsformat.RowsSize(p.Rows)) + metadataCost
 	if p.shed != nil {
 		size += p.inlineBytes
 	}
-	if !m.space.takeForCopy(size, c.deleting, c.unlocking) {
+	if size > m.space.available && !c.unlocking && !c.overdraw(span, size) {
 		c.awaitCatalog() // The user may just have removed the snapshot.
-		c.fail(ENOSPC)
+		c.awaitRoom(size)
+		c.fail(m.space.errno)
 	}
-	p.reservedIn = g
+	m.space.takeForCopy(size)
+	p.reservedIn, p.reservedBytes = span.To, size
 }
 
-// takeForCopy takes the size of a saved copy from the available space or from the overdraft, and reports whether
-// there was room. A call that is unlocking always finds room.
-func (s *space) takeForCopy(size int64, deleting, unlocking bool) bool {
-	if size > s.available && s.errno == ENOSPC && !unlocking {
-		s.noteShortage()
-		if s.overdraft >= maxOverdraft || s.overdraft >= maxOverdraft/4 && !deleting {
-			return false
-		}
-		s.overdraft += size
+// overdraw reports whether the call may save a copy that exceeds the available space, and accounts for that copy.
+func (c *Call) overdraw(span fsformat.Span, size int64) bool {
+	s := &c.m.space
+	s.noteShortage()
+	if s.errno == ENOSPC {
+		return s.overdrawDisks(size, c.deleting)
 	}
-	s.available = max(s.available-size, 0)
+	// Removing the rows of a deleted file can free its content, so the quota never prevents that step.
+	if !c.reaping && !s.mayExceedQuota(&c.m.catalog.current, c.deleting) {
+		return false
+	}
+	s.noteSavedOverQuota(span, size)
 	return true
+}
+
+// overdrawDisks takes the size of a saved copy from the overdraft, and reports whether there was room.
+func (s *space) overdrawDisks(size int64, deleting bool) bool {
+	if s.overdraft >= maxOverdraft || s.overdraft >= maxOverdraft/4 && !deleting {
+		return false
+	}
+	s.overdraft += size
+	return true
+}
+
+// takeForCopy takes the size of a saved copy from the available space, as far as there is any.
+func (s *space) takeForCopy(size int64) { s.available = max(s.available-size, 0) }
+
+// unsavedBytes returns the size of the copies that have been reserved, and that no checkpoint has stored yet.
+func (lt *leaseTable) unsavedBytes() (n int64) {
+	for _, p := range lt.pages {
+		if p.reservedIn > p.Generation {
+			n += p.reservedBytes
+		}
+	}
+	return n
 }
 
 // loadFromSnapshot reads a page for a mount of a snapshot. Such a mount ignores leases and journals, and never has

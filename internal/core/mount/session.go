@@ -29,7 +29,7 @@ type session struct {
 func (s *session) open(t *task) {
 	s.id = s.takeID(t)
 	s.record = fsformat.Session{
-		Beat: fsformat.FirstBeat, First: 1, Started: s.wall, PID: s.cfg.PID, Host: s.cfg.Host, Path: s.cfg.Path,
+		Beat: fsformat.FirstNoticeBeat, First: 1, Started: s.wall, PID: s.cfg.PID, Host: s.cfg.Host, Path: s.cfg.Path,
 	}
 	s.write(t)
 	s.spawn(s.heartbeat)
@@ -107,9 +107,9 @@ func (s *session) recordTrim(first, nextBlock uint64) {
 	s.requestBeat()
 }
 
-// recordFreeze acknowledges a freeze.
-func (s *session) recordFreeze(f fsformat.Freeze) {
-	s.record.Frozen = f.ID()
+// recordFreeze acknowledges the freeze or the notice that has the given ID.
+func (s *session) recordFreeze(id uint64) {
+	s.record.Frozen = id
 	s.requestBeat()
 }
 

@@ -21,21 +21,17 @@ const (
 	Temporary                     // until the session ends
 )
 
-const (
-	// firstPause limits the first freeze for a snapshot. It is enough unless a mount is dead, stalled or slow.
-	firstPause = time.Second
-	// DefaultMaxPause is the default of [SnapshotRequest.MaxPause].
-	DefaultMaxPause = 10 * time.Second
-)
-
 // SnapshotRequest describes a snapshot to take.
 type SnapshotRequest struct {
 	Kind SnapshotKind
 	// Name is the name of a manual snapshot. The default is the snapshot's time in UTC.
 	Name string
-	// MaxPause is how long one freeze may wait for the slowest mount.
+	// MaxPause is as in [FreezeOptions].
 	MaxPause time.Duration
 }
+
+// Patience returns how long the snapshot waits for a slow mount while the other mounts keep working.
+func (r SnapshotRequest) Patience() time.Duration { return max(r.MaxPause, DefaultFreezePatience) }
 
 // SnapshotResult describes a new snapshot.
 type SnapshotResult struct {
@@ -44,7 +40,8 @@ type SnapshotResult struct {
 }
 
 // CreateSnapshot performs all steps of a snapshot, and fills in result. The steps continue if the call ends early, so
-// they leave neither a freeze nor an unnamed snapshot behind.
+// they leave neither a freeze nor an unnamed snapshot behind. The call waits for a silent mount as a patient session
+// does, and the other mounts keep working meanwhile.
 //
 // It fails with ENOSPC if a mount has no space for its changes, with EAGAIN if a mount is too slow, with EMLINK if
 // there are too many snapshots, and with EEXIST if the name is in use or a scheduled snapshot is not due. The other
@@ -59,26 +56,16 @@ func (c *Call) CreateSnapshot(r SnapshotRequest, result *SnapshotResult) (err er
 // snapshotter performs the steps of [Call.CreateSnapshot]. It has no state of its own.
 type snapshotter struct {
 	*env
-	catalog  *catalogView
-	stall    *stall
-	peers    *peerTable
-	recovery *recoverer
-	freezer  *freezer
-	calls    callSource
+	catalog *catalogView
+	freezer *freezer
+	calls   callSource
 }
 
 func (sn *snapshotter) create(t *task, r SnapshotRequest, result *SnapshotResult) Errno {
 	if errno := sn.checkRequest(t, r); errno != 0 {
 		return errno
 	}
-	limit := cmp.Or(r.MaxPause, DefaultMaxPause)
-	errno := sn.takeWithin(t, min(firstPause, limit), result)
-	if errno == EAGAIN {
-		// The other mounts keep working during the TTL that it takes to detect a dead mount.
-		if errno = sn.awaitHeartbeats(t); errno == 0 {
-			errno = sn.takeWithin(t, limit, result)
-		}
-	}
+	errno := sn.takeTemporary(t, r, result)
 	if errno != 0 || r.Kind == Temporary {
 		return errno
 	}
@@ -110,22 +97,12 @@ func (sn *snapshotter) checkRequest(t *task, r SnapshotRequest) (errno Errno) {
 	return errno
 }
 
-// takeWithin takes a temporary snapshot. It fails with EAGAIN if the mounts do not acknowledge the freeze within
-// the limit. The wait for another freeze does not count.
-func (sn *snapshotter) takeWithin(t *task, limit time.Duration, result *SnapshotResult) Errno {
-	began := never
+// takeTemporary takes a temporary snapshot, and waits for the end of the freeze.
+func (sn *snapshotter) takeTemporary(t *task, r SnapshotRequest, result *SnapshotResult) Errno {
+	options := FreezeOptions{MaxPause: r.MaxPause, Patience: r.Patience(), NoSpaceWait: true, Patient: true, Paused: &result.Paused}
 	err := t.call(sn.calls, func(c *Call) error {
-		if c.freezing && c.OwnsFreeze() {
-			began = min(began, sn.now)
-		}
-		if err := c.Freeze(); err != ErrWait || began == never {
-			return err
-		}
-		if sn.now-began >= limit {
-			return EAGAIN // The end of the call cancels the freeze.
-		}
-		sn.wakeCallsAt(began + limit)
-		return ErrWait
+		c.SetFreezeOptions(options)
+		return c.Freeze()
 	})
 	if err == nil {
 		err = t.call(sn.calls, func(c *Call) (err error) {
@@ -136,21 +113,8 @@ func (sn *snapshotter) takeWithin(t *task, limit time.Duration, result *Snapshot
 	}
 	freezes := sn.freezer.count
 	t.until(func() bool { return !sn.freezer.running || sn.freezer.count != freezes })
-	result.Paused += max(sn.now-began, 0)
 	errno, _ := err.(Errno) // These calls return no other errors.
 	return errno
-}
-
-// awaitHeartbeats waits until every other session has sent a heartbeat or has been recovered. It fails with ENOSPC if
-// a mount is stalled.
-func (sn *snapshotter) awaitHeartbeats(t *task) Errno {
-	peers := sn.peers.list(t)
-	inParallel(t, peers, sn.recovery.awaitHeartbeat)
-	stalled := func(p *peer) bool { return !p.ended && p.record.Frozen == fsformat.CannotFreeze }
-	if sn.stall.active() || slices.ContainsFunc(peers, stalled) {
-		return ENOSPC
-	}
-	return 0
 }
 
 // publish names a temporary snapshot, and returns the name. After an error, the caller must discard the catalog.

@@ -44,8 +44,9 @@ func TestDeadMountPausesTheOthersBriefly(t *testing.T) {
 	dead, s := upgradedMount(t), new(SnapshotResult)
 	dead.must(syncing(dead.create("f", longText)))
 	dead.paused = true
-	dead.w.mount().must(creating(SnapshotRequest{}, s))
-	if s.Paused < firstPause || s.Paused > 2*firstPause {
+	// The creator is an ordinary mount, which recovers a dead mount within six TTLs.
+	check(t, "the snapshot", dead.w.mount().try(7*dead.w.super.TTL, creating(SnapshotRequest{}, s)), nil)
+	if s.Paused < firstPause || s.Paused > briefPause {
 		t.Errorf("the pause was %v", s.Paused)
 	}
 	dead.w.mountWith(Config{Snapshot: s.Generation}).expect("f", longText, nil)
@@ -66,8 +67,9 @@ func TestSlowMountFailsASnapshotAtTheLimit(t *testing.T) {
 	slow, s := upgradedMount(t), new(SnapshotResult)
 	slow.hold = func(r Request) bool { return strings.HasPrefix(r.Key, fsformat.BlockPrefix) }
 	slow.create("f", longText)
-	check[error](t, "the snapshot", slow.w.mount().do(creating(SnapshotRequest{MaxPause: 3 * time.Second}, s)), EAGAIN)
-	if s.Paused < 4*time.Second || s.Paused > 6*time.Second {
+	creator := slow.w.mount()
+	check[error](t, "the snapshot", creator.try(DefaultFreezePatience+slow.w.super.TTL, creating(SnapshotRequest{}, s)), EAGAIN)
+	if s.Paused < firstPause || s.Paused > briefPause {
 		t.Errorf("the pause was %v", s.Paused)
 	}
 	slow.w.wantSettled(0)
@@ -112,7 +114,7 @@ func TestOtherChangesLeaveRoomToDeleteOnFullDisks(t *testing.T) {
 		files = append(files, f.Ino())
 	}
 	h.takeSnapshot("s")
-	h.SetSpace(0, ENOSPC)
+	h.SetSpace(SpaceReport{Full: ENOSPC})
 	for _, ino := range files {
 		check[error](t, "a change", h.do(func(c *Call) error { return c.SetXattr(ino, "user.a", make([]byte, fsformat.MaxXattrs-9), 0) }), ENOSPC)
 	}

@@ -143,7 +143,7 @@ func TestSavedPagesLeaveRoomToRemoveASnapshot(t *testing.T) {
 		h.must(releasing(f))
 	}
 	g := admin.takeSnapshot("s")
-	h.SetSpace(0, ENOSPC)
+	h.SetSpace(SpaceReport{Full: ENOSPC})
 	deleted := 0
 	for deleted < files && h.do(unlinking(fmt.Sprint(deleted))) == nil {
 		deleted++
@@ -167,7 +167,7 @@ func TestUnlockNeedsNoSpaceForASavedPage(t *testing.T) {
 	}
 	h.must(setLock(Lock{Owner: 1, Type: WriteLock}))
 	h.takeSnapshot("s")
-	h.SetSpace(0, ENOSPC)
+	h.SetSpace(SpaceReport{Full: ENOSPC})
 	h.space.overdraft = maxOverdraft
 	h.must(setLock(Lock{Owner: 1, Type: Unlock}))
 	h.must(setLock(Lock{Owner: 2, Type: WriteLock}))

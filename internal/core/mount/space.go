@@ -2,6 +2,20 @@ package mount
 
 import "time"
 
+// SpaceReport describes the store's free space, in bytes of content.
+type SpaceReport struct {
+	Free int64 // Free is how much the store can take at once.
+	Full Errno // Full is the error for writes that do not fit. Zero keeps the previous error.
+
+	// Coded reports that the store keeps each block as full copies first, and frees most of that space later.
+	Coded bool
+	// Pending is the space that a coded store is about to free by itself, in addition to Free.
+	Pending int64
+
+	// Quota is the size of the quota, if Full is EDQUOT. Excess is how much more than that the file system uses.
+	Quota, Excess int64
+}
+
 // space is the mount's estimate of how much the store can still take. It lets a write fail before its
 // data is accepted, because data that finds no space delays all later changes.
 type space struct {
@@ -9,7 +23,7 @@ type space struct {
 	stall *stall
 	trash *trash
 
-	available int64
+	available int64         // available includes the space that is pending.
 	errno     Errno         // errno is the error for a call that needs more than is available.
 	refusedAt time.Duration // refusedAt is when the mount last failed for lack of space.
 
@@ -23,6 +37,9 @@ type space struct {
 	reportWanted bool
 	// overdraft counts the bytes of the pages that were saved for snapshots since the disks became full.
 	overdraft int64
+
+	quotaDebt
+	reclaiming
 }
 
 const (
@@ -41,19 +58,22 @@ const (
 	dirtyShare, minDirty = 32, 2 << 20
 )
 
-// update handles a report of the free space. unstored is the size of the accepted data that still needs space.
-func (s *space) update(free, unstored int64, full Errno) {
+// update handles a report of the free space. unstored is the size of the accepted data and of the saved pages that
+// still need space.
+func (s *space) update(r SpaceReport, unstored int64) {
 	wasShort := s.isShort()
 	if s.isLow() {
 		s.wake() // Calls may be waiting for this report.
 	}
-	s.noteReport(free)
-	s.available = max(free-unstored, 0)
+	s.noteReport(r.Free)
+	s.notePending(r)
+	s.quota, s.excess = r.Quota, r.Excess
+	s.available = max(r.Free+s.pendingBytes-unstored, 0)
 	if s.available > 0 {
-		s.overdraft = 0
+		s.overdraft, s.savedOverQuota = 0, nil
 	}
-	if full != 0 {
-		s.errno = full
+	if r.Full != 0 {
+		s.errno = r.Full
 	}
 	if !wasShort && s.isShort() {
 		s.trash.wakeJanitor()
@@ -77,7 +97,7 @@ func (s *space) certain() int64 {
 	if s.now < s.doubtUntil {
 		return 0
 	}
-	return s.available - s.decline
+	return s.available - s.pendingBytes - s.decline
 }
 
 // isLow reports whether the store might have no space for data that the mount accepts now.
@@ -121,6 +141,7 @@ func (s *space) take(n int64) Errno {
 
 // reserve takes n bytes from the available space, or fails the call. It must be a call's last check.
 func (c *Call) reserve(n int) {
+	c.awaitRoom(int64(n))
 	errno := c.m.space.take(int64(n))
 	c.require(errno == 0, errno)
 }

@@ -56,7 +56,7 @@ func TestDeletingMakesRoomForRefusedData(t *testing.T) {
 		b := a.w.mount()
 		check(t, "unlink on another mount", b.try(10*time.Second, unlinking("big")), ErrWait)
 		a.expect("new", longText, nil)
-		a.SetSpace(1<<40, s.spaceErrno())
+		a.SetSpace(SpaceReport{Free: 1 << 40, Full: s.spaceErrno()})
 		f, _ := a.open("small")
 		check(t, "write", a.do(writing(f, 0, "x")), error(s.spaceErrno()))
 		check(t, "close of an unchanged file", a.do(flushing(f)), nil)
@@ -101,7 +101,7 @@ func TestOtherMountMakesRoomForRefusedData(t *testing.T) {
 	a.must(writing(f, 0, longText))
 	check(t, "fsync", a.do(syncing(f)), error(ENOSPC))
 	a.must(unlinking("small"))
-	b.SetSpace(0, ENOSPC)
+	b.SetSpace(SpaceReport{Full: ENOSPC})
 	b.must(unlinking("big"))
 	w.run(3 * time.Second)
 	a.must(syncing(f))
@@ -110,12 +110,12 @@ func TestOtherMountMakesRoomForRefusedData(t *testing.T) {
 func TestDeletingWorksWhileAFreezeWaitsForRefusedData(t *testing.T) {
 	a := stalledMount(t, NoSpace)
 	backup := a.w.mount()
-	freeze := backup.Begin()
-	check(t, "freeze", freeze.Freeze(), ErrWait)
+	freeze := fsformat.Freeze{Owner: backup.session.id, Seq: 1} // A backup of 0.5.0 keeps its freeze during a stall.
+	a.w.put(fsformat.FreezeKey, freeze.Encode())
 	a.w.run(time.Second)
 	a.must(unlinking("big"))
 	a.w.run(2 * time.Second)
-	check(t, "freeze after the deletion", freeze.Freeze(), nil)
+	check(t, "the acknowledged freeze", a.session.stored.Frozen, freeze.ID())
 }
 
 // The file "big" has the name "kept" in the mount's memory, so the removal of its stored name must not be committed first.
@@ -164,7 +164,7 @@ func TestCloseWaitsWhenSpaceIsShort(t *testing.T) {
 		a := newWorld(t).mount()
 		for _, free := range c.reports {
 			a.w.run(time.Second)
-			a.SetSpace(free, ENOSPC)
+			a.SetSpace(SpaceReport{Free: free, Full: ENOSPC})
 		}
 		a.w.run(c.age)
 		a.fill(NoSpace)

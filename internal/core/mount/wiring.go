@@ -102,13 +102,10 @@ func (m *Machine) resetSharingParts() {
 		env: e, catalog: &m.catalog, stall: &m.stall, session: &m.session, peers: &m.peers, recovery: &m.recovery,
 	}
 	m.freezer = freezer{
-		env: e, catalog: &m.catalog, journal: &m.journal, session: &m.session, peers: &m.peers,
+		env: e, catalog: &m.catalog, journal: &m.journal, stall: &m.stall, session: &m.session, peers: &m.peers,
 		recovery: &m.recovery, freeze: &m.freeze, checkpoints: &m.checkpoints, janitor: &m.janitor,
 	}
-	m.snapshots = snapshotter{
-		env: e, catalog: &m.catalog, stall: &m.stall, peers: &m.peers, recovery: &m.recovery, freezer: &m.freezer,
-		calls: m,
-	}
+	m.snapshots = snapshotter{env: e, catalog: &m.catalog, freezer: &m.freezer, calls: m}
 	m.nameLease = nameLease{env: e, session: &m.session, peers: &m.peers}
 	m.treeLease = treeLease{env: e, catalog: &m.catalog, session: &m.session, peers: &m.peers}
 	m.tally = tally{env: e, catalog: &m.catalog, session: &m.session, peers: &m.peers, pages: &m.pages}

@@ -56,7 +56,7 @@ func newWorld(t testing.TB) *world {
 }
 
 func (w *world) put(key string, data []byte) foci.Version {
-	w.clock++
+	w.clock = max(w.clock+1, int64(w.now))
 	w.objects[key] = stored{data, foci.Version{Time: w.clock}}
 	return w.objects[key].version
 }

@@ -52,6 +52,8 @@ const (
 	SnapshotWithoutHeartbeat Name = "snapshot-without-heartbeat"
 	// ResumeWithoutCatalog continues after a freeze without reading the new generation.
 	ResumeWithoutCatalog Name = "resume-without-catalog"
+	// ChangesAfterEarlyAcknowledgment lets a slow mount make changes between its acknowledgment and the announced freeze.
+	ChangesAfterEarlyAcknowledgment Name = "changes-after-early-acknowledgment"
 	// CheckpointWithoutSaving makes a checkpoint overwrite rows that a snapshot needs.
 	CheckpointWithoutSaving Name = "checkpoint-without-saving"
 	// ReplayWithoutSaving makes a recovery overwrite rows that a snapshot needs.

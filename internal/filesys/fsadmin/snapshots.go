@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// snapshotPatience limits the wait for a session or a snapshot, in addition to the time for detecting dead mounts.
+	// snapshotPatience limits the wait for a session or a snapshot, in addition to the waits for silent and slow mounts.
 	snapshotPatience = 2 * time.Minute
 	// sessionEndTimeout limits the attempt to end a session. If the attempt fails, the session expires.
 	sessionEndTimeout = 5 * time.Second
@@ -22,7 +22,7 @@ const (
 func withSession(ctx context.Context, c *client.Client, bucket, purpose string, f func(*volume.Volume) error) error {
 	opening, cancel := context.WithTimeout(ctx, snapshotPatience)
 	defer cancel()
-	v, err := volume.Open(opening, c, bucket, volume.Options{Path: purpose, Limited: purpose == schedulerPurpose})
+	v, err := volume.Open(opening, c, bucket, volume.Options{Path: purpose, Limited: purpose == schedulerPurpose, Patient: true})
 	if foci.KindOf(err) == foci.Denied {
 		return &foci.Error{
 			Kind: foci.Denied, Where: "file system " + bucket, Msg: "changing snapshots needs the rights to read and to write the bucket",
@@ -40,7 +40,8 @@ func withSession(ctx context.Context, c *client.Client, bucket, purpose string, 
 }
 
 func takeSnapshot(ctx context.Context, v *volume.Volume, r mount.SnapshotRequest) (mount.SnapshotResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, snapshotPatience+r.MaxPause+3*v.Superblock().TTL)
+	ttl := v.Superblock().TTL
+	ctx, cancel := context.WithTimeout(ctx, snapshotPatience+3*ttl+mount.SilenceLimit(ttl)+r.Patience()+r.MaxPause)
 	defer cancel()
 	return v.TakeSnapshot(ctx, r)
 }

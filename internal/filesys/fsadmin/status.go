@@ -172,7 +172,8 @@ func Stat(ctx context.Context, c *client.Client, bucket string) (s Status, err e
 	if err != nil {
 		return s, err
 	}
-	if s.Free = space.Free; s.Quota != nil && s.Quota.Bytes > 0 {
+	s.Free = space.Free + space.Pending
+	if s.Quota != nil && s.Quota.Bytes > 0 {
 		s.Free = max(0, min(s.Free, s.Quota.Bytes-s.Bytes))
 	}
 	if err := fscopy.Fetch(ctx, session(c), bucket, fsformat.TrashPrefix, s.Trash.add); err != nil {

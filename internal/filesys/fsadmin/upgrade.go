@@ -22,6 +22,11 @@ type UpgradeOptions struct {
 	Patience time.Duration
 }
 
+// freezing returns the options for the upgrade's freezes. A fenced mount can never return, so they do not wait for it.
+func (o UpgradeOptions) freezing() fscopy.Options {
+	return fscopy.Options{Purpose: "(foci fs upgrade)", Patience: o.Patience, RecoverSilent: true}
+}
+
 // Upgrade converts a file system to format 2, and reports whether it had format 1. It requires administrator rights, and
 // fails with Busy while an older release has a writable mount. An interrupted call can be repeated.
 //
@@ -52,7 +57,7 @@ func Upgrade(ctx context.Context, c *client.Client, bucket string, o UpgradeOpti
 	}
 	err = volume.Fence(ctx, c, bucket, o.Why)
 	if err == nil {
-		err = fscopy.WhileFrozen(ctx, c, bucket, fscopy.Options{Purpose: "(foci fs upgrade)", Patience: o.Patience}, "store the catalog", (*mount.Call).Upgrade)
+		err = fscopy.WhileFrozen(ctx, c, bucket, o.freezing(), "store the catalog", (*mount.Call).Upgrade)
 	}
 	if err == nil {
 		err = upgradeSuperblock(ctx, c, bucket, super)
@@ -66,7 +71,7 @@ func Upgrade(ctx context.Context, c *client.Client, bucket string, o UpgradeOpti
 func countInodes(ctx context.Context, c *client.Client, bucket string, o UpgradeOptions) error {
 	known, err := inodes(ctx, c, bucket)
 	if err == nil && known == 0 {
-		err = fscopy.CountInodes(ctx, c, bucket, fscopy.Options{Purpose: "(foci fs upgrade)", Patience: o.Patience})
+		err = fscopy.CountInodes(ctx, c, bucket, o.freezing())
 	}
 	if err != nil {
 		return fmt.Errorf("the file system has format 2, but df -i shows no count until you run foci fs upgrade %s again: %w", bucket, err)

@@ -41,7 +41,8 @@ func Check(ctx context.Context, cl *client.Client, bucket string, o Options) (*R
 	if err := c.findWriters(); err != nil {
 		return nil, err
 	}
-	if c.snap, err = fscopy.Take(ctx, cl, bucket, fscopy.Options{Purpose: "(foci fs check)", Patience: o.Patience, Everything: true}); err != nil {
+	copying := fscopy.Options{Purpose: "(foci fs check)", Patience: o.Patience, RecoverSilent: true, Everything: true}
+	if c.snap, err = fscopy.Take(ctx, cl, bucket, copying); err != nil {
 		return c.explain(super, err)
 	}
 	defer c.snap.Close()

@@ -17,7 +17,7 @@ func CountInodes(ctx context.Context, c *client.Client, bucket string, o Options
 		return err
 	}
 	defer f.close()
-	if err := f.freeze(ctx, c); err != nil {
+	if err := f.freeze(ctx); err != nil {
 		return err
 	}
 	var census mount.Census

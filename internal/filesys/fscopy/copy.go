@@ -18,9 +18,14 @@ import (
 type Options struct {
 	// Purpose, such as "(foci backup)", stands in for the mount point in the list of mounts.
 	Purpose string
-	// Patience is how long to wait for the mounts or the cluster, in addition to the time that it takes to
-	// detect a dead mount. Zero means 2 minutes.
+	// Patience is how long to wait for the mounts or the cluster, in addition to the wait for a silent
+	// mount. Zero means 2 minutes.
 	Patience time.Duration
+	// MaxPause is as in [mount.FreezeOptions]. Zero means Patience.
+	MaxPause time.Duration
+	// RecoverSilent recovers a mount that is silent for one TTL, as another mount would. That mount loses its unflushed
+	// changes and its locks. By default, the copy waits for up to [mount.SilenceLimit].
+	RecoverSilent bool
 	// Snapshot is the name of a snapshot to copy instead of the current files. The mounts are then not paused.
 	Snapshot string
 	// Everything also copies the trash, the held lists and the pages of named snapshots. In format 1, the trash is
@@ -30,6 +35,8 @@ type Options struct {
 	Limited bool
 	// Progress, if not nil, is called for each object that is read.
 	Progress func()
+	// Waiting, if not nil, is called every few seconds while a mount delays the freeze.
+	Waiting func(reason string)
 }
 
 // Copy holds a file system's metadata as of one moment.
@@ -47,7 +54,6 @@ type Copy struct {
 	Generation fsformat.Generation
 	Catalog    fsformat.Catalog
 
-	options Options
 	memory  int64 // memory estimates the bytes that the copy keeps outside the spool.
 	session *client.Session
 	spool   spool
@@ -70,13 +76,10 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Cop
 		return nil, err
 	}
 	s := newCopy(c, f)
-	s.options = o
 	if o.Snapshot != "" {
 		err = s.selectSnapshot(ctx, o.Snapshot)
 	} else {
-		began := time.Now()
-		err = s.copyFrozen(ctx, c, o)
-		s.Paused = time.Since(began)
+		err = s.copyFrozen(ctx, o)
 	}
 	if err == nil && s.Generation != 0 {
 		err = s.copySnapshot(ctx, o)
@@ -85,6 +88,7 @@ func Take(ctx context.Context, c *client.Client, bucket string, o Options) (*Cop
 		s.Close()
 		return nil, err
 	}
+	s.Paused = f.paused
 	return s, nil
 }
 
@@ -97,8 +101,8 @@ func newCopy(c *client.Client, f *freezer) *Copy {
 }
 
 // copyFrozen pauses the mounts, copies the objects that no snapshot preserves, and lets the mounts continue.
-func (s *Copy) copyFrozen(ctx context.Context, c *client.Client, o Options) error {
-	if err := s.freeze(ctx, c); err != nil {
+func (s *Copy) copyFrozen(ctx context.Context, o Options) error {
+	if err := s.freeze(ctx); err != nil {
 		return err
 	}
 	s.Time = time.Now()

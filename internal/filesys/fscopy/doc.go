@@ -1,8 +1,9 @@
 // Package fscopy copies the metadata of a file system as of one moment, for a check, a backup, a mirror or a clone.
 //
 // [Take] opens a session of its own and freezes the file system. Every mount checkpoints and blocks its
-// changes, and dead mounts are recovered. The stored pages then hold the complete tree. Take copies the
-// pages, with many reads in parallel, to memory and to a temporary file:
+// changes. Take waits for a silent mount while the other mounts keep working, and recovers that mount only
+// after a long silence. The stored pages then hold the complete tree. Take copies the pages, with many reads
+// in parallel, to memory and to a temporary file:
 //
 //   - In format 2, it takes a temporary snapshot, ends the freeze, and then copies the snapshot's pages. The
 //     snapshot keeps the blocks of the files that have names until [Copy.Release]. It does not keep garbage.
@@ -13,5 +14,5 @@
 // Take or Release fails.
 //
 // A Copy owns a volume and the temporary file until it is closed, and is not safe for concurrent
-// use. [Fetch] starts goroutines and returns when they have ended. Its lock only orders the callbacks.
+// use. [Take] and [Fetch] start goroutines and return when they have ended. The lock of Fetch only orders the callbacks.
 package fscopy

@@ -26,7 +26,9 @@ type freezer struct {
 
 	bucket   string
 	volume   *volume.Volume
-	patience time.Duration
+	options  Options
+	patience time.Duration       // patience limits each step other than the freeze.
+	paused   time.Duration       // paused is how long the mounts were paused. The volume writes it until the freeze is thawed or ended.
 	frozen   bool                // frozen reports that the freeze may be in effect.
 	snapshot fsformat.Generation // snapshot is the temporary snapshot that has yet to be removed, or 0.
 }
@@ -38,7 +40,7 @@ func WhileFrozen(ctx context.Context, c *client.Client, bucket string, o Options
 		return err
 	}
 	defer f.close()
-	if err := f.freeze(ctx, c); err != nil {
+	if err := f.freeze(ctx); err != nil {
 		return err
 	}
 	if err := f.call(ctx, step, attempt); err != nil {
@@ -48,15 +50,16 @@ func WhileFrozen(ctx context.Context, c *client.Client, bucket string, o Options
 }
 
 func openFreezer(ctx context.Context, c *client.Client, bucket string, o Options) (*freezer, error) {
-	f := &freezer{bucket: bucket}
+	o.Patience = cmp.Or(o.Patience, defaultPatience)
+	f := &freezer{bucket: bucket, options: o}
 	var err error
 	if f.Super, err = volume.Superblock(ctx, c, bucket); err != nil {
 		return nil, err
 	}
-	f.patience = cmp.Or(o.Patience, defaultPatience) + 3*f.Super.TTL
+	f.patience = o.Patience + 3*f.Super.TTL
 	opening, cancel := context.WithTimeout(ctx, f.patience)
 	defer cancel()
-	if f.volume, err = volume.Open(opening, c, bucket, volume.Options{Path: o.Purpose, Limited: o.Limited}); err != nil {
+	if f.volume, err = volume.Open(opening, c, bucket, volume.Options{Path: o.Purpose, Limited: o.Limited, Patient: !o.RecoverSilent}); err != nil {
 		if foci.KindOf(err) == foci.Denied {
 			err = &foci.Error{
 				Kind: foci.Denied, Where: "file system " + bucket, Msg: "pausing the mounts needs the right to write to the bucket",
@@ -70,31 +73,45 @@ func openFreezer(ctx context.Context, c *client.Client, bucket string, o Options
 
 // freeze pauses the mounts. If a running mount does not acknowledge the freeze although the cluster responds, the
 // error wraps [volume.ErrMountStalled].
-func (f *freezer) freeze(ctx context.Context, c *client.Client) error {
+func (f *freezer) freeze(ctx context.Context) error {
+	o := mount.FreezeOptions{MaxPause: cmp.Or(f.options.MaxPause, f.options.Patience), Patience: f.options.Patience, Paused: &f.paused}
+	limit := f.patience + o.Patience + o.MaxPause
+	if !f.options.RecoverSilent {
+		limit += mount.SilenceLimit(f.Super.TTL)
+	}
+	var reporter waitReporter
+	if f.options.Waiting != nil {
+		stop := reporter.start(ctx, f.options.Waiting)
+		defer stop()
+	}
 	f.frozen = true
-	owned := false
-	err := f.call(ctx, "pause the mounts", func(call *mount.Call) error {
-		owned = owned || call.OwnsFreeze()
+	err := f.callWithin(ctx, limit, "pause the mounts", func(call *mount.Call) error {
+		reporter.note(call)
 		f.Super.Format2 = call.Format2()
+		call.SetFreezeOptions(o)
 		return call.Freeze()
 	})
-	if err == nil || foci.KindOf(err) != foci.Busy || !owned {
+	e := &foci.Error{Kind: foci.Busy, Err: volume.ErrMountStalled}
+	switch {
+	case errors.Is(err, mount.ENOSPC):
+		e.Msg = "cannot pause the mounts, because a mount has had no space for its changes for " + o.Patience.String()
+		e.Fix = "run foci fs stat " + f.bucket + " to list the mounts, and delete files through the mount that logs the error, or add space"
+	case errors.Is(err, mount.EAGAIN):
+		e.Msg = "cannot pause the mounts, because a mount did not store its changes in time"
+		e.Fix = "run foci fs stat " + f.bucket + " to list the mounts; upgrade the mounts that have a slow network, or lower their --max-dirty"
+	default:
 		return err
 	}
-	probing, cancel := context.WithTimeout(ctx, f.patience)
-	defer cancel()
-	if _, outage := volume.Superblock(probing, c, f.bucket); outage != nil {
-		return err
-	}
-	return &foci.Error{
-		Kind: foci.Busy, Msg: "cannot pause the mounts within " + f.patience.String(), Err: volume.ErrMountStalled,
-		Fix: "run foci fs stat " + f.bucket + " to list the mounts; if a mount logs that it has no space, delete files through that mount or add space",
-	}
+	return e
 }
 
 // call runs one step of the freeze, and explains its failure.
 func (f *freezer) call(ctx context.Context, step string, attempt func(*mount.Call) error) error {
-	limited, cancel := context.WithTimeout(ctx, f.patience)
+	return f.callWithin(ctx, f.patience, step, attempt)
+}
+
+func (f *freezer) callWithin(ctx context.Context, limit time.Duration, step string, attempt func(*mount.Call) error) error {
+	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	err := f.volume.Do(limited, attempt)
 	e := &foci.Error{Kind: foci.KindOf(err), Msg: "cannot " + step, Err: err}
@@ -104,7 +121,7 @@ func (f *freezer) call(ctx context.Context, step string, attempt func(*mount.Cal
 	case ctx.Err() != nil:
 		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
 	case limited.Err() != nil:
-		e.Kind, e.Msg, e.Err = foci.Busy, e.Msg+" within "+f.patience.String(), nil
+		e.Kind, e.Msg, e.Err = foci.Busy, e.Msg+" within "+limit.String(), nil
 		e.Fix = "run foci fs stat " + f.bucket + " to look for another backup or check, and foci nodes to see which nodes are down"
 	case errors.Is(err, mount.ESTALE):
 		e.Kind, e.Msg, e.Err = foci.Busy, "the freeze expired, because this process could not renew its lease for "+f.Super.TTL.String(), nil

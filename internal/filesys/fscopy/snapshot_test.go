@@ -41,7 +41,7 @@ func TestChangesDuringTheCopyAreLeftOut(t *testing.T) {
 	s := newCopy(c, f)
 	defer s.Close()
 
-	must(t, s.copyFrozen(ctx, c, Options{}))
+	must(t, s.copyFrozen(ctx, Options{}))
 	if pages := s.Keys(fsformat.PagePrefix); len(pages) > 0 {
 		t.Errorf("the pages %q were read while the mounts were paused", pages)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -54,7 +55,10 @@ type round struct {
 // Send copies a new snapshot of the file system in another bucket. It reads all pages of the source, and sends only
 // the pages and blocks that have changed. After a failure, the replica still has its last complete snapshot.
 func (r *Replica) Send(ctx context.Context, from *client.Client, bucket string, o SendOptions) (Sent, error) {
-	snap, err := fscopy.Take(ctx, from, bucket, fscopy.Options{Purpose: "(foci mirror)", Limited: true, Progress: func() { o.Report("reading the file system's metadata") }})
+	snap, err := fscopy.Take(ctx, from, bucket, fscopy.Options{
+		Purpose: "(foci mirror)", Limited: true, MaxPause: mount.DefaultMaxPause,
+		Waiting: o.Report, Progress: func() { o.Report("reading the file system's metadata") },
+	})
 	if err != nil {
 		return Sent{}, err
 	}

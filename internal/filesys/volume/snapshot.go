@@ -97,7 +97,7 @@ func (v *Volume) snapshotError(name string, err error) error {
 		e.Fix = "remove snapshots, delete files through that mount, or add space"
 	case mount.EAGAIN:
 		e.Kind, e.Msg, cause = foci.Busy, "no snapshot was taken, because a mount did not store its changes in time", errors.Join(cause, ErrMountStalled)
-		e.Fix = "try again, or lower --max-dirty on mounts with a slow network; foci fs stat " + bucket + " lists the mounts"
+		e.Fix = "try again with a longer --max-pause, or upgrade the mounts that have a slow network or lower their --max-dirty; foci fs stat " + bucket + " lists the mounts"
 	case mount.EIO:
 		e.Kind, e.Msg, e.Fix = foci.Corrupt, "the list of snapshots, a session or a journal is damaged", "run foci fs check "+bucket
 	case context.DeadlineExceeded:

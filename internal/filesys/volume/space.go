@@ -29,7 +29,8 @@ const (
 type Space struct {
 	// Total is the bucket's quota, or the sum of Used and Free if that is less.
 	Total int64
-	// Free is how much may still be written, given the quota and the disks.
+	// Free is how much may still be written, given the quota and the disks. It includes the space that the nodes
+	// of a coded file system are about to free.
 	Free int64
 	// Used is the size of the bucket's objects. It includes deleted files that are still in the trash.
 	Used int64
@@ -91,11 +92,11 @@ func (p *spacePoller) poll() (low bool) {
 	ctx, cancel := context.WithTimeout(p.v.ctx, pollTimeout)
 	defer cancel()
 	before := store.stored.Load()
-	space, full, err := measure(ctx, store.metadata, store.bucket)
+	space, report, err := measure(ctx, store.metadata, store.bucket)
 	if err == nil && !p.v.readOnly {
 		p.v.update(func(m *mount.Machine) {
 			// The counters may lack the blocks that were stored during the poll.
-			m.SetSpace(max(space.Free-int64(store.stored.Load()-before), 0), full)
+			m.SetSpace(lessStored(report, int64(store.stored.Load()-before)))
 		})
 	}
 	p.mu.Lock()
@@ -105,37 +106,51 @@ func (p *spacePoller) poll() (low bool) {
 	}
 	close(p.polled)
 	p.polled = make(chan struct{})
-	return err == nil && space.Free < mount.LowSpace
+	return err == nil && report.Free < mount.LowSpace
 }
 
-// measure returns the space of a bucket, and the errno of a write that exceeds it.
-func measure(ctx context.Context, s *client.Session, bucket string) (Space, mount.Errno, error) {
+// lessStored takes some bytes from a report's free space first, and then from its pending space.
+func lessStored(r mount.SpaceReport, bytes int64) mount.SpaceReport {
+	fromFree := min(bytes, r.Free)
+	r.Free -= fromFree
+	r.Pending = max(r.Pending-(bytes-fromFree), 0)
+	return r
+}
+
+// measure returns the space of a bucket, for users and for the machine.
+func measure(ctx context.Context, s *client.Session, bucket string) (Space, mount.SpaceReport, error) {
 	usage, err := s.Usage(ctx, bucket)
 	if err != nil {
-		return Space{}, 0, err
+		return Space{}, mount.SpaceReport{}, err
 	}
 	disks, err := s.FreeSpace(ctx, bucket)
 	if err != nil {
-		return Space{}, 0, err
+		return Space{}, mount.SpaceReport{}, err
 	}
-	space, full := spaceOf(usage, disks.Free, s.Client().Bucket(bucket).Quota)
-	return space, full, nil
+	settings := s.Client().Bucket(bucket)
+	space, report := spaceOf(usage, disks, settings.Quota)
+	report.Coded = settings.Erasure != nil
+	return space, report, nil
 }
 
-// spaceOf combines the free space of the disks with a quota, which may be nil.
-func spaceOf(usage client.Usage, diskFree int64, quota *client.Quota) (Space, mount.Errno) {
-	used := usage.TotalBytes()
-	space, full := Space{Total: used + min(diskFree, math.MaxInt64-used), Free: diskFree, Used: used}, mount.ENOSPC
-	if quota == nil {
-		return space, full
+// spaceOf combines the space of the disks with a quota, which may be nil.
+func spaceOf(usage client.Usage, disks client.Space, quota *client.Quota) (Space, mount.SpaceReport) {
+	used, diskFree := usage.TotalBytes(), disks.Free+disks.Pending
+	space := Space{Total: used + min(diskFree, math.MaxInt64-used), Free: diskFree, Used: used}
+	report := mount.SpaceReport{Full: mount.ENOSPC}
+	if quota != nil && quota.Objects > 0 && usage.TotalObjects() >= quota.Objects {
+		space.Free, report = 0, mount.SpaceReport{Full: mount.EDQUOT, Quota: used}
 	}
-	if quota.Bytes > 0 && quota.Bytes <= space.Total {
-		space.Total, space.Free, full = quota.Bytes, max(quota.Bytes-used, 0), mount.EDQUOT
+	if quota != nil && quota.Bytes > 0 && quota.Bytes <= space.Total {
+		space.Total, space.Free = quota.Bytes, min(max(quota.Bytes-used, 0), space.Free)
+		report = mount.SpaceReport{Full: mount.EDQUOT, Quota: quota.Bytes, Excess: max(used-quota.Bytes, 0)}
 	}
-	if quota.Objects > 0 && usage.TotalObjects() >= quota.Objects {
-		space.Free, full = 0, mount.EDQUOT
+	if space.Free == 0 && diskFree == 0 {
+		report = mount.SpaceReport{Full: mount.ENOSPC} // The disks have the stricter limit for saved pages.
 	}
-	return space, full
+	report.Free = min(space.Free, disks.Free)
+	report.Pending = space.Free - report.Free
+	return space, report
 }
 
 // awaitFirst waits briefly for the first poll, so that a full file system refuses its first write.

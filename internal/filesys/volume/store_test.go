@@ -70,20 +70,29 @@ func TestErrno(t *testing.T) {
 }
 
 func TestSpaceOf(t *testing.T) {
-	usage := client.Usage{Objects: 5, Bytes: 100}
+	type report = mount.SpaceReport
+	usage, plain, coded := client.Usage{Objects: 5, Bytes: 100}, client.Space{Free: 1000}, client.Space{Free: 20, Pending: 980}
 	for _, c := range []struct {
-		quota *client.Quota
-		want  Space
-		full  mount.Errno
+		disks  client.Space
+		quota  *client.Quota
+		want   Space
+		report report
 	}{
-		{nil, Space{1100, 1000, 100}, mount.ENOSPC},
-		{&client.Quota{Bytes: 5000}, Space{1100, 1000, 100}, mount.ENOSPC},
-		{&client.Quota{Bytes: 150, Objects: 6}, Space{150, 50, 100}, mount.EDQUOT},
-		{&client.Quota{Bytes: 50}, Space{50, 0, 100}, mount.EDQUOT},
-		{&client.Quota{Objects: 5}, Space{1100, 0, 100}, mount.EDQUOT},
+		{plain, nil, Space{1100, 1000, 100}, report{Free: 1000, Full: mount.ENOSPC}},
+		{plain, &client.Quota{Bytes: 5000}, Space{1100, 1000, 100}, report{Free: 1000, Full: mount.ENOSPC}},
+		{plain, &client.Quota{Bytes: 150, Objects: 6}, Space{150, 50, 100}, report{Free: 50, Full: mount.EDQUOT, Quota: 150}},
+		{plain, &client.Quota{Bytes: 150, Objects: 5}, Space{150, 0, 100}, report{Full: mount.EDQUOT, Quota: 150}},
+		{plain, &client.Quota{Bytes: 60}, Space{60, 0, 100}, report{Full: mount.EDQUOT, Quota: 60, Excess: 40}},
+		{plain, &client.Quota{Objects: 5}, Space{1100, 0, 100}, report{Full: mount.EDQUOT, Quota: 100}},
+		{client.Space{}, &client.Quota{Bytes: 60}, Space{60, 0, 100}, report{Full: mount.ENOSPC}},
+		{coded, nil, Space{1100, 1000, 100}, report{Free: 20, Pending: 980, Full: mount.ENOSPC}},
+		{coded, &client.Quota{Bytes: 150}, Space{150, 50, 100}, report{Free: 20, Pending: 30, Full: mount.EDQUOT, Quota: 150}},
 	} {
-		if got, full := spaceOf(usage, 1000, c.quota); got != c.want || full != c.full {
-			t.Errorf("quota %+v: %+v and %v, want %+v and %v", c.quota, got, full, c.want, c.full)
+		if got, r := spaceOf(usage, c.disks, c.quota); got != c.want || r != c.report {
+			t.Errorf("disks %+v, quota %+v: %+v and %+v, want %+v and %+v", c.disks, c.quota, got, r, c.want, c.report)
 		}
+	}
+	if r := lessStored(report{Free: 20, Pending: 30}, 25); r != (report{Pending: 25}) {
+		t.Errorf("after storing 25 bytes, the report is %+v", r)
 	}
 }

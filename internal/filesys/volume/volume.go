@@ -42,7 +42,10 @@ type Options struct {
 	// Limited protects a node from the bucket's writers, who control every object. It bounds the volume's memory, CPU
 	// time and request rate. The volume stops if the objects exceed a limit, or if they make the machine panic.
 	Limited bool
-	// Path is the mount point, which administrators see in the list of sessions.
+	// Patient is as in [mount.Config]. Set it unless the volume serves the file operations of programs.
+	Patient bool
+	// Path is the mount point, which administrators see in the list of sessions. A command or a node gives its purpose
+	// in parentheses instead; see [fsformat.Session.IsMount].
 	Path string
 	// Logger receives messages for operators. If it is nil, nothing is logged.
 	Logger *slog.Logger
@@ -146,7 +149,7 @@ func start(c *client.Client, bucket string, super fsformat.Superblock, snapshot 
 		Super: super, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
 		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
-		Limited: o.Limited, CacheBytes: pageCache,
+		Limited: o.Limited, Patient: o.Patient, CacheBytes: pageCache,
 	})
 }
 

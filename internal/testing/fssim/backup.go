@@ -42,7 +42,7 @@ func (w *worker) freezeStep(name string, step func(*mount.Call) error, model **f
 		if model != nil {
 			*model = w.history.current()
 		}
-		if w.faulty && err == mount.ESTALE {
+		if w.faulty && (err == mount.ESTALE || err == mount.EAGAIN) {
 			return err
 		}
 		return c.succeeds(err)

@@ -13,6 +13,8 @@
 //  4. A new mount reads the whole tree, and then deletes it. Each snapshot must still equal the model
 //     at the time of its freeze, and is then removed. No block or page may remain.
 //  5. The backup is restored into an empty store, and must equal the model at the time of the freeze.
+//  6. Some runs expose a new file system to one disturbance, which must cost no session and block no other host: a
+//     silent, dead or slow mount during a snapshot, an exhausted quota, or a coded store that is freeing space.
 //
 // The checks rest on three rules:
 //

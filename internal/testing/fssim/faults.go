@@ -14,6 +14,8 @@ type shortage struct {
 	until   time.Duration
 	status  mount.Status
 	refuses map[mount.Priority]bool
+	// temporary reports that the hosts know that the store is freeing space. Such a shortage also works outside the storm.
+	temporary bool
 }
 
 // ambush sometimes injects a fault just before a host sends a request. Each run prefers one kind of
@@ -117,7 +119,10 @@ func (s *sim) stepClock(h *host) {
 func (s *sim) fillStore(*host) {
 	d, depth := s.outage()/2, s.Rand.IntN(6)
 	s.graceWaived = true
-	s.full = shortage{s.Now + d, mount.NoSpace, map[mount.Priority]bool{mount.Normal: true, mount.Accepted: depth >= 3, mount.Essential: depth == 5}}
+	s.full = shortage{
+		until: s.Now + d, status: mount.NoSpace,
+		refuses: map[mount.Priority]bool{mount.Normal: true, mount.Accepted: depth >= 3, mount.Essential: depth == 5},
+	}
 	errno := mount.ENOSPC
 	if depth == 0 {
 		s.full.status, errno = mount.OverQuota, mount.EDQUOT
@@ -134,7 +139,10 @@ func (s *sim) fillStore(*host) {
 // fillReserve makes the store refuse all blocks without warning, so that the hosts' journals stall.
 func (s *sim) fillReserve(*host) {
 	s.graceWaived = true
-	s.full = shortage{s.Now + 2*s.outage(), oneOf(s, mount.NoSpace, mount.OverQuota), map[mount.Priority]bool{mount.Normal: true, mount.Accepted: true}}
+	s.full = shortage{
+		until: s.Now + 2*s.outage(), status: oneOf(s, mount.NoSpace, mount.OverQuota),
+		refuses: map[mount.Priority]bool{mount.Normal: true, mount.Accepted: true},
+	}
 	s.trace("the reserve is full: %+v", s.full)
 }
 
@@ -142,7 +150,7 @@ func (s *sim) fillReserve(*host) {
 // it lifts the limit, as the periodic reports of a real shell do.
 func (h *host) limitSpace(avail int64, errno mount.Errno) {
 	set := func(avail int64) {
-		h.machine.SetSpace(avail, errno)
+		h.machine.SetSpace(mount.SpaceReport{Free: avail, Full: errno})
 		h.runIfNeeded()
 	}
 	if h.short = true; errno != 0 {

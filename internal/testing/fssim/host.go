@@ -31,12 +31,13 @@ type host struct {
 	monoZero time.Duration // monoZero is the simulated time at which the monotonic clock showed zero.
 	skew     time.Duration // skew is the error of the wall clock.
 
-	cutUntil  time.Duration
-	paused    bool
-	deferred  []func()      // deferred holds the work that waits for the end of a pause.
-	unnoticed time.Duration // unnoticed sums the pauses during which the monotonic clock stood still.
-	short     bool          // short reports that the machine has been short of space.
-	stalled   bool          // stalled reports that the machine holds data for which the store has no space.
+	cutUntil   time.Duration
+	writeDelay time.Duration // writeDelay is added to the latency of each write.
+	paused     bool
+	deferred   []func()      // deferred holds the work that waits for the end of a pause.
+	unnoticed  time.Duration // unnoticed sums the pauses during which the monotonic clock stood still.
+	short      bool          // short reports that the machine has been short of space.
+	stalled    bool          // stalled reports that the machine holds data for which the store has no space.
 	// reordered reports that a read-only host may have seen an unlink without earlier changes. The model has no such state.
 	reordered bool
 
@@ -119,7 +120,7 @@ func (h *host) runIfNeeded() {
 
 func (h *host) deliver(id uint64, r mount.Response) {
 	h.whenAwake(func() {
-		if r.Status == mount.NoSpace || r.Status == mount.OverQuota {
+		if (r.Status == mount.NoSpace || r.Status == mount.OverQuota) && !h.sim.full.temporary {
 			h.limitSpace(0, 0)
 		}
 		h.machine.Deliver(id, r)

@@ -58,6 +58,8 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.SnapshotReadsLivePage:    {3, changedSnapshot},
 	mutant.FreeBlockOfSnapshot:      {3, changedSnapshot},
 	mutant.FreePageOfSnapshot:       {3, changedSnapshot},
+
+	mutant.ChangesAfterEarlyAcknowledgment: {1, changedSnapshot},
 }
 
 // searchSeeds is the number of seeds within which each mutant must be caught.

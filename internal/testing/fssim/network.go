@@ -40,7 +40,11 @@ func (s *sim) send(h *host, req mount.Request) {
 	if h.ReadOnly && r.writes() {
 		s.fail("read-only %v sent %s %s", h, r.Kind, r.Key)
 	}
-	s.After(s.latency(), func() {
+	delay := s.latency()
+	if r.writes() {
+		delay += h.writeDelay
+	}
+	s.After(delay, func() {
 		if h.stopped && s.Chance(0.5) {
 			return // The request had not left the host when it crashed.
 		}
@@ -94,7 +98,10 @@ func (s *sim) landLate(r *request) {
 
 // execute performs a request at the store. If unknown is true, the sender does not learn the result.
 func (s *sim) execute(r *request, unknown bool) mount.Response {
-	if s.stormy && s.Now < s.full.until && len(r.Data) > 0 && s.full.refuses[r.Priority] {
+	if s.full.temporary && r.Priority == mount.Accepted {
+		s.fail("%v uses the reserve for %s, although the store is freeing space", r.from, r.Key)
+	}
+	if (s.stormy || s.full.temporary) && s.Now < s.full.until && len(r.Data) > 0 && s.full.refuses[r.Priority] {
 		s.counts.Refused++
 		s.trace("%v: %s is refused: %s", r.from, r.Key, s.full.status)
 		return mount.Response{Status: s.full.status}

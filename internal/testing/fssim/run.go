@@ -20,6 +20,8 @@ const (
 	stormTTLs = 12
 	// stuckTTLs is the time without faults, in TTLs, after which a waiting call counts as stuck.
 	stuckTTLs = 12
+	// silenceTTLs is how long a snapshot waits for a silent mount, in TTLs. It must be well below stuckTTLs.
+	silenceTTLs = 5
 	// maxEvents ends a run in which the machines are busy without end.
 	maxEvents = 2_000_000
 )
@@ -71,7 +73,7 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 	s.chooseWorkload()
 	s.chooseFaults()
 	s.trace("%+v", s.scenario)
-	s.reset(mount.Format(s.super, 0o755, 0, 0), fsmodel.New(0o755, 0, 0, fsmodel.Time(s.super.Created)))
+	s.format()
 	s.storm()
 	s.unmountAll()
 	if s.Chance(0.2) {
@@ -91,13 +93,24 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 	if s.backup != nil {
 		s.checkBackup()
 	}
+	if s.Chance(0.2) {
+		s.checkDisturbance()
+	}
 	return s.counts, s.err
+}
+
+// format replaces the store by an empty file system.
+func (s *sim) format() {
+	s.config.Super = s.super
+	s.config.SilenceLimit = silenceTTLs * s.super.TTL
+	s.reset(mount.Format(s.super, 0o755, 0, 0), fsmodel.New(0o755, 0, 0, fsmodel.Time(s.super.Created)))
 }
 
 // reset starts with a new store that holds the objects, and a model in the matching state.
 func (s *sim) reset(objects []mount.Object, model *fsmodel.FS) {
 	s.history = &history{sim: s, states: []state{{at: s.Now, fs: model}}, sessions: map[fsformat.SessionID]*session{}}
-	s.store, s.strays = &store{objects: map[string]*object{}, changed: s.history.stored}, map[string]*host{}
+	s.store = &store{objects: map[string]*object{}, changed: s.history.stored, wall: func() int64 { return wallEpoch + int64(s.Now) }}
+	s.strays = map[string]*host{}
 	s.carried = map[fsformat.BlockID]string{}
 	for _, o := range objects {
 		s.store.write(o.Key, o.Data, true)
@@ -214,12 +227,16 @@ type Counts struct {
 	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges                         int
 	SplitPages, MapPages, Defragmented, TrashLists, DeletedBlocks, Takeovers, Backups            int
 	CarriedBlocks, CarriedAppends, ReplayedBlocks, UploadedBlocks, Patches, OwnPages             int
-	Snapshots, SnapshotsRead, SavedPages, HeldLists                                              int
+	Snapshots, SnapshotsRead, SavedPages, HeldLists, Notices, Disturbances                       int
 }
 
 // observe counts a change of the store.
 func (c *Counts) observe(key string, o *object) {
 	switch {
+	case key == fsformat.FreezeKey:
+		if f, _ := fsformat.DecodeFreeze(o.data); f.IsNotice() {
+			c.Notices++
+		}
 	case strings.HasPrefix(key, fsformat.BlockPrefix) && !o.exists:
 		c.DeletedBlocks++
 	case strings.HasPrefix(key, fsformat.SavedPrefix) && o.exists:

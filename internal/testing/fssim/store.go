@@ -22,7 +22,8 @@ type object struct {
 // store is a linearizable object store without faults.
 type store struct {
 	objects map[string]*object
-	clock   int64
+	clock   int64 // clock is the timestamp of the newest version.
+	wall    func() int64
 	changed func(key string, o *object) // changed runs after each write or removal.
 }
 
@@ -37,7 +38,7 @@ func (st *store) object(key string) *object {
 
 // newVersion gives an object a newer version, without changing its content.
 func (st *store) newVersion(o *object) {
-	st.clock++
+	st.clock = max(st.clock+1, st.wall())
 	o.version = foci.Version{Time: st.clock, Nonce: 1}
 	waiters := o.waiters
 	o.waiters = nil

@@ -1,0 +1,45 @@
+package fscopy
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/mount"
+)
+
+// waitReportInterval is the time between two calls of [Options.Waiting]. A freeze that meets no problem ends sooner.
+const waitReportInterval = 3 * time.Second
+
+// waitReporter tells the caller which mount a freeze is waiting for. It calls the caller from its own goroutine,
+// because the state of a freeze is visible only under the volume's lock.
+type waitReporter struct {
+	reason atomic.Pointer[string]
+}
+
+// note records the state of a freeze.
+func (r *waitReporter) note(c *mount.Call) {
+	if s, ok := c.AwaitedMount(); ok {
+		r.reason.Store(new(fmt.Sprintf("waiting for the mount %.80q on %.80q, which is silent, slow or out of space", s.Path, s.Host)))
+	}
+}
+
+// start calls report periodically until stop is called.
+func (r *waitReporter) start(ctx context.Context, report func(reason string)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		for wait.For(ctx, waitReportInterval) {
+			if reason := r.reason.Load(); reason != nil {
+				report(*reason)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
