@@ -71,8 +71,8 @@ build_for() {
 }
 
 # packaged builds the files of a release in dist/ and checks them. After cross_compiled, the build cache
-# has every package, so the binaries only have to be linked.
-packaged() { deploy/release.sh --no-image && FOCI_DIST=$PWD/dist go test -run TestReleaseFiles ./test/deploy; }
+# has every package, so the binaries only have to be linked. The files are not published, so they are compressed lightly.
+packaged() { DPKG_DEB_COMPRESSOR_LEVEL=1 deploy/release.sh --no-image && FOCI_DIST=$PWD/dist go test -run TestReleaseFiles ./test/deploy; }
 
 # scripts_checked lints the shell scripts, the GitHub workflows and the configuration of GoReleaser.
 scripts_checked() {
@@ -80,10 +80,20 @@ scripts_checked() {
     actionlint && goreleaser check
 }
 
-# These packages run under the race detector. The slowest are first, so that the others run beside them.
+# These packages run under the race detector.
 concurrent=(./internal/storage/... ./internal/node/... ./internal/filesys/... ./client/... ./internal/transport/...
   ./internal/console/portal ./internal/s3/account ./internal/remote/openid ./internal/cli/container
   ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/core/txn/...)
+
+# Most tests of these packages make one call after the other, and the detector makes each of them several times slower.
+large=(./client ./internal/storage/store ./internal/node ./internal/filesys/fusefs)
+
+# In the large packages, CI runs only the tests that match this pattern under the detector. The first line selects tests
+# with concurrent calls. The other lines add a test for each background service and each path of the data.
+racing='Concurrent|Race|Racing|AtOnce|Async|Future|Cancel|Close|Callback|Turn|Competing|Beside|During|While|Forwarder|Many(Callers|Puts|Pending)'
+racing+='|OrderOfOneSession|TwoOperators|CrowdReturns|DiskFails|LostBackendIsFilled|MissedWritesAreBrought|ErasedVersionIsFreed|EncryptedPuts'
+racing+='|ChangesOfVersionsAndLocks|CredentialIsRenewed|RotationReaches|PutGetAppendRemove|TestListing$|TestCopy$|TestWait$|BadRecordsAreReplaced'
+racing+='|ConformanceOnDisk|SealInLogOrder|TestCompaction$|EncryptedForms|ShardsMove|HungDisk|HintsArePaced|TestForwarding$|TestPosix|AcrossMounts'
 
 # raced ci|all runs tests under the race detector. The detector needs cgo, so
 # raced prints a notice and succeeds if there is no C compiler. The build tags also enable the
@@ -96,18 +106,18 @@ raced() {
   # Skip tests that iterate over crash points, wait for seconds or measure memory. They also run without the
   # detector.
   local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison|ManyVersionsOfOneKey'
-  # The detector makes tests with a lot of data ten times slower, so only the nightly run includes
-  # them.
-  [ "$1" = all ] || skip+='|Redescribe|LargeObject|ManyPages|OpenPins|OpenLongLog|OpenNeverMixes|InParts|PartSizes|MoveWithoutOneNode|AreCompared|TestOpen$|KeepTheirBytes|TestUpload|TestBucket|FaultsOfFiles|ScrubFindsBadRecords|LivingIsCounted|ForgetInLogOrder'
-  # The same applies to these tests, which take 10 to 30 s each under the detector.
-  [ "$1" = all ] || skip+='|BackendIsAdded|NodeLostInTransfer|ListedMetadata|RandomFrames|FuzzAsking'
-  [ "$1" = all ] || skip+='|VersionSetModel|BlocksAProposedFloor|ForgetOfManyVersions|FloorRisesInSteps|RaisesFloorInSteps|AboutManyVersions'
-  # The cluster tests that need FOCI_SYSTEM take minutes under the detector.
-  [ "$1" = all ] || local -x FOCI_SYSTEM=
-  local test=(env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -timeout 40m -tags "invariants,poison" -skip "$skip") others status=0
-  mapfile -t others < <(go list "${concurrent[@]}" | grep -v '/client$')
-  # The tests of ./client need all CPUs of a small machine, so they run alone.
-  "${test[@]}" ./client || status=1
+  local run=. others status=0
+  if [ "$1" = ci ]; then
+    run=$racing
+    # These tests have a lot of data, and take 10 s or more under the detector.
+    skip+='|TestBucket|TestUpload|NothingGoesOnAfterClose|RandomFrames|FuzzAsking|ShortLives|DoubtsOutlive|OneRottenRecord|ManyIgnoredRecords'
+    skip+='|FullTreeGrows|CheckFindsDamage|TestRandomAccess'
+    local -x FOCI_SYSTEM= # The cluster tests that need FOCI_SYSTEM take minutes under the detector.
+  fi
+  local test=(env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -timeout 40m -tags "invariants,poison" -skip "$skip")
+  mapfile -t others < <(go list "${concurrent[@]}" | grep -vxFf <(go list "${large[@]}"))
+  # The tests of ./client need all CPUs of a small machine, so the large packages run one at a time.
+  "${test[@]}" -p 1 -run "$run" "${large[@]}" || status=1
   "${test[@]}" "${others[@]}" || status=1
   return $status
 }
@@ -141,9 +151,9 @@ fuzz_targets() {
 # in_lab LENGTH TIMEOUT runs the scenarios in network namespaces.
 in_lab() { FOCI_LAB=$1 go test -parallel 4 -timeout "$2" ./test/lab; }
 
-# on_mounts LENGTH TIMEOUT runs programs and faults on mounted file systems. On a machine that can
+# on_mounts LENGTH TIMEOUT [FLAG…] runs programs and faults on mounted file systems. On a machine that can
 # mount, it also fails if a test is skipped.
-on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" ./test/fs; }
+on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/fs; }
 
 # on_volumes tests the CSI driver. On a machine that can mount, it also fails if a test is skipped.
 on_volumes() {
