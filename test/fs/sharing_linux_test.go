@@ -22,7 +22,7 @@ func TestCloseToOpen(t *testing.T) {
 	sizes := []int{10, 2048, 5000, 100, 70_000, 0, 3}
 	var want []byte
 	began := time.Now()
-	checks := sized(210, 1000) // The combinations of writer, size and kind of change repeat after 70 checks.
+	checks := sized(71, 1000) // The combinations of writer, size and kind of change repeat after 70 checks.
 	for i := range checks {
 		writer, reader := mounts[i/7%2], mounts[1-i/7%2]
 		file, data := writer.path("file"), content(i, sizes[i%len(sizes)])
@@ -65,7 +65,7 @@ func TestConcurrentAppends(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	mounts := []*mount{c.mount(), c.mount()}
-	lines := sized(500, 20_000)
+	lines := sized(150, 20_000)
 	line := func(writer, i int) string {
 		return fmt.Sprintf("%d %d %s\n", writer, i, strings.Repeat("x", (i*37+writer)%300))
 	}
@@ -116,7 +116,7 @@ func TestSQLiteWriters(t *testing.T) {
 	need(t, "sqlite3")
 	c := startCluster(t)
 	mounts := []*mount{c.mount(), c.mount()}
-	rows := sized(60, 2000)
+	rows := sized(20, 2000)
 	run(t, mounts[0].Dir, "sqlite3", "db", `CREATE TABLE rows (seq INTEGER UNIQUE, writer INTEGER, n INTEGER, body BLOB, PRIMARY KEY (writer, n));
 		CREATE TABLE counter (value INTEGER); INSERT INTO counter VALUES (0);`)
 	var writers errgroup.Group

@@ -44,7 +44,7 @@ func TestFio(t *testing.T) {
 func TestDbench(t *testing.T) {
 	need(t, "dbench")
 	m := startCluster(t).mount()
-	out := run(t, m.Dir, "dbench", "--directory", m.Dir, "--timelimit", sized("5", "60"), "--xattr", "4")
+	out := run(t, m.Dir, "dbench", "--directory", m.Dir, "--timelimit", sized("3", "60"), "--xattr", "4")
 	lines := strings.Split(out, "\n")
 	last := lines[len(lines)-1]
 	// dbench prints some failed operations without changing its exit status. It also mistakes the

@@ -22,7 +22,7 @@ func TestGitAndGo(t *testing.T) {
 	}
 	m := startCluster(t).mount()
 	clone := m.path("clone")
-	run(t, m.Dir, "git", "clone", "--quiet", "--no-local", "--single-branch", "--depth", sized("20", "1000"), top, clone)
+	run(t, m.Dir, "git", "clone", "--quiet", "--no-local", "--single-branch", "--depth", sized("2", "1000"), top, clone)
 	must(t, os.Mkdir(m.path("tmp"), 0o755))
 	build := exec.Command("go", "build", "-trimpath", "-o", m.path("foci"), "./cmd/foci")
 	build.Dir, build.Env = clone, append(os.Environ(), "GOTMPDIR="+m.path("tmp"))

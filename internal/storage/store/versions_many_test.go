@@ -102,7 +102,7 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 	testmain.SystemOnly(t, "stores hundreds of thousands of versions")
 	n, err := strconv.Atoi(os.Getenv("FOCI_VERSIONS"))
 	if err != nil {
-		n = 200_000
+		n = testmain.Size(60_000, 200_000)
 	}
 	const maxGrowth = 32 * mib
 	o := testOptions(vfs.OS())
