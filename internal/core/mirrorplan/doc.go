@@ -21,5 +21,9 @@
 //     destination. Mirrors that form a loop therefore come to rest.
 //  4. After all of its steps, the next plan has no steps.
 //
+// [Failback] plans the opposite direction, for S3 stores and for Foci clusters. Its caller reads all versions of the
+// destination and then of the source, finds the copies that hold a known version, and performs the fetches and the drops
+// of the plan in that order. It must then record the pairs, so that the mirror treats those copies as its own.
+//
 // The package starts no goroutines and takes no locks.
 package mirrorplan

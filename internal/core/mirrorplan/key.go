@@ -37,6 +37,12 @@ type Copy struct {
 	Fingerprint Sum
 	Stamp       *Stamp
 	Adopted     bool // Adopted reports that a delete marker is older than the mirror.
+
+	// A [Plan] does not depend on the remaining fields.
+
+	Modified int64 // Modified is the store's time of the write, in ns since 1970, rounded down to a second.
+	Size     int64
+	Headers  Sum // Headers covers the metadata that S3 cannot change in place.
 }
 
 // Key is the state of one key on both sides.

@@ -5,6 +5,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
+	"regexp"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -107,6 +108,30 @@ func ParseStamp(text string) *Stamp {
 		s.Path = append(s.Path, binary.BigEndian.Uint64(take(8)))
 	}
 	return s
+}
+
+// StampName is the name of the user metadata that holds a stamp.
+const StampName = "foci-mirror"
+
+// StampOf returns the stamp in an object's metadata, or nil if the stamp belongs to another object. An empty etag is not
+// compared.
+func StampOf(text, key string, size int64, etag string) *Stamp {
+	if s := ParseStamp(text); s != nil && s.Describes(key, size, etag) {
+		return s
+	}
+	return nil
+}
+
+// md5ETag matches the ETags that derive from the content.
+var md5ETag = regexp.MustCompile(`^[0-9a-f]{32}(-[0-9]+)?$`)
+
+// ContentETag returns the ETag of an object with the given server-side encryption, or "" if the ETag is not a hash of the
+// content.
+func ContentETag(etag, encryption string) string {
+	if encryption != "" && encryption != "AES256" || !md5ETag.MatchString(etag) {
+		return ""
+	}
+	return etag
 }
 
 func (s *Stamp) hops() int {
