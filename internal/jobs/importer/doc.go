@@ -14,7 +14,8 @@
 //  2. Without [Options.Overwrite], no newer write in Foci is replaced or hidden, and no lock is weakened. A copy that
 //     was deleted in Foci stays deleted (ledger.go).
 //  3. A copy is deleted only with [Options.Delete], and only after a second request has confirmed that its original is gone.
-//  4. Everything that is not carried over is reported as a [Finding].
+//  4. A copy that a mirror has made of a version in Foci is not imported (mirrored.go).
+//  5. Everything that is not carried over is reported as a [Finding].
 //
 // The caller's goroutine reads both listings, and starts up to [Options.Parallel] workers. One mutex
 // serializes the calls of [Options.Report], and another guards the ledger. They are never held together.

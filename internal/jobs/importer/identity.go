@@ -32,6 +32,8 @@ type entry struct {
 	size   int64
 	marker bool
 	latest bool
+	// mirrorOf is the cursor of the version in Foci from which a mirror has made this version, or zero.
+	mirrorOf foci.Version
 }
 
 func (e *entry) fingerprint() uint32 { return hash32(e.id, e.time, e.etag, e.size, e.marker) }

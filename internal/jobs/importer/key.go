@@ -109,7 +109,11 @@ func (k *keySync) attempt(ctx context.Context) (err error) {
 	}
 	if k.versioned {
 		slices.Reverse(k.have) // The next attempt reads both lists again.
-		return k.syncVersions(ctx, oldestFirst(k.listed))
+		source, err := k.skipMirrored(ctx, oldestFirst(k.listed))
+		if err != nil {
+			return err
+		}
+		return k.syncVersions(ctx, source)
 	}
 	return k.syncObject(ctx)
 }
@@ -136,7 +140,11 @@ func (k *keySync) syncObject(ctx context.Context) error {
 		k.reportOn(e, Kept, "the object was deleted in Foci"+useOverwrite)
 		return nil
 	}
-	switch k.planner(k.readAt).object(e, h) {
+	decision, err := k.decideObject(ctx, e, h)
+	if err != nil {
+		return err
+	}
+	switch decision {
 	case refreshObject:
 		return k.note(ctx, e, k.refresh(ctx, e, h))
 	case copyObject:

@@ -137,9 +137,10 @@ func match(source []entry, have []held) (pl plan, foreign *held) {
 			}
 		}
 	}
+	originals := matchMirrored(pl.steps, have)
 	for i := range have {
 		switch h := &have[i]; {
-		case matched[i] && !h.extended:
+		case matched[i] && !h.extended, originals[i]:
 		case h.ours:
 			pl.leftovers = append(pl.leftovers, h)
 		default:
