@@ -27,7 +27,7 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		return err
 	}
 	if len(selected) == 0 {
-		if m.Jobs, err = c.pausedJobs(ctx, s); err != nil {
+		if m.Jobs, err = c.pausedJobs(ctx, s, m.Began); err != nil {
 			return err
 		}
 	}
@@ -54,15 +54,19 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 }
 
 // pausedJobs returns the value of [archive.Description.Jobs].
-func (c *cluster) pausedJobs(ctx context.Context, s *client.Session) ([]byte, error) {
+func (c *cluster) pausedJobs(ctx context.Context, s *client.Session, began time.Time) ([]byte, error) {
 	text, _, err := fscopy.Get(ctx, s, job.Definitions)
 	if err != nil {
 		return nil, ignoreNotFound(err)
 	}
 	if text, err = job.Restored(text); err != nil {
 		c.failures.add(fmt.Errorf("the mirrors and notification rules are not in the backup: %w", err))
+		return text, nil
 	}
-	return text, nil
+	if noted, err := (job.Store{Session: s}).NoteArrivals(ctx, text, began); err == nil {
+		return noted, nil
+	}
+	return text, nil // Without those times, a failback after the restore only deletes less.
 }
 
 // restoreJobs stores the paused jobs, unless an earlier run has stored them.

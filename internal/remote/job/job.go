@@ -87,6 +87,9 @@ type Job struct {
 	Resumed time.Time `json:"resumed,omitzero"`
 	// Restored reports that the job came from a backup and has not been resumed.
 	Restored bool `json:"restored,omitempty"`
+	// Arrived is the result of [Status.Arrived] at the time of the backup. It is set only in a restored mirror.
+	Arrived  time.Time `json:"arrived,omitzero"`
+	Failback Failback  `json:"failback,omitzero"`
 }
 
 // Owner describes the S3 request that defined a job, so that the nodes can authorize the job again while it runs.
@@ -212,6 +215,7 @@ func Restored(backedUp []byte) ([]byte, error) {
 	}
 	for i := range jobs {
 		jobs[i].Paused, jobs[i].Restored, jobs[i].Start.Cursor = true, true, ""
+		jobs[i].Arrived, jobs[i].Failback.Active, jobs[i].Failback.Complete = time.Time{}, false, false
 	}
 	return json.Marshal(definitions{jobs})
 }

@@ -116,6 +116,10 @@ func (s *Status) health(now time.Time) (Health, string) {
 		return before
 	}
 	switch {
+	case j.Failback.Active && j.Failback.Complete:
+		return Paused, "a failback has fetched the changes at the destination, and the mirror has not been resumed"
+	case j.Failback.Active:
+		return Paused, "a failback is unfinished"
 	case j.Restored:
 		return Paused, "the job was restored from a backup"
 	case j.Paused:

@@ -256,6 +256,8 @@ func (s Store) Pause(ctx context.Context, name string) error {
 // Resume continues a job. A job that was restored from a backup, or whose bucket was removed, starts again with
 // the present bucket: a mirror compares the whole bucket, and a notification rule sends a gap event. A job whose destination
 // was removed and defined again continues with the new destination.
+//
+// Resume does not look at the destination. To resume a mirror for an administrator, use package mirror.
 func (s Store) Resume(ctx context.Context, name string) error {
 	old, err := s.Get(ctx, name)
 	if err != nil {
@@ -278,7 +280,11 @@ func (s Store) Resume(ctx context.Context, name string) error {
 			j.DestinationCreated = d.Created
 		}
 		if j.ID == old.ID && j.Start.Number < start.Number {
-			j.Start, j.Restored = start, false
+			j.Start, j.Restored, j.Arrived = start, false, time.Time{}
+		}
+		if j.Failback.Active { // A failback can leave out changes, which the feed does not report.
+			j.Failback.Active, j.Failback.Complete = false, false
+			j.askCompare()
 		}
 		j.Paused, j.Resumed = j.Restored, time.Now().UTC()
 		return nil

@@ -1,0 +1,74 @@
+package job
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/remote/destination"
+)
+
+// Failback describes the latest failback of a mirror, which fetches the changes that were made at the destination.
+// It needs feature level 4.
+type Failback struct {
+	// Began is when the first run began. It identifies the failback, which can have several runs.
+	Began time.Time `json:"began"`
+	// Active reports that the mirror has not been resumed since Began.
+	Active bool `json:"active,omitempty"`
+	// Complete reports that the latest run has ended without a failure or a conflict.
+	Complete bool `json:"complete,omitempty"`
+}
+
+// TargetOf returns the value of [State.Target] for a destination.
+func TargetOf(d *destination.Destination) string {
+	return fmt.Sprint(d.Name, " ", d.Kind, " ", d.Address)
+}
+
+// Arrived returns a time before which everything that a mirror's bucket holds has reached the destination, except for
+// the failing keys. It returns the zero time if the destination may lack data of any age, as it may during a comparison.
+func (s *Status) Arrived() time.Time {
+	switch state := &s.State; {
+	case s.Job.Restored:
+		return s.Job.Arrived
+	case state.Start != s.Job.Start.Number, state.Comparison != nil, s.Job.CompareAsked.After(state.CompareSeen):
+		return time.Time{}
+	}
+	return s.Through
+}
+
+// NoteArrivals sets [Job.Arrived] in the result of [Restored], for a backup that began at the given time. It changes
+// nothing below feature level 4.
+func (s Store) NoteArrivals(ctx context.Context, restored []byte, began time.Time) ([]byte, error) {
+	if !peer.Of(s.Session.Client()).Layout().Allows(feature.Autonomy) {
+		return restored, nil
+	}
+	jobs, err := parseDefinitions(restored)
+	if err != nil {
+		return nil, err
+	}
+	running, err := s.Statuses(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, status := range running {
+		i, err := find(jobs, status.Name)
+		if err != nil || jobs[i].ID != status.ID || status.Kind != Mirror || status.Failing > 0 {
+			continue
+		}
+		removed, err := s.BucketRemoved(ctx, &status.Job)
+		if err != nil {
+			return nil, err
+		}
+		if removed {
+			continue
+		}
+		jobs[i].Arrived = status.Arrived()
+		if jobs[i].Arrived.After(began) { // The backup may lack the later writes.
+			jobs[i].Arrived = began
+		}
+	}
+	return json.Marshal(definitions{jobs})
+}
