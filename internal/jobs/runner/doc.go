@@ -13,7 +13,8 @@
 //
 // [Runner.Run] polls, and has one goroutine for each job that the node queues for. During a run, that goroutine
 // watches the lock and the definition. A second goroutine checks the destination and saves the state, and a third opens
-// the worker and reads the feed or runs the rounds. A mirror has one more for comparisons. Each task has its own goroutine.
+// the worker and reads the feed or runs the rounds. A mirror has one more for comparisons, and one that watches its
+// destination. Each task has its own goroutine.
 //
 // The lock order is run.saving, then run.mu. Neither run.mu nor the mutex of leases is held during a worker's call.
 package runner

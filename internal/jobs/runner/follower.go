@@ -25,6 +25,7 @@ type follower struct {
 	timer   *time.Timer
 	// room is signaled when the window has changed, and due when a comparison may be due.
 	room, due *sync.Cond
+	watch     *watch // watch is nil unless the worker is a [Watcher].
 }
 
 func (f *follower) busy() bool { return f.window.Running() > 0 }
@@ -43,6 +44,9 @@ func (f *follower) drive(ctx context.Context, w Worker) error {
 	if m, ok := w.(Mirror); ok && f.job.Kind == job.Mirror {
 		deliver = func(work *Work, _ *jobwindow.Task[job.Change]) error { return m.Apply(f.working, work) }
 		f.tasks.Go(func() { f.compare(ctx, m) })
+		if watcher, ok := m.(Watcher); ok {
+			f.startWatching(ctx, watcher)
+		}
 	} else if n, ok := w.(Notifier); ok && f.job.Kind == job.Notification {
 		deliver, source.admit = func(work *Work, t *jobwindow.Task[job.Change]) error { return f.notify(n, work, t) }, n.Admit
 	} else {

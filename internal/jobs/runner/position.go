@@ -125,7 +125,7 @@ func (f *follower) checkpoint(now time.Time) (records []job.Failure, revision ui
 	status, s := f.window.Status(), &f.state
 	s.Cursor, s.CursorTime, s.CompareSeen, s.Rechecking = client.ChangeCursor(p.Cursor), p.CursorTime, p.Asked, p.Rechecking
 	s.Comparison = storedComparison(p.Comparison, storedComparison(p.NextComparison, nil))
-	s.Through, s.Pending, s.Failing, s.FailingSince = f.window.Through(), status.Pending, status.Failing, status.FailingSince
+	s.Through, s.Pending, s.Failing, s.FailingSince = f.through(), status.Pending, status.Failing, status.FailingSince
 	if status.Running == 0 && s.Comparison == nil {
 		s.Activity = ""
 	}

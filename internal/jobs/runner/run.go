@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"reflect"
 	"runtime/debug"
@@ -180,7 +179,7 @@ func (r *run) readDestination(ctx context.Context, version *foci.Version) (targe
 		return "", err
 	}
 	*version = d.Version
-	return fmt.Sprint(d.Name, " ", d.Kind, " ", d.Address), nil
+	return job.TargetOf(d), nil
 }
 
 // supervise ends the run when the lock is lost or the definition changes, and returns when the run has ended. The

@@ -97,6 +97,7 @@ const (
 	feedStep
 	deliverStep
 	compareStep
+	watchStep
 	steps
 )
 
