@@ -105,6 +105,7 @@ func TestFailover(t *testing.T) {
 	fresh.addStore("minio", store.URL, store)
 	fresh.foci("import minio/%s from-minio", bucket)
 	wantEqual(t, "the import from MinIO", contents(fresh.versions("from-minio")), contents(want))
+	failBackFromStore(fresh, store)
 }
 
 // disrupt kills the node that runs one mirror while that mirror has work, and causes an outage of another mirror's
@@ -166,18 +167,31 @@ func failOver(b *site, want []version) {
 
 // failBack follows the documented steps, which end with a mirror in the original direction.
 func failBack(b, a *site) {
-	b.addCluster("site-a", a, "mirror")
-	b.foci("mirror add %s site-a", bucket)
-	b.converge(bucket)
-	b.foci("mirror rm %s", bucket)
+	a.addCluster("site-b", b, "mirror-2")
+	a.foci("mirror failback %s site-b --delete", bucket)
+	b.write("late")
+	a.foci("mirror failback %s --delete", bucket)
 	wantEqual(b.t, "the new cluster", a.versions(bucket), b.versions(bucket))
 
+	a.foci("mirror resume %s", bucket)
 	a.write("failback")
-	a.addCluster("site-b", b, "mirror-2")
-	if _, err := a.try("mirror add %s site-b", bucket); err == nil || !strings.Contains(err.Error(), "--adopt") {
-		a.t.Fatalf("a mirror to a bucket with data returned %v", err)
-	}
-	a.foci("mirror add %s site-b --adopt", bucket)
 	a.converge(bucket)
 	wantEqual(b.t, "the second cluster", b.versions(bucket), a.versions(bucket))
+}
+
+// failBackFromStore fills a new bucket from MinIO, and mirrors that bucket to MinIO again.
+func failBackFromStore(a *site, store *process.MinIO) {
+	const name = "back-from-minio"
+	t, c := a.t, minioClient(a.t, store)
+	a.foci("mirror failback %s minio/%s --delete", name, bucket)
+	_, err := c.PutObject(t.Context(), bucket, "shared/1", strings.NewReader("late"), 4, minio.PutObjectOptions{})
+	must(t, err)
+	must(t, c.RemoveObject(t.Context(), bucket, "before/2", minio.RemoveObjectOptions{}))
+	a.foci("mirror failback %s --delete", name)
+	want := storeVersions(t, store, bucket)
+	wantEqual(t, "the failback from MinIO", contents(a.versions(name)), want)
+
+	a.foci("mirror resume %s", name)
+	a.converge(name)
+	wantEqual(t, "MinIO after the failback", storeVersions(t, store, bucket), want)
 }

@@ -62,6 +62,9 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,
 	"or run foci jobs rm":                              TestRestoredJobsAsAdvised,
 
+	"fetch that data with foci mirror failback": TestRestoredMirrorAsAdvised,
+	"and continue with foci mirror resume":      TestRestoredMirrorAsAdvised,
+
 	"replace the key with foci access-key rm and foci access-key add": TestRestoredAccessAsAdvised,
 	"store the secrets again with foci provider set":                  TestRestoredAccessAsAdvised,
 

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/jobs/mirror"
+	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -40,17 +41,30 @@ long pause, a mirror compares its whole bucket, and a notification rule may send
 }
 
 func resumeJob(a *command.App) *cobra.Command {
-	return namedJob(a, &cobra.Command{
+	c := &cobra.Command{
 		Use: "resume NAME", Short: "Continue a paused job",
 		Long: `Continue a paused job from its position. A job that was restored from a backup, or whose bucket was
 removed and created again, has no position: a mirror compares its whole bucket, and a notification
 rule sends a gap event.
 
+The destination of such a mirror may hold the only copy of newer data. The command therefore first
+compares both sides from this machine, and refuses if the destination has changes that the bucket
+lacks. Fetch those changes with foci mirror failback, or give them up with --overwrite.
+
   # Resume the mirror photos
   foci jobs resume photos`,
-	}, func(ctx context.Context, jobs job.Store, name string) error {
-		if err := jobs.Resume(ctx, name); err != nil {
+	}
+	overwrite := c.Flags().Bool("overwrite", false, overwriteUsage)
+	return namedJob(a, c, func(ctx context.Context, jobs job.Store, name string) error {
+		admin := mirror.Admin{Client: jobs.Session.Client(), Destinations: destination.NewStore(jobs.Session)}
+		ended := a.Waiting("checking the destination for newer data")
+		notes, err := admin.Resume(ctx, name, *overwrite)
+		ended()
+		if err != nil {
 			return err
+		}
+		for _, note := range notes {
+			a.Message("%s", note)
 		}
 		s, err := jobs.Status(ctx, name)
 		if err != nil {

@@ -31,6 +31,7 @@ All subcommands need an administrator's credential.
 func mirrorCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{Use: "mirror", Short: "Keep a bucket copied to another cluster or an S3 store", Long: mirrorHelp}
 	c.AddCommand(mirrorAdd(a), listJobs(a, job.Mirror, job.FileSystemMirror), showJob(a), mirrorSet(a), pauseJob(a), resumeJob(a), waitJob(a), mirrorVerify(a), mirrorRemove(a))
+	c.AddCommand(mirrorResync(a), mirrorFailback(a))
 	for _, sub := range c.Commands() { // Some subcommands come from foci jobs, with its examples.
 		sub.Long = strings.ReplaceAll(sub.Long, "\n  foci jobs ", "\n  foci mirror ")
 	}
@@ -87,8 +88,9 @@ destination add. The bucket at the destination has the source's name unless you 
 created if it is missing. This command must be able to reach the destination, and so must all nodes.
 
 By default, a mirror destroys nothing. A deletion becomes a delete marker if the destination has
-versioning. Otherwise the object stays, and foci mirror verify lists it. A mirror never deletes or
-overwrites data that it did not write, even with --adopt and --delete.
+versioning. Otherwise the object stays, and foci mirror verify lists it. A mirror does not delete or
+overwrite other data, even with --delete. With --adopt, the data that both sides already have counts
+as the mirror's copies.
 
   # Mirror photos to a bucket with the same name
   foci mirror add photos site-b
@@ -186,8 +188,8 @@ func setIfGiven[T any](given bool, to *T, value T) {
 }
 
 const mirrorRemoveHelp = `Stop a mirror and remove its definition. The data at the destination stays. A later mirror to the same
-bucket needs --adopt, and never deletes or overwrites that data. To stop a mirror for a while, use
-foci mirror pause instead.
+bucket needs --adopt, and takes over only the copies that still match the source. To stop a mirror
+for a while, use foci mirror pause instead.
 
   # Remove a mirror
   foci mirror rm photos`

@@ -140,7 +140,7 @@ func (r *Replica) state(ctx context.Context) (*state, error) {
 	if is(foci.NotFound, err) {
 		return nil, &foci.Error{
 			Kind: foci.NotFound, Where: "bucket " + r.bucket, Msg: "is not the destination of a file system's mirror, or was promoted or removed",
-			Fix: "if a mirror still sends to it, remove that mirror with foci mirror rm",
+			Fix: "if a mirror still sends to it, remove that mirror with foci mirror rm, or run foci mirror resync if the site was rebuilt",
 		}
 	}
 	if err != nil {
@@ -228,6 +228,12 @@ func (r *Replica) Prepare(ctx context.Context, from *client.Client, bucket strin
 func (r *Replica) Check(ctx context.Context, from *client.Client, bucket string) error {
 	_, err := r.stateFor(ctx, from, bucket)
 	return err
+}
+
+// HasSnapshot reports whether the replica has received a complete snapshot.
+func (r *Replica) HasSnapshot(ctx context.Context) (bool, error) {
+	s, err := r.state(ctx)
+	return err == nil && s.Commit != nil, err
 }
 
 func (r *Replica) stateFor(ctx context.Context, from *client.Client, bucket string) (*state, error) {

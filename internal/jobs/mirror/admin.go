@@ -27,7 +27,8 @@ type Definition struct {
 	Name, Bucket, Destination string
 	// Interval is the time between two snapshots of a file system. Zero means [DefaultInterval].
 	Interval time.Duration
-	Spec     Spec // Add sets the fields ID and Created.
+	Paused   bool
+	Spec     Spec // Add sets the fields ID, Created and Inherit.
 }
 
 // DefaultInterval is the default time between two snapshots of a mirrored file system.
@@ -40,11 +41,10 @@ func (a Admin) Add(ctx context.Context, d Definition) (j job.Job, notes []string
 	if err != nil {
 		return j, nil, err
 	}
-	var id [8]byte
-	_, _ = rand.Read(id[:]) // never fails
-	d.Spec.ID, d.Spec.Created = hex.EncodeToString(id[:]), time.Now().UTC()
+	d.Spec.ID, d.Spec.Created = newID(), time.Now().UTC()
+	d.Spec.Inherit = d.Spec.Adopt && !bucket.FileSystem && a.hasLevel4()
 	// The feed includes locks even without object lock, because the bucket can get it later.
-	j = job.Job{Name: d.Name, Kind: job.Mirror, Bucket: d.Bucket, Locks: true, Destination: d.Destination, Interval: d.Interval}
+	j = job.Job{Name: d.Name, Kind: job.Mirror, Bucket: d.Bucket, Locks: true, Destination: d.Destination, Interval: d.Interval, Paused: d.Paused}
 	if bucket.FileSystem {
 		j.Kind, j.Locks, j.Interval = job.FileSystemMirror, false, cmp.Or(d.Interval, DefaultInterval)
 	}
@@ -65,6 +65,13 @@ func (a Admin) Add(ctx context.Context, d Definition) (j job.Job, notes []string
 		j, err = jobs.Create(ctx, j, check)
 	}
 	return j, notes, err
+}
+
+// newID returns a value for [Spec.ID].
+func newID() string {
+	var id [8]byte
+	_, _ = rand.Read(id[:]) // never fails
+	return hex.EncodeToString(id[:])
 }
 
 // checkOthers refuses a mirror whose name or destination bucket is taken.
@@ -130,11 +137,14 @@ func (a Admin) Verify(ctx context.Context, name string, content bool, report fun
 		return 0, err
 	}
 	defer c.Close()
-	if err := c.Check(ctx); err != nil {
-		return 0, err
-	}
 	if c.fs != nil {
+		if err := c.Check(ctx); err != nil {
+			return 0, err
+		}
 		return 0, c.fs.Verify(ctx, content, report)
+	}
+	if err := explainMissing(c.Check(ctx), c.spec.Bucket); err != nil {
+		return 0, err
 	}
 	return verify(ctx, c.src, c.target, content, report)
 }

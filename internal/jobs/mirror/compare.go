@@ -15,6 +15,9 @@ import (
 type pair struct {
 	key   string
 	equal bool // equal reports that both sides list the key with the same digest.
+	// shared reports that both sides list the key, and newest is then the first side's [Listed.Newest].
+	shared bool
+	newest int64
 }
 
 // merge yields the keys of two sorted listings, each key once. It ends with an error if either listing
@@ -35,7 +38,7 @@ func merge(a, b iter.Seq2[Listed, error]) iter.Seq2[pair, error] {
 			takeA, takeB := moreA && (!moreB || x.Key <= y.Key), moreB && (!moreA || y.Key <= x.Key)
 			p := pair{key: y.Key, equal: takeA && takeB && x.Digest == y.Digest && x.Digest != [16]byte{}}
 			if takeA {
-				p.key = x.Key
+				p.key, p.shared, p.newest = x.Key, takeB, x.Newest
 			}
 			if !yield(p, nil) {
 				return

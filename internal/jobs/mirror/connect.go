@@ -23,16 +23,19 @@ func SpecOf(j *job.Job) (spec Spec, err error) {
 	if err := json.Unmarshal(j.Spec, &spec); err != nil || spec.ID == "" || spec.Bucket == "" {
 		return spec, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the mirror's settings are not valid", Fix: "remove the mirror with foci jobs rm, and add it again"}
 	}
+	spec.failback = j.Failback
 	return spec, nil
 }
 
 // connection is the destination of a mirror. Exactly one of its targets is set.
 type connection struct {
 	endpoint
-	src     *Source
-	target  Target
-	fs      FileSystemTarget
-	cluster *destination.Cluster // cluster is nil for an S3 store.
+	spec        Spec
+	destination *destination.Opened
+	src         *Source
+	target      Target
+	fs          FileSystemTarget
+	cluster     *destination.Cluster // cluster is nil for an S3 store.
 }
 
 // endpoint is the part that [Target] and [FileSystemTarget] share.
@@ -66,7 +69,7 @@ func connect(ctx context.Context, c *client.Client, all *destination.Store, j *j
 	if err != nil {
 		return nil, err
 	}
-	conn := &connection{src: NewSource(c, j.Bucket)}
+	conn := &connection{spec: spec, destination: d, src: NewSource(c, j.Bucket)}
 	if d.Kind == destination.Foci {
 		return conn, conn.dial(ctx, d, j.Kind, spec, log)
 	}

@@ -9,9 +9,16 @@
 //  1. Only a successful quorum read of a key can cause a deletion or a delete marker. A listing never does.
 //  2. Without [Spec.Delete], no content at the destination is destroyed, except that an unversioned
 //     destination gets the source's new content in place of the mirror's own copy.
-//  3. Content that the mirror did not write is never deleted or overwritten, whatever the options say.
+//  3. Content that the mirror did not write is never deleted or overwritten, unless the mirror has inherited it
+//     (inherit.go).
 //  4. Syncing a key whose destination matches writes nothing, so repeats are harmless and loops come to rest.
 //  5. Encrypted content is stored unencrypted only with [Spec.AllowPlaintext].
+//
+// A worker also watches for a destination that has lost its copies (watch.go).
+//
+// [Admin.Failback] brings the changes that were made at the destination back into the source. A secondSite reads a key
+// on both sides, package mirrorplan plans, and failbackkey.go performs the plan. [Admin.Resume] uses a dry run to keep
+// a restored source from replacing newer copies.
 //
 // The package starts goroutines only within a call, to work on several keys or parts at once. Its
 // mutexes are leaves.

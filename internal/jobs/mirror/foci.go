@@ -101,8 +101,6 @@ func (t *fociTarget) isVersioned() bool {
 func (t *fociTarget) Check(ctx context.Context) error {
 	has, err := t.session.StatBucket(ctx, t.spec.Bucket)
 	switch {
-	case isKind(foci.NotFound, err):
-		return withFix(err, "create the bucket at the destination again, and resync the mirror")
 	case err != nil:
 		return err
 	case has.FileSystem:
@@ -126,6 +124,12 @@ func (t *fociTarget) Check(ctx context.Context) error {
 // Keys implements [Target].
 func (t *fociTarget) Keys(ctx context.Context, after string) iter.Seq2[Listed, error] {
 	return Digests(t.session.ListVersions(ctx, t.spec.Bucket, client.ListVersionsOptions{AfterKey: after}))
+}
+
+// Has implements [Target].
+func (t *fociTarget) Has(ctx context.Context, key string) (bool, error) {
+	v, err := statVersion(ctx, t.session, foci.Name{Bucket: t.spec.Bucket, Key: key}, foci.Version{})
+	return err == nil && v != nil, err
 }
 
 // fociKey is one key on both sides, during one call.
@@ -183,5 +187,5 @@ func markRefusal(err error) error {
 
 // notOwn returns the error for a change to data that the mirror did not write.
 func notOwn(what string) error {
-	return &foci.Error{Kind: foci.Conflict, Msg: "the destination has " + what + ", which this mirror did not write", Fix: "make both sides equal, or remove the destination's data"}
+	return &foci.Error{Kind: foci.Conflict, Msg: "the destination has " + what + ", which this mirror did not write", Fix: fixNotOwn}
 }

@@ -54,7 +54,9 @@ func (t *fileSystemTarget) Check(ctx context.Context) error {
 // Round implements [FileSystemTarget].
 func (t *fileSystemTarget) Round(ctx context.Context) (through time.Time, err error) {
 	if began := time.Now(); t.journal != nil && t.isIdle(ctx, began) {
-		return began, nil
+		if has, err := t.replica.HasSnapshot(ctx); err != nil || has { // A rebuilt destination has none.
+			return began, err
+		}
 	}
 	t.journal = nil
 	journal, err := t.src.Session.Changes(ctx, t.src.Bucket, client.ChangeOptions{Prefix: fsformat.JournalPrefix})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/filesys/fsreplica"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -63,4 +64,12 @@ func TestFileSystemRounds(t *testing.T) {
 		})
 	}
 	r.must(target.Verify(ctx, true, func(d Difference) { t.Errorf("the verification reports %+v", d) }))
+
+	// A rebuilt destination needs a snapshot although no file has changed.
+	target.(*fileSystemTarget).replica = fsreplica.Open(to, "rebuilt")
+	_, err = target.Prepare(ctx)
+	r.must(err)
+	if idle() {
+		t.Error("the round left the rebuilt destination empty")
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -44,6 +45,8 @@ type entry struct {
 	Size    int64        `json:"size,omitempty"`
 	MetaSum []byte       `json:"meta_sum,omitempty"`
 	Sum     []byte       `json:"sum,omitempty"`
+	// Fetched is the beginning of the failback that has found the copy at the destination. It needs feature level 4.
+	Fetched time.Time `json:"fetched,omitzero"`
 }
 
 // page is one record of the ledger.
@@ -110,7 +113,7 @@ func orMoved(err error) error {
 	return err
 }
 
-// RemoveLedger removes the records of a mirror to another Foci cluster. Call it after the mirror has been removed.
+// RemoveLedger removes the records of a mirror. Call it after the mirror has been removed.
 func RemoveLedger(ctx context.Context, s *client.Session, spec Spec) error {
 	eg, removing := errgroup.WithContext(ctx)
 	eg.SetLimit(64)
@@ -125,9 +128,9 @@ func RemoveLedger(ctx context.Context, s *client.Session, spec Spec) error {
 	return cmp.Or(eg.Wait(), listed)
 }
 
-// owner returns the ledger's entry for a version of the destination, or nil if the mirror did not write the version.
+// recorded returns the ledger's entry for a version of the destination, or nil if the mirror did not write the version.
 // It also returns the record that holds the entry, or would hold it in an unversioned bucket.
-func (k *fociKey) owner(ctx context.Context, v *client.ObjectVersion) (*entry, *page, error) {
+func (k *fociKey) recorded(ctx context.Context, v *client.ObjectVersion) (*entry, *page, error) {
 	if k.isVersioned() {
 		if p, err := k.ledger.read(ctx, k.to.Key, v.Cursor); err != nil {
 			return nil, nil, err

@@ -31,7 +31,7 @@ func (k *fociKey) syncObject(ctx context.Context) error {
 		}
 		return k.copyObject(ctx, record, nil, client.PutOptions{IfAbsent: true})
 	}
-	own, record, err := k.owner(ctx, p.dst)
+	own, record, err := k.objectOwner(ctx, p)
 	switch {
 	case err != nil || own == nil && !isLive(p.src):
 		return err

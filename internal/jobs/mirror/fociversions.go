@@ -102,6 +102,8 @@ func (k *fociKey) syncVersion(ctx context.Context, p versionPair) (err error) {
 	}
 	if !p.sameContent() || !p.sameMeta() {
 		err = k.updateVersion(ctx, p.id())
+	} else {
+		err = k.inheritVersion(ctx, p)
 	}
 	if err == nil && k.hasLock(p.src) {
 		err = k.syncLock(ctx, p.dst)
@@ -123,7 +125,7 @@ func (k *fociKey) updateVersion(ctx context.Context, id foci.Version) error {
 	switch own, _, err := k.owner(ctx, p.dst); {
 	case err != nil:
 		return err
-	case own == nil || p.dst.Written.Time > max(p.src.Written.Time, id.Time):
+	case own == nil && !k.spec.replaces(p.dst.Written.Time) || p.dst.Written.Time > max(p.src.Written.Time, id.Time):
 		return notOwn(fmt.Sprintf("version %v with other content or metadata", id))
 	case !p.sameContent():
 		return k.copyVersion(ctx, p.src, id)

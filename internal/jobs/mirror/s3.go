@@ -220,6 +220,15 @@ func (t *s3Target) Keys(ctx context.Context, after string) iter.Seq2[Listed, err
 	}
 }
 
+// Has implements [Target].
+func (t *s3Target) Has(ctx context.Context, key string) (bool, error) {
+	info, err := t.store.Stat(ctx, t.spec.Bucket, key, minio.StatObjectOptions{})
+	if err == nil || s3store.Classify(err) == s3store.NotFound {
+		return err == nil || info.IsDeleteMarker, nil
+	}
+	return false, t.failed(err, "stat", key)
+}
+
 // errChanged reports that one side changed during a sync, so the key must be read again.
 var errChanged = errors.New("the key changed while it was being copied")
 
@@ -230,7 +239,10 @@ const syncAttempts = 4
 func (t *s3Target) Sync(ctx context.Context, w Work) (err error) {
 	for range syncAttempts {
 		k := t.newKey(w)
-		if err = k.read(ctx); err == nil {
+		if err = k.load(ctx); err == nil {
+			err = k.saveInherited(ctx)
+		}
+		if err == nil {
 			err = k.sync(ctx)
 		}
 		if !errors.Is(err, errChanged) {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,7 +20,7 @@ import (
 )
 
 // stampName is the user metadata that holds a [mirrorplan.Stamp].
-const stampName = "foci-mirror"
+const stampName = mirrorplan.StampName
 
 // maxVersions limits the versions of one key that are compared at once.
 const maxVersions = 100_000
@@ -31,6 +30,9 @@ type s3Key struct {
 	*s3Target
 	to   *s3Settings
 	work Work
+	// alwaysList makes a read list the versions of a key that seems to have none.
+	alwaysList bool
+	inherited  inheritance
 	mirrorplan.Key
 
 	details []s3Details // details has one element for each element of Source.
@@ -47,6 +49,7 @@ type s3Details struct {
 	null, customer bool
 	tags           mirrorplan.Sum // tags is zero if the version has no tags.
 	badTags        bool           // badTags reports that the tags cannot be sent.
+	lineage
 }
 
 func (t *s3Target) newKey(w Work) *s3Key {
@@ -73,7 +76,7 @@ func (k *s3Key) floor() foci.Version {
 // read reads both sides in the order that package mirrorplan requires. For a new version, it reads only the
 // destination's current version and the source's newest versions.
 func (k *s3Key) read(ctx context.Context) error {
-	floor, list := k.floor(), false
+	floor, list := k.floor(), k.alwaysList
 	for {
 		if err := k.readCopies(ctx, floor, list); err != nil {
 			return err
@@ -161,7 +164,8 @@ var errTooManyVersions = runner.Refused(&foci.Error{
 func (k *s3Key) describe(ctx context.Context, entry *minio.ObjectInfo) (mirrorplan.Copy, error) {
 	id := cmp.Or(entry.VersionID, mirrorplan.NullID)
 	if entry.IsDeleteMarker {
-		return mirrorplan.Copy{ID: id, Marker: true, Adopted: k.spec.Adopt && entry.LastModified.Before(k.spec.Created)}, nil
+		adopted := k.spec.Adopt && entry.LastModified.Before(k.spec.Created)
+		return mirrorplan.Copy{ID: id, Marker: true, Adopted: adopted, Modified: wholeSeconds(entry.LastModified)}, nil
 	}
 	if c := k.known.get(k.work.Key, id).copy; c != nil {
 		return *c, nil
@@ -202,26 +206,15 @@ func (k *s3Key) failedOn(err error, op string) error {
 	return k.failed(err, op, k.work.Key)
 }
 
-// md5ETag matches the ETags that derive from the content.
-var md5ETag = regexp.MustCompile(`^[0-9a-f]{32}(-[0-9]+)?$`)
-
 func (k *s3Key) copyOf(info *minio.ObjectInfo) mirrorplan.Copy {
-	etag := info.ETag
-	if e := info.Metadata.Get("X-Amz-Server-Side-Encryption"); e != "" && e != "AES256" || !md5ETag.MatchString(etag) {
-		etag = "" // The ETag is not a hash of the content.
-	}
-	return mirrorplan.Copy{
+	etag := mirrorplan.ContentETag(info.ETag, info.Metadata.Get("X-Amz-Server-Side-Encryption"))
+	c := mirrorplan.Copy{
 		ID: cmp.Or(info.VersionID, mirrorplan.NullID), Fingerprint: mirrorplan.Fingerprint(info.Size, info.ETag),
-		Stamp: stampOf(info.Metadata.Get("X-Amz-Meta-"+stampName), k.work.Key, info.Size, etag),
+		Stamp:    mirrorplan.StampOf(info.Metadata.Get("X-Amz-Meta-"+stampName), k.work.Key, info.Size, etag),
+		Modified: wholeSeconds(info.LastModified), Size: info.Size, Headers: storedHeaderSum(info.Headers),
 	}
-}
-
-// stampOf returns the stamp in an object's metadata, or nil if the stamp belongs to another object.
-func stampOf(text, key string, size int64, etag string) *mirrorplan.Stamp {
-	if s := mirrorplan.ParseStamp(text); s != nil && s.Describes(key, size, etag) {
-		return s
-	}
-	return nil
+	k.applyRecord(&c)
+	return c
 }
 
 // readSource reads the versions whose IDs are at least low, and returns the ID of the current version.
@@ -263,14 +256,16 @@ func (k *s3Key) versionOf(from *client.Info, id foci.Version) (mirrorplan.Versio
 	a := objmeta.Of(&info)
 	etag := a.ETag(&info)
 	v := mirrorplan.Version{
-		ID: id, Fingerprint: mirrorplan.Fingerprint(info.Size, etag), Stamp: stampOf(a.Metadata[stampName], info.Name.Key, info.Size, etag),
+		ID: id, Fingerprint: mirrorplan.Fingerprint(info.Size, etag), Stamp: mirrorplan.StampOf(a.Metadata[stampName], info.Name.Key, info.Size, etag),
 		Sum: mirrorplan.SumOf(info.Written, info.Size, a.ContentType, a.CacheControl, a.ContentDisposition, a.ContentEncoding,
 			a.ContentLanguage, a.Expires, a.Redirect, queryOf(a.Metadata)),
 		Folder: info.Size == 0 && strings.HasSuffix(info.Name.Key, "/"),
 		Skip:   info.Encryption.Customer || k.spec.SkipEncrypted && k.exposes(info.Encryption),
 	}
 	tags, ok := tagsOf(a)
-	return v, s3Details{null: info.VersionID == client.NullVersion, customer: info.Encryption.Customer, tags: tagSum(tags), badTags: !ok}, a
+	details := s3Details{null: info.VersionID == client.NullVersion, customer: info.Encryption.Customer, tags: tagSum(tags), badTags: !ok}
+	details.lineage = lineageOf(&info, a)
+	return v, details, a
 }
 
 // exposes reports whether a copy of content with the given encryption would be plain text that the mirror's options do not allow.

@@ -68,8 +68,10 @@ func s3StartMinIO(t *testing.T) s3Endpoint {
 	return s3Endpoint{m.URL, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey}, true}
 }
 
-func newS3Site(t *testing.T, change func(*node.Config)) *s3Site {
-	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(_ int, cfg *node.Config) {
+func newS3Site(t *testing.T, change func(*node.Config)) *s3Site { return newS3SiteOf(t, 3, change) }
+
+func newS3SiteOf(t *testing.T, nodes int, change func(*node.Config)) *s3Site {
+	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, cfg *node.Config) {
 		if cfg.KeepersNow = true; change != nil {
 			change(cfg)
 		}

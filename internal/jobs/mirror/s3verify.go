@@ -18,7 +18,7 @@ import (
 func (t *s3Target) Verify(ctx context.Context, key string, content bool) (found []Difference, err error) {
 	for range syncAttempts {
 		k := t.newKey(Work{Key: key, Full: true})
-		if err = k.read(ctx); err == nil {
+		if err = k.load(ctx); err == nil {
 			found, err = k.verify(ctx, content)
 		}
 		if !errors.Is(err, errChanged) {

@@ -48,7 +48,7 @@ func (k *s3Key) sync(ctx context.Context) error {
 // syncWithoutDeleting reads the key again, and at least makes the right version current.
 func (k *s3Key) syncWithoutDeleting(ctx context.Context) error {
 	k.Delete, k.removed = false, false
-	if err := k.read(ctx); err != nil {
+	if err := k.load(ctx); err != nil {
 		return err
 	}
 	return k.sync(ctx)
@@ -69,7 +69,7 @@ func (k *s3Key) omissions(plan *mirrorplan.Plan) error {
 	switch {
 	case plan.Blocked && !k.Versioned:
 		msg = "the destination has another object with this key, which the mirror did not write and does not overwrite"
-		fix = "enable versioning at the destination, or delete that object"
+		fix = fixNotOwn
 	case len(plan.Skipped) > 0 && !k.spec.SkipEncrypted:
 		msg = fmt.Sprintf("version %s is encrypted with a customer's key (SSE-C), which an S3 store needs to store it", k.sourceID(plan.Skipped[0]))
 		fix = "mirror the bucket to another Foci cluster, or give the mirror --skip-encrypted"

@@ -44,12 +44,22 @@ func (s *Source) Keys(ctx context.Context, after string) iter.Seq2[Listed, error
 	return Digests(s.Session.ListVersions(ctx, s.Bucket, client.ListVersionsOptions{AfterKey: after}))
 }
 
+// isEmpty reports whether the bucket has no object, version or delete marker.
+func (s *Source) isEmpty(ctx context.Context) (bool, error) {
+	for _, err := range s.Session.ListVersions(ctx, s.Bucket, client.ListVersionsOptions{Limit: 1}) {
+		return false, err
+	}
+	return true, nil
+}
+
 // Digests reduces a listing of versions to one item for each key. A digest covers the IDs, times, sizes
 // and metadata of the key's versions, but neither their locks nor their encryption.
 func Digests(versions iter.Seq2[client.ObjectVersion, error]) iter.Seq2[Listed, error] {
 	return func(yield func(Listed, error) bool) {
-		key, h := "", sha256.New()
-		flush := func() bool { return key == "" || yield(Listed{Key: key, Digest: [16]byte(h.Sum(nil))}, nil) }
+		key, h, newest := "", sha256.New(), int64(0)
+		flush := func() bool {
+			return key == "" || yield(Listed{Key: key, Digest: [16]byte(h.Sum(nil)), Newest: newest}, nil)
+		}
 		for v, err := range versions {
 			if err != nil {
 				yield(Listed{}, err)
@@ -59,9 +69,10 @@ func Digests(versions iter.Seq2[client.ObjectVersion, error]) iter.Seq2[Listed, 
 				if !flush() {
 					return
 				}
-				key = v.Key
+				key, newest = v.Key, 0
 				h.Reset()
 			}
+			newest = max(newest, v.Cursor.Time, v.Written.Time)
 			fmt.Fprintf(h, "%s %v %v %t %d %d %s\n", v.ID, v.Cursor, v.Written, v.DeleteMarker, v.Size, len(v.Meta), v.Meta)
 		}
 		flush()

@@ -5,7 +5,11 @@ import (
 	"iter"
 	"time"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/remote/s3store"
 )
 
 // Spec is the part of a job's definition that belongs to mirrors.
@@ -25,6 +29,15 @@ type Spec struct {
 	// SkipEncrypted leaves out the encrypted objects that the destination cannot store encrypted. Without
 	// it, their keys fail.
 	SkipEncrypted bool `json:"skip_encrypted,omitempty"`
+
+	// The remaining fields need feature level 4.
+
+	// Inherit makes the adopted data the mirror's own if the source had the same data when the mirror was added.
+	Inherit bool `json:"inherit,omitempty"`
+	// Overwrite, unless it is zero, lets the mirror replace the data that others wrote to the destination before this time.
+	Overwrite time.Time `json:"overwrite,omitzero"`
+
+	failback job.Failback // failback comes from the job.
 }
 
 // Target is the destination bucket of one mirror. Its methods are safe for concurrent use, but the caller
@@ -41,6 +54,8 @@ type Target interface {
 	// Keys yields, in byte order, each key after the given key that has a version or a delete marker. An
 	// incomplete listing ends with an error.
 	Keys(ctx context.Context, after string) iter.Seq2[Listed, error]
+	// Has reports whether a key has a version or a delete marker. It sends one request.
+	Has(ctx context.Context, key string) (bool, error)
 	// Sync reads one key from the source and makes the destination match. If it returns nil, the destination
 	// has acknowledged the state that the source had when the call began, or a later state. An error
 	// that concerns only this key must be marked with runner.Refused.
@@ -57,6 +72,8 @@ type Listed struct {
 	// Digest covers all versions of the key; see [Digests]. A comparison skips a key whose digests are equal,
 	// unless the source has object lock. A zero digest never counts as equal.
 	Digest [16]byte
+	// Newest is the time of the last write that the digest covers, in ns since 1970.
+	Newest int64
 }
 
 // Work says what may have changed in one key. The key's current version may always have changed.
@@ -100,6 +117,17 @@ type Difference struct {
 func ErrOtherData(bucket, key string) error {
 	err := foci.Errorf(foci.Conflict, "the destination bucket %s holds other data, such as the key %q", bucket, foci.Clip(key))
 	return withFix(err, "choose an empty bucket, or add --adopt to keep that data and mirror next to it")
+}
+
+// explainMissing replaces the error of [Target.Check] if it says that the destination's bucket does not exist.
+func explainMissing(err error, bucket string) error {
+	if !isKind(foci.NotFound, err) && s3store.Code(err) != minio.NoSuchBucket {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.NotFound, Msg: "the destination has no bucket " + bucket, Err: foci.Cause(err),
+		Fix: "if that site was rebuilt, run foci mirror resync NAME to create the bucket again and copy everything",
+	}
 }
 
 // withFix adds a remedy to an error.

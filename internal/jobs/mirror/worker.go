@@ -20,18 +20,19 @@ const checkInterval = 5 * time.Second
 // worker connects a target to the runner.
 type worker struct {
 	*connection
+	watcher
 
 	checks  singleflight.Group        // checks lets concurrent keys share one check, and its error.
 	checked atomic.Pointer[time.Time] // checked is when the last successful check ended, or nil.
 }
 
-// check runs [Target.Check] unless a recent check has succeeded. An idle mirror sends no requests.
+// check runs [Target.Check] unless a recent check has succeeded.
 func (w *worker) check(ctx context.Context) error {
 	if at := w.checked.Load(); at != nil && time.Since(*at) < checkInterval {
 		return nil
 	}
 	_, err, _ := w.checks.Do("", func() (any, error) {
-		err := w.target.Check(ctx)
+		err := explainMissing(w.target.Check(ctx), w.spec.Bucket)
 		if now := time.Now(); err == nil {
 			w.checked.Store(&now)
 		}
@@ -88,7 +89,8 @@ func (w *worker) Compare(ctx context.Context, c runner.Comparison) error {
 	}
 	n := 0
 	for p, err := range merge(w.src.Keys(ctx, string(after)), w.target.Keys(ctx, string(after))) {
-		if err == nil && (!p.equal || w.src.Settings().ObjectLock != nil) {
+		// A digest covers no locks, and the ledger may lack the versions of an equal key that is older than the mirror.
+		if err == nil && (!p.equal || w.src.Settings().ObjectLock != nil || w.spec.Inherit) {
 			err = c.Check(ctx, p.key)
 		}
 		if err != nil {

@@ -1,0 +1,168 @@
+package jobcmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/jobs/mirror"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+const mirrorFailbackHelp = `Fetch the changes that were made at a mirror's destination: objects, versions, delete markers, tags
+and locks. Run the command against the mirror's own cluster after a failover or a restore, while the
+mirror is paused. The content passes through this machine, and no object at the destination changes.
+
+Repeat the command while the applications use the destination, and once more after they have
+stopped. Then resume the mirror, which treats the fetched data at the destination as its own copies.
+
+In a new cluster, also give the destination. The command then creates the bucket NAME like the
+destination's bucket, and adds a paused mirror.
+
+The output lists everything that needs attention, and with --verbose also each change. The exit
+status is 1 if a key has failed or has a conflict. The command needs feature level 4.
+
+  # List what would change
+  foci mirror failback photos --delete --dry-run
+  # Fetch all changes, including deletions
+  foci mirror failback photos --delete
+  # Fill a new cluster from the second site
+  foci mirror failback photos site-b --delete`
+
+func mirrorFailback(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var o mirror.FailbackOptions
+	c := &cobra.Command{
+		Use: "failback NAME [DESTINATION[/BUCKET]]", Short: "Fetch the changes that were made at the destination", Long: mirrorFailbackHelp,
+		Args: command.UsageArgs(cobra.RangeArgs(1, 2)),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			if o.Parallel < 1 || o.Parallel > maxImportParallel {
+				return command.Usagef("--parallel %d: want 1 to %d", o.Parallel, maxImportParallel)
+			}
+			if len(args) == 2 {
+				if o.Destination, o.Bucket, err = parseMirrorTarget(args[1], args[0]); err != nil {
+					return command.Usage(err)
+				}
+			}
+			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
+				return failBack(ctx, a, admin, args[0], &o)
+			})
+		},
+	}
+	f := c.Flags()
+	f.BoolVarP(&o.DryRun, "dry-run", "n", false, "list the changes, and change nothing")
+	f.BoolVar(&o.Delete, "delete", false, "also follow permanent deletions, lifted holds and shortened retentions")
+	f.BoolVar(&o.Overwrite, "overwrite", false, "take the destination's content if both sides have changed an object")
+	f.BoolVar(&o.AllowPlaintext, "allow-plaintext", false, "store encrypted objects in plain text if this cluster has no master key for them")
+	f.BoolVar(&o.OpaqueETags, "opaque-etags", false, "accept content that does not match its ETag, for an S3 store whose ETags are not MD5 sums")
+	f.IntVar(&o.Parallel, "parallel", mirror.DefaultParallel, "number of keys to fetch concurrently")
+	r.Add(a, c)
+	return c
+}
+
+// failbackResult is the last line of the output of foci mirror failback --json.
+type failbackResult struct {
+	Kind      string `json:"kind"` // Kind is "summary".
+	Fetched   int    `json:"fetched"`
+	Updated   int    `json:"updated"`
+	Removed   int    `json:"removed"`
+	Kept      int    `json:"kept"`
+	Unsent    int    `json:"unsent"`
+	Conflicts int    `json:"conflicts"`
+	Failed    int    `json:"failed"`
+	DryRun    bool   `json:"dry_run,omitempty"`
+}
+
+func (r *failbackResult) text() string {
+	text := fmt.Sprintf("%d fetched, %d updated, %d removed, %d kept, %d unsent, %s, %d failed",
+		r.Fetched, r.Updated, r.Removed, r.Kept, r.Unsent, command.Plural(r.Conflicts, "conflict"), r.Failed)
+	if r.DryRun {
+		return "dry run, nothing was changed; " + text
+	}
+	return text
+}
+
+func failBack(ctx context.Context, a *command.App, admin mirror.Admin, name string, o *mirror.FailbackOptions) error {
+	n := map[mirror.FindingKind]int{}
+	var printErr error
+	o.Report = func(f mirror.Finding) {
+		n[f.Kind]++
+		if routine := f.Kind == mirror.Fetched || f.Kind == mirror.Updated; !routine || a.Verbose || o.DryRun {
+			printErr = cmp.Or(printErr, a.Print(f, func() error { return a.Line("%s", formatFinding(&f)) }))
+		}
+	}
+	if err := admin.Failback(ctx, name, o); err != nil {
+		return err
+	}
+	result := failbackResult{
+		Kind: "summary", Fetched: n[mirror.Fetched], Updated: n[mirror.Updated], Removed: n[mirror.Removed], Kept: n[mirror.Retained],
+		Unsent: n[mirror.Unsent], Conflicts: n[mirror.Conflict], Failed: n[mirror.Failed], DryRun: o.DryRun,
+	}
+	if err := cmp.Or(printErr, a.Print(result, func() error { return a.Line("%s", result.text()) })); err != nil {
+		return err
+	}
+	if result.Conflicts+result.Failed > 0 {
+		return &foci.Error{Kind: foci.NotReady, Where: "mirror " + name, Msg: "the failback is incomplete", Fix: "resolve the conflicts and failures, and run the command again"}
+	}
+	if !o.DryRun {
+		a.Message("if the applications had stopped writing to the destination before this run, continue with foci mirror resume %s", name)
+	}
+	return nil
+}
+
+func formatFinding(f *mirror.Finding) string {
+	text := command.Printable(f.Key)
+	if f.Version != "" {
+		text += " " + command.Printable(f.Version)
+	}
+	if text != "" && f.Detail != "" {
+		text += ": "
+	}
+	return fmt.Sprintf("%-8s  %s%s", f.Kind, text, command.EscapeText(f.Detail))
+}
+
+const mirrorResyncHelp = `Make a mirror compare its whole bucket with the destination, and copy everything that is missing. If
+the destination's bucket is gone, as in a rebuilt site, the command first creates it like the source's
+bucket. The command does not wait for the copies; use foci mirror wait.
+
+  # Fill a rebuilt destination
+  foci mirror resync photos
+  # Also replace what others have written to the destination so far
+  foci mirror resync photos --overwrite`
+
+const overwriteUsage = "replace the changes that were made at the destination; with the mirror's option --delete, they are deleted permanently"
+
+func mirrorResync(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var overwrite bool
+	c := &cobra.Command{
+		Use: "resync NAME", Short: "Copy everything that the destination lacks", Long: mirrorResyncHelp,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(c *cobra.Command, args []string) error {
+			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, jobs job.Store) error {
+				notes, err := admin.Resync(ctx, args[0], overwrite)
+				for _, note := range notes {
+					a.Message("%s", note)
+				}
+				if err != nil {
+					return err
+				}
+				s, err := jobs.Status(ctx, args[0])
+				if err != nil {
+					return err
+				}
+				if s.Health == job.Paused {
+					return printJob(a, &s, "will compare all keys when it is resumed")
+				}
+				return printJob(a, &s, "comparing all keys")
+			})
+		},
+	}
+	c.Flags().BoolVar(&overwrite, "overwrite", false, overwriteUsage)
+	r.Add(a, c)
+	return c
+}

@@ -1,0 +1,39 @@
+package mirror
+
+import (
+	"time"
+
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// A mirror changes only its own copies. Data that it did not write becomes its own in three ways, which all need feature
+// level 4:
+//
+//  1. A failback has fetched the data, or has found it in the source.
+//  2. The mirror was added with [Spec.Inherit], and the data equals something that the source had at that time.
+//  3. An administrator has chosen to overwrite the data; see [Spec.Overwrite].
+//
+// In the first two cases the source has the same content, and the ledger records that fact.
+
+// fixNotOwn is the remedy for a key whose destination has other data.
+const fixNotOwn = "fetch the destination's changes with foci mirror failback, or replace them with foci mirror resync --overwrite"
+
+// hasRecords reports whether the source's cluster allows the formats of inherited copies.
+func (s *Source) hasRecords() bool { return peer.Of(s.Client).Layout().Allows(feature.Autonomy) }
+
+// inherits reports whether a copy of the source's content with the given time becomes the mirror's own.
+func (s *Spec) inherits(written int64) bool { return s.Inherit && written < s.Created.UnixNano() }
+
+// mayHaveInherited reports whether the mirror may own data that it did not write.
+func (s *Spec) mayHaveInherited() bool {
+	return s.Inherit || !s.failback.Began.IsZero() || !s.Overwrite.IsZero()
+}
+
+// replaces reports whether the source's content may replace data that was written to the destination at the given time.
+func (s *Spec) replaces(written int64) bool { return time.Unix(0, written).Before(s.Overwrite) }
+
+// claims is like replaces, and also allows the mirror to hide or delete the data. It spares data that is older than the mirror.
+func (s *Spec) claims(written int64) bool {
+	return s.replaces(written) && time.Unix(0, written).After(s.Created)
+}
