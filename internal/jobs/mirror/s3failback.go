@@ -73,6 +73,8 @@ func (s *s3SecondSite) settings(context.Context) (versioned, locked bool) {
 	return s.target.settings.Load().versioned, s.locked()
 }
 
+var errUnlisted = fmt.Errorf("%w, or the destination has the key but does not list its versions", errChanged)
+
 // s3Return implements [remoteAccess].
 type s3Return struct {
 	*s3Key
@@ -85,6 +87,11 @@ func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error)
 	k.alwaysList, k.view.remoteAccess = true, k
 	if err := k.load(ctx); err != nil {
 		return nil, err
+	}
+	if k.Versioned && len(k.Copies) == 0 { // MinIO does not list the key a/b while it has the object a.
+		if has, err := k.Has(ctx, key); err != nil || has {
+			return nil, cmp.Or(err, errUnlisted)
+		}
 	}
 	if k.spec.SkipEncrypted {
 		if err := k.findEncryptedAppends(ctx); err != nil {
