@@ -29,6 +29,9 @@ type Want struct {
 
 // Read fetches a range of a record whose replicas may hold any mix of forms. It first asks each data position for its
 // fragment of the range. If a position fails or is late, Read collects a full copy or enough shards to decode the record.
+//
+// While a bucket joins or leaves the groups of its code, some positions do not serve, and other groups hold full copies. Read
+// then asks one of those groups for the complete range, as in a replicated bucket.
 type Read struct {
 	*quorum.Driver
 	want      Want
@@ -36,14 +39,16 @@ type Read struct {
 	fragments []fragment
 	sources   []source     // sources holds the stored forms that have arrived.
 	unasked   []foci.Group // unasked lists the groups whose stored form has not been requested, best first.
+	copies    []foci.Group // copies lists the groups that are expected to hold a full copy, best first.
 	open      int          // open counts the requests for stored forms that have no response.
+	openDown  int          // openDown counts those of the open requests that went to groups in Want.Down.
 	absent    int          // absent counts the groups that lack the record.
 	decoding  bool         // decoding reports that the read collects stored forms.
 	hedges    int          // hedges counts the extra sources that were asked because others were late.
 	skips     int          // skips counts how often hedging was postponed since the last response.
 }
 
-// fragment is the part of the wanted range that lies in one data shard.
+// fragment is the part of the wanted range that one group is asked for.
 type fragment struct {
 	group    foci.Group
 	position int
@@ -75,13 +80,34 @@ func NewRead(cfg quorum.Config, w Want) *Read {
 func (r *Read) Begin(now time.Duration) {
 	*r = Read{Driver: r.Driver, want: r.want}
 	plan, w := &r.Config().Plan, &r.want
+	r.copies = w.First
 	if s := plan.Erasure; s != nil && w.Shard.IsFull() && len(w.First) == 0 && !w.All {
-		r.askFragments(s)
+		r.askRange(s)
 	}
 	r.decoding = len(r.fragments) == 0 || slices.ContainsFunc(r.fragments, func(f fragment) bool { return f.failed })
 	r.unasked = slices.DeleteFunc(slices.Clone(plan.Groups), func(g foci.Group) bool { return w.SkipsDown && slices.Contains(w.Down, g) })
 	slices.SortStableFunc(r.unasked, func(a, b foci.Group) int { return cmp.Compare(r.rank(a), r.rank(b)) })
 	r.advance(now)
+}
+
+// askRange asks the nearest group with a full copy for the wanted range. If no such group is known, it asks the data positions.
+func (r *Read) askRange(s *erasure.Scheme) {
+	w := &r.want
+	copies := slices.DeleteFunc(slices.Clone(r.Config().Plan.Groups), func(g foci.Group) bool {
+		return !s.ExpectsFullCopies(g) || slices.Contains(w.Down, g) || w.Former.Group == g
+	})
+	if len(copies) == 0 {
+		r.askFragments(s)
+		return
+	}
+	r.copies = copies[1:]
+	r.fragments = []fragment{{group: copies[0], from: w.Offset, to: w.Offset + w.Length}}
+	r.fetchFragment(&r.fragments[0])
+}
+
+func (r *Read) fetchFragment(f *fragment) {
+	w := &r.want
+	r.Send(f.group, &wire.Fetch{ID: w.ID, From: w.Version, To: w.Version, Limit: 1, Offset: f.from, MaxBytes: f.to - f.from, Mode: wire.FetchLocal})
 }
 
 func (r *Read) askFragments(s *erasure.Scheme) {
@@ -95,7 +121,7 @@ func (r *Read) askFragments(s *erasure.Scheme) {
 		}
 		f.complete = f.from == first && f.to == end
 		if f.failed = slices.Contains(w.Down, g) || !slices.Contains(r.Config().Plan.Groups, g) || w.Former.Group == g; !f.failed {
-			r.Send(g, &wire.Fetch{ID: w.ID, From: w.Version, To: w.Version, Limit: 1, Offset: f.from, MaxBytes: f.to - f.from, Mode: wire.FetchLocal})
+			r.fetchFragment(&f)
 		}
 		r.fragments = append(r.fragments, f)
 	}
@@ -104,16 +130,18 @@ func (r *Read) askFragments(s *erasure.Scheme) {
 // rank orders the groups whose stored forms may be requested. A group that has been asked for a fragment is either
 // slow, or has nothing more to offer.
 func (r *Read) rank(g foci.Group) int {
-	switch at := slices.Index(r.want.First, g); {
+	switch at := slices.Index(r.copies, g); {
 	case at >= 0:
-		return at - len(r.want.First)
-	case slices.Contains(r.want.Down, g):
+		return at - len(r.copies)
+	case r.isDown(g):
 		return 2
 	case r.fragmentOf(g) != nil:
 		return 1
 	}
 	return 0
 }
+
+func (r *Read) isDown(g foci.Group) bool { return slices.Contains(r.want.Down, g) }
 
 func (r *Read) fragmentOf(g foci.Group) *fragment {
 	if at := slices.IndexFunc(r.fragments, func(f fragment) bool { return f.group == g }); at >= 0 {
@@ -128,6 +156,9 @@ func (r *Read) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer) {
 	got, err := r.check(fetch, a)
 	if r.skips = 0; err != nil {
 		r.Fail(g, a, err)
+	}
+	if fetch.Mode == wire.FetchStored && r.isDown(g) {
+		r.openDown--
 	}
 	if fetch.Mode == wire.FetchLocal {
 		f := r.fragmentOf(g)
@@ -177,7 +208,7 @@ func (r *Read) advance(now time.Duration) {
 		return
 	}
 	pending := r.pendingFragments(true)
-	for r.decoding && (r.want.All || have+pending+r.open < r.wanted(need)) {
+	for r.decoding && (r.want.All || have+pending+r.open-r.openDown < r.wanted(need)) {
 		at := r.nextSource()
 		if at < 0 {
 			break
@@ -185,6 +216,9 @@ func (r *Read) advance(now time.Duration) {
 		g, w := r.unasked[at], &r.want
 		r.unasked = slices.Delete(r.unasked, at, at+1)
 		r.open++
+		if r.isDown(g) {
+			r.openDown++
+		}
 		r.Send(g, &wire.Fetch{
 			Target: wire.Target{Backend: w.backendIn(g)}, ID: w.ID, From: w.Version, To: w.Version, Limit: 1, MaxBytes: foci.MaxPayload,
 			Mode: wire.FetchStored, Derive: w.Shard,
@@ -198,13 +232,13 @@ func (r *Read) advance(now time.Duration) {
 }
 
 // nextSource returns the index in unasked of the next group to ask, or -1. If a group's fragment was its complete shard, another request
-// helps only if the group holds a full copy. Such a group is asked only after all other groups have responded or are very late.
+// helps only if the group holds a full copy. Such a group is asked only after all other groups have responded, are down or are late.
 func (r *Read) nextSource() int {
 	at := slices.IndexFunc(r.unasked, func(g foci.Group) bool {
 		f := r.fragmentOf(g)
 		return f == nil || !f.complete || f.failed
 	})
-	if at >= 0 || r.open+r.pendingFragments(false) > 0 && r.hedges <= len(r.Config().Plan.Groups) {
+	if at >= 0 || r.open-r.openDown+r.pendingFragments(false) > 0 && r.hedges == 0 {
 		return at
 	}
 	return slices.IndexFunc(r.unasked, func(g foci.Group) bool { return r.fragmentOf(g).reply != nil })
@@ -212,7 +246,7 @@ func (r *Read) nextSource() int {
 
 // wanted returns how many sources should have been asked. The need argument is the number of shards that decoding needs.
 func (r *Read) wanted(need int) int {
-	if len(r.want.First) > 0 && len(r.sources) == 0 {
+	if len(r.copies) > 0 && len(r.sources) == 0 {
 		need = 1
 	}
 	return need + r.hedges

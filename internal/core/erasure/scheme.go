@@ -103,6 +103,12 @@ func (s *Scheme) ShardOf(g foci.Group) record.Shard {
 	return ShardAt(s.Code, slices.Index(s.Groups, g))
 }
 
+// ExpectsFullCopies reports whether a group holds a full copy of every record that it has received completely. That is true
+// of the groups in Keep while the bucket's groups change.
+func (s *Scheme) ExpectsFullCopies(g foci.Group) bool {
+	return s != nil && (s.State == Growing || s.State == Leaving) && slices.Contains(s.Keep, g)
+}
+
 // keepsShards reports whether a group may keep the shards of its position.
 func (s *Scheme) keepsShards(g foci.Group) bool {
 	return !s.ShardOf(g).IsFull() && !slices.Contains(s.Keep, g)
