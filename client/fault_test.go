@@ -134,7 +134,7 @@ type rot struct {
 }
 
 func newRot(t *testing.T, withChunks bool) *rot {
-	c := newCluster(t, 3, 3)
+	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 }) // No repair undoes the damage.
 	r := &rot{cluster: c, s: c.dial(client.SessionOptions{Ack: foci.All, Timeout: patience})}
 	r.contents = map[string][]byte{}
 	if withChunks {

@@ -67,7 +67,7 @@ func (c *Code) UnmarshalText(text []byte) (err error) {
 // metadata, so replica states and digests do not depend on the form. The constants' values are part of the storage format.
 type Form uint8
 
-// The forms of a record. FormMissing and FormUnwritten are stubs, which hold none of the payload.
+// The forms of a record. The forms from FormMissing on are stubs, which hold none of the payload.
 const (
 	// FormFull is the complete payload.
 	FormFull Form = iota
@@ -77,12 +77,17 @@ const (
 	FormMissing
 	// FormUnwritten stands for a shard or copy on which no acknowledged write depends.
 	FormUnwritten
+	// FormLost is a placeholder for a record whose payload was damaged on every replica; see [Record.Placeholder].
+	FormLost
+	// FormHeadless is like FormLost, but the record's metadata is lost too.
+	FormHeadless
 )
 
 // IsStub reports whether the form holds none of the payload.
 func (f Form) IsStub() bool { return f >= FormMissing }
 
-// Shard describes the form of a record. The zero value is a full copy.
+// Shard describes the form of a record. The zero value is a full copy. In a placeholder, Code and Position together hold the
+// length of the lost payload.
 type Shard struct {
 	Form     Form
 	Code     Code  // Code is the code of the shard, or of the shard from which a stub was copied.
@@ -108,6 +113,9 @@ func (s Shard) IsFull() bool { return s.Form == FormFull }
 func (s Shard) Valid() bool {
 	if s.IsFull() {
 		return s == Shard{}
+	}
+	if s.Form.IsPlaceholder() {
+		return s.lostLength() <= foci.MaxPayload
 	}
 	return s.Form <= FormUnwritten && s.Code.Check() == nil && int(s.Position) < s.Code.Shards() && (s.Form == FormShard || s.Position == 0)
 }
@@ -157,7 +165,10 @@ func (e *Entry) IsCodable() bool {
 
 // Full returns the entry of the record's full copy.
 func (e Entry) Full() Entry {
-	if !e.Shard.IsFull() {
+	switch {
+	case e.Shard.Form.IsPlaceholder():
+		e.Shard, e.Length = Shard{}, e.Shard.lostLength()
+	case !e.Shard.IsFull():
 		e.Shard, e.Length = Shard{}, uint32(e.Size)
 	}
 	return e
@@ -201,6 +212,9 @@ func (c *Record) ShardSum() Hash { return Hash(c.Payload[len(c.Payload)-ShardSum
 func (e *Entry) HasValidLength() bool {
 	if e.Shard.IsFull() {
 		return e.Manifest || e.Size == uint64(e.Length)
+	}
+	if e.Shard.Form.IsPlaceholder() {
+		return e.Shard.Valid() && int(e.Length) == ShardSumSize && (e.Manifest || e.Size == uint64(e.Shard.lostLength()))
 	}
 	return e.Shard.Valid() && !e.Manifest && !e.Op.IsTombstone() && !e.Op.IsAnnotation() &&
 		e.Size > 0 && e.Size <= foci.MaxPayload && e.Length == e.Shard.Length(e.Size)

@@ -107,7 +107,7 @@ func TestShardEncoding(t *testing.T) {
 	if s := sampleShard().Shard; !bytes.Equal(s.Append(nil), []byte{1, 4, 2, 1}) {
 		t.Errorf("%v is encoded as %v", s, s.Append(nil))
 	}
-	for _, b := range [][]byte{{0, 4, 2, 0}, {1, 0, 0, 0}, {1, 4, 2, 6}, {1, 5, 2, 0}, {2, 4, 2, 1}, {4, 4, 2, 0}, {1, 4, 2}} {
+	for _, b := range [][]byte{{0, 4, 2, 0}, {1, 0, 0, 0}, {1, 4, 2, 6}, {1, 5, 2, 0}, {2, 4, 2, 1}, {4, 1, 0, 64}, {6, 4, 2, 0}, {1, 4, 2}} {
 		if codec.Unmarshal(b, new(Shard)) == nil {
 			t.Errorf("%v is accepted", b)
 		}

@@ -18,6 +18,9 @@ type Pull struct {
 	// For is the group of the backend that will store the records. The response may then hold shards and stubs for that
 	// group. If For is zero, it is omitted from the encoding, and the response holds only full copies.
 	For foci.Group
+	// Placeholders makes the replica send a placeholder for each damaged record that it must keep, instead of failing with Corrupt.
+	// The field needs feature level 4 and a group in For, and is omitted from the encoding when false.
+	Placeholders bool
 }
 
 // PullPart says which part of the logs is wanted.
@@ -40,6 +43,9 @@ func (p *Pull) Append(b []byte) []byte {
 	if b = append(b, byte(p.Part)); p.For != 0 {
 		b = codec.AppendU32(codec.AppendBool(b, true), uint32(p.For))
 	}
+	if p.For != 0 && p.Placeholders {
+		b = codec.AppendBool(b, true)
+	}
 	return b
 }
 
@@ -57,6 +63,7 @@ func (p *Pull) Decode(r *codec.Reader) {
 	if p.For = 0; readOptional(r) {
 		p.For = foci.Group(r.U32())
 	}
+	p.Placeholders = p.For != 0 && readOptional(r)
 	if p.Part > PullOutline {
 		r.Fail()
 	}

@@ -104,6 +104,9 @@ func (k Codec) Encrypt(rec *segment.Record, mark record.Encryption) (*buffer.Buf
 
 // StoredMark returns the mark with which a record was stored, without its salt.
 func StoredMark(h *segment.Head) (record.Encryption, error) {
+	if h.Shard.Form == record.FormHeadless {
+		return "", h.Lost()
+	}
 	if !h.Encrypted {
 		return "", nil
 	}
@@ -113,8 +116,12 @@ func StoredMark(h *segment.Head) (record.Encryption, error) {
 
 // DecryptHead sets the mark of a record that was read from the log, and decrypts its metadata. It
 // returns the cipher for the payload, or nil if the payload is stored as it is. Every head that leaves
-// the backend with its complete metadata must pass through DecryptHead exactly once.
+// the backend with its complete metadata must pass through DecryptHead exactly once. DecryptHead
+// fails with Corrupt for a placeholder that lacks the metadata.
 func (k Codec) DecryptHead(h *segment.Head) (*envelope.Cipher, error) {
+	if h.Shard.Form == record.FormHeadless {
+		return nil, h.Lost()
+	}
 	if !h.Encrypted {
 		return nil, nil
 	}

@@ -68,6 +68,8 @@ func (i *Item) writes(kind datadir.RecordKind) bool {
 		return i.Stored != nil || i.Rec != nil && i.Rec.Encrypted
 	case datadir.ShardRecords:
 		return i.Store != nil && !i.Store.Record.Shard.IsFull()
+	case datadir.PlaceholderRecords:
+		return i.Store != nil && i.Store.Record.Shard.Form.IsPlaceholder()
 	}
 	return false
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/destroyed"
 	"github.com/foci-store/foci/internal/storage/health"
 	"github.com/foci-store/foci/internal/storage/hints"
@@ -39,6 +40,7 @@ type Config struct {
 	Hints     *hints.Store
 	History   *history.Policy
 	Destroyed *destroyed.List
+	Damage    *damage.List
 	Limiter   *pace.Limiter
 	Load      *pace.Load
 	Closing   <-chan struct{} // Closing is closed to stop the compactor.

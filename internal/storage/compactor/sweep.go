@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/commit"
+	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -145,6 +146,9 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 		return err
 	}
 	complete, err := w.file.Read(loc)
+	if reader.ShowsDamage(err) { // A repair lets a later compaction remove the segment.
+		w.k.opts.Damage.Report(damage.Record{Segment: loc.Segment, Offset: loc.Offset, End: loc.End().Offset, ID: h.ID, Version: h.Version, Seen: w.k.opts.Now()})
+	}
 	if err != nil {
 		return err
 	}
@@ -211,6 +215,7 @@ func (k *compactor) remove(number, bytes uint64) error {
 	}
 	k.reader.Visible().SetSegmentCount(k.manifest.Len())
 	k.chooser.Removed(number)
+	k.opts.Damage.Forget(number)
 	k.updateStats(func(c *Stats) { c.Removed, c.Freed = c.Removed+1, c.Freed+bytes })
 	return nil
 }

@@ -7,10 +7,11 @@ const recordSize = 8 + 4 + 4 + 64 + 16 + 8
 
 // Append encodes the list.
 func (l *List) Append(b []byte) []byte {
-	listed, over := l.All()
-	b = codec.AppendU32(codec.AppendU64(b, over), uint32(len(listed)))
-	for i := range listed {
-		r := &listed[i]
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	b = codec.AppendU32(codec.AppendU64(b, l.over), uint32(len(l.records)))
+	for i := range l.records {
+		r := &l.records[i]
 		b = codec.AppendU32(codec.AppendU32(codec.AppendU64(b, r.Segment), r.Offset), r.End)
 		b = codec.AppendVersion(append(b, r.ID[:]...), r.Version)
 		b = codec.AppendU64(b, uint64(r.Seen))

@@ -19,6 +19,8 @@ type Record struct {
 	ID      foci.ID      // zero: unknown
 	Version foci.Version // zero: unknown
 	Seen    int64        // when the damage was first found, in nanoseconds since 1970
+
+	dismissed bool // dismissed is set by [List.Dismiss].
 }
 
 // at compares the record's location with the given location, for sorting.
@@ -46,20 +48,66 @@ func (l *List) Add(r Record) (added bool) {
 	return l.add(r)
 }
 
-func (l *List) add(r Record) bool {
-	i, found := l.find(r.Segment, r.Offset)
-	switch {
-	case found:
-		if old := &l.records[i]; old.ID == (foci.ID{}) {
-			old.ID, old.Version = r.ID, r.Version
-		}
+// Report is like [List.Add] for a record that a read has met. Reads repeat, so Report does not count each record that does not fit.
+func (l *List) Report(r Record) (added bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.records) >= MaxListed && l.over > 0 && !slices.ContainsFunc(l.records, isDismissed) {
 		return false
-	case len(l.records) >= MaxListed:
-		l.over++
-	default:
-		l.records = slices.Insert(l.records, i, r)
 	}
+	return l.add(r)
+}
+
+func (l *List) add(r Record) bool {
+	if i, found := l.find(r.Segment, r.Offset); found {
+		l.merge(&l.records[i], r)
+		return false
+	}
+	if len(l.records) >= MaxListed {
+		l.over++ // This counts either r or the dismissed record that makes room for r.
+		at := slices.IndexFunc(l.records, isDismissed)
+		if at < 0 {
+			return true
+		}
+		l.records = slices.Delete(l.records, at, at+1)
+	}
+	i, _ := l.find(r.Segment, r.Offset)
+	l.records = slices.Insert(l.records, i, r)
 	return true
+}
+
+// merge combines two findings at one location. If one is a record and the other is a longer damaged range, the rest of the range gets
+// its own entry. The rest may hold more records, so it must stay listed when the first record is repaired.
+func (l *List) merge(old *Record, r Record) {
+	if old.ID == (foci.ID{}) {
+		old.ID, old.Version = r.ID, r.Version
+	}
+	rest := Record{Segment: r.Segment, Offset: min(old.End, r.End), End: max(old.End, r.End), Seen: r.Seen}
+	if old.ID != (foci.ID{}) && old.Offset < rest.Offset && rest.Offset < rest.End {
+		old.End = rest.Offset
+		l.add(rest)
+	}
+}
+
+func isDismissed(r Record) bool { return r.dismissed }
+
+// Dismiss stops reporting the record at a location, because the record belongs to deleted data and cannot be repaired. The list
+// still knows the record, so that the scrub neither reports it again nor takes it for a fault of the index. The encoding of the list
+// omits the dismissal.
+func (l *List) Dismiss(segment uint64, offset uint32) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if i, found := l.find(segment, offset); found {
+		l.records[i].dismissed = true
+	}
+}
+
+// IsDismissed reports whether [List.Dismiss] has dismissed the record at a location.
+func (l *List) IsDismissed(segment uint64, offset uint32) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	i, found := l.find(segment, offset)
+	return found && l.records[i].dismissed
 }
 
 func (l *List) find(segment uint64, offset uint32) (int, bool) {
@@ -90,7 +138,7 @@ func (l *List) Forget(segment uint64) {
 	l.records = slices.DeleteFunc(l.records, func(r Record) bool { return r.Segment == segment })
 }
 
-// Repaired removes the record at a location after it has been repaired.
+// Repaired removes the record at a location after it has been repaired, or when the index no longer refers to it.
 func (l *List) Repaired(segment uint64, offset uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -108,7 +156,7 @@ func (l *List) ForgetNameless() {
 	l.records = slices.DeleteFunc(l.records, func(r Record) bool { return r.ID == foci.ID{} && r.Offset > 0 })
 }
 
-// Has reports whether the given location is at or inside a listed record or range.
+// Has reports whether the given location is at or inside a listed record or range, even a dismissed one.
 func (l *List) Has(segment uint64, offset uint32) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -122,18 +170,24 @@ func (l *List) Recount() {
 	l.over = 0
 }
 
-// All returns the listed records in the order of the log, and how many more were found.
+// All returns the listed records in the order of the log, and how many more were found. It omits dismissed records.
 func (l *List) All() (listed []Record, over uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.Clone(l.records), l.over
+	return slices.DeleteFunc(slices.Clone(l.records), isDismissed), l.over
 }
 
-// Count returns the number of damaged records, including those that did not fit in the list.
+// Count returns the number of damaged records, including those that did not fit in the list. It omits dismissed records.
 func (l *List) Count() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return uint64(len(l.records)) + l.over
+	n := l.over
+	for i := range l.records {
+		if !l.records[i].dismissed {
+			n++
+		}
+	}
+	return n
 }
 
 // Restore adds previously saved records to the list. Records that are already listed are kept.

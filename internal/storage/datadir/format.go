@@ -9,11 +9,14 @@ const (
 	VersionedRecords RecordKind = iota // VersionedRecords includes facts.
 	EncryptedRecords
 	ShardRecords // ShardRecords includes stubs.
+	PlaceholderRecords
 )
 
 // flag returns the field that reports whether the log may hold the given kind of record.
 func (id *identity) flag(k RecordKind) *bool {
-	return [...]*bool{VersionedRecords: &id.Versions, EncryptedRecords: &id.Encrypted, ShardRecords: &id.Shards}[k]
+	return [...]*bool{
+		VersionedRecords: &id.Versions, EncryptedRecords: &id.Encrypted, ShardRecords: &id.Shards, PlaceholderRecords: &id.Placeholders,
+	}[k]
 }
 
 // MayHold reports whether the log may hold the given kind of record.

@@ -27,6 +27,7 @@ const (
 	versionsFormat    = 4 // dirFormat with Versions set, and possibly KeepHistory
 	encryptedFormat   = 5 // dirFormat with Encrypted set, and possibly the fields of earlier formats
 	shardsFormat      = 6 // dirFormat with Shards set, and possibly the fields of earlier formats
+	placeholderFormat = 7 // dirFormat with Placeholders set, and possibly the fields of earlier formats
 	maxIdentityBytes  = 4 << 10
 )
 
@@ -46,6 +47,8 @@ type identity struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// Shards reports that the log may hold shards and stubs. It is never cleared.
 	Shards bool `json:"shards,omitempty"`
+	// Placeholders reports that the log may hold placeholders for damaged records. It is never cleared.
+	Placeholders bool `json:"placeholders,omitempty"`
 }
 
 // Lock creates the directory if needed and locks it against other processes.

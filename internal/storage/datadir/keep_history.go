@@ -55,6 +55,9 @@ func (id identity) withKeepHistory(history bool) identity {
 	if id.Shards {
 		id.Format = shardsFormat
 	}
+	if id.Placeholders {
+		id.Format = placeholderFormat
+	}
 	return id
 }
 

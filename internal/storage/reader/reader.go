@@ -135,7 +135,7 @@ func (rd *Reader) Head(id *foci.ID, at segment.Loc) (*segment.Head, error) {
 	return h, err
 }
 
-// Read reads and verifies a whole record.
+// Read reads and verifies a whole record. It fails with Corrupt for a placeholder.
 func (rd *Reader) Read(id *foci.ID, loc segment.Loc, lender segment.Lender) (*segment.Head, error) {
 	f, err := rd.files.Acquire(loc.Segment)
 	if err != nil {
@@ -145,6 +145,9 @@ func (rd *Reader) Read(id *foci.ID, loc segment.Loc, lender segment.Lender) (*se
 	h, err := f.ReadLent(loc, lender)
 	if err == nil {
 		err = SameObject(h, id)
+	}
+	if err == nil && h.Shard.Form.IsPlaceholder() {
+		err = h.Lost()
 	}
 	return h, err
 }
@@ -216,6 +219,12 @@ func (rd *Reader) logHead(id *foci.ID, at segment.Loc) (*segment.Record, error) 
 
 // Closed returns the error for a backend that is closed.
 func Closed() error { return foci.Errorf(foci.Closed, "the backend is closed") }
+
+// ShowsDamage reports whether the error of reading a record means that the record itself is unreadable. A record that has moved and a
+// damaged index also cause errors of the kind Corrupt.
+func ShowsDamage(err error) bool {
+	return err != nil && foci.KindOf(err) == foci.Corrupt && !errors.Is(err, segment.ErrRemoved) && !errors.Is(err, index.ErrDamaged)
+}
 
 // RetryIfMoved calls the read function, and retries if compaction removed a segment between the index
 // lookup and the read. The retry finds the record's new location.

@@ -1,6 +1,8 @@
 package reads
 
 import (
+	"log/slog"
+
 	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/datadir"
@@ -14,8 +16,11 @@ type Config struct {
 	Codec   atrest.Codec
 	History *history.Policy
 	Dir     *datadir.Dir
-	Damage  *damage.List // Damage receives the damaged forms that reads find.
+	Damage  *damage.List // Damage receives the damaged records that reads find.
+	// Damaged is called when a read has added a record to Damage. It must not block.
+	Damaged func()
 	Now     func() int64
+	Log     *slog.Logger
 	// ConfirmDestroyed succeeds only if none of the erasures that have left the index can return.
 	ConfirmDestroyed func() error
 }
@@ -26,13 +31,15 @@ type API struct {
 	codec            atrest.Codec
 	history          *history.Policy
 	forms            *Forms
+	damage           *damageReporter
 	confirmDestroyed func() error
 }
 
 // New returns an API that serves the reads of a backend.
 func New(c Config) *API {
-	forms := &Forms{now: c.Now, codec: c.Codec, reader: c.Reader, dir: c.Dir, bad: c.Damage}
-	return &API{reader: c.Reader, codec: c.Codec, history: c.History, forms: forms, confirmDestroyed: c.ConfirmDestroyed}
+	reporter := &damageReporter{reader: c.Reader, list: c.Damage, notify: c.Damaged, now: c.Now, log: c.Log}
+	forms := &Forms{codec: c.Codec, reader: c.Reader, dir: c.Dir, damage: reporter}
+	return &API{reader: c.Reader, codec: c.Codec, history: c.History, forms: forms, damage: reporter, confirmDestroyed: c.ConfirmDestroyed}
 }
 
 // Forms returns the part that lists and reads records in their stored forms.

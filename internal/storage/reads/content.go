@@ -23,6 +23,7 @@ import (
 type Content struct {
 	reader *reader.Reader
 	codec  atrest.Codec
+	damage *damageReporter
 	id     foci.ID
 	parts  []payloadPart
 	size   int64
@@ -141,15 +142,17 @@ func (c *Content) next(p []byte) error {
 
 // load implements next. The block must exist, and the caller must have called [reader.Reader.Enter].
 func (c *Content) load(p []byte) error {
-	first := true
+	first, part := true, &c.parts[c.part]
 	return reader.RetryIfMoved(func() error {
 		if !first {
-			if err := c.follow(&c.parts[c.part]); err != nil {
+			if err := c.follow(part); err != nil {
 				return err
 			}
 		}
 		first = false
-		return c.loadPart(p)
+		err := c.loadPart(p)
+		c.damage.report(&c.id, part.version, part.loc, err)
+		return err
 	})
 }
 
@@ -229,13 +232,13 @@ func (c *Content) loadPlain(f *segment.File, p []byte, from, n uint32) (err erro
 // Kinds of errors: NotReady, Corrupt (stored bytes are damaged), Gone (the version was
 // reclaimed meanwhile), NotFound (see [wire.FetchLocal]), Closed.
 func (a *API) Open(f *wire.Fetch) (rep wire.FetchReply, c *Content, err error) {
-	c = &Content{reader: a.reader, codec: a.codec, id: f.ID}
+	c = &Content{reader: a.reader, codec: a.codec, damage: a.damage, id: f.ID}
 	if err := a.reader.Enter(); err != nil {
 		return rep, c, err
 	}
 	defer a.reader.Leave()
 	err = reader.RetryIfMoved(func() error {
-		*c = Content{reader: a.reader, codec: a.codec, id: f.ID}
+		*c = Content{reader: a.reader, codec: a.codec, damage: a.damage, id: f.ID}
 		rep, err = a.openContent(f, c)
 		return err
 	})
@@ -250,7 +253,7 @@ func (a *API) openContent(f *wire.Fetch, c *Content) (rep wire.FetchReply, err e
 	rep.More = more
 	rep.Entries = make([]wire.FetchedEntry, len(places))
 	for i := range places {
-		if rep.Entries[i].Entry = places[i].Entry; f.Mode != wire.FetchStored {
+		if rep.Entries[i].Entry = places[i].Entry; f.Mode != wire.FetchStored || places[i].Entry.Shard.Form.IsPlaceholder() {
 			rep.Entries[i].Entry = places[i].Entry.Full()
 		}
 	}

@@ -125,11 +125,15 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 	if i == 0 {
 		off = min(c.f.Offset, shown.Length)
 	}
-	n, isCoded := shown.Length-off, shown.Shard != p.Entry.Shard
+	isLost := p.Entry.Shard.Form.IsPlaceholder()
+	n, isCoded := shown.Length-off, shown.Shard != p.Entry.Shard && !isLost
 	if i > 0 && (n > left || isCoded) {
 		return false, nil
 	}
 	n = min(n, left)
+	if isLost && n > 0 {
+		return false, c.failed(p, p.Entry.Lost())
+	}
 	storedOff := off
 	if isCoded && n > 0 {
 		from, to := p.Entry.Shard.Span(p.Entry.Size)
@@ -144,7 +148,7 @@ func (c *fetchBuilder) add(i int, p *index.Placed) (proceed bool, err error) {
 	}
 	cipher, err := c.codec.DecryptHead(h)
 	if err != nil {
-		return false, err
+		return false, c.failed(p, err)
 	}
 	if i == 0 {
 		c.rep.Name = h.Name
@@ -186,14 +190,12 @@ func (c *fetchBuilder) addVoidMeta(places []index.Placed) error {
 }
 
 func (c *fetchBuilder) head(p *index.Placed) (*segment.Head, error) {
-	r, err := c.reader.Files().Acquire(p.Loc.Segment)
-	if err != nil {
-		return nil, err
-	}
-	defer r.Done()
-	h, err := r.ReadHead(p.Loc)
-	if err == nil {
-		err = reader.SameObject(h, &c.f.ID)
-	}
-	return h, err
+	h, err := c.reader.Head(&c.f.ID, p.Loc)
+	return h, c.failed(p, err)
+}
+
+// failed reports a record as damaged if err shows damage, and returns err.
+func (c *fetchBuilder) failed(p *index.Placed, err error) error {
+	c.content.damage.report(&c.f.ID, p.Entry.Version, p.Loc, err)
+	return err
 }

@@ -3,7 +3,6 @@ package reads
 import (
 	"bytes"
 	"cmp"
-	"errors"
 	"strings"
 	"sync/atomic"
 
@@ -11,20 +10,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/atrest"
-	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/reader"
-	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // Forms lists and reads records in their stored forms, for the service that converts between the forms.
 type Forms struct {
-	now     func() int64
 	codec   atrest.Codec
 	reader  *reader.Reader
 	dir     *datadir.Dir
-	bad     *damage.List
+	damage  *damageReporter
 	watcher atomic.Pointer[func(HeldRecord)]
 }
 
@@ -52,18 +48,21 @@ func (f *Forms) Usage() (map[string]FormUsage, error) {
 	return f.reader.Index().FormUsages()
 }
 
-// Watch makes the backend call fn after a write or a repair has made any form of a codable record visible.
+// Watch makes the backend call fn after a write or a repair has made any form of a codable record visible, except a placeholder.
 // It replaces the previous function. fn must be quick and must not block.
 func (f *Forms) Watch(fn func(HeldRecord)) { f.watcher.Store(&fn) }
 
 // Notify reports a record that has become visible to the function that was passed to [Forms.Watch].
 func (f *Forms) Notify(r *record.Record) {
-	if fn := f.watcher.Load(); fn != nil && r.IsCodable() {
+	if fn := f.watcher.Load(); fn != nil && isConvertible(&r.Entry) {
 		held := HeldRecord{ID: r.ID, Bucket: strings.Clone(r.Name.Bucket), Entry: r.Entry}
 		held.Entry.Encryption = ""
 		(*fn)(held)
 	}
 }
+
+// isConvertible reports whether a record's form may depend on an erasure code. Only a repair replaces a placeholder.
+func isConvertible(e *record.Entry) bool { return e.IsCodable() && !e.Shard.Form.IsPlaceholder() }
 
 // Read returns a record in its stored form, verified and decrypted. It adds a damaged record to the
 // damage list.
@@ -84,7 +83,7 @@ func (f *Forms) Read(id foci.ID, v foci.Version) (r *record.Record, err error) {
 			err = f.codec.OpenForm(h)
 		}
 		if err != nil {
-			f.listIfDamaged(&id, &at, err)
+			f.damage.report(&id, v, at.Loc, err)
 			return err
 		}
 		r = &h.Record.Record
@@ -93,18 +92,7 @@ func (f *Forms) Read(id foci.ID, v foci.Version) (r *record.Record, err error) {
 	return r, err
 }
 
-// listIfDamaged adds a record to the damage list if the error of reading it shows damage, and reports
-// whether it does.
-func (f *Forms) listIfDamaged(id *foci.ID, at *index.Placed, err error) bool {
-	if foci.KindOf(err) != foci.Corrupt || errors.Is(err, segment.ErrRemoved) || errors.Is(err, index.ErrDamaged) {
-		return false
-	}
-	l := at.Loc
-	f.bad.Add(damage.Record{Segment: l.Segment, Offset: l.Offset, End: l.End().Offset, ID: *id, Version: at.Entry.Version, Seen: f.now()})
-	return true
-}
-
-// Inspect reports the form in which the backend holds a record. It needs a key only for the checksum of an
+// Inspect reports the form in which the backend holds a record. A placeholder counts as a damaged full copy. Inspect needs a key only for the checksum of an
 // encrypted shard. The caller sets rep.Epoch.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
@@ -130,10 +118,14 @@ func (f *Forms) inspect(m *wire.Inspect) (rep wire.Inspected, err error) {
 		return rep, nil
 	}
 	rep.Held, rep.Shard, rep.Hash = true, at.Entry.Shard, at.Entry.Hash
-	if rep.Damaged = f.bad.Has(at.Loc.Segment, at.Loc.Offset); rep.Damaged || !m.Sum || rep.Shard.Form != record.FormShard {
+	if rep.Shard.Form.IsPlaceholder() { // Clients of older releases do not know this form.
+		rep.Shard, rep.Damaged = record.Shard{}, true
 		return rep, nil
 	}
-	if rep.Sum, err = f.shardSum(&m.ID, &at); f.listIfDamaged(&m.ID, &at, err) {
+	if rep.Damaged = f.damage.list.Has(at.Loc.Segment, at.Loc.Offset); rep.Damaged || !m.Sum || rep.Shard.Form != record.FormShard {
+		return rep, nil
+	}
+	if rep.Sum, err = f.shardSum(&m.ID, &at); f.damage.report(&m.ID, m.Version, at.Loc, err) {
 		rep.Damaged, err = true, nil
 	}
 	return rep, err
@@ -158,7 +150,7 @@ const ScanStep = 4096
 
 // Scan returns one page of records in ID order, starting above the ID after. It calls want for each live codable
 // record, and for each shard and stub in an object's history. It returns the records for which
-// want reports true. If more is true, pass next to another call.
+// want reports true, and omits placeholders. If more is true, pass next to another call.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (f *Forms) Scan(after foci.ID, want func(e *record.Entry) bool) (found []HeldRecord, next foci.ID, more bool, err error) {
@@ -166,7 +158,7 @@ func (f *Forms) Scan(after foci.ID, want func(e *record.Entry) bool) (found []He
 		return nil, after, false, err
 	}
 	defer f.reader.Leave()
-	s := formScan{index: f.reader.Index(), want: want}
+	s := formScan{index: f.reader.Index(), want: func(e *record.Entry) bool { return isConvertible(e) && want(e) }}
 	last := foci.ID(bytes.Repeat([]byte{0xff}, len(after)))
 	err = s.index.NamedObjects(after, last, func(id foci.ID, name []byte, row *index.Summary) bool {
 		if next = id; id != after {

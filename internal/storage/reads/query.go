@@ -46,6 +46,7 @@ func (a *API) query(id foci.ID, maxInline uint32, lender segment.Lender) (v reco
 		err = a.codec.Decrypt(h)
 	}
 	if err != nil {
+		a.damage.report(&id, s.Entry.Version, s.Loc, err)
 		return v, nil, err
 	}
 	return v, &h.Record.Record, nil
@@ -82,7 +83,32 @@ func (a *API) Stat(id foci.ID) (v record.ReplicaState, rec *record.Record, err e
 		}
 		return err
 	})
+	if reader.ShowsDamage(err) {
+		a.reportBase(id)
+	}
 	return v, rec, err
+}
+
+// reportBase reports an object's base as damaged if its head cannot be read.
+func (a *API) reportBase(id foci.ID) {
+	seen, err := a.reader.LookupRow(&id, false)
+	if err != nil {
+		return
+	}
+	at, _, found, err := a.reader.Locate(&id, seen.Row.ReplicaState.Base)
+	if err == nil && found {
+		_, _ = a.openHead(&id, &at) // openHead reports the damage.
+	}
+}
+
+// openHead reads and decrypts a record's head. It reports a damaged head.
+func (a *API) openHead(id *foci.ID, at *index.Placed) (*segment.Head, error) {
+	h, err := a.reader.Head(id, at.Loc)
+	if err == nil {
+		_, err = a.codec.DecryptHead(h)
+	}
+	a.damage.report(id, at.Entry.Version, at.Loc, err)
+	return h, err
 }
 
 // Holds reports whether the index has a record. Unlike [store.Backend.Have], it ignores promises and queued writes.

@@ -92,10 +92,7 @@ func (a *API) describeVersion(id *foci.ID, row *wire.VersionRow) error {
 	if err != nil || !found || !index.HoldsVersion(&at, row.ID) {
 		return err
 	}
-	h, err := a.reader.Head(id, at.Loc)
-	if err == nil {
-		_, err = a.codec.DecryptHead(h)
-	}
+	h, err := a.openHead(id, &at)
 	if err == nil {
 		row.Present, row.Entry, row.Meta = true, at.Entry.Full(), bytes.Clone(h.Meta)
 		row.Entry.Encryption = h.Encryption

@@ -200,7 +200,7 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 func (r *replayer) move(o *plan.Object, rec *record.Record, old *index.Placed, to segment.Loc) error {
 	live, err := r.plan.IsLive(o, &rec.ID, old)
 	// Even if both records have the same form, a third form may have come between them and been compacted away.
-	if err == nil && r.hasShards && rec.IsCodable() {
+	if err == nil && r.hasShards && (rec.IsCodable() || old.Entry.Shard.Form.IsPlaceholder()) {
 		err = plan.NoteReplaced(r.rows, rec, old.Loc)
 	}
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 const (
 	magic      = "FOCI SCR"
 	fileFormat = 1
-	maxFile    = 64 << 10
+	maxFile    = 128 << 10 // maxFile leaves room for a full list of damaged records.
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -133,7 +133,9 @@ func (p *segmentStep) list() {
 func (p *segmentStep) bad(r damage.Record) {
 	r.Segment, r.Seen = p.number, int64(p.s.now())
 	p.found = append(p.found, r)
-	p.out.Bad++
+	if !p.s.cfg.Damage.IsDismissed(r.Segment, r.Offset) {
+		p.out.Bad++
+	}
 }
 
 // gap records a range that holds no valid record.
@@ -147,7 +149,8 @@ func (p *segmentStep) record(h *segment.Head, loc segment.Loc) error {
 	end := loc.End().Offset
 	p.out.Records++
 	var err error
-	if p.s.buf, err = p.file.VerifyPayload(h, p.s.buf); err != nil && p.s.isServed(h, loc) {
+	p.s.buf, err = p.file.VerifyPayload(h, p.s.buf)
+	if (err != nil || h.Shard.Form.IsPlaceholder()) && p.s.isServed(h, loc) {
 		p.bad(damage.Record{Offset: loc.Offset, End: end, ID: h.ID, Version: h.Version})
 	}
 	if h.Kind == segment.Object {

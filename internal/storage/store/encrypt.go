@@ -57,7 +57,8 @@ func (b *Backend) markOfWrite(s *wire.Store) (record.Encryption, error) {
 // replacement never turns ciphertext into plain text. The record may come from a replica that stored it
 // while the bucket had no default key.
 func (b *Backend) markOfReplaced(r *record.Record) (mark record.Encryption) {
-	if !b.dir.MayHold(datadir.EncryptedRecords) || !r.IsCodable() || !b.dir.MayHold(datadir.ShardRecords) && r.Shard.IsFull() {
+	hasForms := r.IsCodable() && (b.dir.MayHold(datadir.ShardRecords) || !r.Shard.IsFull()) || b.dir.MayHold(datadir.PlaceholderRecords)
+	if !b.dir.MayHold(datadir.EncryptedRecords) || !hasForms {
 		return ""
 	}
 	_ = reader.RetryIfMoved(func() (err error) { // a damaged form must remain replaceable

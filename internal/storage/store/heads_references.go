@@ -95,7 +95,8 @@ func (g *Garbage) isKept(id *foci.ID, v, cutoff foci.Version) (bool, error) {
 	return g.history.KeepsRecord(id, &seen.Row, &at, cutoff)
 }
 
-// Head returns the manifests of a head record, or nil if the record is gone.
+// Head returns the manifests of a head record, or nil if the record is gone. A damaged head counts as gone once
+// it has expired, because it would otherwise keep its own segment and its chunks forever.
 //
 // Kinds of errors: NotReady, Corrupt, Closed.
 func (g *Garbage) Head(id foci.ID, v foci.Version) (head record.Head, err error) {
@@ -116,9 +117,22 @@ func (g *Garbage) head(id *foci.ID, v foci.Version) (head record.Head, err error
 		if err == nil {
 			head, err = record.DecodeHead(r.Payload)
 		}
+		if reader.ShowsDamage(err) && g.hasExpired(id, v) {
+			return nil
+		}
 		return err
 	})
 	return head, err
+}
+
+// hasExpired reports whether a record is known to be beyond the retention.
+func (g *Garbage) hasExpired(id *foci.ID, v foci.Version) bool {
+	cutoff, err := g.history.ExpiredBelow(id)
+	if err != nil {
+		return false
+	}
+	isKept, err := g.isKept(id, v, cutoff)
+	return err == nil && !isKept
 }
 
 // headsOf returns the versions of an object's heads that reference an upload, kept or not.

@@ -23,6 +23,8 @@ type (
 	HeldRecord = reads.HeldRecord
 	// FormUsage counts the live shards and stubs of a bucket.
 	FormUsage = reads.FormUsage
+	// Need says how much a record still matters to readers.
+	Need = reads.Need
 	// Expired describes the heads of an object that are neither its content nor versions.
 	Expired = history.Expired
 	// Hint records that a group may be missing transactions of an object.
@@ -55,3 +57,12 @@ func SetAside(fsys vfs.FS, dir string, now time.Time) (string, error) {
 
 // IsSetAside calls [datadir.IsSetAside].
 func IsSetAside(name string) bool { return datadir.IsSetAside(name) }
+
+// The values of [Need], in ascending order.
+const (
+	NeedAbsent     = reads.Absent
+	NeedExpired    = reads.Expired
+	NeedSuperseded = reads.Superseded
+	NeedUndecided  = reads.Undecided
+	NeedLive       = reads.Live
+)

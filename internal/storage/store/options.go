@@ -51,6 +51,9 @@ type Options struct {
 	// a response. It must not block.
 	Changed func(foci.ID, foci.Version)
 
+	// Damaged, if not nil, is called when a read has found a damaged record that was not known. It must not block.
+	Damaged func()
+
 	// HoldHeads, if not nil, reports whether compaction must keep each expired head of a large object
 	// until [Garbage.Release]. It must not block.
 	HoldHeads func() bool
@@ -132,6 +135,9 @@ func (o *Options) fillDependencies() {
 	}
 	if o.Buckets == nil {
 		o.Buckets = func() Buckets { return defaultBuckets{} }
+	}
+	if o.Damaged == nil {
+		o.Damaged = func() {}
 	}
 	if o.Allows == nil {
 		o.Allows = func(feature.Level) bool { return true }

@@ -49,7 +49,7 @@ func (b *Backend) openParts() (err error) {
 	}, b.reader)
 	b.API = reads.New(reads.Config{
 		Reader: b.reader, Codec: b.codec, History: b.history, Dir: b.dir, Damage: &b.integrity.bad, Now: o.Now,
-		ConfirmDestroyed: b.garbage.confirmDestroyed,
+		Damaged: o.Damaged, Log: b.log, ConfirmDestroyed: b.garbage.confirmDestroyed,
 	})
 	b.sums = sums.NewSets(sums.Config{
 		FS: o.FS, Dir: o.Dir, Backend: b.id, Key: digest.KeyOf(o.Cluster), Log: b.log,
@@ -79,7 +79,7 @@ func (b *Backend) connectServices() {
 	}
 	g := &b.integrity // b.integrity already holds the scrub rate, so its fields are set in place.
 	g.id, g.opts, g.codec, g.reader, g.health = b.id, o, b.codec, b.reader, b.health
-	g.queue, g.compaction, g.forms = b.queue, b.compaction, b.Forms()
+	g.queue, g.compaction, g.reads = b.queue, b.compaction, b.API
 }
 
 func (b *Backend) recoveryConfig() *recovery.Config {
@@ -109,7 +109,7 @@ func (b *Backend) compactConfig() compactor.Config {
 		FS: o.FS, Dir: o.Dir, ID: b.id, Now: o.Now, Allows: o.Allows, Log: b.log,
 		SegmentBytes: o.SegmentBytes, CompactGarbage: o.CompactGarbage, NoCompaction: o.NoCompaction,
 		Reader: b.reader, Health: b.health, Disk: b.disk, Queue: b.queue, Hints: b.hints, History: b.history,
-		Destroyed: b.destroyed, Limiter: &b.compactPace, Load: b.load, Closing: b.closing,
+		Destroyed: b.destroyed, Damage: &b.integrity.bad, Limiter: &b.compactPace, Load: b.load, Closing: b.closing,
 	}
 }
 

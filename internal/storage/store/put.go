@@ -2,6 +2,7 @@ package store
 
 import (
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/commit"
@@ -26,6 +27,9 @@ func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 	err := b.health.WriteRefusal()
 	if err == nil {
 		err = checkShape(s)
+	}
+	if err == nil && s.Record.Shard.Form.IsPlaceholder() && !b.opts.Allows(feature.Autonomy) {
+		err = feature.Autonomy.Refuse("storing a placeholder for a damaged record")
 	}
 	if err == nil {
 		err = b.accept(s, b.compliance.watch(&s.Record, done))
@@ -64,12 +68,20 @@ func checkShape(s *wire.Store) error {
 	case len(r.Payload) > foci.MaxPayload || len(r.Meta) > foci.MaxMetaLen:
 		return foci.Errorf(foci.TooLarge, "record %v of %v: payload of %d and metadata of %d bytes, at most %d and %d are allowed",
 			r.Version, r.Name, len(r.Payload), len(r.Meta), foci.MaxPayload, foci.MaxMetaLen)
-	case !r.Shard.IsFull() && !(r.HasValidLength() && r.IsCodable()):
+	case !r.Shard.IsFull() && !(r.HasValidLength() && hasStorableForm(r)):
 		return foci.Errorf(foci.Invalid, "record %v of %v: a %v of %d bytes cannot be stored as this shard or stub", r.Version, r.Name, r.Op, r.Size)
 	case r.Op != record.OpChunk && !placed && r.ID != foci.ObjectID(r.Name):
 		return foci.Errorf(foci.Invalid, "record %v of %v: the object id does not match the name", r.Version, r.Name)
 	}
 	return r.Name.Validate()
+}
+
+// hasStorableForm reports whether a record that is not a full copy may have its form.
+func hasStorableForm(r *record.Record) bool {
+	if r.Shard.Form.IsPlaceholder() {
+		return r.CanStorePlaceholder()
+	}
+	return r.IsCodable()
 }
 
 // Shed fails the queued records that no worker has taken, which releases their memory. None of

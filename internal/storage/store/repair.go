@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
@@ -27,10 +28,45 @@ func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 	return known, over > 0
 }
 
+// Triage returns the need of a damaged record. It stops reporting the damage if the record is [reads.Absent] or [reads.Expired].
+// A record counts as absent if the index refers to another copy of it.
+//
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
+func (g *Integrity) Triage(bad *damage.Record) (reads.Need, error) {
+	need, at, err := g.reads.NeedOf(bad.ID, bad.Version)
+	switch {
+	case err != nil:
+		return reads.Live, err
+	case need == reads.Absent || at.Segment != bad.Segment || at.Offset != bad.Offset:
+		g.bad.Repaired(bad.Segment, bad.Offset)
+		return reads.Absent, nil
+	case need == reads.Expired:
+		g.Dismiss(bad)
+	}
+	return need, nil
+}
+
+// Dismiss stops reporting a damaged record that belongs to deleted data. Reads of the record still fail with Corrupt.
+func (g *Integrity) Dismiss(bad *damage.Record) { g.bad.Dismiss(bad.Segment, bad.Offset) }
+
+// Verify reads a record, and reports whether it is intact. It adds a damaged record or a placeholder to the damage list, and removes
+// an intact record from the list, because a read can also fail for a transient reason.
+func (g *Integrity) Verify(id foci.ID, v foci.Version) (intact bool) {
+	_, at, err := g.reads.NeedOf(id, v)
+	if err != nil {
+		return false
+	}
+	if _, err := g.reads.Forms().Read(id, v); err != nil {
+		return false
+	}
+	g.bad.Repaired(at.Segment, at.Offset)
+	return true
+}
+
 // Repair repairs a damaged record with r, a copy from another group, and returns when the repair
 // is durable. It writes nothing if the transaction has an intact record or no longer exists. On
 // success, the record is removed from the damage list. r must be a full copy, even if the damaged record
-// is a shard or stub.
+// is a shard, stub or placeholder.
 //
 // Kinds of errors: Conflict (r differs from the stored transaction), Invalid, ReadOnly,
 // NotReady, Busy, Closed.
@@ -52,7 +88,7 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 		if err := g.replace(r, from); err != nil {
 			return err
 		}
-		g.forms.Notify(r)
+		g.reads.Forms().Notify(r)
 	}
 	g.bad.Repaired(bad.Segment, bad.Offset)
 	return nil
@@ -107,10 +143,10 @@ func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
 	}
 	defer file.Done()
 	h, err := file.Read(p.Loc)
-	if err == nil && !h.Shard.IsFull() {
+	if err == nil {
 		err = g.codec.OpenForm(h)
 	}
-	if foci.KindOf(err) == foci.Corrupt {
+	if foci.KindOf(err) == foci.Corrupt || p.Entry.Shard.Form.IsPlaceholder() {
 		return p.Loc, nil
 	}
 	return at, nil

@@ -30,7 +30,7 @@ type Integrity struct {
 	health     *health.Monitor
 	queue      *commit.Queue
 	compaction *compactor.Controls
-	forms      *reads.Forms
+	reads      *reads.API
 
 	scrub     atomic.Pointer[scrubber.Scrubber] // nil until the backend accepts writes
 	scrubRate atomic.Int64                      // Options.ScrubRate, unless SetRates has changed it

@@ -1,0 +1,121 @@
+package reads
+
+import (
+	"bytes"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/reader"
+)
+
+// Salvage reads the log of an object that has a damaged record, so that another backend can copy the object. It returns records in
+// their stored forms with their complete payloads, and obeys f.From, f.To, f.Limit and f.MaxBytes. It differs from [API.Fetch] in two ways:
+//
+//  1. It omits the [Expired] records, as if compaction had dropped them.
+//  2. It returns a placeholder for each other record that is damaged; see [record.Record.Placeholder].
+//
+// The response lacks the object's name if neither the index nor an intact head has the name.
+//
+// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
+func (a *API) Salvage(f *wire.Fetch) (rep wire.FetchReply, body []byte, err error) {
+	if err := a.reader.Enter(); err != nil {
+		return rep, nil, err
+	}
+	defer a.reader.Leave()
+	err = reader.RetryIfMoved(func() error {
+		s := salvage{API: a, f: f, rep: wire.FetchReply{Name: nameOf(a.reader, &f.ID)}}
+		err := s.run()
+		rep, body = s.rep, s.body
+		return err
+	})
+	return rep, body, err
+}
+
+// salvage builds the response of [API.Salvage].
+type salvage struct {
+	*API
+	f    *wire.Fetch
+	rep  wire.FetchReply
+	body []byte
+}
+
+func (s *salvage) run() error {
+	id := &s.f.ID
+	seen, err := s.reader.LookupRow(id, false)
+	if err != nil {
+		return err
+	}
+	cutoff, err := s.expiredBelow(id)
+	if err != nil {
+		return err
+	}
+	for from, more := s.f.From, true; more && !s.rep.More; {
+		var places []index.Placed
+		places, more, err = s.logEntries(&wire.Fetch{ID: *id, From: from, To: s.f.To})
+		more = more && len(places) > 0
+		for i := 0; i < len(places) && err == nil && !s.rep.More; i++ {
+			from = places[i].Entry.Version.Next()
+			err = s.add(&seen.Row, &places[i], cutoff)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	s.rep.Since, err = s.history.DroppedBelow(s.f)
+	if reader.ShowsDamage(err) { // No head is intact, so the retention is unknown.
+		s.rep.Since, err = seen.Row.ReplicaState.Base, nil
+	}
+	return err
+}
+
+// add adds a record unless it is expired. It sets rep.More if the record does not fit.
+func (s *salvage) add(row *index.Summary, at *index.Placed, cutoff foci.Version) error {
+	need, err := s.needOf(&s.f.ID, row, at, cutoff)
+	if err != nil || need == Expired {
+		return err
+	}
+	if len(s.rep.Entries) >= int(s.f.Limit) || len(s.body)+int(at.Entry.Length) > int(s.f.MaxBytes) {
+		s.rep.More = true
+		return nil
+	}
+	r, err := s.read(at)
+	if err != nil {
+		return err
+	}
+	if len(s.body)+len(r.Payload) > int(s.f.MaxBytes) { // A placeholder is longer than the shortest payloads.
+		s.rep.More = true
+		return nil
+	}
+	s.rep.Entries = append(s.rep.Entries, wire.FetchedEntry{Entry: r.Entry, Bytes: r.Length, Meta: bytes.Clone(r.Meta)})
+	s.body = append(s.body, r.Payload...)
+	return nil
+}
+
+// read returns a record, or as much of a damaged record as is known.
+func (s *salvage) read(at *index.Placed) (record.Record, error) {
+	id := &s.f.ID
+	h, err := s.reader.Read(id, at.Loc, nil)
+	if err == nil {
+		err = s.codec.OpenForm(h)
+	}
+	if err == nil {
+		return h.Record.Record, nil
+	}
+	if !s.damage.report(id, at.Entry.Version, at.Loc, err) {
+		return record.Record{}, err
+	}
+	h, err = s.openHead(id, at)
+	if err == nil {
+		return h.Placeholder(record.FormLost), nil
+	}
+	if !reader.ShowsDamage(err) {
+		return record.Record{}, err
+	}
+	r := record.Record{Entry: at.Entry, ID: *id, Name: s.rep.Name}
+	if r.Op == record.OpRemove && r.Check() == nil { // The index describes a remove completely.
+		return r, nil
+	}
+	return r.Placeholder(record.FormHeadless), nil
+}
