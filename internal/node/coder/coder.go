@@ -44,6 +44,7 @@ type Coder struct {
 
 	mu      sync.Mutex
 	workers map[foci.BackendID]*worker // guarded by mu
+	stalls  map[foci.BackendID]*stalls // guarded by mu
 }
 
 // Totals counts a node's work on coded records since the node started.
@@ -63,7 +64,7 @@ type Backlog struct {
 
 // New returns a Coder that does nothing until Run is called.
 func New(host Host, log *slog.Logger) *Coder {
-	return &Coder{host: host, log: log, workers: map[foci.BackendID]*worker{}}
+	return &Coder{host: host, log: log, workers: map[foci.BackendID]*worker{}, stalls: map[foci.BackendID]*stalls{}}
 }
 
 // Totals returns the node's counters.
@@ -127,6 +128,14 @@ func (c *Coder) Run(ctx context.Context) {
 	}
 }
 
+// newConverter returns a converter for a backend. All converters of one backend share their stalls. The caller must hold c.mu.
+func (c *Coder) newConverter(b *store.Backend) converter {
+	if c.stalls[b.ID()] == nil {
+		c.stalls[b.ID()] = new(stalls)
+	}
+	return converter{c: c, b: b, pace: c.host.NewPace(), stalls: c.stalls[b.ID()]}
+}
+
 // isCurrent reports whether a worker's backend is still the one that the node serves. A refill may replace it.
 func (c *Coder) isCurrent(w *worker) bool {
 	c.mu.Lock()
@@ -136,6 +145,7 @@ func (c *Coder) isCurrent(w *worker) bool {
 	}
 	if c.host.Layout().Backend(w.b.ID()) == nil {
 		delete(c.workers, w.b.ID())
+		delete(c.stalls, w.b.ID())
 		return false
 	}
 	return true

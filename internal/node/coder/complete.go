@@ -25,7 +25,9 @@ func (c *Coder) Complete(ctx context.Context, l *layout.Snapshot, b *store.Backe
 	if !b.Forms().HasShards() {
 		return nil
 	}
-	p := completion{converter: converter{c: c, b: b, pace: c.host.NewPace()}, layout: l, move: m}
+	c.mu.Lock()
+	p := completion{converter: c.newConverter(b), layout: l, move: m}
+	c.mu.Unlock()
 	if m != nil {
 		p.fragments = l.Fragments(m)
 	}

@@ -34,6 +34,7 @@ const (
 	done                    // done means that the record has the right form, or is gone.
 	ignored                 // ignored means that the record cannot be decoded and is not needed.
 	lost                    // lost means that the record is needed and cannot be decoded at the moment.
+	optional                // optional is like waiting, but the full copy may never be able to shrink, so no conversion waits for it.
 	deferred                // deferred means that records with fewer shards come first.
 )
 
@@ -44,17 +45,27 @@ type task struct {
 	former  wire.Target   // former is the previous owner of a merging record, or zero.
 	ended   func(outcome) // ended is called once, on any goroutine.
 
-	replica erasure.Replica
-	subject coded.Subject
-	census  *erasure.Census
-	action  erasure.Action
+	isOptional bool // isOptional turns the outcome waiting into optional.
+	replica    erasure.Replica
+	subject    coded.Subject
+	census     *erasure.Census
+	action     erasure.Action
+}
+
+// end reports the outcome of the task.
+func (t *task) end(o outcome) {
+	if o == waiting && t.isOptional {
+		o = optional
+	}
+	t.ended(o)
 }
 
 // converter changes the forms of one backend's records.
 type converter struct {
-	c    *Coder
-	b    *store.Backend
-	pace Pace
+	c      *Coder
+	b      *store.Backend
+	pace   Pace
+	stalls *stalls
 }
 
 // convert takes a census of each record, and then converts the records in the order of [erasure.Census.Spare]. It defers the
@@ -63,14 +74,18 @@ func (v *converter) convert(ctx context.Context, tasks []*task, maxSpare int) {
 	each(tasks, maxSurveys, func(t *task) {
 		if o, acts := v.decide(ctx, t); !acts {
 			t.census = nil
-			t.ended(o)
+			t.end(o)
 		}
 	})
 	tasks = slices.DeleteFunc(tasks, func(t *task) bool { return t.census == nil })
 	slices.SortStableFunc(tasks, func(a, b *task) int { return cmp.Compare(a.census.Spare(), b.census.Spare()) })
 	each(tasks, maxConversions, func(t *task) {
 		if t.Entry.Shard.Form.IsStub() && t.census.Spare() > maxSpare {
-			t.ended(deferred)
+			t.end(deferred)
+			return
+		}
+		if v.stalls.of(t).isActive(time.Now()) {
+			t.end(waiting)
 			return
 		}
 		o, err := v.act(ctx, t)
@@ -80,7 +95,7 @@ func (v *converter) convert(ctx context.Context, tasks []*task, maxSpare int) {
 				o = lost
 			}
 		}
-		t.ended(o)
+		t.end(o)
 	})
 }
 
@@ -103,9 +118,16 @@ func (v *converter) decide(ctx context.Context, t *task) (o outcome, acts bool) 
 	}
 	t.Entry.Shard, t.Entry.Length = held.Shard, held.Shard.Length(t.Entry.Size)
 	t.replica = erasure.Replica{Group: lb.Group, Entry: t.Entry, Codable: t.Entry.IsCodable(), Merging: t.merging}
-	isGarbage := held.Replaced && (t.Entry.Op == record.OpChunk || held.Shard.IsFull() && !t.Entry.Op.IsVersioned())
-	if !held.Held || isGarbage || !l.Needs(lb, t.ID.Prefix()) || !t.replica.HasWork(l.SchemeOf(t.Bucket)) {
+	if !held.Held || !l.Needs(lb, t.ID.Prefix()) || !t.replica.HasWork(l.SchemeOf(t.Bucket)) {
 		return done, false
+	}
+	isGarbage, isUndecided := v.classify(t, &held)
+	t.isOptional = held.Shard.IsFull() && (isUndecided || held.Damaged)
+	switch {
+	case isGarbage:
+		return done, false
+	case held.Shard.IsFull() && held.Damaged, v.stalls.of(t).isActive(time.Now()): // A damaged copy waits for its repair.
+		return waiting, false
 	}
 	t.subject = v.c.subjectOf(t.Bucket, t.ID, &t.Entry)
 	if former := l.Backend(t.former.Backend); former != nil && v.c.host.Peer().Paths().IsUp(former.Node) {
@@ -131,11 +153,33 @@ func (v *converter) decide(ctx context.Context, t *task) (o outcome, acts bool) 
 	return waiting, t.action != erasure.Wait
 }
 
+// classify reports whether a replaced record is garbage that needs no conversion, or whether the backend cannot tell yet. A full copy
+// shrinks only when all groups have the record, and repair copies no replaced record unless it is a noncurrent version.
+func (v *converter) classify(t *task, held *wire.Inspected) (isGarbage, isUndecided bool) {
+	switch {
+	case !held.Replaced:
+		return false, false
+	case t.Entry.Op == record.OpChunk:
+		return true, false
+	case !held.Shard.IsFull(): // A reader of the object's history may need the shard.
+		return false, false
+	case !t.Entry.Op.IsVersioned():
+		return true, false
+	}
+	need, _, err := v.b.NeedOf(t.ID, t.Entry.Version)
+	return err == nil && need < store.NeedUndecided, err == nil && need == store.NeedUndecided
+}
+
 // act carries out a task's action.
 func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
 	switch t.action {
 	case erasure.Shrink:
-		return done, v.shrink(ctx, t)
+		began := time.Now()
+		err := v.shrink(ctx, t)
+		if err != nil {
+			v.chargeFailure(ctx, t, began)
+		}
+		return done, err
 	case erasure.Abandon:
 		rec, err := v.b.Forms().Read(t.ID, t.Entry.Version)
 		if err == nil && rec.Shard.Form == record.FormMissing {
@@ -145,7 +189,11 @@ func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
 	case erasure.Ignore:
 		return ignored, nil
 	}
+	began := time.Now()
 	rec, bodies, err := v.c.read(ctx, t.Bucket, coded.Take(t.subject, t.replica.Group, t.action, t.census))
+	if err != nil {
+		v.chargeFailure(ctx, t, began)
+	}
 	if errors.Is(err, erasure.ErrUndecodable) {
 		if t.action = t.replica.GiveUp(t.census); t.action != erasure.Wait {
 			return v.act(ctx, t)
@@ -154,9 +202,11 @@ func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
 	if err != nil {
 		return waiting, err
 	}
-	began := time.Now()
+	received := time.Now()
 	err = v.store(ctx, t, rec)
-	if bodies.Release(); err != nil {
+	bodies.Release()
+	if err != nil {
+		v.chargeFailure(ctx, t, began)
 		return waiting, err
 	}
 	if t.Entry.Shard.Form.IsStub() {
@@ -164,7 +214,15 @@ func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
 	} else {
 		v.c.expanded.Add(1)
 	}
-	return done, v.pace(ctx, int64(rec.Size), time.Since(began))
+	return done, v.pace(ctx, int64(rec.Size), time.Since(received))
+}
+
+// maxFailureTime limits the duration of a failed attempt that is passed to the throttle. A longer attempt has mostly waited for a response.
+const maxFailureTime = 50 * time.Millisecond
+
+// chargeFailure throttles after a failed attempt, which may have read as much as a successful attempt.
+func (v *converter) chargeFailure(ctx context.Context, t *task, began time.Time) {
+	_ = v.pace(ctx, int64(t.Entry.Size), min(time.Since(began), maxFailureTime)) // The caller returns the attempt's own error.
 }
 
 // shrinkShare divides a shrink's duration before the duration is passed to the throttle. Full copies take much space, so
@@ -214,7 +272,14 @@ func (v *converter) store(ctx context.Context, t *task, rec record.Record) error
 		Target: wire.Target{Epoch: t.census.Epoch, Group: t.replica.Group}, Record: rec, Checked: true,
 		Repair: true, Reform: true, From: t.Entry.Shard,
 	}, func(_ bool, err error) { stored <- err })
-	return <-stored
+	err := <-stored
+	switch stall := v.stalls.of(t); {
+	case err == nil:
+		stall.stored()
+	case foci.KindOf(err) == foci.ReadOnly && stall.refused(time.Now()):
+		v.c.log.Warn("the conversion of erasure-coded records pauses until the backend accepts writes", "backend", v.b.ID().Short(), "err", err)
+	}
+	return err
 }
 
 // subjectOf describes a record for the machines of package coded.

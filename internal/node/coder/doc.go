@@ -8,8 +8,10 @@
 //  2. The backend reports each new large record, so the index is not scanned while the cluster is in a steady state.
 //  3. A record that has to wait stays in the queue, and is tried again after a growing delay.
 //
+// The rate limit applies to failed attempts too. If a backend's disk refuses a result, the backend pauses all conversions of that kind.
+//
 // A backend that takes over token ranges or joins a bucket calls [Coder.Complete] before it reports the end of its work.
 //
 // Goroutines: [Coder.Run] starts one for each backend. That goroutine, like a caller of [Coder.Complete], waits for the
-// bounded number of goroutines that it starts. Coder.mu and queue.mu are never held together.
+// bounded number of goroutines that it starts. Coder.mu, queue.mu and stall.mu are never held together.
 package coder

@@ -33,8 +33,9 @@ type worker struct {
 	nextScan time.Time
 }
 
+// newWorker returns the worker of a backend. The caller must hold c.mu.
 func newWorker(c *Coder, b *store.Backend) *worker {
-	w := &worker{converter: converter{c: c, b: b, pace: c.host.NewPace()}, woken: make(chan struct{}, 1)}
+	w := &worker{converter: c.newConverter(b), woken: make(chan struct{}, 1)}
 	w.queue.reset()
 	return w
 }

@@ -1,0 +1,79 @@
+package coder
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
+)
+
+func TestStallGrowsUntilAWriteSucceeds(t *testing.T) {
+	var s stall
+	now := time.Now()
+	for i, want := range []time.Duration{1, 2, 4, 8, 16, 30, 30} {
+		if first := s.refused(now); first != (i == 0) || s.refused(now) {
+			t.Errorf("pause %d is reported as the first pause, or the first pause is not reported", i)
+		}
+		now = now.Add(want * time.Second)
+		if !s.isActive(now.Add(-1)) || s.isActive(now) {
+			t.Errorf("pause %d does not last %d seconds", i, want)
+		}
+	}
+	s.refused(now)
+	if s.stored(); s.isActive(now) || !s.refused(now) {
+		t.Error("a successful write does not end the pauses")
+	}
+}
+
+func TestRefusedResultIsThrottledAndStalls(t *testing.T) {
+	var isFull atomic.Bool
+	disk := vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
+		if isFull.Load() && (op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileWriteAt) && strings.HasSuffix(op.Path, ".seg") {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	log := slog.New(slog.DiscardHandler)
+	b, err := store.Open(store.Options{FS: disk, Dir: "/b", Cluster: "test", Logger: log})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = b.Close() }() // The disk is still full.
+	full := storetest.Record(record.OpPut, "key", 1, make([]byte, record.MinCoded+1), nil)
+	if _, err := storetest.Put(b, full); err != nil {
+		t.Fatal(err)
+	}
+	var charged int64
+	v := converter{c: New(nil, log), b: b, stalls: new(stalls), pace: func(_ context.Context, bytes int64, _ time.Duration) error {
+		charged += bytes
+		return nil
+	}}
+	scheme := &erasure.Scheme{Code: record.Code{Data: 2, Parity: 1}, Groups: []foci.Group{1, 2, 3}, State: erasure.Coding}
+	shrink := &task{
+		HeldRecord: store.HeldRecord{ID: full.ID, Bucket: "bucket", Entry: full.Entry},
+		replica:    erasure.Replica{Group: 1}, census: &erasure.Census{Scheme: scheme}, action: erasure.Shrink,
+	}
+	isFull.Store(true)
+	began := time.Now()
+	if _, err := v.act(t.Context(), shrink); foci.KindOf(err) != foci.ReadOnly {
+		t.Fatalf("shrinking on a full disk: %v, want read only", err)
+	}
+	if charged != int64(full.Size) {
+		t.Errorf("the throttle was charged %d bytes for reading %d bytes", charged, full.Size)
+	}
+	if !v.stalls.shrinking.isActive(began) || v.stalls.growing.isActive(began) {
+		t.Error("the refusal must pause the shrinking, and nothing else")
+	}
+}
