@@ -169,6 +169,9 @@ func WaitForGroups(ctx context.Context, a *command.App, cl *client.Client, p *cl
 			once(text)
 		}
 	})
+	if err == nil {
+		warnOfDamage(ctx, a, cl)
+	}
 	if err != nil || a.JSON {
 		return err
 	}

@@ -21,6 +21,9 @@
 // of the differing objects in batches. Data that is already present therefore costs little, and an
 // interrupted pull resumes where it stopped. A move also resumes after a restart (docs/adr/0036).
 //
+// If a source cannot read a record, the backend takes the record from another old owner. If no owner has an intact copy, the backend
+// stores a placeholder, whose reads fail like those of the damaged record.
+//
 // Filling is throttled, because the nodes keep serving regular requests. A backend either obeys the
 // configured rate or idles most of the time.
 //

@@ -144,6 +144,9 @@ func (p *puller) suspects(l *layout.Snapshot, ids []foci.ID) (all []suspect, err
 			continue
 		}
 		log, _, err := p.to.Fetch(&wire.Fetch{ID: id, From: state.Base, Limit: 1}, nil)
+		if foci.KindOf(err) == foci.Corrupt { // A damaged object stays, because its reads cannot return removed content.
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -88,7 +88,7 @@ func (p *puller) pullHistory(ctx context.Context) error {
 // has more records. It returns how many IDs it has processed.
 func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 	logs, err := p.outlinesOf(ctx, ids, foci.Version{})
-	if p.skips(err) {
+	if p.skips(ids[0], err) {
 		return 1, nil
 	}
 	if err != nil {
@@ -109,7 +109,8 @@ func (p *puller) outlines(ctx context.Context, ids []foci.ID) (int, error) {
 
 // outlinesOf returns the source's logs of the first objects in ids, without payloads. The first log starts at version from.
 func (p *puller) outlinesOf(ctx context.Context, ids []foci.ID, from foci.Version) ([]wire.FetchReply, error) {
-	reply, _, err := ask[wire.Pulled](ctx, p, &wire.Pull{Target: p.target(), IDs: ids, From: from, Part: wire.PullOutline})
+	q := wire.Pull{Target: p.target(), IDs: ids, From: from, Part: wire.PullOutline, For: p.group, Placeholders: p.rescuer != nil}
+	reply, _, err := ask[wire.Pulled](ctx, p, &q)
 	if err != nil {
 		return nil, err
 	}
@@ -119,6 +120,12 @@ func (p *puller) outlinesOf(ctx context.Context, ids []foci.ID, from foci.Versio
 	return reply.Logs, nil
 }
 
+// localOutline reads a log of the local backend without payloads, even if the log has a damaged record.
+func (p *puller) localOutline(f *wire.Fetch) (wire.FetchReply, error) {
+	local := logSource{b: p.to, placeholders: true}
+	return local.readOutline(f)
+}
+
 // lacks reports whether the source has a record that is missing locally. It ignores records that
 // compaction may drop, unless they void versions, belong to a versioned object or carry the fencing
 // tokens.
@@ -126,7 +133,7 @@ func (p *puller) lacks(id foci.ID, theirs *wire.FetchReply) (bool, error) {
 	if theirs.More || len(theirs.Entries) == 0 {
 		return theirs.More, nil
 	}
-	ours, _, err := p.to.Fetch(&wire.Fetch{ID: id, Limit: wire.MaxFetchEntries}, nil)
+	ours, err := p.localOutline(&wire.Fetch{ID: id, Limit: wire.MaxFetchEntries})
 	if err != nil {
 		return false, err
 	}

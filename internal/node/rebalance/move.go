@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"reflect"
+	"slices"
 
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
 )
 
 // moveTask is the copy or the merge stage of a range move.
@@ -39,6 +41,10 @@ func (t *moveTask) report(m *rangetransfer.Machine, waiting string) {
 
 func (t *moveTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {
 	p.pace, p.history, p.sets = t.w.paceOf(t.move), t.cfg.Switched, l.SourceSets(t.move.Group, p.from.Group)
+	p.rescuer = t.f.newRescuer(l, t.cfg.Fragments, func(o ring.Member, set uint32) bool {
+		isGivenUp := t.cfg.Accepted && !t.cfg.AwaitAll && !t.f.linked(o)
+		return !isGivenUp && slices.Contains(l.SourceSets(t.move.Group, o.Group), set)
+	})
 	return p.run(ctx)
 }
 

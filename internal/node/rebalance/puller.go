@@ -55,7 +55,8 @@ type puller struct {
 	unreadable  atomic.Pointer[error] // error of the first object that the source cannot read, or nil
 	moved       atomic.Int64          // number of objects that received new records
 	count       *atomic.Int64
-	merger      *merger // merger is nil in a range move.
+	merger      *merger  // merger is nil in a range move.
+	rescuer     *rescuer // rescuer is nil unless the feature level allows placeholders.
 }
 
 // run pulls the ranges and returns the number of objects that received new records. If err is nil,
@@ -229,10 +230,10 @@ func (p *puller) pull(ctx context.Context, ids []foci.ID) error {
 // pullLogs fetches and stores logs. The first log starts at version from. If until has a version for an object,
 // pullLogs skips the pages that start at or above that version.
 func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from foci.Version, until map[foci.ID]foci.Version) error {
-	q := wire.Pull{Target: p.target(), IDs: ids, From: from, For: p.group}
+	q := wire.Pull{Target: p.target(), IDs: ids, From: from, For: p.group, Placeholders: p.rescuer != nil}
 	for len(q.IDs) > 0 {
 		reply, body, err := ask[wire.Pulled](ctx, p, &q)
-		if p.skips(err) {
+		if p.skips(q.IDs[0], err) {
 			q.IDs, q.From = q.IDs[1:], foci.Version{}
 			continue
 		}
@@ -264,16 +265,6 @@ func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from foci.Version,
 		}
 	}
 	return nil
-}
-
-// skips reports whether a pull failed because the source cannot read the first object, and records
-// that error. The caller skips the object so that it does not block the rest.
-func (p *puller) skips(err error) bool {
-	if err == nil || foci.KindOf(err) != foci.Corrupt {
-		return false
-	}
-	p.unreadable.CompareAndSwap(nil, &err)
-	return true
 }
 
 func (p *puller) target() wire.Target {

@@ -65,8 +65,9 @@ func (t *regroupTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (
 	p.sets = []uint32{l.SetOf(t.change.Bucket)}
 	p.set, p.merger = p.sets[0], &merger{puller: p, layout: l, bytes: &t.w.copied.bytes}
 	p.count = &t.w.copied.objects
+	p.rescuer = t.f.newRescuer(l, t.cfg.Fragments, func(o ring.Member, _ uint32) bool { return !t.isAbsent(o) })
 	switch {
-	case slices.Contains(t.change.Absent, p.from.Group) && !t.f.linked(p.from):
+	case t.isAbsent(p.from):
 		return 0, foci.Errorf(foci.Unreachable, "the group is down")
 	case p.from.Backend == p.to.ID(): // The request fails if the backend's own directory is lost or rolled back.
 		_, err := p.handoffState(ctx)
@@ -79,6 +80,11 @@ func (t *regroupTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (
 		p.pace = t.w.pace
 	}
 	return p.run(ctx)
+}
+
+// isAbsent reports whether the change does not wait for a source.
+func (t *regroupTask) isAbsent(o ring.Member) bool {
+	return slices.Contains(t.change.Absent, o.Group) && !t.f.linked(o)
 }
 
 func (t *regroupTask) complete(_ context.Context, l *layout.Snapshot) (*layout.Layout, error) {

@@ -46,7 +46,7 @@ func (m *merger) pullMissing(ctx context.Context, ids []foci.ID) error {
 	until := make(map[foci.ID]foci.Version)
 	for len(ids) > 0 {
 		logs, err := m.outlinesOf(ctx, ids[:min(len(ids), idsPerPull)], foci.Version{})
-		if m.skips(err) {
+		if m.skips(ids[0], err) {
 			ids = ids[1:]
 			continue
 		}
@@ -132,7 +132,7 @@ func (m *merger) eachEntry(ctx context.Context, id foci.ID, page *wire.FetchRepl
 func (m *merger) sourceLacks(ctx context.Context, id foci.ID, base foci.Version) (bool, error) {
 	ours := make(map[foci.Version]bool)
 	for from, more := base, true; more && !m.promised.Less(from); {
-		log, _, err := m.to.Fetch(&wire.Fetch{ID: id, From: from, To: m.promised, Limit: wire.MaxFetchEntries}, nil)
+		log, err := m.localOutline(&wire.Fetch{ID: id, From: from, To: m.promised, Limit: wire.MaxFetchEntries})
 		if err != nil {
 			return false, err
 		}

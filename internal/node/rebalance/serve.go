@@ -28,8 +28,9 @@ type Convert func(*record.Record) (bool, error)
 func Serve(b *store.Backend, m *wire.Pull, convert Convert) (reply wire.Pulled, body []byte, err error) {
 	reply.Epoch = m.Epoch
 	from, heads := m.From, 0
+	source := logSource{b: b, convert: convert, placeholders: m.Placeholders}
 	for _, id := range m.IDs {
-		log, payload, err := readPart(b, id, from, m.Part, foci.MaxPayload-len(body), convert)
+		log, payload, err := source.readPart(id, from, m.Part, foci.MaxPayload-len(body))
 		if err != nil && len(reply.Logs) > 0 {
 			break // the next request starts with this object and gets the error
 		}
@@ -54,16 +55,23 @@ func Serve(b *store.Backend, m *wire.Pull, convert Convert) (reply wire.Pulled, 
 	return reply, body, nil
 }
 
+// logSource reads the logs for one pull.
+type logSource struct {
+	b            *store.Backend
+	convert      Convert
+	placeholders bool // placeholders is the value of [wire.Pull.Placeholders].
+}
+
 // readPart reads the requested part of an object's log.
-func readPart(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPart, maxBytes int, convert Convert) (wire.FetchReply, []byte, error) {
+func (s *logSource) readPart(id foci.ID, from foci.Version, want wire.PullPart, maxBytes int) (wire.FetchReply, []byte, error) {
 	if want == wire.PullAll {
-		return readConverted(b, id, from, maxBytes, convert)
+		return s.readConverted(id, from, maxBytes)
 	}
 	outline := wire.Fetch{ID: id, From: from, Limit: 1}
 	if want == wire.PullOutline {
 		outline.Limit = wire.MaxFetchEntries
 	}
-	log, _, err := b.Fetch(&outline, nil)
+	log, err := s.readOutline(&outline)
 	switch {
 	case err != nil:
 		return log, nil, err
@@ -72,13 +80,42 @@ func readPart(b *store.Backend, id foci.ID, from foci.Version, want wire.PullPar
 	case want == wire.PullOutline:
 		return log, nil, nil
 	}
-	return readConverted(b, id, from, maxBytes, convert)
+	return s.readConverted(id, from, maxBytes)
+}
+
+// readOutline reads a log without payloads. It describes each record as a full copy.
+func (s *logSource) readOutline(f *wire.Fetch) (wire.FetchReply, error) {
+	log, _, err := s.b.Fetch(f, nil)
+	if foci.KindOf(err) != foci.Corrupt {
+		return log, err
+	}
+	log, _, err = s.salvage(&wire.Fetch{ID: f.ID, From: f.From, To: f.To, Limit: min(f.Limit, maxLogEntries), MaxBytes: foci.MaxPayload}, err)
+	for i := range log.Entries {
+		e := &log.Entries[i]
+		e.Entry, e.Bytes = e.Full(), 0
+	}
+	return log, err
+}
+
+// salvage reads a log whose fetch has failed with the given error of the kind Corrupt. It returns that error if the log needs a
+// placeholder that the requester has not allowed. Damage in expired history therefore blocks no requester.
+func (s *logSource) salvage(f *wire.Fetch, damage error) (wire.FetchReply, []byte, error) {
+	log, body, err := s.b.Salvage(f)
+	if err == nil && !s.placeholders && slices.ContainsFunc(log.Entries, func(e wire.FetchedEntry) bool { return e.Shard.Form.IsPlaceholder() }) {
+		err = damage
+	}
+	if err != nil {
+		return wire.FetchReply{}, nil, err
+	}
+	return log, body, nil
 }
 
 // readConverted is like readLog, but passes the large records through convert.
-func readConverted(b *store.Backend, id foci.ID, from foci.Version, maxBytes int, convert Convert) (wire.FetchReply, []byte, error) {
-	log, payload, err := readLog(b, id, from, maxBytes)
-	isLarge := func(e *record.Entry) bool { return e.IsCodable() || !e.Shard.IsFull() }
+func (s *logSource) readConverted(id foci.ID, from foci.Version, maxBytes int) (wire.FetchReply, []byte, error) {
+	log, payload, err := s.readLog(id, from, maxBytes)
+	isLarge := func(e *record.Entry) bool {
+		return (e.IsCodable() || !e.Shard.IsFull()) && !e.Shard.Form.IsPlaceholder()
+	}
 	if err != nil || !slices.ContainsFunc(log.Entries, func(e wire.FetchedEntry) bool { return isLarge(&e.Entry) }) {
 		return log, payload, err
 	}
@@ -88,7 +125,7 @@ func readConverted(b *store.Backend, id foci.ID, from foci.Version, maxBytes int
 	for _, e := range stored {
 		r, keep := record.Record{Entry: e.Entry, ID: id, Name: log.Name, Meta: e.Meta, Payload: payload[:e.Bytes:e.Bytes]}, true
 		if payload = payload[e.Bytes:]; isLarge(&r.Entry) {
-			if keep, err = convert(&r); err != nil {
+			if keep, err = s.convert(&r); err != nil {
 				return log, nil, err
 			}
 		}
@@ -106,15 +143,19 @@ func readConverted(b *store.Backend, id foci.ID, from foci.Version, maxBytes int
 		log.Entries = append(log.Entries, wire.FetchedEntry{Entry: r.Entry, Bytes: r.Length, Meta: r.Meta})
 	}
 	if log.More && len(log.Entries) == 0 {
-		return readConverted(b, id, stored[len(stored)-1].Version.Next(), maxBytes, convert)
+		return s.readConverted(id, stored[len(stored)-1].Version.Next(), maxBytes)
 	}
 	return log, body, nil
 }
 
 // readLog reads an object's log in the stored forms, starting at the given version. It stops before the first payload that
 // does not fit. maxBytes is the number of payload bytes that the response can still hold.
-func readLog(b *store.Backend, id foci.ID, from foci.Version, maxBytes int) (wire.FetchReply, []byte, error) {
-	log, payload, err := b.Fetch(&wire.Fetch{ID: id, From: from, Limit: maxLogEntries, MaxBytes: uint32(maxBytes), Mode: wire.FetchStored}, nil)
+func (s *logSource) readLog(id foci.ID, from foci.Version, maxBytes int) (wire.FetchReply, []byte, error) {
+	f := &wire.Fetch{ID: id, From: from, Limit: maxLogEntries, MaxBytes: uint32(maxBytes), Mode: wire.FetchStored}
+	log, payload, err := s.b.Fetch(f, nil)
+	if foci.KindOf(err) == foci.Corrupt {
+		return s.salvage(f, err)
+	}
 	if err != nil {
 		return log, nil, err
 	}

@@ -31,11 +31,14 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 				Evidence: version.Evidence{Held: e.Version.Time}, // the source holds this version
 			}
 			body = body[e.Length:]
+			logs[i] = append(logs[i], s)
+		}
+		logs[i] = p.rescue(ctx, logs[i])
+		for _, s := range logs[i] {
 			if err := s.Record.Check(); err != nil {
-				return foci.Errorf(foci.Protocol, "version %v of object %s: %w", e.Version, ids[i].Short(), err)
+				return foci.Errorf(foci.Protocol, "version %v of object %s: %w", s.Record.Version, ids[i].Short(), err)
 			}
 			s.Checked = true
-			logs[i] = append(logs[i], s)
 		}
 	}
 	if p.merger != nil {
@@ -66,6 +69,9 @@ func (p *puller) putAll(ctx context.Context, stores []*wire.Store) []error {
 	for i, s := range stores {
 		if !added[i] {
 			continue
+		}
+		if s.Record.Shard.Form.IsPlaceholder() { // Reading the placeholder lists it as damaged, and logs the object's name.
+			p.to.Integrity().Verify(s.Record.ID, s.Record.Version)
 		}
 		p.promises.recordAdded(s.Record.ID, &s.Record.Entry)
 		if s.Record.ID != counted {

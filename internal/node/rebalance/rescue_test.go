@@ -1,0 +1,147 @@
+package rebalance
+
+import (
+	"bytes"
+	"context"
+	"log/slog"
+	"math"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+const rottenContent = "content that rots"
+
+var rottenID = foci.ObjectID(foci.Name{Bucket: "bucket", Key: "rotten"})
+
+// rescueRig pulls from a source in group 1 that cannot read the object "rotten". Group 2 has the other old owner.
+type rescueRig struct {
+	source, other, to *store.Backend
+	otherIsDown       bool
+}
+
+func putOf(at int64, content string) record.Record {
+	return record.Record{Entry: record.Entry{Op: record.OpPut, Version: foci.Version{Time: at, Nonce: 1}, Size: uint64(len(content))}, Payload: []byte(content)}
+}
+
+func newRescueRig(t *testing.T) *rescueRig {
+	disk := vfs.NewCrashable()
+	source, err := store.Open(store.Options{FS: disk, Dir: "/b", Cluster: "test", ID: foci.BackendID{1}, HistoryAge: time.Second, Logger: slog.New(slog.DiscardHandler)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = source.Close() })
+	storeIn(t, source, "rotten", putOf(1, "older content"))
+	storeIn(t, source, "rotten", putOf(2, rottenContent))
+	const path = "/b/segments/0000000000000001.seg"
+	log, err := vfs.ReadFile(disk, path, 1<<30)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f, err := disk.OpenReadWrite(path, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = f.Close() }()
+	if _, err := f.WriteAt([]byte("C"), int64(bytes.Index(log, []byte(rottenContent)))); err != nil {
+		t.Fatal(err)
+	}
+	r := &rescueRig{source: source, other: backend(t, 2), to: backend(t, 3)}
+	for _, b := range []*store.Backend{r.source, r.to} {
+		testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
+	}
+	return r
+}
+
+func (r *rescueRig) pull(ctx context.Context, allowsPlaceholders bool) error {
+	all := []ring.TokenRange{{Last: math.MaxUint64}}
+	owners := []ring.Member{{Group: 1, Backend: r.source.ID()}, {Group: 2, Backend: r.other.ID()}}
+	call := func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+		switch {
+		case q.(wire.Aimed).Aim().Group == 1:
+			return answer(r.source, q)
+		case r.otherIsDown:
+			return nil, nil, foci.Errorf(foci.Unreachable, "the node is down")
+		}
+		return answer(r.other, q)
+	}
+	p := puller{
+		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: call}},
+		to:  r.to, group: 3, from: owners[0], sets: []uint32{0}, ranges: all, count: new(atomic.Int64), history: true,
+	}
+	if allowsPlaceholders {
+		p.rescuer = &rescuer{
+			fragments: []ring.Fragment{{TokenRanges: all, Owners: owners}},
+			mayHold:   func(ring.Member, uint32) bool { return true }, timeout: func(ring.Member) time.Duration { return time.Minute },
+		}
+	}
+	_, err := p.run(ctx)
+	return err
+}
+
+// content returns the new owner's content of the object "rotten".
+func (r *rescueRig) content() (string, error) {
+	state, err := r.to.ReplicaState(rottenID)
+	if err != nil || !state.Exists() {
+		return "", err
+	}
+	_, body, err := r.to.Fetch(&wire.Fetch{ID: rottenID, From: state.Base, MaxBytes: foci.MaxPayload}, nil)
+	return string(body), err
+}
+
+func TestPullWaitsForAnIntactCopy(t *testing.T) {
+	r := newRescueRig(t)
+	storeIn(t, r.other, "rotten", putOf(2, rottenContent))
+	r.otherIsDown = true
+	if err := r.pull(t.Context(), true); foci.KindOf(err) != foci.Corrupt {
+		t.Errorf("the pull ended with %v while the intact copy was unreachable, want corrupt", err)
+	}
+	if got, err := r.content(); got != "" || err != nil {
+		t.Errorf("the new owner has %q (%v), want nothing", got, err)
+	}
+	r.otherIsDown = false
+	if err := r.pull(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	if got, err := r.content(); got != rottenContent || err != nil {
+		t.Errorf("the new owner has %q (%v), want the intact copy", got, err)
+	}
+}
+
+func TestPullStoresAPlaceholderAsALastResort(t *testing.T) {
+	r := newRescueRig(t)
+	if err := r.pull(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	if r.to.Stats().Damaged != 1 {
+		t.Error("the new owner does not report the object as damaged")
+	}
+	if got, err := r.content(); foci.KindOf(err) != foci.Corrupt {
+		t.Errorf("the new owner has %q (%v), want corrupt", got, err)
+	}
+}
+
+// TestRemovalUnblocksAPullWithoutPlaceholders covers a cluster whose upgrade is not finalized.
+func TestRemovalUnblocksAPullWithoutPlaceholders(t *testing.T) {
+	r := newRescueRig(t)
+	if err := r.pull(t.Context(), false); foci.KindOf(err) != foci.Corrupt || !strings.Contains(err.Error(), "foci upgrade finalize") {
+		t.Errorf("the pull ended with %v, want corrupt and a remedy", err)
+	}
+	storeIn(t, r.source, "rotten", record.Record{Entry: record.Entry{Op: record.OpRemove, Version: foci.Version{Time: 3, Nonce: 1}}})
+	if err := r.pull(t.Context(), false); err != nil {
+		t.Fatal(err)
+	}
+	if state, err := r.to.ReplicaState(rottenID); err != nil || state.BaseOp != record.OpRemove {
+		t.Errorf("the new owner has the state %+v (%v), want the tombstone", state, err)
+	}
+}
