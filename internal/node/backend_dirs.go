@@ -280,7 +280,7 @@ func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (
 		Buckets: bs.bucketsOf(s), Keys: backendKeys{bs.env},
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
-		Changed: bs.awaiting.Changed, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
+		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 	})
 	if err != nil {
 		return servedBackend{}, err

@@ -23,6 +23,7 @@ type backendSet struct {
 	*env
 	guard    *quorumGuard
 	awaiting *watchlist.List    // awaiting is notified of each object change.
+	damaged  func()             // damaged is called when a read has found a damaged record.
 	detector *rollback.Detector // nil until the backends of the first layout are open
 
 	all     atomic.Pointer[map[foci.BackendID]servedBackend]

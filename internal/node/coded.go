@@ -26,8 +26,9 @@ const (
 )
 
 var (
-	errForeignShard = &foci.Error{Kind: foci.Denied, Msg: "only storage nodes may store shards", Fix: "send the complete record"}
-	errSpreadShape  = &foci.Error{Kind: foci.Invalid, Msg: "only a new, complete chunk can be spread over the groups", Fix: "send the record to each group"}
+	errForeignShard    = &foci.Error{Kind: foci.Denied, Msg: "only storage nodes may store shards", Fix: "send the complete record"}
+	errSentPlaceholder = &foci.Error{Kind: foci.Denied, Msg: "a replica stores only the placeholders that it has pulled itself", Fix: "send the complete record"}
+	errSpreadShape     = &foci.Error{Kind: foci.Invalid, Msg: "only a new, complete chunk can be spread over the groups", Fix: "send the record to each group"}
 )
 
 // checkForm returns an error if a replica must refuse the form of a record. A replica cannot check a shard against the record's
@@ -37,6 +38,8 @@ func checkForm(in *mesh.Incoming, l *layout.Snapshot, m *wire.Store) error {
 	switch {
 	case r.Shard.IsFull():
 		return nil
+	case r.Shard.Form.IsPlaceholder():
+		return errSentPlaceholder
 	case !isStorageNode(l, &in.From) || !l.Allows(feature.Recovery) || !m.Repair && (r.Op != record.OpChunk || r.Shard.Form.IsStub()):
 		return errForeignShard
 	case m.Epoch < l.OwnedSince(r.ID.Prefix()): // storeRecord reports the stale layout

@@ -92,7 +92,7 @@ func (n *Node) createParts() {
 	n.guard = &quorumGuard{env: e}
 	n.slow = newSlowRequests(e)
 	n.evidence = newEvidenceFinder(e)
-	n.backends = &backendSet{env: e, guard: n.guard, awaiting: awaiting}
+	n.backends = &backendSet{env: e, guard: n.guard, awaiting: awaiting, damaged: n.repairer.Damaged}
 	n.keyFile = &keyFile{env: e, backends: n.backends, turn: make(chan struct{}, 1), resolved: make(map[string]string)}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
 	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow, keyFile: n.keyFile}

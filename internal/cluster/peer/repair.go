@@ -111,6 +111,10 @@ func (p *Peer) Copy(id foci.ID, v foci.Version, excluded foci.Group, timeout tim
 		return
 	}
 	groups := slices.DeleteFunc(slices.Collect(l.Ring.Groups()), func(g foci.Group) bool { return g == excluded })
+	if len(groups) == 0 {
+		done(nil, foci.Errorf(foci.NotFound, "the cluster has no other group"))
+		return
+	}
 	deadline := p.Now() + timeout
 	y := quorum.NewAny(quorum.Config{
 		Plan: quorum.Plan{Epoch: l.Epoch, Groups: groups}, Level: foci.One, Deadline: deadline, Hedge: copyHedge,

@@ -4,7 +4,8 @@
 //
 // A [Repairer] works in rounds:
 //
-//  1. Replace the damaged records that a scrub or a read has found with copies from another group.
+//  1. Replace the damaged records that a scrub or a read has found with copies from another group, and
+//     dismiss the damage in deleted data. This step also runs by itself as soon as a read has found damage.
 //  2. Compare each local backend with the backends of higher-numbered groups, over the token ranges
 //     that both own. The comparison descends the digest tree (package digest) and lists only the
 //     objects of the leaves that differ.

@@ -64,7 +64,8 @@ type Config struct {
 type Repairer struct {
 	cfg     Config
 	asked   chan struct{}
-	pending atomic.Int64 // calls of Ask that no round has served yet
+	damaged chan struct{} // damaged signals that a read has found a damaged record.
+	pending atomic.Int64  // calls of Ask that no round has served yet
 
 	mu      sync.Mutex // guards the fields below
 	reports map[pair]*report.ComparisonReport
@@ -79,7 +80,10 @@ func New(cfg Config) *Repairer {
 	if cfg.Every == 0 {
 		cfg.Every = DefaultEvery
 	}
-	return &Repairer{cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*report.ComparisonReport{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.TokenRange{}}
+	return &Repairer{
+		cfg: cfg, asked: make(chan struct{}, 1), damaged: make(chan struct{}, 1),
+		reports: map[pair]*report.ComparisonReport{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.TokenRange{},
+	}
 }
 
 // Ask requests an immediate round, and clears the errors of earlier rounds.
@@ -127,11 +131,14 @@ func (c *Repairer) Run(ctx context.Context) {
 		case <-fresh.C:
 			c.round(ctx, c.isNew)
 			continue
+		case <-c.damaged:
+			c.replaceDamaged(ctx, false)
+			continue
 		case <-c.asked:
 		case <-all.C:
 		}
 		answered := c.pending.Load()
-		c.replaceDamaged(ctx)
+		c.replaceDamaged(ctx, answered > 0)
 		for c.round(ctx, func(*task) bool { return true }) && ctx.Err() == nil { // there is more to repair
 		}
 		if answered > 0 {

@@ -1,0 +1,154 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// findInLog returns the segment of a node that holds the given bytes, and their offset. The path is empty if no segment holds them.
+func (c *movingCluster) findInLog(node int, stored []byte) (path string, offset int) {
+	c.t.Helper()
+	dir := filepath.Join(c.Dir(node), "backend-"+c.Layout.Backends[node].ID.Short(), "segments")
+	names, err := c.disks[node].List(dir)
+	c.must(nil, err)
+	for _, name := range names {
+		path = filepath.Join(dir, name)
+		log, err := vfs.ReadFile(c.disks[node], path, 1<<30)
+		if offset = bytes.Index(log, stored); err == nil && offset >= 0 && strings.HasSuffix(name, ".seg") {
+			return path, offset
+		}
+	}
+	return "", 0
+}
+
+// spoil flips a bit in the place where a node's log holds the given bytes.
+func (c *movingCluster) spoil(node int, stored []byte) {
+	c.t.Helper()
+	path, offset := c.findInLog(node, stored)
+	if path == "" {
+		c.t.Fatalf("the log of node %d does not hold the bytes", node)
+	}
+	f, err := c.disks[node].OpenReadWrite(path, "")
+	c.must(nil, err)
+	c.must(f.WriteAt([]byte{stored[0] ^ 1}, int64(offset)))
+	c.must(nil, f.Close())
+}
+
+// damagedRecords returns the number of damaged records that all nodes report.
+func (c *movingCluster) damagedRecords() (n uint64) {
+	for _, node := range c.Nodes {
+		for _, b := range node.Status().Backends {
+			n += b.Damaged
+		}
+	}
+	return n
+}
+
+func (c *movingCluster) wantCorrupt(names []foci.Name) {
+	c.t.Helper()
+	for _, name := range names {
+		r, err := c.session.Get(c.t.Context(), name, client.GetOptions{})
+		if err == nil {
+			_, err = io.ReadAll(r)
+			_ = r.Close()
+		}
+		if !errors.Is(err, foci.Corrupt) || foci.KindOf(err) == foci.NotFound {
+			c.t.Errorf("reading %v: %v, want corrupt", name, err)
+		}
+	}
+}
+
+// TestDamagedObjectsDoNotStopGrowth damages the only copies of a small object, of a chunk and of a record's head.
+func TestDamagedObjectsDoNotStopGrowth(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1)
+	c.put(moving("intact"), 100, client.PutOptions{})
+	c.put(moving("small"), 100, client.PutOptions{}) // No read may return this older version.
+	var damaged []foci.Name
+	for key, size := range map[string]int{"small": 100, "large": foci.MaxPayload + 100, "without a head": 100} {
+		v := c.put(moving(key), size, client.PutOptions{})
+		if key == "without a head" {
+			c.spoil(0, []byte(key))
+		} else {
+			c.spoil(0, c.want[v][size-32:])
+		}
+		damaged = append(damaged, v.name)
+		delete(c.want, v)
+	}
+	for _, groups := range [][]foci.Group{{1, 2, 3}, {2, 3}} {
+		c.finish(c.begin(groups...))
+		c.verify()
+		c.wantCorrupt(damaged)
+	}
+	if c.damagedRecords() == 0 {
+		t.Error("no node reports the damage")
+	}
+	for _, name := range damaged {
+		c.put(name, 10, client.PutOptions{})
+	}
+	c.verify()
+	testwait.Until(t, regroupPatience, "the damage in the overwritten objects raises no alarm", func() error {
+		if _, err := c.client.Comparisons(t.Context(), true); err != nil {
+			return err
+		}
+		for i := 1; i < len(c.Nodes); i++ {
+			if n := c.Nodes[i].Status().Backends[0].Damaged; n > 0 {
+				return fmt.Errorf("group %d reports %d damaged records", i+1, n)
+			}
+		}
+		return nil
+	})
+}
+
+func TestReadRepairsDamagedShards(t *testing.T) {
+	t.Parallel()
+	c := startCodedCluster(t, coded42())
+	content := c.want[c.put(moving("object"), mediumSize, client.PutOptions{})]
+	c.awaitForm(record.FormShard, sixGroups...)
+	shardLength := int(record.Code{Data: 4, Parity: 2}.ShardLen(mediumSize))
+	starts := [][]byte{content[:32], content[shardLength:][:32]}
+	for node, start := range starts {
+		for path, _ := c.findInLog(node, start); path != ""; path, _ = c.findInLog(node, start) { // A replaced full copy holds the bytes too.
+			c.spoil(node, start)
+		}
+	}
+	c.verify()
+	testwait.True(t, regroupPatience, "both shards are stored again", func() bool {
+		first, _ := c.findInLog(0, starts[0])
+		second, _ := c.findInLog(1, starts[1])
+		return first != "" && second != "" && c.damagedRecords() == 0
+	})
+	c.awaitForm(record.FormShard, sixGroups...)
+	c.without(c.verify, 2, 3)
+}
+
+// TestSupersededAppendsDoNotWaitForShrinking appends to a version while a group is down. Each append stores the version again, and
+// repair does not send the superseded records to that group.
+func TestSupersededAppendsDoNotWaitForShrinking(t *testing.T) {
+	t.Parallel()
+	c := startCodedCluster(t, coded42())
+	c.must(nil, c.client.SetBucket(t.Context(), "moving", client.BucketSettings{Versioning: client.VersioningEnabled}))
+	c.without(func() {
+		for _, size := range []int{mediumSize, 1, 1, 1} {
+			c.must(c.session.Append(t.Context(), moving("log"), bytes.NewReader(randomBytes(size)), int64(size)))
+		}
+	}, 5)
+	c.must(c.client.Comparisons(t.Context(), true))
+	testwait.Until(t, regroupPatience, "the bucket reports no conversion", func() error {
+		if change := c.client.BucketGroupChange(t.Context(), "moving"); change != nil {
+			return fmt.Errorf("%+v", *change)
+		}
+		return nil
+	})
+}
