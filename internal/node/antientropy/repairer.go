@@ -65,7 +65,8 @@ type Config struct {
 type Repairer struct {
 	cfg     Config
 	asked   chan struct{}
-	pending atomic.Int64 // calls of Ask that no round has served yet
+	damaged chan struct{} // damaged signals that a read has found a damaged record.
+	pending atomic.Int64  // calls of Ask that no round has served yet
 
 	mu      sync.Mutex // guards the fields below
 	reports map[pair]*report.ComparisonReport
@@ -82,8 +83,8 @@ func New(cfg Config) *Repairer {
 		cfg.Every = DefaultEvery
 	}
 	return &Repairer{
-		cfg: cfg, asked: make(chan struct{}, 1), reports: map[pair]*report.ComparisonReport{}, failed: map[pair]foci.Kind{},
-		known: map[pair][]ring.TokenRange{}, doubts: map[foci.BackendID]*doubts{},
+		cfg: cfg, asked: make(chan struct{}, 1), damaged: make(chan struct{}, 1), doubts: map[foci.BackendID]*doubts{},
+		reports: map[pair]*report.ComparisonReport{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.TokenRange{},
 	}
 }
 
@@ -132,11 +133,14 @@ func (c *Repairer) Run(ctx context.Context) {
 		case <-fresh.C:
 			c.round(ctx, c.isNew)
 			continue
+		case <-c.damaged:
+			c.replaceDamaged(ctx, false)
+			continue
 		case <-c.asked:
 		case <-all.C:
 		}
 		answered := c.pending.Load()
-		c.replaceDamaged(ctx)
+		c.replaceDamaged(ctx, answered > 0)
 		for c.round(ctx, func(*task) bool { return true }) && ctx.Err() == nil { // there is more to repair
 		}
 		c.confirmDoubts(ctx)
