@@ -52,9 +52,9 @@ generated() {
   go generate ./... && git diff --exit-code
 }
 
-# compatible fails if the tree lacks a Go name, command, flag, exit code, JSON field, setting,
-# environment variable or metric of a release in internal/base/release. It needs the git history.
-compatible() { FOCI_APIDIFF=1 go test -timeout 40m ./test/compat; }
+# compatible fails if the tree lacks a Go name of a release in internal/base/release. It needs the git history.
+# The other tests of test/compat need no history, so they run with every go test.
+compatible() { FOCI_APIDIFF=1 go test -timeout 40m -run GoAPI ./test/compat; }
 
 # cross_compiled builds for the platforms in docs/getting-started/install.md on which no test runs. On Windows
 # only the public packages and the command are supported.
