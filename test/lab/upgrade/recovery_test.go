@@ -46,6 +46,7 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 	d.restores(current, d.stages[:1])
 	c.run(current, nil, "fs", "snapshot", "rm", "home", first.name)
 	c.run(current, nil, "fs", "check", "home")
+	c.hasReport(current, d.stages[1].name, d.stages[1].content)
 	d.site.run(current, nil, "fs", "promote", "home")
 	d.site.hasReport(current, "", last.liveReport())
 	c.Kill()
@@ -146,12 +147,12 @@ func (d *recoveryData) awaitShards() {
 	})
 }
 
-// roll restarts nodes with the given build. While a node is down, that build must decode the release's shards.
+// roll restarts nodes with the given build. While a node is down, that build must decode the shards of all stages.
 func (d *recoveryData) roll(binary string, nodes []*process.Member) {
 	for _, n := range nodes {
 		d.awaitShards()
 		must(d.c.t, n.Stop(patience))
-		d.c.hasMedia(binary, "media", d.stages[:1])
+		d.c.hasMedia(binary, "media", d.stages)
 		must(d.c.t, n.Start(binary, patience))
 	}
 }
