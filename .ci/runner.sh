@@ -29,7 +29,7 @@ in_turn() {
 }
 
 # at_once LIMIT NAME… starts the steps in order, and runs up to LIMIT of them at a time. It prints a step's output when
-# the step ends. A failure does not stop the other steps; finish reports it.
+# the step ends. A failed step does not stop the other steps. The function finish reports the failure.
 at_once() (
   local limit=$1 name running=0
   shift

@@ -29,7 +29,7 @@ unskipped() {
 # formatted prints files that gofumpt would change, and fails if there are any.
 formatted() {
   local out
-  out=$(git ls-files -z '*.go' | xargs -0 go tool gofumpt -l)
+  out=$(git ls-files -z '*.go' | xargs -0 go tool gofumpt -l) || return 1
   [ -z "$out" ] || { echo "gofumpt -w these:"; echo "$out"; return 1; } >&2
 }
 
@@ -71,7 +71,7 @@ build_for() {
 }
 
 # packaged builds the files of a release in dist/ and checks them. After cross_compiled, the build cache
-# has every package, so the binaries only have to be linked. The files are not published, so they are compressed lightly.
+# has every package, so the binaries only have to be linked. CI does not publish the packages, so it uses the fastest compression.
 packaged() { DPKG_DEB_COMPRESSOR_LEVEL=1 deploy/release.sh --no-image && FOCI_DIST=$PWD/dist go test -run TestReleaseFiles ./test/deploy; }
 
 # scripts_checked lints the shell scripts, the GitHub workflows and the configuration of GoReleaser.
@@ -85,12 +85,13 @@ concurrent=(./internal/storage/... ./internal/node/... ./internal/filesys/... ./
   ./internal/console/portal ./internal/s3/account ./internal/remote/openid ./internal/cli/container
   ./internal/base/... ./internal/cluster/{peer,membership,oprunner,pathfinder,renewal} ./internal/core/txn/...)
 
-# Most tests of these packages make one call after the other, and the detector makes each of them several times slower.
+# Most tests in these packages make no concurrent calls, and run several times slower under the race detector.
 large=(./client ./internal/storage/store ./internal/node ./internal/filesys/fusefs)
 
-# In the large packages, CI runs only the tests that match this pattern under the detector. The first line selects tests
-# with concurrent calls. The other lines add a test for each background service and each path of the data.
+# In the large packages, CI runs only the tests that match this pattern under the detector. The first two lines select
+# tests with concurrent calls. The other lines add a test for each background service and each read or write path.
 racing='Concurrent|Race|Racing|AtOnce|Async|Future|Cancel|Close|Callback|Turn|Competing|Beside|During|While|Forwarder|Many(Callers|Puts|Pending)'
+racing+='|ManyAppends|GivenUp|AppendsToAVersion|AsHistoryIsRead|ListingModel|TestAwait|LatePart|NeverVotes|ReleasesWaiters|VectoredAppends'
 racing+='|OrderOfOneSession|TwoOperators|CrowdReturns|DiskFails|LostBackendIsFilled|MissedWritesAreBrought|ErasedVersionIsFreed|EncryptedPuts'
 racing+='|ChangesOfVersionsAndLocks|CredentialIsRenewed|RotationReaches|PutGetAppendRemove|TestListing$|TestCopy$|TestWait$|BadRecordsAreReplaced'
 racing+='|ConformanceOnDisk|SealInLogOrder|TestCompaction$|EncryptedForms|ShardsMove|HungDisk|HintsArePaced|TestForwarding$|TestPosix|AcrossMounts'
@@ -116,6 +117,7 @@ raced() {
   fi
   local test=(env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -timeout 40m -tags "invariants,poison" -skip "$skip")
   mapfile -t others < <(go list "${concurrent[@]}" | grep -vxFf <(go list "${large[@]}"))
+  [ ${#others[@]} -gt 0 ] || return 1
   # The tests of ./client need all CPUs of a small machine, so the large packages run one at a time.
   "${test[@]}" -p 1 -run "$run" "${large[@]}" || status=1
   "${test[@]}" "${others[@]}" || status=1

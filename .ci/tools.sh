@@ -34,7 +34,7 @@ need_postgres() {
   local settings=/etc/postgresql-common/createcluster.d/foci-ci.conf status=0
   mkdir -p "${settings%/*}" && echo 'create_main_cluster = false' >"$settings" && apt_install postgresql || status=1
   rm -f "$settings"
-  # Without a database cluster, the systemd unit runs no process. The machine may have no systemd.
+  # Disable the unused systemd unit. Ignore a failure, because the machine may have no systemd.
   systemctl disable --now postgresql.service >/dev/null 2>&1 || true
   return $status
 }

@@ -99,7 +99,7 @@ func peakHeapGrowth(work func()) int64 {
 // TestManyVersionsOfOneKey checks that no operation needs memory in proportion to the number of an
 // object's versions. FOCI_VERSIONS changes that number.
 func TestManyVersionsOfOneKey(t *testing.T) {
-	testmain.SystemOnly(t, "stores hundreds of thousands of versions")
+	testmain.SystemOnly(t, "stores tens of thousands of versions")
 	n, err := strconv.Atoi(os.Getenv("FOCI_VERSIONS"))
 	if err != nil {
 		n = testmain.Size(60_000, 200_000)
