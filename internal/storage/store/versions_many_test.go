@@ -104,12 +104,14 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 	if err != nil {
 		n = testmain.Size(60_000, 200_000)
 	}
-	const maxGrowth = 32 * mib
+	// Puts and compaction fill buffers of a fixed size. The limit of the other operations shrinks with the test.
+	const buffered = 32 * mib
+	unbuffered := testmain.Size[int64](16*mib, 32*mib)
 	o := testOptions(vfs.OS())
 	o.Dir, o.SegmentBytes, o.MemTableBytes, o.CacheBytes, o.CompactRate = t.TempDir(), 16*mib, 0, 4*mib, -1
 	b, id := open(t, o), nthVersion(1).ID
 	defer func() { closeIt(t, b) }()
-	bounded := func(name string, wantRows int, work func()) {
+	bounded := func(name string, maxGrowth int64, wantRows int, work func()) {
 		began := time.Now()
 		growth := peakHeapGrowth(work)
 		t.Logf("%s: %v, the heap grew by %d MiB", name, time.Since(began).Round(time.Millisecond), growth/mib)
@@ -120,20 +122,20 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 			t.Fatalf("%s: the version set is %+v, %v; want %d rows", name, s.Versions, err, wantRows)
 		}
 	}
-	bounded("put", n-1, func() { storeChain(t, b, n) })
-	bounded("page", n-1, func() {
+	bounded("put", buffered, n-1, func() { storeChain(t, b, n) })
+	bounded("page", unbuffered, n-1, func() {
 		if rows := pageThrough(t, b, id); rows != n-1 {
 			t.Errorf("the pages have %d rows, want %d", rows, n-1)
 		}
 	})
-	bounded("erase all", 0, func() { versionModel{}.inherit(t, b, afterLastVersion(n)) })
-	bounded("compaction", 0, func() { compactNow(t, b) })
+	bounded("erase all", unbuffered, 0, func() { versionModel{}.inherit(t, b, afterLastVersion(n)) })
+	bounded("compaction", buffered, 0, func() { compactNow(t, b) })
 	if log := b.Compaction().Stats().Log; log > uint64(o.SegmentBytes)+mib {
 		t.Errorf("the log has %d bytes after compaction, want only the open segment", log)
 	}
 	noError(t, forgetAll(t.Context(), b, func(int) {}))
 	storeChain(t, b, n)
-	bounded("forget", 0, func() { noError(t, forgetAll(t.Context(), b, func(int) {})) })
+	bounded("forget", unbuffered, 0, func() { noError(t, forgetAll(t.Context(), b, func(int) {})) })
 }
 
 // TestFloorRisesInSteps erases more versions at once than one batch may delete.
