@@ -3,6 +3,7 @@ package s3
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,6 +83,29 @@ func TestRestrictedKeyCannotWeakenABucket(t *testing.T) {
 	pair, err := account.Users{Session: d.s.s}.AddKey(t.Context(), "guarded-ann", account.KeySpec{Name: "full"}, account.NewSecret())
 	d.check(err)
 	d.want(d.with(pair).do("PUT", path+"?object-lock", lockXML("")), 200, "")
+}
+
+func TestRestrictedKeyCannotUnlockAVersion(t *testing.T) {
+	t.Parallel()
+	d := newDoor(t)
+	const bucket, path = "guarded-locks", "/guarded-locks"
+	d.lockedBucket(bucket)
+	held := d.putVersion(path + "/held")
+	d.want(d.do("PUT", path+"?object-lock", lockXML("<Mode>GOVERNANCE</Mode><Days>1</Days>")), 200, "")
+	retained := d.putVersion(path + "/retained")
+	_, id, _ := strings.Cut(retained, "=")
+	keys := d.restrictedKeys("locks-ann", bucket)
+	d.putPolicy(bucket, statementFor("locks-ann", allowing("s3:*", "ARN*")))
+	for _, key := range keys {
+		d.want(key.do("PUT", held+"&legal-hold", holdXML("ON")), 200, "")
+		d.want(key.do("PUT", held+"&legal-hold", holdXML("OFF")), 403, restrictedKey)
+		d.want(key.do("DELETE", held, "", bypass), 403, isLocked)
+		d.want(key.do("DELETE", retained, "", bypass), 403, isLocked)
+		d.want(key.do("POST", path+"?delete", deleteBody("retained", id), bypass), 200, isLocked)
+		d.want(key.do("PUT", retained+"&retention", "<Retention/>", bypass), 403, isLocked)
+		d.want(key.do("PUT", retained+"&retention", retentionXML("GOVERNANCE", laterDate)), 200, "")
+	}
+	d.want(d.do("DELETE", retained, "", bypass), 204, "")
 }
 
 func TestRestrictedKeySetsUpANewBucket(t *testing.T) {

@@ -56,6 +56,8 @@ var ownerOnly = map[string]bool{
 	"PutBucketLifecycleConfiguration": true, "DeleteBucketLifecycle": true,
 	// A bucket that is removed and created again has none of its settings.
 	"DeleteBucket": true, "DeleteBucketEncryption": true,
+	// With the bypass, a default retention in governance mode would protect nothing from the key.
+	"BypassGovernanceRetention": true,
 }
 
 // RestrictedKeyError returns the denial of a change that a named key with its own rights or an expiry may not make.

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -89,6 +90,9 @@ func (l *Locks) PutLegalHold() error {
 	}
 	lock, change := objmeta.HoldOf(status), &lockChange{LegalHold: status}
 	return l.changeLock(lock, change, func() error {
+		if !lock.LegalHold && l.Req.Client.Restricted() {
+			return access.RestrictedKeyError("lift a legal hold")
+		}
 		return l.Session.SetLegalHold(l.Req.Context(), l.Req.Name(), change.Version, lock.LegalHold)
 	})
 }
