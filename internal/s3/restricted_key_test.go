@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/objlock"
@@ -75,6 +76,15 @@ func TestRestrictedKeyCannotWeakenABucket(t *testing.T) {
 		d.want(key.do("PUT", path, "", objlock.BucketHeader+": true"), 200, "")
 		d.want(key.do("PUT", path+"?object-lock", lockXML(thirtyDays)), 200, "")
 	}
+
+	// The owner may set a default after the handler has checked the bucket, so the change itself must keep the default.
+	addedLock, err := d.s.catalog.AddLock(t.Context(), bucket, "PutObjectLockConfiguration", client.BucketLock{Mode: client.Governance, Days: 1})
+	d.check(err)
+	addedKey, err := d.s.catalog.AddDefaultEncryption(t.Context(), bucket, "PutBucketEncryption", client.DefaultKey)
+	d.check(err)
+	if addedLock || addedKey {
+		t.Errorf("the default retention was replaced: %t; the default encryption: %t", addedLock, addedKey)
+	}
 	d.want(d.do("GET", path+"?object-lock", ""), 200, thirtyDays)
 	d.want(d.do("GET", path+"?encryption", ""), 200, testcluster.NamedKey)
 	d.want(d.do("GET", path+"?notification", ""), 200, "<Queue>")
@@ -125,7 +135,9 @@ func TestRestrictedKeySetsUpANewBucket(t *testing.T) {
 	d.want(d.do("PUT", path+"?encryption", encryptionConfig(blocked)), 200, "")
 	d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 403, restrictedKey)
 	d.want(d.do("DELETE", path+"?encryption", ""), 204, "")
-	d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 200, "")
+	for range 2 { // A client may repeat its request.
+		d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 200, "")
+	}
 
 	d.addStream(bucket, nil, []string{bucket})
 	d.want(key.putNotifications(bucket, queue(bucket, "")), 200, "")

@@ -34,6 +34,9 @@ type BucketChange struct {
 
 	// ObjectLock enables object lock and replaces the default retention. No change disables object lock.
 	ObjectLock *record.BucketLock `json:"object_lock,omitempty"`
+	// KeepDefaults leaves an existing default retention and an existing default encryption unchanged. A node of release
+	// 0.5.0 ignores the field, so the caller must also check the bucket first.
+	KeepDefaults bool `json:"keep_defaults,omitempty"`
 
 	// FileSystemFormat raises [Bucket.FileSystemFormat].
 	FileSystemFormat uint8 `json:"file_system_format,omitempty"`
@@ -66,10 +69,10 @@ func (c *BucketChange) apply(b Bucket) Bucket {
 	if c.Migrating != nil {
 		b.Migrating = *c.Migrating
 	}
-	if c.Encryption != nil {
+	if c.Encryption != nil && (b.Encryption == "" || !c.KeepDefaults) {
 		b.Encryption = *c.Encryption
 	}
-	if c.ObjectLock != nil {
+	if c.ObjectLock != nil && (b.ObjectLock.Mode == 0 || !c.KeepDefaults) {
 		pending := b.ObjectLock.Pending || !b.ObjectLock.Enabled
 		b.ObjectLock = *c.ObjectLock
 		b.ObjectLock.Enabled, b.ObjectLock.Pending, b.ObjectLock.Closing = true, pending, false

@@ -48,6 +48,11 @@ func MasterKeyOf(d *s3xml.DefaultEncryption) string {
 // SetDefaultEncryption changes the default in the layout, which needs a majority of the keepers.
 func (c *Catalog) SetDefaultEncryption(ctx context.Context, bucket, operation string, e client.Encryption) error {
 	err := c.session.Client().SetBucket(ctx, bucket, client.BucketSettings{Encryption: &e, Why: "S3 " + operation + " " + bucket})
+	return layoutFault(err)
+}
+
+// layoutFault converts the error of a change of a bucket's settings in the layout.
+func layoutFault(err error) error {
 	switch {
 	case err == nil:
 		return nil

@@ -54,10 +54,29 @@ func (c *Catalog) readWithDialect(ctx context.Context, bucket string, d *Documen
 
 // Store stores a setting of the bucket.
 func (c *Catalog) Store(ctx context.Context, bucket string, d *Document, text []byte) error {
+	return c.store(ctx, bucket, d, text, client.PutOptions{})
+}
+
+// Version returns the version of a bucket's setting, which is zero if the bucket does not have the setting.
+func (c *Catalog) Version(ctx context.Context, bucket string, d *Document) (foci.Version, error) {
+	info, err := c.session.Stat(ctx, d.record(bucket))
+	if foci.KindOf(err) == foci.NotFound {
+		return foci.Version{}, nil
+	}
+	return info.Version, err
+}
+
+// StoreIf is like [Catalog.Store], but fails with PreconditionFailed unless the setting has the given version.
+func (c *Catalog) StoreIf(ctx context.Context, bucket string, d *Document, text []byte, v foci.Version) error {
+	return c.store(ctx, bucket, d, text, client.PutOptions{IfAbsent: v.IsZero(), IfVersion: v})
+}
+
+func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []byte, o client.PutOptions) error {
 	if err := c.pinBucket(ctx, bucket); err != nil {
 		return err
 	}
-	_, err := c.session.Put(ctx, d.record(bucket), bytes.NewReader(text), int64(len(text)), client.PutOptions{Meta: client.Meta([]byte(d.dialect))})
+	o.Meta = client.Meta([]byte(d.dialect))
+	_, err := c.session.Put(ctx, d.record(bucket), bytes.NewReader(text), int64(len(text)), o)
 	c.settings.Forget(d.Prefix + bucket)
 	return err
 }

@@ -49,20 +49,35 @@ func (l *Locks) PutConfiguration() error {
 	if err != nil {
 		return err
 	}
-	// A restricted key may only add the first default retention. If it could also extend a default or write the same
-	// setting again, it could repeat its request until the request overwrites an administrator's concurrent change.
-	switch limited := l.Req.Client.Restricted() && b.ObjectLock != nil; {
+	switch {
 	case b.Versioning != client.VersioningEnabled:
-		return s3err.LockNeedsVersioning
-	case limited && *b.ObjectLock == *lock:
-		l.Req.W.WriteHeader(http.StatusOK)
-		return nil
-	case limited && b.ObjectLock.Mode != "":
-		return access.RestrictedKeyError("change or remove a bucket's default retention")
+		err = s3err.LockNeedsVersioning
+	case l.Req.Client.Restricted():
+		err = l.addDefault(b.ObjectLock, *lock)
+	default:
+		err = l.Catalog.SetBucket(l.Req.Context(), l.Req.Bucket, client.BucketSettings{ObjectLock: lock, Why: "S3 PutObjectLockConfiguration " + l.Req.Bucket})
 	}
-	if err := l.Catalog.SetBucket(l.Req.Context(), l.Req.Bucket, client.BucketSettings{ObjectLock: lock, Why: "S3 PutObjectLockConfiguration " + l.Req.Bucket}); err != nil {
+	if err != nil {
 		return err
 	}
 	l.Req.W.WriteHeader(http.StatusOK)
 	return nil
+}
+
+var errChangesDefault = access.RestrictedKeyError("change or remove a bucket's default retention")
+
+// addDefault serves a restricted key, which may only enable object lock and add the first default retention. old is
+// the bucket's present setting, or nil.
+func (l *Locks) addDefault(old *client.BucketLock, lock client.BucketLock) error {
+	switch {
+	case old != nil && *old == lock:
+		return nil
+	case old != nil && old.Mode != "":
+		return errChangesDefault
+	}
+	added, err := l.Catalog.AddLock(l.Req.Context(), l.Req.Bucket, l.Req.Op.Name, lock)
+	if err == nil && !added {
+		return errChangesDefault
+	}
+	return err
 }
