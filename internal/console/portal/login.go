@@ -180,7 +180,7 @@ func (v *visit) attempt(w http.ResponseWriter, login string, verify func(context
 
 // startSession gives the visit's client a new session. No part of the session comes from the browser.
 func (v *visit) startSession(w http.ResponseWriter) error {
-	id := v.client.Identity
+	id := v.client.FullIdentity()
 	sess := &session{ID: rand.Text(), CSRF: rand.Text(), Expires: v.cfg.Now().Add(v.cfg.Lifetime).Truncate(time.Second), Identity: id}
 	if id.Key != "" {
 		sess.NamedKey = v.field("access_key")

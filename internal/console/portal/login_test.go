@@ -191,6 +191,14 @@ func testProvider(t *testing.T, s *site) {
 	ann.get("/buckets/download?bucket=design-files&key=a").want(http.StatusOK)
 	both.get("/buckets/download?bucket=design-files&key=a").want(http.StatusForbidden, "the policy of bucket")
 
+	// A key that has lost a role must not escape the role's Deny by logging in.
+	created = s.browser(t).loginAt(p, "corp", "cy", "design", "sales").post("/keys", "name", "old").want(http.StatusOK)
+	s.browser(t).loginAt(p, "corp", "cy", "design")
+	s.expireCaches()
+	aged := s.browser(t).loginWith(created.find(`id="access-key">([^<]+)`), created.find(`id="secret-key"[^>]*>([^<]+)`))
+	aged.get("/buckets").want(http.StatusOK, "design-files").wantNot("sales-files")
+	aged.get("/buckets/download?bucket=design-files&key=a").want(http.StatusForbidden, "the policy of bucket")
+
 	p.SetDown(true)
 	s.expireCaches()
 	ann.wantSession()

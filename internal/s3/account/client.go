@@ -161,8 +161,9 @@ func (c *Client) MayManageKeys() bool {
 // the first of its roles, because programs renew their credentials only shortly before the stated expiry.
 func (c *Client) SessionLimit() time.Time { return earliest(c.Expires, c.firstEnd) }
 
-// childIdentity returns the identity for a new session or key of the client. It includes the ended roles.
-func (c *Client) childIdentity() Identity {
+// FullIdentity returns the identity to store in a new session, login or key of the client. Unlike c.Identity, it
+// includes the ended roles, whose Deny statements must still apply.
+func (c *Client) FullIdentity() Identity {
 	id := c.Identity
 	id.Roles = slices.Clone(id.Roles)
 	for _, name := range c.EndedRoles {

@@ -109,7 +109,7 @@ func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret strin
 			Fix: "choose an earlier expiry, or ask an administrator to raise the role's maximum duration",
 		}
 	}
-	return u.addKey(ctx, c.childIdentity(), k, secret)
+	return u.addKey(ctx, c.FullIdentity(), k, secret)
 }
 
 func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secret string) (Pair, error) {

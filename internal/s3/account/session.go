@@ -95,7 +95,7 @@ func (b *Directory) Issue(ctx context.Context, parent *Client, q SessionRequest,
 		return nil, &foci.Error{Kind: foci.TooLarge, Msg: fmt.Sprintf("the session's rights would name more than %d buckets", rights.MaxBuckets), Fix: "request a single role"}
 	}
 	end := earliest(now.Add(duration), c.SessionLimit())
-	content := tokenContent{Identity: c.childIdentity(), Rights: c.Rights.String(), Name: q.Name, Issued: now.Unix(), Expires: end.Unix(), policy: q.Policy}
+	content := tokenContent{Identity: c.FullIdentity(), Rights: c.Rights.String(), Name: q.Name, Issued: now.Unix(), Expires: end.Unix(), policy: q.Policy}
 	if len(q.Policy) == 0 && parent.Session != nil {
 		content.policy = parent.Session.Policy
 	}
