@@ -69,10 +69,7 @@ var errChangesDefault = access.RestrictedKeyError("change or remove a bucket's d
 // addDefault serves a restricted key, which may only enable object lock and add the first default retention. old is
 // the bucket's present setting, or nil.
 func (l *Locks) addDefault(old *client.BucketLock, lock client.BucketLock) error {
-	switch {
-	case old != nil && *old == lock:
-		return nil
-	case old != nil && old.Mode != "":
+	if old != nil && old.Mode != "" && *old != lock {
 		return errChangesDefault
 	}
 	added, err := l.Catalog.AddLock(l.Req.Context(), l.Req.Bucket, l.Req.Op.Name, lock)
