@@ -104,7 +104,7 @@ func (v *visit) refuseLogin(w http.ResponseWriter, next string, e audit.Entry, e
 		status = http.StatusBadRequest
 	case errors.Is(err, openid.ErrUnavailable):
 		page.Problem = "The login failed, because the provider does not respond. Try again later, or log in with an access key."
-	case !errors.Is(err, account.ErrKeyLost):
+	case !errors.Is(err, account.ErrKeyLost) && !errors.Is(err, account.ErrLossNotStored):
 		page.Problem = clusterDown
 	}
 	v.renderLogin(w, status, page)

@@ -31,6 +31,7 @@ type Directory struct {
 	records  recordCaches
 	verifier *openid.Verifier
 	uses     *useRecorder
+	unstored *observationQueue
 
 	mu    sync.Mutex
 	pairs []hpke.PrivateKey // pairs holds the loaded gateway keys, which decrypt users' secrets.
@@ -61,6 +62,7 @@ func NewDirectory(keys *auth.Keys, users Users) *Directory {
 		Log: slog.New(slog.DiscardHandler), keys: keys, users: users, open: open,
 		cache: ttlcache.New[outcome](maxCached, CacheTTL), sessions: ttlcache.New[outcome](maxCached, CacheTTL), records: newRecordCaches(),
 		verifier: openid.NewVerifier(openid.Store{Session: users.Session}, keys), uses: newUseRecorder(users.saveUses),
+		unstored: &observationQueue{users: users},
 	}
 }
 

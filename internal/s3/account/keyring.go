@@ -171,8 +171,9 @@ func requireLevel(s *client.Session, action string) error {
 	return nil
 }
 
-// hasAutonomy reports whether the cluster allows the records and fields of feature level 4.
-func hasAutonomy(s *client.Session) bool {
+// RecordsEndedAccess reports whether the cluster has feature level 4, at which it stores lost roles, former durations
+// and ended blocks.
+func RecordsEndedAccess(s *client.Session) bool {
 	l := peer.Of(s.Client()).Layout()
 	return l != nil && l.Allows(feature.Autonomy)
 }

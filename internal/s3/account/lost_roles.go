@@ -38,40 +38,58 @@ func (u Users) readHistory(ctx context.Context, owner string) (history, error) {
 	return h, err
 }
 
-// note applies a person's claims, which give the person the roles of id. It reports whether the history has changed.
-func (h *history) note(id Identity, person *openid.Person) (changed bool) {
-	asOf := min(person.AsOf.Unix(), id.Since) // The provider's clock may be ahead.
+// observation is what a login or a token has shown about a person's roles.
+type observation struct {
+	id     Identity // id has the roles that the person has got.
+	person *openid.Person
+	// late reports whether a later login may have been stored first.
+	late bool
+}
+
+// noteLosses records the roles that the person has held and now lacks. It reports whether there are any.
+func (h *history) noteLosses(o observation) (found bool) {
+	asOf := min(o.person.AsOf.Unix(), o.id.Since) // The provider's clock may be ahead.
 	if h.Lost == nil {
 		h.Lost = map[string]int64{}
 	}
 	for _, role := range h.Held {
-		if slices.Contains(person.Lacks, role) && h.Lost[role] < asOf {
+		if slices.Contains(o.person.Lacks, role) && h.Lost[role] < asOf {
 			h.Lost[role] = asOf
-			changed = true
+			found = true
 		}
 	}
-	maps.DeleteFunc(h.Lost, func(_ string, at int64) bool { return id.Since-at > int64(MaxRoleDuration/time.Second) })
-	if !person.Login {
-		return changed
+	maps.DeleteFunc(h.Lost, func(_ string, at int64) bool { return o.id.Since-at > int64(MaxRoleDuration/time.Second) })
+	return found
+}
+
+// noteHeld records the roles of a login. It reports whether the history has changed.
+func (h *history) noteHeld(o observation) (changed bool) {
+	if !o.person.Login {
+		return false
 	}
 	var held []string
-	for _, g := range id.Roles {
+	if o.late {
+		held = slices.Clone(h.Held)
+	}
+	for _, g := range o.id.Roles {
 		held = append(held, g.Name)
 	}
 	slices.Sort(held)
-	changed = changed || !slices.Equal(held, h.Held)
+	held = slices.Compact(held)
+	changed = !slices.Equal(held, h.Held)
 	h.Held = held
 	return changed
 }
 
 // dropRoles takes the roles that a person lacks from the person's keys. It reports whether a key has changed.
-func (r *keyring) dropRoles(person *openid.Person) (changed bool) {
+func (r *keyring) dropRoles(o observation) (changed bool) {
+	newest := o.person.Login && !o.late // A program may send an old token.
 	for _, k := range r.Keys {
-		if k.Login == nil || !person.Login && k.Login.Since > person.AsOf.Unix() { // A program may send an old token.
+		if k.Login == nil || !newest && k.Login.Since > o.person.AsOf.Unix() {
 			continue
 		}
 		for i, g := range k.Login.Roles {
-			if g.Proof != "" && slices.Contains(person.Lacks, g.Name) {
+			if g.Proof != "" && slices.Contains(o.person.Lacks, g.Name) {
 				k.Login.Roles[i].Proof = ""
 				changed = true
 			}
@@ -80,31 +98,54 @@ func (r *keyring) dropRoles(person *openid.Person) (changed bool) {
 	return changed
 }
 
-// lostRolesTimeout limits the time for which a login waits for the records of its person.
-const lostRolesTimeout = 10 * time.Second
+// observationTimeout limits one attempt to store an observation.
+const observationTimeout = 10 * time.Second
 
-// noteLostRoles takes the roles that a person lacks from the person's earlier access. A failure is only logged, because
-// refusing the login would not end that access, and a login must work on full disks. The next login tries again.
-func (b *Directory) noteLostRoles(ctx context.Context, id Identity, person *openid.Person) {
-	if !person.Login && len(person.Lacks) == 0 {
-		return
+// storeObservation updates a person's keys and history. It reports whether it has found a lost role, even if it fails.
+func (u Users) storeObservation(ctx context.Context, o observation) (lost bool, err error) {
+	ctx, cancel := context.WithTimeout(ctx, observationTimeout)
+	defer cancel()
+	keyrings := u.keyringTable()
+	keyrings.IgnoreDamage = true // The keys of a damaged keyring do not work.
+	err = u.updateKeyring(ctx, keyrings, o.id.Owner(), func(ring *keyring) (table.Action, error) {
+		dropped := ring.dropRoles(o)
+		lost = lost || dropped
+		return putIf(dropped), nil
+	})
+	if !RecordsEndedAccess(u.Session) {
+		return lost, err
+	}
+	historyErr := u.historyTable().Update(ctx, o.id.Owner(), func(h *history, _ foci.Version) (table.Action, error) {
+		found := h.noteLosses(o)
+		changed := h.noteHeld(o)
+		lost = lost || found
+		return putIf(found || changed), nil
+	})
+	return lost, errors.Join(err, historyErr)
+}
+
+// ErrLossNotStored is the cause of a refused login or token. Its kind is NotReady.
+var ErrLossNotStored = errors.New("the person has lost a role, and the cluster cannot take that role from the person's earlier keys and sessions")
+
+// noteLostRoles takes the roles that a person lacks from the person's earlier access. After a failure, the server keeps
+// trying in the background. A server that restarts forgets those attempts, so a login that has found a lost role
+// also fails, and the person must log in again. Other logins succeed, because they must work on full disks.
+func (b *Directory) noteLostRoles(ctx context.Context, o observation) error {
+	if !o.person.Login && len(o.person.Lacks) == 0 {
+		return nil
 	}
 	// The person must not be able to keep a role by canceling the request.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lostRolesTimeout)
-	defer cancel()
-	owner := id.Owner()
-	err := b.users.updateKeyring(ctx, b.users.keyringTable(), owner, func(ring *keyring) (table.Action, error) {
-		return putIf(ring.dropRoles(person)), nil
-	})
-	if hasAutonomy(b.users.Session) {
-		err = errors.Join(err, b.users.historyTable().Update(ctx, owner, func(h *history, _ foci.Version) (table.Action, error) {
-			return putIf(h.note(id, person)), nil
-		}))
+	lost, err := b.users.storeObservation(context.WithoutCancel(ctx), o)
+	if err == nil {
+		return nil
 	}
-	if err != nil {
-		b.Log.Warn("cannot store a person's roles, so the person's keys and sessions may keep a lost role until the next login; to end them, block the person",
-			"provider", id.Provider, "subject", id.Subject, "err", err)
+	b.unstored.add(o)
+	b.Log.Warn("cannot store a person's roles, so the person's keys and sessions may keep a lost role until a retry succeeds",
+		"provider", o.id.Provider, "subject", o.id.Subject, "err", err)
+	if !lost {
+		return nil
 	}
+	return foci.Errorf(foci.NotReady, "%w; try again later, or ask an administrator to run foci doctor", ErrLossNotStored)
 }
 
 func putIf(changed bool) table.Action {

@@ -71,7 +71,7 @@ func (b *Directory) provider(ctx context.Context, name string, now time.Time) (*
 }
 
 // WebIdentity verifies an OpenID token, and returns its holder with the rights of all matching roles. It fails
-// with an error of package openid, or with a [NoRoleError]. The caller must check the deny list.
+// with an error of package openid, a [NoRoleError] or [ErrLossNotStored]. The caller must check the deny list.
 func (b *Directory) WebIdentity(ctx context.Context, token string, now time.Time) (*Client, *openid.Person, error) {
 	all, err := b.providers(ctx, now)
 	if err != nil {
@@ -137,10 +137,12 @@ func (b *Directory) admit(ctx context.Context, person *openid.Person, now time.T
 			id.Roles = append(id.Roles, grantOf(role, rule.ID))
 		}
 	}
-	b.noteLostRoles(ctx, id, person)
+	err := b.noteLostRoles(ctx, observation{id: id, person: person})
 	switch {
 	case len(id.Roles) == 0:
 		return nil, &NoRoleError{rights.Client(id.Owner()), id.Person, id.Subject, person.Blocked}
+	case err != nil:
+		return nil, err
 	case len(id.Roles) > MaxPersonRoles:
 		return nil, foci.Errorf(foci.Denied, "%w: it matches more than %d roles; ask an administrator to combine them", openid.ErrInvalid, MaxPersonRoles)
 	}

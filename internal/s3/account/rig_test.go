@@ -31,11 +31,16 @@ type rig struct {
 	now       time.Time
 }
 
-func startRig(t testing.TB, level feature.Level) *rig {
+func startRig(t testing.TB, level feature.Level, changes ...func(*node.Config)) *rig {
 	key := auth.Key{1}
 	c := must(testcluster.New(testcluster.Config{
 		Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: &level,
-		Change: func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) },
+		Change: func(_ int, cfg *node.Config) {
+			cfg.Auth = auth.WithKey(key)
+			for _, change := range changes {
+				change(cfg)
+			}
+		},
 	}))(t)
 	t.Cleanup(func() { check(t, c.Close()) })
 	cl := must(client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Credential: authtest.File(t, authtest.Authority(t, key), "tester", "admin")}))(t)

@@ -163,7 +163,7 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 	}
 	r.former = old.former
 	if old.MaxDuration != 0 && r.MaxDuration.Truncate(time.Second) > old.MaxDuration {
-		if !hasAutonomy(s.Session) {
+		if !RecordsEndedAccess(s.Session) {
 			return record, feature.Autonomy.Refuse("raising a role's duration without bringing back its expired sessions")
 		}
 		r.renewID(old)
