@@ -119,6 +119,8 @@ func roleSet(a *command.App) *cobra.Command {
 temporary credentials lose removed rights within two seconds, and do not gain new rights. A longer
 --max-duration applies only to new logins and credentials.
 
+Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of the role.
+
   # Change the rights
   foci role set analysts --rights sales=r,reports=rw
   # Let no S3 user assume the role
@@ -134,7 +136,9 @@ temporary credentials lose removed rights within two seconds, and do not gain ne
 			return err
 		}
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return account.Roles{Session: s}.Update(c.Context(), args[0], func(role *account.Role) error {
+			var raised bool
+			err := account.Roles{Session: s}.Update(c.Context(), args[0], func(role *account.Role) error {
+				raised = flags.given.MaxDuration.Truncate(time.Second) > role.MaxDuration
 				if changed("rights") {
 					role.Rights = flags.given.Rights
 				}
@@ -146,11 +150,22 @@ temporary credentials lose removed rights within two seconds, and do not gain ne
 				}
 				return nil
 			})
+			if err == nil && raised {
+				reportEndedSessions(a, s, "with role "+args[0])
+			}
+			return err
 		})
 	}
 	flags.add(c, 0)
 	r.Add(a, c)
 	return c
+}
+
+// reportEndedSessions explains the side effect that an unblock or a longer duration has below feature level 4.
+func reportEndedSessions(a *command.App, s *client.Session, which string) {
+	if !account.RecordsEndedAccess(s) {
+		a.Message("the upgrade is not finalized, so all logins, temporary credentials and share links %s have ended; valid named keys keep working", which)
+	}
 }
 
 // roleLine is the output of foci role ls --json for one role.

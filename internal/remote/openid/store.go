@@ -107,7 +107,7 @@ func (s Store) Update(ctx context.Context, name string, secrets Secrets, change 
 			return table.Keep, err
 		}
 		p := *old
-		p.Blocked = slices.Clone(old.Blocked)
+		p.Blocked, p.Rules = slices.Clone(old.Blocked), slices.Clone(old.Rules)
 		if err := change(&p); err != nil {
 			return table.Keep, err
 		}

@@ -1,11 +1,13 @@
 package account
 
 import (
+	"bytes"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
@@ -129,16 +131,50 @@ func testUnblock(t *testing.T, r *rig) {
 	must(r.Resolve(ctx, other.Identity, r.now))(t)
 }
 
-func TestRevivalIsRefusedBelowLevel4(t *testing.T) {
+func TestNothingReturnsBelowLevel4(t *testing.T) {
 	t.Parallel()
 	r := startRig(t, feature.Recovery)
 	testKeyLosesGroup(t, r)
 	for owner, err := range r.historyTable().Keys(t.Context(), "") {
 		t.Errorf("a history was stored for %s: %v", owner, err)
 	}
-	check(t, r.setDuration("left-r", time.Hour))
-	wantError(t, r.setDuration("left-r", 2*time.Hour), foci.Invalid, "foci upgrade finalize")
-	r.changeProvider("left", func(p *openid.Provider) { p.Blocked = []string{"alice"} })
-	err := r.providers.Update(t.Context(), "left", openid.Secrets{}, func(p *openid.Provider) error { p.Blocked = nil; return nil })
-	wantError(t, err, foci.Invalid, "foci upgrade finalize")
+	testLongerDurationBelowLevel4(t, r)
+	testUnblockBelowLevel4(t, r)
+}
+
+func testLongerDurationBelowLevel4(t *testing.T, r *rig) {
+	ctx, p := t.Context(), r.startProvider("early")
+	r.now = time.Now().Add(-30 * time.Minute)
+	old := must(r.person(p.Token(inGroups("r", "w"))))(t)
+	expired, session := r.ownKey(old, "expired"), r.issue(old, SessionRequest{Role: "early-w"})
+	r.now = time.Now()
+	valid := r.ownKey(must(r.person(p.Token(inGroups("r", "w"))))(t), "valid")
+	check(t, r.setDuration("early-w", MinDuration))
+	check(t, r.setDuration("early-w", 2*time.Hour))
+	wantError(t, errorOf(r.session(session)), ErrRevoked, "")
+	wantRights(t, must(r.Resolve(ctx, old.Identity, r.now))(t), "photos=r")
+	wantRights(t, r.client(expired), "photos=r")
+	wantRights(t, r.client(valid), "music=w,photos=r")
+	if record := r.readRecord(reserved.Roles + "early-w"); bytes.Contains(record, []byte("former")) {
+		t.Errorf("the role has a field of level 4: %s", record)
+	}
+}
+
+func testUnblockBelowLevel4(t *testing.T, r *rig) {
+	ctx, p := t.Context(), r.startProvider("soon")
+	login := must(r.logIn(p, "soon", "r"))(t)
+	key, session := r.ownKey(login, "laptop"), r.issue(login, SessionRequest{})
+	others := r.ownKey(must(r.person(p.Token(testprovider.Claims{"sub": "bob", "groups": "r"})))(t), "laptop")
+	r.changeProvider("soon", func(p *openid.Provider) { p.Blocked = []string{"alice"} })
+	unblock := func(p *openid.Provider) error { p.Blocked = nil; return nil }
+	wantError(t, r.providers.Update(ctx, "soon", openid.Secrets{}, unblock), foci.Invalid, "foci upgrade finalize")
+	check(t, r.UpdateProvider(ctx, "soon", openid.Secrets{}, unblock))
+	wantError(t, errorOf(r.session(session)), ErrRevoked, "")
+	wantError(t, errorOf(r.Resolve(ctx, login.Identity, r.now)), ErrRevoked, "")
+	wantError(t, errorOf(r.authenticate(key)), ErrWrongSecret, "")
+	wantRights(t, r.client(others), "photos=r")
+	wantRights(t, must(r.logIn(p, "soon", "r"))(t), "photos=r")
+	if record := r.readRecord(reserved.Providers + "soon"); bytes.Contains(record, []byte("ended_blocks")) {
+		t.Errorf("the provider has a field of level 4: %s", record)
+	}
 }

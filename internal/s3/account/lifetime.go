@@ -1,15 +1,13 @@
 package account
 
-import (
-	"crypto/rand"
-	"time"
-)
+import "time"
 
 // A grant lasts for the shortest maximum duration that its role has had since the grant. Otherwise a longer duration
 // would bring back sessions, logins and keys that have ended.
 //
 // A role therefore gets a new ID whenever its duration rises, and keeps the former ID with the former duration. This
-// needs no clock. If a former ID is lost, for example because release 0.5.0 rewrites the record, its grants end.
+// needs no clock. If a former ID is lost, for example because release 0.5.0 rewrites the record, its grants end. Below
+// feature level 4, no former ID is stored; see renewal.go.
 
 // formerID is an ID that a role had before its maximum duration was raised.
 type formerID struct {
@@ -20,10 +18,10 @@ type formerID struct {
 // maxFormerIDs limits the former IDs of a role. The oldest ID is dropped first.
 const maxFormerIDs = 32
 
-// renewID gives the role a new ID, and limits the existing grants to the duration of old.
-func (r *Role) renewID(old *Role) {
+// keepFormerIDs lets the grants of old last for the duration of old, although the role has a new ID.
+func (r *Role) keepFormerIDs(old *Role) {
 	seconds := int64(old.MaxDuration / time.Second)
-	r.ID, r.former = rand.Text(), []formerID{{old.ID, seconds}}
+	r.former = []formerID{{old.ID, seconds}}
 	for _, f := range old.former[:min(len(old.former), maxFormerIDs-1)] {
 		r.former = append(r.former, formerID{f.ID, min(f.MaxSeconds, seconds)})
 	}

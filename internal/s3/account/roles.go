@@ -11,7 +11,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/table"
@@ -125,13 +124,14 @@ func (s Roles) Add(ctx context.Context, r Role) error {
 }
 
 // Update changes a role. It calls change with the current role, and again whenever another request has changed the
-// record first.
+// record first. Below feature level 4, a longer duration ends all sessions and logins that have the role.
 func (s Roles) Update(ctx context.Context, name string, change func(*Role) error) error {
 	if err := CheckRoleName(name); err != nil {
 		return err
 	}
-	return s.table().Update(ctx, name, func(record *roleRecord, version foci.Version) (table.Action, error) {
-		old, err := record.role(name, version)
+	var old, next *Role
+	err := s.table().Update(ctx, name, func(record *roleRecord, version foci.Version) (_ table.Action, err error) {
+		old, err = record.role(name, version)
 		if err != nil {
 			return table.Keep, err
 		}
@@ -141,8 +141,13 @@ func (s Roles) Update(ctx context.Context, name string, change func(*Role) error
 			return table.Keep, err
 		}
 		*record, err = s.newRecord(ctx, r, old)
+		next = &record.Role
 		return table.Put, err
 	})
+	if err != nil || next.ID == old.ID || len(next.former) > 0 {
+		return err
+	}
+	return s.renewRoleInKeys(ctx, old, next)
 }
 
 // newRecord validates r as the successor of old, and returns its stored form.
@@ -163,10 +168,10 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 	}
 	r.former = old.former
 	if old.MaxDuration != 0 && r.MaxDuration.Truncate(time.Second) > old.MaxDuration {
-		if !RecordsEndedAccess(s.Session) {
-			return record, feature.Autonomy.Refuse("raising a role's duration without bringing back its expired sessions")
+		r.ID = rand.Text()
+		if RecordsEndedAccess(s.Session) {
+			r.keepFormerIDs(old)
 		}
-		r.renewID(old)
 	}
 	record = roleRecord{r, int64(r.MaxDuration / time.Second), map[string]string{}, r.former}
 	for _, name := range r.Users {
