@@ -138,8 +138,8 @@ func TestNothingReturnsBelowLevel4(t *testing.T) {
 	for owner, err := range r.historyTable().Keys(t.Context(), "") {
 		t.Errorf("a history was stored for %s: %v", owner, err)
 	}
-	testLongerDurationBelowLevel4(t, r)
-	testUnblockBelowLevel4(t, r)
+	testLongerDurationBelowLevel4(t, r.server(t, r.key))
+	testUnblockBelowLevel4(t, r.server(t, r.key))
 }
 
 func testLongerDurationBelowLevel4(t *testing.T, r *rig) {
