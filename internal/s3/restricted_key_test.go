@@ -3,9 +3,11 @@ package s3
 import (
 	"net/http"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/objlock"
@@ -74,6 +76,15 @@ func TestRestrictedKeyCannotWeakenABucket(t *testing.T) {
 		d.want(key.do("PUT", path, "", objlock.BucketHeader+": true"), 200, "")
 		d.want(key.do("PUT", path+"?object-lock", lockXML(thirtyDays)), 200, "")
 	}
+
+	// The owner may set a default after the handler has checked the bucket, so the change itself must keep the default.
+	addedLock, err := d.s.catalog.AddLock(t.Context(), bucket, "PutObjectLockConfiguration", client.BucketLock{Mode: client.Governance, Days: 1})
+	d.check(err)
+	addedKey, err := d.s.catalog.AddDefaultEncryption(t.Context(), bucket, "PutBucketEncryption", client.DefaultKey)
+	d.check(err)
+	if addedLock || addedKey {
+		t.Errorf("the default retention was replaced: %t; the default encryption: %t", addedLock, addedKey)
+	}
 	d.want(d.do("GET", path+"?object-lock", ""), 200, thirtyDays)
 	d.want(d.do("GET", path+"?encryption", ""), 200, testcluster.NamedKey)
 	d.want(d.do("GET", path+"?notification", ""), 200, "<Queue>")
@@ -82,6 +93,29 @@ func TestRestrictedKeyCannotWeakenABucket(t *testing.T) {
 	pair, err := account.Users{Session: d.s.s}.AddKey(t.Context(), "guarded-ann", account.KeySpec{Name: "full"}, account.NewSecret())
 	d.check(err)
 	d.want(d.with(pair).do("PUT", path+"?object-lock", lockXML("")), 200, "")
+}
+
+func TestRestrictedKeyCannotUnlockAVersion(t *testing.T) {
+	t.Parallel()
+	d := newDoor(t)
+	const bucket, path = "guarded-locks", "/guarded-locks"
+	d.lockedBucket(bucket)
+	held := d.putVersion(path + "/held")
+	d.want(d.do("PUT", path+"?object-lock", lockXML("<Mode>GOVERNANCE</Mode><Days>1</Days>")), 200, "")
+	retained := d.putVersion(path + "/retained")
+	_, id, _ := strings.Cut(retained, "=")
+	keys := d.restrictedKeys("locks-ann", bucket)
+	d.putPolicy(bucket, statementFor("locks-ann", allowing("s3:*", "ARN*")))
+	for _, key := range keys {
+		d.want(key.do("PUT", held+"&legal-hold", holdXML("ON")), 200, "")
+		d.want(key.do("PUT", held+"&legal-hold", holdXML("OFF")), 403, restrictedKey)
+		d.want(key.do("DELETE", held, "", bypass), 403, isLocked)
+		d.want(key.do("DELETE", retained, "", bypass), 403, isLocked)
+		d.want(key.do("POST", path+"?delete", deleteBody("retained", id), bypass), 200, isLocked)
+		d.want(key.do("PUT", retained+"&retention", "<Retention/>", bypass), 403, isLocked)
+		d.want(key.do("PUT", retained+"&retention", retentionXML("GOVERNANCE", laterDate)), 200, "")
+	}
+	d.want(d.do("DELETE", retained, "", bypass), 204, "")
 }
 
 func TestRestrictedKeySetsUpANewBucket(t *testing.T) {
@@ -101,7 +135,9 @@ func TestRestrictedKeySetsUpANewBucket(t *testing.T) {
 	d.want(d.do("PUT", path+"?encryption", encryptionConfig(blocked)), 200, "")
 	d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 403, restrictedKey)
 	d.want(d.do("DELETE", path+"?encryption", ""), 204, "")
-	d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 200, "")
+	for range 2 { // A client may repeat its request.
+		d.want(key.do("PUT", path+"?encryption", encryptionConfig(byDefault("AES256", ""))), 200, "")
+	}
 
 	d.addStream(bucket, nil, []string{bucket})
 	d.want(key.putNotifications(bucket, queue(bucket, "")), 200, "")

@@ -104,7 +104,7 @@ func (v *visit) refuseLogin(w http.ResponseWriter, next string, e audit.Entry, e
 		status = http.StatusBadRequest
 	case errors.Is(err, openid.ErrUnavailable):
 		page.Problem = "The login failed, because the provider does not respond. Try again later, or log in with an access key."
-	case !errors.Is(err, account.ErrKeyLost):
+	case !errors.Is(err, account.ErrKeyLost) && !errors.Is(err, account.ErrLossNotStored):
 		page.Problem = clusterDown
 	}
 	v.renderLogin(w, status, page)
@@ -180,7 +180,7 @@ func (v *visit) attempt(w http.ResponseWriter, login string, verify func(context
 
 // startSession gives the visit's client a new session. No part of the session comes from the browser.
 func (v *visit) startSession(w http.ResponseWriter) error {
-	id := v.client.Identity
+	id := v.client.FullIdentity()
 	sess := &session{ID: rand.Text(), CSRF: rand.Text(), Expires: v.cfg.Now().Add(v.cfg.Lifetime).Truncate(time.Second), Identity: id}
 	if id.Key != "" {
 		sess.NamedKey = v.field("access_key")
