@@ -235,7 +235,7 @@ func (k *fociReturn) matchCurrent(ctx context.Context) error {
 	switch {
 	case p.src.Cursor == p.dst.Cursor && p.sameContent():
 		c.Holds = 0
-	case e != nil && e.Source == src.Written:
+	case e != nil && (e.Source == src.Written || e.Rewrite == src.Written && p.dst.Written == p.dst.Cursor):
 		c.Holds, k.sum = 0, e.Sum
 	case c.Own && !local.Arrived:
 	case !c.Own && local.Arrived && run.keeps: // The object needs a new ID, because a client may have deleted its first copy.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
+	"hash"
 	"io"
 	"iter"
 
@@ -118,6 +119,7 @@ type fociContent struct {
 	activity string
 	// failed is the error of a read. A put would report it as invalid input.
 	failed error
+	sum    hash.Hash // sum receives the content that is read, unless it is nil.
 }
 
 // open opens a version, or the current content if id is zero. It fails with [errMoved] if the version is gone.
@@ -138,6 +140,9 @@ func (c *fociContent) Read(b []byte) (int, error) {
 	}
 	c.src.Report(c.activity)
 	n, err := c.r.Read(b)
+	if c.sum != nil {
+		c.sum.Write(b[:n])
+	}
 	if err != nil && err != io.EOF {
 		c.failed = err
 	}
@@ -169,6 +174,7 @@ func (k *fociKey) contentSum(ctx context.Context, s *client.Session, n foci.Name
 	if c.info.Written != v.Written {
 		return nil, errMoved
 	}
+	c.activity = "comparing " + foci.Clip(n.Key)
 	sum := sha256.New()
 	_, err = io.Copy(sum, struct{ io.Reader }{c})
 	return sum.Sum(nil), err
@@ -195,7 +201,7 @@ func (k *fociKey) hasLock(v *client.ObjectVersion) bool {
 // locks reads the locks of a version, the destination's first.
 func (k *fociKey) locks(ctx context.Context, id foci.Version) (src, dst client.ObjectLock, err error) {
 	if dst, err = k.session.ObjectLock(ctx, k.to, exactID(id)); err == nil {
-		src, err = k.src.Session.ObjectLock(ctx, k.from, exactID(id))
+		src, err = k.src.Session.ObjectLock(ctx, k.from, exactID(k.alias.sourceID(id)))
 	}
 	if isKind(foci.NotFound, err) {
 		err = errMoved

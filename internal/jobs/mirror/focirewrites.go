@@ -3,6 +3,7 @@ package mirror
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"slices"
 
@@ -11,22 +12,35 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// alias says that the source's rewritten object has its copy under an earlier ID, in a versioned destination. The reads of
-// a [fociKey] present the object under that ID. The zero value renames nothing.
+// alias links a rewritten object of the source to its copy in a versioned destination. The copy has the ID of an earlier
+// write, so the reads of a [fociKey] present the object under the copy's ID. The zero value renames nothing.
 type alias struct {
 	source, copy foci.Version
 	meta         []byte // meta is the metadata that the copy needs.
+	// record is the copy's record in the ledger, and sum is the SHA-256 of the content.
+	record *page
+	sum    []byte
+	// encryption protects the record, which holds a hash of the content.
+	encryption client.Encryption
 }
 
 // rename gives the source's object the ID of its copy. The version may be nil.
-func (a alias) rename(v *client.ObjectVersion) {
+func (a *alias) rename(v *client.ObjectVersion) {
 	if v != nil && v.Cursor == a.source && v.Written == a.source {
 		v.Cursor, v.Written, v.Meta = a.copy, a.copy, a.meta
 	}
 }
 
+// sourceID returns the ID under which the source has a version.
+func (a *alias) sourceID(id foci.Version) foci.Version {
+	if id == a.copy {
+		return a.source
+	}
+	return id
+}
+
 // restore returns a version of the source with its own ID.
-func (a alias) restore(v *client.ObjectVersion) *client.ObjectVersion {
+func (a *alias) restore(v *client.ObjectVersion) *client.ObjectVersion {
 	original := *v
 	if v.Cursor == a.copy {
 		original.Cursor, original.Written = a.source, a.source
@@ -44,7 +58,7 @@ func (k *fociKey) findAlias(ctx context.Context) error {
 	if err != nil || !isLive(dst) || dst.Written != dst.Cursor || !dst.Cursor.Less(src.Cursor) {
 		return err
 	}
-	own, _, err := k.owner(ctx, dst)
+	own, record, err := k.recorded(ctx, dst)
 	if err != nil || own == nil || own.Substitute || !own.Source.IsZero() { // Other copies have an ID that the source never had.
 		return err
 	}
@@ -52,12 +66,66 @@ func (k *fociKey) findAlias(ctx context.Context) error {
 	if err != nil || !r.covers(dst.Cursor) || !canKeep(dst, &r.Version) {
 		return err
 	}
-	if meta, ok := retagged(dst.Meta, r.Version.Meta); ok {
-		k.alias = alias{source: r.Version.Cursor, copy: dst.Cursor, meta: meta}
-	} else if k.dst.Bucket(k.to.Bucket).ObjectLock == nil {
-		k.alias = alias{source: r.Version.Cursor, copy: dst.Cursor, meta: r.Version.Meta}
+	src = &r.Version
+	meta, onlyTags := retagged(dst.Meta, src.Meta)
+	if !onlyTags {
+		if k.dst.Bucket(k.to.Bucket).ObjectLock != nil {
+			return nil
+		}
+		meta = src.Meta
 	}
+	sum := own.Sum
+	if own.Rewrite != src.Cursor {
+		if sum, err = k.confirmedSum(ctx, versionPair{src, dst}, own); err != nil || sum == nil {
+			return err
+		}
+	}
+	k.alias = alias{source: src.Cursor, copy: dst.Cursor, meta: meta, record: record, sum: sum, encryption: client.Encryption{Key: src.Encryption.Key}}
 	return nil
+}
+
+// saveAlias enters k.alias in the ledger. The copy must have the source's attributes.
+func (k *fociKey) saveAlias(ctx context.Context) error {
+	a := &k.alias
+	if a.record == nil || a.record.entries[0].Rewrite == a.source || !k.src.hasRecords() {
+		return nil
+	}
+	e := a.record.entries[0]
+	e.Rewrite, e.Sum = a.source, a.sum
+	return k.ledger.write(ctx, a.record, a.encryption, e)
+}
+
+// confirmedSum returns the SHA-256 of the source's content if the copy has the same content, and otherwise nil. It reads the
+// copy only if the copy's entry has no sum.
+func (k *fociKey) confirmedSum(ctx context.Context, p versionPair, own *entry) ([]byte, error) {
+	if len(own.Sum) == 0 {
+		return k.commonSum(ctx, p)
+	}
+	sum, err := k.contentSum(ctx, k.src.Session, k.from, p.src)
+	if err != nil || !bytes.Equal(sum, own.Sum) {
+		return nil, err
+	}
+	return sum, nil
+}
+
+// minSummed is the smallest size at which the entry of a version gets a sum. Reading a smaller copy costs less than
+// writing every entry twice.
+const minSummed = 64 << 10
+
+// putContent stores a version whose entry is in record. It adds the sum of unversioned content to that entry, so that a
+// later change of tags need not read the copy.
+func (k *fociKey) putContent(ctx context.Context, c *fociContent, record *page, o client.PutVersionOptions) (stored bool, err error) {
+	unversioned := k.src.Settings().Versioning == client.VersioningOff
+	if unversioned && c.info.Size >= minSummed && c.info.Appends == 0 && len(record.entries) > 0 && k.src.hasRecords() {
+		c.sum = sha256.New()
+	}
+	stored, err = k.session.PutVersion(ctx, k.to, c, c.info.Size, o)
+	if stored && c.sum != nil {
+		e := record.entries[0]
+		e.Sum = c.sum.Sum(nil)
+		_ = k.ledger.write(ctx, record, client.Encryption{Key: c.info.Encryption.Key}, e) // The sum only saves a read.
+	}
+	return stored, err
 }
 
 // retagged returns a copy's metadata with the tags and the ACL of the source, which is the only change that object lock
@@ -96,20 +164,30 @@ func (k *fociKey) statAliased(ctx context.Context) (p versionPair, err error) {
 // updateObject replaces the mirror's own copy in an unversioned destination. If the copy has the right content, it sends
 // only the metadata.
 func (k *fociKey) updateObject(ctx context.Context, p versionPair, record *page, own *entry) error {
-	if mayBeRewritten(p.src) {
-		r, err := k.src.rewritesOf(ctx, k.from.Key)
-		if err != nil {
-			return err
-		}
-		if r.covers(own.Source) && canKeep(p.dst, &r.Version) {
-			return k.redescribe(ctx, versionPair{&r.Version, p.dst}, record, own)
-		}
+	replace := func() error { return k.copyObject(ctx, record, own, client.PutOptions{IfVersion: p.dst.Cursor}) }
+	if !mayBeRewritten(p.src) {
+		return replace()
 	}
-	return k.copyObject(ctx, record, own, client.PutOptions{IfVersion: p.dst.Cursor})
+	r, err := k.src.rewritesOf(ctx, k.from.Key)
+	if err != nil {
+		return err
+	}
+	p.src = &r.Version
+	if !r.covers(own.Source) || !canKeep(p.dst, p.src) {
+		return replace()
+	}
+	sum, err := k.confirmedSum(ctx, p, own)
+	if err != nil {
+		return err
+	}
+	if sum == nil {
+		return replace()
+	}
+	return k.redescribe(ctx, p, record, own, sum)
 }
 
-// redescribe gives an unversioned copy the metadata of the source, unless the copy has changed.
-func (k *fociKey) redescribe(ctx context.Context, p versionPair, record *page, own *entry) error {
+// redescribe gives an unversioned copy the metadata of the source, unless the copy has changed. The sum is that of the content.
+func (k *fociKey) redescribe(ctx context.Context, p versionPair, record *page, own *entry, sum []byte) error {
 	c, err := k.open(ctx, k.session, k.to, p.dst.Cursor)
 	if err != nil {
 		return err
@@ -122,7 +200,7 @@ func (k *fociKey) redescribe(ctx context.Context, p versionPair, record *page, o
 			return err
 		}
 	}
-	e := entry{Source: p.src.Written, Size: p.src.Size, MetaSum: sumOf(meta), Sum: own.Sum}
+	e := entry{Source: p.src.Written, Size: p.src.Size, MetaSum: sumOf(meta), Sum: sum}
 	encryption := client.Encryption{Key: p.src.Encryption.Key} // The ledger holds a hash of the content.
 	if err := k.ledger.write(ctx, record, encryption, append(record.unsettled(own), e)...); err != nil {
 		return err

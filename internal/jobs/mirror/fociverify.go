@@ -43,7 +43,7 @@ func (v *fociVerifier) add(kind DifferenceKind, version *client.ObjectVersion, d
 
 // lacks reports content that the destination does not have.
 func (v *fociVerifier) lacks(ctx context.Context, kind DifferenceKind, src *client.ObjectVersion, detail string) error {
-	exact, err := statVersion(ctx, v.src.Session, v.from, v.alias.restore(src).Cursor) // A listing does not show encrypted appends.
+	exact, err := statVersion(ctx, v.src.Session, v.from, v.alias.sourceID(src.Cursor)) // A listing does not show encrypted appends.
 	if err != nil || exact == nil {
 		return err
 	}

@@ -61,7 +61,10 @@ func (k *fociKey) syncVersions(ctx context.Context, w *Work) error {
 	if err := k.syncBatch(ctx, batch); err != nil {
 		return err
 	}
-	return cmp.Or(k.tolerate(k.syncCurrent(ctx)), k.refused)
+	if err := cmp.Or(k.tolerate(k.syncCurrent(ctx)), k.refused); err != nil {
+		return err
+	}
+	return k.saveAlias(ctx)
 }
 
 // tolerate notes an error that concerns only one version, and returns any other error.
@@ -235,7 +238,7 @@ func (k *fociKey) putVersion(ctx context.Context, c *fociContent, e entry, o cli
 	if c == nil {
 		stored, err = k.session.PutVersion(ctx, k.to, nil, 0, o)
 	} else {
-		stored, err = k.session.PutVersion(ctx, k.to, c, c.info.Size, o)
+		stored, err = k.putContent(ctx, c, record, o)
 	}
 	if isKind(foci.Gone, err) {
 		err = &foci.Error{

@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -10,9 +9,13 @@ import (
 )
 
 // New tags or a new ACL store an unversioned object again, under a new version. A copy of an earlier write may then still
-// have the right content, and needs only the new attributes.
+// have the right content, and needs only the new attributes. A mirror keeps such a copy in three steps:
+//
+//  1. The object's metadata must claim that the content is not new; see [objmeta.ContentWrite].
+//  2. The content must equal the copy's content. Any client can write that metadata, so the claim alone proves nothing.
+//  3. Once the copy has the new attributes, the ledger records the match, so that later comparisons read no content.
 
-// rewrites describes the writes that have stored the present content of an unversioned object.
+// rewrites describes the writes that claim to have stored the present content of an unversioned object.
 type rewrites struct {
 	client.ChangeOutcome
 	first foci.Version // first is the oldest such write. It is zero if the key has no unversioned content.
@@ -26,15 +29,9 @@ func (s *Source) rewritesOf(ctx context.Context, key string) (r rewrites, err er
 	return r, err
 }
 
-// covers reports whether an earlier write of the object stored the present content.
+// covers reports whether an earlier write of the object may have stored the present content.
 func (r *rewrites) covers(write foci.Version) bool {
 	return !r.first.IsZero() && !write.Less(r.first) && write.Less(r.Version.Cursor)
-}
-
-// lists reports whether the object's recent history names a write. A copy can also stem from a write that the source has
-// lost in a restore.
-func (r *rewrites) lists(write foci.Version) bool {
-	return write == r.first || slices.Contains(r.Earlier, write)
 }
 
 // mayBeRewritten reports whether a version is unversioned content that may have been stored again.

@@ -253,6 +253,9 @@ func (t *s3Target) Sync(ctx context.Context, w Work) (err error) {
 		if err == nil {
 			err = k.sync(ctx)
 		}
+		if err == nil {
+			err = k.saveRewrite(ctx)
+		}
 		if !errors.Is(err, errChanged) {
 			break
 		}

@@ -84,6 +84,7 @@ type s3Return struct {
 
 func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error) {
 	k := &s3Return{s3Key: s.target.newKey(Work{Key: key, Full: true}), site: s, view: new(remoteKey)}
+	k.run = s.run
 	k.alwaysList, k.view.remoteAccess = true, k
 	if err := k.load(ctx); err != nil {
 		return nil, err

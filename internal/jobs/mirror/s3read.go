@@ -43,8 +43,10 @@ type s3Key struct {
 	removed bool
 	// listed reports that Copies comes from a listing. bounded reports that older copies may be missing.
 	listed, bounded bool
-	// retagged reports that a copy has the content of a rewritten object, but may lack its tags.
-	retagged bool
+	// rewrite describes the copy that has the content of a rewritten object, but may lack its tags. It is nil if there is none.
+	rewrite *s3Rewrite
+	// run is the failback that reads the key, or nil.
+	run *failback
 }
 
 // s3Details holds the facts about a version that a plan does not need.

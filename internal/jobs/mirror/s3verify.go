@@ -131,13 +131,13 @@ func (k *s3Key) sameContent(ctx context.Context, p mirrorplan.Pair) (bool, error
 		return false, errChanged
 	}
 	want, have := sha256.New(), sha256.New()
-	if _, err := obj.WriteTo(want); err != nil {
+	if _, err := obj.WriteTo(k.comparing(want)); err != nil {
 		return false, sourceFailed(err)
 	}
 	body, _, err := k.store.Get(ctx, k.spec.Bucket, k.work.Key, minio.GetObjectOptions{VersionID: k.versionID(k.Copies[p.Copy].ID)})
 	if err == nil {
 		defer body.Close()
-		_, err = io.Copy(have, body)
+		_, err = io.Copy(k.comparing(have), body)
 	}
 	return bytes.Equal(want.Sum(nil), have.Sum(nil)), k.failedOn(err, "get")
 }

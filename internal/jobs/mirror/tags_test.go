@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -13,32 +14,35 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 )
 
 func TestTagChanges(t *testing.T) {
 	t.Parallel()
 	site := newS3Site(t, nil)
+	rig := func(t *testing.T, versioned bool) *s3Rig {
+		r := site.rig(t, site.gateway, s3Plain)
+		site.layout.Lock()
+		defer site.layout.Unlock()
+		r.to.create(versioned)
+		return r
+	}
 	tests := map[string]func(*testing.T){
 		"an old version": func(t *testing.T) { tagsOfOldVersion(site.rig(t, site.gateway, s3Versioned).with(Spec{})) },
 	}
 	for _, versioned := range []bool{false, true} {
 		for _, deletes := range []bool{false, true} {
-			rig := func(t *testing.T) *s3Rig {
-				r := site.rig(t, site.gateway, s3Plain)
-				site.layout.Lock()
-				defer site.layout.Unlock()
-				r.to.create(versioned)
-				return r
-			}
 			name := fmt.Sprintf("versioned=%t delete=%t", versioned, deletes)
 			tests["S3 "+name] = func(t *testing.T) {
-				r := rig(t).with(Spec{Delete: deletes})
-				tagsOfUnversioned(r, r.target, func() int { return r.proxy.Count(s3fault.Put) })
+				r := rig(t, versioned).with(Spec{Delete: deletes})
+				tagsOfUnversioned(r, r.target)
 			}
-			tests["Foci "+name] = func(t *testing.T) { tagsAtFoci(rig(t), deletes) }
+			tests["Foci "+name] = func(t *testing.T) { tagsAtFoci(rig(t, versioned), deletes) }
 		}
 	}
+	tests["a multipart copy"] = func(t *testing.T) { tagsOfMultipart(site.rig(t, site.gateway, s3Plain).with(Spec{})) }
+	tests["a large version"] = func(t *testing.T) { tagsOfLargeVersion(rig(t, true)) }
 	tests["Foci with object lock"] = func(t *testing.T) {
 		r := site.rig(t, site.gateway, s3Plain)
 		site.layout.Lock()
@@ -90,30 +94,50 @@ func tagsOfOldVersion(r *s3Rig) {
 }
 
 func tagsAtFoci(r *s3Rig, deletes bool) {
-	var reads atomic.Int64 // Only a read of the source's content reports progress.
-	r.src.Progress = fociProgress{report: func() { reads.Add(1) }}
-	target := newFociTarget(r.src, r.client, Spec{ID: r.to.name, Bucket: r.to.name, Delete: deletes})
-	tagsOfUnversioned(r, target, func() int { return int(reads.Load()) })
+	tagsOfUnversioned(r, newFociTarget(r.src, r.client, Spec{ID: r.to.name, Bucket: r.to.name, Delete: deletes}))
 }
 
-// tagsOfUnversioned changes the tags of an unversioned object. The result of uploads changes with each upload.
-func tagsOfUnversioned(r *s3Rig, target Target, uploads func() int) {
-	t, ctx := r.t, r.t.Context()
+// contentReads counts the reads of the content of the key k, by their purpose.
+type contentReads struct {
+	runner.Progress
+	copying, comparing atomic.Int64
+}
+
+func (c *contentReads) Report(activity string) {
+	switch activity {
+	case "copying k":
+		c.copying.Add(1)
+	case "comparing k":
+		c.comparing.Add(1)
+	}
+}
+
+// tagsOfUnversioned changes the tags of an unversioned object, and then replaces its content in ways that look like new tags.
+func tagsOfUnversioned(r *s3Rig, target Target) {
+	t, ctx, reads := r.t, r.t.Context(), new(contentReads)
+	r.src.Progress = reads
 	sync := func(w Work) {
 		t.Helper()
 		s3Must(t, target.Sync(ctx, w))
 	}
 	r.from.put("k", "one")
 	sync(Work{Key: "k"})
-	before := uploads()
+	if reads.copying.Swap(0) == 0 {
+		t.Error("the first copy was not reported")
+	}
 	for i, w := range []Work{{Key: "k"}, {Key: "k"}, {Key: "k", Full: true}} {
 		r.from.tag("k", "", "skipped")
 		r.from.tag("k", "", fmt.Sprint(i))
 		sync(w)
 		r.to.wantTag("k", "", fmt.Sprint(i))
 	}
-	if uploads() != before {
+	reads.comparing.Store(0)
+	sync(Work{Key: "k", Full: true})
+	if reads.copying.Load() > 0 {
 		t.Error("new tags caused an upload")
+	}
+	if reads.comparing.Load() > 0 {
+		t.Error("a comparison has read content that the ledger vouches for")
 	}
 	r.to.want("k", "one")
 	found, err := target.Verify(ctx, "k", true)
@@ -121,18 +145,81 @@ func tagsOfUnversioned(r *s3Rig, target Target, uploads func() int) {
 		t.Errorf("verify found %+v: %v", found, err)
 	}
 
-	// A program replaces the content, and keeps its size and all its metadata.
-	info, err := r.src.Session.Stat(ctx, r.src.Name("k"))
-	s3Must(t, err)
-	_, err = r.src.Session.Put(ctx, info.Name, strings.NewReader("two"), 3, client.PutOptions{Meta: client.Meta(info.Meta), IfVersion: info.Version})
-	s3Must(t, err)
-	r.from.tag("k", "", "last")
-	sync(Work{Key: "k"})
-	copied, err := r.src.Session.Get(ctx, foci.Name{Bucket: r.to.name, Key: "k"}, client.GetOptions{})
-	s3Must(t, err)
-	defer copied.Close()
-	var content strings.Builder
-	if _, err := copied.WriteTo(&content); err != nil || content.String() != "two" {
-		t.Errorf("the copy has the content %q, want two: %v", content.String(), err)
+	// replace stores content of the same size with the attributes of the present content.
+	replace := func(content string, meta func(*client.Info) []byte) {
+		t.Helper()
+		info, err := r.src.Session.Stat(ctx, r.src.Name("k"))
+		s3Must(t, err)
+		_, err = r.src.Session.Put(ctx, info.Name, strings.NewReader(content), 3, client.PutOptions{Meta: client.Meta(meta(&info)), IfVersion: info.Version})
+		s3Must(t, err)
+		r.from.tag("k", "", content)
+		sync(Work{Key: "k"})
+		copied, err := r.src.Session.Get(ctx, foci.Name{Bucket: r.to.name, Key: "k"}, client.GetOptions{})
+		s3Must(t, err)
+		defer copied.Close()
+		var got strings.Builder
+		if _, err := copied.WriteTo(&got); err != nil || got.String() != content {
+			t.Errorf("the copy has the content %q, want %s: %v", got.String(), content, err)
+		}
 	}
+	replace("two", func(info *client.Info) []byte { return info.Meta })
+	replace("six", func(info *client.Info) []byte { // The mark is valid, and only the content shows that it is wrong.
+		meta, err := objmeta.Decode(info.Meta).EncodeRewrite(ctx, r.src.Session, info)
+		s3Must(t, err)
+		return meta
+	})
+}
+
+// The ETag of a multipart copy confirms its content without a download.
+func tagsOfMultipart(r *s3Rig) {
+	r.from.putWith("k", make([]byte, minPart+1), minio.PutObjectOptions{PartSize: minPart})
+	s3Must(r.t, r.try(Work{Key: "k"}))
+	r.from.tag("k", "", "1")
+	s3Must(r.t, r.try(Work{Key: "k"}))
+	r.to.wantTag("k", "", "1")
+	if uploads, downloads := r.proxy.Count(s3fault.Complete), r.proxy.Count(s3fault.Get); uploads != 1 || downloads != 0 {
+		r.t.Errorf("got %d uploads and %d downloads, want 1 and 0", uploads, downloads)
+	}
+}
+
+// The ledger has the sum of a large version, so that new tags cause no download.
+func tagsOfLargeVersion(r *s3Rig) {
+	t, ctx, content := r.t, r.t.Context(), strings.Repeat("x", minSummed)
+	spec := Spec{ID: r.to.name, Bucket: r.to.name}
+	target := newFociTarget(r.src, r.client, spec)
+	r.from.put("k", content)
+	s3Must(t, target.Sync(ctx, Work{Key: "k"}))
+	record, err := ledger{r.src.Session, spec.ID}.read(ctx, "k", r.currentID("k"))
+	if err != nil || len(record.entries) != 1 || !bytes.Equal(record.entries[0].Sum, sumOf([]byte(content))) {
+		t.Errorf("the ledger has %+v, want the content's sum: %v", record, err)
+	}
+	r.from.tag("k", "", "1")
+	s3Must(t, target.Sync(ctx, Work{Key: "k"}))
+	r.to.wantTag("k", "", "1")
+	if n := len(r.to.versions("k")); n != 1 {
+		t.Errorf("the destination has %d versions, want 1", n)
+	}
+}
+
+// A failback must not replace new tags that the mirror has not sent by the older tags of the copy.
+func TestFailbackKeepsUnsentTags(t *testing.T) {
+	t.Parallel()
+	site := newS3SiteOf(t, 1, nil)
+	site.runJobs(t)
+	tests := map[string]func(*testing.T){}
+	for _, kind := range destinationKinds {
+		tests[fmt.Sprint(kind)] = func(t *testing.T) {
+			d := site.drill(t, site, kind, s3Plain, 0)
+			d.changingLayout(func() { d.to.create(true) })
+			d.from.put("k", "one")
+			d.add(Spec{})
+			d.catchUp()
+			d.pause()
+			d.from.tag("k", "", "unsent")
+			d.wantOnly(d.failBack(FailbackOptions{}), Unsent)
+			d.from.wantTag("k", "", "unsent")
+			d.remove()
+		}
+	}
+	s3Together(t, tests)
 }

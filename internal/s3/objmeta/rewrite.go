@@ -13,7 +13,8 @@ import (
 // Rewrite marks a write that stored unversioned content again, with other attributes. In the log, such a write looks like
 // a put. Notification rules and mirrors use the mark to see that the content is not new.
 //
-// Clients copy metadata to other content, so a mark counts only in the write that directly follows Of.
+// Clients copy metadata to other content, so a mark counts only in the write that directly follows Of. Any writer can
+// still forge a mark, so a caller that would lose content must compare the content too.
 type Rewrite struct {
 	Of      string `json:"of"`      // Of is the version that the write replaced.
 	Content string `json:"content"` // Content is the write that first stored the content.
@@ -45,8 +46,8 @@ func (a *Attributes) EncodeRewrite(ctx context.Context, s *client.Session, info 
 	return meta, nil
 }
 
-// ContentWrite returns the oldest write that is known to have stored the present content of an unversioned object. All
-// later writes have changed only the attributes.
+// ContentWrite returns the write that first stored the present content of an unversioned object, according to the object's
+// metadata. The later writes claim to have changed only the attributes.
 func ContentWrite(o *client.ChangeOutcome) foci.Version {
 	v, a := &o.Version, Decode(o.Version.Meta)
 	// Earlier also lists Newest and the later ballots, if a compare-and-set has confirmed Newest.
