@@ -15,9 +15,9 @@ type content struct {
 	write foci.Version
 }
 
-// recognize makes e repeat the key's previous event, if an unversioned object has only new tags or a new ACL since that
-// event. It stands in for [objmeta.Rewrite] below feature level 4. Otherwise a
-// receiver that tags each new object would get a new event for its own tags, without end.
+// recognize gives e the identity of the key's previous event, if only the tags or the ACL of an unversioned object have
+// changed since that event. Below feature level 4, such a write has no [objmeta.Rewrite], and a receiver that tags each new
+// object would otherwise loop.
 func (h *history) recognize(e *event, o *client.ChangeOutcome) {
 	key, a := idOf(e.key), objmeta.Decode(o.Version.Meta)
 	h.mu.Lock()
