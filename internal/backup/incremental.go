@@ -223,12 +223,8 @@ func (b *updating) saveAll(ctx context.Context) error {
 		}
 	}
 	b.draft.Update(func(now *repo.Manifest) {
-		now.Description, now.Incomplete = m.Description, len(b.omissions) > 0
-		for bucket := range now.Volumes {
-			if m.FileSystem(bucket) == nil {
-				delete(now.Volumes, bucket)
-			}
-		}
+		now.Description = m.Description
+		now.SetOmissions(b.omissions)
 	})
 	if len(lockedBuckets(&m.Description)) == 0 {
 		return nil

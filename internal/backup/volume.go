@@ -70,7 +70,7 @@ func (s *volumeSaver) divide(blocks int) (n int) {
 			n = has
 			return
 		}
-		v.Parts = append([]repo.Part{{Dir: "fs_" + s.bucket}}, repo.NewParts("fs_"+s.bucket+"_", n)...)
+		v.Parts = repo.NewVolume(s.bucket, n).Parts
 		m.Volumes[s.bucket] = v
 	})
 	return n

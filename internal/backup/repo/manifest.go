@@ -90,6 +90,11 @@ func NewParts(prefix string, n int) []Part {
 	return parts
 }
 
+// NewVolume returns an empty volume with n parts for the blocks.
+func NewVolume(bucket string, n int) Volume {
+	return Volume{Parts: append([]Part{{Dir: "fs_" + bucket}}, NewParts("fs_"+bucket+"_", n)...)}
+}
+
 // PartOf returns the index of the part, among n, that holds the IDs with a prefix.
 func PartOf(prefix uint64, n int) int {
 	i, _ := bits.Mul64(prefix, uint64(n))
@@ -108,18 +113,6 @@ func (m *Manifest) AllParts() iter.Seq[Part] {
 // SameSeries reports whether two backups cover the same buckets of the same cluster.
 func (m *Manifest) SameSeries(o *Manifest) bool {
 	return m.SameCluster(o) && slices.Equal(m.Buckets, o.Buckets)
-}
-
-// replaces reports whether a later backup of a series has everything that would be lost with an earlier backup. An incomplete
-// backup qualifies only if the earlier backup lacks the same data.
-func (m *Manifest) replaces(earlier *Manifest) bool {
-	for _, o := range m.Omissions {
-		absent := o.FileSystem != "" && earlier.FileSystem(o.FileSystem) == nil
-		if !absent && !slices.Contains(earlier.Omissions, o) {
-			return false
-		}
-	}
-	return m.SameSeries(earlier) && (!m.Incomplete || len(m.Omissions) > 0)
 }
 
 // SameCluster reports whether two backups come from the same cluster.

@@ -61,6 +61,9 @@ func (r root) read(ctx context.Context, s Store) (*Manifest, []byte, error) {
 	if err != nil {
 		return nil, nil, damaged(s, r.path(), err)
 	}
+	if !r.draft {
+		m.deriveOmissions()
+	}
 	return m, b, nil
 }
 

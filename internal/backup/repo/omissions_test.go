@@ -1,0 +1,30 @@
+package repo
+
+import (
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/backup/archive"
+)
+
+// Both backups have the file system "own", and lack the mirrored file system. Neither has a list of omissions.
+func TestOnlyKnownOmissionsReplaceABackup(t *testing.T) {
+	t.Parallel()
+	mirrored := archive.Omission{FileSystem: "mirrored"}
+	finished := func(omissions ...archive.Omission) *Manifest {
+		m := &Manifest{Nodes: []foci.NodeID{{1}}, Volumes: map[string]Volume{"own": NewVolume("own", 1), "removed": NewVolume("removed", 1)}}
+		m.FileSystems = []archive.FileSystem{{Bucket: "own"}}
+		m.SetOmissions(omissions)
+		m.deriveOmissions()
+		return m
+	}
+	earlier := finished(mirrored)
+	if len(earlier.Omissions) != 1 || !finished(mirrored).replaces(earlier) {
+		t.Errorf("a backup with the omissions %v does not replace an equal backup", earlier.Omissions)
+	}
+	for _, other := range []archive.Omission{{FileSystem: "own", Text: "damaged"}, {Text: "the jobs"}} {
+		if finished(mirrored, other).replaces(earlier) {
+			t.Errorf("a backup that also has the omission %v replaces the earlier backup", other)
+		}
+	}
+}
