@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -117,6 +118,7 @@ func (b *updating) begin(ctx context.Context, store repo.Store, full bool) (err 
 	if err != nil {
 		return err
 	}
+	b.draft.Redundant = l.Allows(feature.Autonomy)
 	b.draft.Update(func(m *repo.Manifest) {
 		if b.parts = len(m.Parts); m.Parent == "" && len(b.buckets) == 0 {
 			b.Progress.Total.Store(size)

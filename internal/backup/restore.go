@@ -77,6 +77,9 @@ func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) 
 	if err := r.finish(ctx); err != nil {
 		return Report{}, err
 	}
+	if r.failures.total() == 0 && (found.count > 0 || from.checkManifest(ctx) != nil) {
+		r.warn("the backup is damaged, but the restore has lost nothing: create a new backup")
+	}
 	sum, err = r.failures.report(sum)
 	sum.Warnings = slices.Concat(omissionWarnings(&sum), sum.Warnings, r.accessWarnings(ctx))
 	return sum, err

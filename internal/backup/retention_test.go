@@ -26,7 +26,7 @@ func TestPolicyWithMirroredFileSystemBelowLevel4(t *testing.T) {
 	if ids := selected(t, store, repo.Policy{Keep: 1}); !slices.Equal(ids, []string{second.Backup}) || !third.Incomplete {
 		t.Errorf("the policy removes %q, want only the second backup; the third is %+v", ids, third)
 	}
-	if holds(t, dir, `"omissions"`) {
+	if holds(t, dir, `"omissions"`) || holds(t, dir, `"crc32c"`) {
 		t.Error("a manifest has a field of feature level 4")
 	}
 

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -74,6 +75,11 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	}
 	if err := m.Write(o.fs, dir); err != nil {
 		return Report{}, err
+	}
+	if b.peer.Layout().Allows(feature.Autonomy) {
+		if err := m.WriteCopy(o.fs, dir); err != nil {
+			b.warn("the backup has no second copy of its manifest: %v", err)
+		}
 	}
 	r := report(&m)
 	r.Kept, r.Incomplete = b.kept, len(b.omissions) > 0

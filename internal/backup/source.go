@@ -17,6 +17,8 @@ type Source interface {
 
 	description() *archive.Description
 	report() Report
+	// checkManifest returns an error if one of the manifest's two copies is damaged. The source uses the intact copy.
+	checkManifest(ctx context.Context) error
 	// units returns the pieces of the backup that can be restored independently. The other methods take indexes into the result.
 	units() []unit
 	// verifiedBytes returns the amount by which verify advances Progress.Bytes.

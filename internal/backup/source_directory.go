@@ -17,7 +17,7 @@ import (
 // OpenDirectory returns the backup that [Save] has written to dir.
 func OpenDirectory(dir string, o Options) (Source, error) {
 	fs := o.defaults().fs
-	m, err := archive.ReadManifest(fs, dir)
+	m, err := archive.ReadManifestOrCopy(fs, dir)
 	if err != nil {
 		return nil, err
 	}
@@ -46,6 +46,8 @@ func (d *directory) String() string                    { return d.dir }
 func (d *directory) description() *archive.Description { return &d.m.Description }
 func (d *directory) report() Report                    { return report(d.m) }
 func (d *directory) verifiedBytes() int64              { return d.m.Bytes() }
+
+func (d *directory) checkManifest(context.Context) error { return archive.CheckManifest(d.fs, d.dir) }
 
 func (d *directory) units() (all []unit) {
 	for i := range d.m.Files {

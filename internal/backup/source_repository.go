@@ -82,6 +82,10 @@ func (s *stored) String() string                    { return "backup " + s.m.ID 
 func (s *stored) description() *archive.Description { return &s.m.Description }
 func (s *stored) units() []unit                     { return s.all }
 
+func (s *stored) checkManifest(ctx context.Context) error {
+	return repo.CheckManifest(ctx, s.store, s.m.ID)
+}
+
 func (s *stored) verifiedBytes() (n int64) {
 	for _, u := range s.all {
 		n += int64(u.bytes)

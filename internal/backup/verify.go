@@ -74,6 +74,9 @@ func VerifySource(ctx context.Context, from Source, o Options) (Report, error) {
 	if n := found.count - len(errs); n > 0 {
 		errs = append(errs, fmt.Errorf("further damaged files and objects: %d", n))
 	}
+	if err := from.checkManifest(ctx); err != nil {
+		errs = append(errs, fmt.Errorf("only one copy of the manifest can be used: %w", err))
+	}
 	if s, ok := from.(*stored); ok {
 		switch err := repo.UpdateMarks(ctx, s.store, s.m, found.files); {
 		case err != nil && found.count == 0:

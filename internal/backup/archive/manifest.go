@@ -202,10 +202,14 @@ func (m *Manifest) check() error {
 // ReadManifest reads the manifest of a backup. It fails with NotFound if there is no manifest,
 // which means that the backup is incomplete.
 func ReadManifest(fsys vfs.FS, dir string) (*Manifest, error) {
-	b, err := vfs.ReadTextFile(fsys, fsys.PathJoin(dir, ManifestName), maxManifest)
+	return readManifestFile(fsys, dir, ManifestName)
+}
+
+func readManifestFile(fsys vfs.FS, dir, name string) (*Manifest, error) {
+	b, err := vfs.ReadTextFile(fsys, fsys.PathJoin(dir, name), maxManifest)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &foci.Error{
-			Kind: foci.NotFound, Where: dir, Msg: "there is no " + ManifestName + ": the directory is not a complete backup",
+			Kind: foci.NotFound, Where: dir, Msg: "there is no " + name + ": the directory is not a complete backup",
 			Fix: "if foci backup was interrupted there, run it again with the same directory",
 		}
 	}
@@ -214,7 +218,7 @@ func ReadManifest(fsys vfs.FS, dir string) (*Manifest, error) {
 	}
 	m, err := parseManifest(b)
 	if err != nil {
-		return nil, &foci.Error{Kind: foci.KindOf(err), Where: fsys.PathJoin(dir, ManifestName), Err: err, Msg: "the manifest cannot be used", Fix: "use another copy of the backup"}
+		return nil, &foci.Error{Kind: foci.KindOf(err), Where: fsys.PathJoin(dir, name), Err: err, Msg: "the manifest cannot be used", Fix: "use another copy of the backup"}
 	}
 	return m, nil
 }

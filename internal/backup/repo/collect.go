@@ -28,7 +28,7 @@ func Remove(ctx context.Context, s Store, id string) error {
 }
 
 func deleteRoots(ctx context.Context, s Store, id string) error {
-	for _, suffix := range []string{draftSuffix, completeSuffix} {
+	for _, suffix := range []string{copySuffix, draftSuffix, completeSuffix} {
 		if err := s.Delete(ctx, rootPath(id, suffix)); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@
 //
 //	foci-repository.txt a note that marks the repository
 //	backups/ID.json     the [Manifest] of a complete backup
+//	backups/ID.copy     a second copy of that manifest
 //	backups/ID.draft    the manifest of a backup that is running or was interrupted
 //	backups/ID.removed  a mark that cancels an unfinished backup
 //	data/PART/ID-N.cat  a layer of a catalog

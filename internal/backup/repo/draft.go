@@ -28,6 +28,10 @@ const maxAttempts = 100
 
 // Draft is a backup that is being written.
 type Draft struct {
+	// Redundant adds a CRC to each layer and a copy to the manifest. It needs feature level 4, and must be set before
+	// the first call of a method.
+	Redundant bool
+
 	store   Store
 	id      string
 	marks   marks        // marks holds the files that were known to be damaged when the backup began.
@@ -106,7 +110,7 @@ func adopt(ctx context.Context, s Store, roots []root, m *Manifest, suits func(*
 		if err != nil && !IsDamage(err) {
 			return r, nil, err
 		}
-		if err == nil && !parent.Tentative && m.SameSeries(parent) && suits(parent) {
+		if encoded != nil && !parent.Tentative && m.SameSeries(parent) && suits(parent) {
 			m.Parent, m.Parts, m.DataKeys, m.Tentative = parent.ID, parent.Parts, parent.DataKeys, true
 			maps.Copy(m.Volumes, parent.Volumes)
 			return r, encoded, nil
@@ -154,6 +158,11 @@ func (d *Draft) write(ctx context.Context, complete bool) (err error) {
 	})
 	if err != nil {
 		return err
+	}
+	if complete && d.Redundant {
+		if err := d.store.Put(ctx, rootPath(d.id, copySuffix), b); err != nil {
+			return err
+		}
 	}
 	d.ended = complete // A draft must not be written after the manifest, even if the outcome is unknown.
 	if err := d.store.Put(ctx, root{d.id, !complete}.path(), b); err != nil {

@@ -3,6 +3,7 @@ package repo
 import (
 	"cmp"
 	"context"
+	"hash/crc32"
 	"path"
 	"slices"
 
@@ -36,7 +37,14 @@ type Editor struct {
 
 // Edit loads the catalog of a part for changes.
 func (d *Draft) Edit(ctx context.Context, p Part) (*Editor, error) {
-	c, err := Load(ctx, d.store, p)
+	p.Layers = slices.Clone(p.Layers)
+	c, err := loadWith(d.store, p, func(file Layer) (layer, error) {
+		l, err := readLayer(ctx, d.store, &p, file)
+		if d.Redundant { // A layer from an older backup gets its CRC here.
+			p.Layers[slices.Index(p.Layers, file)].CRC32C = l.crc
+		}
+		return l, err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -161,7 +169,11 @@ func (e *Editor) Flush(ctx context.Context) (Part, error) {
 	}
 	b := top.encode()
 	name, err := e.draft.put(ctx, &e.part, ".cat", b)
-	e.part.Layers = append(e.part.Layers[:level:level], Layer{name, int64(len(b)), checksum(b)})
+	file := Layer{Name: name, Size: int64(len(b)), SHA256: checksum(b)}
+	if e.draft.Redundant {
+		file.CRC32C = crc32.Checksum(b, castagnoli)
+	}
+	e.part.Layers = append(e.part.Layers[:level:level], file)
 	e.packs, e.changes, e.unsaved = top.packs, nil, 0
 	e.count()
 	return e.part, err

@@ -90,6 +90,7 @@ type pack struct {
 type layer struct {
 	packs   []pack
 	entries []Entry
+	crc     uint32 // crc is the CRC-32C of the file from which the layer was read.
 }
 
 const (
@@ -202,13 +203,20 @@ func (e *Entry) decode(r *codec.Reader, memory []Piece) []Piece {
 	return memory
 }
 
-func readLayer(ctx context.Context, s Store, p *Part, file Layer) (l layer, err error) {
+func readLayer(ctx context.Context, s Store, p *Part, file Layer) (layer, error) {
 	b, err := s.Get(ctx, p.path(file.Name), 0, file.Size)
-	if err == nil && checksum(b) != file.SHA256 {
-		err = corrupt("the file does not match its checksum in the manifest")
+	if err != nil {
+		return layer{}, damaged(s, p.path(file.Name), err)
 	}
-	if err == nil {
-		l, err = parseLayer(b)
+	return verifyLayer(s, p, file, b)
+}
+
+// verifyLayer verifies and parses the content of a layer's file.
+func verifyLayer(s Store, p *Part, file Layer, b []byte) (layer, error) {
+	if checksum(b) != file.SHA256 {
+		return layer{}, damaged(s, p.path(file.Name), corrupt("the file does not match its checksum in the manifest"))
 	}
+	l, err := parseLayer(b)
+	l.crc = crc32.Checksum(b, castagnoli)
 	return l, damaged(s, p.path(file.Name), err)
 }

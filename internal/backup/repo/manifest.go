@@ -77,6 +77,8 @@ type Layer struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
+	// CRC32C locates a flipped bit in the file, or is zero. It is recorded from feature level 4 on.
+	CRC32C uint32 `json:"crc32c,omitempty"`
 }
 
 func (p *Part) path(name string) string { return dataDir + "/" + p.Dir + "/" + name }

@@ -48,9 +48,9 @@ func listRoots(ctx context.Context, s Store) (roots []root, err error) {
 	return roots, err
 }
 
-// read returns a root's manifest and its encoding. It fails with NotFound if the root is gone.
-func (r root) read(ctx context.Context, s Store) (*Manifest, []byte, error) {
-	b, err := s.Get(ctx, r.path(), 0, maxManifest)
+// readFile reads one file with the root's manifest, and returns the manifest and its encoding.
+func (r root) readFile(ctx context.Context, s Store, name string) (*Manifest, []byte, error) {
+	b, err := s.Get(ctx, name, 0, maxManifest)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -59,7 +59,7 @@ func (r root) read(ctx context.Context, s Store) (*Manifest, []byte, error) {
 		err = corrupt("the manifest belongs to backup %q", foci.Clip(m.ID))
 	}
 	if err != nil {
-		return nil, nil, damaged(s, r.path(), err)
+		return nil, nil, damaged(s, name, err)
 	}
 	if !r.draft {
 		m.deriveOmissions()
@@ -73,7 +73,8 @@ type Backup struct {
 	Complete bool
 	Manifest *Manifest // Manifest is nil if it is damaged.
 	Err      error     // Err describes the damage.
-	// Marked reports that the backup needs a file in which a verification has found damage.
+	// Marked reports that the backup needs a file in which a verification has found damage, or that only the
+	// copy of its manifest is intact.
 	Marked bool
 }
 
@@ -84,14 +85,14 @@ func List(ctx context.Context, s Store) (all []Backup, err error) {
 		return nil, err
 	}
 	for _, r := range roots {
-		m, _, err := r.read(ctx, s)
+		m, encoded, err := r.read(ctx, s)
 		if isMissing(err) && r.draft { // The backup may have finished.
 			r.draft = false
-			m, _, err = r.read(ctx, s)
+			m, encoded, err = r.read(ctx, s)
 		}
 		switch {
 		case err == nil || IsDamage(err):
-			all = append(all, Backup{ID: r.id, Complete: !r.draft, Manifest: m, Err: err})
+			all = append(all, Backup{ID: r.id, Complete: !r.draft, Manifest: m, Err: err, Marked: m != nil && encoded == nil})
 		case !isMissing(err):
 			return nil, err
 		}
@@ -99,7 +100,7 @@ func List(ctx context.Context, s Store) (all []Backup, err error) {
 	marked, err := readMarks(ctx, s)
 	known := map[string]bool{}
 	for i := 0; i < len(all) && len(marked) > 0 && err == nil; i++ {
-		if b := &all[i]; b.Manifest != nil {
+		if b := &all[i]; b.Manifest != nil && !b.Marked {
 			b.Marked, err = marked.affect(ctx, s, b.Manifest, known)
 		}
 	}

@@ -13,14 +13,15 @@ import (
 // AnyBucket is the value of [Entry.Bucket] in a damaged catalog, whose tags cannot be trusted.
 const AnyBucket = 0
 
-// Salvage is like [Load], but returns the usable entries of a damaged catalog, and sets [Catalog.Damage]:
+// Salvage is like [Load], but corrects one flipped bit in each layer that has a CRC. After any other damage, it returns
+// the usable entries, and sets [Catalog.Damage]:
 //
 //  1. If the layers are still well formed and add up to the part's totals, it returns all entries. Damage that this test
 //     misses cannot select wrong content, because [Object.Read] compares each record with its key and its checksum.
 //  2. Otherwise it returns the layers above the highest damaged layer, and sets [Catalog.Partial]. An entry in a lower
 //     layer is useless, because the damaged layer may have replaced or deleted it.
 func Salvage(ctx context.Context, s Store, p Part) (*Catalog, error) {
-	c, damage := Load(ctx, s, p)
+	c, damage := loadWith(s, p, func(file Layer) (layer, error) { return readCorrected(ctx, s, &p, file) })
 	if !IsDamage(damage) {
 		return c, damage
 	}

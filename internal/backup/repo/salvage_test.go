@@ -3,6 +3,7 @@ package repo
 import (
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"testing"
 )
@@ -85,4 +86,54 @@ func TestMarkLastsUntilTheFileIsIntact(t *testing.T) {
 	s.files[name] = intact
 	must(t, UpdateMarks(ctx, s, m, nil))
 	wantMarked(false)
+}
+
+// The first backup is from an older feature level, so its layer gets a CRC only in the second backup.
+func TestFlippedBitInCatalogOrManifestCostsNothing(t *testing.T) {
+	t.Parallel()
+	ctx, s, want := t.Context(), newMemory(), world{"a": 1, "b": 1, "c": 1, "d": 1}
+	_, err := save(ctx, s, want)
+	must(t, err)
+	want["a"] = 2
+	m, err := saveWith(ctx, s, want, true)
+	must(t, err)
+	p := m.Parts[0]
+	intactCatalog, err := Load(ctx, s, p)
+	must(t, err)
+	if len(p.Layers) != 2 {
+		t.Fatalf("the catalog has %d layers, want 2", len(p.Layers))
+	}
+	for _, l := range p.Layers {
+		b := s.files[p.path(l.Name)]
+		for bit := range 8 * len(b) {
+			b[bit/8] ^= 1 << (bit % 8)
+			if c, err := Salvage(ctx, s, p); err != nil || !reflect.DeepEqual(c, intactCatalog) {
+				t.Fatalf("a flip of bit %d of %s gives %+v, %v", bit, l.Name, c, err)
+			}
+			b[bit/8] ^= 1 << (bit % 8)
+		}
+	}
+
+	b := s.files[rootPath(m.ID, completeSuffix)]
+	for at := range b {
+		b[at] ^= 2 // This also turns the format 1 into 3.
+		if got, err := Open(ctx, s, m.ID, nil); err != nil || !reflect.DeepEqual(got.Parts, m.Parts) {
+			t.Fatalf("a flip in byte %d of the manifest gives %+v, %v", at, got, err)
+		}
+		b[at] ^= 2
+	}
+	must(t, CheckManifest(ctx, s, m.ID))
+	b[len(b)/2] ^= 1
+	if all, err := List(ctx, s); err != nil || all[0].Marked || !all[1].Marked || CheckManifest(ctx, s, m.ID) == nil {
+		t.Errorf("the damage of the manifest is not reported: %+v, %v", all, err)
+	}
+	next, err := save(ctx, s, want)
+	must(t, err)
+	if next.Tentative || next.Parent == m.ID {
+		t.Errorf("the next backup is %+v", next)
+	}
+	must(t, Remove(ctx, s, m.ID))
+	if s.files[rootPath(m.ID, copySuffix)] != nil {
+		t.Error("the copy has outlived its manifest")
+	}
 }

@@ -64,8 +64,8 @@ func backupsListCommand(a *command.App) *cobra.Command {
 		Use: "ls LOCATION", Aliases: []string{"list"}, Short: "List the backups of a repository", Args: locationArg,
 		Long: `List the backups, oldest first. SIZE is the size of all files that a backup needs, and ADDED is the
 size of the files that it stored itself. An unfinished backup is running or was interrupted. An
-incomplete backup has left something out, such as a mirrored file system. A damaged backup has an
-unreadable manifest, or needs a file in which foci backup --verify has found damage.
+incomplete backup has left something out, such as a mirrored file system. A damaged backup has a
+damaged manifest, or needs a file in which foci backup --verify has found damage.
 
   # List the backups in an S3 store
   foci backups ls dest://offsite/backups/foci`,
@@ -77,7 +77,7 @@ unreadable manifest, or needs a file in which foci backup --verify has found dam
 	return c
 }
 
-// stateOf returns the state of a backup whose manifest is intact.
+// stateOf returns the state of a backup whose manifest is readable.
 func stateOf(b *repo.Backup) string {
 	switch {
 	case !b.Complete:

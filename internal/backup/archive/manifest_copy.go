@@ -1,0 +1,43 @@
+package archive
+
+import (
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// ManifestCopyName is the name of the manifest's second copy, which a backup has from feature level 4 on.
+const ManifestCopyName = ManifestName + ".copy"
+
+// WriteCopy writes the second copy of a manifest. Call it after [Manifest.Write].
+func (m *Manifest) WriteCopy(fsys vfs.FS, dir string) error {
+	b, err := m.encode()
+	if err != nil {
+		return err
+	}
+	return diskError(vfs.WriteFile(fsys, fsys.PathJoin(dir, ManifestCopyName), b))
+}
+
+// ReadManifestOrCopy is like [ReadManifest], but returns the second copy if the manifest exists and cannot be used.
+func ReadManifestOrCopy(fsys vfs.FS, dir string) (*Manifest, error) {
+	m, err := ReadManifest(fsys, dir)
+	if err == nil || foci.KindOf(err) == foci.NotFound {
+		return m, err
+	}
+	m, copyErr := readManifestFile(fsys, dir, ManifestCopyName)
+	if copyErr != nil {
+		return nil, err
+	}
+	return m, nil
+}
+
+// CheckManifest returns an error unless the manifest and its copy are intact. The copy may be missing.
+func CheckManifest(fsys vfs.FS, dir string) error {
+	if _, err := ReadManifest(fsys, dir); err != nil {
+		return err
+	}
+	_, err := readManifestFile(fsys, dir, ManifestCopyName)
+	if err != nil && foci.KindOf(err) == foci.NotFound {
+		return nil
+	}
+	return err
+}
