@@ -97,6 +97,9 @@ func (s *objectSalvager) add(next *stretch) error {
 		return nil
 	}
 	head, payload := splitFrame(next.frame)
+	if next.corrected {
+		s.lost(damaged("the key at byte %d had a flipped bit, which has been corrected", next.offset))
+	}
 	if next.frame[0] == frameKey {
 		return s.reader.addKey(head)
 	}

@@ -20,6 +20,8 @@ import (
 const (
 	sectorSize = 4096
 	scanWindow = 64 << 10 // scanWindow is how many bytes are searched for a frame at a time.
+
+	maxKeyFrame = MinFrame + 4 + maxKeyName + 8 + 4 + maxWrapped
 )
 
 // IsBadSector reports whether a read failed because the disk cannot read the data.
@@ -32,6 +34,8 @@ type stretch struct {
 	frame []byte
 	// damage describes a gap. It is nil for an intact frame.
 	damage error
+	// corrected reports that the frame is a key frame in which a flipped bit has been corrected.
+	corrected bool
 }
 
 // isOneFrame reports whether the stretch ends where its first frame ends.
@@ -50,6 +54,9 @@ func (w *walker) walk(visit func(*stretch) error) error {
 		frame, intact := w.frameAt(offset)
 		s := &stretch{offset: offset, length: int64(len(frame)), frame: frame}
 		if !intact {
+			s.corrected = w.correctKey(s)
+		}
+		if !intact && !s.corrected {
 			s.length = w.endOfGap(offset, frame) - offset
 			s.damage = damaged("the %d bytes from byte %d on are missing or do not match their checksum", s.length, offset)
 		}
@@ -62,6 +69,25 @@ func (w *walker) walk(visit func(*stretch) error) error {
 		offset += s.length
 	}
 	return nil
+}
+
+// correctKey reports whether a damaged frame is a key frame with one flipped bit, and then corrects the frame in s. Without
+// a key frame, no later encrypted record of the file can be read.
+func (w *walker) correctKey(s *stretch) bool {
+	b := w.read(s.offset, maxKeyFrame)
+	for bit := range 8 * len(b) {
+		b[bit/8] ^= 1 << (bit % 8)
+		if n := frameLength(b); b[0] == frameKey && n > 0 && n <= int64(len(b)) && isIntact(b[:n]) {
+			s.frame, s.length = b[:n], n
+			return true
+		}
+		b[bit/8] ^= 1 << (bit % 8)
+	}
+	return false
+}
+
+func isIntact(frame []byte) bool {
+	return crc32.Checksum(frame[:len(frame)-4], castagnoli) == FrameChecksum(frame)
 }
 
 // read returns up to n bytes at an offset, with zeros in place of bad sectors.
@@ -127,14 +153,34 @@ func (w *walker) frameAt(offset int64) (frame []byte, intact bool) {
 		return nil, false
 	}
 	frame = w.read(offset, length)
-	return frame, int64(len(frame)) == length && crc32.Checksum(frame[:length-4], castagnoli) == FrameChecksum(frame)
+	return frame, int64(len(frame)) == length && isIntact(frame)
+}
+
+// confirmsLength reports whether the content of a damaged frame agrees with the length that the frame claims.
+func (w *walker) confirmsLength(offset int64, frame []byte) bool {
+	r := Outline(frame)
+	if r == nil {
+		return false
+	}
+	head, payload := splitFrame(frame)
+	if frame[0] != frameSealedRecord {
+		return int(r.Length) == len(payload)
+	}
+	// Ciphertext contains no frames, so a frame within the payload shows that the claimed length is too large.
+	for at := frameStart + len(head); at < len(frame); at++ {
+		if frameLength(frame[at:]) == 0 {
+			continue
+		}
+		if _, intact := w.frameAt(offset + int64(at)); intact {
+			return false
+		}
+	}
+	return true
 }
 
 // endOfGap returns the offset at which the file can be read again after a damaged frame.
 func (w *walker) endOfGap(offset int64, frame []byte) int64 {
-	// The payload of a sealed frame is ciphertext, so it contains no frames.
-	_, payload := splitFrame(frame)
-	if r := Outline(frame); r != nil && (frame[0] == frameSealedRecord || int(r.Length) == len(payload)) {
+	if w.confirmsLength(offset, frame) {
 		end := offset + frameLength(frame)
 		if _, intact := w.frameAt(end); intact {
 			return end
