@@ -28,7 +28,7 @@ func TestImport(t *testing.T) {
 		"pages": brokenListings, "changing": changingSource, "downloads": brokenDownloads, "names": namesThatFociCannotStore,
 		"resume": resumeAfterKill, "quota": bucketsThatRefuseWrites, "odd": unusualStore, "revoked": revokedKeyPair,
 		"forgotten": forgottenDeletions, "recreated": recreatedAtTheSource, "seconds": replacedWithinASecond,
-		"unlocked": absentLocks, "hidden": hiddenKeys, "hidden-versions": hiddenVersions,
+		"unlocked": absentLocks, "hidden": hiddenKeys, "hidden-versions": hiddenVersions, "markers": folderMarkers,
 	} {
 		t.Run(bucket, func(t *testing.T) {
 			t.Parallel()

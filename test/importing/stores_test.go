@@ -37,7 +37,7 @@ func hiddenKeys(s *scenario) {
 	s.run(0).counts(summary{Copied: 1}).lists(importer.Note, "", "--hidden-keys")
 	s.from.put("a/new", "new")
 	s.from.put("a", "folder")
-	s.run(0, "--delete").counts(summary{Copied: 1, Unchanged: 1})
+	s.run(1, "--delete").counts(summary{Copied: 1, Unchanged: 1, Failed: 1}).lists(importer.Failed, "a/old", "stopped listing")
 	s.runFrom(s.bucket+"/"+s.bucket+"/a/", 1).lists(importer.Failed, "", `has the object "a"`)
 
 	keys := s.keyFile("\ufeffa/new\r\n\r\na/old\r\na\r\n")
@@ -55,14 +55,28 @@ func hiddenVersions(s *scenario) {
 	s.from.put("a/b", "2")
 	s.run(0).counts(summary{Copied: 2})
 	s.from.put("a", "folder")
-	s.run(0, "--delete").counts(summary{Copied: 1, Unchanged: 1, Omitted: 1}).lists(importer.Omitted, "a/b", "noncurrent versions")
+	flags := []string{"--delete", "--hidden-keys", s.keyFile("a/b\n")}
+	s.run(0, flags...).counts(summary{Copied: 1, Unchanged: 1, Omitted: 1}).lists(importer.Omitted, "a/b", "noncurrent versions")
 	s.from.put("a/b", "3")
-	s.run(0, "--delete").counts(summary{Copied: 1, Unchanged: 1, Omitted: 1})
-	s.run(0, "--delete").counts(summary{Unchanged: 2, Omitted: 1})
+	s.run(0, flags...).counts(summary{Copied: 1, Unchanged: 1, Omitted: 1})
+	s.run(0, flags...).counts(summary{Unchanged: 2, Omitted: 1})
 	s.to.has(map[string]string{"a/b": "3"})
 	s.from.remove("a/b", "")
-	s.run(1, "--delete").counts(summary{Unchanged: 1, Omitted: 1, Failed: 1}).lists(importer.Failed, "a/b", "delete marker")
+	s.run(1, flags...).counts(summary{Unchanged: 1, Omitted: 1, Failed: 1}).lists(importer.Failed, "a/b", "delete marker")
 	if versions := s.to.dump(); len(versions) != 4 {
 		s.t.Errorf("Foci has the versions %q, want one of a and three of a/b", versions)
 	}
+}
+
+// Each run fails for a folder marker until the operator supplies the keys below it. Other empty objects are no such sign.
+func folderMarkers(s *scenario) {
+	s.from.create(false)
+	s.from.put("folder/file", "content")
+	s.from.put("_SUCCESS", "")
+	for _, key := range []string{"folder", "harmless/"} {
+		s.from.putWith(key, nil, minio.PutObjectOptions{ContentType: "application/x-directory"})
+	}
+	s.run(1).counts(summary{Copied: 3, Failed: 1}).lists(importer.Failed, "folder", "--hidden-keys")
+	s.run(1).counts(summary{Unchanged: 3, Failed: 1})
+	s.run(0, "--hidden-keys", s.keyFile("folder/file\n")).counts(summary{Copied: 1, Unchanged: 3})
 }

@@ -20,7 +20,8 @@ import (
 // takes these precautions:
 //
 //  1. It warns that the source is MinIO, and accepts the hidden keys in [Options.HiddenKeys].
-//  2. It fails if the selected prefix lies directly below an object.
+//  2. Without that list, it fails at any sign that keys are hidden: a folder marker without a trailing slash, a known key
+//     that the listing has lost, or a selected prefix that lies directly below an object.
 //  3. It asks for a key by name before it concludes that the key is gone.
 
 const hiddenKeysHelp = "see \"Keys that MinIO hides\" in docs/guides/import.md"
@@ -52,9 +53,44 @@ func (s *source) current(ctx context.Context, bucket, key string) (*entry, error
 	return &entry{id: cmp.Or(info.VersionID, nullID), time: at.UnixNano(), etag: info.ETag, size: info.Size, latest: true}, nil
 }
 
+// mayMissKeys reports whether the source hides keys from its listings, and the operator has not supplied those keys.
+func (b *bucket) mayMissKeys() bool { return b.source.isMinIO.Load() && b.HiddenKeys == nil }
+
+// failIfHiding reports a failure if a synced key suggests that the source's listing omits other keys.
+func (k *keySync) failIfHiding(ctx context.Context) {
+	const remedy = "; name the hidden keys with --hidden-keys, and " + hiddenKeysHelp
+	if !k.mayMissKeys() || k.incomplete {
+		return
+	}
+	if k.hidden {
+		k.reportOn(nil, Failed, "MinIO has stopped listing this key, so other keys in its folder may be missing in Foci"+remedy)
+		return
+	}
+	switch marker, err := k.isFolderMarker(ctx); {
+	case err != nil:
+		k.fail(ctx, nil, fmt.Errorf("cannot check whether the object is a folder marker that hides other keys: %w", err))
+	case marker:
+		k.reportOn(nil, Failed, "MinIO lists no key below this folder marker, so the folder's content is missing in Foci"+remedy)
+	}
+}
+
+// isFolderMarker reports whether the current version is empty and has a type such as application/x-directory, although its key
+// does not end with a slash.
+func (k *keySync) isFolderMarker(ctx context.Context) (bool, error) {
+	isEmpty := func(e entry) bool { return e.latest && !e.marker && e.size == 0 }
+	if strings.HasSuffix(k.key, "/") || !slices.ContainsFunc(k.listed, isEmpty) {
+		return false, nil
+	}
+	info, err := k.source.store.Stat(ctx, k.from, k.key, minio.StatObjectOptions{})
+	if info.IsDeleteMarker || s3store.Classify(err) == s3store.NotFound {
+		return false, nil
+	}
+	return strings.Contains(info.ContentType, "-directory"), err
+}
+
 // warnOfHiddenKeys reports the keys that the source's listing may omit. Call it after a request to the source has succeeded.
 func (b *bucket) warnOfHiddenKeys(ctx context.Context) error {
-	if !b.source.isMinIO.Load() || b.HiddenKeys != nil {
+	if !b.mayMissKeys() {
 		return nil
 	}
 	b.minIONote.Do(func() {
