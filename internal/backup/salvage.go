@@ -41,7 +41,7 @@ func (o lostObject) Read(context.Context, int) (*record.Record, error) { return 
 func (o lostObject) ChunksOf(*record.Record) ([]int, error)            { return nil, o.err }
 func (o lostObject) Name(context.Context) (foci.Name, error)           { return o.name, nil }
 
-// salvaged is a [savedObject] that has only the usable records of another.
+// salvaged is a [savedObject] that has only the usable records of the object that it wraps.
 type salvaged struct {
 	savedObject
 	usable []int

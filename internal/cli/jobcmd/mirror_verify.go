@@ -23,7 +23,7 @@ difference, the version ID, the key and an explanation. The kinds are:
   differs  the content, the tags, the lock or the current version differ
   kept     the source has deleted something that the destination keeps
   foreign  the destination has data that this mirror did not write
-  skipped  the mirror leaves out a version because of --skip-encrypted, or tags that the store lacks
+  skipped  the mirror leaves out an encrypted version (--skip-encrypted), or the store has no tags
 
 The exit status is 1 if something is missing or differs. A change that is still on its way to the
 destination counts as missing.

@@ -70,7 +70,7 @@ func (k *keySync) failIfHiding(ctx context.Context) {
 	case err != nil:
 		k.fail(ctx, nil, fmt.Errorf("cannot check whether the object is a folder marker that hides other keys: %w", err))
 	case marker:
-		k.reportOn(nil, Failed, "MinIO lists no key below this folder marker, so the folder's content is missing in Foci"+remedy)
+		k.reportOn(nil, Failed, "MinIO lists no key below this folder marker, so any content of the folder is missing in Foci"+remedy)
 	}
 }
 
