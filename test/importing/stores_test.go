@@ -80,3 +80,13 @@ func folderMarkers(s *scenario) {
 	s.run(1).counts(summary{Unchanged: 3, Failed: 1})
 	s.run(0, "--hidden-keys", s.keyFile("folder/file\n")).counts(summary{Copied: 1, Unchanged: 3})
 }
+
+// The checks for hidden keys must not fail at a store that has no HEAD requests.
+func withoutHead(s *scenario) {
+	s.from.create(false)
+	s.from.put("empty", "")
+	s.proxy.Inject(s3fault.On(s3fault.Head), s3fault.Fail(http.StatusNotImplemented, "NotImplemented"))
+	s.run(0).counts(summary{Copied: 1})
+	s.from.remove("empty", "")
+	s.run(0, "--delete").counts(summary{Removed: 1})
+}

@@ -43,7 +43,7 @@ func (s *source) current(ctx context.Context, bucket, key string) (*entry, error
 	switch {
 	case info.IsDeleteMarker:
 		return &entry{id: cmp.Or(info.VersionID, nullID), marker: true, latest: true}, nil
-	case s3store.Classify(err) == s3store.NotFound:
+	case revealsNothing(err):
 		return nil, nil
 	case err != nil:
 		return nil, err
@@ -51,6 +51,12 @@ func (s *source) current(ctx context.Context, bucket, key string) (*entry, error
 	// The header has whole seconds. The end of that second keeps the version above the older versions of the same second.
 	at := time.UnixMilli(max(info.LastModified.UnixMilli(), 0)).Add(time.Second - time.Millisecond)
 	return &entry{id: cmp.Or(info.VersionID, nullID), time: at.UnixNano(), etag: info.ETag, size: info.Size, latest: true}, nil
+}
+
+// revealsNothing reports whether a HEAD request has failed because the key is missing, or because the store lacks that call.
+func revealsNothing(err error) bool {
+	class := s3store.Classify(err)
+	return class == s3store.NotFound || class == s3store.Unsupported
 }
 
 // mayMissKeys reports whether the source hides keys from its listings, and the operator has not supplied those keys.
@@ -82,7 +88,7 @@ func (k *keySync) isFolderMarker(ctx context.Context) (bool, error) {
 		return false, nil
 	}
 	info, err := k.source.store.Stat(ctx, k.from, k.key, minio.StatObjectOptions{})
-	if info.IsDeleteMarker || s3store.Classify(err) == s3store.NotFound {
+	if info.IsDeleteMarker || revealsNothing(err) {
 		return false, nil
 	}
 	return strings.Contains(info.ContentType, "-directory"), err
