@@ -77,6 +77,8 @@ type Layer struct {
 	Name   string `json:"name"`
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
+	// CRC32C locates a flipped bit in the file, or is zero. It is recorded from feature level 4 on.
+	CRC32C uint32 `json:"crc32c,omitempty"`
 }
 
 func (p *Part) path(name string) string { return dataDir + "/" + p.Dir + "/" + name }
@@ -88,6 +90,11 @@ func NewParts(prefix string, n int) []Part {
 		parts[i].Dir = fmt.Sprintf("%s%d_%d", prefix, n, i)
 	}
 	return parts
+}
+
+// NewVolume returns an empty volume with n parts for the blocks.
+func NewVolume(bucket string, n int) Volume {
+	return Volume{Parts: append([]Part{{Dir: "fs_" + bucket}}, NewParts("fs_"+bucket+"_", n)...)}
 }
 
 // PartOf returns the index of the part, among n, that holds the IDs with a prefix.
@@ -108,18 +115,6 @@ func (m *Manifest) AllParts() iter.Seq[Part] {
 // SameSeries reports whether two backups cover the same buckets of the same cluster.
 func (m *Manifest) SameSeries(o *Manifest) bool {
 	return m.SameCluster(o) && slices.Equal(m.Buckets, o.Buckets)
-}
-
-// replaces reports whether a later backup of a series has everything that would be lost with an earlier backup. An incomplete
-// backup qualifies only if the earlier backup lacks the same data.
-func (m *Manifest) replaces(earlier *Manifest) bool {
-	for _, o := range m.Omissions {
-		absent := o.FileSystem != "" && earlier.FileSystem(o.FileSystem) == nil
-		if !absent && !slices.Contains(earlier.Omissions, o) {
-			return false
-		}
-	}
-	return m.SameSeries(earlier) && (!m.Incomplete || len(m.Omissions) > 0)
 }
 
 // SameCluster reports whether two backups come from the same cluster.
