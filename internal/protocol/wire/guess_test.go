@@ -4,17 +4,19 @@ import (
 	"bytes"
 	"testing"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// TestGuessFieldsAreAppended checks that Store.Guessed, Store.Adds, VersionSet.Inserts and Prepare.Anchor only extend the encoding of 0.4.0, and that
+// TestGuessFieldsAreAppended checks that Store.Guessed, Store.Adds, Store.Ballot, VersionSet.Inserts and Prepare.Anchor only extend the encoding of 0.4.0, and that
 // a reused message does not keep them.
 func TestGuessFieldsAreAppended(t *testing.T) {
 	rec := record.Record{Entry: record.Entry{Op: record.OpPut}}
 	for _, c := range []struct{ with, without, decoded codec.Message }{
 		{&Store{Record: rec, Access: AccessData, Guessed: true}, &Store{Record: rec, Access: AccessData}, &Store{}},
 		{&Store{Record: rec, Adds: true}, &Store{Record: rec}, &Store{}},
+		{&Store{Record: rec, Repair: true, Ballot: foci.Version{Time: 1}}, &Store{Record: rec, Repair: true}, &Store{}},
 		{&VersionSet{Limit: 1, Inserts: true}, &VersionSet{Limit: 1}, &VersionSet{}},
 		{&Prepare{Anchor: "s/1"}, &Prepare{}, &Prepare{}},
 	} {

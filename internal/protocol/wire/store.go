@@ -43,6 +43,9 @@ type Store struct {
 	// Adds marks a version that is new to the object although its ID is older than its record; see [Store.Effect].
 	// It needs the admin right and feature level 3, and is omitted when false.
 	Adds bool
+	// Ballot is set on a repair if every owner has promised this ballot to the sender. A replica accepts such a record
+	// unless it has promised a newer ballot since. Ballot is omitted when zero, and replicas of release 0.5.0 ignore it.
+	Ballot foci.Version
 	// LockOptions is omitted from the encoding when zero.
 	LockOptions
 
@@ -69,23 +72,32 @@ func (s *Store) Append(b []byte) []byte {
 	b = codec.AppendU64(s.append(b), uint64(s.Seen))
 	b = s.Watermark.Append(codec.AppendBool(b, s.Repair))
 	b = codec.AppendBool(codec.AppendBool(s.Record.Append(b), s.Held), s.Shared)
-	locks := s.LockOptions != LockOptions{} || s.Guessed || s.Spread || s.Adds
+	// An optional field is encoded if that field or a later field is set.
+	ballot := !s.Ballot.IsZero()
+	adds := s.Adds || ballot
+	spread := s.Spread || adds
+	guessed := s.Guessed || spread
+	locks := s.LockOptions != LockOptions{} || guessed
 	if s.Access != AccessObject || locks {
 		b = append(b, byte(s.Access))
 	}
 	if locks {
 		b = codec.AppendBool(s.Lock.Append(append(b, 1)), s.Bypass)
 	}
-	if s.Guessed || s.Spread || s.Adds {
+	if guessed {
 		b = codec.AppendBool(b, s.Guessed)
 	}
-	if s.Spread {
-		b = append(codec.AppendBool(b, true), byte(s.Level))
-	} else if s.Adds {
-		b = codec.AppendBool(b, false)
+	if spread {
+		b = codec.AppendBool(b, s.Spread)
 	}
-	if s.Adds {
-		b = codec.AppendBool(b, true)
+	if s.Spread {
+		b = append(b, byte(s.Level))
+	}
+	if adds {
+		b = codec.AppendBool(b, s.Adds)
+	}
+	if ballot {
+		b = codec.AppendVersion(codec.AppendBool(b, true), s.Ballot)
 	}
 	return b
 }
@@ -114,6 +126,7 @@ func (s *Store) Decode(r *codec.Reader) {
 			s.Access = a
 		}
 	}
+	s.Ballot = foci.Version{}
 	if s.LockOptions, s.Guessed, s.Spread, s.Level, s.Adds = (LockOptions{}), false, false, 0, false; r.More() && r.U8() == 1 {
 		s.Lock.Decode(r)
 		s.Bypass = r.Bool()
@@ -124,6 +137,9 @@ func (s *Store) Decode(r *codec.Reader) {
 			}
 		}
 		s.Adds = readOptional(r)
+		if readOptional(r) {
+			s.Ballot = r.Version()
+		}
 	}
 	s.Checked, s.Inherited, s.Reform = false, false, false
 }

@@ -71,6 +71,26 @@ func (p *Store) Doubts() []wire.UnconfirmedRange {
 	return slices.Clone(p.table.Doubts)
 }
 
+// Transfers returns the argument for a later call of [Store.ClearDoubt].
+func (p *Store) Transfers() uint64 {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.table.Transfers()
+}
+
+// ClearDoubt applies [promise.Table.ClearDoubt], and returns when the change is durable.
+//
+// Kinds of errors: Busy, ReadOnly.
+func (p *Store) ClearDoubt(id foci.ID, transfers uint64) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	n, err := p.table.ClearDoubt(id, transfers)
+	if err == nil {
+		err = p.persist(&n)
+	}
+	return err
+}
+
 // CheckAcknowledgeable returns an error if the backend must not acknowledge a version, even though the backend
 // stores that version. This happens if the record came from a range transfer and a previous owner
 // may have promised to reject it.

@@ -37,7 +37,8 @@ func (t *Table) Prepare(m *wire.Prepare, requester share.Who, newest foci.Versio
 // A repair marked [wire.Store.Held] is exempt: so many owners hold the record that every quorum
 // for a newer ballot has counted it. Without this exemption a restarted replica could never
 // receive what it missed, because every version up to [Durable.Mark] counts as promised after a
-// restart.
+// restart. A repair is also exempt if its [wire.Store.Ballot] is the promised ballot, because the promise
+// was made to the sender of that repair.
 //
 // Storing a compare-and-set record also promises its ballot, so that a replica that missed the
 // prepare phase refuses older records too.
@@ -47,7 +48,7 @@ func (t *Table) Store(m *wire.Store, now int64) (update Update, err error) {
 		return update, nil
 	}
 	if p := t.Of(r.ID); r.Version.Less(p) {
-		if m.Repair && m.Held {
+		if m.Repair && (m.Held || m.Ballot == p) {
 			return update, nil
 		}
 		return update, Outbid(r.Version, p)

@@ -23,6 +23,7 @@
 //     [Durable.Apply] adds the update to the durable state.
 //  4. In a range transfer, pass each old owner's [Table.HandoffState] to [Table.Inherit], track the
 //     transferred records with a [TransferTracker], and call [Table.TakeOver] before serving the range.
+//  5. Call [Table.Transfers] before a repair, and [Table.ClearDoubt] if the repair has confirmed the content in place.
 //
 // The package has no goroutines, locks or clock. The caller serializes all calls.
 package promise

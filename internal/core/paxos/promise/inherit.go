@@ -41,6 +41,7 @@ func (t *Table) HandoffState(ranges []wire.TokenRange, complete bool) (q wire.Ha
 // Inherit adopts an old owner's promises. The highest promise that is not far ahead of the clock
 // then applies to all objects.
 func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Update, err error) {
+	t.transfers++
 	more, unconfirmed := map[foci.ID]Ahead{}, slices.Concat(t.Doubts, q.Doubts)
 	for _, a := range q.Ahead {
 		have := t.ahead[a.ID]
@@ -72,6 +73,7 @@ func (t *Table) Inherit(q *wire.HandoffState, now int64) (n Update, err error) {
 // TakeOver completes a range transfer. The caller calls it after all required old owners have
 // transferred their records and promises, and before the backend joins quorums for the range.
 func (t *Table) TakeOver(h *TransferTracker) (n Update) {
+	t.transfers++
 	if t.floor.IsZero() {
 		return n // nothing was promised, so no proposer has ruled out any record
 	}
@@ -87,6 +89,7 @@ func (t *Table) TakeOver(h *TransferTracker) (n Update) {
 // The backend then never acknowledges v against a promise. If v becomes part of the object's content,
 // the caller must set isContent, which marks the content as in doubt.
 func (t *Table) Distrust(id foci.ID, v foci.Version, isContent bool, now int64) (Update, error) {
+	t.transfers++
 	if isContent && t.isAhead(v.Time, now) { // Such a version must not spread to other objects when doubts are joined.
 		return t.Inherit(&wire.HandoffState{Ahead: []wire.Ahead{{ID: id, Ballot: v}}}, now)
 	}

@@ -54,6 +54,7 @@ type Update struct {
 	Mark        int64             // Mark is the new [Durable.Mark], or 0 if it is unchanged.
 	Ahead       map[foci.ID]Ahead // Ahead holds the new promises that are far ahead of the clock.
 	Inheritance *Inheritance      // Inheritance describes the inherited records, or is nil if they are unchanged.
+	Cleared     *foci.ID          // Cleared is the object whose doubt has ended, or nil. It requires Inheritance.
 }
 
 // IsZero reports whether there is nothing to be made durable.
@@ -66,6 +67,9 @@ func (d *Durable) Apply(n *Update) {
 		d.Ahead = map[foci.ID]Ahead{}
 	}
 	maps.Copy(d.Ahead, n.Ahead)
+	if n.Cleared != nil {
+		d.Doubts = without(d.Doubts, n.Cleared.Prefix())
+	}
 	if n.Inheritance != nil {
 		d.Inheritance = Inheritance{n.Inheritance.Taken, join(slices.Concat(d.Doubts, n.Inheritance.Doubts), wire.MaxUnconfirmed)}
 	}
@@ -84,6 +88,8 @@ type Table struct {
 	pool  *share.Pool // pool divides the promise limit among principals.
 	ahead map[foci.ID]Ahead
 	Inheritance
+
+	transfers uint64 // transfers is the result of [Table.Transfers].
 }
 
 // promised is a promise in the table.

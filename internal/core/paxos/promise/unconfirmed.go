@@ -3,7 +3,6 @@ package promise
 import (
 	"cmp"
 	"maps"
-	"math"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -22,28 +21,40 @@ func unconfirmedUntil(all []wire.UnconfirmedRange, id foci.ID) foci.Version {
 	return all[i].Until
 }
 
+// holeGap is the gap between the two parts of a token range that [Table.ClearDoubt] has split.
+const holeGap = 2
+
 // join sorts token ranges with unconfirmed records ([wire.UnconfirmedRange]) in place and merges overlapping
 // ranges, keeping the later version. If more ranges remain than the given limit, it also merges the
 // closest neighbours. That bounds memory, at the cost of confirming some content unnecessarily.
+//
+// The parts of a split range are the closest neighbours of all, and merging them would bring a cleared doubt back.
+// They stay apart unless they use more than half of the limit.
 func join(all []wire.UnconfirmedRange, maxRanges int) []wire.UnconfirmedRange {
 	slices.SortFunc(all, func(a, b wire.UnconfirmedRange) int { return cmp.Compare(a.First, b.First) })
-	all = joinWithin(all, 0)
+	all = joinAcross(all, func(uint64) bool { return false })
 	if len(all) <= maxRanges {
 		return all
 	}
-	gaps := make([]uint64, 0, len(all)-1)
+	gaps, holes := make([]uint64, 0, len(all)-1), 0
 	for i := range all[1:] {
 		gaps = append(gaps, all[i+1].First-all[i].Last)
+		if gaps[i] == holeGap {
+			holes++
+		}
 	}
+	stays := func(gap uint64) bool { return gap == holeGap && holes <= maxRanges/2 }
+	gaps = slices.DeleteFunc(gaps, stays)
 	slices.Sort(gaps)
-	return joinWithin(all, gaps[len(all)-maxRanges-1])
+	widest := gaps[len(all)-maxRanges-1]
+	return joinAcross(all, func(gap uint64) bool { return gap <= widest && !stays(gap) })
 }
 
-// joinWithin merges sorted token ranges that are no further apart than the given gap.
-func joinWithin(all []wire.UnconfirmedRange, gap uint64) []wire.UnconfirmedRange {
+// joinAcross merges sorted token ranges that overlap, or whose gap the given function selects.
+func joinAcross(all []wire.UnconfirmedRange, closes func(gap uint64) bool) []wire.UnconfirmedRange {
 	joined := all[:0]
 	for _, d := range all {
-		if n := len(joined); n > 0 && d.First <= joined[n-1].Last+min(gap, math.MaxUint64-joined[n-1].Last) {
+		if n := len(joined); n > 0 && (d.First <= joined[n-1].Last || closes(d.First-joined[n-1].Last)) {
 			last := &joined[n-1]
 			last.Last, last.Until = max(last.Last, d.Last), later(last.Until, d.Until)
 			continue

@@ -58,8 +58,8 @@ func TestDoubts(t *testing.T) {
 		return wire.UnconfirmedRange{TokenRange: wire.TokenRange{First: first, Last: last}, Until: foci.Version{Time: until}}
 	}
 	const top = math.MaxUint64
-	all := join([]wire.UnconfirmedRange{d(top, top, 9), d(5, 5, 1), d(1, 2, 1), d(2, 3, 7), d(top-4, top-3, 2), d(5, 5, 4)}, 9)
-	want := []wire.UnconfirmedRange{d(1, 3, 7), d(5, 5, 4), d(top-4, top-3, 2), d(top, top, 9)}
+	all := join([]wire.UnconfirmedRange{d(top, top, 9), d(4, 4, 1), d(1, 2, 1), d(2, 3, 7), d(top-4, top-3, 2), d(4, 4, 4)}, 9)
+	want := []wire.UnconfirmedRange{d(1, 3, 7), d(4, 4, 4), d(top-4, top-3, 2), d(top, top, 9)}
 	if len(all) != len(want) {
 		t.Fatalf("%+v", all)
 	}
@@ -68,7 +68,7 @@ func TestDoubts(t *testing.T) {
 			t.Errorf("%+v, want %+v", all[i], want[i])
 		}
 	}
-	if all = join(all, 3); len(all) != 3 || all[0] != d(1, 5, 7) {
+	if all = join(all, 3); len(all) != 3 || all[0] != d(1, 4, 7) {
 		t.Errorf("%+v: the closest neighbors are joined first", all)
 	}
 }
