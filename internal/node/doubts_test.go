@@ -66,16 +66,46 @@ func TestObjectsInDoubtAreReadable(t *testing.T) {
 	}
 }
 
-// TestRepairConfirmsObjectsInDoubt checks that anti-entropy confirms an object that nobody reads, and reports an
-// object that is too large to confirm until that object is replaced.
+// putLog stores an object that does not fit into one record. It returns the object's base and content.
+func (c *movingCluster) putLog(key string) (foci.Version, []byte) {
+	c.t.Helper()
+	half := randomBytes(foci.MaxPayload/2 + 1)
+	base := c.putEverywhere(key, half)
+	s := c.client.Session(client.SessionOptions{Timeout: regroupPatience, Ack: foci.All})
+	c.must(s.Append(c.t.Context(), moving(key), bytes.NewReader(half), int64(len(half))))
+	return base, slices.Concat(half, half)
+}
+
+// TestUncopyableObjectsInDoubt marks two objects on all replicas. No confirmation can store either object again.
+func TestUncopyableObjectsInDoubt(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1, 2, 3)
+	base, content := c.putLog("log")
+	c.doubt("log", base, 1, 2, 3)
+	c.must(nil, c.readAt(foci.Quorum, "log", content))
+	c.must(nil, c.readAt(foci.All, "log", content))
+
+	content = randomBytes(100)
+	base = c.putEverywhere("damaged", content)
+	for node := range c.Nodes {
+		c.spoil(node, content)
+	}
+	c.doubt("damaged", base, 1, 2, 3)
+	s := c.client.Session(client.SessionOptions{Timeout: regroupPatience})
+	if info, err := s.Stat(t.Context(), moving("damaged")); err != nil || info.Version != base {
+		t.Errorf("the damaged object has the state %+v, %v; want the version %v", info, err, base)
+	}
+	c.wantCorrupt([]foci.Name{moving("damaged")})
+}
+
+// TestRepairConfirmsObjectsInDoubt checks that anti-entropy confirms objects that nobody reads. An object that does not
+// fit into one record is reported until all of its groups are up.
 func TestRepairConfirmsObjectsInDoubt(t *testing.T) {
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1, 2, 3)
-	half := randomBytes(foci.MaxPayload/2 + 1)
-	small, log := c.putEverywhere("small", []byte("small")), c.putEverywhere("log", half)
-	everywhere := c.client.Session(client.SessionOptions{Timeout: regroupPatience, Ack: foci.All})
-	c.must(everywhere.Append(t.Context(), moving("log"), bytes.NewReader(half), int64(len(half))))
-	content := slices.Concat(half, half)
+	small := c.putEverywhere("small", []byte("small"))
+	log, content := c.putLog("log")
+	c.must(nil, c.Stop(2))
 	c.doubt("small", small, 1)
 	c.doubt("log", log, 1)
 
@@ -87,17 +117,13 @@ func TestRepairConfirmsObjectsInDoubt(t *testing.T) {
 		}
 		return err
 	})
-	c.must(nil, c.readAt(foci.Quorum, "small", []byte("small")))
-	c.must(nil, c.readAt(foci.Quorum, "log", content)) // Two replicas are sure of the content.
-
-	c.doubt("log", log, 2, 3)
-	if err := c.readAt(foci.Quorum, "log", content); !errors.Is(err, foci.NoQuorum) {
-		t.Errorf("a read of content that is in doubt everywhere: %v, want NoQuorum", err)
-	}
 	c.must(nil, c.readAt(foci.One, "log", content))
-	c.putEverywhere("log", content)
-	c.must(nil, c.readAt(foci.Quorum, "log", content))
+
+	c.must(nil, c.Start(2))
+	awaitQuorum(t, c.Nodes[2])
 	c.awaitUnconfirmed(0)
+	c.must(nil, c.Stop(2))
+	c.must(nil, c.readAt(foci.Quorum, "log", content)) // The quorum depends on the replica that was in doubt.
 }
 
 // awaitUnconfirmed requests repairs until the first backend reports the given number of objects that it cannot confirm.

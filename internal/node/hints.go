@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -239,10 +240,11 @@ func (hd *hintDelivery) deliver(b *store.Backend, ownGroup foci.Group, given sto
 			return
 		}
 		r.repairs <- struct{}{} // cannot block forever: repairs have a deadline
-		hd.peer.Load().Repair(k.ID, oldest, ownGroup, k.Group, hd.cfg.Deadline, func(e quorum.Effort, err error) {
-			r.budget.charge(given.By, e, hd.peer.Load().Now())
+		job := repair.Job{ID: k.ID, From: oldest, One: ownGroup, Other: k.Group}
+		hd.peer.Load().Repair(job, hd.cfg.Deadline, func(result repair.Result) {
+			r.budget.charge(given.By, result.Effort, hd.peer.Load().Now())
 			<-r.repairs
-			ended(err)
+			ended(result.Err)
 		})
 	})
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -49,7 +49,11 @@ func (h repairHost) Copy(id foci.ID, v foci.Version, own foci.Group, timeout tim
 }
 
 func (h repairHost) Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error)) {
-	h.n.peer.Load().Repair(id, foci.Version{}, one, other, timeout, func(_ quorum.Effort, err error) { done(err) })
+	h.n.peer.Load().Repair(repair.Job{ID: id, One: one, Other: other}, timeout, func(r repair.Result) { done(r.Err) })
+}
+
+func (h repairHost) Confirm(b *store.Backend, own foci.Group, id foci.ID, timeout time.Duration, done func(error)) {
+	h.n.replicas.repairReplica(b, repair.Job{ID: id, One: own, Other: own}, timeout, done)
 }
 
 // gcHost implements chunkgc.Host.

@@ -7,7 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/digest"
-	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/protocol/codec"
@@ -84,7 +84,8 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 		in.Fail(err)
 		return
 	}
-	p.RepairForRead(id, replicaState.Base, m.Group, m.Missed, readRepairTimeout, func(_ quorum.Effort, err error) {
+	job := repair.Job{ID: id, From: replicaState.Base, One: m.Group, Other: m.Missed, ForRead: true}
+	rs.repairReplica(b, job, readRepairTimeout, func(err error) {
 		rs.readRepairs.release(slot)
 		if m.Missed == m.Group {
 			rs.repairer.NoteConfirmation(b.ID(), id, err)
@@ -95,6 +96,26 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 		}
 		reply := wire.HintReply{Epoch: m.Epoch}
 		in.Reply(reply.Append(nil), nil)
+	})
+}
+
+// repairReplica runs a repair for a backend in the group job.One. It clears the backend's doubt if the repair confirms the
+// content in place, and then calls done.
+func (rs *replicaService) repairReplica(b *store.Backend, job repair.Job, timeout time.Duration, done func(error)) {
+	transfers := b.Promises().Transfers()
+	rs.peer.Load().Repair(job, timeout, func(r repair.Result) {
+		if !r.InPlace {
+			done(r.Err)
+			return
+		}
+		rs.tasks.Go(func() { // This callback must not wait for a disk.
+			var cleared error
+			if err := rs.backends.onDisk(b.ID(), func() { cleared = b.ClearDoubt(job.ID, transfers) }); err != nil {
+				done(err)
+				return
+			}
+			done(cleared)
+		})
 	})
 }
 

@@ -18,37 +18,43 @@ import (
 )
 
 // Repair makes two groups agree on an object: on its current content, and on the voids in its
-// history from firstVersion on. A void is a transaction that deletes one version. If both group
-// arguments are the same, Repair instead confirms the content that is in doubt in that group.
-//
-// The done callback is called once, with the results of [repair.Repair.Result].
-func (p *Peer) Repair(id foci.ID, firstVersion foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
-	p.startRepair(repair.Job{ID: id, From: firstVersion, One: one, Other: other}, timeout, done)
-}
-
-// RepairForRead is like [Peer.Repair] for a reader that waits; see [repair.Job.ForRead].
-func (p *Peer) RepairForRead(id foci.ID, firstVersion foci.Version, one, other foci.Group, timeout time.Duration, done func(quorum.Effort, error)) {
-	p.startRepair(repair.Job{ID: id, From: firstVersion, One: one, Other: other, ForRead: true}, timeout, done)
-}
-
-func (p *Peer) startRepair(job repair.Job, timeout time.Duration, done func(quorum.Effort, error)) {
+// history. A void is a transaction that deletes one version. Repair calls done once.
+func (p *Peer) Repair(job repair.Job, timeout time.Duration, done func(repair.Result)) {
 	l := p.Layout()
 	if l == nil {
-		done(quorum.Effort{}, membership.NoLayout())
+		done(repair.Result{Err: membership.NoLayout()})
 		return
 	}
 	cfg := quorum.Config{
 		Plan: quorum.Plan{Epoch: l.Epoch}, Deadline: p.Now() + timeout,
 		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, CopiesStubs: l.Allows(feature.Recovery),
 	}
-	plan := func(n foci.Name, level foci.Level) (quorum.Config, error) {
-		return p.Config(n.Bucket, job.ID, level, cfg.Deadline)
+	p.continueRepair(repair.New(cfg, job, repairCluster{p, job.ID, cfg.Deadline}), job.ID, done)
+}
+
+// repairCluster implements [repair.Cluster] for one object.
+type repairCluster struct {
+	p        *Peer
+	id       foci.ID
+	deadline time.Duration
+}
+
+// Config implements [repair.Cluster].
+func (c repairCluster) Config(n foci.Name, level foci.Level) (quorum.Config, error) {
+	return c.p.Config(n.Bucket, c.id, level, c.deadline)
+}
+
+// IsSteady implements [repair.Cluster].
+func (c repairCluster) IsSteady(n foci.Name, groups []foci.Group) bool {
+	l := c.p.Layout()
+	if l.RegroupOf(n.Bucket) != nil || l.IsMoving(c.id.Prefix()) {
+		return false
 	}
-	p.continueRepair(repair.New(cfg, job, plan), job.ID, done)
+	return !slices.ContainsFunc(groups, func(g foci.Group) bool { return !c.p.Reachable(g, c.id) })
 }
 
 // continueRepair runs the remaining operations of a repair, one after the other.
-func (p *Peer) continueRepair(r *repair.Repair, id foci.ID, done func(quorum.Effort, error)) {
+func (p *Peer) continueRepair(r *repair.Repair, id foci.ID, done func(repair.Result)) {
 	step := r.Next(p.Now())
 	if step == nil {
 		done(r.Result())

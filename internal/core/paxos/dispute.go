@@ -7,8 +7,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A quorum that agrees needs no confirmation for its own sake. But a replica outside that quorum may have content
-// that is in doubt, or a record that the quorum has promised to reject. Every read that includes such a replica
+// A proposer that only reads normally stores nothing if its quorum agrees. But a replica outside that quorum may have
+// content that is in doubt, or a record that the quorum has promised to reject. Every read that includes such a replica
 // fails until a newer base supersedes the replica's state. A repair therefore passes the states that it has seen in
 // [Change.Disputed], and the proposer stores the content again under a ballot above those states.
 

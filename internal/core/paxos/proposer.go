@@ -34,6 +34,8 @@ type Change struct {
 	Asked time.Duration
 	// Disputed lists replica states that a read must supersede, even if its own quorum agrees; see dispute.go.
 	Disputed []wire.QueryReply
+	// PromisesOnly ends a read after its prepare phase. The result is then the ballot; see [Proposer.Promises].
+	PromisesOnly bool
 }
 
 // Proposer is the state machine that performs one change or read by compare-and-set.
@@ -141,6 +143,9 @@ func (p *Proposer) Sent() []foci.Version { return p.sent }
 
 // HeaderOf returns the version header of the record that this proposer sent under version v, or zero.
 func (p *Proposer) HeaderOf(v foci.Version) record.VersionHeader { return p.headers[v] }
+
+// Promises returns the promises for the ballot, after a read with [Change.PromisesOnly] has succeeded.
+func (p *Proposer) Promises() []quorum.Promise { return p.promises }
 
 // propose starts an attempt with a new ballot.
 func (p *Proposer) propose(now time.Duration) quorum.Out {
@@ -288,6 +293,10 @@ func (p *Proposer) isUnderWay(states []quorum.Promise) bool {
 
 // promised continues once a quorum has promised the ballot.
 func (p *Proposer) promised(now time.Duration, promises []quorum.Promise) quorum.Out {
+	if p.change.PromisesOnly {
+		p.version, p.promises = p.ballot, promises
+		return p.End()
+	}
 	u, err := join(promises, &p.cfg)
 	if err != nil {
 		return p.fail(err)

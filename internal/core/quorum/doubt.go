@@ -14,8 +14,8 @@ import (
 //  1. It asks a replica that is in doubt to confirm the content. The confirmation resolves the doubt for all
 //     later readers.
 //  2. If the doubt remains, the read also queries the groups outside its quorum, because enough of them may be
-//     sure of the content. A confirmation fails if the disks are full or the content does not fit into one
-//     record, and nodes of release 0.5.0 may skip the confirmation.
+//     sure of the content. A confirmation can fail, a confirmation in place ends the doubt of only one
+//     replica, and nodes of release 0.5.0 may skip the confirmation.
 
 // doubt is the state of a read that has met content in doubt.
 type doubt struct {
@@ -33,16 +33,16 @@ const (
 // InDoubt reports whether the last version query cannot be trusted, because too many of its responses describe
 // content that is in doubt. A read at level One is not linearizable, so it ignores doubts.
 func (r *Read) InDoubt() bool {
+	if r.cfg.Level == foci.One || !r.cfg.Ballot.IsZero() || mutant.On(mutant.InheritedCounts) {
+		return false
+	}
 	base, sure := r.newestBase(), 0
 	for i := range r.query.states {
 		if !r.query.states[i].reply.IsUnconfirmed(base) {
 			sure++
 		}
 	}
-	if sure == len(r.query.states) || r.cfg.Level == foci.One || mutant.On(mutant.InheritedCounts) {
-		return false
-	}
-	return sure < r.cfg.Holders() || !r.agreed()
+	return sure < len(r.query.states) && (sure < r.cfg.Holders() || !r.agreed())
 }
 
 // Replies returns the responses to the last version query.
@@ -52,6 +52,17 @@ func (r *Read) Replies() []wire.QueryReply {
 		replies[i] = r.query.states[i].reply
 	}
 	return replies
+}
+
+// NewestHolder returns the group that reported the newest record in the last version query, or 0 if no group has a record.
+func (r *Read) NewestHolder() (g foci.Group) {
+	var newest foci.Version
+	for i := range r.query.states {
+		if s := &r.query.states[i]; newest.Less(s.reply.ReplicaState.Newest) {
+			g, newest = s.group, s.reply.ReplicaState.Newest
+		}
+	}
+	return g
 }
 
 func (r *Read) newestBase() (base foci.Version) {

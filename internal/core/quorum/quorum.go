@@ -119,6 +119,10 @@ type Config struct {
 	// CopiesStubs makes a repair copy a stub if the source holds only a shard. Only storage nodes may set it.
 	CopiesStubs bool
 
+	// Ballot, if not zero, is a ballot that every owner has promised under Plan. A repair then trusts content that is in
+	// doubt, and sets [wire.Store.Ballot]. A new layout resets Ballot.
+	Ballot foci.Version
+
 	Shared bool // Shared is the value of [wire.Store.Shared] in the operation's writes.
 	Adds   bool // Adds is the value of [wire.Store.Adds] in the operation's writes.
 	// NoFloor makes the operation erase versions only one at a time, so that lower IDs can still be inserted.

@@ -89,7 +89,8 @@ func newReconcile(o *op, read *Read) *reconcile {
 		if r.lagging = r.lagging || !current; current {
 			r.minCount = max(r.minCount, states[i].reply.ReplicaState.Count)
 		}
-		r.responders = append(r.responders, responder{group: g, watermark: watermark, current: current, settled: ok && known == watermark, inherited: states[i].reply.IsUnconfirmed(r.base), more: true})
+		inherited := states[i].reply.IsUnconfirmed(r.base) && o.cfg.Ballot.IsZero()
+		r.responders = append(r.responders, responder{group: g, watermark: watermark, current: current, settled: ok && known == watermark, inherited: inherited, more: true})
 	}
 	from := r.start(read)
 	for i := range r.responders {
@@ -375,6 +376,10 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 	if !rec.Shard.IsFull() && !mutant.On(mutant.ShardCopiedVerbatim) {
 		rec = rec.Stub(record.FormUnwritten) // The receivers are complete and lack the record, so they have never acknowledged it.
 	}
+	var ballot foci.Version
+	if !t.entry.Version.Less(r.base) { // The ballot decides only the current content.
+		ballot = o.cfg.Ballot
+	}
 	for _, i := range t.to {
 		v := &r.responders[i]
 		access := o.cfg.Access
@@ -383,7 +388,7 @@ func (r *reconcile) storeCopies(o *op, t *transfer, m *wire.FetchReply, body []b
 		}
 		request := o.ask(v.group, &wire.Store{
 			Target: wire.Target{Epoch: o.cfg.Plan.Epoch, Group: v.group},
-			Seen:   t.entry.Version.Time, Repair: true, Watermark: v.watermark, Held: t.held, Record: rec, Access: access,
+			Seen:   t.entry.Version.Time, Repair: true, Watermark: v.watermark, Held: t.held, Ballot: ballot, Record: rec, Access: access,
 		})
 		r.pending[request] = repairTask{transfer: t, storing: true}
 		t.open++

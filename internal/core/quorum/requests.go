@@ -99,7 +99,7 @@ func (o *op) replan(p Plan) bool {
 	if o.done || p.Epoch <= o.cfg.Plan.Epoch {
 		return false
 	}
-	o.cfg.Plan = p
+	o.cfg.Plan, o.cfg.Ballot = p, foci.Version{}
 	o.awaiting = 0
 	return true
 }

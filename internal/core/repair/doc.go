@@ -6,6 +6,7 @@
 //  2. Fetch the object's name, which determines the groups of the object.
 //  3. Compare all groups. A replica accepts a record despite its promise if enough groups hold the record.
 //  4. Confirm the content by a compare-and-set (package paxos), with a ballot above the states that were compared.
+//     If the content cannot be stored again, confirm it in place, which needs all groups; see in_place.go.
 //  5. Compare the two replicas again.
 //
 // Step 3 succeeds despite a doubt if enough other replicas are sure of the content. A reader's quorum may not
@@ -17,7 +18,7 @@
 //  1. Call [New].
 //  2. Call [Repair.Next], and run the returned operation like any [quorum.Machine], until Out.Done is set.
 //  3. Repeat step 2 until Next returns nil.
-//  4. Call [Repair.Result].
+//  4. Call [Repair.Result]. If Result.InPlace is set, clear the doubt of the replica in the group Job.One.
 //
 // The package has no goroutines, locks or clock.
 package repair

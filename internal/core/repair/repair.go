@@ -27,8 +27,26 @@ type Job struct {
 	ForRead bool
 }
 
-// Planner returns the configuration for an operation on all groups of an object, under the current layout.
-type Planner func(n foci.Name, level foci.Level) (quorum.Config, error)
+// Cluster describes the present state of the cluster to the repair of one object.
+type Cluster interface {
+	// Config returns the configuration for an operation on all groups of the object. It fails if no layout is known.
+	Config(n foci.Name, level foci.Level) (quorum.Config, error)
+	// IsSteady reports whether the object's owners in the given groups are reachable, and no move, refill or change of
+	// groups concerns the object.
+	IsSteady(n foci.Name, groups []foci.Group) bool
+}
+
+// Result is the outcome of a repair.
+type Result struct {
+	// Effort is the work of all comparisons.
+	Effort quorum.Effort
+	// InPlace reports that the content was confirmed without a new record. The caller may then clear the doubt of the
+	// replica in the group Job.One.
+	InPlace bool
+	// Err has the kind Outbid if a quorum agrees on the content, but one of the two replicas has not received that
+	// content. A later repair finishes the job.
+	Err error
+}
 
 // Step is one operation of a repair.
 type Step struct {
@@ -42,19 +60,19 @@ type Step struct {
 
 // Repair is the state of one repair.
 type Repair struct {
-	job  Job
-	pair quorum.Config // pair is the configuration of the operations on the job's groups.
-	plan Planner
+	job     Job
+	pair    quorum.Config // pair is the configuration of the operations on the job's groups.
+	cluster Cluster
 
 	next     func(now time.Duration) *Step // next handles the result of the last step.
 	name     foci.Name
 	disputed []wire.QueryReply // disputed holds the replica states that the failed comparisons have seen.
-	effort   quorum.Effort
-	err      error
+	newest   foci.Group        // newest is the group with the newest record, if all groups were compared.
+	result   Result
 }
 
 // New returns a repair. The configuration supplies the epoch, the deadline and the clock.
-func New(cfg quorum.Config, job Job, plan Planner) *Repair {
+func New(cfg quorum.Config, job Job, c Cluster) *Repair {
 	cfg.Plan.Groups = []foci.Group{job.One, job.Other}
 	if job.One == job.Other {
 		cfg.Plan.Groups = cfg.Plan.Groups[:1]
@@ -65,7 +83,7 @@ func New(cfg quorum.Config, job Job, plan Planner) *Repair {
 	if job.ForRead {
 		cfg.Access = wire.AccessCopy
 	}
-	r := &Repair{job: job, pair: cfg, plan: plan}
+	r := &Repair{job: job, pair: cfg, cluster: c}
 	r.next = r.start
 	return r
 }
@@ -84,13 +102,11 @@ func (r *Repair) Next(now time.Duration) *Step {
 	return step
 }
 
-// Result returns the work of all comparisons, and the outcome. An Outbid error means that a quorum
-// agrees on the content, but one of the two replicas has not received that content. A later repair
-// finishes the job.
-func (r *Repair) Result() (quorum.Effort, error) { return r.effort, r.err }
+// Result returns the outcome after Next has returned nil.
+func (r *Repair) Result() Result { return r.result }
 
 func (r *Repair) end(err error) *Step {
-	r.next, r.err = nil, err
+	r.next, r.result.Err = nil, err
 	return nil
 }
 
@@ -112,7 +128,7 @@ func (r *Repair) start(time.Duration) *Step {
 func (r *Repair) compare(cfg quorum.Config, among []foci.Group, then func(*quorum.Read, error) *Step) *Step {
 	m := quorum.NewRepair(cfg, r.job.ID, r.job.From)
 	r.next = func(time.Duration) *Step {
-		r.effort.Add(m.Effort())
+		r.result.Effort.Add(m.Effort())
 		_, err := m.Result()
 		return then(m, err)
 	}
@@ -134,7 +150,7 @@ func (r *Repair) fetchName(then func(now time.Duration) *Step) *Step {
 
 // compareAll compares all groups of the object. It leaves half of the remaining time for a confirmation.
 func (r *Repair) compareAll(now time.Duration) *Step {
-	cfg, err := r.plan(r.name, foci.All)
+	cfg, err := r.cluster.Config(r.name, foci.All)
 	if err != nil {
 		return r.end(err)
 	}
@@ -144,41 +160,35 @@ func (r *Repair) compareAll(now time.Duration) *Step {
 		if err == nil {
 			return r.end(nil)
 		}
-		r.disputed = append(r.disputed, m.Replies()...)
+		r.disputed, r.newest = append(r.disputed, m.Replies()...), m.NewestHolder()
 		return r.confirm(now)
 	})
 }
 
 // confirm confirms the content by a compare-and-set, and then compares the two replicas again.
 func (r *Repair) confirm(time.Duration) *Step {
-	cfg, err := r.plan(r.name, foci.Quorum)
+	cfg, err := r.cluster.Config(r.name, foci.Quorum)
 	if err != nil {
 		return r.end(err)
 	}
 	cfg.Deadline = r.pair.Deadline
-	cfg.Plan.Ask(r.pair.Plan.Groups) // A replica that takes part in the ballot accepts the ballot's record.
+	cfg.Plan.Ask(r.pair.Plan.Groups)     // A replica that takes part in the ballot accepts the ballot's record.
+	cfg.Plan.Ask([]foci.Group{r.newest}) // The ballot supersedes that group's records, so it should adopt them.
 	change := paxos.Change{Record: record.Record{ID: r.job.ID, Name: r.name}}
 	if !mutant.On(mutant.DisputesIgnored) {
 		change.Disputed = r.disputed
 	}
 	m := paxos.New(cfg, change)
 	r.next = func(time.Duration) *Step {
-		if _, err := m.Result(); err != nil {
-			return r.end(explain(err))
+		_, err := m.Result()
+		if cannotStoreAgain(err) {
+			return r.confirmInPlace(err)
+		}
+		if err != nil {
+			return r.end(err)
 		}
 		r.pair.Plan.Epoch = max(r.pair.Plan.Epoch, cfg.Plan.Epoch)
 		return r.compare(r.pair, r.pair.Plan.Groups, func(_ *quorum.Read, err error) *Step { return r.end(err) })
 	}
 	return &Step{Machine: m, Deadline: cfg.Deadline, Name: r.name}
-}
-
-// explain replaces the error for content that does not fit into one record, because that error's remedy applies to writers.
-func explain(err error) error {
-	if foci.KindOf(err) != foci.TooLarge {
-		return err
-	}
-	return &foci.Error{
-		Kind: foci.TooLarge, Msg: "the object's content cannot be confirmed, because its appends or its metadata do not fit into one record",
-		Fix: "get the object with --read one, check the content, and put the object again",
-	}
 }

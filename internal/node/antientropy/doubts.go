@@ -199,7 +199,7 @@ func (k *confirmer) confirm(id foci.ID) *failure {
 	}
 	if name != (foci.Name{}) {
 		ended := make(chan error, 1)
-		k.c.cfg.Host.Repair(id, k.own.Group, k.own.Group, confirmTimeout, func(err error) { ended <- err })
+		k.c.cfg.Host.Confirm(k.store, k.own.Group, id, confirmTimeout, func(err error) { ended <- err })
 		err = <-ended
 	}
 	k.c.NoteConfirmation(k.own.Backend, id, err)

@@ -48,9 +48,10 @@ type Host interface {
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
 	// Copy fetches version v of an object from any group except excluded, and calls done once.
 	Copy(id foci.ID, v foci.Version, excluded foci.Group, timeout time.Duration, done func(*record.Record, error))
-	// Repair synchronizes an object between two groups, and calls done once. If the groups are equal, Repair
-	// confirms the content that is in doubt in that group.
+	// Repair synchronizes an object between two groups, and calls done once.
 	Repair(id foci.ID, one, other foci.Group, timeout time.Duration, done func(error))
+	// Confirm confirms content that is in doubt on a local backend of the given group, and calls done once.
+	Confirm(b *store.Backend, own foci.Group, id foci.ID, timeout time.Duration, done func(error))
 }
 
 // Config configures a [Repairer].

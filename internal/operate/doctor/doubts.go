@@ -18,7 +18,7 @@ func (e *examination) doubts(n *client.NodeStatus) {
 		}
 		why := fmt.Sprintf("the backend cannot confirm %s from a refill or a move, so reads that depend on this backend may fail", display.Plural(b.Unconfirmed, "object"))
 		e.add(InDoubt, n.Name+" "+b.Dir, why,
-			"do not replace another disk yet; start the nodes that are down, free space on full disks, and run foci repair run --wait; "+
+			"do not replace another disk yet; start the nodes that are down, free space on full disks, wait for running moves, and run foci repair run --wait; "+
 				"if the finding remains, the node's log names the objects: get each with --read one, and put it again")
 	}
 }

@@ -29,6 +29,7 @@ type cluster struct {
 	regroups           bool       // the bucket's groups change
 	refills            bool       // disks are often lost, and are replaced in turn after the other faults
 	replacesDisks      bool       // the other faults have ended, and the disks are being replaced
+	inPlaceRate        float64    // probability that a confirmation cannot store the content again
 	groups             int        // number of replica groups, including those that the bucket does not use
 	clockRand          *rand.Rand // random source for clock faults and forged records
 	ambush             *ambush    // scripted compare-and-set scenario; nil in most runs

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/version"
@@ -37,6 +38,9 @@ func TestRefills(t *testing.T) {
 	t.Logf("%d seeds: %+v", n, sum)
 	if n >= 50 && (sum.Refilled < n || sum.Code.CodedRefills == 0 || sum.QuorumReads == 0) {
 		t.Errorf("%d runs had %d refills after the faults, %d coded refills and %d reads through a fixed quorum", n, sum.Refilled, sum.Code.CodedRefills, sum.QuorumReads)
+	}
+	if n >= 1000 && sum.InPlace == 0 {
+		t.Errorf("%d runs had no confirmation in place", n)
 	}
 }
 
@@ -136,6 +140,67 @@ func TestReadAtAllSupersedesLoneRecord(t *testing.T) {
 				t.Errorf("with the mutant %s, the reads end with %v", mutant.DisputesIgnored, err)
 			}
 		})
+	}
+}
+
+// TestConfirmationInPlace marks content that cannot be stored again as in doubt on all replicas. One replica has an append
+// that the others have promised to reject.
+func TestConfirmationInPlace(t *testing.T) {
+	err := playScript(t, func(s *script) error {
+		s.inPlaceRate = 1
+		base := s.three[0].disk.newest(s.id)
+		s.store(s.three[0], record.OpAppend, nil)
+		for _, n := range s.three {
+			promised := foci.Version{Time: max(n.wall(), base.Time+2), Nonce: 1}
+			if _, err := n.disk.promises.Inherit(&wire.HandoffState{Promised: promised}, n.wall()); err != nil {
+				return err
+			}
+			if _, err := n.disk.promises.Distrust(s.id, base, true, n.wall()); err != nil {
+				return err
+			}
+		}
+		for i, n := range s.three {
+			var failed error
+			g := s.members()[i]
+			n.hints.repair(repair.Job{ID: s.id, One: g, Other: g}, func(err error) { failed = err })
+			if err := cmp.Or(s.drain(), failed); err != nil {
+				return err
+			}
+		}
+		if got := s.stateOf(s.id, 2); !s.agreeWithoutDoubt(s.id, s.members()) || got.ReplicaState.Base != base || got.ReplicaState.Count != 2 {
+			t.Errorf("group 2 has %+v and %+v; want the base %v and the append on all replicas, without a doubt", got.ReplicaState, got.Promises, base)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
+	}
+}
+
+// TestConfirmationInPlaceAdoptsOlderBallot gives one replica a newer base, as a compare-and-set leaves it after a failed
+// store. Another replica must not end its doubt about the content that this base replaces.
+func TestConfirmationInPlaceAdoptsOlderBallot(t *testing.T) {
+	err := playScript(t, func(s *script) error {
+		s.inPlaceRate = 1
+		doubter, holder := s.three[0], s.three[2]
+		if _, err := doubter.disk.promises.Distrust(s.id, doubter.disk.newest(s.id), true, doubter.wall()); err != nil {
+			return err
+		}
+		var l record.Lineage
+		s.store(holder, l.Op(false, nameOf(scriptKey)), l.Append(nil))
+		want := holder.disk.newest(s.id)
+		var failed error
+		doubter.hints.repair(repair.Job{ID: s.id, One: 1, Other: 1}, func(err error) { failed = err })
+		if err := cmp.Or(s.drain(), failed); err != nil {
+			return err
+		}
+		if got := s.stateOf(s.id, 1).ReplicaState.Base; got != want || !s.agreeWithoutDoubt(s.id, s.members()) {
+			t.Errorf("the replica that was in doubt has the base %v, want %v on all replicas", got, want)
+		}
+		return nil
+	})
+	if err != nil {
+		t.Error(err)
 	}
 }
 

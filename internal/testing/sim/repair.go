@@ -1,8 +1,12 @@
 package sim
 
 import (
+	"slices"
+	"time"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/paxos"
+	"github.com/foci-store/foci/internal/core/paxos/promise"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/repair"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -14,11 +18,28 @@ func (k *hintService) repair(job repair.Job, done func(error)) {
 	k.client.adoptNewest()
 	cfg := k.client.config(foci.All)
 	cfg.CopiesStubs = k.codes
-	k.continueRepair(repair.New(cfg, job, k.planRepair), done)
+	r, transfers := repair.New(cfg, job, repairCluster{k}), k.disk.promises.Transfers()
+	k.continueRepair(r, func(err error) {
+		if r.Result().InPlace {
+			k.InPlace++
+			var note promise.Update
+			note, err = k.disk.promises.ClearDoubt(job.ID, transfers)
+			k.writePromiseNote(note)
+		}
+		done(err)
+	})
 }
 
-// planRepair implements [repair.Planner].
-func (k *hintService) planRepair(n foci.Name, level foci.Level) (quorum.Config, error) {
+// repairCluster implements [repair.Cluster].
+type repairCluster struct{ *hintService }
+
+// IsSteady implements [repair.Cluster].
+func (k repairCluster) IsSteady(foci.Name, []foci.Group) bool { return k.isSteady() }
+
+func (c *cluster) isSteady() bool { return !c.isLayoutChanging() && !c.isAnyNodeDown() }
+
+// Config implements [repair.Cluster].
+func (k repairCluster) Config(n foci.Name, level foci.Level) (quorum.Config, error) {
 	k.client.adoptNewest()
 	cfg := k.client.config(level)
 	if n.Bucket != bucket { // Reference records have no versions.
@@ -30,18 +51,38 @@ func (k *hintService) planRepair(n foci.Name, level foci.Level) (quorum.Config, 
 func (k *hintService) continueRepair(r *repair.Repair, done func(error)) {
 	step := r.Next(k.Now)
 	if step == nil {
-		_, err := r.Result()
-		done(err)
+		done(r.Result().Err)
 		return
 	}
 	m := step.Machine
 	if _, confirms := m.(*paxos.Proposer); confirms {
 		k.Confirmed++
+		if k.mayConfirmInPlace() {
+			m = unfetchable{m}
+		}
 	}
 	if step.Among == nil && step.Name.Bucket != bucket {
 		m = unversioned{m}
 	}
 	k.client.runAmong(m, step.Deadline, step.Among, func() { k.continueRepair(r, done) })
+}
+
+// mayConfirmInPlace draws whether a confirmation finds the content unreadable. Simulated content always fits into one record,
+// so no confirmation in place would run otherwise. Such a confirmation needs all owners, so all must be in quorum.
+func (c *cluster) mayConfirmInPlace() bool {
+	isOut := func(n *node) bool { return n.readyAt > c.Now }
+	return c.inPlaceRate > 0 && c.isSteady() && !slices.ContainsFunc(c.nodes, isOut) && c.Chance(c.inPlaceRate)
+}
+
+// unfetchable is a machine whose fetches fail as if the content were damaged on every replica.
+type unfetchable struct{ quorum.Machine }
+
+// Answer implements [quorum.Machine].
+func (u unfetchable) Answer(now time.Duration, request quorum.RequestID, a quorum.Answer) quorum.Out {
+	if _, fetched := a.Msg.(*wire.FetchReply); fetched {
+		a = quorum.Answer{Node: a.Node, Err: foci.Errorf(foci.Corrupt, "a record is unreadable")}
+	}
+	return u.Machine.Answer(now, request, a)
 }
 
 // repairNow serves a Hint request that has Now set, as replicaService.readRepair in package node does.

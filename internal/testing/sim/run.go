@@ -64,6 +64,7 @@ type Counts struct {
 	Guessed, Misguessed  int // writes that succeeded under a guessed version; guesses that fell back
 	Anchored             int // inquiries that asked the owners of an anchor
 	Refilled             int // disks that were replaced in turn after the other faults
+	InPlace              int // confirmations in place
 	QuorumReads          int // reads through a fixed quorum after the faults
 	Steps                int
 	Regroup              RegroupCounts
@@ -107,6 +108,9 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	if c.journal {
 		err = c.runSlots()
 		return c.report(), err
+	}
+	if c.refills {
+		c.inPlaceRate = 0.5
 	}
 	c.runWithFaults()
 	c.heal()
