@@ -101,7 +101,8 @@ func (s *logSource) readOutline(f *wire.Fetch) (wire.FetchReply, error) {
 // placeholder that the requester has not allowed. Damage in expired history therefore blocks no requester.
 func (s *logSource) salvage(f *wire.Fetch, damage error) (wire.FetchReply, []byte, error) {
 	log, body, err := s.b.Salvage(f)
-	if err == nil && !s.placeholders && slices.ContainsFunc(log.Entries, func(e wire.FetchedEntry) bool { return e.Shard.Form.IsPlaceholder() }) {
+	isComplete := err == nil && !slices.ContainsFunc(log.Entries, func(e wire.FetchedEntry) bool { return e.Shard.Form.IsPlaceholder() })
+	if !isComplete && !s.placeholders {
 		err = damage
 	}
 	if err != nil {

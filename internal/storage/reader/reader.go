@@ -2,7 +2,9 @@ package reader
 
 import (
 	"errors"
+	"slices"
 	"sync"
+	"syscall"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -212,10 +214,16 @@ func (rd *Reader) logHead(id *foci.ID, at segment.Loc) (*segment.Record, error) 
 // Closed returns the error for a backend that is closed.
 func Closed() error { return foci.Errorf(foci.Closed, "the backend is closed") }
 
-// ShowsDamage reports whether the error of reading a record means that the record itself is unreadable. A record that has moved and a
-// damaged index also cause errors of the kind Corrupt.
+// notDamage lists the causes of Corrupt errors that say nothing about the record that was read.
+var notDamage = []error{segment.ErrRemoved, index.ErrDamaged, syscall.EMFILE, syscall.ENFILE, syscall.ENOMEM}
+
+// ShowsDamage reports whether the error of reading a record means that the record itself is unreadable. A record that has moved, a
+// damaged index and a lack of file descriptors or memory also cause errors of the kind Corrupt.
 func ShowsDamage(err error) bool {
-	return err != nil && foci.KindOf(err) == foci.Corrupt && !errors.Is(err, segment.ErrRemoved) && !errors.Is(err, index.ErrDamaged)
+	if err == nil || foci.KindOf(err) != foci.Corrupt {
+		return false
+	}
+	return !slices.ContainsFunc(notDamage, func(cause error) bool { return errors.Is(err, cause) })
 }
 
 // RetryIfMoved calls the read function, and retries if compaction removed a segment between the index

@@ -18,7 +18,7 @@ import (
 //
 // The response lacks the object's name if neither the index nor an intact head has the name.
 //
-// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
+// Kinds of errors: NotReady (also if the disk fails all reads), Corrupt (damaged index), Closed.
 func (a *API) Salvage(f *wire.Fetch) (rep wire.FetchReply, body []byte, err error) {
 	if err := a.reader.Enter(); err != nil {
 		return rep, nil, err
@@ -106,6 +106,9 @@ func (s *salvage) read(at *index.Placed) (record.Record, error) {
 	if !s.damage.report(id, at.Entry.Version, at.Loc, err) {
 		return record.Record{}, err
 	}
+	if err := s.checkDisk(at); err != nil {
+		return record.Record{}, err
+	}
 	h, err = s.openHead(id, at)
 	if err == nil {
 		return h.Placeholder(record.FormLost), nil
@@ -118,4 +121,21 @@ func (s *salvage) read(at *index.Placed) (record.Record, error) {
 		return r, nil
 	}
 	return r.Placeholder(record.FormHeadless), nil
+}
+
+// checkDisk fails if the disk does not serve other reads either. A disconnected disk may come back with all its records, so
+// placeholders must not take their place.
+func (s *salvage) checkDisk(at *index.Placed) error {
+	files := s.reader.Files()
+	err := files.Probe(at.Loc.Segment)
+	if err != nil { // The damage may extend to the start of the record's segment.
+		err = files.Probe(s.reader.Visible().Segment())
+	}
+	if err != nil {
+		return &foci.Error{
+			Kind: foci.NotReady, Msg: "the disk does not serve any reads: " + err.Error(),
+			Fix: "reconnect the disk, or give it up with foci backend lost",
+		}
+	}
+	return nil
 }

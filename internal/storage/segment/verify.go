@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"time"
 
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -46,4 +47,15 @@ func (c *Files) Uses() uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.tick
+}
+
+// Probe opens a segment anew, and reads its first block from the disk. If Probe succeeds after another read has failed, that read
+// has failed because of its own bytes, and not because the disk is unavailable.
+func (c *Files) Probe(number uint64) error {
+	f, err := OpenFile(c.fs, c.dir, number)
+	if err != nil {
+		return err
+	}
+	_, _, err = f.Time(0, make([]byte, Block))
+	return errors.Join(err, f.Close())
 }

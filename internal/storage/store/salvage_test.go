@@ -1,8 +1,13 @@
 package store
 
 import (
+	"bytes"
+	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -72,7 +77,7 @@ func TestPlaceholderFailsLikeItsRecord(t *testing.T) {
 			source, b := open(t, testOptions(sourceDisk)), open(t, swift(disk))
 			storeAll(t, source, r)
 			spoilRecord(t, sourceDisk, source, &r, inHead)
-			log, body, err := source.Salvage(&wire.Fetch{ID: r.ID, Limit: 8, MaxBytes: foci.MaxPayload})
+			log, body, err := salvageAll(source, r.ID)
 			closeIt(t, source)
 			if err != nil || len(log.Entries) != 1 || log.Entries[0].Shard.Form != form || log.Name != r.Name {
 				t.Fatalf("salvaged %+v (%v), want one record of form %d", log, err, form)
@@ -162,4 +167,37 @@ func TestCompactionEndsTheAlarm(t *testing.T) {
 	if s := b.Stats(); s.Dropped != 1 || s.Damaged != 0 {
 		t.Errorf("compaction dropped %d records, and %d records are still listed as damaged", s.Dropped, s.Damaged)
 	}
+}
+
+// TestUnavailableDiskYieldsNoPlaceholder fails every read of the log for a while. A move that copied placeholders
+// would then drop the intact records.
+func TestUnavailableDiskYieldsNoPlaceholder(t *testing.T) {
+	t.Parallel()
+	for _, cause := range []error{syscall.EIO, syscall.ENOMEM} {
+		var isFailing atomic.Bool
+		b := open(t, testOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
+			if isFailing.Load() && op.Kind == errorfs.OpFileReadAt && strings.HasSuffix(op.Path, ".seg") {
+				return cause
+			}
+			return nil
+		})))
+		r := storetest.Record(record.OpPut, "key", 1, pattern(1, 100), nil)
+		storeAll(t, b, r)
+		isFailing.Store(true)
+		if log, _, err := salvageAll(b, r.ID); err == nil {
+			t.Errorf("%v: salvaged %+v, want an error", cause, log)
+		}
+		if n := b.Stats().Damaged; cause == syscall.ENOMEM && n > 0 {
+			t.Errorf("a lack of memory has listed %d records as damaged", n)
+		}
+		isFailing.Store(false)
+		if _, body, err := salvageAll(b, r.ID); err != nil || !bytes.Equal(body, r.Payload) {
+			t.Errorf("%v: salvaged %d bytes (%v) after the failure, want the content", cause, len(body), err)
+		}
+		closeIt(t, b)
+	}
+}
+
+func salvageAll(b *Backend, id foci.ID) (wire.FetchReply, []byte, error) {
+	return b.Salvage(&wire.Fetch{ID: id, Limit: 64, MaxBytes: foci.MaxPayload})
 }
