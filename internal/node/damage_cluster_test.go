@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -66,6 +67,31 @@ func (c *movingCluster) wantCorrupt(names []foci.Name) {
 		if !errors.Is(err, foci.Corrupt) || foci.KindOf(err) == foci.NotFound {
 			c.t.Errorf("reading %v: %v, want corrupt", name, err)
 		}
+	}
+}
+
+// TestDamagedVersionDoesNotStopGrowth damages the only head of a current version, whose key is too long for its index row.
+func TestDamagedVersionDoesNotStopGrowth(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1)
+	c.must(nil, c.client.SetBucket(t.Context(), "moving", client.BucketSettings{Versioning: client.VersioningEnabled}))
+	c.put(moving("intact"), 100, client.PutOptions{})
+	name, meta := moving(strings.Repeat("long", 20)), randomBytes(32)
+	delete(c.want, c.put(name, 100, client.PutOptions{Meta: client.Meta(meta)}))
+	c.spoil(0, meta)
+	c.finish(c.begin(2, 3))
+	c.verify()
+	c.wantCorrupt([]foci.Name{name})
+	all, err := c.client.Scrubs(t.Context(), false)
+	c.must(nil, err)
+	named := 0
+	for _, n := range all {
+		if n.Is != nil && slices.ContainsFunc((*n.Is)[0].Bad, func(b client.BadRecord) bool { return b.Key == name.Key }) {
+			named++
+		}
+	}
+	if named < 2 {
+		t.Errorf("%d nodes name the damaged object, want at least the two new replicas: %+v", named, all)
 	}
 }
 

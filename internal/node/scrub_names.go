@@ -59,11 +59,7 @@ func nameOfRecord(b *store.Backend, idText string) foci.Name {
 	if err != nil || len(raw) != len(foci.ID{}) { // The damage has no known ID.
 		return foci.Name{}
 	}
-	id := foci.ID(raw)
-	name, _ := b.IndexedName(id)
-	if name.Bucket == "" {
-		name, _ = b.NameOf(id) // The name stays zero if the record's head is damaged too.
-	}
+	name, _ := b.FindName(foci.ID(raw)) // The report then shows only the ID.
 	if rights.IsReserved(name.Bucket) {
 		name.Key = ""
 	}

@@ -142,7 +142,7 @@ func classifyVersion(r *record.Record, log View) (Need, error) {
 		return Dead, nil
 	case r.Version.Less(row.At), mutant.On(mutant.UndecidedDropped):
 		return Superseded, nil
-	case h.Imported:
+	case h.Imported, r.IsHeadless():
 		return Undecided, nil
 	}
 	next, err := log.Next(r.Version)

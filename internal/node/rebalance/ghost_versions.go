@@ -19,6 +19,9 @@ import (
 // record as old as the watermark.
 func (p *puller) versionedSuspect(id foci.ID, state *record.ReplicaState) (s suspect, ok bool, err error) {
 	log, _, err := p.to.Fetch(&wire.Fetch{ID: id, Limit: 1}, nil)
+	if foci.KindOf(err) == foci.Corrupt { // A damaged object stays, as in [puller.suspects].
+		return s, false, nil
+	}
 	if err != nil || len(log.Entries) == 0 || state.Watermark.Version.Less(log.Entries[0].Version) {
 		return s, false, err
 	}

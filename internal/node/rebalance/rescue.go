@@ -21,8 +21,8 @@ import (
 //  1. Store an intact copy from another old owner.
 //  2. Skip the object and fail the pull, because an old owner has not responded. That owner may have the last intact copy.
 //  3. Store the placeholder, so that reads of the object fail on this replica too.
-//  4. Leave out a chunk whose head is damaged. Only a head leads readers to a chunk, so a read fails without the chunk too.
-//  5. Skip the object and fail the pull, because the backend cannot store the record without its name or its metadata.
+//  4. Leave out a chunk whose bucket is unknown because its head is damaged. A client reports an object that lacks a chunk as corrupt.
+//  5. Skip the object and fail the pull, because the source is still searching for the object's name. Each pull advances that search.
 
 // rescuer knows where to look for an intact copy of a damaged record.
 type rescuer struct {
@@ -64,7 +64,7 @@ func (p *puller) rescue(ctx context.Context, log []*wire.Store) (stores []*wire.
 			p.cfg.Log.Error("left out a chunk that is damaged on every replica; foci bucket check lists its object", "backend", p.to.ID().Short(), "id", r.ID.Short())
 			continue
 		default:
-			p.noteUnreadable(r.ID, foci.Errorf(foci.Corrupt, "no replica can read the head of version %v", r.Version), removeDamaged)
+			p.noteUnreadable(r.ID, foci.Errorf(foci.Corrupt, "no replica can read the head of version %v", r.Version), awaitName)
 			return nil
 		}
 		stores = append(stores, s)
@@ -124,6 +124,9 @@ func ownersOf(fragments []ring.Fragment, id foci.ID) []ring.Member {
 	}
 	return nil
 }
+
+// awaitName is the remedy for an object whose name the source has not found yet.
+const awaitName = "the copy continues by itself when the source has found the object's key in its index"
 
 // removeDamaged is the remedy for an object that a backend cannot copy. Every client may read the state of a move, so the
 // error cannot include the object's key.

@@ -11,8 +11,8 @@ func TestPlaceholderDescribesItsRecord(t *testing.T) {
 	name := foci.Name{Bucket: "bucket", Key: "key"}
 	for _, e := range []Entry{{}, {Size: 1, Length: 1}, {Size: foci.MaxPayload, Length: foci.MaxPayload}, {Manifest: true, Size: 1 << 40, Length: 70001}} {
 		e.Op, e.Version, e.Hash = OpPut, foci.Version{Time: 1, Nonce: 1}, Hash{7}
-		for _, form := range []Form{FormLost, FormHeadless} {
-			p := Record{Entry: e, ID: foci.ObjectID(name), Name: name, Meta: []byte("meta")}.Placeholder(form)
+		r := Record{Entry: e, ID: foci.ObjectID(name), Name: name, Meta: []byte("meta")}
+		for form, p := range map[Form]Record{FormLost: r.Placeholder(), FormHeadless: r.HeadlessPlaceholder(foci.Version{})} {
 			if err := p.Check(); err != nil || p.Full() != e || !p.CanStorePlaceholder() || (p.Meta == nil) != (form == FormHeadless) {
 				t.Errorf("the placeholder %+v does not describe %+v: %v", p, e, err)
 			}

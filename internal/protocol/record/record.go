@@ -45,7 +45,7 @@ func (c *Record) Check() error {
 		return foci.Errorf(foci.Protocol, "record %v of %v: %d bytes of payload, header says %d", c.Version, c.Name, len(c.Payload), c.Length)
 	case c.Version.IsZero():
 		return foci.Errorf(foci.Invalid, "record of %v: no version", c.Name)
-	case c.Op == OpRemove && c.Length != 0:
+	case c.Op == OpRemove && c.Full().Length != 0:
 		return foci.Errorf(foci.Invalid, "record %v of %v: a remove must not have a payload", c.Version, c.Name)
 	case !c.HasValidLength():
 		return foci.Errorf(foci.Invalid, "record %v of %v: size %d differs from its length %d", c.Version, c.Name, c.Size, c.Length)
@@ -54,10 +54,18 @@ func (c *Record) Check() error {
 	case !c.Matches(c.Meta, c.Payload):
 		return foci.Errorf(foci.Corrupt, "record %v of %v: content hash does not match", c.Version, c.Name)
 	}
-	if err := cmp.Or(c.checkEncryption(), c.checkVoid(), c.checkLineage(), c.checkVersionHeader(), c.checkFact()); err != nil {
+	if err := cmp.Or(c.checkEncryption(), c.checkMeta()); err != nil {
 		return err
 	}
 	return c.Name.Validate()
+}
+
+// checkMeta validates the part of the metadata that Foci itself interprets.
+func (c *Record) checkMeta() error {
+	if c.IsHeadless() {
+		return cmp.Or(c.checkVersionHeader(), c.checkFact())
+	}
+	return cmp.Or(c.checkVoid(), c.checkLineage(), c.checkVersionHeader(), c.checkFact())
 }
 
 // placed reports whether the ID matches the name or, for a chunk, the metadata.

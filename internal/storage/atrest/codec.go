@@ -105,7 +105,7 @@ func (k Codec) Encrypt(rec *segment.Record, mark record.Encryption) (*buffer.Buf
 
 // StoredMark returns the mark with which a record was stored, without its salt.
 func StoredMark(h *segment.Head) (record.Encryption, error) {
-	if h.Shard.Form == record.FormHeadless {
+	if h.IsHeadless() {
 		return "", h.Lost()
 	}
 	if !h.Encrypted {
@@ -120,7 +120,7 @@ func StoredMark(h *segment.Head) (record.Encryption, error) {
 // the backend with its complete metadata must pass through DecryptHead exactly once. DecryptHead
 // fails with Corrupt for a placeholder that lacks the metadata.
 func (k Codec) DecryptHead(h *segment.Head) (*envelope.Cipher, error) {
-	if h.Shard.Form == record.FormHeadless {
+	if h.IsHeadless() {
 		return nil, h.Lost()
 	}
 	if !h.Encrypted {

@@ -73,6 +73,9 @@ func (l *logView) Next(v foci.Version) (next *record.Record, err error) {
 		if !at.Entry.Op.IsVersioned() {
 			return true
 		}
+		if at.Entry.IsHeadless() { // Its empty lineage would wrongly prove that the record with version v has lost.
+			return false
+		}
 		var r *record.Record
 		var h record.VersionHeader
 		if r, err = l.reader.RecordHead(l.id, at.Loc); err == nil {

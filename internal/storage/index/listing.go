@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -96,6 +97,15 @@ func (x *Index) Buckets(startAfter string, yield func(bucket string) bool) error
 		bucket, _, _ := bytes.Cut(key[1:], []byte{0})
 		name := string(bucket)
 		return prefixSuccessor(nameKey(nil, name, "")), yield(name), nil
+	})
+}
+
+// Names calls yield, in order, for the names of all buckets' keys that sort after the given name, until yield returns false.
+func (x *Index) Names(after foci.Name, yield func(foci.Name) bool) error {
+	lower := append(nameKey(nil, after.Bucket, after.Key), 0)
+	return x.each(lower, []byte{rowName + 1}, func(key, _ []byte) (bool, error) {
+		bucket, rest, _ := strings.Cut(string(key[1:]), "\x00")
+		return yield(foci.Name{Bucket: bucket, Key: rest}), nil
 	})
 }
 

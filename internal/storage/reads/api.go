@@ -32,6 +32,7 @@ type API struct {
 	history          *history.Policy
 	forms            *Forms
 	damage           *damageReporter
+	names            nameSearch
 	confirmDestroyed func() error
 }
 

@@ -1,7 +1,6 @@
 package reads
 
 import (
-	"bytes"
 	"log/slog"
 
 	"github.com/foci-store/foci"
@@ -38,23 +37,6 @@ func (d *damageReporter) add(id foci.ID, v foci.Version, at segment.Loc, cause e
 	d.log.Error("found a damaged record; this replica cannot serve the record until it is repaired from another group",
 		"object", nameOf(d.reader, &id), "id", id.Short(), "version", v, "segment", at.Segment, "offset", at.Offset, "err", cause)
 	d.notify()
-}
-
-// nameOf returns the name of an object or chunk from the index, or else from any intact head. It returns the zero name if both fail.
-func nameOf(rd *reader.Reader, id *foci.ID) (name foci.Name) {
-	var row index.Summary
-	err := rd.Index().NamedObjects(*id, *id, func(_ foci.ID, named []byte, s *index.Summary) bool {
-		bucket, key, _ := bytes.Cut(named, []byte{0})
-		name, row = foci.Name{Bucket: string(bucket), Key: string(key)}, *s
-		return false
-	})
-	if err != nil || name.Bucket != "" || row.Total == 0 {
-		return name
-	}
-	if r, err := rd.AnyHead(id, &row); err == nil && r != nil {
-		return r.Name
-	}
-	return name
 }
 
 // Need says how much a record still matters to readers.

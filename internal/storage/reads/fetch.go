@@ -190,6 +190,9 @@ func (c *fetchBuilder) addVoidMeta(places []index.Placed) error {
 }
 
 func (c *fetchBuilder) head(p *index.Placed) (*segment.Head, error) {
+	if p.Entry.IsHeadless() {
+		return nil, c.failed(p, p.Entry.Lost())
+	}
 	h, err := c.reader.Head(&c.f.ID, p.Loc)
 	return h, c.failed(p, err)
 }

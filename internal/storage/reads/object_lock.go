@@ -24,6 +24,9 @@ func (a *API) NullID(id foci.ID) (null foci.Version, err error) {
 		if err != nil || !found {
 			return err
 		}
+		if at.Entry.IsHeadless() {
+			return at.Entry.Lost()
+		}
 		r, err := a.reader.RecordHead(&id, at.Loc)
 		if err != nil {
 			return err

@@ -11,12 +11,13 @@ import (
 )
 
 // Salvage reads the log of an object that has a damaged record, so that another backend can copy the object. It returns records in
-// their stored forms with their complete payloads, and obeys f.From, f.To, f.Limit and f.MaxBytes. It differs from [API.Fetch] in two ways:
+// their stored forms with their complete payloads, and obeys f.From, f.To, f.Limit and f.MaxBytes. It differs from [API.Fetch] in these ways:
 //
 //  1. It omits the [Expired] records, as if compaction had dropped them.
-//  2. It returns a placeholder for each other record that is damaged; see [record.Record.Placeholder].
+//  2. It rebuilds damaged removes and facts, which the index describes completely.
+//  3. It returns a placeholder for each other record that is damaged; see [record.Record.Placeholder].
 //
-// The response lacks the object's name if neither the index nor an intact head has the name.
+// The response lacks the object's name if [API.FindName] does not return the name.
 //
 // Kinds of errors: NotReady (also if the disk fails all reads), Corrupt (damaged index), Closed.
 func (a *API) Salvage(f *wire.Fetch) (rep wire.FetchReply, body []byte, err error) {
@@ -25,7 +26,7 @@ func (a *API) Salvage(f *wire.Fetch) (rep wire.FetchReply, body []byte, err erro
 	}
 	defer a.reader.Leave()
 	err = reader.RetryIfMoved(func() error {
-		s := salvage{API: a, f: f, rep: wire.FetchReply{Name: nameOf(a.reader, &f.ID)}}
+		s := salvage{API: a, f: f}
 		err := s.run()
 		rep, body = s.rep, s.body
 		return err
@@ -45,6 +46,9 @@ func (s *salvage) run() error {
 	id := &s.f.ID
 	seen, err := s.reader.LookupRow(id, false)
 	if err != nil {
+		return err
+	}
+	if s.rep.Name, err = s.findName(id); err != nil {
 		return err
 	}
 	cutoff, err := s.expiredBelow(id)
@@ -81,7 +85,7 @@ func (s *salvage) add(row *index.Summary, at *index.Placed, cutoff foci.Version)
 		return nil
 	}
 	r, err := s.read(at)
-	if err != nil {
+	if err != nil || r == nil {
 		return err
 	}
 	if len(s.body)+len(r.Payload) > int(s.f.MaxBytes) { // A placeholder is longer than the shortest payloads.
@@ -93,34 +97,63 @@ func (s *salvage) add(row *index.Summary, at *index.Placed, cutoff foci.Version)
 	return nil
 }
 
-// read returns a record, or as much of a damaged record as is known.
-func (s *salvage) read(at *index.Placed) (record.Record, error) {
+// read returns a record, or as much of a damaged record as is known. It returns nil for a damaged record that no replica needs.
+func (s *salvage) read(at *index.Placed) (*record.Record, error) {
 	id := &s.f.ID
 	h, err := s.reader.Read(id, at.Loc, nil)
 	if err == nil {
 		err = s.codec.OpenForm(h)
 	}
 	if err == nil {
-		return h.Record.Record, nil
+		return &h.Record.Record, nil
 	}
 	if !s.damage.report(id, at.Entry.Version, at.Loc, err) {
-		return record.Record{}, err
+		return nil, err
 	}
 	if err := s.checkDisk(at); err != nil {
-		return record.Record{}, err
+		return nil, err
 	}
 	h, err = s.openHead(id, at)
 	if err == nil {
-		return h.Placeholder(record.FormLost), nil
+		placeholder := h.Placeholder()
+		return &placeholder, nil
 	}
 	if !reader.ShowsDamage(err) {
-		return record.Record{}, err
+		return nil, err
 	}
-	r := record.Record{Entry: at.Entry, ID: *id, Name: s.rep.Name}
-	if r.Op == record.OpRemove && r.Check() == nil { // The index describes a remove completely.
-		return r, nil
+	return s.fromIndex(at)
+}
+
+// fromIndex is [salvage.read] for a record whose head is damaged.
+func (s *salvage) fromIndex(at *index.Placed) (*record.Record, error) {
+	r := record.Record{Entry: at.Entry, ID: s.f.ID, Name: s.rep.Name}
+	switch {
+	case r.Op == record.OpRemove && r.Check() == nil:
+		return &r, nil
+	case r.Op.IsFact() && r.Name.Bucket != "":
+		return s.rebuildFact(at)
 	}
-	return r.Placeholder(record.FormHeadless), nil
+	placeholder := r.HeadlessPlaceholder(at.About)
+	return &placeholder, nil
+}
+
+// rebuildFact returns the fact that an index entry describes. It returns nil for a Keep fact that a later fact has made obsolete.
+func (s *salvage) rebuildFact(at *index.Placed) (*record.Record, error) {
+	id, name := s.f.ID, s.rep.Name
+	row, err := s.reader.Index().SetRow(&id, at.About)
+	if err != nil {
+		return nil, err
+	}
+	for _, fact := range []record.Record{
+		record.Keep{ID: at.About, At: row.At}.Record(id, name),
+		record.Erasure{ID: at.About}.Record(id, name),
+		record.Erasure{ID: at.About, AndOlder: true}.Record(id, name),
+	} {
+		if fact.Same(&at.Entry) {
+			return &fact, nil
+		}
+	}
+	return nil, nil
 }
 
 // checkDisk fails if the disk does not serve other reads either. A disconnected disk may come back with all its records, so

@@ -131,7 +131,7 @@ func (h *Head) parseNumbers(b []byte) (s shape, ok bool) {
 	if flags&flagOrigin != 0 {
 		h.Origin = Pos{Segment: number(), Offset: uint32(number())}
 	}
-	if ok && b[12]&15 == shardObject {
+	if ok && hasForm(b[12]) {
 		rest, ok = h.parseShard(rest, uint32(payload))
 	}
 	if !ok || max(key, payload, meta, ext) > foci.MaxPayload || len(rest) < 16+len(h.Hash) {

@@ -46,9 +46,14 @@ const highObject = 9
 // operations with content fit into four bits.
 const shardObject = 10
 
+// highPlaceholder is like shardObject for an operation that does not fit into four bits. Only placeholders need this kind.
+const highPlaceholder = 11
+
 // kindByte encodes the record's kind and operation.
 func (r *Record) kindByte() byte {
 	switch {
+	case !r.Shard.IsFull() && r.Op >= 16:
+		return highPlaceholder | byte(r.Op-16)<<4
 	case !r.Shard.IsFull():
 		return shardObject | byte(r.Op)<<4
 	case r.Kind == Object && r.Op >= 16:
@@ -60,13 +65,16 @@ func (r *Record) kindByte() byte {
 // parseKindByte decodes the result of kindByte.
 func parseKindByte(b byte) (Kind, record.Op) {
 	switch b & 15 {
-	case highObject:
+	case highObject, highPlaceholder:
 		return Object, record.Op(16 + b>>4)
 	case shardObject:
 		return Object, record.Op(b >> 4)
 	}
 	return Kind(b & 15), record.Op(b >> 4)
 }
+
+// hasForm reports whether a head with the given result of kindByte includes a [record.Shard].
+func hasForm(b byte) bool { return b&15 == shardObject || b&15 == highPlaceholder }
 
 // shape is the lengths of the parts of a head.
 type shape struct {

@@ -20,7 +20,7 @@ type complianceDates struct {
 
 // watch wraps the callback of a write, so that a compliance retention is noted before it is acknowledged.
 func (d *complianceDates) watch(r *record.Record, done func(bool, error)) func(bool, error) {
-	if !rights.IsLocks(r.Name.Bucket) {
+	if !rights.IsLocks(r.Name.Bucket) || !r.Shard.IsFull() {
 		return done
 	}
 	var decoded objectlock.Record

@@ -121,7 +121,7 @@ func TestPlaceholderNeedsItsFeatureLevel(t *testing.T) {
 	o.Allows = func(l feature.Level) bool { return l <= feature.Recovery }
 	b := open(t, o)
 	defer closeIt(t, b)
-	_, err := storetest.Put(b, newRecord(1, 10).Placeholder(record.FormLost))
+	_, err := storetest.Put(b, newRecord(1, 10).Placeholder())
 	wantKind(t, err, foci.Invalid)
 }
 
