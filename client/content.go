@@ -25,6 +25,8 @@ type content struct {
 	cancel context.CancelFunc
 	name   foci.Name
 	found  quorum.Found
+	// versionID identifies the version that is being read. It is empty if the content is a part of an upload.
+	versionID VersionID
 
 	// pages is nil if the bytes came with the version query.
 	pages *paging.Reader
@@ -136,6 +138,9 @@ func (c *content) await() error {
 		c.prefetched[0].detach()
 		c.prefetched = c.prefetched[1:]
 		c.current = p
+		if foci.KindOf(p.err) == foci.Gone {
+			return c.explainGone(p.err)
+		}
 		return p.err
 	case <-c.ctx.Done():
 		return c.canceledError()

@@ -29,7 +29,7 @@ func fetched(p part) pendingPart {
 }
 
 // Read implements [io.Reader]. It fails with Gone if the version is garbage-collected during the
-// read. The bytes returned before that error are correct.
+// read, and with Corrupt if a part of an existing version is lost. The bytes returned before an error are correct.
 func (c *content) Read(p []byte) (int, error) {
 	c.reading.Lock()
 	defer c.reading.Unlock()

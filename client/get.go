@@ -118,6 +118,7 @@ func (s *Session) get(ctx context.Context, r *Reader, n foci.Name, o GetOptions,
 		if err = r.begin(ctx, &r.Info, &r.inline, o.Offset, length); err != nil {
 			_ = r.Close() // never fails
 		}
+		r.versionID = r.VersionID
 		return err
 	})
 }

@@ -144,7 +144,7 @@ func (o *Object) closed() error {
 func (o *Object) reader(off, length int64) *content {
 	off = min(max(off, 0), o.info.Size) // off is out of range only if the object is closed.
 	length = min(length, o.info.Size-off)
-	c := &content{s: o.s, name: o.info.Name, found: o.found, lastListed: &o.lastListed}
+	c := &content{s: o.s, name: o.info.Name, found: o.found, versionID: o.info.VersionID, lastListed: &o.lastListed}
 	if o.snapshot == nil {
 		c.ctx, c.err = o.ctx, c.beginInline(off, length)
 		return c

@@ -137,6 +137,20 @@ func TestDamagedObjectsDoNotStopGrowth(t *testing.T) {
 	})
 }
 
+// TestLostChunkReadsAsCorrupt damages the head of a chunk, which the new replicas cannot store without its bucket.
+func TestLostChunkReadsAsCorrupt(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1)
+	v := c.put(moving("large"), foci.MaxPayload+100, client.PutOptions{})
+	tail := c.want[v][foci.MaxPayload:]
+	path, offset := c.findInLog(0, tail)
+	log, err := vfs.ReadFile(c.disks[0], path, 1<<30)
+	c.must(nil, err)
+	c.spoil(0, log[offset-1:offset+len(tail)]) // The head ends where the payload starts.
+	c.finish(c.begin(2, 3))
+	c.wantCorrupt([]foci.Name{v.name})
+}
+
 func TestReadRepairsDamagedShards(t *testing.T) {
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
