@@ -68,7 +68,9 @@ func (s *Session) readCoded(ctx context.Context, n foci.Name, c paging.Chunk, bo
 	op := s.op(id, wire.ChunkScope(n.Bucket, c.Upload, c.Index), n.Bucket, foci.Bulk, cfg.Deadline)
 	op.Trace, op.Bodies = traceOf(ctx), bodies
 	var chunk record.Record
+	var wrong []foci.Group
 	err = p.RunCoded(ctx, cfg, want, op, func(r *coded.Read) (err error) {
+		_, wrong = r.WrongShards()
 		chunk, content, err = r.Content()
 		return err
 	})
@@ -79,5 +81,18 @@ func (s *Session) readCoded(ctx context.Context, n foci.Name, c paging.Chunk, bo
 	if err := s.checkReadable(encryptionOf(chunk.Encryption)); err != nil {
 		return nil, err
 	}
+	if len(wrong) > 0 {
+		s.reportWrongShard(ctx, n, c)
+	}
 	return content, nil
+}
+
+// reportWrongShard makes a node decode a complete chunk that has a shard with wrong content. The node then finds that shard
+// itself, logs it and replaces it. The nodes therefore need not trust the client, and the client needs only the right to read.
+func (s *Session) reportWrongShard(ctx context.Context, n foci.Name, c paging.Chunk) {
+	c.Offset, c.Length = 0, c.Size
+	m, op, err := s.newFetch(ctx, n, paging.Request{Fetch: c.Fetch(n.Bucket)}, wire.ChunkScope(n.Bucket, c.Upload, c.Index), nil)
+	if err == nil { // The read has its content, so the result does not matter.
+		s.run(ctx, m, op)
+	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -171,6 +172,34 @@ func TestReadRepairsDamagedShards(t *testing.T) {
 	})
 	c.awaitForm(record.FormShard, sixGroups...)
 	c.without(c.verify, 2, 3)
+}
+
+// TestReadRepairsAShardWithWrongContent gives the first group a shard of zeros with valid checksums.
+func TestReadRepairsAShardWithWrongContent(t *testing.T) {
+	t.Parallel()
+	c := startCodedCluster(t, coded42())
+	c.put(moving("object"), mediumSize, client.PutOptions{})
+	c.awaitForm(record.FormShard, sixGroups...)
+	b := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID)
+	held, _, _, err := b.Forms().Scan(foci.ID{}, func(*record.Entry) bool { return true })
+	c.must(nil, err)
+	right, err := b.Forms().Read(held[0].ID, held[0].Entry.Version)
+	c.must(nil, err)
+	from := right.Shard // A backend never replaces a shard by the same form, so a stub comes in between.
+	for _, r := range []record.Record{right.Stub(record.FormMissing), right.InForm(right.Shard, make([]byte, right.Length))} {
+		stored, target := make(chan error, 1), wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}
+		b.Put(&wire.Store{Target: target, Record: r, Checked: true, Repair: true, Reform: true, From: from}, func(_ bool, err error) { stored <- err })
+		c.must(nil, <-stored)
+		from = r.Shard
+	}
+	testwait.Until(t, regroupPatience, "the first group has the right shard again", func() error {
+		c.verify()
+		got, err := b.Forms().Read(right.ID, right.Version)
+		if err == nil && !bytes.Equal(got.Payload, right.Payload) {
+			return fmt.Errorf("the group holds other bytes in the form %v", got.Shard)
+		}
+		return err
+	})
 }
 
 // TestSupersededAppendsDoNotWaitForShrinking appends to a version while a group is down. Each append stores the version again, and

@@ -131,3 +131,25 @@ func (r *Read) full() (rec record.Record, err error) {
 	rec.Payload, err = erasure.Decode(rec.Entry, rec.Meta, code, shards[:code.Shards()])
 	return rec, err
 }
+
+// WrongShards returns the groups whose shards contradict the content that the other shards decode to, and the full copy with that
+// content. It finds such groups only if [Want.All] is set. It ignores a full copy that has arrived, because a client may have forged
+// one replica's copy.
+func (r *Read) WrongShards() (full record.Record, groups []foci.Group) {
+	if !r.want.All || r.Err() != nil || r.direct() != nil {
+		return full, nil
+	}
+	full, err := r.full()
+	if err != nil {
+		return full, nil
+	}
+	code := r.codeInUse()
+	right := erasure.Encode(&full, code, nil)
+	for i := range r.sources {
+		s := &r.sources[i]
+		if form := s.entry().Shard; form.Code == code && !bytes.HasPrefix(s.body, right[form.Position].ShardData()) {
+			groups = append(groups, s.sender)
+		}
+	}
+	return full, groups
+}

@@ -60,8 +60,9 @@ type fragment struct {
 
 // source is the response of one group.
 type source struct {
-	reply *wire.FetchReply
-	body  []byte
+	sender foci.Group
+	reply  *wire.FetchReply
+	body   []byte
 }
 
 func (s *source) entry() *wire.FetchedEntry { return &s.reply.Entries[0] }
@@ -197,7 +198,7 @@ func (r *Read) check(q *wire.Fetch, a *quorum.Answer) (source, error) {
 	case len(a.Body) != int(min(q.MaxBytes, e.Length)):
 		return source{}, foci.Errorf(foci.Protocol, "%d bytes were received, want %d", len(a.Body), min(q.MaxBytes, e.Length))
 	}
-	return source{reply, a.Body}, nil
+	return source{q.Group, reply, a.Body}, nil
 }
 
 // advance finishes the read if it can, and otherwise asks further groups.

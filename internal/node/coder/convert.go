@@ -245,10 +245,7 @@ func (v *converter) shrink(ctx context.Context, t *task) error {
 		return erasure.ErrUndecodable
 	}
 	for _, g := range wrong {
-		v.c.log.Warn("replacing a replica's shard that has wrong content", "group", g, "object", full.Name, "version", full.Version)
-		p := v.c.host.Peer()
-		q := &wire.Store{Target: wire.Target{Epoch: t.census.Epoch, Group: g}, Repair: true, Held: true, Record: *full}
-		_, _, err = p.Call(ctx, q, foci.Recovery, p.Now()+requestTimeout)
+		err = v.c.replaceShard(ctx, t.census.Epoch, g, full, requestTimeout)
 		err = cmp.Or(err, error(erasure.ErrUndecodable))
 	}
 	if err == nil {
@@ -304,7 +301,12 @@ func (c *Coder) read(ctx context.Context, bucket string, w coded.Want) (rec reco
 	p, bodies := c.host.Peer(), new(peer.Bodies)
 	bodies.Hold()
 	op := peer.Op{ID: w.ID, Bucket: bucket, Class: foci.Recovery, Deadline: p.Now() + requestTimeout, Bodies: bodies}
-	if err = p.ReadCoded(ctx, bucket, w, op, func(r *coded.Read) (err error) { rec, err = r.Record(); return err }); err != nil {
+	err = p.ReadCoded(ctx, bucket, w, op, func(r *coded.Read) (err error) {
+		c.repairWrongShards(ctx, r)
+		rec, err = r.Record()
+		return err
+	})
+	if err != nil {
 		bodies.Release()
 	}
 	return rec, bodies, err

@@ -70,6 +70,7 @@ func (c *Coder) decode(ctx context.Context, class foci.Class, bucket string, w c
 	defer bodies.Release()
 	op := peer.Op{ID: w.ID, Bucket: bucket, Class: class, Deadline: p.Now() + decodeTimeout, Bodies: bodies}
 	err := p.ReadCoded(ctx, bucket, w, op, func(r *coded.Read) error {
+		c.repairWrongShards(ctx, r)
 		_, content, err := r.Content()
 		for at, i := 0, 0; err == nil && i < len(content); i++ {
 			at += copy(dst[at:], content[i])
