@@ -42,7 +42,7 @@ has one of these kinds:
   crowded node        a node holds more groups of a bucket than the bucket's erasure code tolerates
   missing shards      a backend has shards to rebuild, or cannot decode a record
   in doubt            a backend cannot confirm objects that it received in a refill or a move
-  disk                a disk is full, nearly full, hung or failed, or has returned corrupt data
+  disk                a disk is full, nearly full, hung or failed, or holds damaged records
   certificate         a node's certificate expires within 14 days
   cluster key         a key or certificate file is invalid, or a stored secret needs a missing key
   deny list           a node's deny file is missing or unreadable, or has an invalid line

@@ -107,14 +107,19 @@ func (e *examination) disks(n *client.NodeStatus) {
 			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), freeSpace+"; if the disk is too small, "+replaceDisk(n, b))
 		}
 		if b.Damaged > 0 {
-			e.add(Disk, thing, fmt.Sprintf("the disk returned corrupt data: %d damaged records", b.Damaged),
-				"copy the records from other replicas with foci repair run --wait; if more damage appears, replace the disk: see foci scrub --status")
+			e.add(Disk, thing, fmt.Sprintf("the backend has %d damaged records", b.Damaged), repairDamage)
 		}
 		if b.IndexWrong != "" {
 			e.add(Disk, thing, "the index disagrees with the log: "+b.IndexWrong, "restart the node, which rebuilds the index")
 		}
 	}
 }
+
+// repairDamage is the remedy for damaged records. They need not be the disk's fault, because a new replica also counts the
+// records that were damaged on every source.
+const repairDamage = "copy the records from other replicas with foci repair run --wait; " +
+	"if no replica has an object intact, restore, overwrite or delete the object: see foci scrub --status; " +
+	"replace the disk only if it keeps damaging records that other replicas have intact"
 
 // freeSpace is the remedy for a disk that is full or nearly full.
 const freeSpace = "delete objects with foci rm KEY, then run foci gc --wait"

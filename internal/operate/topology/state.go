@@ -116,7 +116,7 @@ func BackendProblems(b *client.BackendReport) (problems []string) {
 		problems = append(problems, why)
 	}
 	if b.Damaged > 0 || b.IndexWrong != "" {
-		problems = append(problems, "a scrub has found damage: see foci scrub --status")
+		problems = append(problems, "the backend has found damage: see foci scrub --status")
 	}
 	if problem := ShardProblem(b); problem != "" {
 		problems = append(problems, problem)
