@@ -52,10 +52,8 @@ func (p *puller) rescue(ctx context.Context, log []*wire.Store) (stores []*wire.
 		if holds, err := p.to.Holds(r.ID, r.Version); holds && err == nil {
 			continue
 		}
-		intact, err := p.findIntact(ctx, r)
-		switch {
-		case intact != nil:
-			s.Record = *intact
+		switch err := p.improve(ctx, r); {
+		case !r.Shard.Form.IsPlaceholder():
 		case err != nil:
 			p.noteUnreadable(r.ID, err, "start the nodes that are down")
 			return nil
@@ -72,10 +70,10 @@ func (p *puller) rescue(ctx context.Context, log []*wire.Store) (stores []*wire.
 	return stores
 }
 
-// findIntact asks the other old owners for the record that a placeholder stands for. If none has the record, the error is that of an
-// owner that has not responded, or nil.
-func (p *puller) findIntact(ctx context.Context, placeholder *record.Record) (_ *record.Record, failed error) {
-	for _, o := range ownersOf(p.rescuer.fragments, placeholder.ID) {
+// improve replaces a placeholder by the best form that the other old owners have: an intact form, or else a placeholder with the
+// record's metadata. If no owner has an intact form, the error is that of an owner that has not responded, or nil.
+func (p *puller) improve(ctx context.Context, r *record.Record) (failed error) {
+	for _, o := range ownersOf(p.rescuer.fragments, r.ID) {
 		if o.Backend == p.from.Backend || o.Backend == p.to.ID() || !p.rescuer.mayHold(o, p.set) {
 			continue
 		}
@@ -83,9 +81,12 @@ func (p *puller) findIntact(ctx context.Context, placeholder *record.Record) (_ 
 			failed = cmp.Or(failed, earlier.(error))
 			continue
 		}
-		intact, err := p.pullRecord(ctx, o, placeholder)
-		if intact != nil {
-			return intact, nil
+		theirs, err := p.pullRecord(ctx, o, r)
+		if theirs != nil {
+			*r = *theirs
+		}
+		if !r.Shard.Form.IsPlaceholder() {
+			return nil
 		}
 		if err != nil {
 			err = foci.Errorf(foci.KindOf(err), "backend %s of group %d may have an intact copy: %w", o.Backend.Short(), o.Group, err)
@@ -93,10 +94,10 @@ func (p *puller) findIntact(ctx context.Context, placeholder *record.Record) (_ 
 			failed = cmp.Or(failed, err)
 		}
 	}
-	return nil, failed
+	return failed
 }
 
-// pullRecord returns an old owner's intact form of a record, or nil if the owner has none.
+// pullRecord returns an old owner's form of a record. It returns nil if the owner lacks the record or its metadata.
 func (p *puller) pullRecord(ctx context.Context, o ring.Member, placeholder *record.Record) (*record.Record, error) {
 	other := &puller{cfg: p.cfg, from: o, epoch: p.epoch, wait: p.rescuer.timeout(o)}
 	q := wire.Pull{Target: other.target(), IDs: []foci.ID{placeholder.ID}, From: placeholder.Version, For: p.group, Placeholders: true}
@@ -107,7 +108,7 @@ func (p *puller) pullRecord(ctx context.Context, o ring.Member, placeholder *rec
 	log := &reply.Logs[0]
 	e := &log.Entries[0]
 	switch {
-	case e.Shard.Form.IsPlaceholder() || !e.Same(&placeholder.Entry):
+	case e.IsHeadless() || !e.Same(&placeholder.Entry):
 		return nil, nil
 	case int(e.Length) > len(body):
 		return nil, foci.Errorf(foci.Protocol, "the pull response is truncated: it has %d bytes of payload, want %d", len(body), e.Length)

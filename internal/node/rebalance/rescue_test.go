@@ -35,8 +35,13 @@ func putOf(at int64, content string) record.Record {
 }
 
 func newRescueRig(t *testing.T) *rescueRig {
+	return rigOf(t, rottenBackend(t, 1, rottenContent), backend(t, 2))
+}
+
+// rottenBackend returns a backend with the object "rotten". It damages the last place where the log holds the given text.
+func rottenBackend(t *testing.T, id byte, text string) *store.Backend {
 	disk := vfs.NewCrashable()
-	source, err := store.Open(store.Options{FS: disk, Dir: "/b", Cluster: "test", ID: foci.BackendID{1}, HistoryAge: time.Second, Logger: slog.New(slog.DiscardHandler)})
+	source, err := store.Open(store.Options{FS: disk, Dir: "/b", Cluster: "test", ID: foci.BackendID{id}, HistoryAge: time.Second, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,10 +58,14 @@ func newRescueRig(t *testing.T) *rescueRig {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	if _, err := f.WriteAt([]byte("C"), int64(bytes.Index(log, []byte(rottenContent)))); err != nil {
+	if _, err := f.WriteAt([]byte("C"), int64(bytes.LastIndex(log, []byte(text)))); err != nil {
 		t.Fatal(err)
 	}
-	r := &rescueRig{source: source, other: backend(t, 2), to: backend(t, 3)}
+	return source
+}
+
+func rigOf(t *testing.T, source, other *store.Backend) *rescueRig {
+	r := &rescueRig{source: source, other: other, to: backend(t, 3)}
 	for _, b := range []*store.Backend{r.source, r.to} {
 		testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })
 	}
@@ -128,6 +137,17 @@ func TestPullStoresAPlaceholderAsALastResort(t *testing.T) {
 	}
 	if got, err := r.content(); foci.KindOf(err) != foci.Corrupt {
 		t.Errorf("the new owner has %q (%v), want corrupt", got, err)
+	}
+}
+
+// TestPullKeepsTheMetadataOfAnyOwner pulls from a source whose head is damaged. The other owner has lost only the payload.
+func TestPullKeepsTheMetadataOfAnyOwner(t *testing.T) {
+	r := rigOf(t, rottenBackend(t, 1, "rotten"), rottenBackend(t, 2, rottenContent))
+	if err := r.pull(t.Context(), true); err != nil {
+		t.Fatal(err)
+	}
+	if _, base, err := r.to.Stat(rottenID); err != nil || base == nil {
+		t.Errorf("the new owner describes the object as %+v (%v), want its metadata", base, err)
 	}
 }
 
