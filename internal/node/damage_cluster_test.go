@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -69,6 +71,31 @@ func (c *movingCluster) wantCorrupt(names []foci.Name) {
 	}
 }
 
+// TestDamagedVersionDoesNotStopGrowth damages the only head of a current version, whose key is too long for its index row.
+func TestDamagedVersionDoesNotStopGrowth(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1)
+	c.must(nil, c.client.SetBucket(t.Context(), "moving", client.BucketSettings{Versioning: client.VersioningEnabled}))
+	c.put(moving("intact"), 100, client.PutOptions{})
+	name, meta := moving(strings.Repeat("long", 20)), randomBytes(32)
+	delete(c.want, c.put(name, 100, client.PutOptions{Meta: client.Meta(meta)}))
+	c.spoil(0, meta)
+	c.finish(c.begin(2, 3))
+	c.verify()
+	c.wantCorrupt([]foci.Name{name})
+	all, err := c.client.Scrubs(t.Context(), false)
+	c.must(nil, err)
+	named := 0
+	for _, n := range all {
+		if n.Is != nil && slices.ContainsFunc((*n.Is)[0].Bad, func(b client.BadRecord) bool { return b.Key == name.Key }) {
+			named++
+		}
+	}
+	if named < 2 {
+		t.Errorf("%d nodes name the damaged object, want at least the two new replicas: %+v", named, all)
+	}
+}
+
 // TestDamagedObjectsDoNotStopGrowth damages the only copies of a small object, of a chunk and of a record's head.
 func TestDamagedObjectsDoNotStopGrowth(t *testing.T) {
 	t.Parallel()
@@ -111,6 +138,20 @@ func TestDamagedObjectsDoNotStopGrowth(t *testing.T) {
 	})
 }
 
+// TestLostChunkReadsAsCorrupt damages the head of a chunk, which the new replicas cannot store without its bucket.
+func TestLostChunkReadsAsCorrupt(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1)
+	v := c.put(moving("large"), foci.MaxPayload+100, client.PutOptions{})
+	tail := c.want[v][foci.MaxPayload:]
+	path, offset := c.findInLog(0, tail)
+	log, err := vfs.ReadFile(c.disks[0], path, 1<<30)
+	c.must(nil, err)
+	c.spoil(0, log[offset-1:offset+len(tail)]) // The head ends where the payload starts.
+	c.finish(c.begin(2, 3))
+	c.wantCorrupt([]foci.Name{v.name})
+}
+
 func TestReadRepairsDamagedShards(t *testing.T) {
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
@@ -131,6 +172,34 @@ func TestReadRepairsDamagedShards(t *testing.T) {
 	})
 	c.awaitForm(record.FormShard, sixGroups...)
 	c.without(c.verify, 2, 3)
+}
+
+// TestReadRepairsAShardWithWrongContent gives the first group a shard of zeros with valid checksums.
+func TestReadRepairsAShardWithWrongContent(t *testing.T) {
+	t.Parallel()
+	c := startCodedCluster(t, coded42())
+	c.put(moving("object"), mediumSize, client.PutOptions{})
+	c.awaitForm(record.FormShard, sixGroups...)
+	b := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID)
+	held, _, _, err := b.Forms().Scan(foci.ID{}, func(*record.Entry) bool { return true })
+	c.must(nil, err)
+	right, err := b.Forms().Read(held[0].ID, held[0].Entry.Version)
+	c.must(nil, err)
+	from := right.Shard // A backend never replaces a shard by the same form, so a stub comes in between.
+	for _, r := range []record.Record{right.Stub(record.FormMissing), right.InForm(right.Shard, make([]byte, right.Length))} {
+		stored, target := make(chan error, 1), wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}
+		b.Put(&wire.Store{Target: target, Record: r, Checked: true, Repair: true, Reform: true, From: from}, func(_ bool, err error) { stored <- err })
+		c.must(nil, <-stored)
+		from = r.Shard
+	}
+	testwait.Until(t, regroupPatience, "the first group has the right shard again", func() error {
+		c.verify()
+		got, err := b.Forms().Read(right.ID, right.Version)
+		if err == nil && !bytes.Equal(got.Payload, right.Payload) {
+			return fmt.Errorf("the group holds other bytes in the form %v", got.Shard)
+		}
+		return err
+	})
 }
 
 // TestSupersededAppendsDoNotWaitForShrinking appends to a version while a group is down. Each append stores the version again, and
