@@ -32,8 +32,9 @@ func layoutChangeCommand(a *command.App, c *cobra.Command, buildRequest func(ctx
 
 Objects move in the background, and stay readable and writable while they move. The command shows
 how many node and disk failures the buckets tolerate before and after the change, and how much room
-they have. A change that lowers the redundancy or overfills a disk needs confirmation. This command
-needs an administrator credential, such as the admin.credential that foci init creates.`
+they have. It warns if the change lowers the redundancy or overfills a disk, and then asks for
+confirmation if it runs on a terminal. This command needs an administrator credential, such as the
+admin.credential that foci init creates.`
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return s.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			l, err := fetchLayout(ctx, &s.Remote, cl)
@@ -70,15 +71,17 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 		return do(ctx, &q.LayoutChange)
 	}
 	plan, err := one(cl.PlanLayout)
+	// A removal always needs confirmation. A harmful impact needs it only on a terminal, so that scripts keep running.
+	mayAsk := !s.yes && (q.Warning != "" || a.Interactive())
 	isShown := false
 	switch {
-	case err != nil && (s.dry || !s.yes):
+	case err != nil && (s.dry || mayAsk):
 		return err
-	case err != nil: // The operator has already decided, so only the change itself may fail.
+	case err != nil: // No decision depends on the preview, so only the change itself may fail.
 		plan = new(client.LayoutPlan)
 	case s.dry:
 		return printPlan(a, l, plan, "would move")
-	case !s.yes && (q.Warning != "" || topology.NeedsConfirmation(plan.Impact)):
+	case mayAsk && (q.Warning != "" || topology.NeedsConfirmation(plan.Impact)):
 		if err := confirmPlan(ctx, a, l, q, plan); err != nil {
 			return err
 		}
@@ -88,7 +91,7 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	if err != nil {
 		return err
 	}
-	if !isShown || a.JSON {
+	if !isShown {
 		done.Impact = withAssignedIDs(plan, done)
 	}
 	if err := printPlan(a, l, done, "will move in the background"); err != nil {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -13,14 +12,11 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
-// confirmPlan shows a plan and asks for confirmation. Without a terminal, it fails with the reasons for the question.
+// confirmPlan shows a plan and asks for confirmation. Without a terminal, it prints the warnings and fails.
 func confirmPlan(ctx context.Context, a *command.App, l *client.LayoutStatus, q *topology.Request, plan *client.LayoutPlan) error {
 	if !a.Interactive() {
-		reasons := topology.ImpactWarnings(plan.Impact)
-		if q.Warning != "" {
-			reasons = slices.Insert(reasons, 0, q.Warning)
-		}
-		return command.Usagef("%s: pass --yes to confirm, or --dry-run to see what would move", strings.Join(reasons, "; "))
+		warnAboutImpact(a, plan.Impact)
+		return command.Usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.Warning)
 	}
 	if err := printPlan(a, l, plan, "will move"); err != nil {
 		return err

@@ -12,14 +12,13 @@ import (
 	"github.com/foci-store/foci/internal/testing/clitest"
 )
 
-func TestCrowdingNeedsConfirmation(t *testing.T) {
+func TestScriptIsWarnedOfCrowding(t *testing.T) {
 	t.Parallel()
 	c := newFaultyCluster(t)
 	const warning = "lowers the redundancy of the default groups: the data survives 1 node failure instead of 2"
 	add := "backend add n1 --group 2 --dir " + t.TempDir()
 	c.prints(add+" --dry-run", warning, "node failures, keeping a quorum", "room for large objects")
-	c.refuses(add, warning)
-	c.prints(add+" --yes", warning)
+	c.prints(add, warning, "will move in the background")
 	c.prints("bucket create scratch --groups 3", "may still fail: 0 disks or 0 nodes", "lower than on the default groups")
 
 	// The node that plans the change asks the joining node for its disk.
