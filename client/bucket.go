@@ -59,7 +59,8 @@ type BucketOptions struct {
 	Retention *Retention   // Retention defaults to each node's configuration.
 	// Erasure is an erasure code such as "4+2", which needs one group for each shard, or [ErasureOff] for replication.
 	// If it is empty, the bucket gets the code of a removed bucket with the same name, or else the cluster's default
-	// code (see [Client.SetDefaultErasure]), unless Groups differs from the groups of that code.
+	// code (see [Client.SetDefaultErasure]), unless Groups differs from the groups of that code. Groups may be empty
+	// if the code needs every group of the cluster.
 	Erasure string
 	// AcceptLowerRedundancy confirms a code with one parity shard, which loses data when two disks fail.
 	AcceptLowerRedundancy bool

@@ -35,7 +35,8 @@ type DefaultErasure struct {
 // conversion has started; see [Client.WaitForGroups].
 //
 // A code needs one group for each shard. With ErasureOff, the groups must be among the bucket's current groups, and each
-// of them stores a replica afterwards. If groups is empty, the bucket keeps its groups.
+// of them stores a replica afterwards. If groups is empty, the bucket keeps its groups, unless the code needs every
+// group of the cluster.
 //
 // The call is safe to repeat, and the opposite call reverses a running conversion. A coded bucket can get other groups or
 // another code only after a conversion to replication. The errors are those of [Client.ChangeGroups]. A code with
@@ -51,8 +52,9 @@ func (c *Client) SetErasure(ctx context.Context, bucket, code string, groups []f
 }
 
 // SetDefaultErasure sets the erasure code and the groups of the buckets that [Client.CreateBucket] and S3 clients create
-// from now on. [ErasureOff] removes the default. If groups is empty, the default groups are used. Existing buckets do not
-// change, and the default does not apply to a bucket that is created implicitly by its first object.
+// from now on. [ErasureOff] removes the default. If groups is empty, the default groups are used, unless the code needs
+// every group of the cluster. Existing buckets do not change, and the default does not apply to a bucket that is
+// created implicitly by its first object.
 //
 // SetDefaultErasure requires administrator rights and a majority of the keepers. A code with one parity shard needs
 // [GroupOptions.AcceptLowerRedundancy].

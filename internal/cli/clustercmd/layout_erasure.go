@@ -32,7 +32,7 @@ func layoutErasure(a *command.App) *cobra.Command {
 	r := command.Remote{}
 	var e bucketcmd.ErasureFlags
 	c := &cobra.Command{Use: "erasure [CODE]", Short: "Show or set the erasure code of new buckets", Long: layoutErasureHelp, Args: command.UsageArgs(cobra.MaximumNArgs(1))}
-	numbers := c.Flags().UintSlice("groups", nil, "one group for each shard, such as 1,2,3,4,5,6 (default: the layout's default groups)")
+	numbers := c.Flags().UintSlice("groups", nil, "one group for each shard, such as 1,2,3,4,5,6 (default: all groups if their number fits, or else the default groups)")
 	c.Flags().BoolVar(&e.Yes, "yes", false, "accept the risk of a code with one parity shard without a prompt")
 	dryRun := c.Flags().Bool("dry-run", false, "show the space and the tolerance of new buckets, and change nothing")
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -73,7 +73,8 @@ func setDefaultErasure(ctx context.Context, a *command.App, cl *client.Client, c
 		return showDefaultErasure(a, nil, dryRun)
 	}
 	if len(groups) == 0 {
-		groups = peer.Of(cl).Layout().DefaultGroups
+		l := peer.Of(cl).Layout()
+		groups = l.GroupsForCode(*parsed, l.DefaultGroups)
 	}
 	d := &client.DefaultErasure{Code: parsed.String(), Groups: slices.Sorted(slices.Values(groups))}
 	defer bucketcmd.ExplainPlacement(ctx, a, cl, &client.Bucket{Groups: d.Groups, Erasure: &client.BucketErasure{Code: d.Code, State: "coding"}})

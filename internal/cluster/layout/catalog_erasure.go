@@ -61,34 +61,9 @@ type NewBucket struct {
 	Name      string
 	Groups    []foci.Group
 	Retention *Retention
-	// Erasure is the bucket's code. The zero code means replication, and nil means the default; see [Catalog.PlacementFor].
+	// Erasure is the bucket's code. The zero code means replication, and nil means the default; see [Layout.PlacementFor].
 	Erasure    *record.Code
 	FileSystem bool
-}
-
-// PlacementFor fills in the groups and the code of a new bucket. Both default to those of a removed bucket with the
-// same name if that bucket has a code, and otherwise to [Catalog.DefaultErasure]. The default does not apply if the
-// request names other groups or another number of shards. Empty groups in the result stand for the bucket's current groups.
-func (cat *Catalog) PlacementFor(n *NewBucket) Placement {
-	preset := cat.DefaultErasure
-	if s := cat.SchemeOf(n.Name); s.IsCoding() {
-		preset = &Placement{s.Code, s.Groups}
-	}
-	p := Placement{Groups: n.Groups}
-	switch {
-	case n.Erasure != nil:
-		p.Code = *n.Erasure
-	case preset != nil && (len(n.Groups) == 0 || sameGroups(n.Groups, preset.Groups)):
-		p.Code = preset.Code
-	}
-	switch {
-	case len(p.Groups) > 0 || !p.IsCoded():
-	case preset != nil && len(preset.Groups) == p.Code.Shards():
-		p.Groups = preset.Groups
-	default:
-		p.Groups = cat.configuredGroups(n.Name)
-	}
-	return p
 }
 
 // refuseRecoding returns the error for a change of the code or the groups of a bucket that has shards.

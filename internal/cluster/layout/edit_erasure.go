@@ -122,7 +122,7 @@ func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 	switch {
 	case p.IsCoded():
 		if len(p.Groups) == 0 {
-			p.Groups = ed.base.DefaultGroups
+			p.Groups = ed.base.GroupsForCode(p.Code, ed.base.DefaultGroups)
 		}
 		if _, err := ed.base.newScheme(p); err != nil {
 			return nil, err

@@ -195,7 +195,7 @@ func TestErasureNeedsFeatureLevel(t *testing.T) {
 
 func TestDefaultErasure(t *testing.T) {
 	plain := onThreeOfSix(t)
-	refusalWith(t, "needs 6 different groups")(plain.EditErasure().SetDefaultErasure(Placement{Code: code42}))
+	refusalWith(t, "needs 5 different groups")(plain.EditErasure().SetDefaultErasure(Placement{Code: code32}))
 	refusalWith(t, "without a code")(plain.EditErasure().SetDefaultErasure(Placement{Groups: groupsOf("123")}))
 	l := must(t)(Parse([]byte(encoded(t, must(t)(plain.EditErasure().SetDefaultErasure(Placement{code42, groupsOf("654321")}))))))
 	for _, test := range []struct {
@@ -220,6 +220,14 @@ func TestDefaultErasure(t *testing.T) {
 	}
 	if l.TargetOf("implicit").IsCoded() || must(t)(l.EditErasure().SetDefaultErasure(Placement{})).DefaultErasure != nil {
 		t.Error("the default applies to a bucket that nobody has created, or cannot be removed")
+	}
+}
+
+func TestCodeThatNeedsAllGroupsImpliesThem(t *testing.T) {
+	l, want := onThreeOfSix(t), Placement{code42, groupsOf("123456")}
+	preset := must(t)(l.EditErasure().SetDefaultErasure(Placement{Code: code42})).DefaultErasure
+	if p := l.PlacementFor(&NewBucket{Name: "new", Erasure: &code42}); !p.Equal(want) || !preset.Equal(want) {
+		t.Errorf("a new bucket gets %+v, and the default is %+v", p, preset)
 	}
 }
 

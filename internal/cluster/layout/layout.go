@@ -110,6 +110,31 @@ func (l *Layout) DefaultFileSystemFormat(bucket string) int {
 	return fsformat.Format1
 }
 
+// PlacementFor fills in the groups and the code of a new bucket. Both default to those of a removed bucket with the
+// same name if that bucket has a code, and otherwise to [Catalog.DefaultErasure]. The default does not apply if the
+// request names other groups or another number of shards. Empty groups in the result stand for the bucket's current groups.
+func (l *Layout) PlacementFor(n *NewBucket) Placement {
+	preset := l.DefaultErasure
+	if s := l.SchemeOf(n.Name); s.IsCoding() {
+		preset = &Placement{s.Code, s.Groups}
+	}
+	p := Placement{Groups: n.Groups}
+	switch {
+	case n.Erasure != nil:
+		p.Code = *n.Erasure
+	case preset != nil && (len(n.Groups) == 0 || sameGroups(n.Groups, preset.Groups)):
+		p.Code = preset.Code
+	}
+	switch {
+	case len(p.Groups) > 0 || !p.IsCoded():
+	case preset != nil && len(preset.Groups) == p.Code.Shards():
+		p.Groups = preset.Groups
+	default:
+		p.Groups = l.GroupsForCode(p.Code, l.configuredGroups(n.Name))
+	}
+	return p
+}
+
 // CheckRetentionChange fails if a bucket's retention cannot be changed.
 func (l *Layout) CheckRetentionChange(name string) error {
 	switch {

@@ -1,10 +1,12 @@
 package layout
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // Members is the part of a layout that lists the nodes, their backends with the ring points, and the keepers.
@@ -79,6 +81,15 @@ func (ms *Members) groups() map[foci.Group]bool {
 		all[ms.Backends[i].Group] = true
 	}
 	return all
+}
+
+// GroupsForCode returns the groups for a request that names a code but no groups. If the cluster has exactly one group
+// for each shard, all groups are the only choice. Otherwise the result is the fallback.
+func (ms *Members) GroupsForCode(c record.Code, fallback []foci.Group) []foci.Group {
+	if all := ms.groups(); len(all) == c.Shards() {
+		return slices.Sorted(maps.Keys(all))
+	}
+	return fallback
 }
 
 // coversGroup reports whether ids lists every backend of group g.

@@ -27,6 +27,8 @@ func requested(l *layout.Snapshot, q *status.GroupsRequest) (layout.Placement, e
 		}
 	case p.IsCoded() && len(planned.Groups) != code.Shards() && preset != nil && len(preset.Groups) == code.Shards():
 		p.Groups = preset.Groups
+	case p.IsCoded():
+		p.Groups = l.GroupsForCode(p.Code, planned.Groups)
 	default:
 		p.Groups = planned.Groups
 	}

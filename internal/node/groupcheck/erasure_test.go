@@ -37,12 +37,13 @@ func TestBadConversion(t *testing.T) {
 	c.convert("9+9", "123456", "limit of groups")
 	c.convert("5+1", "123456", "majority")
 	c.convert("four", "123456", "not an erasure code")
-	c.convert("4+2", "", "needs 6 different groups, not 3")
+	c.convert("3+2", "", "needs 5 different groups, not 3")
 	c.request(status.GroupsRequest{Erasure: "4+2", Target: groups("123456")}, "set per bucket")
 	c.request(status.GroupsRequest{Erasure: "off", Cancel: true}, "cannot name")
 	c.request(conversion("2+1", ""), "second disk")
 	c.stop("6")
 	c.convert("4+2", "123456", "node n6: down")
+	c.convert("4+2", "", "node n6: down") // The code needs all groups, so the request need not list them.
 }
 
 func TestConversionPlan(t *testing.T) {
