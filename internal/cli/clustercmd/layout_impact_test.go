@@ -70,6 +70,22 @@ func TestDefaultGroupsChangeBesideCodedBucket(t *testing.T) {
 	}
 }
 
+func TestDefaultCodeAppliesWhileDefaultGroupsChange(t *testing.T) {
+	t.Parallel()
+	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 4, func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, 1 })}
+	c.foci("layout groups 1,2,3 --yes --wait")
+	c.foci("layout erasure 2+1 --groups 1,2,3 --yes")
+	c.put("docs/large", strings.Repeat("x", 9<<20)) // The copy cannot finish at this rate.
+	c.foci("layout groups 1,2,4 --yes")
+	c.prints("bucket create media", "on groups 1,2,3 with erasure code 2+1 created")
+	large := strings.Repeat("shard", 100<<10)
+	c.put("media/large", large)
+	c.foci("layout groups --cancel --yes --wait") // The command fails if the change has already ended.
+	if c.foci("get --read all media/large") != large {
+		t.Error("the object has changed")
+	}
+}
+
 func TestScrubNamesDamagedObjects(t *testing.T) {
 	t.Parallel()
 	c := newFaultyCluster(t)

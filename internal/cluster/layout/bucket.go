@@ -65,6 +65,9 @@ type Creating struct {
 	Erasure record.Code `json:"erasure,omitzero"` // Erasure is zero for a replicated bucket.
 }
 
+// isCoded reports whether a bucket is being created with an erasure code. The receiver may be nil.
+func (c *Creating) isCoded() bool { return c != nil && c.Erasure != record.Code{} }
+
 func (b Bucket) clone() Bucket {
 	b.Groups = slices.Clone(b.Groups)
 	if b.Retention != nil {

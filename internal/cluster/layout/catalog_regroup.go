@@ -75,7 +75,7 @@ func (cat *Catalog) configureMoving(groups []foci.Group) {
 		if cat.RegroupOf(name) == nil {
 			continue
 		}
-		if b.Creating != nil && sameGroups(b.Creating.Groups, b.Groups) {
+		if b.Creating != nil && !b.Creating.isCoded() && sameGroups(b.Creating.Groups, b.Groups) {
 			b.Creating.Groups = slices.Clone(groups)
 		}
 		b.LowRedundancyAccepted = b.LowRedundancyAccepted && sameGroups(b.Groups, groups)

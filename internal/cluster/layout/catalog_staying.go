@@ -13,24 +13,35 @@ import (
 //  1. The bucket gets the set number of its groups when the change begins, and every backend renumbers its index.
 //  2. The bucket keeps its erasure coding until the change ends. Otherwise it would join the change halfway.
 //  3. A client of level 3 gets a layout in which the bucket's groups differ from the default groups.
+//  4. A new bucket leaves the running change only through the state Creating, which verifies that the bucket is empty.
 
 // CodedOnDefaultGroups lists the buckets with erasure coding that use exactly the default groups, including removed buckets.
 func (cat *Catalog) CodedOnDefaultGroups() []string {
 	return slices.DeleteFunc(cat.CodedBuckets(), func(name string) bool { return !sameGroups(cat.Buckets[name].Groups, cat.DefaultGroups) })
 }
 
-// isStaying reports whether the default groups are changing, and the listed bucket stays on the former default groups.
-func (cat *Catalog) isStaying(name string) bool {
-	if cat.Regroup == nil || cat.Regroup.Bucket != "" {
-		return false
-	}
-	b := cat.Buckets[name]
-	return b.Erasure != nil && sameGroups(b.Groups, cat.DefaultGroups)
+// areFormerDefaults reports whether the default groups are changing, and were the given groups when the change began.
+func (cat *Catalog) areFormerDefaults(groups []foci.Group) bool {
+	return cat.Regroup != nil && cat.Regroup.Bucket == "" && sameGroups(groups, cat.DefaultGroups)
 }
 
-// hasStayingBuckets reports whether [Catalog.isStaying] is true for any bucket.
+// isStaying reports whether the default groups are changing, and the listed bucket stays on the former default groups.
+func (cat *Catalog) isStaying(name string) bool {
+	b := cat.Buckets[name]
+	return b.Erasure != nil && cat.areFormerDefaults(b.Groups)
+}
+
+// hasStayingBuckets reports whether any bucket is staying, or will stay once it has been created.
 func (cat *Catalog) hasStayingBuckets() bool {
-	return cat.Regroup != nil && cat.Regroup.Bucket == "" && len(cat.CodedOnDefaultGroups()) > 0
+	if cat.Regroup == nil {
+		return false
+	}
+	for name, b := range cat.Buckets {
+		if cat.isStaying(name) || b.Creating.isCoded() && cat.areFormerDefaults(b.Creating.Groups) {
+			return true
+		}
+	}
+	return false
 }
 
 // hideStaying rewrites a copy of a layout for a client of level 3, which would move every bucket that has the default

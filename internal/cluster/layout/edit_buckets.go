@@ -12,14 +12,19 @@ import (
 )
 
 // BucketEditor creates and removes buckets, and changes their settings.
-type BucketEditor struct{ base *Layout }
+type BucketEditor struct {
+	base *Layout
+	// isCoded reports that [BucketEditor.Create] gives the new bucket an erasure code.
+	isCoded bool
+}
 
 // EditBuckets returns the [BucketEditor] whose edits start from l.
-func (l *Layout) EditBuckets() BucketEditor { return BucketEditor{l} }
+func (l *Layout) EditBuckets() BucketEditor { return BucketEditor{base: l} }
 
 // Create is like [BucketEditor.CreateBucket] or [BucketEditor.CreateFileSystem], and also gives the bucket its erasure coding.
 func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 	p, old := ed.base.PlacementFor(n), ed.base.SchemeOf(n.Name)
+	ed.isCoded = p.IsCoded()
 	if n.FileSystem {
 		created, err = ed.CreateFileSystem(n.Name, p.Groups)
 	} else {
@@ -51,7 +56,8 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 
 // CreateBucket returns a layout in which the creation of a bucket has begun. If
 // groups is empty, the bucket keeps its current groups. If neither groups nor
-// retention change, the bucket is created immediately.
+// retention change, and the bucket does not leave a running change of groups, the bucket is
+// created immediately.
 //
 // Otherwise the bucket enters the Creating state. Every request with an older
 // epoch becomes stale, for any bucket, so that no owner with this layout stores
@@ -71,18 +77,21 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
 	}
 	have := next.configuredGroups(name)
-	if r := ed.base.Regroup; r != nil && (r.Bucket == name || r.Bucket == "" && sameGroups(groups, ed.base.DefaultGroups)) {
-		return nil, r.refusal(where) // The bucket would follow the change and leave the requested groups.
+	willStay := ed.isCoded && ed.base.areFormerDefaults(groups) && ed.base.Allows(feature.Autonomy)
+	switch r := ed.base.Regroup; {
+	case r == nil || willStay:
+	case r.Bucket == name || ed.base.areFormerDefaults(groups): // The bucket would follow the change and leave the requested groups.
+		return nil, r.refusal(where)
+	case ed.base.isStaying(name): // Without its erasure coding, the bucket would join the change halfway.
+		return nil, r.refusal(where)
 	}
-	if ed.base.isStaying(name) {
-		return nil, ed.base.Regroup.refusal(where) // Without its erasure coding, the bucket would join the change halfway.
-	}
+	leavesChange := willStay && ed.base.RegroupOf(name) != nil
 	if len(groups) == 0 {
 		groups = have
 	}
 	groups = slices.Sorted(slices.Values(groups))
 	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, PastRetention: existing.PastRetention, Since: existing.Since, Erasure: existing.Erasure}
-	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) {
+	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) || leavesChange {
 		if len(next.CreatingBuckets()) >= MaxCreating {
 			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they have been created")
 		}

@@ -82,10 +82,36 @@ func TestStayingBucketNeverJoinsTheChange(t *testing.T) {
 	}
 }
 
+func TestCodedBucketIsCreatedWhileDefaultGroupsChange(t *testing.T) {
+	for _, changeEndsFirst := range []bool{false, true} {
+		l := must(t)(codedOnDefaults(t).EditErasure().SetDefaultErasure(Placement{Code: code42}))
+		l = must(t)(l.EditGroups().ChangeGroups("", groupsOf("123"), nil))
+		l = must(t)(l.EditBuckets().Create(&NewBucket{Name: "new"}))
+		if l.Buckets["new"].Creating == nil || l.RegroupOf("new") == nil {
+			t.Fatal("the bucket leaves the change before its groups have confirmed that it is empty")
+		}
+		for changeEndsFirst && l.Regroup != nil {
+			l = afterWork(t, l)
+		}
+		created := must(t)(l.EditBuckets().DecideBucket("new", true))
+		if err := l.CheckSuccessor(created); err != nil {
+			t.Fatal(err)
+		}
+		again := must(t)(must(t)(created.EditBuckets().RemoveBucket("new")).EditBuckets().Create(&NewBucket{Name: "new"}))
+		if !again.TargetOf("new").Equal(*l.DefaultErasure) || again.IsChanging("new") || again.Buckets["new"].Creating != nil {
+			t.Errorf("got the bucket %+v", again.Buckets["new"])
+		}
+	}
+}
+
 func TestStayingNeedsFeatureLevel(t *testing.T) {
 	l := codedOnDefaults(t)
 	changing := must(t)(l.EditGroups().ChangeGroups("", groupsOf("123"), nil))
 	l.StoredLevel, changing.StoredLevel = StoreLevel(feature.Recovery), StoreLevel(feature.Recovery)
 	refusalWith(t, "foci upgrade finalize")(l.EditGroups().ChangeGroups("", groupsOf("123"), nil))
 	refusalWith(t, "feature level 4")(nil, changing.Validate())
+
+	delete(l.Buckets, "named")
+	changing = must(t)(l.EditGroups().ChangeGroups("", groupsOf("123"), nil))
+	refusalWith(t, "still running")(changing.EditBuckets().Create(&NewBucket{Name: "new", Erasure: &code42}))
 }

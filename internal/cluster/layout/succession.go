@@ -39,7 +39,8 @@ func (l *Layout) Follows(current *Layout) error {
 func (l *Layout) CheckSuccessor(next *Layout) error {
 	isStale := next.switchesWholeRing(next.Epoch)
 	for _, name := range slices.Concat(l.CodedBuckets(), next.CodedBuckets()) {
-		if l.Regroup != nil && next.Regroup != nil && l.isStaying(name) != next.isStaying(name) {
+		isCreated := l.Buckets[name].Creating != nil && next.Buckets[name].Since == next.Epoch
+		if !isCreated && l.Regroup != nil && next.Regroup != nil && l.isStaying(name) != next.isStaying(name) {
 			return refuse(foci.Internal, RegroupSubject(name), "the bucket would join or leave the running change of groups, so the layout change was not applied", "report this as a bug")
 		}
 		old, s := l.SchemeOf(name), next.SchemeOf(name)
@@ -47,7 +48,7 @@ func (l *Layout) CheckSuccessor(next *Layout) error {
 		if isKept && old.State == s.State && slices.Equal(old.Keep, s.Keep) {
 			continue
 		}
-		isNew := old == nil || l.Buckets[name].Creating != nil && next.Buckets[name].Since == next.Epoch
+		isNew := old == nil || isCreated
 		_, isListed := next.Buckets[name]
 		hasEnded := s == nil && isListed && (old.State == erasure.Expanding || old.State == erasure.Leaving) && sameGroups(next.GroupsOf(name), old.Keep)
 		if !isStale || !isKept && !isNew && !hasEnded {

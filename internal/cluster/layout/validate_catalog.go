@@ -120,7 +120,7 @@ func (v *validator) checkPastRetention(name string, b *Bucket) error {
 
 // checkErasure validates the erasure coding of a bucket against its groups and the running change of groups.
 func (v *validator) checkErasure(name string, b *Bucket) error {
-	e, isCreated := b.Erasure, b.Creating != nil && b.Creating.Erasure != record.Code{}
+	e, isCreated := b.Erasure, b.Creating.isCoded()
 	if e == nil && !isCreated {
 		return nil
 	}
