@@ -3,6 +3,7 @@ package clustercmd_test
 import (
 	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -52,19 +53,30 @@ func TestConversionEstimateUsesRecordSizes(t *testing.T) {
 
 func TestDefaultGroupsChangeBesideCodedBucket(t *testing.T) {
 	t.Parallel()
-	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 4, func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, unlimitedRate })}
+	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 4, func(_ int, cfg *node.Config) {
+		cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
+		cfg.KeepersNow, cfg.FillRate = true, unlimitedRate
+	})}
 	large := strings.Repeat("shard", 100<<10)
 	c.foci("bucket create media --erasure 2+2")
 	c.put("media/large", large)
+	awaitOnlyShards := func(what string) {
+		clitest.Until(t, what, func() error {
+			b := c.Nodes[3].Status().Backends[0]
+			if b.Shards == 0 || b.ObjectBytes/int64(len(large)) != 1 {
+				return fmt.Errorf("group 4 has %d bytes of objects and %d shards", b.ObjectBytes, b.Shards)
+			}
+			return nil
+		})
+	}
 	c.put("docs/large", large)
 	c.prints("layout groups 1,2,3 --yes --wait", "does not move 1 bucket with an erasure code", "the default groups are 1,2,3")
-	clitest.Until(t, "group 4 to drop the replicated bucket", func() error {
-		if b := c.Nodes[3].Status().Backends[0]; b.ObjectBytes/int64(len(large)) != 1 || b.Shards != 1 {
-			return fmt.Errorf("group 4 has %d bytes of objects and %d shards", b.ObjectBytes, b.Shards)
-		}
-		return nil
-	})
-	c.foci("repair run --wait") // The digests of the coded bucket must agree under its new set number.
+	awaitOnlyShards("group 4 to drop the replicated bucket")
+
+	// The refill finds the coded bucket only if the other groups have renumbered its rows.
+	c.restartAfter(3, os.RemoveAll)
+	c.foci("backend refill --yes --wait " + c.backend(3))
+	awaitOnlyShards("group 4 to rebuild its shards")
 	if c.foci("get --read all media/large") != large || c.foci("get --read all docs/large") != large {
 		t.Error("an object has changed")
 	}

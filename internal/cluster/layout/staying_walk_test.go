@@ -1,0 +1,87 @@
+package layout
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/testmain"
+)
+
+var walkedBuckets = []string{"named", "plain", "own", "new"}
+
+// TestRandomEditsBesideStayingBuckets mixes changes of the default groups with the life cycle of coded buckets.
+func TestRandomEditsBesideStayingBuckets(t *testing.T) {
+	t.Parallel()
+	withStaying := 0
+	for seed := range testmain.Size(8, 200) {
+		random := rand.New(rand.NewPCG(uint64(seed), 0))
+		before := snapshot(t, codedOnDefaults(t))
+		for range 60 {
+			next, err := randomStayingEdit(random, before.Layout)
+			if err != nil {
+				continue
+			}
+			if err := before.CheckSuccessor(next); err != nil {
+				t.Fatalf("seed %d: %v", seed, err)
+			}
+			after := snapshot(t, next)
+			for _, name := range walkedBuckets {
+				isEmpty := after.Buckets[name].Since == after.Epoch
+				if before.SetOf(name) != after.SetOf(name) && after.Renumbered != after.Epoch && !isEmpty {
+					t.Fatalf("seed %d: bucket %s gets another set number without a sweep", seed, name)
+				}
+			}
+			if after.hasStayingBuckets() {
+				withStaying++
+				compareWithLevel3(t, after)
+			}
+			before = after
+		}
+	}
+	if withStaying == 0 {
+		t.Error("no bucket has ever stayed")
+	}
+}
+
+func randomStayingEdit(random *rand.Rand, l *Layout) (*Layout, error) {
+	name, six := walkedBuckets[random.IntN(len(walkedBuckets))], groupsOf("123456")
+	worker := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.HasRegroupWork(&b) })
+	expander := slices.IndexFunc(l.Backends, func(b Backend) bool { return l.MustExpand(name, &b) })
+	switch n := random.IntN(20); {
+	case n == 0:
+		return l.EditGroups().CancelRegroup(nil)
+	case n == 1:
+		return l.EditBuckets().Create(&NewBucket{Name: name, Erasure: &record.Code{}})
+	case n < 4:
+		return l.EditBuckets().Create(&NewBucket{Name: name, Groups: six, Erasure: &code42})
+	case n < 6:
+		return l.EditBuckets().RemoveBucket(name)
+	case l.Buckets[name].Creating != nil:
+		return l.EditBuckets().DecideBucket(name, n < 16)
+	case expander >= 0:
+		return l.EditErasure().FinishExpansion(name, l.Backends[expander].ID)
+	case worker >= 0:
+		return l.EditGroups().FinishRegroupWork(l.Backends[worker].ID)
+	}
+	targets := []string{"123", "12345", "123456"}
+	return l.EditGroups().ChangeGroups("", groupsOf(targets[random.IntN(len(targets))]), nil)
+}
+
+// compareWithLevel3 checks that a client of 0.5.0 agrees with the nodes. Validation refuses staying buckets at level 3,
+// so the rules of that release are the only ones that apply to the reduced layout.
+func compareWithLevel3(t *testing.T, s *Snapshot) {
+	t.Helper()
+	old := snapshot(t, must(t)(Parse([]byte(encoded(t, s.ForProtocol(feature.Recovery.Info().Protocol))))))
+	if old.Sum() != s.Sum() || s.Sum() == 0 {
+		t.Fatalf("the checksums are %x and %x", old.Sum(), s.Sum())
+	}
+	for _, name := range append([]string{""}, walkedBuckets...) {
+		isSame := slices.Equal(old.GroupsOf(name), s.GroupsOf(name)) && slices.Equal(old.SourcesOf(name), s.SourcesOf(name))
+		if !isSame || old.SetOf(name) != s.SetOf(name) || old.Unsettled(name) != s.Unsettled(name) {
+			t.Fatalf("the client places bucket %q differently: %+v instead of %+v", name, old.Catalog, s.Catalog)
+		}
+	}
+}
