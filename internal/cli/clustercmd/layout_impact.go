@@ -24,8 +24,8 @@ func confirmPlan(ctx context.Context, a *command.App, l *client.LayoutStatus, q 
 	return a.Confirm(ctx, cmp.Or(q.Warning, "this change puts the buckets at risk"))
 }
 
-// withAssignedIDs returns the impact of a plan for the output of the applied change. A new backend has another ID in
-// each request, so its ID is taken from the applied transfers.
+// withAssignedIDs returns the impact of a preview, with the backend IDs of the applied change. The node draws a new
+// backend's ID at random, so the preview has another ID than the applied change.
 func withAssignedIDs(plan, done *client.LayoutPlan) *client.LayoutImpact {
 	if plan.Impact == nil {
 		return nil

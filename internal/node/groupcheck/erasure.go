@@ -51,7 +51,7 @@ func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement,
 
 // awaitedGroups returns the failed groups without which a bucket's conversion cannot end. Even if the change of groups
 // does not wait for such a group, the group must afterwards shrink its copies, or confirm that it has only full copies.
-// The latter also follows a canceled conversion, because the group may have pulled stubs from a group that has joined.
+// A canceled conversion needs that confirmation too, because the group may have pulled stubs from a group that has joined.
 func awaitedGroups(next *layout.Layout, bucket string, survey status.Survey) []foci.Group {
 	s, target := next.SchemeOf(bucket), sorted(next.TargetOf(bucket).Groups)
 	if s == nil || s.State == erasure.Leaving && slices.Equal(target, s.Keep) {

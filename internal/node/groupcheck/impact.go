@@ -56,7 +56,7 @@ type outcome struct {
 	health layout.Health
 }
 
-// newOutcome returns the outcome of the layout planned, which is the current layout l or its successor.
+// newOutcome returns the outcome of a planned layout, which is either the current layout l or its successor.
 func newOutcome(l *layout.Snapshot, planned *layout.Layout, survey status.Survey, sizes map[foci.Group]float64) (*outcome, error) {
 	r, err := planned.Forecast().Ring()
 	if err != nil {
