@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -13,14 +12,11 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
-// confirmPlan shows a plan and asks for confirmation. Without a terminal, it fails with the reasons for the question.
+// confirmPlan shows a plan and asks for confirmation. Without a terminal, it prints the warnings and fails.
 func confirmPlan(ctx context.Context, a *command.App, l *client.LayoutStatus, q *topology.Request, plan *client.LayoutPlan) error {
 	if !a.Interactive() {
-		reasons := topology.ImpactWarnings(plan.Impact)
-		if q.Warning != "" {
-			reasons = slices.Insert(reasons, 0, q.Warning)
-		}
-		return command.Usagef("%s: pass --yes to confirm, or --dry-run to see what would move", strings.Join(reasons, "; "))
+		warnAboutImpact(a, plan.Impact)
+		return command.Usagef("%s: pass --yes to confirm, or --dry-run to see what would move", q.Warning)
 	}
 	if err := printPlan(a, l, plan, "will move"); err != nil {
 		return err
@@ -28,8 +24,8 @@ func confirmPlan(ctx context.Context, a *command.App, l *client.LayoutStatus, q 
 	return a.Confirm(ctx, cmp.Or(q.Warning, "this change puts the buckets at risk"))
 }
 
-// withAssignedIDs returns the impact of a plan for the output of the applied change. A new backend has another ID in
-// each request, so its ID is taken from the applied transfers.
+// withAssignedIDs returns the impact of a preview, with the backend IDs of the applied change. The node draws a new
+// backend's ID at random, so the preview has another ID than the applied change.
 func withAssignedIDs(plan, done *client.LayoutPlan) *client.LayoutImpact {
 	if plan.Impact == nil {
 		return nil
