@@ -104,6 +104,9 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 	if s.Estimated {
 		a.Message("the size is an estimate, because some backends are down or are receiving data")
 	}
+	if s.Quota != nil && s.Quota.Bytes > 0 && s.Bytes >= s.Quota.Bytes && s.Snapshots != nil && s.Snapshots.Count > 0 {
+		a.Message("the quota is exhausted, and snapshots count towards it: remove some with foci fs snapshot rm, or raise the quota with foci bucket set %s --quota-bytes SIZE", s.Name)
+	}
 	size := func(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
 	rows := [][]string{{"file system", s.Name}, {"groups", layout.GroupList(s.Groups)}, {"state", fileSystemState(s)}}
 	if s.Mirrored {

@@ -27,7 +27,7 @@ type Call struct {
 	user         User // user is nil if the call ignores the sticky bit.
 	unprivileged bool
 	deleting     bool // deleting reports that the call deletes a file, which must work during a stall.
-	reaping      bool // reaping reports that the call removes the rows of a file that has no name.
+	locking      bool // locking reports that the call changes a lock, which must work beyond the quota.
 	// ignoresContent reports that the attempt neither reads nor changes inline rows of the pages that it leases.
 	ignoresContent bool
 

@@ -112,16 +112,17 @@ type EventKind uint8
 
 // The kinds of events.
 const (
-	SessionStarted    EventKind = iota // the mount has opened Event.Session
-	SessionLost                        // the mount has abandoned Event.Session; Err is set if changes were lost
-	SessionRecovered                   // the mount has replayed the journal of Event.Session
-	ObjectDamaged                      // the object Event.Key cannot be read
-	FileSystemRemoved                  // the mount has stopped, because the bucket no longer holds its file system
-	StallBegan                         // the store has no space for accepted data; Err says why
-	StallEnded                         // the refused data is stored or deleted
-	BatchPostponed                     // Event.Slot will hold only deletions, and its other changes move to the next slot
-	UnlinkOvertook                     // the removal of Event.Link moves into Event.Slot
-	SnapshotRemoved                    // the mount has stopped, because the snapshot that it shows has been removed
+	SessionStarted       EventKind = iota // the mount has opened Event.Session
+	SessionLost                           // the mount has abandoned Event.Session; Err is set if changes were lost
+	SessionRecovered                      // the mount has replayed the journal of Event.Session
+	ObjectDamaged                         // the object Event.Key cannot be read
+	FileSystemRemoved                     // the mount has stopped, because the bucket no longer holds its file system
+	StallBegan                            // the store has no space for accepted data; Err says why
+	StallEnded                            // the refused data is stored or deleted
+	BatchPostponed                        // Event.Slot will hold only deletions, and its other changes move to the next slot
+	UnlinkOvertook                        // the removal of Event.Link moves into Event.Slot
+	SnapshotRemoved                       // the mount has stopped, because the snapshot that it shows has been removed
+	SnapshotsExceedQuota                  // a change has failed, because the quota has no room for the page that a snapshot needs
 )
 
 // Event is something that an operator should see in the log.
@@ -146,6 +147,9 @@ func (e Event) String() string {
 		return "the file system has been removed or replaced; unmount it"
 	case e.Kind == SnapshotRemoved:
 		return "the snapshot has been removed"
+	case e.Kind == SnapshotsExceedQuota:
+		return "changes fail, because the quota has no room for the old metadata that snapshots keep; " +
+			"remove snapshots with foci fs snapshot rm, or raise the quota with foci bucket set --quota-bytes"
 	case e.Kind == StallBegan:
 		return fmt.Sprintf("written data cannot be stored and stays in memory: %v; keep this mount running, and delete files through it or add space", e.Err)
 	case e.Kind == StallEnded:

@@ -226,7 +226,7 @@ var errStillOpen = errors.New("the file is still open")
 // errStillOpen if this mount or the file's keeper has the file open.
 func (c *Call) reap(ino Ino, freed *fsformat.Garbage) (reaped bool, err error) {
 	defer c.finish(&err)
-	c.deleting, c.reaping = true, true
+	c.deleting = true
 	c.enterToChange()
 	m := c.m
 	if m.files.open[ino] != nil {

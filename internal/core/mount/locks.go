@@ -150,7 +150,7 @@ func (c *Call) SetLock(h *Handle, l Lock, wait bool) (a Attr, err error) {
 	defer c.finish(&err)
 	m := c.m
 	c.require(!m.cfg.ReadOnly, ENOLCK)
-	c.unlocking = l.Type == Unlock
+	c.locking, c.unlocking = true, l.Type == Unlock
 	c.enterToChange()
 	c.useHandle(h)
 	want := c.storedLock(l)

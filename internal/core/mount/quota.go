@@ -6,32 +6,40 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// quotaDebt limits the pages that a mount saves for snapshots after the quota is exhausted. The nodes cannot refuse
-// those copies, because a checkpoint must always succeed. Without a limit, every snapshot could add another copy of
-// all metadata, which includes the content of small files.
+// quotaDebt limits the pages that are saved for snapshots after the quota is exhausted. The nodes cannot refuse those
+// copies, because a checkpoint must always succeed. Without a limit, every snapshot could add another copy of all
+// metadata, which includes the content of small files. The mount follows these rules:
+//
+//  1. A deletion may always save a page, because users need deletions to get below the quota. So may a lock, because
+//     programs need locks to read.
+//  2. Any other change may save a page until the file system exceeds the quota by 1/changeShare.
+//  3. A page is saved at most once for each snapshot. Refusing new snapshots therefore limits the copies of rule 1.
+//     Manual snapshots are refused once the file system exceeds the quota by 1/snapshotShare. Scheduled and temporary
+//     snapshots continue, because they expire, and only a new scheduled snapshot makes an old one expire.
 type quotaDebt struct {
 	quota, excess int64 // quota and excess come from the last [SpaceReport].
-	// savedOverQuota holds the size of those copies, by the span that needs them.
+	// savedOverQuota holds the size of this mount's copies beyond the quota, by the span that needs them. The reports
+	// show those copies only after a delay.
 	savedOverQuota map[fsformat.Span]int64
+	refusalLogged  bool // refusalLogged reports that rule 2 has refused a change since the quota last had room.
 }
 
-// Deletions may exceed the quota by 1/deletionShare of its size, and other changes by 1/changeShare.
-const deletionShare, changeShare = 2, 8
+const changeShare, snapshotShare = 8, 2
 
-// mayExceedQuota reports whether a call may save another page although the quota is exhausted.
-//
-// A deletion is limited only by this mount's own copies, so files can be deleted after the quota has been lowered far
-// below the usage. A copy stops counting when its snapshots are removed.
-func (q *quotaDebt) mayExceedQuota(catalog *fsformat.Catalog, deleting bool) bool {
+// allowsChange applies rule 2. A copy stops counting when its snapshots are removed.
+func (q *quotaDebt) allowsChange(catalog *fsformat.Catalog) bool {
 	maps.DeleteFunc(q.savedOverQuota, func(s fsformat.Span, _ int64) bool { return !catalog.Needs(s) })
 	var debt int64
 	for _, size := range q.savedOverQuota {
 		debt += size
 	}
-	if deleting {
-		return debt <= q.quota/deletionShare
-	}
 	return max(debt, q.excess) <= q.quota/changeShare
+}
+
+// allowsSnapshot applies rule 3 to a manual snapshot. The first snapshot is always allowed, so removing snapshots helps
+// even if the quota has been lowered far below the size of the files.
+func (q *quotaDebt) allowsSnapshot(catalog *fsformat.Catalog) bool {
+	return q.excess <= q.quota/snapshotShare || len(catalog.Visible()) == 0
 }
 
 func (q *quotaDebt) noteSavedOverQuota(s fsformat.Span, size int64) {
@@ -39,4 +47,15 @@ func (q *quotaDebt) noteSavedOverQuota(s fsformat.Span, size int64) {
 		q.savedOverQuota = map[fsformat.Span]int64{}
 	}
 	q.savedOverQuota[s] += size
+}
+
+// refuseCopy returns the error for a change whose saved page finds no room. An errno cannot name the remedy, so the
+// first refusal by the quota is also logged.
+func (s *space) refuseCopy() Errno {
+	if s.errno == EDQUOT && !s.refusalLogged {
+		s.refusalLogged = true
+		s.emit(Event{Kind: SnapshotsExceedQuota})
+		s.wake()
+	}
+	return s.errno
 }

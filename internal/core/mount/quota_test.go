@@ -2,6 +2,7 @@ package mount
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -47,54 +48,77 @@ func touching(ino Ino) func(*Call) error {
 	}
 }
 
-// changeEachPage takes snapshots, and changes one file of each page after each snapshot. It returns the snapshots.
-func changeEachPage(h *host, quota int64, change func(file int) error) (taken []fsformat.Generation) {
-	h.w.t.Helper()
-	refused := false
-	for round := range 4 {
-		taken = append(taken, h.takeSnapshot(fmt.Sprint(round)))
-		for page := range heavyPages {
-			h.reportQuota(quota)
-			if err := change(4*page + round); err != nil {
-				check[error](h.w.t, "a change", err, EDQUOT)
-				refused = true
-			}
-		}
-		h.w.run(h.w.super.TTL) // The janitor removes the rows of the deleted files.
-	}
-	check(h.w.t, "some changes were refused", refused, true)
-	h.emptyAllTrash()
-	return taken
-}
-
 func TestSavedPagesStayNearTheQuota(t *testing.T) {
 	t.Parallel()
 	h, files := heavyMount(t)
 	quota := h.w.usedBytes() * 5 / 4
-	changeEachPage(h, quota, func(file int) error { return h.do(touching(files[file])) })
+	var taken []fsformat.Generation
+	for round := range 4 {
+		taken = append(taken, h.takeSnapshot(fmt.Sprint(round)))
+		for page := range heavyPages {
+			h.reportQuota(quota)
+			if err := h.do(touching(files[4*page+round])); err != nil {
+				check[error](t, "a change", err, EDQUOT)
+			}
+		}
+		h.emptyAllTrash()
+	}
 	if used := h.w.usedBytes(); used < quota || used > quota+quota/changeShare+2*heavyPage {
 		t.Errorf("the file system uses %d bytes with a quota of %d", used, quota)
 	}
-	h.must(unlinking(fmt.Sprint(len(files) - 1)))
-	h.emptyAllTrash()
+	check(t, "the log names the remedy", slices.Contains(h.events, Event{Kind: SnapshotsExceedQuota}), true)
 
-	other := h.w.mount()
-	other.reportQuota(quota)
-	check[error](t, "a change on a new mount", other.do(touching(files[len(files)-5])), EDQUOT)
-}
-
-func TestDeletionsExceedTheQuotaByAtMostHalf(t *testing.T) {
-	t.Parallel()
-	h, files := heavyMount(t)
-	used := h.w.usedBytes()
-	quota := used / 2 // The quota has been lowered.
-	taken := changeEachPage(h, quota, func(file int) error { return h.do(unlinking(fmt.Sprint(file))) })
-	if growth := h.w.usedBytes() - used; growth < quota/4 || growth > quota/deletionShare+2*heavyPage {
-		t.Errorf("the deletions have added %d bytes with a quota of %d", growth, quota)
-	}
-	h.takeSnapshot("last")
+	other, last := h.w.mount(), touching(files[len(files)-1])
+	other.SetSpace(SpaceReport{Full: EDQUOT, Quota: quota, Excess: quota / 4})
+	check[error](t, "a change on a new mount", other.do(last), EDQUOT)
 	for _, g := range taken {
 		h.dropSnapshot(g)
 	}
-	h.must(unlinking(fmt.Sprint(len(files) - 1)))
+	other.must(last)
+}
+
+func TestQuotaNeverPreventsADeletionOrALock(t *testing.T) {
+	t.Parallel()
+	h, files := heavyMount(t)
+	h.takeSnapshot("s")
+	h.reportQuota(1)
+	f, err := h.open("0")
+	check(t, "opening a file", err, nil)
+	h.must(func(c *Call) error {
+		_, err := c.SetLock(f, Lock{Type: WriteLock, Flock: true}, false)
+		return err
+	})
+	h.must(releasing(f))
+	for i := range files {
+		h.must(unlinking(fmt.Sprint(i)))
+	}
+}
+
+// Deleting one file of each page saves another copy of all pages, and every further snapshot would allow that again.
+func TestManualSnapshotsStopFarBeyondTheQuota(t *testing.T) {
+	t.Parallel()
+	h, _ := heavyMount(t)
+	h.must((*Call).Upgrade)
+	quota, s := h.w.usedBytes(), new(SnapshotResult)
+	h.reportQuota(quota)
+	h.must(creating(SnapshotRequest{}, s))
+	for page := range heavyPages {
+		h.must(unlinking(fmt.Sprint(4 * page)))
+	}
+	h.emptyAllTrash()
+	h.reportQuota(quota)
+	check[error](t, "the second snapshot", h.do(creating(SnapshotRequest{}, s)), EDQUOT)
+	h.w.wantSettled(1)
+
+	h.reportQuota(1)
+	h.must(func(c *Call) error {
+		return c.editCatalog(func(c *fsformat.Catalog) Errno { c.Schedule.Daily = 7; return 0 })
+	})
+	h.must(creating(SnapshotRequest{Kind: Scheduled}, s))
+	h.dropSnapshot(h.takeSnapshot(""))
+	for _, taken := range h.w.snapshots() {
+		check[error](t, "a manual snapshot beside others", h.do(creating(SnapshotRequest{}, s)), EDQUOT)
+		h.dropSnapshot(taken.Generation)
+	}
+	h.must(creating(SnapshotRequest{}, s))
 }

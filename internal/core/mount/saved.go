@@ -60,7 +60,7 @@ func (c *Call) reserveCopy(p *page) {
 	if size > m.space.available && !c.unlocking && !c.overdraw(span, size) {
 		c.awaitCatalog() // The user may just have removed the snapshot.
 		c.awaitRoom(size)
-		c.fail(m.space.errno)
+		c.fail(m.space.refuseCopy())
 	}
 	m.space.takeForCopy(size)
 	p.reservedIn, p.reservedBytes = span.To, size
@@ -73,8 +73,7 @@ func (c *Call) overdraw(span fsformat.Span, size int64) bool {
 	if s.errno == ENOSPC {
 		return s.overdrawDisks(size, c.deleting)
 	}
-	// Removing the rows of a deleted file can free its content, so the quota never prevents that step.
-	if !c.reaping && !s.mayExceedQuota(&c.m.catalog.current, c.deleting) {
+	if !c.deleting && !c.locking && !s.allowsChange(&c.m.catalog.current) {
 		return false
 	}
 	s.noteSavedOverQuota(span, size)

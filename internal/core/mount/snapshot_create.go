@@ -44,8 +44,8 @@ type SnapshotResult struct {
 // does, and the other mounts keep working meanwhile.
 //
 // It fails with ENOSPC if a mount has no space for its changes, with EAGAIN if a mount is too slow, with EMLINK if
-// there are too many snapshots, and with EEXIST if the name is in use or a scheduled snapshot is not due. The other
-// errors are those of [Call.TakeSnapshot].
+// there are too many snapshots, with EDQUOT if the file system is far over its quota, and with EEXIST if the name is
+// in use or a scheduled snapshot is not due. The other errors are those of [Call.TakeSnapshot].
 func (c *Call) CreateSnapshot(r SnapshotRequest, result *SnapshotResult) (err error) {
 	defer c.finish(&err)
 	c.enterWritable()
@@ -57,6 +57,7 @@ func (c *Call) CreateSnapshot(r SnapshotRequest, result *SnapshotResult) (err er
 type snapshotter struct {
 	*env
 	catalog *catalogView
+	space   *space
 	freezer *freezer
 	calls   callSource
 }
@@ -93,6 +94,9 @@ func (sn *snapshotter) checkRequest(t *task, r SnapshotRequest) (errno Errno) {
 		trial := sn.catalog.current
 		trial.Snapshots = append(slices.Clone(trial.Snapshots), fsformat.Snapshot{Generation: trial.Generation, Time: sn.wall})
 		_, errno = r.publish(&trial, trial.Generation)
+	}
+	if errno == 0 && r.Kind == Manual && !sn.space.allowsSnapshot(&sn.catalog.current) {
+		return EDQUOT
 	}
 	return errno
 }

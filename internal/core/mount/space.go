@@ -70,7 +70,7 @@ func (s *space) update(r SpaceReport, unstored int64) {
 	s.quota, s.excess = r.Quota, r.Excess
 	s.available = max(r.Free+s.pendingBytes-unstored, 0)
 	if s.available > 0 {
-		s.overdraft, s.savedOverQuota = 0, nil
+		s.overdraft, s.savedOverQuota, s.refusalLogged = 0, nil, false
 	}
 	if r.Full != 0 {
 		s.errno = r.Full

@@ -105,7 +105,7 @@ func (m *Machine) resetSharingParts() {
 		env: e, catalog: &m.catalog, journal: &m.journal, stall: &m.stall, session: &m.session, peers: &m.peers,
 		recovery: &m.recovery, freeze: &m.freeze, checkpoints: &m.checkpoints, janitor: &m.janitor,
 	}
-	m.snapshots = snapshotter{env: e, catalog: &m.catalog, freezer: &m.freezer, calls: m}
+	m.snapshots = snapshotter{env: e, catalog: &m.catalog, space: &m.space, freezer: &m.freezer, calls: m}
 	m.nameLease = nameLease{env: e, session: &m.session, peers: &m.peers}
 	m.treeLease = treeLease{env: e, catalog: &m.catalog, session: &m.session, peers: &m.peers}
 	m.tally = tally{env: e, catalog: &m.catalog, session: &m.session, peers: &m.peers, pages: &m.pages}

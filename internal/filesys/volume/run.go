@@ -150,6 +150,8 @@ func (v *Volume) run(prepare func(m *mount.Machine) bool) {
 		switch e.Kind {
 		case mount.SessionLost, mount.ObjectDamaged, mount.FileSystemRemoved, mount.StallBegan:
 			level = slog.LevelError
+		case mount.SnapshotsExceedQuota:
+			level = slog.LevelWarn
 		case mount.BatchPostponed, mount.UnlinkOvertook:
 			level = slog.LevelDebug
 		}

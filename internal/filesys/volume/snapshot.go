@@ -92,6 +92,9 @@ func (v *Volume) snapshotError(name string, err error) error {
 		e.Kind, e.Msg, e.Fix = foci.NotFound, fmt.Sprintf("has no snapshot %q", name), "list the snapshots with foci fs snapshot ls "+bucket
 	case mount.EMLINK:
 		e.Kind, e.Msg, e.Fix = foci.TooLarge, fmt.Sprintf("has reached the limit of %d snapshots", fsformat.MaxSnapshots), "remove some with foci fs snapshot rm"
+	case mount.EDQUOT:
+		e.Kind, e.Msg = foci.TooLarge, "no snapshot was taken, because the files and their snapshots exceed the quota by more than half"
+		e.Fix = "remove snapshots with foci fs snapshot rm " + bucket + " SNAPSHOT, or raise the quota with foci bucket set " + bucket + " --quota-bytes SIZE"
 	case mount.ENOSPC:
 		e.Kind, e.Msg, cause = foci.Busy, "no snapshot was taken, because a mount has no space for its changes", errors.Join(cause, ErrMountStalled)
 		e.Fix = "remove snapshots, delete files through that mount, or add space"
