@@ -104,7 +104,7 @@ func snapshotAfterKills(t *testing.T) {
 	must(t, creator.Process.Kill())
 	_ = creator.Wait() // The error reports the kill.
 
-	c.check() // A check recovers the killed mount after one TTL, which spares the snapshot a longer wait.
+	c.foci("fs", "check", "home", "--recover-silent") // The snapshot would wait longer for the killed mount.
 	c.snapshot("second")
 	removeEntries(t, m.Dir)
 	c.foci("fs", "check", "home", "--reclaim")

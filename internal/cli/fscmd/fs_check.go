@@ -28,13 +28,16 @@ format 1, the mounts cannot make changes during that copy. In format 2, they pau
 command also verifies that the snapshots are complete. It needs the rights to read and to write the
 bucket. It does not read the content of files, which foci scrub verifies.
 
-The command recovers each mount that is silent for one lease TTL. If such a mount returns, it has lost
-its locks and its unflushed changes.
+If a mount does not respond, the command waits until the mount returns or has been silent for 30
+lease TTLs. Use --recover-silent only if you know that the mount is dead: a mount that returns after
+its recovery has lost its locks and its unflushed changes.
 
   # Verify the file system home
   foci fs check home
   # Also free the space of deleted files now
-  foci fs check home --reclaim`
+  foci fs check home --reclaim
+  # After a host has crashed, let the waiting snapshots and backups continue
+  foci fs check home --recover-silent`
 
 func fsCheck(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
@@ -48,7 +51,8 @@ func fsCheck(a *command.App) *cobra.Command {
 			if r.TimeoutGiven {
 				o.Patience = r.Timeout
 			}
-			waited := a.Waiting("checking file system " + name + "; if a mount has died, the check first waits for its lease to expire")
+			o.Waiting = explainWait(a, o.RecoverSilent)
+			waited := a.Waiting("checking file system " + name)
 			report, err := fscheck.Check(ctx, cl, name, o)
 			if waited(); err != nil {
 				return err
@@ -70,8 +74,24 @@ func fsCheck(a *command.App) *cobra.Command {
 		}),
 	}
 	c.Flags().BoolVar(&o.Reclaim, "reclaim", false, "delete leaked data, and empty the trash without waiting for the grace period")
+	c.Flags().BoolVar(&o.RecoverSilent, "recover-silent", false, "treat a mount as dead after one lease TTL of silence")
 	r.Add(a, c)
 	return c
+}
+
+// explainWait returns a function that prints each reason for a wait once.
+func explainWait(a *command.App, recoverSilent bool) func(reason string) {
+	advice := "; if that mount is dead, add --recover-silent"
+	if recoverSilent {
+		advice = ""
+	}
+	printed := map[string]bool{}
+	return func(reason string) {
+		if !printed[reason] {
+			printed[reason] = true
+			a.Message("%s%s", reason, advice)
+		}
+	}
 }
 
 func printCheck(a *command.App, r *fscheck.Report) error {

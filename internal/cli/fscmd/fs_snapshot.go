@@ -38,8 +38,8 @@ name is the time in UTC. Names that start with "auto-" are reserved for the sche
 Changes pause until every mount has stored its unsaved data. If that takes more than a second, the
 mounts resume, and the command tries again when the slow or silent mount is ready. A mount that stays
 silent for 30 lease TTLs counts as dead, and the snapshot then holds what that mount had flushed. If
-you know that a mount is dead, run foci fs check to end the wait. The command needs the rights to read
-and to write the bucket.
+you know that a mount is dead, end the wait with foci fs check --recover-silent. The command needs the
+rights to read and to write the bucket.
 
   # Take a snapshot that is named after the current time
   foci fs snapshot create home

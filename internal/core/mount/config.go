@@ -27,8 +27,11 @@ type Config struct {
 	// objects exceed a limit, the machine panics, and only Stop and Stats may be called afterwards.
 	Limited bool
 	// Patient makes the session recover a silent mount only after SilenceLimit instead of one TTL. It is for the
-	// sessions of snapshots, backups and mirrors.
+	// sessions of snapshots, backups, mirrors and checks.
 	Patient bool
+	// Fenced reports that the store refuses the mounts that know only format 1. A patient session does not wait for
+	// such a mount, because the mount cannot return.
+	Fenced bool
 
 	// For each of the following fields, zero selects the default that ends the field's comment.
 

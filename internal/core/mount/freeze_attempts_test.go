@@ -91,6 +91,16 @@ func TestDeadCommandDelaysASnapshotByOneTTL(t *testing.T) {
 	check(t, "the snapshot", w.command().try(3*w.super.TTL, creating(SnapshotRequest{}, new(SnapshotResult))), nil)
 }
 
+func TestFencedMountDelaysAFreezeByOneTTL(t *testing.T) {
+	t.Parallel()
+	for beat, want := range map[uint64]error{1: nil, fsformat.FirstBeat: ErrWait} {
+		w := newWorld(t)
+		w.put(fsformat.SessionID(9).Key(), (&fsformat.Session{Beat: beat, First: 1, Path: "/mnt"}).Encode())
+		upgrade := w.mountWith(Config{Path: "(upgrade)", Patient: true, Fenced: true})
+		check(t, fmt.Sprint("the freeze with heartbeat ", beat), upgrade.try(5*w.super.TTL, (*Call).Freeze), want)
+	}
+}
+
 // The trash lists a file whose page the silent mount has leased.
 func TestPatientJanitorSkipsASilentMount(t *testing.T) {
 	t.Parallel()

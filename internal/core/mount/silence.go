@@ -3,8 +3,8 @@ package mount
 import "time"
 
 // A recovery discards the unflushed changes and the locks of a mount that is only paused or cut off. Another mount
-// accepts that cost after one TTL, because its own programs may be waiting. No program waits for a snapshot, a backup
-// or a mirror, so their sessions are patient: they recover a mount only after a much longer silence.
+// accepts that cost after one TTL, because its own programs may be waiting. No program waits for a snapshot, a backup,
+// a mirror or a check, so their sessions are patient: they recover a mount only after a much longer silence.
 
 // silenceTTLs is the default of [Config.SilenceLimit], in TTLs.
 const silenceTTLs = 30
@@ -22,7 +22,12 @@ func (rc *recoverer) isExpired(p *peer, asked time.Duration, patient bool) bool 
 	}
 	// The heartbeat's timestamp shows the silence from before this session began. A wrong wall clock can shorten the
 	// wait only to the TTL.
-	return !patient || !p.record.IsMount() || max(quiet, rc.peers.beatAge(p)) >= rc.cfg.SilenceLimit
+	return !patient || !rc.peers.isSpared(p) || max(quiet, rc.peers.beatAge(p)) >= rc.cfg.SilenceLimit
+}
+
+// isSpared reports whether a patient session waits for a silent session.
+func (pt *peerTable) isSpared(p *peer) bool {
+	return p.record.IsMount() && (p.record.KnowsFormat2() || !pt.cfg.Fenced)
 }
 
 // beatAge returns the age of a session's last heartbeat by the wall clocks of both mounts.
@@ -40,5 +45,5 @@ func (pt *peerTable) isSilent(p *peer) bool {
 func (c *Call) waitsForSilentMount() bool {
 	m := c.m
 	holder := m.peers.byID[c.waitHolder]
-	return m.cfg.Patient && holder != nil && holder.record.IsMount() && m.peers.isSilent(holder)
+	return m.cfg.Patient && holder != nil && m.peers.isSpared(holder) && m.peers.isSilent(holder)
 }

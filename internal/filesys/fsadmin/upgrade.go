@@ -22,9 +22,9 @@ type UpgradeOptions struct {
 	Patience time.Duration
 }
 
-// freezing returns the options for the upgrade's freezes. A fenced mount can never return, so they do not wait for it.
+// freezing returns the options for the upgrade's freezes.
 func (o UpgradeOptions) freezing() fscopy.Options {
-	return fscopy.Options{Purpose: "(foci fs upgrade)", Patience: o.Patience, RecoverSilent: true}
+	return fscopy.Options{Purpose: "(foci fs upgrade)", Patience: o.Patience}
 }
 
 // Upgrade converts a file system to format 2, and reports whether it had format 1. It requires administrator rights, and

@@ -21,8 +21,10 @@ type Options struct {
 	// Reclaim deletes the leaks and empties the trash, without regard to the grace period. It has no
 	// effect if the check finds damage, and never deletes an object that a snapshot may need.
 	Reclaim bool
-	// Patience is as in [fscopy.Options].
-	Patience time.Duration
+	// Patience, RecoverSilent and Waiting are as in [fscopy.Options].
+	Patience      time.Duration
+	RecoverSilent bool
+	Waiting       func(reason string)
 }
 
 // Check verifies the file system in a bucket. Damage is part of the report, and is not an error. The
@@ -41,7 +43,10 @@ func Check(ctx context.Context, cl *client.Client, bucket string, o Options) (*R
 	if err := c.findWriters(); err != nil {
 		return nil, err
 	}
-	copying := fscopy.Options{Purpose: "(foci fs check)", Patience: o.Patience, RecoverSilent: true, Everything: true}
+	copying := fscopy.Options{
+		Purpose: "(foci fs check)", Everything: true,
+		Patience: o.Patience, RecoverSilent: o.RecoverSilent, Waiting: o.Waiting,
+	}
 	if c.snap, err = fscopy.Take(ctx, cl, bucket, copying); err != nil {
 		return c.explain(super, err)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -199,7 +200,7 @@ func checkWhileBusy(t *testing.T, format int) {
 	f.clean()
 }
 
-func TestCheckRecoversKilledMount(t *testing.T) {
+func TestCheckRecoversASilentMountOnlyOnRequest(t *testing.T) {
 	f := newFixture(t, time.Hour)
 	m := f.mount()
 	f.must(m.MkdirAll("a/b", 0o755))
@@ -207,6 +208,14 @@ func TestCheckRecoversKilledMount(t *testing.T) {
 	f.must(m.Sync())
 	f.must(m.WriteFile("a/unsynced", make([]byte, 9<<20), 0o644))
 	kill(m)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	// The first report of the wait comes later than the end of the mount's lease.
+	if r, err := Check(ctx, f.client, bucket, Options{Waiting: func(string) { cancel() }}); foci.KindOf(err) != foci.Canceled {
+		t.Fatalf("the check did not wait for the silent mount: %+v, %v", r, err)
+	}
+	f.check(Options{RecoverSilent: true})
 	if r := f.clean(); r.Directories != 3 || r.Files == 0 || r.Bytes < int64(len(content)) {
 		t.Errorf("report %+v lacks the synced file", r)
 	}

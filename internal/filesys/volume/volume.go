@@ -149,7 +149,7 @@ func start(c *client.Client, bucket string, super fsformat.Superblock, snapshot 
 		Super: super, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
 		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
-		Limited: o.Limited, Patient: o.Patient, CacheBytes: pageCache,
+		Limited: o.Limited, Patient: o.Patient, Fenced: IsFenced(c, bucket), CacheBytes: pageCache,
 	})
 }
 
