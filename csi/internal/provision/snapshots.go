@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// sessionPatience limits a change of snapshots, in addition to the time for detecting dead mounts.
+	// sessionPatience limits a change of snapshots, in addition to the wait for silent and slow mounts.
 	sessionPatience = 2 * time.Minute
 	// sessionEndTimeout limits the attempt to end a session. If the attempt fails, the session expires.
 	sessionEndTimeout = 5 * time.Second
@@ -178,7 +178,7 @@ func (s *Store) withSession(ctx context.Context, bucket string, f func(context.C
 		defer cancel()
 		_ = fs.Close(closing) // The session has changed no files.
 	}()
-	working, cancel := context.WithTimeout(ctx, sessionPatience+3*fs.Superblock().TTL)
+	working, cancel := context.WithTimeout(ctx, sessionPatience+fs.MountWait())
 	defer cancel()
 	return f(working, fs)
 }

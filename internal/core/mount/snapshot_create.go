@@ -30,9 +30,6 @@ type SnapshotRequest struct {
 	MaxPause time.Duration
 }
 
-// Patience returns how long the snapshot waits for a slow mount while the other mounts keep working.
-func (r SnapshotRequest) Patience() time.Duration { return max(r.MaxPause, DefaultFreezePatience) }
-
 // SnapshotResult describes a new snapshot.
 type SnapshotResult struct {
 	fsformat.Snapshot
@@ -103,7 +100,10 @@ func (sn *snapshotter) checkRequest(t *task, r SnapshotRequest) (errno Errno) {
 
 // takeTemporary takes a temporary snapshot, and waits for the end of the freeze.
 func (sn *snapshotter) takeTemporary(t *task, r SnapshotRequest, result *SnapshotResult) Errno {
-	options := FreezeOptions{MaxPause: r.MaxPause, Patience: r.Patience(), NoSpaceWait: true, Patient: true, Paused: &result.Paused}
+	options := FreezeOptions{
+		MaxPause: r.MaxPause, Patience: max(r.MaxPause, DefaultFreezePatience),
+		NoSpaceWait: true, Patient: true, Paused: &result.Paused,
+	}
 	err := t.call(sn.calls, func(c *Call) error {
 		c.SetFreezeOptions(options)
 		return c.Freeze()

@@ -40,8 +40,8 @@ func withSession(ctx context.Context, c *client.Client, bucket, purpose string, 
 }
 
 func takeSnapshot(ctx context.Context, v *volume.Volume, r mount.SnapshotRequest) (mount.SnapshotResult, error) {
-	ttl := v.Superblock().TTL
-	ctx, cancel := context.WithTimeout(ctx, snapshotPatience+3*ttl+mount.SilenceLimit(ttl)+r.Patience()+r.MaxPause)
+	// MaxPause extends both the wait for a slow mount and the last attempt.
+	ctx, cancel := context.WithTimeout(ctx, snapshotPatience+v.MountWait()+2*r.MaxPause)
 	defer cancel()
 	return v.TakeSnapshot(ctx, r)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mount"
@@ -40,6 +41,12 @@ func (v *Volume) TakeSnapshot(ctx context.Context, r mount.SnapshotRequest) (mou
 		return mount.SnapshotResult{}, v.snapshotError(r.Name, err)
 	}
 	return result, nil
+}
+
+// MountWait returns how long a snapshot with the default limits may wait for silent and slow mounts.
+func (v *Volume) MountWait() time.Duration {
+	ttl := v.Superblock().TTL
+	return 3*ttl + mount.SilenceLimit(ttl) + mount.DefaultFreezePatience
 }
 
 // RemoveSnapshots removes snapshots and frees their space. It removes nothing if one of the names does not exist.
