@@ -80,6 +80,16 @@ func TestDamagedJournalSparesTheRestOfTheBackup(t *testing.T) {
 		must(t, err)
 		check[client.Result](t)(raw.Put(ctx, foci.Name{Bucket: "broken", Key: slot.Key}, strings.NewReader("damage"), 6, client.PutOptions{IfVersion: slot.Version}))
 	}
+	// A backup waits long for a silent mount, but not for a session whose recovery has begun.
+	for item, err := range raw.List(ctx, "broken", client.ListOptions{Prefix: fsformat.SessionPrefix}) {
+		must(t, err)
+		_, err = raw.Update(ctx, foci.Name{Bucket: "broken", Key: item.Key}, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+			session, err := fsformat.DecodeSession(old)
+			session.State = fsformat.Dead
+			return session.Encode(), err
+		})
+		must(t, err)
+	}
 
 	dir := t.TempDir()
 	if r, err := Save(ctx, from, dir, Options{}); !errors.Is(err, ErrIncomplete) || len(r.Failures) != 1 || !strings.Contains(r.Failures[0], "file system broken") {

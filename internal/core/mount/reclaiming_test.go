@@ -21,19 +21,20 @@ func TestWritesWaitWhileACodedStoreFreesSpace(t *testing.T) {
 		report  SpaceReport
 		highest Priority
 		want    error
+		within  time.Duration
 	}{
-		"pending space":          {SpaceReport{Pending: 1 << 30, Coded: true}, Accepted, nil},
-		"an old report":          {SpaceReport{Free: 1 << 30, Coded: true}, Accepted, nil},
-		"refused metadata":       {SpaceReport{Pending: 1 << 30, Coded: true}, Essential, nil},
-		"a nearly full store":    {SpaceReport{Free: 1 << 20, Coded: true}, Accepted, ENOSPC},
-		"a store without a code": {SpaceReport{Free: 1 << 30}, Accepted, ENOSPC},
+		"pending space":          {SpaceReport{Pending: 1 << 30, Coded: true}, Accepted, nil, roomPatience},
+		"an old report":          {SpaceReport{Free: 1 << 30, Coded: true}, Accepted, nil, roomPatience},
+		"refused metadata":       {SpaceReport{Pending: 1 << 30, Coded: true}, Essential, nil, roomPatience},
+		"a nearly full store":    {SpaceReport{Free: 1 << 20, Coded: true}, Accepted, ENOSPC, time.Second},
+		"a store without a code": {SpaceReport{Free: 1 << 30}, Accepted, ENOSPC, time.Second},
 	} {
 		h := newWorld(t).mount()
 		f := h.create("f", "")
 		h.SetSpace(c.report)
 		h.must(writing(f, 0, longText))
 		h.refuseUntil(10*time.Second, c.highest)
-		check(t, "fsync with "+name, h.do(syncing(f)), c.want)
+		check(t, "fsync with "+name, h.try(c.within, syncing(f)), c.want)
 		check(t, "the next write with "+name, h.do(writing(f, 0, longText)), c.want)
 	}
 }
@@ -55,6 +56,18 @@ func TestPendingSpaceThatNeverComesEndsInENOSPC(t *testing.T) {
 	h.must(syncing(f))
 	h.SetSpace(report)
 	h.must(writing(f, 0, longText))
+}
+
+// Full disks must not cost a writer the whole of roomPatience.
+func TestWaitForRoomEndsWithThePendingSpace(t *testing.T) {
+	t.Parallel()
+	h := newWorld(t).mount()
+	h.SetSpace(SpaceReport{Pending: 1 << 30, Coded: true})
+	h.refuseUntil(never, Accepted)
+	f := h.create("f", longText)
+	check(t, "fsync while space is pending", h.try(2*reportLife, syncing(f)), ErrWait)
+	h.SetSpace(SpaceReport{Coded: true})
+	check[error](t, "fsync once nothing is pending", h.try(reportLife, syncing(f)), ENOSPC)
 }
 
 func TestOneLowReportOfACodedStoreFailsNoWrite(t *testing.T) {
