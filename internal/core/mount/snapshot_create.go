@@ -30,9 +30,6 @@ type SnapshotRequest struct {
 	MaxPause time.Duration
 }
 
-// Patience returns how long the snapshot waits for a slow mount while the other mounts keep working.
-func (r SnapshotRequest) Patience() time.Duration { return max(r.MaxPause, DefaultFreezePatience) }
-
 // SnapshotResult describes a new snapshot.
 type SnapshotResult struct {
 	fsformat.Snapshot
@@ -44,8 +41,8 @@ type SnapshotResult struct {
 // does, and the other mounts keep working meanwhile.
 //
 // It fails with ENOSPC if a mount has no space for its changes, with EAGAIN if a mount is too slow, with EMLINK if
-// there are too many snapshots, and with EEXIST if the name is in use or a scheduled snapshot is not due. The other
-// errors are those of [Call.TakeSnapshot].
+// there are too many snapshots, with EDQUOT if the file system is far over its quota, and with EEXIST if the name is
+// in use or a scheduled snapshot is not due. The other errors are those of [Call.TakeSnapshot].
 func (c *Call) CreateSnapshot(r SnapshotRequest, result *SnapshotResult) (err error) {
 	defer c.finish(&err)
 	c.enterWritable()
@@ -57,6 +54,7 @@ func (c *Call) CreateSnapshot(r SnapshotRequest, result *SnapshotResult) (err er
 type snapshotter struct {
 	*env
 	catalog *catalogView
+	space   *space
 	freezer *freezer
 	calls   callSource
 }
@@ -94,12 +92,18 @@ func (sn *snapshotter) checkRequest(t *task, r SnapshotRequest) (errno Errno) {
 		trial.Snapshots = append(slices.Clone(trial.Snapshots), fsformat.Snapshot{Generation: trial.Generation, Time: sn.wall})
 		_, errno = r.publish(&trial, trial.Generation)
 	}
+	if errno == 0 && r.Kind == Manual && !sn.space.allowsSnapshot(&sn.catalog.current) {
+		return EDQUOT
+	}
 	return errno
 }
 
 // takeTemporary takes a temporary snapshot, and waits for the end of the freeze.
 func (sn *snapshotter) takeTemporary(t *task, r SnapshotRequest, result *SnapshotResult) Errno {
-	options := FreezeOptions{MaxPause: r.MaxPause, Patience: r.Patience(), NoSpaceWait: true, Patient: true, Paused: &result.Paused}
+	options := FreezeOptions{
+		MaxPause: r.MaxPause, Patience: max(r.MaxPause, DefaultFreezePatience),
+		NoSpaceWait: true, Patient: true, Paused: &result.Paused,
+	}
 	err := t.call(sn.calls, func(c *Call) error {
 		c.SetFreezeOptions(options)
 		return c.Freeze()

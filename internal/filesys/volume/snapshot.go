@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mount"
@@ -40,6 +41,12 @@ func (v *Volume) TakeSnapshot(ctx context.Context, r mount.SnapshotRequest) (mou
 		return mount.SnapshotResult{}, v.snapshotError(r.Name, err)
 	}
 	return result, nil
+}
+
+// MountWait returns how long a snapshot with the default limits may wait for silent and slow mounts.
+func (v *Volume) MountWait() time.Duration {
+	ttl := v.Superblock().TTL
+	return 3*ttl + mount.SilenceLimit(ttl) + mount.DefaultFreezePatience
 }
 
 // RemoveSnapshots removes snapshots and frees their space. It removes nothing if one of the names does not exist.
@@ -92,6 +99,9 @@ func (v *Volume) snapshotError(name string, err error) error {
 		e.Kind, e.Msg, e.Fix = foci.NotFound, fmt.Sprintf("has no snapshot %q", name), "list the snapshots with foci fs snapshot ls "+bucket
 	case mount.EMLINK:
 		e.Kind, e.Msg, e.Fix = foci.TooLarge, fmt.Sprintf("has reached the limit of %d snapshots", fsformat.MaxSnapshots), "remove some with foci fs snapshot rm"
+	case mount.EDQUOT:
+		e.Kind, e.Msg = foci.TooLarge, "no snapshot was taken, because the files and their snapshots exceed the quota by more than half"
+		e.Fix = "remove snapshots with foci fs snapshot rm " + bucket + " SNAPSHOT, or raise the quota with foci bucket set " + bucket + " --quota-bytes SIZE"
 	case mount.ENOSPC:
 		e.Kind, e.Msg, cause = foci.Busy, "no snapshot was taken, because a mount has no space for its changes", errors.Join(cause, ErrMountStalled)
 		e.Fix = "remove snapshots, delete files through that mount, or add space"
