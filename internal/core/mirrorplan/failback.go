@@ -94,6 +94,9 @@ func (f *Failback) PlanCurrent() (p FailbackPlan) {
 		fetch = !f.Copies[c].Own || f.Revives
 	case f.Copies[c].Holds == s:
 		p.Pairs = []Pair{{Source: s, Copy: c}}
+	case f.Source[s].Arrived && f.Copies[c].Own && !f.Revives && f.Copies[c].Written+lastInSecond < f.Source[s].Written:
+		// No client has uncovered the older copy, so the destination has returned to an earlier state.
+		fetch, p.Conflict = f.Overwrite, !f.Overwrite
 	case f.Source[s].Arrived:
 		fetch = true
 	case f.Copies[c].Own:

@@ -183,22 +183,24 @@ func TestRandomFailbacks(t *testing.T) {
 func TestFailbackOfCurrentVersions(t *testing.T) {
 	arrived, unsent := []Local{{Written: 5, Arrived: true}}, []Local{{Written: 5}}
 	own, older, newer := []Remote{{Holds: -1, Own: true}}, []Remote{{Holds: -1, Written: 4}}, []Remote{{Holds: -1, Written: 6}}
-	fetch := FailbackPlan{Fetches: []Fetch{{}}}
+	fetch, later := FailbackPlan{Fetches: []Fetch{{}}}, []Local{{Written: int64(time.Minute), Arrived: true}}
 	for name, c := range map[string]struct {
 		state Failback
 		want  FailbackPlan
 	}{
-		"a new object":                {Failback{Copies: older}, fetch},
-		"a replaced object":           {Failback{Source: arrived, Copies: older}, fetch},
-		"a deleted object":            {Failback{Source: arrived}, FailbackPlan{Drops: []int{0}}},
-		"an unchanged object":         {Failback{Source: unsent, Copies: []Remote{{Own: true}}}, FailbackPlan{Pairs: []Pair{{}}}},
-		"an object that was not sent": {Failback{Source: unsent}, FailbackPlan{Unsent: true}},
-		"a write that was not sent":   {Failback{Source: unsent, Copies: own, Overwrite: true}, FailbackPlan{Unsent: true}},
-		"a kept copy":                 {Failback{Copies: own}, FailbackPlan{}},
-		"an uncovered copy":           {Failback{Copies: own, Revives: true}, fetch},
-		"a later write there":         {Failback{Source: unsent, Copies: newer}, fetch},
-		"a later write here":          {Failback{Source: unsent, Copies: older}, FailbackPlan{Conflict: true}},
-		"a resolved conflict":         {Failback{Source: unsent, Copies: older, Overwrite: true}, fetch},
+		"a new object":                 {Failback{Copies: older}, fetch},
+		"a replaced object":            {Failback{Source: arrived, Copies: older}, fetch},
+		"a deleted object":             {Failback{Source: arrived}, FailbackPlan{Drops: []int{0}}},
+		"an unchanged object":          {Failback{Source: unsent, Copies: []Remote{{Own: true}}}, FailbackPlan{Pairs: []Pair{{}}}},
+		"an object that was not sent":  {Failback{Source: unsent}, FailbackPlan{Unsent: true}},
+		"a write that was not sent":    {Failback{Source: unsent, Copies: own, Overwrite: true}, FailbackPlan{Unsent: true}},
+		"a kept copy":                  {Failback{Copies: own}, FailbackPlan{}},
+		"an uncovered copy":            {Failback{Copies: own, Revives: true}, fetch},
+		"a later write there":          {Failback{Source: unsent, Copies: newer}, fetch},
+		"a later write here":           {Failback{Source: unsent, Copies: older}, FailbackPlan{Conflict: true}},
+		"a store that was rolled back": {Failback{Source: later, Copies: own}, FailbackPlan{Conflict: true}},
+		"an uncovered older copy":      {Failback{Source: later, Copies: own, Revives: true}, fetch},
+		"a resolved conflict":          {Failback{Source: unsent, Copies: older, Overwrite: true}, fetch},
 	} {
 		if got := c.state.PlanCurrent(); !reflect.DeepEqual(got, c.want) {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)

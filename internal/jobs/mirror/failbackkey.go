@@ -22,6 +22,8 @@ type remoteKey struct {
 	identities []mirrorplan.Sum
 	// extended lists the paired copies to which a client has appended. diverged lists those whose version has other appends.
 	extended, diverged []int
+	// confirmed has the IDs of the source's versions whose copies the ledger has seen at the destination.
+	confirmed map[foci.Version]bool
 }
 
 // remoteAccess reads the copies of a [remoteKey], which it selects by their indexes.
@@ -90,20 +92,18 @@ func (r *returning) tell(kind FindingKind, version, detail string) {
 }
 
 // sync plans and performs the steps for a key that was read after the given time.
-func (r *returning) sync(ctx context.Context, now time.Time) (err error) {
+func (r *returning) sync(ctx context.Context, now time.Time) error {
 	r.Overwrite, r.Arrived, r.Now = r.options.Overwrite, r.arrived, now.UnixNano()
 	// A client of a versioned destination can uncover a copy that the source has deleted. If the mirror keeps no such copies,
 	// the deletion is only on its way, unless an earlier run has deleted the source's only version.
 	r.Revives = r.keeps && (!r.spec.Delete || !r.versioned)
-	for j := range r.Source {
-		r.Source[j].Arrived = r.Source[j].Arrived && !r.unrelated
+	plan, err := r.plan(ctx)
+	if err != nil {
+		return err
 	}
-	var plan mirrorplan.FailbackPlan
 	if r.versioned {
-		plan = r.Plan()
 		err = r.syncVersions(ctx, &plan)
 	} else {
-		plan = r.PlanCurrent()
 		err = r.syncCurrent(ctx, &plan)
 	}
 	if err == nil {
@@ -116,6 +116,33 @@ func (r *returning) sync(ctx context.Context, now time.Time) (err error) {
 		r.tell(Unsent, "", "this cluster has a write that may never have reached the destination; the mirror sends it when it is resumed")
 	}
 	return err
+}
+
+// plan compares both sides.
+func (r *returning) plan(ctx context.Context) (mirrorplan.FailbackPlan, error) {
+	r.doubtArrivals()
+	if !r.versioned {
+		return r.PlanCurrent(), nil
+	}
+	plan := r.Plan()
+	if len(plan.Drops) == 0 || r.backlog == nil || !r.options.Delete || r.options.DryRun {
+		return plan, nil
+	}
+	// An import may have added an old version since the run began.
+	if err := r.backlog.CatchUp(ctx); err != nil {
+		return plan, err
+	}
+	r.doubtArrivals()
+	return r.Plan(), nil
+}
+
+// doubtArrivals clears [mirrorplan.Local.Arrived] where a version's time is not enough proof.
+func (r *returning) doubtArrivals() {
+	for j := range r.Source {
+		v := &r.Source[j]
+		pending := r.backlog != nil && !r.confirmed[v.ID] && r.backlog.Has(r.name.Key, v.ID)
+		v.Arrived = v.Arrived && !pending && !r.unrelated
+	}
 }
 
 const (

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mirrorplan"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -36,12 +38,15 @@ type failback struct {
 	versioned, keeps bool
 	// restarted reports that the source may have lost versions, because it was restored or removed.
 	restarted bool
-	// arrived is a time before which the source's writes have reached the destination, except for the failing keys. It is
-	// zero if no such time is known.
+	// arrived is a time before which the source's writes have reached the destination, except for the failing keys and
+	// the backlog. If no such time is known, arrived is zero and backlog is nil.
 	arrived int64
 	failing map[string]bool
+	backlog *job.Backlog
 	// unrelated reports that the destination has no key of the source. It may then be another bucket, so its gaps prove nothing.
 	unrelated bool
+	// identified reports that the destination is a Foci cluster whose identity the mirror has saved.
+	identified bool
 
 	reporting sync.Mutex
 }
@@ -123,16 +128,24 @@ func (f *failback) loadProgress(ctx context.Context, jobs job.Store, j *job.Job)
 		if err != nil {
 			return err
 		}
-		moved = parseSiteIdentity(status.State.Memo).replacement(present) != ""
+		saved := parseSiteIdentity(status.State.Memo)
+		f.identified, moved = saved != nil, saved.replacement(present) != ""
 	}
-	switch {
-	case !arrived.IsZero() && !removed && !moved:
-		f.arrived = arrived.UnixNano()
-	case hasRun || j.Restored:
-		f.note("it is not known which writes had reached the destination, so objects that only this cluster has stay, and are listed as unsent")
+	if arrived.IsZero() || removed || moved {
+		if hasRun || j.Restored {
+			f.note(unknownArrivals)
+		}
+		return nil
 	}
-	return nil
+	f.arrived = arrived.UnixNano()
+	f.backlog, err = jobs.Backlog(ctx, &status, arrived)
+	if err == nil && f.backlog.Overrun() {
+		f.note(unknownArrivals)
+	}
+	return err
 }
+
+const unknownArrivals = "it is not known which writes had reached the destination, so objects that only this cluster has stay, and are listed as unsent"
 
 func (f *failback) report(finding Finding) {
 	f.reporting.Lock()
@@ -144,7 +157,8 @@ func (f *failback) note(format string, args ...any) {
 	f.report(Finding{Kind: Note, Detail: fmt.Sprintf(format, args...)})
 }
 
-// hasArrived reports whether the mirror's position shows that a write of the given time has arrived.
+// hasArrived reports whether the mirror's position shows that a write of the given time has arrived, unless the
+// write is in the backlog.
 func (f *failback) hasArrived(key string, written int64) bool {
 	return written < f.arrived && !f.failing[key]
 }
@@ -195,7 +209,7 @@ func (f *failback) run(ctx context.Context) error {
 	return cmp.Or(context.Cause(ctx), err, listed)
 }
 
-// checkSides reports what the source cannot hold, and sets f.unrelated.
+// checkSides reports what the source cannot hold, and checks the destination's identity.
 func (f *failback) checkSides(ctx context.Context) error {
 	empty, err := f.src.isEmpty(ctx)
 	if err != nil {
@@ -213,12 +227,39 @@ func (f *failback) checkSides(ctx context.Context) error {
 	if empty {
 		return nil
 	}
+	return f.checkIdentity(ctx)
+}
+
+// checkIdentity looks for proof that the destination is the bucket that the mirror has filled. Without a saved
+// identity, only an old copy is proof.
+func (f *failback) checkIdentity(ctx context.Context) error {
+	shared := false
 	for p, err := range merge(f.src.Keys(ctx, ""), f.target.Keys(ctx, "")) {
-		if err != nil || p.shared {
+		if err != nil {
 			return err
 		}
+		if p.shared && (f.identified || f.arrived == 0 || f.hasOldCopy(ctx, p.key)) {
+			return nil
+		}
+		shared = shared || p.shared
+	}
+	if shared {
+		f.arrived, f.backlog = 0, nil
+		f.note("the destination has none of the mirror's earlier copies, so it may be a new bucket; objects that only this cluster has stay, and are listed as unsent")
+		return nil
 	}
 	f.unrelated = true
 	f.note("the destination has none of the keys of bucket %s, so it may be a new bucket, and nothing counts as deleted", f.src.Bucket)
 	return nil
+}
+
+// hasOldCopy reports whether the destination has a copy of a write that precedes f.arrived.
+func (f *failback) hasOldCopy(ctx context.Context, key string) bool {
+	k, err := f.site.read(ctx, key)
+	if err != nil { // The run reads the key again, and reports the error.
+		return false
+	}
+	return slices.ContainsFunc(k.Copies, func(c mirrorplan.Remote) bool {
+		return c.Holds >= 0 && k.Source[c.Holds].Written < f.arrived
+	})
 }

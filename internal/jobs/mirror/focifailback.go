@@ -62,6 +62,7 @@ type fociReturn struct {
 func (s *fociSite) read(ctx context.Context, key string) (*remoteKey, error) {
 	k := &fociReturn{fociKey: s.target.key(key), site: s, view: new(remoteKey)}
 	k.view.remoteAccess, k.view.Exact = k, true
+	k.view.confirmed = map[foci.Version]bool{}
 	var err error
 	if k.copies, err = k.list(ctx, k.session, k.to); err != nil {
 		return nil, err
@@ -165,6 +166,7 @@ func (k *fociReturn) matchVersions(ctx context.Context) error {
 				e = &record.entries[0]
 			}
 		}
+		k.view.confirmed[v.Cursor] = k.isFetched(e)
 		k.view.Source[j].Arrived = k.isFetched(e) || e != nil && k.site.run.hasArrived(k.to.Key, max(v.Cursor.Time, v.Written.Time))
 	}
 	return nil
@@ -217,6 +219,7 @@ func (k *fociReturn) matchCurrent(ctx context.Context) error {
 	acknowledged := slices.ContainsFunc(record.entries, func(e entry) bool {
 		return e.Source == src.Written && !e.Written.IsZero() && (run.arrived != 0 || k.isFetched(&e))
 	})
+	k.view.confirmed[src.Cursor] = acknowledged
 	if !acknowledged && run.hasArrived(k.to.Key, src.Cursor.Time) {
 		skipped, err := k.isSkipped(ctx, src)
 		if err != nil {

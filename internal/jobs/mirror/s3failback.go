@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -85,6 +86,9 @@ type s3Return struct {
 func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error) {
 	k := &s3Return{s3Key: s.target.newKey(Work{Key: key, Full: true}), site: s, view: new(remoteKey)}
 	k.alwaysList, k.view.remoteAccess = true, k
+	if k.spec.SkipEncrypted { // The bucket may have got its default encryption after the mirror left out a version.
+		k.to = &s3Settings{versioned: k.to.versioned, locked: k.to.locked}
+	}
 	if err := k.load(ctx); err != nil {
 		return nil, err
 	}
@@ -113,11 +117,15 @@ func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error)
 
 // describeSource adds the source's versions to the view. With onlyCurrent, the mirror may have sent only current content.
 func (k *s3Return) describeSource(onlyCurrent bool) {
-	recorded := k.inherited.versions()
+	run := k.site.run
+	k.view.confirmed = k.inherited.versions()
 	for j, v := range k.Source {
 		written, current := k.details[j].written, j == len(k.Source)-1 && !v.Marker
-		leftOut := v.Skip || k.Returned(&v) || !current && (onlyCurrent || v.Folder && !v.Marker)
-		arrived := recorded[v.ID] || !leftOut && k.site.run.hasArrived(k.work.Key, max(v.ID.Time, written))
+		looped := v.Stamp != nil && slices.Contains(v.Stamp.Path, k.id)
+		leftOut := v.Skip || looped || !current && (onlyCurrent || v.Folder && !v.Marker)
+		// A restored mirror has no cursor, so its backlog lacks the versions that were imported after the restore.
+		mayBeNew := run.restarted && run.versioned && k.details[j].imported
+		arrived := k.view.confirmed[v.ID] || !leftOut && !mayBeNew && run.hasArrived(k.work.Key, max(v.ID.Time, written))
 		k.view.Source = append(k.view.Source, mirrorplan.Local{ID: v.ID, Marker: v.Marker, Written: written, Arrived: arrived})
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
@@ -28,7 +30,8 @@ func TargetOf(d *destination.Destination) string {
 }
 
 // Arrived returns a time before which everything that a mirror's bucket holds has reached the destination, except for
-// the failing keys. It returns the zero time if the destination may lack data of any age, as it may during a comparison.
+// the failing keys and the [Backlog]. It returns the zero time if the destination may lack data of any age, as it may during
+// a comparison.
 func (s *Status) Arrived() time.Time {
 	switch state := &s.State; {
 	case s.Job.Restored:
@@ -39,8 +42,8 @@ func (s *Status) Arrived() time.Time {
 	return s.Through
 }
 
-// NoteArrivals sets [Job.Arrived] in the result of [Restored], for a backup that began at the given time. It changes
-// nothing below feature level 4.
+// NoteArrivals sets [Job.Arrived] in the result of [Restored], for a backup that began at the given time. Call it
+// after the backup has read all objects. It changes nothing below feature level 4.
 func (s Store) NoteArrivals(ctx context.Context, restored []byte, began time.Time) ([]byte, error) {
 	if !peer.Of(s.Session.Client()).Layout().Allows(feature.Autonomy) {
 		return restored, nil
@@ -53,22 +56,44 @@ func (s Store) NoteArrivals(ctx context.Context, restored []byte, began time.Tim
 	if err != nil {
 		return nil, err
 	}
+	ctx, cancel := context.WithTimeout(ctx, arrivalsTimeout)
+	defer cancel()
+	var mirrors errgroup.Group
+	mirrors.SetLimit(64)
 	for _, status := range running {
 		i, err := find(jobs, status.Name)
 		if err != nil || jobs[i].ID != status.ID || status.Kind != Mirror || status.Failing > 0 {
 			continue
 		}
-		removed, err := s.BucketRemoved(ctx, &status.Job)
-		if err != nil {
-			return nil, err
-		}
-		if removed {
-			continue
-		}
-		jobs[i].Arrived = status.Arrived()
-		if jobs[i].Arrived.After(began) { // The backup may lack the later writes.
-			jobs[i].Arrived = began
-		}
+		mirrors.Go(func() error {
+			jobs[i].Arrived = s.arrivedInBackup(ctx, &status, began)
+			return nil
+		})
 	}
+	_ = mirrors.Wait() // never fails
 	return json.Marshal(definitions{jobs})
+}
+
+// arrivalsTimeout limits [Store.NoteArrivals]. The feed of a mirror that has been paused for long can take hours to read.
+const arrivalsTimeout = 30 * time.Second
+
+// arrivedInBackup returns a time before which every version in a backup has reached the mirror's destination. It returns
+// the zero time if it cannot prove such a time.
+func (s Store) arrivedInBackup(ctx context.Context, status *Status, began time.Time) time.Time {
+	arrived := status.Arrived()
+	if arrived.IsZero() {
+		return time.Time{}
+	}
+	if arrived.After(began) { // The backup may lack the later writes.
+		arrived = began
+	}
+	removed, err := s.BucketRemoved(ctx, &status.Job)
+	if err != nil || removed {
+		return time.Time{}
+	}
+	backlog, err := s.Backlog(ctx, status, arrived)
+	if err != nil || !backlog.isEmpty() {
+		return time.Time{}
+	}
+	return arrived
 }

@@ -1,0 +1,187 @@
+package mirror
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/sse"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+// TestFailbackLosesNothing covers the states in which a failback could destroy or expose data.
+func TestFailbackLosesNothing(t *testing.T) {
+	t.Parallel()
+	site := newS3SiteOf(t, 1, nil)
+	site.runJobs(t)
+	tests := map[string]func(*testing.T){}
+	for name, c := range map[string]struct {
+		kind     destination.Kind
+		settings client.BucketSettings
+		run      func(*drill)
+	}{
+		"imported versions":     {destination.S3, s3Versioned, (*drill).importedVersions},
+		"replaced store":        {destination.S3, s3Plain, (*drill).replacedStore},
+		"skipped content":       {destination.S3, s3Plain, (*drill).skippedContent},
+		"diverged appends":      {destination.Foci, s3Versioned, (*drill).divergedAppends},
+		"encrypted in a store":  {destination.S3, s3Versioned, (*drill).encryptedContent},
+		"encrypted in Foci":     {destination.Foci, s3Versioned, (*drill).encryptedContent},
+		"unversioned encrypted": {destination.Foci, s3Plain, (*drill).encryptedContent},
+	} {
+		tests[name] = func(t *testing.T) { c.run(site.drill(t, site, c.kind, c.settings, 0)) }
+	}
+	s3Together(t, tests)
+}
+
+// failOver adds a mirror, and pauses it once everything has arrived.
+func (d *drill) failOver(spec Spec) {
+	d.t.Helper()
+	d.add(spec)
+	d.catchUp()
+	d.pause()
+}
+
+// wantFinding checks that a failback has reported a key with the given kind.
+func (d *drill) wantFinding(found []Finding, kind FindingKind, key string) {
+	d.t.Helper()
+	if !slices.ContainsFunc(found, func(f Finding) bool { return f.Kind == kind && f.Key == key }) {
+		d.t.Fatalf("the failback found %+v, want the kind %s for the key %s", found, kind, key)
+	}
+}
+
+// insertOld adds a version with an old ID to the source, as an import does.
+func (d *drill) insertOld(key, content string) error {
+	o := client.PutVersionOptions{ID: foci.Version{Time: time.Now().Add(-time.Hour).UnixNano(), Nonce: 1}}
+	_, err := d.src.Session.PutVersion(d.t.Context(), d.src.Name(key), strings.NewReader(content), int64(len(content)), o)
+	return err
+}
+
+// importedVersions adds old versions after the mirror has stopped, and during the failback.
+func (d *drill) importedVersions() {
+	ctx := d.t.Context()
+	for _, key := range []string{"deleted", "extended", "later"} {
+		d.from.put(key, "new")
+	}
+	d.failOver(Spec{})
+	s3Must(d.t, d.to.Remove(ctx, d.to.name, "deleted", minio.RemoveObjectOptions{VersionID: d.to.stat("deleted").VersionID}))
+	s3Must(d.t, d.insertOld("extended", "old"))
+	s3Must(d.t, d.insertOld("imported", "old"))
+
+	status, err := d.admin.jobs().Status(ctx, d.name)
+	s3Must(d.t, err)
+	definitions := fmt.Appendf(nil, `{"jobs":[{"name":%q,"id":%q}]}`, d.name, status.ID)
+	noted, err := d.admin.jobs().NoteArrivals(ctx, definitions, time.Now())
+	s3Must(d.t, err)
+	if strings.Contains(string(noted), `"arrived"`) {
+		d.t.Errorf("a backup would record that the imported versions have arrived: %s", noted)
+	}
+
+	var inserted error
+	s3Must(d.t, d.admin.Failback(ctx, d.name, &FailbackOptions{Delete: true, Parallel: 1, Report: func(f Finding) {
+		if f.Kind == Removed && f.Key == "deleted" {
+			inserted = d.insertOld("later", "old")
+		}
+	}}))
+	s3Must(d.t, inserted)
+	d.from.want("deleted", "")
+	d.from.want("extended", "old new")
+	d.from.want("imported", "old")
+	d.from.want("later", "old new")
+}
+
+// replacedStore fails back from a new bucket, to which a client has written one of the source's keys.
+func (d *drill) replacedStore() {
+	d.from.put("shared", "ours")
+	d.from.put("missing", "ours")
+	d.failOver(Spec{})
+	d.changingLayout(func() {
+		d.to.drop("shared", "missing")
+		d.to.create(false)
+	})
+	d.to.put("shared", "theirs")
+	for range 2 {
+		d.wantFinding(d.failBack(FailbackOptions{Delete: true, Overwrite: true}), Unsent, "missing")
+	}
+	d.from.want("missing", "ours")
+	d.from.want("shared", "theirs")
+}
+
+func (d *drill) putEncrypted(b s3Bucket, key string, e client.Encryption) {
+	d.t.Helper()
+	_, err := d.src.Session.Put(d.t.Context(), foci.Name{Bucket: b.name, Key: key}, strings.NewReader("secret"), 6, client.PutOptions{Encryption: e})
+	s3Must(d.t, err)
+}
+
+// skippedContent gives the destination a default encryption after the mirror has left out an encrypted object.
+func (d *drill) skippedContent() {
+	d.from.put("public", "1")
+	d.putEncrypted(d.from, "secret", client.Encryption{Key: client.DefaultKey})
+	d.failOver(Spec{SkipEncrypted: true})
+	d.changingLayout(func() {
+		s3Must(d.t, d.to.Client.SetBucketEncryption(d.t.Context(), d.to.name, sse.NewConfigurationSSES3()))
+	})
+	d.wantFinding(d.failBack(FailbackOptions{Delete: true}), Unsent, "secret")
+	d.from.want("secret", "secret")
+}
+
+// encryptedContent checks that fetched content stays encrypted. Only another Foci cluster returns SSE-C content.
+func (d *drill) encryptedContent() {
+	d.from.put("stable", "1")
+	d.failOver(Spec{})
+	written := map[string]client.Encryption{"default": {Key: client.DefaultKey}}
+	if d.kind == destination.Foci {
+		written["named"] = client.Encryption{Key: testcluster.NamedKey}
+		written["customer"] = client.Encryption{Customer: true}
+	}
+	for key, e := range written {
+		d.putEncrypted(d.to, key, e)
+	}
+	d.wantOnly(d.failBack(FailbackOptions{}), Fetched)
+	for key, want := range written {
+		v, err := d.src.Session.StatVersion(d.t.Context(), d.src.Name(key), "")
+		s3Must(d.t, err)
+		if v.Encryption != want {
+			d.t.Errorf("the fetched object %s has the encryption %+v, want %+v", key, v.Encryption, want)
+		}
+	}
+	d.from.want("default", "secret")
+}
+
+func (d *drill) appendTo(b s3Bucket, key, content string) {
+	d.t.Helper()
+	_, err := d.src.Session.Append(d.t.Context(), foci.Name{Bucket: b.name, Key: key}, strings.NewReader(content), int64(len(content)))
+	s3Must(d.t, err)
+}
+
+// divergedAppends appends to the same versions on both sides. The name of a key says which side did so last.
+func (d *drill) divergedAppends() {
+	d.from.put("here", "v")
+	d.from.put("there", "v")
+	d.failOver(Spec{})
+	d.appendTo(d.to, "here", "+theirs")
+	d.appendTo(d.from, "here", "+ours")
+	d.appendTo(d.from, "there", "+ours")
+	d.appendTo(d.to, "there", "+theirs")
+
+	found := d.failBack(FailbackOptions{Delete: true})
+	for _, key := range []string{"here", "there"} {
+		d.wantFinding(found, Conflict, key)
+		d.from.want(key, "v+ours")
+	}
+	s3WantError(d.t, d.resume(false), "--overwrite")
+
+	d.wantFinding(d.failBack(FailbackOptions{Overwrite: true}), Conflict, "here")
+	d.from.want("there", "v+theirs")
+	d.to.want("here", "v+theirs")
+
+	s3Must(d.t, d.resume(true))
+	d.wantComplete()
+	d.to.want("here", "v+ours")
+}
