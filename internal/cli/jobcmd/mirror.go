@@ -89,8 +89,8 @@ created if it is missing. This command must be able to reach the destination, an
 
 By default, a mirror destroys nothing. A deletion becomes a delete marker if the destination has
 versioning. Otherwise the object stays, and foci mirror verify lists it. A mirror does not delete or
-overwrite other data, even with --delete. With --adopt, the data that both sides already have counts
-as the mirror's copies.
+overwrite other data, even with --delete. With --adopt, the data that both sides already have follows
+the source's later writes, but the mirror never deletes it.
 
   # Mirror photos to a bucket with the same name
   foci mirror add photos site-b
@@ -188,7 +188,7 @@ func setIfGiven[T any](given bool, to *T, value T) {
 }
 
 const mirrorRemoveHelp = `Stop a mirror and remove its definition. The data at the destination stays. A later mirror to the same
-bucket needs --adopt, and takes over only the copies that still match the source. To stop a mirror
+bucket needs --adopt, and does not delete the earlier mirror's copies. To stop a mirror
 for a while, use foci mirror pause instead.
 
   # Remove a mirror

@@ -15,7 +15,7 @@
 //
 // A plan keeps these invariants:
 //
-//  1. It deletes or replaces only content with this mirror's stamp.
+//  1. It deletes or replaces only content with this mirror's stamp, and deletes no adopted content.
 //  2. It puts no delete marker directly on content that the source never had.
 //  3. It copies no version that a loop has brought back, and no version whose original is at the
 //     destination. Mirrors that form a loop therefore come to rest.

@@ -36,7 +36,9 @@ type Copy struct {
 	Marker      bool
 	Fingerprint Sum
 	Stamp       *Stamp
-	Adopted     bool // Adopted reports that a delete marker is older than the mirror.
+	// Adopted reports that a delete marker is older than the mirror, or that the mirror did not write content that has its
+	// stamp. A plan may replace or hide such content, but never deletes it.
+	Adopted bool
 
 	// A [Plan] does not depend on the remaining fields.
 

@@ -11,8 +11,10 @@ type entry struct {
 	copy   int // copy is an index of Key.Copies, or -1 if a step adds the entry.
 	marker bool
 	own    bool
-	source int          // source is the index of the version that the entry holds, or -1.
-	high   foci.Version // high is the entry's position in the source's history. It is zero for foreign content.
+	// adopted is [Copy.Adopted].
+	adopted bool
+	source  int          // source is the index of the version that the entry holds, or -1.
+	high    foci.Version // high is the entry's position in the source's history. It is zero for foreign content.
 	// upstream reports that the source's version was copied from this entry. The destination then decides
 	// whether the entry is current.
 	upstream bool
@@ -21,6 +23,9 @@ type entry struct {
 }
 
 func (e *entry) foreign() bool { return !e.marker && !e.own && e.source < 0 }
+
+// isSpared reports whether the entry is adopted content that the source has deleted.
+func (e *entry) isSpared() bool { return !e.marker && e.adopted && e.source < 0 }
 
 type planner struct {
 	*Key
@@ -89,7 +94,7 @@ func (p *planner) match() {
 	}
 	for i := range p.Copies {
 		c := &p.Copies[i]
-		e := entry{copy: i, marker: c.Marker, own: p.Owns(c), source: -1}
+		e := entry{copy: i, marker: c.Marker, own: p.Owns(c), adopted: c.Adopted, source: -1}
 		switch {
 		case c.Marker:
 		case e.own:
@@ -152,7 +157,7 @@ func (p *planner) replace() {
 	top, _ := p.top()
 	switch {
 	case p.deleted():
-		if top != nil && top.own && p.Delete {
+		if top != nil && top.own && !top.adopted && p.Delete {
 			p.Steps = append(p.Steps, Step{Action: Remove, Copy: top.copy})
 		}
 	case !p.wanted(0):
@@ -239,10 +244,11 @@ func (p *planner) removeDeleted() {
 		switch e := &p.entries[i]; {
 		case e.marker:
 			have++
-			if e.copy >= 0 && (below != nil && below.own || below == nil && !p.Copies[e.copy].Adopted) {
+			if e.copy >= 0 && (below != nil && below.own && !below.isSpared() || below == nil && !e.adopted) {
 				ours = append(ours, i)
 			}
 			continue
+		case e.isSpared():
 		case e.own && e.source < 0:
 			gone = append(gone, i)
 		case e.source >= 0:

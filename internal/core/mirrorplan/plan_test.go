@@ -79,6 +79,8 @@ type mirror struct {
 	key      Key
 	source   []item
 	steps    []Step
+	// adoptedAt is the time up to which the destination's content is adopted.
+	adoptedAt int64
 }
 
 func buckets(n int) (all []*bucket) {
@@ -99,7 +101,8 @@ func (m *mirror) plan() Plan {
 		m.key.Source = append(m.key.Source, Version{ID: it.id, Marker: it.content == "", Sum: SumOf(it.id), Fingerprint: SumOf(it.content), Stamp: it.stamp})
 	}
 	for _, it := range m.to.items {
-		m.key.Copies = append(m.key.Copies, Copy{ID: it.id.String(), Marker: it.content == "", Fingerprint: SumOf(it.content), Stamp: it.stamp})
+		c := Copy{ID: it.id.String(), Marker: it.content == "", Fingerprint: SumOf(it.content), Stamp: it.stamp, Adopted: it.id.Time <= m.adoptedAt}
+		m.key.Copies = append(m.key.Copies, c)
 	}
 	return m.key.Plan()
 }
@@ -174,6 +177,31 @@ func TestHistories(t *testing.T) {
 			if got := b[1].String(); got != want {
 				t.Errorf("%q with Delete %t: the destination has %q, want %q", c.history, deletes, got, want)
 			}
+		}
+	}
+}
+
+// A mirror with Delete hides the adopted content that the source deletes, and comes to rest.
+func TestAdoptedContentStays(t *testing.T) {
+	for _, c := range []struct{ adopted, changes, want string }{
+		{"a", "!0", "a -"},
+		{"a b", "!0", "a b"},
+		{"a b", "!1", "a b a"},
+		{"a b", "!1 !0", "a b -"},
+		{"a", "b !0 !0", "a -"},
+		{"a", "- !0 !0", "a -"},
+	} {
+		b := buckets(2)
+		m := newMirror(1, b[0], b[1], true)
+		b[0].edit(c.adopted)
+		m.sync(t)
+		m.adoptedAt = *b[0].clock
+		for word := range strings.FieldsSeq(c.changes) {
+			b[0].edit(word)
+			m.sync(t)
+		}
+		if got := b[1].String(); got != c.want {
+			t.Errorf("%q, then %q: the destination has %q, want %q", c.adopted, c.changes, got, c.want)
 		}
 	}
 }

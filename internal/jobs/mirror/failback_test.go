@@ -271,11 +271,13 @@ func (d *drill) adopted() {
 	d.changingLayout(func() { d.to.create(false) })
 	for _, b := range []s3Bucket{d.from, d.to} {
 		b.put("equal", "1")
+		b.put("deleted", "1")
 		b.put("other", b.name)
 	}
 	d.to.put("theirs", "1")
 	d.add(Spec{Adopt: true, Delete: true})
 	d.until("the comparison ends with one failing key", func(s *job.Status) bool { return s.Failing == 1 && s.Comparing == "" })
+	d.from.remove("deleted")
 	d.from.put("equal", "2")
 	d.until("the adopted object follows", func(*job.Status) bool { return d.to.history("equal") == "2" })
 	d.to.want("other", d.to.name)
@@ -284,9 +286,10 @@ func (d *drill) adopted() {
 	d.await()
 	d.to.want("other", d.from.name)
 	d.to.want("theirs", "1")
+	d.to.want("deleted", "1")
 }
 
-// addedAgain checks that a new mirror takes over the copies of a removed mirror.
+// addedAgain checks that a new mirror adopts the copies of a removed mirror, and deletes them only after a failback.
 func (d *drill) addedAgain() {
 	d.fill(d.from, "a", "a")
 	d.add(Spec{})
@@ -294,7 +297,18 @@ func (d *drill) addedAgain() {
 	d.remove()
 	d.add(Spec{Adopt: true, Delete: true})
 	d.catchUp()
+	first, only := d.to.history("a"), d.to.history("b")
 	d.edit("a", "!0")
+	d.edit("b", "!0")
+	d.wantComplete()
+	d.to.want("a", first)
+	d.to.want("b", only+" -")
+
+	d.pause()
+	d.wantOnly(d.failBack(FailbackOptions{Delete: true}))
+	s3Must(d.t, d.resume(false))
+	d.catchUp()
+	d.to.want("b", "")
 	d.change(d.second, d.from, 8, true)
 	d.wantComplete()
 	d.wantPicture("the destination", d.to, true, d.picture(d.from, true))

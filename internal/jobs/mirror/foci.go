@@ -138,7 +138,7 @@ type fociKey struct {
 	from, to foci.Name
 	// refused is the first error that concerned only one version. The other versions are still copied.
 	refused error
-	// blocked reports that the destination's object lock has refused a deletion.
+	// blocked reports that a deleted version stays at the destination, because it is locked or adopted.
 	blocked bool
 	alias   alias
 }

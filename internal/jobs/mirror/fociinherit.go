@@ -17,6 +17,11 @@ func (k *fociKey) owner(ctx context.Context, v *client.ObjectVersion) (*entry, *
 	return own, record, err
 }
 
+// mayDestroy reports whether the mirror may delete a copy or weaken its lock. The entry is nil for other data.
+func (k *fociKey) mayDestroy(own *entry) bool {
+	return own != nil && (!own.Adopted || !k.spec.sparesAdopted())
+}
+
 // inheritVersion enters an equal version of the destination in the ledger, if the mirror inherits that version.
 func (k *fociKey) inheritVersion(ctx context.Context, p versionPair) error {
 	if !k.spec.inherits(p.src.Cursor.Time) {
@@ -26,7 +31,7 @@ func (k *fociKey) inheritVersion(ctx context.Context, p versionPair) error {
 	if err != nil || len(record.entries) > 0 {
 		return err
 	}
-	return k.ledger.write(ctx, record, client.Encryption{}, entry{})
+	return k.ledger.write(ctx, record, client.Encryption{}, entry{Adopted: true})
 }
 
 // objectOwner is [fociKey.owner] for the object in an unversioned destination. It inherits the object if it may. If the
@@ -41,7 +46,9 @@ func (k *fociKey) objectOwner(ctx context.Context, p versionPair) (*entry, *page
 			return nil, nil, err
 		}
 	}
-	if own != nil && (!isLive(p.src) || own.Source != p.src.Written) {
+	deletes := !isLive(p.src) && k.mayDestroy(own)
+	replaces := isLive(p.src) && own != nil && own.Source != p.src.Written
+	if deletes || replaces {
 		err = k.joinAppends(ctx, p.dst)
 	}
 	return own, record, err
@@ -56,6 +63,7 @@ func (k *fociKey) inheritObject(ctx context.Context, p versionPair, record *page
 		}
 		if sum != nil {
 			e := entryOf(p, sum)
+			e.Adopted = true
 			return &e, k.ledger.write(ctx, record, client.Encryption{Key: p.src.Encryption.Key}, e)
 		}
 	}

@@ -47,6 +47,8 @@ type entry struct {
 	Sum     []byte       `json:"sum,omitempty"`
 	// Fetched is the beginning of the failback that has found the copy at the destination. It needs feature level 4.
 	Fetched time.Time `json:"fetched,omitzero"`
+	// Adopted reports that the destination already had the data when the mirror was added. It needs feature level 4.
+	Adopted bool `json:"adopted,omitempty"`
 }
 
 // page is one record of the ledger.

@@ -32,7 +32,7 @@ func (k *fociKey) syncObject(ctx context.Context) error {
 	}
 	own, record, err := k.objectOwner(ctx, p)
 	switch {
-	case err != nil || own == nil && !isLive(p.src):
+	case err != nil || !isLive(p.src) && !k.mayDestroy(own):
 		return err
 	case !isLive(p.src):
 		if _, err := k.session.Delete(ctx, k.to, client.Condition{IfVersion: p.dst.Cursor}); err != nil {

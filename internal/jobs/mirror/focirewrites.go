@@ -122,7 +122,7 @@ func (k *fociKey) redescribe(ctx context.Context, p versionPair, record *page, o
 			return err
 		}
 	}
-	e := entry{Source: p.src.Written, Size: p.src.Size, MetaSum: sumOf(meta), Sum: own.Sum}
+	e := entry{Source: p.src.Written, Size: p.src.Size, MetaSum: sumOf(meta), Sum: own.Sum, Adopted: own.Adopted}
 	encryption := client.Encryption{Key: p.src.Encryption.Key} // The ledger holds a hash of the content.
 	if err := k.ledger.write(ctx, record, encryption, append(record.unsettled(own), e)...); err != nil {
 		return err

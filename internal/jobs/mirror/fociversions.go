@@ -172,14 +172,14 @@ func (k *fociKey) changeLock(ctx context.Context, v *client.ObjectVersion, has, 
 		return nil
 	}
 	own, _, err := k.owner(ctx, v)
-	if err == nil && (hold == objmeta.Extends || hold == objmeta.Weakens && own != nil) {
+	if err == nil && (hold == objmeta.Extends || hold == objmeta.Weakens && k.mayDestroy(own)) {
 		err = k.session.SetLegalHold(ctx, k.to, exactID(v.Cursor), want.LegalHold)
 	}
 	switch {
 	case err != nil || retention == objmeta.Unchanged:
 	case retention == objmeta.Extends:
 		err = k.session.SetRetention(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil)
-	case own != nil:
+	case k.mayDestroy(own):
 		err = k.bypass.SetRetentionIf(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil, has)
 		if isKind(foci.PreconditionFailed, err) { // A newer runner may have copied an extension.
 			return errMoved
@@ -257,8 +257,12 @@ func (k *fociKey) retract(ctx context.Context, id foci.Version) (deleted bool, e
 		return false, err
 	}
 	own, record, err := k.owner(ctx, p.dst)
-	if err != nil || own == nil || own.Substitute && k.blocked { // The substitute hides a locked version.
+	if err != nil || own == nil || own.Substitute && k.blocked { // The substitute hides a version that stays.
 		return false, err
+	}
+	if !p.dst.DeleteMarker && !k.mayDestroy(own) {
+		k.blocked = true
+		return false, nil
 	}
 	switch _, err := k.session.RetractVersion(ctx, k.to, exactID(id)); {
 	case errors.Is(err, foci.ErrLocked):

@@ -11,10 +11,13 @@ import (
 // level 4:
 //
 //  1. A failback has fetched the data, or has found it in the source.
-//  2. The mirror was added with [Spec.Inherit], and the data equals something that the source had at that time.
+//  2. The mirror was added with [Spec.Inherit], and the data equals something that the source had at that time. In an S3
+//     store, it is also enough that an import has brought the data into the source.
 //  3. An administrator has chosen to overwrite the data; see [Spec.Overwrite].
 //
-// In the first two cases the source has the same content, and the ledger records that fact.
+// In the first two cases the source has the same content, and the ledger records that fact. In the second case the data is
+// only adopted: it may be the original, and the source's data may be the copy. The mirror replaces or hides adopted data,
+// but neither deletes it nor weakens its lock. A failback ends this protection, because it declares the source the original.
 
 // fixNotOwn is the remedy for a key whose destination has other data.
 const fixNotOwn = "fetch the destination's changes with foci mirror failback, or replace them with foci mirror resync --overwrite"
@@ -24,6 +27,9 @@ func (s *Source) hasRecords() bool { return peer.Of(s.Client).Layout().Allows(fe
 
 // inherits reports whether a copy of the source's content with the given time becomes the mirror's own.
 func (s *Spec) inherits(written int64) bool { return s.Inherit && written < s.Created.UnixNano() }
+
+// sparesAdopted reports whether the mirror must keep adopted data and its locks.
+func (s *Spec) sparesAdopted() bool { return s.failback.Began.IsZero() }
 
 // mayHaveInherited reports whether the mirror may own data that it did not write.
 func (s *Spec) mayHaveInherited() bool {

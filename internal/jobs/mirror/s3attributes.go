@@ -80,7 +80,7 @@ func (k *s3Key) compareAttributes(ctx context.Context, p mirrorplan.Pair) (c att
 	switch {
 	case hold == objmeta.Extends:
 		c.hold = minio.LegalHoldEnabled
-	case hold == objmeta.Weakens && lock.HoldReleased && k.Owns(&k.Copies[p.Copy]):
+	case hold == objmeta.Weakens && lock.HoldReleased && k.Owns(&k.Copies[p.Copy]) && !k.Copies[p.Copy].Adopted:
 		c.hold = minio.LegalHoldDisabled
 	}
 	return c, err
@@ -114,7 +114,7 @@ func (k *s3Key) addLock(ctx context.Context, i int, o *s3store.PutOptions) error
 }
 
 // syncAttributes updates the tags and the lock of a copy if they may have changed. It never shortens a
-// retention. A copy that another mirror wrote gets new tags only if the source's tags have just changed.
+// retention. A copy that this mirror did not write gets new tags only if the source's tags have just changed.
 func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 	to, updated := &k.Copies[p.Copy], slices.Contains(k.work.Updated, k.Source[p.Source].ID)
 	if p.Upstream || !updated && !k.mayHaveNewTags(p) {
@@ -130,7 +130,8 @@ func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 	if err == nil && change.hold != "" {
 		err = k.failedOn(c.PutObjectLegalHold(ctx, bucket, key, minio.PutObjectLegalHoldOptions{VersionID: id, Status: &change.hold}), "set the legal hold of")
 	}
-	if err == nil && change.tags && (updated || k.Owns(to)) {
+	ownsTags := k.Owns(to) && (!to.Adopted || k.retagged || k.spec.replaces(to.Modified))
+	if err == nil && change.tags && (updated || ownsTags) {
 		err = k.copyTags(ctx, p.Source, id)
 	}
 	return err

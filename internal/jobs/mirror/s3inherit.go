@@ -129,6 +129,7 @@ func (k *s3Key) applyRecord(c *mirrorplan.Copy) {
 	if r := k.inherited.copies[identityOf(c)]; len(r.Sum) > 0 {
 		origin := mirrorplan.Origin{ID: r.Version, Fingerprint: c.Fingerprint}
 		c.Stamp = &mirrorplan.Stamp{Path: []uint64{k.id}, Version: r.Version, Sum: mirrorplan.Sum(r.Sum), High: r.High, Origin: origin}
+		c.Adopted = k.spec.sparesAdopted() && !k.spec.claims(c.Modified)
 	}
 }
 

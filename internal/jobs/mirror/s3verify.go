@@ -98,7 +98,7 @@ func (k *s3Key) differences(plan *mirrorplan.Plan) (found []Difference) {
 		}
 	}
 	for _, i := range plan.Kept {
-		if !k.Delete {
+		if !k.Delete || k.Copies[i].Adopted {
 			add(Kept, k.Copies[i].ID, "the source has deleted or replaced this version")
 		}
 	}

@@ -32,7 +32,7 @@ type Spec struct {
 
 	// The remaining fields need feature level 4.
 
-	// Inherit makes the adopted data the mirror's own if the source had the same data when the mirror was added.
+	// Inherit lets the mirror replace adopted data if the source had the same data when the mirror was added.
 	Inherit bool `json:"inherit,omitempty"`
 	// Overwrite, unless it is zero, lets the mirror replace the data that others wrote to the destination before this time.
 	Overwrite time.Time `json:"overwrite,omitzero"`
