@@ -35,7 +35,7 @@ func (r *returning) refresh(ctx context.Context, p mirrorplan.Pair, h *holding) 
 		return err
 	}
 	if change != nil && !r.options.DryRun {
-		v, err := r.src.Session.SetMeta(ctx, r.name, exactID(h.id), change)
+		v, err := r.setMeta(ctx, h.id, change)
 		if isKind(foci.NotFound, err) {
 			return errMoved
 		}
@@ -53,6 +53,28 @@ func (r *returning) refresh(ctx context.Context, p mirrorplan.Pair, h *holding) 
 		return nil
 	}
 	return r.refreshLock(ctx, p)
+}
+
+// setMeta changes the metadata of a version. It marks the change of an unversioned object, so that notification rules and
+// mirrors do not take the change for new content.
+func (r *returning) setMeta(ctx context.Context, id foci.Version, change func([]byte) ([]byte, error)) (client.ObjectVersion, error) {
+	s := r.src.Session
+	if r.src.Settings().Versioning != client.VersioningOff {
+		return s.SetMeta(ctx, r.name, exactID(id), change)
+	}
+	info, err := s.Stat(ctx, r.name)
+	if err != nil {
+		return client.ObjectVersion{}, err
+	}
+	meta, err := change(info.Meta)
+	if a := attributesOf(meta); err == nil && a != nil {
+		meta, err = a.EncodeRewrite(ctx, s, &info)
+	}
+	if err != nil {
+		return client.ObjectVersion{}, err
+	}
+	// The ID selects nothing if the object has changed since the failback read it.
+	return s.SetMeta(ctx, r.name, exactID(id), func([]byte) ([]byte, error) { return meta, nil })
 }
 
 // refreshLock gives a version the lock of its copy. It weakens the lock only with the option Delete, and only if the copy

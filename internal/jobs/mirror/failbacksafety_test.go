@@ -33,6 +33,9 @@ func TestFailbackLosesNothing(t *testing.T) {
 		"diverged appends":      {destination.Foci, s3Versioned, (*drill).divergedAppends},
 		"encrypted in a store":  {destination.S3, s3Versioned, (*drill).encryptedContent},
 		"encrypted in Foci":     {destination.Foci, s3Versioned, (*drill).encryptedContent},
+		"tags in a store":       {destination.S3, s3Plain, (*drill).unversionedTags},
+		"tags in Foci":          {destination.Foci, s3Plain, (*drill).unversionedTags},
+		"overwritten archive":   {destination.Foci, s3Plain, (*drill).overwrittenArchive},
 		"unversioned encrypted": {destination.Foci, s3Plain, (*drill).encryptedContent},
 	} {
 		tests[name] = func(t *testing.T) { c.run(site.drill(t, site, c.kind, c.settings, 0)) }
@@ -184,4 +187,37 @@ func (d *drill) divergedAppends() {
 	s3Must(d.t, d.resume(true))
 	d.wantComplete()
 	d.to.want("here", "v+ours")
+}
+
+// unversionedTags changes the tags of one object on each side.
+func (d *drill) unversionedTags() {
+	d.from.put("ours", "1")
+	d.from.put("stable", "1")
+	d.from.put("theirs", "1")
+	d.failOver(Spec{})
+	uploaded := d.currentID("theirs")
+	d.from.tag("ours", "", "unsent")
+	for _, value := range []string{"1", "2"} {
+		d.to.tag("theirs", "", value)
+		d.wantFinding(d.failBack(FailbackOptions{}), Unsent, "ours")
+		d.from.wantTag("theirs", "", value)
+	}
+	d.from.wantTag("ours", "", "unsent")
+	r, err := d.src.rewritesOf(d.t.Context(), "theirs")
+	s3Must(d.t, err)
+	if r.first != uploaded {
+		d.t.Errorf("the fetched tags look like new content: its first write is %v, want %v", r.first, uploaded)
+	}
+}
+
+// overwrittenArchive gives up a client's version that has the size of a retagged object.
+func (d *drill) overwrittenArchive() {
+	d.changingLayout(func() { d.to.create(true) })
+	d.from.put("k", "one")
+	d.failOver(Spec{})
+	d.to.put("k", "two")
+	d.from.tag("k", "", "1")
+	s3Must(d.t, d.resume(true))
+	d.wantComplete()
+	d.to.want("k", "one two one")
 }

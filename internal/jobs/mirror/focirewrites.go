@@ -44,7 +44,7 @@ func (k *fociKey) findAlias(ctx context.Context) error {
 	if err != nil || !isLive(dst) || dst.Written != dst.Cursor || !dst.Cursor.Less(src.Cursor) {
 		return err
 	}
-	own, _, err := k.owner(ctx, dst)
+	own, _, err := k.recorded(ctx, dst)                                     // A version that the mirror may only overwrite has a client's content.
 	if err != nil || own == nil || own.Substitute || !own.Source.IsZero() { // Other copies have an ID that the source never had.
 		return err
 	}

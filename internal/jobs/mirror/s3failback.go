@@ -141,10 +141,13 @@ func (k *s3Return) describeCopies() {
 		k.view.Copies = append(k.view.Copies, r)
 		k.view.ids, k.view.identities = append(k.view.ids, c.ID), append(k.view.identities, identityOf(c))
 	}
+	run := k.site.run
+	// The copy of a retagged object has the object's content, but must not bring back tags that the source has replaced.
+	unsentTags := k.retagged && run.arrived != 0 && !run.restarted && !run.versioned && !k.view.Source[len(k.Source)-1].Arrived
 	for _, p := range k.Plan().Pairs {
 		switch c, r := &k.Copies[p.Copy], &k.view.Copies[p.Copy]; {
-		case !r.Own:
-		case c.Headers != k.details[p.Source].headers && c.Modified+int64(time.Second) > k.site.run.arrived:
+		case !r.Own, unsentTags && c.Headers == k.details[p.Source].headers:
+		case c.Headers != k.details[p.Source].headers && c.Modified+int64(time.Second) > run.arrived:
 			r.Own, r.High = false, foci.Version{} // A client has replaced the metadata, and has kept the stamp.
 		default:
 			r.Holds = p.Source
