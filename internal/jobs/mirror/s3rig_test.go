@@ -78,6 +78,11 @@ func newS3SiteOf(t *testing.T, nodes int, change func(*node.Config)) *s3Site {
 	}})
 	s3Must(t, err)
 	t.Cleanup(func() { s3Must(t, cluster.Close()) })
+	return serveS3Site(t, cluster)
+}
+
+// serveS3Site starts a client and a gateway for a running cluster.
+func serveS3Site(t *testing.T, cluster *testcluster.Cluster) *s3Site {
 	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Logger: testcluster.Logger(), Timeout: s3Patience})
 	s3Must(t, err)
 	t.Cleanup(func() { s3Must(t, c.Close()) })

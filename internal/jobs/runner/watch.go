@@ -10,8 +10,8 @@ import (
 
 // Watcher is a [Mirror] that can notice when its destination has lost the copies, as a rebuilt store has.
 type Watcher interface {
-	// Watch checks the destination with a few requests. The runner calls it when a run begins, after deliveries, and
-	// once a minute. A delivery counts towards the job's lag until a later call has succeeded.
+	// Watch checks the destination with a few requests. The runner calls it when a run begins, after deliveries and
+	// failed attempts, and once a minute. A delivery counts towards the job's lag until a later call has succeeded.
 	Watch(ctx context.Context, d Deliveries) error
 }
 
@@ -40,6 +40,7 @@ type watch struct {
 	// began is when the last successful call began, and delivered is the job's total of deliveries at that time.
 	began     time.Time
 	delivered uint64
+	errors    uint64 // errors is the job's total of failed attempts at that time.
 	// pending reports that no call has succeeded yet, or that the last call has failed.
 	pending bool
 }
@@ -53,7 +54,7 @@ func (f *follower) startWatching(ctx context.Context, w Watcher) {
 	f.tasks.Go(func() {
 		for ok := true; ok; ok = wait.For(ctx, watchInterval) {
 			f.mu.Lock()
-			due := !f.watch.covers(f.state.Delivered) || time.Since(f.watch.began) >= idleWatchInterval
+			due := !f.watch.covers(f.state.Delivered) || f.watch.errors != f.state.Errors || time.Since(f.watch.began) >= idleWatchInterval
 			f.mu.Unlock()
 			if due {
 				f.retry(ctx, watchStep, func() error { return f.watchOnce(ctx, w) })
@@ -64,7 +65,7 @@ func (f *follower) startWatching(ctx context.Context, w Watcher) {
 
 func (f *follower) watchOnce(ctx context.Context, w Watcher) error {
 	f.mu.Lock()
-	next := watch{began: time.Now(), delivered: f.state.Delivered}
+	next := watch{began: time.Now(), delivered: f.state.Delivered, errors: f.state.Errors}
 	d := deliveries{f, f.window.Through()}
 	f.mu.Unlock()
 

@@ -43,11 +43,12 @@ func Nodes(n int) [][]foci.Table { return slices.Repeat([][]foci.Table{{0}}, n) 
 
 // Cluster is a running cluster. It is not safe for concurrent use.
 type Cluster struct {
-	Layout  *layout.Layout
-	Nodes   []*node.Node // an entry is nil while that node is down
-	Addrs   []string     // addresses at which clients dial the nodes
-	cfg     Config
-	release func() // releases the reserved ports
+	Layout    *layout.Layout
+	Nodes     []*node.Node // an entry is nil while that node is down
+	Addrs     []string     // addresses at which clients dial the nodes
+	cfg       Config
+	firstPort int
+	release   func() // releases the reserved ports
 }
 
 // New starts a cluster.
@@ -56,7 +57,7 @@ func New(cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Nodes: make([]*node.Node, len(cfg.Tables)), cfg: cfg, release: release}
+	c := &Cluster{Nodes: make([]*node.Node, len(cfg.Tables)), cfg: cfg, firstPort: first, release: release}
 	if err := c.init(first); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
@@ -121,6 +122,17 @@ func (c *Cluster) Stop(i int) error {
 	}
 	c.Nodes[i] = nil
 	return n.Close()
+}
+
+// Rebuild replaces the cluster by a new, empty cluster with the same name and addresses, whose files are in dir.
+func (c *Cluster) Rebuild(dir string) error {
+	for i := range c.Nodes {
+		if err := c.Stop(i); err != nil {
+			return err
+		}
+	}
+	c.cfg.Dir, c.Addrs = dir, nil
+	return c.init(c.firstPort)
 }
 
 // Close stops all nodes.
