@@ -9,7 +9,7 @@
 //	lock/ID       the lock that a node holds while it runs the job
 //	.sessions/*   the leases of package lock
 //
-// The package has no goroutines that outlive a call, and no locks.
+// The package has no goroutines that outlive a call. Only [Backlog] has locks.
 package job
 
 import (
