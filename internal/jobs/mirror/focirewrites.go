@@ -58,6 +58,7 @@ func (k *fociKey) findAlias(ctx context.Context) error {
 	if err != nil || !isLive(dst) || dst.Written != dst.Cursor || !dst.Cursor.Less(src.Cursor) {
 		return err
 	}
+	// A version that the mirror may only overwrite has a client's content.
 	own, record, err := k.recorded(ctx, dst)
 	if err != nil || own == nil || own.Substitute || !own.Source.IsZero() { // Other copies have an ID that the source never had.
 		return err
@@ -200,7 +201,7 @@ func (k *fociKey) redescribe(ctx context.Context, p versionPair, record *page, o
 			return err
 		}
 	}
-	e := entry{Source: p.src.Written, Size: p.src.Size, MetaSum: sumOf(meta), Sum: sum}
+	e := entry{Source: p.src.Written, Size: p.src.Size, MetaSum: sumOf(meta), Sum: sum, Adopted: own.Adopted}
 	encryption := client.Encryption{Key: p.src.Encryption.Key} // The ledger holds a hash of the content.
 	if err := k.ledger.write(ctx, record, encryption, append(record.unsettled(own), e)...); err != nil {
 		return err
