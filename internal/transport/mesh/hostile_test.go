@@ -121,7 +121,7 @@ func TestRefusals(t *testing.T) {
 		"wrong node":      {foci.Denied, "this is node", func(h *handshake.Hello) { h.Expect = nodeID(9) }},
 		"myself":          {foci.Denied, "has the same node ID as this node", func(h *handshake.Hello) { h.Node, h.Role = nodeID(1), foci.RoleData }},
 		"no id":           {foci.Denied, "node ID", func(h *handshake.Hello) { h.Role = foci.RoleClient }},
-		"future protocol": {foci.Protocol, "protocol 8 to 9", func(h *handshake.Hello) { h.MinProtocol, h.MaxProtocol = 8, 9 }},
+		"future protocol": {foci.Protocol, "protocol 98 to 99", func(h *handshake.Hello) { h.MinProtocol, h.MaxProtocol = 98, 99 }},
 		"unknown proof":   {foci.Denied, "authentication step 3", func(h *handshake.Hello) { h.Auth = 3 }},
 		"no window":       {foci.Protocol, "malformed", func(h *handshake.Hello) { h.Window = 1 }},
 	} {
