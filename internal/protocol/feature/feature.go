@@ -59,7 +59,12 @@ var table = [Newest + 1]Info{
 	// an origin. The cluster may hold destinations, jobs, named access keys, roles and OpenID providers.
 	Recovery: {"0.5.0", 7, "compaction of full disks, removal of lost nodes, exact ETags for appends, storage classes, changes of groups and retention, erasure coding, file system format 2, the change feed, mirrors, notifications, named access keys, temporary credentials and single sign-on"},
 
-	Autonomy: {"0.6.0", 8, "the formats of 0.6.0"},
+	// The log may hold placeholders for damaged records. The layout may accept a bucket's low redundancy, and may keep coded
+	// buckets on the former default groups while those groups change. Jobs and the mirrors' ledger may record failbacks and
+	// adopted data. S3 metadata may mark a write that changed only tags or the ACL, and a webhook's secret may hold an
+	// Authorization header. The cluster may record a role's former durations, ended blocks and a person's lost roles.
+	// A backup may list its omissions, and has a second manifest and checksums that locate a flipped bit in a catalog.
+	Autonomy: {"0.6.0", 8, "failback of mirrors, placeholders for damaged records, changes of the default groups beside coded buckets, accepted low redundancy, redundant backup manifests, marks of changed tags, Authorization headers for webhooks and records of ended access"},
 }
 
 // Info describes the level, which must not be above [Newest].
