@@ -74,6 +74,21 @@ type stage struct {
 	name    string
 	content []byte // content is the content of the object, and of the file in the snapshot.
 	backup  string // backup is the ID of the backup at the end of the stage.
+	// hidden and marker are the IDs of a noncurrent version, and of the delete marker that hides that version.
+	hidden, marker string
+}
+
+// deletedKey returns the key that has the stage's noncurrent version and delete marker.
+func (s stage) deletedKey() string { return s.name + "-deleted" }
+
+// hiddenContent returns the content of the noncurrent version, which is large enough to be coded.
+func (s stage) hiddenContent() []byte { return append([]byte(s.name), s.content...) }
+
+// listedVersion is a version or a delete marker in the JSON output of foci put, foci rm and foci ls --versions.
+type listedVersion struct {
+	ID           string `json:"version_id"`
+	Latest       bool
+	DeleteMarker bool `json:"delete_marker"`
 }
 
 // liveReport returns the content that replaces the file after the snapshot, so that only the snapshot holds the old blocks.
@@ -112,6 +127,9 @@ func (d *recoveryData) extend(binary, name string) {
 	c.run(binary, nil, "fs", "snapshot", "create", "home", name)
 	c.program(binary, s.liveReport(), "write-report", "home")
 	c.run(binary, s.content, "put", "media/"+name)
+	deleted := "media/" + s.deletedKey()
+	s.hidden = lines[listedVersion](c.t, c.run(binary, s.hiddenContent(), "put", deleted, "--json"))[0].ID
+	s.marker = lines[listedVersion](c.t, c.run(binary, nil, "rm", deleted, "--json"))[0].ID
 	if len(d.stages) == 0 {
 		c.run(binary, random(large), "put", "media/chunks")
 	}
@@ -123,8 +141,13 @@ func (d *recoveryData) extend(binary, name string) {
 	}
 	s.backup = report.Backup
 	d.stages = append(d.stages, s)
+	d.awaitMirrors(binary)
+}
+
+// awaitMirrors waits until every mirror has copied the earlier writes.
+func (d *recoveryData) awaitMirrors(binary string) {
 	for name := range mirrors {
-		c.run(binary, nil, "mirror", "wait", name, "--timeout", patience.String())
+		d.c.run(binary, nil, "mirror", "wait", name, "--timeout", patience.String())
 	}
 }
 
@@ -192,12 +215,17 @@ func (d *recoveryData) restores(binary string, stages []stage) {
 	d.site.hasMedia(binary, bucket, stages)
 }
 
-// hasMedia fails unless a bucket has the large object and the objects of the given stages.
+// hasMedia fails unless a bucket has the large object, and the objects, noncurrent versions and delete markers of the given stages.
 func (c *cluster) hasMedia(binary, bucket string, stages []stage) {
 	c.t.Helper()
 	must(c.t, same(c.run(binary, nil, "get", bucket+"/chunks"), random(large)))
+	versions := lines[listedVersion](c.t, c.run(binary, nil, "ls", "--versions", bucket, "--json"))
 	for _, s := range stages {
 		must(c.t, same(c.run(binary, nil, "get", bucket+"/"+s.name), s.content))
+		must(c.t, same(c.run(binary, nil, "get", bucket+"/"+s.deletedKey(), "--version", s.hidden), s.hiddenContent()))
+		if !slices.Contains(versions, listedVersion{ID: s.marker, Latest: true, DeleteMarker: true}) {
+			c.t.Errorf("bucket %s lacks the current delete marker %s of stage %s: %+v", bucket, s.marker, s.name, versions)
+		}
 	}
 }
 
