@@ -27,6 +27,9 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 
 	d.roll(current, c.Nodes[1:])
 	d.site.restart(d.site.Nodes[0], current)
+	if old.has <= recovery {
+		d.refusesFailback(current)
+	}
 	d.extend(current, "upgraded")
 	d.compare(current)
 
@@ -40,6 +43,7 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 	c.run(current, nil, "upgrade", "finalize")
 	d.site.run(current, nil, "upgrade", "finalize")
 	d.extend(current, "finalized")
+	d.failsBack(current)
 	d.compare(current)
 
 	first, last := d.stages[0], d.stages[len(d.stages)-1]

@@ -17,6 +17,9 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
+// unfinalized is part of every error about a feature that needs a higher level.
+const unfinalized = "foci upgrade finalize"
+
 // rollsBackAndFinalizes upgrades a cluster under load, downgrades it, upgrades it again and finalizes the
 // upgrade. A gateway, a mount and commands of the old release keep working throughout. If the release has
 // the newest level, finalizing changes nothing, and the release's nodes can still start afterwards.
@@ -38,6 +41,9 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	if old.has < recovery {
 		c.refusesRecovery(current, d.gateway.alice)
 	}
+	if old.has <= recovery {
+		c.refusesAutonomy(current, d.gateway.alice)
+	}
 	w.roll(old.binary, func() {})
 	w.paused(func() { d.compare(c, old.binary) })
 	upgrade()
@@ -51,6 +57,8 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	if r := c.putWithClass(d.gateway.alice); r.status != http.StatusOK {
 		t.Errorf("a new feature after finalizing: %d %s", r.status, r.body)
 	}
+	// The old release rejects this layout field, so its processes work only if the nodes hide the field.
+	c.run(current, nil, acceptLowRedundancy...)
 	w.progress()
 	c.followsWrites(current, old.binary)
 	// Object lock makes older layouts stale, so the old release's running processes must adopt a finalized layout.
@@ -70,6 +78,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	w.compareObjects(restored)
 	w.compareFiles(restored.mount(old.binary, trafficFiles))
 
+	c.usesAutonomy(current, d.gateway.alice)
 	c.returnsAfterFinalizing(old, pending)
 }
 
@@ -96,7 +105,6 @@ func (c *cluster) putWithClass(u user) response {
 
 // refusesRecovery checks that the features of level 3 fail in a cluster with a lower level.
 func (c *cluster) refusesRecovery(current string, u user) {
-	const unfinalized = "foci upgrade finalize"
 	if r := c.putWithClass(u); r.status != http.StatusNotImplemented || !bytes.Contains(r.body, []byte(unfinalized)) {
 		c.t.Errorf("a new feature before finalizing: %d %s", r.status, r.body)
 	}
