@@ -130,7 +130,7 @@ func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 	if err == nil && change.hold != "" {
 		err = k.failedOn(c.PutObjectLegalHold(ctx, bucket, key, minio.PutObjectLegalHoldOptions{VersionID: id, Status: &change.hold}), "set the legal hold of")
 	}
-	ownsTags := k.Owns(to) && (!to.Adopted || k.retagged || k.spec.replaces(to.Modified))
+	ownsTags := k.Owns(to) && (!to.Adopted || k.rewrite != nil || k.spec.replaces(to.Modified))
 	if err == nil && change.tags && (updated || ownsTags) {
 		err = k.copyTags(ctx, p.Source, id)
 	}

@@ -144,7 +144,7 @@ func (k *s3Return) describeCopies() {
 	}
 	run := k.site.run
 	// The copy of a retagged object has the object's content, but must not bring back tags that the source has replaced.
-	unsentTags := k.retagged && run.arrived != 0 && !run.restarted && !run.versioned && !k.view.Source[len(k.Source)-1].Arrived
+	unsentTags := k.rewrite != nil && run.arrived != 0 && !run.restarted && !run.versioned && !k.view.Source[len(k.Source)-1].Arrived
 	for _, p := range k.Plan().Pairs {
 		switch c, r := &k.Copies[p.Copy], &k.view.Copies[p.Copy]; {
 		case !r.Own, unsentTags && c.Headers == k.details[p.Source].headers:
