@@ -167,11 +167,14 @@ func (r *restoring) skipFileSystem(bucket string, err error) error {
 const maxPutsInFlight = 128
 
 // put stores an object of a file system. The write is exempt from the quota, because a file system
-// may be over its quota.
+// may be over its quota. With o.IfAbsent, put keeps an existing object and returns nil.
 func (r *restoring) put(ctx context.Context, n foci.Name, data []byte, o client.PutOptions) error {
 	s := r.client.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted})
 	return r.retry(ctx, n.String, func(int) error {
 		_, err := s.Put(ctx, n, bytes.NewReader(data), int64(len(data)), o)
+		if o.IfAbsent && foci.KindOf(err) == foci.PreconditionFailed {
+			return nil
+		}
 		return err
 	})
 }
@@ -192,7 +195,7 @@ func (r *restoring) writeSuperblocks(ctx context.Context) error {
 			continue
 		}
 		err := r.put(ctx, foci.Name{Bucket: s.Bucket, Key: fsformat.SuperKey}, s.Superblock, client.PutOptions{IfAbsent: true})
-		if err != nil && foci.KindOf(err) != foci.PreconditionFailed {
+		if err != nil {
 			return err
 		}
 	}
