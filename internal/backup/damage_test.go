@@ -76,6 +76,7 @@ func TestRestoreSalvagesDamagedBackup(t *testing.T) {
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s := t.Context(), from.Session(client.SessionOptions{})
+	must(t, from.CreateBucket(ctx, "films", client.BucketOptions{}))
 	must(t, from.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
 	for n, contents := range map[foci.Name][]string{
 		key("intact"):                           {"old", "intact"},
@@ -236,6 +237,7 @@ func TestRestoreListsDamagedLocks(t *testing.T) {
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s := t.Context(), from.Session(client.SessionOptions{})
+	must(t, from.CreateBucket(ctx, "books", client.BucketOptions{}))
 	must(t, from.SetBucket(ctx, "books", client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &booksLock}))
 	id := put(t, s, key("locked"), []byte("content")).VersionID
 	sources := bothKinds(t, from)
