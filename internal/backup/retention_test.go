@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 // Until an upgrade is finalized, manifests have no list of omissions. A policy must still remove old backups.
@@ -18,7 +19,7 @@ func TestPolicyWithMirroredFileSystemBelowLevel4(t *testing.T) {
 	ctx, dir := t.Context(), t.TempDir()
 	store, replica := repo.Directory(dir), foci.Name{Bucket: home, Key: volume.ReplicaKey}
 	s := c.Session(client.SessionOptions{FileSystem: client.FileSystemAccepted})
-	must(t, volume.Create(ctx, c, home, volume.CreateOptions{}))
+	must(t, volume.Create(ctx, c, home, volume.CreateOptions{Format: fsformat.Format2})) // A mirror requires format 2.
 	saveTo(t, c, store, Plan{})
 	put(t, s, replica, nil)
 	second, _ := saveTo(t, c, store, Plan{})
