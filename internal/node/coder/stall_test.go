@@ -40,7 +40,7 @@ func TestStallGrowsUntilAWriteSucceeds(t *testing.T) {
 func TestRefusedResultIsThrottledAndStalls(t *testing.T) {
 	var isFull atomic.Bool
 	disk := vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
-		if isFull.Load() && (op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileWriteAt) && strings.HasSuffix(op.Path, ".seg") {
+		if isFull.Load() && (op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileWriteAt) && strings.Contains(op.Path, ".seg") {
 			return syscall.ENOSPC
 		}
 		return nil
