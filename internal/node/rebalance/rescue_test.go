@@ -48,17 +48,21 @@ func rottenBackend(t *testing.T, id byte, text string) *store.Backend {
 	t.Cleanup(func() { _ = source.Close() })
 	storeIn(t, source, "rotten", putOf(1, "older content"))
 	storeIn(t, source, "rotten", putOf(2, rottenContent))
-	const path = "/b/segments/0000000000000001.seg"
+	const path = "/b/segments/0000000000000002.seg"
 	log, err := vfs.ReadFile(disk, path, 1<<30)
 	if err != nil {
 		t.Fatal(err)
+	}
+	offset := bytes.LastIndex(log, []byte(text))
+	if offset < 0 {
+		t.Fatalf("%s does not contain %q", path, text)
 	}
 	f, err := disk.OpenReadWrite(path, "")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = f.Close() }()
-	if _, err := f.WriteAt([]byte("C"), int64(bytes.LastIndex(log, []byte(text)))); err != nil {
+	if _, err := f.WriteAt([]byte("C"), int64(offset)); err != nil {
 		t.Fatal(err)
 	}
 	return source
