@@ -18,7 +18,7 @@ func TestUsageForms(t *testing.T) {
 	for _, c := range []struct{ with, without, got codec.Message }{
 		{&Usage{Buckets: []string{"a"}, Forms: true}, &Usage{Buckets: []string{"a"}}, new(Usage)},
 		{sampleUsageForms(), &UsageReply{Buckets: []BucketUsage{{Bucket: "a"}, {Bucket: "b"}}}, new(UsageReply)},
-		{&UsageReply{Damaged: true, Garbage: 7}, &UsageReply{Damaged: true}, &UsageReply{}},
+		{&UsageReply{Buckets: []BucketUsage{}, Damaged: true, Garbage: 7}, &UsageReply{Buckets: []BucketUsage{}, Damaged: true}, new(UsageReply)},
 	} {
 		if !bytes.HasPrefix(c.with.Append(nil), c.without.Append(nil)) {
 			t.Errorf("%T does not extend the earlier encoding", c.with)
