@@ -13,6 +13,7 @@ const (
 type outage struct {
 	keys                 int // keys counts the different keys that have failed.
 	trials, probes       int
+	examined             int // examined counts the leading entries of the retry queue that promoteTrial has examined.
 	nextTrial, nextProbe time.Time
 	key, reason          string
 }
@@ -32,7 +33,7 @@ func (w *Window[C]) pickInOutage(now time.Time) *entry[C] {
 	if l == lanes || l != feedLane && w.background >= w.cfg.Concurrency-w.cfg.Concurrency/4 {
 		return nil
 	}
-	switch isTrial := l != retryLane || w.queues[l][0].successes != w.successes; {
+	switch isTrial := l != retryLane || w.promoteTrial(); {
 	case isTrial && !now.Before(o.nextTrial):
 		o.trials++
 		o.nextTrial = now.Add(trialInterval)
@@ -42,7 +43,30 @@ func (w *Window[C]) pickInOutage(now time.Time) *entry[C] {
 	default:
 		return nil
 	}
+	if l == retryLane {
+		o.examined = max(o.examined-1, 0)
+	}
 	e := w.take(l, l != retryLane && o.trials%2 == 0)
 	e.probe = true
 	return e
+}
+
+// promoteTrial moves the first entry that still needs a trial to the front of the retry queue, and reports whether there
+// is such an entry. The entry would otherwise wait for one probe of each key before it.
+func (w *Window[C]) promoteTrial() bool {
+	q, o := w.queues[retryLane], &w.outage
+	if q[0].successes != w.successes {
+		return true
+	}
+	for o.examined < len(q) && q[o.examined].successes == w.successes {
+		o.examined++
+	}
+	if o.examined == len(q) {
+		return false
+	}
+	e := q[o.examined]
+	copy(q[1:], q[:o.examined])
+	q[0] = e
+	o.examined++
+	return true
 }

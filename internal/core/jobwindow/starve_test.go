@@ -46,3 +46,16 @@ func TestOneFailingKeyCannotFillTheWindow(t *testing.T) {
 		t.Errorf("CanRead returns %t, and the status is %+v", s.CanRead(), s.Status())
 	}
 }
+
+// A key fails once, and its retry is queued behind keys that have already had their trial.
+func TestProbesDoNotDelayTrials(t *testing.T) {
+	s := newScript(1 << 20)
+	s.read("good")
+	s.run(time.Minute, always(Failed))
+	s.read("other")
+	s.run(0, badKeys(Failed))
+	s.read(numbered("bad", 100)...)
+	if tried := s.run(10*time.Second, badKeys(Failed)); !slices.Contains(tried, "good") {
+		t.Errorf("the key was not retried within 10 s, and the status is %+v", s.Status())
+	}
+}
