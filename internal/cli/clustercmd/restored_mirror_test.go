@@ -20,7 +20,7 @@ func TestRestoredMirrorAsAdvised(t *testing.T) {
 	second := clitest.StartNodes(t, 1, nil)
 	lost := startKeyed(t, auth.Key{1})
 	put("yesterday")
-	clitest.MustRun(t, "destination", "add", "site-b", "foci", second.Addrs[0])
+	clitest.MustRun(t, "destination", "add", "site-b", "foci", second.Addrs[0], "--no-secret")
 	clitest.MustRun(t, "mirror", "add", "photos", "site-b")
 	clitest.MustRun(t, "backup", dir)
 	put("today")
