@@ -75,6 +75,8 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"until foci repair run --wait succeeds": TestLostShardsAsAdvised,
 
 	"foci backend add NODE --group GROUP --dir DIR --wait, then foci backend remove": TestCrowdedNodeAsAdvised,
+
+	doubtAdvice: TestObjectInDoubtAsAdvised,
 }
 
 func loseTwoDisks(c *faultyCluster) {
