@@ -26,21 +26,21 @@ var caughtBy = map[mutant.Name]struct {
 	seed      uint64
 	violation string
 }{
-	mutant.SlotBeforeBlocks:        {453, missingData},
+	mutant.SlotBeforeBlocks:        {659, missingData},
 	mutant.CheckpointAhead:         {449, wrongResult},
-	mutant.ReplayWithoutLease:      {57, wrongResult},
-	mutant.ReplayWithoutApplied:    {711, wrongResult},
-	mutant.TakeoverWithoutSeal:     {413, lostAfterSync},
-	mutant.SealBelowGuess:          {54, `may replace a seal`},
+	mutant.ReplayWithoutLease:      {68, wrongResult},
+	mutant.ReplayWithoutApplied:    {752, wrongResult},
+	mutant.TakeoverWithoutSeal:     {443, lostAfterSync},
+	mutant.SealBelowGuess:          {64, `may replace a seal`},
 	mutant.SealFromStart:           {26, wrongResult},
 	mutant.SweepCheckpointedBlocks: {26, missingData},
-	mutant.RmdirWithoutLease:       {1067, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
+	mutant.RmdirWithoutLease:       {1241, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
 	mutant.ParentBeforeChild:       {44, brokenTree},
 	mutant.MoveWithoutRenameLease:  {1098, `rename .* succeeded, but the model gives: EINVAL`},
 	mutant.RemoveDuringNameLease:   {34, `changed a name that .* trusts`},
 	mutant.RemoveDuringTreeLease:   {30, wrongResult},
 	mutant.TreeLeaseCoversOldPages: {61, wrongResult},
-	mutant.MovedRowWithoutJournal:  {1298, brokenTree},
+	mutant.MovedRowWithoutJournal:  {1428, brokenTree},
 	mutant.ReleaseBeforeFlush:      {4, wrongResult},
 	mutant.UnknownSlotFailed:       {420, missingData},
 	mutant.FreeBeforeCommit:        {691, missingData},
@@ -49,17 +49,17 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.DropCarriedBeforeCommit:  {49, missingData},
 	mutant.ReplayWithoutBlocks:      {75, missingData},
 	mutant.ReplayPartialBlock:       {1448, missingData},
-	mutant.CheckpointWithoutContent: {3, wrongResult},
+	mutant.CheckpointWithoutContent: {14, wrongResult},
 
-	mutant.SnapshotWithoutHeartbeat: {310, changedSnapshot},
+	mutant.SnapshotWithoutHeartbeat: {770, changedSnapshot},
 	mutant.ResumeWithoutCatalog:     {3, changedSnapshot},
 	mutant.CheckpointWithoutSaving:  {3, changedSnapshot},
-	mutant.ReplayWithoutSaving:      {63, changedSnapshot},
-	mutant.SnapshotReadsLivePage:    {3, changedSnapshot},
-	mutant.FreeBlockOfSnapshot:      {3, changedSnapshot},
-	mutant.FreePageOfSnapshot:       {3, changedSnapshot},
+	mutant.ReplayWithoutSaving:      {133, changedSnapshot},
+	mutant.SnapshotReadsLivePage:    {4, changedSnapshot},
+	mutant.FreeBlockOfSnapshot:      {7, changedSnapshot},
+	mutant.FreePageOfSnapshot:       {7, changedSnapshot},
 
-	mutant.ChangesAfterEarlyAcknowledgment: {1, changedSnapshot},
+	mutant.ChangesAfterEarlyAcknowledgment: {97, changedSnapshot},
 }
 
 // searchSeeds is the number of seeds within which each mutant must be caught.
