@@ -43,7 +43,7 @@ func tagSum(tags map[string]string) (sum mirrorplan.Sum) {
 type attributeChanges struct {
 	tags      bool
 	retention client.ObjectLock // retention has no mode if the copy's retention suffices.
-	tighten   bool              // tighten reports that a governance retention becomes a compliance retention.
+	tighten   bool              // tighten reports that a governance retention in force becomes a compliance retention.
 	hold      minio.LegalHoldStatus
 }
 
@@ -66,8 +66,9 @@ func (k *s3Key) compareAttributes(ctx context.Context, p mirrorplan.Pair) (c att
 	}
 	lock, err := k.sourceLock(ctx, p.Source)
 	have, _ := objmeta.ParseLock(info.Metadata) // A malformed lock counts as missing.
-	retention, hold := objmeta.CompareLocks(have, lock, time.Now())
-	c.tighten = lock.Mode == client.Compliance && have.Mode == client.Governance
+	now := time.Now()
+	retention, hold := objmeta.CompareLocks(have, lock, now)
+	c.tighten = lock.Mode == client.Compliance && have.Mode == client.Governance && have.RetainUntil.After(now)
 	// If one lock has the stronger mode and the other lock has the later date, the copy gets both.
 	switch {
 	case retention == objmeta.Extends, retention == objmeta.Tightens:
@@ -123,9 +124,7 @@ func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 	change, err := k.compareAttributes(ctx, p)
 	c, bucket, key, id := k.store.Client, k.spec.Bucket, k.work.Key, k.versionID(to.ID)
 	if err == nil && change.retention.Mode != "" {
-		mode := minio.RetentionMode(objmeta.ModeName(change.retention.Mode))
-		o := minio.PutObjectRetentionOptions{VersionID: id, Mode: &mode, RetainUntilDate: &change.retention.RetainUntil, GovernanceBypass: change.tighten}
-		err = k.failedOn(c.PutObjectRetention(ctx, bucket, key, o), "set the retention of")
+		err = k.setRetention(ctx, id, change.retention, change.tighten)
 	}
 	if err == nil && change.hold != "" {
 		err = k.failedOn(c.PutObjectLegalHold(ctx, bucket, key, minio.PutObjectLegalHoldOptions{VersionID: id, Status: &change.hold}), "set the legal hold of")
@@ -135,6 +134,25 @@ func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 		err = k.copyTags(ctx, p.Source, id)
 	}
 	return err
+}
+
+// setRetention sets the retention of a copy. Without a bypass, the store refuses a date that would undo another client's
+// extension. Only tightening needs the bypass, and S3 has no condition for that request. The comparison may rest on a response
+// from before a long upload, so setRetention then reads the date again, and keeps a later one.
+func (k *s3Key) setRetention(ctx context.Context, id string, lock client.ObjectLock, tighten bool) error {
+	c, bucket, key := k.store.Client, k.spec.Bucket, k.work.Key
+	if tighten {
+		_, until, err := c.GetObjectRetention(ctx, bucket, key, id)
+		if err != nil {
+			return k.failedOn(err, "read the retention of")
+		}
+		if until != nil && until.After(lock.RetainUntil) {
+			lock.RetainUntil = *until
+		}
+	}
+	mode := minio.RetentionMode(objmeta.ModeName(lock.Mode))
+	o := minio.PutObjectRetentionOptions{VersionID: id, Mode: &mode, RetainUntilDate: &lock.RetainUntil, GovernanceBypass: tighten}
+	return k.failedOn(c.PutObjectRetention(ctx, bucket, key, o), "set the retention of")
 }
 
 func (k *s3Key) copyTags(ctx context.Context, i int, id string) error {
