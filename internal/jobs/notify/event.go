@@ -39,8 +39,8 @@ type event struct {
 }
 
 // eventOf returns the event for a change, or false if the change causes no event. The caller must set the place and the time
-// of a version's deletion.
-func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event, bool) {
+// of a version's deletion. marks reports whether the feature level allows an [objmeta.Rewrite].
+func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome, marks bool) (event, bool) {
 	e := event{key: c.Key, write: c.Version}
 	if o.Versioned {
 		e.versionID = o.Version.ID
@@ -52,7 +52,7 @@ func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event
 		e.name = notification.Delete
 		e.write, _ = foci.ParseVersion(string(c.VersionID)) // The outcome was read with this ID.
 	case o.Exists && !o.Version.DeleteMarker:
-		e.describe(b.Name, o)
+		e.describe(b.Name, o, marks)
 	case o.Exists:
 		e.name, e.write = notification.MarkerCreated, o.Version.Cursor
 	case !o.Versioned || c.VersionID == "" || c.Kind == client.ChangeRemove:
@@ -79,8 +79,11 @@ func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome) (event
 	return e, true
 }
 
+// maxMarkable is a size of metadata that always leaves room for an [objmeta.Rewrite], which takes less than 256 bytes.
+const maxMarkable = foci.MaxMetaLen - objmeta.LineageRoom - 256
+
 // describe makes e report the content that an object or version has.
-func (e *event) describe(bucket string, o *client.ChangeOutcome) {
+func (e *event) describe(bucket string, o *client.ChangeOutcome, marks bool) {
 	info := objmeta.VersionInfo(bucket, &o.Version)
 	a := objmeta.Of(&info)
 	e.name, e.size, e.etag, e.write = notification.Put, &info.Size, a.ETag(&info), o.Version.Written
@@ -93,8 +96,13 @@ func (e *event) describe(bucket string, o *client.ChangeOutcome) {
 	if appended := o.Version.Written != o.Version.Cursor; o.Versioned || appended {
 		return
 	}
-	// New tags or a new ACL rewrite an unversioned object. Without a mark, only the saved time shows the content's write.
+	// New tags or a new ACL rewrite an unversioned object.
 	e.write = objmeta.ContentWrite(o)
+	if marks && len(o.Version.Meta) <= maxMarkable {
+		return
+	}
+	// The write could not have a mark, so only the saved time shows the content's write. New content with copied metadata
+	// has that time too.
 	if i := slices.IndexFunc(o.Earlier, func(v foci.Version) bool { return v.Time == a.Written }); i >= 0 && a.Size != nil && a.Rewrite == nil {
 		e.write = o.Earlier[i]
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/notification"
+	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -41,6 +42,41 @@ func testTagsOfAnyObject(r *rig) {
 	r.tag("imported")
 	must(r.s.Append(ctx, r.name("native"), strings.NewReader("!"), 1))(t)
 	r.want("Put imported", "Put native")
+}
+
+// An object that was tagged below feature level 4 has a saved time and no mark. A client that replaces the content and
+// keeps the metadata must cause an event.
+func testUnmarkedMetadataOnNewContent(r *rig) {
+	t, ctx := r.t, r.t.Context()
+	r.start(notification.Rule{})
+	r.put("k", s3Meta)
+	r.want("Put k")
+	info := must(r.s.Stat(ctx, r.name("k")))(t)
+	a := objmeta.Of(&info)
+	a.KeepAge(&info)
+	meta := client.Meta(must(a.EncodeChanged())(t))
+	replace := func(content string) {
+		current := must(r.s.Stat(ctx, info.Name))(t)
+		must(r.s.Put(ctx, info.Name, strings.NewReader(content), 7, client.PutOptions{Meta: meta, IfVersion: current.Version}))(t)
+	}
+	replace("content")
+	r.want()
+	replace("CONTENT")
+	r.want("Put k")
+}
+
+// Metadata that has no room for a mark must not make a receiver loop.
+func testTagsOfLargeMetadata(r *rig) {
+	r.start(notification.Rule{})
+	r.put("k", `{"size":7,"content_type":"`+strings.Repeat("x", foci.MaxMetaLen-objmeta.LineageRoom-120)+`"}`)
+	r.want("Put k")
+	for range 3 {
+		r.tag("k")
+		r.want()
+	}
+	if info := must(r.s.Stat(r.t.Context(), r.name("k")))(r.t); objmeta.Decode(info.Meta).Rewrite != nil {
+		r.t.Error("the metadata has room for a mark")
+	}
 }
 
 func testTagsOfOldVersions(r *rig) {

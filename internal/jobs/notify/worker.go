@@ -141,11 +141,12 @@ func (w *worker) eventsOf(ctx context.Context, c *client.Change) (events []event
 		return nil, err
 	}
 	bucket := w.session.Client().Bucket(w.job.Bucket)
-	e, ok := eventOf(&bucket, c, &outcome)
+	marks := peer.Of(w.session.Client()).Layout().Allows(feature.Autonomy)
+	e, ok := eventOf(&bucket, c, &outcome, marks)
 	if !ok {
 		return nil, nil
 	}
-	if !outcome.Versioned && !peer.Of(w.session.Client()).Layout().Allows(feature.Autonomy) {
+	if !outcome.Versioned && !marks {
 		w.history.recognize(&e, &outcome)
 	}
 	if e.restated || outcome.Versioned {
