@@ -31,8 +31,14 @@ func (d *door) deleteAndRelease(n foci.Name, completion answer, p client.Part) (
 	d.want(d.do("DELETE", "/"+n.String()+"?versionId="+versionOf(completion), ""), 204, "")
 	var m record.Manifest
 	d.check(codec.Unmarshal([]byte(chunksOf(d.t, p)), &m))
+	// A replica can miss the deletion while another test changes the layout, and then keeps the claim. A read from
+	// all groups repairs that replica. Anti-entropy would take a minute.
+	all := d.s.s.With(client.SessionOptions{Read: foci.All})
 	testwait.True(d.t, time.Minute, "the claim is removed", func() bool {
-		var err error
+		_, err := all.Stat(d.t.Context(), n)
+		if err != nil && foci.KindOf(err) != foci.NotFound {
+			return false
+		}
 		outcome, _, err = peer.Of(d.s.s.Client()).Uploads(foci.Reg).Reclaim(d.t.Context(), n, &m, 0)
 		return err == nil && outcome != claims.Kept
 	})
