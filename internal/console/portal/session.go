@@ -45,7 +45,7 @@ func (s *Server) resolve(ctx context.Context, sess *session) (*account.Client, e
 	case ended:
 		return nil, errLoggedOut
 	}
-	c, err := s.directory.Resolve(ctx, sess.Identity, now)
+	c, err := s.directory.ResolveLogin(ctx, sess.Identity, sess.Expires, now)
 	if err != nil {
 		return nil, err
 	}

@@ -65,6 +65,26 @@ func testLoginLosesGroup(t *testing.T, r *rig) {
 	}
 }
 
+// testLoginWithoutHistory checks a login that began before the upgrade was finalized.
+func testLoginWithoutHistory(t *testing.T, r *rig) {
+	ctx, p, ends := t.Context(), r.startProvider("prior"), r.now.Add(30*time.Minute).Truncate(time.Second)
+	prior := must(r.logIn(p, "prior", "r", "w"))(t).Identity
+	check(t, r.historyTable().Delete(ctx, prior.Owner()))
+	must(r.ResolveLogin(ctx, prior, ends, r.later()))(t) // The server caches the empty history.
+	next := must(r.logIn(p, "prior", "r"))(t)
+	if c := must(r.ResolveLogin(ctx, next.Identity, ends, r.now))(t); !c.Expires.Equal(next.Expires) {
+		t.Errorf("the recorded login's access ends at %v, want %v", c.Expires, next.Expires)
+	}
+
+	login := must(r.ResolveLogin(ctx, prior, ends, r.later()))(t)
+	key, link := r.ownKey(login, "laptop"), r.issue(login, SessionRequest{})
+	session := r.issue(r.client(key), SessionRequest{})
+	r.now = ends
+	wantError(t, errorOf(r.authenticate(key)), foci.Denied, "")
+	wantError(t, errorOf(r.session(link)), ErrExpired, "")
+	wantError(t, errorOf(r.session(session)), ErrExpired, "")
+}
+
 // testTokenShowsLostGroup checks that only a token that is comparable to a login takes a role from a key.
 func testTokenShowsLostGroup(t *testing.T, r *rig) {
 	p := r.startProvider("shown")

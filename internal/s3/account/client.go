@@ -46,6 +46,8 @@ type Client struct {
 	// EndedRoles lists the roles that the client has had, and that Identity.Roles lacks. They grant nothing, but a
 	// Deny for such a role still applies. Otherwise the client's access would grow when the role ends.
 	EndedRoles []string
+	// EndsWithLogin reports whether Expires is the end of a console login; see [Directory.ResolveLogin].
+	EndsWithLogin bool
 
 	stored      bool          // stored reports whether the client has a record.
 	restricted  bool          // restricted reports whether a named key has a limit or an expiry.

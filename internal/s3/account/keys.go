@@ -104,10 +104,7 @@ func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret strin
 	case k.Expires.IsZero():
 		k.Expires = c.Expires
 	case !c.Expires.IsZero() && k.Expires.After(c.Expires):
-		return Pair{}, &foci.Error{
-			Kind: foci.Invalid, Msg: "the key cannot outlive your roles, which end at " + c.Expires.UTC().Format(time.RFC3339),
-			Fix: "choose an earlier expiry, or ask an administrator to raise the role's maximum duration",
-		}
+		return Pair{}, c.errKeyTooLong()
 	}
 	return u.addKey(ctx, c.FullIdentity(), k, secret)
 }

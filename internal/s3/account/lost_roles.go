@@ -18,6 +18,8 @@ import (
 //  1. The person's keys lose the proof of the role. This also applies to their sessions, and needs no new format.
 //  2. From feature level 4 on, the person's history records the time of the loss. This applies to the logins, sessions
 //     and links, which are not stored, and to the keys that an earlier login creates afterwards.
+//  3. A login whose roles are not in the history keeps the role, but creates nothing that outlives the login; see
+//     [Directory.ResolveLogin].
 
 // history is the record of a person's roles. It is written only when the roles change.
 type history struct {
