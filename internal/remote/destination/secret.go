@@ -77,6 +77,12 @@ func ParseSecret(k Kind, raw []byte) (Secret, error) {
 			lines = append(lines, line)
 		}
 	}
+	if s, found, err := csvSecret(lines); found && k == S3 {
+		if err != nil {
+			return Secret{}, err
+		}
+		return s, s.validate(k)
+	}
 	s := secretOf(k, lines)
 	if s.IsZero() {
 		return s, malformedSecret(k)
@@ -93,9 +99,6 @@ func secretOf(k Kind, lines []string) Secret {
 	switch n := len(lines); {
 	case n == 0:
 	case k == S3:
-		if s, found := csvSecret(lines); found {
-			return s
-		}
 		if s, found := awsSecret(lines); found {
 			return s
 		}

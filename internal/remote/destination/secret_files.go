@@ -4,28 +4,53 @@ import (
 	"encoding/csv"
 	"slices"
 	"strings"
+
+	"github.com/foci-store/foci"
 )
 
 // csvSecret reads the file that AWS offers for a new access key, and reports whether the lines have that form. The file
-// has a header and one row, and may have more columns. csvSecret returns the zero value if the file has several keys.
-func csvSecret(lines []string) (s Secret, found bool) {
-	for _, separator := range []rune{',', ';', '\t'} { // A spreadsheet may have saved the file.
-		header := csvFields(strings.ToLower(lines[0]), separator)
-		access, secret := slices.Index(header, "access key id"), slices.Index(header, "secret access key")
-		if access < 0 || secret < 0 {
-			continue
+// has a header and one row, and may have more columns. A spreadsheet may have changed the separator, and added lines above
+// the header and empty rows.
+func csvSecret(lines []string) (s Secret, found bool, err error) {
+	for i, line := range lines {
+		for _, separator := range []rune{',', ';', '\t'} {
+			header := csvFields(strings.ToLower(line), separator)
+			if len(header) > 1 && (slices.Contains(header, accessColumn) || slices.Contains(header, secretColumn)) {
+				s, err = csvRow(header, lines[i+1:], separator)
+				return s, true, err
+			}
 		}
-		row := csvFields(lines[len(lines)-1], separator)
-		if len(lines) != 2 || max(access, secret) >= len(row) {
-			return Secret{}, true
-		}
-		s = Secret{AccessKey: row[access], SecretKey: row[secret]}
-		if token := slices.Index(header, "session token"); token >= 0 && token < len(row) {
-			s.Token = row[token]
-		}
-		return s, true
 	}
-	return Secret{}, false
+	return Secret{}, false, nil
+}
+
+const (
+	accessColumn = "access key id"
+	secretColumn = "secret access key"
+)
+
+// csvRow returns the key pair in the lines below a header. Its errors never quote the file.
+func csvRow(header, lines []string, separator rune) (Secret, error) {
+	rows := slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return strings.Trim(line, ",;\t\" `") == "" })
+	if len(rows) != 1 {
+		return Secret{}, foci.Errorf(foci.Invalid, "the secret's CSV file has %d lines below its header: want one line with one key", len(rows))
+	}
+	row := csvFields(rows[0], separator)
+	cell := func(column string) string {
+		if i := slices.Index(header, column); i >= 0 && i < len(row) {
+			return row[i]
+		}
+		return ""
+	}
+	for _, column := range []string{accessColumn, secretColumn} {
+		if cell(column) == "" {
+			return Secret{}, foci.Errorf(foci.Invalid, "the secret's CSV file has no %s: want the file as AWS offers it for a new key", column)
+		}
+		if !isWord(cell(column)) {
+			return Secret{}, foci.Errorf(foci.Invalid, "the %s in the secret's CSV file has a space or a special character: want printable ASCII", column)
+		}
+	}
+	return Secret{AccessKey: cell(accessColumn), SecretKey: cell(secretColumn), Token: cell("session token")}, nil
 }
 
 // csvFields returns the trimmed fields of one line, or nil if the line is malformed.
