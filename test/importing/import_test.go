@@ -29,7 +29,7 @@ func TestImport(t *testing.T) {
 		"resume": resumeAfterKill, "quota": bucketsThatRefuseWrites, "odd": unusualStore, "revoked": revokedKeyPair,
 		"forgotten": forgottenDeletions, "recreated": recreatedAtTheSource, "seconds": replacedWithinASecond,
 		"unlocked": absentLocks, "hidden": hiddenKeys, "hidden-versions": hiddenVersions, "markers": folderMarkers,
-		"headless": withoutHead,
+		"headless": withoutHead, "found": foundKeys, "found-versions": foundVersions,
 	} {
 		t.Run(bucket, func(t *testing.T) {
 			t.Parallel()
@@ -150,7 +150,7 @@ func secondRunWithVersions(s *scenario) {
 
 	s.run(0, "--delete", "--overwrite").counts(summary{Copied: 2, Unchanged: 3, Removed: 1})
 	s.to.has(map[string]string{"written": "2", "erased": "1"})
-	s.run(0, "--delete", "--overwrite", "--quick").counts(summary{Unchanged: 5})
+	s.run(0, "--delete", "--overwrite", "--quick").counts(summary{Unchanged: 5, Unverified: 1})
 	if n := len(s.to.dump()); n != 7 { // The key "written" keeps Foci's write, between two copies of the source's version.
 		s.t.Errorf("Foci has %d versions, want 7", n)
 	}
@@ -218,9 +218,18 @@ func forgottenDeletions(s *scenario) {
 // withoutObjects returns a new bucket that has the import records of the scenario's bucket. To an import, the new
 // bucket looks as if all objects had been deleted and their tombstones had expired.
 func (s *scenario) withoutObjects(bucket string) *store {
-	ctx, to := s.t.Context(), &store{Client: s.to.Client, t: s.t, bucket: bucket}
+	to := &store{Client: s.to.Client, t: s.t, bucket: bucket}
 	to.create(false)
-	for item, err := range s.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: "import", Meta: true}) {
+	// The history comes first, because an import of another scenario deletes a ledger that has no history.
+	s.copyRecords(reserved.Import, bucket)
+	s.copyRecords("import-ledger/", bucket)
+	return to
+}
+
+// copyRecords gives another bucket the scenario's records that have a prefix.
+func (s *scenario) copyRecords(prefix, bucket string) {
+	ctx := s.t.Context()
+	for item, err := range s.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: prefix, Meta: true}) {
 		must(s.t, err)
 		if parts := strings.Split(item.Key, "/"); parts[1] == s.bucket {
 			r, err := s.session.Get(ctx, foci.Name{Bucket: reserved.Bucket, Key: item.Key}, client.GetOptions{})
@@ -231,7 +240,6 @@ func (s *scenario) withoutObjects(bucket string) *store {
 			must(s.t, r.Close())
 		}
 	}
-	return to
 }
 
 // A deletion by the import itself does not count as a newer write in Foci.

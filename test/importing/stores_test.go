@@ -30,21 +30,55 @@ func (s *scenario) keyFile(text string) string {
 	return path
 }
 
+// denySearch makes MinIO respond as it does to a key pair without administration rights.
+func (s *scenario) denySearch() {
+	isSearch := func(r *s3fault.Request) bool { return r.URL.Path == "/minio/admin/v3/inspect-data" }
+	s.proxy.Inject(s3fault.Match{If: isSearch}, s3fault.Fail(http.StatusForbidden, "AccessDenied"))
+}
+
+// With an administrator's key pair, an import finds the keys that MinIO does not list.
+func foundKeys(s *scenario) {
+	s.from.create(false)
+	want := map[string]string{"a/b": "1", "a/b/c": "2", "a/found/ü *": string(random(40 << 10)), "a/d/": "", "z": "3"}
+	for key, content := range want {
+		s.from.put(key, content)
+	}
+	s.from.putWith("a", nil, minio.PutObjectOptions{ContentType: "application/x-directory"})
+	s.runFrom(s.bucket+"/"+s.bucket+"/a/", 0, "--dry-run").counts(summary{Copied: 4})
+	s.run(0).counts(summary{Copied: 6})
+	s.run(0, "--delete").counts(summary{Unchanged: 6})
+	s.to.has(want)
+	s.runFrom(s.bucket+"/"+s.bucket+"/z", 0).lists(importer.Unverified, "", "ends with a slash")
+	s.run(1, "--quick").lists(importer.Unverified, "", "--quick")
+}
+
+func foundVersions(s *scenario) {
+	s.from.create(true)
+	for _, key := range []string{"a/b", "a/b", "a/c/d", "a/c/d", "a"} {
+		s.from.put(key, "content")
+	}
+	s.run(0).counts(summary{Copied: 4, Omitted: 1}).lists(importer.Omitted, "a/b", "noncurrent versions")
+	s.run(0, "--delete").counts(summary{Unchanged: 4, Omitted: 1})
+}
+
 // MinIO stops listing a/old and a/new when it gets the object a.
 func hiddenKeys(s *scenario) {
 	s.from.create(false)
+	s.denySearch()
 	s.from.put("a/old", "old")
-	s.run(0).counts(summary{Copied: 1}).lists(importer.Note, "", "--hidden-keys")
+	s.run(0).counts(summary{Copied: 1, Unverified: 1}).lists(importer.Unverified, "", "--hidden-keys")
 	s.from.put("a/new", "new")
 	s.from.put("a", "folder")
-	s.run(1, "--delete").counts(summary{Copied: 1, Unchanged: 1, Failed: 1}).lists(importer.Failed, "a/old", "stopped listing")
+	s.run(1, "--delete").counts(summary{Copied: 1, Unchanged: 1, Unverified: 1, Failed: 1}).lists(importer.Failed, "a/old", "stopped listing")
 	s.runFrom(s.bucket+"/"+s.bucket+"/a/", 1).lists(importer.Failed, "", `has the object "a"`)
 
-	keys := s.keyFile("\ufeffa/new\r\n\r\na/old\r\na\r\n")
+	keys := s.keyFile("\ufeffa/new\r\n  \r\na/old\r\na\r\n")
 	s.run(0, "--hidden-keys", keys).counts(summary{Copied: 1, Unchanged: 2})
 	s.run(0, "--hidden-keys", keys, "--delete").counts(summary{Unchanged: 3})
 	s.to.has(map[string]string{"a": "folder", "a/old": "old", "a/new": "new"})
 	s.run(1, "--hidden-keys", s.keyFile("a/typo\n")).lists(importer.Failed, "a/typo", "does not have it")
+	s.run(1, "--hidden-keys", s.keyFile("a/new \n")).lists(importer.Failed, "a/new ", "remove the spaces")
+	s.run(0, "--hidden-keys", s.keyFile("")).lists(importer.Note, "", "is empty")
 	s.runFrom(s.bucket, 2, "--hidden-keys", keys)
 }
 
@@ -71,13 +105,14 @@ func hiddenVersions(s *scenario) {
 // Each run fails for a folder marker until the operator supplies the keys below it. Other empty objects are no such sign.
 func folderMarkers(s *scenario) {
 	s.from.create(false)
+	s.denySearch()
 	s.from.put("folder/file", "content")
 	s.from.put("_SUCCESS", "")
 	for _, key := range []string{"folder", "harmless/"} {
 		s.from.putWith(key, nil, minio.PutObjectOptions{ContentType: "application/x-directory"})
 	}
-	s.run(1).counts(summary{Copied: 3, Failed: 1}).lists(importer.Failed, "folder", "--hidden-keys")
-	s.run(1).counts(summary{Unchanged: 3, Failed: 1})
+	s.run(1).counts(summary{Copied: 3, Unverified: 1, Failed: 1}).lists(importer.Failed, "folder", "--hidden-keys")
+	s.run(1).counts(summary{Unchanged: 3, Unverified: 1, Failed: 1})
 	s.run(0, "--hidden-keys", s.keyFile("folder/file\n")).counts(summary{Copied: 1, Unchanged: 3})
 }
 

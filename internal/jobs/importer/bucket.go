@@ -33,6 +33,7 @@ type bucket struct {
 	versioned       bool // versioned reports that the bucket in Foci keeps versions, or would do so after a dry run.
 	sourceHasACLs   bool
 
+	search    keySearch
 	failures  atomic.Int64
 	reported  sync.Map     // reported has the messages that reportOnce has passed on.
 	tagProbes atomic.Int64 // tagProbes counts the requests for the tags of objects that seemed to have none.
@@ -94,7 +95,7 @@ func (b *bucket) copyAll(ctx context.Context) error {
 	}
 	b.copyDocuments(ctx)
 	b.listUnsupported(ctx)
-	if err := b.warnOfHiddenKeys(ctx); err != nil {
+	if err := b.checkPrefix(ctx); err != nil {
 		return err
 	}
 	if err := b.walk(ctx); err != nil {

@@ -16,20 +16,24 @@ import (
 )
 
 // MinIO stores an object as a directory, and its listings never look inside such a directory. While it has the object a,
-// it therefore serves a/b but does not list that key, whatever the prefix. No S3 request finds such a key, so an import
-// takes these precautions:
+// it therefore serves a/b but does not list that key. No S3 request finds such a key without its name, so an import takes
+// these steps:
 //
-//  1. It warns that the source is MinIO, and accepts the hidden keys in [Options.HiddenKeys].
-//  2. Without that list, it fails at any sign that keys are hidden: a folder marker without a trailing slash, a known key
-//     that the listing has lost, or a selected prefix that lies directly below an object.
-//  3. It asks for a key by name before it concludes that the key is gone.
+//  1. It accepts the hidden keys in [Options.HiddenKeys].
+//  2. Without that list, it asks MinIO to search its drives (search.go), which needs an administrator's right and a small bucket.
+//  3. Without that search, it reports the bucket as unverified. It also fails at any sign that keys are hidden: a folder marker
+//     without a trailing slash, a known key that the listing has lost, or a selected prefix that lies directly below an object.
+//  4. It asks for a key by name before it concludes that the key is gone.
 
-const hiddenKeysHelp = "see \"Keys that MinIO hides\" in docs/guides/import.md"
+const (
+	hiddenKeysHelp   = "see \"Keys that MinIO hides\" in docs/guides/import.md"
+	hiddenKeysRemedy = "name the hidden keys with --hidden-keys, and " + hiddenKeysHelp
+)
 
-// ParseKeys returns the keys in a text with one key on each line. It ignores empty lines, and keeps the spaces of a key.
+// ParseKeys returns the keys in a text with one key on each line. It ignores blank lines, and keeps the spaces of a key.
 func ParseKeys(text []byte) (keys []string) {
 	for line := range strings.Lines(string(text)) {
-		if key := strings.TrimRight(line, "\r\n"); key != "" {
+		if key := strings.TrimRight(line, "\r\n"); strings.TrimSpace(key) != "" {
 			keys = append(keys, key)
 		}
 	}
@@ -62,21 +66,20 @@ func revealsNothing(err error) bool {
 // mayMissKeys reports whether the source hides keys from its listings, and the operator has not supplied those keys.
 func (b *bucket) mayMissKeys() bool { return b.source.isMinIO.Load() && b.HiddenKeys == nil }
 
-// failIfHiding reports a failure if a synced key suggests that the source's listing omits other keys.
-func (k *keySync) failIfHiding(ctx context.Context) {
-	const remedy = "; name the hidden keys with --hidden-keys, and " + hiddenKeysHelp
+// checkForHiding records a sign if a synced key suggests that the source's listing omits other keys.
+func (k *keySync) checkForHiding(ctx context.Context) {
 	if !k.mayMissKeys() || k.incomplete {
 		return
 	}
 	if k.hidden {
-		k.reportOn(nil, Failed, "MinIO has stopped listing this key, so other keys in its folder may be missing in Foci"+remedy)
+		k.search.suspect(k.key, "MinIO has stopped listing this key, so other keys in its folder may be missing in Foci")
 		return
 	}
 	switch marker, err := k.isFolderMarker(ctx); {
 	case err != nil:
 		k.fail(ctx, nil, fmt.Errorf("cannot check whether the object is a folder marker that hides other keys: %w", err))
 	case marker:
-		k.reportOn(nil, Failed, "MinIO lists no key below this folder marker, so any content of the folder is missing in Foci"+remedy)
+		k.search.suspect(k.key, "MinIO lists no key below this folder marker, so any content of the folder is missing in Foci")
 	}
 }
 
@@ -94,36 +97,41 @@ func (k *keySync) isFolderMarker(ctx context.Context) (bool, error) {
 	return strings.Contains(info.ContentType, "-directory"), err
 }
 
-// warnOfHiddenKeys reports the keys that the source's listing may omit. Call it after a request to the source has succeeded.
-func (b *bucket) warnOfHiddenKeys(ctx context.Context) error {
+// checkPrefix records a sign if an object hides the selected prefix. Call it after a request to the source has succeeded.
+func (b *bucket) checkPrefix(ctx context.Context) error {
 	if !b.mayMissKeys() {
 		return nil
 	}
-	b.minIONote.Do(func() {
-		b.reportf(Note, "MinIO does not list a key such as a/b while the object a exists, so the import misses such keys in every bucket "+
-			"unless you name them with --hidden-keys; %s", hiddenKeysHelp)
-	})
 	end := strings.LastIndexByte(b.Prefix, '/')
 	if end <= 0 {
 		return nil
 	}
 	folder, err := b.source.current(ctx, b.from, b.Prefix[:end])
 	if folder != nil {
-		b.reportf(Failed, "MinIO lists no key with this prefix, because it has the object %q; name the keys with --hidden-keys, and %s", b.Prefix[:end], hiddenKeysHelp)
+		b.search.suspect("", fmt.Sprintf("MinIO lists no key with this prefix, because it has the object %q", b.Prefix[:end]))
 	}
 	return err
 }
 
-// joinWithHidden calls walk, and then calls start for each of [Options.HiddenKeys] that walk has not started.
-func (b *bucket) joinWithHidden(start func(*keySync) error, walk func(start func(*keySync) error) error) error {
+// joinWithHidden calls walk, and then calls start for each hidden key that walk has not started.
+func (b *bucket) joinWithHidden(ctx context.Context, start func(*keySync) error, walk func(start func(*keySync) error) error) error {
 	rest := map[string]bool{}
 	for _, key := range b.HiddenKeys {
 		rest[key] = true
 	}
 	err := walk(func(k *keySync) error {
 		delete(rest, k.key)
+		if b.mayMissKeys() {
+			b.search.add(k)
+		}
 		return start(k)
 	})
+	if b.HiddenKeys != nil && len(b.HiddenKeys) == 0 {
+		b.reportf(Note, "the file of --hidden-keys is empty, so the import assumes that the source lists every key")
+	}
+	if err == nil && b.mayMissKeys() {
+		return b.startHidden(ctx, start)
+	}
 	for _, key := range slices.Sorted(maps.Keys(rest)) {
 		if err == nil {
 			err = start(&keySync{key: key, stale: true, named: true})
@@ -139,6 +147,8 @@ func (k *keySync) findHidden(ctx context.Context) (sync bool, err error) {
 	switch {
 	case err != nil:
 		return false, fmt.Errorf("cannot check whether the source still has the key: %w", err)
+	case e == nil && k.named && k.key != strings.TrimSpace(k.key):
+		return false, errors.New("the source does not have this key; remove the spaces around the key in the file of --hidden-keys")
 	case e == nil && k.named:
 		return false, errors.New("the key is in the file of --hidden-keys, but the source does not have it")
 	case e == nil:

@@ -51,7 +51,7 @@ func (k *keySync) sync(ctx context.Context) {
 		k.last = attempt == maxAttempts
 		err := k.attempt(ctx)
 		if err == nil {
-			k.failIfHiding(ctx)
+			k.checkForHiding(ctx)
 			return
 		}
 		if !k.retries(err) {

@@ -15,7 +15,7 @@ type Options struct {
 	// Into is the name of the bucket in Foci. If it is empty, the source's name is used.
 	Into string
 	// HiddenKeys names keys of Bucket that the source may not list. They must begin with Prefix. If HiddenKeys is nil, a run
-	// warns if the source is known to hide keys.
+	// searches for such keys if the source is MinIO.
 	HiddenKeys []string
 
 	DryRun          bool // DryRun reports what a run would do, and changes nothing.
@@ -51,7 +51,7 @@ const (
 	Omitted      Kind = "omitted"      // A setting or a grant was not carried over.
 	Kept         Kind = "kept"         // A change in Foci took precedence over the source.
 	Extra        Kind = "extra"        // A copy stays although its original is gone.
-	Unverified   Kind = "unverified"   // The source offers nothing to verify a copy's content against.
+	Unverified   Kind = "unverified"   // The source offers nothing to verify a copy's content, or the completeness of a listing, against.
 	Public       Kind = "public"       // The source grants access to everybody.
 	Irreversible Kind = "irreversible" // A lock cannot be undone.
 	Note         Kind = "note"         // The administrator should check something.

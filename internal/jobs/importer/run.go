@@ -31,7 +31,6 @@ type run struct {
 	outages atomic.Int64 // outages counts the consecutive failures that were not specific to one key.
 
 	reporting sync.Mutex
-	minIONote sync.Once
 }
 
 // Run imports buckets with a session that has administrator rights. It reports the keys and the buckets that it

@@ -134,8 +134,9 @@ func (b *bucket) walk(ctx context.Context) (err error) {
 		return nil
 	}
 	listed := grouped(b.source.list(ctx, b.from, listing{prefix: b.Prefix, versions: b.sourceVersioned}))
-	err = b.joinWithHidden(start, func(start func(*keySync) error) error { return join(listed, grouped(b.listHeld(ctx)), start) })
+	err = b.joinWithHidden(ctx, start, func(start func(*keySync) error) error { return join(listed, grouped(b.listHeld(ctx)), start) })
 	_ = workers.Wait() // The workers report their errors as findings.
+	b.reportSigns()
 	return cmp.Or(err, b.ledger.flush(ctx))
 }
 

@@ -54,7 +54,28 @@ func (s *Store) fetchOnce(ctx context.Context, method, bucket, key string, query
 	if err != nil {
 		return nil, err
 	}
-	req, err := http.NewRequestWithContext(ctx, method, at.url+s3utils.EncodePath(key), nil)
+	at.url += s3utils.EncodePath(key)
+	return s.sendSigned(ctx, method, at, query, header)
+}
+
+// MinIOAdmin makes one call of MinIO's administration API without retries, and returns the body of the response. The bucket
+// selects the region of the signature.
+func (s *Store) MinIOAdmin(ctx context.Context, bucket, call string, query url.Values) (io.ReadCloser, error) {
+	at, err := s.locate(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	at.url = s.Client.EndpointURL().JoinPath("minio/admin/v3", call).String()
+	res, err := s.sendSigned(ctx, http.MethodPost, at, query, nil)
+	if err != nil {
+		return nil, err
+	}
+	return res.Body, nil
+}
+
+// sendSigned sends a request without a body, and converts an error response to an error.
+func (s *Store) sendSigned(ctx context.Context, method string, at location, query url.Values, header http.Header) (*http.Response, error) {
+	req, err := http.NewRequestWithContext(ctx, method, at.url, nil)
 	if err != nil {
 		return nil, err
 	}
