@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -188,10 +189,28 @@ func failBackFromStore(a *site, store *process.MinIO) {
 	must(t, err)
 	must(t, c.RemoveObject(t.Context(), bucket, "before/2", minio.RemoveObjectOptions{}))
 	a.foci("mirror failback %s --delete", name)
+	confirmDeletion(a, c, name)
 	want := storeVersions(t, store, bucket)
 	wantEqual(t, "the failback from MinIO", contents(a.versions(name)), want)
 
 	a.foci("mirror resume %s", name)
 	a.converge(name)
 	wantEqual(t, "MinIO after the failback", storeVersions(t, store, bucket), want)
+}
+
+// confirmDeletion permanently deletes a version in MinIO, and takes that deletion through the review.
+func confirmDeletion(a *site, c *minio.Client, name string) {
+	t := a.t
+	info, err := c.StatObject(t.Context(), bucket, "before/3", minio.StatObjectOptions{})
+	must(t, err)
+	must(t, c.RemoveObject(t.Context(), bucket, info.Key, minio.RemoveObjectOptions{VersionID: info.VersionID}))
+	before := a.versions(name)
+	out, err := a.try("mirror failback %s --delete", name)
+	if err == nil || !strings.Contains(out, "1 to review") {
+		t.Fatalf("the failback printed %q and returned %v", out, err)
+	}
+	wantEqual(t, "the bucket before the confirmation", a.versions(name), before)
+	file := filepath.Join(t.TempDir(), "review.txt")
+	must(t, os.WriteFile(file, []byte(out), 0o600))
+	a.foci("mirror failback %s --delete --confirm %s", name, file)
 }

@@ -23,19 +23,26 @@ stopped. Then resume the mirror, which treats the fetched data at the destinatio
 In a new cluster, also give the destination. The command then creates the bucket NAME like the
 destination's bucket, and adds a paused mirror.
 
+A destination that has lost data looks as if its users had deleted that data. With --delete, the
+command therefore lists each change that would discard something in a line that begins with "review".
+Save the output, remove the lines that you do not accept, and pass the file to --confirm.
+
 The output lists everything that needs attention, and with --verbose also each change. The exit
-status is 1 if a key has failed or has a conflict. The command needs feature level 4.
+status is 1 if a key has failed, has a conflict or needs a review. The command needs feature level 4.
 
   # List what would change
   foci mirror failback photos --delete --dry-run
-  # Fetch all changes, including deletions
-  foci mirror failback photos --delete
+  # Fetch the changes, and list the deletions for a review
+  foci mirror failback photos --delete > review.txt
+  # Apply the reviewed deletions
+  foci mirror failback photos --delete --confirm review.txt
   # Fill a new cluster from the second site
-  foci mirror failback photos site-b --delete`
+  foci mirror failback photos site-b`
 
 func mirrorFailback(a *command.App) *cobra.Command {
 	r := command.Remote{TimeoutPerOperation: true}
 	var o mirror.FailbackOptions
+	var confirm string
 	c := &cobra.Command{
 		Use: "failback NAME [DESTINATION[/BUCKET]]", Short: "Fetch the changes that were made at the destination", Long: mirrorFailbackHelp,
 		Args: command.UsageArgs(cobra.RangeArgs(1, 2)),
@@ -48,6 +55,16 @@ func mirrorFailback(a *command.App) *cobra.Command {
 					return command.Usage(err)
 				}
 			}
+			if c.Flags().Changed("confirm") {
+				if !o.Delete {
+					return command.Usagef("--confirm needs --delete")
+				}
+				ids, err := readConfirmed(confirm)
+				if err != nil {
+					return command.Usage(fmt.Errorf("--confirm %s: %w", confirm, err))
+				}
+				o.Confirmed = func(id string) bool { return ids[id] }
+			}
 			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
 				return failBack(ctx, a, admin, args[0], &o)
 			})
@@ -55,7 +72,8 @@ func mirrorFailback(a *command.App) *cobra.Command {
 	}
 	f := c.Flags()
 	f.BoolVarP(&o.DryRun, "dry-run", "n", false, "list the changes, and change nothing")
-	f.BoolVar(&o.Delete, "delete", false, "also follow permanent deletions, lifted holds and shortened retentions")
+	f.BoolVar(&o.Delete, "delete", false, "also follow permanent deletions, replaced tags and weakened locks, once they are confirmed")
+	f.StringVar(&confirm, "confirm", "", "apply the changes whose review lines are in this `file`")
 	f.BoolVar(&o.Overwrite, "overwrite", false, "take the destination's content if both sides have changed an object")
 	f.BoolVar(&o.AllowPlaintext, "allow-plaintext", false, "store encrypted objects in plain text if this cluster has no master key for them")
 	f.BoolVar(&o.OpaqueETags, "opaque-etags", false, "accept content that does not match its ETag, for an S3 store whose ETags are not MD5 sums")
@@ -72,14 +90,15 @@ type failbackResult struct {
 	Removed   int    `json:"removed"`
 	Kept      int    `json:"kept"`
 	Unsent    int    `json:"unsent"`
+	Review    int    `json:"review"`
 	Conflicts int    `json:"conflicts"`
 	Failed    int    `json:"failed"`
 	DryRun    bool   `json:"dry_run,omitempty"`
 }
 
 func (r *failbackResult) text() string {
-	text := fmt.Sprintf("%d fetched, %d updated, %d removed, %d kept, %d unsent, %s, %d failed",
-		r.Fetched, r.Updated, r.Removed, r.Kept, r.Unsent, command.Plural(r.Conflicts, "conflict"), r.Failed)
+	text := fmt.Sprintf("%d fetched, %d updated, %d removed, %d kept, %d unsent, %d to review, %s, %d failed",
+		r.Fetched, r.Updated, r.Removed, r.Kept, r.Unsent, r.Review, command.Plural(r.Conflicts, "conflict"), r.Failed)
 	if r.DryRun {
 		return "dry run, nothing was changed; " + text
 	}
@@ -100,13 +119,20 @@ func failBack(ctx context.Context, a *command.App, admin mirror.Admin, name stri
 	}
 	result := failbackResult{
 		Kind: "summary", Fetched: n[mirror.Fetched], Updated: n[mirror.Updated], Removed: n[mirror.Removed], Kept: n[mirror.Retained],
-		Unsent: n[mirror.Unsent], Conflicts: n[mirror.Conflict], Failed: n[mirror.Failed], DryRun: o.DryRun,
+		Unsent: n[mirror.Unsent], Review: n[mirror.Review], Conflicts: n[mirror.Conflict], Failed: n[mirror.Failed], DryRun: o.DryRun,
 	}
 	if err := cmp.Or(printErr, a.Print(result, func() error { return a.Line("%s", result.text()) })); err != nil {
 		return err
 	}
 	if result.Conflicts+result.Failed > 0 {
 		return &foci.Error{Kind: foci.NotReady, Where: "mirror " + name, Msg: "the failback is incomplete", Fix: "resolve the conflicts and failures, and run the command again"}
+	}
+	if result.Review > 0 {
+		return &foci.Error{
+			Kind: foci.NotReady, Where: "mirror " + name,
+			Msg: "some changes would discard data in this cluster, and the destination may have lost that data by accident",
+			Fix: "save the review lines that you accept in a file, and add --confirm FILE; to keep the data, leave out --delete",
+		}
 	}
 	if !o.DryRun {
 		a.Message("if the applications had stopped writing to the destination before this run, continue with foci mirror resume %s", name)
@@ -121,6 +147,9 @@ func formatFinding(f *mirror.Finding) string {
 	}
 	if text != "" && f.Detail != "" {
 		text += ": "
+	}
+	if f.ID != "" {
+		text = f.ID + "  " + text
 	}
 	return fmt.Sprintf("%-8s  %s%s", f.Kind, text, command.EscapeText(f.Detail))
 }

@@ -77,6 +77,9 @@ type FailbackPlan struct {
 	Unsent bool
 	// Conflict reports that both sides have replaced the content, and that the source did so last.
 	Conflict bool
+	// Reverts reports that the fetch of [Failback.PlanCurrent] replaces the source's content with older content. Either a
+	// client has uncovered that content, or the destination has lost the newer copy.
+	Reverts bool
 }
 
 // PlanCurrent compares only the current versions. It applies if either side keeps no versions.
@@ -94,11 +97,8 @@ func (f *Failback) PlanCurrent() (p FailbackPlan) {
 		fetch = !f.Copies[c].Own || f.Revives
 	case f.Copies[c].Holds == s:
 		p.Pairs = []Pair{{Source: s, Copy: c}}
-	case f.Source[s].Arrived && f.Copies[c].Own && !f.Revives && f.Copies[c].Written+lastInSecond < f.Source[s].Written:
-		// No client has uncovered the older copy, so the destination has returned to an earlier state.
-		fetch, p.Conflict = f.Overwrite, !f.Overwrite
 	case f.Source[s].Arrived:
-		fetch = true
+		fetch, p.Reverts = true, f.Copies[c].Own || f.Copies[c].latest() < f.Source[s].Written
 	case f.Copies[c].Own:
 		p.Unsent = true
 	default:
@@ -188,6 +188,14 @@ func (r *returner) hidesCopy(j int) bool {
 
 // lastInSecond turns a time that was rounded down into the latest time that a listing shows as the same second.
 const lastInSecond = int64(time.Second - time.Millisecond)
+
+// latest returns the latest time at which a copy can have been written.
+func (c *Remote) latest() int64 {
+	if c.Written%int64(time.Second) != 0 {
+		return c.Written
+	}
+	return c.Written + int64(time.Second) - 1
+}
 
 // chooseIDs gives the fresh copies IDs that keep the destination's order, and that hold their times where possible.
 func (r *returner) chooseIDs() {

@@ -189,7 +189,8 @@ func TestFailbackOfCurrentVersions(t *testing.T) {
 		want  FailbackPlan
 	}{
 		"a new object":                 {Failback{Copies: older}, fetch},
-		"a replaced object":            {Failback{Source: arrived, Copies: older}, fetch},
+		"a replaced object":            {Failback{Source: arrived, Copies: newer}, fetch},
+		"an older object":              {Failback{Source: arrived, Copies: older}, FailbackPlan{Fetches: fetch.Fetches, Reverts: true}},
 		"a deleted object":             {Failback{Source: arrived}, FailbackPlan{Drops: []int{0}}},
 		"an unchanged object":          {Failback{Source: unsent, Copies: []Remote{{Own: true}}}, FailbackPlan{Pairs: []Pair{{}}}},
 		"an object that was not sent":  {Failback{Source: unsent}, FailbackPlan{Unsent: true}},
@@ -198,8 +199,8 @@ func TestFailbackOfCurrentVersions(t *testing.T) {
 		"an uncovered copy":            {Failback{Copies: own, Revives: true}, fetch},
 		"a later write there":          {Failback{Source: unsent, Copies: newer}, fetch},
 		"a later write here":           {Failback{Source: unsent, Copies: older}, FailbackPlan{Conflict: true}},
-		"a store that was rolled back": {Failback{Source: later, Copies: own}, FailbackPlan{Conflict: true}},
-		"an uncovered older copy":      {Failback{Source: later, Copies: own, Revives: true}, fetch},
+		"a store that was rolled back": {Failback{Source: later, Copies: own}, FailbackPlan{Fetches: fetch.Fetches, Reverts: true}},
+		"an uncovered older copy":      {Failback{Source: later, Copies: own, Revives: true}, FailbackPlan{Fetches: fetch.Fetches, Reverts: true}},
 		"a resolved conflict":          {Failback{Source: unsent, Copies: older, Overwrite: true}, fetch},
 	} {
 		if got := c.state.PlanCurrent(); !reflect.DeepEqual(got, c.want) {

@@ -112,6 +112,7 @@ func Open(ctx context.Context, env runner.Env) (runner.Worker, error) {
 	if err != nil {
 		return nil, err
 	}
+	c.src.downtimes = env.Downtimes
 	if c.src.Progress = env.Progress; c.fs != nil {
 		return fileSystemWorker{c}, nil
 	}

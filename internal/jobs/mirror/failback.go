@@ -18,8 +18,12 @@ type FailbackOptions struct {
 	Destination, Bucket string
 
 	DryRun bool // DryRun reports what a run would do, and changes nothing.
-	// Delete also brings back the changes that destroy or expose data: permanent deletions, and weakened locks.
+	// Delete also brings back the changes that discard something in the source: permanent deletions, older content,
+	// replaced tags and weakened locks. Each such change is only reported as [Review] until it is confirmed.
 	Delete bool
+	// Confirmed reports whether the administrator has confirmed the change with a [Finding.ID]. It is called concurrently.
+	// If it is nil, no change is confirmed.
+	Confirmed func(id string) bool
 	// Overwrite lets the destination win a [Conflict].
 	Overwrite      bool
 	AllowPlaintext bool // AllowPlaintext stores encrypted objects in plain text if the cluster has no master key for them.
@@ -37,14 +41,15 @@ const DefaultParallel = 16
 // FindingKind classifies a [Finding].
 type FindingKind string
 
-// The kinds of findings. In a dry run, Fetched, Updated and Removed describe what a run would do. Only Conflict and Failed
-// make a run incomplete.
+// The kinds of findings. In a dry run, Fetched, Updated and Removed describe what a run would do. Only Review, Conflict and
+// Failed make a run incomplete.
 const (
 	Fetched  FindingKind = "fetched"  // a version, a delete marker or an object was added to the source
 	Updated  FindingKind = "updated"  // the tags, the metadata or the lock of a version were changed
 	Removed  FindingKind = "removed"  // something that was deleted at the destination was deleted in the source
 	Retained FindingKind = "kept"     // the source did not follow a deletion or a weakened lock, or keeps its own deletion
 	Unsent   FindingKind = "unsent"   // the source has a write that may never have arrived, which stays
+	Review   FindingKind = "review"   // a change would discard something in the source, and has not been confirmed
 	Conflict FindingKind = "conflict" // both sides have changed the content, and neither was changed
 	Failed   FindingKind = "failed"   // a key could not be compared or changed
 	Note     FindingKind = "note"     // the administrator should check something
@@ -57,6 +62,8 @@ type Finding struct {
 	// Version is a version ID of the source, or of the destination if the source has no such version.
 	Version string `json:"version_id,omitempty"`
 	Detail  string `json:"detail,omitempty"`
+	// ID identifies the change of a [Review] in later runs.
+	ID string `json:"id,omitempty"`
 }
 
 // Failback fetches the changes that were made at the destination of a paused mirror, and lets the mirror treat the
@@ -83,7 +90,7 @@ func (a Admin) Failback(ctx context.Context, name string, o *FailbackOptions) er
 	}
 	complete, counting := true, *o
 	counting.Report = func(f Finding) {
-		complete = complete && f.Kind != Conflict && f.Kind != Failed
+		complete = complete && f.Kind != Review && f.Kind != Conflict && f.Kind != Failed
 		o.Report(f)
 	}
 	if err := a.runFailback(ctx, j, &counting); err != nil || !complete {

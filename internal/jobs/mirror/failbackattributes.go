@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -34,7 +35,13 @@ func (r *returning) refresh(ctx context.Context, p mirrorplan.Pair, h *holding) 
 	if err != nil {
 		return err
 	}
-	if change != nil && !r.options.DryRun {
+	changes := change != nil
+	if changes {
+		if changes, err = r.allowsMeta(ctx, p, change); err != nil {
+			return err
+		}
+	}
+	if changes && !r.options.DryRun {
 		v, err := r.setMeta(ctx, h.id, change)
 		if isKind(foci.NotFound, err) {
 			return errMoved
@@ -46,7 +53,7 @@ func (r *returning) refresh(ctx context.Context, p mirrorplan.Pair, h *holding) 
 			h.source, h.id = -1, v.Cursor
 		}
 	}
-	if change != nil {
+	if changes {
 		r.tell(Updated, h.id.String(), "the tags or the metadata")
 	}
 	if !r.versioned || r.src.Settings().ObjectLock == nil {
@@ -77,7 +84,7 @@ func (r *returning) setMeta(ctx context.Context, id foci.Version, change func([]
 	return s.SetMeta(ctx, r.name, exactID(id), func([]byte) ([]byte, error) { return meta, nil })
 }
 
-// refreshLock gives a version the lock of its copy. It weakens the lock only with the option Delete, and only if the copy
+// refreshLock gives a version the lock of its copy. It weakens the lock only after a confirmation, and only if the copy
 // has certainly had a lock.
 func (r *returning) refreshLock(ctx context.Context, p mirrorplan.Pair) error {
 	v := &r.Source[p.Source]
@@ -96,8 +103,8 @@ func (r *returning) refreshLock(ctx context.Context, p mirrorplan.Pair) error {
 	retention, hold := objmeta.CompareLocks(have, want, now)
 	shortened := retention == objmeta.Weakens && (want.Mode != "" || r.hasArrived(r.name.Key, v.Written))
 	lifted := hold == objmeta.Weakens && want.HoldReleased
-	if (shortened || lifted) && !r.options.Delete {
-		r.tell(Retained, string(id), "the lock was weakened at the destination"+useDelete)
+	state := fmt.Sprint(have.Mode, have.RetainUntil.Unix(), have.LegalHold, want.Mode, want.RetainUntil.Unix(), want.LegalHold)
+	if (shortened || lifted) && !r.allows(discard{v, "the lock is weaker at the destination", state}) {
 		shortened, lifted = false, false
 	}
 	setRetention := shortened || retention == objmeta.Tightens || retention == objmeta.Extends && want.RetainUntil.After(now)

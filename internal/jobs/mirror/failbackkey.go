@@ -145,24 +145,22 @@ func (r *returning) doubtArrivals() {
 	}
 }
 
-const (
-	useDelete   = "; add --delete to follow"
-	fixConflict = "; add --overwrite to take the destination's content, or keep this cluster's with foci mirror resume --overwrite"
-)
+const fixConflict = "; add --overwrite to take the destination's content, or keep this cluster's with foci mirror resume --overwrite"
 
 // syncCurrent makes the source's current content match.
 func (r *returning) syncCurrent(ctx context.Context, plan *mirrorplan.FailbackPlan) error {
 	switch {
 	case plan.Conflict:
 		r.tell(Conflict, "", "both sides have changed the object, and this cluster did so last"+fixConflict)
+	case plan.Reverts && !r.allows(discard{version: &r.Source[len(r.Source)-1], what: "the destination has older content"}):
 	case len(plan.Fetches) > 0:
 		if err := r.fetchCurrent(ctx, plan.Fetches[0].Copy); err != nil {
 			return err
 		}
 		r.tell(Fetched, "", "")
 	case len(plan.Drops) == 0:
-	case !r.options.Delete && r.src.Settings().Versioning != client.VersioningEnabled:
-		r.tell(Retained, "", "the object was deleted at the destination"+useDelete)
+	case r.src.Settings().Versioning != client.VersioningEnabled &&
+		!r.allows(discard{version: &r.Source[plan.Drops[0]], what: "the object is gone at the destination"}):
 	default:
 		c, err := r.unchanged(ctx)
 		if err == nil && !r.options.DryRun {
@@ -306,37 +304,34 @@ func (r *returning) dropVersions(ctx context.Context, drops []int) error {
 			if v.Marker != markers {
 				continue
 			}
-			why, err := r.drop(ctx, v, stays)
-			switch {
-			case err != nil:
+			dropped, err := r.drop(ctx, v, stays)
+			if err != nil {
 				return err
-			case why == "":
-				r.tell(Removed, v.ID.String(), "")
-			default:
-				stays = true
-				r.tell(Retained, v.ID.String(), why)
 			}
+			stays = stays || !dropped
 		}
 	}
 	return nil
 }
 
-// drop deletes a version, or returns the reason for which it stays.
-func (r *returning) drop(ctx context.Context, v *mirrorplan.Local, contentStays bool) (why string, err error) {
+// drop deletes a version if it may, and reports the outcome.
+func (r *returning) drop(ctx context.Context, v *mirrorplan.Local, contentStays bool) (dropped bool, err error) {
 	switch {
 	case v.Marker && contentStays:
-		return "the delete marker was deleted at the destination, but may hide a version that stays", nil
-	case !v.Marker && !r.options.Delete:
-		return "the version was deleted at the destination" + useDelete, nil
-	case r.options.DryRun:
-		return "", nil
+		r.tell(Retained, v.ID.String(), "the delete marker is gone at the destination, but may hide a version that stays")
+		return false, nil
+	case !v.Marker && !r.allows(discard{version: v, what: "the version is gone at the destination"}):
+		return false, nil
+	case !r.options.DryRun:
+		_, err = r.src.Session.RetractVersion(ctx, r.name, exactID(v.ID))
 	}
-	switch _, err := r.src.Session.RetractVersion(ctx, r.name, exactID(v.ID)); {
+	switch {
 	case errors.Is(err, foci.ErrLocked):
-		return "the version was deleted at the destination, but object lock protects it in this cluster", nil
-	case isKind(foci.NotFound, err):
-		return "", nil
-	default:
-		return "", err
+		r.tell(Retained, v.ID.String(), "the version is gone at the destination, but object lock protects it in this cluster")
+		return false, nil
+	case err != nil && !isKind(foci.NotFound, err):
+		return false, err
 	}
+	r.tell(Removed, v.ID.String(), "")
+	return true, nil
 }

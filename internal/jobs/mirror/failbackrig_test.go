@@ -104,9 +104,12 @@ func (d *drill) wantComplete() {
 	s3Must(d.t, err)
 }
 
-// failBack runs a failback, and returns its findings other than notes.
+// failBack runs a failback, and returns its findings other than notes. By default, every change is confirmed.
 func (d *drill) failBack(o FailbackOptions) (found []Finding) {
 	d.t.Helper()
+	if o.Confirmed == nil {
+		o.Confirmed = confirmAll
+	}
 	o.Report = func(f Finding) {
 		if f.Kind != Note {
 			found = append(found, f)
@@ -115,6 +118,8 @@ func (d *drill) failBack(o FailbackOptions) (found []Finding) {
 	s3Must(d.t, d.admin.Failback(d.t.Context(), d.name, &o))
 	return found
 }
+
+func confirmAll(string) bool { return true }
 
 // wantOnly checks that every finding has one of the given kinds.
 func (d *drill) wantOnly(found []Finding, kinds ...FindingKind) {

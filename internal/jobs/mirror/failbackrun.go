@@ -113,6 +113,7 @@ func (f *failback) loadProgress(ctx context.Context, jobs job.Store, j *job.Job)
 	if err != nil {
 		return err
 	}
+	f.src.downtimes = status.State.DowntimesUntil(time.Now())
 	arrived, hasRun := status.Arrived(), status.State.Start != 0
 	failures, err := jobs.Failures(ctx, j.ID)
 	if err != nil {

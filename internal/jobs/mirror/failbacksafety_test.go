@@ -87,7 +87,7 @@ func (d *drill) importedVersions() {
 	}
 
 	var inserted error
-	s3Must(d.t, d.admin.Failback(ctx, d.name, &FailbackOptions{Delete: true, Parallel: 1, Report: func(f Finding) {
+	s3Must(d.t, d.admin.Failback(ctx, d.name, &FailbackOptions{Delete: true, Confirmed: confirmAll, Parallel: 1, Report: func(f Finding) {
 		if f.Kind == Removed && f.Key == "deleted" {
 			inserted = d.insertOld("later", "old")
 		}
@@ -199,7 +199,7 @@ func (d *drill) unversionedTags() {
 	d.from.tag("ours", "", "unsent")
 	for _, value := range []string{"1", "2"} {
 		d.to.tag("theirs", "", value)
-		d.wantFinding(d.failBack(FailbackOptions{}), Unsent, "ours")
+		d.wantFinding(d.failBack(FailbackOptions{Delete: true}), Unsent, "ours")
 		d.from.wantTag("theirs", "", value)
 	}
 	d.from.wantTag("ours", "", "unsent")

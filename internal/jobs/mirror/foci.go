@@ -139,8 +139,9 @@ type fociKey struct {
 	// refused is the first error that concerned only one version. The other versions are still copied.
 	refused error
 	// blocked reports that a deleted version stays at the destination, because it is locked or adopted.
-	blocked bool
-	alias   alias
+	blocked  bool
+	alias    alias
+	relocked []foci.Version // relocked is [Work.Relocked].
 }
 
 func (t *fociTarget) key(key string) *fociKey {

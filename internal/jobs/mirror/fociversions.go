@@ -21,6 +21,7 @@ const versionBatch = 500
 
 // syncVersions makes a key of a versioned destination match.
 func (k *fociKey) syncVersions(ctx context.Context, w *Work) error {
+	k.relocked = w.Relocked
 	if k.src.Settings().ObjectLock != nil && k.dst.Bucket(k.to.Bucket).ObjectLock == nil {
 		if err := k.Check(ctx); err != nil {
 			return err
@@ -175,11 +176,15 @@ func (k *fociKey) changeLock(ctx context.Context, v *client.ObjectVersion, has, 
 		return nil
 	}
 	own, _, err := k.owner(ctx, v)
-	if err == nil && (hold == objmeta.Extends || hold == objmeta.Weakens && k.mayDestroy(own)) {
+	var refusal error
+	if k.mayDestroy(own) && (hold == objmeta.Weakens || retention == objmeta.Weakens) {
+		refusal = k.refuseWeakening(v)
+	}
+	if err == nil && (hold == objmeta.Extends || hold == objmeta.Weakens && k.mayDestroy(own) && refusal == nil) {
 		err = k.session.SetLegalHold(ctx, k.to, exactID(v.Cursor), want.LegalHold)
 	}
 	switch {
-	case err != nil || retention == objmeta.Unchanged:
+	case err != nil, retention == objmeta.Unchanged, retention == objmeta.Weakens && refusal != nil:
 	case retention == objmeta.Extends:
 		err = k.session.SetRetention(ctx, k.to, exactID(v.Cursor), want.Mode, want.RetainUntil)
 	case k.mayDestroy(own):
@@ -188,7 +193,7 @@ func (k *fociKey) changeLock(ctx context.Context, v *client.ObjectVersion, has, 
 			return errMoved
 		}
 	}
-	return deferLock(err)
+	return cmp.Or(deferLock(err), refusal)
 }
 
 // copyVersion stores a version of the source at the destination, under its own ID or as a substitute.

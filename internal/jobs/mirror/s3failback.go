@@ -81,6 +81,7 @@ type s3Return struct {
 	*s3Key
 	site *s3SecondSite
 	view *remoteKey
+	lost []bool // lost is the result of [s3Return.findLost].
 }
 
 func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error) {
@@ -105,6 +106,9 @@ func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error)
 	}
 	onlyCurrent, err := s.wasUnversioned()
 	if err != nil {
+		return nil, err
+	}
+	if k.lost, err = k.findLost(ctx); err != nil {
 		return nil, err
 	}
 	k.describeSource(onlyCurrent)
@@ -178,7 +182,7 @@ func (k *s3Return) matchVersions() {
 		if j, ok := byNonce[nonceOf(k.view.identities[i])]; ok {
 			r.Holds, r.Own = j, false // The copy is no repeat of the version that its stamp names.
 		}
-		if r.Holds >= 0 || c.Stamp == nil || r.Own && !k.site.run.isLost(originalTime(c)) {
+		if r.Holds >= 0 || c.Stamp == nil || r.Own && !k.lost[i] {
 			continue
 		}
 		switch j, exists := byID[c.Stamp.Version]; {
@@ -203,11 +207,11 @@ func (k *s3Return) matchCurrent(ctx context.Context) error {
 	if i < 0 || k.Copies[i].Marker {
 		return nil
 	}
-	c, r, run := &k.Copies[i], &k.view.Copies[i], k.site.run
+	c, r := &k.Copies[i], &k.view.Copies[i]
 	switch {
 	case r.Holds >= 0 && r.Holds == j:
 		return nil
-	case r.Own && run.isLost(originalTime(c)):
+	case r.Own && k.lost[i]:
 		r.Own, r.Written = false, originalTime(c)
 	case k.spec.failback.Active && c.Modified > k.spec.failback.Began.UnixNano(): // The mirror was paused at that time.
 		r.Own = false

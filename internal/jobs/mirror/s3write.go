@@ -25,6 +25,9 @@ import (
 func (k *s3Key) sync(ctx context.Context) error {
 	k.omitTags(ctx)
 	plan := k.Plan()
+	if err := k.refuseOrphans(ctx, &plan); err != nil {
+		return err
+	}
 	if len(plan.Steps) > 0 {
 		if err := k.confirmVersioning(ctx); err != nil {
 			return err

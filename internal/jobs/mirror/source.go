@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // Source is the bucket that a mirror copies.
@@ -19,6 +20,8 @@ type Source struct {
 	Bucket  string
 	// Progress belongs to the running job. It is nil in Prepare and Verify.
 	Progress runner.Progress
+
+	downtimes []job.Downtime // downtimes is set for the running job and for a failback.
 }
 
 // NewSource returns the source for a bucket.

@@ -79,8 +79,10 @@ type Listed struct {
 // Work says what may have changed in one key. The key's current version may always have changed.
 type Work struct {
 	Key string
-	// Full requires a comparison of all versions with their tags and locks. The other fields are then empty.
+	// Full requires a comparison of all versions with their tags and locks. The other fields, except Relocked, are then empty.
 	Full bool
+	// Relocked holds the IDs of versions for which the feed has reported a change of the lock.
+	Relocked []foci.Version
 	// Added holds the IDs ([client.ObjectVersion.Cursor]) of new versions and delete markers. An ID can be
 	// lower than the IDs of copied versions, and can belong to a write that never took effect. It can also name
 	// a copied version that has new metadata.

@@ -46,7 +46,18 @@ func (w *worker) Apply(ctx context.Context, work *runner.Work) error {
 	if err := w.check(ctx); err != nil {
 		return err
 	}
-	return w.target.Sync(ctx, workOf(work))
+	keyWork := workOf(work)
+	keyWork.Relocked = relocked(work.Changes)
+	return w.target.Sync(ctx, keyWork)
+}
+
+func relocked(changes []client.Change) (ids []foci.Version) {
+	for _, c := range changes {
+		if id, err := foci.ParseVersion(string(c.VersionID)); err == nil && c.Kind == client.ChangeLock {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 func workOf(from *runner.Work) Work {

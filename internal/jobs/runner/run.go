@@ -13,7 +13,9 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/lock"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/backoff"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -136,6 +138,9 @@ func (r *run) start(ctx context.Context) error {
 	}
 	now := time.Now()
 	r.problems.inherit(&r.state, now)
+	if r.job.Kind == job.Mirror && peer.Of(r.Client).Layout().Allows(feature.Autonomy) {
+		r.state.Downtimes = r.state.DowntimesUntil(now)
+	}
 	if r.job.Kind == job.FileSystemMirror {
 		r.driver = newRounds(r, target)
 	} else if r.driver, err = newFollower(ctx, r, target); err != nil {
@@ -247,6 +252,9 @@ func (r *run) work(ctx context.Context) {
 	}
 	var w Worker
 	env := Env{Job: r.job, Client: r.Client, Keys: r.Keys, Log: r.log, Fence: r.fence, Progress: progress{r}}
+	r.mu.Lock()
+	env.Downtimes = r.state.Downtimes
+	r.mu.Unlock()
 	if !r.retry(ctx, openStep, func() (err error) { w, err = r.Kinds[r.job.Kind](r.working, env); return err }) {
 		return
 	}

@@ -31,6 +31,8 @@ type Env struct {
 	Log  *slog.Logger
 	// Fence is the token of the job's lock. A later runner of the job has a greater token.
 	Fence client.Fence
+	// Downtimes is [job.State.Downtimes], including the period before this run.
+	Downtimes []job.Downtime
 	Progress
 }
 

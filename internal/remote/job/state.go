@@ -44,6 +44,8 @@ type State struct {
 	Target string `json:"target,omitempty"`
 	// Memo belongs to the job's worker.
 	Memo json.RawMessage `json:"memo,omitempty"`
+	// Downtimes lists the periods between the runs of a mirror. It needs feature level 4.
+	Downtimes []Downtime `json:"downtimes,omitempty"`
 
 	Counts
 	// FailingSince is the time of the first failure of the oldest failing key.

@@ -1,0 +1,93 @@
+package mirror
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/mirrorplan"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+)
+
+// A destination that was rolled back, or that has lost some copies, looks exactly like a destination whose clients have
+// deleted those copies. Older tags and weaker locks are ambiguous too, and can also mean that the source's change never
+// arrived. No comparison can tell these cases apart, so a failback discards nothing in the source on its own:
+//
+//  1. A run reports each such change as [Review], with an ID.
+//  2. The administrator confirms the IDs of the changes that clients have made.
+//  3. A later run applies those changes.
+//
+// An ID covers the source's state, so a confirmation never discards something that the administrator has not seen.
+
+// discard is a change that would destroy or expose something in the source.
+type discard struct {
+	version *mirrorplan.Local
+	// what describes the difference, and state holds anything else that the confirmation must cover.
+	what, state string
+}
+
+// allows reports whether a change may be applied. If it may not, allows reports the change.
+func (r *returning) allows(d discard) bool {
+	version := d.version.ID.String()
+	if !r.options.Delete {
+		r.tell(Retained, version, d.what+"; add --delete to follow")
+		return false
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s %d %q %q", r.name.Bucket, r.name.Key, version, d.version.Written, d.what, d.state))
+	id := fmt.Sprintf("%x", sum[:FindingIDLength/2])
+	if r.options.Confirmed != nil && r.options.Confirmed(id) {
+		return true
+	}
+	if !r.versioned {
+		version = ""
+	}
+	r.report(Finding{Kind: Review, Key: r.name.Key, Version: version, Detail: d.what, ID: id})
+	return false
+}
+
+// FindingIDLength is the number of hex digits in [Finding.ID].
+const FindingIDLength = 20
+
+// allowsMeta reports whether a version may get the metadata of its copy. New tags need no confirmation.
+func (r *returning) allowsMeta(ctx context.Context, p mirrorplan.Pair, change func([]byte) ([]byte, error)) (bool, error) {
+	v, c := &r.Source[p.Source], &r.Copies[p.Copy]
+	if r.Exact && !r.versioned && !c.Own && c.Written > v.Written { // The change has a time, which shows that it is the later one.
+		return true, nil
+	}
+	stored, err := statVersion(ctx, r.src.Session, r.name, v.ID)
+	if err != nil {
+		return false, err
+	}
+	if stored == nil {
+		return false, errMoved
+	}
+	meta, err := change(stored.Meta)
+	if err != nil {
+		return false, err
+	}
+	if onlyAddsTags(stored.Meta, meta) {
+		return true, nil
+	}
+	return r.allows(discard{v, "the destination lacks tags or metadata that this cluster has", string(stored.Meta)}), nil
+}
+
+// onlyAddsTags reports whether the metadata next keeps everything that users have stored in the metadata old.
+func onlyAddsTags(old, next []byte) bool {
+	if len(old) == 0 {
+		return true
+	}
+	from, to := attributesOf(old), objmeta.Decode(next)
+	if from == nil || headerSum(from) != headerSum(to) {
+		return false
+	}
+	had, err := url.ParseQuery(from.Tags)
+	has, _ := url.ParseQuery(to.Tags) // A malformed tag counts as missing.
+	for name, values := range had {
+		if !slices.Equal(has[name], values) {
+			return false
+		}
+	}
+	return err == nil
+}
