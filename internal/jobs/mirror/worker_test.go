@@ -168,6 +168,7 @@ func s3Idle(r *s3Rig) {
 	r.edit("k", "a b")
 	j := r.start(Spec{})
 	j.await()
+	j.await() // The check of the destination that follows the last delivery can come after the first wait.
 	before := r.proxy.Count()
 	if j.await(); r.proxy.Count() != before {
 		r.t.Errorf("an idle mirror sent %d requests to its destination", r.proxy.Count()-before)
