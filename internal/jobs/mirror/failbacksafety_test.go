@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestFailbackLosesNothing covers the states in which a failback could destroy or expose data.
@@ -28,6 +29,7 @@ func TestFailbackLosesNothing(t *testing.T) {
 		run      func(*drill)
 	}{
 		"imported versions":     {destination.S3, s3Versioned, (*drill).importedVersions},
+		"repeated nonce":        {destination.S3, s3Versioned, (*drill).repeatedNonce},
 		"replaced store":        {destination.S3, s3Plain, (*drill).replacedStore},
 		"skipped content":       {destination.S3, s3Plain, (*drill).skippedContent},
 		"diverged appends":      {destination.Foci, s3Versioned, (*drill).divergedAppends},
@@ -97,6 +99,33 @@ func (d *drill) importedVersions() {
 	d.from.want("extended", "old new")
 	d.from.want("imported", "old")
 	d.from.want("later", "old new")
+}
+
+// repeatedNonce fills a new bucket from two copies. The second copy's stamp names a version that an earlier failback has made
+// from the first copy.
+func (d *drill) repeatedNonce() {
+	ctx := d.t.Context()
+	d.with(Spec{})
+	d.to.put("k", "one")
+	k := d.target.newKey(Work{Key: "k", Full: true})
+	s3Must(d.t, k.load(ctx))
+	testwait.Until(d.t, s3Patience, "the first copy's second has passed", func() error {
+		if age := time.Since(time.Unix(0, k.Copies[0].Modified)); age < time.Second {
+			return fmt.Errorf("the copy is %v old", age)
+		}
+		return nil
+	})
+	id := foci.Version{Time: time.Now().UnixNano(), Nonce: nonceOf(identityOf(&k.Copies[0]))}
+	_, err := d.src.Session.PutVersion(ctx, d.src.Name("k"), strings.NewReader("two"), 3, client.PutVersionOptions{ID: id})
+	s3Must(d.t, err)
+	d.sync(Work{Key: "k", Full: true})
+
+	d.from.name += "-new"
+	d.name = d.from.name
+	o := FailbackOptions{Destination: d.destination, Bucket: d.to.name, Delete: true}
+	d.changingLayout(func() { d.wantOnly(d.failBack(o), Fetched) })
+	d.wantOnly(d.failBack(o))
+	d.from.want("k", "one two")
 }
 
 // replacedStore fails back from a new bucket, to which a client has written one of the source's keys.

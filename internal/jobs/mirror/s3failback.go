@@ -176,6 +176,11 @@ func (k *s3Return) matchVersions() {
 		}
 		held[p.Source] = held[p.Source] || k.view.Copies[p.Copy].Holds >= 0
 	}
+	// A version with the nonce of a copy counts as that copy's version, so no other copy may get that nonce back.
+	reserved := map[uint64]bool{0: true}
+	for _, identity := range k.view.identities {
+		reserved[nonceOf(identity)] = true
+	}
 	var highest foci.Version // highest is the highest ID that a copy is to get back.
 	for i := range k.Copies {
 		c, r := &k.Copies[i], &k.view.Copies[i]
@@ -189,7 +194,7 @@ func (k *s3Return) matchVersions() {
 		case !exists:
 			// After the first run, a copy with another mirror's stamp is a client's, and its ID may have been deleted.
 			id, original := c.Stamp.Version, r.Own || len(recorded) == 0
-			if original && highest.Less(id) && id.Nonce != 0 && id.Time < time.Now().UnixNano() {
+			if original && highest.Less(id) && !reserved[id.Nonce] && id.Time < time.Now().UnixNano() {
 				r.ID, highest = id, id
 			}
 			r.Own, r.High = false, foci.Version{}
