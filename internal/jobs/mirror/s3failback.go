@@ -81,6 +81,7 @@ type s3Return struct {
 	*s3Key
 	site *s3SecondSite
 	view *remoteKey
+	lost []bool // lost is the result of [s3Return.findLost].
 }
 
 func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error) {
@@ -105,6 +106,9 @@ func (s *s3SecondSite) read(ctx context.Context, key string) (*remoteKey, error)
 	}
 	onlyCurrent, err := s.wasUnversioned()
 	if err != nil {
+		return nil, err
+	}
+	if k.lost, err = k.findLost(ctx); err != nil {
 		return nil, err
 	}
 	k.describeSource(onlyCurrent)
@@ -172,20 +176,25 @@ func (k *s3Return) matchVersions() {
 		}
 		held[p.Source] = held[p.Source] || k.view.Copies[p.Copy].Holds >= 0
 	}
+	// A version with the nonce of a copy counts as that copy's version, so no other copy may get that nonce back.
+	reserved := map[uint64]bool{0: true}
+	for _, identity := range k.view.identities {
+		reserved[nonceOf(identity)] = true
+	}
 	var highest foci.Version // highest is the highest ID that a copy is to get back.
 	for i := range k.Copies {
 		c, r := &k.Copies[i], &k.view.Copies[i]
 		if j, ok := byNonce[nonceOf(k.view.identities[i])]; ok {
 			r.Holds, r.Own = j, false // The copy is no repeat of the version that its stamp names.
 		}
-		if r.Holds >= 0 || c.Stamp == nil || r.Own && !k.site.run.isLost(originalTime(c)) {
+		if r.Holds >= 0 || c.Stamp == nil || r.Own && !k.lost[i] {
 			continue
 		}
 		switch j, exists := byID[c.Stamp.Version]; {
 		case !exists:
 			// After the first run, a copy with another mirror's stamp is a client's, and its ID may have been deleted.
 			id, original := c.Stamp.Version, r.Own || len(recorded) == 0
-			if original && highest.Less(id) && id.Nonce != 0 && id.Time < time.Now().UnixNano() {
+			if original && highest.Less(id) && !reserved[id.Nonce] && id.Time < time.Now().UnixNano() {
 				r.ID, highest = id, id
 			}
 			r.Own, r.High = false, foci.Version{}
@@ -203,11 +212,11 @@ func (k *s3Return) matchCurrent(ctx context.Context) error {
 	if i < 0 || k.Copies[i].Marker {
 		return nil
 	}
-	c, r, run := &k.Copies[i], &k.view.Copies[i], k.site.run
+	c, r := &k.Copies[i], &k.view.Copies[i]
 	switch {
 	case r.Holds >= 0 && r.Holds == j:
 		return nil
-	case r.Own && run.isLost(originalTime(c)):
+	case r.Own && k.lost[i]:
 		r.Own, r.Written = false, originalTime(c)
 	case k.spec.failback.Active && c.Modified > k.spec.failback.Began.UnixNano(): // The mirror was paused at that time.
 		r.Own = false
