@@ -10,6 +10,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -136,4 +138,32 @@ func (c *movingCluster) awaitUnconfirmed(want int) {
 		}
 		return nil
 	})
+}
+
+// TestReferenceRecordsHaveTheirOwnRepairSlots takes all slots for read repairs, as many confirmations of heads do. Each of those
+// confirmations may wait for the repair of a reference record.
+func TestReferenceRecordsHaveTheirOwnRepairSlots(t *testing.T) {
+	t.Parallel()
+	g := guard(t)
+	g.second(t)
+	references := rights.ReferencesOf("photos")
+	stored := make(chan error, 1)
+	g.node.OwnBackend(g.layout.Backends[0].ID).Put(g.store(references, "key"), func(_ bool, err error) { stored <- err })
+	if err := <-stored; err != nil {
+		t.Fatal(err)
+	}
+	_, end := g.node.BeginWriteBacks(share.Who{Member: true})
+	defer end()
+	confirm := func(bucket string) error {
+		m := g.hint(bucket, "key")
+		m.Now, m.Missed = true, m.Group
+		_, err := call(t, g.link, m)
+		return err
+	}
+	if err := confirm("photos"); !errors.Is(err, foci.Busy) {
+		t.Errorf("the repair of an object: %v, want Busy", err)
+	}
+	if err := confirm(references); err != nil {
+		t.Errorf("the repair of a reference record: %v", err)
+	}
 }

@@ -104,6 +104,7 @@ func (n *Node) createParts() {
 		lockChecks:  newSlots(maxLockChecks, "too many object locks are being checked on this node", 20*time.Millisecond),
 		spreads:     newSlots(maxSpreads, "too many chunks are being encoded on this node", busyRetry),
 		decodes:     newSlots(maxDecodes, "too many records are being decoded on this node", busyRetry),
+		refRepairs:  newSlots(maxReadRepairs, "too many reference records are being repaired on this node", busyRetry),
 		readRepairs: newSlots(maxReadRepairs, "too many read repairs are running on this node", 20*time.Millisecond),
 	}
 	n.admin = &adminService{

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -79,14 +80,15 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 		in.Fail(err)
 		return
 	}
-	slot, err := rs.readRepairs.take(in.From.Who())
+	pool := rs.repairSlotsFor(m)
+	slot, err := pool.take(in.From.Who())
 	if err != nil {
 		in.Fail(err)
 		return
 	}
 	job := repair.Job{ID: id, From: replicaState.Base, One: m.Group, Other: m.Missed, ForRead: true}
 	rs.repairReplica(b, job, readRepairTimeout, func(err error) {
-		rs.readRepairs.release(slot)
+		pool.release(slot)
 		if m.Missed == m.Group {
 			rs.repairer.NoteConfirmation(b.ID(), id, err)
 		}
@@ -97,6 +99,15 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 		reply := wire.HintReply{Epoch: m.Epoch}
 		in.Reply(reply.Append(nil), nil)
 	})
+}
+
+// repairSlotsFor returns the limit for a reader's repair. The confirmation of a head keeps its slot while the replicas read
+// the upload's reference record, which may need a repair too. With a common limit, the heads could take every slot.
+func (rs *replicaService) repairSlotsFor(m *wire.Hint) *slots {
+	if bucket, _ := m.Within(m.ID); rights.IsReferences(bucket) {
+		return rs.refRepairs
+	}
+	return rs.readRepairs
 }
 
 // repairReplica runs a repair for a backend in the group job.One. It clears the backend's doubt if the repair confirms the

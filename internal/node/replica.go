@@ -36,6 +36,7 @@ type replicaService struct {
 	awaiting    *watchlist.List // requests of clients that wait for an object to change
 	interrupted atomic.Uint64   // interrupted is the epoch of the stage for which interruptAwaits last ended those requests.
 	readRepairs *slots          // one slot per read repair done for a reader
+	refRepairs  *slots          // refRepairs is like readRepairs, for reference records.
 	lockChecks  *slots          // one slot per operation on lock records
 	spreads     *slots          // one slot per chunk that the node stores in all groups
 	decodes     *slots          // one slot per read that the node decodes

@@ -27,7 +27,7 @@ type hintService struct {
 	stored      map[hint]object.Missed // the keys survive a crash; the missed versions do not
 	delivering  hint                   // hint being delivered; zero if none
 	storedAgain bool                   // the same hint arrived again during delivery
-	repairing   bool                   // a reader's repair is running
+	repairing   map[string]bool        // repairing holds the buckets in which a reader's repair is running.
 	scheduled   bool                   // a delivery is scheduled
 }
 
@@ -35,21 +35,13 @@ func newHintService(n *node) *hintService {
 	n.proc.Serve = func(payload any, reply func(any)) {
 		n.receive(payload.(*envelope), func(a quorum.Answer) { reply(a) })
 	}
-	return &hintService{node: n, client: newClient(n.cluster, 100+int(n.at), n), stored: map[hint]object.Missed{}}
+	return &hintService{node: n, client: newClient(n.cluster, 100+int(n.at), n), stored: map[hint]object.Missed{}, repairing: map[string]bool{}}
 }
 
 // storeHint serves Hint. It replies when the hint is on disk.
 func (k *hintService) storeHint(m *wire.Hint, reply func(quorum.Answer)) {
-	switch {
-	case m.Now && k.repairing:
-		reply(quorum.Answer{Err: &foci.Error{Kind: foci.Busy, Msg: "too many read repairs", RetryAfter: k.UpTo(50 * time.Millisecond)}})
-		return
-	case m.Now:
-		k.repairing = k.shares // as in production, a limit keeps confirmations from outbidding each other without end
-		k.repairNow(m, func(a quorum.Answer) {
-			k.repairing = false
-			reply(a)
-		})
+	if m.Now {
+		k.limitRepair(m, reply)
 		return
 	}
 	incarnation := k.incarnation
@@ -125,6 +117,6 @@ func (k *hintService) crash() {
 	}
 	k.client.shell.kill()
 	k.client.shell = newShell(k.client)
-	k.delivering, k.repairing = hint{}, false
+	k.delivering, k.repairing = hint{}, map[string]bool{}
 	k.scheduleDelivery()
 }

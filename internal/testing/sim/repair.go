@@ -85,7 +85,26 @@ func (u unfetchable) Answer(now time.Duration, request quorum.RequestID, a quoru
 	return u.Machine.Answer(now, request, a)
 }
 
-// repairNow serves a Hint request that has Now set, as replicaService.readRepair in package node does.
+// limitRepair serves a Hint request that has Now set. As in production, a limit keeps confirmations from outbidding each
+// other without end, and reference records have a limit of their own.
+func (k *hintService) limitRepair(m *wire.Hint, reply func(quorum.Answer)) {
+	var inBucket string
+	if records := k.disk.from(m.ID, foci.Version{}); len(records) > 0 {
+		inBucket = records[0].Name.Bucket
+	}
+	repairing := k.repairing
+	if repairing[inBucket] {
+		reply(quorum.Answer{Err: &foci.Error{Kind: foci.Busy, Msg: "too many read repairs", RetryAfter: k.UpTo(50 * time.Millisecond)}})
+		return
+	}
+	repairing[inBucket] = k.shares
+	k.repairNow(m, func(a quorum.Answer) {
+		repairing[inBucket] = false
+		reply(a)
+	})
+}
+
+// repairNow repairs an object for a reader, as replicaService.readRepair in package node does.
 func (k *hintService) repairNow(m *wire.Hint, reply func(quorum.Answer)) {
 	state := k.disk.log(m.ID).ReplicaState()
 	if state.Newest.IsZero() {

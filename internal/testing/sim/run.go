@@ -223,7 +223,8 @@ func (c *cluster) heal() {
 	c.healGroups()
 	for _, n := range c.nodes {
 		n.clock, n.ahead, n.readyAt = 0, 0, 0
-		n.hints.client.clock = 0 // The node takes the ballots of its repairs from this clock.
+		// The node takes the ballots of its repairs from its client's clock.
+		n.hints.client.clock = 0
 		if c.fenced || c.strict || c.versioned || c.journal || c.regroups { // plain puts need Paxos promises here, which time out sooner than writes
 			n.slowSyncRate = 0
 		}
