@@ -50,6 +50,9 @@ func (r *returning) allows(d discard) bool {
 // FindingIDLength is the number of hex digits in [Finding.ID].
 const FindingIDLength = 20
 
+// otherMeta begins the detail of a finding about replaced tags or metadata.
+const otherMeta = "the destination lacks tags or metadata that this cluster has"
+
 // allowsMeta reports whether a version may get the metadata of its copy. New tags need no confirmation.
 func (r *returning) allowsMeta(ctx context.Context, p mirrorplan.Pair, change func([]byte) ([]byte, error)) (bool, error) {
 	v, c := &r.Source[p.Source], &r.Copies[p.Copy]
@@ -70,7 +73,7 @@ func (r *returning) allowsMeta(ctx context.Context, p mirrorplan.Pair, change fu
 	if onlyAddsTags(stored.Meta, meta) {
 		return true, nil
 	}
-	return r.allows(discard{v, "the destination lacks tags or metadata that this cluster has", string(stored.Meta)}), nil
+	return r.allows(discard{v, otherMeta, string(stored.Meta)}), nil
 }
 
 // onlyAddsTags reports whether the metadata next keeps everything that users have stored in the metadata old.

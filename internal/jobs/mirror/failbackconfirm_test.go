@@ -114,6 +114,7 @@ func (d *drill) unsentAttributes() {
 	found := d.failBack(confirming())
 	wantLock(until, true)
 	d.from.wantTag("k", "", "unsent")
+	s3WantError(d.t, d.resume(false), "foci mirror failback") // The destination's tags may be the newer ones.
 
 	// A confirmation does not cover a later state.
 	d.from.tag("k", "", "later")

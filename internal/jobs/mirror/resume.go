@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -52,6 +53,15 @@ func (a Admin) allowOverwrite(ctx context.Context, name string) error {
 // errNewerData ends the comparison of [Admin.refuseNewerData].
 var errNewerData = errors.New("the destination has newer data")
 
+// mayBeNewer reports whether a finding of a dry run without [FailbackOptions.Delete] concerns something that a resumed mirror
+// could destroy. Tags have no time, so replaced tags may be the newer ones although such a run keeps the source's tags.
+func mayBeNewer(f *Finding) bool {
+	if f.Kind == Retained {
+		return strings.HasPrefix(f.Detail, otherMeta)
+	}
+	return f.Kind != Unsent && f.Kind != Note
+}
+
 // refuseNewerData fails if the destination may be ahead of the source, and a failback would change the source.
 func (a Admin) refuseNewerData(ctx context.Context, j job.Job) error {
 	removed, err := a.jobs().BucketRemoved(ctx, &j)
@@ -62,7 +72,7 @@ func (a Admin) refuseNewerData(ctx context.Context, j job.Job) error {
 	defer stop(nil)
 	var first *Finding
 	err = a.runFailback(comparing, j, &FailbackOptions{DryRun: true, Report: func(f Finding) {
-		if first == nil && f.Kind != Unsent && f.Kind != Retained && f.Kind != Note {
+		if first == nil && mayBeNewer(&f) {
 			first = &f
 			stop(errNewerData)
 		}
