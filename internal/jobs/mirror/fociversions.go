@@ -178,7 +178,7 @@ func (k *fociKey) changeLock(ctx context.Context, v *client.ObjectVersion, has, 
 	own, _, err := k.owner(ctx, v)
 	var refusal error
 	if k.mayDestroy(own) && (hold == objmeta.Weakens || retention == objmeta.Weakens) {
-		refusal = k.refuseWeakening(v)
+		refusal = k.src.refuseWeakening(&k.spec, k.relocked, v.Cursor)
 	}
 	if err == nil && (hold == objmeta.Extends || hold == objmeta.Weakens && k.mayDestroy(own) && refusal == nil) {
 		err = k.session.SetLegalHold(ctx, k.to, exactID(v.Cursor), want.LegalHold)

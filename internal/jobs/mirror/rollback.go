@@ -83,10 +83,11 @@ func (k *s3Return) findLost(ctx context.Context) ([]bool, error) {
 
 // refuseWeakening returns nil if a copy may get the source's weaker lock. A lock has no time. After a downtime, only the feed
 // shows that the source has weakened the lock, and has not merely lost the stronger lock.
-func (k *fociKey) refuseWeakening(v *client.ObjectVersion) error {
-	if len(k.src.downtimes) == 0 || slices.Contains(k.relocked, v.Cursor) || k.spec.replaces(v.Cursor.Time) {
+// The argument relocked is [Work.Relocked].
+func (s *Source) refuseWeakening(spec *Spec, relocked []foci.Version, id foci.Version) error {
+	if len(s.downtimes) == 0 || slices.Contains(relocked, id) || spec.replaces(id.Time) {
 		return nil
 	}
-	msg := fmt.Sprintf("version %v has a stronger lock at the destination, and the mirror has not seen this cluster weaken the lock", v.Cursor)
+	msg := fmt.Sprintf("version %v has a stronger lock at the destination, and the mirror has not seen this cluster weaken the lock", id)
 	return runner.Refused(&foci.Error{Kind: foci.Conflict, Msg: msg, Fix: fixNotOwn})
 }

@@ -1,8 +1,11 @@
 package mirror
 
 import (
+	"slices"
 	"testing"
 	"time"
+
+	"github.com/minio/minio-go/v7"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -43,6 +46,7 @@ func TestRolledBackSource(t *testing.T) {
 		}
 	}
 	tests["locks"] = func(t *testing.T) { site.drill(t, site, destination.Foci, s3Locked, 0).lostLocks() }
+	tests["holds in a store"] = func(t *testing.T) { site.rig(t, site.gateway, s3Locked).with(Spec{}).lostHold() }
 	s3Together(t, tests)
 }
 
@@ -111,4 +115,36 @@ func (d *drill) lostLocks() {
 	wantLock("held", time.Time{}, false)
 	wantLock("retained", time.Time{}, false)
 	d.remove()
+}
+
+// lostHold gives a copy a hold that the source has lost, so the source remembers only the release of an earlier hold.
+func (r *s3Rig) lostHold() {
+	t, ctx, s, name := r.t, r.t.Context(), r.src.Session, r.src.Name("k")
+	wantHolds := func(want ...bool) {
+		t.Helper()
+		var got []bool
+		for _, v := range r.to.versions("k") {
+			info, err := r.to.Stat(ctx, r.to.name, "k", minio.StatObjectOptions{VersionID: v.VersionID})
+			s3Must(t, err)
+			got = append(got, info.Metadata.Get("X-Amz-Object-Lock-Legal-Hold") == "ON")
+		}
+		if !slices.Equal(got, want) {
+			t.Fatalf("the copies have the holds %v, want %v", got, want)
+		}
+	}
+	r.from.put("k", "old")
+	old := r.currentID("k")
+	s3Must(t, s.SetLegalHold(ctx, name, "", true))
+	r.from.put("k", "new")
+	r.sync(Work{Key: "k", Full: true})
+	s3Must(t, s.SetLegalHold(ctx, name, exactID(old), false))
+	s3Must(t, s.SetLegalHold(ctx, name, "", true))
+	r.src.downtimes = []job.Downtime{{From: time.Now(), To: time.Now()}}
+
+	err := r.try(Work{Key: "k", Full: true})
+	wantHolds(true, true) // The refusal does not delay the hold of the other version.
+	s3WantRefusal(t, err, "stronger lock")
+
+	r.sync(Work{Key: "k", Full: true, Relocked: []foci.Version{old}})
+	wantHolds(false, true)
 }

@@ -126,6 +126,11 @@ func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 	if err == nil && change.retention.Mode != "" {
 		err = k.setRetention(ctx, id, change.retention, change.tighten)
 	}
+	if change.hold == minio.LegalHoldDisabled {
+		if refusal := k.src.refuseWeakening(&k.spec, k.work.Relocked, k.Source[p.Source].ID); refusal != nil {
+			change.hold, k.keptHold = "", refusal
+		}
+	}
 	if err == nil && change.hold != "" {
 		err = k.failedOn(c.PutObjectLegalHold(ctx, bucket, key, minio.PutObjectLegalHoldOptions{VersionID: id, Status: &change.hold}), "set the legal hold of")
 	}

@@ -45,6 +45,8 @@ type s3Key struct {
 	listed, bounded bool
 	// rewrite describes the copy that has the content of a rewritten object, but may lack its tags. It is nil if there is none.
 	rewrite *s3Rewrite
+	// keptHold is the refusal to lift the hold of a copy, or nil. The key fails only after its other copies are updated.
+	keptHold error
 	// run is the failback that reads the key, or nil.
 	run *failback
 }

@@ -46,7 +46,7 @@ func (k *s3Key) sync(ctx context.Context) error {
 			return err
 		}
 	}
-	return k.omissions(&plan)
+	return cmp.Or(k.keptHold, k.omissions(&plan))
 }
 
 // syncWithoutDeleting reads the key again, and at least makes the right version current.
