@@ -101,8 +101,8 @@ func (rs *replicaService) readRepair(in *mesh.Incoming, b *store.Backend, m *wir
 	})
 }
 
-// repairSlotsFor returns the limit for a reader's repair. The confirmation of a head keeps its slot while the replicas read
-// the upload's reference record, which may need a repair too. With a common limit, the heads could take every slot.
+// repairSlotsFor returns the slots that limit a read repair. The confirmation of a head keeps its slot while the replicas read
+// the upload's reference record, which may need a repair too. With one shared pool, such confirmations could hold every slot.
 func (rs *replicaService) repairSlotsFor(m *wire.Hint) *slots {
 	if bucket, _ := m.Within(m.ID); rights.IsReferences(bucket) {
 		return rs.refRepairs

@@ -51,7 +51,7 @@ const (
 	Omitted      Kind = "omitted"      // A setting or a grant was not carried over.
 	Kept         Kind = "kept"         // A change in Foci took precedence over the source.
 	Extra        Kind = "extra"        // A copy stays although its original is gone.
-	Unverified   Kind = "unverified"   // The source offers nothing to verify a copy's content, or the completeness of a listing, against.
+	Unverified   Kind = "unverified"   // The import cannot verify a copy's content, or that a listing is complete.
 	Public       Kind = "public"       // The source grants access to everybody.
 	Irreversible Kind = "irreversible" // A lock cannot be undone.
 	Note         Kind = "note"         // The administrator should check something.

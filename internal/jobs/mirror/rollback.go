@@ -14,8 +14,9 @@ import (
 )
 
 // If all disks of the source return to an earlier state, the destination has the only copy of the later writes. The ledger
-// returns too, so another Foci cluster's copies become other data. In an S3 store the copies keep their stamps, and look like
-// copies of deleted versions. The job's state gives them away: it shows a downtime in which those copies were written.
+// is rolled back too, so the mirror treats those copies in another Foci cluster as other data. In an S3 store the copies keep
+// their stamps, and look like copies of deleted versions. The mirror recognizes such copies because they were written
+// while, according to the job's state, no node ran the mirror.
 
 // isOrphan reports whether a copy holds a write that the source has lost in a rollback.
 func (k *s3Key) isOrphan(ctx context.Context, c *mirrorplan.Copy) (bool, error) {
@@ -81,12 +82,13 @@ func (k *s3Return) findLost(ctx context.Context) ([]bool, error) {
 	return lost, nil
 }
 
-// refuseWeakening returns nil if a copy may get the source's weaker lock. A lock has no time. After a downtime, only the feed
-// shows that the source has weakened the lock, and has not merely lost the stronger lock.
-func (k *fociKey) refuseWeakening(v *client.ObjectVersion) error {
-	if len(k.src.downtimes) == 0 || slices.Contains(k.relocked, v.Cursor) || k.spec.replaces(v.Cursor.Time) {
+// refuseWeakening returns nil if a copy may get the source's weaker lock. A lock has no modification time, so a weakened lock
+// looks like a lock that was rolled back. After a downtime, only a change in the feed shows that the lock was weakened.
+// The argument relocked is [Work.Relocked].
+func (s *Source) refuseWeakening(spec *Spec, relocked []foci.Version, id foci.Version) error {
+	if len(s.downtimes) == 0 || slices.Contains(relocked, id) || spec.replaces(id.Time) {
 		return nil
 	}
-	msg := fmt.Sprintf("version %v has a stronger lock at the destination, and the mirror has not seen this cluster weaken the lock", v.Cursor)
+	msg := fmt.Sprintf("version %v has a stronger lock at the destination, and the mirror has not seen this cluster weaken the lock", id)
 	return runner.Refused(&foci.Error{Kind: foci.Conflict, Msg: msg, Fix: fixNotOwn})
 }

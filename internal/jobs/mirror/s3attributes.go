@@ -126,6 +126,11 @@ func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 	if err == nil && change.retention.Mode != "" {
 		err = k.setRetention(ctx, id, change.retention, change.tighten)
 	}
+	if change.hold == minio.LegalHoldDisabled {
+		if refusal := k.src.refuseWeakening(&k.spec, k.work.Relocked, k.Source[p.Source].ID); refusal != nil {
+			change.hold, k.keptHold = "", refusal
+		}
+	}
 	if err == nil && change.hold != "" {
 		err = k.failedOn(c.PutObjectLegalHold(ctx, bucket, key, minio.PutObjectLegalHoldOptions{VersionID: id, Status: &change.hold}), "set the legal hold of")
 	}
@@ -137,8 +142,8 @@ func (k *s3Key) syncAttributes(ctx context.Context, p mirrorplan.Pair) error {
 }
 
 // setRetention sets the retention of a copy. Without a bypass, the store refuses a date that would undo another client's
-// extension. Only tightening needs the bypass, and S3 has no condition for that request. The comparison may rest on a response
-// from before a long upload, so setRetention then reads the date again, and keeps a later one.
+// extension. Only a change from governance to compliance mode needs the bypass, and S3 cannot make that request conditional.
+// The caller may have read the lock before a long upload, so setRetention then reads the date again, and keeps the later date.
 func (k *s3Key) setRetention(ctx context.Context, id string, lock client.ObjectLock, tighten bool) error {
 	c, bucket, key := k.store.Client, k.spec.Bucket, k.work.Key
 	if tighten {

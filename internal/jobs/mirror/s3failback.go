@@ -176,7 +176,7 @@ func (k *s3Return) matchVersions() {
 		}
 		held[p.Source] = held[p.Source] || k.view.Copies[p.Copy].Holds >= 0
 	}
-	// A version with the nonce of a copy counts as that copy's version, so no other copy may get that nonce back.
+	// A version is paired with the copy that has its nonce. Another copy therefore must not be fetched under an ID with that nonce.
 	reserved := map[uint64]bool{0: true}
 	for _, identity := range k.view.identities {
 		reserved[nonceOf(identity)] = true

@@ -79,7 +79,7 @@ func eventOf(b *client.Bucket, c *client.Change, o *client.ChangeOutcome, marks 
 	return e, true
 }
 
-// maxMarkable is a size of metadata that always leaves room for an [objmeta.Rewrite], which takes less than 256 bytes.
+// maxMarkable is the metadata size up to which there is always room for an [objmeta.Rewrite], which takes less than 256 bytes.
 const maxMarkable = foci.MaxMetaLen - objmeta.LineageRoom - 256
 
 // describe makes e report the content that an object or version has.
@@ -101,8 +101,8 @@ func (e *event) describe(bucket string, o *client.ChangeOutcome, marks bool) {
 	if marks && len(o.Version.Meta) <= maxMarkable {
 		return
 	}
-	// The write could not have a mark, so only the saved time shows the content's write. New content with copied metadata
-	// has that time too.
+	// The feature level or the size of the metadata may have ruled out a mark, so use the time in the metadata to find the
+	// write that stored the content. This also matches new content whose metadata was copied from the old object.
 	if i := slices.IndexFunc(o.Earlier, func(v foci.Version) bool { return v.Time == a.Written }); i >= 0 && a.Size != nil && a.Rewrite == nil {
 		e.write = o.Earlier[i]
 	}

@@ -93,6 +93,7 @@ func TestParseSecret(t *testing.T) {
 		{S3, "User name,Password,Access key ID,Secret access key,Console login link\nann,\"a,b\",AK,hunter2==,https://h.example\n", pair},
 		{S3, "\"Access Key Id\";\"Secret Access Key\"\n\"AK\";\"hunter2==\"", pair},
 		{S3, "sep=,\nAccess key ID,Secret access key\nAK,hunter2==\n", pair},
+		{S3, "# Access key ID, Secret access key\n[default]\naws_access_key_id = AK\naws_secret_access_key = hunter2==\n", pair},
 		{S3, "Our keys;\n;\nAccess key ID;Secret access key\n;\nAK;hunter2==\n;\n", pair},
 		{S3, "User name,Secret access key\nann,hunter2\n", Secret{}},
 		{S3, "Access key ID,Secret access key\nA,hunter2\nB,hunter2\n", Secret{}},

@@ -13,6 +13,9 @@ import (
 // the header and empty rows.
 func csvSecret(lines []string) (s Secret, found bool, err error) {
 	for i, line := range lines {
+		if strings.HasPrefix(line, "#") { // A comment in a credentials file may name both columns.
+			continue
+		}
 		for _, separator := range []rune{',', ';', '\t'} {
 			header := csvFields(strings.ToLower(line), separator)
 			if len(header) > 1 && (slices.Contains(header, accessColumn) || slices.Contains(header, secretColumn)) {

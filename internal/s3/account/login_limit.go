@@ -11,7 +11,7 @@ import (
 // ResolveLogin is like [Directory.Resolve] for a console login that ends at the given time.
 //
 // A later login can take a role from this login only if the person's history lists that role. There is no history below
-// feature level 4, so the login may hold a role that the person is known to have lost. The client of such a login expires
+// feature level 4, so the login may hold a role that the person is known to have lost. The [Client] of such a login expires
 // with the login, and so do the keys, sessions and links that the client creates.
 func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now time.Time) (*Client, error) {
 	c, err := b.Resolve(ctx, id, now)
