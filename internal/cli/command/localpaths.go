@@ -11,7 +11,10 @@ import (
 )
 
 // pathFlags are the flags whose value is the path of a file or directory.
-var pathFlags = []string{"bearer-token", "ca", "ca-key", "client-secret", "config", "credential", "cursor", "dir", "key", "log", "master-key-file", "metrics-token", "nodes", "out", "secret", "tls-cert", "tls-key"}
+var pathFlags = []string{
+	"bearer-token", "ca", "ca-key", "client-secret", "config", "confirm", "credential", "cursor", "dir", "hidden-keys", "key", "log",
+	"master-key-file", "metrics-token", "nodes", "out", "secret", "tls-cert", "tls-key",
+}
 
 // CheckPathFlags refuses a URL in a flag that takes a path. It runs before every command.
 func CheckPathFlags(c *cobra.Command, _ []string) (err error) {
