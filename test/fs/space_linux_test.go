@@ -90,7 +90,7 @@ func (c *cluster) awaitShards() {
 }
 
 // startWithDisks starts a cluster in which each node has its own disk of the given size.
-func startWithDisks(t *testing.T, size string) *cluster {
+func startWithDisks(t *testing.T, size string, flags ...string) *cluster {
 	c := newCluster(t, quickReclaim)
 	for _, n := range c.Nodes {
 		must(t, os.Rename(n.Dir, n.Dir+".setup"))
@@ -99,7 +99,7 @@ func startWithDisks(t *testing.T, size string) *cluster {
 		t.Cleanup(func() { _ = syscall.Unmount(n.Dir, syscall.MNT_DETACH) })
 		must(t, os.CopyFS(n.Dir, os.DirFS(n.Dir+".setup")))
 	}
-	return c.start()
+	return c.start(flags...)
 }
 
 // TestFullDisks fills small disks through the mount.
@@ -131,7 +131,8 @@ func TestFreeSpaceIsUsable(t *testing.T) {
 // file must make room for the closed file.
 func TestDisksFillAfterClose(t *testing.T) {
 	t.Parallel()
-	c := startWithDisks(t, "100g")
+	// The write needs valid leases while the nodes are stopped. With the default TTL, a busy machine would block it forever.
+	c := startWithDisks(t, "100g", "--lease-ttl", "2m")
 	m := c.mount()
 	size := 48 << 20
 	if process.Coded() { // Each disk holds two of the six shards, which are half of the content.
