@@ -177,6 +177,10 @@ func TestReconnect(t *testing.T) {
 	client := startNode(t, 2, func(cfg *Config) { cfg.Dial, cfg.Timing.PingMisses = c.dial, 1000 })
 	l := connect(t, client, server, true)
 	first := waitEvent(t, client, true).Peer.Incarnation
+	// A handshake that finishes late would bring the link up once more, with the first incarnation.
+	for _, class := range []foci.Class{foci.Ping, foci.State} {
+		waitFor(t, "the eager channels", func() bool { return openOf(l, class) == 1 })
+	}
 	got := ask(t, l, &Request{Class: foci.Reg, Method: methodHold})
 	<-server.held
 	_ = server.Close()
