@@ -34,6 +34,14 @@ func TestCodedRegressions(t *testing.T) {
 	}
 }
 
+// TestNewOwnerCountsAsFullCopy replays a run in which a group leaves while only the new owner of a moving token range has
+// expanded its shard. Three groups then have full copies, so the chunk survives two failures.
+func TestNewOwnerCountsAsFullCopy(t *testing.T) {
+	if _, err := runSeeds(Refills+Codes+24415, 1, Correct); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestCodesHappen checks that the coded runs contain each kind of event, among the other operations and faults.
 func TestCodesHappen(t *testing.T) {
 	needSweep(t)
