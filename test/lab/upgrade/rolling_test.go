@@ -91,8 +91,8 @@ func (c *cluster) returnsAfterFinalizing(old release, raised bool) {
 		return
 	}
 	refusal := fmt.Sprintf("the cluster has feature level %d, and this release supports", feature.Newest)
-	if old.has < recovery { // The release does not know the field that holds the level.
-		refusal = "needs_release_with_feature_level"
+	if old.has < recovery { // The release cannot read the level, and reports the first new field of the layout.
+		refusal = `unknown field \"low_redundancy_accepted\"`
 	}
 	if err == nil || !strings.Contains(c.Said(), refusal) {
 		c.t.Errorf("a node of the release must refuse the finalized layout with %q, and its start returned %v", refusal, err)
