@@ -63,6 +63,9 @@ type coding struct {
 	scheme *erasure.Scheme // scheme is nil if the bucket is replicated.
 	since  foci.Epoch      // since is the epoch at which the scheme's state began.
 	done   [maxGroups + 1][ranges]bool
+	// canceledKeep is the number of groups that a canceled change was going to keep, or 0. Some groups have already left, so the
+	// bucket tolerates only as many failures as a bucket of that size, until the other groups have expanded their shards.
+	canceledKeep int
 }
 
 // codeState holds what a run records about erasure coding.
@@ -207,10 +210,21 @@ func (c *cluster) setScheme(s *erasure.Scheme) {
 		} else if s.IsCoding() {
 			c.Code.Encoded++
 		}
-		next.coding = coding{scheme: s, since: e}
+		next.coding = coding{scheme: s, since: e, canceledKeep: next.coding.canceledKeepFor(s)}
 		next.changeAll(e)
 		return true
 	})
+}
+
+// canceledKeepFor returns the value of [coding.canceledKeep] under the next scheme.
+func (c *coding) canceledKeepFor(next *erasure.Scheme) int {
+	switch {
+	case next == nil || next.State != erasure.Expanding:
+		return 0
+	case c.scheme.State == erasure.Leaving:
+		return len(c.scheme.Keep)
+	}
+	return c.canceledKeep
 }
 
 // advanceCoding leaves a state that is complete.

@@ -50,7 +50,8 @@ func (c *cluster) checkDecodable(only foci.ID) {
 	if !c.codes || c.coding.err != nil {
 		return
 	}
-	tolerated := max(0, (c.smallestSet()-1)/2-len(c.regrouping.dead)-c.lostDirectories())
+	size := min(c.smallestSet(), cmp.Or(c.layouts[c.epoch].coding.canceledKeep, foci.MaxGroups))
+	tolerated := max(0, (size-1)/2-len(c.regrouping.dead)-c.lostDirectories())
 	for _, k := range c.coding.needed {
 		if only != (foci.ID{}) && only != k.id || !c.destroyedUpTo[k.id].Less(k.version) {
 			continue

@@ -42,6 +42,14 @@ func TestNewOwnerCountsAsFullCopy(t *testing.T) {
 	}
 }
 
+// TestCanceledDecodingKeepsTheSmallerTolerance replays a run that decodes a bucket to fewer groups, and cancels that change after
+// one group has left. The cancellation destroys nothing, and the run ends with full copies in all remaining groups.
+func TestCanceledDecodingKeepsTheSmallerTolerance(t *testing.T) {
+	if _, err := runSeeds(Refills+Codes+42755, 1, Correct); err != nil {
+		t.Error(err)
+	}
+}
+
 // TestCodesHappen checks that the coded runs contain each kind of event, among the other operations and faults.
 func TestCodesHappen(t *testing.T) {
 	needSweep(t)
