@@ -69,12 +69,8 @@ func (c *cluster) spare(k recordKey) int {
 	for _, g := range l.set {
 		n := c.nodes[l.owners[rangeOf(k.id)][g]]
 		if m := l.moveTo(n.at, rangeOf(k.id)); m != nil && m.switched != 0 {
-			if m.from == m.to {
+			if n = c.nodes[m.from]; m.from == m.to {
 				continue
-			}
-			// The new owner may still lack the record. If it has a full copy, the old owner's form is irrelevant.
-			if r, held := n.disk.log(k.id).Get(k.version); !held || !r.Shard.IsFull() || n.dead || n.directoryLost() {
-				n = c.nodes[m.from]
 			}
 		}
 		switch r, held := n.disk.log(k.id).Get(k.version); {

@@ -34,19 +34,13 @@ func TestCodedRegressions(t *testing.T) {
 	}
 }
 
-// TestNewOwnerCountsAsFullCopy replays a run in which a group leaves while only the new owner of a moving token range has
-// expanded its shard. Three groups then have full copies, so the chunk survives two failures.
-func TestNewOwnerCountsAsFullCopy(t *testing.T) {
-	if _, err := runSeeds(Refills+Codes+24415, 1, Correct); err != nil {
-		t.Error(err)
-	}
-}
-
-// TestCanceledDecodingKeepsTheSmallerTolerance replays a run that decodes a bucket to fewer groups, and cancels that change after
-// one group has left. The cancellation destroys nothing, and the run ends with full copies in all remaining groups.
+// TestCanceledDecodingKeepsTheSmallerTolerance replays runs that decode a bucket to fewer groups, and cancel that change after
+// one group has left. The cancellation destroys nothing, and each run ends with full copies in all remaining groups.
 func TestCanceledDecodingKeepsTheSmallerTolerance(t *testing.T) {
-	if _, err := runSeeds(Refills+Codes+42755, 1, Correct); err != nil {
-		t.Error(err)
+	for _, seed := range []uint64{24415, 42755} {
+		if _, err := runSeeds(Refills+Codes+seed, 1, Correct); err != nil {
+			t.Error(err)
+		}
 	}
 }
 
