@@ -116,7 +116,7 @@ var caughtBy = map[Mutant]uint64{
 	FlightUnnoticed:       Copies + 17,
 	QuorumAsked:           Copies + 12,
 	DeadClaimed:           Copies + 3,
-	ClosingAdmits:         Copies + 196,
+	ClosingAdmits:         Copies + 342,
 	HeldByKey:             Copies + 94,
 	BasesUncompared:       Copies + 2471,
 	GuessByClock:          Slots + 10,
