@@ -44,6 +44,9 @@ type NodeReport struct {
 	GroupWork []GroupWork `json:"group_work,omitempty"` // GroupWork is the progress of the node's backends in a change of groups.
 
 	Coding CodingTotals `json:"coding,omitzero"` // Coding counts the node's work for buckets with erasure coding.
+
+	Machine string `json:"machine,omitempty"` // Machine names the computer that runs the node. Older releases omit it.
+	Zone    string `json:"zone,omitempty"`    // Zone names the machine's rack or site, or is empty.
 }
 
 // CodingTotals counts a node's work for buckets with erasure coding since the node started.
