@@ -63,6 +63,17 @@ need_glewlwyd() {
   [ -e "$glewlwyd_cache/complete" ] || { apt-get -qq update && test/console/fetch-glewlwyd.sh "$glewlwyd_cache"; }
 }
 
+runtime_cache=${XDG_CACHE_HOME:-~/.cache}/foci-runtime
+
+# kubernetes_tools installs the programs of the tests with Kubernetes. It unpacks the container runtime into runtime_cache,
+# if apt-get is available.
+kubernetes_tools() {
+  need pkill=procps && need_conda kube-{apiserver,controller-manager,scheduler}=kubernetes-server=1.34.3 \
+    {kubelet,kube-proxy}=kubernetes-node=1.34.3 kubectl=kubernetes-client=1.34.3 etcd=etcd=3.4.16 coredns=coredns=1.8.4 || return 1
+  [ -z "${FOCI_RUNTIME:-}" ] && command -v apt-get >/dev/null || return 0
+  [ -e "$runtime_cache/complete" ] || { apt-get -qq update && test/deploy/fetch-runtime.sh "$runtime_cache"; }
+}
+
 # release_tools installs the programs that deploy/release.sh needs.
 release_tools() { need_conda goreleaser=goreleaser=2.11.2 syft=syft=1.44.0 helm=kubernetes-helm=4.2.0; }
 
@@ -82,8 +93,6 @@ tools() {
   need_server nginx && need_server nats-server && need_postgres && release_tools || return 1
   # TestDifferential needs exactly this release of MinIO.
   need_conda minio=minio-server=2025.01.20.14.49.07 mc=minio-client=2025.08.13.08.35.41 \
-    actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0 \
-    kube-apiserver=kubernetes-server=1.34.3 kube-controller-manager=kubernetes-server=1.34.3 \
-    etcd=etcd=3.4.16 docker-compose=docker-compose=5.5.1 || return 1
-  browser_tools
+    actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0 docker-compose=docker-compose=5.5.1 || return 1
+  kubernetes_tools && browser_tools
 }

@@ -23,9 +23,10 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// controlPlane is a real etcd, kube-apiserver and kube-controller-manager on loopback. It has no scheduler and no kubelet.
+// controlPlane is a real etcd and kube-apiserver, with the controllers that a test adds.
 type controlPlane struct {
 	dir   string
+	host  string
 	port  int
 	token string // token authenticates an administrator.
 	ca    string
@@ -35,36 +36,42 @@ type controlPlane struct {
 // zones are the zones of the Kubernetes nodes node-0, node-1 and node-2.
 var zones = []string{"zone-a", "zone-b", "zone-c"}
 
+// startControlPlane starts a control plane on loopback, which needs no root. It has no scheduler and no kubelet.
 func startControlPlane(t *testing.T) *controlPlane {
 	needSystem(t)
 	for _, program := range []string{"helm", "etcd", "kube-apiserver", "kube-controller-manager"} {
 		need(t, program)
 	}
-	port := testports.Reserve(t, 3)
-	c := &controlPlane{dir: t.TempDir(), port: port, token: rand.Text()}
-	file := func(name string) string { return filepath.Join(c.dir, name) }
-	write(t, file("tokens.csv"), c.token+",admin,admin,system:masters\n")
-	write(t, file("accounts.key"), signingKey(t))
-	store, peers := fmt.Sprint("http://127.0.0.1:", port+1), fmt.Sprint("http://127.0.0.1:", port+2)
-	c.start(t, "etcd", "--data-dir", file("etcd"), "--unsafe-no-fsync", "--listen-client-urls", store, "--advertise-client-urls", store,
-		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", "default="+peers)
-	c.start(t, "kube-apiserver", "--etcd-servers", store, "--cert-dir", c.dir, "--secure-port", fmt.Sprint(port),
-		"--bind-address", "127.0.0.1", "--advertise-address", "127.0.0.1", "--endpoint-reconciler-type", "none",
-		"--token-auth-file", file("tokens.csv"), "--authorization-mode", "RBAC", "--allow-privileged",
-		"--service-account-key-file", file("accounts.key"), "--service-account-signing-key-file", file("accounts.key"),
-		"--service-account-issuer", c.url(), "--service-cluster-ip-range", "192.0.2.0/24",
-		"--disable-admission-plugins", "StorageObjectInUseProtection", "--enable-priority-and-fairness=false", "--watch-cache=false")
-	testwait.Until(t, 2*patience, "the API server is ready", func() error { return c.connect(file("apiserver.crt")) })
-	write(t, file("kubeconfig"), fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "test",
-		"clusters": [{"name": "test", "cluster": {"server": %q, "certificate-authority": %q}}], "users": [{"name": "test", "user": {"token": %q}}],
-		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`, c.url(), file("apiserver.crt"), c.token))
-	c.start(t, "kube-controller-manager", "--kubeconfig", file("kubeconfig"), "--secure-port", "0", "--leader-elect=false",
+	c := startAPIServer(t, "127.0.0.1", testports.Reserve(t, 3), "--endpoint-reconciler-type", "none", "--service-cluster-ip-range", "192.0.2.0/24",
+		"--disable-admission-plugins", "StorageObjectInUseProtection", "--watch-cache=false")
+	c.start(t, "kube-controller-manager", "--kubeconfig", c.file("kubeconfig"), "--secure-port", "0", "--leader-elect=false",
 		"--controllers", "statefulset-controller,garbage-collector-controller")
 	for i, zone := range zones {
 		c.must(t, "POST", "/api/v1/nodes", object{"metadata": object{"name": fmt.Sprint("node-", i), "labels": object{"topology.kubernetes.io/zone": zone}}})
 	}
 	return c
 }
+
+// startAPIServer starts the API server at an address, and etcd on the next two ports. It writes the file kubeconfig.
+func startAPIServer(t *testing.T, host string, port int, flags ...string) *controlPlane {
+	c := &controlPlane{dir: t.TempDir(), host: host, port: port, token: rand.Text()}
+	write(t, c.file("tokens.csv"), c.token+",admin,admin,system:masters\n")
+	write(t, c.file("accounts.key"), signingKey(t))
+	store, peers := fmt.Sprint("http://127.0.0.1:", port+1), fmt.Sprint("http://127.0.0.1:", port+2)
+	c.start(t, "etcd", "--data-dir", c.file("etcd"), "--unsafe-no-fsync", "--listen-client-urls", store, "--advertise-client-urls", store,
+		"--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", "default="+peers)
+	c.start(t, "kube-apiserver", append(flags, "--etcd-servers", store, "--cert-dir", c.dir, "--secure-port", fmt.Sprint(port),
+		"--bind-address", host, "--advertise-address", host, "--enable-priority-and-fairness=false",
+		"--token-auth-file", c.file("tokens.csv"), "--authorization-mode", "RBAC", "--allow-privileged", "--service-account-issuer", c.url(),
+		"--service-account-key-file", c.file("accounts.key"), "--service-account-signing-key-file", c.file("accounts.key"))...)
+	testwait.Until(t, 2*patience, "the API server is ready", func() error { return c.connect(c.file("apiserver.crt")) })
+	write(t, c.file("kubeconfig"), fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "test",
+		"clusters": [{"name": "test", "cluster": {"server": %q, "certificate-authority": %q}}], "users": [{"name": "test", "user": {"token": %q}}],
+		"contexts": [{"name": "test", "context": {"cluster": "test", "user": "test"}}]}`, c.url(), c.file("apiserver.crt"), c.token))
+	return c
+}
+
+func (c *controlPlane) file(name string) string { return filepath.Join(c.dir, name) }
 
 func signingKey(t *testing.T) string {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -74,7 +81,7 @@ func signingKey(t *testing.T) string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}))
 }
 
-func (c *controlPlane) url() string { return fmt.Sprint("https://127.0.0.1:", c.port) }
+func (c *controlPlane) url() string { return fmt.Sprint("https://", c.host, ":", c.port) }
 
 // start runs a server until the test ends.
 func (c *controlPlane) start(t *testing.T, program string, args ...string) {

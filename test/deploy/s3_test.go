@@ -25,12 +25,14 @@ func status(c *http.Client, url string) int {
 // s3User is an S3 client for the bucket docs.
 type s3User struct{ *minio.Client }
 
-// newS3User returns a client that never retries a request. The transport is nil for plain HTTP.
-func newS3User(t *testing.T, addr, accessKey, secretKey string, secure http.RoundTripper) s3User {
+// newS3User returns a client that never retries a request. It uses HTTPS if it gets a transport with a TLS configuration.
+func newS3User(t *testing.T, addr, accessKey, secretKey string, transport *http.Transport) s3User {
 	t.Helper()
-	c, err := minio.New(addr, &minio.Options{
-		Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: "us-east-1", MaxRetries: 1, Secure: secure != nil, Transport: secure,
-	})
+	options := &minio.Options{Creds: credentials.NewStaticV4(accessKey, secretKey, ""), Region: "us-east-1", MaxRetries: 1}
+	if transport != nil {
+		options.Transport, options.Secure = transport, transport.TLSClientConfig != nil
+	}
+	c, err := minio.New(addr, options)
 	check(t, err)
 	return s3User{c}
 }

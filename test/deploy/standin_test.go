@@ -21,17 +21,16 @@ import (
 	"time"
 )
 
-// kubelet schedules the pods of one namespace, and runs their commands as local processes. It differs from Kubernetes in these ways:
+// kubelet stands in for the scheduler and the kubelets of one namespace, so that a test needs no root. It runs the pods'
+// commands as local processes, and differs from Kubernetes in these ways:
 //
 //   - A volume is a directory, and mount paths are replaced in commands, variables and ConfigMaps.
 //   - Each pod has a loopback address, which replaces its DNS name and its wildcard addresses.
 //   - A container that exits is not restarted.
 //   - The preStop hook does not run.
 type kubelet struct {
-	*controlPlane
-	t         *testing.T
-	namespace string
-	dir       string
+	chartRelease
+	dir string
 
 	mu   sync.Mutex
 	pods map[string]*pod // pods holds the newest pod of each name.
@@ -50,7 +49,7 @@ const maxPods = 5
 func podIP(ordinal int) string { return fmt.Sprint("127.0.0.", 10+ordinal) }
 
 func startKubelet(t *testing.T, c *controlPlane, namespace string) *kubelet {
-	k := &kubelet{controlPlane: c, t: t, namespace: namespace, dir: t.TempDir(), pods: map[string]*pod{}}
+	k := &kubelet{chartRelease: chartRelease{c, t, namespace}, dir: t.TempDir(), pods: map[string]*pod{}}
 	ctx, cancel := context.WithCancel(context.Background())
 	watch, err := c.send(ctx, c.token, "GET", k.path("pods?watch=true&timeoutSeconds=3600"), nil)
 	check(t, err)
@@ -89,10 +88,6 @@ func startKubelet(t *testing.T, c *controlPlane, namespace string) *kubelet {
 		}
 	})
 	return k
-}
-
-func (k *kubelet) path(resource string) string {
-	return "/api/v1/namespaces/" + k.namespace + "/" + resource
 }
 
 // run runs a pod until one of the contexts ends. The context alive ends when the pod is deleted.

@@ -1,0 +1,133 @@
+package deploy
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// store is a release of the storage chart under real kubelets.
+type store struct {
+	chartRelease
+	k *kubernetes
+}
+
+// newStore creates a namespace that enforces the given level of the Pod Security Standards.
+func (k *kubernetes) newStore(namespace, level string) *store {
+	k.mustKubectl("create", "namespace", namespace)
+	k.mustKubectl("label", "namespace", namespace, "pod-security.kubernetes.io/enforce="+level)
+	return &store{chartRelease{k.controlPlane, k.t, namespace}, k}
+}
+
+// helm runs a Helm command in the release's namespace.
+func (s *store) helm(args ...string) {
+	s.t.Helper()
+	_, err := helm(s.t, s.dir, append(args, "-n", s.namespace, "--timeout", (2*patience).String())...)
+	check(s.t, err)
+}
+
+// install installs a chart, and waits until its pods are ready.
+func (s *store) install(chart string, im image, values string) {
+	s.t.Helper()
+	s.helm("install", "foci", chart, "--wait", "--set=image="+im.name, "-f", valuesFile(s.t, values))
+}
+
+func (s *store) kubectl(args ...string) (string, error) {
+	return s.k.kubectl(append([]string{"-n", s.namespace}, args...)...)
+}
+
+func (s *store) mustKubectl(args ...string) string {
+	s.t.Helper()
+	out, err := s.kubectl(args...)
+	check(s.t, err)
+	return out
+}
+
+// fociIn returns the foci command of a pod.
+func (s *store) fociIn(pod string) fociCommand {
+	return func(args ...string) (string, error) {
+		return s.kubectl(append([]string{"exec", pod, "--", "foci"}, args...)...)
+	}
+}
+
+// exec runs a foci command in a pod.
+func (s *store) exec(pod string, args ...string) string {
+	s.t.Helper()
+	out, err := s.fociIn(pod)(args...)
+	check(s.t, err)
+	return out
+}
+
+// pod returns the manifest of a pod, or nil while there is no such pod.
+func (s *store) pod(name string) object {
+	manifest, _ := s.call("GET", s.path("pods/"+name), nil) // The callers wait for the state that they expect.
+	return manifest
+}
+
+func (s *store) uidOf(pod string) string { return text(s.pod(pod), "metadata", "uid") }
+
+func (s *store) machineOf(pod string) *machine {
+	s.t.Helper()
+	return s.k.machine(text(s.pod(pod), "spec", "nodeName"))
+}
+
+// awaitReplaced waits until the pod with the given UID has been replaced by a pod of the same name.
+func (s *store) awaitReplaced(pod, uid string) {
+	s.t.Helper()
+	until(s.t, pod+" is replaced", func() error {
+		if now := s.uidOf(pod); now == "" || now == uid {
+			return errors.New("there is no new pod")
+		}
+		return nil
+	})
+}
+
+// awaitLine waits until a pod has logged a text.
+func (s *store) awaitLine(pod, want string) {
+	s.t.Helper()
+	until(s.t, pod+" logs "+want, func() error {
+		out, err := s.kubectl("logs", pod)
+		return errors.Join(err, contains(out, want))
+	})
+}
+
+// serviceAddr returns the cluster address of the Service foci-s3 or foci-console.
+func (s *store) serviceAddr(name string) string {
+	spec := at(s.must(s.t, "GET", s.path("services/"+name), nil), "spec")
+	return fmt.Sprint(text(spec, "clusterIP"), ":", at(spec, "ports", 0, "port"))
+}
+
+// awaitEndpoints waits until the Service foci-s3 sends its requests to exactly the given pods.
+func (s *store) awaitEndpoints(pods ...string) {
+	s.t.Helper()
+	path := "/apis/discovery.k8s.io/v1/namespaces/" + s.namespace + "/endpointslices?labelSelector=kubernetes.io/service-name=foci-s3"
+	until(s.t, "the Service uses the pods "+strings.Join(pods, ", "), func() error {
+		var got []string
+		for _, slice := range list(s.must(s.t, "GET", path, nil), "items") {
+			for _, e := range list(slice, "endpoints") {
+				if at(e, "conditions", "ready") == true {
+					got = append(got, text(e, "targetRef", "name"))
+				}
+			}
+		}
+		slices.Sort(got)
+		if !slices.Equal(got, pods) {
+			return fmt.Errorf("the Service uses %v", got)
+		}
+		return nil
+	})
+}
+
+// awaitHealthy waits until all pods are ready, no data moves, and doctor finds no problem.
+func (s *store) awaitHealthy() {
+	s.t.Helper()
+	s.awaitRollout()
+	until(s.t, "the cluster is healthy", func() error {
+		if _, err := settledLayout(s.fociIn("foci-0")); err != nil {
+			return err
+		}
+		_, err := s.fociIn("foci-0")("doctor")
+		return err
+	})
+}
