@@ -148,6 +148,19 @@ func TestScalingRestartsNoPod(t *testing.T) {
 	}
 }
 
+// A pod without requests is the first that a kubelet evicts. A default request must not exceed a limit that the user sets.
+func TestChartResources(t *testing.T) {
+	for values, want := range map[string]string{
+		"{}":                                   `{"requests":{"cpu":"250m","memory":"512Mi"}}`,
+		"resources: {limits: {memory: 256Mi}}": `{"limits":{"memory":"256Mi"}}`,
+	} {
+		set := find(render(t, chart, "-f", valuesFile(t, values)), "StatefulSet", "foci")
+		if got := encode(t, at(set, "spec", "template", "spec", "containers", 0, "resources")); got != want {
+			t.Errorf("%s: the resources are %s, want %s", values, got, want)
+		}
+	}
+}
+
 func TestChartRefusesValues(t *testing.T) {
 	for values, want := range map[string]string{
 		"s3: {prot: 80}": "prot",

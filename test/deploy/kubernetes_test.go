@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -15,6 +16,7 @@ func TestKubernetes(t *testing.T) {
 		"Lifecycle":     testLifecycle,
 		"GrowsInZones":  testGrowsInZones,
 		"ReleasedChart": testReleasedChart,
+		"Rollback":      testRollback,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -99,5 +101,25 @@ func testImmutableFields(t *testing.T, c *controlPlane) {
 	changed := find(render(t, chart, append(flags, "--set=disks=2")...), "StatefulSet", "foci")
 	if err := c.apply(t, namespace, changed, true); !strings.HasPrefix(fmt.Sprint(err), "422") {
 		t.Errorf("the API server does not protect the immutable fields: %v", err)
+	}
+}
+
+// testRollback checks that the pods' service account exists after a rollback to each released chart. Helm 4 applies
+// manifests on the server, and Helm 3 sends patches.
+func testRollback(t *testing.T, c *controlPlane) {
+	for i, released := range chartReleases {
+		old := releasedChart(t, released)
+		for _, serverSide := range []string{"true", "false"} {
+			r := &chartRelease{c, t, fmt.Sprint("rollback-", i, "-", serverSide)}
+			c.createNamespace(t, r.namespace, "baseline")
+			for _, args := range [][]string{{"install", "foci", old, "--set=replicas=0"}, {"upgrade", "foci", chart, "--reuse-values"}, {"rollback", "foci"}} {
+				_, err := helm(t, c.dir, append(args, "-n", r.namespace, "--server-side="+serverSide)...)
+				check(t, err)
+			}
+			account := text(c.must(t, "GET", r.setPath(), nil), "spec", "template", "spec", "serviceAccountName")
+			if _, err := c.call("GET", r.path("serviceaccounts/"+cmp.Or(account, "default")), nil); err != nil {
+				t.Errorf("after the rollback to %s with --server-side=%s: %v", released.Version, serverSide, err)
+			}
+		}
 	}
 }

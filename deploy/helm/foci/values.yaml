@@ -110,9 +110,14 @@ podLabels: {}
 # Longest time for which a surplus pod keeps running to move its data, in seconds.
 drainSeconds: 86400
 
+# Longest time for which a pod that is asked to stop keeps serving because the cluster cannot spare it, in seconds.
+# With 0, the pod does not wait. drainSeconds also limits this time.
+holdSeconds: 600
+
 # DNS domain of the Kubernetes cluster, used in the pods' host names.
 domain: cluster.local
 
+# Resources of each pod. If this value is empty, each pod requests 250m of CPU and 512Mi of memory, and has no limits.
 resources: {}
 
 # Extra lines for foci.toml. Run "foci help serve" for all settings.

@@ -5,7 +5,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- define "foci.values" -}}
 {{- $endpoint := dict "enabled" "auto" "service" (dict "type" "ClusterIP") "ingress" (dict "enabled" false) -}}
 {{- $defaults := dict
-  "groups" 3 "disks" 1 "zoneLabel" "topology.kubernetes.io/zone" "antiAffinity" "soft" "drainSeconds" 86400
+  "groups" 3 "disks" 1 "zoneLabel" "topology.kubernetes.io/zone" "antiAffinity" "soft" "drainSeconds" 86400 "holdSeconds" 600
   "s3" (set (deepCopy $endpoint) "port" 9000)
   "console" (set (deepCopy $endpoint) "port" 9001)
   "rootUser" (dict "accessKeyKey" "accessKey" "secretKeyKey" "secretKey")
@@ -69,7 +69,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- $pod := dict
   "release" .Release.Name "secret" $v.keysSecret
   "config" "/etc/foci/config/foci.toml" "serviceAccount" "/var/run/secrets/kubernetes.io/serviceaccount"
-  "disks" (int $v.disks) "groups" (int $v.groups) "settings" dict "autoSettings" dict
+  "disks" (int $v.disks) "groups" (int $v.groups) "holdSeconds" (int $v.holdSeconds) "settings" dict "autoSettings" dict
 -}}
 {{- with $v.secret }}{{ $_ := set $pod "given" (dict "name" . "dir" "/etc/foci/given" "required" (ne . "foci")) }}{{ end -}}
 {{- with $v.zones }}{{ $_ := set $pod "zones" . }}{{ $_ := set $pod "zoneLabel" $v.zoneLabel }}{{ end -}}

@@ -1,4 +1,5 @@
-# Evict at most one pod at a time. Losing two of three nodes would make the cluster unavailable.
+# Evict at most one pod at a time, and only while all other pods are ready. A pod that has lost its data is not ready
+# until it is refilled.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:

@@ -26,8 +26,11 @@ spec:
         {{- end }}
     spec:
       serviceAccountName: {{ .Release.Name }}-node
+      # The API server copies each of these two fields to the other. A rollback to a chart without a service account
+      # removes only the fields that Helm has set, so Helm must set both.
+      serviceAccount: {{ .Release.Name }}-node
       enableServiceLinks: false
-      # A pod stops within seconds, unless it drains because replicas was lowered.
+      # A pod stops within seconds, unless the cluster cannot spare it, or it drains because replicas was lowered.
       terminationGracePeriodSeconds: {{ int $v.drainSeconds }}
       securityContext:
         runAsNonRoot: true
@@ -89,6 +92,8 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: FOCI_POD_NODE
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
+            - name: FOCI_POD_ZONE
+              valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" $v.zoneLabel | quote }}}}
             # These two variables are for commands that run with kubectl exec.
             - {name: FOCI_REMOTE, value: "127.0.0.1:{{ int $v.port }}"}
             - {name: FOCI_CREDENTIAL, value: /var/lib/foci/admin.credential}
@@ -123,7 +128,8 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}
-          resources: {{ default dict $v.resources | toJson }}
+          {{- /* The default is not in values.yaml, because Helm would merge it with a lower limit that the user has set. */}}
+          resources: {{ default (dict "requests" (dict "cpu" "250m" "memory" "512Mi")) $v.resources | toJson }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/foci}
             {{- range $moreDisks }}

@@ -33,6 +33,7 @@ tolerations: [{key: storage, operator: Exists, effect: NoSchedule}]
 podAnnotations: {example.org/team: storage}
 podLabels: {tier: data}
 drainSeconds: 2000000
+holdSeconds: 1500000
 resources: {requests: {cpu: 1, memory: 2Gi}}
 settings: |
   log = "debug"
