@@ -178,6 +178,14 @@ in_container() {
   return $status
 }
 
+# under_kubelets PATTERN TIMEOUT runs tests on a real Kubernetes cluster with three kubelets. On a machine with root
+# and cgroup v1, it also fails if a test is skipped.
+under_kubelets() {
+  [ ! -e "$runtime_cache/complete" ] || export FOCI_RUNTIME=${FOCI_RUNTIME:-$runtime_cache}
+  local test=(env FOCI_KUBELETS=1 go test -v -timeout "$2" -run "$1" ./test/deploy)
+  if [ "$EUID" = 0 ] && [ -e /sys/fs/cgroup/memory/tasks ]; then unskipped "${test[@]}"; else "${test[@]}"; fi
+}
+
 # s3_clients [TIMEOUT] tests S3 SDKs and tools against a cluster. It also runs the versitygw suite, in which
 # the tests listed in test/s3clients/testdata/passing.txt must pass.
 s3_clients() { go -C test/s3clients test -timeout "${1:-30m}" ./...; }

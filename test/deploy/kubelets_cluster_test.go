@@ -49,10 +49,15 @@ func withKubernetes(t *testing.T, images []image, scenario func(*kubernetes)) {
 	scenario(k)
 }
 
-// kubectl runs kubectl, and returns its output even if it fails.
-func (k *kubernetes) kubectl(args ...string) (string, error) {
+func (k *kubernetes) kubectlCommand(args ...string) *exec.Cmd {
 	cmd := exec.Command("kubectl", args...)
 	cmd.Env = []string{"HOME=" + k.dir, "KUBECONFIG=" + k.file("kubeconfig"), "PATH=" + os.Getenv("PATH")}
+	return cmd
+}
+
+// kubectl runs kubectl, and returns its output even if it fails.
+func (k *kubernetes) kubectl(args ...string) (string, error) {
+	cmd := k.kubectlCommand(args...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -72,6 +72,12 @@ func (s *store) machineOf(pod string) *machine {
 	return s.k.machine(text(s.pod(pod), "spec", "nodeName"))
 }
 
+// evict does what kubectl drain does with a pod. The status 429 means that the disruption budget refuses the eviction.
+func (s *store) evict(pod, query string) error {
+	_, err := s.call("POST", s.path("pods/"+pod+"/eviction"+query), object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": pod}})
+	return err
+}
+
 // awaitReplaced waits until the pod with the given UID has been replaced by a pod of the same name.
 func (s *store) awaitReplaced(pod, uid string) {
 	s.t.Helper()

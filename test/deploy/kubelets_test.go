@@ -18,15 +18,16 @@ func TestKubelets(t *testing.T) {
 	withKubernetes(t, []image{fociImage}, func(k *kubernetes) {
 		s := k.newStore("maintenance", "restricted")
 		s.install(chart, fociImage, slowRefills)
-		l := s.startLoad(10)
+		l := s.startLoad(16)
 
 		t.Log("Each machine is replaced with its disks, as soon as the disruption budget allows.")
+		l.reroute(k.addMachines(3)[0])
 		k.mustKubectl("cordon", "machine-1", "machine-2", "machine-3")
 		for _, pod := range []string{"foci-2", "foci-1"} {
-			s.retireMachineOf(pod, l)
+			s.retireMachineOf(pod)
 			s.giveEmptyVolume(pod)
 		}
-		s.retireMachineOf("foci-0", l)
+		s.retireMachineOf("foci-0")
 		l.wantNoFailure("replacing machines")
 
 		t.Log("A rollout starts while the first pod has no data. The last pod keeps serving until that pod is refilled.")
@@ -48,16 +49,11 @@ func TestKubelets(t *testing.T) {
 	})
 }
 
-// retireMachineOf adds a machine, evicts a pod, and discards the pod's machine. Like the upgrade of a node pool, it
-// knows nothing about Foci, and relies on the disruption budget alone.
-func (s *store) retireMachineOf(pod string, l *load) {
-	l.reroute(s.k.addMachines(1)[0])
+// retireMachineOf evicts a pod, and discards the pod's machine. Like the upgrade of a node pool, it relies on the
+// disruption budget alone. It then checks that no refill was running.
+func (s *store) retireMachineOf(pod string) {
 	old, uid := s.machineOf(pod), s.uidOf(pod)
-	eviction := object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": pod}}
-	until(s.t, "the budget allows the eviction of "+pod, func() error {
-		_, err := s.call("POST", s.path("pods/"+pod+"/eviction"), eviction)
-		return err
-	})
+	until(s.t, "the budget allows the eviction of "+pod, func() error { return s.evict(pod, "") })
 	if _, err := settledLayout(s.fociIn(pod)); err != nil {
 		s.t.Fatalf("the budget has allowed the eviction of %s too early: %v", pod, err)
 	}
