@@ -17,6 +17,7 @@
 //   - [hintDelivery] sends other groups the writes that they missed (hints.go).
 //   - [evidenceFinder] validates timestamps that are ahead of the clock (evidence.go).
 //   - [quorumGuard] tracks clock skew and layout divergence (guard.go).
+//   - [readiness] decides whether the node can stand in for another node (readiness.go).
 //   - [slowRequests] runs and limits the requests that may wait for a disk (slow.go).
 //
 // The file start.go determines the node's identity, and hosts.go implements the interfaces through
@@ -27,8 +28,8 @@
 // groups, chunkgc frees unreferenced chunks, and bucketsetup finishes bucket creation.
 //
 // Goroutines: [Node.serve] starts one for each of those subpackages, and one each for hint delivery,
-// evidence searches, the clock check and the removal of departed nodes. Each slow request gets its
-// own goroutine. Remote put, have, query and await requests run on the goroutine that reads the
+// evidence searches, the clock check, the readiness check and the removal of departed nodes. Each slow
+// request gets its own goroutine. Remote put, have, query and await requests run on the goroutine that reads the
 // channel and block only on disk I/O; the channel is closed if that disk hangs.
 //
 // Lock order: evidenceFinder.mu before slots.mu, and slowRequests.mu before the lock of a

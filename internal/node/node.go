@@ -42,6 +42,8 @@ type Node struct {
 	admin    *adminService
 	keyFile  *keyFile
 
+	readiness *readiness
+
 	repairer  *antientropy.Repairer
 	collector *chunkgc.Collector
 	filler    *rebalance.Filler
@@ -96,6 +98,7 @@ func (n *Node) createParts() {
 	n.keyFile = &keyFile{env: e, backends: n.backends, turn: make(chan struct{}, 1), resolved: make(map[string]string)}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
 	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow, keyFile: n.keyFile}
+	n.readiness = &readiness{env: e, backends: n.backends, layouts: n.layouts}
 	n.replicas = &replicaService{
 		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector, coder: n.coder,
 		awaiting:    awaiting,
@@ -158,6 +161,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.evidence.run(ctx) })
 	n.tasks.Go(func() { n.guard.watchClock(ctx) })
 	n.tasks.Go(func() { n.keyFile.run(ctx) })
+	n.tasks.Go(func() { n.readiness.watchQuorum(ctx) })
 	return nil
 }
 

@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -76,6 +77,11 @@ func (ad *adminService) describeLayout() (*status.Layout, error) {
 	}
 	now := k.Status(ad.running)
 	return &status.Layout{Layout: text, Leader: now.Leader, Keepers: now.Keepers, Trouble: now.Trouble}, nil
+}
+
+// Keepers queries the keepers.
+func (n *Node) Keepers(ctx context.Context) []status.Keeper {
+	return n.layouts.keeper.Load().Status(ctx).Keepers
 }
 
 // moves describes the moves to this node's backends, including backends that the node does not serve.

@@ -84,7 +84,8 @@ func podCommand(a *command.App) *cobra.Command {
 
 The pods create the cluster's keys and layout at their first start, and keep the keys in a Secret. A
 pod that is added later adds its node to the layout. A pod that stops because replicas was lowered
-first moves its data to the remaining pods.
+first moves its data to the remaining pods. A pod that the cluster cannot spare keeps running after
+SIGTERM, for at most the chart's holdSeconds.
 
   # Run the node, as the chart's StatefulSet does
   foci pod --dir /var/lib/foci`,

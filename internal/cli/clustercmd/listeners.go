@@ -76,7 +76,9 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 
 // openListeners starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
 // fallbackS3Addr, and continues without S3 if that address is in use.
-func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger) (f listeners, err error) {
+//
+// openListeners calls prepare when only the metrics and the probes are served, because prepare may wait for a quorum.
+func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func()) (f listeners, err error) {
 	n := &instrumentedNode{Node: served}
 	if c.Metrics != "" {
 		var also []func(*http.ServeMux, *metrics.Token)
@@ -87,6 +89,7 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 			return f, err
 		}
 	}
+	prepare()
 	if f.stopTasks, err = startTasks(c, served, log); err != nil {
 		return f, errors.Join(err, f.Close())
 	}
@@ -94,9 +97,10 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 		err = f.serveConsole(c, served, creds, log)
 	}
 	if err != nil {
-		err = errors.Join(err, f.Close())
+		return f, errors.Join(err, f.Close())
 	}
-	return f, err
+	n.listening.Store(true)
+	return f, nil
 }
 
 // openS3 starts the S3 gateway at the configured address, or else at fallbackAddr if that address is free.

@@ -14,7 +14,7 @@ import (
 func nodeCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "node",
-		Short: "Add, drain and remove nodes",
+		Short: "Add, drain and remove nodes, and check whether they can stop",
 		Long: `A node joins the cluster when you start it with foci serve --seed. It stores no objects until you
 add it to the layout with foci node add.
 
@@ -23,11 +23,13 @@ add it to the layout with foci node add.
   # Move all objects off node d
   foci node drain d
   # Remove node d, and wait until it has left the layout
-  foci node remove d --wait`,
+  foci node remove d --wait
+  # Check whether the cluster can spare node d during a reboot
+  foci node can-stop d`,
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(nodeAdd(a), nodeDrain(a), nodeRemove(a))
+	c.AddCommand(nodeAdd(a), nodeDrain(a), nodeRemove(a), nodeCanStop(a))
 	return c
 }
 

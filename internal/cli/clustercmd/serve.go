@@ -72,7 +72,7 @@ type serveFlags struct {
 	group        uint32
 	stopAtEOF    bool
 
-	// started, unless it is nil, runs when the node has started and before its listeners open.
+	// started, unless it is nil, runs when the node has started, and before the S3 gateway and the console open.
 	started func(context.Context, *node.Node, *slog.Logger)
 }
 
@@ -154,10 +154,11 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	}
 	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": release.Version}}, nil)
 	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
-	if s.started != nil {
-		s.started(ctx, n, log)
-	}
-	f, err := openListeners(&c, s.s3IfFree, n, cfg.Auth, token, log)
+	f, err := openListeners(&c, s.s3IfFree, n, cfg.Auth, token, log, func() {
+		if s.started != nil {
+			s.started(ctx, n, log)
+		}
+	})
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}

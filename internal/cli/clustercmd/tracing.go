@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -20,6 +21,17 @@ type instrumentedNode struct {
 	*node.Node
 	calls  latency.Keyed[metrics.S3Call]
 	traces *otlp.Exporter // nil if no collector is configured
+	// listening is set once all listeners are open.
+	listening atomic.Bool
+}
+
+// Unready implements metrics.Source.
+func (m *instrumentedNode) Unready() string {
+	why := m.Node.Unready()
+	if why == "" && !m.listening.Load() {
+		return "starting"
+	}
+	return why
 }
 
 // S3Calls implements metrics.S3Source.

@@ -11,7 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// Drain returns when the pod may stop. A pod may stop at once, unless lowering replicas has made the pod surplus.
+// Drain returns when the pod may stop. A pod may stop at once, unless the cluster cannot spare the pod (see [hold]), or
+// lowering replicas has made the pod surplus.
 //
 // A surplus pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining pods.
 // If the cluster refuses the removal, because a group would lose its last node, the pod keeps serving until replicas is
@@ -25,10 +26,24 @@ func (p *Pod) Drain(ctx context.Context) {
 	if p.served == nil || p.served.Layout() == nil {
 		return
 	}
+	began := time.Now()
 	replicas := p.awaitReplicas(ctx, func() bool { return p.remainingPodIsUp(1) })
-	if !p.isSurplus(replicas) {
+	if p.isSurplus(replicas) {
+		p.drainSurplus(ctx, replicas)
+		began = time.Now()
+	}
+	if p.spec.HoldSeconds == 0 || p.served.Layout().Node(p.served.ID()) == nil {
 		return
 	}
+	h := &hold{Pod: p, verdicts: p.stopVerdicts}
+	if p.ordinal == 0 || replicas > 0 { // Otherwise awaitReplicas has already waited for the API.
+		h.deniedUntil = time.Now().Add(apiWait)
+	}
+	h.await(ctx, began.Add(time.Duration(p.spec.HoldSeconds)*time.Second))
+}
+
+// drainSurplus returns when the node has left the layout, or the pod is not surplus any more.
+func (p *Pod) drainSurplus(ctx context.Context, replicas int) {
 	p.log.Info("replicas was lowered, so the node leaves the layout before the pod stops", "replicas", replicas)
 	warned := false
 	_ = retry(ctx, p.log, "the pod keeps running", func() error { // The only error is the end of ctx.
@@ -45,7 +60,7 @@ func (p *Pod) Drain(ctx context.Context) {
 	})
 }
 
-// awaitReplicas returns the desired number of pods. It returns 0, which lets the pod stop, for the first pod or if it
+// awaitReplicas returns the desired number of pods. It returns 0, which skips the drain, for the first pod or if it
 // gives up on the API.
 //
 // It waits during an outage of the Kubernetes API, because a surplus pod that stops takes its data away. It gives up when the

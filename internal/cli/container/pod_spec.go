@@ -40,6 +40,9 @@ type podSpec struct {
 	Zones     []string `json:"zones"`
 	ZoneLabel string   `json:"zoneLabel"`
 
+	// HoldSeconds limits how long a pod that the cluster cannot spare keeps running after SIGTERM. Zero disables the wait.
+	HoldSeconds int32 `json:"holdSeconds"`
+
 	// Settings are defaults for foci.toml. AutoSettings are further defaults for a cluster that the pods have created, so
 	// that an upgrade opens no endpoint in any other cluster.
 	Settings     table `json:"settings"`
@@ -70,6 +73,8 @@ func parsePodSpec(text string) (*podSpec, error) {
 		return nil, foci.Errorf(foci.Invalid, "%s: release, secret or config is missing", envPod)
 	case s.Disks < 1 || s.Disks > MaxDisks:
 		return nil, foci.Errorf(foci.Invalid, "%d disks: want 1 to %d", s.Disks, MaxDisks)
+	case s.HoldSeconds < 0:
+		return nil, foci.Errorf(foci.Invalid, "holdSeconds is %d: want 0 or more", s.HoldSeconds)
 	case s.Groups < 1 || s.Groups > foci.MaxGroups:
 		return nil, foci.Errorf(foci.Invalid, "%d groups or zones: want 1 to %d", s.Groups, foci.MaxGroups)
 	}

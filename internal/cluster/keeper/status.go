@@ -41,6 +41,20 @@ func (k *Keeper) Status(ctx context.Context) Status {
 	return out
 }
 
+// IsJoining reports whether this node is one of the layout's keepers, and has yet to become a Raft voter. It returns
+// false if the keeper's directory has failed, as on a full disk, because waiting does not help then. It sends no messages.
+func (k *Keeper) IsJoining() bool {
+	l := k.c.Host.Layout()
+	if l == nil || !slices.Contains(l.KeeperIDs(), k.c.Node) {
+		return false
+	}
+	s := k.server.Load()
+	if s == nil {
+		return k.stoppedReason.Load() == nil
+	}
+	return s.failure.Load() == nil && !k.localView(serverID{}).isVoter
+}
+
 // Outlook summarizes the state of all nodes, so that the caller can decide whether the keepers
 // must be recovered. A recovery restarts Raft from the current layout; see
 // [layout.KeeperEditor.Recover].

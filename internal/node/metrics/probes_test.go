@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -34,21 +33,5 @@ func TestProbes(t *testing.T) {
 			}
 			return err
 		})
-	}
-}
-
-func TestUnready(t *testing.T) {
-	backend := func(s report.BackendReport) []report.BackendReport { return []report.BackendReport{{}, s} }
-	for want, s := range map[string]report.NodeReport{
-		"":                          {Epoch: 1, Backends: backend(report.BackendReport{})},
-		"no layout yet":             {},
-		"not voting":                {Epoch: 1, NotVoting: "its clock is wrong", Backends: backend(report.BackendReport{NotReady: "damaged"})},
-		"a backend is not ready":    {Epoch: 1, Backends: backend(report.BackendReport{NotReady: "damaged", ReadOnly: "damaged"})},
-		"a disk is hung":            {Epoch: 1, Backends: []report.BackendReport{{Hung: true, NotReady: "hung"}}},
-		"a backend takes no writes": {Epoch: 1, Backends: backend(report.BackendReport{ReadOnly: "the disk is full"})},
-	} {
-		if got := unready(&s); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
 	}
 }

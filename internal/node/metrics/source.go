@@ -21,6 +21,8 @@ type Source interface {
 	Comparisons() []report.ComparisonReport
 	// NameOf returns a node's name in the layout, or its id if it has no name.
 	NameOf(foci.NodeID) string
+	// Unready returns a short reason why the node is not ready, or "" if the node is ready.
+	Unready() string
 }
 
 // maxChannels limits how many channels get their own time series; it is enough for 300 links. Further

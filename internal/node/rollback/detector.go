@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -58,7 +59,8 @@ type Detector struct {
 	memory    diskgen.Memory
 	peers     map[foci.NodeID]chan struct{} // signals that a link to the node has come up
 
-	repliedUnder *layout.Snapshot // the layout at the last response
+	repliedUnder *layout.Snapshot     // the layout at the last response
+	responded    map[foci.NodeID]bool // responded holds the nodes that have responded since the start.
 }
 
 // localBackend is one of this node's backends, with its cached verdict.
@@ -81,6 +83,7 @@ type verdict struct {
 func New(cfg Config) *Detector {
 	r := &Detector{
 		cfg: cfg, verdictsChanged: make(chan struct{}, 1), memoryChanged: make(chan struct{}, 1), peers: map[foci.NodeID]chan struct{}{},
+		responded: map[foci.NodeID]bool{},
 	}
 	all := map[foci.BackendID]*localBackend{}
 	var began []wire.Generation
@@ -223,6 +226,7 @@ func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply) {
 	l := r.cfg.Host.Layout()
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.responded[from] = true
 	if l == r.repliedUnder && r.validator.IsRepeat(from, reply) {
 		return
 	}
@@ -230,6 +234,15 @@ func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply) {
 	r.validator.RecordResponse(from, reply)
 	r.forgetVerdicts()
 	signal(r.verdictsChanged)
+}
+
+// AllResponded reports whether the verdicts reflect a response from every other storage node. It also returns true if
+// this node has no backends to validate. The node must have a layout.
+func (r *Detector) AllResponded() bool {
+	others := othersOf(r.cfg.Host.Layout(), r.cfg.Self)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return len(*r.local.Load()) == 0 || !slices.ContainsFunc(others, func(n foci.NodeID) bool { return !r.responded[n] })
 }
 
 // forgetVerdicts clears the cached verdicts. The caller holds mu.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"io"
 	"log/slog"
 	"sync"
@@ -26,6 +27,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/recovery"
 	"github.com/foci-store/foci/internal/storage/space"
 	"github.com/foci-store/foci/internal/storage/sums"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // Stats describes the contents and state of a backend. The node fills in ID, Group, Dir and Hung.
@@ -187,6 +189,12 @@ func (b *Backend) Stats() Stats {
 		s.ReadOnly = e.Error()
 	}
 	return s
+}
+
+// IsBroken reports whether the backend refuses writes for another reason than a full disk.
+func (b *Backend) IsBroken() bool {
+	err := b.health.WriteRefusal()
+	return err != nil && !errors.Is(err, foci.ErrNoSpace) && !vfs.IsFull(err)
 }
 
 // Close waits for the accepted records and closes the backend. It may be called more than once. It

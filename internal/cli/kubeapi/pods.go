@@ -1,0 +1,53 @@
+package kubeapi
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+)
+
+// Pod holds the metadata of a pod.
+type Pod struct {
+	Name    string    `json:"name"`
+	Created time.Time `json:"creationTimestamp"`
+	// Deadline is the end of the grace period of a terminating pod. It is zero for any other pod.
+	Deadline     time.Time `json:"deletionTimestamp"`
+	GraceSeconds int64     `json:"deletionGracePeriodSeconds"`
+}
+
+// IsTerminating reports whether the pod's deletion has been requested.
+func (p *Pod) IsTerminating() bool { return !p.Deadline.IsZero() }
+
+// Deleted returns when the deletion of a terminating pod was requested.
+func (p *Pod) Deleted() time.Time {
+	return p.Deadline.Add(-time.Duration(p.GraceSeconds) * time.Second)
+}
+
+// Pods lists the pods that match a label selector.
+func (c *Client) Pods(ctx context.Context, selector string) (all []Pod, _ error) {
+	for next := ""; ; {
+		var page struct {
+			Metadata struct {
+				Continue string `json:"continue"`
+			} `json:"metadata"`
+			Items []struct {
+				Metadata Pod `json:"metadata"`
+			} `json:"items"`
+		}
+		query := url.Values{"labelSelector": {selector}, "limit": {"50"}, "continue": {next}}
+		q := request{
+			method: http.MethodGet, path: c.path("/api/v1", "pods?"+query.Encode()),
+			accept: "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1",
+		}
+		if err := c.call(ctx, q, &page); err != nil {
+			return nil, err
+		}
+		for _, item := range page.Items {
+			all = append(all, item.Metadata)
+		}
+		if next = page.Metadata.Continue; next == "" {
+			return all, nil
+		}
+	}
+}

@@ -1,0 +1,311 @@
+package topology
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// ClusterState is the input of [ClusterState.CheckStop]. Collect the reports before the layout, because a backend that
+// has lost its data reports itself as ready once its refill is in the layout.
+type ClusterState struct {
+	Layout  *layout.Snapshot
+	Nodes   []client.NodeStatus // Nodes has the reports. A node without a report counts as down.
+	Keepers []client.KeeperStatus
+}
+
+// StopVerdict says whether some nodes can be stopped together.
+type StopVerdict struct {
+	Nodes   []string `json:"nodes"`
+	CanStop bool     `json:"can_stop"`
+	// WaitingHelps reports that the nodes cannot be stopped now, but can be stopped once the cluster is healthy.
+	WaitingHelps bool     `json:"waiting_helps"`
+	Reasons      []string `json:"reasons,omitempty"`  // Reasons says what would stop working.
+	WaitFor      []string `json:"wait_for,omitempty"` // WaitFor lists the conditions that must end first.
+	Warnings     []string `json:"warnings,omitempty"` // Warnings lists the effects that do not forbid the stop.
+
+	// Needed reports that the nodes keep something working that a healthy cluster would keep working without them.
+	Needed bool `json:"-"`
+}
+
+// maxListed is the number of reasons or conditions after which a text omits the rest.
+const maxListed = 5
+
+// Why returns the reasons and the conditions to wait for in one line.
+func (v *StopVerdict) Why() string {
+	if len(v.WaitFor) == 0 {
+		return shortList(v.Reasons)
+	}
+	return shortList(v.Reasons) + ", because " + shortList(v.WaitFor)
+}
+
+func shortList(texts []string) string {
+	if len(texts) > maxListed {
+		return fmt.Sprintf("%s; and %d more", strings.Join(texts[:maxListed], "; "), len(texts)-maxListed)
+	}
+	return strings.Join(texts, "; ")
+}
+
+// A handicap is a condition that keeps a backend from standing in for another backend.
+type handicap uint8
+
+const (
+	unavailable handicap = 1 << iota // unavailable means that the backend is down, has failed or is being refilled.
+	merging                          // merging means that the backend is out of quorum for some of its token ranges.
+	readOnly
+	incomplete // incomplete means that the backend lacks shards.
+	stopping
+)
+
+// stopCheck is one call of [ClusterState.CheckStop].
+type stopCheck struct {
+	*ClusterState
+	stopped   []foci.NodeID
+	handicaps map[foci.BackendID]handicap
+	causes    map[foci.BackendID]string // causes describes the handicaps other than stopping.
+	finalRing *ring.Ring                // finalRing is the ring after all moves.
+
+	verdict   StopVerdict
+	permanent bool // permanent reports that even a healthy cluster cannot spare the nodes.
+}
+
+// CheckStop decides whether every token range of every bucket, and of the default groups, keeps a quorum and enough
+// shards without the given nodes, and whether the keepers keep their majority.
+//
+// The check errs towards no: a backend that is out of quorum for some token ranges counts as out of quorum for all.
+func (s *ClusterState) CheckStop(nodes []foci.NodeID) (*StopVerdict, error) {
+	final, err := s.Layout.Forecast().Ring()
+	if err != nil {
+		return nil, err
+	}
+	c := &stopCheck{ClusterState: s, stopped: nodes, finalRing: final}
+	for _, id := range nodes {
+		c.verdict.Nodes = append(c.verdict.Nodes, s.Layout.NodeName(id))
+	}
+	c.findHandicaps()
+	for _, buckets := range byPlacement(s.Layout) {
+		c.checkPlacement(buckets)
+	}
+	c.checkKeepers()
+	v := &c.verdict
+	v.CanStop = len(v.Reasons) == 0
+	v.WaitingHelps = !v.CanStop && !c.permanent
+	v.Needed = v.Needed && !c.allUnavailable()
+	return v, nil
+}
+
+func (c *stopCheck) findHandicaps() {
+	reports := map[foci.NodeID]*client.NodeReport{}
+	for i := range c.Nodes {
+		reports[c.Nodes[i].ID] = c.Nodes[i].Node
+	}
+	c.handicaps, c.causes = map[foci.BackendID]handicap{}, map[foci.BackendID]string{}
+	for i := range c.Layout.Backends {
+		b := &c.Layout.Backends[i]
+		c.handicaps[b.ID], c.causes[b.ID] = handicapOf(c.Layout, b, reports[b.Node])
+		if slices.Contains(c.stopped, b.Node) {
+			c.handicaps[b.ID] |= stopping
+		}
+	}
+}
+
+// handicapOf returns a backend's handicaps, and describes the worst handicap. The report is nil if the node is down.
+func handicapOf(l *layout.Snapshot, b *layout.Backend, n *client.NodeReport) (handicap, string) {
+	node := "node " + l.NodeName(b.Node)
+	switch {
+	case n == nil:
+		return unavailable, node + " is down"
+	case n.NotVoting != "" || n.DirHung != "":
+		return unavailable, node + " is out of quorum"
+	}
+	name := "backend " + b.ID.Short() + " of " + node
+	at := slices.IndexFunc(n.Backends, func(r client.BackendReport) bool { return r.ID == b.ID })
+	if at < 0 || n.Backends[at].NotReady != "" || n.Backends[at].Hung {
+		return unavailable, name + " is not ready"
+	}
+	var move client.MoveReport
+	if i := slices.IndexFunc(n.Moves, func(m client.MoveReport) bool { return m.Backend == b.ID }); i >= 0 {
+		move = n.Moves[i] // The node may have a newer layout.
+	}
+	m, r := l.MoveTo(b.ID), &n.Backends[at]
+	switch {
+	case move.Stuck && move.Merging:
+		return unavailable, "the move to " + name + " is stuck (see foci doctor)"
+	case move.Lost || m != nil && !m.Birth.IsZero():
+		return unavailable, name + " is being refilled"
+	case move.Merging || m != nil && m.Switched != 0:
+		return merging, name + " is taking over token ranges"
+	}
+	var h handicap
+	var cause string
+	if r.MissingShards > r.LostRecords { // A record that is beyond repair does not depend on the stopping nodes.
+		h, cause = incomplete, name+" is rebuilding shards"
+	}
+	if r.ReadOnly != "" {
+		h, cause = h|readOnly, name+" takes no writes"
+	}
+	return h, cause
+}
+
+// byPlacement groups the buckets that depend on the same backends. The first list starts with "", which stands for
+// the default groups.
+func byPlacement(l *layout.Snapshot) (all [][]string) {
+	index := map[string]int{}
+	for _, name := range append([]string{""}, slices.Sorted(maps.Keys(l.Buckets))...) {
+		if l.Buckets[name].Removed {
+			continue
+		}
+		key := fmt.Sprint(l.GroupsOf(name), l.RegroupOf(name) != nil, l.SchemeOf(name))
+		if _, known := index[key]; !known {
+			index[key] = len(all)
+			all = append(all, nil)
+		}
+		all[index[key]] = append(all[index[key]], name)
+	}
+	return all
+}
+
+// without returns the health in which the backends with any of the given handicaps have failed.
+func (c *stopCheck) without(mask handicap) layout.Health {
+	h := layout.Health{Failed: map[foci.BackendID]bool{}}
+	for id, has := range c.handicaps {
+		h.Failed[id] = has&mask != 0
+	}
+	return h
+}
+
+// quorumSets returns the sets of groups in which a bucket needs a quorum. A change of groups continues while nodes
+// are down, and its last step may still depend on the previous groups.
+func (c *stopCheck) quorumSets(bucket string) [][]foci.Group {
+	r := c.Layout.RegroupOf(bucket)
+	if r == nil {
+		return [][]foci.Group{c.Layout.GroupsOf(bucket)}
+	}
+	sets := append(c.Layout.Forecast().RemainingSets(), r.Groups)
+	if len(r.Previous) > 0 {
+		sets = append(sets, r.Previous)
+	}
+	return sets
+}
+
+// checkPlacement checks buckets that have the same placement.
+func (c *stopCheck) checkPlacement(buckets []string) {
+	l, bucket := c.Layout, buckets[0]
+	out := unavailable | merging | stopping
+	if l.Tolerance(l.GroupsOf(bucket), c.without(unavailable|readOnly)).Nodes >= 0 { // Otherwise writes have already stopped.
+		out |= readOnly
+	}
+	sets, loss := c.quorumSets(bucket), ""
+	switch {
+	case slices.ContainsFunc(sets, func(groups []foci.Group) bool { return l.Tolerance(groups, c.without(out)).Nodes < 0 }):
+		loss = "no quorum"
+	case l.SchemeOf(bucket) != nil && l.BucketTolerance(bucket, c.without(out&^readOnly|incomplete), nil).DataNodes < 0:
+		loss, out = "too few shards", out&^readOnly|incomplete
+	default:
+		return
+	}
+	subject := layout.RegroupSubject(bucket)
+	if bucket != "" && len(buckets) > 1 {
+		subject = fmt.Sprintf("%s and %d more", subject, len(buckets)-1)
+	}
+	if healthy := l.TargetOf(bucket).ToleranceOn(c.finalRing, c.without(stopping)); min(healthy.Nodes, healthy.DataNodes) < 0 {
+		c.permanent = true
+		c.verdict.Reasons = append(c.verdict.Reasons, subject+" would have "+loss+" even in a healthy cluster")
+		return
+	}
+	c.verdict.Reasons = append(c.verdict.Reasons, subject+" would have "+loss)
+	c.verdict.Needed = c.verdict.Needed || c.works(bucket) && c.stopsWorkingBackend(slices.Concat(sets...))
+	c.explain(bucket, slices.Concat(sets...), out)
+}
+
+// works reports whether a bucket is available while the nodes still run.
+func (c *stopCheck) works(bucket string) bool {
+	return c.Layout.BucketTolerance(bucket, c.without(unavailable), nil).Nodes >= 0
+}
+
+func (c *stopCheck) stopsWorkingBackend(groups []foci.Group) bool {
+	return slices.ContainsFunc(c.Layout.Backends, func(b layout.Backend) bool {
+		return slices.Contains(groups, b.Group) && len(b.Points) > 0 && c.handicaps[b.ID]&(stopping|unavailable) == stopping
+	})
+}
+
+// allUnavailable reports whether the stopping nodes have backends, and all of these backends are unavailable.
+func (c *stopCheck) allUnavailable() (all bool) {
+	for _, h := range c.handicaps {
+		if h&(stopping|unavailable) == stopping {
+			return false
+		}
+		all = all || h&stopping != 0
+	}
+	return all
+}
+
+// explain lists the conditions that keep the other nodes from standing in for a bucket.
+func (c *stopCheck) explain(bucket string, groups []foci.Group, mask handicap) {
+	explained := false
+	for i := range c.Layout.Backends {
+		b := &c.Layout.Backends[i]
+		if h := c.handicaps[b.ID]; h&stopping == 0 && h&mask != 0 && len(b.Points) > 0 && slices.Contains(groups, b.Group) {
+			c.waitFor(c.causes[b.ID])
+			explained = true
+		}
+	}
+	switch {
+	case c.Layout.IsChanging(bucket):
+		c.waitFor("a change of groups or of an erasure code is running")
+	case !explained:
+		c.waitFor("data is still moving to other nodes")
+	}
+}
+
+func (c *stopCheck) waitFor(condition string) {
+	if !slices.Contains(c.verdict.WaitFor, condition) {
+		c.verdict.WaitFor = append(c.verdict.WaitFor, condition)
+	}
+}
+
+// checkKeepers refuses a loss of the keepers' majority that waiting avoids. Any other loss is only a warning, because
+// reads and writes need no keepers.
+func (c *stopCheck) checkKeepers() {
+	started := slices.ContainsFunc(c.Keepers, func(k client.KeeperStatus) bool { return k.Joined })
+	var voting, staying, stayingVoters int
+	var absent []string
+	for _, k := range c.Keepers {
+		votes, stays := k.Up && (k.Joined || !started), !slices.Contains(c.stopped, k.ID)
+		if votes {
+			voting++
+		}
+		if !stays {
+			continue
+		}
+		staying++
+		switch name := c.Layout.NodeName(k.ID); {
+		case votes:
+			stayingVoters++
+		case k.Up:
+			absent = append(absent, "node "+name+" has not rejoined the keepers")
+		default:
+			absent = append(absent, "node "+name+" is down")
+		}
+	}
+	v := &c.verdict
+	switch majority := len(c.Keepers)/2 + 1; {
+	case stayingVoters >= majority:
+	case voting < majority:
+		v.Warnings = append(v.Warnings, "the keepers have no majority, so the layout cannot change and no refill can finish")
+	case staying < majority:
+		v.Warnings = append(v.Warnings, "the keepers lose their majority, so the layout cannot change until the nodes return")
+	default:
+		v.Reasons = append(v.Reasons, "the keepers would have no majority")
+		v.Needed = v.Needed || c.works("")
+		for _, condition := range absent {
+			c.waitFor(condition)
+		}
+	}
+}
