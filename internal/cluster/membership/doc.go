@@ -6,8 +6,9 @@
 // anti-entropy periodically compares digests with a random peer (exchange.go).
 // A transport client is not a member; it long-polls one node instead (watch.go,
 // watchers.go). In a cluster with certificates, each route must carry a proof,
-// which is the signature of its node (proofs.go). Package route makes all
-// decisions that need no I/O.
+// which is the signature of its node (proofs.go). The route of a node with a DNS
+// name travels with the node's IP address (locations.go). Package route makes
+// all decisions that need no I/O.
 //
 // [Members] consists of independent parts: dialer, exchanger, gossip, layouts,
 // proofs, watch, watchers and quota. The parts share env, and New connects them

@@ -124,6 +124,7 @@ func (x *exchanger) compare(ctx context.Context, l *mesh.Link) (epoch foci.Epoch
 
 // exchangeRoutes sends and requests routes, and merges the response.
 func (x *exchanger) exchangeRoutes(ctx context.Context, l *mesh.Link, q *wire.Routes) (foci.Epoch, error) {
+	q.Locations = x.locationsOf(q.Routes)
 	r, err := l.Call(ctx, foci.State, wire.MethodRoutes, q.Append(nil), nil)
 	if err != nil {
 		return 0, err
@@ -134,6 +135,7 @@ func (x *exchanger) exchangeRoutes(ctx context.Context, l *mesh.Link, q *wire.Ro
 	}
 	peer := l.Peer()
 	x.learn(&peer, theirs.Routes)
+	x.learnLocations(&peer, theirs.Locations)
 	return theirs.Epoch, nil
 }
 

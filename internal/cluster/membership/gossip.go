@@ -68,6 +68,7 @@ func (g *gossip) sendTo(to foci.NodeID, msg *wire.Routes, done func()) bool {
 		return false
 	}
 	msg.Routes = g.acceptableRoutes(l.Peer(), msg.Routes)
+	msg.Locations = g.locationsOf(msg.Routes)
 	err := l.Send(&mesh.Request{
 		Class: foci.State, Method: wire.MethodRoutes, Head: msg.Append(nil),
 		Done: func(r *mesh.Reply, err error) {

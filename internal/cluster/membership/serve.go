@@ -18,16 +18,18 @@ func (m *Members) Handlers() []serve.Handler {
 }
 
 // serveRoutes merges the routes that a member sent and returns the requested
-// routes. Routes and epochs from a transport client are ignored, because nodes
-// keep no state about such clients.
+// routes. Routes, locations and epochs from a transport client are ignored, because
+// nodes keep no state about such clients.
 func (m *Members) serveRoutes(in *mesh.Incoming, q *wire.Routes) {
 	if in.From.Role != foci.RoleTransport {
 		m.learn(&in.From, q.Routes)
+		m.learnLocations(&in.From, q.Locations)
 	}
 	if !m.quota.admit(in) {
 		return
 	}
-	m.quota.reply(in, &wire.Routes{Epoch: m.epoch(), Routes: m.view.requestedRoutes(q, verifies(in.From))})
+	routes := m.view.requestedRoutes(q, verifies(in.From))
+	m.quota.reply(in, &wire.Routes{Epoch: m.epoch(), Routes: routes, Locations: m.locationsOf(routes)})
 	m.observeEpoch(in, q.Epoch)
 }
 

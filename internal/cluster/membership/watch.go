@@ -74,6 +74,7 @@ func (w *watch) pollNode(id foci.NodeID) error {
 		w.cfg.Renewal.Observe(a.Authorities)
 		peer := l.Peer()
 		w.learn(&peer, a.Routes)
+		w.learnLocations(&peer, a.Locations)
 		for _, up := range a.Up {
 			w.retry(up)
 		}

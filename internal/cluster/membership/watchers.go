@@ -105,6 +105,7 @@ func (w *watchers) respond(n *watcher) {
 		Epoch: w.epoch(), Ups: w.ups.Count(), Up: w.ups.Since(n.query.Ups), Authorities: w.cfg.Renewal.Authorities(),
 	}
 	a.Sums, a.Routes = w.view.since(n.query.Sums)
+	a.Locations = w.locationsOf(a.Routes, a.Up...)
 	w.counters.watched.Add(1)
 	w.quota.reply(n.in, &a)
 }

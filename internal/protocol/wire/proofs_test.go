@@ -22,7 +22,7 @@ func TestProofsTravel(t *testing.T) {
 	bare := Routes{Epoch: 1, Routes: []Route{proven(0, 0), proven(0, 0)}, Want: []foci.NodeID{{7}}}
 	full := bare
 	full.Routes = []Route{proven(0, 0), proven(MaxProofCert, MaxProofSig)}
-	first := len(bare.Append(nil)) - 4 // all that protocol 1 knows
+	first := len(bare.Append(nil)) - 4 - 4 // all that protocol 1 knows
 	if !bytes.Equal(bare.Append(nil)[:first], full.Append(nil)[:first]) {
 		t.Error("the routes themselves look another way")
 	}
@@ -87,7 +87,7 @@ func TestSignedCoversTheRoute(t *testing.T) {
 func FuzzRouteProofs(f *testing.F) {
 	bare := Routes{Epoch: 1, Routes: []Route{proven(0, 0), proven(0, 0)}}
 	head := bare.Append(nil)
-	head = head[:len(head)-4]
+	head = head[:len(head)-4-4] // without the empty lists of proofs and locations
 	f.Add(appendProofs(nil, []Route{proven(5, 7), proven(0, 0)}))
 	f.Add([]byte{2, 0, 0, 0, 255, 255, 255, 255})
 	f.Add([]byte(nil))

@@ -39,13 +39,16 @@ type Routes struct {
 	Routes []Route
 	All    bool          // requests all entries
 	Want   []foci.NodeID // requests the entries of these nodes
+
+	// Locations says where nodes in Routes may be reachable. Releases up to 0.5.0 neither send nor read it.
+	Locations []Location
 }
 
 // Append appends the binary encoding to b.
 func (r *Routes) Append(b []byte) []byte {
 	b = appendRoutes(codec.AppendU64(b, uint64(r.Epoch)), r.Routes)
 	b = appendNodes(codec.AppendBool(b, r.All), r.Want)
-	return appendProofs(b, r.Routes)
+	return appendLocations(appendProofs(b, r.Routes), r.Locations)
 }
 
 // Decode reads the encoding that Append writes.
@@ -55,6 +58,7 @@ func (r *Routes) Decode(rd *codec.Reader) {
 	r.All = rd.Bool()
 	r.Want = decodeNodes(rd)
 	decodeProofs(rd, r.Routes)
+	r.Locations = decodeLocations(rd)
 }
 
 // Digest is the digest of the sender's member table, to be compared by the receiver.

@@ -59,13 +59,16 @@ type Watched struct {
 	// Authorities is a digest of the responder's trusted authorities. It tells a
 	// client with long-lived channels that keys were rotated.
 	Authorities []byte
+
+	// Locations says where nodes in Up and Routes may be reachable. Releases up to 0.5.0 neither send nor read it.
+	Locations []Location
 }
 
 // Append appends the binary encoding to b.
 func (w *Watched) Append(b []byte) []byte {
 	b = appendSums(codec.AppendU64(b, uint64(w.Epoch)), w.Sums)
 	b = appendRoutes(appendNodes(codec.AppendU64(b, w.Ups), w.Up), w.Routes)
-	return codec.AppendBytes(b, w.Authorities)
+	return appendLocations(codec.AppendBytes(b, w.Authorities), w.Locations)
 }
 
 // Decode reads the encoding that Append writes.
@@ -76,4 +79,5 @@ func (w *Watched) Decode(r *codec.Reader) {
 	w.Up = decodeNodes(r)
 	w.Routes = decodeRoutes(r)
 	w.Authorities = decodeAuthorities(r)
+	w.Locations = decodeLocations(r)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
@@ -36,6 +37,7 @@ func (m *Mesh) admit(conn net.Conn, table foci.Table) (*stream.Server, error) {
 		return nil, a.Refuse(foci.Errorf(foci.Internal, "cannot set the DSCP value on the connection: %w", err))
 	}
 	if id := a.Peer.Node; !id.IsZero() {
+		m.locatePeer(&a.Peer, route.Source)
 		m.closeOlder(id, a.Peer.Incarnation)
 	}
 	a.Packing &= m.cfg.Classes[a.Class].Compress.packing()
@@ -72,7 +74,8 @@ func (m *Mesh) refused(from net.Addr, err error) {
 	m.log.Info("connection refused", "from", from, "err", err, "so far", n)
 }
 
-// closeOlder closes the accepted channels of earlier incarnations of a node.
+// closeOlder closes the channels from and to earlier incarnations of a node. If the old process
+// vanished with its IP address, these channels would otherwise stay open until their pings time out.
 func (m *Mesh) closeOlder(node foci.NodeID, current foci.Incarnation) {
 	var old []*stream.Server
 	m.mu.Lock()
@@ -83,9 +86,20 @@ func (m *Mesh) closeOlder(node foci.NodeID, current foci.Incarnation) {
 	}
 	m.mu.Unlock()
 	for _, ch := range old {
-		ch.Close(foci.Errorf(foci.Unreachable, "the peer was restarted"))
+		ch.Close(errRestarted)
+	}
+	l := m.Peer(node)
+	if l == nil {
+		return
+	}
+	for _, ch := range l.channelList() {
+		if ch.Peer.Incarnation < current {
+			ch.Close(errRestarted)
+		}
 	}
 }
+
+var errRestarted = foci.Errorf(foci.Unreachable, "the peer was restarted")
 
 // hasChannel reports whether a channel to or from the given incarnation of a node is open.
 func (m *Mesh) hasChannel(node foci.NodeID, inc foci.Incarnation) bool {

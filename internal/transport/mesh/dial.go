@@ -17,16 +17,40 @@ import (
 // open dials addr and runs the dialling side of the handshake. The expect argument is the node
 // that must answer, or zero to accept any node.
 func (m *Mesh) open(ctx context.Context, addr route.Address, expect foci.NodeID, class foci.Class, index int) (*stream.Client, error) {
+	release, err := m.reserveDial(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	conn, err := m.connect(ctx, addr)
+	if err != nil {
+		return nil, err
+	}
+	return m.greet(ctx, conn, addr, expect, class, index)
+}
+
+// reserveDial waits until fewer than Limits.Dials dials are in progress.
+func (m *Mesh) reserveDial(ctx context.Context, addr route.Address) (release func(), err error) {
 	select {
 	case m.dials <- struct{}{}:
-		defer func() { <-m.dials }()
+		return func() { <-m.dials }, nil
 	case <-ctx.Done():
 		return nil, dialError(foci.Unreachable, addr.HostPort(), "too many handshakes at a time", context.Cause(ctx))
 	}
+}
+
+// connect opens a connection to addr.
+func (m *Mesh) connect(ctx context.Context, addr route.Address) (net.Conn, error) {
 	conn, err := m.cfg.Dial(ctx, addr.Family.Network(), addr.HostPort())
 	if err != nil {
 		return nil, dialError(foci.Unreachable, addr.HostPort(), "", err)
 	}
+	return conn, nil
+}
+
+// greet runs the dialling side of the handshake on a connection to addr. It closes the connection if
+// the handshake fails.
+func (m *Mesh) greet(ctx context.Context, conn net.Conn, addr route.Address, expect foci.NodeID, class foci.Class, index int) (*stream.Client, error) {
 	if err := frame.Mark(conn, m.cfg.Classes[class].DSCP); err != nil {
 		_ = conn.Close() // nothing was sent on it
 		return nil, dialError(foci.Internal, addr.HostPort(), "cannot set the DSCP value on the connection", err)

@@ -15,7 +15,9 @@
 //
 // The mesh builds on three packages: frame reads and writes frames, handshake
 // opens channels, and stream runs one channel. link.go picks the channel for a
-// request, and effects.go moves the request if that channel is lost.
+// request, and effects.go moves the request if that channel is lost. If a peer
+// advertises a DNS name, race.go also dials the IP addresses that locations.go
+// has collected.
 // docs/internals/protocol.md describes the protocol.
 //
 // # Goroutines
@@ -25,6 +27,7 @@
 //   - Each listener has a goroutine that accepts connections.
 //   - Each channel has a goroutine that runs the handshake and then reads, and
 //     a writer goroutine while the channel is busy.
+//   - A dial to a peer with a DNS name has a goroutine for each address that it tries.
 //   - runTimers runs the timers of one link.
 //   - watch sends pings, trims idle channels and fails stalled requests.
 //   - reportPeers calls [Observer.OnPeer].
@@ -34,6 +37,6 @@
 // # Locks
 //
 // Link.mu is taken before events.mu and before the locks of package stream.
-// Mesh.mu is taken alone. No lock is held during I/O or while OnPeer, a handler
-// or Done runs.
+// Mesh.mu, locations.mu and race.mu are taken alone. No lock is held during I/O
+// or while OnPeer, a handler or Done runs.
 package mesh

@@ -60,12 +60,16 @@ type Link struct {
 	wakeAt   time.Duration             // when runTimers next wakes
 	events   []PeerEvent               // not yet reported to OnPeer
 	removed  bool
+
+	located    chan struct{}                // located is closed and replaced when the peer gets a new location.
+	guessFirst map[foci.Table]time.Duration // guessFirst holds the time until which a location is dialled first.
 }
 
 func newLink(m *Mesh, p Peer) *Link {
 	l := &Link{
 		mesh: m, node: p.Node, kick: make(chan struct{}, 1), ended: make(chan struct{}),
 		channels: map[link.Conn]*stream.Client{}, closes: map[link.Slot]closeRecord{}, wakeAt: math.MaxInt64,
+		located: make(chan struct{}), guessFirst: map[foci.Table]time.Duration{},
 	}
 	var queues [foci.NumClasses]int64
 	for c := range queues {

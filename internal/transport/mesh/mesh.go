@@ -40,6 +40,7 @@ type Mesh struct {
 	refusals      atomic.Int64
 	refusalLogged atomic.Int64 // when a refusal was last logged, in milliseconds since began
 	events        events
+	locations     locations
 	conns         atomic.Uint64 // total number of channels opened by this process
 
 	mu          sync.Mutex     // guards the fields below
@@ -197,6 +198,7 @@ func (m *Mesh) RemovePeer(node foci.NodeID) {
 	l := m.links[node]
 	delete(m.links, node)
 	m.mu.Unlock()
+	m.forgetLocations(node)
 	if l != nil {
 		l.remove(foci.Errorf(foci.Closed, "the link to node %s was removed", node.Short()))
 	}
