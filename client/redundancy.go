@@ -76,7 +76,8 @@ func (s *Session) takeInventory(ctx context.Context, buckets []string) (*layout.
 	deadline := s.deadline(ctx)
 	for {
 		l := s.client.layout.Load()
-		inv := bucketusage.TakeInventory(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: s.usageCall(deadline)})
+		places := func() layout.Places { return s.client.peer.Places(ctx, l.NodeIDs()) }
+		inv := bucketusage.TakeInventory(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: s.usageCall(deadline)}, places)
 		if ctx.Err() != nil { // The backends that had not responded yet would seem to be down.
 			return nil, nil, canceled(context.Cause(ctx))
 		}

@@ -101,6 +101,15 @@ type Tolerance struct {
 	Disks     int `json:"disks"`      // Disks counts the disk failures that leave a quorum.
 	DataNodes int `json:"data_nodes"` // DataNodes counts the node failures that leave one replica, or enough shards.
 	DataDisks int `json:"data_disks"` // DataDisks counts the disk failures that leave one replica, or enough shards.
+
+	Machines     int `json:"machines"`      // Machines counts the machine failures that leave a quorum.
+	Zones        int `json:"zones"`         // Zones counts the zone failures that leave a quorum.
+	DataMachines int `json:"data_machines"` // DataMachines counts the machine failures that leave one replica, or enough shards.
+	DataZones    int `json:"data_zones"`    // DataZones counts the zone failures that leave one replica, or enough shards.
+	// MachinesKnown and ZonesKnown are true if some node has reported its machine or its zone. Otherwise, ignore
+	// those counts. A node without a report counts as a separate machine, and a machine without a zone as a separate zone.
+	MachinesKnown bool `json:"machines_known"`
+	ZonesKnown    bool `json:"zones_known"`
 }
 
 // GroupWork is one backend's progress in the current stage of a change of groups.

@@ -31,6 +31,7 @@ func (t *templateSet) funcs() template.FuncMap {
 
 		"code":               topology.CodeText,
 		"ratio":              topology.RatioText,
+		"places":             topology.PlacesText,
 		"tolerance":          topology.ToleranceText,
 		"redundancyProblems": topology.RedundancyProblems,
 		"defaultGroupsLimit": topology.DefaultGroupsLimit,

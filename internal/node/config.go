@@ -26,6 +26,10 @@ type Config struct {
 	Dir string
 	// Name is the node's name in the layout. It is needed only at the first start.
 	Name string
+	// Place is the machine and the zone that the node reports. A node without a machine counts as a separate machine.
+	Place layout.Place
+	// GroupFixedBy names a setting that prevents a restart in another group. Empty means that there is no such setting.
+	GroupFixedBy string
 	// Layout is the initial layout, or a newer replacement for the stored layout. Nil means the stored
 	// layout.
 	Layout *layout.Layout

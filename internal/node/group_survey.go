@@ -89,7 +89,7 @@ func (ls *layoutService) surveyBackends(subject string) status.Survey {
 		return all
 	}
 	for id, r := range ls.backends.refusals() {
-		all[id] = status.BackendSurvey{Failure: r.why.Error()}
+		all[id] = status.BackendSurvey{Failure: r.why.Error(), Place: ls.cfg.Place}
 	}
 	var mu sync.Mutex
 	var surveying sync.WaitGroup
@@ -103,6 +103,7 @@ func (ls *layoutService) surveyBackends(subject string) status.Survey {
 			if err != nil {
 				s.Failure = err.Error()
 			}
+			s.Place = ls.cfg.Place
 			mu.Lock()
 			defer mu.Unlock()
 			all[id] = s

@@ -11,26 +11,33 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // describeImpact returns the value of [status.Change.Impact] for a change of nodes, backends or weights.
 func (ls *layoutService) describeImpact(ctx context.Context, l *layout.Snapshot, next *layout.Layout) (json.RawMessage, error) {
+	impact, err := ls.impactOf(ctx, l, next)
+	if impact == nil {
+		return nil, err
+	}
+	return json.Marshal(impact)
+}
+
+// impactOf returns the impact of a change of nodes, backends or weights, or nil if no node responds.
+func (ls *layoutService) impactOf(ctx context.Context, l *layout.Snapshot, next *layout.Layout) (*report.LayoutImpact, error) {
 	survey := ls.peer.Load().Survey(ctx, l, func() status.Survey { return ls.surveyBackends("") })
 	if survey == nil { // This node is not in the layout, and reaches no node that is.
 		return nil, nil
 	}
 	for i := range next.Backends {
 		if b := &next.Backends[i]; l.Backend(b.ID) == nil {
-			survey[b.ID] = status.BackendSurvey{Disk: ls.askNewDisk(ctx, b)}
+			place := ls.peer.Load().Places(ctx, []foci.NodeID{b.Node})[b.Node]
+			survey[b.ID] = status.BackendSurvey{Disk: ls.askNewDisk(ctx, b), Node: b.Node, Place: place}
 		}
 	}
-	impact, err := groupcheck.Impact(l, next, survey)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(impact)
+	return groupcheck.Impact(l, next, survey)
 }
 
 // askNewDisk returns the disk of a backend that is about to be added. The result is zero if the disk is unknown.

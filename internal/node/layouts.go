@@ -253,7 +253,7 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 		}
 		next, err := l.EditMembers().Change(&q.Change, rand.Reader)
 		if err == nil {
-			err = ls.backends.checkNewDirs(next)
+			err = cmp.Or(ls.backends.checkNewDirs(next), ls.backends.checkReservations(next))
 		}
 		return next, err
 	}

@@ -150,6 +150,8 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.coder.Run(ctx) })
 	n.tasks.Go(func() { n.settler.Run(ctx) })
 	n.tasks.Go(func() { n.layouts.maintainMembers(ctx) })
+	n.tasks.Go(func() { n.layouts.spreadKeepers(ctx) })
+	n.tasks.Go(func() { n.layouts.fulfillReservations(ctx) })
 	n.tasks.Go(func() { n.hints.deliverHints(ctx) })
 	n.tasks.Go(func() { n.backends.detector.Run(ctx) })
 	n.tasks.Go(func() { n.repairer.Run(ctx) })

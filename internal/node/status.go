@@ -22,6 +22,7 @@ func (n *Node) Status() report.NodeReport { return n.peer.Load().Status() }
 
 // describe adds the node's resource usage, quorum state and backends to s.
 func (ad *adminService) describe(s *report.NodeReport) {
+	s.Machine, s.Zone = ad.cfg.Place.Machine, ad.cfg.Place.Zone
 	s.Processor, s.Resident = usage.Processor(), usage.Resident()
 	s.OpenFiles, s.MaxFiles = usage.Files()
 	clocks, _ := ad.guard.clockOffsets()

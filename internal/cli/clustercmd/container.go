@@ -33,7 +33,9 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_NODE_NAME     name of a new node (default: the host name)
   FOCI_JOIN          addresses of other nodes, separated by commas
   FOCI_CLUSTER_KEY   content of cluster.key on the first node; needed to join
-  FOCI_GROUP         group of a new node (default: a new group, until there are three)
+  FOCI_GROUP         group of a new node (default: a new group, until there are three, then by machine)
+  FOCI_MACHINE       name of the machine that runs the container (default: from the kernel's boot ID)
+  FOCI_ZONE          name of that machine's rack or site
 
 A changed secret replaces the former secret, and a changed access key replaces the former user. A
 restart with unchanged variables leaves users and buckets as an administrator has set them.
@@ -72,7 +74,7 @@ func runContainer(ctx context.Context, a *command.App, dir string) error {
 		return err
 	}
 	defer n.Stop()
-	return serve(ctx, a, &serveFlags{config: n.ConfigFile, started: n.Started})
+	return serve(ctx, a, &serveFlags{config: n.ConfigFile, placing: n.Placing, started: n.Started})
 }
 
 func podCommand(a *command.App) *cobra.Command {
@@ -117,6 +119,8 @@ func runPod(signaled context.Context, a *command.App, dir string) error {
 			time.AfterFunc(command.ServeGrace, func() { ended <- foci.Errorf(foci.Canceled, "the node did not stop within %v", command.ServeGrace) })
 		})
 	}
-	go func() { ended <- serve(running, a, &serveFlags{config: p.ConfigFile, started: started}) }()
+	go func() {
+		ended <- serve(running, a, &serveFlags{config: p.ConfigFile, placing: p.Placing, started: started})
+	}()
 	return <-ended
 }

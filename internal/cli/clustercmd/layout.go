@@ -37,7 +37,7 @@ objects. Use foci backend and foci node to change the layout while the cluster r
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(layoutShow(a), layoutGroups(a), layoutErasure(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
+	c.AddCommand(layoutShow(a), layoutGroups(a), layoutErasure(a), layoutSpread(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
 	return c
 }
 

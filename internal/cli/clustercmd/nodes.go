@@ -31,6 +31,7 @@ erasure coding. Responding nodes also report:
   VERSION        binary version and supported protocol versions, such as 1-2, for rolling upgrades
   SERVED, P99    object requests served since the node started, and their 99th percentile latency
   EPOCH          epoch of the node's layout
+  MACHINE, ZONE  where the node runs; see foci help layout spread
 
 Members that store nothing are listed last. These are members with the role client, such as S3
 gateways, and nodes that have not been added yet. The exit status is 1 if a node in the layout does
@@ -69,7 +70,7 @@ func showNodes(ctx context.Context, a *command.App, c *client.Client) error {
 		rows = append(rows, nodeRow(&nodes[i]))
 	}
 	if !a.JSON {
-		if err := a.Table("NODE ROLE GROUP ADDRESSES STATE UPTIME OBJECTS DATA FREE ~VERSION ~SERVED ~P99 ~EPOCH ~ID", rows); err != nil {
+		if err := a.Table("NODE ROLE GROUP ADDRESSES STATE UPTIME OBJECTS DATA FREE ~VERSION ~SERVED ~P99 ~EPOCH ~ID ~MACHINE ~ZONE", rows); err != nil {
 			return err
 		}
 	}
@@ -137,5 +138,6 @@ func nodeRow(n *client.NodeStatus) []string {
 	}
 	served, took := servedClients(s)
 	return append(row, topology.NodeState(n), command.FormatAge(s.Uptime), strconv.FormatUint(count, 10), settings.Size(bytes).String(), free,
-		s.Build+" "+s.Protocols.String(), strconv.FormatUint(served, 10), command.FormatQuantile(&took, 0.99), strconv.FormatUint(uint64(s.Epoch), 10), n.ID.Short())
+		s.Build+" "+s.Protocols.String(), strconv.FormatUint(served, 10), command.FormatQuantile(&took, 0.99), strconv.FormatUint(uint64(s.Epoch), 10), n.ID.Short(),
+		cmp.Or(s.Machine, "-"), cmp.Or(s.Zone, "-"))
 }

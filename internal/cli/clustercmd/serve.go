@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/container"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
@@ -72,6 +73,8 @@ type serveFlags struct {
 	group        uint32
 	stopAtEOF    bool
 
+	placing container.Placing // placing holds the settings that a container's generated file omits.
+
 	// started, unless it is nil, runs when the node has started and before its listeners open.
 	started func(context.Context, *node.Node, *slog.Logger)
 }
@@ -88,6 +91,7 @@ func (s *serveFlags) settings() (settings.Node, error) {
 		}
 	}
 	c.Encryption.MasterKeyFile = cmp.Or(s.masterKeyFile, c.Encryption.MasterKeyFile)
+	c.Machine, c.Zone = cmp.Or(s.placing.Machine, c.Machine), cmp.Or(s.placing.Zone, c.Zone)
 	c.Insecure = c.Insecure || s.insecure
 	if len(s.addrs) > 0 {
 		c.Addresses = nil
@@ -136,7 +140,7 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	if err != nil {
 		return err
 	}
-	cfg.Events, cfg.Now = events, a.Now
+	cfg.Events, cfg.Now, cfg.GroupFixedBy = events, a.Now, s.placing.GroupFixedBy
 	if cfg.Audit, err = c.OpenAudit(event.Of(log, event.Disk)); err != nil {
 		return err
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -28,9 +30,11 @@ const (
 	envJoin       = "FOCI_JOIN"
 	envClusterKey = "FOCI_CLUSTER_KEY"
 	envGroup      = "FOCI_GROUP"
+	envMachine    = "FOCI_MACHINE"
+	envZone       = "FOCI_ZONE"
 )
 
-var variables = []string{envAccessKey, envSecretKey, envBuckets, envSettings, envAddress, envNodeName, envJoin, envClusterKey, envGroup}
+var variables = []string{envAccessKey, envSecretKey, envBuckets, envSettings, envAddress, envNodeName, envJoin, envClusterKey, envGroup, envMachine, envZone}
 
 // meshPort is the default port for other nodes and for the foci command.
 const meshPort = "1025"
@@ -44,6 +48,7 @@ type environment struct {
 	join     []string
 	keys     []auth.Key
 	group    foci.Group
+	place    layout.Place
 }
 
 // readVariable returns the value of a variable, or the content of the file that NAME_FILE names.
@@ -134,6 +139,10 @@ func (e *environment) parse(name, value string) (err error) {
 		}
 	case envClusterKey:
 		e.keys, err = auth.ParseKeys([]byte(strings.ReplaceAll(value, ",foci-", "\nfoci-")))
+	case envMachine:
+		e.place.Machine, err = value, settings.CheckPlace("machine", value)
+	case envZone:
+		e.place.Zone, err = value, settings.CheckPlace("zone", value)
 	case envGroup:
 		g, bad := strconv.ParseUint(value, 10, 31)
 		if e.group = foci.Group(g); bad != nil || g == 0 {
@@ -164,6 +173,8 @@ func (e *environment) checkSettings() error {
 		{"key", "use " + envClusterKey, true},
 		{"seeds", "use " + envJoin, true},
 		{"address", envAddress + " is also set", e.address != route.Address{}},
+		{"machine", envMachine + " is also set", e.place.Machine != ""},
+		{"zone", envZone + " is also set", e.place.Zone != ""},
 	} {
 		for key := range e.settings {
 			if c.taken && strings.EqualFold(key, c.key) {

@@ -138,6 +138,9 @@ func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.G
 func (n *Node) addDisks(ctx context.Context) error {
 	l, id := n.served.Layout(), n.served.ID()
 	own := l.BackendsOf(id)
+	if n.disks > max(n.vol.state().Disks, 1) && slices.ContainsFunc(l.Reservations(), func(r layout.Reservation) bool { return r.Node == id }) {
+		return waiting("the node is moving to another group")
+	}
 	change := &client.LayoutChange{IfEpoch: l.Epoch, Why: "node " + n.config.Name + " adds its new disks"}
 	for disk := max(n.vol.state().Disks, 1) + 1; disk <= n.disks && len(own) > 0; disk++ {
 		if !slices.ContainsFunc(own, func(b *layout.Backend) bool { return strings.HasPrefix(b.Dir, diskPrefix(disk)) }) {

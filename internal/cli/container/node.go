@@ -30,6 +30,7 @@ const (
 type Node struct {
 	// ConfigFile is the path of the node's configuration file.
 	ConfigFile string
+	Placing    Placing
 
 	vol    *volume
 	config *settings.Node

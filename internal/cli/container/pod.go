@@ -28,6 +28,7 @@ const (
 	envPod     = "FOCI_POD"      // envPod holds a podSpec.
 	envPodName = "FOCI_POD_NAME" // envPodName is the pod's name.
 	envPodNode = "FOCI_POD_NODE" // envPodNode is the name of the Kubernetes node that runs the pod.
+	envPodZone = "FOCI_POD_ZONE" // envPodZone is the zone of that Kubernetes node. It is optional.
 )
 
 // apiWait is how long a pod with data waits for the Kubernetes API before it continues without the API.
@@ -43,6 +44,8 @@ type Pod struct {
 	api      *kubeapi.Client
 	ordinal  int
 	kubeNode string
+
+	joiningSince time.Time // joiningSince is when the pod first tried to choose its group in a running cluster.
 
 	registered  bool      // registered reports whether this process has registered as a founder.
 	reachedAPI  time.Time // reachedAPI is when the pod last read its Secret from the Kubernetes API.
@@ -79,6 +82,9 @@ func PreparePod(ctx context.Context, dir string, getenv func(string) string, log
 		_, p.config, err = spec.config(getenv(envPodName), true)
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := p.findPlace(ctx, getenv(envPodZone)); err != nil {
 		return nil, err
 	}
 	c, err := p.learnCluster(ctx)
@@ -186,10 +192,15 @@ func (p *Pod) findLayout(ctx context.Context, c *cluster) (*layout.Layout, error
 	return nil, err
 }
 
-// group returns the pod's group: that of its zone if the release has zones, and otherwise that of its ordinal.
+// group returns the pod's group: that of its zone if the release has zones, and otherwise that of its machine.
+// For the empty layout of a new cluster, the result is only a preference; see [Pod.plan].
 func (p *Pod) group(ctx context.Context, l *layout.Layout) (foci.Group, error) {
 	if len(p.spec.Zones) == 0 {
-		return topology.GroupByOrdinal(l, p.groups, p.ordinal), nil
+		preferred := topology.GroupByOrdinal(l, p.groups, p.ordinal)
+		if len(l.Nodes) == 0 {
+			return preferred, nil
+		}
+		return p.groupByPlace(ctx, l, preferred)
 	}
 	zone, err := p.api.NodeLabel(ctx, p.kubeNode, p.spec.ZoneLabel)
 	if err != nil {
@@ -228,7 +239,8 @@ func (p *Pod) reloadCertificate() {
 	p.certificate = append([]byte{}, now...)
 }
 
-// checkPlacement returns an error if the layout has nodes without pods, or if the pod's group is not that of its zone.
+// checkPlacement returns an error if the layout has nodes without pods, if the pod's group is not that of its zone,
+// or if a machine holds too many groups.
 func (p *Pod) checkPlacement(ctx context.Context) error {
 	l := p.served.Layout()
 	replicas, err := p.api.Replicas(ctx, p.spec.Release)
@@ -238,12 +250,14 @@ func (p *Pod) checkPlacement(ctx context.Context) error {
 	if extra := p.spec.surplus(l.Layout, replicas); len(extra) > 0 {
 		return fmt.Errorf("replicas is %d, but the layout still has node %s: unless that pod is draining, raise replicas again so that its data is available", replicas, extra[0].Name)
 	}
-	if own := l.BackendsOf(p.served.ID()); len(own) > 0 && len(p.spec.Zones) > 0 {
+	if own := plannedGroup(l, p.served.ID()); own != 0 && len(p.spec.Zones) > 0 {
 		group, err := p.group(ctx, l.Layout)
-		if err == nil && group != own[0].Group {
-			err = fmt.Errorf("the pod's zone belongs to group %d, but its node is in group %d, so one zone may hold several replicas: reorder the value zones", group, own[0].Group)
+		if err == nil && group != own {
+			err = fmt.Errorf("the pod's zone belongs to group %d, but its node is in group %d, so one zone may hold several replicas: reorder the value zones", group, own)
 		}
-		return err
+		if err != nil {
+			return err
+		}
 	}
-	return nil
+	return p.checkMachines(ctx, l)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/kubeapi"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -35,6 +36,7 @@ const rootName = "admin"
 type founder struct {
 	Volume string          `json:"volume"` // Volume is volumeState.Blank.
 	Node   layout.PlanNode `json:"node,omitzero"`
+	Place  layout.Place    `json:"place,omitzero"` // Older releases omit and ignore Place.
 }
 
 // found takes the next step in founding a new cluster. It returns the cluster if this pod has created it. The
@@ -56,6 +58,7 @@ func (p *Pod) found(ctx context.Context, secret *kubeapi.Secret, shared *cluster
 	if shared.layout, err = layout.Init(plan, rand.Reader); err != nil {
 		return nil, fatal{err}
 	}
+	shared.layout.SpreadFirstKeepers(placesOf(shared.layout, shared.Founders))
 	key, err := auth.NewKey(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -73,6 +76,15 @@ func (p *Pod) found(ctx context.Context, secret *kubeapi.Secret, shared *cluster
 	}
 	p.log.Info("created a new cluster", "nodes", len(plan.Nodes), "secret", p.spec.Secret)
 	return shared, nil
+}
+
+// placesOf returns the places of a new layout's nodes.
+func placesOf(l *layout.Layout, founders map[string]founder) layout.Places {
+	places := layout.Places{}
+	for _, n := range l.Nodes {
+		places[n.ID] = founders[n.Name].Place
+	}
+	return places
 }
 
 // register adds the pod to the founders.
@@ -94,7 +106,7 @@ func (p *Pod) register(ctx context.Context, secret *kubeapi.Secret, shared *clus
 	if !p.registered || shared.Founders == nil {
 		shared.Founders = map[string]founder{}
 	}
-	shared.Founders[own.Name] = founder{p.vol.state().Blank, own}
+	shared.Founders[own.Name] = founder{p.vol.state().Blank, own, p.Placing.Place}
 	if err := p.saveSecret(ctx, secret, shared); err != nil {
 		return err
 	}
@@ -120,16 +132,20 @@ func (p *Pod) plan(ctx context.Context, founders map[string]founder) (*layout.Pl
 	}
 	plan := &layout.Plan{Cluster: p.config.Cluster}
 	var missing []string
+	var places []layout.Place
 	for i := range replicas {
 		name := fmt.Sprint(p.spec.Release, "-", i)
-		if f, ok := founders[name]; ok && f.Node.Name == name {
-			plan.Nodes = append(plan.Nodes, f.Node)
+		if f, ok := founders[name]; ok && f.Node.Name == name && len(f.Node.Backends) > 0 {
+			plan.Nodes, places = append(plan.Nodes, f.Node), append(places, f.Place)
 		} else {
 			missing = append(missing, name)
 		}
 	}
 	if len(missing) > 0 {
 		return nil, waiting("a new cluster needs every pod to start with empty volumes; waiting for " + strings.Join(missing, ", "))
+	}
+	if len(p.spec.Zones) == 0 {
+		topology.PlaceFounders(plan, places)
 	}
 	plan.DefaultGroups = plan.Groups() // The chart's values groups and zones set the number of replicas.
 	return plan, nil

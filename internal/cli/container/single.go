@@ -19,7 +19,6 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/operate/provision"
-	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -63,9 +62,12 @@ func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string
 	n := &Node{
 		ConfigFile: vol.path(singleConfig), vol: vol, log: log, groups: singleGroups, disks: 1,
 		declared: func() (*provision.Declaration, error) { return &e.declared, nil },
-		pickGroup: func(_ context.Context, l *layout.Layout) (foci.Group, error) {
-			return cmp.Or(e.group, topology.LightestGroup(l, singleGroups)), nil
-		},
+		Placing:  Placing{Place: e.place},
+	}
+	n.pickGroup = func(ctx context.Context, l *layout.Layout) (foci.Group, error) { return n.lightestGroup(ctx, l), nil }
+	if e.group != 0 {
+		n.Placing.GroupFixedBy = "the variable " + envGroup
+		n.pickGroup = func(context.Context, *layout.Layout) (foci.Group, error) { return e.group, nil }
 	}
 	l, err := vol.layout()
 	if err != nil {

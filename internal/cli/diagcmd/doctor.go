@@ -40,6 +40,10 @@ has one of these kinds:
   unused group        no bucket stores a replica in a group
   redundancy          a bucket loses its quorum with one node, although three storage nodes are up
   crowded node        a node holds more groups of a bucket than the bucket's erasure code tolerates
+  crowded machine     a bucket survives the loss of any node, but not that of one machine
+  crowded zone        a bucket loses its quorum with one zone, although a better placement exists
+  crowded keepers     one machine runs a majority of the keepers
+  unfinished spread   a disk that foci layout spread moves has not joined its new group
   missing shards      a backend has shards to rebuild, or cannot decode a record
   in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or holds damaged records
@@ -129,6 +133,10 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 		}); err != nil {
 			return err
 		}
+	}
+	_, notes := doctor.Places(snapshot, topology.PlacesOf(nodes))
+	for _, note := range notes {
+		a.Message("note: %s", note)
 	}
 	if len(found) > 0 {
 		return command.ErrReported

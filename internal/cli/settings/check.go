@@ -25,6 +25,9 @@ func (c *Node) Complete() error {
 	if c.Role != foci.RoleData.String() && c.Role != foci.RoleClient.String() {
 		return foci.Errorf(foci.Invalid, "role %.80q: want data or client", c.Role)
 	}
+	if err := cmp.Or(CheckPlace("machine", c.Machine), CheckPlace("zone", c.Zone)); err != nil {
+		return err
+	}
 	if _, err := c.binds(); err != nil {
 		return err
 	}

@@ -29,6 +29,8 @@ foci.toml; every setting is optional:
 
   cluster = "foci"            # members and clients of another cluster are refused
   name = "a"                  # which node of the layout this is; required on the first start
+  machine = "server-7"        # nodes on one machine fail together; default: from the host name and the boot ID
+  zone = "rack-2"             # the machine's rack or site; default: none
   dir = "/srv/foci"           # holds the identity and layout; default: this file's directory
   role = "data"               # or client: a member that stores nothing
   seeds = ["10.0.0.18:1025:2"]  # peers to contact besides those of the layout

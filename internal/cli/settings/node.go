@@ -25,7 +25,7 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 		return node.Config{}, err
 	}
 	n := node.Config{
-		Cluster: c.Cluster, Dir: c.Dir, Name: c.Name, Role: foci.RoleData, KeepersNow: true,
+		Cluster: c.Cluster, Dir: c.Dir, Name: c.Name, Place: c.Place(), Role: foci.RoleData, KeepersNow: true,
 		Auth: creds, Insecure: c.Insecure, Addresses: binds, Seeds: c.Seeds, Channels: c.Connections.perClass(), Logger: log,
 		Eager: c.Mesh.Eager, Return: time.Duration(c.Mesh.Return), Classes: classes,
 		Stall: time.Duration(c.Txn.Stall), Resends: c.Txn.Resends, Deadline: time.Duration(c.Txn.Deadline),

@@ -29,6 +29,13 @@ type Node struct {
 	// node, like one without a name, owns no data until foci node add adds it.
 	Name string `toml:"name,omitempty"`
 
+	// Machine names the computer that runs the node. Nodes with the same name count as failing together.
+	// The default is derived from the host name and the kernel's boot ID.
+	Machine string `toml:"machine,omitempty"`
+
+	// Zone names the machine's rack or site. Empty means that the zone is unknown.
+	Zone string `toml:"zone,omitempty"`
+
 	// Dir is the directory that holds the node's identity and its copy of the layout. A relative
 	// path is resolved against the directory of the configuration file, which is also the default.
 	Dir string `toml:"dir,omitempty"`

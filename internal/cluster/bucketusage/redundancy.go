@@ -29,16 +29,18 @@ type Inventory struct {
 	layout   *layout.Snapshot
 	backends map[foci.BackendID]*counters
 	defaults layout.Tolerance // defaults is the tolerance of the default groups.
-	err      error            // err is the most useful error of a backend.
+	places   layout.Places
+	err      error // err is the most useful error of a backend.
 }
 
 // TakeInventory asks every backend for its counters, including those of shards. Unlike [Collect], it waits for all backends.
-func TakeInventory(ctx context.Context, q Request) *Inventory {
+// It calls places while the requests are in flight.
+func TakeInventory(ctx context.Context, q Request, places func() layout.Places) *Inventory {
 	responses := make(chan response, len(q.Layout.Backends))
 	for i := range q.Layout.Backends {
 		go func() { responses <- q.ask(ctx, &q.Layout.Backends[i], true) }()
 	}
-	inv := &Inventory{layout: q.Layout, backends: map[foci.BackendID]*counters{}}
+	inv := &Inventory{layout: q.Layout, backends: map[foci.BackendID]*counters{}, places: places()}
 	for range q.Layout.Backends {
 		if a := <-responses; a.err != nil {
 			inv.err = moreUseful(inv.err, a.err)
@@ -80,7 +82,7 @@ type groupTotal struct {
 // backends. Of fails with Denied, or with NoQuorum if no backend of the bucket has responded.
 func (inv *Inventory) Of(bucket string) (r Redundancy, err error) {
 	l := inv.layout
-	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: map[foci.BackendID]uint64{}}
+	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: map[foci.BackendID]uint64{}, Places: inv.places}
 	var incomplete []foci.BackendID
 	for id, c := range inv.backends {
 		u := c.buckets[bucket]
@@ -118,7 +120,7 @@ func (inv *Inventory) Of(bucket string) (r Redundancy, err error) {
 		r.WaitingBytes = r.ContentBytes
 	}
 	if r.LostRecords > 0 {
-		r.ObjectTolerance = layout.Tolerance{Nodes: -1, Disks: -1, DataNodes: -1, DataDisks: -1}
+		r.ObjectTolerance = r.ObjectTolerance.Min(layout.UniformTolerance(-1))
 	}
 	r.Tolerance = l.StatedTolerance(bucket, r.ObjectTolerance, inv.defaults)
 	return r, nil
@@ -126,7 +128,7 @@ func (inv *Inventory) Of(bucket string) (r Redundancy, err error) {
 
 // defaultTolerance returns how many more failures the default groups survive.
 func (inv *Inventory) defaultTolerance() layout.Tolerance {
-	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: map[foci.BackendID]uint64{}}
+	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: map[foci.BackendID]uint64{}, Places: inv.places}
 	for _, b := range inv.layout.Backends {
 		if c := inv.backends[b.ID]; c != nil {
 			health.Disks[b.ID] = c.disk.ID

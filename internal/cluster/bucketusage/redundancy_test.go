@@ -114,14 +114,14 @@ func TestRedundancy(t *testing.T) {
 		{six, "4+2", erasure.Expanding, "ffmsss", "11400 0 3 {1 1 1 1}"},
 	} {
 		l := codedLayout(t, c.nodes, c.code, c.state)
-		r, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, c.backends)}).Of("media")
+		r, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, c.backends)}, noPlaces).Of("media")
 		got := fmt.Sprint(r.DiskBytes, r.WaitingBytes, r.MissingShards, r.Tolerance)
 		if err != nil || got != c.want || r.ContentBytes != 4000 || r.Unavailable != strings.Count(c.backends, "-") {
 			t.Errorf("%+v: got %s in %+v, %v", c, got, r, err)
 		}
 	}
 	l := codedLayout(t, "1 2 3", "", "")
-	if _, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, "---")}).Of("media"); foci.KindOf(err) != foci.NoQuorum {
+	if _, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, "---")}, noPlaces).Of("media"); foci.KindOf(err) != foci.NoQuorum {
 		t.Errorf("without any backend: %v, want NoQuorum", err)
 	}
 }
@@ -141,7 +141,7 @@ func TestToleranceIncludesTheDefaultGroups(t *testing.T) {
 		b := l.Buckets["media"]
 		b.FileSystem = c.fileSystem
 		l.DefaultGroups, l.Buckets["media"] = []foci.Group{1, 2, 3}, b
-		r, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, c.backends)}).Of("media")
+		r, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, c.backends)}, noPlaces).Of("media")
 		if got := fmt.Sprint(r.Tolerance, r.ObjectTolerance); err != nil || got != c.want {
 			t.Errorf("%+v: got %s, %v", c, got, err)
 		}
@@ -161,3 +161,5 @@ func TestFreeSpaceFollowsTheCode(t *testing.T) {
 		t.Errorf("a bucket of small objects stores %v bytes per byte in each group, want about 1", got)
 	}
 }
+
+func noPlaces() layout.Places { return nil }

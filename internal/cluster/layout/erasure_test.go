@@ -253,12 +253,12 @@ func TestToleranceOfCodedBucket(t *testing.T) {
 		down, incomplete string
 		want             Tolerance
 	}{
-		{erasure.Growing, "", "", Tolerance{1, 1, 2, 2}},
-		{erasure.Coding, "", "", Tolerance{2, 2, 2, 2}},
+		{erasure.Growing, "", "", Tolerance{Nodes: 1, Disks: 1, Machines: 1, Zones: 1, DataNodes: 2, DataDisks: 2, DataMachines: 2, DataZones: 2}},
+		{erasure.Coding, "", "", UniformTolerance(2)},
 		{erasure.Coding, "1", "2", Tolerance{}},
 		{erasure.Coding, "12", "3", Tolerance{}},
-		{erasure.Coding, "123", "", Tolerance{-1, -1, -1, -1}},
-		{erasure.Expanding, "1", "", Tolerance{1, 1, 1, 1}},
+		{erasure.Coding, "123", "", UniformTolerance(-1)},
+		{erasure.Expanding, "1", "", UniformTolerance(1)},
 		{erasure.Leaving, "24", "", Tolerance{}},
 	} {
 		l, h := inState(t, test.state), Health{Failed: map[foci.BackendID]bool{}}

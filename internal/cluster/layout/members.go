@@ -86,7 +86,11 @@ func (ms *Members) groups() map[foci.Group]bool {
 // GroupsForCode returns the groups for a request that names a code but no groups. If the cluster has exactly one group
 // for each shard, all groups are the only choice. Otherwise the result is the fallback.
 func (ms *Members) GroupsForCode(c record.Code, fallback []foci.Group) []foci.Group {
-	if all := ms.groups(); len(all) == c.Shards() {
+	all := ms.groups()
+	for _, r := range ms.Reservations() {
+		delete(all, r.Group)
+	}
+	if len(all) == c.Shards() {
 		return slices.Sorted(maps.Keys(all))
 	}
 	return fallback

@@ -14,20 +14,44 @@ import (
 type Tolerance struct {
 	Nodes, Disks         int // Nodes and Disks count the failures that leave a quorum.
 	DataNodes, DataDisks int // DataNodes and DataDisks count the failures that leave one replica, or enough shards.
+
+	Machines, Zones           int  // Machines and Zones count the failures that leave a quorum.
+	DataMachines, DataZones   int  // DataMachines and DataZones count the failures that leave one replica, or enough shards.
+	MachinesKnown, ZonesKnown bool // MachinesKnown and ZonesKnown are true if some node has reported its machine or its zone.
 }
 
-// Min returns the lower value of each field.
+// UniformTolerance returns the tolerance in which every count is n.
+func UniformTolerance(n int) Tolerance {
+	return Tolerance{Nodes: n, Disks: n, DataNodes: n, DataDisks: n, Machines: n, Zones: n, DataMachines: n, DataZones: n}
+}
+
+// Min returns the lower value of each count.
 func (t Tolerance) Min(o Tolerance) Tolerance {
-	return Tolerance{min(t.Nodes, o.Nodes), min(t.Disks, o.Disks), min(t.DataNodes, o.DataNodes), min(t.DataDisks, o.DataDisks)}
+	return Tolerance{
+		Nodes: min(t.Nodes, o.Nodes), DataNodes: min(t.DataNodes, o.DataNodes),
+		Disks: min(t.Disks, o.Disks), DataDisks: min(t.DataDisks, o.DataDisks),
+		Machines: min(t.Machines, o.Machines), DataMachines: min(t.DataMachines, o.DataMachines),
+		Zones: min(t.Zones, o.Zones), DataZones: min(t.DataZones, o.DataZones),
+		MachinesKnown: t.MachinesKnown || o.MachinesKnown, ZonesKnown: t.ZonesKnown || o.ZonesKnown,
+	}
 }
 
-// Below reports whether any field of t is lower than the same field of o.
-func (t Tolerance) Below(o Tolerance) bool { return t.Min(o) != o }
+// Below reports whether t tolerates fewer node or disk failures than o.
+func (t Tolerance) Below(o Tolerance) bool {
+	return t.Nodes < o.Nodes || t.Disks < o.Disks || t.DataNodes < o.DataNodes || t.DataDisks < o.DataDisks
+}
 
-// Health describes the backends' hardware. The zero value means that each backend works and has its own disk.
+// BelowInPlaces reports whether t tolerates fewer machine or zone failures than o.
+func (t Tolerance) BelowInPlaces(o Tolerance) bool {
+	return t.Machines < o.Machines || t.Zones < o.Zones || t.DataMachines < o.DataMachines || t.DataZones < o.DataZones
+}
+
+// Health describes the backends' hardware. The zero value means that each backend works and has its own disk,
+// and that each node has its own machine.
 type Health struct {
 	Failed map[foci.BackendID]bool
 	Disks  map[foci.BackendID]uint64 // Disks has the same nonzero value for the backends that share a disk.
+	Places Places
 }
 
 // Tolerance returns how many failures a replicated bucket on the given groups survives.
@@ -53,6 +77,7 @@ func (bs Buckets) StatedTolerance(bucket string, objects, defaults Tolerance) To
 		return objects
 	}
 	objects.Nodes, objects.Disks = min(objects.Nodes, defaults.Nodes), min(objects.Disks, defaults.Disks)
+	objects.Machines, objects.Zones = min(objects.Machines, defaults.Machines), min(objects.Zones, defaults.Zones)
 	return objects
 }
 
@@ -64,14 +89,16 @@ func (bs Buckets) StatedTolerance(bucket string, objects, defaults Tolerance) To
 func (s *Snapshot) BucketTolerance(bucket string, h Health, incomplete []foci.BackendID) Tolerance {
 	holders, needed := s.contentHolders(bucket)
 	working := toleranceFor(s.Ring, holders, needed, needed, h)
-	lacking := Health{Failed: map[foci.BackendID]bool{}, Disks: h.Disks}
+	lacking := Health{Failed: map[foci.BackendID]bool{}, Disks: h.Disks, Places: h.Places}
 	maps.Copy(lacking.Failed, h.Failed)
 	for _, id := range incomplete {
 		lacking.Failed[id] = true
 	}
 	complete := toleranceFor(s.Ring, holders, needed, needed, lacking)
-	nodes, disks := max(0, complete.Nodes), max(0, complete.Disks)
-	return s.Tolerance(s.GroupsOf(bucket), h).Min(working).Min(Tolerance{nodes, disks, nodes, disks})
+	if complete.Nodes < 0 { // All counts become negative together.
+		complete = Tolerance{}
+	}
+	return s.Tolerance(s.GroupsOf(bucket), h).Min(working).Min(complete)
 }
 
 // toleranceFor counts the tolerated failures. The quorum argument is the number of groups that must remain for Nodes and Disks,
@@ -81,12 +108,13 @@ func toleranceFor(owners *ring.Ring, groups []foci.Group, quorum, data int, h He
 		id      uint64
 		backend foci.BackendID // backend is set if the disk is unknown.
 	}
-	n := len(groups)
-	worst := Tolerance{n, n, n, n}
+	worst := UniformTolerance(len(groups))
+	worst.MachinesKnown, worst.ZonesKnown = h.Places.known()
+	var machines, zones []Domain
 	var nodes []foci.NodeID
 	var disks []disk
 	for r := range owners.Ranges() {
-		nodes, disks = nodes[:0], disks[:0]
+		nodes, disks, machines, zones = nodes[:0], disks[:0], machines[:0], zones[:0]
 		for _, g := range groups {
 			o, ok := owners.OwnerAt(g, r.From)
 			if !ok || h.Failed[o.Backend] {
@@ -97,23 +125,32 @@ func toleranceFor(owners *ring.Ring, groups []foci.Group, quorum, data int, h He
 				d.backend = o.Backend
 			}
 			nodes, disks = append(nodes, o.Node), append(disks, d)
+			machines, zones = append(machines, h.Places.MachineOf(o.Node)), append(zones, h.Places.ZoneOf(o.Node))
 		}
-		worst = worst.Min(Tolerance{spare(nodes, quorum), spare(disks, quorum), spare(nodes, data), spare(disks, data)})
+		var t Tolerance
+		t.Nodes, t.DataNodes = spare(nodes, quorum, data)
+		t.Disks, t.DataDisks = spare(disks, quorum, data)
+		t.Machines, t.DataMachines = spare(machines, quorum, data)
+		t.Zones, t.DataZones = spare(zones, quorum, data)
+		worst = worst.Min(t)
 	}
 	return worst
 }
 
-// spare returns how many nodes or disks can fail, in the worst case, and still leave the needed number of replicas.
-// The places argument lists the node or disk of each replica.
-func spare[T comparable](places []T, needed int) int {
+// spare returns how many places can fail, in the worst case, and still leave the numbers of replicas that the
+// arguments quorum and data give. The places argument lists the node, disk, machine or zone of each replica.
+func spare[T comparable](places []T, quorum, data int) (forQuorum, forData int) {
 	replicas := append(make([]int, 0, foci.MaxGroups), make([]int, len(places))...)
 	for _, p := range places {
 		replicas[slices.Index(places, p)]++
 	}
 	slices.Sort(replicas)
-	left, failures := len(places), -1
-	for i := len(replicas) - 1; i >= 0 && left >= needed; i-- {
-		left, failures = left-replicas[i], failures+1
+	leaving := func(needed int) int {
+		left, failures := len(places), -1
+		for i := len(replicas) - 1; i >= 0 && left >= needed; i-- {
+			left, failures = left-replicas[i], failures+1
+		}
+		return failures
 	}
-	return failures
+	return leaving(quorum), leaving(data)
 }

@@ -49,6 +49,7 @@ func JoinSurveys(l *layout.Snapshot, byNode map[foci.NodeID]Survey) Survey {
 		case !known:
 			entry.Failure = "the node has not opened the backend yet"
 		}
+		entry.Node = b.Node
 		all[b.ID] = entry
 	}
 	return all
@@ -66,6 +67,9 @@ type BackendSurvey struct {
 	Coded uint64 `json:"coded,omitempty"`
 	// Stored estimates the disk space of all buckets on the backend, by the number of their set of groups.
 	Stored map[uint32]uint64 `json:"stored,omitempty"`
+
+	Node  foci.NodeID  `json:"-"`              // Node is the backend's node. [JoinSurveys] sets it.
+	Place layout.Place `json:"place,omitzero"` // Place is where the node runs. Older releases omit it.
 }
 
 // Compliance is the result of a node's search for versions under compliance retention.

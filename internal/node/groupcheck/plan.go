@@ -76,7 +76,7 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	actual := effect{l.BucketTolerance(p.Bucket, health, nil), toleranceOf(l, want, health)}
 	nominal := effect{l.BucketTolerance(p.Bucket, intact, nil), toleranceOf(l, want, intact)}
 	floor := func(at layout.Placement) {
-		actual.before = actual.before.Min(toleranceOf(l, at, layout.Health{Disks: health.Disks}))
+		actual.before = actual.before.Min(toleranceOf(l, at, layout.Health{Disks: health.Disks, Places: health.Places}))
 		nominal.before = nominal.before.Min(toleranceOf(l, at, intact))
 		replicas = min(replicas, len(at.Groups))
 	}
@@ -87,7 +87,7 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 		floor(originOf(l))
 	}
 	if !p.Running {
-		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
+		p.LowersRedundancy = actual.lowersAny() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
 	}
 	harm, fix := harmOf(actual, nominal), keepRedundancy
 	switch {
@@ -192,9 +192,12 @@ func requireWorking(l *layout.Snapshot, p *report.GroupPlan, survey status.Surve
 }
 
 func healthOf(survey status.Survey) layout.Health {
-	h := layout.Health{Failed: make(map[foci.BackendID]bool), Disks: make(map[foci.BackendID]uint64)}
+	h := layout.Health{Failed: make(map[foci.BackendID]bool), Disks: make(map[foci.BackendID]uint64), Places: layout.Places{}}
 	for id, b := range survey {
 		h.Failed[id], h.Disks[id] = b.Failure != "", b.Disk.ID
+		if b.Place.Machine != "" {
+			h.Places[b.Node] = b.Place
+		}
 	}
 	return h
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // The kinds of findings about groups.
@@ -23,12 +24,14 @@ const safeGroups = 3
 
 // Groups finds unused groups, nodes that hold too many groups of an erasure code, and replicated buckets that depend on one
 // node although the cluster has enough nodes to avoid that. The remedies do not rely on nodes that are reported as down.
+// The result includes the findings of [Places].
 func Groups(l *layout.Snapshot, nodes []client.NodeStatus) (found []Finding) {
 	p := newPlacement(l, nodes)
 	for _, g := range p.unused {
 		found = append(found, p.unusedGroup(g))
 	}
-	return slices.Concat(found, p.fragileBuckets(), p.crowdedNodes())
+	crowded, _ := Places(l, topology.PlacesOf(nodes))
+	return slices.Concat(found, p.fragileBuckets(), p.crowdedNodes(), crowded, p.unfinishedSpread())
 }
 
 // Unused returns the finding for group g, and reports whether the group is unused.
@@ -48,9 +51,9 @@ type placement struct {
 }
 
 func newPlacement(l *layout.Snapshot, nodes []client.NodeStatus) *placement {
-	p := &placement{Snapshot: l, nodesOf: map[foci.Group][]foci.NodeID{}, working: map[foci.NodeID]bool{}, unused: l.UnusedGroups()}
+	p := &placement{Snapshot: l, nodesOf: map[foci.Group][]foci.NodeID{}, working: map[foci.NodeID]bool{}, unused: topology.SpareGroups(l.Layout)}
 	for _, b := range l.Backends {
-		if !slices.Contains(p.nodesOf[b.Group], b.Node) {
+		if _, isReservation := b.Reservation(); !isReservation && !slices.Contains(p.nodesOf[b.Group], b.Node) {
 			p.nodesOf[b.Group] = append(p.nodesOf[b.Group], b.Node)
 		}
 		if !l.Node(b.Node).Leaving {

@@ -45,13 +45,21 @@ func AddsReplica(l *layout.Layout, want int, g foci.Group) bool {
 	return len(l.DefaultGroups) < want && !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g })
 }
 
+// SpareGroups returns the unused groups that can store replicas, which excludes the groups of reservations.
+func SpareGroups(l *layout.Layout) []foci.Group {
+	reservations := l.Reservations()
+	return slices.DeleteFunc(l.UnusedGroups(), func(g foci.Group) bool {
+		return slices.ContainsFunc(reservations, func(r layout.Reservation) bool { return r.Group == g })
+	})
+}
+
 // WiderGroups returns the default groups together with the unused groups, up to want groups. It returns nil if that
 // adds no group.
 //
 // The result includes the groups that other nodes have opened. Of two nodes that join at once, the later node
 // therefore requests a superset of the earlier request, and the cluster refuses the earlier request if it arrives last.
 func WiderGroups(l *layout.Layout, want int) []foci.Group {
-	unused := l.UnusedGroups()
+	unused := SpareGroups(l)
 	more := min(len(unused), want-len(l.DefaultGroups))
 	if more <= 0 {
 		return nil

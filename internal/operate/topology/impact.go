@@ -80,6 +80,10 @@ func lossText(before, after client.Tolerance) string {
 		{before.Nodes, after.Nodes, "reads and writes survive", "node failure"},
 		{before.DataDisks, after.DataDisks, "the data survives", "disk failure"},
 		{before.Disks, after.Disks, "reads and writes survive", "disk failure"},
+		{before.DataMachines, after.DataMachines, "the data survives", "machine failure"},
+		{before.Machines, after.Machines, "reads and writes survive", "machine failure"},
+		{before.DataZones, after.DataZones, "the data survives", "zone failure"},
+		{before.Zones, after.Zones, "reads and writes survive", "zone failure"},
 	} {
 		if f.after < f.before {
 			return fmt.Sprintf("%s %s instead of %s", f.subject, display.Plural(max(f.after, 0), f.failure), FailuresText(f.before))
@@ -90,7 +94,7 @@ func lossText(before, after client.Tolerance) string {
 
 // DefaultGroupsLimit explains why a stated tolerance is below the tolerance of the objects. It returns "" if it is not.
 func DefaultGroupsLimit(stated, objects client.Tolerance) string {
-	if stated.Nodes >= objects.Nodes && stated.Disks >= objects.Disks {
+	if stated.Nodes >= objects.Nodes && stated.Disks >= objects.Disks && stated.Machines >= objects.Machines && stated.Zones >= objects.Zones {
 		return ""
 	}
 	return "the objects alone tolerate the failure of " + ToleranceText(objects) +
@@ -108,7 +112,7 @@ func DescribePlacement(ctx context.Context, cl *client.Client, bucket string, p 
 	if limit := DefaultGroupsLimit(stated, objects); limit != "" {
 		texts = append(texts, limit)
 	}
-	if layout.Tolerance(objects).Below(layout.Tolerance(defaults)) {
+	if t, usual := layout.Tolerance(objects), layout.Tolerance(defaults); t.Below(usual) || t.BelowInPlaces(usual) {
 		texts = append(texts, "the redundancy is lower than on the default groups: "+lossText(defaults, objects))
 	}
 	if HasLessRoom(client.Room(o.Room)) {

@@ -27,7 +27,7 @@ func RatioText(r *client.Redundancy) string {
 	return strconv.FormatFloat(r.DiskPerByte, 'f', 2, 64)
 }
 
-// ToleranceText says how many more disks or nodes may fail.
+// ToleranceText says how many more disks, nodes, machines or zones may fail.
 func ToleranceText(t client.Tolerance) string {
 	if t.Disks < 0 || t.Nodes < 0 {
 		return "none, too many have failed"
@@ -35,6 +35,24 @@ func ToleranceText(t client.Tolerance) string {
 	text := display.Plural(t.Disks, "disk") + " or " + display.Plural(t.Nodes, "node")
 	if t.Disks < t.Nodes { // Fewer disks than nodes may fail only if several nodes share a disk.
 		text += " (nodes share a disk)"
+	}
+	return text + PlacesText(t)
+}
+
+// PlacesText continues a text about node failures with the machines and the zones, as far as the nodes report them.
+func PlacesText(t client.Tolerance) (text string) {
+	add := func(count, smaller int, unit string) {
+		if count < smaller {
+			text += ", but " + display.Plural(count, unit)
+		} else {
+			text += " or " + display.Plural(count, unit)
+		}
+	}
+	if t.MachinesKnown {
+		add(t.Machines, t.Nodes, "machine")
+	}
+	if t.ZonesKnown {
+		add(t.Zones, t.Machines, "zone")
 	}
 	return text
 }

@@ -1,0 +1,61 @@
+package settings
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"os"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// maxPlace is the maximum length of the name of a machine or a zone. Kubernetes has the same limit for its nodes.
+const maxPlace = 253
+
+// CheckPlace validates the name of a machine or a zone, which may be empty. The argument setting names the source of the name.
+func CheckPlace(setting, name string) error {
+	isInvalid := func(r rune) bool {
+		return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && !strings.ContainsRune("-._", r)
+	}
+	if len(name) > maxPlace || strings.ContainsFunc(name, isInvalid) {
+		return foci.Errorf(foci.Invalid, "%s = %.80q: want at most %d letters, digits, '-', '.' and '_'", setting, name, maxPlace)
+	}
+	return nil
+}
+
+// Place returns the node's machine and zone.
+func (c *Node) Place() layout.Place {
+	if c.Machine != "" {
+		return layout.Place{Machine: c.Machine, Zone: c.Zone}
+	}
+	hostname, _ := os.Hostname()                                // Without a host name, the boot ID identifies the machine.
+	bootID, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // Only Linux has a boot ID.
+	return layout.Place{Machine: defaultMachine(hostname, bootID, inContainer()), Zone: c.Zone}
+}
+
+// defaultMachine returns the name of a machine without the setting machine. The kernel's boot ID separates cloned machines
+// with equal host names. A container's host name is ignored, because the containers of one machine share only the boot ID.
+func defaultMachine(hostname string, bootID []byte, isContainer bool) string {
+	const suffixBytes = 4
+	if isContainer && len(bootID) > 0 || CheckPlace("", hostname) != nil || len(hostname) > maxPlace-1-2*suffixBytes {
+		hostname = ""
+	}
+	hostname = cmp.Or(hostname, "host")
+	if len(bootID) == 0 {
+		return hostname
+	}
+	sum := sha256.Sum256(bootID)
+	return hostname + "-" + hex.EncodeToString(sum[:suffixBytes])
+}
+
+// inContainer reports whether the process seems to run in a container.
+func inContainer() bool {
+	for _, marker := range []string{"/.dockerenv", "/run/.containerenv"} {
+		if _, err := os.Stat(marker); err == nil {
+			return true
+		}
+	}
+	return os.Getpid() == 1 || os.Getenv("KUBERNETES_SERVICE_HOST") != ""
+}

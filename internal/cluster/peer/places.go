@@ -1,0 +1,38 @@
+package peer
+
+import (
+	"context"
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/report"
+)
+
+// Places asks the given nodes for their machines and zones. The result omits the nodes that do not respond within a few
+// seconds, and those that report no machine.
+func (p *Peer) Places(ctx context.Context, nodes []foci.NodeID) layout.Places {
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var asking sync.WaitGroup
+	places := layout.Places{}
+	for _, id := range nodes {
+		asking.Go(func() {
+			var r report.NodeReport
+			if id == p.cfg.Mesh.Node {
+				r = p.Status()
+			} else if p.Ask(ctx, id, status.AskNode, &r) != nil {
+				return
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if r.Machine != "" {
+				places[id] = layout.Place{Machine: r.Machine, Zone: r.Zone}
+			}
+		})
+	}
+	asking.Wait()
+	return places
+}

@@ -1,0 +1,111 @@
+package spread
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci"
+)
+
+// Found returns the groups of a new cluster's members, whose present groups are only a preference. The result uses the same
+// groups. It keeps the preference unless another assignment leaves the domains with fewer groups.
+func Found(members []Member) []foci.Group {
+	var groups []foci.Group
+	var domains []string
+	weightOf, preferred := map[string]uint64{}, map[string]foci.Group{}
+	isMixed := false
+	for _, m := range members {
+		if !slices.Contains(groups, m.Group) {
+			groups = append(groups, m.Group)
+		}
+		if !slices.Contains(domains, m.Domain) {
+			domains, preferred[m.Domain] = append(domains, m.Domain), m.Group
+		}
+		weightOf[m.Domain] += m.Weight
+		isMixed = isMixed || preferred[m.Domain] != m.Group
+	}
+	if !isMixed || len(domains) < len(groups) {
+		return Plan(members, [][]foci.Group{groups})
+	}
+	// No data exists yet, so the balance counts and the number of changes does not.
+	slices.SortStableFunc(domains, func(a, b string) int { return cmp.Compare(weightOf[b], weightOf[a]) })
+	weights, groupOf := map[foci.Group]uint64{}, map[string]foci.Group{}
+	for _, d := range domains {
+		groupOf[d] = lightest(groups, weights, preferred[d])
+		weights[groupOf[d]] += weightOf[d]
+	}
+	result := make([]foci.Group, len(members))
+	for i, m := range members {
+		result[i] = groupOf[m.Domain]
+	}
+	return result
+}
+
+// lightest returns the candidate with the lowest weight. The preferred group wins a tie.
+func lightest(candidates []foci.Group, weights map[foci.Group]uint64, preferred foci.Group) foci.Group {
+	g := slices.MinFunc(candidates, func(a, b foci.Group) int { return cmp.Compare(weights[a], weights[b]) })
+	if slices.Contains(candidates, preferred) && weights[preferred] == weights[g] {
+		return preferred
+	}
+	return g
+}
+
+// Join returns one of the given groups for a new node. The node's present group is a preference, which applies if all
+// nodes share one domain or none do. The argument waiting lists the domain of each other node that is about to join.
+//
+// The node takes a group that its domain already holds. It opens a group without members instead if too few new domains
+// are waiting to open all such groups.
+func Join(node Member, members []Member, waiting []string, groups []foci.Group) foci.Group {
+	weights, nodesIn := map[foci.Group]uint64{}, map[string]int{node.Domain: 1}
+	var held []foci.Group
+	for _, m := range members {
+		if !slices.Contains(groups, m.Group) {
+			continue
+		}
+		weights[m.Group] += m.Weight
+		nodesIn[m.Domain]++
+		if m.Domain == node.Domain {
+			held = append(held, m.Group)
+		}
+	}
+	newDomains := 0
+	for _, d := range waiting {
+		if nodesIn[d] == 0 {
+			newDomains++
+		}
+		nodesIn[d]++
+	}
+	isShared := false
+	for _, n := range nodesIn {
+		isShared = isShared || n > 1
+	}
+	empty := slices.DeleteFunc(slices.Clone(groups), func(g foci.Group) bool { return weights[g] > 0 })
+	switch {
+	case len(nodesIn) == 1 || !isShared:
+		return node.Group
+	case len(held) == 0:
+		return lightest(groups, weights, node.Group)
+	case len(empty) > newDomains && !waitsInBetterDomain(members, waiting, len(distinct(held)), len(empty)-newDomains):
+		return lightest(empty, weights, node.Group)
+	}
+	return lightest(held, weights, node.Group)
+}
+
+// waitsInBetterDomain reports whether enough waiting nodes can open the needed number of groups in domains that would
+// then hold at most limit groups. It does not count the first group of a new domain.
+func waitsInBetterDomain(members []Member, waiting []string, limit, needed int) bool {
+	for _, d := range distinct(waiting) {
+		var held []foci.Group
+		for _, m := range members {
+			if m.Domain == d {
+				held = append(held, m.Group)
+			}
+		}
+		nodes := len(waiting) - len(slices.DeleteFunc(slices.Clone(waiting), func(other string) bool { return other == d }))
+		present := len(distinct(held))
+		needed -= max(0, min(limit, present+nodes)-max(1, present))
+	}
+	return needed <= 0
+}
+
+func distinct[T cmp.Ordered](all []T) []T { return slices.Compact(slices.Sorted(slices.Values(all))) }
