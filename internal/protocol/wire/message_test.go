@@ -20,14 +20,10 @@ func samples() []codec.Message {
 	entry := record.Entry{Version: v, Op: record.OpPut, Size: 5, Length: 5, Hash: record.Hash{1, 2}}
 	name := foci.Name{Bucket: "photos", Key: "2026/a.jpg"}
 	replicaState := record.ReplicaState{Base: v, BaseOp: record.OpPut, Count: 3, Sum: record.Hash{5}, Size: 77, Newest: v, Watermark: record.Watermark{Version: v, Drops: 2}}
-	locations := []Location{
-		{Node: foci.NodeID{1}, Incarnation: 2, Table: 3, IP: netip.MustParseAddr("10.0.0.1")},
-		{Node: foci.NodeID{2}, Incarnation: 2, IP: netip.MustParseAddr("fd00::1")},
-	}
 	return append([]codec.Message{
 		&Error{Kind: foci.Busy, Epoch: 4, RetryAfter: time.Second, Text: "full", From: foci.NodeID{7}},
 		&Routes{Epoch: 2, Routes: []Route{{Node: foci.NodeID{1}, Incarnation: 2, Counter: 3, Role: foci.RoleData, Addrs: []string{"10.0.0.1:1025:2-0"}}}},
-		&Routes{Epoch: 2, All: true, Want: []foci.NodeID{{1}, {2}}, Locations: locations},
+		&Routes{Epoch: 2, All: true, Want: []foci.NodeID{{1}, {2}}, Locations: sampleLocations()},
 		&Routes{Epoch: 2, Routes: []Route{
 			{Node: foci.NodeID{1}, Incarnation: 2, Counter: 3, Role: foci.RoleData, Addrs: []string{}, Proof: RouteProof{Cert: []byte("certificate"), Sig: []byte("signature")}},
 			{Node: foci.NodeID{2}, Incarnation: 2, Counter: 3, Role: foci.RoleData, Addrs: []string{}},
@@ -35,7 +31,7 @@ func samples() []codec.Message {
 		&Digest{Epoch: 2, Sums: []uint64{7, 8}},
 		&Versions{Epoch: 2, Sums: []uint64{7, 8}, Versions: []RouteVersion{{Node: foci.NodeID{1}, Incarnation: 2, Counter: 3}}, Layout: 4},
 		&Watch{Epoch: 2, Sums: []uint64{7}, Ups: 9, Wait: time.Second, Authorities: []byte("12345678")},
-		&Watched{Epoch: 2, Sums: []uint64{7}, Ups: 9, Up: []foci.NodeID{{1}}, Routes: []Route{{Node: foci.NodeID{1}, Addrs: []string{}}}, Authorities: []byte("12345678"), Locations: locations},
+		&Watched{Epoch: 2, Sums: []uint64{7}, Ups: 9, Up: []foci.NodeID{{1}}, Routes: []Route{{Node: foci.NodeID{1}, Addrs: []string{}}}, Authorities: []byte("12345678"), Locations: sampleLocations()},
 		&Beacon{Time: 12345, Nonce: 6, Cluster: "c", Route: Route{Node: foci.NodeID{1}, Incarnation: 2, Counter: 3, Role: foci.RoleData, Addrs: []string{"10.0.0.1:1025:2-0"}}},
 		&Empty{},
 		&Ask{What: "mesh"},
@@ -120,6 +116,20 @@ func sampleBequest(v foci.Version) HandoffState {
 	return HandoffState{Promised: v, Ahead: []Ahead{{ID: foci.ID{1}, Ballot: v}}, Doubts: []UnconfirmedRange{{TokenRange: TokenRange{First: 1, Last: 2}, Until: v}, {TokenRange: TokenRange{First: 3, Last: 3}, Until: v}}}
 }
 
+func sampleLocations() []Location {
+	return []Location{
+		{Node: foci.NodeID{1}, Incarnation: 2, Table: 3, IP: netip.MustParseAddr("10.0.0.1")},
+		{Node: foci.NodeID{2}, Incarnation: 2, IP: netip.MustParseAddr("fd00::1")},
+	}
+}
+
+// withLocations returns the lengths of the optional endings of a message whose last two fields are a field
+// of the given length and a list of locations.
+func withLocations(length int, locations []Location) []int {
+	n := len(appendLocations(nil, locations))
+	return []int{n, n + length}
+}
+
 func sampleRelayed() *Relayed {
 	r, err := rights.Parse("*=r,photos=rw")
 	if err != nil {
@@ -157,13 +167,11 @@ func TestMessagesTruncated(t *testing.T) {
 func appended(m codec.Message) []int {
 	switch m := m.(type) {
 	case *Routes:
-		n := len(appendLocations(nil, m.Locations))
-		return []int{n, n + len(appendProofs(nil, m.Routes))}
+		return withLocations(len(appendProofs(nil, m.Routes)), m.Locations)
 	case *Watch:
 		return []int{4 + len(m.Authorities)}
 	case *Watched:
-		n := len(appendLocations(nil, m.Locations))
-		return []int{n, n + 4 + len(m.Authorities)}
+		return withLocations(4+len(m.Authorities), m.Locations)
 	case *BucketsReply:
 		return []int{len(m.Append(nil)) - len((&BucketsReply{Names: m.Names, Next: m.Next}).Append(nil))}
 	case *Versions:

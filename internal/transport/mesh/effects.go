@@ -169,7 +169,6 @@ func (l *Link) dialFailed(slot link.Slot, attempt uint64, err error) {
 // adopt puts a newly opened channel into its slot, which is its class and index within the link.
 // If the slot is taken or the link was removed, adopt closes the channel and fails.
 func (l *Link) adopt(ch *stream.Client, slot link.Slot, attempt uint64, addr route.Address) error {
-	l.mesh.locatePeer(&ch.Peer, route.Answered)
 	l.mu.Lock()
 	if attempt == 0 && slot.Class == foci.Ping {
 		slot = l.machine.PingSlot(addr)

@@ -118,7 +118,7 @@ func (r *race) run(ctx context.Context) (*stream.Client, error) {
 			if result.err == nil {
 				cancel()
 				discard(results, running)
-				r.won(result.candidate)
+				r.won(result.candidate, &result.ch.Peer)
 				return result.ch, nil
 			}
 			if !result.isGuess() {
@@ -190,12 +190,16 @@ func (r *race) attempt(ctx context.Context, c candidate) (*stream.Client, error)
 	return ch, err
 }
 
-// won records which candidate has opened the channel, if the first candidate did not.
-func (r *race) won(c candidate) {
+// won records the candidate that has opened the channel. The IP address of a seed does not become a
+// location, because it may belong to a load balancer that leads to another node next time.
+func (r *race) won(c candidate, peer *Identity) {
+	l := r.link
+	if c.isGuess() || c.addr.IsName() {
+		l.mesh.locatePeer(peer, route.Answered)
+	}
 	if c == r.tried[0] {
 		return
 	}
-	l := r.link
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !c.isGuess() {

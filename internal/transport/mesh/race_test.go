@@ -201,3 +201,23 @@ func TestWorkingNameNeedsNoLocation(t *testing.T) {
 		}
 	})
 }
+
+// TestSeedBehindALoadBalancer covers a link whose first address leads to another node on the next dial.
+func TestSeedBehindALoadBalancer(t *testing.T) {
+	conntest.InBubble(t, func(t *testing.T) {
+		p, first, l := startPods(t, "10.0.0.2")
+		p.place("10.96.0.1", pod{node: p.start(2, 1, "10.0.0.22")})
+		if _, err := first.Dial(t.Context(), addrOf("10.96.0.1:1025"), true); err != nil {
+			t.Fatal(err)
+		}
+		servesWithin(t, l, 1, time.Second)
+		if got := first.Locations(nodeID(2)); len(got) > 0 {
+			t.Errorf("the load balancer became a location: %v", got)
+		}
+		p.place("10.96.0.1", pod{node: p.start(3, 1, "10.0.0.3")})
+		reportLocation(first, 0, "10.0.0.22")
+		if _, err := l.Call(t.Context(), foci.Bulk, methodNull, nil, nil); err != nil {
+			t.Error(err)
+		}
+	})
+}
