@@ -65,10 +65,11 @@ type Keeper struct {
 	cancel context.CancelFunc
 	done   chan struct{} // closed when run has returned
 
-	server         atomic.Pointer[server] // written only by run; nil if this node is not a keeper
-	stoppedReason  atomic.Pointer[string] // why the server is not running; nil if there is no problem
-	wake           chan struct{}          // capacity 1; wakes run
-	needed         atomic.Bool            // set once a message or a proposal has arrived; ends the Config.Idle delay
+	server         atomic.Pointer[server]      // written only by run; nil if this node is not a keeper
+	files          atomic.Pointer[vfs.Waiting] // files is the file system of the last attempt to open the directory, or nil.
+	stoppedReason  atomic.Pointer[string]      // why the server is not running; nil if there is no problem
+	wake           chan struct{}               // capacity 1; wakes run
+	needed         atomic.Bool                 // set once a message or a proposal has arrived; ends the Config.Idle delay
 	startedAt      time.Time
 	recheckMembers atomic.Bool   // recheck the Raft membership even if the layout is unchanged
 	proposalSlots  chan struct{} // semaphore for the proposals that this leader is processing

@@ -4,6 +4,7 @@ import (
 	"io"
 	"log/slog"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -13,7 +14,7 @@ import (
 
 func openSnapshotStore(t *testing.T, dir string) *store {
 	t.Helper()
-	s, err := openStore(vfs.OS(), dir, foci.NodeID{1}, foci.Birth{1}, slog.New(slog.DiscardHandler), nil)
+	s, err := openStore(vfs.WaitForSpace(vfs.OS(), time.Second), dir, foci.NodeID{1}, foci.Birth{1}, slog.New(slog.DiscardHandler), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

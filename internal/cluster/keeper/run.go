@@ -104,7 +104,9 @@ func (k *Keeper) open(lineage foci.Birth) (*server, error) {
 	if err := k.c.FS.RemoveAll(k.removedDir()); err != nil {
 		return nil, err
 	}
-	s, err := openServer(&k.c, k.dir(), lineage, k.ctx.Done(), k.Adopted)
+	files := vfs.WaitForSpace(k.c.FS, time.Second)
+	k.files.Store(files)
+	s, err := openServer(&k.c, files, k.dir(), lineage, k.ctx.Done(), k.Adopted)
 	if err != nil {
 		return nil, err
 	}

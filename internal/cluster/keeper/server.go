@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // snapshotAfter is the number of log entries that triggers a snapshot.
@@ -53,8 +54,8 @@ type server struct {
 	adopter   sync.WaitGroup
 }
 
-func openServer(c *Config, dir string, lineage foci.Birth, closing <-chan struct{}, failed func()) (*server, error) {
-	st, err := openStore(c.FS, dir, c.Node, lineage, c.Log, closing)
+func openServer(c *Config, files *vfs.Waiting, dir string, lineage foci.Birth, closing <-chan struct{}, failed func()) (*server, error) {
+	st, err := openStore(files, dir, c.Node, lineage, c.Log, closing)
 	if err != nil {
 		return nil, err
 	}

@@ -42,10 +42,13 @@ func (k *Keeper) Status(ctx context.Context) Status {
 }
 
 // IsJoining reports whether this node is one of the layout's keepers, and has yet to become a Raft voter. It returns
-// false if the keeper's directory has failed, as on a full disk, because waiting does not help then. It sends no messages.
+// false if the keeper's disk is full or has failed, because the keeper cannot join then. It sends no messages.
 func (k *Keeper) IsJoining() bool {
 	l := k.c.Host.Layout()
 	if l == nil || !slices.Contains(l.KeeperIDs(), k.c.Node) {
+		return false
+	}
+	if files := k.files.Load(); files != nil && files.IsFull() {
 		return false
 	}
 	s := k.server.Load()

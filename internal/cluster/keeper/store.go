@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -55,11 +54,11 @@ type store struct {
 // openStore opens the database in dir, or creates one with a new disk
 // generation for the given lineage. Writes wait while the disk is full, until the closing channel
 // is closed.
-func openStore(fs vfs.FS, dir string, node foci.NodeID, lineage foci.Birth, log *slog.Logger, closing <-chan struct{}) (*store, error) {
-	if err := vfs.MkdirAll(fs, dir); err != nil {
+func openStore(files *vfs.Waiting, dir string, node foci.NodeID, lineage foci.Birth, log *slog.Logger, closing <-chan struct{}) (*store, error) {
+	if err := vfs.MkdirAll(files.FS, dir); err != nil {
 		return nil, err
 	}
-	s := &store{files: vfs.WaitForSpace(fs, time.Second), log: log, closing: closing, failed: make(chan struct{})}
+	s := &store{files: files, log: log, closing: closing, failed: make(chan struct{})}
 	s.files.OnLost(s.fail)
 	cache := pebble.NewCache(1 << 20)
 	defer cache.Unref()
