@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -105,13 +106,16 @@ func TestKeeperWithoutLogIsUnready(t *testing.T) {
 func TestKeeperIsReadyAfterARestartOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1, 2)
+	var freed atomic.Bool
 	c.replaceDisk(2, vfs.WithErrors(c.disks[2], func(op vfs.Op) error {
-		if strings.Contains(op.Path, "/keeper") && (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) {
+		if !freed.Load() && strings.Contains(op.Path, "/keeper") && (op.Kind == errorfs.OpCreate || op.Kind == errorfs.OpFileWrite) {
 			return syscall.ENOSPC
 		}
 		return nil
 	}))
 	awaitReadiness(t, c.Nodes[2], "")
+	freed.Store(true) // A keeper that closes on a full disk leaves its goroutines behind.
+	testwait.True(t, regroupPatience, "the keeper votes", func() bool { return c.Nodes[2].Keepers(t.Context())[2].Joined })
 }
 
 func TestRolledBackNodeIsNeverReadyBeforeItsRefill(t *testing.T) {
