@@ -103,6 +103,9 @@ func (s *spreader) step(ctx context.Context) (isDone bool, err error) {
 		return false, err
 	}
 	stopped := topology.StoppedDrains(l)
+	if len(l.Moves) > 0 && len(l.Reservations()) == 0 && !s.wait && !s.dry {
+		return false, &foci.Error{Kind: foci.PreconditionFailed, Msg: "data is still moving, so no node can change its group yet", Fix: "repeat the command with --wait"}
+	}
 	if len(stopped) == 0 && len(l.Reservations())+len(l.Moves) > 0 {
 		return false, s.a.Print(spreadPlan{Moves: []topology.NodeMove{}, Running: true}, func() error {
 			return s.a.Line("data is still moving, and further nodes can move only afterwards; foci layout show reports the progress")

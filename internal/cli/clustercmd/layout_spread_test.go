@@ -49,7 +49,8 @@ func TestSpreadSurvivesTheLossOfEachMachine(t *testing.T) {
 	if status, out, _ := c.try("doctor", ""); status == 0 || !strings.Contains(out, "machine m0 holds groups 1,2") || !strings.Contains(out, "foci layout spread") {
 		t.Fatalf("doctor has status %d: %s", status, out)
 	}
-	c.prints("layout spread --dry-run", "machine failures, keeping a quorum  0       1")
+	c.prints("layout spread --dry-run", "machine failures, keeping a quorum")
+	c.prints("layout spread --dry-run --json", `"machines":0`, `"machines":1`)
 	c.refuses("layout spread", "pass --yes")
 
 	t.Log("The nodes finish the moves without the command.")
