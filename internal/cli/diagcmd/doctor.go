@@ -125,6 +125,10 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	found = append(found, doctor.LockedOutAccess(bucketcmd.LockedOutAccess(ctx, a, cl, nodes))...)
 	found = append(found, failingSchedules(ctx, a, cl, snapshot.Layout)...)
 	found = append(found, checkJobs(ctx, a, cl, nodes)...)
+	_, notes := doctor.Places(snapshot, topology.PlacesOf(nodes))
+	for _, note := range notes {
+		a.Message("note: %s", note)
+	}
 	for i := range found {
 		f := &found[i]
 		f.Why = a.WithNodeNames(f.Why)
@@ -133,10 +137,6 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 		}); err != nil {
 			return err
 		}
-	}
-	_, notes := doctor.Places(snapshot, topology.PlacesOf(nodes))
-	for _, note := range notes {
-		a.Message("note: %s", note)
 	}
 	if len(found) > 0 {
 		return command.ErrReported

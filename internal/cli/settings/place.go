@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
@@ -30,8 +31,8 @@ func (c *Node) Place() layout.Place {
 	if c.Machine != "" {
 		return layout.Place{Machine: c.Machine, Zone: c.Zone}
 	}
-	hostname, _ := os.Hostname()                                // Without a host name, the boot ID identifies the machine.
-	bootID, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // Only Linux has a boot ID.
+	hostname, _ := os.Hostname()                                                         // Without a host name, the boot ID identifies the machine.
+	bootID, _ := files.ReadFile(files.OS(), "/proc/sys/kernel/random/boot_id", maxPlace) // Only Linux has a boot ID.
 	return layout.Place{Machine: defaultMachine(hostname, bootID, inContainer()), Zone: c.Zone}
 }
 
@@ -53,7 +54,7 @@ func defaultMachine(hostname string, bootID []byte, isContainer bool) string {
 // inContainer reports whether the process seems to run in a container.
 func inContainer() bool {
 	for _, marker := range []string{"/.dockerenv", "/run/.containerenv"} {
-		if _, err := os.Stat(marker); err == nil {
+		if _, err := files.OS().Stat(marker); err == nil {
 			return true
 		}
 	}

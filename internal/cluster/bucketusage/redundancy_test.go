@@ -115,7 +115,7 @@ func TestRedundancy(t *testing.T) {
 	} {
 		l := codedLayout(t, c.nodes, c.code, c.state)
 		r, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, c.backends)}, noPlaces).Of("media")
-		got := fmt.Sprint(r.DiskBytes, r.WaitingBytes, r.MissingShards, r.Tolerance)
+		got := fmt.Sprintf("%d %d %d %s", r.DiskBytes, r.WaitingBytes, r.MissingShards, nodesAndDisks(r.Tolerance))
 		if err != nil || got != c.want || r.ContentBytes != 4000 || r.Unavailable != strings.Count(c.backends, "-") {
 			t.Errorf("%+v: got %s in %+v, %v", c, got, r, err)
 		}
@@ -142,7 +142,7 @@ func TestToleranceIncludesTheDefaultGroups(t *testing.T) {
 		b.FileSystem = c.fileSystem
 		l.DefaultGroups, l.Buckets["media"] = []foci.Group{1, 2, 3}, b
 		r, err := TakeInventory(t.Context(), Request{Layout: l, Call: respond(l, c.backends)}, noPlaces).Of("media")
-		if got := fmt.Sprint(r.Tolerance, r.ObjectTolerance); err != nil || got != c.want {
+		if got := nodesAndDisks(r.Tolerance) + " " + nodesAndDisks(r.ObjectTolerance); err != nil || got != c.want {
 			t.Errorf("%+v: got %s, %v", c, got, err)
 		}
 	}
@@ -160,6 +160,10 @@ func TestFreeSpaceFollowsTheCode(t *testing.T) {
 	if got := codedShare(record.Code{Data: 4, Parity: 2}, smallObjects); got < 0.99 {
 		t.Errorf("a bucket of small objects stores %v bytes per byte in each group, want about 1", got)
 	}
+}
+
+func nodesAndDisks(t layout.Tolerance) string {
+	return fmt.Sprintf("{%d %d %d %d}", t.Nodes, t.Disks, t.DataNodes, t.DataDisks)
 }
 
 func noPlaces() layout.Places { return nil }
