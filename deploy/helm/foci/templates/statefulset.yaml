@@ -119,8 +119,7 @@ spec:
           readinessProbe:
             httpGet: {path: /readyz, port: metrics}
             periodSeconds: 5
-          # The node keeps serving while the Services stop sending it requests, and while DNS caches learn the
-          # address of the pod that a rollout has just replaced.
+          # The node keeps serving while the Services stop sending it requests.
           lifecycle:
             preStop:
               exec: {command: [sleep, "10"]}
