@@ -20,6 +20,10 @@ const (
 	Reported                 // another member sent the location
 )
 
+// maxNodeLocations limits the locations of one node: four kinds of evidence in two address families for
+// each route table. A node exceeds the limit only if it keeps claiming new route tables.
+const maxNodeLocations = 4 * 2 * foci.MaxAddrs
+
 // Locations holds the IP addresses at which nodes may be reachable while their DNS names are out of
 // date. For the newest incarnation of each node, Locations keeps one IP address per route table,
 // address family and kind of evidence, so weak evidence never replaces strong evidence. The zero value is
@@ -54,6 +58,9 @@ func (s *Locations) Add(l wire.Location, e Evidence, via netip.Addr) (added bool
 	}
 	added = !slices.ContainsFunc(list, func(o located) bool { return o.Location == l })
 	list = slices.DeleteFunc(list, func(o located) bool { return o.evidence == e && sameNetwork(o.Location, l) })
+	if len(list) >= maxNodeLocations {
+		list = nil // later handshakes fill the list again
+	}
 	list = append(list, located{l, e})
 	slices.SortStableFunc(list, func(a, b located) int { return cmp.Compare(a.evidence, b.evidence) })
 	s.nodes[l.Node] = list

@@ -73,3 +73,16 @@ func TestOnlyLocationsForNamesAreShared(t *testing.T) {
 		t.Errorf("shared %v", got)
 	}
 }
+
+// TestLocationsOfOneNodeAreBounded covers a member that keeps moving its name to new route tables.
+func TestLocationsOfOneNodeAreBounded(t *testing.T) {
+	t.Parallel()
+	var s Locations
+	for table := range foci.Table(300) {
+		l := locationOf(5, table, "10.0.0.1")
+		s.Add(l, Stated, l.IP)
+		if got := s.Of(l.Node); len(got) > maxNodeLocations || !slices.Contains(got, l) {
+			t.Fatalf("route table %d: %d locations, the newest is kept: %v", table, len(got), slices.Contains(got, l))
+		}
+	}
+}
