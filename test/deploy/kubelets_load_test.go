@@ -35,6 +35,7 @@ type load struct {
 	requests int
 	failures []error
 	longest  time.Duration
+	began    time.Time // began is the start of the present phase.
 }
 
 // startLoad stores some objects of 1 MiB in the bucket docs, and starts the load.
@@ -45,6 +46,7 @@ func (s *store) startLoad(large int) *load {
 	for i := range large {
 		check(s.t, l.put(fmt.Sprint("large/", i)))
 	}
+	l.began = time.Now()
 	ctx, cancel := context.WithCancel(context.Background())
 	var workers sync.WaitGroup
 	for worker := range 2 {
@@ -146,8 +148,9 @@ func (l *load) endPhase(name string) []error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	failures := l.failures
-	l.t.Logf("%s: %d of %d requests failed, and the longest took %v", name, len(failures), l.requests, l.longest.Round(time.Millisecond))
-	l.requests, l.failures, l.longest = 0, nil, 0
+	l.t.Logf("%s: %d of %d requests failed in %v, and the longest took %v",
+		name, len(failures), l.requests, time.Since(l.began).Round(time.Second), l.longest.Round(time.Millisecond))
+	l.requests, l.failures, l.longest, l.began = 0, nil, 0, time.Now()
 	return failures
 }
 

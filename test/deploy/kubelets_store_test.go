@@ -27,6 +27,14 @@ func (s *store) helm(args ...string) {
 	check(s.t, err)
 }
 
+// pinPods reserves a volume for each pod, so that pod i runs on the machine with the number machines[i].
+func (s *store) pinPods(machines ...int) {
+	for i, n := range machines {
+		claim := object{"namespace": s.namespace, "name": fmt.Sprint("data-foci-", i)}
+		s.must(s.t, "PATCH", fmt.Sprintf("/api/v1/persistentvolumes/machine-%d-%d", n, i), object{"spec": object{"claimRef": claim}})
+	}
+}
+
 // install installs a chart, and waits until its pods are ready.
 func (s *store) install(chart string, im image, values string) {
 	s.t.Helper()

@@ -49,6 +49,23 @@ func TestKubelets(t *testing.T) {
 	})
 }
 
+// TestKubeletsScale creates a cluster of six pods whose ordinals do not match their machines, and lowers replicas.
+func TestKubeletsScale(t *testing.T) {
+	withKubernetes(t, []image{fociImage}, func(k *kubernetes) {
+		s := k.newStore("scale", "restricted")
+		s.pinPods(1, 2, 3, 2, 3, 1)
+		s.install(chart, fociImage, `{replicas: 6, buckets: [{name: docs}]}`)
+		l := s.startLoad(8)
+		s.awaitHealthy()
+		s.cutOff(k.machines[1], 6, l)
+		s.scale(3)
+		s.awaitHealthy()
+		check(t, layoutIs(s.fociIn("foci-0"), threePods))
+		l.wantNoFailure("lowering replicas")
+		l.verify()
+	})
+}
+
 // retireMachineOf evicts a pod, and discards the pod's machine. Like the upgrade of a node pool, it relies on the
 // disruption budget alone. It then checks that no refill was running.
 func (s *store) retireMachineOf(pod string) {

@@ -15,11 +15,8 @@ func TestKubeletsUpgrade(t *testing.T) {
 	oldImage := releasedImage(released)
 	withKubernetes(t, []image{oldImage, fociImage}, func(k *kubernetes) {
 		s := k.newStore("upgrade", "restricted")
-		for i := range replicas {
-			claim := object{"namespace": s.namespace, "name": fmt.Sprint("data-foci-", i)}
-			k.must(t, "PATCH", fmt.Sprintf("/api/v1/persistentvolumes/machine-%d-%d", i/2+1, i%2), object{"spec": object{"claimRef": claim}})
-		}
-		s.install(releasedChart(t, released), oldImage, fmt.Sprintf(`{replicas: %d, buckets: [{name: docs, versioning: true}]}`, replicas))
+		s.pinPods(1, 1, 2, 2, 3, 3)
+		s.install(releasedChart(t, released), oldImage, fmt.Sprintf(`{replicas: %d, disks: 2, buckets: [{name: docs, versioning: true}]}`, replicas))
 		l := s.startLoad(8)
 		upgrade := func() {
 			s.helm("upgrade", "foci", chart, "--reuse-values", "--set=image="+fociImage.name, "--wait")
