@@ -38,10 +38,15 @@ type load struct {
 	began    time.Time // began is the start of the present phase.
 }
 
+// userAt returns a client with the generated user's keys.
+func (s *store) userAt(addr string) s3User {
+	keys := s.keys()
+	return newS3User(s.t, addr, keys["accessKey"], keys["secretKey"], &http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: requestLimit})
+}
+
 // startLoad stores some objects of 1 MiB in the bucket docs, and starts the load.
 func (s *store) startLoad(large int) *load {
-	keys := s.keys()
-	l := &load{t: s.t, user: newS3User(s.t, s.serviceAddr("foci-s3"), keys["accessKey"], keys["secretKey"], &http.Transport{DisableKeepAlives: true})}
+	l := &load{t: s.t, user: s.userAt(s.serviceAddr("foci-s3"))}
 	until(s.t, "the Service accepts writes", func() error { return l.put("first") })
 	for i := range large {
 		check(s.t, l.put(fmt.Sprint("large/", i)))

@@ -35,14 +35,17 @@ func TestKubeletsOutages(t *testing.T) {
 		for _, pods := range [][]string{threeNames[1:], threeNames} {
 			t.Log("These pods restart together, and serve once they are ready:", pods)
 			s.mustKubectl(append([]string{"delete", "pod", "--grace-period=1"}, pods...)...)
-			s.awaitRollout()
-			s.awaitEndpoints(threeNames...)
+			until(t, "the new pods are ready", func() error { return s.allReady(pods) })
+			for _, pod := range threeNames {
+				check(t, s.userAt(text(s.pod(pod), "status", "podIP")+":9000").putBatch(pod))
+			}
 			l.verify()
 			l.endPhase("restarting pods")
 		}
 
 		t.Log("Pods that are all deleted together do not wait for each other.")
 		s.mustKubectl("delete", "pod", "--all", "--timeout", patience.String())
+		until(t, "the new pods are ready", func() error { return s.allReady(threeNames) })
 		s.awaitHealthy()
 		l.endPhase("deleting all pods")
 

@@ -97,6 +97,16 @@ func (s *store) awaitReplaced(pod, uid string) {
 	})
 }
 
+// allReady checks the pods themselves, because the status of the StatefulSet lags behind a deletion.
+func (s *store) allReady(pods []string) error {
+	for _, pod := range pods {
+		if !hasCondition(s.pod(pod), "Ready") {
+			return errors.New(pod + " is not ready")
+		}
+	}
+	return nil
+}
+
 // awaitLine waits until a pod has logged a text.
 func (s *store) awaitLine(pod, want string) {
 	s.t.Helper()
