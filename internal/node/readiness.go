@@ -103,6 +103,12 @@ func ownTrouble(l *layout.Snapshot, s *report.NodeReport, isBroken func(foci.Bac
 			return why
 		}
 	}
+	for _, own := range l.BackendsOf(s.ID) { // The report omits a backend that the node has neither opened nor refused.
+		isReported := slices.ContainsFunc(s.Backends, func(b report.BackendReport) bool { return b.ID == own.ID })
+		if !isReported && holdsReplicas(l, own.ID) {
+			return "a backend is not ready"
+		}
+	}
 	return ""
 }
 

@@ -61,6 +61,9 @@ func TestOwnTrouble(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
+	if got := ownTrouble(first, &report.NodeReport{ID: first.Backend(old).Node}, nil); got != "a backend is not ready" {
+		t.Errorf("with a backend that is not open: got %q", got)
+	}
 	if got := ownTrouble(first, &report.NodeReport{NotVoting: "the clock is wrong"}, nil); got != "not voting" {
 		t.Errorf("with a wrong clock: got %q", got)
 	}
