@@ -17,6 +17,9 @@ const (
 	holdAPITimeout = 3 * time.Second
 	// deletionSpread is the longest time between the first and the last deletion of one command that deletes all pods.
 	deletionSpread = 5 * time.Second
+	// outageWait is how long the checks must find the quorum lost before a needed pod gives up. A node that misses a status
+	// request, or that restarts, also counts as down.
+	outageWait = 30 * time.Second
 )
 
 // hold keeps a stopping pod running while the cluster cannot spare the pod. A rollout and kubectl delete ignore the
@@ -29,6 +32,8 @@ type hold struct {
 	deniedUntil time.Time
 	// listed reports whether the pod has listed the pods. Only the first list shows whether all pods were deleted together.
 	listed bool
+	// outageSince is when the current series of checks first found the quorum lost, or zero.
+	outageSince time.Time
 }
 
 // await returns when the pod may stop, or at the deadline.
@@ -48,10 +53,16 @@ func (h *hold) check(ctx context.Context) error {
 		return nil
 	}
 	alone, together, err := h.verdicts(ctx, first)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case alone.Needed:
+	}
+	if alone.Needed || !alone.NeededLater {
+		h.outageSince = time.Time{}
+	} else if h.outageSince.IsZero() {
+		h.outageSince = time.Now()
+	}
+	switch {
+	case alone.Needed, alone.NeededLater && time.Since(h.outageSince) < outageWait:
 		return waiting(alone.Why())
 	case alone.CanStop && !together.CanStop:
 		return waiting("pod " + first[0] + " is stopping too, and goes first")

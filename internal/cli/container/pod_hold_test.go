@@ -46,10 +46,11 @@ func (c *release) serve(w http.ResponseWriter, r *http.Request) {
 
 // TestHold stops the pod foci-0. The test's clock is simulated.
 func TestHold(t *testing.T) {
-	const limit, refill = 15 * time.Second, 3 * time.Second
+	const limit, refill = outageWait + 10*time.Second, 3 * time.Second
 	var current atomic.Pointer[release]
 	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) { current.Load().serve(w, r) })
 	spared, needed, useless := &topology.StopVerdict{CanStop: true}, &topology.StopVerdict{Needed: true, Reasons: []string{"no quorum"}}, &topology.StopVerdict{}
+	outage := &topology.StopVerdict{NeededLater: true, Reasons: []string{"no quorum"}}
 	rollout := release{http.StatusOK, 3, running, running}
 	for name, c := range map[string]struct {
 		release
@@ -59,6 +60,9 @@ func TestHold(t *testing.T) {
 		"healthy cluster":       {rollout, spared, spared, 0},
 		"refill":                {rollout, needed, spared, refill},
 		"stuck refill":          {rollout, needed, needed, limit},
+		"missed request":        {rollout, outage, needed, limit},
+		"lost quorum":           {rollout, outage, outage, outageWait},
+		"outage during refill":  {rollout, needed, outage, refill + outageWait},
 		"waiting cannot help":   {rollout, useless, useless, 0},
 		"no replicas":           {release{http.StatusOK, 0, running, running}, needed, needed, 0},
 		"deleted StatefulSet":   {release{status: http.StatusNotFound}, needed, needed, 0},
@@ -85,7 +89,7 @@ func TestHold(t *testing.T) {
 				return alone, alone, nil
 			}
 			h.await(t.Context(), began.Add(limit))
-			if took := time.Since(began); took < c.want || took > c.want+retryBackoff.Max {
+			if took := time.Since(began); took < c.want || took > c.want+2*retryBackoff.Max {
 				t.Errorf("%s: the pod stops after %v, want %v", name, took, c.want)
 			}
 			if logged := strings.Contains(log.String(), "the pod keeps running, because the cluster cannot spare it"); logged != (c.want > 0) {

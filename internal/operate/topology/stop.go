@@ -32,6 +32,9 @@ type StopVerdict struct {
 
 	// Needed reports that the nodes keep something working that a healthy cluster would keep working without them.
 	Needed bool `json:"-"`
+	// NeededLater reports that something has already stopped working, and that the nodes are needed once it works again.
+	// One missed status request has the same effect as an outage.
+	NeededLater bool `json:"-"`
 }
 
 // maxListed is the number of reasons or conditions after which a text omits the rest.
@@ -57,7 +60,7 @@ type handicap uint8
 
 const (
 	unavailable handicap = 1 << iota // unavailable means that the backend is down, has failed or is being refilled.
-	merging                          // merging means that the backend is out of quorum for some of its token ranges.
+	merging                          // merging means that the backend is out of quorum for some of its token ranges or objects.
 	readOnly
 	incomplete // incomplete means that the backend lacks shards.
 	stopping
@@ -96,7 +99,9 @@ func (s *ClusterState) CheckStop(nodes []foci.NodeID) (*StopVerdict, error) {
 	v := &c.verdict
 	v.CanStop = len(v.Reasons) == 0
 	v.WaitingHelps = !v.CanStop && !c.permanent
-	v.Needed = v.Needed && !c.allUnavailable()
+	if c.allUnavailable() {
+		v.Needed, v.NeededLater = false, false
+	}
 	return v, nil
 }
 
@@ -149,6 +154,9 @@ func handicapOf(l *layout.Snapshot, b *layout.Backend, n *client.NodeReport) (ha
 	}
 	if r.ReadOnly != "" {
 		h, cause = h|readOnly, name+" takes no writes"
+	}
+	if r.Unconfirmed > 0 {
+		h, cause = h|merging, name+" has objects in doubt (see foci doctor)"
 	}
 	return h, cause
 }
@@ -220,8 +228,19 @@ func (c *stopCheck) checkPlacement(buckets []string) {
 		return
 	}
 	c.verdict.Reasons = append(c.verdict.Reasons, subject+" would have "+loss)
-	c.verdict.Needed = c.verdict.Needed || c.works(bucket) && c.stopsWorkingBackend(slices.Concat(sets...))
+	if c.stopsWorkingBackend(slices.Concat(sets...)) {
+		c.markNeeded(c.works(bucket))
+	}
 	c.explain(bucket, slices.Concat(sets...), out)
+}
+
+// markNeeded records that a bucket or the keepers need the nodes. The argument reports whether they work at the moment.
+func (c *stopCheck) markNeeded(works bool) {
+	if works {
+		c.verdict.Needed = true
+	} else {
+		c.verdict.NeededLater = true
+	}
 }
 
 // works reports whether a bucket is available while the nodes still run.
@@ -235,9 +254,13 @@ func (c *stopCheck) stopsWorkingBackend(groups []foci.Group) bool {
 	})
 }
 
-// allUnavailable reports whether the stopping nodes have backends, and all of these backends are unavailable.
+// allUnavailable reports whether the stopping nodes have backends, and all of these backends are unavailable. It ignores
+// reservations, which hold no data.
 func (c *stopCheck) allUnavailable() (all bool) {
-	for _, h := range c.handicaps {
+	for id, h := range c.handicaps {
+		if _, isReservation := c.Layout.Backend(id).Reservation(); isReservation {
+			continue
+		}
 		if h&(stopping|unavailable) == stopping {
 			return false
 		}
@@ -297,13 +320,13 @@ func (c *stopCheck) checkKeepers() {
 	v := &c.verdict
 	switch majority := len(c.Keepers)/2 + 1; {
 	case stayingVoters >= majority:
-	case voting < majority:
+	case voting < majority && stayingVoters == voting:
 		v.Warnings = append(v.Warnings, "the keepers have no majority, so the layout cannot change and no refill can finish")
 	case staying < majority:
-		v.Warnings = append(v.Warnings, "the keepers lose their majority, so the layout cannot change until the nodes return")
+		v.Warnings = append(v.Warnings, "the keepers lose their majority, so the layout cannot change until the nodes return with their disks")
 	default:
 		v.Reasons = append(v.Reasons, "the keepers would have no majority")
-		v.Needed = v.Needed || c.works("")
+		c.markNeeded(voting >= majority && c.works(""))
 		for _, condition := range absent {
 			c.waitFor(condition)
 		}

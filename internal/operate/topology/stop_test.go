@@ -76,7 +76,19 @@ func (f *fixture) drain(i int) {
 	f.adopt(f.Layout.EditMembers().Change(&layout.Change{Remove: []foci.BackendID{f.backend(i).ID}}, rand.Reader))
 }
 
-const yes, needed, wait, never = "yes", "needed", "wait", "never"
+// reserve starts to move a node's disk to another group.
+func (f *fixture) reserve(i int, target foci.Group) {
+	old := f.Layout.Backend(f.backend(i).ID)
+	r, err := layout.Reserve(old, "", target)
+	if err != nil {
+		f.t.Fatal(err)
+	}
+	f.adopt(f.Layout.EditMembers().Change(&layout.Change{Remove: []foci.BackendID{old.ID}, AddBackends: []layout.Backend{r}}, rand.Reader))
+	n := f.Nodes[i].Node
+	n.Backends = append(n.Backends, client.BackendReport{ID: f.Layout.Reservations()[0].ID})
+}
+
+const yes, needed, later, wait, never = "yes", "needed", "needed later", "wait", "never"
 
 var stopCases = map[string]struct {
 	groups     string // groups has the group of each node.
@@ -96,7 +108,7 @@ var stopCases = map[string]struct {
 	"wrong clock":     {"123", func(f *fixture) { f.Nodes[1].Node.NotVoting = "clock" }, "0", needed, "n1 is out of quorum"},
 	"other refills":   {"123", func(f *fixture) { f.refill(0) }, "2", needed, "n0 is being refilled"},
 	"own refill":      {"123", func(f *fixture) { f.refill(0) }, "0", yes, ""},
-	"quorum is lost":  {"123", func(f *fixture) { f.refill(0); f.down(1) }, "2", wait, "n1 is down"},
+	"quorum is lost":  {"123", func(f *fixture) { f.refill(0); f.down(1) }, "2", later, "n1 is down"},
 	"of no use":       {"123", func(f *fixture) { f.refill(0); f.down(1) }, "0", wait, ""},
 	"one full disk":   {"123", func(f *fixture) { f.backend(1).ReadOnly = "full" }, "0", needed, "n1 takes no writes"},
 	"writes stopped":  {"123", func(f *fixture) { f.backend(1).ReadOnly, f.backend(2).ReadOnly = "full", "full" }, "0", yes, ""},
@@ -123,7 +135,21 @@ var stopCases = map[string]struct {
 		f.backend(5).MissingShards, f.backend(5).LostRecords = 1, 1
 	}, "34", yes, ""},
 	"joining keeper": {"123", func(f *fixture) { f.Keepers[1].Joined = false }, "0", needed, "n1 has not rejoined the keepers"},
-	"two keepers":    {"1123", nil, "01", yes, "the keepers lose their majority"},
+	"last voting keeper": {"123123", func(f *fixture) {
+		f.Keepers[1].Joined, f.Keepers[2].Joined = false, false
+	}, "0", later, "the keepers would have no majority"},
+	"no keeper, no majority": {"123123", func(f *fixture) {
+		f.Keepers[1].Joined, f.Keepers[2].Joined = false, false
+	}, "3", yes, "the keepers have no majority"},
+	"objects in doubt": {"123", func(f *fixture) { f.backend(1).Unconfirmed = 1 }, "0", needed, "n1 has objects in doubt"},
+	"own doubt":        {"123", func(f *fixture) { f.backend(1).Unconfirmed = 1 }, "1", yes, ""},
+	"reservation":      {"123123", func(f *fixture) { f.reserve(1, 1) }, "1", yes, ""},
+	"spreading":        {"123123", func(f *fixture) { f.reserve(1, 1) }, "13", needed, "data is still moving"},
+	"only a reservation works": {"123123", func(f *fixture) {
+		f.reserve(1, 1)
+		f.backend(1).NotReady, f.Keepers[0].Joined = "damaged", false
+	}, "1", wait, "n0 has not rejoined the keepers"},
+	"two keepers": {"1123", nil, "01", yes, "the keepers lose their majority"},
 }
 
 func TestCheckStop(t *testing.T) {
@@ -141,7 +167,8 @@ func TestCheckStop(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := map[[3]bool]string{{true}: yes, {false, true, true}: needed, {false, true}: wait, {}: never}[[3]bool{v.CanStop, v.WaitingHelps, v.Needed}]
+		names := map[[4]bool]string{{true}: yes, {false, true, true}: needed, {false, true, false, true}: later, {false, true}: wait, {}: never}
+		got := names[[4]bool{v.CanStop, v.WaitingHelps, v.Needed, v.NeededLater && !v.Needed}]
 		if got != c.want || !strings.Contains(v.Why()+strings.Join(v.Warnings, ""), c.text) {
 			t.Errorf("%s: got %+v, want %s and %q", name, v, c.want, c.text)
 		}
