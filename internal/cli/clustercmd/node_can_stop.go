@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -29,6 +30,7 @@ fails at once, also with --wait.
 
 The command changes and reserves nothing. Stop one set of nodes at a time, and check again before
 the next set. A node that is down reports no machine or zone, so --machine and --zone skip it.
+For nodes without the setting machine, --machine also accepts the host name.
 
   # Check one node
   foci node can-stop b
@@ -101,7 +103,8 @@ func (s *canStopFlags) run(ctx context.Context, a *command.App, cl *client.Clien
 	}
 	return &foci.Error{
 		Kind: foci.NoQuorum, Msg: names + " cannot be stopped without an outage: " + v.Why(),
-		Fix: "waiting will not help; stop fewer nodes at a time, add groups with foci layout groups, or plan for the outage",
+		Fix: "waiting will not help; stop fewer nodes at a time, separate the groups of a machine with foci layout spread, " +
+			"add groups with foci layout groups, or plan for the outage",
 	}
 }
 
@@ -149,18 +152,24 @@ func (s *canStopFlags) selected(l *client.LayoutStatus, nodes []client.NodeStatu
 	return ids, nil
 }
 
+// bootSuffix matches the part of a default machine name that follows the host name, and that changes with each reboot.
+var bootSuffix = regexp.MustCompile(`-[0-9a-f]{8}$`)
+
 // chooseByPlace adds the nodes that report one of the given machines or zones. It fails if a running node reports no
-// machine, because such a node runs an older release and may be in any place.
+// place of that kind, because such a node may be anywhere.
 func chooseByPlace(chosen map[foci.NodeID]bool, nodes []client.NodeStatus, kind string, places []string, placeOf func(*client.NodeReport) string) error {
 	for _, place := range places {
 		found := false
 		for i := range nodes {
 			switch n := &nodes[i]; {
 			case n.Node == nil:
-			case placeOf(n.Node) == place:
+			case placeOf(n.Node) == place, kind == "machine" && bootSuffix.ReplaceAllString(n.Node.Machine, "") == place:
 				chosen[n.ID], found = true, true
-			case n.Node.Machine == "" && n.Node.Zone == "":
-				return &foci.Error{Kind: foci.Invalid, Where: "node " + n.Name, Msg: "does not report its " + kind, Fix: "upgrade the node, or name the nodes to stop"}
+			case placeOf(n.Node) == "":
+				return &foci.Error{
+					Kind: foci.Invalid, Where: "node " + n.Name, Msg: "does not report its " + kind,
+					Fix: "upgrade the node and set its " + kind + ", or name the nodes to stop",
+				}
 			}
 		}
 		if !found {

@@ -8,7 +8,10 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 func (c *faultyCluster) awaitReadiness(i int, want string) {
@@ -46,6 +49,35 @@ func TestCanStop(t *testing.T) {
 	}
 	c.check(c.Start(2))
 	c.foci("node can-stop n2 --wait")
+}
+
+func TestCanStopByPlace(t *testing.T) {
+	t.Parallel()
+	// The nodes n1 and n4 are in the same group. The first machine has a default name.
+	places := []layout.Place{{Machine: "db1-5f3a09c2", Zone: "west"}, {Machine: "db2", Zone: "west"}, {Machine: "db3", Zone: "east"}, {Machine: "db1-5f3a09c2", Zone: "west"}}
+	c := &faultyCluster{t: t}
+	var err error
+	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 3, Change: func(i int, cfg *node.Config) {
+		cfg.Place = places[i]
+	}})
+	c.check(err)
+	t.Cleanup(func() { c.check(c.Close()) })
+	c.prints("node can-stop --machine db1-5f3a09c2 --wait", "n1, n4 can be stopped now")
+	c.prints("node can-stop --machine db1 --wait", "n1, n4 can be stopped now")
+	c.prints("node can-stop --zone east --wait", "n3 can be stopped now")
+	c.refuses("node can-stop --zone west --wait", "n1, n2, n4 cannot be stopped without an outage")
+	c.refuses("node can-stop --machine db2 --zone east", "n2, n3 cannot be stopped without an outage")
+	c.refuses("node can-stop --machine db", "no running node reports this machine")
+
+	c.check(c.Stop(3))
+	c.refuses("node can-stop --machine db2", "node n4 is down")
+	c.prints("node can-stop --machine db1 --wait", "n1 can be stopped now")
+
+	t.Log("A node without a zone may be in any zone.")
+	places[3].Zone = ""
+	c.check(c.Start(3))
+	c.prints("node can-stop --machine db2 --wait", "n2 can be stopped now")
+	c.refuses("node can-stop --zone east", "does not report its zone")
 }
 
 // TestStuckRefillEndsWithAcceptedLoss follows the recipe for a refill that has too few sources.
