@@ -1,8 +1,11 @@
 package clustercmd
 
 import (
+	"cmp"
 	"log/slog"
+	"net"
 	"net/url"
+	"strconv"
 
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/sharelink"
@@ -12,8 +15,9 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// serveConsole starts the console at which people log in, if c configures it. Call it after the S3 gateway has started.
-func (f *listeners) serveConsole(c *settings.Node, n *node.Node, creds *auth.Credentials, log *slog.Logger) (err error) {
+// serveConsole starts the console at which people log in, if c configures it. The argument s3Addr is the
+// gateway's listen address, or "" if S3 is not served.
+func (f *listeners) serveConsole(c *settings.Node, s3Addr string, n *node.Node, creds *auth.Credentials, log *slog.Logger) (err error) {
 	if c.Console.Listen == "" {
 		return nil
 	}
@@ -27,7 +31,7 @@ func (f *listeners) serveConsole(c *settings.Node, n *node.Node, creds *auth.Cre
 	if cfg.PublicURL, err = c.Console.URL(); err != nil {
 		return err
 	}
-	if cfg.S3, err = f.s3URL(&c.S3); err != nil {
+	if cfg.S3, err = s3URL(&c.S3, s3Addr); err != nil {
 		return err
 	}
 	if f.consoleCertificate, err = loadConsoleCertificate(c, event.Of(log, event.Certificate)); err != nil {
@@ -43,16 +47,26 @@ func (f *listeners) serveConsole(c *settings.Node, n *node.Node, creds *auth.Cre
 }
 
 // s3URL returns the gateway's public address or else its listen address. It returns nil if S3 is not served.
-func (f *listeners) s3URL(c *settings.S3) (*url.URL, error) {
+func s3URL(c *settings.S3, addr string) (*url.URL, error) {
 	switch {
-	case f.s3 == nil:
+	case addr == "":
 		return nil, nil
 	case c.PublicURL != "":
 		return sharelink.ParseEndpoint(c.PublicURL)
 	case c.Cert != "":
-		return &url.URL{Scheme: "https", Host: f.s3Addr()}, nil
+		return &url.URL{Scheme: "https", Host: addr}, nil
 	}
-	return &url.URL{Scheme: "http", Host: f.s3Addr()}, nil
+	return &url.URL{Scheme: "http", Host: addr}, nil
+}
+
+// plannedS3Addr returns the address that the gateway will have, or "" if listen is empty. It reports false unless the port
+// is a fixed number.
+func plannedS3Addr(listen string) (addr string, known bool) {
+	host, port, _ := net.SplitHostPort(listen) // The gateway reports an invalid address.
+	if number, err := strconv.Atoi(port); err != nil || number == 0 {
+		return "", listen == ""
+	}
+	return net.JoinHostPort(cmp.Or(host, "::"), port), true
 }
 
 // consoleAddr returns the console's address, or "" if the console is not served.

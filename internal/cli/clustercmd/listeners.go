@@ -1,6 +1,7 @@
 package clustercmd
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -77,7 +78,8 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 // openListeners starts the listeners that c configures. If c has no S3 address, it tries to serve S3 at
 // fallbackS3Addr, and continues without S3 if that address is in use.
 //
-// openListeners calls prepare when only the metrics and the probes are served, because prepare may wait for a quorum.
+// Unless prepare is nil, openListeners calls it before the S3 gateway opens. Since prepare may wait for a quorum, the
+// metrics, the probes and the console open first. The console waits if it cannot know the gateway's port in advance.
 func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func()) (f listeners, err error) {
 	n := &instrumentedNode{Node: served}
 	if c.Metrics != "" {
@@ -89,12 +91,19 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 			return f, err
 		}
 	}
-	prepare()
+	if prepare != nil {
+		if s3Addr, known := plannedS3Addr(cmp.Or(c.S3.Listen, fallbackS3Addr)); known {
+			if err := f.serveConsole(c, s3Addr, served, creds, log); err != nil {
+				return f, errors.Join(err, f.Close())
+			}
+		}
+		prepare()
+	}
 	if f.stopTasks, err = startTasks(c, served, log); err != nil {
 		return f, errors.Join(err, f.Close())
 	}
-	if err = f.openS3(c, fallbackS3Addr, n, log); err == nil {
-		err = f.serveConsole(c, served, creds, log)
+	if err = f.openS3(c, fallbackS3Addr, n, log); err == nil && f.console == nil {
+		err = f.serveConsole(c, f.s3Addr(), served, creds, log)
 	}
 	if err != nil {
 		return f, errors.Join(err, f.Close())

@@ -75,7 +75,7 @@ type serveFlags struct {
 
 	placing container.Placing // placing holds the settings that a container's generated file omits.
 
-	// started, unless it is nil, runs when the node has started, and before the S3 gateway and the console open.
+	// started, unless it is nil, runs when the node has started, and before the S3 gateway opens.
 	started func(context.Context, *node.Node, *slog.Logger)
 }
 
@@ -158,11 +158,11 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	}
 	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": release.Version}}, nil)
 	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
-	f, err := openListeners(&c, s.s3IfFree, n, cfg.Auth, token, log, func() {
-		if s.started != nil {
-			s.started(ctx, n, log)
-		}
-	})
+	var prepare func()
+	if s.started != nil {
+		prepare = func() { s.started(ctx, n, log) }
+	}
+	f, err := openListeners(&c, s.s3IfFree, n, cfg.Auth, token, log, prepare)
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	// startupWait limits how long S3 and the console wait for the node to join, and for the declared users and buckets.
+	// startupWait limits how long S3 and readiness wait for the node to join, and for the declared users and buckets.
 	startupWait = time.Minute
 	// upkeepEvery is the interval at which the node checks its credential, its certificate and its declared secrets.
 	upkeepEvery = time.Minute
