@@ -3,6 +3,7 @@ package deploy
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
@@ -117,6 +118,13 @@ func TestChartAsSubchart(t *testing.T) {
 	}
 	if got, want := set(parent), set(chart, "--set=replicas=5"); got == nil || !reflect.DeepEqual(got, want) {
 		t.Errorf("the subchart renders as\n%v\nwant\n%v", got, want)
+	}
+}
+
+func TestChartGracePeriodCoversTheHold(t *testing.T) {
+	for values, want := range map[string]string{"drainSeconds=30": "630", "drainSeconds=40,holdSeconds=0": "40"} {
+		set := find(render(t, chart, "--set="+values), "StatefulSet", "foci")
+		check(t, contains(fmt.Sprint(set), "terminationGracePeriodSeconds:"+want+" "))
 	}
 }
 

@@ -111,7 +111,7 @@ podLabels: {}
 drainSeconds: 86400
 
 # Longest time for which a pod that is asked to stop keeps serving because the cluster cannot spare it, in seconds.
-# With 0, the pod does not wait. drainSeconds also limits this time.
+# With 0, the pod does not wait. If drainSeconds is less than holdSeconds + 30, the chart raises it to that sum.
 holdSeconds: 600
 
 # DNS domain of the Kubernetes cluster, used in the pods' host names.

@@ -31,7 +31,8 @@ spec:
       serviceAccount: {{ .Release.Name }}-node
       enableServiceLinks: false
       # A pod stops within seconds, unless the cluster cannot spare it, or it drains because replicas was lowered.
-      terminationGracePeriodSeconds: {{ int $v.drainSeconds }}
+      # The 30 s beyond holdSeconds cover the preStop hook and the node's shutdown.
+      terminationGracePeriodSeconds: {{ max (int $v.drainSeconds) (add (int $v.holdSeconds) 30) }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 1025
