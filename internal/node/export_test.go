@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"path/filepath"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -83,3 +84,6 @@ func (n *Node) SearchLocks(bucket string) (found func() bool) {
 	locked := n.layouts.readLockRecords(bucket)
 	return func() bool { return n.layouts.currentCompliance(bucket, locked).Found }
 }
+
+// SetFirstQuorum sets the time from which the node waits for reports of a rollback.
+func (n *Node) SetFirstQuorum(at time.Time) { n.readiness.firstQuorum.Store(&at) }

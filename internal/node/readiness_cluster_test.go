@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -180,4 +181,23 @@ func TestReadinessNeedsAQuorumOfGroups(t *testing.T) {
 	for _, i := range []int{0, 1, 3} {
 		awaitReadiness(t, c.Nodes[i], "")
 	}
+}
+
+// TestStartingNodeWaitsForReportsOfARollback restarts two nodes while the third node, which may know of a rollback, is down.
+func TestStartingNodeWaitsForReportsOfARollback(t *testing.T) {
+	t.Parallel()
+	c := startMovingCluster(t, 3, 0, 1, 2)
+	for _, n := range c.Nodes {
+		awaitReadiness(t, n, "")
+	}
+	c.must(nil, c.Stop(2))
+	for i := range 2 {
+		c.replaceDisk(i, c.disks[i])
+		c.Nodes[i].SetFirstQuorum(time.Now().Add(time.Hour))
+		awaitReadiness(t, c.Nodes[i], "starting")
+	}
+	c.Nodes[0].SetFirstQuorum(time.Now().Add(-time.Hour))
+	awaitReadiness(t, c.Nodes[0], "")
+	c.must(nil, c.Start(2))
+	awaitReadiness(t, c.Nodes[1], "")
 }
