@@ -25,6 +25,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/csi/internal/driver"
 	"github.com/foci-store/foci/csi/internal/mounter"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -229,8 +230,8 @@ func (n *kubeNode) attach(t *testing.T, id string, c *csi.VolumeCapability) *att
 	t.Helper()
 	r, err := n.x.ControllerPublishVolume(t.Context(), &csi.ControllerPublishVolumeRequest{VolumeId: id, NodeId: n.id, VolumeCapability: c})
 	must(t, err)
-	staging := n.path("kubelet", "staged "+rand.Text())
-	must(t, os.Mkdir(staging, 0o750))
+	staging := n.path("kubelet/plugins/kubernetes.io/csi", driver.DefaultName, "staged "+rand.Text(), "globalmount")
+	must(t, os.MkdirAll(staging, 0o750))
 	return &attachment{n, &csi.NodeStageVolumeRequest{VolumeId: id, StagingTargetPath: staging, VolumeCapability: c, PublishContext: r.PublishContext}}
 }
 
@@ -246,7 +247,8 @@ func (n *kubeNode) mount(t *testing.T, id string, c *csi.VolumeCapability) (*att
 // addPod publishes the volume at a new directory until the end of the test.
 func (a *attachment) addPod(t *testing.T, readOnly bool) string {
 	t.Helper()
-	target := a.n.path("kubelet", "pod-"+rand.Text())
+	target := a.n.path("kubelet/pods", rand.Text(), "volumes/kubernetes.io~csi/pv/mount")
+	must(t, os.MkdirAll(filepath.Dir(target), 0o750))
 	must(t, a.publish(target, readOnly))
 	t.Cleanup(func() { must(t, a.unpublish(target)) })
 	return target

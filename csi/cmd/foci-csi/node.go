@@ -25,6 +25,7 @@ const (
 	// The names of the files in the state directory.
 	mounterSocket = "mounter.sock"
 	nodeKeyFile   = "node.key"
+	publishedDir  = "published"
 )
 
 type nodeFlags struct {
@@ -61,7 +62,11 @@ func (o *nodeFlags) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n := &driver.Node{Name: o.node, Key: key, Root: root, Mounter: mounter.Client{Socket: filepath.Join(o.stateDir, mounterSocket)}}
+	n := &driver.Node{
+		Name: o.node, Key: key, Root: root, Driver: o.name,
+		Mounter:      mounter.Client{Socket: filepath.Join(o.stateDir, mounterSocket)},
+		Publications: driver.Publications(filepath.Join(o.stateDir, publishedDir)),
+	}
 	for _, remote := range o.remotes {
 		n.Connection = append(n.Connection, "--remote="+remote)
 	}
@@ -70,6 +75,7 @@ func (o *nodeFlags) run(ctx context.Context) error {
 	}
 	s := driver.NewServer(o.name)
 	csi.RegisterNodeServer(s, n)
+	go n.KeepRepairing(ctx)
 	return o.serve(ctx, s)
 }
 

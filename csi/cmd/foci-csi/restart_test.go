@@ -17,7 +17,6 @@ import (
 	"google.golang.org/grpc/codes"
 
 	"github.com/foci-store/foci/client/focifs"
-	"github.com/foci-store/foci/csi/internal/mounter"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -78,8 +77,7 @@ func testDriverIsKilled(t *testing.T, x *fixture, a, b *kubeNode) {
 			t.Errorf("the driver's result after %v is %v", signal, err)
 		}
 		w.awaitProgress(t, "without the driver")
-		a.driver.start(t)
-		awaitDriver(t, func() error { return errorOf(a.NodeGetInfo(t.Context(), &csi.NodeGetInfoRequest{})) })
+		a.restartDriver(t)
 		must(t, errors.Join(errorOf(a.NodeStageVolume(t.Context(), at.stage)), at.publish(dir, false)))
 	}
 	w.awaitProgress(t, "after the restart")
@@ -123,7 +121,7 @@ func testUnpublishFlushes(t *testing.T, x *fixture, a, _ *kubeNode) {
 	pid := x.mountPID(t, id)
 	// The file is not synced, and the mount has no time for its periodic flush.
 	must(t, errors.Join(os.WriteFile(dir+"/file", data, 0o644), at.unpublish(dir), unix.Kill(pid, unix.SIGKILL)))
-	awaitDead(t, at.stage.StagingTargetPath)
+	awaitUnstaged(t, at)
 
 	fsys, err := focifs.Open(t.Context(), x.admin, id, focifs.Options{ReadOnly: true})
 	must(t, err)
@@ -131,37 +129,6 @@ func testUnpublishFlushes(t *testing.T, x *fixture, a, _ *kubeNode) {
 		t.Errorf("the cluster has %d bytes (%v) that differ from the pod's data", len(got), err)
 	}
 	must(t, fsys.Close())
-}
-
-func awaitDead(t *testing.T, dir string) {
-	t.Helper()
-	testwait.True(t, patience, "the mount is dead", func() bool { return mounter.IsDead(mounter.Probe(dir)) })
-}
-
-func testDeadMount(t *testing.T, x *fixture, a, _ *kubeNode) {
-	id := x.create(t, quickRecovery())
-	at, dir := a.mount(t, id, capability("sync_close"))
-	second := at.addPod(t, false)
-	problems := func() []*csi.VolumeHealth_VolumeHealthEntry {
-		r, err := a.NodeGetVolumeHealth(t.Context(), &csi.NodeGetVolumeHealthRequest{VolumeId: id})
-		must(t, err)
-		return r.VolumeHealth.HealthStatuses
-	}
-	must(t, os.WriteFile(dir+"/file", []byte("durable"), 0o644))
-	must(t, unix.Kill(x.mountPID(t, id), unix.SIGKILL))
-	awaitDead(t, dir)
-	if found := problems(); len(found) != 1 || found[0].Reason != "MountProcessDied" {
-		t.Errorf("the health of a dead mount is %v", found)
-	}
-	wantCode(t, "the statistics of a dead mount", errorOf(a.NodeGetVolumeStats(t.Context(), &csi.NodeGetVolumeStatsRequest{VolumeId: id, VolumePath: dir})), codes.Internal)
-
-	must(t, at.unpublish(dir))
-	wantContent(t, at.addPod(t, false)+"/file", []byte("durable")) // The kubelet does not stage the volume again.
-	must(t, at.publish(second, false))
-	wantContent(t, second+"/file", []byte("durable"))
-	if found := problems(); len(found) != 0 {
-		t.Errorf("the health after the repair is %v", found)
-	}
 }
 
 func testMountServiceStops(t *testing.T, x *fixture, a, _ *kubeNode) {

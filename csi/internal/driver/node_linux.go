@@ -21,7 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/mounting"
 )
 
-// Node is the CSI node service. It keeps no state, and finds its mounts in the kernel's mount table.
+// Node is the CSI node service. It finds its mounts in the kernel's mount table.
 type Node struct {
 	csi.UnimplementedNodeServer
 	Name    string // Name is the name of the Kubernetes node.
@@ -31,6 +31,9 @@ type Node struct {
 	Connection []string
 	// Root is the directory that contains all mount points, without symbolic links.
 	Root string
+	// Driver is the name of the driver, which is a part of the kubelet's staging paths.
+	Driver       string
+	Publications Publications
 
 	runner serial.Runner
 }
@@ -72,6 +75,11 @@ func (n *Node) resolve(field, dir string) (string, error) {
 
 // sourceOf returns the name of a volume in the mount table.
 func sourceOf(volumeID string) string { return path.Clean(volumeID) }
+
+// exclusively runs op when no other operation on the volume is running.
+func (n *Node) exclusively(ctx context.Context, volumeID string, op func(context.Context) error) error {
+	return n.runner.Do(ctx, "volume "+sourceOf(volumeID), op)
+}
 
 // mountAt returns the volume's mount at dir, or nil if dir has no mount. It fails if dir has another mount.
 func mountAt(volumeID, dir string) (*mountinfo.Info, mounter.Table, error) {
@@ -142,7 +150,7 @@ func (n *Node) NodeStageVolume(ctx context.Context, q *csi.NodeStageVolumeReques
 	if err != nil {
 		return nil, err
 	}
-	return &csi.NodeStageVolumeResponse{}, n.runner.Do(ctx, "volume "+q.VolumeId, func(ctx context.Context) error { return n.stage(ctx, &s) })
+	return &csi.NodeStageVolumeResponse{}, n.exclusively(ctx, q.VolumeId, func(ctx context.Context) error { return n.stage(ctx, &s) })
 }
 
 // NodeUnstageVolume ends the volume's mount process after it has stored its changes, or removes a dead mount.
@@ -151,7 +159,7 @@ func (n *Node) NodeUnstageVolume(ctx context.Context, q *csi.NodeUnstageVolumeRe
 	if err = cmp.Or(required("volume ID", q.VolumeId), err); err != nil {
 		return nil, err
 	}
-	return &csi.NodeUnstageVolumeResponse{}, n.runner.Do(ctx, "volume "+q.VolumeId, func(ctx context.Context) error {
+	return &csi.NodeUnstageVolumeResponse{}, n.exclusively(ctx, q.VolumeId, func(ctx context.Context) error {
 		staged, table, err := mountAt(q.VolumeId, dir)
 		switch {
 		case status.Code(err) == codes.AlreadyExists: // The volume is not staged here, and the other mount stays.
@@ -161,7 +169,7 @@ func (n *Node) NodeUnstageVolume(ctx context.Context, q *csi.NodeUnstageVolumeRe
 		case staged == nil: // An earlier call has removed the mount point, and the process may still be storing its changes.
 			return n.Mounter.Unmount(ctx, dir)
 		case mounter.IsDead(mounter.Probe(dir)): // This case does not need the mount service, which may have died too.
-			return detachDead(dir)
+			return mounter.RemoveIfDead(dir)
 		}
 		for _, m := range table {
 			if mounter.SameProcess(m, staged) && m.Mountpoint != dir && strings.HasPrefix(m.Mountpoint, n.Root) {

@@ -20,78 +20,71 @@ import (
 	"github.com/foci-store/foci/csi/internal/mounter"
 )
 
-// NodePublishVolume gives a pod a bind mount of the staged volume. It first restarts a dead mount, because the kubelet does not
-// stage a volume again while other pods have it.
-func (n *Node) NodePublishVolume(ctx context.Context, q *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
+// publication is a validated request to publish a volume.
+type publication struct {
+	staging
+	request  *csi.NodePublishVolumeRequest
+	target   string
+	readOnly bool
+}
+
+func (n *Node) parsePublication(q *csi.NodePublishVolumeRequest) (*publication, error) {
 	target, err := n.resolve("target path", q.TargetPath)
 	if err != nil {
 		return nil, err
 	}
 	s, err := n.parseStaging(q)
+	return &publication{staging: s, request: q, target: target, readOnly: q.Readonly || s.options.readOnly}, err
+}
+
+// NodePublishVolume gives a pod a bind mount of the staged volume. It first restarts a dead mount, because the kubelet does not
+// stage a volume again while other pods have it.
+func (n *Node) NodePublishVolume(ctx context.Context, q *csi.NodePublishVolumeRequest) (*csi.NodePublishVolumeResponse, error) {
+	p, err := n.parsePublication(q)
 	if err != nil {
 		return nil, err
 	}
-	readOnly := q.Readonly || s.options.readOnly
-	return &csi.NodePublishVolumeResponse{}, n.runner.Do(ctx, "volume "+q.VolumeId, func(ctx context.Context) error {
-		published, _, err := mountAt(q.VolumeId, target)
-		switch {
-		case err != nil:
-			return err
-		case published == nil:
-		case mounter.IsDead(mounter.Probe(target)):
-			err = detachDead(target)
-		case hasOption(published.Options, "ro") != readOnly || hasOption(published.Options, "noexec") != s.options.noExec:
-			return status.Errorf(codes.AlreadyExists, "the volume is already published at %s with the options %s", target, published.Options)
-		default:
-			return nil
+	return &csi.NodePublishVolumeResponse{}, n.exclusively(ctx, q.VolumeId, func(ctx context.Context) error { return n.publish(ctx, p) })
+}
+
+func (n *Node) publish(ctx context.Context, p *publication) error {
+	published, table, err := mountAt(p.request.VolumeId, p.target)
+	switch {
+	case err != nil:
+		return err
+	case published == nil:
+	case mounter.IsDead(mounter.Probe(p.target)):
+	case hasOption(published.Options, "ro") != p.readOnly || hasOption(published.Options, "noexec") != p.options.noExec:
+		return status.Errorf(codes.AlreadyExists, "the volume is already published at %s with the options %s", p.target, published.Options)
+	default:
+		return nil
+	}
+	if err := n.stage(ctx, &p.staging); err != nil {
+		return err
+	}
+	if err := n.Publications.save(p.target, p.request); err != nil {
+		return err
+	}
+	if published != nil && canCover(published) {
+		return p.cover(table)
+	}
+	if published != nil { // The kubelet starts no container of the pod until its request has succeeded.
+		for _, m := range append(subPathMounts(table, p.target), published) {
+			if err := mounter.RemoveIfDead(m.Mountpoint); err != nil {
+				return err
+			}
 		}
-		if err = cmp.Or(err, n.stage(ctx, &s)); err != nil {
-			return err
-		}
-		return bind(s.dir, target, readOnly, s.options.noExec)
-	})
+	}
+	if err := os.Mkdir(p.target, 0o750); err != nil && !errors.Is(err, fs.ErrExist) {
+		return invalid("cannot create the target path: %v", err)
+	}
+	if info, err := os.Lstat(p.target); err != nil || !info.IsDir() {
+		return invalid("the target path %s is not a directory", p.target)
+	}
+	return p.bind(".", p.target)
 }
 
 func hasOption(list, option string) bool { return slices.Contains(strings.Split(list, ","), option) }
-
-// bind creates the directory target, and mounts the staged volume there. The mount has its attributes before it is
-// attached. Changing them afterwards would leave a writable mount after a crash, and would not propagate to the kubelet.
-func bind(staged, target string, readOnly, noExec bool) error {
-	if err := os.Mkdir(target, 0o750); err != nil && !errors.Is(err, fs.ErrExist) {
-		return invalid("cannot create the target path: %v", err)
-	}
-	if info, err := os.Lstat(target); err != nil || !info.IsDir() {
-		return invalid("the target path %s is not a directory", target)
-	}
-	tree, err := unix.OpenTree(unix.AT_FDCWD, staged, unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_SYMLINK_NOFOLLOW)
-	if err != nil {
-		return bindError(target, err)
-	}
-	defer unix.Close(tree)
-	// If the mount has just ended, the staging path is a directory on the node's own disk.
-	var st unix.Statfs_t
-	if err := unix.Fstatfs(tree, &st); err != nil || st.Type != unix.FUSE_SUPER_MAGIC {
-		return &foci.Error{Kind: foci.Unreachable, Where: staged, Msg: "the staged volume is not usable", Err: err, Fix: "see the log of the mounter pod, and check that the kubelet's directory is a shared mount"}
-	}
-	attributes := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV}
-	if readOnly {
-		attributes.Attr_set |= unix.MOUNT_ATTR_RDONLY
-	}
-	if noExec {
-		attributes.Attr_set |= unix.MOUNT_ATTR_NOEXEC
-	}
-	if err = unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attributes); err == nil {
-		err = unix.MoveMount(tree, "", unix.AT_FDCWD, target, unix.MOVE_MOUNT_F_EMPTY_PATH)
-	}
-	if err != nil {
-		return bindError(target, err)
-	}
-	return nil
-}
-
-func bindError(target string, err error) error {
-	return status.Errorf(codes.Internal, "cannot mount the volume at %s: %v (the driver needs Linux 5.12 or later, and a privileged container)", target, err)
-}
 
 // NodeUnpublishVolume waits until the pod's changes are durable, and then removes its bind mount.
 func (n *Node) NodeUnpublishVolume(ctx context.Context, q *csi.NodeUnpublishVolumeRequest) (*csi.NodeUnpublishVolumeResponse, error) {
@@ -99,21 +92,26 @@ func (n *Node) NodeUnpublishVolume(ctx context.Context, q *csi.NodeUnpublishVolu
 	if err = cmp.Or(required("volume ID", q.VolumeId), err); err != nil {
 		return nil, err
 	}
-	return &csi.NodeUnpublishVolumeResponse{}, n.runner.Do(ctx, "volume "+q.VolumeId, func(context.Context) error {
-		published, _, err := mountAt(q.VolumeId, target)
-		if status.Code(err) == codes.AlreadyExists { // The volume is not published here, and the other mount stays.
-			return nil
-		}
-		if err == nil && published != nil {
-			err = flushAndDetach(target, hasOption(published.Options, "ro"))
-		}
-		if err != nil {
-			return err
+	return &csi.NodeUnpublishVolumeResponse{}, n.exclusively(ctx, q.VolumeId, func(context.Context) error {
+		for { // A repaired mount covers its dead predecessor.
+			published, _, err := mountAt(q.VolumeId, target)
+			if status.Code(err) == codes.AlreadyExists { // The volume is not published here, and the other mount stays.
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			if published == nil {
+				break
+			}
+			if err := flushAndDetach(target, hasOption(published.Options, "ro")); err != nil {
+				return err
+			}
 		}
 		if err := unix.Rmdir(target); err != nil && err != unix.ENOENT { // Rmdir never deletes a file.
 			return fmt.Errorf("cannot remove the target path %s: %w", target, err)
 		}
-		return nil
+		return n.Publications.remove(target)
 	})
 }
 
@@ -123,7 +121,7 @@ func flushAndDetach(target string, readOnly bool) error {
 	}
 	switch err := flush(target); {
 	case mounter.IsDead(err):
-		return detachDead(target)
+		slog.Warn("removing a mount whose process has died; changes after the last fsync may be lost", "dir", target)
 	case errors.Is(err, unix.ESTALE):
 		slog.Warn("removing the mount of a file system or a directory that was deleted", "dir", target)
 	case err != nil:
@@ -144,9 +142,4 @@ func flush(dir string) error {
 	}
 	defer root.Close()
 	return root.Sync()
-}
-
-func detachDead(dir string) error {
-	slog.Warn("removing a mount whose process has died; changes after the last fsync may be lost", "dir", dir)
-	return mounter.Detach(dir)
 }

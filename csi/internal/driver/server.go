@@ -2,9 +2,10 @@
 //
 // The [Controller] runs once in a Kubernetes cluster. It manages volumes with package provision, and grants them to nodes
 // with package grant. The [Node] runs on every Kubernetes node. It uses package mounter to mount each volume once
-// at its staging path, and gives each pod a bind mount of that path.
+// at its staging path, and gives each pod a bind mount of that path. [Node.KeepRepairing] replaces dead mounts.
 //
-// gRPC runs each request on a goroutine, and package serial orders the requests for one volume.
+// gRPC runs each request on a goroutine, and each check for dead mounts has a goroutine for each volume. Package serial
+// orders the requests and the checks of one volume.
 // The package's only lock, attachments.mu, is never held with another lock.
 package driver
 

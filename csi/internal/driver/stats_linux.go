@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/csi/internal/serial"
 )
 
-const deadMountRemedy = "the volume's mount process has died: delete the pods that use the volume on this node"
+const deadMountRemedy = "the volume's mount process has died: if the node service's log shows no new mount, delete the volume's pods on this node"
 
 // statfs fails with NotFound unless the volume is mounted at dir. A mount that does not respond blocks only one goroutine.
 func (n *Node) statfs(ctx context.Context, volumeID, dir string) (unix.Statfs_t, error) {

@@ -84,9 +84,10 @@ func (s *Service) launch(dir string, p *process) error {
 			slog.Error("a mount process has failed", "dir", dir, "err", p.err.Error())
 		}
 		s.mu.Lock()
-		defer s.mu.Unlock()
 		delete(s.processes, dir)
 		close(p.ended)
+		s.mu.Unlock()
+		s.removeRemains(dir)
 	}()
 	return nil
 }

@@ -93,6 +93,15 @@ func (s *Service) running() []*process {
 	return slices.Collect(maps.Values(s.processes))
 }
 
+// removeRemains removes the mount of a process that has died. The kubelet cannot stage a volume at a dead mount,
+// because it fails to create the directory before it calls the driver.
+func (s *Service) removeRemains(dir string) {
+	err := s.runner.Do(context.Background(), dir, func(context.Context) error { return RemoveIfDead(dir) })
+	if err != nil {
+		slog.Warn("cannot remove a dead mount", "err", err.Error())
+	}
+}
+
 func (s *Service) mount(dir string, m *Mount) error {
 	table, err := ReadTable()
 	if err != nil {
@@ -104,8 +113,7 @@ func (s *Service) mount(dir string, m *Mount) error {
 	case mounted.FSType != FSType || mounted.Source != m.Source:
 		return &foci.Error{Kind: foci.Conflict, Where: dir, Msg: foci.Clip(mounted.Source) + " is already mounted here", Fix: "unmount it, or use another directory"}
 	case IsDead(Probe(dir)):
-		slog.Warn("replacing a mount whose process has died", "source", m.Source, "dir", dir)
-		if err := Detach(dir); err != nil {
+		if err := RemoveIfDead(dir); err != nil {
 			return err
 		}
 	case old == nil || !slices.Equal(old.flags, m.Flags):

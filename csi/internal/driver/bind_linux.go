@@ -1,0 +1,149 @@
+package driver
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+	"golang.org/x/sys/unix"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/csi/internal/mounter"
+)
+
+// errUnbindable means that a path of the volume is missing, is a link, or has another type than its mount point.
+var errUnbindable = errors.New("the path has been removed or replaced")
+
+// bind mounts a path of the staged volume at mountPoint, on top of any mount that is there. The mount has its attributes
+// before it is attached. Changing them afterwards would leave a writable mount after a crash, and would not propagate
+// to the kubelet.
+func (p *publication) bind(path, mountPoint string) error {
+	source, err := p.openStaged(path)
+	if err != nil {
+		return err
+	}
+	defer unix.Close(source)
+	tree, err := unix.OpenTree(source, "", unix.OPEN_TREE_CLONE|unix.OPEN_TREE_CLOEXEC|unix.AT_EMPTY_PATH)
+	if err != nil {
+		return bindError(mountPoint, err)
+	}
+	defer unix.Close(tree)
+	attributes := unix.MountAttr{
+		Attr_set:    unix.MOUNT_ATTR_NOSUID | unix.MOUNT_ATTR_NODEV | unix.MOUNT_ATTR_NODIRATIME,
+		Propagation: unix.MS_PRIVATE, // See canCover.
+	}
+	if p.readOnly {
+		attributes.Attr_set |= unix.MOUNT_ATTR_RDONLY
+	}
+	if p.options.noExec {
+		attributes.Attr_set |= unix.MOUNT_ATTR_NOEXEC
+	}
+	if err := unix.MountSetattr(tree, "", unix.AT_EMPTY_PATH, &attributes); err != nil {
+		return bindError(mountPoint, err)
+	}
+	switch err := unix.MoveMount(tree, "", unix.AT_FDCWD, mountPoint, unix.MOVE_MOUNT_F_EMPTY_PATH); {
+	case path != "." && (err == unix.EINVAL || err == unix.ENOTDIR):
+		return fmt.Errorf("%w: %w", errUnbindable, err)
+	case err != nil:
+		return bindError(mountPoint, err)
+	}
+	return nil
+}
+
+// openStaged opens a path of the staged volume. Pods control the volume's content, so it follows no link.
+func (p *publication) openStaged(path string) (int, error) {
+	root, err := unix.Open(p.dir, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	var st unix.Statfs_t
+	if err == nil {
+		defer unix.Close(root)
+		err = unix.Fstatfs(root, &st)
+	}
+	// If the mount has just ended, the staging path is a directory on the node's own disk.
+	if err != nil || st.Type != unix.FUSE_SUPER_MAGIC {
+		return -1, &foci.Error{
+			Kind: foci.Unreachable, Where: p.dir, Msg: "the staged volume is not usable", Err: err,
+			Fix: "see the log of the mounter pod, and check that the kubelet's directory is a shared mount",
+		}
+	}
+	if path == "." { // A lookup would fail if the mounted subdirectory has been removed.
+		return unix.FcntlInt(uintptr(root), unix.F_DUPFD_CLOEXEC, 0)
+	}
+	how := unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_XDEV}
+	fd, err := unix.Openat2(root, path, &how)
+	if err == unix.ENOENT || err == unix.ENOTDIR || err == unix.ELOOP {
+		err = fmt.Errorf("%w: %w", errUnbindable, err)
+	}
+	return fd, err
+}
+
+func bindError(target string, err error) error {
+	return status.Errorf(codes.Internal, "cannot mount the volume at %s: %v (the driver needs Linux 5.12 or later, and a privileged container)", target, err)
+}
+
+// canCover reports whether a mount on top of a pod's mount stays within that pod. The bind mounts of release 0.5.0 share
+// one peer group, so a writable mount would propagate to the read-only pods. bind gives each mount its own peer group,
+// and marks it with nodiratime, which has no other effect on a volume.
+func canCover(published *mountinfo.Info) bool { return hasOption(published.Options, "nodiratime") }
+
+// cover mounts the staged volume on top of a pod's dead mounts. The lowest dead mount at each path stays, so that the
+// directory on the node's own disk is never visible to a starting container.
+//
+// The target comes last, so that a crash leaves it dead and the next repair completes the work.
+func (p *publication) cover(table mounter.Table) error {
+	// Unmounting propagates to the subPath mounts, and must therefore precede their repair.
+	if err := removeUpperDead(table, table.At(p.target)); err != nil {
+		return err
+	}
+	for _, m := range subPathMounts(table, p.target) {
+		path := filepath.Join(".", strings.TrimSuffix(m.Root, "//deleted"))
+		if err := p.coverAt(path, m.Mountpoint); errors.Is(err, errUnbindable) {
+			slog.Warn("cannot replace the dead mount of a subPath", "dir", m.Mountpoint, "err", err.Error())
+		} else if err != nil {
+			return err
+		}
+	}
+	return p.coverAt(".", p.target)
+}
+
+// coverAt mounts a path of the volume at mountPoint if the mount there is dead. The mounts of one pod propagate to each
+// other, so an earlier call may have done the work.
+func (p *publication) coverAt(path, mountPoint string) error {
+	dead, table, err := mountAt(p.request.VolumeId, mountPoint)
+	if err != nil || dead == nil || !mounter.IsDead(mounter.Probe(mountPoint)) {
+		return err
+	}
+	if err := removeUpperDead(table, dead); err != nil {
+		return err
+	}
+	if err := p.bind(path, mountPoint); err != nil {
+		return err
+	}
+	slog.Info("replaced a dead mount; containers get the new mount when they restart", "dir", mountPoint)
+	return nil
+}
+
+// removeUpperDead removes a dead mount if it covers another mount, which limits a path to two mounts.
+func removeUpperDead(table mounter.Table, m *mountinfo.Info) error {
+	if !table.Covers(m) {
+		return nil
+	}
+	return mounter.RemoveIfDead(m.Mountpoint)
+}
+
+// subPathMounts returns the topmost mounts that the kubelet has made for the subPath fields of a published volume. For
+// the target POD/volumes/PLUGIN/VOLUME/mount, they are at POD/volume-subpaths/VOLUME/CONTAINER/INDEX.
+func subPathMounts(table mounter.Table, target string) (found []*mountinfo.Info) {
+	volume := filepath.Dir(target)
+	dir := filepath.Join(volume, "../../../volume-subpaths", filepath.Base(volume))
+	for _, m := range table {
+		if m.FSType == mounter.FSType && filepath.Dir(filepath.Dir(m.Mountpoint)) == dir && table.At(m.Mountpoint) == m {
+			found = append(found, m)
+		}
+	}
+	return found
+}
