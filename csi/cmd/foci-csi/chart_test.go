@@ -29,9 +29,11 @@ type manifest struct {
 		UpdateStrategy struct{ Type string } `yaml:"updateStrategy"`
 		Template       struct {
 			Spec struct {
+				Priority   string `yaml:"priorityClassName"`
 				Containers []struct {
 					Name, Image string
 					Args        []string
+					Resources   struct{ Requests map[string]string }
 					Mounts      []struct{ Name string } `yaml:"volumeMounts"`
 				}
 				Volumes []struct {
@@ -78,9 +80,30 @@ func TestChart(t *testing.T) {
 			must(t, errorOf(provision.ParseParameters(m.Parameters)))
 			commands = append(commands, checkPod(t, &m)...)
 		}
-		if got := strings.Join(commands, " "); got != "mounter node controller" {
+		if got := strings.Join(commands, " "); got != "mounter node controller keep-mounters" {
 			t.Errorf("with %q, the pods run %q", flags, got)
 		}
+	}
+}
+
+// A Job is immutable and runs once, so it needs a new name whenever its pod or the mounter's pod changes.
+func TestChartRepeatsItsJob(t *testing.T) {
+	if _, err := exec.LookPath("helm"); err != nil {
+		t.Skip("the test needs helm in PATH")
+	}
+	job := func(value string) string {
+		for _, m := range render(t, "--set", value) {
+			if m.Kind == "Job" {
+				return m.Metadata.Name
+			}
+		}
+		return ""
+	}
+	if first, second := job("image=foci-csi:1"), job("image=foci-csi:2"); first == second {
+		t.Errorf("two images have the Job %q", first)
+	}
+	if reused, off := job("mounter.markUpdated=null"), job("mounter.markUpdated=false"); reused == "" || off != "" {
+		t.Errorf("the Job is %q with the values of 0.5.0, and %q if it is switched off", reused, off)
 	}
 }
 
@@ -92,6 +115,9 @@ func checkPod(t *testing.T, m *manifest) (commands []string) {
 		secrets[v.Name] = v.Secret != nil
 	}
 	for _, c := range pod.Containers {
+		if c.Resources.Requests["memory"] == "" || !strings.HasSuffix(pod.Priority, "-critical") {
+			t.Errorf("the container %s of %s would be evicted early", c.Name, m.Metadata.Name)
+		}
 		for _, mount := range c.Mounts {
 			if secrets[mount.Name] && c.Args[0] != "controller" {
 				t.Errorf("the container %s of %s has a secret", c.Name, m.Metadata.Name)
@@ -102,7 +128,7 @@ func checkPod(t *testing.T, m *manifest) (commands []string) {
 		}
 		command, flags, err := newRoot().Find(c.Args)
 		must(t, err)
-		must(t, errors.Join(command.ParseFlags(flags), command.ValidateFlagGroups()))
+		must(t, errors.Join(command.ParseFlags(flags), command.ValidateFlagGroups(), command.ValidateArgs(command.Flags().Args())))
 		commands = append(commands, command.Name())
 		if command.Name() == "mounter" && (m.Spec.UpdateStrategy.Type != "OnDelete" || len(pod.Containers) != 1) {
 			t.Error("an upgrade of the chart would restart the mount service")

@@ -1,7 +1,7 @@
 //go:build linux
 
-// Command foci-csi is Foci's driver for the Container Storage Interface (CSI). Its three subcommands run in three kinds
-// of pods; see docs/operations/csi.md.
+// Command foci-csi is Foci's driver for the Container Storage Interface (CSI). Each subcommand runs in its own kind
+// of pod; see docs/operations/csi.md.
 package main
 
 import (
@@ -37,7 +37,7 @@ func main() {
 func newRoot() *cobra.Command {
 	root := &cobra.Command{Use: "foci-csi", Short: "Provide Foci file systems as Kubernetes volumes", Version: release.Version, SilenceUsage: true}
 	root.CompletionOptions.DisableDefaultCmd = true
-	root.AddCommand(controllerCommand(), nodeCommand(), mounterCommand())
+	root.AddCommand(controllerCommand(), nodeCommand(), mounterCommand(), keepMountersCommand())
 	return root
 }
 

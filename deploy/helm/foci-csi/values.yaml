@@ -40,6 +40,7 @@ controller:
   nodeSelector: {}
   tolerations: []
   priorityClassName: system-cluster-critical
+  # Empty requests 50m of CPU and 128Mi of memory.
   resources: {}
 
 # The placement applies to the node service and to the mount service. Narrowing it ends the mounts on the excluded nodes.
@@ -48,13 +49,18 @@ node:
   tolerations:
     - operator: Exists
   priorityClassName: system-node-critical
+  # Empty requests 10m of CPU and 32Mi of memory.
   resources: {}
 
 mounter:
+  # Empty requests 100m of CPU and 256Mi of memory. Raise the requests for nodes with several busy volumes.
   # Avoid a memory limit, because exceeding it ends all mounts of the node.
   resources: {}
   # Seconds that the mounts get to store their changes when the pod is deleted.
   terminationGracePeriodSeconds: 120
+  # Run a Job that marks the running mounter pods as updated, so that "helm upgrade --wait" does not wait for their
+  # replacement. The Job may change the pods of its namespace, and runs on the controller's nodes.
+  markUpdated: true
 
 sidecars:
   provisioner: registry.k8s.io/sig-storage/csi-provisioner:v5.3.0
@@ -62,4 +68,5 @@ sidecars:
   resizer: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
   snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.3.0
   registrar: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.14.0
+  # Empty requests 10m of CPU and 32Mi of memory for each sidecar.
   resources: {}

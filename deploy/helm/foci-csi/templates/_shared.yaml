@@ -27,3 +27,11 @@ imagePullSecrets: {{ (first .).Values.imagePullSecrets | toJson }}
 {{- define "foci-csi.stateDir" -}}
 /var/lib/foci-csi/{{ .Values.driverName }}
 {{- end }}
+
+{{- /*
+The resources of a container. The argument is a list of the configured resources, and the default requests for CPU and
+memory. The defaults are not in values.yaml, where --reuse-values would skip them, and where they could exceed a limit.
+*/ -}}
+{{- define "foci-csi.resources" -}}
+{{ first . | default (dict "requests" (dict "cpu" (index . 1) "memory" (index . 2))) | toJson }}
+{{- end }}

@@ -37,7 +37,7 @@ spec:
             {{- range .Values.staticFileSystems }}
             - {{ printf "--static=%v" . | quote }}
             {{- end }}
-          resources: {{ toJson .Values.controller.resources }}
+          resources: {{ include "foci-csi.resources" (list .Values.controller.resources "50m" "128Mi") }}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}
@@ -47,7 +47,7 @@ spec:
         - name: {{ $name }}
           image: {{ index $.Values.sidecars $name | quote }}
           args: {{ concat (list "--csi-address=/csi/csi.sock" "--leader-election" "--timeout=2m") $flags | toJson }}
-          resources: {{ toJson $.Values.sidecars.resources }}
+          resources: {{ include "foci-csi.resources" (list $.Values.sidecars.resources "10m" "32Mi") }}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
           volumeMounts:
             - {name: socket, mountPath: /csi}

@@ -22,7 +22,7 @@ spec:
         - name: mounter
           image: {{ .Values.image | quote }}
           args: [mounter]
-          resources: {{ toJson .Values.mounter.resources }}
+          resources: {{ include "foci-csi.resources" (list .Values.mounter.resources "100m" "256Mi") }}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: state, mountPath: /var/lib/foci-csi}

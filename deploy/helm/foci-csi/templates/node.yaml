@@ -23,7 +23,7 @@ spec:
             - {{ printf "--kubelet-dir=%s" .Values.kubeletDir | quote }}
           env:
             - {name: NODE_NAME, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
-          resources: {{ toJson .Values.node.resources }}
+          resources: {{ include "foci-csi.resources" (list .Values.node.resources "10m" "32Mi") }}
           securityContext: {privileged: true}
           volumeMounts:
             - {name: socket, mountPath: /csi}
@@ -34,7 +34,7 @@ spec:
           args:
             - --csi-address=/csi/csi.sock
             - {{ printf "--kubelet-registration-path=%s/plugins/%s/csi.sock" .Values.kubeletDir .Values.driverName | quote }}
-          resources: {{ toJson .Values.sidecars.resources }}
+          resources: {{ include "foci-csi.resources" (list .Values.sidecars.resources "10m" "32Mi") }}
           # With SELinux, only a privileged container can connect to the socket of a privileged container.
           securityContext: {privileged: true}
           volumeMounts:

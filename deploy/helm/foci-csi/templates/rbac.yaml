@@ -1,6 +1,6 @@
 {{- $name := printf "%s-controller" .Release.Name }}
 {{- $global := printf "%s-%s" .Release.Namespace $name }}
-# Only the controller's sidecars use the Kubernetes API. They cannot read secrets.
+# The controller's sidecars use this account. They cannot read secrets.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

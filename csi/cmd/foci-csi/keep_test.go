@@ -1,0 +1,59 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/foci-store/foci/csi/internal/kubeapi"
+)
+
+func TestKeepMountersLabelsOnlyOutdatedPods(t *testing.T) {
+	var observed atomic.Int64
+	patches, mux := make(chan string, 10), http.NewServeMux()
+	mux.HandleFunc("GET /apis/apps/v1/namespaces/storage/daemonsets/mounter", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"metadata": {"uid": "set", "generation": 5, "annotations": {%q: "3"}},
+			"spec": {"selector": {"matchLabels": {"app": "mounter"}}}, "status": {"observedGeneration": %d}}`, generationAnnotation, observed.Load())
+	})
+	mux.HandleFunc("GET /api/v1/namespaces/storage/pods", func(w http.ResponseWriter, q *http.Request) {
+		if selector := q.FormValue("labelSelector"); selector != "app=mounter" {
+			t.Errorf("the selector is %q", selector)
+		}
+		pod := func(name, owner, generation string) string {
+			return fmt.Sprintf(`{"metadata": {"name": %q, "ownerReferences": [{"uid": %q}], "labels": {%q: %q}}}`, name, owner, generationLabel, generation)
+		}
+		fmt.Fprintf(w, `{"items": [%s, %s, %s, %s]}`, pod("deleted", "set", "1"), pod("old", "set", "2"), pod("new", "set", "3"), pod("foreign", "other", "1"))
+	})
+	mux.HandleFunc("PATCH /api/v1/namespaces/storage/pods/{name}", func(w http.ResponseWriter, q *http.Request) {
+		if q.PathValue("name") == "deleted" {
+			http.NotFound(w, q)
+			return
+		}
+		body, _ := io.ReadAll(q.Body) // The test compares the body.
+		patches <- q.PathValue("name") + " " + strings.TrimSpace(string(body))
+	})
+	server := httptest.NewServer(mux)
+	defer server.Close()
+	api := &kubeapi.Client{URL: server.URL, HTTP: server.Client()}
+
+	if err := keepMounters(t.Context(), api, "storage", "mounter"); err == nil || len(patches) > 0 {
+		t.Errorf("before the controller has seen the change: got %v and %d patches", err, len(patches))
+	}
+	observed.Store(5)
+	must(t, keepMounters(t.Context(), api, "storage", "mounter"))
+	close(patches)
+	var got []string
+	for patch := range patches {
+		got = append(got, patch)
+	}
+	if want := []string{`old {"metadata":{"labels":{"pod-template-generation":"3"}}}`}; !slices.Equal(got, want) {
+		t.Errorf("the patches are %q, want %q", got, want)
+	}
+}
