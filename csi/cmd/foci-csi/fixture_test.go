@@ -248,7 +248,7 @@ func (n *kubeNode) mount(t *testing.T, id string, c *csi.VolumeCapability) (*att
 func (a *attachment) addPod(t *testing.T, readOnly bool) string {
 	t.Helper()
 	target := a.n.path("kubelet/pods", rand.Text(), "volumes/kubernetes.io~csi/pv/mount")
-	must(t, os.MkdirAll(filepath.Dir(target), 0o750))
+	must(t, os.MkdirAll(filepath.Dir(target), 0o755)) // The tests' other users have no container that would hide the parents.
 	must(t, a.publish(target, readOnly))
 	t.Cleanup(func() { must(t, a.unpublish(target)) })
 	return target
