@@ -178,12 +178,15 @@ in_container() {
   return $status
 }
 
-# under_kubelets PATTERN TIMEOUT runs tests on a real Kubernetes cluster with three kubelets. On a machine with root
-# and cgroup v1, it also fails if a test is skipped.
+# under_kubelets PATTERN TIMEOUT runs tests on a real Kubernetes cluster with three kubelets. It prints a notice
+# and succeeds if the machine lacks root or cgroup v1. Otherwise it also fails if a test is skipped.
 under_kubelets() {
+  if ! can_enclose; then
+    echo "no root or no cgroup v1: the tests with real kubelets are skipped" >&2
+    return 0
+  fi
   [ ! -e "$runtime_cache/complete" ] || export FOCI_RUNTIME=${FOCI_RUNTIME:-$runtime_cache}
-  local test=(env FOCI_KUBELETS=1 go test -v -timeout "$2" -run "$1" ./test/deploy)
-  if [ "$EUID" = 0 ] && [ -e /sys/fs/cgroup/memory/tasks ]; then unskipped "${test[@]}"; else "${test[@]}"; fi
+  FOCI_KUBELETS=1 unskipped go test -v -timeout "$2" -run "$1" ./test/deploy
 }
 
 # s3_clients [TIMEOUT] tests S3 SDKs and tools against a cluster. It also runs the versitygw suite, in which

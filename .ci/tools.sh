@@ -65,11 +65,16 @@ need_glewlwyd() {
 
 runtime_cache=${XDG_CACHE_HOME:-~/.cache}/foci-runtime
 
+# can_enclose reports whether this machine can run the tests with real kubelets.
+can_enclose() { [ "$EUID" = 0 ] && [ -e /sys/fs/cgroup/memory/tasks ]; }
+
 # kubernetes_tools installs the programs of the tests with Kubernetes. It unpacks the container runtime into runtime_cache,
 # if apt-get is available.
 kubernetes_tools() {
-  need pkill=procps && need_conda kube-{apiserver,controller-manager,scheduler}=kubernetes-server=1.34.3 \
-    {kubelet,kube-proxy}=kubernetes-node=1.34.3 kubectl=kubernetes-client=1.34.3 etcd=etcd=3.4.16 coredns=coredns=1.8.4 || return 1
+  need_conda kube-{apiserver,controller-manager,scheduler}=kubernetes-server=1.34.3 etcd=etcd=3.4.16 || return 1
+  can_enclose || return 0
+  need pkill=procps || return 1
+  need_conda {kubelet,kube-proxy}=kubernetes-node=1.34.3 kubectl=kubernetes-client=1.34.3 coredns=coredns=1.8.4 || return 1
   [ -z "${FOCI_RUNTIME:-}" ] && command -v apt-get >/dev/null || return 0
   [ -e "$runtime_cache/complete" ] || { apt-get -qq update && test/deploy/fetch-runtime.sh "$runtime_cache"; }
 }

@@ -82,14 +82,19 @@ func (r *chartRelease) keys() map[string]string {
 // fociCommand runs a foci command against a release.
 type fociCommand func(args ...string) (string, error)
 
-// settledLayout returns the layout, or an error while data moves or a keeper has not joined.
-func settledLayout(foci fociCommand) (*client.LayoutStatus, error) {
+func showLayout(foci fociCommand) (*client.LayoutStatus, error) {
 	out, err := foci("layout", "show", "--json")
 	if err != nil {
 		return nil, err
 	}
 	l := new(client.LayoutStatus)
-	if err := json.Unmarshal([]byte(out), l); err != nil {
+	return l, json.Unmarshal([]byte(out), l)
+}
+
+// settledLayout returns the layout, or an error while data moves or a keeper has not joined.
+func settledLayout(foci fociCommand) (*client.LayoutStatus, error) {
+	l, err := showLayout(foci)
+	if err != nil {
 		return nil, err
 	}
 	joined := len(l.Keepers) == len(l.DefaultGroups) && !slices.ContainsFunc(l.Keepers, func(k client.KeeperStatus) bool { return !k.Joined })

@@ -21,8 +21,23 @@ type kubernetes struct {
 	machines []*machine // machines lists all machines that the cluster has had.
 }
 
+const corefile = `cluster.local:53 {
+	bind %s
+	hosts %s {
+		ttl 30
+		reload 1s
+		fallthrough
+	}
+	kubernetes cluster.local {
+		kubeconfig %s test
+		ttl 30
+	}
+	cache 30
+}
+`
+
 // withKubernetes runs a scenario on a new cluster of three machines that have the given images.
-func withKubernetes(t *testing.T, images []image, scenario func(*kubernetes)) {
+func withKubernetes(t *testing.T, images []image, scenario func(*kubernetes), apiServerFlags ...string) {
 	top := enclose(t, append(images, pauseImage))
 	if top == "" {
 		return
@@ -30,14 +45,15 @@ func withKubernetes(t *testing.T, images []image, scenario func(*kubernetes)) {
 	if routes := run(t, "ip", "route", "show", "default"); routes != "" {
 		t.Fatalf("the enclosure has a route out: %s", routes)
 	}
-	c := startAPIServer(t, controlIP, 6443, "--service-cluster-ip-range", "10.96.0.0/16", "--kubelet-preferred-address-types", "InternalIP",
-		"--feature-gates", "PodTopologyLabelsAdmission=true")
+	c := startAPIServer(t, controlIP, 6443,
+		append(apiServerFlags, "--service-cluster-ip-range", "10.96.0.0/16", "--kubelet-preferred-address-types", "InternalIP")...)
 	k := &kubernetes{controlPlane: c, t: t, top: top}
 	common := []string{"--kubeconfig", c.file("kubeconfig"), "--secure-port", "0", "--leader-elect=false"}
 	c.start(t, "kube-controller-manager", append(common, "--root-ca-file", c.file("apiserver.crt"), "--flex-volume-plugin-dir", c.file("flex"),
 		"--node-monitor-grace-period", "20s", "--node-monitor-period", "2s", "--pvclaimbinder-sync-period", "2s", "--kube-api-qps", "200")...)
 	c.start(t, "kube-scheduler", common...)
-	write(t, c.file("Corefile"), fmt.Sprintf("cluster.local:53 {\nbind %s\nkubernetes cluster.local {\nkubeconfig %s test\nttl 30\n}\ncache 30\n}\n", controlIP, c.file("kubeconfig")))
+	k.overrideDNS("")
+	write(t, c.file("Corefile"), fmt.Sprintf(corefile, controlIP, c.file("hosts"), c.file("kubeconfig")))
 	c.start(t, "coredns", "-conf", c.file("Corefile"))
 	c.must(t, "POST", "/apis/storage.k8s.io/v1/storageclasses", object{
 		"metadata":    object{"name": "local", "annotations": object{"storageclass.kubernetes.io/is-default-class": "true"}},
@@ -48,6 +64,9 @@ func withKubernetes(t *testing.T, images []image, scenario func(*kubernetes)) {
 	defer k.reportFailure()
 	scenario(k)
 }
+
+// overrideDNS makes cluster DNS serve the lines of a hosts file instead of the pods' real addresses.
+func (k *kubernetes) overrideDNS(hosts string) { write(k.t, k.file("hosts"), hosts) }
 
 func (k *kubernetes) kubectlCommand(args ...string) *exec.Cmd {
 	cmd := exec.Command("kubectl", args...)

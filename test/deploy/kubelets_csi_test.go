@@ -59,7 +59,7 @@ func TestKubeletsVolumes(t *testing.T) {
 		t.Log("The machine loses power.")
 		second.powerOff()
 		second.powerOn()
-		second.awaitReady(true)
+		second.awaitReady()
 		v.awaitProgress("late")
 
 		v.startReader("auditor", k.machines[2])

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"crypto/rand"
 	"errors"
-	"flag"
 	"io"
 	"io/fs"
 	"maps"
@@ -14,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
@@ -48,10 +48,11 @@ func enclose(t *testing.T, images []image) string {
 	before := kernelSettings(t)
 	group := newCgroup(t, "foci-test-"+rand.Text())
 	cmd := group.command("unshare", "--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--fork", "--kill-child", "testdata/kubelets/enclose.sh", dir,
-		self, "-test.v", "-test.run", "^"+t.Name()+"$", "-test.timeout", flag.Lookup("test.timeout").Value.String())
+		self, "-test.v", "-test.run", "^"+t.Name()+"$", "-test.timeout", innerTimeout(t).String())
 	cmd.Env = []string{
 		"PATH=" + os.Getenv("PATH"), "VISIBLE=" + strings.Join(append(slices.Compact(visible), cni), ":"), "CNI_PATH=" + cni,
 		enclosureVariable + "=" + dir, process.BinaryVariable + "=" + binary,
+		"SUDO_UID=" + os.Getenv("SUDO_UID"), // With this variable, git trusts the clone of the user who has run sudo.
 	}
 	var output strings.Builder
 	cmd.Stdout = io.MultiWriter(t.Output(), &output)
@@ -66,9 +67,18 @@ func enclose(t *testing.T, images []image) string {
 	return ""
 }
 
+// innerTimeout lets the enclosed test time out first, so that the outer test can still remove the cgroups and the files.
+func innerTimeout(t *testing.T) time.Duration {
+	deadline, ok := t.Deadline()
+	if !ok {
+		return 0
+	}
+	return time.Until(deadline) * 9 / 10
+}
+
 var kubeletPrograms = []string{
 	"helm", "kubectl", "etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "coredns", "kubelet", "kube-proxy",
-	"containerd", "containerd-shim-runc-v2", "ctr", "runc", "busybox", "ip", "nft", "unshare", "nsenter", "pkill", "git",
+	"containerd", "containerd-shim-runc-v2", "ctr", "runc", "busybox", "ip", "nft", "unshare", "nsenter", "setpriv", "pkill", "git", "tar",
 }
 
 // needKubelets skips the test unless it is asked for and the machine can run it. It returns the directory that
@@ -83,6 +93,9 @@ func needKubelets(t *testing.T) string {
 	}
 	if _, err := os.Stat("/sys/fs/cgroup/memory/tasks"); err != nil {
 		t.Skip("the enclosure needs cgroup v1")
+	}
+	if _, err := os.Stat("/proc/sys/net/bridge"); err != nil {
+		t.Skip("Services need the kernel module br_netfilter: run modprobe br_netfilter")
 	}
 	runtime := cmp.Or(os.Getenv("FOCI_RUNTIME"), "/")
 	for _, dir := range []string{"bin", "usr/bin", "usr/sbin"} {
@@ -125,10 +138,14 @@ func newCgroup(t *testing.T, name string) (group cgroup) {
 		dir := filepath.Join(parent, name)
 		check(t, os.Mkdir(dir, 0o755))
 		group = append(group, dir)
-		if parts[1] == "cpuset" {
+		switch controllers := strings.Split(parts[1], ","); {
+		case slices.Contains(controllers, "cpuset"):
 			for _, file := range []string{"cpuset.cpus", "cpuset.mems"} {
 				write(t, filepath.Join(dir, file), read(t, filepath.Join(parent, file)))
 			}
+		case slices.Contains(controllers, "cpu"):
+			// With the default weight, all processes of the cgroup together would get the CPU share of one outside thread.
+			write(t, filepath.Join(dir, "cpu.shares"), "4096")
 		}
 	}
 	return group

@@ -4,6 +4,7 @@ import (
 	"archive/tar"
 	"bytes"
 	"crypto/sha256"
+	"debug/elf"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -54,6 +55,7 @@ func (im image) write(t *testing.T, dir string) {
 	files := map[string]string{"bin/busybox": read(t, busybox), "etc/passwd": "root:x:0:0::/root:/bin/sh\nfoci:x:1025:1025::/var/lib/foci:/bin/sh\n"}
 	if im.programs != nil {
 		for name, path := range im.programs(t) {
+			wantStatic(t, path)
 			files["usr/bin/"+name] = read(t, path)
 		}
 	}
@@ -72,6 +74,16 @@ func (im image) write(t *testing.T, dir string) {
 	manifest := encode(t, []object{{"Config": "config.json", "RepoTags": []string{im.name}, "Layers": []string{"layer.tar"}}})
 	saved := archive(t, map[string]string{"layer.tar": layer, "config.json": config, "manifest.json": manifest})
 	write(t, filepath.Join(dir, filepath.Base(im.name)+".tar"), saved)
+}
+
+// wantStatic fails if a program needs shared libraries, which the image lacks.
+func wantStatic(t *testing.T, path string) {
+	program, err := elf.Open(path)
+	check(t, err)
+	defer program.Close()
+	if program.Section(".interp") != nil {
+		t.Fatalf("%s is linked dynamically: set CGO_ENABLED=0", path)
+	}
 }
 
 // archive returns a tar file with executable files and with further entries that have no content.

@@ -69,15 +69,15 @@ func (l *load) work(ctx context.Context, worker int) {
 	pace := time.NewTicker(400 * time.Millisecond)
 	defer pace.Stop()
 	for i := 0; ctx.Err() == nil; i++ {
-		l.count(l.put, fmt.Sprint("small/", worker, "/", i))
+		_ = l.count(l.put, fmt.Sprint("small/", worker, "/", i)) // endPhase returns the errors.
 		acked := l.acknowledged()
-		l.count(l.get, acked[rand.N(len(acked))])
+		_ = l.count(l.get, acked[rand.N(len(acked))])
 		<-pace.C
 	}
 }
 
 // count sends a request, and records its outcome.
-func (l *load) count(request func(key string) error, key string) {
+func (l *load) count(request func(key string) error, key string) error {
 	l.running.RLock()
 	defer l.running.RUnlock()
 	began := time.Now()
@@ -89,6 +89,7 @@ func (l *load) count(request func(key string) error, key string) {
 	if err != nil {
 		l.failures = append(l.failures, fmt.Errorf("%s: %s: %w", began.Format(time.TimeOnly), key, err))
 	}
+	return err
 }
 
 // loadContent returns the content of an object, which depends only on its key.
@@ -140,6 +141,7 @@ func (l *load) acknowledged() []string {
 
 // reroute sends further requests through another machine.
 func (l *load) reroute(m *machine) {
+	m.awaitRule(l.user.EndpointURL().Hostname()+" ", true)
 	l.running.Lock()
 	defer l.running.Unlock()
 	m.routeServices()
@@ -168,15 +170,15 @@ func (l *load) wantNoFailure(name string) {
 }
 
 // verify waits until a write succeeds, and every acknowledged object has been read. It repeats a failed request, because
-// kube-proxy learns about a change of the Service later than the test does.
+// the cluster may still be recovering. Such a failure counts for the present phase.
 func (l *load) verify() {
 	l.t.Helper()
-	until(l.t, "a write succeeds", func() error { return l.put(fmt.Sprint("verify/", len(l.acknowledged()))) })
+	until(l.t, "a write succeeds", func() error { return l.count(l.put, fmt.Sprint("verify/", len(l.acknowledged()))) })
 	left := l.acknowledged()
 	l.t.Logf("reading %d acknowledged objects", len(left))
 	until(l.t, "every acknowledged object is read", func() error {
 		for ; len(left) > 0; left = left[1:] {
-			if err := l.get(left[0]); err != nil {
+			if err := l.count(l.get, left[0]); err != nil {
 				return fmt.Errorf("%s: %w", left[0], err)
 			}
 		}

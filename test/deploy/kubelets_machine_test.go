@@ -36,7 +36,7 @@ func (k *kubernetes) addMachines(count int) []*machine {
 		m.powerOn()
 	}
 	for _, m := range k.machines[first:] {
-		m.awaitReady(true)
+		m.awaitReady()
 	}
 	return k.machines[first:]
 }
@@ -91,15 +91,27 @@ func (m *machine) discard() {
 	m.k.must(m.k.t, "DELETE", "/api/v1/persistentvolumes?labelSelector=machine="+m.name, nil)
 }
 
-// awaitReady waits until Kubernetes regards the machine as ready, or as not ready.
-func (m *machine) awaitReady(want bool) {
+// awaitReady waits until the scheduler may use the machine.
+func (m *machine) awaitReady() {
 	m.k.t.Helper()
-	until(m.k.t, fmt.Sprintf("the readiness of %s is %v", m.name, want), func() error {
+	until(m.k.t, m.name+" is ready", func() error {
 		node, err := m.k.call("GET", "/api/v1/nodes/"+m.name, nil)
-		if err == nil && hasCondition(node, "Ready") == want {
+		if err == nil && hasCondition(node, "Ready") && at(node, "spec", "taints") == nil {
 			return nil
 		}
 		return fmt.Errorf("the conditions are %v (%v), and the machine has printed:\n%s", at(node, "status", "conditions"), err, m.init.output())
+	})
+}
+
+// awaitRule waits until the machine's kube-proxy has a rule with a text, or has no such rule.
+func (m *machine) awaitRule(text string, want bool) {
+	m.k.t.Helper()
+	until(m.k.t, "kube-proxy has updated its rules for "+text, func() error {
+		rules, err := m.shell("nft list table ip kube-proxy")
+		if err == nil && strings.Contains(rules, text) != want {
+			err = fmt.Errorf("the rules are:\n%s", rules)
+		}
+		return err
 	})
 }
 

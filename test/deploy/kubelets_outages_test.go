@@ -14,6 +14,7 @@ var threeNames = []string{"foci-0", "foci-1", "foci-2"}
 func TestKubeletsOutages(t *testing.T) {
 	withKubernetes(t, []image{fociImage}, func(k *kubernetes) {
 		s := k.newStore("outages", "restricted")
+		s.pinPods(1, 2, 3)
 		s.install(chart, fociImage, `{buckets: [{name: docs}], zones: [zone-1, zone-2, zone-3], disks: 2}`)
 		l := s.startLoad(2)
 
@@ -37,7 +38,7 @@ func TestKubeletsOutages(t *testing.T) {
 			s.mustKubectl(append([]string{"delete", "pod", "--grace-period=1"}, pods...)...)
 			until(t, "the new pods are ready", func() error { return s.allReady(pods) })
 			for _, pod := range threeNames {
-				check(t, s.userAt(text(s.pod(pod), "status", "podIP")+":9000").putBatch(pod))
+				check(t, s.userAt(s.ipOf(pod)+":9000").putBatch(pod))
 			}
 			l.verify()
 			l.endPhase("restarting pods")

@@ -27,7 +27,8 @@ func (s *store) helm(args ...string) {
 	check(s.t, err)
 }
 
-// pinPods reserves a volume for each pod, so that pod i runs on the machine with the number machines[i].
+// pinPods reserves a volume for each pod, so that pod i runs on the machine with the number machines[i]. A pod that
+// has a volume moves only when its claim is deleted.
 func (s *store) pinPods(machines ...int) {
 	for i, n := range machines {
 		claim := object{"namespace": s.namespace, "name": fmt.Sprint("data-foci-", i)}
@@ -74,6 +75,8 @@ func (s *store) pod(name string) object {
 }
 
 func (s *store) uidOf(pod string) string { return text(s.pod(pod), "metadata", "uid") }
+
+func (s *store) ipOf(pod string) string { return text(s.pod(pod), "status", "podIP") }
 
 func (s *store) machineOf(pod string) *machine {
 	s.t.Helper()
@@ -143,15 +146,20 @@ func (s *store) awaitEndpoints(pods ...string) {
 	})
 }
 
-// awaitHealthy waits until all pods are ready, no data moves, and doctor finds no problem.
+// awaitHealthy waits until all pods are ready and in the layout, no data moves, and doctor finds no problem.
 func (s *store) awaitHealthy() {
 	s.t.Helper()
 	s.awaitRollout()
+	replicas := at(s.must(s.t, "GET", s.setPath(), nil), "spec", "replicas")
 	until(s.t, "the cluster is healthy", func() error {
-		if _, err := settledLayout(s.fociIn("foci-0")); err != nil {
+		l, err := settledLayout(s.fociIn("foci-0"))
+		if err != nil {
 			return err
 		}
-		_, err := s.fociIn("foci-0")("doctor")
+		if float64(len(l.Nodes)) != replicas {
+			return fmt.Errorf("the layout has %d nodes, want %v", len(l.Nodes), replicas)
+		}
+		_, err = s.fociIn("foci-0")("doctor")
 		return err
 	})
 }

@@ -13,31 +13,35 @@ const slowRefills = `{buckets: [{name: docs, versioning: true}], settings: 'repa
 const holdMessage = "the cluster cannot spare it"
 
 // TestKubelets takes a release through routine maintenance under S3 load. No acknowledged object may be lost, and
-// requests may fail only while a machine is cut off.
+// requests may fail only until Kubernetes notices that a machine is cut off.
 func TestKubelets(t *testing.T) {
 	withKubernetes(t, []image{fociImage}, func(k *kubernetes) {
 		s := k.newStore("maintenance", "restricted")
+		s.pinPods(1, 2, 3)
 		s.install(chart, fociImage, slowRefills)
 		l := s.startLoad(16)
 
 		t.Log("Each machine is replaced with its disks, as soon as the disruption budget allows.")
 		l.reroute(k.addMachines(3)[0])
-		k.mustKubectl("cordon", "machine-1", "machine-2", "machine-3")
+		s.pinPods(4, 5, 6, 5, 6, 4) // Groups by ordinal would give each machine two groups.
 		for _, pod := range []string{"foci-2", "foci-1"} {
-			s.retireMachineOf(pod)
+			s.retireMachineOf(pod, "foci-0")
 			s.giveEmptyVolume(pod)
 		}
-		s.retireMachineOf("foci-0")
+		s.retireMachineOf("foci-0", "foci-1")
 		l.wantNoFailure("replacing machines")
 
 		t.Log("A rollout starts while the first pod has no data. The last pod keeps serving until that pod is refilled.")
+		s.freezeDNS("foci-1", "foci-2")
 		last := s.uidOf("foci-2")
 		s.helm("upgrade", "foci", chart, "--reuse-values", "--set-string=podAnnotations.rollout=1")
 		s.awaitLine("foci-2", holdMessage)
 		s.giveEmptyVolume("foci-0")
 		s.awaitReplaced("foci-2", last)
-		s.awaitHealthy()
+		s.awaitRollout()
+		check(t, s.userAt(s.ipOf("foci-0")+":9000").putBatch("stale DNS"))
 		l.wantNoFailure("the rollout")
+		k.overrideDNS("")
 
 		t.Log("Six pods on three machines survive the loss of a machine.")
 		s.scale(6)
@@ -67,15 +71,27 @@ func TestKubeletsScale(t *testing.T) {
 }
 
 // retireMachineOf evicts a pod, and discards the pod's machine. Like the upgrade of a node pool, it relies on the
-// disruption budget alone. It then checks that no refill was running.
-func (s *store) retireMachineOf(pod string) {
+// disruption budget alone. It then asks another pod whether a refill was still running.
+func (s *store) retireMachineOf(pod, other string) {
 	old, uid := s.machineOf(pod), s.uidOf(pod)
 	until(s.t, "the budget allows the eviction of "+pod, func() error { return s.evict(pod, "") })
-	if _, err := settledLayout(s.fociIn(pod)); err != nil {
-		s.t.Fatalf("the budget has allowed the eviction of %s too early: %v", pod, err)
+	l, err := showLayout(s.fociIn(other))
+	check(s.t, err)
+	if len(l.Moves) > 0 {
+		s.t.Fatalf("the budget has allowed the eviction of %s during the moves %+v", pod, l.Moves)
 	}
 	s.awaitReplaced(pod, uid)
 	old.discard()
+}
+
+// freezeDNS makes cluster DNS keep the present addresses of some pods, like a cache that never expires. With the
+// usual cache, a node that waits for DNS would only be slow, and the test would not notice.
+func (s *store) freezeDNS(pods ...string) {
+	var hosts strings.Builder
+	for _, pod := range pods {
+		fmt.Fprintf(&hosts, "%s %s.foci.%s.svc.cluster.local\n", s.ipOf(pod), pod, s.namespace)
+	}
+	s.k.overrideDNS(hosts.String())
 }
 
 // giveEmptyVolume deletes the claim of a pod that waits for a discarded machine, so that the pod starts elsewhere.
@@ -83,7 +99,8 @@ func (s *store) giveEmptyVolume(pod string) {
 	s.mustKubectl("delete", "persistentvolumeclaim/data-"+pod, "pod/"+pod)
 }
 
-// cutOff disconnects a machine, reads all objects through the remaining pods, and reconnects the machine.
+// cutOff disconnects a machine. Once the Service has dropped the machine's pods, every request must succeed, and every
+// object must be readable. cutOff then reconnects the machine.
 func (s *store) cutOff(m *machine, replicas int, l *load) {
 	var others []string
 	for i := range replicas {
@@ -91,14 +108,17 @@ func (s *store) cutOff(m *machine, replicas int, l *load) {
 			others = append(others, pod)
 		}
 	}
-	if len(others) != replicas*2/3 {
-		s.t.Fatalf("the pods are not spread evenly: only %s are not on %s", strings.Join(others, ", "), m.name)
-	}
-	l.reroute(s.machineOf(others[0]))
+	router := s.machineOf(others[0])
+	l.reroute(router)
+	rule := fmt.Sprintf("dnat to 10.244.%d.", m.n)
+	router.awaitRule(rule, true)
 	m.disconnect()
 	s.awaitEndpoints(others...)
+	router.awaitRule(rule, false)
+	l.endPhase("cutting off " + m.name)
 	l.verify()
+	l.wantNoFailure("without " + m.name)
 	m.reconnect()
 	s.awaitHealthy()
-	l.endPhase("cutting off " + m.name)
+	l.endPhase("reconnecting " + m.name)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // TestKubeletsUpgrade upgrades six pods of 0.5.0 under S3 load, rolls back, and upgrades again. Each machine holds
-// two groups until the test corrects the placement.
+// two groups until the test corrects the placement. The feature gate copies a node's zone label to its pods.
 func TestKubeletsUpgrade(t *testing.T) {
 	const replicas = 6
 	released := release.Since("0.5.0")[0]
@@ -34,6 +34,7 @@ func TestKubeletsUpgrade(t *testing.T) {
 		upgrade()
 		s.exec("foci-0", "upgrade", "finalize", "--yes")
 		l.endPhase("the second upgrade")
+		check(t, contains(s.exec("foci-0", "nodes"), "zone-3"))
 
 		t.Log("Doctor names the command that corrects the placement.")
 		_, err := s.fociIn("foci-0")("doctor")
@@ -45,5 +46,5 @@ func TestKubeletsUpgrade(t *testing.T) {
 			s.exec("foci-0", "node", "can-stop", "--machine", m.name, "--wait")
 			s.cutOff(m, replicas, l)
 		}
-	})
+	}, "--feature-gates=PodTopologyLabelsAdmission=true")
 }
