@@ -9,6 +9,8 @@ import (
 
 // Found returns the groups of a new cluster's members, whose present groups are only a preference. The result uses the same
 // groups. It keeps the preference unless another assignment leaves the domains with fewer groups.
+//
+// A cluster shrinks by its last members. The first domains therefore get different groups, unless that costs capacity.
 func Found(members []Member) []foci.Group {
 	var groups []foci.Group
 	var domains []string
@@ -28,11 +30,20 @@ func Found(members []Member) []foci.Group {
 		return Plan(members, [][]foci.Group{groups})
 	}
 	// No data exists yet, so the balance counts and the number of changes does not.
-	slices.SortStableFunc(domains, func(a, b string) int { return cmp.Compare(weightOf[b], weightOf[a]) })
-	weights, groupOf := map[foci.Group]uint64{}, map[string]foci.Group{}
-	for _, d := range domains {
-		groupOf[d] = lightest(groups, weights, preferred[d])
-		weights[groupOf[d]] += weightOf[d]
+	byWeight := func(a, b string) int { return cmp.Compare(weightOf[b], weightOf[a]) }
+	assign := func(order []string) (groupOf map[string]foci.Group, smallest uint64) {
+		weights, groupOf := map[foci.Group]uint64{}, map[string]foci.Group{}
+		for _, d := range order {
+			groupOf[d] = lightest(groups, weights, preferred[d])
+			weights[groupOf[d]] += weightOf[d]
+		}
+		return groupOf, weights[lightest(groups, weights, 0)]
+	}
+	slices.SortStableFunc(domains[len(groups):], byWeight)
+	groupOf, smallest := assign(domains) // The first domains open the groups.
+	slices.SortStableFunc(domains, byWeight)
+	if balanced, larger := assign(domains); larger > smallest {
+		groupOf = balanced
 	}
 	result := make([]foci.Group, len(members))
 	for i, m := range members {

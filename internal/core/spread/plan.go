@@ -11,6 +11,7 @@
 package spread
 
 import (
+	"cmp"
 	"maps"
 	"math/bits"
 	"slices"
@@ -29,7 +30,8 @@ type Member struct {
 const MaxLinked = 16
 
 // Plan returns the group of each member after the fewest changes that leave each domain with as few groups of each set as
-// possible. Every group keeps a member. Among such plans, Plan prefers one in which the groups have similar weights.
+// possible. Every group keeps a member. Among such plans, Plan prefers one in which the groups have similar weights,
+// and then one that moves the last members, so that the first members keep covering the groups.
 //
 // A set lists the groups of a bucket. If the sets contradict each other, the earlier sets take precedence, and no set becomes
 // worse. Plan leaves the members of more than [MaxLinked] linked groups unchanged.
@@ -150,7 +152,13 @@ type partial struct {
 	before  *partial // before is the plan without the last of these domains.
 	moves   []move   // moves lists the changes in the last domain.
 	total   int      // total counts the changes in all of these domains.
+	indexes int      // indexes is the sum of the indexes of the members that move.
 	weights [MaxLinked]float64
+}
+
+// isBetter reports whether s is preferable to another plan for the same domains.
+func (s *partial) isBetter(other *partial) bool {
+	return cmp.Or(cmp.Compare(s.total, other.total), cmp.Compare(s.imbalance(), other.imbalance()), cmp.Compare(other.indexes, s.indexes)) < 0
 }
 
 // imbalance is the sum of the squares of the groups' weights.
@@ -190,7 +198,7 @@ func (p *problem) search(limits []int) *partial {
 				if old != nil && old.total < plans[covered].total+cost {
 					continue
 				}
-				if s := p.extend(plans[covered], d, choice); old == nil || s.total < old.total || s.imbalance() < old.imbalance() {
+				if s := p.extend(plans[covered], d, choice); old == nil || s.isBetter(old) {
 					next[covered|choice] = s
 				}
 			}
@@ -225,8 +233,9 @@ func (p *problem) extend(before *partial, d domain, choice mask) *partial {
 	}
 	missing := choice &^ kept
 	movers = append(movers, spare[len(spare)-max(0, missing.size()-len(movers)):]...)
-	s := &partial{before: before, total: before.total + len(movers), weights: before.weights}
+	s := &partial{before: before, total: before.total + len(movers), indexes: before.indexes, weights: before.weights}
 	for _, m := range movers {
+		s.indexes += m
 		s.weights[p.bitOf(m)] -= float64(p.members[m].Weight)
 	}
 	for _, m := range movers {

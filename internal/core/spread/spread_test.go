@@ -166,3 +166,17 @@ func TestJoinInAnyOrder(t *testing.T) {
 		}
 	}
 }
+
+func TestFirstMembersCoverTheGroups(t *testing.T) {
+	t.Parallel()
+	covers := func(groups []foci.Group) bool { return len(distinct(groups[:3])) == 3 }
+	for _, domains := range []string{"abcbca", "abccab", "abcdcb", "abcdec", "abcdeb", "abcbcd", "abccabbca", "abcdbcdca"} {
+		members := inTurn(domains, 3)
+		if got := Found(members); !covers(got) {
+			t.Errorf("%s: the founders get the groups %v", domains, got)
+		}
+		if got := Plan(members, [][]foci.Group{upTo(3)}); len(members) == 6 && !covers(got) {
+			t.Errorf("%s: the plan is %v", domains, got)
+		}
+	}
+}
