@@ -84,7 +84,7 @@ func (bs *backendSet) add(id foci.BackendID, b servedBackend) {
 }
 
 // retire closes a backend that has left the layout. Its directory remains for the administrator to
-// delete.
+// delete, unless a reservation names the backend; see [backendSet.releaseDrained].
 func (bs *backendSet) retire(id foci.BackendID) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
@@ -95,7 +95,9 @@ func (bs *backendSet) retire(id foci.BackendID) {
 	}
 	delete(all, id)
 	bs.all.Store(&all)
-	maps.DeleteFunc(bs.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
+	if !slices.ContainsFunc(bs.layout.Load().Reservations(), func(r layout.Reservation) bool { return r.Old == id }) {
+		maps.DeleteFunc(bs.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
+	}
 	bs.id.Anew = slices.DeleteFunc(bs.id.Anew, func(has foci.BackendID) bool { return has == id })
 	saveErr := bs.save()
 	b.disk.Apply(func() {

@@ -198,6 +198,9 @@ func (ls *layoutService) changeMembersOrBucket(ctx context.Context, q *status.Ch
 		if err == nil && len(q.Remove)+len(q.RemoveNodes)+len(q.LostNodes) > 0 {
 			next.AvoidDeadKeepers(l.KeeperIDs(), ls.isUp)
 		}
+		if err == nil {
+			err = groupcheck.CheckReservations(l, next, q)
+		}
 		if err == nil && q.Bucket == nil {
 			err = groupcheck.CheckBackends(ctx, surveyor{ls}, l, next)
 		}

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -122,6 +123,9 @@ func (bs *backendSet) emptyDrained(r *layout.Reservation) error {
 	if bs.find(r.Old).Backend != nil {
 		return errStillOpen
 	}
+	if err := bs.releaseDrained(r); err != nil {
+		return err
+	}
 	if r.DataDir != "" {
 		return datadir.Empty(bs.cfg.FS, bs.resolve(r.DataDir), r.Old)
 	}
@@ -131,6 +135,31 @@ func (bs *backendSet) emptyDrained(r *layout.Reservation) error {
 		}
 	}
 	return datadir.Delete(bs.cfg.FS, bs.resolve("backend-"+r.Old.Short()), r.Old)
+}
+
+// releaseDrained removes a reservation's old backend from the identity file. It fails if the recorded directory does not
+// hold that backend, because the new backend would otherwise fill the file system below a disk that is not mounted.
+func (bs *backendSet) releaseDrained(r *layout.Reservation) error {
+	bs.mu.Lock()
+	recorded := maps.Clone(bs.id.Backends)
+	bs.mu.Unlock()
+	for stored, id := range recorded {
+		if id != r.Old {
+			continue
+		}
+		dir := bs.resolveStoredPath(stored)
+		if datadir.Held(bs.cfg.FS, dir) != id { // The disk may hang, so mu is not held.
+			return &foci.Error{
+				Kind: foci.NotReady, Where: dir, Msg: "the directory does not hold the drained backend " + id.Short(),
+				Fix: "mount the directory's disk; if the disk is lost, run foci backend remove " + r.ID.Short() + ", and add its replacement to group " + groupText(r.Target) + " with foci backend add",
+			}
+		}
+		bs.mu.Lock()
+		defer bs.mu.Unlock()
+		maps.DeleteFunc(bs.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
+		return bs.save()
+	}
+	return nil
 }
 
 // deleteFormerReservations deletes the directories of the reservations that have left the layout.
