@@ -59,12 +59,14 @@ func printPlanTables(a *command.App, p *client.GroupPlan, kept string) error {
 		}})
 	}
 	failures := topology.FailuresText
-	return a.Tables(append(tables, command.Section{Header: "TOLERATES BEFORE AFTER", Rows: [][]string{
+	rows := [][]string{
 		{"node failures, keeping a quorum", failures(p.Before.Nodes), failures(p.After.Nodes)},
 		{"disk failures, keeping a quorum", failures(p.Before.Disks), failures(p.After.Disks)},
 		{"node failures, keeping " + kept, failures(p.Before.DataNodes), failures(p.After.DataNodes)},
 		{"disk failures, keeping " + kept, failures(p.Before.DataDisks), failures(p.After.DataDisks)},
-	}})...)
+	}
+	rows = append(rows, topology.PlaceRows(p.Before, p.After, kept)...)
+	return a.Tables(append(tables, command.Section{Header: "TOLERATES BEFORE AFTER", Rows: rows})...)
 }
 
 func copyRows(copies []client.GroupCopy) (rows [][]string) {
@@ -98,6 +100,9 @@ func planNotes(p *client.GroupPlan) (notes []string) {
 	}
 	if len(p.Target) == 2 {
 		notes = append(notes, "two groups tolerate no outage, because a quorum needs both; use three groups to stay available")
+	}
+	if warning := topology.PlacesWarning(p); warning != "" && !p.LowersRedundancy {
+		notes = append(notes, warning)
 	}
 	if limit := topology.DefaultGroupsLimit(p.After, p.ObjectsAfter); limit != "" && p.Space != nil { // An older node sets neither field.
 		notes = append(notes, limit)

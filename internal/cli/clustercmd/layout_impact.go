@@ -58,26 +58,12 @@ func impactTable(impact *client.LayoutImpact) command.Section {
 			[]string{"", "node failures, keeping the data", failures(p.Before.DataNodes), failures(p.After.DataNodes)},
 			[]string{"", "disk failures, keeping the data", failures(p.Before.DataDisks), failures(p.After.DataDisks)},
 		)
-		table.Rows = append(table.Rows, placeRows(p.Before, p.After)...)
+		for _, row := range topology.PlaceRows(p.Before, p.After, "the data") {
+			table.Rows = append(table.Rows, append([]string{""}, row...))
+		}
 		table.Rows = append(table.Rows, []string{"", "room for large objects", topology.RoomText(p.Room.Before), topology.RoomText(p.Room.After)})
 	}
 	return table
-}
-
-// placeRows returns the rows of [impactTable] for the machines and the zones, as far as the nodes report them.
-func placeRows(before, after client.Tolerance) (rows [][]string) {
-	add := func(effect string, before, after int) {
-		rows = append(rows, []string{"", effect, topology.FailuresText(before), topology.FailuresText(after)})
-	}
-	if after.MachinesKnown {
-		add("machine failures, keeping a quorum", before.Machines, after.Machines)
-		add("machine failures, keeping the data", before.DataMachines, after.DataMachines)
-	}
-	if after.ZonesKnown {
-		add("zone failures, keeping a quorum", before.Zones, after.Zones)
-		add("zone failures, keeping the data", before.DataZones, after.DataZones)
-	}
-	return rows
 }
 
 func warnAboutImpact(a *command.App, impact *client.LayoutImpact) {

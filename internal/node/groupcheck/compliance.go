@@ -40,11 +40,8 @@ func toleranceOf(l *layout.Snapshot, p layout.Placement, h layout.Health) layout
 	return l.CodedTolerance(p.Groups, p.Code, h)
 }
 
+// lowers ignores machines and zones, because an administrator can rename them.
 func (e effect) lowers() bool { return e.after.Below(e.before) }
-
-// lowersAny is like lowers, but also counts machines and zones. The compliance rules ignore machines and zones, because
-// an administrator can rename them.
-func (e effect) lowersAny() bool { return e.lowers() || e.after.BelowInPlaces(e.before) }
 
 // harmOf describes the rule that a change breaks, or returns "". The nominal effect assumes that all backends work.
 func harmOf(actual, nominal effect) string {

@@ -41,7 +41,7 @@ func Impact(l *layout.Snapshot, next *layout.Layout, survey status.Survey) (*rep
 			Before:           report.Tolerance(l.StatedTolerance(u.bucket, actual.before, defaults.before)),
 			After:            report.Tolerance(l.StatedTolerance(u.bucket, actual.after, defaults.after)),
 			Room:             report.Room{Before: before.room(before.ring, u.Placement), After: after.room(after.ring, u.Placement)},
-			LowersRedundancy: actual.lowersAny() || measure(u.Placement, nominal, nominal).lowers(),
+			LowersRedundancy: actual.lowers() || measure(u.Placement, nominal, nominal).lowers(),
 		}
 		impact.Placements = append(impact.Placements, row)
 		impact.LowersRedundancy = impact.LowersRedundancy || row.LowersRedundancy

@@ -76,7 +76,7 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 	actual := effect{l.BucketTolerance(p.Bucket, health, nil), toleranceOf(l, want, health)}
 	nominal := effect{l.BucketTolerance(p.Bucket, intact, nil), toleranceOf(l, want, intact)}
 	floor := func(at layout.Placement) {
-		actual.before = actual.before.Min(toleranceOf(l, at, layout.Health{Disks: health.Disks, Places: health.Places}))
+		actual.before = actual.before.Min(toleranceOf(l, at, layout.Health{Disks: health.Disks}))
 		nominal.before = nominal.before.Min(toleranceOf(l, at, intact))
 		replicas = min(replicas, len(at.Groups))
 	}
@@ -87,7 +87,7 @@ func checkRedundancy(ctx context.Context, c Cluster, l *layout.Snapshot, next *l
 		floor(originOf(l))
 	}
 	if !p.Running {
-		p.LowersRedundancy = actual.lowersAny() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
+		p.LowersRedundancy = actual.lowers() || nominal.lowers() || len(p.Target) < replicas && l.SchemeOf(p.Bucket) == nil || layout.RiskOf(want.Code) != ""
 	}
 	harm, fix := harmOf(actual, nominal), keepRedundancy
 	switch {

@@ -30,6 +30,23 @@ func FailuresText(n int) string {
 	return fmt.Sprint(n)
 }
 
+// PlaceRows returns a table row for each tolerance of machine or zone failures, as far as the nodes report their places.
+// The argument kept names what survives without a quorum, such as "the data".
+func PlaceRows(before, after client.Tolerance, kept string) (rows [][]string) {
+	add := func(effect string, before, after int) {
+		rows = append(rows, []string{effect, FailuresText(before), FailuresText(after)})
+	}
+	if after.MachinesKnown {
+		add("machine failures, keeping a quorum", before.Machines, after.Machines)
+		add("machine failures, keeping "+kept, before.DataMachines, after.DataMachines)
+	}
+	if after.ZonesKnown {
+		add("zone failures, keeping a quorum", before.Zones, after.Zones)
+		add("zone failures, keeping "+kept, before.DataZones, after.DataZones)
+	}
+	return rows
+}
+
 // RoomText formats one field of a [client.Room].
 func RoomText(bytes int64) string {
 	if bytes < 0 {
@@ -54,7 +71,7 @@ func ImpactWarnings(i *client.LayoutImpact) (warnings []string) {
 	}
 	for j := range i.Placements {
 		p := &i.Placements[j]
-		if p.LowersRedundancy {
+		if p.LowersRedundancy || layout.Tolerance(p.After).BelowInPlaces(layout.Tolerance(p.Before)) {
 			warnings = append(warnings, "the change lowers the redundancy of "+PlacementName(p)+": "+lossText(p.Before, p.After))
 		}
 		if HasLessRoom(p.Room) {
@@ -68,6 +85,15 @@ func ImpactWarnings(i *client.LayoutImpact) (warnings []string) {
 		}
 	}
 	return warnings
+}
+
+// PlacesWarning returns the warning about a change of groups that lowers the tolerance for machines or zones, or "".
+// Such a change needs no confirmation.
+func PlacesWarning(p *client.GroupPlan) string {
+	if p.Running || !layout.Tolerance(p.After).BelowInPlaces(layout.Tolerance(p.Before)) {
+		return ""
+	}
+	return "after the change, " + lossText(p.Before, p.After)
 }
 
 // lossText describes the most serious way in which a tolerance falls.
