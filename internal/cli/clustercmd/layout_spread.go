@@ -60,7 +60,7 @@ type spreader struct {
 	changeFlags
 	a     *command.App
 	cl    *client.Client
-	epoch foci.Epoch // epoch is that of the last change that the command has made.
+	epoch foci.Epoch // epoch is that of the last layout that the command has planned from or has created.
 }
 
 // spreadPlan is the JSON output of foci layout spread.
@@ -74,6 +74,9 @@ func (s *spreader) run(ctx context.Context, cl *client.Client) error {
 	s.cl = cl
 	for {
 		isDone, err := s.step(ctx)
+		if s.isOutdated(ctx, err) {
+			continue
+		}
 		if isDone || err != nil || s.dry || !s.wait {
 			return err
 		}
@@ -81,6 +84,15 @@ func (s *spreader) run(ctx context.Context, cl *client.Client) error {
 			return err
 		}
 	}
+}
+
+// isOutdated reports whether a step has failed because the layout has changed meanwhile, for example by the replacement of a keeper.
+func (s *spreader) isOutdated(ctx context.Context, err error) bool {
+	if foci.KindOf(err) != foci.PreconditionFailed {
+		return false
+	}
+	_, l, err := s.layout(ctx)
+	return err == nil && l.Epoch > s.epoch
 }
 
 // layout returns the current layout, which includes the command's own changes.
@@ -102,6 +114,7 @@ func (s *spreader) step(ctx context.Context) (isDone bool, err error) {
 	if err != nil {
 		return false, err
 	}
+	s.epoch = l.Epoch
 	stopped := topology.StoppedDrains(l)
 	if len(l.Moves) > 0 && len(l.Reservations()) == 0 && !s.wait && !s.dry {
 		return false, &foci.Error{Kind: foci.PreconditionFailed, Msg: "data is still moving, so no node can change its group yet", Fix: "repeat the command with --wait"}

@@ -5,11 +5,16 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -97,4 +102,129 @@ func TestSpreadRefuses(t *testing.T) {
 	if entries, err := os.ReadDir(c.Dir(0)); err != nil || strings.Contains(fmt.Sprint(entries), "spread-") {
 		t.Errorf("a refused command has left %v: %v", entries, err)
 	}
+}
+
+// startSlowSpread starts a spread whose drains cannot finish until the receiving nodes restart.
+func startSlowSpread(t *testing.T) *faultyCluster {
+	c := newCrowdedCluster(t, func(*node.Config) {})
+	c.foci("bucket create docs")
+	for i := range 24 {
+		c.put(fmt.Sprint("docs/", i), "content")
+	}
+	for _, n := range c.Nodes {
+		n.SetRates(0, 1, 0)
+	}
+	c.foci("layout spread --yes")
+	clitest.Until(t, "all nodes to see the reservations", func() error {
+		if slices.ContainsFunc(c.Nodes, func(n *node.Node) bool { return len(n.Layout().Reservations()) == 0 }) {
+			return errors.New("a node has an older layout")
+		}
+		return nil
+	})
+	return c
+}
+
+func TestSpreadResumesAndWaitsForAMissingDisk(t *testing.T) {
+	t.Parallel()
+	c := startSlowSpread(t)
+	l := c.Nodes[0].Layout()
+	moving := slices.DeleteFunc(l.Reservations(), func(r layout.Reservation) bool { return r.DataDir == "" })[0]
+	mover := slices.Index(l.NodeIDs(), moving.Node)
+	c.refuses("backend lost --yes "+moving.Old.Short(), "would delete the objects")
+	for _, m := range l.Moves {
+		if m.Group != l.Backend(moving.Old).Group {
+			c.foci("backend cancel " + m.To.Short())
+		}
+	}
+
+	t.Log("A disk that is not mounted during its drain gets no new backend.")
+	unmounted := moving.DataDir + ".unmounted"
+	c.restartAfter(mover, func(dir string) error { return errors.Join(os.Rename(dir, unmounted), os.Mkdir(dir, 0o700)) })
+	for _, n := range c.Nodes {
+		n.SetRates(0, unlimitedRate, 0)
+	}
+	for _, m := range l.Moves { // A restart ends the pause that the low rate has begun.
+		i := slices.Index(l.NodeIDs(), l.Backend(m.To).Node)
+		c.check(errors.Join(c.Stop(i), c.Start(i)))
+	}
+	clitest.Until(t, "the node to report the missing disk", func() error {
+		if _, out, _ := c.try("events", ""); !strings.Contains(out, "does not hold the drained backend") {
+			return errors.New(out)
+		}
+		return nil
+	})
+	c.awaitFinding(doctor.UnfinishedSpread)
+	c.restartAfter(mover, func(dir string) error { return errors.Join(os.Remove(dir), os.Rename(unmounted, dir)) })
+
+	t.Log("The command resumes the canceled drains.")
+	clitest.Until(t, "the spread to finish", func() error {
+		if _, out, errs := c.try("layout spread --yes --wait", ""); !strings.Contains(out, "no node has to move") {
+			return errors.New(errs)
+		}
+		return nil
+	})
+	for i := range 24 {
+		if got := c.foci(fmt.Sprint("get docs/", i)); got != "content" {
+			t.Errorf("object %d is %q", i, got)
+		}
+	}
+}
+
+// onWrite discards the output, and calls a function for each write.
+type onWrite func()
+
+func (f onWrite) Write(b []byte) (int, error) {
+	f()
+	return len(b), nil
+}
+
+func TestKeepersSpreadAndSpreadPlansAgain(t *testing.T) {
+	t.Parallel()
+	c := newCrowdedCluster(t, func(*node.Config) {})
+	clitest.Until(t, "a keeper on each machine", func() error {
+		l, machines := c.Nodes[0].Layout(), map[int]bool{}
+		for _, k := range l.KeeperIDs() {
+			machines[slices.Index(l.NodeIDs(), k)/2] = true
+		}
+		if len(machines) != 3 {
+			return fmt.Errorf("the keepers are on the machines %v", machines)
+		}
+		return nil
+	})
+
+	t.Log("The layout changes while the command prints its plan.")
+	interfere := sync.OnceFunc(func() { c.foci("bucket create other --groups 1,2,3") })
+	var errs strings.Builder
+	a := &command.App{Stdout: onWrite(interfere), Stderr: &errs, Env: clitest.Env(t)}
+	if status := cli.Run(t.Context(), a, []string{"layout", "spread", "--yes", "-R", c.Addrs[0]}); status != command.StatusDone {
+		t.Errorf("status %d: %s", status, &errs)
+	}
+}
+
+func TestSpreadNeedsRoom(t *testing.T) {
+	t.Parallel()
+	disk := newFaultyDisk()
+	c := newCrowdedCluster(t, func(cfg *node.Config) { cfg.FS = testcluster.Unsynced(disk) })
+	c.foci("bucket create docs")
+	for i := range 16 {
+		c.put(fmt.Sprint("docs/", i), "content")
+	}
+	disk.capacity.Store(1)
+	c.refuses("layout spread --yes", "too little room")
+	if l := c.Nodes[0].Layout(); len(l.Moves)+len(l.Reservations()) > 0 {
+		t.Errorf("a refused command has started the moves %v", l.Moves)
+	}
+}
+
+func TestFewerMachineFailuresNeedNoConfirmation(t *testing.T) {
+	t.Parallel()
+	c := &faultyCluster{t: t}
+	var err error
+	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 4, Change: func(i int, cfg *node.Config) {
+		cfg.Place, cfg.KeepersNow = layout.Place{Machine: fmt.Sprint("m", i%3)}, true
+	}})
+	c.check(err)
+	t.Cleanup(func() { c.check(c.Close()) })
+	c.foci("bucket create docs --groups 1,2,3")
+	c.prints("bucket set docs --groups 1,2,4", "machine failures, keeping a quorum", "after the change, the data survives 1 machine failure instead of 2")
 }
