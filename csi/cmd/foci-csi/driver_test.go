@@ -32,6 +32,7 @@ func TestDriver(t *testing.T) {
 		{"DriverIsKilledDuringWrites", testDriverIsKilled},
 		{"UnpublishFlushes", testUnpublishFlushes},
 		{"DeadMountsAreReplaced", testDeadMountsAreReplaced},
+		{"DeletedSubPaths", testDeletedSubPaths},
 		{"MounterIsKilled", testMounterIsKilled},
 		{"MountsOfOldDriver", testMountsOfOldDriver},
 		{"MountServiceStops", testMountServiceStops},

@@ -143,6 +143,48 @@ func testDeadMountsAreReplaced(t *testing.T, x *fixture, a, _ *kubeNode) {
 	wantContent(t, reader+"/dir/after", data)
 }
 
+// testDeletedSubPaths has subPath mounts that Linux refuses to cover: a replaced file, and a directory whose lookup has
+// failed in the dead mount.
+func testDeletedSubPaths(t *testing.T, x *fixture, a, _ *kubeNode) {
+	id, data := x.create(t, quickRecovery()), []byte("durable")
+	at, writer := a.mount(t, id, capability("sync_close", "attr_timeout=1h"))
+	reader := at.addPod(t, true)
+	must(t, errors.Join(os.Mkdir(writer+"/dir", 0o755), os.WriteFile(writer+"/file", nil, 0o644), os.WriteFile(writer+"/new", data, 0o644)))
+	subFile, subDir := addSubPath(t, writer, "file"), addSubPath(t, reader, "dir")
+	must(t, errors.Join(os.Rename(writer+"/new", writer+"/file"), os.WriteFile(writer+"/dir/file", data, 0o644)))
+	defer watchForOwnDisk(t, a, writer, reader, subFile, subDir)()
+
+	must(t, a.driver.stop(unix.SIGTERM))
+	x.killMount(t, id, writer)
+	if err := os.Mkdir(writer+"/dir", 0o755); err == nil { // Mkdir looks the name up again, even if it is cached.
+		t.Error("the dead mount has created a directory")
+	}
+	a.restartDriver(t)
+	awaitRepair(t, writer)
+	awaitRepair(t, reader)
+	wantContent(t, reader+"/file", data)
+	if !canMountBeneath(t) { // The subPath mounts stay dead for five minutes.
+		return
+	}
+	wantContent(t, subFile, data)
+	wantContent(t, subDir+"/file", data)
+	if err := os.Mkdir(subDir+"/new", 0o755); !errors.Is(err, unix.EROFS) {
+		t.Errorf("writing to the read-only subPath: %v", err)
+	}
+	if file, dir := mountsAt(t, subFile), mountsAt(t, subDir); file != 1 || dir != 1 {
+		t.Errorf("the file has %d mounts and the directory has %d, want 1 each", file, dir)
+	}
+}
+
+// canMountBeneath reports whether the kernel is Linux 6.5 or later.
+func canMountBeneath(t *testing.T) bool {
+	var name unix.Utsname
+	var major, minor int
+	must(t, unix.Uname(&name))
+	must(t, errorOf(fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor)))
+	return major > 6 || major == 6 && minor >= 5
+}
+
 func testMounterIsKilled(t *testing.T, x *fixture, a, _ *kubeNode) {
 	id, data := x.create(t, quickRecovery()), []byte("durable")
 	at, dir := a.mount(t, id, capability("sync_close"))

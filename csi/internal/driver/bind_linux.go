@@ -16,8 +16,12 @@ import (
 	"github.com/foci-store/foci/csi/internal/mounter"
 )
 
-// errUnbindable means that a path of the volume is missing, is a link, or has another type than its mount point.
-var errUnbindable = errors.New("the path has been removed or replaced")
+// errUnbindable means that a path of the volume is missing, is a link, has another type than its mount point, or has a
+// dead mount that this kernel cannot replace.
+var errUnbindable = errors.New("the kubelet must mount the path again")
+
+// moveMountBeneath is the flag MOVE_MOUNT_BENEATH of Linux 6.5.
+const moveMountBeneath = 0x200
 
 // bind mounts a path of the staged volume at mountPoint, on top of any mount that is there. The mount has its attributes
 // before it is attached. Changing them afterwards would leave a writable mount after a crash, and would not propagate
@@ -47,12 +51,23 @@ func (p *publication) bind(path, mountPoint string) error {
 		return bindError(mountPoint, err)
 	}
 	switch err := unix.MoveMount(tree, "", unix.AT_FDCWD, mountPoint, unix.MOVE_MOUNT_F_EMPTY_PATH); {
+	case path != "." && err == unix.ENOENT:
+		return replaceFromBeneath(tree, mountPoint)
 	case path != "." && (err == unix.EINVAL || err == unix.ENOTDIR):
 		return fmt.Errorf("%w: %w", errUnbindable, err)
 	case err != nil:
 		return bindError(mountPoint, err)
 	}
 	return nil
+}
+
+// replaceFromBeneath attaches tree beneath the dead mount of a subPath, and then removes the dead mount. Linux refuses a
+// mount on top of a path that it considers deleted, and one failed lookup in the dead mount has that effect.
+func replaceFromBeneath(tree int, mountPoint string) error {
+	if err := unix.MoveMount(tree, "", unix.AT_FDCWD, mountPoint, unix.MOVE_MOUNT_F_EMPTY_PATH|moveMountBeneath); err != nil {
+		return fmt.Errorf("%w: %w", errUnbindable, err)
+	}
+	return mounter.RemoveIfDead(mountPoint)
 }
 
 // openStaged opens a path of the staged volume. Pods control the volume's content, so it follows no link.
@@ -90,13 +105,13 @@ func bindError(target string, err error) error {
 // and marks it with nodiratime, which has no other effect on a volume.
 func canCover(published *mountinfo.Info) bool { return hasOption(published.Options, "nodiratime") }
 
-// cover mounts the staged volume on top of a pod's dead mounts. The lowest dead mount at each path stays, so that the
+// cover mounts the staged volume on top of a pod's dead mounts. Each path keeps at least one mount, so that the
 // directory on the node's own disk is never visible to a starting container.
 //
 // The target comes last, so that a crash leaves it dead and the next repair completes the work.
 func (p *publication) cover(table mounter.Table) error {
 	// Unmounting propagates to the subPath mounts, and must therefore precede their repair.
-	if err := removeUpperDead(table, table.At(p.target)); err != nil {
+	if err := removeUpperDead(table, p.target); err != nil {
 		return err
 	}
 	for _, m := range subPathMounts(table, p.target) {
@@ -111,14 +126,18 @@ func (p *publication) cover(table mounter.Table) error {
 }
 
 // coverAt mounts a path of the volume at mountPoint if the mount there is dead. The mounts of one pod propagate to each
-// other, so an earlier call may have done the work.
+// other, so an earlier call may have done the work. It never covers a live mount, because the kubelet would write an
+// empty file through the lower mount when it renews a subPath.
 func (p *publication) coverAt(path, mountPoint string) error {
-	dead, table, err := mountAt(p.request.VolumeId, mountPoint)
-	if err != nil || dead == nil || !mounter.IsDead(mounter.Probe(mountPoint)) {
+	mounted, table, err := mountAt(p.request.VolumeId, mountPoint)
+	if err != nil || mounted == nil {
 		return err
 	}
-	if err := removeUpperDead(table, dead); err != nil {
+	if err := removeUpperDead(table, mountPoint); err != nil {
 		return err
+	}
+	if !mounter.IsDead(mounter.Probe(mountPoint)) {
+		return nil
 	}
 	if err := p.bind(path, mountPoint); err != nil {
 		return err
@@ -128,11 +147,11 @@ func (p *publication) coverAt(path, mountPoint string) error {
 }
 
 // removeUpperDead removes a dead mount if it covers another mount, which limits a path to two mounts.
-func removeUpperDead(table mounter.Table, m *mountinfo.Info) error {
-	if !table.Covers(m) {
+func removeUpperDead(table mounter.Table, mountPoint string) error {
+	if !table.IsStacked(mountPoint) {
 		return nil
 	}
-	return mounter.RemoveIfDead(m.Mountpoint)
+	return mounter.RemoveIfDead(mountPoint)
 }
 
 // subPathMounts returns the topmost mounts that the kubelet has made for the subPath fields of a published volume. For

@@ -35,9 +35,17 @@ func (t Table) At(dir string) *mountinfo.Info {
 	return nil
 }
 
-// Covers reports whether m is mounted on top of another mount at the same path.
-func (t Table) Covers(m *mountinfo.Info) bool {
-	return slices.ContainsFunc(t, func(below *mountinfo.Info) bool { return below.ID == m.Parent && below.Mountpoint == m.Mountpoint })
+// IsStacked reports whether a mount at dir is on top of another mount at dir.
+func (t Table) IsStacked(dir string) bool {
+	var here Table
+	for _, m := range t {
+		if m.Mountpoint == dir {
+			here = append(here, m)
+		}
+	}
+	return slices.ContainsFunc(here, func(upper *mountinfo.Info) bool {
+		return slices.ContainsFunc(here, func(lower *mountinfo.Info) bool { return lower.ID == upper.Parent })
+	})
 }
 
 // SameProcess reports whether two mount points belong to one mount process.
