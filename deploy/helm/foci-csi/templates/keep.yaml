@@ -13,6 +13,7 @@ metadata:
   labels: {{ include "foci-csi.labels" (list . "keep") }}
 spec:
   backoffLimit: 2
+  activeDeadlineSeconds: 1800
   ttlSecondsAfterFinished: 3600
   template:
     metadata:
@@ -28,12 +29,23 @@ spec:
           args: [keep-mounters, {{ quote .Release.Namespace }}, {{ quote $mounter }}]
           resources: {{ include "foci-csi.resources" (list .Values.sidecars.resources "10m" "32Mi") }}
           securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          volumeMounts:
+            - {name: account, mountPath: /var/run/secrets/kubernetes.io/serviceaccount, readOnly: true}
+      # The API server accepts an automatically mounted token for up to a year. Ten minutes is the shortest lifetime.
+      volumes:
+        - name: account
+          projected:
+            sources:
+              - serviceAccountToken: {path: token, expirationSeconds: 600}
+              - configMap: {name: kube-root-ca.crt, items: [{key: ca.crt, path: ca.crt}]}
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ $name }}
+automountServiceAccountToken: false
 ---
+# A Role cannot select pods by label, and the names of a DaemonSet's pods are random.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
