@@ -156,7 +156,7 @@ func TestScalingRestartsNoPod(t *testing.T) {
 	}
 }
 
-// A pod without requests is the first that a kubelet evicts. A default request must not exceed a limit that the user sets.
+// A kubelet evicts pods without requests first. A default request must not exceed a limit that the user sets.
 func TestChartResources(t *testing.T) {
 	for values, want := range map[string]string{
 		"{}":                                   `{"requests":{"cpu":"250m","memory":"512Mi"}}`,

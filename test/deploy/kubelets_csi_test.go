@@ -124,7 +124,7 @@ func (v *volumes) mountPID(m *machine) string {
 
 func (v *volumes) killMount(m *machine) { m.mustShell("kill -9 " + v.mountPID(m)) }
 
-// restartKubelet ends the machine's kubelet, which the machine starts again.
+// restartKubelet ends the machine's kubelet. The script machine.sh restarts the kubelet.
 func restartKubelet(m *machine) { m.mustShell("kill -9 $(pgrep -x kubelet)") }
 
 // awaitCleanup deletes the claim, and waits until no mount, attachment, recorded request or volume is left.

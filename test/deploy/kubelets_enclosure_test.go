@@ -23,7 +23,7 @@ import (
 const enclosureVariable = "FOCI_ENCLOSURE"
 
 // enclose runs the present test again in an enclosure, which is a set of namespaces and cgroups with a read-only root and
-// no route out. The images are built before that. The outer call returns "" when the enclosed test has ended, and the
+// no route out. The images are built first. The outer call returns "" when the enclosed test has ended, and the
 // enclosed call returns its writable directory.
 func enclose(t *testing.T, images []image) string {
 	if dir := os.Getenv(enclosureVariable); dir != "" {
@@ -81,7 +81,7 @@ var kubeletPrograms = []string{
 	"containerd", "containerd-shim-runc-v2", "ctr", "runc", "busybox", "ip", "nft", "unshare", "nsenter", "setpriv", "pkill", "git", "tar",
 }
 
-// needKubelets skips the test unless it is asked for and the machine can run it. It returns the directory that
+// needKubelets skips the test unless FOCI_KUBELETS is set and the machine can run it. It returns the directory that
 // fetch-runtime.sh has filled, and adds that directory's programs to PATH.
 func needKubelets(t *testing.T) string {
 	if os.Getenv("FOCI_KUBELETS") == "" {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// slowRefills makes a refill of the test's data take seconds, as a refill of a large disk takes hours.
+// slowRefills stretches a refill of the test's data to seconds, to imitate the long refill of a large disk.
 const slowRefills = `{buckets: [{name: docs, versioning: true}], settings: 'repair.rate = "1MiB"'}`
 
 // holdMessage is part of the line that a pod logs if it delays its stop.

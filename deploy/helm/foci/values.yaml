@@ -110,7 +110,7 @@ podLabels: {}
 # Longest time for which a surplus pod keeps running to move its data, in seconds.
 drainSeconds: 86400
 
-# Longest time for which a pod that is asked to stop keeps serving because the cluster cannot spare it, in seconds.
+# A pod that is asked to stop keeps serving while the cluster cannot spare it, for at most this many seconds.
 # With 0, the pod does not wait. If drainSeconds is less than holdSeconds + 30, the chart raises it to that sum.
 holdSeconds: 600
 

@@ -19,7 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
-// newCrowdedCluster starts six nodes on three machines, each of which holds two groups. The nodes of machine m0 and m1 have
+// newCrowdedCluster starts six nodes on three machines, each of which holds two groups. The nodes of machines m0 and m1 have
 // a configured directory.
 func newCrowdedCluster(t *testing.T, change func(*node.Config)) *faultyCluster {
 	c := &faultyCluster{t: t}
@@ -143,7 +143,7 @@ func TestSpreadResumesAndWaitsForAMissingDisk(t *testing.T) {
 	for _, n := range c.Nodes {
 		n.SetRates(0, unlimitedRate, 0)
 	}
-	for _, m := range l.Moves { // A restart ends the pause that the low rate has begun.
+	for _, m := range l.Moves { // A restart ends the pause that the low rate limit has caused.
 		i := slices.Index(l.NodeIDs(), l.Backend(m.To).Node)
 		c.check(errors.Join(c.Stop(i), c.Start(i)))
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 )
 
-// placesFrom gives each node the machine and the zone with the letter at its index. A space stands for no report.
+// placesFrom names node i's machine and zone after letter i of the given strings. A space stands for no report.
 func placesFrom(l *Layout, machines, zones string) Places {
 	ps := Places{}
 	for i := range machines {
@@ -22,7 +22,7 @@ func TestToleranceCountsPlaces(t *testing.T) {
 	l := snapshot(t, inState(t, erasure.Coding))
 	for _, c := range []struct {
 		machines, zones string
-		want            [3]int // want holds the failures of nodes, machines and zones.
+		want            [3]int // want holds the tolerated failures of nodes, machines and zones.
 	}{
 		{"", "", [3]int{2, 2, 2}},
 		{"aabbcc", "", [3]int{2, 1, 1}},
@@ -40,7 +40,7 @@ func TestToleranceCountsPlaces(t *testing.T) {
 func TestKeepersSpread(t *testing.T) {
 	for _, c := range []struct {
 		machines, zones string
-		want            [2]int // want holds the pairs of keepers that share a machine and a zone.
+		want            [2]int // want counts the pairs of keepers that share a machine, and the pairs that share a zone.
 	}{
 		{"aaabbc", "", [2]int{0, 0}},
 		{"aaaabb", "", [2]int{1, 1}},

@@ -125,7 +125,7 @@ func TestPlanWorsensNoSetAndSettles(t *testing.T) {
 	}
 }
 
-// Whatever the order in which the nodes join, the result is as good as that of the founders.
+// In any order of joining, Join spreads the groups as well as Found does.
 func TestJoinInAnyOrder(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -123,8 +123,8 @@ func sampleLocations() []Location {
 	}
 }
 
-// withLocations returns the lengths of the optional endings of a message whose last two fields are a field
-// of the given length and a list of locations.
+// withLocations returns the lengths of a message's optional suffixes. The message ends with a field of the
+// given length, followed by a list of locations.
 func withLocations(length int, locations []Location) []int {
 	n := len(appendLocations(nil, locations))
 	return []int{n, n + length}

@@ -22,7 +22,7 @@ func TestProofsTravel(t *testing.T) {
 	bare := Routes{Epoch: 1, Routes: []Route{proven(0, 0), proven(0, 0)}, Want: []foci.NodeID{{7}}}
 	full := bare
 	full.Routes = []Route{proven(0, 0), proven(MaxProofCert, MaxProofSig)}
-	first := len(bare.Append(nil)) - 4 - 4 // all that protocol 1 knows
+	first := len(bare.Append(nil)) - 4 - 4 // the length of the message in protocol 1
 	if !bytes.Equal(bare.Append(nil)[:first], full.Append(nil)[:first]) {
 		t.Error("the routes themselves look another way")
 	}

@@ -52,8 +52,8 @@ func (c podConn) Write(b []byte) (int, error) {
 
 var podName = route.Address{Host: "n2.test", Port: 1025, Family: route.IPv4}
 
-// startPods starts node 1, and gives it a link to node 2 by a name that resolves to the IP address
-// cached, or does not resolve if cached is empty.
+// startPods starts node 1, and gives it a link to node 2 by a DNS name. The argument cached is the IP
+// address to which the name resolves. If cached is empty, the name does not resolve.
 func startPods(t *testing.T, cached string) (*podNet, *node, *Link) {
 	p := &podNet{t: t, names: map[string]string{podName.Host: cached}, pods: map[string]pod{}}
 	first := p.start(1, 1, "10.0.0.1")

@@ -26,8 +26,8 @@ spec:
         {{- end }}
     spec:
       serviceAccountName: {{ .Release.Name }}-node
-      # The API server copies each of these two fields to the other. A rollback to a chart without a service account
-      # removes only the fields that Helm has set, so Helm must set both.
+      # The API server fills in serviceAccount and serviceAccountName from each other.
+      # A rollback to a chart without a service account removes only the fields that Helm has set, so Helm must set both.
       serviceAccount: {{ .Release.Name }}-node
       enableServiceLinks: false
       # A pod stops within seconds, unless the cluster cannot spare it, or it drains because replicas was lowered.
@@ -128,7 +128,7 @@ spec:
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: {drop: [ALL]}
-          {{- /* The default is not in values.yaml, because Helm would merge it with a lower limit that the user has set. */}}
+          {{- /* The default is not in values.yaml, because Helm would merge it with the user's limits, and a request could exceed its limit. */}}
           resources: {{ default (dict "requests" (dict "cpu" "250m" "memory" "512Mi")) $v.resources | toJson }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/foci}
