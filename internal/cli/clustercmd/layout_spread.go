@@ -60,7 +60,7 @@ type spreader struct {
 	changeFlags
 	a     *command.App
 	cl    *client.Client
-	epoch foci.Epoch // epoch is that of the last layout that the command has planned from or has created.
+	epoch foci.Epoch // epoch identifies the newest layout that the command has read or created.
 }
 
 // spreadPlan is the JSON output of foci layout spread.

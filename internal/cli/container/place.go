@@ -25,8 +25,8 @@ type Placing struct {
 	GroupFixedBy string
 }
 
-// findPlace sets the pod's machine and zone. The value settings takes precedence. The zone stays unknown if it needs the
-// Kubernetes API and the API does not respond.
+// findPlace sets the pod's machine and zone. The chart's value "settings" takes precedence. The zone stays unknown
+// if it must be read from the Kubernetes API and the API does not respond.
 func (p *Pod) findPlace(ctx context.Context, zone string) error {
 	if err := cmp.Or(settings.CheckPlace(envPodNode, p.kubeNode), settings.CheckPlace(envPodZone, zone)); err != nil {
 		return err

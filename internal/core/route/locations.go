@@ -108,8 +108,8 @@ func (r *Routes) Fits(l wire.Location) bool {
 	})
 }
 
-// Shareable returns the locations to send to other processes: of one node's locations that fit its
-// entry, the first for each route table and address family.
+// Shareable returns the locations of one node to send to other processes. For each route table and
+// address family, it picks the first location that fits the node's entry.
 func (r *Routes) Shareable(locations []wire.Location) []wire.Location {
 	var best []wire.Location
 	for _, l := range locations {

@@ -10,7 +10,7 @@ import (
 // Found returns the groups of a new cluster's members, whose present groups are only a preference. The result uses the same
 // groups. It keeps the preference unless another assignment leaves the domains with fewer groups.
 //
-// A cluster shrinks by its last members. The first domains therefore get different groups, unless that costs capacity.
+// Shrinking a cluster removes its last members. The first domains therefore get different groups, unless that costs capacity.
 func Found(members []Member) []foci.Group {
 	var groups []foci.Group
 	var domains []string
@@ -29,7 +29,7 @@ func Found(members []Member) []foci.Group {
 	if !isMixed || len(domains) < len(groups) {
 		return Plan(members, [][]foci.Group{groups})
 	}
-	// No data exists yet, so the balance counts and the number of changes does not.
+	// No data exists yet, so only the balance matters, not the number of changes.
 	byWeight := func(a, b string) int { return cmp.Compare(weightOf[b], weightOf[a]) }
 	assign := func(order []string) (groupOf map[string]foci.Group, smallest uint64) {
 		weights, groupOf := map[foci.Group]uint64{}, map[string]foci.Group{}
@@ -62,7 +62,7 @@ func lightest(candidates []foci.Group, weights map[foci.Group]uint64, preferred 
 }
 
 // Join returns one of the given groups for a new node. The node's present group is a preference, which applies if all
-// nodes share one domain or none do. The argument waiting lists the domain of each other node that is about to join.
+// nodes are in one domain or each has its own. The argument waiting lists the domain of each other node that is about to join.
 //
 // The node takes a group that its domain already holds. It opens a group without members instead if too few new domains
 // are waiting to open all such groups.

@@ -113,7 +113,7 @@ func crowdedKeepers(l *layout.Snapshot, places layout.Places) (found []Finding) 
 	return found
 }
 
-// unfinishedSpread reports the reservations that no running move explains.
+// unfinishedSpread reports the reservations that remain although no data is moving.
 func (p *placement) unfinishedSpread() (found []Finding) {
 	if len(p.Moves) > 0 {
 		return nil

@@ -22,8 +22,8 @@ func PlacesOf(nodes []client.NodeStatus) layout.Places {
 	return places
 }
 
-// domainNamer returns the function that names the failure domain by which the given nodes are placed. The domains are the
-// zones if every node has a zone, and if the zones separate each of the given numbers of groups as well as the machines do.
+// domainNamer returns a function that names a node's failure domain. The domains are the zones if every node has a zone,
+// and if no count in groupCounts forces a zone to hold more groups than a machine would have to hold.
 // Otherwise the domains are the machines.
 func domainNamer(places layout.Places, nodes []foci.NodeID, groupCounts ...int) func(foci.NodeID) string {
 	machines, zones := map[layout.Domain]bool{}, map[layout.Domain]bool{}

@@ -30,9 +30,9 @@ type StopVerdict struct {
 	WaitFor      []string `json:"wait_for,omitempty"` // WaitFor lists the conditions that must end first.
 	Warnings     []string `json:"warnings,omitempty"` // Warnings lists the effects that do not forbid the stop.
 
-	// Needed reports that the nodes keep something working that a healthy cluster would keep working without them.
+	// Needed reports that a bucket or the keepers would stop working without the nodes, though not in a healthy cluster.
 	Needed bool `json:"-"`
-	// NeededLater reports that something has already stopped working, and that the nodes are needed once it works again.
+	// NeededLater reports that a bucket or the keepers have already stopped working, and will need the nodes afterwards.
 	// One missed status request has the same effect as an outage.
 	NeededLater bool `json:"-"`
 }
