@@ -47,7 +47,7 @@ func keepMountersCommand() *cobra.Command {
 				return nil
 			}
 			if time.Since(start) > keepPatience || !wait.For(c.Context(), keepInterval) {
-				return fmt.Errorf("cannot mark the mounter pods: %w (the mounts keep running; upgrade with mounter.markUpdated=false and without --wait)", err)
+				return fmt.Errorf("cannot mark the mounter pods: %w (the mounts keep running; upgrade with mounter.markUpdated=false and --wait=legacy)", err)
 			}
 		}
 	}

@@ -49,7 +49,7 @@ func (d Publications) remove(target string) error {
 	return nil
 }
 
-// load returns all requests that it can read, also if it returns an error.
+// load returns all requests that it can read, even if it returns an error.
 func (d Publications) load() (all []*csi.NodePublishVolumeRequest, failure error) {
 	entries, failure := os.ReadDir(string(d))
 	if errors.Is(failure, fs.ErrNotExist) {

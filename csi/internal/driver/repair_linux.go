@@ -39,7 +39,7 @@ var repairBackoff = backoff.Policy{First: time.Second, Max: 30 * time.Second}
 //
 // A repair maintains these invariants:
 //
-//  1. A path that a container may start on always has a mount of the volume, dead or alive. If a step fails, containers
+//  1. A path that the kubelet mounts into a container always has a mount of the volume, dead or alive. If a step fails, containers
 //     therefore fail too, and cannot write to the node's own disk.
 //  2. A repair mounts only where a dead mount is. After a reboot, only the kubelet decides which volumes the node uses.
 func (n *Node) KeepRepairing(ctx context.Context) {

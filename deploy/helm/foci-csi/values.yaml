@@ -40,7 +40,7 @@ controller:
   nodeSelector: {}
   tolerations: []
   priorityClassName: system-cluster-critical
-  # Empty requests 50m of CPU and 128Mi of memory.
+  # If this value is empty, the container requests 50m of CPU and 128Mi of memory.
   resources: {}
 
 # The placement applies to the node service and to the mount service. Narrowing it ends the mounts on the excluded nodes.
@@ -49,11 +49,11 @@ node:
   tolerations:
     - operator: Exists
   priorityClassName: system-node-critical
-  # Empty requests 10m of CPU and 32Mi of memory.
+  # If this value is empty, the container requests 10m of CPU and 32Mi of memory.
   resources: {}
 
 mounter:
-  # Empty requests 100m of CPU and 256Mi of memory. Raise the requests for nodes with several busy volumes.
+  # If this value is empty, the container requests 100m of CPU and 256Mi of memory. Raise the requests for nodes with several busy volumes.
   # Avoid a memory limit, because exceeding it ends all mounts of the node.
   resources: {}
   # Seconds that the mounts get to store their changes when the pod is deleted.
@@ -68,5 +68,5 @@ sidecars:
   resizer: registry.k8s.io/sig-storage/csi-resizer:v1.14.0
   snapshotter: registry.k8s.io/sig-storage/csi-snapshotter:v8.3.0
   registrar: registry.k8s.io/sig-storage/csi-node-driver-registrar:v2.14.0
-  # Empty requests 10m of CPU and 32Mi of memory for each sidecar.
+  # If this value is empty, each sidecar requests 10m of CPU and 32Mi of memory.
   resources: {}

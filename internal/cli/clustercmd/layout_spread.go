@@ -31,7 +31,7 @@ shows the tolerance and the room after the drain. The room grows again when the 
 
 The nodes continue if the command is interrupted. Repeat the command to wait for them, to resume a
 canceled drain, or to begin the moves that had to wait. The command refuses to begin if a node is
-down or a disk lacks room. It needs an administrator credential.
+down or a disk lacks room. It needs feature level 4 and an administrator credential.
 
   # Show which nodes would move, and the effect
   foci layout spread --dry-run
@@ -151,7 +151,7 @@ func (s *spreader) step(ctx context.Context) (isDone bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	q.Warning = "this moves " + display.Plural(len(moves), "node") + " to other groups, and deletes their files once their data is on other nodes"
+	q.Warning = "this moves " + display.Plural(len(moves), "node") + " to other groups, and deletes their old backends' files once the data is on other nodes"
 	return false, s.begin(ctx, status, q, moves)
 }
 
@@ -262,5 +262,5 @@ func spreadProgress(l *layout.Snapshot) string {
 	if r := l.Reservations(); len(l.Moves) == 0 {
 		return fmt.Sprintf("node %s has not joined group %d yet; its log says why", l.NodeName(r[0].Node), r[0].Target)
 	}
-	return fmt.Sprintf("data is moving to %s; %s yet to join a group", display.Plural(len(l.Moves), "backend"), display.Plural(len(l.Reservations()), "disk"))
+	return fmt.Sprintf("data is moving to %s; waiting for %s to join a group", display.Plural(len(l.Moves), "backend"), display.Plural(len(l.Reservations()), "disk"))
 }

@@ -26,11 +26,11 @@ missing shards. It also refuses to break the keepers' majority while another kee
 
 The exit status is 0 only for yes. Otherwise the command says what would stop working, and what to
 wait for. If even a healthy cluster cannot spare the nodes, as with one or two groups, the command
-fails at once, also with --wait.
+fails at once, even with --wait.
 
 The command changes and reserves nothing. Stop one set of nodes at a time, and check again before
 the next set. A node that is down reports no machine or zone, so --machine and --zone skip it.
-For nodes without the setting machine, --machine also accepts the host name.
+For a node outside a container that has the default machine name, --machine also accepts the host name.
 
   # Check one node
   foci node can-stop b
@@ -99,7 +99,7 @@ func (s *canStopFlags) run(ctx context.Context, a *command.App, cl *client.Clien
 	case err != nil || v.CanStop:
 		return err
 	case v.WaitingHelps:
-		return &foci.Error{Kind: foci.Busy, Msg: names + " cannot be stopped now: " + v.Why(), Fix: "wait with --wait; foci doctor names any problem that does not end by itself"}
+		return &foci.Error{Kind: foci.Busy, Msg: names + " cannot be stopped now: " + v.Why(), Fix: "repeat the command with --wait; foci doctor names any problem that does not end by itself"}
 	}
 	return &foci.Error{
 		Kind: foci.NoQuorum, Msg: names + " cannot be stopped without an outage: " + v.Why(),
@@ -173,7 +173,7 @@ func chooseByPlace(chosen map[foci.NodeID]bool, nodes []client.NodeStatus, kind 
 			}
 		}
 		if !found {
-			return &foci.Error{Kind: foci.NotFound, Where: kind + " " + foci.Clip(place), Msg: "no running node reports this " + kind, Fix: "run foci nodes --json to see the " + kind + " of each node"}
+			return &foci.Error{Kind: foci.NotFound, Where: kind + " " + foci.Clip(place), Msg: "no running node reports this " + kind, Fix: "run foci nodes to see the " + kind + " of each node"}
 		}
 	}
 	return nil

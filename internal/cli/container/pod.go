@@ -253,7 +253,7 @@ func (p *Pod) checkPlacement(ctx context.Context) error {
 	if own := plannedGroup(l, p.served.ID()); own != 0 && len(p.spec.Zones) > 0 {
 		group, err := p.group(ctx, l.Layout)
 		if err == nil && group != own {
-			err = fmt.Errorf("the pod's zone belongs to group %d, but its node is in group %d, so one zone may hold several replicas: reorder the value zones", group, own)
+			err = fmt.Errorf("the pod's zone belongs to group %d, but its node is in group %d, so one zone may hold several replicas: reorder the list zones in the chart's values", group, own)
 		}
 		if err != nil {
 			return err

@@ -41,7 +41,7 @@ has one of these kinds:
   redundancy          a bucket loses its quorum with one node, although three storage nodes are up
   crowded node        a node holds more groups of a bucket than the bucket's erasure code tolerates
   crowded machine     a bucket survives the loss of any node, but not that of one machine
-  crowded zone        a bucket loses its quorum with one zone, although a better placement exists
+  crowded zone        a bucket loses its quorum if one zone fails, although a better placement exists
   crowded keepers     one machine runs a majority of the keepers
   unfinished spread   a disk that foci layout spread moves has not joined its new group
   missing shards      a backend has shards to rebuild, or cannot decode a record

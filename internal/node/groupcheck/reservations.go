@@ -23,7 +23,7 @@ func CheckReservations(l *layout.Snapshot, next *layout.Layout, q *status.Change
 		}
 		if isNew && (old == nil || old.Node != r.Node || !slices.Contains(q.Remove, r.Old) || old.Dir != "" && old.Dir != r.DataDir) {
 			return &foci.Error{
-				Kind: foci.Invalid, Where: "directory " + foci.Clip(r.Dir), Msg: "the name and the group denote a reservation, but the request does not drain such a backend of the node",
+				Kind: foci.Invalid, Where: "directory " + foci.Clip(r.Dir), Msg: "this directory name and group are reserved for foci layout spread, and the request does not drain the backend that they name",
 				Fix: "choose another directory or group, or move the node with foci layout spread",
 			}
 		}

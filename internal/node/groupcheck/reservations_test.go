@@ -24,7 +24,7 @@ func TestReservationsDeleteOnlyDrainedBackends(t *testing.T) {
 		c.want(groupcheck.CheckReservations(c.l, next, q), refusal)
 		return next
 	}
-	const noDrain, wouldDelete = "does not drain such a backend", "would delete the objects"
+	const noDrain, wouldDelete = "does not drain the backend", "would delete the objects"
 	reserve(layout.Backend{ID: foci.BackendID{1}, Node: old.Node}, "/another/cluster", noDrain)
 	reserve(layout.Backend{ID: old.ID, Node: heir.Node}, old.Dir, noDrain, old.ID)
 	reserve(old, "../backup", noDrain, old.ID)
