@@ -23,6 +23,7 @@ func TestKubelets(t *testing.T) {
 
 		t.Log("Each machine is replaced with its disks, as soon as the disruption budget allows.")
 		l.reroute(k.addMachines(3)[0])
+		k.mustKubectl("cordon", "machine-1", "machine-2", "machine-3")
 		s.pinPods(4, 5, 6, 5, 6, 4) // Groups by ordinal would give each machine two groups.
 		for _, pod := range []string{"foci-2", "foci-1"} {
 			s.retireMachineOf(pod, "foci-0")
