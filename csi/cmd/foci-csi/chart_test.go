@@ -30,6 +30,7 @@ type manifest struct {
 		Template       struct {
 			Spec struct {
 				Priority   string `yaml:"priorityClassName"`
+				HostPID    bool   `yaml:"hostPID"`
 				Containers []struct {
 					Name, Image string
 					Args        []string
@@ -110,6 +111,9 @@ func TestChartRepeatsItsJob(t *testing.T) {
 // checkPod checks the flags of the driver's containers, and returns their subcommands.
 func checkPod(t *testing.T, m *manifest) (commands []string) {
 	pod := &m.Spec.Template.Spec
+	if m.Kind == "DaemonSet" && !pod.HostPID {
+		t.Errorf("%s cannot see the processes of the containers", m.Metadata.Name)
+	}
 	secrets := map[string]bool{}
 	for _, v := range pod.Volumes {
 		secrets[v.Name] = v.Secret != nil

@@ -33,6 +33,7 @@ func TestDriver(t *testing.T) {
 		{"UnpublishFlushes", testUnpublishFlushes},
 		{"DeadMountsAreReplaced", testDeadMountsAreReplaced},
 		{"DeletedSubPaths", testDeletedSubPaths},
+		{"ReadOnlyFollower", testReadOnlyFollower},
 		{"MounterIsKilled", testMounterIsKilled},
 		{"MountsOfOldDriver", testMountsOfOldDriver},
 		{"MountServiceStops", testMountServiceStops},

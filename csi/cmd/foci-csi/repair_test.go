@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -183,6 +184,32 @@ func canMountBeneath(t *testing.T) bool {
 	must(t, unix.Uname(&name))
 	must(t, errorOf(fmt.Sscanf(unix.ByteSliceToString(name.Release[:]), "%d.%d", &major, &minor)))
 	return major > 6 || major == 6 && minor >= 5
+}
+
+// testReadOnlyFollower has the mount that a container gets for readOnly with mountPropagation: HostToContainer.
+func testReadOnlyFollower(t *testing.T, x *fixture, a, _ *kubeNode) {
+	id := x.create(t, quickRecovery())
+	_, target := a.mount(t, id, capability("sync_close"))
+	follower := a.path("container")
+	must(t, errors.Join(os.Mkdir(follower, 0o750), unix.Mount(target, follower, "", unix.MS_BIND, "")))
+	t.Cleanup(func() {
+		for mountsAt(t, follower) > 0 {
+			must(t, mounter.Detach(follower))
+		}
+	})
+	must(t, errors.Join(unix.Mount("", follower, "", unix.MS_SLAVE, ""), unix.Mount("", follower, "", unix.MS_BIND|unix.MS_REMOUNT|unix.MS_RDONLY, "")))
+
+	x.killMount(t, id, target)
+	testwait.True(t, patience, "the repair is refused", func() bool {
+		if os.Mkdir(follower+"/new", 0o755) == nil {
+			t.Fatal("the repair has made the read-only mount writable")
+		}
+		log, err := os.ReadFile(x.log.Name())
+		must(t, err)
+		return strings.Contains(string(log), "a new mount would be writable")
+	})
+	must(t, mounter.Detach(follower))
+	awaitRepair(t, target)
 }
 
 func testMounterIsKilled(t *testing.T, x *fixture, a, _ *kubeNode) {

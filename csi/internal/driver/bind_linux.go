@@ -110,6 +110,9 @@ func canCover(published *mountinfo.Info) bool { return hasOption(published.Optio
 //
 // The target comes last, so that a crash leaves it dead and the next repair completes the work.
 func (p *publication) cover(table mounter.Table) error {
+	if err := p.checkFollowers(table); err != nil {
+		return err
+	}
 	// Unmounting propagates to the subPath mounts, and must therefore precede their repair.
 	if err := removeUpperDead(table, p.target); err != nil {
 		return err

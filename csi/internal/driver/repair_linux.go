@@ -42,6 +42,7 @@ var repairBackoff = backoff.Policy{First: time.Second, Max: 30 * time.Second}
 //  1. A path that the kubelet mounts into a container always has a mount of the volume, dead or alive. If a step fails, containers
 //     therefore fail too, and cannot write to the node's own disk.
 //  2. A repair mounts only where a dead mount is. After a reboot, only the kubelet decides which volumes the node uses.
+//  3. A repair gives no container more access than the container had; see publication.checkFollowers.
 func (n *Node) KeepRepairing(ctx context.Context) {
 	repairs := map[string]*repair{}
 	var reported string

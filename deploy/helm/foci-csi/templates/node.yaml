@@ -12,6 +12,8 @@ spec:
       labels: {{ include "foci-csi.labels" (list . "node") }}
     spec:
       automountServiceAccountToken: false
+      # Before the service replaces a dead mount, it reads the containers' mount tables from /proc.
+      hostPID: true
       {{- include "foci-csi.placement" (list . .Values.node) | nindent 6 }}
       containers:
         - name: driver
