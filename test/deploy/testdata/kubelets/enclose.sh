@@ -11,8 +11,8 @@ shift
 mkdir "$root" "$dir/tmp"
 mount --bind -o ro / "$root"
 for hidden in tmp run dev; do mount -t tmpfs tmpfs "$root/$hidden"; done
-IFS=: read -ra visible <<<"$VISIBLE"
-for path in "${visible[@]}"; do
+IFS=: read -ra paths <<<"${VISIBLE:?}"
+for path in "${paths[@]}"; do
   mkdir -p "$root$path"
   mount --bind -o ro "$path" "$root$path"
 done
