@@ -198,7 +198,8 @@ func (s *spreader) preview(ctx context.Context, q *topology.Request) (plan *clie
 			continue
 		}
 		change := q.LayoutChange
-		change.AddBackends = slices.Concat(q.AddBackends[i:], q.AddBackends[:i])
+		change.AddBackends = append([]client.NewBackend{}, q.AddBackends[i:]...)
+		change.AddBackends = append(change.AddBackends, q.AddBackends[:i]...)
 		limited, cancel := context.WithTimeout(ctx, s.Timeout)
 		plan, err = s.cl.PlanLayout(limited, &change)
 		cancel()

@@ -170,6 +170,58 @@ func TestSpreadResumesAndWaitsForAMissingDisk(t *testing.T) {
 	}
 }
 
+func TestGiveUpASpreadAsAdvised(t *testing.T) {
+	t.Parallel()
+	c := startSlowSpread(t)
+	l := c.Nodes[0].Layout()
+	for _, m := range l.Moves {
+		c.foci("backend cancel " + m.To.Short())
+	}
+	advised := remedyTest{advice: []string{"to give up, run foci backend remove"}}
+	found := awaitFindings(t, "a finding for each reservation", func(found []doctor.Finding) bool {
+		return len(advised.commands(found)) == len(l.Reservations())
+	}, "-R", c.Addrs[0])
+	for _, line := range advised.commands(found) {
+		c.foci(line + " --yes")
+	}
+	awaitFindings(t, "the findings to go away", func(found []doctor.Finding) bool { return len(advised.commands(found)) == 0 }, "-R", c.Addrs[0])
+	for i := range 24 {
+		if got := c.foci(fmt.Sprint("get --read all docs/", i)); got != "content" {
+			t.Errorf("object %d is %q", i, got)
+		}
+	}
+}
+
+// Three groups on two machines cannot be spread until a node has moved to a third machine.
+func TestSpreadOntoANewMachineAsAdvised(t *testing.T) {
+	t.Parallel()
+	machines := []string{"m0", "m0", "m1", "m0"}
+	c := &faultyCluster{t: t}
+	var err error
+	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 3, Change: func(i int, cfg *node.Config) {
+		cfg.Place, cfg.KeepersNow, cfg.FillRate = layout.Place{Machine: machines[i]}, true, unlimitedRate
+	}})
+	c.check(err)
+	t.Cleanup(func() { c.check(c.Close()) })
+	c.put("docs/kept", keptContent)
+	advised := remedyTest{advice: []string{"and then run foci layout spread"}}
+	found := awaitFindings(t, "the finding", func(found []doctor.Finding) bool { return len(advised.commands(found)) > 0 }, "-R", c.Addrs[0])
+
+	c.check(c.Stop(3))
+	machines[3] = "m2"
+	c.check(c.Start(3))
+	clitest.Until(t, "the spread to finish", func() error { // The command refuses until it has reached the restarted node.
+		if status, _, errs := c.try(advised.commands(found)[0]+" --yes --wait", ""); status != command.StatusDone {
+			return errors.New(errs)
+		}
+		return nil
+	})
+	awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
+	if got := c.foci("get --read all docs/kept"); got != keptContent {
+		t.Errorf("after the remedy, the object contains %q", got)
+	}
+}
+
 // onWrite discards the output, and calls a function for each write.
 type onWrite func()
 

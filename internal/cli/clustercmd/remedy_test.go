@@ -76,6 +76,13 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 
 	"foci backend add NODE --group GROUP --dir DIR --wait, then foci backend remove": TestCrowdedNodeAsAdvised,
 
+	"preview the correction with foci layout spread --dry-run": TestSpreadSurvivesTheLossOfEachMachine,
+	"and apply it with foci layout spread --wait":              TestSpreadSurvivesTheLossOfEachMachine,
+	"wait for it with foci layout spread --wait":               TestSpreadSurvivesTheLossOfEachMachine,
+	"run foci layout spread --wait, and see":                   TestSpreadResumesAndWaitsForAMissingDisk,
+	"and then run foci layout spread":                          TestSpreadOntoANewMachineAsAdvised,
+	"to give up, run foci backend remove":                      TestGiveUpASpreadAsAdvised,
+
 	doubtAdvice: TestObjectInDoubtAsAdvised,
 }
 
