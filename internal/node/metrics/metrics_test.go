@@ -234,8 +234,8 @@ curl -H "Authorization: Bearer $(cat metrics.token)" http://10.0.0.17:9100/metri
 In Prometheus that is ` + "`authorization: {credentials_file: metrics.token}`" + `. The token and the metrics travel in plain text: on a network that
 is not yours, listen on loopback behind a proxy with TLS.
 
-The same address answers probes, without a token: ` + "`/healthz`" + ` with 200 while the process runs, and ` + "`/readyz`" + ` with 200 while the node serves requests and
-can stand in for another node, else with 503 and the [reason](../operations/monitoring.md#readiness) in a few words. ` + "`foci nodes`" + ` has the whole reason.
+The same address serves probes, which need no token. ` + "`/healthz`" + ` returns 200 while the process runs. ` + "`/readyz`" + ` returns 200 while the node is
+[ready](../operations/monitoring.md#readiness), and otherwise 503 with a short reason. ` + "`foci nodes`" + ` shows the full reason.
 
 A peer's label is its name in the layout, or its id. Series of channels are of those that this node has opened; incoming channels
 are summed by class, table and role, because transport clients come and go by the thousand. At most 4,096 channels have series of
