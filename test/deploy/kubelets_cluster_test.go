@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"os/exec"
@@ -68,15 +69,17 @@ func withKubernetes(t *testing.T, images []image, scenario func(*kubernetes), ap
 // overrideDNS makes cluster DNS serve the lines of a hosts file instead of the pods' real addresses.
 func (k *kubernetes) overrideDNS(hosts string) { write(k.t, k.file("hosts"), hosts) }
 
-func (k *kubernetes) kubectlCommand(args ...string) *exec.Cmd {
-	cmd := exec.Command("kubectl", args...)
+func (k *kubernetes) kubectlCommand(ctx context.Context, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, "kubectl", args...)
 	cmd.Env = []string{"HOME=" + k.dir, "KUBECONFIG=" + k.file("kubeconfig"), "PATH=" + os.Getenv("PATH")}
 	return cmd
 }
 
-// kubectl runs kubectl, and returns its output even if it fails.
+// kubectl runs kubectl, and returns its output even if it fails. It kills a kubectl that hangs, so that the error names the command.
 func (k *kubernetes) kubectl(args ...string) (string, error) {
-	cmd := k.kubectlCommand(args...)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	cmd := k.kubectlCommand(ctx, args...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -147,5 +147,5 @@ func (v *volumes) verify(reader string) {
 func (v *volumes) deletePods(names ...string) {
 	v.t.Helper()
 	v.wantOwnDisksUnused()
-	v.mustKubectl(append([]string{"delete", "pod", "--timeout", patience.String()}, names...)...)
+	v.mustKubectl(append([]string{"delete", "pod"}, names...)...)
 }

@@ -35,8 +35,7 @@ func TestKubeletsOutages(t *testing.T) {
 
 		for _, pods := range [][]string{threeNames[1:], threeNames} {
 			t.Log("These pods restart together, and serve once they are ready:", pods)
-			s.mustKubectl(append([]string{"delete", "pod", "--grace-period=1"}, pods...)...)
-			until(t, "the new pods are ready", func() error { return s.allReady(pods) })
+			s.restart(pods, "--grace-period=1")
 			for _, pod := range threeNames {
 				check(t, s.userAt(s.ipOf(pod)+":9000").putBatch(pod))
 			}
@@ -45,8 +44,7 @@ func TestKubeletsOutages(t *testing.T) {
 		}
 
 		t.Log("Pods that are all deleted together do not wait for each other.")
-		s.mustKubectl("delete", "pod", "--all", "--timeout", patience.String())
-		until(t, "the new pods are ready", func() error { return s.allReady(threeNames) })
+		s.restart(threeNames)
 		s.awaitHealthy()
 		l.endPhase("deleting all pods")
 
@@ -72,6 +70,17 @@ func TestKubeletsOutages(t *testing.T) {
 	})
 }
 
+// restart deletes pods together, and waits until their replacements are ready.
+func (s *store) restart(pods []string, flags ...string) {
+	s.t.Helper()
+	var resources []string
+	for _, pod := range pods {
+		resources = append(resources, "pods/"+pod)
+	}
+	s.delete(resources, flags...)
+	until(s.t, "the new pods are ready", func() error { return s.allReady(pods) })
+}
+
 // blockMesh drops the traffic between the machine's pods and their peers. The kubelet and S3 clients still reach the pods.
 func (m *machine) blockMesh() {
 	m.mustShell(`nft 'table ip cut { chain forward { type filter hook forward priority -10; tcp dport 1025 drop; tcp sport 1025 drop; }; }'`)
@@ -82,7 +91,7 @@ func (m *machine) unblockMesh() { m.mustShell("nft delete table ip cut") }
 // checkOperatorAccess opens the console as the docs say, and scrapes a pod at its address in the headless Service.
 func (s *store) checkOperatorAccess() {
 	t := s.t
-	forward := s.k.kubectlCommand("-n", s.namespace, "port-forward", "service/foci-console", "9001")
+	forward := s.k.kubectlCommand(t.Context(), "-n", s.namespace, "port-forward", "service/foci-console", "9001")
 	startLogged(t, forward, s.file("port-forward.log")).awaitLine(t, "Forwarding from")
 	if got := status(http.DefaultClient, "http://127.0.0.1:9001/login"); got != http.StatusOK {
 		t.Errorf("the console responds with %d", got)

@@ -89,6 +89,26 @@ func (s *store) evict(pod, query string) error {
 	return err
 }
 
+// delete deletes resources, such as pods/foci-0, and waits until each is gone or has been replaced. The wait of kubectl
+// 1.34 can miss a replacement of the same name, and then never ends.
+func (s *store) delete(resources []string, flags ...string) {
+	s.t.Helper()
+	uids := map[string]string{}
+	for _, resource := range resources {
+		uids[resource] = text(s.must(s.t, "GET", s.path(resource), nil), "metadata", "uid")
+	}
+	s.mustKubectl(slices.Concat([]string{"delete", "--wait=false"}, flags, resources)...)
+	for _, resource := range resources {
+		until(s.t, resource+" is deleted", func() error {
+			out, err := s.kubectl("get", resource, "--ignore-not-found", "-o", "jsonpath={.metadata.uid}")
+			if out == uids[resource] {
+				return errors.New("it still exists")
+			}
+			return err
+		})
+	}
+}
+
 // awaitReplaced waits until the pod with the given UID has been replaced by a pod of the same name.
 func (s *store) awaitReplaced(pod, uid string) {
 	s.t.Helper()

@@ -97,7 +97,7 @@ func (s *store) freezeDNS(pods ...string) {
 
 // giveEmptyVolume deletes the claim of a pod that waits for a discarded machine, so that the pod starts elsewhere.
 func (s *store) giveEmptyVolume(pod string) {
-	s.mustKubectl("delete", "persistentvolumeclaim/data-"+pod, "pod/"+pod)
+	s.delete([]string{"persistentvolumeclaims/data-" + pod, "pods/" + pod})
 }
 
 // cutOff disconnects a machine. Once the Service has dropped the machine's pods, every request must succeed, and every
