@@ -277,7 +277,7 @@ func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (
 		FS: disk.FS(), Dir: dir, Cluster: bs.cfg.Cluster, ID: lb.ID, Now: bs.cfg.Now, Logger: event.Of(bs.log, event.Disk),
 		ScrubEvery: bs.cfg.ScrubEvery, ScrubRate: bs.rates.scrub.Load(),
 		HistoryVersions: bs.cfg.HistoryVersions, HistoryAge: bs.cfg.HistoryAge,
-		Buckets: bs.bucketsOf(s), Keys: backendKeys{bs.env},
+		Buckets: bs.bucketsOf(s), Keys: backendKeys{bs.env}, Devices: &bs.devices,
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/node/rollback"
 	"github.com/foci-store/foci/internal/node/watchlist"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -29,6 +30,8 @@ type backendSet struct {
 	all     atomic.Pointer[map[foci.BackendID]servedBackend]
 	refused atomic.Pointer[map[foci.BackendID]refusedBackend]
 	rates   struct{ scrub, fill, compact atomic.Int64 } // current limits; see [Node.SetRates]
+
+	devices pace.Devices // devices schedules the background work of the backends.
 
 	mu sync.Mutex        // serializes changes to the maps and to id
 	id identity.Identity // id is the content of the identity file, which lists the backend directories.

@@ -8,8 +8,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/node/coder"
-	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -191,7 +189,7 @@ func (h coderHost) Propose(ctx context.Context, next *layout.Layout) error {
 	return rebalanceHost{h.n}.Propose(ctx, next)
 }
 
-func (h coderHost) NewPace() coder.Pace { return rebalance.NewPace(rebalanceHost{h.n}.Rate) }
+func (h coderHost) Rate() int64 { return rebalanceHost{h.n}.Rate() }
 
 func (h rebalanceHost) RebuildShards(ctx context.Context, l *layout.Snapshot, b *store.Backend, m *layout.Move) error {
 	return h.n.coder.Complete(ctx, l, b, m)

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -70,15 +71,27 @@ var errLate = &foci.Error{
 type hold struct {
 	disk   *diskwatch.Disk
 	ticket diskhealth.Ticket
+	load   pace.Request
 }
 
-func (h hold) end() { h.disk.Unhold(h.ticket) }
+func (h hold) end() {
+	h.disk.Unhold(h.ticket)
+	h.load.End()
+}
+
+// beginLoad makes the background work of a backend's device yield to a request, unless the request is background work itself.
+func beginLoad(in *mesh.Incoming, b *store.Backend) pace.Request {
+	if in.Class == foci.Recovery {
+		return pace.Request{}
+	}
+	return b.Device().BeginRequest()
+}
 
 // holdChannel records that a request is about to use a backend's disk on the goroutine that reads the
 // request's channel. If the disk hangs before the hold ends, the channel is closed.
 func (bs *backendSet) holdChannel(in *mesh.Incoming, b *store.Backend) hold {
 	d := bs.diskOf(b)
-	return hold{d, d.Hold(channelHolder{in})}
+	return hold{d, d.Hold(channelHolder{in}), beginLoad(in, b)}
 }
 
 // channelHolder is a request that uses a disk on the goroutine that reads or writes its channel.
@@ -105,8 +118,9 @@ func asyncIfLocal[M any](handler func(*mesh.Incoming, M)) func(*mesh.Incoming, M
 // streamedContent is content that the writer of a channel reads from the disk.
 type streamedContent struct {
 	*store.Content
-	in   *mesh.Incoming
-	disk *diskwatch.Disk
+	in      *mesh.Incoming
+	disk    *diskwatch.Disk
+	backend *store.Backend
 }
 
 // ReadAt fails instead of reading from a hung disk.
@@ -115,6 +129,7 @@ func (c *streamedContent) ReadAt(p []byte, off int64) (int, error) {
 		return 0, err
 	}
 	defer c.disk.Unhold(c.disk.Hold(channelHolder{c.in}))
+	defer beginLoad(c.in, c.backend).End()
 	return c.Content.ReadAt(p, off)
 }
 

@@ -114,7 +114,7 @@ func (rs *replicaService) sendContent(in *mesh.Incoming, b *store.Backend, m *wi
 	case m.Derive.Form == record.FormShard && len(reply.Entries) > 0 && reply.Entries[0].Shard.IsFull() && reply.Entries[0].IsCodable():
 		derive(in, b, m, reply.Entries[0].Version)
 	case content.Size() > maxBufferedFetch:
-		in.ReplySource(reply.Append(nil), &streamedContent{content, in, rs.backends.diskOf(b)})
+		in.ReplySource(reply.Append(nil), &streamedContent{content, in, rs.backends.diskOf(b), b})
 		return
 	default:
 		body := in.Lend(int(content.Size()))

@@ -85,8 +85,9 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func
 		return
 	}
 	// The request owns the record's memory until it is answered.
-	since := time.Now()
+	since, load := time.Now(), beginLoad(in, b)
 	b.Put(m, func(dup bool, err error) {
+		load.End()
 		end()
 		ticket.end()
 		err = write.outcome(err)

@@ -165,7 +165,7 @@ func (rs *replicaService) usableBackend(in *mesh.Incoming, which foci.BackendID,
 		})
 		return nil
 	}
-	rs.slow.bind(in, b.disk)
+	rs.slow.bind(in, b)
 	return b.Backend
 }
 

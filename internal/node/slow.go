@@ -4,7 +4,6 @@ import (
 	"sync"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -77,14 +76,14 @@ func (sr *slowRequests) serve(in *mesh.Incoming, handler func(*mesh.Incoming), f
 }
 
 // bind records which disk a request is about to use. It ignores requests that occupy no slot.
-func (sr *slowRequests) bind(in *mesh.Incoming, d *diskwatch.Disk) {
+func (sr *slowRequests) bind(in *mesh.Incoming, b servedBackend) {
 	if !in.Method.Row().Slow {
 		return
 	}
 	sr.mu.Lock()
 	defer sr.mu.Unlock()
 	if r := sr.all[in]; r != nil && r.hold.disk == nil {
-		r.hold = hold{d, d.Hold(&r.slot)}
+		r.hold = hold{b.disk, b.disk.Hold(&r.slot), beginLoad(in, b.Backend)}
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -28,12 +29,9 @@ type Host interface {
 	Lost(id foci.BackendID) error
 	// Propose commits the given layout. It fails if another layout was committed first.
 	Propose(ctx context.Context, next *layout.Layout) error
-	// NewPace returns a throttle for the background work of one backend.
-	NewPace() Pace
+	// Rate returns the limit for the work of one backend in bytes per second, or 0 if there is none.
+	Rate() int64
 }
-
-// Pace pauses after a unit of work, given the bytes that the work has moved and the time that it took on the local disk.
-type Pace func(ctx context.Context, bytes int64, took time.Duration) error
 
 // Coder converts the records of one node's backends.
 type Coder struct {
@@ -133,7 +131,7 @@ func (c *Coder) newConverter(b *store.Backend) converter {
 	if c.stalls[b.ID()] == nil {
 		c.stalls[b.ID()] = new(stalls)
 	}
-	return converter{c: c, b: b, pace: c.host.NewPace(), stalls: c.stalls[b.ID()]}
+	return converter{c: c, b: b, pace: b.Device().NewTask(pace.Normal, c.host.Rate), stalls: c.stalls[b.ID()]}
 }
 
 // isCurrent reports whether a worker's backend is still the one that the node serves. A refill may replace it.

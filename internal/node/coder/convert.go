@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -64,7 +65,7 @@ func (t *task) end(o outcome) {
 type converter struct {
 	c      *Coder
 	b      *store.Backend
-	pace   Pace
+	pace   *pace.Task
 	stalls *stalls
 }
 
@@ -174,10 +175,9 @@ func (v *converter) classify(t *task, held *wire.Inspected) (isGarbage, isUndeci
 func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
 	switch t.action {
 	case erasure.Shrink:
-		began := time.Now()
 		err := v.shrink(ctx, t)
 		if err != nil {
-			v.chargeFailure(ctx, t, began)
+			v.chargeFailure(ctx, t)
 		}
 		return done, err
 	case erasure.Abandon:
@@ -189,10 +189,9 @@ func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
 	case erasure.Ignore:
 		return ignored, nil
 	}
-	began := time.Now()
 	rec, bodies, err := v.c.read(ctx, t.Bucket, coded.Take(t.subject, t.replica.Group, t.action, t.census))
 	if err != nil {
-		v.chargeFailure(ctx, t, began)
+		v.chargeFailure(ctx, t)
 	}
 	if errors.Is(err, erasure.ErrUndecodable) {
 		if t.action = t.replica.GiveUp(t.census); t.action != erasure.Wait {
@@ -202,11 +201,10 @@ func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
 	if err != nil {
 		return waiting, err
 	}
-	received := time.Now()
-	err = v.store(ctx, t, rec)
+	err = v.pace.Do(ctx, func() (int64, error) { return 0, v.store(ctx, t, rec) })
 	bodies.Release()
 	if err != nil {
-		v.chargeFailure(ctx, t, began)
+		v.chargeFailure(ctx, t)
 		return waiting, err
 	}
 	if t.Entry.Shard.Form.IsStub() {
@@ -214,24 +212,16 @@ func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
 	} else {
 		v.c.expanded.Add(1)
 	}
-	return done, v.pace(ctx, int64(rec.Size), time.Since(received))
+	return done, v.pace.Charge(ctx, int64(rec.Size))
 }
 
-// maxFailureTime limits the duration of a failed attempt that is passed to the throttle. A longer attempt has mostly waited for a response.
-const maxFailureTime = 50 * time.Millisecond
-
-// chargeFailure throttles after a failed attempt, which may have read as much as a successful attempt.
-func (v *converter) chargeFailure(ctx context.Context, t *task, began time.Time) {
-	_ = v.pace(ctx, int64(t.Entry.Size), min(time.Since(began), maxFailureTime)) // The caller returns the attempt's own error.
+// chargeFailure charges the rate limit for a failed attempt, which may have read as much as a successful attempt.
+func (v *converter) chargeFailure(ctx context.Context, t *task) {
+	_ = v.pace.Charge(ctx, int64(t.Entry.Size)) // The caller returns the attempt's own error.
 }
-
-// shrinkShare divides a shrink's duration before the duration is passed to the throttle. Full copies take much space, so
-// shrinking runs faster than other background work.
-const shrinkShare = 4
 
 // shrink replaces a full copy by its shard. If another replica's shard is wrong, it sends that replica the full copy instead.
 func (v *converter) shrink(ctx context.Context, t *task) error {
-	began := time.Now()
 	full, err := v.b.Forms().Read(t.ID, t.Entry.Version)
 	if err == nil {
 		err = full.Check()
@@ -249,13 +239,13 @@ func (v *converter) shrink(ctx context.Context, t *task) error {
 		err = cmp.Or(err, error(erasure.ErrUndecodable))
 	}
 	if err == nil {
-		err = v.store(ctx, t, shard)
+		err = v.pace.Do(ctx, func() (int64, error) { return 0, v.store(ctx, t, shard) })
 	}
 	if err != nil {
 		return err
 	}
 	v.c.shrunk.Add(1)
-	return v.pace(ctx, int64(shard.Length), time.Since(began)/shrinkShare)
+	return v.pace.Charge(ctx, int64(shard.Length))
 }
 
 // store replaces the form of a task's record, and returns when the new form is durable. The write has the epoch of

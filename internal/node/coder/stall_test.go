@@ -1,7 +1,6 @@
 package coder
 
 import (
-	"context"
 	"log/slog"
 	"strings"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
@@ -55,11 +55,11 @@ func TestRefusedResultIsThrottledAndStalls(t *testing.T) {
 	if _, err := storetest.Put(b, full); err != nil {
 		t.Fatal(err)
 	}
-	var charged int64
-	v := converter{c: New(nil, log), b: b, stalls: new(stalls), pace: func(_ context.Context, bytes int64, _ time.Duration) error {
-		charged += bytes
-		return nil
-	}}
+	charged := false
+	v := converter{c: New(nil, log), b: b, stalls: new(stalls), pace: b.Device().NewTask(pace.Normal, func() int64 {
+		charged = true
+		return 0
+	})}
 	scheme := &erasure.Scheme{Code: record.Code{Data: 2, Parity: 1}, Groups: []foci.Group{1, 2, 3}, State: erasure.Coding}
 	shrink := &task{
 		HeldRecord: store.HeldRecord{ID: full.ID, Bucket: "bucket", Entry: full.Entry},
@@ -70,8 +70,8 @@ func TestRefusedResultIsThrottledAndStalls(t *testing.T) {
 	if _, err := v.act(t.Context(), shrink); foci.KindOf(err) != foci.ReadOnly {
 		t.Fatalf("shrinking on a full disk: %v, want read only", err)
 	}
-	if charged != int64(full.Size) {
-		t.Errorf("the throttle was charged %d bytes for reading %d bytes", charged, full.Size)
+	if !charged {
+		t.Error("the failed attempt has bypassed the rate limit")
 	}
 	if !v.stalls.shrinking.isActive(began) || v.stalls.growing.isActive(began) {
 		t.Error("the refusal must pause the shrinking, and nothing else")

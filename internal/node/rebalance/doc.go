@@ -28,6 +28,6 @@
 // configured rate or idles most of the time.
 //
 // Goroutines: [Filler.Run] starts one for each backend that has work, and that goroutine waits for
-// the pulls that it starts. Filler.mu guards the per-backend state. Filler.mu, pace.mu and promiseTracker.mu
+// the pulls that it starts. Filler.mu guards the per-backend state. Filler.mu and promiseTracker.mu
 // are never held together.
 package rebalance

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -71,7 +72,7 @@ type Filler struct {
 // drops its surplus data.
 type filling struct {
 	to    *store.Backend
-	pace  *pace
+	pace  *pace.Task
 	began time.Time
 	woken chan struct{} // signals a layout change
 	moved atomic.Int64  // number of objects copied
@@ -82,12 +83,16 @@ type filling struct {
 	regrouping atomic.Pointer[report.GroupWork] // regrouping is nil unless the backend works on a change of groups.
 }
 
-// paceOf returns the throttle for a move's current stage, or nil for full speed. The merge stage
-// runs at full speed because it is short, and because clients have one replica fewer until it ends.
-// The refill of a lost directory is the exception: it copies everything during the merge stage.
-func (w *filling) paceOf(m *layout.Move) *pace {
+// paceOf returns the task for a move's current stage. The merge stage comes first and has no rate limit, because it is
+// short, and because clients have one replica fewer until it ends. The refill of a lost directory copies everything
+// during the merge stage, so the limit applies to a refill.
+func (w *filling) paceOf(m *layout.Move) *pace.Task {
 	if m.Switched != 0 && m.Birth.IsZero() {
-		return nil
+		return w.to.Device().NewTask(pace.Restore, nil)
+	}
+	w.pace.SetPriority(pace.Normal)
+	if m.Switched != 0 {
+		w.pace.SetPriority(pace.Restore)
 	}
 	return w.pace
 }
@@ -132,7 +137,7 @@ func (f *Filler) begin() (added []*filling) {
 	}
 	for id, b := range f.cfg.Host.Own() {
 		if f.filling[id] == nil && b.Epoch() <= l.Epoch && (needsSweep(l, b) || l.MoveTo(id) != nil || l.HasRegroupWork(l.Backend(id)) || !f.hasNoSurplus(l, id)) {
-			w := &filling{to: b, pace: &pace{rate: f.cfg.Host.Rate}, began: time.Now(), woken: make(chan struct{}, 1)}
+			w := &filling{to: b, pace: b.Device().NewTask(pace.Normal, f.cfg.Host.Rate), began: time.Now(), woken: make(chan struct{}, 1)}
 			if c := f.copied[id]; c == nil || c.change != l.Regrouped {
 				f.copied[id] = &copied{change: l.Regrouped}
 			}

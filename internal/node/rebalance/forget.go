@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/storage/pace"
 )
 
 const forgetRetry = time.Minute // pause after an error
@@ -30,13 +31,14 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	ranges, last, p := l.Left(b), time.Now(), pace{}
+	ranges, turns := l.Left(b), w.to.Device().NewTask(pace.Normal, nil).Loop(ctx.Done())
+	turns.Next(0) // If the context has ended, Forget fails.
 	objects, err := w.to.Ranges().Forget(ctx, ranges, l.Epoch+1, func(int) {
-		if f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil || p.throttle(ctx, 0, time.Since(last)) != nil {
+		if f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil || !turns.Next(0) {
 			cancel()
 		}
-		last = time.Now()
 	})
+	turns.Release()
 	if objects > 0 {
 		f.cfg.Log.Info("the backend has dropped objects that other backends now own", "backend", id.Short(), "objects", objects)
 	}

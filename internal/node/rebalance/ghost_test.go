@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -39,7 +40,7 @@ func TestGhostsWithoutTheFormerOwner(t *testing.T) {
 			return answer(others, q)
 		},
 	}})
-	if err := f.deleteGhosts(t.Context(), &filling{to: to}, s, &s.Moves[0]); err != nil {
+	if err := f.deleteGhosts(t.Context(), &filling{to: to, pace: to.Device().NewTask(pace.Normal, nil)}, s, &s.Moves[0]); err != nil {
 		t.Error(err)
 	}
 	unreadable(t, f, s, to)
@@ -108,7 +109,7 @@ func hidesNothing(t *testing.T, f *Filler, s *layout.Snapshot, to *store.Backend
 	if err := to.RaiseWatermark(0, math.MaxUint64, foci.Version{Time: time.Now().UnixNano()}); err != nil {
 		t.Fatal(err)
 	}
-	if err := f.deleteGhosts(t.Context(), &filling{to: to, pace: new(pace)}, s, &s.Moves[0]); err != nil {
+	if err := f.deleteGhosts(t.Context(), &filling{to: to, pace: to.Device().NewTask(pace.Normal, nil)}, s, &s.Moves[0]); err != nil {
 		t.Fatal(err)
 	}
 	v, _, err := to.Query(id, 0)
@@ -153,7 +154,7 @@ func unreadable(t *testing.T, f *Filler, s *layout.Snapshot, to *store.Backend) 
 		}
 		return call(ctx, q, d)
 	}
-	if err := f.deleteGhosts(t.Context(), &filling{to: to, pace: new(pace)}, s, &s.Moves[0]); err != nil {
+	if err := f.deleteGhosts(t.Context(), &filling{to: to, pace: to.Device().NewTask(pace.Normal, nil)}, s, &s.Moves[0]); err != nil {
 		t.Error(err)
 	}
 	if v, _, err := to.Query(foci.ObjectID(foci.Name{Bucket: "bucket", Key: "key"}), 0); err != nil || !v.Exists() {

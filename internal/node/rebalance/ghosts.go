@@ -31,7 +31,7 @@ func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapsho
 				if !slices.Contains(l.SourceSets(m.Group, o.Group), set) {
 					continue
 				}
-				p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, ranges: fragment.TokenRanges, wait: f.timeoutFor(o), set: set}
+				p := &puller{cfg: &f.cfg, to: w.to, from: o, epoch: l.Epoch, ranges: fragment.TokenRanges, wait: f.timeoutFor(o), set: set, pace: w.pace}
 				if err = p.deleteGhostsOfSet(ctx, l, fragment.Owners, m.Accepted); err == nil {
 					break
 				}

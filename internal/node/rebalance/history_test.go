@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -94,7 +95,7 @@ func TestEarlierVersionsMove(t *testing.T) {
 			cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 				return answer(from, q)
 			}}},
-			pace: new(pace), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64), history: true,
+			pace: to.Device().NewTask(pace.Normal, nil), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64), history: true,
 		}
 		for _, b := range []*store.Backend{from, to} {
 			testwait.True(t, time.Minute, "the sums are complete", func() bool { return b.Stats().AllSum != "" })

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -41,7 +42,7 @@ func TestNewOwnerKeepsMigratedHistory(t *testing.T) {
 				}
 				return reply, body, err
 			}}},
-			pace: new(pace), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{Last: math.MaxUint64}}, count: new(atomic.Int64),
+			pace: to.Device().NewTask(pace.Normal, nil), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{Last: math.MaxUint64}}, count: new(atomic.Int64),
 		}
 		testwait.True(t, time.Minute, "the sums are complete", func() bool { return from.Stats().AllSum != "" })
 		_, err = p.run(t.Context())

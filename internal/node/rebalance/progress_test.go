@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -93,7 +94,7 @@ func takeOver(t *testing.T, s *layout.Snapshot, from owners, life ...int) (to *s
 				return nil
 			},
 		}})
-		f.stage(ctx, &filling{to: to, pace: &pace{rate: fast}, woken: make(chan struct{}, 1)}, s, &s.Moves[0])
+		f.stage(ctx, &filling{to: to, pace: to.Device().NewTask(pace.Normal, fast), woken: make(chan struct{}, 1)}, s, &s.Moves[0])
 		kill()
 		asked += len(left)
 		disk = disk.Clone(vfs.Crash{Unit: vfs.Page})
@@ -149,7 +150,7 @@ func ownerGoesAway(t *testing.T, relayed bool) {
 		},
 	}})
 	began := time.Now()
-	f.stage(ctx, &filling{to: to, woken: make(chan struct{}, 1)}, s, &s.Moves[0])
+	f.stage(ctx, &filling{to: to, pace: to.Device().NewTask(pace.Normal, nil), woken: make(chan struct{}, 1)}, s, &s.Moves[0])
 	if took := time.Since(began); !done || took > requestTimeout/2 || failed.Load() == relayed {
 		t.Errorf("done: %v, given up: %v, after %v", done, failed.Load(), took)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -25,7 +26,7 @@ func inherit(t *testing.T, to *store.Backend, from ...*store.Backend) {
 		cfg := &Config{Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(b, q)
 		}}}
-		p := puller{cfg: cfg, to: to, pace: new(pace), ranges: []ring.TokenRange{{Last: 1<<64 - 1}}, history: true, promises: h, sets: []uint32{0}, count: &new(filling).moved}
+		p := puller{cfg: cfg, to: to, pace: to.Device().NewTask(pace.Normal, nil), ranges: []ring.TokenRange{{Last: 1<<64 - 1}}, history: true, promises: h, sets: []uint32{0}, count: &new(filling).moved}
 		if _, err := p.run(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -26,6 +27,10 @@ const (
 	unlinkedTimeout = 3 * time.Second
 	maxPulls        = 4  // concurrent pulls, of up to 4 MiB each
 	idsPerPull      = 64 // objects per pull, and per outline request
+	minIDsPerPull   = 8
+
+	// headCost is the number of bytes that the rate limit charges for each object on top of its content.
+	headCost = 512
 
 	// topLevel is the tree level at which a comparison is split into parts, each small enough to find
 	// all its differences. A single comparison of the whole tree would stop at its limit, at the same
@@ -37,7 +42,7 @@ const (
 // puller copies token ranges from a source backend (from) to a local backend (to).
 type puller struct {
 	cfg    *Config
-	pace   *pace
+	pace   *pace.Task
 	to     *store.Backend
 	group  foci.Group // group is the local backend's group.
 	from   ring.Member
@@ -170,7 +175,7 @@ func (p *puller) pullCells(ctx context.Context, level int, cells []uint32) error
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(maxPulls)
 	err := p.lacking(ctx, level, cells, false, func(ids []foci.ID) {
-		batchSize := min(p.pace.batchSize(), max(throttledIDs, len(ids)/maxPulls)) // spread even a few large objects over several pulls
+		batchSize := min(idsPerPull, max(minIDsPerPull, len(ids)/maxPulls)) // spread even a few large objects over several pulls
 		for len(ids) > 0 {
 			n := min(len(ids), batchSize)
 			some := ids[:n]
@@ -240,7 +245,6 @@ func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from foci.Version,
 		if err != nil {
 			return err
 		}
-		began := time.Now() // excludes the request, whose duration depends on network latency
 		if len(reply.Logs) == 0 || len(reply.Logs) > len(q.IDs) {
 			return foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(reply.Logs), len(q.IDs))
 		}
@@ -260,7 +264,7 @@ func (p *puller) pullLogs(ctx context.Context, ids []foci.ID, from foci.Version,
 				q.IDs, q.From = q.IDs[1:], foci.Version{}
 			}
 		}
-		if err := p.pace.throttle(ctx, int64(len(body)+headCost*len(reply.Logs)), time.Since(began)); err != nil {
+		if err := p.pace.Charge(ctx, int64(len(body)+headCost*len(reply.Logs))); err != nil {
 			return err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -69,7 +70,7 @@ func (r *regroupRig) runUntil(stage regroup.Stage) {
 	}})
 	for l := r.layout; l.Regroup != nil && l.Regroup.Stage != stage; l = r.layout {
 		b := &l.Backends[slices.IndexFunc(l.Backends, func(b layout.Backend) bool { return l.HasRegroupWork(&b) })]
-		f.regroup(r.t.Context(), &filling{to: r.backends[b.Group], copied: new(copied)}, l, b)
+		f.regroup(r.t.Context(), &filling{to: r.backends[b.Group], pace: r.backends[b.Group].Device().NewTask(pace.Normal, nil), copied: new(copied)}, l, b)
 	}
 }
 

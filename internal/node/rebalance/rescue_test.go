@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -89,8 +90,9 @@ func (r *rescueRig) pull(ctx context.Context, allowsPlaceholders bool) error {
 		return answer(r.other, q)
 	}
 	p := puller{
-		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: call}},
-		to:  r.to, group: 3, from: owners[0], sets: []uint32{0}, ranges: all, count: new(atomic.Int64), history: true,
+		pace: r.to.Device().NewTask(pace.Normal, nil),
+		cfg:  &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: call}},
+		to:   r.to, group: 3, from: owners[0], sets: []uint32{0}, ranges: all, count: new(atomic.Int64), history: true,
 	}
 	if allowsPlaceholders {
 		p.rescuer = &rescuer{

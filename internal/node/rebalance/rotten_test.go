@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -66,7 +67,7 @@ func TestOneRottenRecord(t *testing.T) {
 		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(b, q)
 		}}},
-		pace: new(pace), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64),
+		pace: to.Device().NewTask(pace.Normal, nil), to: to, sets: []uint32{0}, ranges: []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, count: new(atomic.Int64),
 	}
 	moved, err := p.run(t.Context())
 	if moved != objects-1 || foci.KindOf(err) != foci.Corrupt || err == nil {

@@ -44,7 +44,7 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 	if p.merger != nil {
 		return p.merger.storeLogs(ctx, logs)
 	}
-	return p.storeAll(ctx, slices.Concat(logs...))
+	return p.pace.Do(ctx, func() (int64, error) { return 0, p.storeAll(ctx, slices.Concat(logs...)) })
 }
 
 // storeAll is like putAll, but returns only the first error.

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -40,6 +41,7 @@ func TestPullWhileTombstonesAreDestroyed(t *testing.T) {
 		}
 	})
 	p := puller{
+		pace: to.Device().NewTask(pace.Normal, nil),
 		cfg: &Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			return answer(from, q)
 		}}},

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/pace"
 )
 
 // task is one stage of a range move or of a change of groups. [Filler.transfer] runs it.
@@ -44,6 +45,7 @@ func (f *Filler) transfer(ctx context.Context, w *filling, l *layout.Snapshot, a
 		switch step.Do {
 		case rangetransfer.Pull:
 			p := &puller{cfg: &f.cfg, to: w.to, group: l.Backend(w.to.ID()).Group, from: step.From, epoch: l.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), promises: at.promises}
+			p.pace = w.to.Device().NewTask(pace.Restore, nil) // A stage that copies in bulk uses another task.
 			if at.promises != nil && len(at.promises.Promised) > 0 {
 				f.checkpoint(w, at, true)
 			}

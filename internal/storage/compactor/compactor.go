@@ -60,7 +60,8 @@ type compactor struct {
 	backlog    compaction.Backlog
 	originals  Originals
 	inFlight   inFlightCopies
-	limiter    *pace.Limiter
+	task       *pace.Task
+	turns      *pace.Loop
 	began      time.Time
 	lastLogged string // the interruption that was logged last; empty if none
 
@@ -94,6 +95,7 @@ func (k *compactor) work() {
 	defer every.Stop()
 	var retentions history.RetentionWatch
 	for {
+		k.turns.Release()
 		var result chan<- error
 		requested := false
 		select {
@@ -170,8 +172,8 @@ func (k *compactor) compactAll() error {
 // and returns nil.
 func (k *compactor) attempt(number uint64, work func() error) error {
 	k.updateStats(func(c *Stats) { c.Running = number })
-	k.limiter.Resume()
 	err := work()
+	k.turns.Release()
 	k.updateStats(func(c *Stats) { c.Running, c.Paused = 0, "" })
 	switch kind := foci.KindOf(err); {
 	case err == nil:
@@ -211,8 +213,14 @@ func (k *compactor) choose() (_ compaction.Segment, ok bool, err error) {
 	}
 	space := k.space()
 	s, pending, ok := k.chooser.Choose(time.Since(k.began), all, space)
-	k.limiter.Urgent = space.Tight
-	k.limiter.Backlogged = k.backlog.Urgent(pending, live, uint64(k.opts.SegmentBytes))
+	switch backlogged := k.backlog.Urgent(pending, live, uint64(k.opts.SegmentBytes)); {
+	case space.Tight:
+		k.task.SetPriority(pace.Reclaim)
+	case backlogged:
+		k.task.SetPriority(pace.Backlog)
+	default:
+		k.task.SetPriority(pace.Normal)
+	}
 	return s, ok, nil
 }
 

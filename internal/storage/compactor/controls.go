@@ -41,8 +41,8 @@ type Config struct {
 	History   *history.Policy
 	Destroyed *destroyed.List
 	Damage    *damage.List
-	Limiter   *pace.Limiter
-	Load      *pace.Load
+	Device    *pace.Device
+	Rate      func() int64    // Rate returns the limit in bytes per second; see [pace.Device.NewTask].
 	Closing   <-chan struct{} // Closing is closed to stop the compactor.
 }
 
@@ -83,10 +83,11 @@ func (cp *Controls) Start(m *segment.Manifest) {
 	k := &compactor{
 		opts: o, log: o.Log, reader: o.Reader, health: o.Health, disk: o.Disk, queue: o.Queue,
 		hints: o.Hints, history: o.History, destroyed: o.Destroyed, closing: o.Closing, thorough: &cp.thorough,
-		manifest: m, began: time.Now(), limiter: o.Limiter,
+		manifest: m, began: time.Now(), task: o.Device.NewTask(pace.Normal, o.Rate),
 		chooser:     compaction.Chooser{Least: o.CompactGarbage, Recheck: recheckHistory},
 		runRequests: make(chan chan<- error), wakeup: make(chan struct{}, 1), asyncRequests: make(chan struct{}, 1), ended: make(chan struct{}),
 	}
+	k.turns = k.task.Loop(o.Closing)
 	k.originals.opts, k.originals.log, k.originals.manifest = o, o.Log, m
 	k.originals.read()
 	k.inFlight.changed.L = &k.inFlight.mu

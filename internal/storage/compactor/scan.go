@@ -167,12 +167,12 @@ func (w *sweep) visitSorted(all []locatedHead, fn func(*locatedHead) error) (err
 	return errors.Join(err, w.classifier.ids.Close())
 }
 
-// throttleLookup waits until the rate limit allows an index lookup.
+// throttleLookup waits until the device's scheduler and the rate limit allow an index lookup.
 func (w *sweep) throttleLookup() error {
 	if err := w.k.stopped(); err != nil {
 		return err
 	}
-	if !w.k.limiter.Wait(lookupCost, w.k.busy(), w.k.closing) {
+	if !w.k.turns.Next(lookupCost) {
 		return reader.Closed()
 	}
 	return nil

@@ -68,7 +68,7 @@ func (k *compactor) listDead(s compaction.Segment) error {
 		return err
 	}
 	defer file.Done()
-	k.limiter.Resume()
+	defer k.turns.Release()
 	w := k.newSweep(file, s.Number, segment.HeaderSize, uint32(s.Bytes)+segment.HeaderSize)
 	w.onDamage = func(_, _ uint32) error { return nil } // Replay cannot read a damaged record either.
 	var entries []destroyed.Entry

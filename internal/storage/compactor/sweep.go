@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/hints"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
@@ -157,28 +158,26 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 	return w.send(commit.Item{Rec: &rec, From: loc, Cached: seen})
 }
 
-// send queues a compaction item, subject to the rate limit and the in-flight limits.
+// send queues a compaction item, subject to the device's scheduler, the rate limit and the in-flight limits.
 func (w *sweep) send(it commit.Item) error {
 	k := w.k
 	bytes := it.Space()
-	busy := k.busy()
 	maxBytes, maxRecords := int64(maxInFlightBytes), maxInFlightRecords
-	if busy && !k.limiter.Urgent {
+	if priority := k.task.Priority(); priority != pace.Reclaim && k.opts.Device.HasClients() {
 		maxBytes, maxRecords = busyInFlightBytes, busyInFlightRecords
-		if k.limiter.Backlogged { // allow as many copies in the queue as foreground records
+		if priority == pace.Backlog { // allow as many copies in the queue as foreground records
 			maxBytes, maxRecords = 4*busyInFlightBytes, max(busyInFlightRecords, k.queue.Len()-k.inFlight.len())
 		}
 		k.updateStats(func(c *Stats) { c.Paused = "others are served" })
 	} else {
 		k.updateStats(func(c *Stats) { c.Paused = "" })
 	}
-	if !k.limiter.Wait(bytes, busy, k.closing) {
+	if !k.turns.Next(bytes) {
 		return reader.Closed()
 	}
 	if err := k.inFlight.enter(bytes, maxBytes, maxRecords); err != nil {
 		return err
 	}
-	k.limiter.Resume()
 	it.Reserved = true
 	then := it.Done
 	it.Done = func(dup bool, err error) {
@@ -197,15 +196,12 @@ func (w *sweep) send(it commit.Item) error {
 	return err
 }
 
-// busy reports whether the backend has recently had foreground writes or reads. Compaction
-// competes with both for CPU time.
-func (k *compactor) busy() bool { return k.opts.Load.IsBusy(k.queue.Len() > k.inFlight.len()) }
-
 // remove deletes a segment that has no needed records left.
 func (k *compactor) remove(number, bytes uint64) error {
 	if err := k.health.FlushIndex(); err != nil {
 		return err
 	}
+	k.turns.Release() // Remove waits for the segment's readers, which may need a turn.
 	k.reader.Visible().NoteRemoval(segment.Pos{Segment: number, Offset: uint32(bytes)})
 	if err := k.reader.Files().Remove(number, k.closing); err != nil {
 		return err

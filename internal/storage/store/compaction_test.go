@@ -8,20 +8,17 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testmain"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func compactOptions(fs vfs.FS) Options {
@@ -303,21 +300,4 @@ func crashCompaction(t *testing.T, seed uint64, of int) int {
 		c.rebuilt(t, disk)
 	}
 	return len(taken)
-}
-
-// TestCompactionGivesWay: it does so to records that wait, and to readers.
-func TestCompactionGivesWay(t *testing.T) {
-	t.Parallel()
-	b := open(t, compactOptions(vfs.NewCrashable()))
-	defer closeIt(t, b)
-	r := storetest.Record(record.OpPut, "k", 1, make([]byte, 100), nil)
-	stores(t, b, storetest.NewModel(), r)
-
-	testwait.True(t, time.Minute, "the backend to serve nothing", func() bool { return !b.load.IsBusy(false) })
-	if _, _, err := b.Fetch(&wire.Fetch{ID: r.ID}, nil); err != nil {
-		t.Fatal(err)
-	}
-	if !b.load.IsBusy(false) {
-		t.Error("after a read it does not")
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -36,12 +37,14 @@ type Options struct {
 
 	NoCompaction   bool // segments are compacted only on request
 	CompactGarbage int  // percent of a segment that must be garbage for it to be compacted; 0: 40, see TestWriteAmplification
-	// CompactRate is the bytes per second that compaction copies. Under foreground load it uses
-	// an eighth of the rate, unless garbage keeps growing. No limit applies while the disk is
-	// nearly full. Zero means 32 MiB, and a negative value means no limit.
+	// CompactRate limits the bytes per second that compaction copies, except while the disk is nearly full. Zero or a
+	// negative value means no limit.
 	CompactRate     int64
 	HistoryVersions int           // number of earlier puts or removes to keep per object, with their appends; at most 1024
 	HistoryAge      time.Duration // how long replaced versions are kept, so that readers can finish; 0: 1 minute; negative: not at all
+
+	// Devices holds the schedulers that the backend shares with other backends. If it is nil, the backend has its own.
+	Devices *pace.Devices
 
 	Buckets func() Buckets // returns the per-bucket settings; nil: defaults for all buckets
 
@@ -147,14 +150,18 @@ func (o *Options) fillDependencies() {
 	}
 }
 
-const defaultCompactRate = 32 * mib
+// device returns the scheduler of the directory's device. The directory must exist.
+func (o *Options) device() *pace.Device {
+	id, err := vfs.DiskID(o.FS, o.Dir)
+	if o.Devices == nil || err != nil { // An unknown device is scheduled by itself.
+		return pace.NewDevice()
+	}
+	return o.Devices.Get(id)
+}
 
 func (o *Options) fillCompaction() error {
 	if o.CompactGarbage == 0 {
 		o.CompactGarbage = 40
-	}
-	if o.CompactRate == 0 {
-		o.CompactRate = defaultCompactRate
 	}
 	o.retentionSet = o.HistoryVersions != 0 || o.HistoryAge != 0
 	if o.HistoryAge == 0 {

@@ -59,7 +59,7 @@ func (b *Backend) openParts() (err error) {
 	b.intake = commit.NewIntake(b.reader, b.queue)
 	b.seals = commit.NewSealer(b.queue)
 	b.hints = hints.New(b.id, hintBackend{b.reader, b.health, b.queue}, o.MaxHints)
-	b.load = pace.NewLoad(b.reader.Files().Uses)
+	b.device = o.device()
 	b.compaction = compactor.New(b.compactConfig())
 	b.connectServices()
 	return nil
@@ -109,7 +109,7 @@ func (b *Backend) compactConfig() compactor.Config {
 		FS: o.FS, Dir: o.Dir, ID: b.id, Now: o.Now, Allows: o.Allows, Log: b.log,
 		SegmentBytes: o.SegmentBytes, CompactGarbage: o.CompactGarbage, NoCompaction: o.NoCompaction,
 		Reader: b.reader, Health: b.health, Disk: b.disk, Queue: b.queue, Hints: b.hints, History: b.history,
-		Destroyed: b.destroyed, Damage: &b.integrity.bad, Limiter: &b.compactPace, Load: b.load, Closing: b.closing,
+		Destroyed: b.destroyed, Damage: &b.integrity.bad, Device: b.device, Rate: b.compactRate.Load, Closing: b.closing,
 	}
 }
 
@@ -154,6 +154,9 @@ func (b *Backend) Ranges() *Ranges { return &b.ranges }
 
 // Compaction returns the controls of the backend's compactor.
 func (b *Backend) Compaction() *compactor.Controls { return b.compaction }
+
+// Device returns the scheduler of the background work on the backend's device.
+func (b *Backend) Device() *pace.Device { return b.device }
 
 // Integrity returns the part that finds and repairs damaged records.
 func (b *Backend) Integrity() *Integrity { return &b.integrity }

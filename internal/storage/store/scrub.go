@@ -60,11 +60,8 @@ func (b *Backend) startScrub(m *segment.Manifest) {
 // SetRates changes Options.ScrubRate and Options.CompactRate. The new rates also apply to running
 // work.
 func (b *Backend) SetRates(scrub, compact int64) {
-	if compact == 0 {
-		compact = defaultCompactRate
-	}
 	b.integrity.scrubRate.Store(scrub)
-	b.compactPace.SetRate(compact)
+	b.compactRate.Store(compact)
 	if s := b.integrity.scrub.Load(); s != nil {
 		s.SetRate(scrub)
 	}

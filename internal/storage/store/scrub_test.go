@@ -322,10 +322,7 @@ func TestRatesChange(t *testing.T) {
 	b := open(t, o)
 	defer b.Close()
 	b.SetRates(3<<20, 4<<20)
-	if read, copied := b.Integrity().ScrubStatus().Limit, b.compactPace.Rate(); read != 3<<20 || copied != 4<<20 {
+	if read, copied := b.Integrity().ScrubStatus().Limit, b.compactRate.Load(); read != 3<<20 || copied != 4<<20 {
 		t.Errorf("%d and %d bytes a second, want 3 MiB and 4 MiB", read, copied)
-	}
-	if b.SetRates(0, 0); b.compactPace.Rate() != defaultCompactRate {
-		t.Errorf("0 is %d bytes a second, want the usual rate", b.compactPace.Rate())
 	}
 }

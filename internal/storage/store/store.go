@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -56,8 +57,8 @@ type Backend struct {
 	intake      *commit.Intake
 	seals       *commit.Sealer
 	compaction  *compactor.Controls
-	compactPace pace.Limiter
-	load        *pace.Load
+	compactRate atomic.Int64 // compactRate is Options.CompactRate, unless SetRates has changed it.
+	device      *pace.Device
 	sums        *sums.Sets
 	watermarks  WatermarkStore
 	garbage     Garbage
