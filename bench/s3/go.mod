@@ -4,6 +4,7 @@ go 1.26.0
 
 require (
 	github.com/foci-store/foci v0.0.0
+	github.com/hanwen/go-fuse/v2 v2.12.1
 	github.com/minio/minio-go/v7 v7.4.1
 	golang.org/x/sys v0.49.0
 )

@@ -23,9 +23,11 @@ type options struct {
 
 	codedMiB int64
 	versionOptions
+	diskOptions diskOptions
 }
 
 func main() {
+	serveDiskIfRequested()
 	var o options
 	flag.DurationVar(&o.time, "time", 5*time.Second, "measuring time for each load and system")
 	flag.IntVar(&o.runs, "runs", 3, "number of runs; the reported figures are medians")
@@ -39,16 +41,20 @@ func main() {
 	flag.DurationVar(&o.fillOthers, "fill-others", time.Minute, "with -versions: time limit for MinIO to write the older versions")
 	erasure := flag.Bool("erasure", false, "measure six nodes with the erasure code 4+2, in Foci and MinIO")
 	flag.Int64Var(&o.codedMiB, "coded", 64, "with -erasure: size of the larger objects in MiB")
+	disks := flag.Bool("disks", false, "measure Foci, MinIO and Garage on modelled hard disks; needs root")
+	o.diskOptions.addFlags()
 	flag.Parse()
 	run := compare
 	switch {
-	case *versions && *erasure:
-		fmt.Fprintln(os.Stderr, "give either -versions or -erasure")
+	case *versions && *erasure, *disks && (*versions || *erasure):
+		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure and -disks")
 		os.Exit(2)
 	case *versions:
 		run = compareVersions
 	case *erasure:
 		run = compareErasure
+	case *disks:
+		run = compareOnDisks
 	}
 	if err := run(context.Background(), os.Stdout, o); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -20,7 +21,7 @@ import (
 
 const (
 	nodes    = 3
-	ports    = 12          // number of ports reserved for a system
+	ports    = 13          // number of ports reserved for a system
 	patience = time.Minute // timeout of each startup step
 	region   = "us-east-1"
 
@@ -44,7 +45,8 @@ type server struct {
 	dir            string
 	port           int // first reserved port
 	access, secret string
-	pids           []int // pids lists the processes of the nodes, in the order of their start.
+	pids           []int       // pids lists the processes of the nodes, in the order of their start.
+	running        []*exec.Cmd // running lists the processes that spawn has started since the last terminate.
 	undo           []func()
 }
 
@@ -63,7 +65,8 @@ func (y system) open(ctx context.Context, dir string) (_ *server, err error) {
 	return s, nil
 }
 
-func (s *server) begin(ctx context.Context) error {
+// connect reserves the ports, starts the system and creates the client.
+func (s *server) connect() error {
 	port, release, err := testports.Find(ports)
 	if err != nil {
 		return err
@@ -76,7 +79,11 @@ func (s *server) begin(ctx context.Context) error {
 		Creds: credentials.NewStaticV4(s.access, s.secret, ""), Region: region,
 		Transport: &http.Transport{MaxIdleConnsPerHost: callers, DisableCompression: true},
 	})
-	if err != nil {
+	return err
+}
+
+func (s *server) begin(ctx context.Context) error {
+	if err := s.connect(); err != nil {
 		return err
 	}
 	return eventually(func() error {
@@ -101,6 +108,19 @@ func (s *server) stop() {
 	}
 }
 
+// terminate asks the processes that spawn has started to exit, and waits for them. Their data stays.
+func (s *server) terminate() {
+	for _, c := range s.running {
+		_ = c.Process.Signal(syscall.SIGTERM) // the process may have exited already
+	}
+	for _, c := range s.running {
+		kill := time.AfterFunc(patience, func() { _ = c.Process.Kill() })
+		_ = c.Wait()
+		kill.Stop()
+	}
+	s.running = nil
+}
+
 // addr returns the loopback address of the server's i-th reserved port.
 func (s *server) addr(i int) string { return fmt.Sprintf("127.0.0.1:%d", s.port+i) }
 
@@ -108,6 +128,9 @@ func (s *server) addr(i int) string { return fmt.Sprintf("127.0.0.1:%d", s.port+
 func (s *server) path(format string, a ...any) string {
 	return filepath.Join(s.dir, fmt.Sprintf(format, a...))
 }
+
+// dataDir returns the i-th data directory. With -disks, its parent is the mount point of a modelled disk.
+func (s *server) dataDir(i int) string { return s.path("drive%d/data", i) }
 
 // spawn starts the system's binary. The process runs until the server is stopped.
 func (s *server) spawn(env []string, args ...string) error {
@@ -121,7 +144,7 @@ func (s *server) spawn(env []string, args ...string) error {
 	if err := c.Start(); err != nil {
 		return err
 	}
-	s.pids = append(s.pids, c.Process.Pid)
+	s.pids, s.running = append(s.pids, c.Process.Pid), append(s.running, c)
 	s.undo = append(s.undo, func() {
 		_ = c.Process.Kill() // the process may have exited already
 		_ = c.Wait()

@@ -44,15 +44,20 @@ func startFoci(tls bool, flags ...string) func(*server) error {
 		if tls {
 			add = append(add, "--credential", s.path("foci/admin.credential"))
 		}
-		out, err := s.command("", add...)
-		if err != nil {
-			return err
-		}
-		return json.Unmarshal([]byte(out), &struct {
-			Access *string `json:"access_key"`
-			Secret *string `json:"secret_key"`
-		}{&s.access, &s.secret})
+		return s.useKeysFrom(add...)
 	}
+}
+
+// useKeysFrom runs a foci command that prints an S3 key pair as JSON, and keeps the pair for the client.
+func (s *server) useKeysFrom(args ...string) error {
+	out, err := s.command("", args...)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal([]byte(out), &struct {
+		Access *string `json:"access_key"`
+		Secret *string `json:"secret_key"`
+	}{&s.access, &s.secret})
 }
 
 var minioEnv = []string{
@@ -68,7 +73,7 @@ func startMinIO(s *server) error { return s.spawnMinIO(nodes, 2*nodes) }
 func (s *server) spawnMinIO(nodes, dirs int, settings ...string) (err error) {
 	var drives []string
 	for i := range dirs {
-		drives = append(drives, "http://"+s.addr(i%nodes)+s.path("drive%d", i))
+		drives = append(drives, "http://"+s.addr(i%nodes)+s.dataDir(i))
 	}
 	for i := range nodes {
 		env := slices.Concat([]string{"_MINIO_SERVER_LOCAL=" + s.addr(i)}, minioEnv, settings) // otherwise MinIO rejects loopback addresses in a container
@@ -98,15 +103,22 @@ api_bind_addr = %q
 `
 
 // startGarage starts three nodes in three zones, with three copies.
-func startGarage(s *server) error {
+func startGarage(s *server) error { return s.startGarageWith("meta%d") }
+
+func (s *server) spawnGarage(i int) error {
+	return s.spawn([]string{"RUST_LOG=warn"}, "-c", s.path("%d.toml", i), "server")
+}
+
+// startGarageWith is like startGarage. The format metadata gives the path of a node's metadata from the node's number.
+func (s *server) startGarageWith(metadata string) error {
 	var steps []string
 	for i := range nodes {
 		file := s.path("%d.toml", i)
-		config := fmt.Appendf(nil, garageConfig, s.path("meta%d", i), s.path("data%d", i), secretKey, s.addr(nodes+i), region, s.addr(i))
+		config := fmt.Appendf(nil, garageConfig, s.path(metadata, i), s.dataDir(i), secretKey, s.addr(nodes+i), region, s.addr(i))
 		if err := os.WriteFile(file, config, 0o600); err != nil {
 			return err
 		}
-		if err := s.spawn([]string{"RUST_LOG=warn"}, "-c", file, "server"); err != nil {
+		if err := s.spawnGarage(i); err != nil {
 			return err
 		}
 		node, err := s.command("", "-c", file, "node", "id", "-q")

@@ -1,0 +1,15 @@
+//go:build !linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+)
+
+func compareOnDisks(context.Context, io.Writer, options) error {
+	return errors.New("-disks needs Linux, because it uses FUSE and loop devices")
+}
+
+func serveDiskIfRequested() {}
