@@ -37,9 +37,13 @@ func (c *Collector) Answer(l *layout.Snapshot, b *store.Backend, m *wire.Uploads
 			return nil, err
 		}
 	}
+	live, err := b.Garbage().LiveUploads(m.Uploads)
+	if err != nil {
+		return nil, err
+	}
 	for i := range m.Uploads {
 		u := &m.Uploads[i]
-		if c.isRecent(u.Version, now) {
+		if live[i] || c.isRecent(u.Version, now) {
 			continue
 		}
 		referenced, err := b.Garbage().ReferencesUpload(u.Object, u.Upload)

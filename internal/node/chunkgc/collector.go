@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -82,6 +83,7 @@ type Collector struct {
 	// until the layout allows reference records.
 	unreferenced map[foci.UploadID]bool
 
+	holders    holders
 	admissions admissions
 	requests   requests
 	lists      map[*store.Backend]*watchlist // Only Collector.runPrompt uses the map.
@@ -151,24 +153,55 @@ func (c *Collector) round(ctx context.Context) {
 		c.cfg.Log.Debug("chunk garbage collection is skipped", "restoring", restoring, "err", err)
 		return
 	}
+	c.checkHolders(ctx)
 	now, grace := c.cfg.Now(), c.cfg.Age/margin
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
-		after, last := ring.TokenRange{Last: math.MaxUint64}.IDs()
-		for after != last && ctx.Err() == nil {
-			swept := b.Ranges().SweptAt()
-			heads, next, err := b.Garbage().GCCandidates(after, last, now-int64(c.cfg.Age+grace), now-int64(grace))
-			if err != nil {
-				c.cfg.Log.Debug("cannot read the stored objects", "backend", lb.ID.Short(), "err", err)
-				return
-			}
-			for some := range slices.Chunk(uploadsOf(c.cfg.Host.Layout(), lb.Group, heads), wire.MaxUploads) {
-				c.collect(ctx, some, lastRound)
-			}
-			c.destroy(ctx, lb.Group, heads)
-			c.freeStrays(ctx, lb, b, swept, heads)
-			after = next
+		task := b.Device().NewTask(pace.Low, nil)
+		err := c.sweepChunks(ctx, lb, b, task, now-int64(c.cfg.Age+grace), lastRound)
+		if err == nil {
+			err = c.sweepTombstones(ctx, lb, b, task, now-int64(grace))
+		}
+		if err != nil {
+			c.cfg.Log.Debug("cannot read the stored objects", "backend", lb.ID.Short(), "err", err)
 		}
 	})
+}
+
+// sweepChunks frees a backend's unreferenced chunks whose version time is at most maxTime.
+func (c *Collector) sweepChunks(ctx context.Context, lb *layout.Backend, b *store.Backend, task *pace.Task, maxTime int64, lastRound map[foci.UploadID]bool) error {
+	for scan := b.Garbage().OldChunks(maxTime); !scan.Done() && ctx.Err() == nil; {
+		swept := b.Ranges().SweptAt()
+		var chunks []record.Record
+		err := task.Do(ctx, func() (_ int64, err error) {
+			chunks, err = scan.Next()
+			return 0, err
+		})
+		if err != nil {
+			return err
+		}
+		uploads := slices.DeleteFunc(uploadsOf(c.cfg.Host.Layout(), lb.Group, chunks), c.holders.has)
+		for some := range slices.Chunk(uploads, wire.MaxUploads) {
+			c.collect(ctx, b, some, lastRound)
+		}
+		c.freeStrays(ctx, lb, b, swept, chunks)
+	}
+	return nil
+}
+
+// sweepTombstones destroys a backend's tombstones whose version time is at most maxTime.
+func (c *Collector) sweepTombstones(ctx context.Context, lb *layout.Backend, b *store.Backend, task *pace.Task, maxTime int64) error {
+	for after, last := (ring.TokenRange{Last: math.MaxUint64}).IDs(); after != last && ctx.Err() == nil; {
+		var tombstones []record.Record
+		err := task.Do(ctx, func() (_ int64, err error) {
+			tombstones, after, err = b.Garbage().GCCandidates(after, last, math.MinInt64, maxTime)
+			return 0, err
+		})
+		if err != nil {
+			return err
+		}
+		c.destroy(ctx, lb.Group, tombstones)
+	}
+	return nil
 }
 
 // upload groups the chunks of one upload that the collector is examining.
@@ -202,13 +235,13 @@ func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all 
 
 // collect frees the chunks of the uploads that nothing references. Without reference records, an upload
 // must also have been unreferenced in the previous round.
-func (c *Collector) collect(ctx context.Context, all []*upload, lastRound map[foci.UploadID]bool) {
+func (c *Collector) collect(ctx context.Context, b *store.Backend, all []*upload, lastRound map[foci.UploadID]bool) {
 	all = c.ask(ctx, all, false)
 	if c.cfg.Host.Layout().Allows(feature.ObjectModel) {
 		// The origins do not reference these uploads, but copies may. Those uploads appear in every
 		// round, and would fill c.unreferenced. A restore may have begun since the round began.
 		if len(all) > 0 && c.checkReady(ctx) == nil {
-			c.sweep(ctx, all, c.cfg.Now()-int64(c.cfg.Age), new(sync.Map), false)
+			c.sweep(ctx, b, all, c.cfg.Now()-int64(c.cfg.Age), new(sync.Map), false)
 		}
 		return
 	}

@@ -68,7 +68,7 @@ func TestRenamedObjectsDoNotHideAbandonedUploads(t *testing.T) {
 	}
 	examine := func() int64 {
 		abandoned := &upload{Upload: wire.Upload{Upload: foci.UploadID{1}}, name: foci.Name{Bucket: "books", Key: "k"}}
-		c.collect(t.Context(), []*upload{abandoned}, c.unreferenced)
+		c.collect(t.Context(), nil, []*upload{abandoned}, c.unreferenced)
 		return h.examined.Swap(0)
 	}
 	if examine()+examine() == 0 {

@@ -8,7 +8,8 @@
 //   - When a backend stops keeping a head, the collector removes the object's claims and frees the
 //     chunks that no other object uses. Compaction keeps the head until then, so a crash loses no work.
 //   - A slow sweep starts from the chunks, and finds the uploads that never got a head. It examines an
-//     upload only when the upload is too old to be in progress.
+//     upload only when the upload is too old to be in progress. For a chunk in use, it reads only index rows, which
+//     the chunk's backend and the head's backends keep in the same order.
 //   - [Collector.Request] releases expired heads and sweeps immediately. It can abort younger uploads.
 //
 // Until the feature level allows reference records, only the sweep runs, and it works by age (ADR 0037):

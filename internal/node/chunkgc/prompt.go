@@ -253,7 +253,7 @@ func (c *Collector) reclaim(ctx context.Context, n foci.Name, m *record.Manifest
 		var origin foci.Name
 		var dead bool
 		if origin, err = uploads.Origin(ctx, u); err == nil {
-			dead, err = c.drain(ctx, u, foci.ObjectID(origin), heldUntil)
+			dead, _, err = c.drain(ctx, u, foci.ObjectID(origin), heldUntil)
 		}
 		if dead {
 			outcome, freed, err = uploads.Reclaim(ctx, n, m, heldUntil)
@@ -271,22 +271,22 @@ func (c *Collector) reclaim(ctx context.Context, n foci.Name, m *record.Manifest
 }
 
 // drain removes an upload's claims until it meets one that is in use, and reports whether the upload
-// is dead. It writes nothing if the first claim is in use.
-func (c *Collector) drain(ctx context.Context, u claims.Upload, origin foci.ID, heldUntil int64) (dead bool, err error) {
+// is dead. holder is the object whose claim is in use, or zero. drain writes nothing if the first claim is in use.
+func (c *Collector) drain(ctx context.Context, u claims.Upload, origin foci.ID, heldUntil int64) (dead bool, holder foci.ID, err error) {
 	uploads := c.cfg.Host.Uploads(foci.Recovery)
 	rec, err := uploads.Read(ctx, u)
 	if err != nil || rec.IsDead() {
-		return err == nil, err
+		return err == nil, holder, err
 	}
 	for _, claim := range rec.Claims {
 		object := cmp.Or(claim.Object, origin)
 		if used, err := uploads.Referenced(ctx, u, object); used || err != nil {
-			return false, err
+			return false, object, err
 		}
 		outcome, err := uploads.Release(ctx, u, claims.Release{Object: object, Origin: object == origin, HeldUntil: heldUntil})
 		if err != nil || outcome != claims.Released {
-			return outcome == claims.Dead, err
+			return outcome == claims.Dead, holder, err
 		}
 	}
-	return false, nil
+	return false, holder, nil
 }

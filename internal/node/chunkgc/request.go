@@ -2,7 +2,6 @@ package chunkgc
 
 import (
 	"context"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -146,8 +144,8 @@ func (c *Collector) sweepNow(ctx context.Context, q *status.CollectRequest) {
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		var verdicts sync.Map // verdicts maps an upload to whether it is dead.
 		known := 0
-		for after, last := (ring.TokenRange{Last: math.MaxUint64}).IDs(); after != last && ctx.Err() == nil; {
-			chunks, next, err := b.Garbage().GCCandidates(after, last, cutoff, math.MinInt64)
+		for scan := b.Garbage().OldChunks(cutoff); !scan.Done() && ctx.Err() == nil; {
+			chunks, err := scan.Next()
 			all := uploadsOf(c.cfg.Host.Layout(), lb.Group, chunks)
 			if err == nil && len(all) > 0 {
 				err = ready()
@@ -160,20 +158,19 @@ func (c *Collector) sweepNow(ctx context.Context, q *status.CollectRequest) {
 				verdicts.Clear()
 				known = len(all)
 			}
-			c.sweep(ctx, all, cutoff, &verdicts, true)
-			after = next
+			c.sweep(ctx, b, all, cutoff, &verdicts, true)
 		}
 	})
 }
 
 // sweep frees the given chunks of each upload that no object references. The caller has checked that
 // the uploads are not in progress, or are to be aborted. verdicts caches which uploads are dead.
-func (c *Collector) sweep(ctx context.Context, all []*upload, heldUntil int64, verdicts *sync.Map, requested bool) {
+func (c *Collector) sweep(ctx context.Context, b *store.Backend, all []*upload, heldUntil int64, verdicts *sync.Map, requested bool) {
 	var eg errgroup.Group
 	eg.SetLimit(objectWindow)
 	for _, u := range all {
 		eg.Go(func() error {
-			if err := c.sweepUpload(ctx, u, heldUntil, verdicts, requested); err != nil {
+			if err := c.sweepUpload(ctx, b, u, heldUntil, verdicts, requested); err != nil {
 				c.cfg.Log.Debug("cannot free an unreferenced chunk yet", "object", u.name, "err", err)
 				c.blocked(requested, err)
 			}
@@ -183,19 +180,26 @@ func (c *Collector) sweep(ctx context.Context, all []*upload, heldUntil int64, v
 	_ = eg.Wait() // the goroutines return no error
 }
 
-func (c *Collector) sweepUpload(ctx context.Context, u *upload, heldUntil int64, verdicts *sync.Map, requested bool) (err error) {
+func (c *Collector) sweepUpload(ctx context.Context, b *store.Backend, u *upload, heldUntil int64, verdicts *sync.Map, requested bool) (err error) {
 	if c.cfg.Host.Layout().RegroupOf(u.name.Bucket) != nil {
 		return errRegrouping
 	}
 	key := claims.Upload{Bucket: u.name.Bucket, ID: u.Upload.Upload}
 	dead, known := verdicts.Load(key)
 	if !known {
-		if dead, err = c.drain(ctx, key, foci.ObjectID(u.name), heldUntil); err != nil {
+		var holder foci.ID
+		if dead, holder, err = c.drain(ctx, key, u.Object, heldUntil); err != nil {
 			return err
+		}
+		if holder != (foci.ID{}) && holder != u.Object {
+			c.holders.add(u, holder)
 		}
 		verdicts.Store(key, dead)
 	}
 	for i := 0; dead == true && i < len(u.chunks); i++ {
+		if !b.Garbage().IsCurrentChunk(&u.chunks[i]) {
+			continue
+		}
 		if err := c.free(ctx, &u.chunks[i]); err != nil {
 			return err
 		}

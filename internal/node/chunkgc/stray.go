@@ -26,7 +26,7 @@ func (c *Collector) freeStrays(ctx context.Context, lb *layout.Backend, b *store
 	}
 	for i := range heads {
 		r := &heads[i]
-		if !isStray(l, lb.Group, r) {
+		if !isStray(l, lb.Group, r) || !b.Garbage().IsCurrentChunk(r) {
 			continue
 		}
 		stored := make(chan error, 1)

@@ -23,6 +23,9 @@ func (c *committer) admit(batch *commitBatch, it *Item) {
 	case it.renumberAs != "":
 		c.renumber(batch, it)
 		return
+	case it.fill != nil:
+		c.fill(batch, it)
+		return
 	case it.prepare != nil:
 		c.promise(batch, it)
 		return
@@ -154,7 +157,7 @@ func (c *committer) relocate(batch *commitBatch, it *Item) {
 		err = c.plan.Remove(batch.rows, o, r, at, &batch.totals)
 	} else {
 		loc := c.log.Append(it.Rec)
-		err = c.plan.Move(batch.rows, o, r, &at.Placed, plan.Record{Placed: index.Place(r, loc), Batch: batch, Live: at.Live}, &batch.totals)
+		err = c.plan.Move(batch.rows, o, it.Rec, &at.Placed, plan.Record{Placed: index.Place(r, loc), Batch: batch, Live: at.Live}, &batch.totals)
 	}
 	if err != nil {
 		panic(err) // as in admit

@@ -107,7 +107,7 @@ func (c *committer) appendRecord(batch *commitBatch, o *plan.Object, rec *segmen
 		return err
 	}
 	loc := c.log.Append(rec)
-	if err := c.plan.Add(batch.rows, o, r, after, plan.Record{Placed: index.Place(r, loc), Batch: batch}, &batch.totals); err != nil {
+	if err := c.plan.Add(batch.rows, o, rec, after, plan.Record{Placed: index.Place(r, loc), Batch: batch}, &batch.totals); err != nil {
 		// Rows are built in memory, so only a bug can cause an error. The record is already in
 		// the batch and cannot be taken out.
 		panic(err)

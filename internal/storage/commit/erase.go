@@ -73,5 +73,8 @@ func (c *committer) recordErased(batch *commitBatch) error {
 func EraseItem(h *record.Record, seen reader.CachedRow, done func(dup bool, err error)) Item {
 	rec := &segment.Record{Kind: segment.Object}
 	rec.ID, rec.Name, rec.Op = h.ID, h.Name, h.Op
+	if h.Op == record.OpChunk { // The key of the chunk's row has the upload and the position.
+		rec.Meta = slices.Clone(h.Meta)
+	}
 	return Item{Rec: rec, erase: true, Cached: seen, Reserved: true, Done: done}
 }

@@ -25,6 +25,7 @@ type Item struct {
 	erase   bool            // delete all rows of the object; a batch writes one Mark record for all its erases
 	seal    *seal           // set for an epoch record
 	prepare *prepareRequest // promise a ballot; nothing is written to the log
+	fill    *FillStep       // a step of the backfill; nothing is written to the log
 	bytes   int64           // size in the log and in the queue; set by Queue.Put
 	Cached  reader.CachedRow
 
@@ -76,7 +77,7 @@ func (i *Item) writes(kind datadir.RecordKind) bool {
 
 // Space returns the item's size in the log and in the queue, in bytes.
 func (i *Item) Space() int64 {
-	if i.Drop || i.erase || i.prepare != nil {
+	if i.Drop || i.erase || i.prepare != nil || i.fill != nil {
 		return 0
 	}
 	if i.Store != nil && i.Store.Record.Op.IsVersioned() {

@@ -37,7 +37,7 @@ func (c *committer) replaceForm(batch *commitBatch, o *plan.Object, it *Item, ol
 	}
 	rec.Copy, rec.Origin, it.replacesForm = true, changelog.Origin(c.opts.Allows, old.Loc.Start()), true
 	moved := plan.Record{Placed: index.Place(r, c.log.Append(rec)), Batch: batch, Live: live}
-	if err := c.plan.Move(batch.rows, o, r, old, moved, &batch.totals); err != nil {
+	if err := c.plan.Move(batch.rows, o, rec, old, moved, &batch.totals); err != nil {
 		panic(err) // as in appendRecord
 	}
 	batch.items, batch.ids = append(batch.items, *it), append(batch.ids, r.ID)

@@ -3,6 +3,7 @@ package history
 import (
 	"cmp"
 	"math"
+	"sync"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -18,7 +19,7 @@ const maxExpired = 1 << 12
 
 // Expired describes the heads of an object that are neither its content nor versions.
 type Expired struct {
-	Name      foci.Name      // Name is set if the object has a head below its base.
+	Name      foci.Name      // Name is set if the object has a head below its base that is not a version.
 	Heads     []foci.Version // Heads lists the expired heads that have not been released.
 	Retained  int            // Retained is the number of heads that the retention keeps.
 	Undecided bool           // Undecided reports that a head may or may not be a version.
@@ -56,10 +57,8 @@ func (hp *Policy) findExpired(id *foci.ID, x *Expired) error {
 		return err
 	}
 	now := hp.opts.Now() // before the cutoff, so that a head that expires in between is due
-	cutoff, err := hp.ExpiredBelow(id)
-	if err != nil {
-		return err
-	}
+	// The cutoff may need a read of the log, and most objects have no head that depends on the cutoff.
+	cutoffOf := sync.OnceValues(func() (foci.Version, error) { return hp.ExpiredBelow(id) })
 	waiting := 0 // unversioned heads whose next base the scan has not reached
 	failed := hp.reader.Index().Versions(id, foci.Version{}, func(at index.Placed) bool {
 		e := &at.Entry
@@ -71,6 +70,16 @@ func (hp *Policy) findExpired(id *foci.ID, x *Expired) error {
 		}
 		if !e.Manifest || hp.heads.isReleased(id, e.Version) {
 			return true
+		}
+		var cutoff foci.Version
+		var row versionset.Row
+		if index.InVersionSet(e.Op) {
+			row, err = hp.reader.Index().SetRow(id, at.About)
+		} else {
+			cutoff, err = cutoffOf()
+		}
+		if err != nil || row.At == e.Version { // A noncurrent version never expires.
+			return err == nil
 		}
 		var r *record.Record
 		if r, err = hp.reader.RecordHead(id, at.Loc); err != nil {

@@ -29,6 +29,7 @@ type Index struct {
 	readOnly bool
 	closing  chan struct{} // closed: the index is being closed
 	behind   atomic.Bool   // Pebble's compactions are behind and must not be throttled
+	details  atomic.Bool   // see [Index.HasDetails]
 	ids      *idFilter
 
 	mu      sync.RWMutex  // guards the fields below, and the tables
@@ -206,7 +207,7 @@ func pebbleOptions(o *Options, x *Index, fs vfs.FS) *pebble.Options {
 	return opts
 }
 
-// pointKeyFilter is a filter policy that leaves out name rows, which are only scanned and never
+// pointKeyFilter is a filter policy that leaves out the rows that are only scanned and never
 // looked up individually.
 type pointKeyFilter struct{ pebble.FilterPolicy }
 
@@ -215,7 +216,7 @@ func (pointKeyFilter) Name() string { return "foci.sought" }
 
 // MayContain implements [pebble.FilterPolicy].
 func (p pointKeyFilter) MayContain(kind pebble.FilterType, filter, key []byte) bool {
-	return key[0] == rowName || p.FilterPolicy.MayContain(kind, filter, key)
+	return isOnlyScanned(key[0]) || p.FilterPolicy.MayContain(kind, filter, key)
 }
 
 // NewWriter implements [pebble.FilterPolicy].
@@ -227,7 +228,7 @@ type pointKeyFilterWriter struct{ pebble.FilterWriter }
 
 // AddKey implements [pebble.FilterWriter].
 func (w pointKeyFilterWriter) AddKey(key []byte) {
-	if key[0] != rowName {
+	if !isOnlyScanned(key[0]) {
 		w.FilterWriter.AddKey(key)
 	}
 }

@@ -188,10 +188,14 @@ func (x *Index) walk(lower, upper []byte, yield func(key, row []byte) (seek []by
 
 // Dump returns all rows as text, for tests that compare indexes. It omits the cursor, which may
 // be before or after records that change no row, and the rows of replaced forms, which may outlast
-// their segments.
+// their segments. It also omits the upload rows and the staged rows, because the backfill replaces the
+// latter by the former at any time.
 func (x *Index) Dump() ([]byte, error) {
 	var out []byte
 	for _, kind := range []byte(rowKinds) {
+		if kind == rowUploads || kind == rowStaged {
+			continue
+		}
 		err := x.each([]byte{kind}, []byte{kind + 1}, func(key, row []byte) (bool, error) {
 			if !bytes.Equal(key, metaCursor) && !bytes.HasPrefix(key, metaReplaced) {
 				out = fmt.Appendf(out, "%q %x\n", key, row)

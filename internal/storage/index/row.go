@@ -13,16 +13,26 @@ import (
 
 // The first byte of an index key says what kind of row it is.
 const (
-	rowHint    = 'h' // group, id: the group may be missing transactions of the object
-	rowSet     = 'k' // id prefix, inverted version ID: one row of the object's version set
-	rowMeta    = 'm' // backend-wide state
-	rowName    = 'n' // bucket, NUL, key: the object's listing entry
-	rowObject  = 'o' // id prefix: the rest of the id, and the summary
-	rowVersion = 'v' // id prefix, version: one transaction of an object that has several
+	rowChunk     = 'c' // id prefix of the uploading object, upload, position: a chunk with content
+	rowHint      = 'h' // group, id: the group may be missing transactions of the object
+	rowSet       = 'k' // id prefix, inverted version ID: one row of the object's version set
+	rowMeta      = 'm' // backend-wide state
+	rowName      = 'n' // bucket, NUL, key: the object's listing entry
+	rowObject    = 'o' // id prefix: the rest of the id, and the summary
+	rowHead      = 'r' // bucket, NUL, key, NUL, and for a version or fact its inverted version: a record's head
+	rowStaged    = 's' // id prefix, log position: a record that waits for its detail rows
+	rowTombstone = 't' // id prefix: the bucket of a removed object with a long name
+	rowUploads   = 'u' // id prefix, version: the uploads that a live record references
+	rowVersion   = 'v' // id prefix, version: one transaction of an object that has several
 )
 
 // rowKinds are the kinds of rows, in the order of their keys.
-const rowKinds = "hkmnov"
+const rowKinds = "chkmnorstuv"
+
+// isOnlyScanned reports whether the rows of a kind are never looked up individually.
+func isOnlyScanned(kind byte) bool {
+	return kind == rowName || kind == rowChunk || rowHead <= kind && kind <= rowUploads
+}
 
 // kindOf returns the index in rowKinds of the key's row kind.
 func kindOf(key []byte) int {
@@ -66,12 +76,15 @@ func parseHintKey(b []byte) (g foci.Group, id foci.ID, ok bool) {
 // than that part, appendIDSuffix stores the name instead, from which the id can be computed. n is empty
 // for chunks.
 func appendIDSuffix(b []byte, id *foci.ID, n foci.Name) []byte {
-	length := len(n.Bucket) + 1 + len(n.Key)
-	if n == (foci.Name{}) || length >= idLen-keyLen {
+	if n == (foci.Name{}) || !fitsObjectRow(n) {
 		return append(append(b, 0), id[keyLen:]...)
 	}
+	length := len(n.Bucket) + 1 + len(n.Key)
 	return append(append(append(append(b, byte(length)), n.Bucket...), 0), n.Key...)
 }
+
+// fitsObjectRow reports whether a name is shorter than the part of an id that is not in the key.
+func fitsObjectRow(n foci.Name) bool { return len(n.Bucket)+1+len(n.Key) < idLen-keyLen }
 
 // takeIDSuffix splits the output of appendIDSuffix off the front of a row. That output is either the rest
 // of the id or the name from which the id is derived. ok is false for a malformed row.

@@ -61,18 +61,26 @@ func (r *Rows) Commit() error {
 	return r.x.commit(r)
 }
 
-// set adds a row. b is r.memory with the key and the value appended, and valueOffset is the offset
+// put adds a row. b is r.memory with the key and the value appended, and valueOffset is the offset
 // in b at which the value starts.
-func (r *Rows) set(valueOffset int, b []byte) error {
+func (r *Rows) put(valueOffset int, b []byte) {
 	r.changes = append(r.changes, change{key: len(r.memory), row: valueOffset, end: len(b)})
 	r.memory = b
+}
+
+// drop adds a deletion. b is r.memory extended by the key.
+func (r *Rows) drop(b []byte) {
+	r.changes = append(r.changes, change{key: len(r.memory), row: len(b), end: len(b), deleted: true})
+	r.memory = b
+}
+
+func (r *Rows) set(valueOffset int, b []byte) error {
+	r.put(valueOffset, b)
 	return nil
 }
 
-// remove adds a deletion. b is r.memory extended by the key.
 func (r *Rows) remove(b []byte) error {
-	r.changes = append(r.changes, change{key: len(r.memory), row: len(b), end: len(b), deleted: true})
-	r.memory = b
+	r.drop(b)
 	return nil
 }
 

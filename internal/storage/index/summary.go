@@ -193,6 +193,16 @@ const (
 // shortens only runs of four repeated bytes or more.
 func appendPlaced(b []byte, p *Placed) []byte {
 	e, l := &p.Entry, &p.Loc
+	b = binary.AppendUvarint(binary.AppendUvarint(appendShape(b, e), uint64(l.Head)), l.Segment)
+	b = append(binary.AppendUvarint(b, uint64(l.Offset)), e.Hash[:]...)
+	if hasAbout(e.Op) {
+		b = appendVersion(b, p.About)
+	}
+	return b
+}
+
+// appendShape encodes an entry without its version and hash.
+func appendShape(b []byte, e *record.Entry) []byte {
 	op := byte(e.Op)
 	if e.Manifest {
 		op |= entryManifest
@@ -210,17 +220,12 @@ func appendPlaced(b []byte, p *Placed) []byte {
 	if op&entryShard != 0 {
 		b = e.Shard.Append(b)
 	}
-	b = binary.AppendUvarint(binary.AppendUvarint(b, uint64(l.Head)), l.Segment)
-	b = append(binary.AppendUvarint(b, uint64(l.Offset)), e.Hash[:]...)
-	if hasAbout(e.Op) {
-		b = appendVersion(b, p.About)
-	}
 	return b
 }
 
-// readPlaced reads what appendPlaced wrote.
-func readPlaced(r *codec.Reader) (p Placed) {
-	e, op := &p.Entry, r.U8()
+// readShape reads what appendShape wrote.
+func readShape(r *codec.Reader, e *record.Entry) {
+	op := r.U8()
 	e.Op, e.Manifest = record.Op(op&^(entryManifest|entryLength|entryShard)), op&entryManifest != 0
 	e.Size = r.Uvarint()
 	length := e.Size
@@ -232,11 +237,20 @@ func readPlaced(r *codec.Reader) (p Placed) {
 			r.Fail()
 		}
 	}
-	head, number, offset := r.Uvarint(), r.Uvarint(), r.Uvarint()
-	if max(length, head, offset) > math.MaxUint32 || !e.Op.Valid() {
+	if length > math.MaxUint32 || !e.Op.Valid() {
 		r.Fail()
 	}
 	e.Length = uint32(length)
+}
+
+// readPlaced reads what appendPlaced wrote.
+func readPlaced(r *codec.Reader) (p Placed) {
+	e := &p.Entry
+	readShape(r, e)
+	head, number, offset := r.Uvarint(), r.Uvarint(), r.Uvarint()
+	if max(head, offset) > math.MaxUint32 {
+		r.Fail()
+	}
 	p.Loc = segment.Loc{Segment: number, Offset: uint32(offset), Head: uint32(head), Length: e.Length}
 	r.Fixed(e.Hash[:])
 	if hasAbout(e.Op) {

@@ -33,6 +33,7 @@ func (p *Plan) Erase(rows *index.Rows, o *Object, r *record.Record, batch any, t
 	for i := range p.stale {
 		at := &p.stale[i]
 		countDropped(rows, r.Name.Bucket, &at.Entry)
+		p.forgetHead(rows, r.Name, &at.Entry)
 		t.Records--
 		t.Bytes -= uint64(at.Entry.Length)
 		if before.Total == 1 { // a single transaction has no version row
@@ -43,6 +44,7 @@ func (p *Plan) Erase(rows *index.Rows, o *Object, r *record.Record, batch any, t
 		}
 	}
 	countErased(rows, r.Name.Bucket, before)
+	p.forgetBase(rows, r, before.ReplicaState.BaseOp)
 	if err := p.applySetChange(rows, r, foci.Version{}); err != nil {
 		return err
 	}

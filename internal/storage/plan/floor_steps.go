@@ -74,7 +74,7 @@ func (p *Plan) RaiseFloor(rows *index.Rows, erasure *record.Record, v foci.Versi
 	if err := p.applySetChange(rows, erasure, v); err != nil {
 		return true, err
 	}
-	return true, setObject(rows, erasure, &o.sum)
+	return true, p.setVersions(rows, erasure, &o.sum)
 }
 
 // IsFloorBlocked reports whether raising the object's floor to the given version would erase a version that blocks

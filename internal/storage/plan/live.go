@@ -71,24 +71,31 @@ func (p *Plan) WriteLive(rows *index.Rows, dst []index.SegmentLive) ([]index.Seg
 // Live returns a copy of the live counts by segment.
 func (p *Plan) Live() map[uint64]index.Live { return maps.Clone(p.live.bySegment) }
 
-// gain adds a record that becomes live to the counts of its segment and its bucket.
-func (p *Plan) gain(rows *index.Rows, bucket string, at *index.Placed) {
+// gain adds a record that becomes live to the counts of its segment and its bucket, and lists its uploads. r is any
+// record of the same object.
+func (p *Plan) gain(rows *index.Rows, r *record.Record, at *index.Placed) {
 	p.live.add(at.Loc)
-	rows.CountForm(bucket, &at.Entry, 1)
+	rows.CountForm(r.Name.Bucket, &at.Entry, 1)
+	p.listUploads(rows, r, at)
 }
 
 // lose undoes [Plan.gain].
-func (p *Plan) lose(rows *index.Rows, bucket string, at *index.Placed) {
+func (p *Plan) lose(rows *index.Rows, r *record.Record, at *index.Placed) {
 	p.live.subtract(at.Loc)
-	rows.CountForm(bucket, &at.Entry, -1)
+	rows.CountForm(r.Name.Bucket, &at.Entry, -1)
+	if at.Entry.Manifest && p.index.HasDetails() {
+		rows.DeleteUploads(&r.ID, at.Entry.Version)
+	}
 }
 
 // Move changes a transaction's location and form from old to moved. moved.Live must be set.
-func (p *Plan) Move(rows *index.Rows, o *Object, r *record.Record, old *index.Placed, moved Record, t *index.Totals) error {
+func (p *Plan) Move(rows *index.Rows, o *Object, rec *segment.Record, old *index.Placed, moved Record, t *index.Totals) error {
+	r := &rec.Record
+	p.describe(rows, rec, &o.sum)
 	t.Bytes += uint64(moved.Entry.Length) - uint64(old.Entry.Length)
 	if moved.Live {
-		p.lose(rows, r.Name.Bucket, old)
-		p.gain(rows, r.Name.Bucket, &moved.Placed)
+		p.lose(rows, r, old)
+		p.gain(rows, r, &moved.Placed)
 	}
 	o.entries = append(o.entries, moved)
 	if o.first.Entry.Version == r.Version {
@@ -99,11 +106,14 @@ func (p *Plan) Move(rows *index.Rows, o *Object, r *record.Record, old *index.Pl
 			return err
 		}
 	}
-	if !o.sum.Sole || o.sum.Entry.Version != r.Version {
-		return nil
+	if o.sum.Sole && o.sum.Entry.Version == r.Version {
+		o.sum.Placed = moved.Placed
+		return p.setListed(rows, r, &o.sum)
 	}
-	o.sum.Placed = moved.Placed
-	return setListed(rows, r, &o.sum)
+	if r.Version == o.sum.ReplicaState.Base && p.listsVersions(&o.sum) {
+		rows.SetNameWithVersions(r.Name, &o.sum)
+	}
+	return nil
 }
 
 // Remove deletes the rows of a transaction below the object's base. target must be the result of
@@ -113,6 +123,7 @@ func (p *Plan) Remove(rows *index.Rows, o *Object, r *record.Record, target Reco
 	t.Records--
 	t.Bytes -= uint64(r.Length)
 	countDropped(rows, r.Name.Bucket, &target.Entry)
+	p.forgetHead(rows, r.Name, &target.Entry)
 	if target.Live {
 		if err := p.dropReferenced(rows, o, r, &target.Placed); err != nil {
 			return err
@@ -131,6 +142,9 @@ func (p *Plan) Remove(rows *index.Rows, o *Object, r *record.Record, target Reco
 		if err := rows.DeleteVersion(&r.ID, o.sum.Entry.Version); err != nil {
 			return err
 		}
+	}
+	if target.Live {
+		return p.setVersions(rows, r, &o.sum)
 	}
 	return setObject(rows, r, &o.sum)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/core/versionset"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // Plan turns records into index rows, in log order. It overlays the index with the pending
@@ -273,19 +274,19 @@ func (p *Plan) transactionsIn(o *Object, id *foci.ID, from, to foci.Version, fai
 
 // Add writes the rows of a new record and replaces the object's summary with updated, which must be
 // the result of [Plan.Next].
-func (p *Plan) Add(rows *index.Rows, o *Object, r *record.Record, updated index.Summary, at Record, t *index.Totals) error {
-	before := &o.sum
+func (p *Plan) Add(rows *index.Rows, o *Object, rec *segment.Record, updated index.Summary, at Record, t *index.Totals) error {
+	r, before := &rec.Record, &o.sum
 	t.Records++
 	t.Bytes += uint64(r.Length)
 	if !r.Version.Less(updated.ReplicaState.Base) || p.setChange.live {
-		p.gain(rows, r.Name.Bucket, &at.Placed)
+		p.gain(rows, r, &at.Placed)
 	}
 	at.setsRow, at.row = p.setChange.row != versionset.Row{}, p.setChange.row
 	if err := p.applySetChange(rows, r, at.About); err != nil {
 		return err
 	}
 	for i := range p.stale {
-		p.lose(rows, r.Name.Bucket, &p.stale[i])
+		p.lose(rows, r, &p.stale[i])
 	}
 	switch {
 	case before.Total == 0, updated.ReplicaState.Count == 1 && (updated.ReplicaState.Base == r.Version || before.ReplicaState.Count == 0):
@@ -309,15 +310,23 @@ func (p *Plan) Add(rows *index.Rows, o *Object, r *record.Record, updated index.
 	}
 	p.noteChange(&r.ID, before, &updated)
 	countAdded(rows, r, before, &updated)
+	if updated.ReplicaState.Base != before.ReplicaState.Base {
+		p.forgetBase(rows, r, before.ReplicaState.BaseOp)
+	}
+	p.describe(rows, rec, &updated)
 	o.sum = updated
 	o.entries = append(o.entries, at)
-	return setListed(rows, r, &updated)
+	return p.setListed(rows, r, &updated)
 }
 
 // setListed writes the object row and the listing row of r's object. Chunks have no listing
 // row.
-func setListed(rows *index.Rows, r *record.Record, s *index.Summary) error {
+func (p *Plan) setListed(rows *index.Rows, r *record.Record, s *index.Summary) error {
 	if r.Op == record.OpChunk {
+		return setObject(rows, r, s)
+	}
+	if p.listsVersions(s) {
+		rows.SetNameWithVersions(r.Name, s)
 		return setObject(rows, r, s)
 	}
 	return rows.SetListed(&r.ID, r.Name, s)

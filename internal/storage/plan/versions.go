@@ -285,10 +285,10 @@ func (p *Plan) nextVersions(o *Object, r *record.Record, updated *index.Summary)
 func (p *Plan) applySetChange(rows *index.Rows, r *record.Record, v foci.Version) error {
 	c, id := &p.setChange, &r.ID
 	for i := range c.gained {
-		p.gain(rows, r.Name.Bucket, &c.gained[i])
+		p.gain(rows, r, &c.gained[i])
 	}
 	for i := range c.lost {
-		p.lose(rows, r.Name.Bucket, &c.lost[i])
+		p.lose(rows, r, &c.lost[i])
 	}
 	for _, old := range c.deleted {
 		if err := rows.DeleteSetRow(id, old); err != nil {

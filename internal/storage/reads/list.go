@@ -33,7 +33,7 @@ func (a *API) List(l *wire.List) (rep wire.ListReply, err error) {
 	r := index.Range{Bucket: l.Bucket, Prefix: l.Prefix, After: l.After, Delimiter: l.Delimiter}
 	err = a.reader.Index().Keys(r, p.add)
 	a.addWatermarks(l.Bucket, rep.Keys)
-	if l.Describe != 0 {
+	if l.Describe != 0 && len(rep.Keys) > 0 {
 		a.addMetadata(l.Bucket, &p, l.Describe)
 	}
 	return rep, err
@@ -43,17 +43,26 @@ func (a *API) List(l *wire.List) (rep wire.ListReply, err error) {
 // that cannot be read or have changed since they were listed; the requester reads the metadata of
 // those keys from a quorum.
 func (a *API) addMetadata(bucket string, p *page, share wire.Share) {
+	heads, err := a.reader.Index().Heads(bucket, p.Keys[0].Key, p.Keys[len(p.Keys)-1].Key)
+	if err != nil {
+		return
+	}
+	defer func() { _ = heads.Close() }() // After an error, the log has provided the heads.
 	size := 0
 	for i := range p.Keys {
 		k := &p.Keys[i]
 		if !p.mode.Shows(&k.ReplicaState) || k.ReplicaState.Base.IsZero() || k.Skips || p.mode&wire.ListNoMeta != 0 && !k.ReplicaState.BaseOp.IsVersioned() {
 			continue
 		}
-		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: k.Key})
+		name := foci.Name{Bucket: bucket, Key: k.Key}
+		id := foci.ObjectID(name)
 		if !share.Has(&id) {
 			continue
 		}
-		h := a.reader.BaseRecord(&id, k.ReplicaState.Base, p.places[i])
+		h, _ := heads.Find(&id, name, k.ReplicaState.BaseOp, k.ReplicaState.Base)
+		if h == nil {
+			h = a.reader.BaseRecord(&id, k.ReplicaState.Base, p.places[i])
+		}
 		if h == nil || a.decryptListed(h, p.mode) != nil {
 			continue
 		}

@@ -20,7 +20,13 @@ func (a *API) VersionSet(m *wire.VersionSet) (rep wire.VersionSetReply, err erro
 		return rep, err
 	}
 	defer a.reader.Leave()
-	if rep, err = a.setRows(m); err == nil && m.Inserts {
+	heads := openVersionHeads(a.reader.Index(), m)
+	defer heads.close()
+	rep, ok := heads.setRows()
+	if !ok {
+		rep, err = a.setRows(m)
+	}
+	if err == nil && m.Inserts {
 		err = a.confirmDestroyed()
 	}
 	if err != nil {
@@ -33,12 +39,23 @@ func (a *API) VersionSet(m *wire.VersionSet) (rep wire.VersionSetReply, err erro
 			break
 		}
 		row := &rep.Rows[i]
-		if err := reader.RetryIfMoved(func() error { return a.describeVersion(&m.ID, row) }); err != nil {
+		if !heads.describe(a.codec, row) {
+			err = reader.RetryIfMoved(func() error { return a.describeVersion(&m.ID, row) })
+		}
+		if err != nil {
 			return wire.VersionSetReply{}, err
 		}
 		meta += len(row.Meta) + len(row.Entry.Encryption)
 	}
 	return rep, nil
+}
+
+// pageLimit returns the maximum number of rows in the response to m.
+func pageLimit(m *wire.VersionSet) int {
+	if m.Limit == 0 || m.Limit > wire.MaxVersionRows {
+		return wire.MaxVersionRows
+	}
+	return int(m.Limit)
 }
 
 // setRows returns the floor and the requested rows, without their records.
@@ -47,10 +64,7 @@ func (a *API) setRows(m *wire.VersionSet) (rep wire.VersionSetReply, err error) 
 	if rep.Floor = s.Versions.Floor; err != nil || s.Versions.Kept+s.Versions.Erased == 0 {
 		return rep, err
 	}
-	limit := int(m.Limit)
-	if limit == 0 || limit > wire.MaxVersionRows {
-		limit = wire.MaxVersionRows
-	}
+	limit := pageLimit(m)
 	add := func(v foci.Version, row versionset.Row) bool {
 		if row == (versionset.Row{}) || !m.Before.IsZero() && !v.Less(m.Before) {
 			return true

@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/share"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/destroyed"
@@ -21,6 +22,7 @@ type Config struct {
 	IndexOptions *index.Options
 	MaxHints     int
 	SetOf        func(bucket string) uint32 // SetOf returns the number of the set of groups that stores a bucket.
+	Allows       func(feature.Level) bool
 	Now          func() int64
 	Log          *slog.Logger
 

@@ -61,6 +61,9 @@ func replay(o *Config, x *index.Index, chain *segment.Chain, afterFlush func() e
 	if err == nil {
 		r.sweptAt, err = x.SweptAt()
 	}
+	if err == nil {
+		err = r.enableDetails()
+	}
 	if err != nil {
 		return nil, segment.Tail{}, err
 	}
@@ -181,7 +184,7 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 		if err := object.SameContent(&at.Entry, &rec.Entry); err != nil {
 			r.opts.Log.Error("the log has two different records for one version; using the first record", "id", rec.ID.Short(), "err", err)
 		} else if rec.Copy || rec.Shard != at.Entry.Shard || r.chain.Removing(at.Loc.Segment) {
-			return r.move(o, &rec.Record, &at.Placed, loc)
+			return r.move(o, rec, &at.Placed, loc)
 		}
 		return nil
 	}
@@ -193,11 +196,12 @@ func (r *replayer) object(rec *segment.Record, loc segment.Loc) error {
 	if err != nil {
 		return err
 	}
-	return r.plan.Add(r.rows, o, &rec.Record, after, plan.Record{Placed: index.Place(&rec.Record, loc)}, &r.meta.Totals)
+	return r.plan.Add(r.rows, o, rec, after, plan.Record{Placed: index.Place(&rec.Record, loc)}, &r.meta.Totals)
 }
 
 // move points a transaction's row at a later record.
-func (r *replayer) move(o *plan.Object, rec *record.Record, old *index.Placed, to segment.Loc) error {
+func (r *replayer) move(o *plan.Object, stored *segment.Record, old *index.Placed, to segment.Loc) error {
+	rec := &stored.Record
 	live, err := r.plan.IsLive(o, &rec.ID, old)
 	// Even if both records have the same form, a third form may have come between them and been compacted away.
 	if err == nil && r.hasShards && (rec.IsCodable() || old.Entry.Shard.Form.IsPlaceholder()) {
@@ -206,7 +210,7 @@ func (r *replayer) move(o *plan.Object, rec *record.Record, old *index.Placed, t
 	if err != nil {
 		return err
 	}
-	return r.plan.Move(r.rows, o, rec, old, plan.Record{Placed: index.Place(rec, to), Live: live}, &r.meta.Totals)
+	return r.plan.Move(r.rows, o, stored, old, plan.Record{Placed: index.Place(rec, to), Live: live}, &r.meta.Totals)
 }
 
 // flush commits the added rows and the cursor to the index.

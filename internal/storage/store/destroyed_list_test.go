@@ -123,7 +123,7 @@ func TestErasuresDestroyedBeforeLevel3StayDestroyed(t *testing.T) {
 	t.Parallel()
 	var finalized atomic.Bool
 	o := testOptions(vfs.NewCrashable())
-	o.Allows, o.NoCompaction = func(l feature.Level) bool { return l < feature.Recovery || finalized.Load() }, true
+	o.Allows, o.NoCompaction = func(l feature.Level) bool { return l < feature.Recovery || l == feature.Recovery && finalized.Load() }, true
 	b := open(t, o)
 	old, empty := emptied(t, b)
 	if gone, err := destroyOne(b, &empty); !gone || err != nil {

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -8,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // gcStep is the maximum number of rows that one call of GCCandidates scans.
@@ -16,6 +18,9 @@ const gcStep = 16 << 10
 // GCCandidates returns the heads of garbage collection candidates: non-empty chunks, and tombstones
 // that are their object's only record. maxChunkTime and maxTombstoneTime are the latest version
 // time to include for each kind, in Unix nanoseconds. Unreadable records are skipped.
+//
+// The head of a chunk comes from the log, so prefer [Garbage.OldChunks]. The head of a tombstone normally comes from
+// the index, and may then lack its key and metadata.
 //
 // One call scans a limited number of rows in (startID, endID]. To continue, pass nextID as the
 // startID of another call. The scan is complete when nextID equals endID.
@@ -26,22 +31,33 @@ func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombston
 		return nil, nextID, err
 	}
 	defer g.reader.Leave()
-	var places []index.Placed
-	var ids []foci.ID
+	return g.candidates(startID, endID, maxChunkTime, maxTombstoneTime)
+}
+
+func (g *Garbage) candidates(startID, endID foci.ID, maxChunkTime, maxTombstoneTime int64) (found []record.Record, nextID foci.ID, err error) {
+	var indexed []record.Record
+	var places []segment.Loc
 	nextID, rows := endID, 0
-	err = g.reader.Index().Objects(startID, endID, func(id foci.ID, s *index.Summary) bool {
+	err = g.reader.Index().NamedObjects(startID, endID, func(id foci.ID, name []byte, s *index.Summary) bool {
 		e := &s.Entry
 		chunk := s.Sole && e.Op == record.OpChunk && e.Size > 0 && e.Version.Time <= maxChunkTime
 		if id != startID && (chunk || index.OnlyTombstone(s) && e.Version.Time <= maxTombstoneTime) {
-			places, ids = append(places, s.Placed), append(ids, id)
+			bucket, key, _ := strings.Cut(string(name), "\x00")
+			indexed = append(indexed, record.Record{Entry: e.Full(), ID: id, Name: foci.Name{Bucket: bucket, Key: key}})
+			places = append(places, s.Loc)
 		}
 		if rows++; rows == gcStep {
 			nextID = id
 		}
 		return rows < gcStep
 	})
-	for i := range places {
-		if h, err := g.reader.RecordHead(&ids[i], places[i].Loc); err == nil {
+	if err == nil {
+		err = g.reader.Index().NameTombstones(indexed)
+	}
+	for i := range indexed {
+		if r := &indexed[i]; r.Name.Bucket != "" {
+			found = append(found, *r)
+		} else if h, err := g.reader.RecordHead(&r.ID, places[i]); err == nil {
 			h.Entry = h.Full()
 			found = append(found, *h)
 		}

@@ -61,6 +61,7 @@ func (b *Backend) openParts() (err error) {
 	b.hints = hints.New(b.id, hintBackend{b.reader, b.health, b.queue}, o.MaxHints)
 	b.device = o.device()
 	b.compaction = compactor.New(b.compactConfig())
+	b.backfill.wake = make(chan struct{}, 1)
 	b.connectServices()
 	return nil
 }
@@ -85,7 +86,7 @@ func (b *Backend) connectServices() {
 func (b *Backend) recoveryConfig() *recovery.Config {
 	o := &b.opts
 	return &recovery.Config{
-		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Now: o.Now, Log: b.log,
+		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Allows: o.Allows, Now: o.Now, Log: b.log,
 		Directory: b.dir, Files: b.reader.Files(), History: b.history, Destroyed: b.destroyed,
 		Damage: &b.integrity.bad, Closing: b.closing,
 	}

@@ -104,6 +104,7 @@ func (b *Backend) Shed(err error) { b.queue.Shed(err) }
 // Kinds of errors: ReadOnly, NotReady, Closed. After an error, the seal is in effect but not
 // durable, and Adopt can be called again.
 func (b *Backend) Adopt(e foci.Epoch, ownedSince func(prefix uint64) foci.Epoch) error {
+	defer b.backfill.checkLevel()
 	return b.seals.Adopt(e, ownedSince)
 }
 

@@ -65,6 +65,7 @@ type Backend struct {
 	ranges      Ranges
 	integrity   Integrity
 	compliance  complianceDates
+	backfill    backfiller
 	syncs       latency.Histogram
 
 	ended   chan struct{} // closed when no more batches will be committed
@@ -160,6 +161,7 @@ func (b *Backend) install(r *recovery.State) {
 func (b *Backend) start(r *recovery.State) {
 	b.sums.Start(r.Meta.Cursor, r.UnchangedSince, b.opts.Buckets().Sets())
 	b.startScrub(r.Log.Manifest)
+	b.startBackfill(r.Log.Manifest)
 	commit.Start(b.commitConfig(), r)
 	b.compaction.Start(r.Log.Manifest)
 }
@@ -205,6 +207,7 @@ func (b *Backend) Close() error {
 	b.close.Do(func() { close(b.closing) })
 	b.awaitEnd()
 	b.compaction.AwaitExit()
+	b.backfill.running.Wait()
 	b.sums.Stop()
 	if s := b.integrity.scrub.Load(); s != nil {
 		s.Stop()

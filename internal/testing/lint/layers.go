@@ -44,6 +44,7 @@ var layers = []layer{
 
 	{"internal/storage/vfs", 7},
 	{"internal/storage/segment", 8},
+	{"internal/storage/envelope", 8},
 	{"internal/storage/damage", 9},
 	{"internal/storage/index", 9},
 	{"internal/storage/jsonsum", 7},
@@ -62,6 +63,7 @@ var layers = []layer{
 	{"internal/storage/reads", 12},
 	{"internal/storage/recovery", 12},
 	{"internal/storage/commit", 13},
+	{"internal/storage/backfill", 14},
 	{"internal/storage/compactor", 14},
 	{"internal/storage/store", 15},
 	{"internal/storage", 10},

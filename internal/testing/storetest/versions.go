@@ -93,6 +93,12 @@ func CompareVersions(s VersionStore, id foci.ID, log []record.Record) error {
 		v := log[i].Version
 		requests = append(requests, wire.VersionSet{Only: v}, wire.VersionSet{Before: v, Limit: 3})
 	}
+	for _, m := range requests { // With the object's name, a store may use other rows.
+		if len(log) > 0 && m.Only.IsZero() {
+			m.Scope = wire.ObjectScope(log[0].Name)
+			requests = append(requests, m)
+		}
+	}
 	for _, m := range requests {
 		m.ID = id
 		got, err := s.VersionSet(&m)

@@ -72,6 +72,7 @@ func scenarios(newest features) []scenario {
 		{"downgrade", since(protection), all, opensUnfinalizedData},
 		{"backup", since(s3), all, restoresBackup},
 		{"under load", since(protocol2), only(newest), func(t *testing.T, old release, current string) { upgradeUnderLoad(t, old.binary, current) }},
+		{"listing rows", only(recovery), all, fillsListingRows},
 		{"staying buckets", only(recovery), all, followsStayingBuckets},
 		{"erasure coding", only(protection), all, refusesCodedBuckets},
 		{"format 2", only(protection), all, upgradesFileSystems},

@@ -1,0 +1,64 @@
+package chunkgc
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// maxHolders limits the uploads of [holders] to about 50 MiB.
+const maxHolders = 1 << 18
+
+// holders remembers the uploads that only copies use, each with one such copy. A round asks whether that copy still
+// references the upload, which the owners' indexes answer. Otherwise every round would read the upload's reference
+// record from the log.
+type holders struct {
+	mu      sync.Mutex
+	uploads map[foci.UploadID]*upload // The object of each upload is the copy. The uploads have no chunks.
+}
+
+func (h *holders) add(u *upload, holder foci.ID) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.uploads == nil {
+		h.uploads = map[foci.UploadID]*upload{}
+	}
+	if len(h.uploads) < maxHolders {
+		held := &upload{Upload: u.Upload, name: foci.Name{Bucket: u.name.Bucket}}
+		held.Object = holder
+		h.uploads[u.Upload.Upload] = held
+	}
+}
+
+func (h *holders) has(u *upload) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.uploads[u.Upload.Upload] != nil
+}
+
+func (h *holders) remove(all []*upload) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, u := range all {
+		delete(h.uploads, u.Upload.Upload)
+	}
+}
+
+// sorted returns the uploads in the order in which the owners' indexes list them.
+func (h *holders) sorted() []*upload {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return slices.SortedFunc(maps.Values(h.uploads), func(a, b *upload) int { return bytes.Compare(a.Object[:], b.Object[:]) })
+}
+
+// checkHolders forgets the copies that have stopped referencing their uploads, so that the round examines those uploads.
+func (c *Collector) checkHolders(ctx context.Context) {
+	for some := range slices.Chunk(c.holders.sorted(), wire.MaxUploads) {
+		c.holders.remove(c.ask(ctx, some, false))
+	}
+}

@@ -1,0 +1,215 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"reflect"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+func atLevel3(o Options) Options {
+	o.Allows = func(l feature.Level) bool { return l < feature.Autonomy }
+	return o
+}
+
+func awaitBackfill(t *testing.T, b *Backend) {
+	t.Helper()
+	testwait.Return(t, storetest.Patience, "the backfill", func() bool {
+		b.backfill.running.Wait()
+		return true
+	})
+	if fill, _, err := b.reader.Index().Fill(); err != nil || !fill.Done {
+		t.Fatalf("the backfill has ended with %+v, %v", fill, err)
+	}
+}
+
+// detailedRecords returns records that need each kind of detail row, and that replace the records of earlier rounds.
+func detailedRecords(round int64) (all []record.Record) {
+	for i := range 12 {
+		op := []record.Op{record.OpPut, record.OpPut, record.OpRemove}[(i+int(round))%3]
+		r := storetest.Record(op, costKey("object", i), round, nil, nil)
+		if op == record.OpPut {
+			r = secretRecord(op, r.Name.Key, round, 700, []record.Encryption{"", marked}[i%2])
+		}
+		chunk := codableChunk(uint32(i), round)
+		chunk.Payload = chunk.Payload[:(i+int(round))%2*100]
+		chunk.Size = uint64(len(chunk.Payload))
+		chunk.Seal()
+		all = append(all, r, chunk)
+	}
+	return append(all, headOf(byte(round), 2))
+}
+
+// wantLiveUploads checks that only the head of the given round has an upload row.
+func wantLiveUploads(t *testing.T, b *Backend, round byte) {
+	t.Helper()
+	id := headOf(1, 1).ID
+	live, err := b.Garbage().LiveUploads([]wire.Upload{
+		{Object: id, Upload: foci.UploadID{round, 1}}, {Object: id, Upload: foci.UploadID{round - 1}}, {Upload: foci.UploadID{round}},
+	})
+	if want := []bool{true, false, false}; err != nil || !reflect.DeepEqual(live, want) {
+		t.Fatalf("the uploads are live: %v, %v; want %v", live, err, want)
+	}
+}
+
+// TestBackfillDuringWritesAndCrashes raises the feature level while records are stored and compacted, and crashes the
+// disk at random writes. Each backfill must end with the rows that an index rebuild produces.
+func TestBackfillDuringWritesAndCrashes(t *testing.T) {
+	t.Parallel()
+	rng, disk, m := rand.New(rand.NewPCG(1, 3)), vfs.NewCrashable(), versionModel{}
+	versions := versionedWorkload(rng, 1)
+	var finalized atomic.Bool
+	var mu sync.Mutex // guards rng and crashes
+	var crashes []*vfs.Crashable
+	o, _ := withKeys(compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
+		mu.Lock()
+		defer mu.Unlock()
+		if finalized.Load() && op.Kind == errorfs.OpCreate && !inSegments(op) && len(crashes) < 8 {
+			crashes = append(crashes, disk.Clone(vfs.Crash{Keep: 50, Unit: 64, Source: rng.Uint64()}))
+		}
+		return nil
+	})))
+	o.MemTableBytes = 32 << 10
+	o.Allows = func(l feature.Level) bool { return l < feature.Autonomy || finalized.Load() }
+	b := open(t, o)
+	m.inherit(t, b, versions[:50]...)
+	storeQuickly(t, b, append(detailedRecords(1), detailedRecords(2)...))
+	if rows, err := b.reader.Index().Dump(); err != nil || b.reader.Index().HasDetails() || bytes.Contains(rows, []byte("\n\"r")) {
+		t.Fatalf("the index has detail rows below level 4 (%v)", err)
+	}
+
+	finalized.Store(true)
+	noError(t, storetest.Adopt(b, 0))
+	m.inherit(t, b, versions[50:]...)
+	compactNow(t, b)
+	storeQuickly(t, b, detailedRecords(3)[:10])
+	awaitBackfill(t, b)
+	wantLiveUploads(t, b, 2)
+	for id, records := range m {
+		noError(t, storetest.CompareVersions(b, id, storetest.WithFacts(records)))
+	}
+	b = rebuilt(t, b, o)
+	awaitBackfill(t, b)
+	wantLiveUploads(t, b, 2)
+	closeIt(t, b)
+
+	if len(crashes) < 2 {
+		t.Fatalf("the disk has crashed %d times", len(crashes))
+	}
+	for _, crashed := range crashes {
+		o.FS = crashed
+		b = open(t, o)
+		awaitBackfill(t, b)
+		wantLiveUploads(t, b, 2)
+		closeIt(t, rebuilt(t, b, o))
+	}
+}
+
+// TestDetailRowsDoNotDependOnTheKnownLevel restarts a backend whose node does not know the layout yet.
+func TestDetailRowsDoNotDependOnTheKnownLevel(t *testing.T) {
+	t.Parallel()
+	disk := vfs.NewCrashable()
+	o, _ := withKeys(testOptions(disk))
+	b := open(t, o)
+	storeQuickly(t, b, detailedRecords(1))
+	noError(t, b.reader.Index().Flush())
+	storeQuickly(t, b, detailedRecords(2))
+	o.FS = disk.Clone(vfs.Crash{})
+	closeIt(t, b)
+	b = open(t, atLevel3(o))
+	awaitBackfill(t, b)
+	wantLiveUploads(t, b, 2)
+	closeIt(t, rebuilt(t, b, o))
+}
+
+// TestForgottenObjectsLeaveNoDetailRows moves all token ranges away.
+func TestForgottenObjectsLeaveNoDetailRows(t *testing.T) {
+	t.Parallel()
+	o, _ := withKeys(testOptions(vfs.NewCrashable()))
+	b := open(t, o)
+	defer closeIt(t, b)
+	storeQuickly(t, b, append(detailedRecords(2), versionedWorkload(rand.New(rand.NewPCG(1, 4)), 0)...))
+	wantLiveUploads(t, b, 2)
+	_, err := b.Ranges().Forget(t.Context(), wholeRing, 1, func(int) {})
+	noError(t, err)
+	rows, err := b.reader.Index().Dump()
+	noError(t, err)
+	for row := range bytes.Lines(rows) {
+		if !bytes.HasPrefix(row, []byte(`"m`)) {
+			t.Errorf("this row remains: %s", row)
+		}
+	}
+	if live, err := b.Garbage().LiveUploads([]wire.Upload{{Object: headOf(2, 1).ID, Upload: foci.UploadID{2}}}); err != nil || live[0] {
+		t.Errorf("the upload row remains (%v)", err)
+	}
+}
+
+// TestWrongHeadRowsChangeNoResponse replaces and deletes head rows behind the committer's back.
+func TestWrongHeadRowsChangeNoResponse(t *testing.T) {
+	t.Parallel()
+	b, m := open(t, testOptions(vfs.NewCrashable())), versionModel{}
+	defer closeIt(t, b)
+	first, second, third := versionAfter(0, 10, nil), versionAfter(10, 20, nil), versionAfter(20, 30, nil)
+	old, current := storetest.Record(record.OpPut, "plain", 1, nil, []byte("old")), storetest.Record(record.OpPut, "plain", 2, nil, []byte("new"))
+	m.inherit(t, b, first, second, third)
+	storeAll(t, b, old, current)
+	keep := second.Facts()[0]
+	for i, spoil := range []func(rows *index.Rows){
+		func(rows *index.Rows) { rows.SetHead(&segment.Record{Record: old}) },
+		func(rows *index.Rows) { rows.DeleteHead(current.Name, current.Op, current.Version) },
+		func(rows *index.Rows) { rows.DeleteHead(keep.Name, keep.Op, keep.Version) },
+		func(rows *index.Rows) {
+			rows.SetHead(&segment.Record{Record: keep})
+			rows.DeleteHead(first.Name, first.Op, first.Version)
+		},
+		func(rows *index.Rows) {
+			rows.SetHead(&segment.Record{Record: first})
+			rows.SetHead(&segment.Record{Record: erasureOf(&first, false)})
+		},
+	} {
+		rows := b.reader.Index().NewRows()
+		spoil(rows)
+		noError(t, rows.Commit())
+		if err := storetest.CompareVersions(b, first.ID, storetest.WithFacts(m[first.ID])); err != nil {
+			t.Errorf("change %d: %v", i, err)
+		}
+		page, err := b.List(&wire.List{Bucket: "bucket", Describe: wire.AllKeys})
+		if got := fmt.Sprintf("%s, %s", page.Keys[0].Meta, page.Keys[1].Meta); err != nil || got != "meta 30, new" {
+			t.Errorf("change %d: the listing has the metadata %q, %v", i, got, err)
+		}
+	}
+}
+
+// TestHeadRowsStayEncrypted searches the decompressed rows, which a search of the index's files could miss.
+func TestHeadRowsStayEncrypted(t *testing.T) {
+	t.Parallel()
+	o, keys := withKeys(testOptions(vfs.NewCrashable()))
+	b := open(t, o)
+	defer closeIt(t, b)
+	r := secretRecord(record.OpPut, "k", 1, 1<<20, marked)
+	storeAll(t, b, r)
+	rows, err := b.reader.Index().Dump()
+	if err != nil || bytes.Contains(rows, fmt.Appendf(nil, "%x", plainText)) || !bytes.Contains(rows, []byte(`"rbucket`)) {
+		t.Errorf("the index has the plain metadata, or no head row (%v):\n%s", err, rows)
+	}
+	wantServed(t, b, r)
+	keys.lost.Store(true)
+	if page, err := b.List(&wire.List{Bucket: "bucket", Describe: wire.AllKeys}); err != nil || page.Keys[0].Described {
+		t.Errorf("without the key, the listing is %+v, %v", page, err)
+	}
+}
