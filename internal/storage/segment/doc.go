@@ -19,7 +19,7 @@
 //
 // # Goroutines and locks
 //
-// The only goroutine is a short-lived one on which an End syncs its file. Writer, Batch and End
+// The only goroutine is a short-lived one on which an End may sync its file. Writer, Batch and End
 // are not safe for concurrent use. Manifest, Files and the files that Files opens are.
 //
 // Manifest.changing is held while the manifest is written. Files.mu is not held while a file is

@@ -15,15 +15,23 @@ import (
 // overwritten in place after each fdatasync of the log and before the records are acknowledged,
 // so it is exact after a process crash.
 //
-// While records are being written, the note is synced every [EndBehind], concurrently with a
-// batch and before that batch is acknowledged. After a power loss the note is therefore at most
-// EndBehind old, and never ahead of the log. An End is not safe for concurrent use.
+// While records are being written, the note is synced every [EndBehind], together with a
+// batch and before that batch is acknowledged. After a power loss the note therefore lacks at most
+// the last batch and the writes of the EndBehind before that batch. It is never ahead of the log.
+//
+// On a hard disk nearly every batch syncs the note, so the sync should not need a flush of its own.
+// Where the file system overwrites in place, the note's page is sent to the disk before the batch.
+// The batch's flush then covers that page, and the note's fdatasync follows with nothing left to write.
+// Durability depends only on that fdatasync. On other file systems it runs concurrently with the batch.
+//
+// An End is not safe for concurrent use.
 type End struct {
 	file    vfs.File
 	backend foci.BackendID
+	inPlace bool // inPlace reports whether the file system overwrites the note in place.
 
 	unsynced bool          // the last write has not been synced
-	syncing  chan error    // the outcome of the sync under way; nil: none
+	syncing  func() error  // syncing completes the sync under way; nil: none
 	began    time.Duration // start of the last sync
 	err      error         // error of a failed sync; permanent
 }
@@ -98,7 +106,8 @@ func OpenEnd(fsys vfs.FS, dir string, backend foci.BackendID, p Pos) (*End, erro
 	if err != nil {
 		return nil, foci.Errorf(foci.ReadOnly, "open the length note: %w", err)
 	}
-	e := &End{file: f, backend: backend, unsynced: true} // the previous process may have been killed before it synced the note
+	// The previous process may have been killed before it synced the note.
+	e := &End{file: f, backend: backend, inPlace: vfs.OverwritesInPlace(f), unsynced: true}
 	if have != p {
 		if err = e.Write(p); err == nil {
 			err = e.finish()
@@ -110,7 +119,7 @@ func OpenEnd(fsys vfs.FS, dir string, backend foci.BackendID, p Pos) (*End, erro
 	return e, nil
 }
 
-// Write records that the log is synced up to p. It waits for a running sync but does not start
+// Write records that the log is synced up to p. It completes a running sync but does not start
 // one; p becomes durable with a later Sync. Once a sync has failed, Write always returns that
 // SyncError.
 func (e *End) Write(p Pos) error {
@@ -124,8 +133,8 @@ func (e *End) Write(p Pos) error {
 	return nil
 }
 
-// Sync starts a background sync of the note, unless the last one started less than [EndBehind]
-// ago.
+// Sync starts a sync of the note, unless the last one started less than [EndBehind] ago. It does
+// not wait. Call Sync before a batch is written; the Write after the batch completes the sync.
 func (e *End) Sync() {
 	if now := latency.Now(); e.began == 0 || now-e.began >= EndBehind {
 		e.sync(now)
@@ -136,15 +145,21 @@ func (e *End) sync(now time.Duration) {
 	if !e.unsynced || e.syncing != nil {
 		return
 	}
+	e.unsynced, e.began = false, now
+	if e.inPlace {
+		vfs.StartWriteback(e.file)
+		e.syncing = e.file.SyncData
+		return
+	}
 	done := make(chan error, 1)
-	e.syncing, e.unsynced, e.began = done, false, now
+	e.syncing = func() error { return <-done }
 	go func() { done <- e.file.SyncData() }()
 }
 
-// Wait waits for the sync under way.
+// Wait completes the sync under way.
 func (e *End) Wait() error {
 	if e.syncing != nil {
-		if err := <-e.syncing; err != nil && e.err == nil {
+		if err := e.syncing(); err != nil && e.err == nil {
 			e.err = &SyncError{err}
 		}
 		e.syncing = nil

@@ -84,6 +84,7 @@ func (w *Writer) Write(b *Batch) error {
 	}
 	defer b.release()
 	if !b.bulk() {
+		w.direct.CacheLastPage(w.file, int64(w.pos))
 		return w.advance(b.pos, vfs.WriteAll(w.file, b.gather()))
 	}
 	zeros, err := w.direct.Append(w.file, int64(w.pos), b.gather())

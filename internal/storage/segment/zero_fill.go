@@ -29,6 +29,7 @@ func (w *Writer) Ahead(b *Batch, limit int64) {
 	if b.pos <= w.zeros || b.pos-b.start > shortBatch || len(b.external) > 0 || n <= 0 {
 		return
 	}
+	w.direct.CacheLastPage(w.file, int64(w.pos))
 	if _, err := w.file.WriteAt(zeros[:n], int64(b.pos)); err == nil {
 		w.zeros = b.pos + uint32(n)
 	}

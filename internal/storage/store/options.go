@@ -24,7 +24,7 @@ type Options struct {
 
 	SegmentBytes    int64 // a segment is closed beyond this size; 0: 256 MiB; at most 1 GiB
 	MaxBatchRecords int   // records committed by one fsync; 0: 1024
-	MaxBatchBytes   int64 // bytes committed by one fsync; 0: 16 MiB
+	MaxBatchBytes   int64 // bytes committed by one fsync; 0: 17 MiB
 	MaxQueueRecords int   // records waiting for fsync before Put returns Busy; 0: 8192
 	MaxQueueBytes   int64 // bytes waiting for fsync before Put returns Busy; 0: 64 MiB
 	MaxHints        int   // stored hints before hints.Store.Add returns TooLarge; 0: 1,048,576
@@ -78,6 +78,10 @@ const (
 	minSegmentBytes = 4 << 10
 )
 
+// defaultBatchBytes is the size of four chunks, with a margin for their headers and for small records. A sender has at
+// most eight chunks in flight to a backend, so one batch is written while the next batch arrives.
+const defaultBatchBytes = 4*foci.MaxPayload + mib
+
 func (o *Options) fill() error {
 	if o.Dir == "" || o.Cluster == "" {
 		return foci.Errorf(foci.Invalid, "backend: a directory and a cluster name are required")
@@ -89,7 +93,7 @@ func (o *Options) fill() error {
 		std, low, high int64
 	}{
 		{"SegmentBytes", &o.SegmentBytes, 256 * mib, minSegmentBytes, segment.MaxSize},
-		{"MaxBatchBytes", &o.MaxBatchBytes, 16 * mib, 1, 256 * mib},
+		{"MaxBatchBytes", &o.MaxBatchBytes, defaultBatchBytes, 1, 256 * mib},
 		{"MaxQueueBytes", &o.MaxQueueBytes, 64 * mib, segment.MaxRecordBytes, 1 << 40},
 		{"CacheBytes", &o.CacheBytes, 16 * mib, 64 << 10, 1 << 40},
 		{"MemTableBytes", &o.MemTableBytes, 4 * mib, 4 << 10, 1 << 30},

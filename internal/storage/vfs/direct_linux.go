@@ -6,7 +6,6 @@ import (
 	"os"
 	"unsafe"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/base/buffer"
@@ -47,16 +46,24 @@ func (d *Direct) Append(f File, offset int64, parts [][]byte) (zeros int64, err 
 	return 0, WriteAll(f, parts)
 }
 
+// CacheLastPage prepares an ordinary write that continues the last append at offset. It writes the partial last page again,
+// this time into the page cache. The kernel would otherwise read that page from the disk. CacheLastPage is best effort, and
+// does nothing if the last append did not end at offset.
+func (d *Direct) CacheLastPage(f File, offset int64) {
+	if d.end != offset || len(d.last) == 0 {
+		return
+	}
+	page := make([]byte, Page)
+	_, _ = f.WriteAt(page, offset-int64(copy(page, d.last)))
+	d.end, d.last = 0, d.last[:0]
+}
+
 // coherent reports whether f's file system keeps the page cache coherent when direct writes
 // overlap with cached reads. POSIX does not guarantee this, so only tested file systems with
 // page-sized blocks qualify.
 func coherent(f File) bool {
-	defer beginOn(f, diskhealth.Read).end()
-	var fs unix.Statfs_t
-	if fd := f.Fd(); fd == pebblevfs.InvalidFd || unix.Fstatfs(int(fd), &fs) != nil {
-		return false
-	}
-	return (fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC) && fs.Bsize == Page && os.Getpagesize() == Page
+	blockSize, ok := ext4OrXFS(f)
+	return ok && blockSize == Page && os.Getpagesize() == Page
 }
 
 // append performs the direct write. It advances the file offset only after everything has been

@@ -46,6 +46,7 @@ func (a *appended) append(direct bool, lengths ...int) (err error) {
 	if direct {
 		_, err = a.direct.Append(a.file, int64(len(a.want)), parts)
 	} else {
+		a.direct.CacheLastPage(a.file, int64(len(a.want)))
 		err = WriteAll(a.file, parts)
 	}
 	if err == nil {
@@ -75,7 +76,8 @@ func TestDirectAppends(t *testing.T) {
 		{true, []int{Page}},
 		{true, []int{1}},
 		{true, []int{2, 3}}, // within the same page
-		{false, []int{100}},
+		{false, []int{60}},
+		{false, []int{40}},
 		{true, []int{77, 64 << 10, 77}},
 		{true, []int{Page - 260}}, // to the end of a page
 		{true, []int{maxStageBytes}},
@@ -92,6 +94,23 @@ func TestDirectAppends(t *testing.T) {
 	}
 	if !a.direct.usable {
 		t.Error("direct writes were refused")
+	}
+}
+
+// TestCacheLastPage checks that an ordinary write after a direct append finds its first page in the cache.
+func TestCacheLastPage(t *testing.T) {
+	a := newAppended(t)
+	const end = 2*Page + 10
+	if err := a.append(true, end); err != nil {
+		t.Fatal(err)
+	}
+	before := Cached(a.file, end)
+	a.direct.CacheLastPage(a.file, end)
+	if after := Cached(a.file, end); before || !after {
+		t.Errorf("the last page is cached: %v before the call, %v after the call", before, after)
+	}
+	if rest := a.rest(); !bytes.Equal(rest, make([]byte, Page-10)) {
+		t.Errorf("the file ends with %x, want zeros up to the end of the page", rest)
 	}
 }
 

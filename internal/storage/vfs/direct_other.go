@@ -9,3 +9,6 @@ type Direct struct{}
 func (*Direct) Append(f File, _ int64, parts [][]byte) (zeros int64, err error) {
 	return 0, WriteAll(f, parts)
 }
+
+// CacheLastPage does nothing on this platform.
+func (*Direct) CacheLastPage(File, int64) {}

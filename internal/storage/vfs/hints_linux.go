@@ -44,3 +44,29 @@ func Truncate(f File, n int64) {
 		_ = unix.Ftruncate(int(fd), n)
 	}
 }
+
+// OverwritesInPlace reports whether f's file system is known to overwrite a block without changing any metadata. Any
+// flush of the disk then makes a written page durable.
+func OverwritesInPlace(f File) bool {
+	_, ok := ext4OrXFS(f)
+	return ok
+}
+
+// ext4OrXFS reports whether f is on ext4 or XFS, and returns the block size.
+func ext4OrXFS(f File) (blockSize int64, ok bool) {
+	defer beginOn(f, diskhealth.Read).end()
+	var fs unix.Statfs_t
+	if fd := f.Fd(); fd == pebblevfs.InvalidFd || unix.Fstatfs(int(fd), &fs) != nil {
+		return 0, false
+	}
+	return int64(fs.Bsize), fs.Type == unix.EXT4_SUPER_MAGIC || fs.Type == unix.XFS_SUPER_MAGIC
+}
+
+// StartWriteback starts to write f's dirty pages to the disk. It is best effort, and makes nothing durable. It does not
+// wait for the writes, so their errors are left for the next sync to report.
+func StartWriteback(f File) {
+	if fd := f.Fd(); fd != pebblevfs.InvalidFd {
+		defer beginOn(f, diskhealth.Write).end()
+		_ = unix.SyncFileRange(int(fd), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+	}
+}

@@ -10,3 +10,9 @@ func DropCache(File, int64, int64) {}
 
 // Truncate does nothing on this platform.
 func Truncate(File, int64) {}
+
+// OverwritesInPlace always returns false, because the file system is unknown on this platform.
+func OverwritesInPlace(File) bool { return false }
+
+// StartWriteback does nothing on this platform.
+func StartWriteback(File) {}

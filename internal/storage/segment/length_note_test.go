@@ -1,0 +1,49 @@
+package segment
+
+import (
+	"errors"
+	"slices"
+	"syscall"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// TestNoteSharesTheFlushOfItsBatch checks the sync of a note that is overwritten in place. The fdatasync waits until the
+// batch has flushed the disk, but precedes the next position. A failure of that fdatasync is permanent.
+func TestNoteSharesTheFlushOfItsBatch(t *testing.T) {
+	for _, failure := range []error{nil, syscall.EIO} {
+		var calls []errorfs.OpKind
+		var injected error
+		fs := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+			calls = append(calls, op.Kind)
+			if op.Kind == errorfs.OpFileSyncData {
+				return injected
+			}
+			return nil
+		})
+		e, err := OpenEnd(fs, t.TempDir(), backend, Pos{Segment: 1, Offset: HeaderSize})
+		must(t, err)
+		t.Cleanup(func() { _ = e.Close() })
+		if !e.inPlace {
+			t.Skip("the test needs ext4 or XFS: set TMPDIR")
+		}
+		calls, injected = nil, failure
+		e.Sync()
+		calls = append(calls, errorfs.OpFileWrite) // This entry stands for the batch.
+		err = e.Write(Pos{Segment: 1, Offset: 1000})
+		want := []errorfs.OpKind{errorfs.OpFileWrite, errorfs.OpFileSyncData, errorfs.OpFileWriteAt}
+		if failure != nil {
+			want = want[:2]
+		}
+		if !errors.Is(err, failure) || !slices.Equal(calls, want) {
+			t.Errorf("the calls are %v and the error is %v, want %v and %v", calls, err, want, failure)
+		}
+		injected = nil
+		if err := e.Write(Pos{Segment: 1, Offset: 2000}); IsSyncError(err) != (failure != nil) {
+			t.Errorf("after a sync with the result %v, the next write returns %v", failure, err)
+		}
+	}
+}
