@@ -99,7 +99,7 @@ func awaitReadOnly(t *testing.T, conn *client.Client, i int) {
 // segments are the files that hold a node's records.
 func (c *cluster) segments(i int) []string {
 	c.t.Helper()
-	files, err := filepath.Glob(filepath.Join(c.Dir(i), "*", "segments", "*"))
+	files, err := filepath.Glob(filepath.Join(c.Dir(i), "*", "segments", "*.seg"))
 	if err != nil || len(files) == 0 {
 		c.t.Fatalf("segments of node %d: %v, %v", i, files, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -281,6 +282,7 @@ func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
+		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
 	})
 	if err != nil {
 		return servedBackend{}, err

@@ -144,6 +144,9 @@ func (c *Chooser) Exclude(number uint64, why string) {
 	c.excluded[number] = why
 }
 
+// Include undoes [Chooser.Exclude].
+func (c *Chooser) Include(number uint64) { delete(c.excluded, number) }
+
 // Excluded returns the excluded segments, with the reason for each.
 func (c *Chooser) Excluded() map[uint64]string { return c.excluded }
 

@@ -66,10 +66,11 @@ type Detector struct {
 // localBackend is one of this node's backends, with its cached verdict.
 type localBackend struct {
 	*store.Backend
-	dir      string
-	atOpen   wire.Generation // state when the backend was opened
-	verdict  atomic.Pointer[verdict]
-	reported bool // whether the loss was reported; used by the goroutine of Run
+	dir          string
+	atOpen       wire.Generation // state when the backend was opened
+	verdict      atomic.Pointer[verdict]
+	isIncomplete bool // isIncomplete reports that the log had lost records when the backend was opened.
+	reported     bool // whether the loss was reported; used by the goroutine of Run
 }
 
 // verdict is the cached decision on whether a backend may take part in quorums. It stays valid until
@@ -101,6 +102,11 @@ func New(cfg Config) *Detector {
 			r.validator.Replace(id)
 		}
 	}
+	for id, o := range all {
+		if o.isIncomplete {
+			r.validator.Replace(id)
+		}
+	}
 	r.memory = r.load()
 	return r
 }
@@ -113,6 +119,7 @@ func newLocalBackend(b *store.Backend, dir string) *localBackend {
 		return nil
 	}
 	o := &localBackend{Backend: b, dir: dir, atOpen: wire.Generation{Backend: b.ID(), Birth: b.Directory().Birth(), New: b.Directory().IsNew()}}
+	o.isIncomplete = b.Directory().IsIncomplete()
 	o.atOpen.Began.Segment, o.atOpen.Began.Offset = b.Directory().LogEndAtOpen()
 	return o
 }
@@ -130,7 +137,8 @@ func (r *Detector) Add(b *store.Backend, dir string, lost bool) {
 	all := maps.Clone(*r.local.Load())
 	all[b.ID()] = o
 	r.validator.Add(o.atOpen)
-	if o.reported = lost; lost {
+	o.reported = lost
+	if lost || o.isIncomplete {
 		r.validator.Replace(b.ID())
 	}
 	r.local.Store(&all)
@@ -204,13 +212,17 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 	if v == diskgen.InQuorum {
 		return nil
 	}
-	e := &foci.Error{Where: "backend " + id.Short() + " in " + (*r.local.Load())[id].dir}
-	switch v {
-	case diskgen.Undecided:
+	o := (*r.local.Load())[id]
+	e := &foci.Error{Where: "backend " + id.Short() + " in " + o.dir}
+	switch {
+	case v == diskgen.Undecided:
 		e.Kind, e.RetryAfter = foci.Busy, 50*time.Millisecond
 		e.Msg = "the backend's directory is new, and too few nodes have responded to rule out that an earlier directory was lost"
 		e.Fix = "start the other nodes"
-	case diskgen.RolledBack:
+	case o.isIncomplete:
+		e.Kind, e.Msg = foci.NotReady, "a part of the backend's log is unreadable, so some records may be missing"
+		e.Fix = "wait until the other groups have refilled the backend; if a bucket has no other group, run foci backend refill --accept-loss, which keeps the readable records"
+	case v == diskgen.RolledBack:
 		e.Kind, e.Msg = foci.NotReady, "the backend's directory was restored from an older copy: other nodes know of later records"
 		e.Fix = "restore the latest content if it still exists; otherwise the backend is refilled from the other groups"
 	default:

@@ -1,5 +1,5 @@
 // Package rollback keeps a lost backend directory out of quorum. A directory is lost if it was
-// emptied, or restored from an older copy. Its replica could otherwise deny writes that it had
+// emptied, was restored from an older copy, or has records that it cannot identify. Its replica could otherwise deny writes that it had
 // acknowledged.
 //
 // Storage nodes report to each other the disk generation ([foci.Birth]) and the log position of each

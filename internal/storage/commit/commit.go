@@ -237,6 +237,7 @@ func (c *committer) write(batch *commitBatch) error {
 		c.sealSegment()
 		return c.writeError(err)
 	}
+	c.opts.Written(&c.log)
 	if c.writeLengthNote(c.log.End()) == nil && slices.ContainsFunc(batch.items, func(it Item) bool { return !it.Reserved }) {
 		c.disk.SetFull(nil)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/promises"
 	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/recovery"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/space"
 	"github.com/foci-store/foci/internal/storage/sums"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -52,6 +53,8 @@ type Config struct {
 	Changed func(foci.ID, foci.Version)
 	// Stored is called when a new transaction or a new form of a transaction becomes visible. It must not block.
 	Stored func(*record.Record)
+	// Written is called with each batch after its fsync. It must not block or retain the batch.
+	Written func(*segment.Batch)
 	// WakeCompactor is called when the disk is full or a segment has been sealed. It must not block.
 	WakeCompactor func()
 	// Ended is closed by the committer when no more batches will be committed.

@@ -65,6 +65,8 @@ type compactor struct {
 	began      time.Time
 	lastLogged string // the interruption that was logged last; empty if none
 
+	awaitsRepair []uint64 // awaitsRepair holds the excluded segments whose damaged records are being repaired.
+
 	runRequests   chan chan<- error // receives requests for a full compaction, each with a channel for the result
 	wakeup        chan struct{}     // signals that the disk has become full or a segment was sealed
 	asyncRequests chan struct{}     // like runRequests, but the caller does not wait for the end
@@ -148,6 +150,7 @@ func (k *compactor) compactAll() error {
 	if err := k.stopped(); err != nil {
 		return err
 	}
+	k.includeRepaired()
 	if err := k.resume(); err != nil {
 		return err
 	}

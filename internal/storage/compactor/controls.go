@@ -41,6 +41,7 @@ type Config struct {
 	History   *history.Policy
 	Destroyed *destroyed.List
 	Damage    *damage.List
+	Damaged   func() // Damaged asks for the repair of the records in Damage. It must not block.
 	Device    *pace.Device
 	Rate      func() int64    // Rate returns the limit in bytes per second; see [pace.Device.NewTask].
 	Closing   <-chan struct{} // Closing is closed to stop the compactor.

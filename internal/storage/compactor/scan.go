@@ -19,7 +19,7 @@ import (
 // classifyAll classifies each record and totals the bytes to copy.
 func (w *sweep) classifyAll() error {
 	return w.walkByID(func(h *locatedHead) error {
-		f, err := w.classifier.disposition(&h.Record, h.loc)
+		f, err := w.disposition(h)
 		w.dispositions[h.record] = f
 		switch f {
 		case deferred:
@@ -32,7 +32,7 @@ func (w *sweep) classifyAll() error {
 		}
 		return err
 	}, func(h *segment.Head, loc segment.Loc) error {
-		w.dispositions = append(w.dispositions, unknown)
+		w.dispositions, w.offsets = append(w.dispositions, unknown), append(w.offsets, loc.Offset)
 		if h.Kind == segment.Object {
 			return nil
 		}
@@ -64,6 +64,12 @@ func (w *sweep) drop() error {
 		if !h.Version.Less(seen.Row.ReplicaState.Base) {
 			return foci.Errorf(foci.Internal, "compaction did not copy the content of object %s out of segment %d", h.ID.Short(), w.number)
 		}
+		if r := w.gaps.byOffset[h.loc.Offset]; r != nil {
+			if r.mustStay {
+				return foci.Errorf(foci.Corrupt, "the head of a dropped record at offset %d of segment %d is unreadable; restart the node to rebuild the index", h.loc.Offset, w.number)
+			}
+			seen = reader.CachedRow{} // The committer must read the record's row, because h lacks the metadata.
+		}
 		rec := segment.Record{Kind: segment.Object, Record: h.Record}
 		return w.send(commit.Item{Rec: &rec, From: h.loc, Drop: true, Cached: seen, Done: func(dup bool, err error) {
 			if err == nil && !dup {
@@ -85,16 +91,23 @@ func skippable(visitAll bool, f ...disposition) []disposition {
 // walk calls fn for each record of the segment, except for records that have a disposition that is
 // listed in skipped.
 func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...disposition) error {
-	w.record = -1
-	return w.file.Walk(w.from, w.sealed, func(h *segment.Head, loc segment.Loc) error {
+	next := 0
+	visit := func(h *segment.Head, loc segment.Loc) error {
 		if err := w.k.stopped(); err != nil {
 			return err
 		}
-		if w.record++; w.record < len(w.dispositions) && slices.Contains(skipped, w.dispositions[w.record]) {
+		for next < len(w.offsets) && w.offsets[next] < loc.Offset {
+			next++
+		}
+		if next < len(w.offsets) && w.offsets[next] == loc.Offset && slices.Contains(skipped, w.dispositions[next]) {
 			return nil
 		}
 		return fn(h, loc)
-	}, w.onDamage)
+	}
+	if w.skipsDamage {
+		return w.file.WalkSealed(w.from, w.sealed, visit, func(_, _ uint32) error { return nil })
+	}
+	return w.file.WalkAroundBadSectors(w.from, w.sealed, visit, func(from, to uint32) error { return w.walkGap(gap{from, to}, visit) })
 }
 
 // locatedHead is an object record that walkByID has found. It omits the record's metadata, except
@@ -102,7 +115,7 @@ func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...dispo
 type locatedHead struct {
 	record.Record
 	loc    segment.Loc
-	record int // index of the record in the segment
+	record int // record is the index in sweep.dispositions, during classifyAll.
 }
 
 // headsPerSort is the number of records that walkByID sorts together, which takes a few MiB.
@@ -136,10 +149,10 @@ func (w *sweep) walkByID(fn func(*locatedHead) error, inLogOrder func(*segment.H
 		if h.Kind != segment.Object {
 			return nil
 		}
-		all = append(all, locatedHead{h.Record.Record, loc, w.record})
+		all = append(all, locatedHead{h.Record.Record, loc, len(w.dispositions) - 1})
 		last := &all[len(all)-1]
 		last.Meta = nil
-		if index.InVersionSet(h.Op) {
+		if index.InVersionSet(h.Op) && w.gaps.byOffset[loc.Offset] == nil {
 			last.Meta = bytes.Clone(record.Standing(h.Op, h.Meta)) // h.Meta aliases the walk's memory
 		}
 		if len(all) < headsPerSort {

@@ -70,7 +70,7 @@ func (k *compactor) listDead(s compaction.Segment) error {
 	defer file.Done()
 	defer k.turns.Release()
 	w := k.newSweep(file, s.Number, segment.HeaderSize, uint32(s.Bytes)+segment.HeaderSize)
-	w.onDamage = func(_, _ uint32) error { return nil } // Replay cannot read a damaged record either.
+	w.skipsDamage = true // Replay cannot read a damaged record either.
 	var entries []destroyed.Entry
 	err = w.walkByID(func(h *locatedHead) error {
 		if !destroyed.IsListable(h.Op) {

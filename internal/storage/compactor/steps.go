@@ -50,6 +50,7 @@ func (w *sweep) shrinkToFit() (*sweep, error) {
 			i--
 		}
 		step := k.newSweep(w.file, w.number, cuts[i], end)
+		step.gaps = w.gaps
 		if err := step.classifyAll(); err != nil {
 			return nil, err
 		}

@@ -1,13 +1,13 @@
 package compactor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/commit"
-	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/reader"
@@ -22,9 +22,12 @@ type sweep struct {
 	file         *segment.Reading
 	classifier   classifier
 	dispositions []disposition // what to do with each record, in log order; one byte each
-	record       int           // index of the record that walk is visiting
-	// onDamage is called for each damaged range of the segment. If it is nil, damage ends the walk.
-	onDamage func(from, to uint32) error
+	// offsets holds the offset of each record in dispositions. Two walks may see different records if a read error comes and goes.
+	offsets []uint32
+	gaps    gapRecords
+	// skipsDamage makes the walk ignore the ranges without a valid head, and fail if a sector cannot be read.
+	skipsDamage bool
+	damageErr   error // damageErr is the error for the first needed record that could not be read.
 
 	keepBytes     uint64 // bytes of the records that must be rewritten, including control records
 	deferredBytes uint64 // the part of keepBytes that is expired history but cannot be dropped until an older record is gone
@@ -130,11 +133,11 @@ func (w *sweep) copyRecords() error {
 	if err == nil {
 		err = w.walk(w.copy, dead, dropped)
 	}
-	return errors.Join(err, w.k.inFlight.wait())
+	return errors.Join(cmp.Or(err, w.damageErr), w.k.inFlight.wait())
 }
 
 // copy rewrites a record at the end of the log if the index still points at the record. It verifies
-// the record's head and payload first.
+// the record's head and payload first. After a damaged record, copy only verifies, so that one repair covers the whole segment.
 func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 	if h.Kind != segment.Object {
 		return nil
@@ -147,10 +150,11 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 		return err
 	}
 	complete, err := w.file.Read(loc)
-	if reader.ShowsDamage(err) { // A repair lets a later compaction remove the segment.
-		w.k.opts.Damage.Report(damage.Record{Segment: loc.Segment, Offset: loc.Offset, End: loc.End().Offset, ID: h.ID, Version: h.Version, Seen: w.k.opts.Now()})
+	if reader.ShowsDamage(err) {
+		w.k.requestRepair(h, loc)
+		w.damageErr, err = cmp.Or(w.damageErr, err), nil
 	}
-	if err != nil {
+	if err != nil || w.damageErr != nil {
 		return err
 	}
 	rec := complete.Record

@@ -85,10 +85,10 @@ func (d *Dir) Birth() foci.Birth { return d.identity.Load().Birth }
 // During that time, it is unknown whether the directory is the backend's first or replaces a lost one.
 func (d *Dir) IsNew() bool { return d.identity.Load().New }
 
-// ClearNew durably clears the flag that [Dir.IsNew] reports.
+// ClearNew durably clears the flags that [Dir.IsNew] and [Dir.IsIncomplete] report.
 func (d *Dir) ClearNew() error {
 	return d.updateIdentity(func(id *identity) error {
-		id.New = false
+		id.New, id.Incomplete = false, false
 		return nil
 	})
 }

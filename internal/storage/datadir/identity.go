@@ -39,6 +39,8 @@ type identity struct {
 	Birth   foci.Birth     `json:"birth,omitzero"` // disk generation; zero if the directory predates disk generations
 	New     bool           `json:"new,omitempty"`  // see [Dir.IsNew]
 
+	// Incomplete is the durable form of [Dir.IsIncomplete].
+	Incomplete bool `json:"incomplete,omitempty"`
 	// KeepHistory is the durable form of [Dir.KeepsHistory].
 	KeepHistory bool `json:"keep_history,omitempty"`
 	// Versions reports that the log may hold versioned records and facts. It is never cleared.

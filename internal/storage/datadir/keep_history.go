@@ -63,7 +63,7 @@ func (id identity) withKeepHistory(history bool) identity {
 
 // DecideHistory decides at start whether the backend keeps all history.
 func (d *Dir) DecideHistory(chain *segment.Chain) {
-	if !d.opts.RetentionSet && (d.identity.Load().KeepHistory || chain.HasFormat(1)) {
+	if !d.opts.RetentionSet && (d.identity.Load().KeepHistory || chain.OldestFormat() == 1) {
 		d.keepsHistory.Store(true)
 	}
 }

@@ -25,6 +25,8 @@ type Config struct {
 	Allows       func(feature.Level) bool
 	Now          func() int64
 	Log          *slog.Logger
+	// AcceptsGaps makes [Recover] mark the directory as incomplete instead of failing if a synced record is unreadable.
+	AcceptsGaps bool
 
 	Directory *datadir.Dir
 	Files     *segment.Files
@@ -77,7 +79,7 @@ func Recover(o *Config, x *index.Index, fs vfs.FS) (*State, error) {
 		o.Log.Warn("rewriting the length note (the file segments/end); without a valid note, this start cannot detect records that are missing from the end of the log", "reason", err)
 	}
 	segments := chain.Len()
-	r, tail, err := replay(o, x, chain, nil)
+	r, tail, err := replay(o, x, chain, o.AcceptsGaps, nil)
 	if err == nil && r.damageErr != nil {
 		if err = r.finish(); err == nil {
 			return r.result(segments), r.damageErr
@@ -97,9 +99,10 @@ func Recover(o *Config, x *index.Index, fs vfs.FS) (*State, error) {
 
 // reopenLog does all writes of a recovery to the log, and finishes the replay.
 func (r *replayer) reopenLog(tail segment.Tail, fs vfs.FS) (l Log, err error) {
-	dir := r.opts.Directory
+	dir, allows := r.opts.Directory, r.opts.Allows
 	l.Manifest, err = r.chain.Manifest()
 	if err == nil {
+		l.Manifest.AllowLong(func() bool { return allows(feature.Autonomy) })
 		err = dir.Migrate(fs)
 	}
 	if err != nil {
@@ -186,7 +189,7 @@ func InMemory(o *Config, x *index.Index, files *vfs.Waiting) (*State, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, tail, err := replay(o, x, chain, x.Bounded)
+	r, tail, err := replay(o, x, chain, false, x.Bounded)
 	if err == nil {
 		err = r.damageErr
 	}

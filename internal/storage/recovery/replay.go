@@ -38,13 +38,15 @@ type replayer struct {
 	damageErr         error        // error for the first damaged range of the log
 	addedTransactions bool         // transactions were added
 	hints             *share.Pool  // counts the stored hints
+	acceptsGaps       bool         // acceptsGaps enables acceptGap.
+	hasGaps           bool         // hasGaps reports that acceptGap has marked the directory.
 	afterFlush        func() error // called after each batch of rows, if not nil
 }
 
 // replay replays the synced records that the index lacks.
 //
 // It fails with Corrupt if the log is damaged. Any other error comes from the disk.
-func replay(o *Config, x *index.Index, chain *segment.Chain, afterFlush func() error) (*replayer, segment.Tail, error) {
+func replay(o *Config, x *index.Index, chain *segment.Chain, acceptsGaps bool, afterFlush func() error) (*replayer, segment.Tail, error) {
 	live, err := x.Live()
 	if err != nil {
 		return nil, segment.Tail{}, err
@@ -53,7 +55,10 @@ func replay(o *Config, x *index.Index, chain *segment.Chain, afterFlush func() e
 	o.History.SetDropped(chain.Horizons())
 	r := &replayer{
 		opts: o, hasShards: o.Directory.MayHold(datadir.ShardRecords), destroyed: o.Destroyed.NewFilter(),
-		index: x, plan: plan.New(x, live, o.SetOf), chain: chain, afterFlush: afterFlush,
+		index: x, plan: plan.New(x, live, o.SetOf), chain: chain, afterFlush: afterFlush, acceptsGaps: acceptsGaps,
+	}
+	if acceptsGaps {
+		chain.SkipBadSectors()
 	}
 	if r.meta, err = x.Meta(); err == nil {
 		r.forgotten, err = x.Forgotten()
@@ -110,9 +115,12 @@ func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
 
 // reportDamage records a synced range of the log that holds no valid record. The affected objects are
 // unknown, so no replica state of this backend can be trusted. The rest of the log is still
-// indexed. The index cursor stays before the damaged range, and the next start rebuilds the index,
+// indexed. Unless [replayer.acceptGap] accepts the range, the index cursor stays before the damaged range, and the next start rebuilds the index,
 // so the damage is found again.
 func (r *replayer) reportDamage(number uint64, from, to uint32) error {
+	if r.acceptGap(number, from, to) {
+		return nil
+	}
 	if r.damageErr == nil {
 		r.index.Distrust(r.opts.IndexOptions)
 	}

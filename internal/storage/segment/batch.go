@@ -11,8 +11,15 @@ type Batch struct {
 	start    uint32
 	pos      uint32 // where the next record goes
 	buf      []byte
+	heads    []batchHead
 	external []externalPayload
 	parts    [][]byte // slices of buf and of the foreign payloads, set during a write
+}
+
+// batchHead is the position of a head in Batch.buf and in the segment.
+type batchHead struct {
+	bufOffset      int
+	offset, length uint32
 }
 
 // externalPayload is a payload that stays in the caller's memory. bufOffset is the offset in
@@ -34,7 +41,7 @@ func (b *Batch) ResetFirst(h Header) { b.reset(h, HeaderSize, HeaderSize) }
 func (b *Batch) reset(h Header, pos, synced uint32) {
 	clear(b.external)
 	b.external = b.external[:0]
-	b.buf = b.buf[:0]
+	b.buf, b.heads = b.buf[:0], b.heads[:0]
 	if cap(b.buf) > keepBuffer {
 		b.buf = nil
 	}
@@ -48,6 +55,7 @@ func (b *Batch) Append(r *Record) Loc {
 	b.buf = appendHead(b.buf, r, b.header.Salt, b.pos, b.synced)
 	n := uint32(len(r.Payload))
 	loc := Loc{Segment: b.header.Number, Offset: b.pos, Head: uint32(len(b.buf) - before), Length: n}
+	b.heads = append(b.heads, batchHead{before, loc.Offset, loc.Head})
 	if n > copyLimit {
 		b.external = append(b.external, externalPayload{bufOffset: len(b.buf), payload: r.Payload})
 		b.buf = appendZeros(b.buf, pad8(n)-n)

@@ -17,13 +17,15 @@
 // length of the previous segment. Two more kinds of file detect missing data: the [Manifest]
 // lists the segments, and the length note ([End]) stores how far the newest segment was synced.
 //
+// A sealed segment may have a summary, which is a copy of its heads; see [File.WalkSealed].
+//
 // # Goroutines and locks
 //
 // The only goroutine is a short-lived one on which an End may sync its file. Writer, Batch and End
-// are not safe for concurrent use. Manifest, Files and the files that Files opens are.
+// are not safe for concurrent use. Manifest, Drafts, Files and the files that Files opens are.
 //
 // Manifest.changing is held while the manifest is written. Files.mu is not held while a file is
-// opened. The two locks are never held together.
+// opened. These two locks and Drafts.mu are never held together.
 package segment
 
 import (

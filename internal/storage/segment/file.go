@@ -14,17 +14,30 @@ import (
 type File struct {
 	f      vfs.File
 	header Header
+	fs     vfs.FS
+	dir    string
+
+	// hasCopiedHeader reports that the header comes from the summary, because the segment's own header is unreadable.
+	hasCopiedHeader bool
 
 	shortenedTo *atomic.Uint32 // shortenedTo points to Reading.end if the file belongs to a Reading.
 }
 
-// OpenFile opens a segment and checks its header. It fails with Corrupt if the header is damaged.
+// OpenFile opens a segment and checks its header. It fails with Corrupt if the header is damaged, and the
+// segment has no summary with a copy of the header.
 func OpenFile(fs vfs.FS, dir string, number uint64) (*File, error) {
 	f, err := fs.Open(fs.PathJoin(dir, fileName(number)))
 	if err != nil {
 		return nil, err
 	}
 	h, err := readHeader(f)
+	isCopy := false
+	if err != nil {
+		if s, noCopy := readSummary(fs, dir, number); noCopy == nil {
+			h, isCopy, err = s.header, true, nil
+			h.Synced = HeaderSize // A shortening may have lowered the value since the copy was made.
+		}
+	}
 	if err == nil && h.Number != number {
 		err = corrupt("the file of segment %d has the header of segment %d", number, h.Number)
 	}
@@ -32,7 +45,18 @@ func OpenFile(fs vfs.FS, dir string, number uint64) (*File, error) {
 		_ = f.Close()
 		return nil, foci.Errorf(foci.KindOf(err), "segment %d: %w", number, err)
 	}
-	return &File{f: f, header: h}, nil
+	return &File{f: f, header: h, fs: fs, dir: dir, hasCopiedHeader: isCopy}, nil
+}
+
+// HasCopiedHeader reports whether the segment's own header is unreadable, so that the segment depends on its summary.
+func (s *File) HasCopiedHeader() bool { return s.hasCopiedHeader }
+
+// checkBackend fails with Corrupt if the segment belongs to another backend.
+func (s *File) checkBackend(want foci.BackendID) error {
+	if s.header.Backend != want {
+		return corrupt("segment %d belongs to backend %v, but this is backend %v", s.header.Number, s.header.Backend, want)
+	}
+	return nil
 }
 
 func readHeader(f vfs.File) (Header, error) {

@@ -15,6 +15,8 @@ type Files struct {
 	dir string
 	max int
 
+	backend foci.BackendID // backend is zero if the owner of the segments is not checked.
+
 	mu     sync.Mutex // guards the fields below
 	closed bool
 	tick   uint64
@@ -44,6 +46,12 @@ func NewFiles(fs vfs.FS, dir string, max int) *Files {
 	return &Files{fs: fs, dir: dir, max: max, open: make(map[uint64]*Reading), gone: make(map[uint64]bool), shortened: make(map[uint64]uint32)}
 }
 
+// OwnedBy makes Acquire reject the segments of other backends, and returns c. Call it before c is shared.
+func (c *Files) OwnedBy(backend foci.BackendID) *Files {
+	c.backend = backend
+	return c
+}
+
 // Acquire opens a segment for reading, unless it is already open. It fails with Corrupt if the file
 // is missing. If the segment has been removed, the error also matches [ErrRemoved].
 func (c *Files) Acquire(number uint64) (*Reading, error) {
@@ -52,7 +60,7 @@ func (c *Files) Acquire(number uint64) (*Reading, error) {
 		return nil, err
 	}
 	r.once.Do(func() {
-		if r.File, r.err = OpenFile(c.fs, c.dir, number); r.err != nil {
+		if r.File, r.err = c.openFile(number); r.err != nil {
 			r.err = foci.Errorf(foci.Corrupt, "open segment %d: %w", number, r.err)
 			return
 		}
@@ -63,6 +71,17 @@ func (c *Files) Acquire(number uint64) (*Reading, error) {
 		return nil, r.err
 	}
 	return r, nil
+}
+
+func (c *Files) openFile(number uint64) (*File, error) {
+	f, err := OpenFile(c.fs, c.dir, number)
+	if err != nil || c.backend.IsZero() {
+		return f, err
+	}
+	if err := f.checkBackend(c.backend); err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 func (c *Files) enter(number uint64) (*Reading, error) {

@@ -22,8 +22,12 @@ type Entry struct {
 	State  State
 }
 
-// MaxSegments bounds the manifest: 32 TiB in segments of 256 MiB.
-const MaxSegments = 1 << 17
+const (
+	// MaxSegments bounds the manifest: 1 PiB in segments of 256 MiB.
+	MaxSegments = 1 << 22
+	// maxOldSegments is the bound below feature level 4, because 0.5.0 rejects a longer manifest.
+	maxOldSegments = 1 << 17
+)
 
 const (
 	manifestMagic  = "FOCI MAN"

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -20,6 +21,8 @@ type Manifest struct {
 	fs      vfs.FS
 	dir     string
 	backend foci.BackendID
+
+	mayBeLong func() bool // mayBeLong is the argument of AllowLong, or nil.
 
 	changing sync.Mutex // held during a change, which takes several fsyncs
 	sequence uint64     // of the last attempt to write; guarded by changing
@@ -78,12 +81,29 @@ func (m *Manifest) Add(number uint64, sealed uint32) error {
 		if number != newest.Number+1 || sealed < HeaderSize {
 			return nil, foci.Errorf(foci.Internal, "cannot add segment %d to the manifest: it records a predecessor of %d bytes, and the newest listed segment is %d", number, sealed, newest.Number)
 		}
-		if len(l) >= MaxSegments {
-			return nil, foci.Errorf(foci.ReadOnly, "the log has reached the limit of %d segments", len(l))
+		if err := m.checkRoom(len(l)); err != nil {
+			return nil, err
 		}
 		newest.Sealed = sealed
 		return append(l, Entry{Number: number, State: Live}), nil
 	})
+}
+
+// AllowLong lets the manifest grow to [MaxSegments] whenever isAllowed returns true. Call it before m is shared.
+func (m *Manifest) AllowLong(isAllowed func() bool) { m.mayBeLong = isAllowed }
+
+// checkRoom fails with ReadOnly if a manifest with the given number of segments cannot take another segment.
+func (m *Manifest) checkRoom(segments int) error {
+	e := &foci.Error{Kind: foci.ReadOnly, Msg: "the log has reached the limit of " + strconv.Itoa(segments) + " segments"}
+	switch {
+	case segments >= MaxSegments:
+		e.Fix = "add another backend to the group, and raise segment under [compaction]"
+	case segments >= maxOldSegments && (m.mayBeLong == nil || !m.mayBeLong()):
+		e.Fix = "run foci upgrade finalize, which raises the limit"
+	default:
+		return nil
+	}
+	return e
 }
 
 // MarkRemoving records that a segment is no longer needed, so that later starts do not replay it.
@@ -168,9 +188,18 @@ func (m *Manifest) Entries() []Entry { return *m.entries.Load() }
 
 // IsRemoved reports whether a segment is excluded from replay, because it has been or is being removed.
 func (m *Manifest) IsRemoved(number uint64) bool {
+	e, ok := m.Entry(number)
+	return !ok || e.State == Removing
+}
+
+// Entry returns the entry of a segment, or false if the manifest does not list the segment.
+func (m *Manifest) Entry(number uint64) (Entry, bool) {
 	all := m.Entries()
-	i := slices.IndexFunc(all, func(e Entry) bool { return e.Number == number })
-	return i < 0 || all[i].State == Removing
+	i, ok := find(all, number)
+	if !ok {
+		return Entry{}, false
+	}
+	return all[i], true
 }
 
 // Segment is a segment of the manifest and its file.

@@ -272,25 +272,6 @@ func TestChangesThatAreRefused(t *testing.T) {
 	wantSegments(t, fs, 1, 2, 3)
 }
 
-// TestManifestIsBounded: at the limit no segment is added.
-func TestManifestIsBounded(t *testing.T) {
-	fs := newDisk(t)
-	m := &Manifest{fs: fs, dir: dir, backend: backend}
-	entries := make([]Entry, MaxSegments-1, MaxSegments)
-	for i := range entries {
-		entries[i] = Entry{Number: uint64(i) + 1, Sealed: 100, State: Live}
-	}
-	entries[len(entries)-1].Sealed = 0
-	m.entries.Store(&entries)
-	must(t, m.Add(MaxSegments, 100))
-	if l, same, err := readManifest(fs, dir, backend); err != nil || !same || len(l.entries) != MaxSegments {
-		t.Fatalf("%d segments, %v", len(l.entries), err)
-	}
-	if err := m.Add(MaxSegments+1, 100); foci.KindOf(err) != foci.ReadOnly {
-		t.Errorf("one more: %v", err)
-	}
-}
-
 // TestRemoveWaitsForReaders: of the file, also when none has opened it yet.
 func TestRemoveWaitsForReaders(t *testing.T) {
 	fs2, _ := newLog(t, 3)

@@ -12,7 +12,7 @@ import (
 //
 // The length of a segment is stored in three places, which change in this order:
 //
-//  1. The manifest. If the process stops here, [Load] restores the length from the next header.
+//  1. The manifest. If the process stops here, a replay of the segment restores the length from the next header.
 //  2. The header of the next segment. A header lies in one sector, so the disk writes it atomically.
 //  3. The size of the file.
 //
@@ -70,6 +70,9 @@ func (c *Files) editHeader(number uint64, edit func(*Header)) error {
 		return foci.Errorf(foci.ReadOnly, "open segment %d for writing: %w", number, err)
 	}
 	h, err := readHeader(f)
+	if r.hasCopiedHeader && foci.KindOf(err) == foci.Corrupt { // Load ignores the lengths in a copy of the header.
+		return f.Close()
+	}
 	if err != nil {
 		return errors.Join(err, f.Close())
 	}

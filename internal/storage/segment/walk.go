@@ -23,6 +23,9 @@ type walker struct {
 	buf  []byte // bytes read from the file, starting at offset base
 	base uint32
 	skim bool // skim selects skimWindow.
+
+	skipsBadSectors bool
+	badSectors      []uint32 // badSectors holds the offsets of the sectors that could not be read.
 }
 
 func (c *Chain) walk(number uint64, from uint32) (*walker, error) {
@@ -31,7 +34,7 @@ func (c *Chain) walk(number uint64, from uint32) (*walker, error) {
 		return nil, err
 	}
 	l := c.at(number)
-	return &walker{file: f, size: l.size, end: l.sealed, at: from}, nil
+	return &walker{file: f, size: l.size, end: l.sealed, at: from, skipsBadSectors: c.skipsBadSectors}, nil
 }
 
 func (w *walker) close() { _ = w.file.Close() }
@@ -74,7 +77,7 @@ func (w *walker) peek(at, n uint32) ([]byte, error) {
 			}
 			w.buf = make([]byte, min(size, w.size))
 		}
-		got, err := readAt(w.file.f, w.buf[:cap(w.buf)], int64(at))
+		got, err := w.fill(w.buf[:cap(w.buf)], at)
 		if err != nil {
 			return nil, err
 		}

@@ -93,6 +93,7 @@ func crashOptions(rng *rand.Rand) Options {
 	if rng.IntN(2) == 0 {
 		o.MemTableBytes = 6 << 10 // the index is written out every now and then
 	}
+	o.WritesSummaries, o.AcceptsGaps = true, true
 	o.CompactGarbage, o.CompactRate = 5+rng.IntN(60), -1
 	o.HistoryVersions, o.HistoryAge = rng.IntN(3), -1
 	o.ScrubEvery, o.ScrubRate, o.scrubDelay = -1, 1<<40, time.Nanosecond
@@ -124,7 +125,7 @@ func (w *crashRun) start(disk *vfs.Crashable) {
 	w.mu.Unlock()
 	w.opts.FS = vfs.WithErrors(disk, func(op vfs.Op) error { return w.before(disk, op) })
 	w.b = open(w.t, w.opts)
-	if w.b.reader.NotReady() != nil {
+	if w.b.reader.NotReady() != nil || w.b.Directory().IsIncomplete() {
 		w.t.Fatalf("a crash was taken for damage: %v", w.b.reader.NotReady())
 	}
 	w.mu.Lock()

@@ -24,6 +24,7 @@ var fileKinds = []struct {
 }{
 	{"newest segment", regexp.MustCompile(`^segments/newest$`)},
 	{"sealed segment", regexp.MustCompile(`^segments/[0-9a-f]{16}\.seg$`)},
+	{"summary", regexp.MustCompile(`^segments/[0-9a-f]{16}\.sum$`)},
 	{"`manifest.0`", regexp.MustCompile(`^segments/manifest\.0$`)},
 	{"`manifest.1`", regexp.MustCompile(`^segments/manifest\.1$`)},
 	{"`end`", regexp.MustCompile(`^segments/end$`)},
@@ -150,17 +151,26 @@ func (d *faultDir) stopped(name string, harm func(now, before []byte) []byte, no
 	}
 }
 
+// settle waits until the backend has stopped writing summaries.
+func (d *faultDir) settle(b *Backend) {
+	if b.opts.WritesSummaries {
+		awaitSummaries(d.t, b)
+	}
+}
+
 // age stores records in steps, and returns what was in the files at an earlier time: in
 // the newest segment in the same one, in all others in one before it.
 func (d *faultDir) age(b *Backend, first int) (before map[string][]byte) {
 	d.t.Helper()
 	d.puts(b, first, 14)
+	d.settle(b)
 	before = d.files()
 	d.puts(b, first+14, 8)
 	if err := b.reader.Index().Flush(); err != nil {
 		d.t.Fatal(err)
 	}
 	newest := ""
+	d.settle(b)
 	now := d.files()
 	for name := range now {
 		if strings.HasSuffix(name, ".seg") {
@@ -170,6 +180,7 @@ func (d *faultDir) age(b *Backend, first int) (before map[string][]byte) {
 	before[newest] = now[newest]
 	before[datadir.IdentityFile] = bytes.Replace(now[datadir.IdentityFile], []byte(`"format":2`), []byte(`"format":1`), 1)
 	d.puts(b, first+22, 2)
+	d.settle(b)
 	return before
 }
 
@@ -276,7 +287,9 @@ func TestFaultsOfFiles(t *testing.T) {
 	sumsHold(t, b) // so that they are saved
 	closeIt(t, b)
 	first := d.files()
-	b = open(t, d.options())
+	summarizing := d.options()
+	summarizing.WritesSummaries = true
+	b = open(t, summarizing)
 	before := d.age(b, 12)
 	before["digest"], before["scrub"] = first["digest"], first["scrub"]
 	killed := d.copyOf(d.path)

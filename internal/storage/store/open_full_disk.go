@@ -71,7 +71,7 @@ func (b *Backend) openFull(a *openAttempt) error {
 	}
 	switch {
 	case err == nil:
-		go b.promote(a)
+		go b.promote(a, b.dir.Birth())
 		return nil
 	case x != nil && foci.KindOf(err) == foci.Corrupt:
 		a.files.CutAll()
@@ -100,7 +100,8 @@ func (b *Backend) serveFromMemory(x *index.Index, files *vfs.Waiting) error {
 }
 
 // promote waits for the attempt, then replaces the in-memory index with the real one.
-func (b *Backend) promote(a *openAttempt) {
+// birth is the disk generation that the node has validated.
+func (b *Backend) promote(a *openAttempt, birth foci.Birth) {
 	var r openResult
 	select {
 	case r = <-a.done:
@@ -108,6 +109,9 @@ func (b *Backend) promote(a *openAttempt) {
 		a.files.CutAll()
 		b.refuseQueued(reader.Closed())
 		return
+	}
+	if r.err == nil && b.dir.Birth() != birth { // Only this replay has met a gap, so the in-memory index is the complete one.
+		r.err = foci.Errorf(foci.Corrupt, "a part of the log has become unreadable")
 	}
 	if r.err != nil {
 		why := b.health.Stop(&foci.Error{

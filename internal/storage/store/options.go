@@ -65,6 +65,13 @@ type Options struct {
 	// is nil, all formats may be written.
 	Allows func(feature.Level) bool
 
+	// WritesSummaries makes the backend write the summaries of its sealed segments, from feature level 4 on.
+	WritesSummaries bool
+
+	// AcceptsGaps lets the backend open although it cannot identify some records of its log. The caller must then keep the
+	// backend out of quorums while [datadir.Dir.IsIncomplete] is true. AcceptsGaps needs feature level 4.
+	AcceptsGaps bool
+
 	Logger *slog.Logger // nil: slog.Default
 
 	retentionSet bool // HistoryVersions or HistoryAge was given; see [datadir.Dir.KeepsHistory]

@@ -4,6 +4,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/core/digest"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/atrest"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/compactor"
@@ -19,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/recovery"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/space"
+	"github.com/foci-store/foci/internal/storage/summarizer"
 	"github.com/foci-store/foci/internal/storage/sums"
 )
 
@@ -40,7 +42,7 @@ func (b *Backend) openParts() (err error) {
 	b.disk = space.New(o.FS, o.Dir, o.ReserveBytes, o.MaxBatchBytes)
 	b.destroyed = destroyed.NewList(o.FS, o.Dir)
 	b.codec = atrest.New(o.Keys)
-	b.reader = reader.New(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments))
+	b.reader = reader.New(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments).OwnedBy(b.id))
 	b.health = health.New(o.Dir, b.reader, b.log, b.closing)
 	b.history = history.NewPolicy(history.Config{
 		Default: compaction.Retention{Versions: o.HistoryVersions, Age: max(o.HistoryAge, 0)},
@@ -62,6 +64,11 @@ func (b *Backend) openParts() (err error) {
 	b.device = o.device()
 	b.compaction = compactor.New(b.compactConfig())
 	b.backfill.wake = make(chan struct{}, 1)
+	b.summaries = summarizer.New(summarizer.Config{
+		Files: b.reader.Files(), Disk: b.disk, Damage: &b.integrity.bad, Device: b.device, Now: o.Now, Log: b.log, Closing: b.closing,
+		DistrustIndex: func() { b.reader.CurrentIndex().Distrust(b.indexOptions()) },
+		IsEnabled:     func() bool { return o.WritesSummaries && o.Allows(feature.Autonomy) },
+	})
 	b.connectServices()
 	return nil
 }
@@ -89,6 +96,7 @@ func (b *Backend) recoveryConfig() *recovery.Config {
 		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Allows: o.Allows, Now: o.Now, Log: b.log,
 		Directory: b.dir, Files: b.reader.Files(), History: b.history, Destroyed: b.destroyed,
 		Damage: &b.integrity.bad, Closing: b.closing,
+		AcceptsGaps: o.AcceptsGaps,
 	}
 }
 
@@ -101,6 +109,7 @@ func (b *Backend) commitConfig() commit.Config {
 		Queue:   b.queue, Sealer: b.seals, Reader: b.reader, Health: b.health, Disk: b.disk, Directory: b.dir,
 		Promises: b.promises, Heads: b.history.Heads(), Sums: b.sums, Syncs: &b.syncs,
 		Changed: o.Changed, Stored: b.Forms().Notify, WakeCompactor: b.compaction.Wake, Ended: b.ended,
+		Written: b.summaries.Written,
 	}
 }
 
@@ -110,6 +119,7 @@ func (b *Backend) compactConfig() compactor.Config {
 		FS: o.FS, Dir: o.Dir, ID: b.id, Now: o.Now, Allows: o.Allows, Log: b.log,
 		SegmentBytes: o.SegmentBytes, CompactGarbage: o.CompactGarbage, NoCompaction: o.NoCompaction,
 		Reader: b.reader, Health: b.health, Disk: b.disk, Queue: b.queue, Hints: b.hints, History: b.history,
+		Damaged:   o.Damaged,
 		Destroyed: b.destroyed, Damage: &b.integrity.bad, Device: b.device, Rate: b.compactRate.Load, Closing: b.closing,
 	}
 }

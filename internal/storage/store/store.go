@@ -27,6 +27,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/recovery"
 	"github.com/foci-store/foci/internal/storage/space"
+	"github.com/foci-store/foci/internal/storage/summarizer"
 	"github.com/foci-store/foci/internal/storage/sums"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -57,6 +58,7 @@ type Backend struct {
 	intake      *commit.Intake
 	seals       *commit.Sealer
 	compaction  *compactor.Controls
+	summaries   *summarizer.Summarizer
 	compactRate atomic.Int64 // compactRate is Options.CompactRate, unless SetRates has changed it.
 	device      *pace.Device
 	sums        *sums.Sets
@@ -164,6 +166,7 @@ func (b *Backend) start(r *recovery.State) {
 	b.startBackfill(r.Log.Manifest)
 	commit.Start(b.commitConfig(), r)
 	b.compaction.Start(r.Log.Manifest)
+	b.summaries.Start(r.Log.Manifest)
 }
 
 // ID returns the backend's ID, which is stored in its directory.
@@ -208,6 +211,7 @@ func (b *Backend) Close() error {
 	b.awaitEnd()
 	b.compaction.AwaitExit()
 	b.backfill.running.Wait()
+	b.summaries.AwaitExit()
 	b.sums.Stop()
 	if s := b.integrity.scrub.Load(); s != nil {
 		s.Stop()

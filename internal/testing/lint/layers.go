@@ -56,6 +56,7 @@ var layers = []layer{
 	{"internal/storage/plan", 10},
 	{"internal/storage/promises", 10},
 	{"internal/storage/reader", 10},
+	{"internal/storage/summarizer", 10},
 	{"internal/storage/atrest", 11},
 	{"internal/storage/changelog", 11},
 	{"internal/storage/health", 11},

@@ -1,0 +1,28 @@
+package datadir
+
+import (
+	"crypto/rand"
+
+	"github.com/foci-store/foci"
+)
+
+// IsIncomplete reports whether the log has lost records that the backend may have acknowledged. Such a backend must stay out of
+// quorums until a refill has merged it with the other groups. [Dir.ClearNew] clears the flag.
+func (d *Dir) IsIncomplete() bool { return d.identity.Load().Incomplete }
+
+// MarkIncomplete is like [Dir.Rebirth], and also sets the flag that [Dir.IsIncomplete] reports. The new generation restarts a
+// running refill. MarkIncomplete needs feature level 4, and is only for the recovery of the directory.
+func (d *Dir) MarkIncomplete() (err error) {
+	d.fileMu.Lock()
+	defer d.fileMu.Unlock()
+	id := *d.identity.Load()
+	id.New, id.Incomplete = true, true
+	id.Birth, err = foci.NewUUID(rand.Reader)
+	if err == nil {
+		err = id.write(d.opts.FS, d.opts.FS.PathJoin(d.opts.Dir, IdentityFile))
+	}
+	if err == nil {
+		d.identity.Store(&id)
+	}
+	return err
+}
