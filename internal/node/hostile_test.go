@@ -66,6 +66,10 @@ func methodOf(m codec.Message) wire.Method {
 		return wire.MethodSums
 	case *wire.Pull:
 		return wire.MethodPull
+	case *wire.Places:
+		return wire.MethodPlaces
+	case *wire.PullAt:
+		return wire.MethodPullAt
 	case *wire.Uploads:
 		return wire.MethodUploads
 	case *wire.Ask:

@@ -98,6 +98,8 @@ func givesNothing(t *testing.T, n *node.Node, from wire.Target, id foci.ID) {
 	for _, m := range []codec.Message{
 		&wire.Sums{Target: from, Compared: everything, To: 1, Cells: []uint32{0}},
 		&wire.Pull{Target: from, IDs: []foci.ID{id}},
+		&wire.Places{Target: from, Compared: everything, For: 2, To: wire.LogEnd},
+		&wire.PullAt{Target: from, For: 2, Extents: []wire.Extent{{Prefix: id.Prefix()}}},
 	} {
 		if _, err := call(t, link, m); !errors.Is(err, foci.Busy) {
 			t.Errorf("%T: %v, want %v", m, err, foci.Busy)

@@ -210,6 +210,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.On(rs.versionSet),                                                               // version_set.go
 		serve.On(asyncIfLocal(rs.put)), serve.On(asyncIfLocal(rs.have)), serve.On(rs.prepare), // put.go
 		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), // repair.go
+		serve.On(rs.places), serve.On(rs.pullAt), // prefill.go
 		serve.On(rs.inspect),                      // coded.go
 		serve.On(rs.changes), serve.On(rs.locate), // changes.go
 		serve.On(rs.usage),                                          // usage.go

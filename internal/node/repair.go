@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/protocol/codec"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -167,7 +166,7 @@ func (rs *replicaService) objects(in *mesh.Incoming, m *wire.Objects) {
 	}
 	var err error
 	if m.History {
-		err = rebalance.Histories(b, m.Set, m.TokenRanges, m.After, add)
+		err = rebalance.Histories(b, m, add)
 	} else {
 		err = b.Sums(m.Set).Objects(sumKind(&m.Compared), int(min(m.Level, digest.MaxDepth)), m.Cells, m.TokenRanges, m.After, add)
 	}
@@ -200,7 +199,7 @@ func (rs *replicaService) pull(in *mesh.Incoming, m *wire.Pull) {
 		return
 	}
 	isLeftover := leftovers(rs.layout.Load(), b, m.Group)
-	reply, body, err := rebalance.Serve(b, m, func(r *record.Record) (bool, error) { return rs.coder.ForPull(rs.running, m.Group, m.For, r) })
+	reply, body, err := rs.source(b, m.Group, m.For).Pull(rs.running, m)
 	if err == nil && slices.ContainsFunc(reply.Logs, isLeftover) {
 		err = errSweeping
 	}

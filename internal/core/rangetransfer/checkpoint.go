@@ -16,12 +16,16 @@ type Checkpoint struct {
 	Ready   bool   `json:"ready"`
 	Grasp   int    `json:"grasp"`   // Grasp is the maximum number of parts (see Config.Parts) in one pull.
 	Through []byte `json:"through"` // Through has one bit for each owner of each part, set if the part was pulled from that owner.
+
+	// Stalls counts each owner's prefills without progress. It is nil if there are none.
+	Stalls []int `json:"stalls,omitempty"`
 }
 
 // Checkpoint returns a checkpoint. If the cautious argument is true, the parts being pulled are marked as
 // not pulled from any owner, so that after a crash they are compared with all owners again.
 func (m *Machine) Checkpoint(cautious bool) Checkpoint {
 	n := Checkpoint{Passes: m.passes, Moved: m.moved, InPass: m.inPass, Before: m.previousPass, Ready: m.ready, Grasp: m.partsPerPull, Through: make([]byte, m.bitmapBytes())}
+	n.Stalls = m.stalls()
 	m.eachBit(func(i, fragment int, pulled *bool) {
 		if *pulled && !(cautious && m.pulling.Do == Pull && slices.Contains(m.covers, fragment)) {
 			n.Through[i/8] |= 1 << (i % 8)
@@ -44,6 +48,9 @@ func (m *Machine) Resume(n *Checkpoint, age time.Duration) {
 		m.partsPerPull = max(1, min(n.Grasp, len(m.fragments))/2)
 	}
 	m.eachBit(func(i, _ int, pulled *bool) { *pulled = n.Through[i/8]&(1<<(i%8)) != 0 })
+	for i := range min(len(n.Stalls), len(m.sources)) {
+		m.sources[i].stalls = n.Stalls[i]
+	}
 	if !m.cfg.Switched && (age < 0 || age > maxPassAge) {
 		m.begin()
 	}

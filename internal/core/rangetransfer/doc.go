@@ -21,7 +21,8 @@
 // order:
 //
 //  1. Call [New]. After a restart, call [Machine.Resume] with the saved checkpoint.
-//  2. Call [Machine.Next] and carry out the [Step]. After a [Pull], call [Machine.Pulled].
+//  2. Call [Machine.Next] and carry out the [Step]. After a [Pull], call [Machine.Pulled]. Before a pull, the
+//     caller may run the prefills of [Machine.BeginPrefill], which copy in the order of the old owners' logs.
 //  3. To save progress, make the pulled records durable and then store [Machine.Checkpoint].
 //  4. On [Switch] or [Finish], propose the layout change.
 //  5. If a new layout changes anything in the [Config], start again without the checkpoint, because

@@ -80,6 +80,8 @@ type fragment struct {
 	ranges  []ring.TokenRange
 	sources []int
 	pulled  []bool // pulled[k] reports whether sources[k] was pulled from in this pass.
+
+	hasHistory bool // hasHistory reports whether a prefill has copied the part's history.
 }
 
 // source is an old owner.
@@ -88,6 +90,9 @@ type source struct {
 	failures int // failures counts the failed pulls since the last success.
 	retry    time.Duration
 	err      error
+
+	prefilled bool // prefilled reports whether the source needs no further prefill in this pass.
+	stalls    int  // stalls counts the prefills since the last one that made progress.
 }
 
 // New returns the machine for a range transfer. The transfer begins immediately, at time 0.
@@ -145,7 +150,7 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 	if m.pulling.Do != Pull {
 		return
 	}
-	from := slices.IndexFunc(m.sources, func(s source) bool { return s.Member == m.pulling.From })
+	from := m.sourceIndex(m.pulling.From)
 	m.pulling = Step{}
 	if m.cfg.Parts > 0 {
 		m.adapt(now-m.since, moved, err)
@@ -159,6 +164,9 @@ func (m *Machine) Pulled(now time.Duration, moved int, err error) {
 		return
 	}
 	s.failures = 0
+	if moved > smallPassObjects { // The source works and much is left, so a prefill deserves another attempt.
+		s.stalls = min(s.stalls, maxStalls-1)
+	}
 	for _, i := range m.covers {
 		p := &m.fragments[i]
 		p.pulled[slices.Index(p.sources, from)] = true
@@ -170,6 +178,9 @@ func (m *Machine) begin() {
 	m.ready, m.previousPass, m.inPass = false, m.inPass, 0
 	for i := range m.fragments {
 		clear(m.fragments[i].pulled)
+	}
+	for i := range m.sources {
+		m.sources[i].prefilled = false
 	}
 }
 

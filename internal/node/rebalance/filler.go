@@ -62,6 +62,8 @@ type Filler struct {
 	cfg  Config
 	wake chan struct{}
 
+	windowRecords int // windowRecords is the total capacity of the windows of a backend's prefills.
+
 	mu      sync.Mutex // guards the maps
 	filling map[foci.BackendID]*filling
 	dropped map[foci.BackendID][]ring.TokenRange // ranges that each backend has dropped since the node started
@@ -99,7 +101,7 @@ func (w *filling) paceOf(m *layout.Move) *pace.Task {
 
 // New returns a Filler that does nothing until Run is called.
 func New(cfg Config) *Filler {
-	return &Filler{cfg: cfg, wake: make(chan struct{}, 1), filling: map[foci.BackendID]*filling{}, dropped: map[foci.BackendID][]ring.TokenRange{}, copied: map[foci.BackendID]*copied{}}
+	return &Filler{cfg: cfg, wake: make(chan struct{}, 1), windowRecords: windowRecords, filling: map[foci.BackendID]*filling{}, dropped: map[foci.BackendID][]ring.TokenRange{}, copied: map[foci.BackendID]*copied{}}
 }
 
 // Wake signals that the layout has changed. It never blocks.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/compaction"
-	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -15,16 +14,30 @@ import (
 // maxScan is the number of rows after which Histories yields a progress marker.
 const maxScan = 1 << 15
 
+// historyMarker is the sum of an object that only marks the progress of a listing.
+var historyMarker = record.Sum{Lo: 1}
+
 // Histories calls yield for each object that has records older than its current content, until yield
-// returns false. It scans the objects of a group set in the given token ranges, and skips IDs up to
-// and including startAfter.
+// returns false. It scans the objects that m selects. The sum of each object is zero unless m requests log sums.
 //
-// About every maxScan rows it also yields an object without history, marked by a nonzero sum. These
+// About every maxScan rows it also yields an object without history, with the sum historyMarker. These
 // markers fill up a response, which bounds the work per request and tells the requester where to
 // continue.
-func Histories(b *store.Backend, set uint32, ranges []ring.TokenRange, startAfter foci.ID, yield func(*wire.ObjectSum) bool) error {
-	rows, goOn := 0, true
-	for _, a := range ranges {
+func Histories(b *store.Backend, m *wire.Objects, yield func(*wire.ObjectSum) bool) error {
+	rows, goOn, startAfter := 0, true, m.After
+	visit := func(id foci.ID, hasHistory bool, sum record.Sum) bool {
+		if id == startAfter {
+			return true
+		}
+		rows++
+		if hasHistory {
+			goOn = yield(&wire.ObjectSum{ID: id, Sum: sum})
+		} else if rows%maxScan == 0 {
+			goOn = yield(&wire.ObjectSum{ID: id, Sum: historyMarker})
+		}
+		return goOn
+	}
+	for _, a := range m.TokenRanges {
 		from, to := a.IDs()
 		if bytes.Compare(to[:], startAfter[:]) <= 0 {
 			continue
@@ -32,18 +45,12 @@ func Histories(b *store.Backend, set uint32, ranges []ring.TokenRange, startAfte
 		if bytes.Compare(from[:], startAfter[:]) < 0 {
 			from = startAfter
 		}
-		err := b.Histories(set, from, to, func(id foci.ID, earlier bool) bool {
-			if id == startAfter {
-				return true
-			}
-			switch rows++; {
-			case earlier:
-				goOn = yield(&wire.ObjectSum{ID: id})
-			case rows%maxScan == 0:
-				goOn = yield(&wire.ObjectSum{ID: id, Sum: record.Sum{Lo: 1}})
-			}
-			return goOn
-		})
+		var err error
+		if m.LogSums {
+			err = b.LogSums(m.Set, from, to, func(id foci.ID, sum record.Sum) bool { return visit(id, sum != record.Sum{}, sum) })
+		} else {
+			err = b.Histories(m.Set, from, to, func(id foci.ID, hasHistory bool) bool { return visit(id, hasHistory, record.Sum{}) })
+		}
 		if err != nil || !goOn {
 			return err
 		}
@@ -54,17 +61,15 @@ func Histories(b *store.Backend, set uint32, ranges []ring.TokenRange, startAfte
 // pullHistory pulls the source's earlier versions of objects. These include versions that not every group
 // may have, and the records that delete (void) versions.
 func (p *puller) pullHistory(ctx context.Context) error {
-	q := wire.Objects{Target: p.target(), Compared: p.compared(), Cells: []uint32{0}, History: true, Set: p.set}
+	q := wire.Objects{Target: p.target(), Compared: p.compared(), Cells: []uint32{0}, History: true, LogSums: true, Set: p.set}
 	for {
 		page, _, err := ask[wire.ObjectsReply](ctx, p, &q)
 		if err != nil {
 			return err
 		}
-		var ids []foci.ID
-		for i := range page.Objects {
-			if o := &page.Objects[i]; o.Sum == (record.Sum{}) {
-				ids = append(ids, o.ID)
-			}
+		ids, err := p.differingLogs(page.Objects)
+		if err != nil {
+			return err
 		}
 		if n := len(page.Objects); page.More && (n == 0 || bytes.Compare(page.Objects[n-1].ID[:], q.After[:]) <= 0) {
 			return foci.Errorf(foci.Protocol, "the object listing does not advance to the next page")
@@ -82,6 +87,24 @@ func (p *puller) pullHistory(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// differingLogs returns the objects of a page from [Histories] whose logs may differ from the local logs. An outline costs
+// a seek on each side, whereas the sums come from the indexes.
+func (p *puller) differingLogs(objects []wire.ObjectSum) (ids []foci.ID, err error) {
+	for _, o := range objects {
+		if o.Sum == historyMarker {
+			continue
+		}
+		ours, err := p.to.LogSum(o.ID)
+		if err != nil {
+			return nil, err
+		}
+		if ours != o.Sum { // A source of release 0.5.0 sends zero, which matches no log.
+			ids = append(ids, o.ID)
+		}
+	}
+	return ids, nil
 }
 
 // outlines compares the logs of the first objects in ids, and pulls the objects for which the source

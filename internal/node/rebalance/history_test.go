@@ -53,6 +53,7 @@ func storeIn(t *testing.T, b *store.Backend, key string, r record.Record) {
 
 // answer is what a node says for one of its backends.
 func answer(b *store.Backend, q codec.Message) (codec.Message, []byte, error) {
+	source := Source{Backend: b, Pace: b.Device().NewTask(pace.Normal, nil), Convert: func(*record.Record) (bool, error) { return true, nil }}
 	switch q := q.(type) {
 	case *wire.Sums:
 		sums, depth, err := b.Sums(q.Set).Answer(digest.All, &digest.Request{From: int(q.From), To: int(q.To), Cells: q.Cells}, q.TokenRanges)
@@ -64,12 +65,17 @@ func answer(b *store.Backend, q codec.Message) (codec.Message, []byte, error) {
 			return true
 		}
 		if q.History {
-			return reply, nil, Histories(b, q.Set, q.TokenRanges, q.After, add)
+			return reply, nil, Histories(b, q, add)
 		}
 		return reply, nil, b.Sums(q.Set).Objects(digest.All, int(q.Level), q.Cells, q.TokenRanges, q.After, add)
 	case *wire.Pull:
-		reply, body, err := Serve(b, q, func(*record.Record) (bool, error) { return true, nil })
+		reply, body, err := source.Pull(context.Background(), q)
 		return &reply, body, err
+	case *wire.Places:
+		reply, err := source.Places(context.Background(), q)
+		return reply, nil, err
+	case *wire.PullAt:
+		return source.PullAt(context.Background(), q)
 	}
 	return nil, nil, foci.Errorf(foci.Protocol, "%T", q)
 }

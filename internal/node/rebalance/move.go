@@ -39,8 +39,16 @@ func (t *moveTask) report(m *rangetransfer.Machine, waiting string) {
 	t.w.report(t.move, cmp.Or(waiting, t.shards.waiting), cmp.Or(m.Stuck(), t.shards.stuck))
 }
 
-func (t *moveTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {
+// copiesMuch is false for a merge stage that follows a copy stage. A move that replaces lost data has no copy stage.
+func (t *moveTask) copiesMuch() bool { return t.move.Switched == 0 || t.move.Switched == t.move.Began }
+
+func (t *moveTask) configure(l *layout.Snapshot, p *puller) bool {
 	p.pace, p.history, p.sets = t.w.paceOf(t.move), t.cfg.Switched, l.SourceSets(t.move.Group, p.from.Group)
+	return true
+}
+
+func (t *moveTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {
+	t.configure(l, p)
 	p.rescuer = t.f.newRescuer(l, t.cfg.Fragments, func(o ring.Member, set uint32) bool {
 		isGivenUp := t.cfg.Accepted && !t.cfg.AwaitAll && !t.f.linked(o)
 		return !isGivenUp && slices.Contains(l.SourceSets(t.move.Group, o.Group), set)

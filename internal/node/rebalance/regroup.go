@@ -61,10 +61,22 @@ func (t *regroupTask) report(m *rangetransfer.Machine, waiting string) {
 	t.w.regrouping.Store(&report.GroupWork{Fraction: m.Fraction(), Stuck: stuck != ""})
 }
 
-func (t *regroupTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {
+func (t *regroupTask) copiesMuch() bool {
+	return t.change.Stage != regroup.Merge && t.change.Stage != regroup.Inherit
+}
+
+func (t *regroupTask) configure(l *layout.Snapshot, p *puller) bool {
 	p.sets = []uint32{l.SetOf(t.change.Bucket)}
 	p.set, p.merger = p.sets[0], &merger{puller: p, layout: l, bytes: &t.w.copied.bytes}
 	p.count = &t.w.copied.objects
+	if t.copiesMuch() {
+		p.pace = t.w.pace
+	}
+	return !t.isAbsent(p.from) && p.from.Backend != p.to.ID()
+}
+
+func (t *regroupTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (int, error) {
+	t.configure(l, p)
 	p.rescuer = t.f.newRescuer(l, t.cfg.Fragments, func(o ring.Member, _ uint32) bool { return !t.isAbsent(o) })
 	switch {
 	case t.isAbsent(p.from):
@@ -74,10 +86,8 @@ func (t *regroupTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (
 		return 0, err
 	case t.change.Stage == regroup.Inherit:
 		return 0, t.inherit(ctx, l, p)
-	case t.change.Stage == regroup.Merge: // This stage is short, so it runs at full speed.
+	case t.change.Stage == regroup.Merge: // This stage is short, so it has no rate limit.
 		p.history, p.merger.serving = true, true
-	default:
-		p.pace = t.w.pace
 	}
 	return p.run(ctx)
 }

@@ -21,11 +21,13 @@ func (m *merger) storeLogs(ctx context.Context, logs [][]*wire.Store) error {
 		}
 		content, history = append(content, log[base:]...), append(history, log[:base]...)
 	}
-	store := m.storeAll
-	if m.serving {
+	store := func(ctx context.Context, stores []*wire.Store) error {
+		return m.pace.Do(ctx, func() (int64, error) { return 0, m.storeAll(ctx, stores) })
+	}
+	if m.serving { // storeServing may wait for other nodes, so it cannot hold the device's turn.
 		store = m.storeServing
 	}
-	if err := store(ctx, content); err != nil {
+	if err := store(ctx, content); err != nil || len(history) == 0 {
 		return err
 	}
 	return store(ctx, history)

@@ -1,11 +1,16 @@
 package rebalance
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/regroup"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -23,13 +28,44 @@ const maxLogEntries = targetHeadBytes / foci.MaxMetaLen
 // Convert changes a large record from its stored form into the form that a pull asks for. It returns false if the record is to be left out.
 type Convert func(*record.Record) (bool, error)
 
-// Serve returns the logs that a pull requests from b. The requester is a backend that is being
-// filled, or a backup.
-func Serve(b *store.Backend, m *wire.Pull, convert Convert) (reply wire.Pulled, body []byte, err error) {
+// maxServeTime is the time after which a source sends the records that it has read so far. On a busy disk, a complete
+// response could take longer than the request's timeout.
+const maxServeTime = 2 * time.Second
+
+var errStopping = foci.Errorf(foci.Closed, "the source backend's node is stopping")
+
+// Source serves one request of a backend that is being filled, or of a backup.
+type Source struct {
+	Backend *store.Backend
+	Convert Convert
+	Pace    *pace.Task
+}
+
+// NewSource returns the source for a receiver in the given group, which is zero for a backup.
+func NewSource(l *layout.Snapshot, b *store.Backend, to foci.Group, convert Convert) *Source {
+	priority := pace.Normal
+	isMerging := func(m layout.Move) bool { return m.Group == to && m.Switched != 0 }
+	if slices.ContainsFunc(l.Moves, isMerging) || l.Regroup != nil && l.Regroup.Stage == regroup.Merge {
+		priority = pace.Restore
+	}
+	return &Source{Backend: b, Convert: convert, Pace: b.Device().NewTask(priority, nil)}
+}
+
+// Pull returns the logs that a pull requests. A backup limits its own rate, so only a pull for a group waits for its turn on the device.
+func (s *Source) Pull(ctx context.Context, m *wire.Pull) (reply wire.Pulled, body []byte, err error) {
 	reply.Epoch = m.Epoch
-	from, heads := m.From, 0
-	source := logSource{b: b, convert: convert, placeholders: m.Placeholders}
+	from, heads, lastSize := m.From, 0, 0
+	deadline := time.Now().Add(maxServeTime)
+	turns := s.Pace.Loop(ctx.Done())
+	defer turns.Release()
+	source := logSource{b: s.Backend, placeholders: m.Placeholders, convert: func(r *record.Record) (bool, error) {
+		turns.Release() // A conversion may wait for other nodes.
+		return s.Convert(r)
+	}}
 	for _, id := range m.IDs {
+		if m.For != 0 && !turns.Next(int64(lastSize)) {
+			return reply, nil, errStopping
+		}
 		log, payload, err := source.readPart(id, from, m.Part, foci.MaxPayload-len(body))
 		if err != nil && len(reply.Logs) > 0 {
 			break // the next request starts with this object and gets the error
@@ -47,8 +83,8 @@ func Serve(b *store.Backend, m *wire.Pull, convert Convert) (reply wire.Pulled, 
 		heads += size
 		body = append(body, payload...)
 		reply.Logs = append(reply.Logs, log)
-		from = foci.Version{}
-		if log.More || len(body) >= targetBodyBytes || heads >= targetHeadBytes {
+		from, lastSize = foci.Version{}, len(payload)
+		if log.More || len(body) >= targetBodyBytes || heads >= targetHeadBytes || m.For != 0 && time.Now().After(deadline) {
 			break
 		}
 	}
@@ -111,13 +147,15 @@ func (s *logSource) salvage(f *wire.Fetch, damage error) (wire.FetchReply, []byt
 	return log, body, nil
 }
 
+// hasForms reports whether the receiver may need a record in another form than the stored one.
+func hasForms(e *record.Entry) bool {
+	return (e.IsCodable() || !e.Shard.IsFull()) && !e.Shard.Form.IsPlaceholder()
+}
+
 // readConverted is like readLog, but passes the large records through convert.
 func (s *logSource) readConverted(id foci.ID, from foci.Version, maxBytes int) (wire.FetchReply, []byte, error) {
 	log, payload, err := s.readLog(id, from, maxBytes)
-	isLarge := func(e *record.Entry) bool {
-		return (e.IsCodable() || !e.Shard.IsFull()) && !e.Shard.Form.IsPlaceholder()
-	}
-	if err != nil || !slices.ContainsFunc(log.Entries, func(e wire.FetchedEntry) bool { return isLarge(&e.Entry) }) {
+	if err != nil || !slices.ContainsFunc(log.Entries, func(e wire.FetchedEntry) bool { return hasForms(&e.Entry) }) {
 		return log, payload, err
 	}
 	stored := log.Entries
@@ -125,7 +163,7 @@ func (s *logSource) readConverted(id foci.ID, from foci.Version, maxBytes int) (
 	var body []byte
 	for _, e := range stored {
 		r, keep := record.Record{Entry: e.Entry, ID: id, Name: log.Name, Meta: e.Meta, Payload: payload[:e.Bytes:e.Bytes]}, true
-		if payload = payload[e.Bytes:]; isLarge(&r.Entry) {
+		if payload = payload[e.Bytes:]; hasForms(&r.Entry) {
 			if keep, err = s.convert(&r); err != nil {
 				return log, nil, err
 			}

@@ -25,11 +25,7 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 			if int(e.Length) > len(body) {
 				return foci.Errorf(foci.Protocol, "the pull response is truncated: %d bytes of payload are left, want %d", len(body), e.Length)
 			}
-			s := &wire.Store{
-				Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Inherited: true, // bypasses promises: the old owners already hold the record
-				Record:   record.Record{Entry: e.Entry, ID: ids[i], Name: log.Name, Meta: e.Meta, Payload: body[:e.Length:e.Length]},
-				Evidence: version.Evidence{Held: e.Version.Time}, // the source holds this version
-			}
+			s := p.storeOf(&record.Record{Entry: e.Entry, ID: ids[i], Name: log.Name, Meta: e.Meta, Payload: body[:e.Length:e.Length]})
 			body = body[e.Length:]
 			logs[i] = append(logs[i], s)
 		}
@@ -45,6 +41,14 @@ func (p *puller) store(ctx context.Context, ids []foci.ID, reply *wire.Pulled, b
 		return p.merger.storeLogs(ctx, logs)
 	}
 	return p.pace.Do(ctx, func() (int64, error) { return 0, p.storeAll(ctx, slices.Concat(logs...)) })
+}
+
+// storeOf returns the write that stores a record of the source.
+func (p *puller) storeOf(r *record.Record) *wire.Store {
+	return &wire.Store{
+		Target: wire.Target{Epoch: p.epoch}, Repair: true, Held: true, Inherited: true, // bypasses promises: the old owners already hold the record
+		Record: *r, Evidence: version.Evidence{Held: r.Version.Time}, // the source holds this version
+	}
 }
 
 // storeAll is like putAll, but returns only the first error.

@@ -21,6 +21,10 @@ type task interface {
 	isCurrent(l *layout.Snapshot) bool
 	// report publishes the progress. The waiting argument says what the task is waiting for, or is empty.
 	report(m *rangetransfer.Machine, waiting string)
+	// copiesMuch reports whether the stage may have to copy most of the data, so that its pulls need prefills.
+	copiesMuch() bool
+	// configure prepares a puller for one source. It returns false if the task copies nothing from that source.
+	configure(l *layout.Snapshot, p *puller) bool
 	// pull configures a puller for one source, and runs it. The results are those of [puller.run].
 	pull(ctx context.Context, l *layout.Snapshot, p *puller) (moved int, err error)
 	// complete does the work that follows the last pull, and returns the layout that ends the task.
@@ -44,12 +48,7 @@ func (f *Filler) transfer(ctx context.Context, w *filling, l *layout.Snapshot, a
 		t.report(at.machine, step.Why)
 		switch step.Do {
 		case rangetransfer.Pull:
-			p := &puller{cfg: &f.cfg, to: w.to, group: l.Backend(w.to.ID()).Group, from: step.From, epoch: l.Epoch, ranges: step.TokenRanges, count: &w.moved, wait: f.timeoutFor(step.From), promises: at.promises}
-			p.pace = w.to.Device().NewTask(pace.Restore, nil) // A stage that copies in bulk uses another task.
-			if at.promises != nil && len(at.promises.Promised) > 0 {
-				f.checkpoint(w, at, true)
-			}
-			run := func(ctx context.Context) (int, error) { return t.pull(ctx, l, p) }
+			run := func(ctx context.Context) (int, error) { return f.pullStep(ctx, w, l, at, t, step) }
 			moved, err := f.pull(ctx, w, step.From, run, func() bool { return wanted(f.cfg.Host.Layout()) })
 			at.machine.Pulled(time.Since(began), moved, err)
 			f.cfg.Log.Debug("a pull from a source backend has ended", "backend", w.to.ID().Short(), "from", step.From.Backend.Short(), "objects", moved, "progress", at.machine.Status(), "err", err)
@@ -63,6 +62,30 @@ func (f *Filler) transfer(ctx context.Context, w *filling, l *layout.Snapshot, a
 		case rangetransfer.Wait:
 			w.pause(ctx, step.After)
 		}
+	}
+}
+
+// pullStep runs the prefills that are due, and then the pull of a step. Its results are those of [puller.run].
+func (f *Filler) pullStep(ctx context.Context, w *filling, l *layout.Snapshot, at *stage, t task, step rangetransfer.Step) (int, error) {
+	prefilled, err := f.prefill(ctx, w, l, at, t, step.From)
+	if err != nil {
+		return prefilled, err
+	}
+	p := f.newPuller(w, l, step.From, step.TokenRanges)
+	p.promises = at.promises
+	if at.promises != nil && len(at.promises.Promised) > 0 {
+		f.checkpoint(w, at, true)
+	}
+	moved, err := t.pull(ctx, l, p)
+	return prefilled + moved, err
+}
+
+// newPuller returns a puller that a task still has to configure.
+func (f *Filler) newPuller(w *filling, l *layout.Snapshot, from ring.Member, ranges []ring.TokenRange) *puller {
+	return &puller{
+		cfg: &f.cfg, to: w.to, group: l.Backend(w.to.ID()).Group, from: from, epoch: l.Epoch, ranges: ranges,
+		count: &w.moved, wait: f.timeoutFor(from),
+		pace: w.to.Device().NewTask(pace.Restore, nil), // A stage that copies much uses another task.
 	}
 }
 

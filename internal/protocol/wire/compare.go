@@ -169,12 +169,19 @@ type Objects struct {
 	// objects.
 	History bool
 	Set     uint32 // as in Sums
+	// LogSums, together with History, asks for a sum of each object's log, and lets the replica omit the objects whose history
+	// has expired. The field Hi of such a sum is never zero. Older builds ignore LogSums, which is omitted from the encoding when false.
+	LogSums bool
 }
 
 // Append appends the binary encoding to b.
 func (o *Objects) Append(b []byte) []byte {
 	b = appendCells(append(o.Compared.append(o.Target.append(b)), o.Level), o.Cells)
-	return codec.AppendU32(codec.AppendBool(append(b, o.After[:]...), o.History), o.Set)
+	b = codec.AppendU32(codec.AppendBool(append(b, o.After[:]...), o.History), o.Set)
+	if o.LogSums {
+		b = codec.AppendBool(b, true)
+	}
+	return b
 }
 
 // Decode reads the encoding that Append writes.
@@ -186,6 +193,7 @@ func (o *Objects) Decode(r *codec.Reader) {
 	r.Fixed(o.After[:])
 	o.History = r.More() && r.Bool()
 	o.Set = laterU32(r)
+	o.LogSums = readOptional(r)
 }
 
 // About returns zero, because the request addresses a whole backend.

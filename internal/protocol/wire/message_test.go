@@ -97,6 +97,11 @@ func laterSamples(target Target, entry record.Entry, replicaState record.Replica
 		&ChangesReply{Epoch: 3, Records: []Changed{{Key: "k", Kind: ChangeVersionDelete, Size: 5, Fact: true, AndOlder: true}}, Drained: true, Watermarks: 8},
 		&Locate{Target: target, Bucket: "photos", Records: []Changed{{Key: "k", Subject: "s", Kind: ChangeLock, Null: true}}},
 		&Located{Epoch: 3, Records: []Presence{Absent, Settled}},
+		&Places{Target: target, Compared: Compared{TokenRanges: []TokenRange{{Last: 9}}}, Sets: []uint32{0, 6}, For: 1, History: true, From: 2, To: 3, Start: RecordKey{foci.ID{1}, v}},
+		&PlacesReply{Epoch: 3, Places: []Place{{RecordKey{foci.ID{1}, v}, v, Extent{1, 2, 3, 4}}}, Rows: 5, More: true, Next: RecordKey{foci.ID{2}, v}},
+		&PullAt{Target: target, For: 1, Extents: []Extent{{1, 2, 3, 4}, {1, 9, 3, 0}}},
+		&PulledAt{Epoch: 3, Records: []*record.Record{nil, {Entry: entry, ID: foci.ID{1}, Meta: []byte("m")}}},
+		&Objects{Target: target, Cells: []uint32{0}, History: true, LogSums: true},
 	}
 }
 
@@ -109,6 +114,7 @@ func fresh(i int) codec.Message {
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
 		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{}, &BackupKey{}, &OpenSecret{}, &SignLink{},
 		&Distribute{}, &Copy{}, &Relayed{}, &Changes{}, &ChangesReply{}, &Locate{}, &Located{},
+&Places{}, &PlacesReply{}, &PullAt{}, &PulledAt{}, &Objects{},
 	}[i]
 }
 
@@ -202,6 +208,9 @@ func appended(m codec.Message) []int {
 	case *Sums:
 		return []int{4}
 	case *Objects:
+		if m.LogSums {
+			return []int{1, 1 + 4, 1 + 4 + 1}
+		}
 		return []int{4, 4 + 1}
 	case *Have:
 		return []int{4 + len(m.Preimage)}

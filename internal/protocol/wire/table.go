@@ -52,6 +52,8 @@ var (
 	MethodObjects     = define[Objects, ObjectsReply](23, "objects", recovery, Members, relayed, slow)
 	MethodGenerations = define[Generations, GenerationsReply](24, "lives", state, Members)
 	MethodPull        = define[Pull, Pulled](25, "pull", recovery, Members, relayed, slow)
+	MethodPlaces      = define[Places, PlacesReply](61, "places", recovery, Members, relayed, slow)
+	MethodPullAt      = define[PullAt, PulledAt](62, "pullat", recovery, Members, relayed, slow)
 	MethodUploads     = define[Uploads, Verdicts](28, "uploads", recovery, Members, relayed, slow)
 	MethodRemoved     = define[Removed, Verdicts](29, "removed", recovery, Members, relayed, slow)
 	MethodReferenced  = define[Referenced, ReferencedReply](40, "referenced", recovery, Members, relayed, slow)

@@ -57,7 +57,7 @@ func TestRelayable(t *testing.T) {
 		"await by reg", "await by bulk", "await by recovery", "versions by reg", "versions by bulk", "versions by recovery",
 		"referenced by recovery", "lock by reg", "lock by bulk", "lock by recovery", "usage by reg", "usage by bulk", "usage by recovery", "backupkey by state", "opensecret by state",
 		"inspect by reg", "inspect by bulk", "inspect by recovery", "changes by reg", "changes by bulk", "changes by recovery",
-		"locate by reg", "locate by bulk", "locate by recovery")
+		"locate by reg", "locate by bulk", "locate by recovery", "places by recovery", "pullat by recovery")
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

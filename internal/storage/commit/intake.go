@@ -26,26 +26,32 @@ func NewIntake(rd *reader.Reader, q *Queue) *Intake { return &Intake{reader: rd,
 
 // Put looks up the object of a write and queues the write. The caller must have entered the reader. After an error,
 // the item's callback is not called.
-func (in *Intake) Put(it *Item) (err error) {
+func (in *Intake) Put(it *Item) error {
+	switch needsSteps, err := in.lookUp(it); {
+	case err != nil:
+		return err
+	case needsSteps:
+		return in.queueAfterSteps(it)
+	}
+	return in.queue.Put(*it)
+}
+
+// lookUp prepares a write for the queue, and reports whether the write raises the floor by more than one step.
+func (in *Intake) lookUp(it *Item) (needsSteps bool, err error) {
 	// A cached row lacks the changes of later batches, which the committer takes from the plan. The
 	// plan holds only the last few batches, so use the row only if it is recent.
 	if it.Cached, err = in.reader.RecentRow(&it.Store.Record.ID, retainedBatches/2); err != nil {
-		return err
+		return false, err
 	}
-	return in.queueWrite(it)
-}
-
-// queueWrite queues a write whose cached row is set. If the write raises the floor by more than one
-// step, a goroutine first stores the intermediate erasures. A backend has at most one such goroutine.
-func (in *Intake) queueWrite(it *Item) error {
 	it.proposedFloor = versionset.ProposedFloor(it.Store)
 	steps, err := plan.FloorSteps(in.reader.Index(), &it.Store.Record, &it.Cached.Row.Versions, 1)
-	switch {
-	case err != nil:
-		return err
-	case len(steps) == 0:
-		return in.queue.Put(*it)
-	case !in.raisingFloor.CompareAndSwap(false, true):
+	return len(steps) > 0, err
+}
+
+// queueAfterSteps starts a goroutine that stores the intermediate erasures of a write, and then queues the write. A
+// backend has at most one such goroutine.
+func (in *Intake) queueAfterSteps(it *Item) error {
+	if !in.raisingFloor.CompareAndSwap(false, true) {
 		return &foci.Error{Kind: foci.Busy, Msg: "the backend is deleting a large number of versions", RetryAfter: 100 * time.Millisecond}
 	}
 	go func(it Item) {

@@ -24,6 +24,17 @@ import (
 // Kinds of errors: Busy (the queue is full, or many versions are being deleted), StaleLayout (see [Backend.Adopt]),
 // ReadOnly, NotReady, Conflict, ClockAhead, BelowWatermark, TooLarge, Invalid, Corrupt (damaged index), Closed.
 func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
+	err := b.checkWrite(s)
+	if err == nil {
+		err = b.accept(s, b.compliance.watch(&s.Record, done))
+	}
+	if err != nil {
+		done(false, err)
+	}
+}
+
+// checkWrite returns an error if a write must be refused regardless of its object's state.
+func (b *Backend) checkWrite(s *wire.Store) error {
 	err := b.health.WriteRefusal()
 	if err == nil {
 		err = checkShape(s)
@@ -31,12 +42,7 @@ func (b *Backend) Put(s *wire.Store, done func(dup bool, err error)) {
 	if err == nil && s.Record.Shard.Form.IsPlaceholder() && !b.opts.Allows(feature.Autonomy) {
 		err = feature.Autonomy.Refuse("storing a placeholder for a damaged record")
 	}
-	if err == nil {
-		err = b.accept(s, b.compliance.watch(&s.Record, done))
-	}
-	if err != nil {
-		done(false, err)
-	}
+	return err
 }
 
 // accept looks up the object and queues the record. The lookup runs on the caller's goroutine, so

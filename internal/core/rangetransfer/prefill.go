@@ -1,0 +1,98 @@
+package rangetransfer
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// maxStalls is the number of consecutive prefills from an old owner that may end without progress. The ordinary pulls
+// then take over, so that a prefill never blocks a transfer.
+const maxStalls = 3
+
+// Prefill is a copy from one old owner in the order of that owner's log. A prefill only saves work for the pulls. The
+// machine never counts it as a pull, so a prefill may miss any record.
+type Prefill struct {
+	From        ring.Member
+	TokenRanges []ring.TokenRange // TokenRanges are in ascending order.
+	// History reports whether to copy the records below each object's base too. Only the first complete prefill of a
+	// range does so, because later prefills would fetch the history that the backend has dropped meanwhile.
+	History bool
+}
+
+// BeginPrefill returns the prefills that should run concurrently before the current [Pull]. They are from the group of the
+// pull's old owner, so each of that group's disks is read once. An old owner has at most one complete prefill in each pass.
+//
+// A prefill covers only parts that no old owner has been pulled from in this pass. Every owner that counts for a part is
+// therefore compared after the part's last prefill, which finds the records that the owner's promises may have ruled out.
+//
+// Each prefill counts as stalled until [Machine.PrefillsAdvanced] or [Machine.Prefilled] is called. Save a checkpoint
+// first, so that a node that keeps restarting during its prefills gives them up.
+func (m *Machine) BeginPrefill() (all []Prefill) {
+	if m.pulling.Do != Pull || !m.sources[m.sourceIndex(m.pulling.From)].awaitsPrefill() {
+		return nil
+	}
+	for i := range m.sources {
+		s := &m.sources[i]
+		if s.Group != m.pulling.From.Group || !s.awaitsPrefill() {
+			continue
+		}
+		p := Prefill{From: s.Member}
+		m.eachUnpulled(i, func(f *fragment) {
+			p.TokenRanges = append(p.TokenRanges, f.ranges...)
+			p.History = p.History || !f.hasHistory
+		})
+		p.TokenRanges = join(p.TokenRanges)
+		p.TokenRanges = p.TokenRanges[:min(len(p.TokenRanges), wire.MaxTokenRanges)]
+		if len(p.TokenRanges) == 0 {
+			s.prefilled = true
+			continue
+		}
+		s.stalls++
+		all = append(all, p)
+	}
+	return all
+}
+
+// PrefillsAdvanced reports that the prefills from [Machine.BeginPrefill] have stored records.
+func (m *Machine) PrefillsAdvanced(all []Prefill) {
+	for i := range all {
+		m.sources[m.sourceIndex(all[i].From)].stalls = 0
+	}
+}
+
+// Prefilled reports that the prefill from an old owner has ended without an error.
+func (m *Machine) Prefilled(from ring.Member) {
+	i := m.sourceIndex(from)
+	m.sources[i].prefilled, m.sources[i].stalls = true, 0
+	m.eachUnpulled(i, func(f *fragment) { f.hasHistory = true })
+}
+
+// eachUnpulled calls f for each part that needs the given source, and that no source has been pulled from in this pass.
+func (m *Machine) eachUnpulled(source int, f func(*fragment)) {
+	for i := range m.fragments {
+		p := &m.fragments[i]
+		if k := slices.Index(p.sources, source); k >= 0 && !slices.Contains(p.pulled, true) && m.helps(p, k) {
+			f(p)
+		}
+	}
+}
+
+func (m *Machine) sourceIndex(o ring.Member) int {
+	return slices.IndexFunc(m.sources, func(s source) bool { return s.Member == o })
+}
+
+func (s *source) awaitsPrefill() bool { return !s.prefilled && s.stalls < maxStalls }
+
+// stalls returns the value of [Checkpoint.Stalls].
+func (m *Machine) stalls() []int {
+	if !slices.ContainsFunc(m.sources, func(s source) bool { return s.stalls > 0 }) {
+		return nil
+	}
+	all := make([]int, len(m.sources))
+	for i := range m.sources {
+		all[i] = m.sources[i].stalls
+	}
+	return all
+}

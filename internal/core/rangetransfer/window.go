@@ -1,0 +1,123 @@
+package rangetransfer
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+const (
+	// sampleRows is the number of index rows after which a listing can tell how many records are missing.
+	sampleRows = 1 << 16
+	// rowsPerSeek is the number of index rows that can be listed and compared in the time of one seek.
+	rowsPerSeek = 2000
+	// maxGap is the longest gap in the log that is cheaper to read than to seek over.
+	maxGap = 512 << 10
+)
+
+// Missing is a record that an old owner has and the backend lacks.
+type Missing struct {
+	wire.Extent
+	IsNew bool // IsNew is set for one record of each object that the backend does not know.
+}
+
+// Window turns an old owner's listing, which is in the order of the IDs, into the order of its log. If the missing records
+// exceed the capacity, the window shrinks to the earliest of them, and the rest needs further listings.
+//
+// The caller does the following, in order:
+//
+//  1. Request a page of the listing between From and To, and call [Window.Add] for each missing record.
+//  2. Call [Window.EndPage] unless the page is the last. Repeat step 1 if the result is true.
+//  3. Copy the records of [Window.Sorted].
+//  4. Call [Window.Advance]. Start a new listing if the result is true.
+type Window struct {
+	From, To wire.LogPosition
+
+	capacity int
+	missing  []Missing
+	rows     int
+	// horizon is the latest position of the first listing. Later windows end there, so that a fast writer cannot keep
+	// a prefill from ending.
+	horizon wire.LogPosition
+}
+
+// NewWindow returns a window over the entire log, which holds about the given number of records.
+func NewWindow(capacity int) *Window { return &Window{To: wire.LogEnd, capacity: capacity} }
+
+// Add adds a record, unless it lies outside the window.
+func (w *Window) Add(m Missing) {
+	if m.At < w.From || m.At >= w.To {
+		return
+	}
+	if w.From == 0 {
+		w.horizon = max(w.horizon, m.At)
+	}
+	w.missing = append(w.missing, m)
+}
+
+// EndPage ends a page for which the old owner has read the given number of rows. The listed argument is the result of
+// [Listed]. EndPage returns false if so few records are missing that a seek for each costs less than the rest of the listing.
+func (w *Window) EndPage(rows int, listed float64) bool {
+	w.rows += rows
+	// IDs are hashes, so the listed share of the ranges has the same share of the window's records.
+	slack := w.capacity/16 + 1
+	if keep := int(listed*float64(w.capacity)) + slack; len(w.missing) > keep+slack {
+		w.To = max(w.Sorted()[keep].At, w.From+1)
+		w.missing = w.missing[:keep]
+	}
+	return w.To != wire.LogEnd || w.rows < sampleRows || len(w.missing)*rowsPerSeek >= w.rows
+}
+
+// Sorted returns the window's records in the order of the log. The result is valid until [Window.Advance].
+func (w *Window) Sorted() []Missing {
+	slices.SortFunc(w.missing, func(a, b Missing) int { return cmp.Compare(a.At, b.At) })
+	return w.missing
+}
+
+// Advance moves the window to the rest of the log. It returns false if no rest is left.
+func (w *Window) Advance() bool {
+	w.From, w.To = w.To, wire.LogEnd
+	w.missing, w.rows = w.missing[:0], 0
+	return w.From <= w.horizon
+}
+
+// Listed returns the share of the token ranges that lies below an ID prefix.
+func Listed(ranges []ring.TokenRange, prefix uint64) float64 {
+	var below, all float64
+	for _, a := range ranges {
+		all += float64(a.Last-a.First) + 1
+		if prefix > a.First {
+			below += float64(min(prefix, a.Last) - a.First)
+		}
+	}
+	return below / max(all, 1)
+}
+
+// Request returns how many of the first records fit into one [wire.PullAt] with about maxBytes of payload. The result is
+// at least 1.
+func Request(missing []Missing, maxBytes int64) int {
+	heads, payloads := int64(missing[0].Head), int64(missing[0].Length)
+	n := 1
+	for ; n < min(len(missing), wire.MaxExtents); n++ {
+		heads, payloads = heads+int64(missing[n].Head), payloads+int64(missing[n].Length)
+		if heads > wire.MaxExtentHeadBytes || payloads > min(maxBytes, wire.MaxExtentBytes) {
+			break
+		}
+	}
+	return n
+}
+
+// Run returns how many of the first extents an old owner should fetch with one read of about maxBytes. The result is at
+// least 1.
+func Run(extents []wire.Extent, maxBytes int64) int {
+	first, n := &extents[0], 1
+	for ; n < len(extents); n++ {
+		e := &extents[n]
+		if e.Segment() != first.Segment() || e.At-extents[n-1].End() > maxGap || int64(e.End()-first.At) > maxBytes {
+			break
+		}
+	}
+	return n
+}

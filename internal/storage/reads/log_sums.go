@@ -1,0 +1,94 @@
+package reads
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"encoding/binary"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/index"
+)
+
+// needsHistory reports whether a new owner needs any record below the base of the object with row s. It does not need
+// the former content of a freed chunk, or plain puts, appends and removes that have all expired.
+func (a *API) needsHistory(id *foci.ID, s *index.Summary) (bool, error) {
+	if s.ReplicaState.BaseOp == record.OpChunk {
+		return false, nil
+	}
+	if s.HasVersions() {
+		return true, nil
+	}
+	expired, err := a.history.HasExpiredEntirely(id, s)
+	if err != nil || !expired {
+		return err == nil, err
+	}
+	needed := false
+	err = a.reader.Index().Versions(id, foci.Version{}, func(at index.Placed) bool {
+		needed = at.Entry.Op.IsReplicatedHistory() || at.Entry.Op.IsFenced()
+		return !needed
+	})
+	return needed && err == nil, err
+}
+
+// LogSums is like [API.Histories], but passes the result of [API.LogSum] for each object whose history a new owner needs,
+// and zero for the other objects.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (a *API) LogSums(set uint32, from, to foci.ID, fn func(id foci.ID, sum record.Sum) bool) error {
+	if err := a.reader.Enter(); err != nil {
+		return err
+	}
+	defer a.reader.Leave()
+	var failed error
+	err := a.reader.Index().Objects(from, to, func(id foci.ID, s *index.Summary) bool {
+		var sum record.Sum
+		if s.Set == set && s.Total > uint64(s.ReplicaState.Count) {
+			sum, failed = a.neededLogSum(id, s)
+		}
+		return failed == nil && fn(id, sum)
+	})
+	return cmp.Or(failed, err)
+}
+
+func (a *API) neededLogSum(id foci.ID, s *index.Summary) (record.Sum, error) {
+	if needed, err := a.needsHistory(&id, s); !needed {
+		return record.Sum{}, err
+	}
+	return a.logSum(&id, s)
+}
+
+// LogSum returns a hash of the versions of an object's records, except for erased versions and obsolete facts. If the
+// sums of two backends are equal, neither lacks a record of the other. The field Hi is never zero. LogSum reads only the index.
+//
+// Kinds of errors: NotReady, Corrupt, Closed.
+func (a *API) LogSum(id foci.ID) (record.Sum, error) {
+	if err := a.reader.Enter(); err != nil {
+		return record.Sum{}, err
+	}
+	defer a.reader.Leave()
+	s, _, err := a.reader.Index().Object(&id)
+	if err != nil {
+		return record.Sum{}, err
+	}
+	return a.logSum(&id, &s)
+}
+
+func (a *API) logSum(id *foci.ID, s *index.Summary) (record.Sum, error) {
+	hash := sha256.New()
+	add := func(v foci.Version) {
+		b := v.Bytes()
+		hash.Write(b[:])
+	}
+	add(s.ReplicaState.Newest) // An object with one record has no version rows.
+	var failed error
+	err := a.reader.Index().Versions(id, foci.Version{}, func(at index.Placed) bool {
+		var isDead bool
+		if isDead, failed = a.isDeadRecord(id, s, &at); !isDead {
+			add(at.Entry.Version)
+		}
+		return failed == nil
+	})
+	b := hash.Sum(nil)
+	return record.Sum{Lo: binary.LittleEndian.Uint64(b), Hi: binary.LittleEndian.Uint64(b[8:]) | 1}, cmp.Or(failed, err)
+}
