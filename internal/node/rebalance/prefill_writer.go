@@ -62,13 +62,10 @@ func (w *batchWriter) nextBatch() (n int, isFull bool) {
 	if !w.to.Device().HasClients() && w.cfg.Host.Rate() == 0 {
 		room *= idleBatchSteps
 	}
-	for ; n < min(len(w.pending), maxBatchRecords); n++ {
+	for ; n < min(len(w.pending), maxBatchRecords) && room > 0; n++ {
 		room -= w.pending[n].cost()
-		if room < 0 {
-			return max(n, 1), true
-		}
 	}
-	return n, n == maxBatchRecords
+	return n, n == maxBatchRecords || room <= 0
 }
 
 // write stores a batch. It repeats the records that the backend has refused because its queue was full, or because its

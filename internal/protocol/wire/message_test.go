@@ -114,7 +114,7 @@ func fresh(i int) codec.Message {
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
 		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{}, &BackupKey{}, &OpenSecret{}, &SignLink{},
 		&Distribute{}, &Copy{}, &Relayed{}, &Changes{}, &ChangesReply{}, &Locate{}, &Located{},
-&Places{}, &PlacesReply{}, &PullAt{}, &PulledAt{}, &Objects{},
+		&Places{}, &PlacesReply{}, &PullAt{}, &PulledAt{}, &Objects{},
 	}[i]
 }
 

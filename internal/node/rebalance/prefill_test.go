@@ -1,0 +1,259 @@
+package rebalance
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/testing/storetest"
+)
+
+func encryptedPuts(n int) []record.Record {
+	all := puts(n, 1, 1000)
+	for i := range all {
+		all[i].Encryption = record.EncryptWith("key")
+	}
+	return all
+}
+
+func versionedObjects(n int) (all []record.Record) {
+	rng := rand.New(rand.NewPCG(1, 2))
+	for i := range n {
+		all = append(all, storetest.VersionedHistory(rng, fmt.Sprint(i), 6)...)
+	}
+	return all
+}
+
+func TestRefillDoesNotSeekOrFlushForEachRecord(t *testing.T) {
+	const objects, maxOperations = 1000, 40
+	for name, records := range map[string][]record.Record{
+		"puts":      puts(objects, 1, 1000),
+		"encrypted": encryptedPuts(objects),
+		"history":   slices.Concat(puts(objects, 1, 1000), puts(objects, 2, 1000)),
+		"versions":  versionedObjects(objects),
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRefillRig(t, nil)
+			r.put(records...)
+			if moved := r.finish(); moved != objects {
+				t.Errorf("the status counts %d objects, want %d", moved, objects)
+			}
+			target, one, other := r.logCost(1), r.logCost(2), r.logCost(3)
+			t.Logf("target %+v, sources %+v and %+v", target, one, other)
+			if max(target.Seeks, target.Flushes, one.Seeks+other.Seeks) > maxOperations {
+				t.Errorf("%d objects took more than %d seeks or flushes", objects, maxOperations)
+			}
+			if min(one.Read, other.Read) != 0 {
+				t.Error("both sources have read their logs")
+			}
+			r.expectSameLogs(records)
+		})
+	}
+}
+
+// Nodes of release 0.5.0 do not know the requests of a prefill.
+func TestRefillBelowTheFeatureLevelOnlyPulls(t *testing.T) {
+	t.Parallel()
+	r := newRefillRig(t, nil)
+	r.layout.StoredLevel = layout.StoreLevel(feature.Recovery)
+	records := slices.Concat(puts(300, 1, 1000), puts(300, 2, 1000))
+	r.put(records...)
+	r.onRequest = func(q codec.Message) bool {
+		if m, ok := q.(*wire.Objects); ok {
+			m.LogSums = false
+		}
+		return wire.MethodOf(q) != wire.MethodPlaces && wire.MethodOf(q) != wire.MethodPullAt
+	}
+	r.finish()
+	if seeks := r.logCost(2).Seeks + r.logCost(3).Seeks; seeks < 300 {
+		t.Errorf("the pulls took only %d seeks, so the model of the disk misses seeks", seeks)
+	}
+	r.expectSameLogs(records)
+}
+
+func TestPrefillInSeveralWindowsAndPages(t *testing.T) {
+	t.Parallel()
+	r := newRefillRig(t, nil)
+	r.window = 2000
+	records := puts(1000, 1, 10)
+	for i := range wire.MaxPlaces + 100 {
+		records = append(records, storetest.Record(record.OpAppend, "7", int64(2+i), []byte("x"), nil))
+	}
+	r.put(records...)
+	requested, windows := map[wire.LogPosition]int{}, map[wire.LogPosition]bool{}
+	r.onRequest = func(q codec.Message) bool {
+		switch q := q.(type) {
+		case *wire.Places:
+			windows[q.From] = true
+		case *wire.PullAt:
+			for _, e := range q.Extents {
+				requested[e.At]++
+			}
+		}
+		return true
+	}
+	r.finish()
+	if len(windows) < 2 || len(requested) < len(records)*9/10 {
+		t.Errorf("%d windows have copied %d of %d records", len(windows), len(requested), len(records))
+	}
+	for at, n := range requested {
+		if n > 1 {
+			t.Fatalf("the record at %#x was requested %d times", at, n)
+		}
+	}
+}
+
+// The log has the replaced puts before their tombstones, so a plain copy in log order would bring the objects back.
+func TestInterruptedPrefillHasNoDeletedContentAndResumes(t *testing.T) {
+	t.Parallel()
+	const objects = 3 * maxBatchRecords
+	r := newRefillRig(t, nil)
+	records := puts(objects, 1, 10)
+	for i := range objects {
+		records = append(records, storetest.Record(record.OpRemove, fmt.Sprint(i), 2, nil, nil))
+	}
+	r.put(records...)
+	runs := 0
+	for finished := false; !finished; runs++ {
+		before := r.backends[1].Stats().Records
+		requested := uint64(0)
+		r.onRequest = func(q codec.Message) bool {
+			if q, ok := q.(*wire.PullAt); ok {
+				requested += uint64(len(q.Extents))
+			}
+			return r.backends[1].Stats().Records == before
+		}
+		finished, _ = r.run()
+		if before+requested > 2*objects || runs > 2*objects/maxBatchRecords {
+			t.Fatalf("run %d has requested %d records although the backend had %d of %d", runs, requested, before, 2*objects)
+		}
+		for i := range objects {
+			if state, err := r.backends[1].ReplicaState(records[i].ID); err != nil || state.Exists() {
+				t.Fatalf("after run %d, the deleted object %d has the state %+v (%v)", runs, i, state, err)
+			}
+		}
+	}
+	if runs < 2 {
+		t.Error("the refill was not interrupted")
+	}
+	r.expectSameLogs(records)
+}
+
+func TestCompactionAndDeletionAfterTheListing(t *testing.T) {
+	t.Parallel()
+	r := newRefillRig(t, func(o *store.Options) { o.SegmentBytes, o.HistoryVersions, o.HistoryAge = 32<<10, 0, -1 })
+	records := puts(200, 1, 1000)
+	for some := range slices.Chunk(records, 20) {
+		r.put(some...)
+	}
+	var removes []record.Record
+	for i := range 200 {
+		if i%4 != 0 && i < 100 || i == 199 {
+			removes = append(removes, storetest.Record(record.OpRemove, fmt.Sprint(i), 2, nil, nil))
+		}
+	}
+	listed := false
+	r.onRequest = func(q codec.Message) bool {
+		if q, ok := q.(*wire.PullAt); ok && !listed {
+			listed = true
+			r.put(removes...)
+			if err := r.backends[q.Group].Compaction().Run(); err != nil {
+				t.Error(err)
+			}
+		}
+		return true
+	}
+	r.finish()
+	if !listed {
+		t.Fatal("the refill had no prefill")
+	}
+	for i := range records {
+		state, err := r.backends[1].ReplicaState(records[i].ID)
+		isRemoved := slices.ContainsFunc(removes, func(remove record.Record) bool { return remove.ID == records[i].ID })
+		if err != nil || state.Exists() == isRemoved {
+			t.Errorf("object %d exists: %t, want %t (%v)", i, state.Exists(), !isRemoved, err)
+		}
+	}
+}
+
+func TestPrefillSkipsWhatItCannotVerify(t *testing.T) {
+	t.Parallel()
+	r := newRefillRig(t, nil)
+	records := puts(100, 1, 1000)
+	r.put(records...)
+	changed := 0
+	r.onRequest = func(q codec.Message) bool {
+		if q, ok := q.(*wire.PullAt); ok && len(q.Extents) > 4 {
+			q.Extents[0].Prefix++
+			q.Extents[1].Length--
+			q.Extents[2].Head--
+			q.Extents[3].Length = 0
+			q.Extents[len(q.Extents)-1].At += 7 << 32
+			changed++
+		}
+		return true
+	}
+	r.finish()
+	if changed == 0 {
+		t.Error("the refill had no prefill")
+	}
+	r.expectSameLogs(records)
+}
+
+func TestPrefillLeavesExpiredHistoryBehind(t *testing.T) {
+	t.Parallel()
+	r := newRefillRig(t, func(o *store.Options) { o.HistoryVersions, o.HistoryAge = 0, -1 })
+	r.put(slices.Concat(puts(200, 1, 1000), puts(200, 2, 1000))...)
+	r.finish()
+	if got, seeks := r.backends[1].Stats().Records, r.logCost(2).Seeks+r.logCost(3).Seeks; got != 200 || seeks > 10 {
+		t.Errorf("the refill has copied %d records with %d seeks, want the 200 current records in one read", got, seeks)
+	}
+}
+
+func TestPrefillReadsNoShardsForStubs(t *testing.T) {
+	t.Parallel()
+	const shards, shardBytes = 4, 1 << 20
+	r := newRefillRig(t, nil)
+	var records []record.Record
+	for i := range shards {
+		full := storetest.Record(record.OpPut, fmt.Sprint(i), 1, bytes.Repeat([]byte{byte(i)}, 2*shardBytes), []byte("meta"))
+		full.Encryption = record.EncryptWith("key")
+		records = append(records, erasure.Derive(&full, erasure.ShardAt(record.Code{Data: 2, Parity: 1}, 1)))
+	}
+	r.put(records...)
+	r.finish()
+	if read := r.logCost(2).Read + r.logCost(3).Read; read > shardBytes/8 {
+		t.Errorf("the sources have read %d bytes for %d stubs", read, shards)
+	}
+	for i := range records {
+		stub, err := r.backends[1].Forms().Read(records[i].ID, records[i].Version)
+		if err != nil || stub.Shard.Form != record.FormMissing || string(stub.Meta) != "meta" || stub.Encryption.Key() != "key" {
+			t.Errorf("got %+v (%v), want an encrypted stub", stub, err)
+		}
+	}
+}
+
+func TestPutAllFitsIntoASmallQueue(t *testing.T) {
+	t.Parallel()
+	r := newRefillRig(t, func(o *store.Options) {
+		if o.ID == (foci.BackendID{1}) {
+			o.MaxQueueRecords = 16
+		}
+	})
+	records := puts(100, 1, 10)
+	r.put(records...)
+	r.onRequest = func(q codec.Message) bool { return wire.MethodOf(q) != wire.MethodPull }
+	r.finish()
+	r.expectSameLogs(records)
+}
