@@ -118,7 +118,7 @@ const (
 	TagUnchecked Name = "tag-unchecked"
 	// ScrubsFreely removes the rate limit of a scrub.
 	ScrubsFreely Name = "scrubs-freely"
-	// ScrubsPatiently makes each scrub step wait a second for regular work to end.
+	// ScrubsPatiently keeps a scrub at the lowest priority when it is behind its schedule.
 	ScrubsPatiently Name = "scrubs-patiently"
 	// GuessDuplicateCounts counts the acknowledgement of a replica that already had the guessed version.
 	GuessDuplicateCounts Name = "guess-duplicate-counts"

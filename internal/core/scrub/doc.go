@@ -1,16 +1,15 @@
-// Package scrub schedules and paces a scrub. A scrub reads a backend's entire log to find
-// corrupt records before they are needed, and then checks the index rows against the log.
+// Package scrub schedules a scrub. A scrub reads a backend's entire log to find corrupt records
+// before they are needed, and then compares the index with the log.
 //
-// A pass covers the log as it was when the pass began. It runs as slowly as it can while still
-// finishing within the period, and never faster than its limit. By default the limit is a fixed
-// share of the disk's measured read rate and of the disk's time. If period and limit conflict, the
-// limit wins and [Machine.Late] reports true. Steps yield to regular work for a bounded time.
+// A pass covers the log as it was when the pass began. The pass reads the log evenly over most of its period, so that it
+// does not keep an idle disk busy. A pass that has fallen behind this schedule takes no pauses, and asks for a higher
+// priority. A configured rate is an upper limit. If period and limit conflict, the limit wins and [Machine.Late] reports true.
 //
 // The package has no I/O, goroutines, locks or clock. The caller (the shell) does the
 // following, in order:
 //
-//  1. Call [New] with the saved [State], and [Machine.Measured] once the disk's rate is known.
-//  2. Call [Machine.Next] and carry out the [Step].
+//  1. Call [New] with the saved [State].
+//  2. Call [Machine.Next] and carry out the [Step], in turns that the device's scheduler grants.
 //  3. Report the result with [Machine.Begun], [Machine.Read] or [Machine.Checked].
 //  4. If [Machine.Unsaved] reports true, save [Machine.State] and call [Machine.Saved].
 //     Continue with step 2.

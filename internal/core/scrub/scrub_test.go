@@ -19,7 +19,7 @@ func FuzzState(f *testing.F) {
 // TestClockSetBack: a pass that began in the future does not go on for ever.
 func TestClockSetBack(t *testing.T) {
 	m := New(Config{}, State{Pass: 1, Phase: Idle, Began: 1 << 60}, 5)
-	if s := m.Next(10, false); s.Do != Wait || s.Until != 10+DefaultEvery {
+	if s := m.Next(10); s.Do != Wait || s.Until != 10+DefaultEvery {
 		t.Errorf("%+v", s)
 	}
 	var again State

@@ -39,14 +39,14 @@ type Cursor struct {
 type State struct {
 	Pass    uint64 // Pass is the number of the current or most recent pass, or 0 if there has been none.
 	Phase   Phase
-	Asked   bool          // the pass was requested, and runs at the rate limit
+	Asked   bool          // the pass was requested, and pauses only for the rate limit
 	Began   time.Duration // when the pass began, as time since 1970
 	Ended   time.Duration // when the last complete pass ended; 0 if none has
 	At      Place         // At is the next log position to read.
 	End     Place         // End is the end of the log when the pass began.
 	Total   int64         // Total is the size of the log up to End, in bytes.
 	Done    int64         // Done is the number of those bytes that have been read.
-	Rows    Cursor        // Rows is the next index row to compare.
+	Rows    Cursor        // Rows is unused. It is part of the encoding, and releases up to 0.5.0 resume their comparison there.
 	Records uint64        // Records counts the records verified in this pass.
 	Bad     uint64        // Bad counts the corrupt records found in this pass.
 }

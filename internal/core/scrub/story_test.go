@@ -37,8 +37,6 @@ func (p *teller) event(words []string) []string {
 			s = p.m.State()
 		}
 		p.m = New(cfg, s, now)
-	case "measured":
-		p.m.Measured(p.number(args[0]))
 	case "ask":
 		p.m.Ask()
 	case "begun":
@@ -46,24 +44,19 @@ func (p *teller) event(words []string) []string {
 	case "read":
 		p.m.Read(now, Place{uint64(p.number(o["to"])), 64}, p.outcome(o))
 	case "checked":
-		p.m.Checked(now, Cursor{}, p.outcome(o))
+		p.m.Checked(now, p.outcome(o))
 	case "next":
-	case "busy":
-		return p.next(now, true)
 	case "saved":
 		p.m.Saved(now, true)
 	default:
 		p.T.Fatalf("%q is no event", words[1])
 	}
-	return p.next(now, false)
+	return p.next(now)
 }
 
 func (p *teller) outcome(o map[string]string) (out Outcome) {
 	out.Bytes, out.Cost = p.number(o["bytes"]), p.number(o["cost"])
 	out.Records, out.Bad = uint64(p.number(o["records"])), uint64(p.number(o["bad"]))
-	if o["took"] != "" {
-		out.Took = p.Duration(o["took"])
-	}
 	_, out.Last = o["last"]
 	return out
 }
@@ -80,11 +73,14 @@ func (p *teller) number(text string) (n int64) {
 }
 
 // next tells what is to be done, and what is to be saved and said.
-func (p *teller) next(now time.Duration, busy bool) (out []string) {
-	step := p.m.Next(now, busy)
+func (p *teller) next(now time.Duration) (out []string) {
+	step := p.m.Next(now)
 	what := [...]string{"wait", "begin a pass", "read the log", "check rows"}[step.Do]
 	if step.Do == Wait && step.Until > 0 {
 		what += " until " + step.Until.String()
+	}
+	if step.Hurry {
+		what += ", hurry"
 	}
 	if p.m.Unsaved(now) {
 		what += ", save"

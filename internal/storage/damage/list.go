@@ -163,6 +163,17 @@ func (l *List) Has(segment uint64, offset uint32) bool {
 	return slices.ContainsFunc(l.records, func(r Record) bool { return r.holds(segment, offset) })
 }
 
+// Segments returns the segments that have a listed record or range, even a dismissed one.
+func (l *List) Segments() map[uint64]bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	numbers := map[uint64]bool{}
+	for i := range l.records {
+		numbers[l.records[i].Segment] = true
+	}
+	return numbers
+}
+
 // Recount resets the count of unlisted records. Call it before a new scrub pass.
 func (l *List) Recount() {
 	l.mu.Lock()

@@ -24,15 +24,20 @@ func (hp *Policy) ExpiredBelow(id *foci.ID) (foci.Version, error) {
 // MayLackRow reports whether a record may legitimately have no index row, because compaction, [store.Ranges.Forget]
 // or [store.Garbage.Destroy] deleted the row.
 func (hp *Policy) MayLackRow(id *foci.ID, e *record.Entry, at segment.Loc) (bool, error) {
-	if hp.reader.Visible().Forgotten().Has(id.Prefix(), at) || e.Op.IsTombstone() && !hp.reader.Visible().Watermark(*id).Version.Less(e.Version) {
+	if hp.reader.Visible().Forgotten().Has(id.Prefix(), at) || hp.MayBeDestroyed(id, e) {
 		return true, nil
 	}
 	if index.InVersionSet(e.Op) {
 		s, _, err := hp.reader.Index().Object(id)
-		return e.Version.Less(s.ReplicaState.Base) || !hp.reader.Visible().Watermark(*id).Version.Less(e.Version), err
+		return e.Version.Less(s.ReplicaState.Base), err
 	}
 	cut, err := hp.cutoff(id, e.Version, droppedHistory)
 	return e.Version.Less(cut), err
+}
+
+// MayBeDestroyed reports whether [store.Garbage.Destroy] may have deleted a record's row. It does not read the index.
+func (hp *Policy) MayBeDestroyed(id *foci.ID, e *record.Entry) bool {
+	return (e.Op.IsTombstone() || index.InVersionSet(e.Op)) && !hp.reader.Visible().Watermark(*id).Version.Less(e.Version)
 }
 
 // pastCutoffs returns the retention rules that earlier compactions applied. Each rule selects the

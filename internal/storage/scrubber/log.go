@@ -1,23 +1,14 @@
 package scrubber
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
 	"github.com/foci-store/foci/internal/storage/damage"
-	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
-
-// A step ends after the record that reaches either limit.
-const (
-	stepBytes   = 1 << 20
-	stepRecords = 1024
-)
-
-// lookupCost is the approximate number of bytes that one index or log lookup reads from disk.
-const lookupCost = 4 << 10
 
 // errStepLimit ends a walk.
 var errStepLimit = errors.New("the scrub step has reached its limit")
@@ -25,16 +16,18 @@ var errStepLimit = errors.New("the scrub step has reached its limit")
 // segmentStep is the state of one scrub step, which reads a range of one segment.
 type segmentStep struct {
 	s        *Scrubber
-	file     *segment.Reading
+	file     *segment.File
 	number   uint64
 	from, at uint32
+	until    uint32       // The step ends after the record that reaches this offset.
+	sums     *segmentSums // sums is nil if the beginning of the segment was read before a restart.
 	found    []damage.Record
 	out      scrub.Outcome
 }
 
 // readLog verifies the records starting at the scrub's current position.
 func (s *Scrubber) readLog(st *scrub.State) (to scrub.Place, out scrub.Outcome) {
-	e, length, ok := s.segmentFrom(st)
+	e, length, ok := s.segmentFrom(st.At, st.End)
 	if !ok {
 		return st.End, scrub.Outcome{Last: true}
 	}
@@ -42,8 +35,15 @@ func (s *Scrubber) readLog(st *scrub.State) (to scrub.Place, out scrub.Outcome) 
 	if e == st.At.Segment {
 		p.from = max(st.At.Offset, segment.HeaderSize)
 	}
-	if p.at = p.from; p.at < length {
+	if sums := s.sumsOf(e); sums.next == p.from {
+		p.sums = sums
+	}
+	p.at = p.from
+	if p.at < length {
 		p.read(length)
+	}
+	if p.sums != nil {
+		p.sums.next = p.at
 	}
 	if p.at < length {
 		return scrub.Place{Segment: e, Offset: p.at}, p.out
@@ -52,51 +52,52 @@ func (s *Scrubber) readLog(st *scrub.State) (to scrub.Place, out scrub.Outcome) 
 }
 
 // segmentFrom returns the next segment to read and the offset at which its records end.
-func (s *Scrubber) segmentFrom(st *scrub.State) (number uint64, length uint32, ok bool) {
+func (s *Scrubber) segmentFrom(at, end scrub.Place) (number uint64, length uint32, ok bool) {
 	visible := s.cfg.Source.Visible()
-	for _, e := range s.cfg.Source.Segments() {
-		if e.Number < st.At.Segment || e.State != segment.Live || e.Number > min(st.End.Segment, visible.Segment) {
+	for _, e := range s.entries(at.Segment) {
+		if e.State != segment.Live || e.Number > min(end.Segment, visible.Segment) {
 			continue
 		}
 		length = e.Sealed
 		if e.Number == visible.Segment && (length == 0 || visible.Offset < length) {
 			length = visible.Offset
 		}
-		if e.Number == st.End.Segment {
-			length = min(length, st.End.Offset)
+		if e.Number == end.Segment {
+			length = min(length, end.Offset)
 		}
 		return e.Number, length, true
 	}
 	return 0, 0, false
 }
 
-// live reports whether a segment is a part of the log.
-func (s *Scrubber) live(number uint64) bool {
-	for _, e := range s.cfg.Source.Segments() {
-		if e.Number == number {
-			return e.State == segment.Live
-		}
-	}
-	return false
+// entries returns the segments whose numbers are at least the given number.
+func (s *Scrubber) entries(number uint64) []segment.Entry {
+	all := s.cfg.Source.Segments()
+	i, _ := slices.BinarySearchFunc(all, number, func(e segment.Entry, n uint64) int { return cmp.Compare(e.Number, n) })
+	return all[i:]
 }
 
-// acquire opens a segment for reading. The caller must call Done on the result.
-func (s *Scrubber) acquire(number uint64) (*segment.Reading, error) {
-	s.uses++
-	return s.cfg.Files.Acquire(number)
+// entry returns a segment's entry in the manifest.
+func (s *Scrubber) entry(number uint64) (e segment.Entry, exists bool) {
+	if rest := s.entries(number); len(rest) > 0 && rest[0].Number == number {
+		return rest[0], true
+	}
+	return e, false
+}
+
+// live reports whether a segment is a part of the log.
+func (s *Scrubber) live(number uint64) bool {
+	e, _ := s.entry(number)
+	return e.State == segment.Live
 }
 
 // read verifies records until it reaches the given offset or the step limit. It leaves p.at at the
 // start of the next step.
 func (p *segmentStep) read(length uint32) {
-	var err error
-	if p.file, err = p.s.acquire(p.number); err == nil {
-		cached := p.file.Cached(p.from)
-		err = p.file.Walk(p.from, length, p.record, p.gap)
-		if !cached {
-			p.file.DropCache(p.from, p.at)
-		}
-		p.file.Done()
+	f, err := p.s.cfg.Files.Acquire(p.number)
+	if err == nil {
+		err = p.walk(f.File, length)
+		f.Done()
 	}
 	switch {
 	case err == nil:
@@ -117,6 +118,22 @@ func (p *segmentStep) read(length uint32) {
 	}
 	p.out.Bytes = int64(p.at - p.from)
 	p.list()
+}
+
+// walk fetches the bytes of the step with one read, and verifies the records that begin in those bytes.
+func (p *segmentStep) walk(f *segment.File, length uint32) error {
+	size := min(uint32(p.s.stepBytes()), length-p.from)
+	p.until = p.from + size
+	if int(size) > len(p.s.window) {
+		p.s.window = make([]byte, size)
+	}
+	cached := f.Cached(p.from)
+	p.file = f.Buffered(p.from, p.s.window[:size])
+	err := p.file.Skim(p.from, length, p.record, p.gap)
+	if !cached {
+		f.DropCache(p.from, p.at)
+	}
+	return err
 }
 
 // list replaces the damage entries for the range that was read with the new findings.
@@ -153,71 +170,16 @@ func (p *segmentStep) record(h *segment.Head, loc segment.Loc) error {
 	if (err != nil || h.Shard.Form.IsPlaceholder()) && p.s.isServed(h, loc) {
 		p.bad(damage.Record{Offset: loc.Offset, End: end, ID: h.ID, Version: h.Version})
 	}
-	if h.Kind == segment.Object {
-		p.out.Cost += lookupCost
-		if err := p.s.lookUp(h, loc); err != nil {
-			return err
-		}
+	if p.sums != nil {
+		p.s.addRecord(p.sums, h, loc)
 	}
 	return p.passed(end)
 }
 
 func (p *segmentStep) passed(at uint32) error {
-	if p.at = at; p.at-p.from >= stepBytes || p.out.Records >= stepRecords {
+	p.at = at
+	if p.at >= p.until || !p.s.turns.Next(0) {
 		return errStepLimit
 	}
 	return nil
-}
-
-// lookUp checks a log record against the index. The transaction's row may point to another copy of
-// the record: an earlier copy if the record was sent twice, or a later copy if it was moved.
-func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
-	placed, found, err := s.row(&h.ID, h.Version)
-	switch {
-	case errors.Is(err, index.ErrDamaged):
-		s.damaged(err)
-	case err != nil:
-		return err
-	case found && (placed.Loc == loc || s.rowIsValid(&h.ID, &placed)):
-	case !s.live(loc.Segment): // its rows are being deleted
-	case found:
-		s.reportDangling(&row{h.ID, placed})
-	case !s.dropped(&h.Record, loc):
-		s.damaged(foci.Errorf(foci.Corrupt, "the index has no row for version %v of %s at offset %d of segment %d", h.Version, h.ID.Short(), loc.Offset, loc.Segment))
-	}
-	return nil
-}
-
-// isServed reports whether reads still use this record. A compaction copy or a repair may have
-// replaced it.
-func (s *Scrubber) isServed(h *segment.Head, loc segment.Loc) bool {
-	if h.Kind != segment.Object {
-		return true
-	}
-	placed, found, err := s.row(&h.ID, h.Version)
-	return err != nil || found && placed.Loc == loc
-}
-
-// dropped reports whether a record that is left in the log needs no row.
-func (s *Scrubber) dropped(rec *segment.Record, at segment.Loc) bool {
-	dropped, err := s.cfg.Source.Dropped(rec, at)
-	if errors.Is(err, index.ErrDamaged) {
-		s.damaged(err)
-	}
-	return dropped || err != nil
-}
-
-// row looks up a transaction in the index.
-func (s *Scrubber) row(id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
-	x := s.cfg.Source.Index()
-	sum, found, err := x.Object(id)
-	switch {
-	case err != nil || !found:
-		return p, false, err
-	case sum.Sole && sum.Entry.Version == v:
-		return sum.Placed, true, nil
-	case sum.Total == 1:
-		return p, false, nil
-	}
-	return x.Version(id, v)
 }

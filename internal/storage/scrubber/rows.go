@@ -1,9 +1,7 @@
 package scrubber
 
 import (
-	"cmp"
 	"errors"
-	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/scrub"
@@ -12,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// stepRows is how many rows a step looks at.
-const stepRows = 1024
+// stepRows is the number of rows after which a step ends.
+const stepRows = 1 << 16
 
 // row is a transaction as recorded in the index.
 type row struct {
@@ -21,39 +19,25 @@ type row struct {
 	index.Placed
 }
 
-// checkRows verifies that the rows from the given cursor on point to the right records.
-func (s *Scrubber) checkRows(from scrub.Cursor) (to scrub.Cursor, out scrub.Outcome) {
-	rows, to, more, err := s.rows(from)
+// scanRows calls visit for the rows of one step in the order of the index, and advances the cursor. After the last row, more
+// is false and the cursor is back at the first row.
+func (s *Scrubber) scanRows(cursor *scrub.Cursor, cost *int64, visit func(*row)) (more bool, err error) {
+	x, from, rows := s.cfg.Source.Index(), *cursor, 0
+	versions, err := x.Ascending()
 	if err != nil {
-		if errors.Is(err, index.ErrDamaged) {
-			s.damaged(err)
-		}
-		s.cfg.Log.Warn("the scrub cannot read the index; the remaining rows are not checked in this pass", "err", err)
-		more = false
+		return false, err
 	}
-	slices.SortFunc(rows, func(a, b row) int {
-		return cmp.Or(cmp.Compare(a.Loc.Segment, b.Loc.Segment), cmp.Compare(a.Loc.Offset, b.Loc.Offset))
-	})
-	for i := range rows {
-		if r := &rows[i]; !s.rowIsValid(&r.id, &r.Placed) {
-			s.reportDangling(r)
-		}
-	}
-	if err == nil && !more {
-		s.cfg.Damage.ForgetNameless()
-	}
-	return to, scrub.Outcome{Cost: int64(len(rows)) * lookupCost, Last: !more}
-}
-
-// rows returns the rows starting at the given cursor, and the cursor for the next step.
-func (s *Scrubber) rows(from scrub.Cursor) (rows []row, next scrub.Cursor, more bool, err error) {
-	x := s.cfg.Source.Index()
-	add := func(id *foci.ID, p *index.Placed) bool {
-		if more = len(rows) == stepRows; more {
-			next = scrub.Cursor{ID: *id, Version: p.Entry.Version}
+	var r row
+	add := func(p index.Placed) bool {
+		more = rows == stepRows || rows > 0 && (s.exceedsRate(*cost) || !s.turns.Next(0))
+		if more {
+			*cursor = scrub.Cursor{ID: r.id, Version: p.Entry.Version}
 			return false
 		}
-		rows = append(rows, row{*id, *p})
+		rows++
+		*cost += rowCost
+		r.Placed = p
+		visit(&r)
 		return true
 	}
 	last := foci.ID{}
@@ -62,23 +46,37 @@ func (s *Scrubber) rows(from scrub.Cursor) (rows []row, next scrub.Cursor, more 
 	}
 	var failed error
 	err = x.Objects(from.ID, last, func(id foci.ID, sum *index.Summary) bool {
+		r.id = id
 		if sum.Total == 1 {
-			return add(&id, &sum.Placed)
+			return add(sum.Placed)
 		}
 		first := foci.Version{}
 		if id == from.ID {
 			first = from.Version
 		}
-		failed = x.Versions(&id, first, func(p index.Placed) bool { return add(&id, &p) })
+		failed = versions.Versions(&id, first, add)
 		return failed == nil && !more
 	})
-	return rows, next, more, errors.Join(err, failed)
+	if !more {
+		*cursor = scrub.Cursor{}
+	}
+	return more, errors.Join(err, failed, versions.Close())
+}
+
+// readHead reads the head of one record from the log.
+func (s *Scrubber) readHead(loc segment.Loc) (*segment.Head, error) {
+	f, err := s.cfg.Files.Acquire(loc.Segment)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Done()
+	return f.ReadHead(loc)
 }
 
 // rowIsValid reports whether a row points to a record of its transaction, or to a record that is
 // known to be damaged.
 func (s *Scrubber) rowIsValid(id *foci.ID, p *index.Placed) bool {
-	f, err := s.acquire(p.Loc.Segment)
+	f, err := s.cfg.Files.Acquire(p.Loc.Segment)
 	if err != nil { // the whole segment may be listed as damaged
 		return s.cfg.Damage.Has(p.Loc.Segment, p.Loc.Offset)
 	}
@@ -111,4 +109,57 @@ func (s *Scrubber) reportDangling(r *row) {
 		s.damaged(foci.Errorf(foci.Corrupt, "the row for version %v of %s points to offset %d of segment %d, which holds no record of that version",
 			r.Entry.Version, r.id.Short(), r.Loc.Offset, r.Loc.Segment))
 	}
+}
+
+// lookUp checks a log record against the index. The transaction's row may point to another copy of
+// the record: an earlier copy if the record was sent twice, or a later copy if it was moved.
+func (s *Scrubber) lookUp(h *segment.Head, loc segment.Loc) error {
+	placed, found, err := s.row(&h.ID, h.Version)
+	switch {
+	case errors.Is(err, index.ErrDamaged):
+		s.damaged(err)
+	case err != nil:
+		return err
+	case found && (placed.Loc == loc || s.rowIsValid(&h.ID, &placed)):
+	case !s.live(loc.Segment): // its rows are being deleted
+	case found:
+		s.reportDangling(&row{h.ID, placed})
+	case !s.dropped(&h.Record, loc):
+		s.damaged(foci.Errorf(foci.Corrupt, "the index has no row for version %v of %s at offset %d of segment %d", h.Version, h.ID.Short(), loc.Offset, loc.Segment))
+	}
+	return nil
+}
+
+// isServed reports whether reads still use this record. A compaction copy or a repair may have
+// replaced it.
+func (s *Scrubber) isServed(h *segment.Head, loc segment.Loc) bool {
+	if h.Kind != segment.Object {
+		return true
+	}
+	placed, found, err := s.row(&h.ID, h.Version)
+	return err != nil || found && placed.Loc == loc
+}
+
+// dropped reports whether a record that is left in the log needs no row.
+func (s *Scrubber) dropped(rec *segment.Record, at segment.Loc) bool {
+	dropped, err := s.cfg.Source.Dropped(rec, at)
+	if errors.Is(err, index.ErrDamaged) {
+		s.damaged(err)
+	}
+	return dropped || err != nil
+}
+
+// row looks up a transaction in the index.
+func (s *Scrubber) row(id *foci.ID, v foci.Version) (p index.Placed, found bool, err error) {
+	x := s.cfg.Source.Index()
+	sum, found, err := x.Object(id)
+	switch {
+	case err != nil || !found:
+		return p, false, err
+	case sum.Sole && sum.Entry.Version == v:
+		return sum.Placed, true, nil
+	case sum.Total == 1:
+		return p, false, nil
+	}
+	return x.Version(id, v)
 }

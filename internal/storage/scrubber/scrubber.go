@@ -2,6 +2,7 @@ package scrubber
 
 import (
 	"context"
+	"hash/maphash"
 	"log/slog"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/scrub"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -31,7 +33,10 @@ type Config struct {
 	Now     func() int64   // the clock, in nanoseconds since 1970
 	Damage  *damage.List   // receives the damaged records
 	Files   *segment.Files // the backend's segment files; use them only between Source.Use and Source.Done
-	Source  Source
+	Device  *pace.Device
+	// MaxSuspects is the number of records that one extra scan of the index can check; 0: [DefaultSuspects].
+	MaxSuspects int
+	Source      Source
 }
 
 // Source gives a Scrubber access to the log and the index of a running backend.
@@ -46,13 +51,15 @@ type Source interface {
 	Segments() []segment.Entry
 	// Visible returns the position up to which the log has been applied to the index.
 	Visible() segment.Pos
-	// Work returns a counter that grows with foreground work and with each use of Config.Files.
-	Work() uint64
 	// IndexDamaged reports to the backend that its index disagrees with its log.
 	IndexDamaged(err error)
 	// Dropped reports whether the log record at loc may lack an index row on purpose, because its
 	// transaction was dropped by compaction, forgotten or destroyed.
 	Dropped(rec *segment.Record, loc segment.Loc) (bool, error)
+	// Forgotten reports whether the backend has given up the record's token range or bucket. It does not read the index.
+	Forgotten(rec *segment.Record, loc segment.Loc) bool
+	// MayBeDestroyed reports whether garbage collection may have deleted the record's row. It does not read the index.
+	MayBeDestroyed(rec *segment.Record) bool
 }
 
 // Scrubber scrubs one backend.
@@ -66,9 +73,14 @@ type Scrubber struct {
 	ended     sync.WaitGroup
 
 	// Used only by the scrub goroutine:
-	buf  []byte
-	uses uint64 // number of times this scrubber has used Files
-	work uint64 // foreground work counter at the last check
+	task       *pace.Task
+	turns      *pace.Loop
+	limit      int64  // limit is the rate limit at the beginning of the step.
+	window     []byte // window holds the bytes of a log step.
+	buf        []byte // buf holds one block of a payload.
+	seed       maphash.Seed
+	sums       map[uint64]*segmentSums
+	comparison *comparison // comparison is nil until the log has been read.
 
 	mu          sync.Mutex // guards the fields below
 	m           *scrub.Machine
@@ -78,6 +90,9 @@ type Scrubber struct {
 // New returns a Scrubber for a backend and loads its saved position. Nothing runs before Start.
 func New(cfg Config) *Scrubber {
 	s := &Scrubber{cfg: cfg, requested: make(chan struct{}, 1), stop: make(chan struct{})}
+	s.task, s.seed = cfg.Device.NewTask(pace.Low, nil), maphash.MakeSeed()
+	s.turns = s.task.Loop(s.stop)
+	s.reset()
 	s.wall, s.begun = time.Duration(cfg.Now()), time.Now()
 	s.m = scrub.New(cfg.Config, s.load(), s.wall+cfg.Delay)
 	return s
@@ -124,8 +139,8 @@ func (s *Scrubber) SetRate(rate int64) {
 // Status describes a scrub.
 type Status struct {
 	scrub.State
-	Limit int64         // rate limit in bytes per second
-	Late  bool          // the rate limit is too low to finish a pass within the period
+	Limit int64         // rate limit in bytes per second; 0 if there is none
+	Late  bool          // the pass has exceeded its period, or the rate limit is too low to finish within the period
 	Next  time.Duration // start of the next scheduled pass, since 1970; 0 if a pass is running or none is scheduled
 	Wrong string        // describes the index damage; empty if none was found since the start
 
@@ -144,10 +159,10 @@ func (s *Scrubber) now() time.Duration { return s.wall + time.Since(s.begun) }
 
 func (s *Scrubber) run() {
 	for {
-		busy := s.busy()
 		s.mu.Lock()
 		now := s.now()
-		step, state, unsaved := s.m.Next(now, busy), s.m.State(), s.m.Unsaved(now)
+		step, state, unsaved := s.m.Next(now), s.m.State(), s.m.Unsaved(now)
+		s.limit = s.m.Limit()
 		s.mu.Unlock()
 		if unsaved {
 			s.save()
@@ -158,40 +173,32 @@ func (s *Scrubber) run() {
 	}
 }
 
-// busy reports whether the backend has done foreground work since the previous call.
-func (s *Scrubber) busy() bool {
-	work := s.cfg.Source.Work() - s.uses
-	busy := work != s.work
-	s.work = work
-	return busy
-}
-
 // do runs one step. It returns false if the scrubber must stop.
 func (s *Scrubber) do(step scrub.Step, state *scrub.State) bool {
 	if step.Do == scrub.Wait {
 		return s.pause(step.Until)
 	}
-	if err := s.cfg.Source.Use(); err != nil {
+	s.task.SetPriority(pace.Low)
+	if step.Hurry {
+		s.task.SetPriority(pace.Normal)
+	}
+	defer s.turns.Release()
+	if !s.turns.Next(0) || s.cfg.Source.Use() != nil {
 		return false
 	}
 	defer s.cfg.Source.Done()
-	began := time.Now()
 	var applyResult func(now time.Duration)
 	switch step.Do {
 	case scrub.Begin:
 		applyResult = s.begin()
 	case scrub.ReadLog:
 		to, o := s.readLog(state)
-		o.Took = time.Since(began)
 		applyResult = func(now time.Duration) { s.m.Read(now, to, o) }
 	default:
-		to, o := s.checkRows(state.Rows)
-		o.Took = time.Since(began)
-		if o.Last {
-			s.forgetRemoved()
-		}
+		o := s.compare(state.End)
 		applyResult = func(now time.Duration) {
-			if s.m.Checked(now, to, o); o.Last {
+			s.m.Checked(now, o)
+			if o.Last {
 				s.report()
 			}
 		}
@@ -202,12 +209,42 @@ func (s *Scrubber) do(step scrub.Step, state *scrub.State) bool {
 	return true
 }
 
-// begin measures the disk's read rate and the size of the log.
-func (s *Scrubber) begin() func(time.Duration) {
-	rate := int64(0)
-	if s.cfg.Rate == 0 {
-		rate = s.measure()
+// compare performs one step of the comparison of the index with the log.
+func (s *Scrubber) compare(end scrub.Place) scrub.Outcome {
+	if s.comparison == nil {
+		s.comparison, s.window = s.newComparison(end), nil
 	}
+	o := s.comparison.step()
+	if o.Last {
+		s.forgetRemoved()
+		s.reset()
+	}
+	return o
+}
+
+// reset frees the memory of a pass.
+func (s *Scrubber) reset() { s.sums, s.comparison = map[uint64]*segmentSums{}, nil }
+
+// minStepBytes is the size of a step under a low rate limit.
+const minStepBytes = 64 << 10
+
+// exceedsRate reports whether a step has read as much as the rate limit allows in a second.
+func (s *Scrubber) exceedsRate(bytes int64) bool {
+	return s.limit > 0 && bytes >= max(s.limit, minStepBytes)
+}
+
+// stepBytes returns the number of bytes that the next step reads from the log.
+func (s *Scrubber) stepBytes() int64 {
+	bytes := s.task.StepBytes()
+	if s.exceedsRate(bytes) {
+		return max(s.limit, minStepBytes)
+	}
+	return bytes
+}
+
+// begin measures the size of the log.
+func (s *Scrubber) begin() func(time.Duration) {
+	s.reset()
 	end := s.cfg.Source.Visible()
 	total := int64(0)
 	for _, e := range s.cfg.Source.Segments() {
@@ -222,9 +259,6 @@ func (s *Scrubber) begin() func(time.Duration) {
 	s.forgetRemoved()
 	s.cfg.Damage.Recount()
 	return func(now time.Duration) {
-		if rate > 0 {
-			s.m.Measured(rate)
-		}
 		s.m.Begun(now, scrub.Place(end), total)
 		s.cfg.Log.Debug("scrub begins", "pass", s.m.State().Pass, "bytes", total, "limit", s.m.Limit())
 		if s.m.Late(now) {

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/scrub"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -56,7 +57,7 @@ func FuzzSavedFields(f *testing.F) {
 func of(fs vfs.FS, visible segment.Pos, entries ...segment.Entry) *Scrubber {
 	return New(Config{
 		FS: fs, Dir: "/", Now: func() int64 { return 1000 }, Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Damage: new(damage.List),
-		Source: &fakeSource{segments: func() []segment.Entry { return entries }, visible: visible}, Delay: time.Hour,
+		Source: &fakeSource{segments: func() []segment.Entry { return entries }, visible: visible}, Delay: time.Hour, Device: pace.NewDevice(),
 	})
 }
 
@@ -83,7 +84,7 @@ func TestWhatIsRead(t *testing.T) {
 		{scrub.Place{Segment: 7}, scrub.Place{Segment: 6, Offset: 400}, 0, 0},
 		{scrub.Place{Segment: 8}, scrub.Place{Segment: 9, Offset: 400}, 0, 0},
 	} {
-		number, length, ok := s.segmentFrom(&scrub.State{At: c.at, End: c.end})
+		number, length, ok := s.segmentFrom(c.at, c.end)
 		if number != c.number || length != c.length || ok != (c.number > 0) {
 			t.Errorf("from %v to %v: segment %d up to %d", c.at, c.end, number, length)
 		}
@@ -208,5 +209,4 @@ type fakeSource struct {
 func (f *fakeSource) Index() *index.Index       { return f.index }
 func (f *fakeSource) Segments() []segment.Entry { return f.segments() }
 func (f *fakeSource) Visible() segment.Pos      { return f.visible }
-func (f *fakeSource) Work() uint64              { return 0 }
 func (f *fakeSource) IndexDamaged(err error)    { f.damaged(err) }

@@ -42,13 +42,6 @@ func (s *File) Time(at uint32, buf []byte) (n int, took time.Duration, err error
 	return n, time.Since(began), err
 }
 
-// Uses counts how often a segment was acquired or pinned.
-func (c *Files) Uses() uint64 {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.tick
-}
-
 // Probe opens a segment anew, and reads its first block from the disk. If Probe succeeds after another read has failed, that read
 // has failed because of its own bytes, and not because the disk is unavailable.
 func (c *Files) Probe(number uint64) error {

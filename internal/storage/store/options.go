@@ -33,7 +33,7 @@ type Options struct {
 	MemTableBytes   int64 // size of the index's memtable, kept small because searches in it miss the CPU cache; 0: 4 MiB
 
 	ScrubEvery time.Duration // time between the starts of full scrubs; 0: 14 days; negative: only on request
-	ScrubRate  int64         // maximum bytes per second that a scrub reads; 0: 5 % of the disk rate measured at the start of the scrub, and at most 5 % of the time
+	ScrubRate  int64         // maximum bytes per second that a scrub reads; 0: no limit
 
 	NoCompaction   bool // segments are compacted only on request
 	CompactGarbage int  // percent of a segment that must be garbage for it to be compacted; 0: 40, see TestWriteAmplification
@@ -76,8 +76,9 @@ type Options struct {
 
 	retentionSet bool // HistoryVersions or HistoryAge was given; see [datadir.Dir.KeepsHistory]
 
-	scrubDelay time.Duration // delay before scrubbing resumes after startup; 0: a minute
-	spaceRetry time.Duration // retry interval of index writes on a full disk; 0: 100 ms
+	scrubDelay    time.Duration // delay before scrubbing resumes after startup; 0: a minute
+	scrubSuspects int           // records that one extra index scan of a scrub checks; 0: [scrubber.DefaultSuspects]
+	spaceRetry    time.Duration // retry interval of index writes on a full disk; 0: 100 ms
 }
 
 const (

@@ -49,7 +49,7 @@ func (b *Backend) startScrub(m *segment.Manifest) {
 	s := scrubber.New(scrubber.Config{
 		Config: scrub.Config{Every: b.opts.ScrubEvery, Rate: b.integrity.scrubRate.Load()}, Delay: b.opts.scrubDelay,
 		FS: b.opts.FS, Dir: b.opts.Dir, Backend: b.id, Log: b.log, Now: b.opts.Now, Damage: &b.integrity.bad,
-		Files:  b.reader.Files(),
+		Files: b.reader.Files(), Device: b.device, MaxSuspects: b.opts.scrubSuspects,
 		Source: &scrubSource{reader: b.reader, history: b.history, dir: b.dir, sums: b.sums, manifest: m, log: b.log, indexOptions: b.indexOptions()},
 	})
 	b.integrity.scrub.Store(s)
@@ -126,11 +126,18 @@ func (s *scrubSource) Done()                     { s.reader.Leave() }
 func (s *scrubSource) Index() *index.Index       { return s.reader.Index() }
 func (s *scrubSource) Segments() []segment.Entry { return s.manifest.Entries() }
 func (s *scrubSource) Visible() segment.Pos      { return s.sums.At() }
-func (s *scrubSource) Work() uint64              { return s.reader.Visible().Batch() + s.reader.Files().Uses() }
 
 func (s *scrubSource) IndexDamaged(err error) {
 	s.log.Error("the index disagrees with the log; restart the node to rebuild the index", "err", err)
 	s.reader.Index().Distrust(s.indexOptions)
+}
+
+func (s *scrubSource) Forgotten(rec *segment.Record, loc segment.Loc) bool {
+	return s.dir.Forgotten().Swept(rec) || s.reader.Visible().Forgotten().Has(rec.ID.Prefix(), loc)
+}
+
+func (s *scrubSource) MayBeDestroyed(rec *segment.Record) bool {
+	return s.history.MayBeDestroyed(&rec.ID, &rec.Entry)
 }
 
 func (s *scrubSource) Dropped(rec *segment.Record, loc segment.Loc) (bool, error) {

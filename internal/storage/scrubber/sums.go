@@ -1,0 +1,75 @@
+package scrubber
+
+import (
+	"hash/maphash"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+// class is a part of a segment's records that is summed separately. Tombstones lose their rows when they are
+// destroyed, so their sums differ in many segments. The other records of those segments then need no closer look.
+type class int
+
+const (
+	ordinary class = iota
+	tombstones
+	numClasses
+)
+
+func classOf(op record.Op) class {
+	if op.IsTombstone() {
+		return tombstones
+	}
+	return ordinary
+}
+
+// segmentSums holds order-independent sums of the locations of a segment's transactions.
+type segmentSums struct {
+	next uint32 // next is the offset up to which the log has been summed.
+
+	log      [numClasses]uint64 // log covers all records.
+	retained [numClasses]uint64 // retained omits the records that the backend has forgotten.
+	rows     [numClasses]uint64 // rows covers the index rows that point into the segment.
+}
+
+// differs reports whether the index and the log disagree about a class of the segment's records.
+func (s *segmentSums) differs(c class) bool {
+	return s.rows[c] != s.log[c] && s.rows[c] != s.retained[c]
+}
+
+// transaction identifies a record independently of its location.
+type transaction struct {
+	id      foci.ID
+	version foci.Version
+}
+
+// hashAt returns the term that a transaction at a location adds to a sum.
+func (s *Scrubber) hashAt(t transaction, loc segment.Loc) uint64 {
+	type placed struct {
+		transaction
+		loc segment.Loc
+	}
+	return maphash.Comparable(s.seed, placed{t, loc})
+}
+
+// sumsOf returns the sums of a segment, which are empty at first.
+func (s *Scrubber) sumsOf(number uint64) *segmentSums {
+	if s.sums[number] == nil {
+		s.sums[number] = &segmentSums{next: segment.HeaderSize}
+	}
+	return s.sums[number]
+}
+
+// addRecord adds a record of the log to the sums of its segment.
+func (s *Scrubber) addRecord(sums *segmentSums, h *segment.Head, loc segment.Loc) {
+	if h.Kind != segment.Object {
+		return
+	}
+	c, hash := classOf(h.Op), s.hashAt(transaction{h.ID, h.Version}, loc)
+	sums.log[c] += hash
+	if !s.cfg.Source.Forgotten(&h.Record, loc) {
+		sums.retained[c] += hash
+	}
+}
