@@ -104,7 +104,7 @@ type BackendReport struct {
 	Damaged    uint64  `json:"damaged"`          // records found to be damaged
 	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0 if no scrub has finished
 	ScrubPart  float64 `json:"scrub_part"`       // progress of the running scrub, 0 to 1
-	ScrubLate  bool    `json:"scrub_late"`       // the scrub's rate limit is too low to finish within its period
+	ScrubLate  bool    `json:"scrub_late"`       // the scrub has exceeded its period, or its rate limit is too low to finish in time
 	IndexWrong string  `json:"index_wrong"`      // mismatch between index and log that a scrub found; otherwise empty
 	LiveSum    string  `json:"live_sum"`         // digest sum of all objects except those of which only a tombstone remains; empty until computed
 	AllSum     string  `json:"all_sum"`          // digest sum of all objects

@@ -26,8 +26,8 @@ type ScrubReport struct {
 	Total   int64     `json:"total_bytes"`       // size of the log when the pass started
 	Records uint64    `json:"records"`           // records that the pass has verified
 	Found   uint64    `json:"found"`             // bad records that the pass has found
-	Limit   int64     `json:"limit_bytes_per_s"` // read rate limit
-	Late    bool      `json:"late"`              // Limit is too low to finish within the scrub period
+	Limit   int64     `json:"limit_bytes_per_s"` // read rate limit; 0 if there is none
+	Late    bool      `json:"late"`              // the pass has exceeded the scrub period, or Limit is too low to finish in time
 
 	IndexWrong string      `json:"index_wrong,omitempty"` // how index and log differ; the next start rebuilds the index
 	Bad        []BadRecord `json:"bad"`                   // the known bad records

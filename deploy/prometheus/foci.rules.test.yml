@@ -81,6 +81,18 @@ tests:
             exp_annotations: {summary: "A disk on a is not responding. Run foci doctor."}
       - {alertname: FociBackendNotReady, eval_time: 20m}
       - {alertname: FociDiskHung, eval_time: 40m}
+  - name: a scrub that is slightly late, and a scrub that stays late
+    interval: 1m
+    input_series:
+      - {series: 'foci_backend_scrub_late{instance="a", group="1"}', values: '1x30 0x90'}
+      - {series: 'foci_backend_scrub_late{instance="b", group="2"}', values: '1x120'}
+    alert_rule_test:
+      - {alertname: FociScrubLate, eval_time: 20m}
+      - eval_time: 70m
+        alertname: FociScrubLate
+        exp_alerts:
+          - exp_labels: {severity: ticket, instance: b, group: "2"}
+            exp_annotations: {summary: "The scrub of a disk on b does not finish within its period, so damage may stay unnoticed. Run foci doctor."}
   - name: shards that are rebuilt in time, and shards that cannot be rebuilt
     interval: 1m
     input_series:

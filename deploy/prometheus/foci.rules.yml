@@ -72,6 +72,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "A disk on {{ $labels.instance }} has corrupt data that has not been repaired from other replicas within an hour."
+      - alert: FociScrubLate
+        expr: foci_backend_scrub_late == 1
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The scrub of a disk on {{ $labels.instance }} does not finish within its period, so damage may stay unnoticed. Run foci doctor."
       - alert: FociMissingShards
         expr: foci_backend_missing_shards > 0
         for: 1h

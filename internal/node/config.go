@@ -73,15 +73,14 @@ type Config struct {
 	// ScrubEvery is the interval between the starts of two full scrubs. Zero means 14 days; negative
 	// means only on request.
 	ScrubEvery time.Duration
-	// ScrubRate limits the bytes per second that a backend's scrub reads. Zero means 5% of the rate
-	// measured when the scrub starts.
+	// ScrubRate limits the bytes per second that a backend's scrub reads. Zero means no limit.
 	ScrubRate int64
 
 	// CompareEvery is the interval between anti-entropy rounds. Zero means 1 min; negative means only
 	// on request.
 	CompareEvery time.Duration
 	// FillRate limits the bytes per second that a backend copies while it takes over a token range.
-	// Zero means that the backend copies for an eighth of the time and idles for the rest.
+	// Zero means no limit.
 	FillRate int64
 
 	// UploadAge is the time within which an upload must be completed. After that, its chunks are freed
@@ -98,7 +97,7 @@ type Config struct {
 	CompactGarbage int
 	// SegmentBytes is the size beyond which a log segment is closed. Zero means 256 MiB.
 	SegmentBytes int64
-	// CompactRate limits the bytes per second that a backend's compaction copies. Zero means 32 MiB.
+	// CompactRate limits the bytes per second that a backend's compaction copies. Zero means no limit.
 	CompactRate int64
 
 	// Links sets how the loss of one channel affects the other channels of its link.

@@ -40,7 +40,7 @@ type faultyCluster struct {
 
 const keptContent = "content that survives every fault"
 
-// unlimitedRate is a FillRate that never pauses a copy. By default, a node pauses seven times as long as it copies.
+// unlimitedRate is a FillRate that never pauses a copy.
 const unlimitedRate = 1 << 30
 
 // newFaultyCluster starts the cluster, and stores docs/kept on every node.

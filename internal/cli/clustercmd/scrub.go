@@ -22,11 +22,11 @@ func scrubCommand(a *command.App) *cobra.Command {
 		Use:   "scrub",
 		Short: "Verify all stored data and list corrupt records",
 		Long: `Ask every node to read and verify all its data now. A scrub checks each record against its
-checksums, and the index against the log. Nodes also scrub automatically, at a low rate, every 14
-days.
+checksums, and the index against the log. Nodes also scrub automatically, and spread each
+such pass over 14 days.
 
-A requested scrub still obeys the rate in the [scrub] section of foci.toml, and yields to regular
-work. It continues after this command exits, and resumes after a node restart.
+A requested scrub uses all the disk time that clients leave, up to the rate in the [scrub] section
+of foci.toml. It continues after this command exits, and resumes after a node restart.
 
 The command lists the records that are known to be bad, each with its object's bucket and key, or with
 an ID if the name is unreadable too. A node returns the error Corrupt for such a record, and the other
@@ -92,8 +92,15 @@ func warnAboutScrub(a *command.App, node string, r *client.ScrubReport) {
 		}
 	}
 	if r.Late {
-		a.Message("node %s, group %d: the limit of %s per second is too low to finish the scrub on schedule: increase scrub.rate or scrub.every in foci.toml", node, r.Group, settings.Size(r.Limit))
+		a.Message("node %s, group %d: the scrub is late: %s", node, r.Group, lateScrubAdvice(r))
 	}
+}
+
+func lateScrubAdvice(r *client.ScrubReport) string {
+	if r.Limit == 0 {
+		return "reduce the load on the disk, or increase scrub.every in foci.toml"
+	}
+	return "the limit is " + settings.Size(r.Limit).String() + " per second: increase scrub.rate or scrub.every in foci.toml"
 }
 
 func scrubRow(node string, r *client.ScrubReport) []string {
@@ -101,9 +108,13 @@ func scrubRow(node string, r *client.ScrubReport) []string {
 	if r.Asked && state == "idle" {
 		state = "requested"
 	}
+	limit := "-"
+	if r.Limit > 0 {
+		limit = settings.Size(r.Limit).String()
+	}
 	return []string{
 		node, strconv.Itoa(int(r.Group)), strconv.FormatUint(r.Pass, 10), state, settings.Size(r.Done).String(), settings.Size(r.Total).String(),
-		strconv.FormatUint(r.Records, 10), strconv.FormatUint(uint64(len(r.Bad))+r.MoreBad, 10), settings.Size(r.Limit).String(),
+		strconv.FormatUint(r.Records, 10), strconv.FormatUint(uint64(len(r.Bad))+r.MoreBad, 10), limit,
 		orDash(r.Ended), orDash(r.Next),
 	}
 }

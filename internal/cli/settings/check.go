@@ -94,7 +94,7 @@ func (c *Node) checkSpace() error {
 	case k.Segment != 0 && (k.Segment < 64<<10 || k.Segment > segment.MaxSize):
 		return foci.Errorf(foci.Invalid, "compaction.segment = %v: want 64KiB to 1GiB, or 0 for the default of 256MiB", k.Segment)
 	case k.Rate < 0 || k.Rate > maxScrubRate:
-		return foci.Errorf(foci.Invalid, "compaction.rate = %v: want up to 1TiB, or 0 for the default of 32MiB", k.Rate)
+		return foci.Errorf(foci.Invalid, "compaction.rate = %v: want up to 1TiB, or 0 for no limit", k.Rate)
 	}
 	return nil
 }
@@ -111,7 +111,7 @@ func (s *Scrub) check() error {
 	case every > 0 && every < minScrubEvery, every > maxScrubEvery:
 		return foci.Errorf(foci.Invalid, "scrub.every = %v: want %v to %v, or -1s for manual runs only", every, minScrubEvery, maxScrubEvery)
 	case s.Rate < 0 || s.Rate > maxScrubRate:
-		return foci.Errorf(foci.Invalid, "scrub.rate = %v: want up to 1TiB, or 0 for 5 %% of the measured rate", s.Rate)
+		return foci.Errorf(foci.Invalid, "scrub.rate = %v: want up to 1TiB, or 0 for no limit", s.Rate)
 	}
 	return nil
 }
@@ -121,7 +121,7 @@ func (r *Repair) check() error {
 	case every > 0 && every < time.Second, every > maxScrubEvery:
 		return foci.Errorf(foci.Invalid, "repair.every = %v: want 1s to %v, or -1s for manual runs only", every, maxScrubEvery)
 	case r.Rate < 0 || r.Rate > maxScrubRate:
-		return foci.Errorf(foci.Invalid, "repair.rate = %v: want up to 1TiB, or 0 to transfer data for an eighth of the time", r.Rate)
+		return foci.Errorf(foci.Invalid, "repair.rate = %v: want up to 1TiB, or 0 for no limit", r.Rate)
 	}
 	return nil
 }

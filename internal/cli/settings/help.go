@@ -116,11 +116,11 @@ foci.toml; every setting is optional:
 
   [scrub]                     # reads and verifies all stored data in the background
   every = "336h"              # interval between the starts of scrubs; -1s: only on foci scrub
-  rate = "20MiB"              # read limit per backend per second; 0: 5 % of the measured rate and of the time
+  rate = "50MiB"              # read limit per backend per second; 0: no limit
 
   [repair]                    # compares replicas and repairs differences
   every = "1m"                # pause between comparisons; -1s: only on foci repair run
-  rate = "20MiB"              # range transfer limit per backend per second; 0: transfer for an eighth of the time
+  rate = "20MiB"              # range transfer limit per backend per second; 0: no limit
 
   [retention]                 # history of overwritten and deleted objects; data migrated from a release without
                               # retention keeps all its history until versions or age is set
@@ -131,5 +131,5 @@ foci.toml; every setting is optional:
   [compaction]                # reclaims the space of data that is not retained
   garbage = 40                # compact a segment at this percentage of garbage; lower saves space but writes more
   segment = "256MiB"          # size of each log file; space is freed one file at a time
-  rate = "32MiB"              # copy limit per backend per second; an eighth of this while serving requests
+  rate = "32MiB"              # copy limit per backend per second, unless the disk is nearly full; 0: no limit
   off = false                 # true: compact only on foci compact`

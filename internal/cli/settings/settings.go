@@ -170,10 +170,8 @@ type Compaction struct {
 	// never the newest. It ranges from 64KiB to 1GiB; the default is 256MiB.
 	Segment Size `toml:"segment,omitempty"`
 
-	// Rate limits the bytes per second that each backend copies, up to 1TiB; the default is 32MiB.
-	// While other records are waiting to be written, compaction uses an eighth of this rate and
-	// runs an eighth of the time, unless garbage is growing. The limit is lifted while the disk is
-	// nearly full.
+	// Rate limits the bytes per second that each backend copies, up to 1TiB. By default, there is no
+	// limit. The limit is lifted while the disk is nearly full.
 	Rate Size `toml:"rate,omitempty"`
 }
 
@@ -184,7 +182,7 @@ type Scrub struct {
 	Every Duration `toml:"every,omitempty"`
 
 	// Rate limits the bytes per second that a scrub reads from one backend, up to 1TiB. By default,
-	// a scrub uses 5 % of the rate measured at its start, and runs 5 % of the time.
+	// there is no limit, and a scrub reads as fast as its period requires.
 	Rate Size `toml:"rate,omitempty"`
 }
 
@@ -196,8 +194,8 @@ type Repair struct {
 	Every Duration `toml:"every,omitempty"`
 
 	// Rate limits the bytes per second that each backend fetches during a range transfer, up to
-	// 1TiB. Each object counts as its size plus 512 bytes. By default, the transfer writes for an
-	// eighth of the time and leaves the rest to regular work.
+	// 1TiB. Each object counts as its size plus 512 bytes. By default, there is no limit.
+	// A transfer always yields to clients.
 	Rate Size `toml:"rate,omitempty"`
 }
 

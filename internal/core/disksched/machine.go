@@ -45,7 +45,11 @@ const (
 	// workLinger is how long work outranks other work after a step. The time covers a network request between two steps.
 	workLinger = 100 * time.Millisecond
 	// clientMemory is how long steps stay small after a client's request.
-	clientMemory = 10 * time.Second
+	clientMemory = 5 * time.Second
+	// Requests do not make steps small while they take less than one part in pollParts of the time, in bursts of up to
+	// pollBurst. Every cluster has such requests, because nodes poll a few cached records.
+	pollParts = 500
+	pollBurst = 4 * time.Millisecond
 
 	// MaxTurn is the time after which a turn expires.
 	MaxTurn = time.Second
@@ -53,12 +57,13 @@ const (
 
 // The sizes of steps; see [Machine.Step].
 const (
-	idleStep      = 40 * time.Millisecond
+	idleStep      = 80 * time.Millisecond
 	maxSharedStep = 20 * time.Millisecond
 	minSharedStep = 1250 * time.Microsecond
 
 	// idleStepBytes is the amount that a hard disk transfers in idleStep. Shorter steps are smaller in proportion.
-	idleStepBytes = 8 << 20
+	// A write also needs about 40 ms of seeks and flushes, so a smaller step would waste half of the disk.
+	idleStepBytes = 16 << 20
 
 	// latencyWeight is the approximate number of requests in the average of the clients' latency.
 	latencyWeight = 16
@@ -92,6 +97,8 @@ type Machine struct {
 	clients    int           // clients counts the requests in progress.
 	reserved   time.Duration // reserved is the end of clientLinger.
 	remembered time.Duration // remembered is the end of clientMemory.
+	ended      time.Duration // ended is the end of the last request.
+	recent     time.Duration // recent is the time that recent requests have taken beyond the allowance for polls.
 	latency    time.Duration // latency is a moving average of the duration of the clients' requests.
 }
 
@@ -101,8 +108,13 @@ func (m *Machine) ClientBegan() { m.clients++ }
 // ClientEnded records the end of a client's request, and the time that the request took.
 func (m *Machine) ClientEnded(now, took time.Duration) {
 	m.clients--
-	m.reserved, m.remembered = now+clientLinger, now+clientMemory
-	m.latency += (min(took, 2*idleStep) - m.latency) / latencyWeight
+	m.reserved = now + clientLinger
+	m.recent = min(max(m.recent-(now-m.ended)/pollParts, 0)+took, pollBurst)
+	m.ended = now
+	if m.recent == pollBurst {
+		m.remembered = now + clientMemory
+	}
+	m.latency += (min(took, idleStep) - m.latency) / latencyWeight
 }
 
 // HasClients reports whether clients are using the device.
@@ -141,7 +153,7 @@ func (m *Machine) Release(now time.Duration, t Ticket) {
 func (m *Machine) endTurn(now time.Duration) {
 	last := &m.last[m.running.priority]
 	last.ended, last.took, last.outranks = now, min(now-m.began, MaxTurn), now+workLinger
-	last.average += (min(last.took, 2*idleStep) - last.average) / stepWeight
+	last.average += (min(last.took, idleStep) - last.average) / stepWeight
 	m.running = request{}
 }
 

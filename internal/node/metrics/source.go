@@ -93,7 +93,7 @@ var (
 	backendDamaged  = gauge("backend_damaged_records", "Records of a backend that are known to be damaged. Reading such a record returns a Corrupt error.", "backend", "group")
 	backendScrubbed = gauge("backend_scrubbed_seconds", "Time when the last full scrub of a backend finished, as a Unix timestamp, or 0 if no scrub has finished.", "backend", "group")
 	backendScrub    = gauge("backend_scrub_progress", "Fraction of the log that the running scrub has read, from 0 to 1. 0 if no scrub is running.", "backend", "group")
-	backendScrubLag = gauge("backend_scrub_late", "1 if the scrub rate limit is too low to finish a scrub within the scrub period.", "backend", "group")
+	backendScrubLag = gauge("backend_scrub_late", "1 if the running scrub has exceeded the scrub period, or its rate limit is too low to finish within the period.", "backend", "group")
 	backendIndex    = gauge("backend_index_wrong", "1 if a scrub found that the index does not match the log. The next start rebuilds the index.", "backend", "group")
 	backendSums     = gauge("backend_digest_complete", "1 if the digest sums of a backend are complete, or 0 while they are being computed from the index.", "backend", "group")
 	backendLog      = gauge("backend_log_bytes", "Bytes of all segments of a backend.", "backend", "group")

@@ -109,6 +109,9 @@ func (e *examination) disks(n *client.NodeStatus) {
 		if b.Damaged > 0 {
 			e.add(Disk, thing, fmt.Sprintf("the backend has %d damaged records", b.Damaged), repairDamage)
 		}
+		if b.ScrubLate {
+			e.add(Disk, thing, fmt.Sprintf("the scrub is late and has read %.0f%% of the log, so damage may stay unnoticed", 100*b.ScrubPart), speedUpScrub)
+		}
 		if b.IndexWrong != "" {
 			e.add(Disk, thing, "the index disagrees with the log: "+b.IndexWrong, "restart the node, which rebuilds the index")
 		}
@@ -120,6 +123,10 @@ func (e *examination) disks(n *client.NodeStatus) {
 const repairDamage = "copy the records from other replicas with foci repair run --wait; " +
 	"if no replica has an object intact, restore, overwrite or delete the object: see foci scrub --status; " +
 	"replace the disk only if it keeps damaging records that other replicas have intact"
+
+// speedUpScrub is the remedy for a late scrub.
+const speedUpScrub = "raise or remove rate under [scrub] in foci.toml; if no rate is set, reduce the load on the disk, " +
+	"or increase every under [scrub]; for the progress, see foci scrub --status"
 
 // freeSpace is the remedy for a disk that is full or nearly full.
 const freeSpace = "delete objects with foci rm KEY, then run foci gc --wait"

@@ -38,6 +38,7 @@ func TestHealth(t *testing.T) {
 		"nearly full":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Free = 10 }, "disk n2 /disk|only 0 MiB are free"},
 		"failed":         {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].NotReady = "gone" }, "disk n2 /disk|not served: gone"},
 		"wrong bytes":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Damaged = 3 }, "disk n2 /disk|has 3 damaged|foci repair run|overwrite or delete"},
+		"late scrub":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ScrubLate = true }, "disk n2 /disk|the scrub is late|rate under [scrub]"},
 		"certificate":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = now.Add(time.Hour) }, "certificate n2|expires|issuing_key"},
 		"no certificate": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = time.Time{} }, ""},
 		"few files":      {func(n *client.NodeReport, _ *client.LayoutStatus) { n.MaxFiles = 1024 }, "open files n2|its limit is 1024|LimitNOFILE"},

@@ -93,7 +93,7 @@ func skippable(visitAll bool, f ...disposition) []disposition {
 func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...disposition) error {
 	next := 0
 	visit := func(h *segment.Head, loc segment.Loc) error {
-		if err := w.k.stopped(); err != nil {
+		if err := w.awaitTurn(0); err != nil {
 			return err
 		}
 		for next < len(w.offsets) && w.offsets[next] < loc.Offset {
@@ -180,12 +180,15 @@ func (w *sweep) visitSorted(all []locatedHead, fn func(*locatedHead) error) (err
 	return errors.Join(err, w.classifier.ids.Close())
 }
 
-// throttleLookup waits until the device's scheduler and the rate limit allow an index lookup.
-func (w *sweep) throttleLookup() error {
+// throttleLookup waits until an index lookup may run.
+func (w *sweep) throttleLookup() error { return w.awaitTurn(lookupCost) }
+
+// awaitTurn waits until the device's scheduler and the rate limit allow work that costs the given bytes.
+func (w *sweep) awaitTurn(bytes int64) error {
 	if err := w.k.stopped(); err != nil {
 		return err
 	}
-	if !w.k.turns.Next(lookupCost) {
+	if !w.k.turns.Next(bytes) {
 		return reader.Closed()
 	}
 	return nil

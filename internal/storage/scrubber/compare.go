@@ -55,7 +55,7 @@ const DefaultSuspects = 1 << 21
 const (
 	rowCost    = 128
 	lookupCost = 4 << 10
-	headCost   = 256 << 10 // headCost applies to the head of a large record.
+	headCost   = 256 << 10 // headCost applies to the head of a large record in a segment without a summary.
 )
 
 func (s *Scrubber) newComparison(end scrub.Place) *comparison {
@@ -108,10 +108,13 @@ func (c *comparison) walkHeads(number uint64, from, end uint32, cost *int64, vis
 		return end
 	}
 	defer f.Done()
-	at, heads := from, 0
+	at, heads, maxCost := from, 0, uint64(headCost)
+	if c.s.limit > 0 && f.CheckSummary() == nil { // Only a rate limit needs the cost.
+		maxCost = lookupCost
+	}
 	err = f.WalkSealed(from, end, func(h *segment.Head, loc segment.Loc) error {
 		visit(h, loc)
-		*cost += int64(min(loc.Space(), headCost))
+		*cost += int64(min(loc.Space(), maxCost))
 		at = loc.End().Offset
 		heads++
 		if heads == stepHeads || c.s.exceedsRate(*cost) || !c.s.turns.Next(0) {

@@ -129,7 +129,7 @@ func (p *segmentStep) walk(f *segment.File, length uint32) error {
 	}
 	cached := f.Cached(p.from)
 	p.file = f.Buffered(p.from, p.s.window[:size])
-	err := p.file.Skim(p.from, length, p.record, p.gap)
+	err := p.file.SkimAroundBadSectors(p.from, length, p.record, p.gap)
 	if !cached {
 		f.DropCache(p.from, p.at)
 	}

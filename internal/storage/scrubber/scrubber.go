@@ -225,8 +225,10 @@ func (s *Scrubber) compare(end scrub.Place) scrub.Outcome {
 // reset frees the memory of a pass.
 func (s *Scrubber) reset() { s.sums, s.comparison = map[uint64]*segmentSums{}, nil }
 
-// minStepBytes is the size of a step under a low rate limit.
-const minStepBytes = 64 << 10
+const (
+	minStepBytes = 64 << 10 // minStepBytes is the size of a step under a low rate limit.
+	maxStepBytes = 8 << 20  // maxStepBytes limits the memory of a log step.
+)
 
 // exceedsRate reports whether a step has read as much as the rate limit allows in a second.
 func (s *Scrubber) exceedsRate(bytes int64) bool {
@@ -235,7 +237,7 @@ func (s *Scrubber) exceedsRate(bytes int64) bool {
 
 // stepBytes returns the number of bytes that the next step reads from the log.
 func (s *Scrubber) stepBytes() int64 {
-	bytes := s.task.StepBytes()
+	bytes := min(s.task.StepBytes(), maxStepBytes)
 	if s.exceedsRate(bytes) {
 		return max(s.limit, minStepBytes)
 	}

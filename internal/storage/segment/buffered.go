@@ -15,6 +15,11 @@ func (s *File) Buffered(at uint32, buf []byte) *File {
 	return &view
 }
 
+// SkimAroundBadSectors is like [File.Skim], but treats a few sectors that fail with an I/O error as damaged bytes.
+func (s *File) SkimAroundBadSectors(from, end uint32, fn func(h *Head, loc Loc) error, onDamage func(from, to uint32) error) error {
+	return s.walk(&walker{end: end, at: from, skim: true, skipsBadSectors: true}, fn, onDamage)
+}
+
 // bufferedFile is a file whose bytes at the offset base are also in buf.
 type bufferedFile struct {
 	vfs.File

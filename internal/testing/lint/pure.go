@@ -37,8 +37,9 @@ var composed = map[string][]string{
 	"internal/core/repair":        {"internal/core/paxos", "internal/core/quorum"},
 	"internal/core/claims":        {"internal/core/casrecord", "internal/core/quorum"},
 	"internal/core/objectlock":    {"internal/core/casrecord", "internal/core/claims", "internal/core/paxos", "internal/core/quorum", "internal/core/versioning"},
-	"internal/core/paxos/promise": {"internal/core/share"},                           // its table is shared fairly among principals
-	"internal/core/share":         {"internal/core/rate"},                            // a budget has one limiter per principal
+	"internal/core/paxos/promise": {"internal/core/share"}, // its table is shared fairly among principals
+	"internal/core/share":         {"internal/core/rate"},  // a budget has one limiter per principal
+	"internal/core/scrub":         {"internal/core/rate"},
 	"internal/core/quorum":        {"internal/core/object", "internal/core/erasure"}, // interprets an object's history
 	"internal/core/digest":        {"internal/core/ring"},                            // finds the token ranges that two backends share
 	"internal/core/rangetransfer": {"internal/core/ring"},                            // finds the token ranges that move and their previous owners

@@ -1,0 +1,45 @@
+package node_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/storage/pace"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// Only the requests of clients shorten the steps of background work, and each request gives the device back.
+func TestBackgroundWorkYieldsOnlyToClients(t *testing.T) {
+	t.Parallel()
+	cfg := atLevel(config(t), feature.Base)
+	sealed(&cfg)
+	g := &guarded{layout: cfg.Layout, node: start(t, cfg)}
+	g.become(t, "*=rw,admin", 2)
+	device := g.node.OwnBackend(g.node.Status().Backends[0].ID).Device()
+	put := func(class foci.Class, key string) {
+		s := g.store("photos", key)
+		if _, err := g.link.Call(t.Context(), class, methodOf(s), s.Append(nil), s.Record.Payload); err != nil {
+			t.Fatal(err)
+		}
+	}
+	idle := pace.NewDevice().NewTask(pace.Normal, nil).StepBytes()
+	task := device.NewTask(pace.Normal, nil)
+	for i := range 200 {
+		put(foci.Recovery, fmt.Sprint("repaired", i))
+	}
+	if got := task.StepBytes(); got != idle {
+		t.Errorf("after repairs, a step has %d bytes, want %d as on an idle device", got, idle)
+	}
+	uploads := 0
+	testwait.True(t, time.Minute, "the puts of a client to shorten the steps", func() bool {
+		for range 100 {
+			uploads++
+			put(foci.Reg, fmt.Sprint("uploaded", uploads))
+		}
+		return task.StepBytes() < idle
+	})
+	testwait.True(t, time.Minute, "the device to become idle", func() bool { return !device.HasClients() })
+}
