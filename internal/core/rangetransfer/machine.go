@@ -73,6 +73,7 @@ type Machine struct {
 	passes       int           // number of completed passes
 	passed       time.Duration // when the last pass ended
 	ready        bool          // ready reports whether copying is complete and the switch can be proposed.
+	prefillShare float64       // prefillShare is the share of the data that prefills have copied in this pass.
 }
 
 // fragment tracks one part of a [ring.Fragment] and the old owners that have it.
@@ -179,6 +180,7 @@ func (m *Machine) begin() {
 	for i := range m.fragments {
 		clear(m.fragments[i].pulled)
 	}
+	m.prefillShare = 0
 	for i := range m.sources {
 		m.sources[i].prefilled = false
 	}

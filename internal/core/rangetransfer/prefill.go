@@ -11,6 +11,12 @@ import (
 // then take over, so that a prefill never blocks a transfer.
 const maxStalls = 3
 
+// comparedPerPull is the number of objects that a pull compares in a fraction of a second.
+const comparedPerPull = 100_000
+
+// maxPrefillShare limits the progress that a prefill reports, because the pulls still have to follow.
+const maxPrefillShare = 0.95
+
 // Prefill is a copy from one old owner in the order of that owner's log. A prefill only saves work for the pulls. The
 // machine never counts it as a pull, so a prefill may miss any record.
 type Prefill struct {
@@ -55,8 +61,10 @@ func (m *Machine) BeginPrefill() (all []Prefill) {
 	return all
 }
 
-// PrefillsAdvanced reports that the prefills from [Machine.BeginPrefill] have stored records.
-func (m *Machine) PrefillsAdvanced(all []Prefill) {
+// PrefillsAdvanced reports that the prefills from [Machine.BeginPrefill] have stored records. The copied argument is
+// the estimated share of the missing content that they have stored.
+func (m *Machine) PrefillsAdvanced(all []Prefill, copied float64) {
+	m.prefillShare = max(m.prefillShare, min(copied, maxPrefillShare))
 	for i := range all {
 		m.sources[m.sourceIndex(all[i].From)].stalls = 0
 	}
@@ -67,6 +75,13 @@ func (m *Machine) Prefilled(from ring.Member) {
 	i := m.sourceIndex(from)
 	m.sources[i].prefilled, m.sources[i].stalls = true, 0
 	m.eachUnpulled(i, func(f *fragment) { f.hasHistory = true })
+}
+
+// SizePulls sizes the pulls that follow a complete prefill, given the number of objects on the backend. Those pulls copy
+// little, so smaller pulls would spend most of their time on checkpoints.
+func (m *Machine) SizePulls(objects uint64) {
+	parts := uint64(len(m.fragments))
+	m.partsPerPull = max(m.partsPerPull, int(min(parts*comparedPerPull/max(objects, 1), parts)))
 }
 
 // eachUnpulled calls f for each part that needs the given source, and that no source has been pulled from in this pass.

@@ -57,7 +57,10 @@ func TestPrefillsWithoutProgressAreGivenUp(t *testing.T) {
 		m.Next(0)
 		round := m.BeginPrefill()
 		if advances {
-			m.PrefillsAdvanced(round)
+			m.PrefillsAdvanced(round, 0.5)
+			if m.Fraction() != 0.5 {
+				t.Errorf("the progress is %v, want the prefills' share", m.Fraction())
+			}
 		}
 		saved := m.Checkpoint(false)
 		m = New(refillOfTwoHalves())
@@ -73,6 +76,16 @@ func TestPrefillsWithoutProgressAreGivenUp(t *testing.T) {
 	m.Pulled(0, smallPassObjects+1, nil)
 	if !m.sources[m.sourceIndex(first)].awaitsPrefill() {
 		t.Error("a large pull does not allow another prefill")
+	}
+}
+
+func TestPullsAfterAPrefillDependOnTheNumberOfObjects(t *testing.T) {
+	for objects, want := range map[uint64]int{1000: 4, 2 * comparedPerPull: 2, 1000 * comparedPerPull: 1} {
+		m := New(refillOfTwoHalves())
+		m.SizePulls(objects)
+		if m.partsPerPull != want {
+			t.Errorf("with %d objects, a pull has %d parts, want %d", objects, m.partsPerPull, want)
+		}
 	}
 }
 
@@ -94,6 +107,9 @@ func TestWindowsReturnEachRecordOnceInLogOrder(t *testing.T) {
 		}
 		if n := len(w.Sorted()); n > capacity*5/4 {
 			t.Errorf("a window has %d records, want about %d", n, capacity)
+		}
+		if n := w.Estimate(); listings == 1 && (n < records*9/10 || n > records*11/10) {
+			t.Errorf("the estimate is %d records, want about %d", n, records)
 		}
 		for _, m := range w.Sorted() {
 			if m.At != next {

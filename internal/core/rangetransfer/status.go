@@ -57,7 +57,7 @@ func (s Status) String() string {
 }
 
 // Fraction returns the share of the parts that have been pulled from at least one owner in the current pass.
-// The first owner supplies nearly all of a part's data.
+// The first owner supplies nearly all of a part's data. If prefills have copied a larger share, Fraction returns that share.
 func (m *Machine) Fraction() float64 {
 	pulled := 0
 	for i := range m.fragments {
@@ -65,5 +65,5 @@ func (m *Machine) Fraction() float64 {
 			pulled++
 		}
 	}
-	return float64(pulled) / float64(max(len(m.fragments), 1))
+	return max(float64(pulled)/float64(max(len(m.fragments), 1)), m.prefillShare)
 }

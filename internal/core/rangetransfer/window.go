@@ -2,6 +2,7 @@ package rangetransfer
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/foci-store/foci/internal/core/ring"
@@ -38,6 +39,7 @@ type Window struct {
 	capacity int
 	missing  []Missing
 	rows     int
+	estimate int // estimate is the number of missing records that the first cut of the window has extrapolated.
 	// horizon is the latest position of the first listing. Later windows end there, so that a fast writer cannot keep
 	// a prefill from ending.
 	horizon wire.LogPosition
@@ -64,6 +66,9 @@ func (w *Window) EndPage(rows int, listed float64) bool {
 	// IDs are hashes, so the listed share of the ranges has the same share of the window's records.
 	slack := w.capacity/16 + 1
 	if keep := int(listed*float64(w.capacity)) + slack; len(w.missing) > keep+slack {
+		if w.estimate == 0 && listed > 0 {
+			w.estimate = int(min(float64(len(w.missing))/listed, math.MaxInt32))
+		}
 		w.To = max(w.Sorted()[keep].At, w.From+1)
 		w.missing = w.missing[:keep]
 	}
@@ -75,6 +80,9 @@ func (w *Window) Sorted() []Missing {
 	slices.SortFunc(w.missing, func(a, b Missing) int { return cmp.Compare(a.At, b.At) })
 	return w.missing
 }
+
+// Estimate returns about how many records are missing in the entire log. Call it after the first listing.
+func (w *Window) Estimate() int { return max(w.estimate, len(w.missing)) }
 
 // Advance moves the window to the rest of the log. It returns false if no rest is left.
 func (w *Window) Advance() bool {
@@ -107,6 +115,16 @@ func Request(missing []Missing, maxBytes int64) int {
 		}
 	}
 	return n
+}
+
+// InSegment returns how many of the first extents lie in one segment, and how many of those extents need only a head.
+func InSegment(extents []wire.Extent) (n, heads int) {
+	for ; n < len(extents) && extents[n].Segment() == extents[0].Segment(); n++ {
+		if extents[n].Length == 0 {
+			heads++
+		}
+	}
+	return n, heads
 }
 
 // Run returns how many of the first extents an old owner should fetch with one read of about maxBytes. The result is at

@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -54,14 +55,16 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 	}
 	f.checkpoint(w, at, false)
 	round := prefillRound{capacity: f.windowRecords / len(plans)}
-	round.advanced = sync.OnceFunc(func() {
-		at.machine.PrefillsAdvanced(plans)
-		f.checkpoint(w, at, false)
-	})
+	saveOnce := sync.OnceFunc(func() { f.checkpoint(w, at, false) })
+	round.advanced = func(copied float64) {
+		at.machine.PrefillsAdvanced(plans, copied)
+		t.report(at.machine, "")
+		saveOnce()
+	}
 	for _, plan := range plans {
 		p := f.newPuller(w, l, plan.From, plan.TokenRanges)
 		if t.configure(l, p) {
-			round.sources = append(round.sources, &prefiller{puller: p, wantsHistory: plan.History})
+			round.sources = append(round.sources, &prefiller{puller: p, wantsHistory: plan.History, expected: &round.expected})
 		}
 	}
 	moved := round.run(ctx)
@@ -74,14 +77,19 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 			failed = s.err
 		}
 	}
+	if failed == nil && moved > 0 {
+		at.machine.SizePulls(w.to.Stats().Objects)
+	}
 	return moved, failed
 }
 
 // prefillRound is the concurrent prefills from the backends of one group.
 type prefillRound struct {
 	sources  []*prefiller
-	capacity int    // capacity is the size of each source's window.
-	advanced func() // advanced is called after each batch that has added records.
+	capacity int          // capacity is the size of each source's window.
+	expected atomic.Int64 // expected estimates the number of missing records of content.
+	// advanced is called after each batch that has added records, with the share of the expected records that are stored.
+	advanced func(copied float64)
 }
 
 // run copies the content and then the history, and sets the error of each source. It returns the number of new objects.
@@ -108,7 +116,9 @@ func (r *prefillRound) sweep(ctx context.Context, sources []*prefiller, history 
 		reading.Wait()
 		close(fetched)
 	}()
-	w := batchWriter{puller: sources[0].puller, advanced: r.advanced}
+	w := batchWriter{puller: sources[0].puller, advanced: func(records int) {
+		r.advanced(float64(records) / float64(max(r.expected.Load(), 1)))
+	}}
 	if err := w.run(ctx, fetched); err != nil {
 		cancel()
 		for range fetched { // Wait for the sources.
@@ -124,7 +134,8 @@ func (r *prefillRound) sweep(ctx context.Context, sources []*prefiller, history 
 type prefiller struct {
 	*puller
 	wantsHistory bool
-	lastMissing  foci.ID // lastMissing is the object of the record that was last added to a window.
+	expected     *atomic.Int64 // expected points to the round's field.
+	lastMissing  foci.ID       // lastMissing is the object of the record that was last added to a window.
 	err          error
 }
 
@@ -135,9 +146,13 @@ func (p *prefiller) sweep(ctx context.Context, w *rangetransfer.Window, history 
 		q.Sets, err = p.differingSets(ctx)
 	}
 	for more := len(q.Sets) > 0; more && err == nil; more = w.Advance() {
-		if err = p.list(ctx, q, w); err == nil {
-			err = p.fetchAll(ctx, w.Sorted(), out)
+		if err := p.list(ctx, q, w); err != nil {
+			return err
 		}
+		if w.From == 0 && !history {
+			p.expected.Add(int64(w.Estimate()))
+		}
+		err = p.fetchAll(ctx, w.Sorted(), out)
 	}
 	return err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/envelope"
 	"github.com/foci-store/foci/internal/storage/pace"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/diskcost"
@@ -155,6 +156,18 @@ func (r *refillRig) finish() (objects int64) {
 		r.t.Fatalf("finished: %t, with the sum %s, want %s", finished, got, want)
 	}
 	return objects
+}
+
+// awaitSummaries waits until the sealed segments of the sources have summaries.
+func (r *refillRig) awaitSummaries() {
+	r.t.Helper()
+	for g := foci.Group(2); g <= 3; g++ {
+		files := segment.NewFiles(r.disks[g], "/b/segments", 0)
+		testwait.True(r.t, time.Minute, "the sealed segments have summaries", func() bool {
+			summarized, err := files.Summarized()
+			return err == nil && len(summarized) == len(r.backends[g].Compaction().Manifest().Entries())-1
+		})
+	}
 }
 
 // logCost returns the work of a group's disk in the directory of the log.

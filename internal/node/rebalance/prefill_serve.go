@@ -16,6 +16,9 @@ const (
 	idleScanTime   = 50 * time.Millisecond
 )
 
+// minSummaryHeads is the number of heads from which reading a segment's summary is cheaper than a seek for each head.
+const minSummaryHeads = 4
+
 // Places returns the page that a prefill requests.
 func (s *Source) Places(ctx context.Context, m *wire.Places) (*wire.PlacesReply, error) {
 	var anyScheme erasure.Scheme // The choice of a stub does not depend on the scheme.
@@ -76,7 +79,21 @@ func (s *Source) readExtents(ctx context.Context, extents []wire.Extent, deadlin
 	turns := s.Pace.Loop(ctx.Done())
 	defer turns.Release()
 	records, done := make([]*record.Record, len(extents)), 0
+	segmentEnd := 0
 	for done < len(extents) && (done == 0 || time.Now().Before(deadline)) {
+		if done == segmentEnd {
+			n, heads := rangetransfer.InSegment(extents[done:])
+			segmentEnd += n
+			if heads >= minSummaryHeads && turns.Next(0) {
+				if err := s.Backend.ReadStubs(extents[done:segmentEnd], records[done:segmentEnd]); err != nil {
+					return nil, err
+				}
+			}
+		}
+		if records[done] != nil {
+			done++
+			continue
+		}
 		end := done + rangetransfer.Run(extents[done:], s.Pace.StepBytes())
 		if !turns.Next(int64(extents[end-1].End() - extents[done].At)) {
 			return nil, errStopping

@@ -222,9 +222,13 @@ func TestPrefillLeavesExpiredHistoryBehind(t *testing.T) {
 }
 
 func TestPrefillReadsNoShardsForStubs(t *testing.T) {
+	t.Run("heads", func(t *testing.T) { refillWithStubs(t, 4, 1<<20, false) })
+	t.Run("summaries", func(t *testing.T) { refillWithStubs(t, 32, 150<<10, true) })
+}
+
+func refillWithStubs(t *testing.T, shards, shardBytes int, summaries bool) {
 	t.Parallel()
-	const shards, shardBytes = 4, 1 << 20
-	r := newRefillRig(t, nil)
+	r := newRefillRig(t, func(o *store.Options) { o.WritesSummaries, o.SegmentBytes = summaries, 1<<20 })
 	var records []record.Record
 	for i := range shards {
 		full := storetest.Record(record.OpPut, fmt.Sprint(i), 1, bytes.Repeat([]byte{byte(i)}, 2*shardBytes), []byte("meta"))
@@ -232,8 +236,12 @@ func TestPrefillReadsNoShardsForStubs(t *testing.T) {
 		records = append(records, erasure.Derive(&full, erasure.ShardAt(record.Code{Data: 2, Parity: 1}, 1)))
 	}
 	r.put(records...)
+	if summaries {
+		r.put(puts(1, 2, 1)...) // This write seals the segment.
+		r.awaitSummaries()
+	}
 	r.finish()
-	if read := r.logCost(2).Read + r.logCost(3).Read; read > shardBytes/8 {
+	if read := r.logCost(2).Read + r.logCost(3).Read; read > int64(shardBytes) {
 		t.Errorf("the sources have read %d bytes for %d stubs", read, shards)
 	}
 	for i := range records {

@@ -29,8 +29,9 @@ func (r *fetchedRecord) cost() int64 { return int64(len(r.store.Record.Payload))
 // batchWriter stores the records of concurrent prefills in large batches.
 type batchWriter struct {
 	*puller
-	advanced func()
-	moved    int // moved counts the new objects.
+	advanced func(records int) // advanced is called with the field records after each batch that has added records.
+	records  int               // records counts the added records.
+	moved    int               // moved counts the new objects.
 
 	pending []fetchedRecord
 }
@@ -79,7 +80,7 @@ func (w *batchWriter) write(ctx context.Context, batch []fetchedRecord) error {
 			return bytes, err
 		})
 		if added {
-			w.advanced()
+			w.advanced(w.records)
 		}
 		if err != nil || len(batch) == 0 {
 			return err
@@ -117,6 +118,7 @@ func (w *batchWriter) put(batch []fetchedRecord) (added int64, again []fetchedRe
 }
 
 func (w *batchWriter) countAdded(r *fetchedRecord) {
+	w.records++
 	if w.merger != nil {
 		w.merger.bytes.Add(int64(r.store.Record.Length))
 	}

@@ -32,6 +32,21 @@ func (a *API) ReadExtents(extents []wire.Extent, records []*record.Record) error
 	})
 }
 
+// ReadStubs is like [API.ReadExtents], but reads only the segment's summary. It skips the extents that need a payload.
+func (a *API) ReadStubs(extents []wire.Extent, records []*record.Record) error {
+	return a.inSegment(extents[0].Segment(), func(file *segment.File) {
+		i := 0
+		file.WalkSummary(extents[0].Offset(), extents[len(extents)-1].Offset(), func(h *segment.Head) {
+			for extents[i].Offset() < h.Offset {
+				i++
+			}
+			if e := &extents[i]; e.Offset() == h.Offset && e.Length == 0 && !h.Shard.IsFull() {
+				records[i] = a.openExtent(e, h)
+			}
+		})
+	})
+}
+
 // inSegment calls read with a segment, unless the segment cannot be opened.
 func (a *API) inSegment(number uint64, read func(*segment.File)) error {
 	if err := a.reader.Enter(); err != nil {

@@ -2,6 +2,8 @@ package segment
 
 import (
 	"bytes"
+	"io"
+	"math"
 
 	"github.com/foci-store/foci"
 )
@@ -40,4 +42,17 @@ func (sp *Span) Record(loc Loc) (*Head, error) {
 	}
 	h.Payload = append(make([]byte, 0, loc.Length+Slack), sp.data[payloadAt:][:loc.Length]...)
 	return &h, sp.file.verify(&h, h.Payload, 0)
+}
+
+// WalkSummary calls fn for each head that the segment's summary has at the offsets from first to last. It never reads the
+// log, so it calls fn for no head if the summary is missing or damaged. fn must not retain h.
+func (s *File) WalkSummary(first, last uint32, fn func(h *Head)) {
+	sum, _ := readSummaryOf(s.fs, s.dir, &s.header) // After an error, the summary is empty.
+	_ = sum.walk(first, math.MaxUint32, func(h *Head, loc Loc) error {
+		if loc.Offset > last {
+			return io.EOF
+		}
+		fn(h)
+		return nil
+	}, func(_, _ uint32) error { return nil })
 }
