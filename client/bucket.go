@@ -62,6 +62,9 @@ type BucketOptions struct {
 	// code (see [Client.SetDefaultErasure]), unless Groups differs from the groups of that code. Groups may be empty
 	// if the code needs every group of the cluster.
 	Erasure string
+	// ErasureMinSize is the size in bytes above which the code applies to objects; see [GroupOptions.ErasureMinSize].
+	// It defaults to 256 KiB.
+	ErasureMinSize int64
 	// AcceptLowerRedundancy confirms a code with one parity shard, which loses data when two disks fail.
 	AcceptLowerRedundancy bool
 	// FileSystem marks the bucket as the store of a file system. Replicas then refuse all changes
@@ -91,6 +94,9 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	if err := c.checkErasure(ctx, o.Erasure); err != nil {
 		return err
 	}
+	if err := c.checkMinSize(ctx, o.ErasureMinSize); err != nil {
+		return err
+	}
 	_, known := c.layout.Load().Buckets[name]
 	if o.FileSystem {
 		if err := c.checkNewFileSystem(ctx, name); err != nil {
@@ -102,6 +108,7 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 		}
 	}
 	q := &status.BucketRequest{Name: name, Groups: o.Groups, FileSystem: o.FileSystem, Erasure: o.Erasure, AcceptLower: o.AcceptLowerRedundancy}
+	q.ErasureMinSize = o.ErasureMinSize
 	if o.Retention != nil {
 		q.Retention = &layout.Retention{Versions: o.Retention.Versions, Age: o.Retention.Age}
 	}

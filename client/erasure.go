@@ -8,7 +8,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // ErasureOff stands for replication wherever an erasure code such as "4+2" is expected.
@@ -22,6 +24,8 @@ type BucketErasure struct {
 	State string `json:"state"`
 	// Keep lists the groups that hold or restore full copies. It is empty in the state "coding".
 	Keep []foci.Group `json:"keep,omitempty"`
+	// MinSize is the size in bytes above which objects are stored as shards.
+	MinSize int64 `json:"min_size"`
 }
 
 // DefaultErasure is the erasure code that a cluster gives to new buckets.
@@ -37,6 +41,8 @@ type DefaultErasure struct {
 // A code needs one group for each shard. With ErasureOff, the groups must be among the bucket's current groups, and each
 // of them stores a replica afterwards. If groups is empty, the bucket keeps its groups, unless the code needs every
 // group of the cluster.
+//
+// To change only [GroupOptions.ErasureMinSize], pass the code that the bucket has. Existing objects then convert in the background.
 //
 // The call is safe to repeat, and the opposite call reverses a running conversion. A coded bucket can get other groups or
 // another code only after a conversion to replication. The errors are those of [Client.ChangeGroups]. A code with
@@ -59,6 +65,9 @@ func (c *Client) SetErasure(ctx context.Context, bucket, code string, groups []f
 // SetDefaultErasure requires administrator rights and a majority of the keepers. A code with one parity shard needs
 // [GroupOptions.AcceptLowerRedundancy].
 func (c *Client) SetDefaultErasure(ctx context.Context, code string, groups []foci.Group, o GroupOptions) error {
+	if o.ErasureMinSize != 0 {
+		return &foci.Error{Kind: foci.Invalid, Msg: "the default erasure code has no minimum size", Fix: "set the minimum size for each bucket"}
+	}
 	q := &status.DefaultErasureRequest{Code: code, Groups: groups, AcceptLower: o.AcceptLowerRedundancy}
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
@@ -94,14 +103,30 @@ func (c *Client) checkErasure(ctx context.Context, text string) error {
 	return c.requireRecovery(ctx, "erasure coding")
 }
 
+// checkMinSize validates a minimum size for erasure coding, unless the size is zero. An older node would ignore the size.
+func (c *Client) checkMinSize(ctx context.Context, size int64) error {
+	if size == 0 {
+		return nil
+	}
+	if err := erasure.CheckMinSize(size); err != nil {
+		return err
+	}
+	return c.requireLevel(ctx, feature.Autonomy, layout.MinSizeAction)
+}
+
 // requireRecovery refuses an action unless the cluster has the level [feature.Recovery].
 func (c *Client) requireRecovery(ctx context.Context, action string) error {
-	if c.layout.Load().Allows(feature.Recovery) {
+	return c.requireLevel(ctx, feature.Recovery, action)
+}
+
+// requireLevel refuses an action unless the cluster has the given feature level.
+func (c *Client) requireLevel(ctx context.Context, level feature.Level, action string) error {
+	if c.layout.Load().Allows(level) {
 		return nil
 	}
 	l, _, err := c.fetchLayout(ctx)
-	if err == nil && !l.Allows(feature.Recovery) {
-		return feature.Recovery.Refuse(action)
+	if err == nil && !l.Allows(level) {
+		return level.Refuse(action)
 	}
 	return err
 }
@@ -110,9 +135,9 @@ func (c *Client) requireRecovery(ctx context.Context, action string) error {
 func erasureOf(b *layout.Bucket) *BucketErasure {
 	switch c, e := b.Creating, b.Erasure; {
 	case c != nil && c.Erasure.Shards() > 0:
-		return &BucketErasure{Code: c.Erasure.String(), State: "coding"}
+		return &BucketErasure{Code: c.Erasure.String(), State: "coding", MinSize: int64(cmp.Or(c.ErasureMinSize, record.MinCoded))}
 	case c == nil && e != nil:
-		return &BucketErasure{Code: e.Code.String(), State: string(e.State), Keep: slices.Clone(e.Keep)}
+		return &BucketErasure{Code: e.Code.String(), State: string(e.State), Keep: slices.Clone(e.Keep), MinSize: int64(e.Threshold())}
 	}
 	return nil
 }

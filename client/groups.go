@@ -24,6 +24,10 @@ type GroupOptions struct {
 	// AcceptLowerRedundancy confirms a change whose result has fewer replicas or survives fewer failures.
 	AcceptLowerRedundancy bool
 	Why                   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
+	// ErasureMinSize, for [Client.SetErasure], is the size in bytes above which objects are stored as shards. Smaller objects
+	// have a full copy in every group. It ranges from 16 KiB to the default of 256 KiB, and needs feature level 4. Zero keeps
+	// the bucket's size. A file system cannot have another size.
+	ErasureMinSize int64
 }
 
 // GroupChange describes a running change of groups, which adds or removes one group at a time, or a running conversion.
@@ -79,7 +83,10 @@ func (c *Client) CancelGroupChange(ctx context.Context, o GroupOptions) (*GroupP
 }
 
 func (c *Client) requestGroups(ctx context.Context, q *status.GroupsRequest, o GroupOptions) (*GroupPlan, error) {
-	q.AcceptLower, q.MinEpoch = o.AcceptLowerRedundancy, c.layout.Load().Epoch
+	if err := c.checkMinSize(ctx, o.ErasureMinSize); err != nil {
+		return nil, err
+	}
+	q.AcceptLower, q.ErasureMinSize, q.MinEpoch = o.AcceptLowerRedundancy, o.ErasureMinSize, c.layout.Load().Epoch
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
 		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{Groups: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)

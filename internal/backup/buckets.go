@@ -47,7 +47,7 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		m.Groups[name] = b.Groups
 		s := archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption, ObjectLock: b.ObjectLock}
 		if e := b.Erasure; e != nil && !b.Removed && (e.State == erasure.Growing || e.State == erasure.Coding) {
-			s.Erasure, m.Groups[name] = e.Code.String(), e.Groups
+			s.Erasure, s.ErasureMinSize, m.Groups[name] = e.Code.String(), int64(e.MinSize), e.Groups
 		}
 		if s != (archive.BucketSettings{}) {
 			m.Settings[name] = s
@@ -98,11 +98,21 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 	}
 	for _, groups := range choices {
 		if len(groups) == len(old) && !slices.ContainsFunc(groups, func(g foci.Group) bool { return !slices.Contains(all, g) }) && l.Allows(feature.Recovery) {
-			return client.BucketOptions{Erasure: code, Groups: groups, AcceptLowerRedundancy: true}
+			return client.BucketOptions{Erasure: code, ErasureMinSize: r.minSize(bucket), Groups: groups, AcceptLowerRedundancy: true}
 		}
 	}
 	r.warn("bucket %s is restored without its erasure code %s, which needs %d groups and feature level 3", bucket, code, len(old))
 	return client.BucketOptions{}
+}
+
+// minSize returns the minimum size of a bucket's erasure code, or zero if the cluster's feature level is too low for it.
+func (r *restoring) minSize(bucket string) int64 {
+	size := r.m.Settings[bucket].ErasureMinSize
+	if size != 0 && !r.peer.Layout().Allows(feature.Autonomy) {
+		r.warn("bucket %s is restored with the default minimum size for erasure coding, because another size needs feature level 4", bucket)
+		return 0
+	}
+	return size
 }
 
 // createCoded creates a bucket with the erasure code that the bucket from has in the backup, unless the operator

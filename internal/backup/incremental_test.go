@@ -334,7 +334,7 @@ func TestRestoreKeepsErasureCode(t *testing.T) {
 	t.Parallel()
 	_, from := start(t, 4, 4)
 	ctx, store := t.Context(), repo.Directory(t.TempDir())
-	coded := client.BucketOptions{Erasure: "2+1", Groups: []foci.Group{2, 3, 4}, AcceptLowerRedundancy: true}
+	coded := client.BucketOptions{Erasure: "2+1", ErasureMinSize: 32 << 10, Groups: []foci.Group{2, 3, 4}, AcceptLowerRedundancy: true}
 	must(t, from.CreateBucket(ctx, "books", coded))
 	must(t, volume.Create(ctx, from, home, volume.CreateOptions{Erasure: coded.Erasure, Groups: coded.Groups, AcceptLowerRedundancy: true}))
 	put(t, from.Session(client.SessionOptions{}), key("large"), random(1<<20, 1))
@@ -345,7 +345,7 @@ func TestRestoreKeepsErasureCode(t *testing.T) {
 	same(t, "books", from, to)
 	check[PartReport](t)(RestorePart(ctx, to, open(t, store, ""), Request{Selection: Selection{Bucket: "books"}, ToBucket: "copy"}, Options{}))
 	for _, name := range []string{"books", "copy", home} {
-		if b := to.Bucket(name); b.Erasure == nil || b.Erasure.Code != "2+1" {
+		if b := to.Bucket(name); b.Erasure == nil || b.Erasure.Code != "2+1" || (b.Erasure.MinSize == coded.ErasureMinSize) == (name == home) {
 			t.Errorf("the restored bucket is %+v", b)
 		}
 	}

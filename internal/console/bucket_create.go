@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
@@ -100,6 +101,10 @@ func (f *bucketForm) placement() (o client.BucketOptions) {
 	o.Erasure, o.AcceptLowerRedundancy = cmp.Or(strings.TrimSpace(f.Get("erasure")), client.ErasureOff), true // The confirmation names the risk.
 	_, err = layout.ParseErasure(o.Erasure)
 	f.refuse("erasure", err)
+	if text := strings.TrimSpace(f.Get("erasure-min-size")); text != "" {
+		f.refuse("erasure-min-size", (*display.Size)(&o.ErasureMinSize).Set(text))
+		f.refuse("erasure-min-size", erasure.CheckMinSize(o.ErasureMinSize))
+	}
 	age := strings.TrimSpace(f.Get("age"))
 	if age == "" && strings.TrimSpace(f.Get("versions")) == "" {
 		return o

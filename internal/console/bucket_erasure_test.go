@@ -21,6 +21,11 @@ func TestCreateCodedBucket(t *testing.T) {
 	for code, cause := range map[string]string{"two": "not an erasure code", "3+0": "one parity shard", "4+2": "needs 6 different groups"} {
 		admin.confirm(t, path, bucketValues(form, "erasure", code)).want(t, http.StatusOK, `role="alert">`, cause)
 	}
+	admin.confirm(t, path, bucketValues(form, "erasure-min-size", "1KiB")).want(t, http.StatusOK, `role="alert">`, "from 16KiB to 256KiB")
+	admin.confirm(t, path, bucketValues(form, "bucket", "photos", "erasure-min-size", "32 KiB")).want(t, http.StatusSeeOther)
+	if e := admin.client.Bucket("photos").Erasure; e == nil || e.MinSize != 32<<10 {
+		t.Errorf("the bucket has the code %+v, want a minimum size of 32 KiB", e)
+	}
 	admin.post(t, path, form).want(t, http.StatusOK, `id="confirm"`, "loses data if a second disk")
 	admin.confirm(t, path, form).want(t, http.StatusSeeOther)
 	admin.get(t, "/buckets/settings?bucket=media").want(t, http.StatusOK, "on disk, 2&#43;1", "Missing shards")

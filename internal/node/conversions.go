@@ -18,7 +18,9 @@ func createBucket(l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, 
 	if err != nil {
 		return nil, err
 	}
-	next, err := l.EditBuckets().Create(&layout.NewBucket{Name: b.Name, Groups: b.Groups, Retention: b.Retention, Erasure: code, FileSystem: b.FileSystem})
+	next, err := l.EditBuckets().Create(&layout.NewBucket{
+		Name: b.Name, Groups: b.Groups, Retention: b.Retention, Erasure: code, ErasureMinSize: b.ErasureMinSize, FileSystem: b.FileSystem,
+	})
 	if err != nil {
 		return nil, err
 	}

@@ -26,7 +26,7 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 	var plan *report.GroupPlan
 	_, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (next *layout.Layout, err error) {
 		ls.awaitOpenBackends(ctx, l, q.Groups.Target)
-		switch next, plan, err = groupcheck.Plan(ctx, surveyor{ls}, l, q.Groups); {
+		switch next, plan, err = groupcheck.Plan(ctx, resizingSurveyor{surveyor{ls}, q.Groups.ErasureMinSize}, l, q.Groups); {
 		case err != nil:
 			return nil, err
 		case next == nil:

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"path/filepath"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,6 +20,19 @@ import (
 
 // surveyor implements [groupcheck.Cluster].
 type surveyor struct{ *layoutService }
+
+// resizingSurveyor is a surveyor for a request that sets the minimum size of a bucket's erasure coding.
+type resizingSurveyor struct {
+	surveyor
+	minSize int64 // minSize is zero if the request keeps the size.
+}
+
+func (s resizingSurveyor) Survey(ctx context.Context, l *layout.Snapshot, bucket string) status.Survey {
+	if s.minSize != 0 {
+		bucket += " " + strconv.FormatInt(s.minSize, 10)
+	}
+	return s.surveyor.Survey(ctx, l, bucket)
+}
 
 func (s surveyor) Survey(ctx context.Context, l *layout.Snapshot, bucket string) status.Survey {
 	byNode := askStorageNodes(ctx, s.layoutService, l, status.AskSurvey+bucket, func() status.Survey { return s.surveyBackends(bucket) })
@@ -82,11 +97,16 @@ func askStorageNodes[T any](ctx context.Context, ls *layoutService, l *layout.Sn
 	return all
 }
 
-// surveyBackends describes this node's backends for a change of the subject's groups.
-func (ls *layoutService) surveyBackends(subject string) status.Survey {
+// surveyBackends describes this node's backends for a change of groups. The request is the text after [status.AskSurvey].
+func (ls *layoutService) surveyBackends(request string) status.Survey {
 	l, all := ls.layout.Load(), make(status.Survey)
 	if l == nil {
 		return all
+	}
+	subject, size, _ := strings.Cut(request, " ")
+	minSize := l.SchemeOf(subject).Threshold()
+	if n, err := strconv.ParseUint(size, 10, 32); err == nil {
+		minSize = uint32(n)
 	}
 	for id, r := range ls.backends.refusals() {
 		all[id] = status.BackendSurvey{Failure: r.why.Error(), Place: ls.cfg.Place}
@@ -98,7 +118,7 @@ func (ls *layoutService) surveyBackends(subject string) status.Survey {
 			var s status.BackendSurvey
 			err := ls.failureOf(b)
 			if err == nil {
-				s, err = surveyBackend(l, b, subject)
+				s, err = surveyBackend(l, b, subject, minSize)
 			}
 			if err != nil {
 				s.Failure = err.Error()
@@ -114,7 +134,7 @@ func (ls *layoutService) surveyBackends(subject string) status.Survey {
 }
 
 // surveyBackend describes a working backend.
-func surveyBackend(l *layout.Snapshot, b servedBackend, subject string) (status.BackendSurvey, error) {
+func surveyBackend(l *layout.Snapshot, b servedBackend, subject string, minSize uint32) (status.BackendSurvey, error) {
 	s := status.BackendSurvey{Disk: b.DiskSpace(), ReadOnly: b.stats().ReadOnly, Stored: map[uint32]uint64{}}
 	forms, err := b.Forms().Usage()
 	if err != nil {
@@ -138,7 +158,7 @@ func surveyBackend(l *layout.Snapshot, b servedBackend, subject string) (status.
 	if l.SchemeOf(subject) != nil {
 		s.Coded = min(s.Bytes, uint64(max(0, forms[subject].ShardSize+forms[subject].MissingSize)))
 	}
-	s.Codable, err = codableBytes(b.Backend, subject, ofSubject)
+	s.Codable, err = codableBytes(b.Backend, subject, minSize, ofSubject)
 	return s, err
 }
 
@@ -149,13 +169,13 @@ const (
 )
 
 // codableBytes estimates how much of a bucket erasure coding would split into shards.
-func codableBytes(b *store.Backend, bucket string, u record.Usage) (uint64, error) {
+func codableBytes(b *store.Backend, bucket string, minSize uint32, u record.Usage) (uint64, error) {
 	inline := u.ContentBytes() - u.ChunkBytes
-	if inline <= record.MinCoded { // Only the chunks can be codable.
+	if inline <= int64(minSize) { // Only the chunks can be codable.
 		return groupcheck.CodableBytes(u, 0, 0), nil
 	}
 	began := time.Now()
-	sample, err := b.Forms().SampleSizes(bucket, func(s *store.SizeSample) bool {
+	sample, err := b.Forms().SampleSizes(bucket, minSize, func(s *store.SizeSample) bool {
 		return s.Records >= sampleRecords || s.Bytes >= uint64(inline) || time.Since(began) > sampleTime
 	})
 	return groupcheck.CodableBytes(u, sample.Bytes, sample.Codable), err

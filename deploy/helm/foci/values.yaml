@@ -91,6 +91,7 @@ users: []
 
 # Buckets to create:
 #   - {name: photos, versioning: true, objectLock: false, quota: 500GiB}
+# In a bucket with an erasure code, erasureMinSize: 16KiB stores smaller objects as shards too.
 buckets: []
 
 # A ServiceMonitor for the Prometheus Operator.

@@ -91,6 +91,8 @@ type BucketSettings struct {
 	Encryption   string            `json:"encryption,omitempty"` // name of the default master key
 	ObjectLock   record.BucketLock `json:"object_lock,omitzero"`
 	Erasure      string            `json:"erasure,omitempty"` // erasure code, such as "4+2"
+	// ErasureMinSize is the size above which the code applies to objects, or 0 for the default.
+	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
 }
 
 // objectModelFormat is the format of a manifest that has ObjectModel set. Release 0.3.0 refuses it.
@@ -105,6 +107,16 @@ const protectionFormat = 4
 // catalogFormat is the format of a manifest that lists a file system of format 2, an erasure code or jobs.
 // Earlier releases refuse it.
 const catalogFormat = 5
+
+// hasMinSizes reports whether a bucket has a minimum size for erasure coding, which earlier releases would take for damage.
+func (m *Manifest) hasMinSizes() bool {
+	for _, s := range m.Settings {
+		if s.ErasureMinSize != 0 {
+			return true
+		}
+	}
+	return false
+}
 
 // Bytes is the size of all files.
 func (m *Manifest) Bytes() (n int64) {
@@ -154,7 +166,7 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 			m.Format = catalogFormat
 		}
 	}
-	if len(m.Omissions) > 0 {
+	if len(m.Omissions) > 0 || m.hasMinSizes() {
 		m.Format = omissionFormat
 	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })

@@ -41,7 +41,8 @@ later, use foci bucket set.
 
 With --erasure 4+2, each of six groups stores one shard of every large object instead. That takes
 1.5 bytes on disk per byte, and any two groups may fail. Objects of up to 256 KiB are still replicated
-on every group. A code with one parity shard, such as 2+1, needs confirmation.
+on every group. --erasure-min-size lowers that limit, down to 16KiB, but a read of a coded object
+needs a seek on four disks instead of one. A code with one parity shard, such as 2+1, needs confirmation.
 
 The command fails if the bucket already has objects. Removals are remembered for a day, so a bucket
 that you have emptied cannot be created with other groups or retention during that day.
@@ -54,6 +55,8 @@ This command needs an administrator credential, such as the admin.credential tha
   foci bucket create papers --groups 1,2,3 --versions 10 --age 720h
   # Store large objects as four data shards and two parity shards
   foci bucket create media --groups 1,2,3,4,5,6 --erasure 4+2
+  # Store photos as shards too
+  foci bucket create photos --groups 1,2,3,4,5,6 --erasure 4+2 --erasure-min-size 16KiB
   # Encrypt every object of the bucket under the master key "default"
   foci bucket create records --encrypt
   # Protect every version from deletion for 30 days; see foci bucket set
@@ -78,7 +81,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 		name, err := ParseName(args[0])
 		var errGroups error
 		o.Groups, errGroups = ParseGroups(groups)
-		if err := cmp.Or(err, errGroups, coding.Parse(c)); err != nil {
+		if err := cmp.Or(err, errGroups, coding.Parse(c), checkMinSize(c, o.ErasureMinSize)); err != nil {
 			return err
 		}
 		if c.Flags().Changed("versions") || c.Flags().Changed("age") {
@@ -106,6 +109,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 	}
 	locking.add(c)
 	coding.Add(c)
+	addMinSize(c, &o.ErasureMinSize)
 	f := c.Flags()
 	f.UintSliceVar(&groups, "groups", nil, "groups that store the bucket, such as 1,2,3 (default: the layout's default groups)")
 	f.IntVar(&keep.Versions, "versions", 0, "number of earlier versions to keep for each object")

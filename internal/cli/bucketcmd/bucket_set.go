@@ -32,7 +32,8 @@ With --groups, the bucket moves to other groups while reads and writes continue.
 groups. With --erasure, the bucket is converted to an erasure code, which needs one group for each shard.
 With --erasure off, it returns to one replica on each group, or on those of its groups that --groups
 lists. A bucket with an erasure code can get another code or other groups only after --erasure off.
-Neither flag can be combined with other settings.
+--erasure-min-size sets the size above which objects are stored as shards, from 16KiB to 256KiB, and
+converts the existing objects. These three flags cannot be combined with other settings.
 
 With --accept-low-redundancy, foci doctor stops reporting that the bucket depends on one node. The
 setting ends when the bucket's groups change, or with --accept-low-redundancy=false.
@@ -56,6 +57,8 @@ cluster, which needs every node to be up and cannot be undone; see foci upgrade 
   foci bucket set archive --groups 4,5,6 --wait
   # Convert a bucket to four data shards and two parity shards
   foci bucket set photos --groups 1,2,3,4,5,6 --erasure 4+2 --wait
+  # Store the small objects of a coded bucket as shards too
+  foci bucket set photos --erasure-min-size 16KiB --wait
   # Return to three replicas
   foci bucket set photos --groups 1,2,3 --erasure off --wait
   # Keep replaced content for 30 days
@@ -106,7 +109,7 @@ func bucketSet(a *command.App) *cobra.Command {
 		case *objects < 0:
 			return command.Usagef("--quota-objects %d: want a positive number, or 0 for no limit", *objects)
 		case s.Versioning == client.VersioningOff && s.Quota == nil && s.Encryption == nil && s.LowRedundancyAccepted == nil && locking.change == bucketadmin.LockChange{}:
-			return command.Usagef("nothing to change: give --groups, --erasure, --versions, --age, --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock, --default-retention or --accept-low-redundancy")
+			return command.Usagef("nothing to change: give --groups, --erasure, --erasure-min-size, --versions, --age, --versioning, --quota-bytes, --quota-objects, --encrypt, --no-encrypt, --object-lock, --default-retention or --accept-low-redundancy")
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)

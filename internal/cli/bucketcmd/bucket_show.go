@@ -222,7 +222,7 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 			{"kind", kindText(&b)},
 			{"encryption", b.Encryption.String()},
 			{"object lock", bucketadmin.LockText(b.ObjectLock)},
-		}, redundancyRows(a, name, redundancy)...))
+		}, redundancyRows(a, &b, redundancy)...))
 		if err != nil || change == nil {
 			return err
 		}
@@ -233,22 +233,28 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 func sizeText(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
 
 // redundancyRows returns the last rows of foci bucket stat, and prints the bucket's problems. The redundancy may be nil.
-func redundancyRows(a *command.App, bucket string, r *client.Redundancy) [][]string {
+func redundancyRows(a *command.App, b *client.Bucket, r *client.Redundancy) [][]string {
 	if r == nil {
 		return nil
 	}
-	for _, problem := range topology.RedundancyProblems(bucket, r) {
+	for _, problem := range topology.RedundancyProblems(b.Name, r) {
 		a.Message("%s", problem)
 	}
 	if limit := topology.DefaultGroupsLimit(r.Tolerance, r.ObjectTolerance); limit != "" {
 		a.Message("%s", limit)
 	}
-	return [][]string{
-		{"code", topology.CodeText(r)},
+	if why, remedy := topology.SpaceAdvice(b, r); why != "" {
+		a.Message("%s: %s", why, remedy)
+	}
+	rows := [][]string{{"code", topology.CodeText(r)}}
+	if b.Erasure != nil {
+		rows = append(rows, []string{"coded above", sizeText(b.Erasure.MinSize)})
+	}
+	return append(rows, [][]string{
 		{"size on disk", sizeText(r.DiskBytes)},
 		{"disk per byte", topology.RatioText(r)},
 		{"waits for conversion", sizeText(r.WaitingBytes)},
 		{"missing shards", strconv.FormatInt(r.MissingShards, 10)},
 		{"may still fail", topology.ToleranceText(r.Tolerance)},
-	}
+	}...)
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-func printConversionPlan(a *command.App, p *client.GroupPlan, dryRun bool) error {
-	target, verb := layout.DescribeErasure(p.Erasure, p.Target), "will"
+// printConversionPlan prints the plan of a conversion. minSize is zero unless the request has a minimum size.
+func printConversionPlan(a *command.App, p *client.GroupPlan, minSize int64, dryRun bool) error {
+	target, verb := layout.DescribeErasure(p.Erasure, p.Target)+minSizeSuffix(minSize), "will"
 	switch {
 	case p.Unchanged:
 		return a.Line("bucket %s already has %s; nothing to change", p.Bucket, target)
@@ -24,7 +25,7 @@ func printConversionPlan(a *command.App, p *client.GroupPlan, dryRun bool) error
 	copied := "no data is copied"
 	switch {
 	case p.BytesPerGroup == 0:
-	case len(p.Copies) > 0 && p.Erasure == client.ErasureOff:
+	case len(p.Copies) > 0 && (p.Erasure == client.ErasureOff || slices.Equal(p.From, p.Target)):
 		copied = fmt.Sprintf("each of these groups restores about %v", settings.Size(p.BytesPerGroup))
 	case len(p.Copies) > 0:
 		copied = fmt.Sprintf("each joining group receives about %v", settings.Size(p.BytesPerGroup))

@@ -88,9 +88,9 @@ func PlacementText(a *command.App, b *client.Bucket) string {
 	switch e := b.Erasure; {
 	case e == nil:
 	case e.State == "coding":
-		return text + " with erasure code " + e.Code
+		return text + " with erasure code " + e.Code + minSizeSuffix(ownMinSize(e))
 	case e.State == "growing":
-		return text + ", converting to erasure code " + e.Code + ","
+		return text + ", converting to erasure code " + e.Code + minSizeSuffix(ownMinSize(e)) + ","
 	}
 	if n := len(b.Groups); n%2 == 0 {
 		a.Message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)

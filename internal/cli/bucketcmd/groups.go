@@ -22,6 +22,7 @@ type GroupRequest struct {
 	Bucket                    string // Bucket is empty for the default groups.
 	Groups                    []foci.Group
 	Erasure                   string // Erasure is a code such as "4+2", "off", or empty.
+	ErasureMinSize            int64  // ErasureMinSize is zero unless the request sets the bucket's minimum size.
 	Cancel, DryRun, Yes, Wait bool
 }
 
@@ -48,10 +49,16 @@ func (q *GroupRequest) SetGroups(list string) error {
 // Run sends the request, asks for confirmation if the node demands it, and prints the result.
 func (q *GroupRequest) Run(ctx context.Context, a *command.App, r *command.Remote) error {
 	return r.WithClient(ctx, func(ctx context.Context, cl *client.Client) error {
+		if q.ErasureMinSize != 0 && q.Erasure == "" {
+			var err error
+			if q.Erasure, err = presentCode(cl, q.Bucket); err != nil {
+				return err
+			}
+		}
 		send := func(dryRun, confirmed bool) (*client.GroupPlan, error) {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 			defer cancel()
-			o := client.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: confirmed, Why: command.Invocation()}
+			o := client.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: confirmed, ErasureMinSize: q.ErasureMinSize, Why: command.Invocation()}
 			if q.Cancel {
 				return cl.CancelGroupChange(ctx, o)
 			}
@@ -95,7 +102,7 @@ func confirmLowerRedundancy(ctx context.Context, a *command.App, p *client.Group
 
 // report prints the plan, and waits for the change if --wait was given.
 func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Client, p *client.GroupPlan) error {
-	if err := a.Print(p, func() error { return printGroupPlan(a, p, q.DryRun) }); err != nil {
+	if err := a.Print(p, func() error { return q.printPlan(a, p) }); err != nil {
 		return err
 	}
 	if p.Unchanged && (p.Erasure == "" || !q.Wait || q.DryRun) { // A bucket that already has the requested code may still be shrinking its copies.
@@ -121,7 +128,14 @@ func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Cl
 	return nil
 }
 
-// extendBucketSet adds --groups, --erasure and the flags of [GroupRequest.AddFlags] to foci bucket set. The command must
+func (q *GroupRequest) printPlan(a *command.App, p *client.GroupPlan) error {
+	if q.ErasureMinSize != 0 {
+		return printConversionPlan(a, p, q.ErasureMinSize, q.DryRun)
+	}
+	return printGroupPlan(a, p, q.DryRun)
+}
+
+// extendBucketSet adds --groups, --erasure, --erasure-min-size and the flags of [GroupRequest.AddFlags] to foci bucket set. The command must
 // already have its RunE and the flags of its other settings, but not the connection flags.
 func (q *GroupRequest) extendBucketSet(c *cobra.Command, a *command.App, r *command.Remote) {
 	f, setOthers := c.Flags(), c.RunE
@@ -129,16 +143,19 @@ func (q *GroupRequest) extendBucketSet(c *cobra.Command, a *command.App, r *comm
 	f.VisitAll(func(flag *pflag.Flag) { others = append(others, flag.Name) })
 	groups := f.String("groups", "", "move the bucket to these groups, such as 4,5,6")
 	f.StringVar(&q.Erasure, "erasure", "", "convert the bucket to an erasure code such as 4+2, or back to replication with off")
+	addMinSize(c, &q.ErasureMinSize)
 	q.AddFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
-		moves, converts := f.Changed("groups"), f.Changed("erasure")
+		moves, converts, resizes := f.Changed("groups"), f.Changed("erasure"), f.Changed(minSizeFlag)
 		switch other := slices.IndexFunc(others, f.Changed); {
-		case !moves && !converts && (q.Wait || q.DryRun):
+		case !moves && !converts && !resizes && (q.Wait || q.DryRun):
 			return command.Usagef("--wait and --dry-run need --groups or --erasure; --dry-run also works with --versions and --age")
-		case !moves && !converts:
+		case !moves && !converts && !resizes:
 			return setOthers(c, args)
 		case other >= 0 && converts:
 			return command.Usagef("--erasure cannot be combined with --%s: run two commands", others[other])
+		case other >= 0 && resizes:
+			return command.Usagef("--erasure-min-size cannot be combined with --%s: run two commands", others[other])
 		case other >= 0:
 			return command.Usagef("--groups cannot be combined with --%s: run two commands", others[other])
 		}
@@ -148,7 +165,7 @@ func (q *GroupRequest) extendBucketSet(c *cobra.Command, a *command.App, r *comm
 		if err == nil && converts {
 			err = CheckErasure(q.Erasure)
 		}
-		if err != nil {
+		if err := cmp.Or(err, checkMinSize(c, q.ErasureMinSize)); err != nil {
 			return err
 		}
 		return q.Run(c.Context(), a, r)

@@ -25,7 +25,7 @@ func printGroupPlan(a *command.App, p *client.GroupPlan, dryRun bool) error {
 	label, target, verb := groupsLabel(p.Bucket), layout.GroupList(p.Target), "will"
 	switch {
 	case p.Erasure != "":
-		return printConversionPlan(a, p, dryRun)
+		return printConversionPlan(a, p, 0, dryRun)
 	case p.Unchanged:
 		return a.Line("%s are already %s; nothing to change", label, target)
 	case p.Running:

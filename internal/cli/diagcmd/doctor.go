@@ -3,6 +3,8 @@ package diagcmd
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -97,6 +99,24 @@ func checkJobs(ctx context.Context, a *command.App, cl *client.Client, nodes []c
 	return append(doctor.LockedOutDestinations(lockedOut), doctor.Jobs(jobs)...)
 }
 
+// spaceNotes returns a note for each coded bucket that a lower minimum size may shrink. The default size is a valid choice, so
+// the notes are not findings.
+func spaceNotes(ctx context.Context, cl *client.Client, l *layout.Layout) (notes []string) {
+	if !l.HasErasure() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	all, _ := cl.Session(client.SessionOptions{}).Redundancies(ctx) // The findings report the nodes that do not respond.
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		b, r := cl.Bucket(name), all[name]
+		if why, remedy := topology.SpaceAdvice(&b, &r); why != "" {
+			notes = append(notes, why+": "+remedy)
+		}
+	}
+	return notes
+}
+
 func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	reports, err := cl.ProbePaths(ctx)
 	if err != nil {
@@ -126,7 +146,7 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	found = append(found, failingSchedules(ctx, a, cl, snapshot.Layout)...)
 	found = append(found, checkJobs(ctx, a, cl, nodes)...)
 	_, notes := doctor.Places(snapshot, topology.PlacesOf(nodes))
-	for _, note := range notes {
+	for _, note := range append(notes, spaceNotes(ctx, cl, snapshot.Layout)...) {
 		a.Message("note: %s", note)
 	}
 	for i := range found {

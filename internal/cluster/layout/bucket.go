@@ -63,6 +63,8 @@ type Creating struct {
 	FileSystem bool `json:"needs_release_with_file_systems,omitempty"`
 
 	Erasure record.Code `json:"erasure,omitzero"` // Erasure is zero for a replicated bucket.
+	// ErasureMinSize is the pending value of [erasure.Scheme.MinSize].
+	ErasureMinSize uint32 `json:"erasure_min_size,omitempty"`
 }
 
 // isCoded reports whether a bucket is being created with an erasure code. The receiver may be nil.

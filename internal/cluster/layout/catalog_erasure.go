@@ -64,6 +64,8 @@ type NewBucket struct {
 	// Erasure is the bucket's code. The zero code means replication, and nil means the default; see [Layout.PlacementFor].
 	Erasure    *record.Code
 	FileSystem bool
+	// ErasureMinSize is the size above which objects are stored as shards, or 0 for the default.
+	ErasureMinSize int64
 }
 
 // refuseRecoding returns the error for a change of the code or the groups of a bucket that has shards.

@@ -37,6 +37,8 @@ type fileErasure struct {
 	Keep  groupList     `json:"keep"`
 	Since foci.Epoch    `json:"since"`
 	Done  backendIDList `json:"done"`
+
+	MinSize uint32 `json:"min_size"`
 }
 
 type filePlacement struct {
@@ -58,7 +60,8 @@ type fileCreating struct {
 
 	FileSystem bool `json:"needs_release_with_file_systems"`
 
-	Erasure record.Code `json:"erasure"`
+	Erasure        record.Code `json:"erasure"`
+	ErasureMinSize uint32      `json:"erasure_min_size"`
 }
 
 func (f *fileBucket) bucket() Bucket {
@@ -70,10 +73,10 @@ func (f *fileBucket) bucket() Bucket {
 	b.Encryption = f.Encryption
 	b.LowRedundancyAccepted = f.LowRedundancyAccepted
 	if e := f.Erasure; e != nil {
-		b.Erasure = &Erasure{Scheme: erasure.Scheme{Code: e.Code, Groups: e.Groups, State: e.State, Keep: e.Keep}, Since: e.Since, Done: e.Done}
+		b.Erasure = &Erasure{Scheme: erasure.Scheme{Code: e.Code, Groups: e.Groups, State: e.State, Keep: e.Keep, MinSize: e.MinSize}, Since: e.Since, Done: e.Done}
 	}
 	if c := f.Creating; c != nil {
-		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem, Erasure: c.Erasure}
+		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem, Erasure: c.Erasure, ErasureMinSize: c.ErasureMinSize}
 	}
 	return b
 }

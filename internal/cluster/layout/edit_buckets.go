@@ -25,6 +25,9 @@ func (l *Layout) EditBuckets() BucketEditor { return BucketEditor{base: l} }
 func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 	p, old := ed.base.PlacementFor(n), ed.base.SchemeOf(n.Name)
 	ed.isCoded = p.IsCoded()
+	if err := ed.base.CheckMinSize(n.Name, n.ErasureMinSize, p, n.FileSystem); err != nil {
+		return nil, err
+	}
 	if n.FileSystem {
 		created, err = ed.CreateFileSystem(n.Name, p.Groups)
 	} else {
@@ -39,17 +42,23 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 		if scheme, err = ed.base.newScheme(p); err != nil {
 			return nil, err
 		}
+		scheme = scheme.WithMinSize(uint32(n.ErasureMinSize))
 	}
 	// Only the state Creating verifies that the bucket is empty. In the other cases, existing shards must stay readable.
 	switch b := next.Buckets[n.Name]; {
 	case b.Creating != nil:
 		b.Creating.Erasure = p.Code
+		if scheme != nil {
+			b.Creating.ErasureMinSize = scheme.MinSize
+		}
 	case old == nil:
 		next.setScheme(n.Name, scheme)
 	case scheme == nil && old.IsCoding():
 		next.setScheme(n.Name, old.Stop(b.Groups))
 	case scheme != nil && (!old.IsCoding() || old.Code != p.Code):
 		return nil, ed.base.refuseRecoding(n.Name)
+	case scheme != nil && scheme.MinSize != old.MinSize:
+		next.setScheme(n.Name, old.WithMinSize(scheme.MinSize))
 	}
 	return next.validated()
 }
@@ -146,7 +155,7 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 			if err != nil {
 				return nil, err
 			}
-			next.setScheme(name, scheme)
+			next.setScheme(name, scheme.WithMinSize(c.ErasureMinSize))
 		} else if b.Erasure != nil {
 			next.switchWholeRing()
 		}

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -11,10 +12,20 @@ import (
 )
 
 // ErasureEditor converts buckets to an erasure code and back, and sets the default code.
-type ErasureEditor struct{ base *Layout }
+type ErasureEditor struct {
+	base    *Layout
+	minSize int64 // minSize is the argument of [ErasureEditor.WithMinSize].
+}
 
 // EditErasure returns the [ErasureEditor] whose edits start from l.
-func (l *Layout) EditErasure() ErasureEditor { return ErasureEditor{l} }
+func (l *Layout) EditErasure() ErasureEditor { return ErasureEditor{base: l} }
+
+// WithMinSize returns an editor whose [ErasureEditor.StartCoding] also sets the size above which objects are stored as shards.
+// StartCoding then accepts the code and the groups that a bucket already has. Zero keeps the bucket's size.
+func (ed ErasureEditor) WithMinSize(size int64) ErasureEditor {
+	ed.minSize = size
+	return ed
+}
 
 // StartCoding begins to convert a bucket to an erasure code on the target groups. The absent groups are as for
 // [GroupEditor.ChangeGroups]. If the same conversion is already running, StartCoding only replaces its absent groups.
@@ -24,6 +35,9 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 	if err := ed.checkCodable(bucket); err != nil {
 		return nil, err
 	}
+	if err := ed.base.CheckMinSize(bucket, ed.minSize, Placement{Code: c}, ed.base.Buckets[bucket].FileSystem); err != nil {
+		return nil, err
+	}
 	from := ed.base.GroupsOf(bucket)
 	scheme, err := erasure.Start(c, from, target)
 	if err != nil {
@@ -31,12 +45,14 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 	}
 	old, r := ed.base.SchemeOf(bucket), ed.base.RegroupOf(bucket)
 	isSame := old != nil && old.Code == c && slices.Equal(old.Groups, scheme.Groups)
+	scheme = scheme.WithMinSize(cmp.Or(uint32(ed.minSize), old.Threshold()))
+	isResized := scheme.Threshold() != old.Threshold()
 	switch {
-	case isSame && old.State == erasure.Growing && sameGroups(r.Target, target):
+	case isSame && old.State == erasure.Growing && sameGroups(r.Target, target) && !isResized:
 		return newDraft(ed.base).withStage(r.Redirect(target, absent, ed.base.neighbors))
 	case r != nil:
 		return nil, r.refusal(RegroupSubject(bucket))
-	case isSame && old.IsCoding():
+	case isSame && old.IsCoding() && !isResized:
 		return nil, refuse(foci.Invalid, RegroupSubject(bucket), "the bucket already has erasure code "+c.String(), "no action is needed")
 	case old != nil && (!isSame || !scheme.IsCoding()):
 		return nil, ed.base.refuseRecoding(bucket)

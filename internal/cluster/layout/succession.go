@@ -45,7 +45,7 @@ func (l *Layout) CheckSuccessor(next *Layout) error {
 		}
 		old, s := l.SchemeOf(name), next.SchemeOf(name)
 		isKept := old != nil && s != nil && old.Code == s.Code && slices.Equal(old.Groups, s.Groups)
-		if isKept && old.State == s.State && slices.Equal(old.Keep, s.Keep) {
+		if isKept && old.State == s.State && slices.Equal(old.Keep, s.Keep) && old.MinSize == s.MinSize {
 			continue
 		}
 		isNew := old == nil || isCreated

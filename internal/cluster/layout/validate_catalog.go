@@ -120,6 +120,9 @@ func (v *validator) checkPastRetention(name string, b *Bucket) error {
 
 // checkErasure validates the erasure coding of a bucket against its groups and the running change of groups.
 func (v *validator) checkErasure(name string, b *Bucket) error {
+	if err := v.checkMinSizes(name, b); err != nil {
+		return err
+	}
 	e, isCreated := b.Erasure, b.Creating.isCoded()
 	if e == nil && !isCreated {
 		return nil

@@ -7,7 +7,8 @@ import (
 )
 
 const (
-	// AskSurvey is followed by a bucket's name, or by nothing for the default groups. It returns a [Survey].
+	// AskSurvey is followed by a bucket's name, or by nothing for the default groups. It returns a [Survey]. A space
+	// and a minimum size for erasure coding may follow the name.
 	AskSurvey = "survey "
 	// AskCompliance is followed by a bucket's name, and returns a [Compliance].
 	AskCompliance = wire.AskCompliance
@@ -20,6 +21,9 @@ type GroupsRequest struct {
 	Cancel bool         `json:"cancel,omitempty"` // Cancel cannot be combined with Bucket or Target.
 	// Erasure converts the bucket to a code such as "4+2", or to replication if it is "off". Target may then be empty.
 	Erasure string `json:"erasure,omitempty"`
+	// ErasureMinSize is the size above which the code applies to objects, or 0 to keep the bucket's size. An older node ignores
+	// the field, so the client must check the feature level.
+	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
 	// AcceptLower confirms a change that lowers the redundancy.
 	AcceptLower bool `json:"accept_lower,omitempty"`
 	// MinEpoch is the requester's epoch. A node with an older layout responds with NotReady.

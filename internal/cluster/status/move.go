@@ -106,6 +106,8 @@ type BucketRequest struct {
 	// field, so the client must check the feature level.
 	Erasure     string `json:"erasure,omitempty"`
 	AcceptLower bool   `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
+	// ErasureMinSize is the size above which the code applies to objects, or 0 for the default. It needs feature level 4.
+	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
 }
 
 // Recover asks a node to start a new lineage from its current layout. See [layout.KeeperEditor.Recover].

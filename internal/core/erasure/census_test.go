@@ -70,7 +70,7 @@ func TestUndecodableChunk(t *testing.T) {
 		"the only original group lacks it":  {Census{Scheme: growing, Groups: five[:3], Reports: []Report{{Group: 1}, own(2)}}, Abandon},
 		"the only original group has left":  {Census{Scheme: relocating, Groups: five[:3], Reports: []Report{holds(2, missing), {Group: 3}}}, Abandon},
 	} {
-		r := Replica{Group: 1, Entry: record.Entry{Op: record.OpChunk, Shard: missing}, Codable: true, Merging: true}
+		r := Replica{Group: 1, Entry: record.Entry{Op: record.OpChunk, Shard: missing}, Merging: true}
 		if got := r.Decide(&c.census); got != c.want {
 			t.Errorf("%s: action %d, want %d", name, got, c.want)
 		}

@@ -5,6 +5,9 @@
 // a full copy, as the shard of its position, or as a stub without any payload ([record.Form]). The forms of a record have
 // the same version and hash, so replication, repair and garbage collection treat them alike. A quorum is q = n/2+1 groups.
 //
+// A bucket codes the records above its [Scheme.Threshold]. If the threshold falls, the replicas shrink their copies by the
+// usual rule. If it rises, they replace their shards by full copies, which never lowers the tolerance.
+//
 // # Invariants
 //
 //  1. Unless disks have failed, an acknowledged record has n−q+1 full copies, or every position has a shard or a full copy.

@@ -10,7 +10,6 @@ import (
 type Replica struct {
 	Group   foci.Group
 	Entry   record.Entry // Entry has the form that the backend holds.
-	Codable bool         // Codable is the result of [record.Entry.IsCodable].
 	// Merging reports that the backend is taking over the record's token range, and has pulled from enough sealed owners.
 	// The census must then include the former owner in the backend's group, if that owner is available.
 	Merging bool
@@ -44,11 +43,11 @@ func (a Action) Blocks() bool { return a != Keep && a != Ignore }
 func (r *Replica) HasWork(s *Scheme) bool {
 	switch held := r.Entry.Shard; {
 	case held.IsFull():
-		return r.Codable && s.IsCoding() && s.keepsShards(r.Group) && !r.Merging
+		return s.Codes(&r.Entry) && s.IsCoding() && s.keepsShards(r.Group) && !r.Merging
 	case held.Form.IsStub():
 		return !r.Merging || !mutant.On(mutant.MovedWithStubs)
 	default:
-		return !r.fits(s) || r.Merging && !mutant.On(mutant.MovedShardTrusted)
+		return !r.fits(s) || s.wantsCopies(&r.Entry) || r.Merging && !mutant.On(mutant.MovedShardTrusted)
 	}
 }
 
@@ -67,10 +66,12 @@ func (r *Replica) Decide(c *Census) Action {
 		return Shrink
 	case held.IsFull():
 		return Wait
-	case r.fits(s):
+	case r.fits(s) && r.Merging: // A move does not wait for the expansion of a small record.
 		return r.verifyMoved(c)
 	case c.Spare() < 0 && !r.formerHas(c):
 		return r.GiveUp(c)
+	case s.wantsCopies(&r.Entry) && c.Spare() >= 0:
+		return TakeFull
 	case r.mayHoldShard(c):
 		return TakeShard
 	}

@@ -34,6 +34,8 @@ type Scheme struct {
 	// Keep lists the groups that must hold full copies. They are the original groups in the state Growing, and the final
 	// groups in the states Expanding and Leaving.
 	Keep []foci.Group `json:"keep,omitempty"`
+	// MinSize replaces [record.MinCoded] unless it is zero. Use [Scheme.Threshold] to read it.
+	MinSize uint32 `json:"min_size,omitempty"`
 }
 
 // Start returns the scheme that codes a bucket on the target groups. If its state is Growing, the caller must begin to
@@ -49,7 +51,7 @@ func Start(c record.Code, current, target []foci.Group) (*Scheme, error) {
 // Stop returns the scheme that turns coding off and leaves the bucket on the given groups. The state must be Coding or
 // Expanding, and the groups must be among the bucket's current groups.
 func (s *Scheme) Stop(keep []foci.Group) *Scheme {
-	return &Scheme{Code: s.Code, Groups: s.Groups, State: Expanding, Keep: sorted(keep)}
+	return &Scheme{Code: s.Code, Groups: s.Groups, State: Expanding, Keep: sorted(keep), MinSize: s.MinSize}
 }
 
 // Advance returns the next scheme, which is s itself if the state is not complete, or nil if the bucket is replicated again.
@@ -63,7 +65,7 @@ func (s *Scheme) Advance(current []foci.Group, moving bool, expanded func(foci.G
 	case s.State == Coding || moving:
 		return s
 	case s.State == Growing && slices.Equal(current, s.Groups):
-		return &Scheme{Code: s.Code, Groups: s.Groups, State: Coding}
+		return &Scheme{Code: s.Code, Groups: s.Groups, State: Coding, MinSize: s.MinSize}
 	case s.State == Leaving && slices.Equal(current, s.Keep):
 		return nil
 	case s.State != Expanding: // The change of groups was canceled.
@@ -73,7 +75,7 @@ func (s *Scheme) Advance(current []foci.Group, moving bool, expanded func(foci.G
 	case slices.Equal(current, s.Keep):
 		return nil
 	}
-	return &Scheme{Code: s.Code, Groups: s.Groups, State: Leaving, Keep: s.Keep}
+	return &Scheme{Code: s.Code, Groups: s.Groups, State: Leaving, Keep: s.Keep, MinSize: s.MinSize}
 }
 
 // Check validates the scheme.
@@ -89,7 +91,7 @@ func (s *Scheme) Check() error {
 	case !slices.Contains([]State{Growing, Coding, Expanding, Leaving}, s.State) || (s.State == Coding) != (len(s.Keep) == 0):
 		return foci.Errorf(foci.Invalid, "the erasure coding has the invalid state %q", foci.Clip(string(s.State)))
 	}
-	return nil
+	return CheckMinSize(int64(s.Threshold()))
 }
 
 // IsCoding reports whether writers store shards.
@@ -173,7 +175,7 @@ const (
 )
 
 // ForPull returns the form in which a source sends a record. The source's group is from, and the receiver's group is to. The codable argument is the
-// result of [record.Entry.IsCodable].
+// result of [Scheme.Codes].
 func (s *Scheme) ForPull(held record.Shard, codable bool, from, to foci.Group) Transfer {
 	switch {
 	case held.IsFull() && codable && s.growsByShards(to):

@@ -118,7 +118,7 @@ func (v *converter) decide(ctx context.Context, t *task) (o outcome, acts bool) 
 		return waiting, false
 	}
 	t.Entry.Shard, t.Entry.Length = held.Shard, held.Shard.Length(t.Entry.Size)
-	t.replica = erasure.Replica{Group: lb.Group, Entry: t.Entry, Codable: t.Entry.IsCodable(), Merging: t.merging}
+	t.replica = erasure.Replica{Group: lb.Group, Entry: t.Entry, Merging: t.merging}
 	if !held.Held || !l.Needs(lb, t.ID.Prefix()) || !t.replica.HasWork(l.SchemeOf(t.Bucket)) {
 		return done, false
 	}

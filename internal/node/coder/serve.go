@@ -95,7 +95,7 @@ func (c *Coder) ForPull(ctx context.Context, from, to foci.Group, r *record.Reco
 	if to == 0 {
 		return c.makeFull(ctx, r)
 	}
-	switch c.host.Layout().SchemeOf(bucket).ForPull(r.Shard, r.IsCodable(), from, to) {
+	switch s := c.host.Layout().SchemeOf(bucket); s.ForPull(r.Shard, s.Codes(&r.Entry), from, to) {
 	case erasure.SendStub:
 		*r = r.Stub(record.FormMissing)
 	case erasure.SendShardIfSafe:

@@ -144,7 +144,7 @@ func (w *worker) hasWork(l *layout.Snapshot, r *store.HeldRecord) bool {
 	if lb == nil || !slices.Contains(l.GroupsOf(r.Bucket), lb.Group) || !serves(l, lb, r.ID) {
 		return false
 	}
-	replica := erasure.Replica{Group: lb.Group, Entry: r.Entry, Codable: r.Entry.IsCodable()}
+	replica := erasure.Replica{Group: lb.Group, Entry: r.Entry}
 	return replica.HasWork(s)
 }
 

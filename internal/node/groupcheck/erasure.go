@@ -40,7 +40,7 @@ func requested(l *layout.Snapshot, q *status.GroupsRequest) (layout.Placement, e
 func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, absent []foci.Group) (*layout.Layout, error) {
 	switch s := l.SchemeOf(q.Bucket); {
 	case want.IsCoded():
-		return l.EditErasure().StartCoding(q.Bucket, want.Code, want.Groups, absent)
+		return l.EditErasure().WithMinSize(q.ErasureMinSize).StartCoding(q.Bucket, want.Code, want.Groups, absent)
 	case q.Erasure == "" || s == nil:
 		return l.EditGroups().ChangeGroups(q.Bucket, want.Groups, absent)
 	case l.MayLeave(q.Bucket) && slices.Equal(s.Keep, want.Groups):

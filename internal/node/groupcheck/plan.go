@@ -19,7 +19,7 @@ const replaceOrCancel = "start or replace the nodes that are down, or cancel the
 // changes nothing. Before it commits the layout, the caller must call [Admit].
 func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRequest) (*layout.Layout, *report.GroupPlan, error) {
 	want, err := requested(l, q)
-	if err := cmp.Or(validate(l, q), err); err != nil {
+	if err := cmp.Or(validate(l, q), err, l.CheckMinSize(q.Bucket, q.ErasureMinSize, want, l.Buckets[q.Bucket].FileSystem)); err != nil {
 		return nil, nil, err
 	}
 	r := l.Regroup
@@ -34,7 +34,8 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 	if q.Erasure != "" {
 		p.Erasure = want.Erasure()
 	}
-	if !l.IsChanging(p.Bucket) && slices.Equal(p.From, p.Target) && (q.Erasure == "" || want.Equal(planned)) {
+	isResized := q.ErasureMinSize != 0 && q.ErasureMinSize != int64(l.SchemeOf(p.Bucket).Threshold())
+	if !isResized && !l.IsChanging(p.Bucket) && slices.Equal(p.From, p.Target) && (q.Erasure == "" || want.Equal(planned)) {
 		p.Unchanged, p.ObjectsAfter, p.After = true, p.ObjectsBefore, p.Before
 		return nil, p, nil
 	}
@@ -47,7 +48,7 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 		p.Erasure = want.Erasure()
 	}
 	p.ObjectsAfter, p.After = tolerancesOf(l, p.Bucket, toleranceOf(l, want, health), health)
-	p.Space, p.Awaited = spaceOf(l, p.Bucket, want, survey), awaitedGroups(next, p.Bucket, survey)
+	p.Space, p.Awaited = spaceOf(l, next, p.Bucket, survey), awaitedGroups(next, p.Bucket, survey)
 	if p.Bucket == "" {
 		p.Staying = len(slices.DeleteFunc(l.CodedOnDefaultGroups(), func(name string) bool { return l.Buckets[name].Removed }))
 	}

@@ -35,6 +35,12 @@ func CodableBytes(u record.Usage, sampledBytes, sampledCodable uint64) uint64 {
 	return uint64(max(0, u.ChunkBytes) + codable)
 }
 
+// raisesMinSize reports whether the next layout makes a coded bucket expand the shards of its smallest objects.
+func raisesMinSize(l *layout.Snapshot, next *layout.Layout, bucket string) bool {
+	s := next.SchemeOf(bucket)
+	return s.IsCoding() && s.Threshold() > l.SchemeOf(bucket).Threshold()
+}
+
 // addCopies estimates the data that each backend receives because it joins or expands its shards, and checks that the data fits.
 func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, survey status.Survey) {
 	add := func(o ring.Owner, bytes uint64) {
@@ -56,8 +62,14 @@ func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, sur
 			add(o, bytes)
 		}
 	}
-	if scheme != nil && scheme.State == erasure.Expanding { // A shard's space is freed only later, by compaction.
-		p.BytesPerGroup = replicaSize(l, p.Target, survey, func(b status.BackendSurvey) uint64 { return b.Coded })
+	isRaised := raisesMinSize(l, next, p.Bucket)
+	if scheme != nil && scheme.State == erasure.Expanding || isRaised { // A shard's space is freed only later, by compaction.
+		p.BytesPerGroup = replicaSize(l, p.Target, survey, func(b status.BackendSurvey) uint64 {
+			if isRaised {
+				return b.Coded - min(b.Coded, b.Codable)
+			}
+			return b.Coded
+		})
 		for _, g := range p.Target {
 			for o := range l.Ring.Shares(g) {
 				add(o, survey[o.Backend].Coded)
@@ -84,8 +96,9 @@ func fitCopies(copies []report.GroupCopy, survey status.Survey) bool {
 	return allFit
 }
 
-// spaceOf estimates the disk space of the subject's buckets now, and once they have the wanted placement.
-func spaceOf(l *layout.Snapshot, subject string, want layout.Placement, survey status.Survey) *report.GroupSpace {
+// spaceOf estimates the disk space of the subject's buckets now, and once they have reached the placement of the next layout.
+func spaceOf(l *layout.Snapshot, next *layout.Layout, subject string, survey status.Survey) *report.GroupSpace {
+	want := next.TargetOf(subject)
 	now := layout.Placement{Code: l.CodeOf(subject), Groups: l.GroupsOf(subject)}
 	dataShards := uint64(1)
 	if s := l.SchemeOf(subject); s != nil {
@@ -94,6 +107,9 @@ func spaceOf(l *layout.Snapshot, subject string, want layout.Placement, survey s
 	held := func(b status.BackendSurvey) uint64 { return b.Bytes - b.Coded + b.Coded/dataShards }
 	wanted := replicaSize(l, now.Groups, survey, func(b status.BackendSurvey) uint64 {
 		codable := min(b.Bytes, max(b.Codable, b.Coded))
+		if raisesMinSize(l, next, subject) {
+			codable = min(b.Bytes, b.Codable)
+		}
 		return b.Bytes - codable + codable/uint64(max(1, want.Code.Data))
 	})
 	space, after := &report.GroupSpace{DiskAfter: wanted * uint64(len(want.Groups))}, newDisks(survey)

@@ -1,11 +1,16 @@
 package provision
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
@@ -17,6 +22,8 @@ type Bucket struct {
 	Versioning bool         `json:"versioning,omitempty"`
 	ObjectLock bool         `json:"objectLock,omitempty"` // ObjectLock implies Versioning, and cannot be turned off.
 	Quota      display.Size `json:"quota,omitempty"`      // Quota limits the bucket's bytes. Zero means no limit.
+	// ErasureMinSize is the size above which the bucket's erasure code applies to objects. Zero means the default.
+	ErasureMinSize display.Size `json:"erasureMinSize,omitempty"`
 }
 
 const why = "a declared bucket" // why is the reason in the layout's history.
@@ -24,6 +31,11 @@ const why = "a declared bucket" // why is the reason in the layout's history.
 func (b *Bucket) check() error {
 	if rights.IsReserved(b.Name) {
 		return foci.Errorf(foci.Invalid, "bucket %q: the name is reserved for the cluster's own use; choose another name", foci.Clip(b.Name))
+	}
+	if b.ErasureMinSize != 0 {
+		if err := erasure.CheckMinSize(int64(b.ErasureMinSize)); err != nil {
+			return fmt.Errorf("bucket %q: %w", foci.Clip(b.Name), err)
+		}
 	}
 	return foci.ValidateBucket(b.Name)
 }
@@ -54,15 +66,35 @@ func (a applier) bucket(ctx context.Context, b Bucket) error {
 	case last.ObjectLock && !b.ObjectLock:
 		return foci.Errorf(foci.Invalid, "object lock cannot be turned off: declare the bucket with object lock again")
 	default:
-		changes := b.changesSince(last)
-		if a.session.Client().Bucket(b.Name).ObjectLock != nil {
-			changes.ObjectLock = nil // The change would replace the bucket's default retention.
-		}
-		if err := a.session.Client().SetBucket(ctx, b.Name, changes); err != nil {
+		if err := a.changeBucket(ctx, &b, last); err != nil {
 			return err
 		}
 	}
 	_, err = buckets.Put(ctx, b.Name, b, version)
+	return err
+}
+
+// changeBucket applies the settings in which b differs from the last declaration.
+func (a applier) changeBucket(ctx context.Context, b *Bucket, last Bucket) error {
+	cl, changes := a.session.Client(), b.changesSince(last)
+	if cl.Bucket(b.Name).ObjectLock != nil {
+		changes.ObjectLock = nil // The change would replace the bucket's default retention.
+	}
+	if changes != (client.BucketSettings{Why: why}) {
+		if err := cl.SetBucket(ctx, b.Name, changes); err != nil {
+			return err
+		}
+	}
+	target := peer.Of(cl).Layout().TargetOf(b.Name)
+	switch {
+	case b.ErasureMinSize == last.ErasureMinSize, b.ErasureMinSize == 0 && !target.IsCoded():
+		return nil
+	case !target.IsCoded():
+		return foci.Errorf(foci.Invalid, "erasureMinSize applies only to a bucket with an erasure code: run foci bucket set %s --erasure CODE, or remove the value", b.Name)
+	}
+	// An administrator has already accepted the risk of the bucket's code.
+	o := client.GroupOptions{ErasureMinSize: cmp.Or(int64(b.ErasureMinSize), record.MinCoded), AcceptLowerRedundancy: true, Why: why}
+	_, err := cl.SetErasure(ctx, b.Name, target.Erasure(), target.Groups, o)
 	return err
 }
 

@@ -66,6 +66,7 @@ var table = [Newest + 1]Info{
 	// A segment may have a summary, the manifest may list more than 131,072 segments, and a directory may be marked as incomplete.
 	// A backend may copy another backend's log by position, and takeover.json may count such copies that made no progress.
 	// The layout may have reservations, which move disks to other groups.
+	// A coded bucket may have a minimum size, and the log may hold shards of records from 16 KiB on.
 	// A backup may list its omissions, and has a second manifest and checksums that locate a flipped bit in a catalog.
 	Autonomy: {"0.6.0", 8, "failback of mirrors, placeholders for damaged records, changes of the default groups beside coded buckets, accepted low redundancy, spreading groups over machines, redundant backup manifests, marks of changed tags, Authorization headers for webhooks and records of ended access"},
 }

@@ -102,8 +102,10 @@ const (
 
 	// MinCodedChunk is the size in bytes above which a coded bucket stores a chunk as shards.
 	MinCodedChunk = 4 << 10
-	// MinCoded is the same limit for other records. Smaller payloads travel in the response to a version query.
+	// MinCoded is the default of the same limit for other records. Smaller payloads travel in the response to a version query.
 	MinCoded = 256 << 10
+	// MinCodable is the lowest value to which a bucket can set that limit. It is part of the storage format.
+	MinCodable = 16 << 10
 )
 
 // IsFull reports whether the record is a full copy.
@@ -158,9 +160,13 @@ func (s *Shard) Decode(r *codec.Reader) {
 	}
 }
 
-// IsCodable reports whether a coded bucket stores the record as shards.
-func (e *Entry) IsCodable() bool {
-	return !e.Manifest && (e.Size > MinCoded || e.Op == OpChunk && e.Size > MinCodedChunk)
+// IsCodable reports whether any bucket may store the record as shards. Validation and replay use this fixed rule, because
+// a bucket's own minimum size can change.
+func (e *Entry) IsCodable() bool { return e.IsCodedAbove(MinCodable) }
+
+// IsCodedAbove reports whether a coded bucket with the given minimum size stores the record as shards.
+func (e *Entry) IsCodedAbove(minSize uint32) bool {
+	return !e.Manifest && (e.Size > uint64(minSize) || e.Op == OpChunk && e.Size > MinCodedChunk)
 }
 
 // Full returns the entry of the record's full copy.

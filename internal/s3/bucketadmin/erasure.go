@@ -1,6 +1,7 @@
 package bucketadmin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -10,6 +11,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
 )
 
 // A removed bucket can be created again on other groups only if no tombstones remain under its name. A default code
@@ -23,10 +26,15 @@ func createOrConvert(ctx context.Context, cl *client.Client, name string, o clie
 	if foci.KindOf(err) != foci.Invalid || d == nil || o.Erasure != "" || len(o.Groups) > 0 || o.DryRun || o.NoWait || cl.Bucket(name).Erasure != nil {
 		return err
 	}
-	if o.Erasure = client.ErasureOff; cl.CreateBucket(ctx, name, o) != nil {
+	minSize := o.ErasureMinSize
+	if minSize != 0 && !peer.Of(cl).Layout().Allows(feature.Autonomy) {
 		return err
 	}
-	if err := convert(ctx, cl, name, d, o.Why); err != nil {
+	o.Erasure, o.ErasureMinSize = client.ErasureOff, 0
+	if cl.CreateBucket(ctx, name, o) != nil {
+		return err
+	}
+	if err := convert(ctx, cl, name, d, minSize, o.Why); err != nil {
 		_ = cl.RemoveBucket(ctx, name, client.BucketOptions{Why: o.Why}) // If this fails, the bucket stays replicated.
 		return fmt.Errorf("bucket %s cannot get the default erasure code; try again, or use --erasure off: %w", name, err)
 	}
@@ -43,7 +51,7 @@ func ApplyDefaultErasure(ctx context.Context, cl *client.Client, name, why strin
 	}
 	for {
 		if err = cl.CreateBucket(ctx, name, client.BucketOptions{Why: why}); foci.KindOf(err) == foci.Invalid {
-			err = convert(ctx, cl, name, d, why)
+			err = convert(ctx, cl, name, d, 0, why)
 		}
 		if foci.KindOf(err) != foci.Busy {
 			return true, err
@@ -58,8 +66,8 @@ func ApplyDefaultErasure(ctx context.Context, cl *client.Client, name, why strin
 
 const busyPause = 100 * time.Millisecond
 
-func convert(ctx context.Context, cl *client.Client, name string, d *client.DefaultErasure, why string) error {
-	_, err := cl.SetErasure(ctx, name, d.Code, d.Groups, client.GroupOptions{AcceptLowerRedundancy: true, Why: why})
+func convert(ctx context.Context, cl *client.Client, name string, d *client.DefaultErasure, minSize int64, why string) error {
+	_, err := cl.SetErasure(ctx, name, d.Code, d.Groups, client.GroupOptions{AcceptLowerRedundancy: true, ErasureMinSize: minSize, Why: why})
 	return err
 }
 
@@ -71,7 +79,7 @@ func Preview(cl *client.Client, name string, o *client.BucketOptions) client.Buc
 		b.Groups = p.Groups
 	}
 	if b.Erasure = nil; p.IsCoded() {
-		b.Erasure = &client.BucketErasure{Code: p.Code.String(), State: "coding"}
+		b.Erasure = &client.BucketErasure{Code: p.Code.String(), State: "coding", MinSize: cmp.Or(o.ErasureMinSize, record.MinCoded)}
 	}
 	return b
 }

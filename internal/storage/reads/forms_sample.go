@@ -13,14 +13,14 @@ import (
 type SizeSample struct {
 	Records int
 	Bytes   uint64 // Bytes is the content size of the records.
-	Codable uint64 // Codable is the part of Bytes in records that a coded bucket stores as shards.
+	Codable uint64 // Codable is the part of Bytes in records that a coded bucket with the given minimum size stores as shards.
 }
 
 // SampleSizes reads the index in ID order until isEnough returns true. IDs are hashes, so the sample does not
 // depend on the keys or on the age of the objects. SampleSizes calls isEnough for the rows of all buckets.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (f *Forms) SampleSizes(bucket string, isEnough func(*SizeSample) bool) (sample SizeSample, err error) {
+func (f *Forms) SampleSizes(bucket string, minSize uint32, isEnough func(*SizeSample) bool) (sample SizeSample, err error) {
 	if err := f.reader.Enter(); err != nil {
 		return sample, err
 	}
@@ -31,7 +31,7 @@ func (f *Forms) SampleSizes(bucket string, isEnough func(*SizeSample) bool) (sam
 		if row.ReplicaState.BaseOp != record.OpChunk && f.isInBucket(bucket, &id, name, row) {
 			s.eachRecord(&id, row, func(at *index.Placed) bool {
 				if !at.Entry.Manifest && s.isLive(&id, row, at) {
-					sample.add(&at.Entry)
+					sample.add(&at.Entry, minSize)
 				}
 				return !isEnough(&sample)
 			})
@@ -41,10 +41,10 @@ func (f *Forms) SampleSizes(bucket string, isEnough func(*SizeSample) bool) (sam
 	return sample, cmp.Or(err, s.err)
 }
 
-func (s *SizeSample) add(e *record.Entry) {
+func (s *SizeSample) add(e *record.Entry, minSize uint32) {
 	s.Records++
 	s.Bytes += e.Size
-	if e.IsCodable() {
+	if e.IsCodedAbove(minSize) {
 		s.Codable += e.Size
 	}
 }

@@ -42,6 +42,9 @@ func (b *Backend) checkWrite(s *wire.Store) error {
 	if err == nil && s.Record.Shard.Form.IsPlaceholder() && !b.opts.Allows(feature.Autonomy) {
 		err = feature.Autonomy.Refuse("storing a placeholder for a damaged record")
 	}
+	if err == nil && isSmallShard(&s.Record.Entry) && !b.opts.Allows(feature.Autonomy) {
+		err = feature.Autonomy.Refuse("storing a shard of a small object")
+	}
 	return err
 }
 
@@ -88,6 +91,11 @@ func hasStorableForm(r *record.Record) bool {
 		return r.CanStorePlaceholder()
 	}
 	return r.IsCodable()
+}
+
+// isSmallShard reports whether a record is a shard or stub that exists only if its bucket has lowered its minimum size.
+func isSmallShard(e *record.Entry) bool {
+	return !e.Shard.IsFull() && !e.Shard.Form.IsPlaceholder() && !e.IsCodedAbove(record.MinCoded)
 }
 
 // Shed fails the queued records that no worker has taken, which releases their memory. None of

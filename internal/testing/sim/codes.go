@@ -15,6 +15,9 @@ import (
 // Codes is the first seed of the runs in which the bucket is erasure coded, and is converted in both directions.
 const Codes = 7 * Swaps
 
+// MinSizes is added to the seed of a coded run to make the operator lower and raise the bucket's minimum size.
+const MinSizes = Swaps / 2
+
 const (
 	codesTime   = 3 * time.Second // codesTime is how long the faults of a coded run last.
 	maxChunks   = 6
@@ -56,6 +59,7 @@ type CodeCounts struct {
 	ChunksFreed, Compacted      int // chunks freed; replaced records dropped
 	Encoded, Replicated         int // conversions to a code; conversions back to full copies
 	CodedMoves, CodedRefills    int // range moves and refills that finished in a coded bucket
+	Resized, SmallExpansions    int // changes of the minimum size; shards replaced by full copies because of that size
 }
 
 // coding is the erasure coding in a layout, like layout.Erasure in production.
@@ -75,6 +79,7 @@ type codeState struct {
 	needed    []recordKey          // needed lists the acknowledged records that must stay decodable.
 	blocked   foci.ID              // blocked is the ID of the last record that made a coder wait.
 	flips     bool                 // flips reports that writers produce wrong shards in this run.
+	resizes   bool                 // resizes reports that the seed includes [MinSizes].
 	stopped   bool                 // stopped reports that the background work has ended.
 	err       error                // err is the first violation.
 }
@@ -89,6 +94,35 @@ func keyOf(r *record.Record) recordKey { return recordKey{r.ID, r.Version} }
 // isCodable is [record.Entry.IsCodable] without the minimum size, so that the records of objects can be a few bytes long.
 func isCodable(e *record.Entry) bool { return !e.Manifest && e.Size > 0 }
 
+// scaled returns an entry with the size by which the scheme judges the record. The records of objects are a few bytes long. They
+// count as larger than any minimum size, or in a run with [MinSizes] as lying between the sizes of [cluster.drawMinSize].
+func (c *cluster) scaled(e record.Entry) record.Entry {
+	switch {
+	case e.Size == 0:
+	case c.coding.resizes && e.Op != record.OpChunk:
+		e.Size = (1 + uint64(e.Hash[0])%5) * 64 << 10
+	default:
+		e.Size += record.MinCoded
+	}
+	return e
+}
+
+// drawMinSize gives a scheme a random minimum size. It draws nothing in a run without [MinSizes].
+func (c *cluster) drawMinSize(s *erasure.Scheme) *erasure.Scheme {
+	if !c.coding.resizes {
+		return s
+	}
+	return s.WithMinSize([]uint32{record.MinCodable, record.MinCodable, 128 << 10, record.MinCoded}[c.Rand.IntN(4)])
+}
+
+// resize changes the minimum size of a bucket that is coding.
+func (c *cluster) resize() {
+	if s := c.layouts[c.epoch].coding.scheme; s.IsCoding() && !c.faultsEnded && c.Now >= c.keepersDownUntil {
+		c.Code.Resized++
+		c.setScheme(c.drawMinSize(s))
+	}
+}
+
 // drawScheme picks a code and its groups. The groups often include all of the current groups.
 func (c *cluster) drawScheme(current []foci.Group) *erasure.Scheme {
 	all := []record.Code{{Data: 2, Parity: 1}, {Data: 2, Parity: 2}, {Data: 3, Parity: 2}, {Data: 3, Parity: 2}, {Data: 4, Parity: 2}, {Data: 4, Parity: 2}, {Data: 4, Parity: 3}}
@@ -102,7 +136,7 @@ func (c *cluster) drawScheme(current []foci.Group) *erasure.Scheme {
 		}
 	}
 	s, _ := erasure.Start(code, current, target[:code.Shards()]) // the scheme is valid
-	return s
+	return c.drawMinSize(s)
 }
 
 // firstCoding makes most coded runs begin with a coded bucket.
@@ -113,7 +147,7 @@ func (c *cluster) firstCoding(l *layout) {
 		if c.mutant == WideCode {
 			s.Code = record.Code{Data: uint8(len(s.Groups) - 1), Parity: 1}
 		}
-		l.set, l.coding.scheme = s.Groups, &erasure.Scheme{Code: s.Code, Groups: s.Groups, State: erasure.Coding}
+		l.set, l.coding.scheme = s.Groups, &erasure.Scheme{Code: s.Code, Groups: s.Groups, State: erasure.Coding, MinSize: s.MinSize}
 	}
 }
 
@@ -124,6 +158,9 @@ func (c *cluster) beginCodes() {
 	c.repeat(repairPause, c.repairSomeRecord)
 	c.repeat(200*time.Millisecond, func() { c.involvedNode().compactReplaced() })
 	c.repeat(50*time.Millisecond, c.advanceCoding)
+	if c.coding.resizes {
+		c.repeat(time.Second, c.resize)
+	}
 	for _, n := range c.nodes {
 		c.repeat([]time.Duration{50 * time.Millisecond, 300 * time.Millisecond, time.Second}[c.Rand.IntN(3)], n.convertDue)
 	}

@@ -129,7 +129,11 @@ func (c *cluster) unconverged() (id foci.ID, what string) {
 	for _, k := range c.coding.needed {
 		for _, n := range c.owners(rangeOf(k.id)) {
 			log, want := n.disk.log(k.id), l.coding.scheme.ShardOf(l.groupOf(n.at, rangeOf(k.id)))
-			if r, held := log.Get(k.version); (!held || r.Shard != want) && !k.version.Less(log.ReplicaState().Base) && c.destroyedUpTo[k.id].Less(k.version) {
+			r, held := log.Get(k.version)
+			if scaled := c.scaled(r.Entry); !l.coding.scheme.Codes(&scaled) {
+				want = record.Shard{}
+			}
+			if (!held || r.Shard != want) && !k.version.Less(log.ReplicaState().Base) && c.destroyedUpTo[k.id].Less(k.version) {
 				return k.id, fmt.Sprintf("node %d does not hold version %v in the right form", n.at, k.version)
 			}
 		}

@@ -40,7 +40,7 @@ func (n *node) withWork(tokenRange int, g foci.Group, merging bool) (records []r
 		all := l.From(foci.Version{})
 		for i := range all {
 			r := &all[i]
-			if replica := (erasure.Replica{Group: g, Entry: r.Entry, Codable: isCodable(&r.Entry), Merging: merging}); replica.HasWork(s) && !n.isGarbage(r) {
+			if replica := (erasure.Replica{Group: g, Entry: n.scaled(r.Entry), Merging: merging}); replica.HasWork(s) && !n.isGarbage(r) {
 				records = append(records, *r)
 			}
 		}
@@ -136,7 +136,7 @@ func (n *node) convert(v conversion, then func(_ erasure.Action, ok bool)) {
 	}
 	n.survey(subject, v.rec.Shard.IsFull(), func(c *erasure.Census) {
 		v.subject, v.census = subject, c
-		v.replica = erasure.Replica{Group: v.group, Entry: v.rec.Entry, Codable: isCodable(&v.rec.Entry), Merging: v.merging}
+		v.replica = erasure.Replica{Group: v.group, Entry: n.scaled(v.rec.Entry), Merging: v.merging}
 		n.carryOut(&v, v.replica.Decide(c), then)
 	})
 }
@@ -169,6 +169,8 @@ func (n *node) carryOut(v *conversion, action erasure.Action, then func(_ erasur
 				done(false)
 			case v.rec.Shard.Form.IsStub():
 				n.reform(v, rec, &n.Code.Rebuilt, done)
+			case v.census.Scheme.IsCoding() && !v.census.Scheme.Codes(&v.replica.Entry):
+				n.reform(v, rec, &n.Code.SmallExpansions, done)
 			default:
 				n.reform(v, rec, &n.Code.Expansions, done)
 			}

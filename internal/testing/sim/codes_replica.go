@@ -166,7 +166,8 @@ func (n *node) forPull(records []record.Record, from, to foci.Group, then func()
 		return
 	}
 	r, next := &records[0], func() { n.forPull(records[1:], from, to, then) }
-	switch n.layouts[n.epoch].coding.scheme.ForPull(r.Shard, isCodable(&r.Entry), from, to) {
+	scheme, scaled := n.layouts[n.epoch].coding.scheme, n.scaled(r.Entry)
+	switch scheme.ForPull(r.Shard, scheme.Codes(&scaled), from, to) {
 	case erasure.SendStored:
 		next()
 	case erasure.SendStub:

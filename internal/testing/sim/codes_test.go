@@ -20,6 +20,18 @@ func TestCodes(t *testing.T) {
 	t.Logf("%d seeds: %+v", n, sum)
 }
 
+// TestMinSizes changes the minimum size during the coded runs. Every record must keep its tolerance, and end in the right form.
+func TestMinSizes(t *testing.T) {
+	n := cmp.Or(*seeds, (budget()+3)/4)
+	sum, err := runSeeds(Codes+MinSizes+*from, max(n, 8), Mutant(*mutantFlag))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c := sum.Code; c.Resized == 0 || c.SmallExpansions == 0 || c.Shrinks == 0 {
+		t.Errorf("the runs lack changes of the size or conversions: %+v", c)
+	}
+}
+
 // TestCodedRegressions replays rare runs.
 func TestCodedRegressions(t *testing.T) {
 	for name, seed := range map[string]uint64{
@@ -54,7 +66,9 @@ func TestCodesHappen(t *testing.T) {
 	}
 	names := []string{"Swapped", "Drops", "Delivered", "Compared", "Crashes", "Emptied", "PutBack", "Grown", "Shrunk", "Reversed", "LeftDead"}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[CodeCounts]()) {
-		names = append(names, field.Name)
+		if field.Name != "Resized" && field.Name != "SmallExpansions" { // TestMinSizes has these events.
+			names = append(names, field.Name)
+		}
 	}
 	for _, name := range names {
 		if numbers(&sum)[name].Int() == 0 {
