@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -57,23 +59,36 @@ func (c *codedCluster) forms(g foci.Group) (counts [record.FormUnwritten + 1]int
 		for i := range l.Backends {
 			lb := &l.Backends[i]
 			b := n.OwnBackend(lb.ID)
-			for after, more := (foci.ID{}), b != nil && lb.Group == g; more; {
-				found, next, again, err := b.Forms().Scan(after, func(*record.Entry) bool { return true })
-				if after, more = next, again; err != nil {
-					return counts, err
+			if b == nil || lb.Group != g {
+				continue
+			}
+			found, err := codableRecords(b)
+			if err != nil {
+				return counts, err
+			}
+			for _, r := range found {
+				if s := r.Entry.Shard; s.Form == record.FormShard && foci.Group(s.Position)+1 != g {
+					return counts, fmt.Errorf("group %d holds shard %d", g, s.Position)
 				}
-				for _, r := range found {
-					if s := r.Entry.Shard; s.Form == record.FormShard && foci.Group(s.Position)+1 != g {
-						return counts, fmt.Errorf("group %d holds shard %d", g, s.Position)
-					}
-					if r.Bucket == "moving" && l.Needs(lb, r.ID.Prefix()) && !isSuperseded(n, lb.ID, r.ID, &r.Entry) {
-						counts[r.Entry.Shard.Form]++
-					}
+				if r.Bucket == "moving" && l.Needs(lb, r.ID.Prefix()) && !isSuperseded(n, lb.ID, r.ID, &r.Entry) {
+					counts[r.Entry.Shard.Form]++
 				}
 			}
 		}
 	}
 	return counts, nil
+}
+
+// codableRecords returns the records of a backend that a bucket may store as shards.
+func codableRecords(b *store.Backend) (all []store.HeldRecord, _ error) {
+	for s := b.Forms().Sweep(store.SweepOptions{Want: func(*store.HeldRecord) bool { return true }, MaxHeld: math.MaxInt}); !s.IsDone(); {
+		page, err := s.Step()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, page...)
+	}
+	return all, nil
 }
 
 // isSuperseded reports whether a record has lost to another ballot, or its version has been stored again. Besides an undelete, any

@@ -181,7 +181,7 @@ func TestReadRepairsAShardWithWrongContent(t *testing.T) {
 	c.put(moving("object"), mediumSize, client.PutOptions{})
 	c.awaitForm(record.FormShard, sixGroups...)
 	b := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID)
-	held, _, _, err := b.Forms().Scan(foci.ID{}, func(*record.Entry) bool { return true })
+	held, err := codableRecords(b)
 	c.must(nil, err)
 	right, err := b.Forms().Read(held[0].ID, held[0].Entry.Version)
 	c.must(nil, err)

@@ -33,6 +33,8 @@ type movingCluster struct {
 	client  *client.Client
 	session *client.Session
 	want    map[storedVersion][]byte
+
+	segmentBytes int64
 }
 
 type storedVersion struct {
@@ -49,7 +51,7 @@ func startMovingCluster(t *testing.T, nodes int, uploadAge time.Duration, bucket
 }
 
 func newMovingCluster(t *testing.T, nodes int) *movingCluster {
-	return &movingCluster{t: t, disks: make([]vfs.FS, nodes), want: map[storedVersion][]byte{}}
+	return &movingCluster{t: t, disks: make([]vfs.FS, nodes), want: map[storedVersion][]byte{}, segmentBytes: 1 << 20}
 }
 
 // start starts the nodes, and creates the bucket.
@@ -61,7 +63,7 @@ func (c *movingCluster) start(groups int, uploadAge time.Duration, bucket client
 			c.disks[i] = newBlockingDisk()
 		}
 		cfg.FS, cfg.KeepersNow, cfg.FillRate, cfg.HistoryAge = c.disks[i], true, 1<<30, time.Millisecond
-		cfg.SegmentBytes, cfg.UploadAge = 1<<20, uploadAge
+		cfg.SegmentBytes, cfg.UploadAge = c.segmentBytes, uploadAge
 	}})
 	c.must(nil, err)
 	t.Cleanup(func() { c.must(nil, c.Close()) })

@@ -8,8 +8,8 @@ import (
 
 // Replica is one backend's view of a record.
 type Replica struct {
-	Group   foci.Group
-	Entry   record.Entry // Entry has the form that the backend holds.
+	Group foci.Group
+	Entry record.Entry // Entry has the form that the backend holds.
 	// Merging reports that the backend is taking over the record's token range, and has pulled from enough sealed owners.
 	// The census must then include the former owner in the backend's group, if that owner is available.
 	Merging bool

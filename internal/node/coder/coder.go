@@ -131,7 +131,8 @@ func (c *Coder) newConverter(b *store.Backend) converter {
 	if c.stalls[b.ID()] == nil {
 		c.stalls[b.ID()] = new(stalls)
 	}
-	return converter{c: c, b: b, pace: b.Device().NewTask(pace.Normal, c.host.Rate), stalls: c.stalls[b.ID()]}
+	d := b.Device()
+	return converter{c: c, b: b, pace: d.NewTask(pace.Normal, c.host.Rate), reading: d.NewTask(pace.Normal, nil), stalls: c.stalls[b.ID()]}
 }
 
 // isCurrent reports whether a worker's backend is still the one that the node serves. A refill may replace it.

@@ -9,16 +9,16 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // Complete rebuilds the shards that a backend lacks after it has pulled its records. If a move is given, Complete covers the
 // move's token ranges, and also checks the shards that the move has copied. Otherwise it covers the buckets whose groups are changing.
 //
-// Records with fewer shards are rebuilt first. Each pass over the index handles the records with the lowest number of spare shards
-// that the previous pass has seen, so memory does not grow with the number of records.
+// Records with fewer shards are rebuilt first. Each sweep handles the records with the lowest number of spare shards
+// that the previous sweep has seen, so memory does not grow with the number of records.
 //
 // Complete fails with Corrupt if a needed record cannot be decoded, and with Busy if it must be called again for another reason.
 func (c *Coder) Complete(ctx context.Context, l *layout.Snapshot, b *store.Backend, m *layout.Move) error {
@@ -28,6 +28,7 @@ func (c *Coder) Complete(ctx context.Context, l *layout.Snapshot, b *store.Backe
 	c.mu.Lock()
 	p := completion{converter: c.newConverter(b), layout: l, move: m}
 	c.mu.Unlock()
+	p.reading.SetPriority(pace.Restore)
 	if m != nil {
 		p.fragments = l.Fragments(m)
 	}
@@ -68,24 +69,47 @@ type completion struct {
 func (p *completion) pass(ctx context.Context, maxSpare int, checksShards bool) error {
 	clear(p.counts[:])
 	p.leastDeferred = anySpare
-	want := func(e *record.Entry) bool { return e.Shard.Form.IsStub() || checksShards && !e.Shard.IsFull() }
-	return eachPage(ctx, p.b, want, func(page []store.HeldRecord) error {
-		for batch := range slices.Chunk(page, 256) { // A census must be recent when its record is rebuilt.
-			var tasks []*task
-			for _, r := range batch {
-				if t := p.taskFor(r); t != nil && r.Bucket != "" {
-					tasks = append(tasks, t)
-				} else if t != nil { // The scrub replaces a record whose head is unreadable.
-					t.ended(waiting)
-				}
-			}
-			p.convert(ctx, tasks, maxSpare)
+	sweep := p.b.Forms().Sweep(store.SweepOptions{MaxHeld: maxSwept, Want: func(r *store.HeldRecord) bool {
+		return (r.Entry.Shard.Form.IsStub() || checksShards && !r.Entry.Shard.IsFull()) && p.covers(r)
+	}})
+	var tasks []*task
+	for !sweep.IsDone() {
+		page, _, err := step(ctx, p.reading, sweep)
+		if err != nil {
+			return err
 		}
-		return nil
+		for _, r := range page {
+			if t := p.taskFor(r); r.Bucket != "" {
+				tasks = append(tasks, t)
+			} else { // The scrub replaces a record whose head is unreadable.
+				t.ended(waiting)
+			}
+		}
+		for len(tasks) > 0 && (sweep.IsDone() || len(nextCensus(tasks)) < len(tasks)) {
+			batch := nextCensus(tasks)
+			tasks = tasks[len(batch):]
+			p.convert(ctx, batch, maxSpare)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// covers reports whether a record is within the move or the change of groups. A record of an unknown bucket may be.
+func (p *completion) covers(r *store.HeldRecord) bool {
+	if p.move == nil {
+		return r.Bucket == "" || p.layout.RegroupOf(r.Bucket) != nil
+	}
+	return p.fragmentOf(r.ID) >= 0
+}
+
+// fragmentOf returns the index of the move's fragment that has an ID, or -1.
+func (p *completion) fragmentOf(id foci.ID) int {
+	return slices.IndexFunc(p.fragments, func(f ring.Fragment) bool {
+		return slices.ContainsFunc(f.TokenRanges, func(a ring.TokenRange) bool { return a.First <= id.Prefix() && id.Prefix() <= a.Last })
 	})
 }
 
-// taskFor returns the task for a record, or nil if the record is outside the move or the change of groups.
+// taskFor returns the task for a record that the completion covers.
 func (p *completion) taskFor(r store.HeldRecord) *task {
 	t := &task{HeldRecord: r, merging: p.move != nil}
 	t.ended = func(o outcome) {
@@ -96,18 +120,9 @@ func (p *completion) taskFor(r store.HeldRecord) *task {
 		}
 	}
 	if p.move == nil {
-		if r.Bucket != "" && p.layout.RegroupOf(r.Bucket) == nil {
-			return nil
-		}
 		return t
 	}
-	at := slices.IndexFunc(p.fragments, func(f ring.Fragment) bool {
-		return slices.ContainsFunc(f.TokenRanges, func(a ring.TokenRange) bool { return a.First <= r.ID.Prefix() && r.ID.Prefix() <= a.Last })
-	})
-	if at < 0 {
-		return nil
-	}
-	for _, o := range p.fragments[at].Owners {
+	for _, o := range p.fragments[p.fragmentOf(r.ID)].Owners {
 		if o.Group == p.move.Group {
 			t.former = wire.Target{Group: o.Group, Backend: o.Backend}
 		}

@@ -1,9 +1,9 @@
 package coder
 
 import (
+	"bytes"
 	"cmp"
 	"context"
-	"errors"
 	"math"
 	"slices"
 	"time"
@@ -23,8 +23,13 @@ import (
 const (
 	requestTimeout = 30 * time.Second
 	maxSurveys     = 32 // maxSurveys limits the concurrent censuses of one backend.
-	maxConversions = 4  // maxConversions limits the records that one backend holds in memory.
 	anySpare       = math.MaxInt
+	// minHedge is the shortest time after which a read asks a further replica. A source that is merely busy must not cause more reads.
+	minHedge = time.Second
+
+	// These limits apply to the records whose censuses are taken together. A census must be recent when its record is converted.
+	maxCensusRecords = 1024
+	maxCensusBytes   = 256 << 20
 )
 
 // outcome is the result of an attempt to convert a record.
@@ -51,6 +56,7 @@ type task struct {
 	subject    coded.Subject
 	census     *erasure.Census
 	action     erasure.Action
+	result     *record.Record // result is the new form, from its computation until it is stored.
 }
 
 // end reports the outcome of the task.
@@ -63,41 +69,41 @@ func (t *task) end(o outcome) {
 
 // converter changes the forms of one backend's records.
 type converter struct {
-	c      *Coder
-	b      *store.Backend
-	pace   *pace.Task
-	stalls *stalls
+	c       *Coder
+	b       *store.Backend
+	pace    *pace.Task // pace schedules the writes, and has the rate limit.
+	reading *pace.Task // reading schedules the local reads.
+	stalls  *stalls
 }
 
-// convert takes a census of each record, and then converts the records in the order of [erasure.Census.Spare]. It defers the
-// stubs whose spare count exceeds maxSpare.
+// convert takes a census of each record, and then converts the records in the order of [erasure.Census.Spare]. Records
+// with the same count keep their order. convert defers the stubs whose spare count exceeds maxSpare.
 func (v *converter) convert(ctx context.Context, tasks []*task, maxSpare int) {
 	each(tasks, maxSurveys, func(t *task) {
-		if o, acts := v.decide(ctx, t); !acts {
-			t.census = nil
+		o, acts := v.decide(ctx, t)
+		if acts && t.Entry.Shard.Form.IsStub() && t.census.Spare() > maxSpare {
+			o, acts = deferred, false
+		}
+		if !acts {
 			t.end(o)
+			t.census = nil
 		}
 	})
-	tasks = slices.DeleteFunc(tasks, func(t *task) bool { return t.census == nil })
+	tasks = slices.DeleteFunc(slices.Clone(tasks), func(t *task) bool { return t.census == nil })
 	slices.SortStableFunc(tasks, func(a, b *task) int { return cmp.Compare(a.census.Spare(), b.census.Spare()) })
-	each(tasks, maxConversions, func(t *task) {
-		if t.Entry.Shard.Form.IsStub() && t.census.Spare() > maxSpare {
-			t.end(deferred)
-			return
+	v.carryOut(ctx, tasks)
+}
+
+// nextCensus returns the first tasks, whose censuses may be taken together.
+func nextCensus(tasks []*task) []*task {
+	var bytes uint64
+	for i, t := range tasks {
+		if i == maxCensusRecords || bytes >= maxCensusBytes {
+			return tasks[:i]
 		}
-		if v.stalls.of(t).isActive(time.Now()) {
-			t.end(waiting)
-			return
-		}
-		o, err := v.act(ctx, t)
-		if err != nil {
-			v.c.log.Debug("cannot convert a record yet", "backend", v.b.ID().Short(), "id", t.ID.Short(), "version", t.Entry.Version, "err", err)
-			if o = waiting; foci.KindOf(err) == foci.Corrupt && !t.Entry.Shard.IsFull() {
-				o = lost
-			}
-		}
-		t.end(o)
-	})
+		bytes += t.Entry.Size
+	}
+	return tasks
 }
 
 func each(tasks []*task, limit int, f func(*task)) {
@@ -171,104 +177,6 @@ func (v *converter) classify(t *task, held *wire.Inspected) (isGarbage, isUndeci
 	return err == nil && need < store.NeedUndecided, err == nil && need == store.NeedUndecided
 }
 
-// act carries out a task's action.
-func (v *converter) act(ctx context.Context, t *task) (outcome, error) {
-	switch t.action {
-	case erasure.Shrink:
-		err := v.shrink(ctx, t)
-		if err != nil {
-			v.chargeFailure(ctx, t)
-		}
-		return done, err
-	case erasure.Abandon:
-		rec, err := v.b.Forms().Read(t.ID, t.Entry.Version)
-		if err == nil && rec.Shard.Form == record.FormMissing {
-			err = v.store(ctx, t, rec.Stub(record.FormUnwritten))
-		}
-		return ignored, err
-	case erasure.Ignore:
-		return ignored, nil
-	}
-	rec, bodies, err := v.c.read(ctx, t.Bucket, coded.Take(t.subject, t.replica.Group, t.action, t.census))
-	if err != nil {
-		v.chargeFailure(ctx, t)
-	}
-	if errors.Is(err, erasure.ErrUndecodable) {
-		if t.action = t.replica.GiveUp(t.census); t.action != erasure.Wait {
-			return v.act(ctx, t)
-		}
-	}
-	if err != nil {
-		return waiting, err
-	}
-	err = v.pace.Do(ctx, func() (int64, error) { return 0, v.store(ctx, t, rec) })
-	bodies.Release()
-	if err != nil {
-		v.chargeFailure(ctx, t)
-		return waiting, err
-	}
-	if t.Entry.Shard.Form.IsStub() {
-		v.c.rebuilt.Add(1)
-	} else {
-		v.c.expanded.Add(1)
-	}
-	return done, v.pace.Charge(ctx, int64(rec.Size))
-}
-
-// chargeFailure charges the rate limit for a failed attempt, which may have read as much as a successful attempt.
-func (v *converter) chargeFailure(ctx context.Context, t *task) {
-	_ = v.pace.Charge(ctx, int64(t.Entry.Size)) // The caller returns the attempt's own error.
-}
-
-// shrink replaces a full copy by its shard. If another replica's shard is wrong, it sends that replica the full copy instead.
-func (v *converter) shrink(ctx context.Context, t *task) error {
-	full, err := v.b.Forms().Read(t.ID, t.Entry.Version)
-	if err == nil {
-		err = full.Check()
-	}
-	if err != nil || !full.Shard.IsFull() {
-		return err
-	}
-	shard, wrong := t.replica.Shrink(full, t.census)
-	if len(wrong) > 0 && v.c.host.Layout().IsLocked(t.Bucket) && !t.census.Outnumbers(wrong) {
-		v.c.log.Warn("a full copy of a locked bucket contradicts the shards of other replicas", "groups", wrong, "object", full.Name, "version", full.Version)
-		return erasure.ErrUndecodable
-	}
-	for _, g := range wrong {
-		err = v.c.replaceShard(ctx, t.census.Epoch, g, full, requestTimeout)
-		err = cmp.Or(err, error(erasure.ErrUndecodable))
-	}
-	if err == nil {
-		err = v.pace.Do(ctx, func() (int64, error) { return 0, v.store(ctx, t, shard) })
-	}
-	if err != nil {
-		return err
-	}
-	v.c.shrunk.Add(1)
-	return v.pace.Charge(ctx, int64(shard.Length))
-}
-
-// store replaces the form of a task's record, and returns when the new form is durable. The write has the epoch of
-// the census, so it fails if the bucket's coding or the record's owners have changed since.
-func (v *converter) store(ctx context.Context, t *task, rec record.Record) error {
-	if err := cmp.Or(ctx.Err(), rec.Check()); err != nil {
-		return err
-	}
-	stored := make(chan error, 1)
-	v.b.Put(&wire.Store{
-		Target: wire.Target{Epoch: t.census.Epoch, Group: t.replica.Group}, Record: rec, Checked: true,
-		Repair: true, Reform: true, From: t.Entry.Shard,
-	}, func(_ bool, err error) { stored <- err })
-	err := <-stored
-	switch stall := v.stalls.of(t); {
-	case err == nil:
-		stall.stored()
-	case foci.KindOf(err) == foci.ReadOnly && stall.refused(time.Now()):
-		v.c.log.Warn("the conversion of erasure-coded records pauses until the backend accepts writes", "backend", v.b.ID().Short(), "err", err)
-	}
-	return err
-}
-
 // subjectOf describes a record for the machines of package coded.
 func (c *Coder) subjectOf(bucket string, id foci.ID, e *record.Entry) coded.Subject {
 	return coded.Subject{ID: id, Version: e.Version, Size: e.Size, Hash: e.Hash, Down: c.host.Peer().Down(bucket, id)}
@@ -286,18 +194,27 @@ func (c *Coder) survey(ctx context.Context, bucket string, s coded.Subject, sums
 	return m.Result(), ctx.Err()
 }
 
-// read gets a shard or a full copy in the recovery traffic class. Unless it fails, the caller must release the bodies when it has used the record.
-func (c *Coder) read(ctx context.Context, bucket string, w coded.Want) (rec record.Record, bodies *peer.Bodies, err error) {
-	p, bodies := c.host.Peer(), new(peer.Bodies)
+// read gets a shard or a full copy in the recovery traffic class.
+func (c *Coder) read(ctx context.Context, bucket string, w coded.Want) (*record.Record, error) {
+	p := c.host.Peer()
+	cfg, err := p.Config(bucket, w.ID, foci.Quorum, p.Now()+requestTimeout)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Hedge = max(cfg.Hedge, minHedge)
+	bodies := new(peer.Bodies)
 	bodies.Hold()
-	op := peer.Op{ID: w.ID, Bucket: bucket, Class: foci.Recovery, Deadline: p.Now() + requestTimeout, Bodies: bodies}
-	err = p.ReadCoded(ctx, bucket, w, op, func(r *coded.Read) (err error) {
+	defer bodies.Release()
+	op := peer.Op{ID: w.ID, Bucket: bucket, Class: foci.Recovery, Deadline: cfg.Deadline, Bodies: bodies}
+	var rec record.Record
+	err = p.RunCoded(ctx, cfg, w, op, func(r *coded.Read) (err error) {
 		c.repairWrongShards(ctx, r)
 		rec, err = r.Record()
 		return err
 	})
 	if err != nil {
-		bodies.Release()
+		return nil, err
 	}
-	return rec, bodies, err
+	rec.Payload = bytes.Clone(rec.Payload) // The payload may be part of a body.
+	return &rec, nil
 }

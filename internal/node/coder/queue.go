@@ -1,8 +1,9 @@
 package coder
 
 import (
-	"bytes"
+	"cmp"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 )
 
 const (
-	maxQueued = 32 << 10 // maxQueued limits the records in a backend's queue. Missing stubs may use twice as many places.
+	maxQueued = 32 << 10 // maxQueued is the capacity of a backend's queue.
 
 	// settleTime is the delay before a new full copy is shrunk. By then the write has usually reached all groups.
 	settleTime  = time.Second
@@ -29,6 +30,8 @@ type key struct {
 // queued is a record in a queue.
 type queued struct {
 	store.HeldRecord
+	arrival uint64 // arrival numbers the records in the order in which they were added, which is the order of the log.
+	isSwept bool   // isSwept reports that a sweep has listed the record.
 	due     time.Time
 	delay   time.Duration // delay is the pause after the last attempt, or 0 before the first attempt.
 	outcome outcome       // outcome is the result of the last attempt.
@@ -36,101 +39,94 @@ type queued struct {
 
 // queue lists the records of one backend whose form may have to change.
 //
-// If the records do not all fit into the queue, each scan of the index lists one window of IDs, and the next scan lists the following window. Stuck
-// records therefore cannot keep other records out. A sweep is a series of scans whose windows cover all IDs.
+// Every record of a sweep gets one attempt. If the queue is over its capacity, a record whose attempt fails is dropped, and is left
+// to the next sweep. Stuck records therefore cannot keep other records out.
 type queue struct {
+	capacity int // capacity limits the records that are new or have failed. Missing stubs may use twice as many places.
+
 	mu       sync.Mutex
 	records  map[key]*queued
-	unlisted map[string]Backlog // unlisted counts the records that did not fit, by bucket.
-	stamp    string             // stamp identifies the layout of the last complete scan; see [stampOf].
+	arrivals uint64
+	untried  int // untried counts the swept records that have had no attempt.
 
-	window window
-	// unfinished holds the buckets that may have records to convert with IDs below the window. It is emptied when a sweep begins.
-	unfinished map[string]bool
-	beyond     map[string]bool // beyond holds the buckets that have records to convert with IDs above the window.
+	stamp      string             // stamp identifies the layout for which the sweep has counted its records; see [stampOf].
+	isSweeping bool               // isSweeping reports that the sweep has further records.
+	unswept    map[string]Backlog // unswept counts those records by bucket.
+	dropped    map[string]Backlog // dropped counts the records that did not fit. It has an entry for each bucket that needs another sweep.
 }
 
-// window is the range of IDs that one scan lists.
-type window struct {
-	after   foci.ID // after is the highest ID below the window.
-	through foci.ID // through is the highest ID whose records are all listed.
-	latest  foci.ID // latest is the ID of the last record that the scan has offered.
-}
-
-// reset empties the queue, so that the next scan begins a sweep.
-func (q *queue) reset() { q.beginScan("") }
-
-// beginScan empties the queue before a scan. The scan continues the sweep if the previous scan had the same stamp.
-func (q *queue) beginScan(stamp string) {
+// beginSweep empties the queue.
+func (q *queue) beginSweep() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	var after foci.ID
-	if q.stamp == stamp && stamp != "" && len(q.beyond) > 0 {
-		after = q.window.through
-		for _, r := range q.records {
-			q.unfinished[r.Bucket] = q.unfinished[r.Bucket] || r.outcome != ignored
+	q.records, q.untried, q.stamp, q.isSweeping = map[key]*queued{}, 0, "", true
+	q.unswept, q.dropped = map[string]Backlog{}, map[string]Backlog{}
+}
+
+// count notes a record that the sweep is going to list.
+func (q *queue) count(r *store.HeldRecord) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.unswept[r.Bucket] = q.unswept[r.Bucket].with(&queued{HeldRecord: *r})
+}
+
+// swept adds the next records of a sweep that has finished counting. isLast reports the end of the sweep.
+func (q *queue) swept(stamp string, page []store.HeldRecord, isLast bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for i := range page {
+		r := &queued{HeldRecord: page[i], isSwept: true}
+		left, listed := q.unswept[r.Bucket], Backlog{}.with(r)
+		q.unswept[r.Bucket] = Backlog{Records: max(0, left.Records-listed.Records), Bytes: max(0, left.Bytes-listed.Bytes)}
+		if r.Bucket != "" {
+			q.put(r)
+		} else if !r.Entry.Shard.IsFull() { // The scrub replaces a record whose head is unreadable.
+			q.drop(r)
 		}
-	} else {
-		q.unfinished = map[string]bool{}
 	}
-	q.window = window{after, after, after}
-	q.records, q.unlisted, q.beyond, q.stamp = map[key]*queued{}, map[string]Backlog{}, map[string]bool{}, ""
-}
-
-// scanned notes that a scan is complete.
-func (q *queue) scanned(stamp string) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.stamp = stamp
-}
-
-// offer lists or counts a record that a scan has found. A scan must offer its records in ID order.
-func (q *queue) offer(r store.HeldRecord, due time.Time) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	w := &q.window
-	switch below := bytes.Compare(r.ID[:], w.after[:]) <= 0; {
-	case r.Bucket == "": // The scrub replaces a record whose head is unreadable.
-		q.put(r, due, 0)
-	case below && r.Entry.Shard.Form == record.FormMissing: // A missing shard does not wait for the next sweep.
-		q.put(r, due, maxQueued/2)
-	case below:
-		q.put(r, due, 0)
-	default:
-		if r.ID != w.latest && len(q.beyond) == 0 {
-			w.through, w.latest = w.latest, r.ID
-		}
-		if !q.put(r, due, limitFor(&r)) {
-			q.beyond[r.Bucket] = true
-		}
+	q.stamp, q.isSweeping = stamp, !isLast
+	if isLast {
+		clear(q.unswept)
 	}
 }
 
 // add lists or counts a record that has just been stored.
-func (q *queue) add(r store.HeldRecord, due time.Time) {
+func (q *queue) add(held store.HeldRecord, due time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.put(r, due, limitFor(&r)) {
-		q.unfinished[r.Bucket] = true
+	r := &queued{HeldRecord: held, due: due}
+	if q.records[r.key()] == nil && len(q.records) >= q.limitFor(r) {
+		q.drop(r)
+	} else {
+		q.put(r)
 	}
 }
 
-func limitFor(r *store.HeldRecord) int {
+func (r *queued) key() key { return key{r.ID, r.Entry.Version} }
+
+func (q *queue) limitFor(r *queued) int {
 	if r.Entry.Shard.Form == record.FormMissing {
-		return 2 * maxQueued
+		return 2 * q.capacity
 	}
-	return maxQueued
+	return q.capacity
 }
 
-// put lists a record if the queue is shorter than limit, and otherwise counts the record. It reports whether the record is listed.
-func (q *queue) put(r store.HeldRecord, due time.Time, limit int) bool {
-	k := key{r.ID, r.Entry.Version}
-	if q.records[k] == nil && len(q.records) >= limit {
-		q.unlisted[r.Bucket] = q.unlisted[r.Bucket].with(&queued{HeldRecord: r})
-		return false
+func (q *queue) put(r *queued) {
+	if old := q.records[r.key()]; old != nil && old.isSwept {
+		q.untried--
 	}
-	q.records[k] = &queued{HeldRecord: r, due: due}
-	return true
+	if r.isSwept {
+		q.untried++
+	}
+	q.arrivals++
+	r.arrival, q.records[r.key()] = q.arrivals, r
+}
+
+// drop leaves a record that is not in the queue to the next sweep.
+func (q *queue) drop(r *queued) {
+	if r.outcome != ignored {
+		q.dropped[r.Bucket] = q.dropped[r.Bucket].with(r)
+	}
 }
 
 func (b Backlog) with(r *queued) Backlog {
@@ -143,7 +139,8 @@ func (b Backlog) with(r *queued) Backlog {
 	return b
 }
 
-// take returns the records that are due, or all records if hurry is true. It also returns the earliest due time of the remaining records.
+// take returns the records that are due, or all records if hurry is true. The records without an attempt come first, and
+// each part is in log order. take also returns the earliest due time of the remaining records.
 func (q *queue) take(now time.Time, hurry bool) (due []*queued, next time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -158,6 +155,9 @@ func (q *queue) take(now time.Time, hurry bool) (due []*queued, next time.Time) 
 			next = r.due
 		}
 	}
+	slices.SortFunc(due, func(a, b *queued) int {
+		return cmp.Or(cmp.Compare(min(a.delay, 1), min(b.delay, 1)), cmp.Compare(a.arrival, b.arrival))
+	})
 	return due, next
 }
 
@@ -165,38 +165,45 @@ func (q *queue) take(now time.Time, hurry bool) (due []*queued, next time.Time) 
 func (q *queue) attempted(r *queued, o outcome, now time.Time) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	k := key{r.ID, r.Entry.Version}
-	switch {
-	case q.records[k] != r:
+	if q.records[r.key()] != r {
 		return
-	case o == done:
-		delete(q.records, k)
-	case o == ignored:
-		r.delay = ignoreDelay
-	default:
-		r.delay = backoff.Policy{First: settleTime, Max: maxDelay}.Next(r.delay)
 	}
-	r.outcome, r.due = o, now.Add(r.delay)
+	if r.isSwept {
+		r.isSwept = false
+		q.untried--
+	}
+	r.outcome, r.delay = o, backoff.Policy{First: settleTime, Max: maxDelay}.Next(r.delay)
+	if o == ignored {
+		r.delay = ignoreDelay
+	}
+	r.due = now.Add(r.delay)
+	switch {
+	case o == done:
+		delete(q.records, r.key())
+	case len(q.records)-q.untried > q.limitFor(r):
+		delete(q.records, r.key())
+		q.drop(r)
+	}
 }
 
-// state reports whether the last scan was made for the given stamp, and whether another scan would find records that are worth trying.
-func (q *queue) state(stamp string) (scanned, exhausted bool) {
+// state returns the number of swept records that have had no attempt, and reports whether any record is left to another sweep.
+func (q *queue) state() (untried int, hasDropped bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, r := range q.records {
-		if r.delay == 0 && len(q.records) > maxQueued/2 {
-			return q.stamp == stamp, false
-		}
-	}
-	return q.stamp == stamp, len(q.unlisted) > 0 || len(q.unfinished) > 0
+	return q.untried, len(q.dropped) > 0
 }
 
-// backlog returns the remaining work by bucket, and reports whether the last scan was made for the given stamp.
-func (q *queue) backlog(stamp string) (all map[string]Backlog, scanned bool) {
+// backlog returns the remaining work by bucket, and reports whether a sweep has counted it for the given stamp.
+func (q *queue) backlog(stamp string) (all map[string]Backlog, counted bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	all = map[string]Backlog{}
-	maps.Copy(all, q.unlisted)
+	maps.Copy(all, q.dropped)
+	for bucket, left := range q.unswept {
+		b := all[bucket]
+		b.Records, b.Bytes = b.Records+left.Records, b.Bytes+left.Bytes
+		all[bucket] = b
+	}
 	delete(all, "")
 	for _, r := range q.records {
 		all[r.Bucket] = all[r.Bucket].with(r)
@@ -208,11 +215,15 @@ func (q *queue) backlog(stamp string) (all map[string]Backlog, scanned bool) {
 func (q *queue) isExpanded(bucket, stamp string) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	_, hasDropped := q.dropped[bucket]
+	_, hasUnreadable := q.dropped[""]
+	if q.stamp != stamp || q.isSweeping || hasDropped || hasUnreadable {
+		return false
+	}
 	for _, r := range q.records {
 		if r.Bucket == bucket && r.outcome != ignored {
 			return false
 		}
 	}
-	_, unreadable := q.unlisted[""]
-	return q.stamp == stamp && !q.unfinished[bucket] && !q.beyond[bucket] && !unreadable
+	return true
 }

@@ -10,8 +10,6 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -56,19 +54,16 @@ func TestRefusedResultIsThrottledAndStalls(t *testing.T) {
 		t.Fatal(err)
 	}
 	charged := false
-	v := converter{c: New(nil, log), b: b, stalls: new(stalls), pace: b.Device().NewTask(pace.Normal, func() int64 {
+	v := converter{c: New(nil, log), b: b, stalls: new(stalls), reading: b.Device().NewTask(pace.Normal, nil), pace: b.Device().NewTask(pace.Normal, func() int64 {
 		charged = true
 		return 0
 	})}
-	scheme := &erasure.Scheme{Code: record.Code{Data: 2, Parity: 1}, Groups: []foci.Group{1, 2, 3}, State: erasure.Coding}
-	shrink := &task{
-		HeldRecord: store.HeldRecord{ID: full.ID, Bucket: "bucket", Entry: full.Entry},
-		replica:    erasure.Replica{Group: 1}, census: &erasure.Census{Scheme: scheme}, action: erasure.Shrink,
-	}
+	got := done
 	isFull.Store(true)
 	began := time.Now()
-	if _, err := v.act(t.Context(), shrink); foci.KindOf(err) != foci.ReadOnly {
-		t.Fatalf("shrinking on a full disk: %v, want read only", err)
+	v.carryOut(t.Context(), []*task{shrinking(store.HeldRecord{ID: full.ID, Bucket: "bucket", Entry: full.Entry}, func(o outcome) { got = o })})
+	if got != waiting {
+		t.Fatalf("shrinking on a full disk has the outcome %d, want waiting", got)
 	}
 	if !charged {
 		t.Error("the failed attempt has bypassed the rate limit")

@@ -1,6 +1,7 @@
 package coder
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -18,25 +19,25 @@ import (
 
 const (
 	proposeTimeout = 10 * time.Second
-	minPause       = 200 * time.Millisecond // minPause is the shortest time between two rounds, so that a round handles many records.
-	scanIdleRatio  = 10                     // scanIdleRatio times the duration of a scan is the pause before the next scan under the same layout.
+	minPause       = 200 * time.Millisecond // minPause lets new records gather between two rounds, so that a round handles many records.
+	roundTime      = 3 * time.Second        // roundTime is the time after which a round stops sweeping or shrinking, to look at the layout and at new stubs.
 )
 
 // worker converts the records of one backend.
 type worker struct {
 	converter
-	queue queue
-	woken chan struct{}
-	hurry atomic.Bool // hurry ends the delays of all waiting records.
-
-	// nextScan is the earliest time for another scan under the same layout. Only the worker's goroutine uses it.
-	nextScan time.Time
+	queue   queue
+	sweeper sweeper
+	woken   chan struct{}
+	hurry   atomic.Bool // hurry ends the delays of all waiting records.
 }
 
 // newWorker returns the worker of a backend. The caller must hold c.mu.
 func newWorker(c *Coder, b *store.Backend) *worker {
 	w := &worker{converter: c.newConverter(b), woken: make(chan struct{}, 1)}
-	w.queue.reset()
+	w.queue.capacity = maxQueued
+	w.sweeper = sweeper{queue: &w.queue, forms: b.Forms(), turns: w.reading}
+	w.sweeper.reset()
 	return w
 }
 
@@ -71,6 +72,9 @@ func (w *worker) run(ctx context.Context) {
 	})
 	for w.c.isCurrent(w) {
 		next := w.round(ctx)
+		if next.IsZero() && ctx.Err() == nil {
+			continue
+		}
 		select {
 		case <-ctx.Done():
 			return
@@ -85,11 +89,12 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// round scans the index if necessary, and converts the records that are due. It returns the time of the next round.
+// round continues the sweep, and converts the records that are due. It returns the time of the next round, or the zero time
+// if that round should follow at once.
 func (w *worker) round(ctx context.Context) (next time.Time) {
 	l, id, trusted := w.c.host.Layout(), w.b.ID(), false
 	if !l.HasErasure() && !w.b.Forms().HasShards() {
-		w.queue.reset()
+		w.sweeper.reset()
 		return time.Now().Add(maxDelay)
 	}
 	w.c.host.Own(func(_ *layout.Backend, b *store.Backend) { trusted = trusted || b == w.b })
@@ -97,16 +102,16 @@ func (w *worker) round(ctx context.Context) (next time.Time) {
 		return time.Now().Add(pollEvery)
 	}
 	stamp := stampOf(l, id)
-	if scanned, exhausted := w.queue.state(stamp); !scanned || exhausted && time.Now().After(w.nextScan) {
-		if err := w.scan(ctx, l, stamp); err != nil {
-			w.c.log.Debug("cannot list the records to convert", "backend", id.Short(), "err", err)
-			return time.Now().Add(maxDelay / 10)
-		}
-		w.queue.scanned(stamp)
+	if err := w.sweep(ctx, l, stamp); err != nil {
+		w.c.log.Debug("cannot list the records to convert", "backend", id.Short(), "err", err)
+		return time.Now().Add(roundTime)
 	}
 	due, next := w.queue.take(time.Now(), w.hurry.Swap(false))
 	w.convertDue(ctx, due)
-	if _, exhausted := w.queue.state(stamp); !w.reportExpansions(ctx, stamp) || len(due) > 0 || exhausted {
+	switch untried, hasDropped := w.queue.state(); {
+	case w.sweeper.sweep != nil || untried > 0:
+		return time.Time{}
+	case !w.reportExpansions(ctx, stamp) || len(due) > 0 || hasDropped:
 		return time.Now().Add(pollEvery / 2)
 	}
 	return next
@@ -124,11 +129,9 @@ func (w *worker) convertDue(ctx context.Context, due []*queued) {
 		}
 	}
 	w.convert(ctx, stubs, anySpare)
-	began := time.Now()
-	for batch := range slices.Chunk(others, 64) {
-		if time.Since(began) > maxDelay/10 { // The next round looks at the layout and at new stubs first.
-			return
-		}
+	for began := time.Now(); len(others) > 0 && time.Since(began) < roundTime; {
+		batch := nextCensus(others)
+		others = others[len(batch):]
 		w.convert(ctx, batch, anySpare)
 	}
 }
@@ -153,63 +156,50 @@ func serves(l *layout.Snapshot, lb *layout.Backend, id foci.ID) bool {
 	return owner == lb.ID && !l.Merging(lb.Group, id.Prefix())
 }
 
-// scan fills the queue from the index.
-func (w *worker) scan(ctx context.Context, l *layout.Snapshot, stamp string) error {
+// sweep begins a sweep if one is due, and adds the sweep's next records to the queue.
+func (w *worker) sweep(ctx context.Context, l *layout.Snapshot, stamp string) error {
+	if !w.sweeper.isDue(stamp, time.Now()) {
+		return w.sweeper.advance(ctx)
+	}
 	if err := w.b.Adopt(l.Epoch, l.OwnedSince); err != nil && foci.KindOf(err) != foci.ReadOnly { // Adopt waits for the writes of older layouts.
 		return err
 	}
-	began, lb := time.Now(), l.Backend(w.b.ID())
+	lb := l.Backend(w.b.ID())
 	if lb == nil {
 		return foci.Errorf(foci.NotReady, "the backend has left the layout")
 	}
-	w.queue.beginScan(stamp)
-	err := eachPage(ctx, w.b, mayHaveWork(l, lb.Group), func(page []store.HeldRecord) error {
-		for _, r := range page {
-			if r.Bucket == "" && !r.Entry.Shard.IsFull() && serves(l, lb, r.ID) || r.Bucket != "" && w.hasWork(l, &r) {
-				w.queue.offer(r, began)
-			}
+	mayHaveWork := mayHaveWork(l, lb.Group)
+	w.sweeper.begin(stamp, func(r *store.HeldRecord) bool {
+		if r.Bucket == "" {
+			return mayHaveWork(&r.Entry) && serves(l, lb, r.ID)
 		}
-		return nil
+		return w.hasWork(l, r)
 	})
-	w.nextScan = time.Now().Add(max(scanIdleRatio*time.Since(began), maxDelay/10))
-	return err
+	return w.sweeper.advance(ctx)
 }
 
-// mayHaveWork returns a filter for index entries. The filter must work without the bucket's name, which an entry lacks. In a steady state the filter
-// rejects all shards, so that a scan need not read their heads.
+// mayHaveWork returns a filter for the records whose bucket is unknown. In a steady state the filter rejects all shards
+// of chunks, so that a sweep need not read their heads.
 func mayHaveWork(l *layout.Snapshot, g foci.Group) func(*record.Entry) bool {
-	var shrinks, expands bool
+	var expands bool
+	var lowest, highest uint32 // These are the thresholds of the buckets that are coding, or zero.
 	fitting := map[record.Shard]bool{}
 	for name := range l.Buckets {
-		if s := l.SchemeOf(name); s != nil {
-			shrinks, expands = shrinks || s.IsCoding(), expands || len(s.Keep) > 0
-			fitting[s.ShardOf(g)] = true
+		s := l.SchemeOf(name)
+		if s == nil {
+			continue
+		}
+		expands, fitting[s.ShardOf(g)] = expands || len(s.Keep) > 0, true
+		if s.IsCoding() && !s.ShardOf(g).IsFull() {
+			lowest, highest = min(cmp.Or(lowest, s.Threshold()), s.Threshold()), max(highest, s.Threshold())
 		}
 	}
 	return func(e *record.Entry) bool {
 		if e.Shard.IsFull() {
-			return shrinks
+			return lowest > 0 && e.IsCodedAbove(lowest)
 		}
-		return expands || !fitting[e.Shard]
+		return expands || !fitting[e.Shard] || !e.IsCodedAbove(highest)
 	}
-}
-
-// eachPage calls f with the records of a backend that the want function selects.
-func eachPage(ctx context.Context, b *store.Backend, want func(*record.Entry) bool, f func([]store.HeldRecord) error) error {
-	for after, more := (foci.ID{}), true; more; {
-		var page []store.HeldRecord
-		var err error
-		if page, after, more, err = b.Forms().Scan(after, want); err == nil {
-			err = f(page)
-		}
-		if err != nil {
-			return err
-		}
-		if ctx.Err() != nil {
-			return context.Cause(ctx)
-		}
-	}
-	return nil
 }
 
 // reportExpansions records in the layout which buckets the backend has expanded. It returns false if a proposal has failed.

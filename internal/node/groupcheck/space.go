@@ -64,15 +64,16 @@ func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, sur
 	}
 	isRaised := raisesMinSize(l, next, p.Bucket)
 	if scheme != nil && scheme.State == erasure.Expanding || isRaised { // A shard's space is freed only later, by compaction.
-		p.BytesPerGroup = replicaSize(l, p.Target, survey, func(b status.BackendSurvey) uint64 {
+		expanded := func(b status.BackendSurvey) uint64 {
 			if isRaised {
 				return b.Coded - min(b.Coded, b.Codable)
 			}
 			return b.Coded
-		})
+		}
+		p.BytesPerGroup = replicaSize(l, p.Target, survey, expanded)
 		for _, g := range p.Target {
 			for o := range l.Ring.Shares(g) {
-				add(o, survey[o.Backend].Coded)
+				add(o, expanded(survey[o.Backend]))
 			}
 		}
 	}

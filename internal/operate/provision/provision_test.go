@@ -1,6 +1,7 @@
 package provision_test
 
 import (
+	"cmp"
 	"log/slog"
 	"sync"
 	"testing"
@@ -23,8 +24,10 @@ type fixture struct {
 	users account.Users
 }
 
-func start(t *testing.T) fixture {
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
+func start(t *testing.T) fixture { return startGroups(t, 1) }
+
+func startGroups(t *testing.T, groups int) fixture {
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,6 +154,24 @@ func TestBuckets(t *testing.T) {
 	}
 	if exists, err := f.users.BucketExists(ctx, "scratch"); exists || err != nil {
 		t.Errorf("the removed bucket exists: %v, %v", exists, err)
+	}
+}
+
+func TestErasureMinSize(t *testing.T) {
+	t.Parallel()
+	f := startGroups(t, 3)
+	declare := func(b provision.Bucket) provision.Declaration {
+		return provision.Declaration{Buckets: []provision.Bucket{b}}
+	}
+	if err := f.try(declare(provision.Bucket{Name: "plain", ErasureMinSize: 16 << 10})); !provision.IsRefusal(err) {
+		t.Errorf("a minimum size for a replicated bucket returns %v", err)
+	}
+	f.must(f.cl.SetDefaultErasure(t.Context(), "2+1", nil, client.GroupOptions{AcceptLowerRedundancy: true}))
+	for _, b := range []provision.Bucket{{Name: "photos", ErasureMinSize: 16 << 10}, {Name: "photos"}} {
+		f.apply(declare(b))
+		if e := f.cl.Bucket("photos").Erasure; e == nil || e.MinSize != cmp.Or(int64(b.ErasureMinSize), 256<<10) {
+			t.Errorf("the declaration %+v gives the code %+v", b, e)
+		}
 	}
 }
 

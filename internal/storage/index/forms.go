@@ -16,6 +16,9 @@ var (
 	metaReplaced = []byte{rowMeta, 'y'}
 )
 
+// RowHasName reports whether [Index.NamedObjects] returns the name of a record's object.
+func RowHasName(r *record.Record) bool { return r.Op != record.OpChunk && fitsObjectRow(r.Name) }
+
 // FormUsage counts the live shards and stubs of a bucket. Each field that ends in Size is the content
 // size of the counted records. ShardBytes is the length of the shards' stored payloads.
 type FormUsage struct {

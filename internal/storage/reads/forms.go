@@ -1,7 +1,6 @@
 package reads
 
 import (
-	"bytes"
 	"cmp"
 	"strings"
 	"sync/atomic"
@@ -144,40 +143,6 @@ func (f *Forms) shardSum(id *foci.ID, at *index.Placed) (sum record.Hash, err er
 	return sum, nil
 }
 
-// ScanStep is the number of index rows after which a page of [Forms.Scan] ends. A page includes all
-// records of its last object.
-const ScanStep = 4096
-
-// Scan returns one page of records in ID order, starting above the ID after. It calls want for each live codable
-// record, and for each shard and stub in an object's history. It returns the records for which
-// want reports true, and omits placeholders. If more is true, pass next to another call.
-//
-// Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (f *Forms) Scan(after foci.ID, want func(e *record.Entry) bool) (found []HeldRecord, next foci.ID, more bool, err error) {
-	if err := f.reader.Enter(); err != nil {
-		return nil, after, false, err
-	}
-	defer f.reader.Leave()
-	s := formScan{index: f.reader.Index(), want: func(e *record.Entry) bool { return isConvertible(e) && want(e) }}
-	last := foci.ID(bytes.Repeat([]byte{0xff}, len(after)))
-	err = s.index.NamedObjects(after, last, func(id foci.ID, name []byte, row *index.Summary) bool {
-		if next = id; id != after {
-			s.object(&id, name, row)
-		}
-		more = s.rows >= ScanStep
-		return !more && s.err == nil
-	})
-	if err = cmp.Or(err, s.err); err != nil {
-		return nil, after, false, err
-	}
-	for i := range s.found {
-		if r := &s.found[i]; r.Bucket == "" {
-			r.Bucket = f.bucketOf(r)
-		}
-	}
-	return s.found, next, more, nil
-}
-
 // bucketOf reads a record's bucket from its head. It returns "" if that fails.
 func (f *Forms) bucketOf(r *HeldRecord) (bucket string) {
 	_ = reader.RetryIfMoved(func() error {
@@ -194,25 +159,16 @@ func (f *Forms) bucketOf(r *HeldRecord) (bucket string) {
 	return bucket
 }
 
-// formScan collects a page of [Forms.Scan].
+// formScan reads the records of objects from the index.
 type formScan struct {
 	index *index.Index
-	want  func(*record.Entry) bool
-	found []HeldRecord
-	rows  int
 	err   error
 }
 
-// object offers the records of one object. name is the name from [index.Index.NamedObjects].
-func (s *formScan) object(id *foci.ID, name []byte, row *index.Summary) {
-	s.eachRecord(id, row, func(at *index.Placed) bool {
-		mayBeHistory := !at.Entry.Shard.IsFull() && at.Entry.Op != record.OpChunk // A freed chunk is never read.
-		if s.rows++; at.Entry.IsCodable() && (mayBeHistory || s.isLive(id, row, at)) && s.want(&at.Entry) {
-			bucket, _, _ := bytes.Cut(name, []byte{0})
-			s.found = append(s.found, HeldRecord{ID: *id, Bucket: string(bucket), Entry: at.Entry})
-		}
-		return true
-	})
+// isOffered reports whether a [Sweep] may select a record. row is the row of the record's object.
+func (s *formScan) isOffered(id *foci.ID, row *index.Summary, at *index.Placed) bool {
+	mayBeHistory := !at.Entry.Shard.IsFull() && at.Entry.Op != record.OpChunk // A freed chunk is never read.
+	return isConvertible(&at.Entry) && (mayBeHistory || s.isLive(id, row, at))
 }
 
 // eachRecord calls yield once for each record of an object, until yield returns false.

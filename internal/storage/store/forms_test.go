@@ -302,17 +302,6 @@ func TestShrinkingUsesReserve(t *testing.T) {
 	wantKind(t, err, foci.ReadOnly)
 }
 
-// scanAll returns every record that Scan offers.
-func scanAll(t *testing.T, b *Backend) (all []reads.HeldRecord, pages int) {
-	t.Helper()
-	for after, more := (foci.ID{}), true; more; pages++ {
-		page, next, hasMore, err := b.Forms().Scan(after, func(*record.Entry) bool { return true })
-		noError(t, err)
-		all, after, more = append(all, page...), next, hasMore
-	}
-	return all, pages
-}
-
 func TestScanOfForms(t *testing.T) {
 	t.Parallel()
 	b := open(t, testOptions(vfs.NewCrashable()))
@@ -325,14 +314,16 @@ func TestScanOfForms(t *testing.T) {
 	freed, freeing := codableChunk(1, 1), storetest.Chunk(1, 1, 2, nil)
 	storeAll(t, b, inForm(&freed, secondShard), freeing)
 	versionModel{}.inherit(t, b, slices.Concat(offered, []record.Record{oldFull, erased, versionAfter(2, 3, nil), erasureOf(&erased, false)})...)
-	all, pages := scanAll(t, b)
-	for _, r := range offered {
-		if !slices.Contains(all, reads.HeldRecord{ID: r.ID, Bucket: r.Name.Bucket, Entry: r.Entry}) {
-			t.Errorf("version %v of %v is not offered", r.Version, r.Name)
+	for _, maxHeld := range []int{1, len(offered)} {
+		all := finishSweep(t, sweepOfAll(b, maxHeld))
+		for _, r := range offered {
+			if !slices.Contains(all, reads.HeldRecord{ID: r.ID, Bucket: r.Name.Bucket, Entry: r.Entry}) {
+				t.Errorf("version %v of %v is not offered", r.Version, r.Name)
+			}
 		}
-	}
-	if len(all) != len(offered) || pages != 2 {
-		t.Errorf("%d records on %d pages, want %d on 2", len(all), pages, len(offered))
+		if len(all) != len(offered) {
+			t.Errorf("%d records with room for %d, want %d", len(all), maxHeld, len(offered))
+		}
 	}
 	if held := inspect(t, b, &oldShard); !held.Replaced || held.Unknown || inspect(t, b, &current).Replaced {
 		t.Errorf("a replaced record is inspected as %+v", held)

@@ -21,6 +21,12 @@ type (
 	Content = reads.Content
 	// HeldRecord identifies a stored record.
 	HeldRecord = reads.HeldRecord
+	// Forms lists and reads records in their stored forms.
+	Forms = reads.Forms
+	// Sweep lists records in log order.
+	Sweep = reads.Sweep
+	// SweepOptions configures a [Sweep].
+	SweepOptions = reads.SweepOptions
 	// FormUsage counts the live shards and stubs of a bucket.
 	FormUsage = reads.FormUsage
 	// Need says how much a record still matters to readers.

@@ -103,6 +103,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	if feeds {
 		c.following = newMirror()
 	}
+	c.coding.resizes = c.codes && seed%Swaps >= MinSizes
 	first := c.firstLayout()
 	c.layouts = map[foci.Epoch]*layout{1: first}
 	c.drawRates()

@@ -15,9 +15,12 @@ import (
 
 var acceptLowRedundancy = strings.Fields("bucket set sealed --accept-low-redundancy")
 
+var createSmallShards = strings.Fields("bucket create album --erasure 2+1 --erasure-min-size 16KiB --yes")
+
 // refusesAutonomy checks that a cluster below level 4 stores none of that level's fields.
 func (c *cluster) refusesAutonomy(current string, u user) {
 	c.refuses(current, unfinalized, acceptLowRedundancy...)
+	c.refuses(current, unfinalized, createSmallShards...)
 	c.refuses(current, unfinalized, c.startWebhook()...)
 	if c.marksNewTags(u) {
 		c.t.Error("new tags are marked before the upgrade is finalized")

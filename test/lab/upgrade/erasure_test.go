@@ -44,3 +44,29 @@ func refusesCodedBuckets(t *testing.T, old release, current string) {
 		must(t, same(c.run(old.binary, nil, "get", key), content))
 	}
 }
+
+// readsSmallShards checks that the commands and the gateway of an old release, which cannot see a bucket's minimum size, use
+// the small objects that the nodes store as shards.
+func readsSmallShards(t *testing.T, old release, current string) {
+	c := startRelease(t, release{has: old.has, binary: current})
+	alice := lines[user](t, c.run(old.binary, nil, "user", "add", "alice", "--json"))[0]
+	c.run(current, nil, createSmallShards...)
+	content := bytes.Repeat([]byte("a photo"), 5000)
+	c.run(old.binary, content, "put", "album/photo")
+	testwait.True(t, patience, "the object is stored as shards", func() bool {
+		return bytes.Contains(c.run(current, nil, "bucket", "stat", "album", "--json"), []byte(`"disk_per_byte":1.5`))
+	})
+	must(t, same(c.run(old.binary, nil, "get", "album/photo"), content))
+	r, err := c.sendTo(c.startGateway(old.binary), alice, "GET", "/album/photo", nil)
+	must(t, err)
+	must(t, same(r.body, content))
+
+	backup := filepath.Join(t.TempDir(), "backup")
+	c.run(old.binary, nil, "backup", backup)
+	restored := startRelease(t, release{has: old.has, binary: current})
+	restored.run(current, nil, "restore", backup)
+	must(t, same(restored.run(current, nil, "get", "album/photo"), content))
+
+	c.run(old.binary, []byte("!"), "append", "album/photo")
+	must(t, same(c.run(old.binary, nil, "get", "album/photo"), append(content, '!')))
+}

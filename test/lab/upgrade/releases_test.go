@@ -75,6 +75,7 @@ func scenarios(newest features) []scenario {
 		{"listing rows", only(recovery), all, fillsListingRows},
 		{"staying buckets", only(recovery), all, followsStayingBuckets},
 		{"erasure coding", only(protection), all, refusesCodedBuckets},
+		{"small shards", only(recovery), all, readsSmallShards},
 		{"format 2", only(protection), all, upgradesFileSystems},
 		{"format 2 with mounts", only(protection), all, fencesMounts},
 		{"encryption and object lock", only(fileSystems), all, usesProtection},

@@ -1,0 +1,155 @@
+package node_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+const smallSize = record.MinCodable + 1001 // smallSize is coded only in a bucket with a low minimum size.
+
+// resize converts the bucket "moving" to 4+2 with a minimum size, and waits for the end of the conversion.
+func (c *codedCluster) resize(minSize int64) {
+	c.t.Helper()
+	var p *client.GroupPlan
+	testwait.Until(c.t, regroupPatience, "the conversion begins", func() (err error) {
+		o := client.GroupOptions{ErasureMinSize: minSize, AcceptLowerRedundancy: true}
+		p, err = c.client.SetErasure(c.t.Context(), "moving", "4+2", sixGroups, o)
+		return err
+	})
+	c.finish(p)
+}
+
+// TestSmallObjectsConvert gives small objects with every feature shards, and then full copies again.
+func TestSmallObjectsConvert(t *testing.T) {
+	t.Parallel()
+	c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()
+	c.enableLock()
+	encrypted := client.PutOptions{Encryption: client.Encryption{Key: testcluster.NamedKey}}
+	c.put(moving("at the limit"), record.MinCodable, client.PutOptions{})
+	c.put(moving("versions"), smallSize, client.PutOptions{})
+	c.put(moving("versions"), smallSize, encrypted)
+	c.put(moving(strings.Repeat("long/", 20)), smallSize, client.PutOptions{})
+	held := c.put(moving("held"), smallSize, client.PutOptions{Lock: client.ObjectLock{LegalHold: true}})
+	before := c.listVersions()
+
+	c.resize(record.MinCodable)
+	if n := c.awaitForm(record.FormShard, sixGroups...); n != 4 || !slices.EqualFunc(before, c.listVersions(), sameVersion) {
+		t.Errorf("%d records are shards, want 4, or the versions have changed", n)
+	}
+	if _, err := c.session.DeleteVersion(ctx, held.name, held.id); !errors.Is(err, foci.Denied) {
+		t.Errorf("deleting the held version: %v, want denied", err)
+	}
+	c.without(func() {
+		c.verify()
+		c.verifyRanges()
+		want := append(bytes.Clone(c.want[held]), 1)
+		r, err := c.session.Update(ctx, held.name, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+			return append(bytes.Clone(old), 1), nil
+		})
+		c.must(nil, err)
+		c.want[storedVersion{held.name, r.VersionID}] = want
+	}, 0, 3)
+	c.must(c.client.Comparisons(ctx, true))
+	c.awaitForm(record.FormShard, sixGroups...)
+
+	c.resize(record.MinCoded)
+	c.awaitForm(record.FormFull, sixGroups...)
+	c.verify()
+}
+
+func sameVersion(a, b client.ObjectVersion) bool {
+	return fmt.Sprint(a.Key, a.VersionID, a.Size) == fmt.Sprint(b.Key, b.VersionID, b.Size)
+}
+
+// cachedDisk counts the work of a disk with read-ahead and a small cache. Concurrent requests arrive slightly out of
+// order, which the exact model of package diskcost would count as seeks.
+type cachedDisk struct {
+	mu              sync.Mutex
+	recent          []string // recent lists the blocks in the cache.
+	misses, flushes int
+}
+
+func (d *cachedDisk) count(op vfs.Op) error {
+	const blockBytes, blocks = 128 << 10, 4
+	if !strings.HasSuffix(op.Path, ".seg") {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	switch block := fmt.Sprint(op.Path, op.Offset/blockBytes); {
+	case op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData:
+		d.flushes++
+	case op.Kind == errorfs.OpFileReadAt && !slices.Contains(d.recent, block):
+		d.misses++
+		d.recent = append(d.recent[max(0, len(d.recent)+1-blocks):], block)
+	}
+	return nil
+}
+
+// take returns the counts since the last call.
+func (d *cachedDisk) take() (misses, flushes int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	misses, flushes, d.misses, d.flushes = d.misses, d.flushes, 0, 0
+	return misses, flushes
+}
+
+// TestRebuildDoesNotSeekForEachShard replaces the shards of one group by stubs, in the order of the log.
+func TestRebuildDoesNotSeekForEachShard(t *testing.T) {
+	t.Parallel()
+	const objects = 400
+	c := &codedCluster{movingCluster: newMovingCluster(t, len(sixGroups))}
+	var disks [6]cachedDisk
+	for i := range disks {
+		c.disks[i] = vfs.WithErrors(testcluster.Unsynced(vfs.NewCrashable()), disks[i].count)
+	}
+	c.segmentBytes = 64 << 20 // Compaction must not read the log meanwhile.
+	c.start(len(sixGroups), 0, client.BucketOptions{Groups: sixGroups, Erasure: "4+2", ErasureMinSize: record.MinCodable})
+	for i := range objects {
+		c.put(moving(fmt.Sprint(i)), smallSize, client.PutOptions{})
+	}
+	c.awaitForm(record.FormShard, sixGroups...)
+
+	b := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID)
+	b.Forms().Watch(func(store.HeldRecord) {}) // The coder finds the stubs only after the restart.
+	held, err := codableRecords(b)
+	c.must(nil, err)
+	for _, h := range held {
+		shard, err := b.Forms().Read(h.ID, h.Entry.Version)
+		c.must(nil, err)
+		c.must(storetest.PutStore(b, &wire.Store{
+			Target: wire.Target{Epoch: c.Nodes[0].Layout().Epoch, Group: 1}, Record: shard.Stub(record.FormMissing), Repair: true, Reform: true, From: shard.Shard,
+		}))
+	}
+	c.without(func() {
+		for i := range disks {
+			disks[i].take()
+		}
+	}, 0)
+	c.awaitForm(record.FormShard, sixGroups...)
+	for i := range disks {
+		misses, flushes := disks[i].take()
+		t.Logf("disk %d: %d reads that miss the cache, %d flushes", i, misses, flushes)
+		if i > 0 && misses > objects/4 || flushes > objects/8 {
+			t.Errorf("rebuilding %d shards costs disk %d %d reads that miss the cache, and %d flushes", objects, i, misses, flushes)
+		}
+	}
+	c.without(c.verify, 1, 2)
+}

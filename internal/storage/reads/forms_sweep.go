@@ -1,0 +1,297 @@
+package reads
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/segment"
+)
+
+const (
+	// ScanStep is the number of index rows after which a step of a [Sweep] ends. A step includes all records of its last object.
+	ScanStep = 4096
+	// minWalked is the number of records from which a walk over a segment's heads is cheaper than a seek for each head.
+	minWalked = 8
+	// maxScans limits the index scans of one sweep.
+	maxScans = 8
+)
+
+// SweepOptions configures a [Sweep].
+type SweepOptions struct {
+	// Want selects records among the live codable records, and the shards and stubs in an object's history. The index lacks the
+	// bucket of a chunk and of a long name. Want then gets an empty Bucket, and is called again when the bucket is known.
+	Want func(*HeldRecord) bool
+	// Count, unless it is nil, is called for each selected record before the first record is returned.
+	Count func(*HeldRecord)
+	// MaxHeld limits the records that the sweep keeps in memory, and thus the records of one step. It must be positive.
+	MaxHeld int
+}
+
+// Sweep lists records in log order, so that their conversion reads the disks nearly sequentially. Segments with stubs come first.
+// The work grows in proportion to the number of records, and has these steps:
+//
+//  1. Scan the index, and note the selected records of each segment. If they exceed MaxHeld, note only their range of offsets.
+//  2. Read the unknown buckets from the segments' heads.
+//  3. Return the noted records of each segment, or else walk its heads and look each selected head up in the index.
+//  4. If compaction or damage has cut a walk short, repeat the steps for that segment and for the new end of the log.
+//
+// A sweep returns every record that is selected from its start to its end, and may return a record twice. It omits placeholders.
+// A Sweep is not safe for concurrent use, and holds no files between steps.
+type Sweep struct {
+	forms *Forms
+	opts  SweepOptions
+
+	scans    int                      // scans counts the scans that have begun.
+	covers   func(uint64) bool        // covers reports whether the scan includes a segment.
+	tail     uint64                   // tail is the open segment at the start of the scan.
+	after    foci.ID                  // after is the position of the scan.
+	found    map[uint64]*sweptRecords // found is nil unless a scan is running.
+	selected int                      // selected counts the records that the scan has selected.
+
+	segments []*sweptRecords // segments lists the segments that step 3 has yet to return.
+	named    int             // named counts the leading segments for which step 2 is complete.
+	cut      map[uint64]bool // cut holds the segments whose walk was cut short.
+}
+
+// sweptRecords describes the selected records of one segment.
+type sweptRecords struct {
+	number   uint64
+	from, to uint32 // from is the offset of the first record, and to is the end of the last record.
+	unnamed  int    // unnamed counts the records whose bucket the index lacks.
+	hasStubs bool
+	records  []placedRecord // records is nil if the scan has selected more than MaxHeld records.
+}
+
+type placedRecord struct {
+	HeldRecord
+	offset uint32
+}
+
+// Sweep returns a sweep that has not read anything yet.
+func (f *Forms) Sweep(o SweepOptions) *Sweep {
+	s := &Sweep{forms: f, opts: o}
+	s.beginScan(func(uint64) bool { return true })
+	return s
+}
+
+func (s *Sweep) beginScan(covers func(uint64) bool) {
+	s.scans++
+	s.covers, s.tail, s.after = covers, s.forms.reader.Visible().Segment(), foci.ID{}
+	s.found, s.selected, s.named, s.cut = map[uint64]*sweptRecords{}, 0, 0, map[uint64]bool{}
+}
+
+// IsCounted reports whether all calls of [SweepOptions.Count] have been made.
+func (s *Sweep) IsCounted() bool { return s.scans > 1 || s.found == nil && s.named == len(s.segments) }
+
+// IsDone reports whether the sweep has returned all records.
+func (s *Sweep) IsDone() bool { return s.found == nil && len(s.segments) == 0 && len(s.cut) == 0 }
+
+// Step reads one page of the index, or the heads of one segment. It returns the next records, which may be none. A record's
+// Bucket is empty if its head is unreadable. Do not call Step after an error, or when the sweep is done.
+//
+// Kinds of errors: NotReady, Busy (compaction keeps moving the records), Corrupt (damaged index), Closed.
+func (s *Sweep) Step() ([]HeldRecord, error) {
+	if err := s.forms.reader.Enter(); err != nil {
+		return nil, err
+	}
+	defer s.forms.reader.Leave()
+	switch {
+	case s.found != nil:
+		return nil, s.scan()
+	case s.named < len(s.segments):
+		return nil, s.name()
+	case len(s.segments) > 0:
+		return s.list()
+	case s.scans == maxScans:
+		return nil, foci.Errorf(foci.Busy, "the heads of %d segments cannot be read, because of compaction or damage", len(s.cut))
+	}
+	cut, tail := s.cut, s.tail
+	s.beginScan(func(number uint64) bool { return cut[number] || number >= tail })
+	return nil, nil
+}
+
+func (s *Sweep) count(r *HeldRecord) {
+	if s.opts.Count != nil && s.scans == 1 {
+		s.opts.Count(r)
+	}
+}
+
+// scan reads one page of the index.
+func (s *Sweep) scan() error {
+	x, rows, start := formScan{index: s.forms.reader.Index()}, 0, s.after
+	last := foci.ID(bytes.Repeat([]byte{0xff}, len(start)))
+	err := x.index.NamedObjects(start, last, func(id foci.ID, name []byte, row *index.Summary) bool {
+		if id == start {
+			return true
+		}
+		s.after = id
+		bucket, _, _ := bytes.Cut(name, []byte{0})
+		x.eachRecord(&id, row, func(at *index.Placed) bool {
+			rows++
+			if s.covers(at.Loc.Segment) && x.isOffered(&id, row, at) {
+				s.note(&HeldRecord{ID: id, Bucket: string(bucket), Entry: at.Entry}, at.Loc)
+			}
+			return true
+		})
+		return rows < ScanStep && x.err == nil
+	})
+	if err = cmp.Or(err, x.err); err == nil && rows < ScanStep {
+		s.endScan()
+	}
+	return err
+}
+
+// note adds a record to its segment, if the record is selected.
+func (s *Sweep) note(r *HeldRecord, loc segment.Loc) {
+	if !s.opts.Want(r) {
+		return
+	}
+	p := s.found[loc.Segment]
+	if p == nil {
+		p = &sweptRecords{number: loc.Segment, from: loc.Offset}
+		s.found[loc.Segment] = p
+	}
+	p.from, p.to = min(p.from, loc.Offset), max(p.to, loc.End().Offset)
+	p.hasStubs = p.hasStubs || r.Entry.Shard.Form.IsStub()
+	if r.Bucket == "" {
+		p.unnamed++
+	} else {
+		s.count(r)
+	}
+	s.selected++
+	if s.selected <= s.opts.MaxHeld {
+		p.records = append(p.records, placedRecord{*r, loc.Offset})
+	}
+}
+
+// endScan puts the segments and their records in order.
+func (s *Sweep) endScan() {
+	var others []*sweptRecords
+	for _, number := range slices.Sorted(maps.Keys(s.found)) {
+		p := s.found[number]
+		if s.selected > s.opts.MaxHeld {
+			p.records = nil
+		}
+		slices.SortFunc(p.records, func(a, b placedRecord) int { return cmp.Compare(a.offset, b.offset) })
+		if p.hasStubs {
+			s.segments = append(s.segments, p)
+		} else {
+			others = append(others, p)
+		}
+	}
+	s.segments, s.found = append(s.segments, others...), nil
+}
+
+// name finds the unknown buckets of the next segment, and counts those records.
+func (s *Sweep) name() error {
+	p := s.segments[s.named]
+	s.named++
+	switch {
+	case p.unnamed == 0:
+	case p.records != nil:
+		s.nameHeld(p)
+	case s.opts.Count != nil && s.scans == 1:
+		_, err := s.walk(p, func(r *HeldRecord, h *segment.Head, _ segment.Loc) bool {
+			if !index.RowHasName(&h.Record.Record) {
+				s.count(r)
+			}
+			return true
+		})
+		return err
+	}
+	return nil
+}
+
+// nameHeld fills in the buckets of a segment's noted records, and drops the records that are not selected after all.
+func (s *Sweep) nameHeld(p *sweptRecords) {
+	buckets := map[uint32]string{}
+	for i := range p.records {
+		buckets[p.records[i].offset] = ""
+	}
+	if p.unnamed >= minWalked {
+		_ = s.walkHeads(p, func(h *segment.Head, loc segment.Loc) error { // bucketOf reads the heads that the walk misses.
+			if _, isNoted := buckets[loc.Offset]; isNoted {
+				buckets[loc.Offset] = strings.Clone(h.Name.Bucket)
+			}
+			return nil
+		})
+	}
+	kept := p.records[:0]
+	for _, r := range p.records {
+		if r.Bucket == "" {
+			if r.Bucket = buckets[r.offset]; r.Bucket == "" {
+				r.Bucket = s.forms.bucketOf(&r.HeldRecord)
+			}
+			if !s.opts.Want(&r.HeldRecord) {
+				continue
+			}
+			s.count(&r.HeldRecord)
+		}
+		kept = append(kept, r)
+	}
+	p.records = kept
+}
+
+// list returns the next records of the first segment.
+func (s *Sweep) list() (page []HeldRecord, err error) {
+	p, isFull := s.segments[0], false
+	for i := range p.records {
+		page = append(page, p.records[i].HeldRecord)
+	}
+	if s.selected > s.opts.MaxHeld {
+		var isCut bool
+		isCut, err = s.walk(p, func(r *HeldRecord, _ *segment.Head, loc segment.Loc) bool {
+			page = append(page, *r)
+			p.from, isFull = loc.End().Offset, len(page) == s.opts.MaxHeld
+			return !isFull
+		})
+		if isCut {
+			s.cut[p.number] = true
+		}
+	}
+	if !isFull || p.from >= p.to {
+		s.segments[0] = nil
+		s.segments, s.named = s.segments[1:], s.named-1
+	}
+	return page, err
+}
+
+var errWalkEnded = errors.New("the walk has ended early")
+
+// walk calls yield for the selected records that a segment holds or held, until yield returns false. isCut reports that some
+// heads were unreadable. The error concerns the index.
+func (s *Sweep) walk(p *sweptRecords, yield func(*HeldRecord, *segment.Head, segment.Loc) bool) (isCut bool, err error) {
+	x, next := formScan{index: s.forms.reader.Index()}, p.from
+	walkErr := s.walkHeads(p, func(h *segment.Head, loc segment.Loc) error {
+		isCut, next = isCut || loc.Offset != next, loc.End().Offset
+		r := HeldRecord{ID: h.ID, Bucket: h.Name.Bucket, Entry: h.Entry}
+		if h.Kind != segment.Object || !isConvertible(&r.Entry) || !s.opts.Want(&r) {
+			return nil
+		}
+		at, seen, found, err := s.forms.reader.Locate(&r.ID, r.Entry.Version)
+		if x.err = err; found && err == nil && at.Entry.Shard == r.Entry.Shard && x.isOffered(&r.ID, &seen.Row, &at) {
+			r.Bucket, r.Entry = strings.Clone(r.Bucket), at.Entry
+			if !yield(&r, h, loc) {
+				return errWalkEnded
+			}
+		}
+		return x.err
+	})
+	return isCut || walkErr != errWalkEnded && next != p.to, x.err
+}
+
+// walkHeads calls fn for the readable heads in the range of a segment's selected records.
+func (s *Sweep) walkHeads(p *sweptRecords, fn func(*segment.Head, segment.Loc) error) error {
+	file, err := s.forms.reader.Files().Acquire(p.number)
+	if err != nil {
+		return err
+	}
+	defer file.Done()
+	return file.WalkSealed(p.from, p.to, fn, func(_, _ uint32) error { return nil })
+}

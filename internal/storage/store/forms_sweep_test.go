@@ -1,0 +1,101 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/diskcost"
+	"github.com/foci-store/foci/internal/testing/storetest"
+)
+
+func sweepOfAll(b *Backend, maxHeld int) *Sweep {
+	return b.Forms().Sweep(SweepOptions{Want: func(*HeldRecord) bool { return true }, MaxHeld: maxHeld})
+}
+
+func finishSweep(t *testing.T, s *Sweep) (all []HeldRecord) {
+	t.Helper()
+	for !s.IsDone() {
+		page, err := s.Step()
+		noError(t, err)
+		all = append(all, page...)
+	}
+	return all
+}
+
+func smallCodable(key string, at int64) record.Record {
+	return storetest.Record(record.OpPut, key, at, codablePayload[:record.MinCodable+1], nil)
+}
+
+func TestSweepFollowsTheLogWithoutReadingIt(t *testing.T) {
+	t.Parallel()
+	disk := diskcost.New(pebblevfs.NewMem())
+	b := open(t, testOptions(disk))
+	defer closeIt(t, b)
+	var want []HeldRecord
+	for i := range 50 {
+		r := smallCodable(fmt.Sprint(i), 1)
+		storeAll(t, b, r)
+		want = append(want, HeldRecord{ID: r.ID, Bucket: r.Name.Bucket, Entry: r.Entry})
+	}
+	disk.Take()
+	if got := finishSweep(t, sweepOfAll(b, len(want))); !slices.Equal(got, want) {
+		t.Error("the records from the index are not in log order")
+	}
+	if cost := disk.Take().Sum(func(path string) bool { return strings.HasSuffix(path, ".seg") }); cost.Read > 0 {
+		t.Errorf("the sweep has read the log: %+v", cost)
+	}
+	if got := finishSweep(t, sweepOfAll(b, 7)); !slices.Equal(got, want) {
+		t.Error("the records from the heads are not in log order")
+	}
+}
+
+// TestSweepFindsCompactedRecords removes the segments that a sweep is about to walk.
+func TestSweepFindsCompactedRecords(t *testing.T) {
+	t.Parallel()
+	o := testOptions(vfs.NewCrashable())
+	o.SegmentBytes, o.NoCompaction = 1<<20, true
+	b := open(t, o)
+	defer closeIt(t, b)
+	missing := map[foci.ID]bool{}
+	for i := range 20 {
+		kept, shrunk := smallCodable(fmt.Sprint("kept", i), 1), codable(record.OpPut, fmt.Sprint("shrunk", i), 1)
+		storeAll(t, b, kept, shrunk)
+		reform(t, b, &shrunk, fullForm, missingStub)
+		missing[kept.ID] = true
+	}
+	s := b.Forms().Sweep(SweepOptions{Want: func(r *HeldRecord) bool { return r.Entry.Shard.IsFull() }, MaxHeld: 4})
+	for !s.IsCounted() {
+		_, err := s.Step()
+		noError(t, err)
+	}
+	compactNow(t, b)
+	if _, err := b.reader.Files().Acquire(1); err == nil {
+		t.Fatal("compaction has kept the first segment")
+	}
+	for _, r := range finishSweep(t, s) {
+		delete(missing, r.ID)
+	}
+	if len(missing) > 0 {
+		t.Errorf("the sweep has missed %d records", len(missing))
+	}
+}
+
+func TestSmallShardNeedsLevel4(t *testing.T) {
+	t.Parallel()
+	o := testOptions(vfs.NewCrashable())
+	o.Allows = func(l feature.Level) bool { return l <= feature.Recovery }
+	b := open(t, o)
+	defer closeIt(t, b)
+	r := smallCodable("photo", 1)
+	storeAll(t, b, r)
+	_, err := storetest.PutStore(b, reformOf(b, &r, fullForm, secondShard))
+	wantKind(t, err, foci.Invalid)
+}
