@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/storage/store"
+	backend "github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testwait"
@@ -80,8 +80,8 @@ func (c *codedCluster) forms(g foci.Group) (counts [record.FormUnwritten + 1]int
 }
 
 // codableRecords returns the records of a backend that a bucket may store as shards.
-func codableRecords(b *store.Backend) (all []store.HeldRecord, _ error) {
-	for s := b.Forms().Sweep(store.SweepOptions{Want: func(*store.HeldRecord) bool { return true }, MaxHeld: math.MaxInt}); !s.IsDone(); {
+func codableRecords(b *backend.Backend) (all []backend.HeldRecord, _ error) {
+	for s := b.Forms().Sweep(backend.SweepOptions{Want: func(*backend.HeldRecord) bool { return true }, MaxHeld: math.MaxInt}); !s.IsDone(); {
 		page, err := s.Step()
 		if err != nil {
 			return nil, err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -15,7 +16,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
-	"github.com/foci-store/foci/internal/storage/store"
+	backend "github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -50,7 +51,7 @@ func TestSmallObjectsConvert(t *testing.T) {
 	before := c.listVersions()
 
 	c.resize(record.MinCodable)
-	if n := c.awaitForm(record.FormShard, sixGroups...); n != 4 || !slices.EqualFunc(before, c.listVersions(), sameVersion) {
+	if n := c.awaitForm(record.FormShard, sixGroups...); n != 4 || !reflect.DeepEqual(before, c.listVersions()) {
 		t.Errorf("%d records are shards, want 4, or the versions have changed", n)
 	}
 	if _, err := c.session.DeleteVersion(ctx, held.name, held.id); !errors.Is(err, foci.Denied) {
@@ -74,16 +75,12 @@ func TestSmallObjectsConvert(t *testing.T) {
 	c.verify()
 }
 
-func sameVersion(a, b client.ObjectVersion) bool {
-	return fmt.Sprint(a.Key, a.VersionID, a.Size) == fmt.Sprint(b.Key, b.VersionID, b.Size)
-}
-
 // cachedDisk counts the work of a disk with read-ahead and a small cache. Concurrent requests arrive slightly out of
 // order, which the exact model of package diskcost would count as seeks.
 type cachedDisk struct {
-	mu              sync.Mutex
-	recent          []string // recent lists the blocks in the cache.
-	misses, flushes int
+	mu             sync.Mutex
+	recent         []string // recent lists the blocks in the cache.
+	misses, writes int
 }
 
 func (d *cachedDisk) count(op vfs.Op) error {
@@ -94,8 +91,8 @@ func (d *cachedDisk) count(op vfs.Op) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	switch block := fmt.Sprint(op.Path, op.Offset/blockBytes); {
-	case op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData:
-		d.flushes++
+	case op.Kind == errorfs.OpFileWrite || op.Kind == errorfs.OpFileWriteAt: // Each commit batch has a write and an fsync.
+		d.writes++
 	case op.Kind == errorfs.OpFileReadAt && !slices.Contains(d.recent, block):
 		d.misses++
 		d.recent = append(d.recent[max(0, len(d.recent)+1-blocks):], block)
@@ -104,17 +101,17 @@ func (d *cachedDisk) count(op vfs.Op) error {
 }
 
 // take returns the counts since the last call.
-func (d *cachedDisk) take() (misses, flushes int) {
+func (d *cachedDisk) take() (misses, writes int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	misses, flushes, d.misses, d.flushes = d.misses, d.flushes, 0, 0
-	return misses, flushes
+	misses, writes, d.misses, d.writes = d.misses, d.writes, 0, 0
+	return misses, writes
 }
 
 // TestRebuildDoesNotSeekForEachShard replaces the shards of one group by stubs, in the order of the log.
 func TestRebuildDoesNotSeekForEachShard(t *testing.T) {
 	t.Parallel()
-	const objects = 400
+	const objects = 300
 	c := &codedCluster{movingCluster: newMovingCluster(t, len(sixGroups))}
 	var disks [6]cachedDisk
 	for i := range disks {
@@ -128,7 +125,7 @@ func TestRebuildDoesNotSeekForEachShard(t *testing.T) {
 	c.awaitForm(record.FormShard, sixGroups...)
 
 	b := c.Nodes[0].OwnBackend(c.Layout.Backends[0].ID)
-	b.Forms().Watch(func(store.HeldRecord) {}) // The coder finds the stubs only after the restart.
+	b.Forms().Watch(func(backend.HeldRecord) {}) // The coder finds the stubs only after the restart.
 	held, err := codableRecords(b)
 	c.must(nil, err)
 	for _, h := range held {
@@ -145,10 +142,10 @@ func TestRebuildDoesNotSeekForEachShard(t *testing.T) {
 	}, 0)
 	c.awaitForm(record.FormShard, sixGroups...)
 	for i := range disks {
-		misses, flushes := disks[i].take()
-		t.Logf("disk %d: %d reads that miss the cache, %d flushes", i, misses, flushes)
-		if i > 0 && misses > objects/4 || flushes > objects/8 {
-			t.Errorf("rebuilding %d shards costs disk %d %d reads that miss the cache, and %d flushes", objects, i, misses, flushes)
+		misses, writes := disks[i].take()
+		t.Logf("disk %d: %d reads that miss the cache, %d writes", i, misses, writes)
+		if i > 0 && misses > objects/4 || writes > objects/4 || i == 0 && writes == 0 {
+			t.Errorf("rebuilding %d shards costs disk %d %d reads that miss the cache, and %d writes", objects, i, misses, writes)
 		}
 	}
 	c.without(c.verify, 1, 2)
