@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
+	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // This file carries out the actions in batches. A batch computes its new forms in log order, and then stores them together,
@@ -50,13 +51,14 @@ func (v *converter) carryOut(ctx context.Context, tasks []*task) {
 func nextBatch(tasks []*task, maxBytes int64) []*task {
 	var bytes int64
 	for i, t := range tasks {
-		if i == maxBatchRecords || i > 0 && bytes >= maxBytes || (t.action == erasure.Shrink) != (tasks[0].action == erasure.Shrink) {
-			return tasks[:i]
-		}
 		if t.action == erasure.TakeFull {
 			bytes += int64(t.Entry.Size)
 		} else {
 			bytes += int64(t.census.Scheme.ShardOf(t.replica.Group).Length(t.Entry.Size))
+		}
+		isFull := i == maxBatchRecords || i > 0 && bytes > maxBytes+maxBytes/32 // The margin covers the shards' checksums.
+		if isFull || (t.action == erasure.Shrink) != (tasks[0].action == erasure.Shrink) {
+			return tasks[:i]
 		}
 	}
 	return tasks
@@ -200,14 +202,14 @@ func (v *converter) storeAll(ctx context.Context, batch []*task) {
 	if len(ready) == 0 {
 		return
 	}
-	var errs []error
+	var results []store.PutResult
 	v.pace.SetPriority(priority)
 	notBegun := v.pace.Do(ctx, func() (bytes int64, _ error) {
-		errs = v.put(ready)
+		results = v.put(ready)
 		for i, t := range ready {
-			if errs[i] == nil && t.action == erasure.Shrink {
+			if results[i].Err == nil && t.action == erasure.Shrink {
 				bytes += int64(t.result.Length)
-			} else if errs[i] == nil {
+			} else if results[i].Err == nil {
 				bytes += int64(t.Entry.Size)
 			}
 		}
@@ -215,31 +217,25 @@ func (v *converter) storeAll(ctx context.Context, batch []*task) {
 	})
 	for i, t := range ready {
 		t.result = nil
-		if errs == nil {
+		if results == nil {
 			v.fail(ctx, t, notBegun)
 		} else {
-			v.stored(ctx, t, errs[i])
+			v.stored(ctx, t, results[i].Err)
 		}
 	}
 }
 
 // put replaces the forms of the tasks' records, and returns each outcome when the new forms are durable. Each write has the
 // epoch of its census, so it fails if the bucket's coding or the record's owners have changed since.
-func (v *converter) put(tasks []*task) []error {
-	errs := make([]error, len(tasks))
-	var writes sync.WaitGroup
-	writes.Add(len(tasks))
+func (v *converter) put(tasks []*task) []store.PutResult {
+	writes := make([]*wire.Store, len(tasks))
 	for i, t := range tasks {
-		v.b.Put(&wire.Store{
+		writes[i] = &wire.Store{
 			Target: wire.Target{Epoch: t.census.Epoch, Group: t.replica.Group}, Record: *t.result, Checked: true,
 			Repair: true, Reform: true, From: t.Entry.Shard,
-		}, func(_ bool, err error) {
-			errs[i] = err
-			writes.Done()
-		})
+		}
 	}
-	writes.Wait()
-	return errs
+	return v.b.PutAll(writes)
 }
 
 // stored ends a task whose write has returned err.
