@@ -125,3 +125,27 @@ func TestBadSectorWithoutAnotherGroup(t *testing.T) {
 	c.put(moving("later"), 100, client.PutOptions{})
 	c.verify()
 }
+
+// TestBadSectorOnTheOnlyNode has no other node that remembers the backend's earlier generation.
+func TestBadSectorOnTheOnlyNode(t *testing.T) {
+	t.Parallel()
+	cfg := threeDisks(t)
+	n, id := start(t, cfg), cfg.Layout.Backends[0].ID
+	link := dial(t, n)
+	soon(t, "an object is stored", func() bool {
+		_, err := call(t, link, store(cfg.Layout, "lost key", "content"))
+		return err == nil
+	})
+	const path = "/one/segments/0000000000000002.seg"
+	closeErr := n.Close()
+	log, err := vfs.ReadFile(cfg.FS, path, 1<<30)
+	log = bytes.Replace(log, []byte("lost key"), []byte("LOST KEY"), 1)
+	if err := errors.Join(closeErr, err, vfs.WriteFile(cfg.FS, path, log), cfg.FS.RemoveAll("/one/index")); err != nil {
+		t.Fatal(err)
+	}
+	n = start(t, cfg)
+	soon(t, "the backend has been refilled", func() bool {
+		l, d := n.Layout(), n.OwnBackend(id).Directory()
+		return l.Backend(id).Birth == d.Birth() && l.MoveTo(id) == nil && n.InQuorum(id)
+	})
+}
