@@ -73,6 +73,9 @@ func (o diskOptions) validate() error {
 			return fmt.Errorf("cannot put %d objects of %d KiB: the count must not be negative, and the size must be from 1 KiB to 1 GiB", set.count, set.kib)
 		}
 	}
+	if o.slowdown < 1 {
+		return fmt.Errorf("-slowdown is %d: it must be at least 1", o.slowdown)
+	}
 	if o.runs("latency") && o.small.count == 0 {
 		return errors.New("the step latency gets small objects, so -small-count must be at least 1")
 	}
@@ -119,7 +122,7 @@ func (r *diskRun) run(ctx context.Context, dir string) (err error) {
 		err = errors.Join(err, os.RemoveAll(s.dir))
 	}()
 	for i := range r.nodes {
-		disk, err := newHardDisk(s.path("drive%d", i), max(minDiskBytes, 4*(r.small.bytes()+r.large.bytes())))
+		disk, err := newHardDisk(s.path("drive%d", i), max(minDiskBytes, 4*(r.small.bytes()+r.large.bytes())), r.slowdown)
 		if err != nil {
 			return err
 		}
@@ -199,7 +202,7 @@ func (r *diskRun) print(out io.Writer) error {
 	for _, row := range r.rows {
 		work, shares, p99 := row.work, "\t", ""
 		if ideal := transferTime(row.useful).Seconds(); ideal > 0 {
-			shares = fmt.Sprintf("%.2f\t%.2f", ideal/row.elapsed.Seconds(), ideal/row.busiest.Seconds())
+			shares = fmt.Sprintf("%.2f\t%.2f", ideal*float64(r.slowdown)/row.elapsed.Seconds(), ideal/row.busiest.Seconds())
 		}
 		if n := len(row.latencies); n > 0 {
 			slices.Sort(row.latencies)

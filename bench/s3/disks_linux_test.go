@@ -35,7 +35,8 @@ func TestDiskOptionsAreValidated(t *testing.T) {
 		`unknown system "ceph"`: {systems: "foci,ceph", small: sizes, large: sizes},
 		`unknown step "scrub"`:  {systems: "foci", steps: "get,scrub", small: sizes, large: sizes},
 		"1 objects of 0 KiB":    {systems: "foci", small: sizes, large: objectSet{1, 0}},
-		"-small-count must be":  {systems: "foci", steps: "latency", small: objectSet{0, 1}, large: sizes},
+		"-slowdown is 0":        {systems: "foci", small: sizes, large: sizes},
+		"-small-count must be":  {systems: "foci", steps: "latency", slowdown: 1, small: objectSet{0, 1}, large: sizes},
 	} {
 		if err := compareOnDisks(t.Context(), nil, options{diskOptions: o}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: the error is %v, want %q", o, err, want)
@@ -50,7 +51,8 @@ func TestCompareOnDisks(t *testing.T) {
 	}
 	var out strings.Builder
 	o := options{dir: t.TempDir(), diskOptions: diskOptions{
-		systems: "foci", steps: allDiskSteps, small: objectSet{10, 100}, large: objectSet{1, 5 << 10}, idle: 100 * time.Millisecond,
+		systems: "foci", steps: allDiskSteps, slowdown: 1,
+		small: objectSet{10, 100}, large: objectSet{1, 5 << 10}, idle: 100 * time.Millisecond,
 	}}
 	if err := compareOnDisks(t.Context(), &out, o); err != nil {
 		t.Fatal(err)

@@ -103,7 +103,7 @@ func (f fociOnDisks) configure(s *server, i int) error {
 		config += fmt.Sprintf("[s3]\nlisten = %q\n", s.addr(0))
 	}
 	if f.ssd {
-		config += fmt.Sprintf("[[backend]]\ndir = %q\ngroup = %d\nindex_dir = %q\n", s.dataDir(i), i+1, s.path("index%d", i))
+		config += fmt.Sprintf("[disk]\nindex_dir = %q\n", s.path("index%d", i))
 	}
 	layout, err := os.ReadFile(s.path("layout.json"))
 	return errors.Join(

@@ -15,10 +15,11 @@ import (
 
 // hardDisk is an ext4 file system on a loop device, whose file is a [slowImage].
 type hardDisk struct {
-	dir     string    // dir is the mount point.
-	server  *exec.Cmd // server is the process of the model.
-	loop    string    // loop is the path of the loop device.
-	mounted bool
+	dir      string // dir is the mount point.
+	slowdown int
+	server   *exec.Cmd // server is the process of the model.
+	loop     string    // loop is the path of the loop device.
+	mounted  bool
 }
 
 func (h *hardDisk) image() string { return h.dir + ".img" }
@@ -41,8 +42,8 @@ func canModelDisks() error {
 }
 
 // newHardDisk mounts an empty disk of the given size at dir. The caller must release the disk.
-func newHardDisk(dir string, size int64) (*hardDisk, error) {
-	h := &hardDisk{dir: dir}
+func newHardDisk(dir string, size int64, slowdown int) (*hardDisk, error) {
+	h := &hardDisk{dir: dir, slowdown: slowdown}
 	if err := h.create(size); err != nil {
 		return nil, errors.Join(err, h.release())
 	}
@@ -59,7 +60,7 @@ func (h *hardDisk) create(size int64) error {
 		return err
 	}
 	server := exec.Command(self)
-	server.Env, server.Stderr = append(os.Environ(), modelVariable+"="+h.dir), os.Stderr
+	server.Env, server.Stderr = append(os.Environ(), fmt.Sprintf("%s=%d %s", modelVariable, h.slowdown, h.dir)), os.Stderr
 	server.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // The model must survive Ctrl-C, so that ext4 can be unmounted.
 	if err := server.Start(); err != nil {
 		return err

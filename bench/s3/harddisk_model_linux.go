@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"strconv"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -79,8 +81,9 @@ func (m *diskModel) flush() {
 // slowImage is a FUSE file that serves a disk image at the speed of the model.
 type slowImage struct {
 	fs.Inode
-	image *os.File
-	size  int64
+	image    *os.File
+	size     int64
+	slowdown int // slowdown multiplies the waits, but not the counted time.
 
 	mu    sync.Mutex // mu guards the fields below, and is held while a request waits.
 	model diskModel
@@ -96,7 +99,7 @@ func (d *slowImage) perform(request func()) {
 	if now := time.Now(); now.Sub(d.free) > time.Millisecond { // A shorter gap is the inaccuracy of the last sleep.
 		d.free = now
 	}
-	d.free = d.free.Add(d.model.work.Busy - before)
+	d.free = d.free.Add((d.model.work.Busy - before) * time.Duration(d.slowdown))
 	time.Sleep(time.Until(d.free))
 }
 
@@ -145,18 +148,23 @@ func (t fixedText) Read(_ context.Context, _ []byte, offset int64) (fuse.ReadRes
 	return fuse.ReadResultData(t[min(offset, int64(len(t))):]), 0
 }
 
-// modelVariable is the environment variable that makes this program serve a modelled disk. Its value is the disk's path.
+// modelVariable is the environment variable that makes this program serve a modelled disk. Its value is the
+// slowdown, a space and the disk's path.
 const modelVariable = "FOCI_BENCH_DISK"
 
 // serveDiskIfRequested serves a modelled disk until it is unmounted, and then exits. It returns at once unless
 // [newHardDisk] has started this process. The model needs its own process, because a process that waits for its own
 // FUSE server cannot be killed.
 func serveDiskIfRequested() {
-	path := os.Getenv(modelVariable)
-	if path == "" {
+	factor, path, requested := strings.Cut(os.Getenv(modelVariable), " ")
+	if !requested {
 		return
 	}
-	if err := serveDisk(&hardDisk{dir: path}); err != nil {
+	slowdown, err := strconv.Atoi(factor)
+	if err == nil {
+		err = serveDisk(&hardDisk{dir: path, slowdown: slowdown})
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "serve the modelled disk:", err)
 		os.Exit(1)
 	}
@@ -173,7 +181,7 @@ func serveDisk(h *hardDisk) error {
 	if err != nil {
 		return err
 	}
-	d, root := &slowImage{image: image, size: info.Size()}, &fs.Inode{}
+	d, root := &slowImage{image: image, size: info.Size(), slowdown: h.slowdown}, &fs.Inode{}
 	server, err := fs.Mount(h.model(), root, &fs.Options{
 		MountOptions: fuse.MountOptions{DirectMount: true, DisableSplice: true, MaxWrite: 1 << 20, Name: "harddisk"},
 		OnAdd: func(ctx context.Context) {
