@@ -198,7 +198,7 @@ func (f *filler) readHeads(e segment.Entry, from uint32) (staged []*index.Staged
 	}
 	file, err := f.Reader.Files().Acquire(e.Number)
 	if err == nil {
-		err = file.WalkSealed(from, e.Sealed, add, func(_, _ uint32) error { return nil })
+		err = file.WalkAroundBadSectors(from, e.Sealed, add, func(_, _ uint32) error { return nil })
 		file.Done()
 	}
 	if errors.Is(err, errStepFull) || errors.Is(err, segment.ErrRemoved) { // Compaction has copied the removed records.

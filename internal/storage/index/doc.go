@@ -1,6 +1,7 @@
 // Package index maps ids, versions and keys to locations in a backend's log, and defines the
 // format of its rows. The rows are stored in Pebble. They are ordered so that an id range, the
-// versions of an object and the keys of a bucket each take one scan. To write, fill the [Rows]
+// versions of an object and the keys of a bucket each take one scan. The detail rows (see [Fill]) spare listings
+// and garbage collection the reads of the log. To write, fill the [Rows]
 // from [Index.NewRows] and commit them.
 //
 // The index is derived entirely from the log. It stores the log position that it has applied,

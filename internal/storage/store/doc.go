@@ -37,7 +37,7 @@
 //
 // # Goroutines
 //
-// Packages commit, compactor, summarizer, sums and scrubber run goroutines from the moment that the backend accepts
+// Packages commit, backfill, compactor, summarizer, sums and scrubber run goroutines from the moment that the backend accepts
 // writes until Close. A backend that is opened on a full disk runs two other goroutines until space is
 // available: one opens the index, and one waits for the result.
 //
