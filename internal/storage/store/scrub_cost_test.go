@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/core/scrub"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/index"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/diskcost"
@@ -141,5 +142,32 @@ func changeRow(t *testing.T, b *Backend, r *record.Record, change func(*index.Su
 	}
 	if err := rows.Commit(); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// A sector that cannot be read must not hide the damage that follows in its segment.
+func TestScrubContinuesAfterABadSector(t *testing.T) {
+	t.Parallel()
+	disk := &badSectorFS{FS: vfs.NewCrashable()}
+	o := testOptions(disk)
+	o.SegmentBytes = mib
+	b := open(t, o)
+	defer closeIt(t, b)
+	endSegment(t, b)
+	all := putObjects(t, b, 20, 3*sectorBytes)
+	first, second := locationOf(t, b, &all[5]), locationOf(t, b, &all[15])
+	if segmentPath(first.Segment) != firstSegment {
+		t.Fatalf("the record is in segment %d", first.Segment)
+	}
+	flip(t, disk, firstSegment, int(second.Offset+second.Head))
+	sectorFaults["read error"](t, disk, int64(first.Offset))
+	st := scrubbed(t, b)
+	for _, r := range []record.Record{all[5], all[15]} {
+		if !slices.ContainsFunc(st.Bad, func(bad damage.Record) bool { return bad.ID == r.ID }) {
+			t.Errorf("%s is not listed", r.Name.Key)
+		}
+	}
+	if len(st.Bad) > 3 || st.Wrong != "" { // The sector also holds the end of the preceding record.
+		t.Errorf("%+v", st)
 	}
 }
