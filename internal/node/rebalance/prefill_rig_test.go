@@ -106,7 +106,7 @@ func (r *refillRig) run() (finished bool, objects int64) {
 	ctx, end := context.WithTimeout(r.t.Context(), time.Minute)
 	defer end()
 	f := New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
-		layout: func() *layout.Snapshot { return r.layout }, linked: func(foci.NodeID) bool { return true }, rate: func() int64 { return 0 },
+		layout: func() *layout.Snapshot { return r.layout }, linked: func(foci.NodeID) bool { return true },
 		call: func(ctx context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			r.mu.Lock()
 			defer r.mu.Unlock()

@@ -11,9 +11,6 @@ import (
 const (
 	// maxBatchRecords is the number of records in a full commit batch.
 	maxBatchRecords = 1024
-	// idleBatchSteps is the size of a batch, in the scheduler's steps, while the device has no clients. A flush takes
-	// about as long as the transfer of one step.
-	idleBatchSteps = 2
 	// refusedRetry is the pause before a record that the backend has refused for the moment is stored again.
 	refusedRetry = 10 * time.Millisecond
 )
@@ -60,9 +57,6 @@ func (w *batchWriter) run(ctx context.Context, fetched <-chan []fetchedRecord) e
 // nextBatch returns the number of pending records in the next batch, and whether the batch has no room for more.
 func (w *batchWriter) nextBatch() (n int, isFull bool) {
 	room := w.pace.StepBytes()
-	if !w.to.Device().HasClients() && w.cfg.Host.Rate() == 0 {
-		room *= idleBatchSteps
-	}
 	for ; n < min(len(w.pending), maxBatchRecords) && room > 0; n++ {
 		room -= w.pending[n].cost()
 	}

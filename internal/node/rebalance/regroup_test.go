@@ -51,7 +51,7 @@ func newRegroupRig(t *testing.T, from, target []foci.Group) *regroupRig {
 // runUntil lets the backends work until the change has reached a stage, or has ended.
 func (r *regroupRig) runUntil(stage regroup.Stage) {
 	f := New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
-		layout: func() *layout.Snapshot { return r.layout }, linked: func(foci.NodeID) bool { return true }, rate: fast,
+		layout: func() *layout.Snapshot { return r.layout }, linked: func(foci.NodeID) bool { return true },
 		call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
 			b := r.backends[q.(wire.Aimed).Aim().Group]
 			if q, is := q.(*wire.Have); is {

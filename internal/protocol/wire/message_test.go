@@ -207,11 +207,6 @@ func appended(m codec.Message) []int {
 		return []int{1}
 	case *Sums:
 		return []int{4}
-	case *Objects:
-		if m.LogSums {
-			return []int{1, 1 + 4, 1 + 4 + 1}
-		}
-		return []int{4, 4 + 1}
 	case *Have:
 		return []int{4 + len(m.Preimage)}
 	case *Fetch:
@@ -235,6 +230,11 @@ func appended(m codec.Message) []int {
 
 // appendedLater continues the function appended for the remaining messages.
 func appendedLater(m codec.Message) []int {
+	if m, ok := m.(*Objects); ok && m.LogSums {
+		return []int{1, 1 + 4, 1 + 4 + 1}
+	} else if ok {
+		return []int{4, 4 + 1}
+	}
 	if m, ok := m.(*Relayed); ok && m.Buffered {
 		return []int{1}
 	}
