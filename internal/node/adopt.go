@@ -15,6 +15,8 @@ import (
 // node's directory, and makes each backend reject the writes that were planned before their token
 // range last changed owners.
 func (ls *layoutService) adopt(s *layout.Snapshot) error {
+	ls.backends.joining.Lock()
+	defer ls.backends.joining.Unlock()
 	if err := ls.checkLayout(s.Layout); err != nil {
 		return err
 	}

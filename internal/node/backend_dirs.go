@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
@@ -15,18 +17,21 @@ import (
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // openBackends opens each backend that layout s gives this node and that is not open yet. A backend
 // whose directory was emptied or cannot be opened is recorded as refused, and the others are still
 // served. During startup, a failure to open is fatal if the disk did not cause it, or if no backend
-// could be opened.
+// could be opened. A backend that is slow to open joins later; see backend_open.go.
 func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	if bs.cfg.Role != foci.RoleData || s == nil {
 		return nil
 	}
+	bs.newest = s
 	local := s.BackendsOf(bs.self)
-	unserved := map[foci.BackendID]refusedBackend{}
+	unserved := maps.Collect(maps.All(bs.refusals()))
+	maps.DeleteFunc(unserved, func(_ foci.BackendID, r refusedBackend) bool { return r.opening == nil })
 	dirs, err := bs.assignDirs(s, local, unserved)
 	if err != nil {
 		return err
@@ -34,34 +39,53 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	if err := bs.checkGroups(local, dirs); err != nil {
 		return err
 	}
-	var failed []error
+	var all []*opening
 	for i, lb := range local {
-		if dirs[i] == "" || bs.find(lb.ID).Backend != nil {
-			continue
-		}
-		if err := bs.checkNotEmptied(dirs[i], lb.ID); err != nil {
-			unserved[lb.ID] = refusedBackend{why: err, dir: dirs[i], emptied: true}
-			continue
-		}
-		b, err := bs.open(dirs[i], lb, s)
-		switch {
-		case err == nil:
-			bs.startServing(b, s, false)
-		case bs.detector == nil && !isDiskError(err): // the node is starting
-			return err
-		default:
-			unserved[lb.ID] = refusedBackend{why: err, dir: dirs[i]}
-			failed = append(failed, err)
+		if dirs[i] != "" && bs.find(lb.ID).Backend == nil && unserved[lb.ID].opening == nil {
+			all = append(all, bs.newOpening(lb.ID, dirs[i], s))
 		}
 	}
-	if bs.detector == nil && len(failed) > 0 && len(bs.list()) == 0 {
-		return failed[0]
+	failed, late := bs.openAll(all, unserved)
+	bs.refused.Store(&unserved)
+	if bs.detector == nil { // the node is starting
+		if i := slices.IndexFunc(failed, func(err error) bool { return !isDiskError(err) }); i >= 0 {
+			return failed[i]
+		}
+		if len(failed) > 0 && len(bs.list())+late == 0 {
+			return failed[0]
+		}
 	}
 	for id, r := range unserved {
-		event.Of(bs.log, event.Disk).Error("a backend of the layout cannot be opened and is not served", "backend", id.Short(), "err", r.why)
+		if r.opening == nil {
+			event.Of(bs.log, event.Disk).Error("a backend of the layout cannot be opened and is not served", "backend", id.Short(), "err", r.why)
+		}
 	}
-	bs.refused.Store(&unserved)
 	return nil
+}
+
+// openAll opens backends in parallel, and serves those that open in time. It adds the others to unserved. It returns the
+// failures apart from emptied directories, and the number of opens that are still running.
+func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refusedBackend) (failed []error, late int) {
+	began := time.Now()
+	for _, o := range all {
+		go bs.run(o)
+	}
+	for _, o := range all {
+		switch {
+		case !bs.await(o, began):
+			event.Of(bs.log, event.Disk).Warn("a backend is slow to open; the node goes on, and the backend joins when it is open", "backend", o.id.Short(), "dir", o.dir)
+			unserved[o.id] = o.pending()
+			late++
+		case o.opened.Backend != nil:
+			bs.startServing(o, false)
+		default:
+			unserved[o.id] = o.refusal
+			if !o.refusal.emptied {
+				failed = append(failed, o.refusal.why)
+			}
+		}
+	}
+	return failed, late
 }
 
 // isDiskError reports whether the disk caused a failure to open a backend. Any other failure means that the
@@ -76,17 +100,22 @@ func isDiskError(err error) bool {
 
 // startServing starts serving an opened backend. The lost argument reports whether the backend's
 // directory replaces a lost directory.
-func (bs *backendSet) startServing(b servedBackend, s *layout.Snapshot, lost bool) {
-	bs.adoptLayout(b.Backend, s)
+func (bs *backendSet) startServing(o *opening, lost bool) {
+	b := o.opened
+	bs.record(o)
+	b.disk.Apply(func() { bs.adoptLayout(b.Backend, o.layout) })
 	if bs.detector != nil { // nil during startup, where the rollback detector is later created with all open backends
 		bs.detector.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
 	}
-	st := b.Stats()
-	b.cache.latest.Store(&st)
+	bs.serve(b)
+}
+
+// serve passes requests to a backend that has adopted the layout and is known to the rollback detector.
+func (bs *backendSet) serve(b servedBackend) {
 	b.disk.Start(b.Shed)
 	bs.add(b.ID(), b)
-	if st.NotReady != "" {
-		event.Of(bs.log, event.Disk).Error("backend is not ready", "dir", b.dir, "why", st.NotReady)
+	if err := b.LogDamage(); err != nil {
+		event.Of(bs.log, event.Disk).Error("backend is not ready", "dir", b.dir, "why", err.Error())
 	}
 }
 
@@ -97,6 +126,9 @@ func (bs *backendSet) openAdded(s *layout.Snapshot) {
 	defer bs.mu.Unlock()
 	before := maps.Clone(bs.id.Backends)
 	err := bs.openBackends(s)
+	if bs.peer.Load() != nil {
+		bs.followOpenings()
+	}
 	if err == nil && !maps.Equal(before, bs.id.Backends) {
 		err = bs.save()
 	}
@@ -238,13 +270,13 @@ func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 	return nil
 }
 
-// checkNotEmptied returns an error if dir once held backend id and is empty, missing or unreadable. That
+// checkNotEmptied returns an error if dir, which once held backend id, is empty, missing or unreadable. That
 // happens when its disk is not mounted, has failed or was replaced.
-func (bs *backendSet) checkNotEmptied(dir string, id foci.BackendID) error {
-	if bs.id.Backends[bs.storedPath(dir)] != id || store.Exists(bs.cfg.FS, dir) {
+func checkNotEmptied(fsys vfs.FS, dir string, id foci.BackendID) error {
+	if store.Exists(fsys, dir) {
 		return nil
 	}
-	what, hasOtherFiles := bs.describeDir(dir)
+	what, hasOtherFiles := describeDir(fsys, dir)
 	if hasOtherFiles {
 		return nil // open rejects such a directory
 	}
@@ -254,26 +286,26 @@ func (bs *backendSet) checkNotEmptied(dir string, id foci.BackendID) error {
 	}
 }
 
-// open opens a backend of layout s, which the node may not have adopted yet. It rejects a directory
+// open opens a backend of a layout that the node may not have adopted yet. It rejects a directory
 // that has lost the backend's identity file, because the backend would report that its objects
 // never existed.
-func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (servedBackend, error) {
-	stored := bs.storedPath(dir)
-	if bs.id.Backends[stored] == lb.ID && !store.Exists(bs.cfg.FS, dir) {
-		what, _ := bs.describeDir(dir)
+func (bs *backendSet) open(o *opening) (servedBackend, error) {
+	dir, disk, s, lb := o.dir, o.disk, o.layout, o.layout.Backend(o.id)
+	if o.isRecorded && !store.Exists(disk.FS(), dir) {
+		what, _ := describeDir(disk.FS(), dir)
 		return servedBackend{}, &foci.Error{
 			Kind: foci.NotReady, Where: dir, Msg: "the directory held backend " + lb.ID.String() + " and " + what,
 			Fix: "mount the directory's disk; if the disk is lost, empty the directory, start the node, and run foci backend refill " + lb.ID.Short(),
 		}
 	}
-	if l, held := bs.layout.Load(), store.Held(bs.cfg.FS, dir); held != lb.ID && l.Backend(held) != nil {
+	if l, held := bs.layout.Load(), store.Held(disk.FS(), dir); held != lb.ID && l.Backend(held) != nil {
 		return servedBackend{}, &foci.Error{
 			Kind: foci.Denied, Where: dir,
 			Msg: fmt.Sprintf("this is the directory of backend %s of node %s, not of %s of node %s", held.Short(), bs.nameOf(l.Backend(held).Node), lb.ID.Short(), bs.nameOf(lb.Node)),
 			Fix: "mount each backend's disk at its own directory again: nothing was changed on this disk",
 		}
 	}
-	disk := bs.newDisk(dir)
+	place, isIndexPending := bs.indexPlace(o)
 	b, err := store.Open(store.Options{
 		FS: disk.FS(), Dir: dir, Cluster: bs.cfg.Cluster, ID: lb.ID, Now: bs.cfg.Now, Logger: event.Of(bs.log, event.Disk),
 		ScrubEvery: bs.cfg.ScrubEvery, ScrubRate: bs.rates.scrub.Load(),
@@ -283,15 +315,17 @@ func (bs *backendSet) open(dir string, lb *layout.Backend, s *layout.Snapshot) (
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
+		Index: place, Cancel: bs.running.Done(),
+		Progress: func(step store.OpenStep, done, total int64) {
+			o.progress.Store(&openProgress{string(step), float64(done) / float64(max(total, 1))})
+		},
 	})
 	if err != nil {
 		return servedBackend{}, err
 	}
-	if bs.id.Backends == nil {
-		bs.id.Backends = map[string]foci.BackendID{}
-	}
-	bs.id.Backends[stored] = lb.ID
-	return servedBackend{Backend: b, dir: dir, disk: disk, cache: new(statsCache)}, nil
+	cache := new(statsCache)
+	cache.latest.Store(new(b.Stats()))
+	return servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}, nil
 }
 
 // bucketsOf returns a backend's source of bucket settings: layout s, or the node's current layout
@@ -309,8 +343,8 @@ func (bs *backendSet) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 // reports whether the directory holds any other files. The lost+found of a new file system does not
 // count. Neither does the probe file, which a running node may create after the directory was emptied
 // or unmounted, nor do the files that [store.SetAside] has kept.
-func (bs *backendSet) describeDir(dir string) (what string, hasOtherFiles bool) {
-	names, err := bs.cfg.FS.List(dir)
+func describeDir(fsys vfs.FS, dir string) (what string, hasOtherFiles bool) {
+	names, err := fsys.List(dir)
 	names = slices.DeleteFunc(names, func(name string) bool {
 		return name == "lost+found" || name == diskwatch.ProbeFile || store.IsSetAside(name)
 	})
@@ -374,7 +408,7 @@ func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, 
 	if lb == nil || !r.emptied || bs.find(id).Backend != nil {
 		return false, nil
 	}
-	if bs.checkNotEmptied(r.dir, id) == nil {
+	if bs.id.Backends[bs.storedPath(r.dir)] != id || checkNotEmptied(bs.cfg.FS, r.dir, id) == nil {
 		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the directory is not empty any more", Fix: "restart the node, which then serves the backend if its data is in the directory"}
 	}
 	if _, err := claimNewGeneration(l, id, accept); err != nil {
@@ -386,16 +420,12 @@ func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, 
 			return false, err
 		}
 	}
-	stored := bs.storedPath(r.dir)
-	delete(bs.id.Backends, stored)
-	b, err := bs.open(r.dir, lb, l)
-	if err != nil {
-		bs.id.Backends[stored] = id
-		return false, err
+	o := bs.newOpening(id, r.dir, l)
+	o.isRecorded = false
+	if bs.run(o); o.opened.Backend == nil {
+		return false, o.refusal.why
 	}
-	bs.startServing(b, l, true)
-	left := maps.Clone(bs.refusals())
-	delete(left, id)
-	bs.refused.Store(&left)
+	bs.startServing(o, true)
+	bs.clearRefusal(id)
 	return true, nil
 }

@@ -25,6 +25,7 @@ type backendSet struct {
 	guard    *quorumGuard
 	awaiting *watchlist.List    // awaiting is notified of each object change.
 	damaged  func()             // damaged is called when a read has found a damaged record.
+	joined   func()             // joined is called when a backend has joined late.
 	detector *rollback.Detector // nil until the backends of the first layout are open
 
 	all     atomic.Pointer[map[foci.BackendID]servedBackend]
@@ -32,6 +33,10 @@ type backendSet struct {
 	rates   struct{ scrub, fill, compact atomic.Int64 } // current limits; see [Node.SetRates]
 
 	devices pace.Devices // devices schedules the background work of the backends.
+
+	// joining is held while a layout is adopted, and while a backend joins late or is reopened. Acquire it before mu.
+	joining sync.Mutex
+	newest  *layout.Snapshot // newest is the last layout that the backends were given. It is guarded by mu.
 
 	mu sync.Mutex        // serializes changes to the maps and to id
 	id identity.Identity // id is the content of the identity file, which lists the backend directories.
@@ -42,6 +47,8 @@ type refusedBackend struct {
 	why     error
 	dir     string // empty if the backend has no directory
 	emptied bool   // the directory is empty or missing, so [backendSet.reinitialize] can reinitialize it
+
+	opening *opening // opening is not nil while the backend is being opened.
 }
 
 // refusal returns why a backend of the layout is not served. Its why field is nil if no reason is
@@ -62,6 +69,9 @@ type servedBackend struct {
 	dir   string
 	disk  *diskwatch.Disk
 	cache *statsCache
+
+	isIndexPending bool         // isIndexPending reports that the feature level was too low for the index's configured place.
+	isChecking     *atomic.Bool // isChecking is true while the index's device is being tested.
 }
 
 // find returns a backend; its Backend is nil if this node does not serve it.
@@ -86,18 +96,30 @@ func (bs *backendSet) add(id foci.BackendID, b servedBackend) {
 	bs.all.Store(&all)
 }
 
+// remove stops passing requests to a backend. The caller holds mu.
+func (bs *backendSet) remove(id foci.BackendID) {
+	all := maps.Clone(bs.list())
+	delete(all, id)
+	bs.all.Store(&all)
+}
+
+// clearRefusal removes the refusal of a backend that is served. The caller holds mu.
+func (bs *backendSet) clearRefusal(id foci.BackendID) {
+	left := maps.Clone(bs.refusals())
+	delete(left, id)
+	bs.refused.Store(&left)
+}
+
 // retire closes a backend that has left the layout. Its directory remains for the administrator to
 // delete, unless a reservation names the backend; see [backendSet.releaseDrained].
 func (bs *backendSet) retire(id foci.BackendID) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
-	all := maps.Clone(bs.list())
-	b, ok := all[id]
-	if !ok {
+	b := bs.find(id)
+	if b.Backend == nil {
 		return
 	}
-	delete(all, id)
-	bs.all.Store(&all)
+	bs.remove(id)
 	if !slices.ContainsFunc(bs.layout.Load().Reservations(), func(r layout.Reservation) bool { return r.Old == id }) {
 		maps.DeleteFunc(bs.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
 	}
@@ -121,8 +143,14 @@ func (bs *backendSet) stores() map[foci.BackendID]*store.Backend {
 	return all
 }
 
+// dirs returns the directories of the backends that are served or being opened.
 func (bs *backendSet) dirs() map[foci.BackendID]string {
 	all := map[foci.BackendID]string{}
+	for id, r := range bs.refusals() {
+		if r.opening != nil {
+			all[id] = r.dir
+		}
+	}
 	for id, b := range bs.list() {
 		all[id] = b.dir
 	}

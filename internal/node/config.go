@@ -42,6 +42,12 @@ type Config struct {
 	// Backends are the backend directories. Empty means that the layout's backends for this node are
 	// placed in Dir.
 	Backends []Backend
+	// IndexDir is a directory, usually on an SSD, for the indexes of the backends that have no IndexDir of their own.
+	// Empty means that each index is in its backend's directory.
+	IndexDir string
+	// SlowOpenWait is how long the node waits for a backend that rebuilds or copies its index, before the node serves
+	// without that backend. Zero means 5 s.
+	SlowOpenWait time.Duration
 
 	// Auth holds this node's credential and its requirements for peers. Nil disables authentication,
 	// which New allows only on loopback addresses unless Insecure is set.
@@ -137,6 +143,8 @@ type Config struct {
 type Backend struct {
 	Dir   string
 	Group foci.Group // Zero means the group of this node's first backend in the layout that has no directory yet.
+	// IndexDir replaces [Config.IndexDir] for this backend. If it equals Dir, the index stays in Dir.
+	IndexDir string
 }
 
 func (c *Config) validate() error {

@@ -38,9 +38,7 @@ func (bs *backendSet) setAsideIfDamaged(id foci.BackendID, accept bool) error {
 		}
 		r = refusedBackend{why: foci.Errorf(foci.Corrupt, "%v", b.LogDamage()), dir: b.dir}
 		bs.setRefusal(id, r)
-		all := maps.Clone(bs.list())
-		delete(all, id)
-		bs.all.Store(&all)
+		bs.remove(id)
 		err := b.Close()
 		bs.tasks.Go(b.disk.Close)
 		if err != nil {

@@ -10,8 +10,8 @@
 // all parts share an [env] (configuration, log, current layout and mesh peer):
 //
 //   - [replicaService] serves reads, writes and comparisons (replica.go, get.go, put.go, repair.go).
-//   - [backendSet] opens, tracks and closes backends (backendset.go, backend_dirs.go), and isolates hung
-//     disks (disks.go).
+//   - [backendSet] opens, tracks and closes backends (backendset.go, backend_dirs.go, backend_open.go), isolates hung
+//     disks (disks.go), and watches the devices of indexes (index_devices.go).
 //   - [layoutService] changes and adopts layouts (layouts.go, adopt.go).
 //   - [adminService] serves status requests and starts maintenance tasks (admin.go, status.go).
 //   - [hintDelivery] sends other groups the writes that they missed (hints.go).
@@ -32,7 +32,9 @@
 // request gets its own goroutine. Remote put, have, query and await requests run on the goroutine that reads the
 // channel and block only on disk I/O; the channel is closed if that disk hangs.
 //
-// Lock order: evidenceFinder.mu before slots.mu, and slowRequests.mu before the lock of a
+// Each backend is opened on a goroutine of its own, which Close abandons if the disk hangs.
+//
+// Lock order: backendSet.joining before backendSet.mu, evidenceFinder.mu before slots.mu, and slowRequests.mu before the lock of a
 // diskwatch.Disk. ownerResponses.mu, hintBudget.mu and round.mu are never held with another lock. No lock
 // is held while a response is sent.
 package node

@@ -61,7 +61,7 @@ type Node struct {
 	closed  error
 }
 
-// New opens the node's directory and backends, and starts serving.
+// New opens the node's directory and backends, and starts serving. A backend that is slow to open joins later.
 //
 // It fails with Denied for a directory of another cluster or node, with Busy when another process
 // has the directory open, and with Invalid for a configuration that cannot work.
@@ -94,7 +94,7 @@ func (n *Node) createParts() {
 	n.guard = &quorumGuard{env: e}
 	n.slow = newSlowRequests(e)
 	n.evidence = newEvidenceFinder(e)
-	n.backends = &backendSet{env: e, guard: n.guard, awaiting: awaiting, damaged: n.repairer.Damaged}
+	n.backends = &backendSet{env: e, guard: n.guard, awaiting: awaiting, damaged: n.repairer.Damaged, joined: n.filler.Wake}
 	n.keyFile = &keyFile{env: e, backends: n.backends, turn: make(chan struct{}, 1), resolved: make(map[string]string)}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
 	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow, keyFile: n.keyFile}
@@ -164,6 +164,10 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.guard.watchClock(ctx) })
 	n.tasks.Go(func() { n.keyFile.run(ctx) })
 	n.tasks.Go(func() { n.readiness.watchQuorum(ctx) })
+	n.tasks.Go(func() { n.backends.watchIndexDevices(ctx) })
+	n.backends.mu.Lock()
+	defer n.backends.mu.Unlock()
+	n.backends.followOpenings()
 	return nil
 }
 
@@ -187,6 +191,7 @@ func (n *Node) Close() error {
 			errs = append(errs, p.Close())
 		}
 		n.tasks.Wait()
+		n.backends.closeOpenings()
 		for _, b := range n.backends.list() {
 			b.disk.Close()
 			errs = append(errs, b.Close())

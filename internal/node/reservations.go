@@ -120,7 +120,7 @@ func (ls *layoutService) checkReplacement(ctx context.Context, l *layout.Snapsho
 
 // emptyDrained deletes the files of a reservation's old backend, which has left the layout.
 func (bs *backendSet) emptyDrained(r *layout.Reservation) error {
-	if bs.find(r.Old).Backend != nil {
+	if bs.refusal(r.Old).opening != nil || bs.find(r.Old).Backend != nil {
 		return errStillOpen
 	}
 	if err := bs.releaseDrained(r); err != nil {

@@ -47,7 +47,7 @@ func (n *Node) start() error {
 	n.layouts.recheckRefusedLayout()
 	n.backends.detector = rollback.New(rollback.Config{
 		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.self, Backends: n.backends.stores(), Dirs: n.backends.dirs(), Reinitialized: n.backends.id.Anew,
-		Host: rollbackHost{n}, Log: n.log,
+		Host: rollbackHost{n}, Log: n.log, HasLate: len(n.backends.dirs()) > len(n.backends.list()),
 	})
 	n.home.Start(nil)
 	return n.serve()

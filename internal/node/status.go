@@ -42,7 +42,11 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	ad.keyFile.report().AddTo(s)
 	s.Moves, s.GroupWork = ad.moves(), ad.filler.RegroupStatus()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
+	refusals := ad.backends.refusals() // A backend that joins is served before it leaves this map.
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
+		if refusals[lb.ID].why != nil {
+			return
+		}
 		o, hung := ad.backends.find(lb.ID), ad.backends.diskOf(b).Refusal()
 		stats := o.stats()
 		if err := cmp.Or(hung, ad.backends.detector.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
@@ -52,6 +56,7 @@ func (ad *adminService) describe(s *report.NodeReport) {
 			stats.Syncs = latency.Empty()
 		}
 		stats.ID, stats.Group, stats.Dir, stats.Hung = lb.ID, lb.Group, o.dir, hung != nil
+		ad.backends.addPendingIndex(&stats, o)
 		stats.Unconfirmed = ad.repairer.Unconfirmed(lb.ID)
 		for _, left := range ad.coder.Backlog(lb.ID) {
 			stats.LostRecords, stats.WaitingBytes = stats.LostRecords+left.Lost, stats.WaitingBytes+left.Bytes
@@ -59,9 +64,13 @@ func (ad *adminService) describe(s *report.NodeReport) {
 		s.Backends = append(s.Backends, stats)
 	})
 	l := ad.layout.Load()
-	for id, r := range ad.backends.refusals() {
+	for id, r := range refusals {
 		if lb := l.Backend(id); lb != nil {
-			s.Backends = append(s.Backends, report.BackendReport{ID: id, Group: lb.Group, Dir: r.dir, NotReady: r.why.Error(), Syncs: latency.Empty()})
+			b := report.BackendReport{ID: id, Group: lb.Group, Dir: r.dir, NotReady: r.why.Error(), Syncs: latency.Empty()}
+			if r.opening != nil {
+				r.opening.describe(&b)
+			}
+			s.Backends = append(s.Backends, b)
 		}
 	}
 }

@@ -34,6 +34,14 @@ disks: 1
 storage: 100Gi
 storageClass: ""
 
+# A further volume of each pod, usually on an SSD, for the indexes of its disks. An empty size means no such
+# volume. Kubernetes cannot change the volumes of a StatefulSet, so see the docs before you change a release.
+index:
+  storage: ""
+  storageClass: ""
+  # true keeps the volume, but copies the indexes back to their disks.
+  drain: false
+
 port: 1025
 metricsPort: 9100
 

@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -56,6 +57,7 @@ of objects and bytes that it stores.
 			return err
 		}
 		var rows [][]string
+		var indexes []string
 		for _, b := range l.Backends {
 			s := topology.BackendStatusOf(&b, l, nodes)
 			if a.JSON {
@@ -68,13 +70,37 @@ of objects and bytes that it stores.
 			if r := s.Report; r != nil {
 				objects, bytes, dir = strconv.FormatUint(r.Objects, 10), settings.Size(r.Bytes).String(), r.Dir
 			}
-			rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), s.State, objects, bytes, dir})
+			rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), stateText(s.State, s.Report), objects, bytes, dir})
+			indexes = append(indexes, indexText(s.Report))
 		}
 		if a.JSON {
 			return nil
 		}
-		return a.Table("BACKEND NODE GROUP WEIGHT SHARE STATE OBJECTS BYTES DIRECTORY", rows)
+		header := "BACKEND NODE GROUP WEIGHT SHARE STATE OBJECTS BYTES DIRECTORY"
+		if slices.ContainsFunc(indexes, func(dir string) bool { return dir != "-" }) {
+			header += " INDEX"
+			for i := range rows {
+				rows[i] = append(rows[i], indexes[i])
+			}
+		}
+		return a.Table(header, rows)
 	})
+}
+
+// stateText adds the progress to the state of a backend that is being opened. The report may be nil.
+func stateText(state string, r *client.BackendReport) string {
+	if r == nil || r.Opening == "" || r.Hung {
+		return state
+	}
+	return "opening " + percent(r.OpenPart)
+}
+
+// indexText returns the directory of an index on another device, or "-". The report may be nil.
+func indexText(r *client.BackendReport) string {
+	if r == nil || r.IndexDir == "" {
+		return "-"
+	}
+	return r.IndexDir
 }
 
 func backendAdd(a *command.App) *cobra.Command {

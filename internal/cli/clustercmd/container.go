@@ -33,6 +33,7 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_NODE_NAME     name of a new node (default: the host name)
   FOCI_JOIN          addresses of other nodes, separated by commas
   FOCI_CLUSTER_KEY   content of cluster.key on the first node; needed to join
+  FOCI_INDEX_DIR     volume on an SSD for the index, such as /var/lib/foci-index (default: none)
   FOCI_GROUP         group of a new node (default: a new group, until there are three, then by machine)
   FOCI_MACHINE       name of the machine that runs the container (default: from the kernel's boot ID)
   FOCI_ZONE          name of that machine's rack or site

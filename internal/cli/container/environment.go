@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"net"
+	"path/filepath"
 	"strconv"
 	"strings"
 
@@ -32,9 +33,10 @@ const (
 	envGroup      = "FOCI_GROUP"
 	envMachine    = "FOCI_MACHINE"
 	envZone       = "FOCI_ZONE"
+	envIndexDir   = "FOCI_INDEX_DIR"
 )
 
-var variables = []string{envAccessKey, envSecretKey, envBuckets, envSettings, envAddress, envNodeName, envJoin, envClusterKey, envGroup, envMachine, envZone}
+var variables = []string{envAccessKey, envSecretKey, envBuckets, envSettings, envAddress, envNodeName, envJoin, envClusterKey, envGroup, envMachine, envZone, envIndexDir}
 
 // meshPort is the default port for other nodes and for the foci command.
 const meshPort = "1025"
@@ -49,6 +51,7 @@ type environment struct {
 	keys     []auth.Key
 	group    foci.Group
 	place    layout.Place
+	indexDir string
 }
 
 // readVariable returns the value of a variable, or the content of the file that NAME_FILE names.
@@ -143,6 +146,10 @@ func (e *environment) parse(name, value string) (err error) {
 		e.place.Machine, err = value, settings.CheckPlace("machine", value)
 	case envZone:
 		e.place.Zone, err = value, settings.CheckPlace("zone", value)
+	case envIndexDir:
+		if e.indexDir = value; !filepath.IsAbs(value) {
+			err = foci.Errorf(foci.Invalid, "want the absolute path of a volume, such as /var/lib/foci-index")
+		}
 	case envGroup:
 		g, bad := strconv.ParseUint(value, 10, 31)
 		if e.group = foci.Group(g); bad != nil || g == 0 {
@@ -162,6 +169,9 @@ func parseAddress(text string) (route.Address, error) {
 
 // checkSettings refuses the settings that the container or another variable controls.
 func (e *environment) checkSettings() error {
+	if disk, _ := e.settings["disk"].(table); disk["index_dir"] != nil && e.indexDir != "" {
+		return foci.Errorf(foci.Invalid, "%s must not set disk.index_dir: %s is also set", envSettings, envIndexDir)
+	}
 	for _, c := range []struct {
 		key, why string
 		taken    bool

@@ -144,6 +144,9 @@ func (e *environment) config(hostname string) table {
 	if e.join != nil {
 		defaults["seeds"] = e.join
 	}
+	if e.indexDir != "" {
+		defaults["disk"] = table{"index_dir": e.indexDir}
+	}
 	dropSelfSigned(e.settings, defaults)
 	addDefaults(e.settings, defaults)
 	return e.settings

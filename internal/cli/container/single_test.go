@@ -83,6 +83,7 @@ func TestRefusedVariables(t *testing.T) {
 		"FOCI_SECRET_KEY=|FOCI_SECRET_KEY_FILE=top-secret": "cannot be read",
 		"FOCI_ACCESS_KEY=top-secret!":                      "FOCI_ACCESS_KEY: want",
 		"FOCI_BUCKETS=Docs":                                "FOCI_BUCKETS",
+		"FOCI_INDEX_DIR=ssd":                               "absolute path",
 		"FOCI_GROUP=0":                                     "FOCI_GROUP",
 		"FOCI_ADDRESS=0.0.0.0":                             "FOCI_ADDRESS",
 		"FOCI_SETTINGS=colour = 1":                         "unknown key",

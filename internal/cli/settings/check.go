@@ -68,7 +68,7 @@ func (c *Node) Complete() error {
 	if err := c.checkSpace(); err != nil {
 		return err
 	}
-	return cmp.Or(c.completeEncryption(), c.checkBackends())
+	return cmp.Or(c.completeEncryption(), c.checkBackends(), c.checkIndexDirs())
 }
 
 // Bounds of Retention.Age. A bare number is read as nanoseconds, so the minimum rejects a

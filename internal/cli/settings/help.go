@@ -82,6 +82,7 @@ foci.toml; every setting is optional:
   [[backend]]                 # default: the node's backends in the layout
   dir = "/disk1"
   group = 1                   # 0: the group of the node's next backend in the layout
+  index_dir = "/ssd2/foci"    # where this backend's index goes; the value of dir keeps it there; default: as in [disk]
 
   [connections_per_node]      # connections to each peer; defaults: ping 1, state 1, reg 6, bulk 3, recovery 2
   reg = 6
@@ -113,6 +114,7 @@ foci.toml; every setting is optional:
 
   [disk]
   hung_after = "10s"          # a disk that completes no I/O for this long is taken out of service
+  index_dir = "/ssd/foci"     # directory on an SSD for the indexes of all backends; default: each backend's directory
 
   [scrub]                     # reads and verifies all stored data in the background
   every = "336h"              # interval between the starts of scrubs; -1s: only on foci scrub

@@ -29,7 +29,7 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 		Auth: creds, Insecure: c.Insecure, Addresses: binds, Seeds: c.Seeds, Channels: c.Connections.perClass(), Logger: log,
 		Eager: c.Mesh.Eager, Return: time.Duration(c.Mesh.Return), Classes: classes,
 		Stall: time.Duration(c.Txn.Stall), Resends: c.Txn.Resends, Deadline: time.Duration(c.Txn.Deadline),
-		HungAfter:  time.Duration(c.Disk.HungAfter),
+		HungAfter: time.Duration(c.Disk.HungAfter), IndexDir: c.Disk.IndexDir,
 		ScrubEvery: time.Duration(c.Scrub.Every), ScrubRate: int64(c.Scrub.Rate),
 		CompareEvery: time.Duration(c.Repair.Every), FillRate: int64(c.Repair.Rate),
 		UploadAge:    time.Duration(c.Retention.Uploads),
@@ -52,7 +52,7 @@ func (c *Node) Config(log *slog.Logger) (node.Config, error) {
 		}
 	}
 	for _, b := range c.Backends {
-		n.Backends = append(n.Backends, node.Backend{Dir: b.Dir, Group: b.Group})
+		n.Backends = append(n.Backends, node.Backend{Dir: b.Dir, Group: b.Group, IndexDir: b.IndexDir})
 	}
 	return n, nil
 }

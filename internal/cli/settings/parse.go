@@ -71,12 +71,15 @@ func (c *Node) resolvePaths(base string) {
 		return filepath.Join(base, p)
 	}
 	c.Dir = at(c.Dir)
-	for _, p := range []*string{&c.Key, &c.MetricsToken, &c.TLS.Cert, &c.TLS.Key, &c.TLS.CA, &c.TLS.IssuingKey, &c.Auth.Deny, &c.Audit.Dir, &c.S3.Cert, &c.S3.Key, &c.Console.Cert, &c.Console.Key, &c.Encryption.MasterKeyFile} {
+	for _, p := range []*string{&c.Key, &c.MetricsToken, &c.TLS.Cert, &c.TLS.Key, &c.TLS.CA, &c.TLS.IssuingKey, &c.Auth.Deny, &c.Audit.Dir, &c.S3.Cert, &c.S3.Key, &c.Console.Cert, &c.Console.Key, &c.Encryption.MasterKeyFile, &c.Disk.IndexDir} {
 		if *p != "" {
 			*p = at(*p)
 		}
 	}
 	for i := range c.Backends {
 		c.Backends[i].Dir = at(c.Backends[i].Dir)
+		if p := &c.Backends[i].IndexDir; *p != "" {
+			*p = at(*p)
+		}
 	}
 }

@@ -123,7 +123,7 @@ type Node struct {
 	// Txn configures the transactions of the node's own repairs, and the forwarding mode of its S3 gateway.
 	Txn Txn `toml:"txn,omitempty"`
 
-	// Disk configures the detection of hung disks.
+	// Disk configures the detection of hung disks, and the place of the indexes.
 	Disk Disk `toml:"disk,omitempty"`
 
 	// Scrub configures the periodic verification of all stored data.
@@ -278,6 +278,10 @@ type Backend struct {
 	// is typically a datacenter, a rack or a node. With 0, the group comes from the layout: it is
 	// that of the node's first backend without a directory.
 	Group foci.Group `toml:"group,omitempty"`
+
+	// IndexDir is the directory for this backend's index, relative to the configuration file. It replaces the setting
+	// in [disk]. If it equals Dir, the index stays in the backend's directory.
+	IndexDir string `toml:"index_dir,omitempty"`
 }
 
 // Connections is the [connections_per_node] section. Each class has its own connections, so that

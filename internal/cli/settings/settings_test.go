@@ -144,6 +144,8 @@ func TestConfigRules(t *testing.T) {
 		"txn.forward":                     {Addresses: addr, Txn: Txn{Forward: "yes"}},
 		"txn.resends":                     {Addresses: addr, Txn: Txn{Resends: -2}},
 		"txn.deadline":                    {Addresses: addr, Txn: Txn{Deadline: -1}},
+		"inside the backend directory":    {Addresses: addr, Disk: Disk{IndexDir: "/a/b"}, Backends: []Backend{{Dir: "/a"}}},
+		"remove index_dir":                {Addresses: addr, Role: "client", Disk: Disk{IndexDir: "/a"}},
 		"disk.hung_after":                 {Addresses: addr, Disk: Disk{HungAfter: Duration(time.Millisecond)}},
 		"scrub.every":                     {Addresses: addr, Scrub: Scrub{Every: Duration(time.Second)}},
 		"repair.every":                    {Addresses: addr, Repair: Repair{Every: 1}},

@@ -60,6 +60,12 @@ func (v *Validator) Add(gen wire.Generation) {
 // Founding reports whether the node had only new backends when it was started.
 func (v *Validator) Founding() bool { return v.founding }
 
+// NotFounding records that the node has further backends, which may not be new.
+func (v *Validator) NotFounding() { v.founding = false }
+
+// AwaitResponse stops counting a node as having responded. The conflicts that the node has reported stay.
+func (v *Validator) AwaitResponse(from foci.NodeID) { delete(v.responded, from) }
+
 // IsRepeat reports whether a response lists no conflicting generation and has the same Founding flag
 // as the node's last response. Such a response cannot change a verdict.
 func (v *Validator) IsRepeat(from foci.NodeID, r *wire.GenerationsReply) bool {

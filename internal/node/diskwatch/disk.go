@@ -31,6 +31,9 @@ type Disk struct {
 	cfg      Config
 	interval time.Duration // interval is the time between two ticks.
 	monitor  monitor
+	index    monitor // index watches the device of an external index, whose calls say nothing about the disk's progress.
+	watch    sync.Once
+	shed     atomic.Pointer[func(error)]
 	fs       vfs.FS
 	probeNow chan struct{}
 	stop     chan struct{}
@@ -71,7 +74,7 @@ func (m *monitor) tick() diskhealth.Verdict {
 	return m.machine.Tick()
 }
 
-// New returns a Disk that does nothing until Start.
+// New returns a Disk that does nothing until Watch or Start.
 func New(cfg Config) *Disk {
 	d := &Disk{
 		cfg: cfg, interval: max(cmp.Or(cfg.HungAfter, DefaultHungAfter)/diskhealth.Patience, time.Millisecond),
@@ -85,22 +88,36 @@ func New(cfg Config) *Disk {
 // FS returns the file system through which all I/O in the directory must go.
 func (d *Disk) FS() vfs.FS { return d.fs }
 
+// IndexObserver returns the observer for the I/O of an index on another device. The disk is out of service while that
+// device is hung. The caller must probe that device.
+func (d *Disk) IndexObserver() vfs.Observer { return &d.index }
+
 // Start begins to watch and probe the directory, which must exist. While the disk is hung, shed is
 // called at each tick with the error from [Disk.Refusal], to fail queued work. shed may be nil.
 func (d *Disk) Start(shed func(error)) {
+	d.shed.Store(&shed)
 	d.tasks.Go(d.probe)
-	d.tasks.Go(func() {
-		ticker := time.NewTicker(d.interval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-d.stop:
-				return
-			case <-ticker.C:
-				d.tick(shed)
+	d.Watch()
+}
+
+// Watch begins to watch the calls to the directory, but writes no probe. Start may follow.
+func (d *Disk) Watch() { d.watch.Do(func() { d.tasks.Go(d.tickUntilClosed) }) }
+
+func (d *Disk) tickUntilClosed() {
+	ticker := time.NewTicker(d.interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-d.stop:
+			return
+		case <-ticker.C:
+			var shed func(error)
+			if p := d.shed.Load(); p != nil {
+				shed = *p
 			}
+			d.tick(shed)
 		}
-	})
+	}
 }
 
 // Close stops watching and waits for the Disk's goroutines. It blocks while the disk is hung.
@@ -142,6 +159,9 @@ func (d *Disk) tick(shed func(error)) {
 		case d.probeNow <- struct{}{}:
 		default: // the previous probe is still running
 		}
+	}
+	if index := d.index.tick(); !v.Hung {
+		v = index
 	}
 	if !v.Hung {
 		if d.resume() {

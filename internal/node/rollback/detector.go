@@ -42,6 +42,8 @@ type Config struct {
 	// directory is still new, it counts as lost until the layout names its disk generation.
 	Reinitialized []foci.BackendID
 	Log           *slog.Logger
+	// HasLate reports that the node is still opening other backends, which may not be new.
+	HasLate bool
 }
 
 // Detector detects rollbacks of one node's backends, and remembers the state of the other nodes'
@@ -60,7 +62,7 @@ type Detector struct {
 	peers     map[foci.NodeID]chan struct{} // signals that a link to the node has come up
 
 	repliedUnder *layout.Snapshot     // the layout at the last response
-	responded    map[foci.NodeID]bool // responded holds the nodes that have responded since the start.
+	responded    map[foci.NodeID]bool // responded holds the nodes that have responded since the last backend was added.
 }
 
 // localBackend is one of this node's backends, with its cached verdict.
@@ -96,6 +98,9 @@ func New(cfg Config) *Detector {
 	}
 	r.local.Store(&all)
 	r.validator = diskgen.NewValidator(began)
+	if cfg.HasLate {
+		r.validator.NotFounding()
+	}
 	r.founding = r.validator.Founding()
 	for _, id := range cfg.Reinitialized {
 		if o := all[id]; o != nil && o.atOpen.New {
@@ -115,7 +120,7 @@ func New(cfg Config) *Detector {
 // backend whose log is damaged, because that backend serves no requests, regardless of what other
 // nodes know.
 func newLocalBackend(b *store.Backend, dir string) *localBackend {
-	if b.Stats().NotReady != "" {
+	if b.LogDamage() != nil {
 		return nil
 	}
 	o := &localBackend{Backend: b, dir: dir, atOpen: wire.Generation{Backend: b.ID(), Birth: b.Directory().Birth(), New: b.Directory().IsNew()}}
@@ -127,7 +132,15 @@ func newLocalBackend(b *store.Backend, dir string) *localBackend {
 // Add registers a backend that the node opened after startup, and reports it to the other nodes. If
 // the lost argument is true, the directory replaces a lost directory, and the caller must record the
 // new directory's disk generation in the layout.
-func (r *Detector) Add(b *store.Backend, dir string, lost bool) {
+func (r *Detector) Add(b *store.Backend, dir string, lost bool) { r.add(b, dir, lost, false) }
+
+// AddLate registers a backend whose open began at startup, or that was reopened. The argument isReinitialized has the
+// meaning of [Config.Reinitialized].
+func (r *Detector) AddLate(b *store.Backend, dir string, isReinitialized bool) {
+	r.add(b, dir, false, isReinitialized)
+}
+
+func (r *Detector) add(b *store.Backend, dir string, lost, isReinitialized bool) {
 	o := newLocalBackend(b, dir)
 	if o == nil {
 		return
@@ -141,6 +154,10 @@ func (r *Detector) Add(b *store.Backend, dir string, lost bool) {
 	if lost || o.isIncomplete {
 		r.validator.Replace(b.ID())
 	}
+	if isReinitialized && o.atOpen.New {
+		r.validator.Replace(b.ID())
+	}
+	clear(r.responded)
 	r.local.Store(&all)
 	r.reportToAll()
 	signal(r.verdictsChanged)
@@ -234,16 +251,22 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 
 // handleReply processes another node's response. Every node responds periodically, and computing a
 // verdict walks the whole layout, so a repeated response keeps the cached verdicts.
-func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply) {
+//
+// covered is the value of r.local when the report was sent. If a backend was added since, the response can reveal a loss,
+// but cannot rule one out.
+func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply, covered *map[foci.BackendID]*localBackend) {
 	l := r.cfg.Host.Layout()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.responded[from] = true
+	r.responded[from] = covered == r.local.Load()
 	if l == r.repliedUnder && r.validator.IsRepeat(from, reply) {
 		return
 	}
 	r.repliedUnder = l // under a new layout, Run may have more nodes to report to
 	r.validator.RecordResponse(from, reply)
+	if !r.responded[from] {
+		r.validator.AwaitResponse(from)
+	}
 	r.forgetVerdicts()
 	signal(r.verdictsChanged)
 }

@@ -123,7 +123,7 @@ func TestLossIsReportedOnce(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 	r.Met(cfg.Host.Layout().Nodes[1].ID)
-	r.handleReply(cfg.Host.Layout().Nodes[1].ID, &wire.GenerationsReply{})
+	r.handleReply(cfg.Host.Layout().Nodes[1].ID, &wire.GenerationsReply{}, r.local.Load())
 	if len(lost) > 0 || r.Validate(id) != diskgen.RolledBack {
 		t.Error("it was reported again, or votes")
 	}

@@ -18,7 +18,7 @@ func TestRepeatedResponsesKeepTheVerdict(t *testing.T) {
 	}
 	computed := map[*verdict]bool{}
 	for range 10 {
-		r.handleReply(other, new(wire.GenerationsReply))
+		r.handleReply(other, new(wire.GenerationsReply), r.local.Load())
 		if v := r.Validate(id); v != diskgen.InQuorum {
 			t.Fatalf("verdict %v after a response without contradictions", v)
 		}
@@ -28,7 +28,7 @@ func TestRepeatedResponsesKeepTheVerdict(t *testing.T) {
 		t.Errorf("the verdict was computed %d times, want once", len(computed))
 	}
 	later := wire.Generation{Backend: id, Birth: cfg.Backends[id].Directory().Birth(), End: wire.LogPos{Segment: 99}}
-	r.handleReply(other, &wire.GenerationsReply{Known: []wire.Generation{later}})
+	r.handleReply(other, &wire.GenerationsReply{Known: []wire.Generation{later}}, r.local.Load())
 	if v := r.Validate(id); v != diskgen.RolledBack {
 		t.Errorf("verdict %v after a contradiction", v)
 	}

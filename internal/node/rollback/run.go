@@ -146,6 +146,7 @@ func (r *Detector) generations() []wire.Generation {
 func (r *Detector) report(ctx context.Context, n foci.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
+	covered := r.local.Load()
 	var merged wire.GenerationsReply
 	for part := range slices.Chunk(r.generations(), wire.MaxGenerations) {
 		reply, err := r.cfg.Host.Report(ctx, n, &wire.Generations{Founding: r.founding, Generations: part})
@@ -159,7 +160,7 @@ func (r *Detector) report(ctx context.Context, n foci.NodeID) error {
 			merged.Known = append(merged.Known, reply.Known...)
 		}
 	}
-	r.handleReply(n, &merged)
+	r.handleReply(n, &merged, covered)
 	return nil
 }
 

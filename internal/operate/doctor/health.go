@@ -95,6 +95,9 @@ func (e *examination) disks(n *client.NodeStatus) {
 		thing := n.Name + " " + b.Dir
 		switch free, used := float64(b.Free), float64(b.LogBytes); {
 		case b.Hung: // reported by hungDisks
+		case b.Opening != "":
+			e.add(Disk, thing, "the backend is not served yet: "+b.NotReady, "wait until the backend joins by itself, and keep the other groups running")
+			continue
 		case strings.Contains(b.NotReady, "too few nodes have responded"): // A new directory waits for rollback detection.
 			e.add(Disk, thing, "the backend is not served: "+b.NotReady, "start the other nodes, and make sure that this node can reach them")
 		case b.NotReady != "":
@@ -112,6 +115,7 @@ func (e *examination) disks(n *client.NodeStatus) {
 		if b.ScrubLate {
 			e.add(Disk, thing, fmt.Sprintf("the scrub is late and has read %.0f%% of the log, so damage may stay unnoticed", 100*b.ScrubPart), speedUpScrub)
 		}
+		e.indexPlace(thing, b)
 		if b.IndexWrong != "" {
 			e.add(Disk, thing, "the index disagrees with the log: "+b.IndexWrong, "restart the node, which rebuilds the index")
 		}

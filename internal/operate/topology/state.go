@@ -115,6 +115,9 @@ func BackendProblems(b *client.BackendReport) (problems []string) {
 	if why := cmp.Or(b.NotReady, b.ReadOnly); why != "" {
 		problems = append(problems, why)
 	}
+	if b.IndexMisplaced != "" {
+		problems = append(problems, "the index is not in its configured place: "+b.IndexMisplaced)
+	}
 	if b.Damaged > 0 || b.IndexWrong != "" {
 		problems = append(problems, "the backend has found damage: see foci scrub --status")
 	}

@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/indexdir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // backendFiles lists the files and directories that a backend creates, apart from its identity and its lock.
 var backendFiles = []string{
-	SegmentsDir, "index", "index.damaged", LeftFile, "copied.json", "destroyed", "destroyed.complete", TakeoverFile,
+	SegmentsDir, "index", "index.damaged", indexdir.File, LeftFile, "copied.json", "destroyed", "destroyed.complete", TakeoverFile,
 	"promises.json", "digest", "scrub", "PROBE",
 }
 

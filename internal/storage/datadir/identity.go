@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/indexdir"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -131,7 +132,7 @@ func createBackend(o *Config, path string) (identity, error) {
 			Fix: "restore the file, or give the node an empty directory",
 		}
 	}
-	if err := index.Remove(o.FS, o.Dir); err != nil {
+	if err := errors.Join(index.Remove(o.FS, o.Dir), o.FS.RemoveAll(o.FS.PathJoin(o.Dir, indexdir.File))); err != nil {
 		return identity{}, err
 	}
 	birth, err := foci.NewUUID(rand.Reader)

@@ -28,7 +28,11 @@ func Damaged(err error) error {
 func (x *Index) damaged(o *Options, cause error) {
 	x.log.Error("index is damaged; it will be rebuilt when the node is restarted", "err", cause)
 	x.Distrust(o)
+	x.corrupt.Store(true)
 }
+
+// IsCorrupt reports whether a read has found a damaged file.
+func (x *Index) IsCorrupt() bool { return x.corrupt.Load() }
 
 // Distrust makes the next start rebuild the index.
 func (x *Index) Distrust(o *Options) {
@@ -43,10 +47,10 @@ func discardDamaged(o *Options, files *vfs.Waiting) error {
 	if _, err := o.FS.Stat(note); err != nil {
 		return nil // there is no damage marker file
 	}
-	if err := files.RemoveAll(o.path()); err != nil {
+	if err := o.filesOf(files).RemoveAll(o.path()); err != nil {
 		return err
 	}
-	if err := vfs.SyncDir(files, o.Dir); err != nil {
+	if err := vfs.SyncDir(o.filesOf(files), o.parent().Dir); err != nil {
 		return err
 	}
 	return files.Remove(note)

@@ -35,7 +35,7 @@ func RebuildFork(o *Options, files *vfs.Waiting, reason error) (*Index, error) {
 func fork(o *Options, files *vfs.Waiting, dir string) (*Index, error) {
 	var copied *vfs.Fork
 	err := files.Freeze(func() (err error) {
-		copied, err = vfs.NewFork(o.FS, dir, func(name string) bool { return !strings.HasSuffix(name, ".sst") })
+		copied, err = vfs.NewFork(o.parent().FS, dir, func(name string) bool { return !strings.HasSuffix(name, ".sst") })
 		return err
 	})
 	if err != nil {

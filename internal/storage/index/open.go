@@ -30,6 +30,7 @@ type Index struct {
 	closing  chan struct{} // closed: the index is being closed
 	behind   atomic.Bool   // Pebble's compactions are behind and must not be throttled
 	details  atomic.Bool   // see [Index.HasDetails]
+	corrupt  atomic.Bool   // a read has found a damaged file
 	ids      *idFilter
 
 	mu      sync.RWMutex  // guards the fields below, and the tables
@@ -60,12 +61,35 @@ func pebbleOf(x *Index) *database { return x.db.(*database) }
 // Options set the location and memory limits of an index.
 type Options struct {
 	FS            vfs.FS
-	Dir           string         // the backend's directory; the index is a subdirectory of it
+	Dir           string         // the backend's directory; the index is a subdirectory of it, unless External is set
+	External      *External      // the index's place on another device, or nil
 	Backend       foci.BackendID // an index stamped with another backend's ID is not used
 	CacheBytes    int64          // block cache
 	MemTableBytes int64          // table size that triggers a spill; memory use is up to twice this plus one commit
 	ReadOnly      bool           // commits fail
 	Logger        *slog.Logger
+}
+
+// External is a directory on another device, of which the index is a subdirectory.
+type External struct {
+	FS  vfs.FS
+	Dir string
+}
+
+// parent returns the directory that contains the index.
+func (o *Options) parent() External {
+	if o.External != nil {
+		return *o.External
+	}
+	return External{o.FS, o.Dir}
+}
+
+// filesOf returns the file system for the index's files. The argument is the file system of the backend's directory.
+func (o *Options) filesOf(files *vfs.Waiting) *vfs.Waiting {
+	if o.External != nil {
+		return files.On(o.External.FS)
+	}
+	return files
 }
 
 // The names in the backend's directory.
@@ -74,7 +98,7 @@ const (
 	damageMarker = "index.damaged" // if this file exists, the index is rebuilt
 )
 
-func (o *Options) path() string             { return o.FS.PathJoin(o.Dir, dirName) }
+func (o *Options) path() string             { return o.FS.PathJoin(o.parent().Dir, dirName) }
 func (o *Options) damageMarkerPath() string { return o.FS.PathJoin(o.Dir, damageMarker) }
 
 // Remove deletes a backend's index, so that the next Open creates an empty index.
@@ -111,7 +135,7 @@ func Open(o *Options, files *vfs.Waiting) (*Index, error) {
 // Rebuild replaces the index by an empty one, to be filled from the log.
 func Rebuild(o *Options, files *vfs.Waiting, reason error) (*Index, error) {
 	o.Logger.Warn("index cannot be used, rebuilding it from the log", "dir", o.path(), "reason", reason)
-	if err := files.RemoveAll(o.path()); err != nil {
+	if err := o.filesOf(files).RemoveAll(o.path()); err != nil {
 		return nil, err
 	}
 	return try(o, files)
@@ -119,6 +143,7 @@ func Rebuild(o *Options, files *vfs.Waiting, reason error) (*Index, error) {
 
 func try(o *Options, files *vfs.Waiting) (*Index, error) {
 	dir := o.path()
+	files = o.filesOf(files)
 	if err := vfs.MkdirAll(files, dir); err != nil {
 		return nil, err
 	}

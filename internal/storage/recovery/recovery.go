@@ -34,6 +34,10 @@ type Config struct {
 	Destroyed *destroyed.List
 	Damage    *damage.List    // Damage receives the damaged ranges of the log.
 	Closing   <-chan struct{} // Closing is closed when the backend begins to close.
+
+	// Progress, if not nil, receives the number of segments that the index covers, and the number of all segments. An
+	// error ends the replay.
+	Progress func(done, total int64) error
 }
 
 // State is the state of a backend after the replay.

@@ -34,6 +34,7 @@ type replayer struct {
 	sweptAt           foci.Epoch
 	skippedForgotten  bool        // records were skipped because of left.json
 	from              segment.Pos // where the replay began
+	reported          uint64      // the segment of the last progress report
 	chain             *segment.Chain
 	damageErr         error        // error for the first damaged range of the log
 	addedTransactions bool         // transactions were added
@@ -65,6 +66,9 @@ func replay(o *Config, x *index.Index, chain *segment.Chain, acceptsGaps bool, a
 	}
 	if err == nil {
 		r.sweptAt, err = x.SweptAt()
+	}
+	if err == nil {
+		err = checkNotAhead(o, chain, r.meta.Cursor)
 	}
 	if err == nil {
 		err = r.enableDetails()
@@ -101,6 +105,9 @@ func (r *replayer) finish() (err error) {
 }
 
 func (r *replayer) record(h *segment.Head, loc segment.Loc) error {
+	if err := r.reportProgress(loc.Segment); err != nil {
+		return err
+	}
 	if err := r.add(&h.Record, loc); err != nil {
 		return err
 	}

@@ -54,7 +54,10 @@ func (b *Backend) openAndRecover(files *vfs.Waiting) (r openResult) {
 
 func (b *Backend) indexOptions() *index.Options {
 	o := &b.opts
-	return &index.Options{FS: o.FS, Dir: o.Dir, Backend: b.id, CacheBytes: o.CacheBytes, MemTableBytes: o.MemTableBytes, Logger: o.Logger}
+	return &index.Options{
+		FS: o.FS, Dir: o.Dir, External: b.externalIndex(), Backend: b.id,
+		CacheBytes: o.CacheBytes, MemTableBytes: o.MemTableBytes, Logger: o.Logger,
+	}
 }
 
 // openFull opens a backend for reading while its disk is full. The attempt keeps running.

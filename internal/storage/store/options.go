@@ -72,6 +72,13 @@ type Options struct {
 	// backend out of quorums while [datadir.Dir.IsIncomplete] is true. AcceptsGaps needs feature level 4.
 	AcceptsGaps bool
 
+	// Index says where the index belongs.
+	Index IndexPlace
+	// Progress, if not nil, receives the progress of the slow steps of Open. It must not block.
+	Progress func(step OpenStep, done, total int64)
+	// Cancel, if not nil, makes those steps fail with Closed when it is closed. The next Open resumes a replay.
+	Cancel <-chan struct{}
+
 	Logger *slog.Logger // nil: slog.Default
 
 	retentionSet bool // HistoryVersions or HistoryAge was given; see [datadir.Dir.KeepsHistory]
@@ -153,6 +160,9 @@ func (o *Options) fillDependencies() {
 	}
 	if o.Damaged == nil {
 		o.Damaged = func() {}
+	}
+	if o.Progress == nil {
+		o.Progress = func(OpenStep, int64, int64) {}
 	}
 	if o.Allows == nil {
 		o.Allows = func(feature.Level) bool { return true }

@@ -29,7 +29,7 @@ func (b *Backend) openParts() (err error) {
 	o := &b.opts
 	b.dir, err = datadir.Open(datadir.Config{
 		FS: o.FS, Dir: o.Dir, Cluster: o.Cluster, ID: o.ID, Now: o.Now, Logger: o.Logger, RetentionSet: o.retentionSet,
-		WriteRefusal: func() error { return b.health.WriteRefusal() },
+		WriteRefusal: b.identityRefusal,
 	})
 	if err != nil {
 		return err
@@ -39,6 +39,9 @@ func (b *Backend) openParts() (err error) {
 	}
 	b.id = b.dir.ID()
 	b.log = o.Logger.With("backend", b.id.Short())
+	if err := b.placeIndex(); err != nil {
+		return err
+	}
 	b.disk = space.New(o.FS, o.Dir, o.ReserveBytes, o.MaxBatchBytes)
 	b.destroyed = destroyed.NewList(o.FS, o.Dir)
 	b.codec = atrest.New(o.Keys)
@@ -94,6 +97,7 @@ func (b *Backend) recoveryConfig() *recovery.Config {
 	o := &b.opts
 	return &recovery.Config{
 		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Allows: o.Allows, Now: o.Now, Log: b.log,
+		Progress: b.reportReplay,
 		Directory: b.dir, Files: b.reader.Files(), History: b.history, Destroyed: b.destroyed,
 		Damage: &b.integrity.bad, Closing: b.closing,
 		AcceptsGaps: o.AcceptsGaps,

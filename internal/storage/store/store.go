@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/indexdir"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/promises"
 	"github.com/foci-store/foci/internal/storage/reader"
@@ -46,6 +47,8 @@ type Backend struct {
 
 	// The parts, which own their state and locks. See the package comment.
 	dir         *datadir.Dir
+	place       *indexdir.Place
+	indexFS     *vfs.Faults // indexFS is nil unless the index is on another device.
 	disk        *space.Disk
 	reader      *reader.Reader
 	codec       atrest.Codec
@@ -89,6 +92,15 @@ func Open(o Options) (*Backend, error) {
 	if err := o.fill(); err != nil {
 		return nil, err
 	}
+	b, err := openOnce(o)
+	if failure, ok := errors.AsType[deviceFailure](err); ok {
+		o.Index.Avoid = failure.error
+		return openOnce(o)
+	}
+	return b, err
+}
+
+func openOnce(o Options) (*Backend, error) {
 	l, err := datadir.Lock(o.FS, o.Dir)
 	if err != nil {
 		return nil, err
@@ -97,7 +109,7 @@ func Open(o Options) (*Backend, error) {
 	b.SetRates(o.ScrubRate, o.CompactRate)
 
 	if err := b.open(); err != nil {
-		_ = l.Close()
+		_ = b.unlock()
 		return nil, err
 	}
 	return b, nil
@@ -110,12 +122,23 @@ func (b *Backend) open() error {
 	a := b.startOpenAttempt()
 	select {
 	case r := <-a.done:
-		err := b.finishOpen(r)
+		err := b.blameDevice(&r)
+		if err == nil {
+			err = b.finishOpen(r)
+		} else if r.index != nil {
+			r.index.Close()
+		}
 		if err != nil {
 			a.files.CutAll()
 		}
 		return err
 	case <-a.files.Full():
+		if err := b.blameDevice(nil); err != nil {
+			a.files.CutAll()
+			close(b.closing)
+			close(b.ended)
+			return err
+		}
 		return b.openFull(a)
 	}
 }
@@ -185,6 +208,7 @@ func (b *Backend) Stats() Stats {
 	b.integrity.addStats(&s)
 	b.addCompactionStats(&s)
 	b.addUsageStats(&s)
+	b.addIndexStats(&s)
 	s.KeepsHistory = b.dir.KeepsHistory()
 	if b.reader.NotReady() != nil {
 		s.NotReady = b.reader.NotReady().Error()
@@ -216,7 +240,7 @@ func (b *Backend) Close() error {
 	if s := b.integrity.scrub.Load(); s != nil {
 		s.Stop()
 	}
-	return b.reader.Close(b.saveSums, b.lock.Close)
+	return b.reader.Close(b.saveSums, b.unlock)
 }
 
 func (b *Backend) saveSums() {

@@ -55,6 +55,9 @@ func newWaiting(fs FS, s *space) *Waiting {
 // Child returns a Waiting that shares w's disk state but has its own Cut and Plain.
 func (w *Waiting) Child() *Waiting { return newWaiting(w.FS, w.space) }
 
+// On is like Child for another file system.
+func (w *Waiting) On(fs FS) *Waiting { return newWaiting(fs, w.space) }
+
 // OnLost sets a function to call when a file's fsync fails for lack of space, or a directory's
 // fsync fails for any reason. The goroutine that called fsync then blocks forever, because Pebble
 // would retry a file's fsync endlessly and panic on a directory's. Without OnLost, the fsync

@@ -50,6 +50,7 @@ var layers = []layer{
 	{"internal/storage/jsonsum", 7},
 	{"internal/storage/pace", 7},
 	{"internal/storage/space", 8},
+	{"internal/storage/indexdir", 8},
 	{"internal/storage/datadir", 10},
 	{"internal/storage/destroyed", 10},
 	{"internal/storage/hints", 10},

@@ -8,6 +8,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
   "groups" 3 "disks" 1 "zoneLabel" "topology.kubernetes.io/zone" "antiAffinity" "soft" "drainSeconds" 86400 "holdSeconds" 600
   "s3" (set (deepCopy $endpoint) "port" 9000)
   "console" (set (deepCopy $endpoint) "port" 9001)
+  "index" (dict "storage" "")
   "rootUser" (dict "accessKeyKey" "accessKey" "secretKeyKey" "secretKey")
   "serviceMonitor" (dict "enabled" false "interval" "30s")
 -}}
@@ -79,6 +80,8 @@ the values of the installed chart, which may lack the values below. Keep them eq
     {{- $_ := set (ternary $pod.settings $pod.autoSettings (eq $e.mode "on")) $name (include "foci.endpoint" (list $name $e) | fromJson) -}}
   {{- end -}}
 {{- end -}}
+{{- if and $v.index.storageClass (not $v.index.storage) }}{{ fail "index.storageClass is set, but index.storage is empty: give the volume a size, or remove both values" }}{{ end -}}
+{{- if and $v.index.storage (not $v.index.drain) }}{{ $_ := set $pod.settings "disk" (dict "index_dir" "/var/lib/foci-index") }}{{ end -}}
 {{- if $v.rootUser.secret }}{{ $_ := set $pod "root" "/etc/foci/users/root" }}{{ end -}}
 {{- $users := list }}{{ $seen := dict -}}
 {{- range $i, $user := $v.users -}}

@@ -135,6 +135,9 @@ spec:
             {{- range $moreDisks }}
             - {name: disk{{ . }}, mountPath: /var/lib/foci/disk{{ . }}}
             {{- end }}
+            {{- if $v.index.storage }}
+            - {name: index, mountPath: /var/lib/foci-index}
+            {{- end }}
             - {name: config, mountPath: /etc/foci/config, readOnly: true}
             {{- if $v.secret }}
             - {name: secret, mountPath: /etc/foci/given, readOnly: true}
@@ -202,4 +205,14 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ $v.storage }}}
+    {{- end }}
+    {{- if $v.index.storage }}
+    - metadata: {name: index}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $v.index.storageClass }}
+        storageClassName: {{ . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ $v.index.storage }}}
     {{- end }}

@@ -1,0 +1,226 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/protocol/report"
+)
+
+// Each backend is opened on its own goroutine. The node waits for an ordinary open, so that its backends serve as soon as
+// the node does. The node goes on without a backend whose disk hangs, or whose index takes long to rebuild or copy. These
+// rules apply to such a late backend:
+//
+//  1. Until it joins, the backend is listed as refused with a NotReady error, so nothing takes it for empty or lost.
+//  2. The other nodes get a chance to report a rollback before the backend serves.
+//  3. The backend joins between two adoptions of layouts, and adopts the newest layout first.
+//
+// See docs/adr/0124-index-devices-and-late-backends.md.
+
+const (
+	defaultSlowOpenWait = 5 * time.Second
+	// maxOpenWait limits the wait for a disk that is neither hung nor in a slow step.
+	maxOpenWait = time.Minute
+	// cancelWait is how long a closing node waits for its canceled opens.
+	cancelWait = 2 * time.Second
+	openPoll   = 20 * time.Millisecond
+)
+
+// opening is a backend that is being opened.
+type opening struct {
+	id     foci.BackendID
+	dir    string
+	layout *layout.Snapshot // layout is the node's layout at the beginning.
+	disk   *diskwatch.Disk
+	// isRecorded reports that the node's identity file lists the backend in dir.
+	isRecorded bool
+	// avoid is the failure of the index's device that has made the node reopen the backend, or nil.
+	avoid error
+
+	progress   atomic.Pointer[openProgress] // progress is nil until a slow step begins.
+	isFollowed bool                         // isFollowed reports that joinLate has started. It is guarded by backendSet.mu.
+
+	done    chan struct{} // done is closed when the fields below are set.
+	opened  servedBackend
+	refusal refusedBackend
+}
+
+type openProgress struct {
+	step string
+	part float64
+}
+
+// newOpening prepares to open a backend of layout s. The caller holds mu.
+func (bs *backendSet) newOpening(id foci.BackendID, dir string, s *layout.Snapshot) *opening {
+	return &opening{
+		id: id, dir: dir, layout: s, disk: bs.newDisk(dir), isRecorded: bs.id.Backends[bs.storedPath(dir)] == id,
+		done: make(chan struct{}),
+	}
+}
+
+// run opens the backend. It may block forever, so it takes no lock of the node.
+func (bs *backendSet) run(o *opening) {
+	defer close(o.done)
+	o.disk.Watch()
+	var err error
+	if o.isRecorded {
+		err = checkNotEmptied(o.disk.FS(), o.dir, o.id)
+	}
+	isEmptied := err != nil
+	if err == nil {
+		o.opened, err = bs.open(o)
+	}
+	if err != nil {
+		o.refusal = refusedBackend{why: err, dir: o.dir, emptied: isEmptied}
+		o.disk.Close()
+	}
+}
+
+// await waits for the open, which began at the given time, and reports whether the open has ended.
+func (bs *backendSet) await(o *opening, began time.Time) bool {
+	for {
+		select {
+		case <-o.done:
+			return true
+		case <-bs.running.Done():
+			return false
+		case <-time.After(openPoll):
+		}
+		patience := maxOpenWait
+		if o.progress.Load() != nil {
+			patience = cmp.Or(bs.cfg.SlowOpenWait, defaultSlowOpenWait)
+		}
+		if o.disk.Refusal() != nil || time.Since(began) > patience {
+			return false
+		}
+	}
+}
+
+// pending returns the entry that stands for the backend until it joins.
+func (o *opening) pending() refusedBackend {
+	why := &foci.Error{Kind: foci.NotReady, Where: o.dir, Msg: "the node is still opening the backend", Fix: "wait until the backend joins by itself"}
+	return refusedBackend{why: why, dir: o.dir, opening: o}
+}
+
+// describe adds the state of the open to a report.
+func (o *opening) describe(r *report.BackendReport) {
+	r.Opening = "opening the directory"
+	if p := o.progress.Load(); p != nil {
+		r.Opening, r.OpenPart = p.step, p.part
+		r.NotReady = fmt.Sprintf("the node is %s: %d%% done", p.step, int(100*p.part))
+	}
+	if err := o.disk.Refusal(); err != nil {
+		r.NotReady, r.Hung = err.Error(), true
+	}
+}
+
+// followOpenings makes the backends that are still being opened join when they are open. The caller holds mu, and the
+// node must be serving.
+func (bs *backendSet) followOpenings() {
+	for _, r := range bs.refusals() {
+		if o := r.opening; o != nil && !o.isFollowed {
+			o.isFollowed = true
+			bs.tasks.Go(func() { bs.joinLate(o) })
+		}
+	}
+}
+
+// joinLate waits for an open, and then serves the backend. If the node closes first, [backendSet.closeOpenings] takes over.
+func (bs *backendSet) joinLate(o *opening) {
+	select {
+	case <-o.done:
+	case <-bs.running.Done():
+	}
+	if bs.running.Err() != nil {
+		return
+	}
+	log, b := event.Of(bs.log, event.Disk), o.opened
+	if b.Backend != nil && !bs.compareLate(b) {
+		return
+	}
+	bs.joining.Lock()
+	defer bs.joining.Unlock()
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	if b.Backend == nil {
+		log.Error("a backend of the layout cannot be opened and is not served", "backend", o.id.Short(), "err", o.refusal.why)
+		bs.setRefusal(o.id, o.refusal)
+		return
+	}
+	if bs.record(o) {
+		if err := bs.save(); err != nil {
+			log.Error("cannot record the directory of a backend", "backend", o.id.Short(), "err", err)
+		}
+	}
+	newest := bs.newest
+	b.disk.Apply(func() { bs.advanceLayout(b.Backend, o.layout, newest) })
+	bs.serve(b)
+	bs.clearRefusal(o.id)
+	b.TrackSets()
+	bs.joined()
+	log.Info("the backend is open and has joined the node", "backend", o.id.Short(), "dir", o.dir)
+}
+
+// compareLate registers a backend with the rollback detector, and waits for the other nodes' responses. It returns false
+// if the node is closing.
+func (bs *backendSet) compareLate(b servedBackend) bool {
+	bs.mu.Lock()
+	isAnew := slices.Contains(bs.id.Anew, b.ID())
+	bs.mu.Unlock()
+	bs.detector.AddLate(b.Backend, b.dir, isAnew)
+	for began := time.Now(); time.Since(began) < rollbackWait; {
+		if bs.layout.Load() != nil && bs.detector.AllResponded() {
+			break
+		}
+		if !wait.For(bs.running, openPoll) {
+			return false
+		}
+	}
+	return true
+}
+
+// record adds an opened backend to the node's identity, and reports whether the identity has changed. The caller holds mu.
+func (bs *backendSet) record(o *opening) bool {
+	if bs.id.Backends == nil {
+		bs.id.Backends = map[string]foci.BackendID{}
+	}
+	stored := bs.storedPath(o.dir)
+	isNew := bs.id.Backends[stored] != o.id
+	bs.id.Backends[stored] = o.id
+	return isNew
+}
+
+// closeOpenings closes the backends that have not joined. Closing the node has canceled their opens. A backend whose open
+// is blocked is closed whenever the open returns, and its own lock protects its directory until then.
+func (bs *backendSet) closeOpenings() {
+	var all []chan struct{}
+	for _, r := range bs.refusals() {
+		if o := r.opening; o != nil {
+			closed := make(chan struct{})
+			all = append(all, closed)
+			go func() {
+				defer close(closed)
+				if <-o.done; o.opened.Backend != nil {
+					o.disk.Close()
+					_ = o.opened.Close() // The backend has stored nothing.
+				}
+			}()
+		}
+	}
+	timeout := time.After(cancelWait)
+	for _, closed := range all {
+		select {
+		case <-closed:
+		case <-timeout:
+			return
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/indexdir"
+	"github.com/foci-store/foci/internal/storage/store"
+)
+
+// This file keeps indexes on other devices, and brings an index back to its backend's disk if its device fails.
+// See docs/adr/0124-index-devices-and-late-backends.md.
+
+// indexRoot returns the directory in which the backend in dir should keep its index, or "" for dir itself. Each node has
+// its own subdirectory, so that nodes can share a device.
+func (e *env) indexRoot(dir string) string {
+	abs := func(path string) string {
+		full, _ := filepath.Abs(path)
+		return cmp.Or(full, path)
+	}
+	root := e.cfg.IndexDir
+	for _, b := range e.cfg.Backends {
+		if abs(b.Dir) == abs(dir) {
+			root = cmp.Or(b.IndexDir, root)
+		}
+	}
+	if root == "" || abs(root) == abs(dir) {
+		return ""
+	}
+	return filepath.Join(abs(root), e.self.String())
+}
+
+func (e *env) hungAfter() time.Duration { return cmp.Or(e.cfg.HungAfter, diskwatch.DefaultHungAfter) }
+
+// indexPatience is longer than hungAfter, because giving up on a device costs a rebuild.
+func (e *env) indexPatience() time.Duration { return 3 * e.hungAfter() }
+
+// indexPlace returns the place of a backend's index. The second result reports that the feature level is too low for the
+// configured place.
+func (bs *backendSet) indexPlace(o *opening) (p store.IndexPlace, isPending bool) {
+	p = store.IndexPlace{Avoid: o.avoid, FS: bs.cfg.FS, Observer: o.disk.IndexObserver(), Patience: bs.indexPatience()}
+	root := bs.indexRoot(o.dir)
+	if root != "" && !o.layout.Allows(feature.Autonomy) {
+		event.Of(bs.log, event.Disk).Warn("index_dir is pending: the index stays on the backend's disk until the upgrade is finalized and the node is restarted", "dir", o.dir)
+		return p, true
+	}
+	p.Root = root
+	return p, false
+}
+
+// addPendingIndex reports a place of the index that waits for the feature level.
+func (bs *backendSet) addPendingIndex(r *report.BackendReport, b servedBackend) {
+	if !b.isIndexPending {
+		return
+	}
+	r.IndexPending, r.IndexMisplaced = true, "index_dir needs feature level 4, and the cluster's upgrade is not finalized"
+	if bs.allows(feature.Autonomy) {
+		r.IndexMisplaced = "the node was started before the cluster's upgrade was finalized"
+	}
+}
+
+// watchIndexDevices tests the devices of external indexes, and deletes the indexes of backends that have left the layout.
+func (bs *backendSet) watchIndexDevices(ctx context.Context) {
+	if bs.cfg.IndexDir == "" && !slices.ContainsFunc(bs.cfg.Backends, func(b Backend) bool { return b.IndexDir != "" }) {
+		return
+	}
+	var swept foci.Epoch
+	for wait.For(ctx, bs.hungAfter()/2) {
+		for _, b := range bs.list() {
+			if b.IndexDir() != "" && b.isChecking.CompareAndSwap(false, true) {
+				bs.tasks.Go(func() { bs.checkIndexDevice(b) })
+			}
+		}
+		if e := bs.layout.Epoch(); e != swept && bs.sweepIndexes() {
+			swept = e
+		}
+	}
+}
+
+// checkIndexDevice reopens a backend if the device of its index has failed.
+func (bs *backendSet) checkIndexDevice(b servedBackend) {
+	defer b.isChecking.Store(false)
+	var failure error
+	if b.disk.Run(func() { failure = b.CheckIndexDevice() }) == nil && failure != nil {
+		bs.reopen(b, failure)
+	}
+}
+
+// reopen closes a backend, and opens it again with the index on the backend's own disk.
+func (bs *backendSet) reopen(b servedBackend, failure error) {
+	bs.joining.Lock()
+	defer bs.joining.Unlock()
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	id := b.ID()
+	if bs.find(id).Backend != b.Backend || bs.running.Err() != nil || bs.newest.Backend(id) == nil {
+		return
+	}
+	// A device that is only short of space loses one index at a time, because the others may then fit.
+	isLeaving := func(r refusedBackend) bool { return r.opening != nil && r.opening.avoid != nil }
+	if errors.Is(failure, foci.ErrNoSpace) && slices.ContainsFunc(slices.Collect(maps.Values(bs.refusals())), isLeaving) {
+		return
+	}
+	log := event.Of(bs.log, event.Disk)
+	log.Error("the device of an index has failed or is full; the index returns to the backend's disk", "backend", id.Short(), "index", b.IndexDir(), "err", failure)
+	o := bs.newOpening(id, b.dir, bs.newest)
+	o.avoid = failure
+	bs.setRefusal(id, o.pending())
+	bs.remove(id)
+	// The backend's last writes end before the node adopts another layout, or else they count as late.
+	b.disk.Apply(func() {
+		if err := b.Close(); err != nil {
+			log.Warn("cannot cleanly close a backend", "backend", id.Short(), "err", err)
+		}
+	})
+	go func() {
+		b.disk.Close()
+		bs.run(o)
+	}()
+	bs.followOpenings()
+}
+
+// sweepIndexes deletes the external indexes of backends that have left the layout, and reports whether none is left.
+func (bs *backendSet) sweepIndexes() (isDone bool) {
+	if bs.guard.divergence() != nil {
+		return false
+	}
+	roots := map[string]bool{bs.indexRoot(""): true}
+	for _, b := range bs.cfg.Backends {
+		roots[bs.indexRoot(b.Dir)] = true
+	}
+	delete(roots, "")
+	isDone = true
+	isObsolete := func(id foci.BackendID) bool {
+		bs.mu.Lock()
+		defer bs.mu.Unlock()
+		hasLeft := bs.newest != nil && bs.newest.Backend(id) == nil
+		isOpen := bs.find(id).Backend != nil || bs.refusal(id).opening != nil
+		isDone = isDone && !(hasLeft && isOpen)
+		return hasLeft && !isOpen
+	}
+	device := indexdir.Device{FS: bs.cfg.FS, Patience: bs.indexPatience(), Cancel: bs.running.Done()}
+	for root := range roots {
+		// A failed device is tried again after the next layout change or start.
+		if err := device.Sweep(root, isObsolete); err != nil && bs.running.Err() == nil {
+			bs.log.Warn("cannot delete the indexes of former backends", "dir", root, "err", err)
+		}
+	}
+	return isDone
+}

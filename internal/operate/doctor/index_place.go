@@ -1,0 +1,19 @@
+package doctor
+
+import (
+	"cmp"
+
+	"github.com/foci-store/foci/client"
+)
+
+// indexPlace reports an index that is not where the node's configuration puts it.
+func (e *examination) indexPlace(thing string, b *client.BackendReport) {
+	if b.IndexMisplaced == "" {
+		return
+	}
+	remedy := "mount, repair or replace the device of index_dir, or free space on it; then restart the node, which moves the index"
+	if b.IndexPending {
+		remedy = "restart the node once the upgrade is finalized, or remove index_dir from the node's settings"
+	}
+	e.add(Disk, thing, "the index is in "+cmp.Or(b.IndexDir, b.Dir)+" instead of its configured place: "+b.IndexMisplaced, remedy)
+}
