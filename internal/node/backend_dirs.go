@@ -315,10 +315,7 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
-		Index: place, Cancel: bs.running.Done(),
-		Progress: func(step store.OpenStep, done, total int64) {
-			o.progress.Store(&openProgress{string(step), float64(done) / float64(max(total, 1))})
-		},
+		Index: place, Cancel: bs.running.Done(), Progress: o.noteProgress,
 	})
 	if err != nil {
 		return servedBackend{}, err

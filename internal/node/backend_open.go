@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // Each backend is opened on its own goroutine. The node waits for an ordinary open, so that its backends serve as soon as
@@ -54,8 +55,18 @@ type opening struct {
 }
 
 type openProgress struct {
-	step string
-	part float64
+	step  string
+	part  float64
+	began time.Time // began is the time at which the first slow step began.
+}
+
+// noteProgress implements [store.Options.Progress].
+func (o *opening) noteProgress(step store.OpenStep, done, total int64) {
+	next := &openProgress{step: string(step), part: float64(done) / float64(max(total, 1)), began: time.Now()}
+	if last := o.progress.Load(); last != nil {
+		next.began = last.began
+	}
+	o.progress.Store(next)
 }
 
 // newOpening prepares to open a backend of layout s. The caller holds mu.
@@ -94,11 +105,9 @@ func (bs *backendSet) await(o *opening, began time.Time) bool {
 			return false
 		case <-time.After(openPoll):
 		}
-		patience := maxOpenWait
-		if o.progress.Load() != nil {
-			patience = cmp.Or(bs.cfg.SlowOpenWait, defaultSlowOpenWait)
-		}
-		if o.disk.Refusal() != nil || time.Since(began) > patience {
+		p := o.progress.Load()
+		isSlow := p != nil && time.Since(p.began) > cmp.Or(bs.cfg.SlowOpenWait, defaultSlowOpenWait)
+		if isSlow || o.disk.Refusal() != nil || time.Since(began) > maxOpenWait {
 			return false
 		}
 	}
@@ -165,6 +174,7 @@ func (bs *backendSet) joinLate(o *opening) {
 	bs.serve(b)
 	bs.clearRefusal(o.id)
 	b.TrackSets()
+	b.SetRates(bs.rates.scrub.Load(), bs.rates.compact.Load())
 	bs.joined()
 	log.Info("the backend is open and has joined the node", "backend", o.id.Short(), "dir", o.dir)
 }

@@ -87,3 +87,6 @@ func (n *Node) SearchLocks(bucket string) (found func() bool) {
 
 // SetFirstQuorum sets the time from which the node waits for reports of a rollback.
 func (n *Node) SetFirstQuorum(at time.Time) { n.readiness.firstQuorum.Store(&at) }
+
+// EpochOf returns the layout epoch that a served backend has adopted.
+func (n *Node) EpochOf(id foci.BackendID) foci.Epoch { return n.backends.find(id).Epoch() }

@@ -169,10 +169,28 @@ func TestChartResources(t *testing.T) {
 	}
 }
 
+func TestChartIndexVolume(t *testing.T) {
+	for values, want := range map[string]struct{ hasVolume, isUsed bool }{
+		"{}": {},
+		"index: {storage: 50Gi, storageClass: ssd}":              {true, true},
+		"index: {storage: 50Gi, storageClass: ssd, drain: true}": {true, false},
+	} {
+		set := find(render(t, chart, "-f", valuesFile(t, values)), "StatefulSet", "foci")
+		container := at(set, "spec", "template", "spec", "containers", 0)
+		hasClaim := strings.Contains(encode(t, at(set, "spec", "volumeClaimTemplates")), `"50Gi"}},"storageClassName":"ssd"`)
+		isMounted := strings.Contains(encode(t, at(container, "volumeMounts")), `"/var/lib/foci-index"`)
+		isUsed := strings.Contains(text(named(list(container, "env"), "FOCI_POD"), "value"), `"index_dir": "/var/lib/foci-index"`)
+		if hasClaim != want.hasVolume || isMounted != want.hasVolume || isUsed != want.isUsed {
+			t.Errorf("%s: claim %v, mounted %v, used %v; want %+v", values, hasClaim, isMounted, isUsed, want)
+		}
+	}
+}
+
 func TestChartRefusesValues(t *testing.T) {
 	for values, want := range map[string]string{
-		"s3: {prot: 80}": "prot",
-		"disks: 0":       "disks",
+		"s3: {prot: 80}":             "prot",
+		"disks: 0":                   "disks",
+		"index: {storageClass: ssd}": "index.storage is empty",
 		"users: [{name: a, rights: all, secret: s}]":              "rights",
 		"buckets: [{name: foci.s3}]":                              "buckets",
 		"buckets: [{name: abc}, {name: abc}]":                     "lists abc twice",

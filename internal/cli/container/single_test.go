@@ -66,9 +66,9 @@ func TestDefaultSettings(t *testing.T) {
 			t.Errorf("%q: the settings are %+v", env, c)
 		}
 	}
-	n, err := prepare(t, t.TempDir(), "box", "FOCI_SETTINGS=s3.domain = 'example.org'\n[console]\ncert = 'a.pem'\nkey = 'a.key'")
+	n, err := prepare(t, t.TempDir(), "box", "FOCI_INDEX_DIR=/ssd", "FOCI_SETTINGS=s3.domain = 'example.org'\n[console]\ncert = 'a.pem'\nkey = 'a.key'")
 	must(t, err)
-	if c := n.config; c.S3.Listen != ":9000" || c.S3.Domain != "example.org" || c.Console.SelfSigned {
+	if c := n.config; c.S3.Listen != ":9000" || c.S3.Domain != "example.org" || c.Console.SelfSigned || c.Disk.IndexDir != "/ssd" {
 		t.Errorf("the merged settings are %+v", c)
 	}
 }

@@ -65,6 +65,7 @@ var table = [Newest + 1]Info{
 	// Authorization header. The cluster may record a role's former durations, ended blocks and a person's lost roles.
 	// A segment may have a summary, the manifest may list more than 131,072 segments, and a directory may be marked as incomplete.
 	// A backend may copy another backend's log by position, and takeover.json may count such copies that made no progress.
+	// A backend's index may be on another device, which the file index.json names.
 	// The layout may have reservations, which move disks to other groups.
 	// A coded bucket may have a minimum size, and the log may hold shards of records from 16 KiB on.
 	// A backup may list its omissions, and has a second manifest and checksums that locate a flipped bit in a catalog.

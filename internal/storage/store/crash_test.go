@@ -70,6 +70,8 @@ func TestCrashPoints(t *testing.T) {
 // crashPoint is a moment: what the crash left, and what had been promised.
 type crashPoint struct {
 	fs      *vfs.Crashable
+	ssd     *vfs.Crashable
+	root    string // root is the place of the index on ssd, or empty.
 	promise *crashHistory
 	how     vfs.Crash
 	lose    bool // the index
@@ -103,23 +105,26 @@ func (p *crashPoint) check(t *testing.T) error {
 		return err
 	}
 	if p.lose {
+		p.ssd = vfs.NewCrashable()
 		if err := p.fs.RemoveAll("/backend/index"); err != nil {
 			return err
 		}
 	}
 	if p.again {
-		b, err := Open(testOptions(p.fs))
+		o := testOptions(p.fs)
+		o.Index = IndexPlace{Root: p.root, FS: p.ssd}
+		b, err := Open(o)
 		if err != nil {
 			return fmt.Errorf("open before the second crash: %w", err)
 		}
-		fs := p.fs.Clone(p.how)
+		fs, ssd := p.fs.Clone(p.how), p.ssd.Clone(p.how)
 		if err := b.Close(); err != nil {
 			return err
 		}
-		p.fs = fs
+		p.fs, p.ssd = fs, ssd
 	}
 	o := swift(p.fs)
-	o.scrubDelay = time.Nanosecond
+	o.scrubDelay, o.Index = time.Nanosecond, IndexPlace{Root: p.root, FS: p.ssd}
 	b, err := Open(o)
 	if err != nil {
 		return fmt.Errorf("open: %w", err)

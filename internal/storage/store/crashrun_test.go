@@ -29,6 +29,8 @@ type crashRun struct {
 	rng     *rand.Rand // of the workload, which does not depend on the crashes
 	opts    Options
 	disk    *vfs.Crashable
+	ssd     *vfs.Crashable // ssd may hold the index, and crashes independently of disk.
+	roots   []string       // roots lists the places of the index, which each start rotates.
 	b       *Backend
 	chunks  int // sent
 	compact sync.WaitGroup
@@ -55,6 +57,7 @@ func recordCrashes(t *testing.T, seed uint64) []*crashPoint {
 		every: []int{3, 6, 20, 60}[rng.IntN(4)], hist: crashHistory{hints: map[hints.Hint][]hintChange{}},
 	}
 	w.hist.versions = w.opts.HistoryVersions
+	w.ssd, w.roots = vfs.NewCrashable(), [][]string{{""}, {"", "/ssd/a", "/ssd/a", "/ssd/b"}}[seed%2]
 	w.start(w.first())
 	for range groupsPerWorkload {
 		switch w.rng.IntN(24) {
@@ -62,8 +65,14 @@ func recordCrashes(t *testing.T, seed uint64) []*crashPoint {
 			w.close()
 			w.start(w.disk)
 		case 1, 2: // a crash, after which the workload goes on
-			disk := w.disk.Clone(vfs.Crash{Keep: keepChoices[w.rng.IntN(len(keepChoices))], Unit: vfs.Page, Source: w.rng.Uint64()})
+			how := vfs.Crash{Keep: keepChoices[w.rng.IntN(len(keepChoices))], Unit: vfs.Page, Source: w.rng.Uint64()}
+			w.mu.Lock()
+			disk, ssd := w.clone(how)
+			w.mu.Unlock()
 			w.close()
+			w.mu.Lock()
+			w.ssd = ssd
+			w.mu.Unlock()
 			w.start(disk)
 		}
 		if w.rng.IntN(4) == 0 {
@@ -122,8 +131,10 @@ func (w *crashRun) first() *vfs.Crashable {
 func (w *crashRun) start(disk *vfs.Crashable) {
 	w.mu.Lock()
 	w.lostPower, w.disk = disk != w.disk, disk
+	w.roots = append(w.roots[1:], w.roots[0])
 	w.mu.Unlock()
 	w.opts.FS = vfs.WithErrors(disk, func(op vfs.Op) error { return w.before(disk, op) })
+	w.opts.Index = IndexPlace{Root: w.roots[0], FS: vfs.WithErrors(w.ssd, func(op vfs.Op) error { return w.before(disk, op) })}
 	w.b = open(w.t, w.opts)
 	if w.b.reader.NotReady() != nil || w.b.Directory().IsIncomplete() {
 		w.t.Fatalf("a crash was taken for damage: %v", w.b.reader.NotReady())
@@ -171,8 +182,17 @@ func (w *crashRun) crash() {
 		p.damage, p.at = 1+w.crashes.IntN(4), w.crashes.Uint64()
 	}
 	p.scrub = w.crashes.IntN(8) == 0
-	p.fs = w.disk.Clone(how)
+	p.fs, p.ssd = w.clone(how)
+	p.root = w.roots[0]
 	w.points = append(w.points, p)
+}
+
+// clone returns both devices after a crash, in which they lose different shares of their unsynced data. The caller holds
+// w.mu, which stops all writers.
+func (w *crashRun) clone(how vfs.Crash) (disk, ssd *vfs.Crashable) {
+	other := how
+	other.Keep = keepChoices[how.Source%uint64(len(keepChoices))]
+	return w.disk.Clone(how), w.ssd.Clone(other)
 }
 
 // before is called before every operation on a file of a disk.
