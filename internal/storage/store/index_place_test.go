@@ -32,13 +32,14 @@ type twoDevices struct {
 	disk, ssd *vfs.Crashable
 	m         *storetest.Model
 	stored    int
-	replayed  atomic.Bool // replayed reports that the last open has read records of the log.
+	replayed  atomic.Bool // replayed reports that the last open has replayed more than the newest segment.
 }
 
 // newTwoDevices returns a closed backend that has some records, and its index in root.
 func newTwoDevices(t *testing.T, root string) *twoDevices {
 	d := &twoDevices{t: t, disk: vfs.NewCrashable(), ssd: vfs.NewCrashable(), m: storetest.NewModel()}
 	d.session(root)
+	d.session(root) // The records fill two segments.
 	return d
 }
 
@@ -51,7 +52,9 @@ func (d *twoDevices) options(root string) Options {
 	o := testOptions(d.disk)
 	o.Index = IndexPlace{Root: root, FS: d.ssd}
 	d.replayed.Store(false)
-	o.Progress = func(step OpenStep, _, _ int64) { d.replayed.CompareAndSwap(false, step == ReplayingLog) }
+	o.Progress = func(step OpenStep, done, total int64) {
+		d.replayed.CompareAndSwap(false, step == ReplayingLog && done < total-1)
+	}
 	return o
 }
 
@@ -148,9 +151,9 @@ func TestRestoredDevicesDoNotMatch(t *testing.T) {
 	t.Run("disk with another history", func(t *testing.T) {
 		d := newTwoDevices(t, ssdRoot)
 		other := d.clone()
-		other.m, other.stored = storetest.NewModel(), 4
+		other.m = storetest.NewModel()
 		b := open(t, other.options(ssdRoot))
-		other.stored = 5 // The log grows to the same length, but holds other records.
+		other.stored++ // The log grows to the same length, but holds other records.
 		other.put(b)
 		closeIt(t, b)
 		d.session(ssdRoot)
@@ -305,7 +308,6 @@ func TestOpenWithAHungIndexDevice(t *testing.T) {
 func TestCanceledRebuildResumes(t *testing.T) {
 	t.Parallel()
 	d := newTwoDevices(t, ssdRoot)
-	d.session(ssdRoot)
 	d.ssd = vfs.NewCrashable()
 	o, cancel := d.options(ssdRoot), make(chan struct{})
 	o.Cancel, o.Progress = cancel, func(OpenStep, int64, int64) { close(cancel) }
