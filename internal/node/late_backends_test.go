@@ -164,7 +164,7 @@ func TestRollbackOfALateBackend(t *testing.T) {
 		must(err)
 		defer cl.Close()
 		testwait.Until(t, hungPatience, "a put succeeds", func() error {
-			_, err := cl.Session(client.SessionOptions{Write: foci.All}).Put(t.Context(), foci.Name{Bucket: "bucket", Key: key}, strings.NewReader(key), 3, client.PutOptions{})
+			_, err := cl.Session(client.SessionOptions{Ack: foci.All}).Put(t.Context(), foci.Name{Bucket: "bucket", Key: key}, strings.NewReader(key), 3, client.PutOptions{})
 			return err
 		})
 	}
