@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -112,10 +113,10 @@ func TestNodeServesDuringAnIndexRebuild(t *testing.T) {
 	t.Parallel()
 	d := startManyDisks(t, 2, func(c *node.Config) { c.HungAfter, c.SlowOpenWait, c.KeepersNow = time.Hour, time.Second, true })
 	d.stop()
-	if err := d.disk.RemoveAll("/disk1/index"); err != nil {
+	if err := errors.Join(d.disk.RemoveAll("/disk1/index"), d.disk.Remove("/disk1/segments/end")); err != nil {
 		t.Fatal(err)
 	}
-	// Recovery rewrites the length note after it has replayed the log.
+	// Recovery recreates the length note after it has replayed the log.
 	d.disk.hang(t, func(op vfs.Op) bool {
 		return op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && under("/disk1/segments/end")(op)
 	})
@@ -220,7 +221,11 @@ func TestTwelveBackendsSurviveTheirSSD(t *testing.T) {
 	isDead.Store(true)
 	d.disk.thaw()
 	d.awaitAll("the indexes are on their disks", func(b *report.BackendReport) bool { return b.IndexDir == "" && b.IndexMisplaced != "" })
-	d.put(dial(t, d.Node), 1, "content")
+	m := store(d.layout, "another key", "content")
+	m.Group = 1
+	if _, err := call(t, dial(t, d.Node), m); err != nil {
+		t.Fatal(err)
+	}
 	d.stop()
 	isDead.Store(false)
 	d.Node = start(t, d.cfg)

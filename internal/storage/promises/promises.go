@@ -39,6 +39,7 @@ type Store struct {
 	table     *promise.Table
 	durable   promise.Durable
 	unwritten bool // the last write of the file failed
+	closed    bool
 }
 
 // promisesJSON is the content of promises.json.
@@ -98,6 +99,9 @@ func Load(fsys vfs.FS, dir string, now func() int64) (*Store, error) {
 // promise stays in memory, but no promise is reported to a proposer until the file has been
 // written.
 func (p *Store) persist(n *promise.Update) error {
+	if p.closed {
+		return foci.Errorf(foci.Closed, "the backend is closed")
+	}
 	if n.IsZero() && !p.unwritten {
 		return nil
 	}
@@ -116,6 +120,13 @@ func (p *Store) persist(n *promise.Update) error {
 		return foci.Errorf(foci.ReadOnly, "%s: %w", File, err)
 	}
 	return nil
+}
+
+// Close makes all further changes fail, because the node may open the directory again.
+func (p *Store) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.closed = true
 }
 
 // Prepare durably promises the ballot of m, unless a newer ballot has been promised or stored. In that case, Prepare

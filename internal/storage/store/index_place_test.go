@@ -305,6 +305,17 @@ func TestOpenWithAHungIndexDevice(t *testing.T) {
 	closeIt(t, d.open(o, ""))
 }
 
+// A task may still hold a backend that the node has closed and opened again.
+func TestClosedBackendWritesNoFile(t *testing.T) {
+	t.Parallel()
+	b := open(t, testOptions(vfs.NewCrashable()))
+	closeIt(t, b)
+	promised := b.Promises().Distrust(foci.ID{1}, foci.Version{Time: storetest.Now}, true)
+	if reborn := b.Directory().Rebirth(); !errors.Is(promised, foci.Closed) || !errors.Is(reborn, foci.Closed) {
+		t.Errorf("the changes return %v and %v", promised, reborn)
+	}
+}
+
 func TestCanceledRebuildResumes(t *testing.T) {
 	t.Parallel()
 	d := newTwoDevices(t, ssdRoot)

@@ -233,6 +233,7 @@ func (b *Backend) Close() error {
 	b.queue.Close()
 	b.close.Do(func() { close(b.closing) })
 	b.awaitEnd()
+	b.promises.Close()
 	b.compaction.AwaitExit()
 	b.backfill.running.Wait()
 	b.summaries.AwaitExit()
