@@ -149,7 +149,7 @@ func (b servedBackend) stats() store.Stats {
 	if c == nil { // the backend has just been retired
 		return store.Stats{}
 	}
-	if c.overdue.Load() > 0 {
+	if c.overdue.Load() > 0 || b.disk.Refusal() != nil {
 		return *c.latest.Load()
 	}
 	done := make(chan struct{})

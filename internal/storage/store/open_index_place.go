@@ -53,7 +53,14 @@ func (b *Backend) placeIndex() (err error) {
 		device.FS = vfs.Observe(device.FS, o.Index.Observer)
 	}
 	b.indexFS = vfs.NoteFaults(device.FS)
+	b.measureIndexDevice()
 	return nil
+}
+
+// measureIndexDevice caches the device's free space, so that a hung device does not delay the statistics of all its backends.
+func (b *Backend) measureIndexDevice() {
+	free, _ := vfs.Free(b.indexFS, b.place.Dir)
+	b.indexFree.Store(free)
 }
 
 // externalIndex returns the place of the index, or nil if the index is in the backend's directory.
@@ -105,6 +112,7 @@ func (b *Backend) CheckIndexDevice() error {
 	if !b.canLeaveDevice() || b.LogDamage() != nil {
 		return nil
 	}
+	b.measureIndexDevice()
 	x := b.reader.CurrentIndex()
 	switch {
 	case b.indexFS.First() != nil:
@@ -119,9 +127,7 @@ func (b *Backend) CheckIndexDevice() error {
 
 // addIndexStats fills in the fields of s that describe the place of the index.
 func (b *Backend) addIndexStats(s *Stats) {
-	if s.IndexDir = b.place.Dir; s.IndexDir != "" {
-		s.IndexFree, _ = vfs.Free(b.indexFS, s.IndexDir)
-	}
+	s.IndexDir, s.IndexFree = b.place.Dir, b.indexFree.Load()
 	if b.place.Problem != nil {
 		s.IndexMisplaced = b.place.Problem.Error()
 	}

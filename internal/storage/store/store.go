@@ -49,6 +49,7 @@ type Backend struct {
 	dir         *datadir.Dir
 	place       *indexdir.Place
 	indexFS     *vfs.Faults // indexFS is nil unless the index is on another device.
+	indexFree   atomic.Uint64
 	disk        *space.Disk
 	reader      *reader.Reader
 	codec       atrest.Codec
