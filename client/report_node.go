@@ -145,6 +145,20 @@ type BackendReport struct {
 	// section.
 	KeepsHistory bool `json:"keeps_history,omitempty"`
 
+	// Opening names the present step of a backend that its node is still opening, and OpenPart is the progress of that
+	// step from 0 to 1. NotReady is set too.
+	Opening  string  `json:"opening,omitempty"`
+	OpenPart float64 `json:"open_part,omitempty"`
+
+	// IndexDir is the directory on another device that holds the index. It is empty if the index is in Dir.
+	IndexDir string `json:"index_dir,omitempty"`
+	// IndexFree is the free space on the device of IndexDir.
+	IndexFree uint64 `json:"index_free_bytes,omitempty"`
+	// IndexMisplaced says why the index is not where the node's configuration puts it.
+	IndexMisplaced string `json:"index_misplaced,omitempty"`
+	// IndexPending reports that the configured place needs a higher feature level than the backend had when it was opened.
+	IndexPending bool `json:"index_pending,omitempty"`
+
 	Syncs Latencies `json:"syncs"` // fsync latency of commit batches
 }
 
