@@ -58,7 +58,7 @@ const (
 // The sizes of steps; see [Machine.Step].
 const (
 	idleStep      = 80 * time.Millisecond
-	maxSharedStep = 20 * time.Millisecond
+	maxSharedStep = 10 * time.Millisecond
 	minSharedStep = 1250 * time.Microsecond
 
 	// idleStepBytes is the amount that a hard disk transfers in idleStep. Shorter steps are smaller in proportion.
