@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -214,18 +215,24 @@ type upload struct {
 func (u *upload) object() foci.ID { return u.Object }
 func (u *upload) bucket() string  { return u.name.Bucket }
 
+// key identifies the upload. Clients choose upload IDs, so two buckets may have the same ID.
+func (u *upload) key() claims.Upload {
+	return claims.Upload{Bucket: u.name.Bucket, ID: u.Upload.Upload}
+}
+
 // uploadsOf groups chunks by upload. It skips the buckets whose garbage another group collects.
 func uploadsOf(l *layout.Snapshot, own foci.Group, chunks []record.Record) (all []*upload) {
-	at := map[foci.UploadID]int{}
+	at := map[claims.Upload]int{}
 	for i := range chunks {
 		r := &chunks[i]
 		var m record.ChunkMeta
 		if r.Op != record.OpChunk || l == nil || !isLeadGroup(l, own, r.Name.Bucket) || codec.Unmarshal(r.Meta, &m) != nil {
 			continue
 		}
-		k, known := at[m.Upload]
+		key := claims.Upload{Bucket: r.Name.Bucket, ID: m.Upload}
+		k, known := at[key]
 		if !known {
-			k, at[m.Upload] = len(all), len(all)
+			k, at[key] = len(all), len(all)
 			all = append(all, &upload{Upload: wire.Upload{Object: foci.ObjectID(r.Name), Upload: m.Upload, Version: r.Version}, name: r.Name})
 		}
 		all[k].chunks = append(all[k].chunks, *r)

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -19,33 +20,33 @@ const maxHolders = 1 << 18
 // record from the log.
 type holders struct {
 	mu      sync.Mutex
-	uploads map[foci.UploadID]*upload // The object of each upload is the copy. The uploads have no chunks.
+	uploads map[claims.Upload]*upload // The object of each upload is the copy. The uploads have no chunks.
 }
 
 func (h *holders) add(u *upload, holder foci.ID) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.uploads == nil {
-		h.uploads = map[foci.UploadID]*upload{}
+		h.uploads = map[claims.Upload]*upload{}
 	}
 	if len(h.uploads) < maxHolders {
 		held := &upload{Upload: u.Upload, name: foci.Name{Bucket: u.name.Bucket}}
 		held.Object = holder
-		h.uploads[u.Upload.Upload] = held
+		h.uploads[u.key()] = held
 	}
 }
 
 func (h *holders) has(u *upload) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.uploads[u.Upload.Upload] != nil
+	return h.uploads[u.key()] != nil
 }
 
 func (h *holders) remove(all []*upload) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, u := range all {
-		delete(h.uploads, u.Upload.Upload)
+		delete(h.uploads, u.key())
 	}
 }
 

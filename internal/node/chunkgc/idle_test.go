@@ -142,3 +142,20 @@ func TestSweepAsksTheCopyThatHoldsAnUpload(t *testing.T) {
 	h.store(storetest.Record(record.OpRemove, "copy", 3, nil, nil))
 	h.wantExamined(1)
 }
+
+// TestSweepSeparatesTheUploadsOfBuckets gives an abandoned upload the ID of an upload that another bucket uses. The
+// chunks of the two uploads must not share a verdict.
+func TestSweepSeparatesTheUploadsOfBuckets(t *testing.T) {
+	h := newSoleHost(t)
+	used := largeObject("used", 1)[1]
+	abandoned := used
+	abandoned.Name.Bucket = "other"
+	all := uploadsOf(h.layout, 1, []record.Record{abandoned, used})
+	if len(all) != 2 {
+		t.Fatalf("the chunks of two buckets form %d uploads, want 2", len(all))
+	}
+	h.collector.holders.add(all[1], foci.ID{1})
+	if h.collector.holders.has(all[0]) {
+		t.Error("a copy in another bucket hides the abandoned upload")
+	}
+}

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/core/claims"
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -184,7 +183,7 @@ func (c *Collector) sweepUpload(ctx context.Context, b *store.Backend, u *upload
 	if c.cfg.Host.Layout().RegroupOf(u.name.Bucket) != nil {
 		return errRegrouping
 	}
-	key := claims.Upload{Bucket: u.name.Bucket, ID: u.Upload.Upload}
+	key := u.key()
 	dead, known := verdicts.Load(key)
 	if !known {
 		var holder foci.ID
