@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -198,11 +199,27 @@ func (f *filler) readHeads(e segment.Entry, from uint32) (staged []*index.Staged
 	}
 	file, err := f.Reader.Files().Acquire(e.Number)
 	if err == nil {
-		err = file.WalkAroundBadSectors(from, e.Sealed, add, func(_, _ uint32) error { return nil })
+		err = file.WalkAroundBadSectors(from, e.Sealed, add, func(_, _ uint32) error { return f.probe() })
 		file.Done()
 	}
 	if errors.Is(err, errStepFull) || errors.Is(err, segment.ErrRemoved) { // Compaction has copied the removed records.
 		err = nil
 	}
+	if f.isDamage(err) {
+		f.Log.Warn("skipping the unreadable rest of a segment; its records get their rows for fast listings when they are repaired", "segment", e.Number, "err", err)
+		err = nil
+	}
 	return staged, next, err
 }
+
+// isDamage reports whether a segment has failed because of its own bytes, while the disk serves other reads. Further
+// attempts would keep the disk busy with its bad sectors, and the later segments would never get their rows.
+func (f *filler) isDamage(err error) bool {
+	if !reader.ShowsDamage(err) && !errors.Is(err, syscall.EIO) {
+		return false
+	}
+	return f.probe() == nil
+}
+
+// probe fails if the disk is unavailable. Such a disk may return with all its records, so none of them may be skipped.
+func (f *filler) probe() error { return f.Reader.Files().Probe(f.Reader.Visible().Segment()) }

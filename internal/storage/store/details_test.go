@@ -3,10 +3,13 @@ package store
 import (
 	"bytes"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"reflect"
+	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
@@ -117,6 +120,47 @@ func TestBackfillDuringWritesAndCrashes(t *testing.T) {
 		awaitBackfill(t, b)
 		wantLiveUploads(t, b, 2)
 		closeIt(t, rebuilt(t, b, o))
+	}
+}
+
+// TestBackfillPassesAnUnreadableSegment first fails all reads of the log, and then only those of one segment. The
+// backfill must wait for the disk, but not for the segment.
+func TestBackfillPassesAnUnreadableSegment(t *testing.T) {
+	t.Parallel()
+	var finalized, disconnected atomic.Bool
+	var failures atomic.Int64
+	var damaged string // damaged is the name of the first chunk's segment. It is set before finalized.
+	o := compactOptions(vfs.WithErrors(vfs.NewCrashable(), func(op vfs.Op) error {
+		if finalized.Load() && op.Kind == errorfs.OpFileReadAt && onSegment(op) && (disconnected.Load() || strings.Contains(op.Path, damaged)) {
+			failures.Add(1)
+			return syscall.EIO
+		}
+		return nil
+	}))
+	o.ScrubEvery = -1
+	o.Allows = func(l feature.Level) bool { return l < feature.Autonomy || finalized.Load() }
+	b := open(t, o)
+	defer closeIt(t, b)
+	const chunks = 4
+	for i := range uint32(chunks) {
+		storeAll(t, b, codableChunk(i, 1))
+		noError(t, b.queue.SealSegment())
+	}
+	first := codableChunk(0, 1)
+	at, _, _, err := b.reader.Locate(&first.ID, first.Version)
+	noError(t, err)
+	damaged = fmt.Sprintf("%016x.seg", at.Loc.Segment)
+	disconnected.Store(true)
+	finalized.Store(true)
+	testwait.True(t, storetest.Patience, "the attempts to read the log", func() bool {
+		b.backfill.checkLevel()
+		return failures.Load() >= 10
+	})
+	disconnected.Store(false)
+	b.backfill.checkLevel()
+	awaitBackfill(t, b)
+	if found, err := b.Garbage().OldChunks(math.MaxInt64).Next(); err != nil || len(found) != chunks-1 {
+		t.Errorf("the sweep finds %d chunks, %v; want %d", len(found), err, chunks-1)
 	}
 }
 
