@@ -85,7 +85,7 @@ type cachedDisk struct {
 
 func (d *cachedDisk) count(op vfs.Op) error {
 	const blockBytes, blocks = 128 << 10, 4
-	if !strings.HasSuffix(op.Path, ".seg") {
+	if !strings.Contains(op.Path, "segments") {
 		return nil
 	}
 	d.mu.Lock()
