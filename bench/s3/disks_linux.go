@@ -152,6 +152,9 @@ func (r *diskRun) createBucket(ctx context.Context) error {
 // measure runs a step and adds its row. The row includes writing the dirty pages that the step leaves behind.
 func (r *diskRun) measure(name string, step func(*diskRow) error) error {
 	fmt.Fprintf(os.Stderr, "%s: %s\n", r.title, name)
+	if err := r.syncDisks(); err != nil { // Earlier work must not count for this step.
+		return err
+	}
 	before, err := r.diskWork()
 	if err != nil {
 		return err
