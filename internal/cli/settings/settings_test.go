@@ -75,7 +75,7 @@ func TestConfigReadsEverything(t *testing.T) {
 		t.Fatal(err)
 	}
 	base := filepath.Dir(path)
-	want := []Backend{{"/disk1", 2}, {filepath.Join(base, "disk2"), 0}}
+	want := []Backend{{Dir: "/disk1", Group: 2}, {Dir: filepath.Join(base, "disk2"), Group: 0}}
 	if c.Cluster != "home" || c.Dir != filepath.Join(base, "n1") || !reflect.DeepEqual(c.Backends, want) || len(c.Seeds) != 2 {
 		t.Fatalf("%+v", c)
 	}
