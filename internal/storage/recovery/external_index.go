@@ -36,7 +36,7 @@ func checkNotAhead(o *Config, chain *segment.Chain, cursor segment.Pos) error {
 	}
 	defer func() { _ = f.Close() }()
 	end := from
-	err = f.Walk(from, cursor.Offset, func(_ *segment.Head, loc segment.Loc) error {
+	err = f.SkimAroundBadSectors(from, cursor.Offset, func(_ *segment.Head, loc segment.Loc) error {
 		end = loc.End().Offset
 		return nil
 	}, nil)

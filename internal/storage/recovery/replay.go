@@ -88,9 +88,10 @@ func replay(o *Config, x *index.Index, chain *segment.Chain, acceptsGaps bool, a
 }
 
 // cursorIfUnchanged returns the log position at which the replay began, or zero if the replay added
-// transactions. Digest sums that were saved at the returned position are still valid.
+// transactions. Digest sums that were saved at the returned position are still valid. The sums of an incomplete
+// directory may include records that an earlier replay has lost, which would hide those records from the merge.
 func (r *replayer) cursorIfUnchanged() segment.Pos {
-	if r.addedTransactions {
+	if r.addedTransactions || r.opts.Directory.IsIncomplete() {
 		return segment.Pos{}
 	}
 	return r.from

@@ -109,7 +109,7 @@ func (c *Chain) replayNewest(number uint64, from uint32, fn func(*Head, Loc) err
 	}
 	w.rewind(from, t.Proven)
 	err = w.all(fn, func(from, to uint32) error { return onDamage(number, from, to) })
-	if err == nil && w.hasBadSectorAfter(t.Proven) { // The sector may hold acknowledged records of the tail.
+	if err == nil && (w.hasBadPayload || w.hasBadSectorAfter(t.Proven)) { // The sector may hold acknowledged records of the tail.
 		err = onDamage(number, t.Proven, t.Proven)
 	}
 	return t, err

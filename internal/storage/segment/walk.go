@@ -3,6 +3,7 @@ package segment
 import (
 	"bytes"
 	"errors"
+	"syscall"
 )
 
 // window is how much of a segment is read at a time; it holds any head.
@@ -26,6 +27,7 @@ type walker struct {
 
 	skipsBadSectors bool
 	badSectors      []uint32 // badSectors holds the offsets of the sectors that could not be read.
+	hasBadPayload   bool     // hasBadPayload reports that completeFrom has stopped at a payload that could not be read.
 }
 
 func (c *Chain) walk(number uint64, from uint32) (*walker, error) {
@@ -171,7 +173,8 @@ func (w *walker) completeFrom(proven uint32) ([]Loc, error) {
 	for w.next() {
 		var err error
 		payload, err = w.file.AppendRange(payload[:0], &w.head, 0, w.head.Length)
-		if errors.Is(err, errDamaged) {
+		w.hasBadPayload = w.skipsBadSectors && errors.Is(err, syscall.EIO)
+		if errors.Is(err, errDamaged) || w.hasBadPayload {
 			break
 		}
 		if err != nil {
