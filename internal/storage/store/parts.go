@@ -97,7 +97,7 @@ func (b *Backend) recoveryConfig() *recovery.Config {
 	o := &b.opts
 	return &recovery.Config{
 		FS: o.FS, IndexOptions: b.indexOptions(), MaxHints: o.MaxHints, SetOf: b.setOf, Allows: o.Allows, Now: o.Now, Log: b.log,
-		Progress: b.reportReplay,
+		Progress:  b.reportReplay,
 		Directory: b.dir, Files: b.reader.Files(), History: b.history, Destroyed: b.destroyed,
 		Damage: &b.integrity.bad, Closing: b.closing,
 		AcceptsGaps: o.AcceptsGaps,
