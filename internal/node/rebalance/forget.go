@@ -32,12 +32,13 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ranges, turns := l.Left(b), w.to.Device().NewTask(pace.Normal, nil).Loop(ctx.Done())
-	turns.Next(0) // If the context has ended, Forget fails.
-	objects, err := w.to.Ranges().Forget(ctx, ranges, l.Epoch+1, func(int) {
-		if f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil || !turns.Next(0) {
+	awaitTurn := func(int) { // The layout may change during the wait, so the checks come last.
+		if !turns.Next(0) || f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil {
 			cancel()
 		}
-	})
+	}
+	awaitTurn(0)
+	objects, err := w.to.Ranges().Forget(ctx, ranges, l.Epoch+1, awaitTurn)
 	turns.Release()
 	if objects > 0 {
 		f.cfg.Log.Info("the backend has dropped objects that other backends now own", "backend", id.Short(), "objects", objects)

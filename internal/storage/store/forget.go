@@ -10,16 +10,20 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// forgetStep is the number of objects that Forget deletes in one step.
-const forgetStep = 256
+const (
+	// forgetStep is the number of objects that Forget deletes in one step.
+	forgetStep = 256
+	// forgetReads is the number of records that Forget reads between two calls of afterStep. Each read can cost a seek.
+	forgetReads = 4
+)
 
 // Forget deletes all objects and chunks in the given token ranges, including their history.
 // Hints for them are kept. Use it for ranges that have moved to other backends: it writes no
 // tombstones and raises no watermark. Compaction reclaims the space later.
 //
 // Forget works in steps. After each step it calls afterStep, which may block, with the number of
-// objects deleted in that step. An object that receives a record during its deletion is kept, but may
-// lack noncurrent versions.
+// objects deleted in that step. Most steps only read, and delete no object. An object that receives a record during its
+// deletion is kept, but may lack noncurrent versions.
 //
 // After a successful call, neither a restart nor an index rebuild brings the objects back, because
 // replay ignores the records in these ranges whose epoch is lower than cutoffEpoch. A layout of
@@ -108,6 +112,9 @@ func (r *Ranges) idsAfter(startID, endID foci.ID) (ids []foci.ID, err error) {
 func (f *forgetRun) step(ids []foci.ID) (n int, err error) {
 	var items []commit.Item
 	for i := range ids {
+		if i > 0 && i%forgetReads == 0 {
+			f.afterStep(0)
+		}
 		switch r, seen, err := f.ranges.reader.AnyRecord(&ids[i]); {
 		case foci.KindOf(err) == foci.Corrupt:
 			f.firstErr = cmp.Or(f.firstErr, err)

@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/diskcost"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -80,6 +82,15 @@ func forgetMoved(t *testing.T, b *Backend, pace func(int)) int {
 	return n
 }
 
+// afterDeletion returns a callback for Forget that calls f after each step that has deleted objects.
+func afterDeletion(f func()) func(int) {
+	return func(objects int) {
+		if objects > 0 {
+			f()
+		}
+	}
+}
+
 // holding is what the stats say of the content. It omits the live bytes, because a compaction copy also stores its origin.
 // checkLive checks those bytes.
 func holding(t *testing.T, b *Backend) string {
@@ -107,7 +118,7 @@ func TestForget(t *testing.T) {
 	giveHint(t, b, hint)
 
 	steps, most := 0, 0
-	n := forgetMoved(t, b, func(objects int) { steps, most = steps+1, max(most, objects) })
+	n := forgetMoved(t, b, func(objects int) { steps, most = steps+min(objects, 1), max(most, objects) })
 	if n != len(whole.Logs)-len(stays.Logs) || most > forgetStep || steps < n/forgetStep || steps <= len(movedAway) {
 		t.Errorf("%d objects of %d forgotten in %d steps of at most %d", n, len(whole.Logs), steps, most)
 	}
@@ -161,7 +172,7 @@ func TestForgetCrashes(t *testing.T) {
 	putAll(t, b, all)
 	sumsHold(t, b)
 	var crashes []*vfs.Crashable
-	forgetMoved(t, b, func(int) {
+	forgetMoved(t, b, afterDeletion(func() {
 		seed := uint64(len(crashes))
 		if seed%2 == 0 { // else the index on the disk lacks the last step, and the saved sums have it
 			if err := b.reader.Index().Flush(); err != nil {
@@ -172,7 +183,7 @@ func TestForgetCrashes(t *testing.T) {
 			t.Error(err)
 		}
 		crashes = append(crashes, disk.Clone(vfs.Crash{Keep: keepChoices[seed%uint64(len(keepChoices))], Unit: vfs.Page, Source: seed}))
-	})
+	}))
 	closeIt(t, b)
 	for _, disk := range crashes {
 		b := open(t, testOptions(disk))
@@ -197,7 +208,7 @@ func TestForgetCanBeCanceled(t *testing.T) {
 	putAll(t, b, manyObjects(1000))
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	n, err := b.Ranges().Forget(ctx, movedAway, 1, func(int) { cancel() })
+	n, err := b.Ranges().Forget(ctx, movedAway, 1, afterDeletion(cancel))
 	wantKind(t, err, foci.Canceled)
 	if n == 0 || n > forgetStep {
 		t.Errorf("%d objects forgotten", n)
@@ -313,4 +324,25 @@ func TestForgetBesideCompaction(t *testing.T) {
 	sumsHold(t, b)
 	st := scrubbed(t, b)
 	wantSound(t, &st)
+}
+
+// Forget reads a record of each object. Its caller must be able to yield to clients between those seeks.
+func TestForgetYieldsBetweenSeeks(t *testing.T) {
+	t.Parallel()
+	disk := diskcost.New(storetest.Unsynced(vfs.NewCrashable()))
+	o := testOptions(disk)
+	o.SegmentBytes = 16 * mib
+	b := open(t, o)
+	putObjects(t, b, 100, 20<<10)
+	closeIt(t, b)
+	b = open(t, o)
+	defer closeIt(t, b)
+	disk.Take()
+	most := 0
+	noError(t, forgetAll(t.Context(), b, func(int) {
+		most = max(most, disk.Take().Sum(func(path string) bool { return strings.HasSuffix(path, ".seg") }).Seeks)
+	}))
+	if n := b.Stats().Objects; n > 0 || most == 0 || most > 8 {
+		t.Errorf("%d objects are left, and the longest step took %d seeks in the log", n, most)
+	}
 }

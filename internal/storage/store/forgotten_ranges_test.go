@@ -83,7 +83,7 @@ func TestForgetNotesWhatIsGoneWhenCanceled(t *testing.T) {
 	storeUnder(t, b, 1, 3*forgetStep)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
-	_, err := b.Ranges().Forget(ctx, []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, 2, func(int) { cancel() })
+	_, err := b.Ranges().Forget(ctx, []ring.TokenRange{{First: 0, Last: math.MaxUint64}}, 2, afterDeletion(cancel))
 	wantKind(t, err, foci.Canceled)
 	want := b.Stats().Objects
 	b = withoutIndex(t, b, disk)

@@ -188,7 +188,7 @@ func TestCrashWhileCompactingErasedObjects(t *testing.T) {
 		putAll(t, b, manyObjects(20))
 		noError(t, b.queue.SealSegment()) // A cursor in the removed segment would cause an index rebuild.
 		noError(t, b.reader.Index().Flush())
-		_, err := erase(b.Ranges(), func(int) { c.armed.Store(true); compactNow(t, b) })
+		_, err := erase(b.Ranges(), afterDeletion(func() { c.armed.Store(true); compactNow(t, b) }))
 		noError(t, err)
 		if b.Stats().Freed == 0 {
 			t.Fatal("no segment was removed")
