@@ -24,9 +24,9 @@ type GroupOptions struct {
 	// AcceptLowerRedundancy confirms a change whose result has fewer replicas or survives fewer failures.
 	AcceptLowerRedundancy bool
 	Why                   string // Why is a reason of up to 200 bytes, which is recorded in the layout history.
-	// ErasureMinSize, for [Client.SetErasure], is the size in bytes above which objects are stored as shards. Smaller objects
-	// have a full copy in every group. It ranges from 16 KiB to the default of 256 KiB, and needs feature level 4. Zero keeps
-	// the bucket's size. A file system cannot have another size.
+	// ErasureMinSize, for [Client.SetErasure], is the size in bytes above which objects are stored as shards. Smaller
+	// objects have a full copy in every group. It ranges from 16 KiB to the default of 256 KiB, and needs feature level
+	// 4. Zero keeps the bucket's size. A file system must use the default.
 	ErasureMinSize int64
 }
 

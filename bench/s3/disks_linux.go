@@ -94,7 +94,7 @@ type diskRun struct {
 	server *server
 	disks  []*hardDisk
 	rows   []diskRow
-	puts   int64 // puts counts the objects that the step latency has stored.
+	puts   int64 // puts counts the objects that the "latency" step has stored.
 }
 
 // diskRow is the cost of one step.
@@ -197,8 +197,8 @@ func (r *diskRun) onEachDisk(do func(i int) error) (err error) {
 	return err
 }
 
-// print writes the table. A share is the time that one disk needs to transfer the useful bytes, divided by the elapsed
-// time or by the busy time of the busiest disk.
+// print writes the table. Each share is a ratio. The numerator is the time that one disk needs to transfer the useful
+// bytes. The denominator is either the elapsed time or the busy time of the busiest disk.
 func (r *diskRun) print(out io.Writer) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(w, "%s\telapsed, s\tdisk time, s\tseeks\tflushes\tread, MB\twritten, MB\tshare of rate\tshare when busy\tp99, ms\n", r.title)

@@ -17,9 +17,9 @@ import (
 const (
 	unlimited = time.Duration(math.MaxInt64)
 
-	// requestPause is the time between a response and the next request in the step latency.
+	// requestPause is the time between a response and the next request in the "latency" step.
 	requestPause = 25 * time.Millisecond
-	// requestsPerPut is the number of requests in the step latency, of which one is a put.
+	// One in requestsPerPut requests of the "latency" step is a put.
 	requestsPerPut = 5
 	// maxSettling is how long a step waits for the disks to finish earlier work.
 	maxSettling = 20 * time.Second
@@ -104,7 +104,8 @@ func (r *diskRun) settle(ctx context.Context) error {
 	return nil
 }
 
-// stopAndEvict stops the nodes and empties the kernel's caches. It erases the disk with the number blank, if there is one.
+// stopAndEvict stops the nodes and empties the kernel's caches. If blank is the number of a disk, it also erases that
+// disk.
 func (r *diskRun) stopAndEvict(blank int) error {
 	r.server.terminate()
 	return r.onEachDisk(func(i int) error { return r.disks[i].remount(i == blank) })

@@ -33,7 +33,7 @@ type diskSystem struct {
 	store         diskStore
 }
 
-// diskSystemNamed returns the system with a name of the flag -systems. The binary of Foci is left empty.
+// diskSystemNamed returns the system for a name from the -systems flag. The path of the Foci binary is left empty.
 func diskSystemNamed(name string, ssd bool) (diskSystem, error) {
 	index, metadata := "", ""
 	if ssd {

@@ -109,7 +109,7 @@ func (s *server) spawnGarage(i int) error {
 	return s.spawn([]string{"RUST_LOG=warn"}, "-c", s.path("%d.toml", i), "server")
 }
 
-// startGarageWith is like startGarage. The format metadata gives the path of a node's metadata from the node's number.
+// startGarageWith is like startGarage. metadata is a format string that turns a node's number into its metadata path.
 func (s *server) startGarageWith(metadata string) error {
 	var steps []string
 	for i := range nodes {

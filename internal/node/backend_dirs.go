@@ -63,8 +63,9 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	return nil
 }
 
-// openAll opens backends in parallel, and serves those that open in time. It adds the others to unserved. It returns the
-// failures apart from emptied directories, and the number of opens that are still running.
+// openAll opens backends in parallel, and serves the backends that open in time. It adds the others to unserved.
+// failed holds the errors, except for those of emptied directories. late is the number of opens that are still
+// running.
 func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refusedBackend) (failed []error, late int) {
 	began := time.Now()
 	for _, o := range all {

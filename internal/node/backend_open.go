@@ -39,11 +39,11 @@ const (
 type opening struct {
 	id     foci.BackendID
 	dir    string
-	layout *layout.Snapshot // layout is the node's layout at the beginning.
+	layout *layout.Snapshot // layout is the node's layout when the open began.
 	disk   *diskwatch.Disk
 	// isRecorded reports that the node's identity file lists the backend in dir.
 	isRecorded bool
-	// avoid is the failure of the index's device that has made the node reopen the backend, or nil.
+	// avoid is the failure of the index device that made the node reopen the backend. It is nil for any other open.
 	avoid error
 
 	progress   atomic.Pointer[openProgress] // progress is nil until a slow step begins.
@@ -113,7 +113,7 @@ func (bs *backendSet) await(o *opening, began time.Time) bool {
 	}
 }
 
-// pending returns the entry that stands for the backend until it joins.
+// pending returns the refusal that represents the backend until it joins.
 func (o *opening) pending() refusedBackend {
 	why := &foci.Error{Kind: foci.NotReady, Where: o.dir, Msg: "the node is still opening the backend", Fix: "wait until the backend joins by itself"}
 	return refusedBackend{why: why, dir: o.dir, opening: o}
@@ -131,8 +131,8 @@ func (o *opening) describe(r *report.BackendReport) {
 	}
 }
 
-// followOpenings makes the backends that are still being opened join when they are open. The caller holds mu, and the
-// node must be serving.
+// followOpenings arranges for each backend that is still opening to join once it is open. The caller holds mu, and
+// the node must be serving.
 func (bs *backendSet) followOpenings() {
 	for _, r := range bs.refusals() {
 		if o := r.opening; o != nil && !o.isFollowed {

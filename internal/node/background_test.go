@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// Only the requests of clients shorten the steps of background work, and each request gives the device back.
+// Only client requests shorten the steps of background work, and each request releases the device when it ends.
 func TestBackgroundWorkYieldsOnlyToClients(t *testing.T) {
 	t.Parallel()
 	cfg := atLevel(config(t), feature.Base)

@@ -50,7 +50,8 @@ func (c *movingCluster) awaitMerge(node int) {
 	awaitQuorum(c.t, c.Nodes[node])
 }
 
-// TestBadSectorCostsOneMerge loses a put and a tombstone in an index rebuild. The other groups then take turns in being down.
+// TestBadSectorCostsOneMerge loses a put and a tombstone in an index rebuild. It then stops the other groups, one at
+// a time.
 func TestBadSectorCostsOneMerge(t *testing.T) {
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1, 2, 3)
@@ -104,7 +105,7 @@ func TestBadSectorInACodedBucket(t *testing.T) {
 	c.without(c.verify, 2, 3)
 }
 
-// TestBadSectorWithoutAnotherGroup needs the operator to accept the loss of one record.
+// TestBadSectorWithoutAnotherGroup checks that the operator has to accept the loss of one record.
 func TestBadSectorWithoutAnotherGroup(t *testing.T) {
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1)
@@ -126,7 +127,7 @@ func TestBadSectorWithoutAnotherGroup(t *testing.T) {
 	c.verify()
 }
 
-// TestBadSectorOnTheOnlyNode has no other node that remembers the backend's earlier generation.
+// TestBadSectorOnTheOnlyNode covers the case in which no other node remembers the backend's earlier generation.
 func TestBadSectorOnTheOnlyNode(t *testing.T) {
 	t.Parallel()
 	cfg := threeDisks(t)

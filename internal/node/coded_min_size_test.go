@@ -37,7 +37,7 @@ func (c *codedCluster) resize(minSize int64) {
 	c.finish(p)
 }
 
-// TestSmallObjectsConvert gives small objects with every feature shards, and then full copies again.
+// TestSmallObjectsConvert converts small objects that use every feature to shards, and then back to full copies.
 func TestSmallObjectsConvert(t *testing.T) {
 	t.Parallel()
 	c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()

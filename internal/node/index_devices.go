@@ -59,7 +59,7 @@ func (bs *backendSet) indexPlace(o *opening) (p store.IndexPlace, isPending bool
 	return p, false
 }
 
-// addPendingIndex reports a place of the index that waits for the feature level.
+// addPendingIndex notes in a report that the index cannot move to its configured place until the feature level rises.
 func (bs *backendSet) addPendingIndex(r *report.BackendReport, b servedBackend) {
 	if !b.isIndexPending {
 		return
@@ -107,7 +107,7 @@ func (bs *backendSet) reopen(b servedBackend, failure error) {
 	if bs.find(id).Backend != b.Backend || bs.running.Err() != nil || bs.newest.Backend(id) == nil {
 		return
 	}
-	// A device that is only short of space loses one index at a time, because the others may then fit.
+	// If the device is only short of space, move one index off it at a time, because the other indexes may then fit.
 	isLeaving := func(r refusedBackend) bool { return r.opening != nil && r.opening.avoid != nil }
 	if errors.Is(failure, foci.ErrNoSpace) && slices.ContainsFunc(slices.Collect(maps.Values(bs.refusals())), isLeaving) {
 		return
@@ -152,7 +152,7 @@ func (bs *backendSet) sweepIndexes() (isDone bool) {
 	}
 	device := indexdir.Device{FS: bs.cfg.FS, Patience: bs.indexPatience(), Cancel: bs.running.Done()}
 	for root := range roots {
-		// A failed device is tried again after the next layout change or start.
+		// If the device fails, the sweep is retried after the next layout change or restart.
 		if err := device.Sweep(root, isObsolete); err != nil && bs.running.Err() == nil {
 			bs.log.Warn("cannot delete the indexes of former backends", "dir", root, "err", err)
 		}

@@ -59,8 +59,8 @@ func (rs *replicaService) pullAt(in *mesh.Incoming, m *wire.PullAt) {
 	in.Reply(reply.Append(nil), body)
 }
 
-// prefillBackend is like [replicaService.sweptBackend], but serves only storage nodes. A log has deleted records until
-// compaction removes them, and other members must not read those records.
+// prefillBackend is like [replicaService.sweptBackend], but serves only storage nodes. Deleted records stay in the
+// log until compaction removes them, and other members must not read those records.
 func (rs *replicaService) prefillBackend(in *mesh.Incoming, t *wire.Target, ranges []ring.TokenRange) *store.Backend {
 	b := rs.sweptBackend(in, t, ranges)
 	if b != nil && !isStorageNode(rs.layout.Load(), &in.From) {

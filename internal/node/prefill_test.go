@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// A log has deleted records, so even a client with all rights must not read it by position.
+// A log still contains deleted records, so even a client with all rights must not read it by position.
 func TestOnlyStorageNodesReadALogByPosition(t *testing.T) {
 	t.Parallel()
 	g := guard(t)

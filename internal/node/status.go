@@ -42,7 +42,7 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	ad.keyFile.report().AddTo(s)
 	s.Moves, s.GroupWork = ad.moves(), ad.filler.RegroupStatus()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
-	refusals := ad.backends.refusals() // A backend that joins is served before it leaves this map.
+	refusals := ad.backends.refusals() // A joining backend is added to the served backends before it leaves this map.
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
 		if refusals[lb.ID].why != nil {
 			return

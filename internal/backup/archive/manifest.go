@@ -108,7 +108,8 @@ const protectionFormat = 4
 // Earlier releases refuse it.
 const catalogFormat = 5
 
-// hasMinSizes reports whether a bucket has a minimum size for erasure coding, which earlier releases would take for damage.
+// hasMinSizes reports whether any bucket has a minimum size for erasure coding. Earlier releases would mistake that
+// field for damage.
 func (m *Manifest) hasMinSizes() bool {
 	for _, s := range m.Settings {
 		if s.ErasureMinSize != 0 {

@@ -39,7 +39,7 @@ func presentCode(cl *client.Client, bucket string) (string, error) {
 	return e.Code, nil
 }
 
-// minSizeSuffix describes a minimum size after an erasure code. It returns "" for zero.
+// minSizeSuffix returns the text that shows a minimum size after an erasure code, or "" if the size is zero.
 func minSizeSuffix(size int64) string {
 	if size == 0 {
 		return ""

@@ -99,8 +99,8 @@ func checkJobs(ctx context.Context, a *command.App, cl *client.Client, nodes []c
 	return append(doctor.LockedOutDestinations(lockedOut), doctor.Jobs(jobs)...)
 }
 
-// spaceNotes returns a note for each coded bucket that a lower minimum size may shrink. The default size is a valid choice, so
-// the notes are not findings.
+// spaceNotes returns a note for each coded bucket that may take less space with a lower minimum size. The default
+// size is a valid choice, so the notes are not findings.
 func spaceNotes(ctx context.Context, cl *client.Client, l *layout.Layout) (notes []string) {
 	if !l.HasErasure() {
 		return nil

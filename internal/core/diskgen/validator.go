@@ -60,7 +60,7 @@ func (v *Validator) Add(gen wire.Generation) {
 // Founding reports whether the node had only new backends when it was started.
 func (v *Validator) Founding() bool { return v.founding }
 
-// NotFounding records that the node has further backends, which may not be new.
+// NotFounding records that the node has further backends, which are not necessarily new.
 func (v *Validator) NotFounding() { v.founding = false }
 
 // AwaitResponse stops counting a node as having responded. The conflicts that the node has reported stay.

@@ -18,8 +18,8 @@ const (
 	numPriorities
 )
 
-// policies defines the priorities. Work yields to work of a higher rank. While clients use the device, work gets one
-// part in parts of the time.
+// policies defines the priorities. Work yields to work of a higher rank. While clients use the device, work gets
+// 1/parts of the time.
 var policies = [numPriorities]struct {
 	name  string
 	rank  int
@@ -46,8 +46,8 @@ const (
 	workLinger = 100 * time.Millisecond
 	// clientMemory is how long steps stay small after a client's request.
 	clientMemory = 5 * time.Second
-	// Requests do not make steps small while they take less than one part in pollParts of the time, in bursts of up to
-	// pollBurst. Every cluster has such requests, because nodes poll a few cached records.
+	// Client requests do not shrink the steps as long as they take less than 1/pollParts of the time, in bursts of up
+	// to pollBurst. This allowance covers the nodes' polls of a few cached records, which occur in every cluster.
 	pollParts = 500
 	pollBurst = 4 * time.Millisecond
 
@@ -65,9 +65,9 @@ const (
 	// A write also needs about 40 ms of seeks and flushes, so a smaller step would waste half of the disk.
 	idleStepBytes = 16 << 20
 
-	// latencyWeight is the approximate number of requests in the average of the clients' latency.
+	// latencyWeight is roughly the number of requests that the moving average of client latency covers.
 	latencyWeight = 16
-	// stepWeight is the approximate number of steps in the average of their duration.
+	// stepWeight is roughly the number of steps that the moving average of step duration covers.
 	stepWeight = 4
 )
 
@@ -122,9 +122,9 @@ func (m *Machine) HasClients(now time.Duration) bool { return m.clients > 0 || n
 
 // Step returns the bytes and the time after which a step should end.
 //
-// Beside clients, a step lasts about as long as a client's request. But a small step on a hard disk would consist mostly
-// of its seek and its flush. The bytes therefore also grow with the measured duration of steps, until such fixed costs
-// are about a quarter of a step.
+// While clients use the device, a step lasts about as long as a client's request. But a small step on a hard disk
+// would consist mostly of its seek and its flush. The bytes therefore also grow with the measured duration of steps,
+// until such fixed costs are about a quarter of a step.
 func (m *Machine) Step(now time.Duration, p Priority) (bytes int64, length time.Duration) {
 	if m.clients == 0 && now >= m.remembered {
 		return idleStepBytes, idleStep

@@ -18,7 +18,7 @@ func CheckMinSize(size int64) error {
 	}
 }
 
-// Threshold returns the size above which the bucket stores a record other than a chunk as shards.
+// Threshold returns the size above which the bucket stores records as shards. It does not apply to chunks.
 func (s *Scheme) Threshold() uint32 {
 	if s == nil || s.MinSize == 0 {
 		return record.MinCoded

@@ -22,16 +22,18 @@ const maxPrefillShare = 0.95
 type Prefill struct {
 	From        ring.Member
 	TokenRanges []ring.TokenRange // TokenRanges are in ascending order.
-	// History reports whether to copy the records below each object's base too. Only the first complete prefill of a
-	// range does so, because later prefills would fetch the history that the backend has dropped meanwhile.
+	// History reports whether to copy the records below each object's base too. It is set only until a prefill of the
+	// range has completed. Later prefills would otherwise fetch history again that the backend has since dropped.
 	History bool
 }
 
-// BeginPrefill returns the prefills that should run concurrently before the current [Pull]. They are from the group of the
-// pull's old owner, so each of that group's disks is read once. An old owner has at most one complete prefill in each pass.
+// BeginPrefill returns the prefills that should run concurrently before the current [Pull]. They all read from the
+// group of the pull's old owner, so each of that group's disks is read once. An old owner has at most one complete
+// prefill in each pass.
 //
-// A prefill covers only parts that no old owner has been pulled from in this pass. Every owner that counts for a part is
-// therefore compared after the part's last prefill, which finds the records that the owner's promises may have ruled out.
+// A prefill covers only the parts that have had no pull in this pass. Every pull that counts for a part therefore
+// runs after the part's last prefill. The pull's comparison then finds any records that the old owner's promises may
+// have ruled out.
 //
 // Each prefill counts as stalled until [Machine.PrefillsAdvanced] or [Machine.Prefilled] is called. Save a checkpoint
 // first, so that a node that keeps restarting during its prefills gives them up.
@@ -84,7 +86,7 @@ func (m *Machine) SizePulls(objects uint64) {
 	m.partsPerPull = max(m.partsPerPull, int(min(parts*comparedPerPull/max(objects, 1), parts)))
 }
 
-// eachUnpulled calls f for each part that needs the given source, and that no source has been pulled from in this pass.
+// eachUnpulled calls f for each part that needs the given source and has had no pull in this pass.
 func (m *Machine) eachUnpulled(source int, f func(*fragment)) {
 	for i := range m.fragments {
 		p := &m.fragments[i]

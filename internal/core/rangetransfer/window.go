@@ -39,7 +39,7 @@ type Window struct {
 	capacity int
 	missing  []Missing
 	rows     int
-	estimate int // estimate is the number of missing records that the first cut of the window has extrapolated.
+	estimate int // estimate is the number of missing records, extrapolated when the window first shrank.
 	// horizon is the latest position of the first listing. Later windows end there, so that a fast writer cannot keep
 	// a prefill from ending.
 	horizon wire.LogPosition
@@ -63,7 +63,7 @@ func (w *Window) Add(m Missing) {
 // [Listed]. EndPage returns false if so few records are missing that a seek for each costs less than the rest of the listing.
 func (w *Window) EndPage(rows int, listed float64) bool {
 	w.rows += rows
-	// IDs are hashes, so the listed share of the ranges has the same share of the window's records.
+	// IDs are hashes, so a listing that has covered x% of the ranges has seen about x% of the window's records.
 	slack := w.capacity/16 + 1
 	if keep := int(listed*float64(w.capacity)) + slack; len(w.missing) > keep+slack {
 		if w.estimate == 0 && listed > 0 {
@@ -84,7 +84,7 @@ func (w *Window) Sorted() []Missing {
 // Estimate returns about how many records are missing in the entire log. Call it after the first listing.
 func (w *Window) Estimate() int { return max(w.estimate, len(w.missing)) }
 
-// Advance moves the window to the rest of the log. It returns false if no rest is left.
+// Advance moves the window to the rest of the log. It returns false if the window has reached the end.
 func (w *Window) Advance() bool {
 	w.From, w.To = w.To, wire.LogEnd
 	w.missing, w.rows = w.missing[:0], 0

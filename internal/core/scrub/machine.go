@@ -12,7 +12,7 @@ const (
 	DefaultEvery = 14 * 24 * time.Hour // default interval between the starts of two passes
 
 	logPercent   = 80 // logPercent is the part of the period in which a pass should read the log.
-	rowsPercent  = 85 // rowsPercent is the part of the period after which the comparison of the index is behind.
+	rowsPercent  = 85 // rowsPercent is the part of the period after which the index comparison counts as behind schedule.
 	slackPercent = 1  // slackPercent is the part of the period by which a pass may trail its schedule.
 
 	minPace  = 256 << 10       // minimum bytes per second, if the limit allows, so that a small log is read quickly

@@ -12,12 +12,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// maxHolders limits the uploads of [holders] to about 50 MiB.
+// maxHolders limits the number of uploads in [holders], so that they take at most about 50 MiB.
 const maxHolders = 1 << 18
 
-// holders remembers the uploads that only copies use, each with one such copy. A round asks whether that copy still
-// references the upload, which the owners' indexes answer. Otherwise every round would read the upload's reference
-// record from the log.
+// holders remembers the uploads that are referenced only by copied objects, and one such copy for each upload. A
+// round checks in the owners' indexes whether that copy still references the upload. Otherwise every round would read
+// the upload's reference record from the log.
 type holders struct {
 	mu      sync.Mutex
 	uploads map[claims.Upload]*upload // The object of each upload is the copy. The uploads have no chunks.

@@ -270,8 +270,8 @@ func (c *Collector) reclaim(ctx context.Context, n foci.Name, m *record.Manifest
 	return err
 }
 
-// drain removes an upload's claims until it meets one that is in use, and reports whether the upload
-// is dead. holder is the object whose claim is in use, or zero. drain writes nothing if the first claim is in use.
+// drain removes an upload's claims until it finds a claim that is in use, and reports whether the upload is dead.
+// holder is the object that uses that claim, or zero. drain writes nothing if the first claim is in use.
 func (c *Collector) drain(ctx context.Context, u claims.Upload, origin foci.ID, heldUntil int64) (dead bool, holder foci.ID, err error) {
 	uploads := c.cfg.Host.Uploads(foci.Recovery)
 	rec, err := uploads.Read(ctx, u)

@@ -47,7 +47,8 @@ func (v *converter) carryOut(ctx context.Context, tasks []*task) {
 	}
 }
 
-// nextBatch returns the first tasks, whose new forms have about the given size. Either all of them shrink a copy, or none.
+// nextBatch returns the leading tasks whose new forms total about maxBytes. A batch never mixes Shrink with other
+// actions.
 func nextBatch(tasks []*task, maxBytes int64) []*task {
 	var bytes int64
 	for i, t := range tasks {
@@ -64,7 +65,7 @@ func nextBatch(tasks []*task, maxBytes int64) []*task {
 	return tasks
 }
 
-// mayBegin ends a task if its result could not be stored at the moment.
+// mayBegin reports whether a task's result could be stored at the moment. If not, mayBegin ends the task.
 func (v *converter) mayBegin(ctx context.Context, t *task) bool {
 	if ctx.Err() != nil || v.stalls.of(t).isActive(time.Now()) {
 		t.end(waiting)

@@ -94,7 +94,8 @@ func (p *completion) pass(ctx context.Context, maxSpare int, checksShards bool) 
 	return context.Cause(ctx)
 }
 
-// covers reports whether a record is within the move or the change of groups. A record of an unknown bucket may be.
+// covers reports whether a record is within the move or the change of groups. A record whose bucket is unknown counts
+// as within a change of groups.
 func (p *completion) covers(r *store.HeldRecord) bool {
 	if p.move == nil {
 		return r.Bucket == "" || p.layout.RegroupOf(r.Bucket) != nil
@@ -102,7 +103,7 @@ func (p *completion) covers(r *store.HeldRecord) bool {
 	return p.fragmentOf(r.ID) >= 0
 }
 
-// fragmentOf returns the index of the move's fragment that has an ID, or -1.
+// fragmentOf returns the index of the move's fragment that contains id, or -1.
 func (p *completion) fragmentOf(id foci.ID) int {
 	return slices.IndexFunc(p.fragments, func(f ring.Fragment) bool {
 		return slices.ContainsFunc(f.TokenRanges, func(a ring.TokenRange) bool { return a.First <= id.Prefix() && id.Prefix() <= a.Last })

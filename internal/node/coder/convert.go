@@ -94,7 +94,7 @@ func (v *converter) convert(ctx context.Context, tasks []*task, maxSpare int) {
 	v.carryOut(ctx, tasks)
 }
 
-// nextCensus returns the first tasks, whose censuses may be taken together.
+// nextCensus returns as many leading tasks as may have their censuses taken together.
 func nextCensus(tasks []*task) []*task {
 	var bytes uint64
 	for i, t := range tasks {

@@ -51,7 +51,7 @@ type queue struct {
 
 	stamp      string             // stamp identifies the layout for which the sweep has counted its records; see [stampOf].
 	isSweeping bool               // isSweeping reports that the sweep has further records.
-	unswept    map[string]Backlog // unswept counts those records by bucket.
+	unswept    map[string]Backlog // unswept counts, by bucket, the records that the sweep has yet to list.
 	dropped    map[string]Backlog // dropped counts the records that did not fit. It has an entry for each bucket that needs another sweep.
 }
 

@@ -11,7 +11,7 @@ import (
 const (
 	// maxSwept limits the records that a sweep holds in memory.
 	maxSwept = maxQueued / 2
-	// sweepIdleRatio times the time that a sweep has spent on reading is the pause before the next sweep under the same layout.
+	// Under an unchanged layout, the pause before the next sweep is sweepIdleRatio times the last sweep's reading time.
 	sweepIdleRatio = 10
 	maxSweepPause  = time.Hour
 )

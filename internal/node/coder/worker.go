@@ -182,7 +182,7 @@ func (w *worker) sweep(ctx context.Context, l *layout.Snapshot, stamp string) er
 // of chunks, so that a sweep need not read their heads.
 func mayHaveWork(l *layout.Snapshot, g foci.Group) func(*record.Entry) bool {
 	var expands bool
-	var lowest, highest uint32 // These are the thresholds of the buckets that are coding, or zero.
+	var lowest, highest uint32 // lowest and highest bound the thresholds of the buckets that are coding, or are zero.
 	fitting := map[record.Shard]bool{}
 	for name := range l.Buckets {
 		s := l.SchemeOf(name)

@@ -27,8 +27,8 @@
 // If a source cannot read a record, the backend takes the record from another old owner. If no owner has an intact copy, the backend
 // stores a placeholder, whose reads fail like those of the damaged record.
 //
-// Filling is throttled, because the nodes keep serving regular requests. A backend either obeys the
-// configured rate or idles most of the time.
+// Filling is throttled, because the nodes keep serving regular requests. The device's scheduler makes a backend yield
+// to clients, and a configured rate is an upper limit.
 //
 // Goroutines: [Filler.Run] starts one for each backend that has work, and that goroutine waits for
 // the pulls that it starts. Filler.mu guards the per-backend state. Filler.mu and promiseTracker.mu

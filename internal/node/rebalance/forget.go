@@ -32,7 +32,7 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ranges, turns := l.Left(b), w.to.Device().NewTask(pace.Normal, nil).Loop(ctx.Done())
-	awaitTurn := func(int) { // The layout may change during the wait, so the checks come last.
+	awaitTurn := func(int) { // Wait first and check afterwards, because the layout may change during the wait.
 		if !turns.Next(0) || f.cfg.Host.Layout().Epoch != l.Epoch || f.cfg.Host.Own()[id] == nil {
 			cancel()
 		}

@@ -87,7 +87,7 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 type prefillRound struct {
 	sources  []*prefiller
 	capacity int          // capacity is the size of each source's window.
-	expected atomic.Int64 // expected estimates the number of missing records of content.
+	expected atomic.Int64 // expected estimates the number of missing content records.
 	// advanced is called after each batch that has added records, with the share of the expected records that are stored.
 	advanced func(copied float64)
 }

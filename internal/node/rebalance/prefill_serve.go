@@ -16,7 +16,7 @@ const (
 	idleScanTime   = 50 * time.Millisecond
 )
 
-// minSummaryHeads is the number of heads from which reading a segment's summary is cheaper than a seek for each head.
+// minSummaryHeads is the smallest number of heads for which reading a segment's summary is cheaper than a seek per head.
 const minSummaryHeads = 4
 
 // Places returns the page that a prefill requests.
@@ -59,7 +59,7 @@ func (s *Source) PullAt(ctx context.Context, m *wire.PullAt) (*wire.PulledAt, []
 				records = records[:i]
 				break
 			}
-			if _, err := s.Convert(r); err != nil { // A pull for a group leaves out no record.
+			if _, err := s.Convert(r); err != nil { // Convert never omits a record when the receiver is a group.
 				return nil, nil, err
 			}
 		}
@@ -74,7 +74,7 @@ func (s *Source) PullAt(ctx context.Context, m *wire.PullAt) (*wire.PulledAt, []
 	return &wire.PulledAt{Epoch: m.Epoch, Records: records}, body, nil
 }
 
-// readExtents returns the records of the extents that it has reached by the deadline, and at least of the first extent.
+// readExtents reads the extents until the deadline, and returns their records. It always reads the first extent.
 func (s *Source) readExtents(ctx context.Context, extents []wire.Extent, deadline time.Time) ([]*record.Record, error) {
 	turns := s.Pace.Loop(ctx.Done())
 	defer turns.Release()

@@ -114,7 +114,7 @@ func TestPrefillInSeveralWindowsAndPages(t *testing.T) {
 	}
 }
 
-// The log has the replaced puts before their tombstones, so a plain copy in log order would bring the objects back.
+// In the log, the replaced puts precede their tombstones, so a plain copy in log order would bring the objects back.
 func TestInterruptedPrefillHasNoDeletedContentAndResumes(t *testing.T) {
 	t.Parallel()
 	const objects = 3 * maxBatchRecords

@@ -11,7 +11,7 @@ import (
 const (
 	// maxBatchRecords is the number of records in a full commit batch.
 	maxBatchRecords = 1024
-	// refusedRetry is the pause before a record that the backend has refused for the moment is stored again.
+	// refusedRetry is the pause before retrying a record that the backend has temporarily refused.
 	refusedRetry = 10 * time.Millisecond
 )
 
@@ -26,7 +26,7 @@ func (r *fetchedRecord) cost() int64 { return int64(len(r.store.Record.Payload))
 // batchWriter stores the records of concurrent prefills in large batches.
 type batchWriter struct {
 	*puller
-	advanced func(records int) // advanced is called with the field records after each batch that has added records.
+	advanced func(records int) // advanced receives the running total after each batch that has added records.
 	records  int               // records counts the added records.
 	moved    int               // moved counts the new objects.
 

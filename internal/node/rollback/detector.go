@@ -42,7 +42,7 @@ type Config struct {
 	// directory is still new, it counts as lost until the layout names its disk generation.
 	Reinitialized []foci.BackendID
 	Log           *slog.Logger
-	// HasLate reports that the node is still opening other backends, which may not be new.
+	// HasLate reports that the node is still opening other backends. Those backends are not necessarily new.
 	HasLate bool
 }
 

@@ -102,9 +102,10 @@ const (
 
 	// MinCodedChunk is the size in bytes above which a coded bucket stores a chunk as shards.
 	MinCodedChunk = 4 << 10
-	// MinCoded is the default of the same limit for other records. Smaller payloads travel in the response to a version query.
+	// MinCoded is the default minimum size for records other than chunks. Smaller payloads travel in the response to a
+	// version query.
 	MinCoded = 256 << 10
-	// MinCodable is the lowest value to which a bucket can set that limit. It is part of the storage format.
+	// MinCodable is the lowest minimum size that a bucket can set. It is part of the storage format.
 	MinCodable = 16 << 10
 )
 

@@ -177,8 +177,8 @@ func (p *PullAt) About() foci.ID { return foci.ID{} }
 // PulledAt is the response to [PullAt]. The payloads are concatenated in the body.
 type PulledAt struct {
 	Epoch foci.Epoch
-	// Records has an element for each of the request's leading extents. An element is nil if the backend cannot read
-	// the record, for example because compaction has moved it.
+	// Records has one element per extent, in the order of the request, but may end early. An element is nil if the
+	// backend cannot read the record, for example because compaction has moved it.
 	Records []*record.Record
 }
 

@@ -116,7 +116,7 @@ func (f *filler) begin() (progress index.Fill, err error) {
 		return progress, err
 	}
 	f.Reader.Index().EnableDetails()
-	if err := f.commit(&commit.FillStep{}); err != nil { // The records without rows are visible after this step.
+	if err := f.commit(&commit.FillStep{}); err != nil { // After this empty step, all records without detail rows are visible.
 		return progress, err
 	}
 	if progress.Done = f.Reader.Visible().Totals().Records == 0; !progress.Done {
@@ -147,7 +147,7 @@ func memoryOf(s *index.Staged) int {
 	return recordBytes + len(s.Name.Key) + len(s.Meta) + len(s.Extension) + len(s.Payload)
 }
 
-// stageSegment stages the records of a segment that the progress has not passed yet.
+// stageSegment stages the records of a segment, starting at the position in progress.
 func (f *filler) stageSegment(e segment.Entry, progress *index.Fill) error {
 	for e.Number <= progress.Last && progress.Next.Segment <= e.Number {
 		from := uint32(segment.HeaderSize)

@@ -10,7 +10,8 @@ type FillStep struct {
 	Progress *index.Fill     // Progress replaces the stored progress, unless it is nil.
 }
 
-// Fill waits until the index has a step of the backfill, and all writes that were admitted earlier.
+// Fill commits a step of the backfill. It returns when the index holds that step and all writes that were admitted
+// earlier.
 func (q *Queue) Fill(step *FillStep) error { return q.Commit(Item{fill: step}) }
 
 // fill adds a step of the backfill to the batch.

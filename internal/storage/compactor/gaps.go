@@ -34,7 +34,8 @@ type gapRecord struct {
 	mustStay bool
 }
 
-// gapRecords caches the records in the gaps of one segment. Rows never move into a sealed segment, so the cache lacks no record.
+// gapRecords caches the records in the gaps of one segment. Rows never move into a sealed segment, so the cache stays
+// complete.
 type gapRecords struct {
 	byGap    map[gap][]*gapRecord
 	byOffset map[uint32]*gapRecord
@@ -63,7 +64,7 @@ func (w *sweep) walkGap(g gap, fn func(*segment.Head, segment.Loc) error) error 
 // loadGap adds the records of a gap to w.gaps.
 func (w *sweep) loadGap(g gap) error {
 	w.k.log.Warn("compaction searches the index for the records in an unreadable part of a segment", "segment", w.number, "from", g.from, "to", g.to)
-	if err := w.k.inFlight.wait(); err != nil { // A drop during the scan could move an object's last row out of its view.
+	if err := w.k.inFlight.wait(); err != nil { // If a record were dropped during the scan, the scan could miss an object's last row.
 		return err
 	}
 	var found []*gapRecord
@@ -174,7 +175,8 @@ func (k *compactor) requestRepair(h *segment.Head, loc segment.Loc) {
 	k.opts.Damaged()
 }
 
-// includeRepaired makes the segments whose damaged records have been repaired or have expired eligible again.
+// includeRepaired makes a segment eligible for compaction again once its damaged records have been repaired or have
+// expired.
 func (k *compactor) includeRepaired() {
 	if len(k.awaitsRepair) == 0 {
 		return

@@ -25,7 +25,7 @@ type sweep struct {
 	// offsets holds the offset of each record in dispositions. Two walks may see different records if a read error comes and goes.
 	offsets []uint32
 	gaps    gapRecords
-	// skipsDamage makes the walk ignore the ranges without a valid head, and fail if a sector cannot be read.
+	// skipsDamage makes the walk ignore the ranges without a valid head. The walk then fails if a sector cannot be read.
 	skipsDamage bool
 	damageErr   error // damageErr is the error for the first needed record that could not be read.
 

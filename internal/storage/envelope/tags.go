@@ -17,8 +17,8 @@ func CutBlockTags(b []byte, e *record.Entry) []byte {
 	return slices.Concat(b[:at], b[at+length:])
 }
 
-// PadBlockTags returns a copy of a result of [CutBlockTags] with zeros in place of the missing tags. Such an envelope
-// decrypts the record's metadata, but no block of its payload.
+// PadBlockTags takes a result of [CutBlockTags], and returns a copy with zeros in place of the missing tags. Such an
+// envelope decrypts the record's metadata, but no block of its payload.
 func PadBlockTags(b []byte, e *record.Entry) []byte {
 	at := blockTagsAt(b)
 	if at == 0 || at > len(b) || Blocks(e)*TagSize > MaxSize {

@@ -19,7 +19,7 @@ const maxExpired = 1 << 12
 
 // Expired describes the heads of an object that are neither its content nor versions.
 type Expired struct {
-	Name      foci.Name      // Name is set if the object has a head below its base that is not a version.
+	Name      foci.Name      // Name is set if the object has a head that lies below its base and is not a version.
 	Heads     []foci.Version // Heads lists the expired heads that have not been released.
 	Retained  int            // Retained is the number of heads that the retention keeps.
 	Undecided bool           // Undecided reports that a head may or may not be a version.

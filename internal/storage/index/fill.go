@@ -10,9 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// The head, chunk, upload and tombstone rows are the detail rows. So is the summary of the version set in a listing
-// row. They need feature level 4. An index maintains them from the commit that sets its [Fill] on, and package backfill
-// adds those of older records.
+// The detail rows are the head, chunk, upload and tombstone rows, and the summary of the version set in a listing
+// row. They need feature level 4. An index maintains them starting with the commit that sets its [Fill]. Package
+// backfill adds the detail rows of older records.
 
 // metaFill is the key of the row that holds the [Fill].
 var metaFill = []byte{rowMeta, 'r'}
@@ -60,7 +60,8 @@ func (x *Index) HasDetails() bool { return x.details.Load() }
 // Staged is a record that waits for its detail rows. The index may have dropped or moved the record since. Staged rows
 // are ordered by ID, so that one sequential pass can compare them with the object rows.
 type Staged struct {
-	// Record has a payload only if that is a manifest. Without that payload, a manifest's metadata may be missing too.
+	// Record has a payload only if the payload is a manifest. If a manifest's payload is missing, its metadata may be
+	// missing too.
 	segment.Record
 	Loc segment.Loc
 }
@@ -111,6 +112,6 @@ func parseStaged(key, row []byte) (*Staged, error) {
 	if s.Op == record.OpChunk && codec.Unmarshal(s.Meta, &m) == nil {
 		s.ID = foci.ChunkID(s.Name.Bucket, m.Upload, m.Index)
 	}
-	copy(s.ID[:], key[1:1+keyLen]) // A record whose ID does not follow from its name must still lead to its row.
+	copy(s.ID[:], key[1:1+keyLen]) // Take the ID prefix from the key, so that the row is found even if the ID does not follow from the name.
 	return s, nil
 }

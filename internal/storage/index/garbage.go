@@ -112,8 +112,9 @@ func (x *Index) Uploads(objects []foci.ID, yield func(object *foci.ID, upload fo
 	return rows.close()
 }
 
-// HasTombstoneRow reports whether an object whose base has this operation has a tombstone row. That row holds the
-// bucket of a tombstone that garbage collection may destroy, if the name is too long for the object row.
+// HasTombstoneRow reports whether an object has a tombstone row, given its name and the operation of its base. The
+// row exists if garbage collection may destroy the tombstone and the name is too long for the object row. It holds
+// the bucket.
 func HasTombstoneRow(n foci.Name, op record.Op) bool {
 	return (op == record.OpEmpty || op.IsTombstone() && !op.IsFenced()) && !fitsObjectRow(n)
 }

@@ -80,7 +80,7 @@ func readHead(r *codec.Reader, rec *segment.Record) {
 	r.Fixed(rec.Meta)
 }
 
-// SetHead sets the head row of a record. Unless the record has its own head row, it must be its object's base.
+// SetHead sets the head row of a record. The record must either have its own head row or be its object's base.
 func (r *Rows) SetHead(rec *segment.Record) {
 	b := headKey(r.memory, rec.Name, rec.Op, rec.Version)
 	value := len(b)

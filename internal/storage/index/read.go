@@ -186,10 +186,9 @@ func (x *Index) walk(lower, upper []byte, yield func(key, row []byte) (seek []by
 	return err
 }
 
-// Dump returns all rows as text, for tests that compare indexes. It omits the cursor, which may
-// be before or after records that change no row, and the rows of replaced forms, which may outlast
-// their segments. It also omits the upload rows and the staged rows, because the backfill replaces the
-// latter by the former at any time.
+// Dump returns all rows as text, for tests that compare indexes. It omits the cursor, which may be before or after
+// records that change no row, and the rows of replaced forms, which may outlast their segments. It also omits the
+// upload rows and the staged rows, because the backfill may turn a staged row into an upload row at any time.
 func (x *Index) Dump() ([]byte, error) {
 	var out []byte
 	for _, kind := range []byte(rowKinds) {

@@ -74,11 +74,12 @@ func mountPoint(fsys vfs.FS, dir string) (string, error) {
 // maxReserve limits the part of an external device's reserve that grows with the device's size.
 const maxReserve = 4 << 30
 
-// checkRoom fails if the given bytes do not fit beside the given number of reserves. The reserve of an external device
-// is a hundredth of its size, because the indexes of all disks may compact at once. A negative minReserve disables the check.
+// checkRoom fails unless the free space covers bytes plus reserves times the device's reserve. The reserve of an
+// external device is a hundredth of its size, because the indexes of all disks may compact at once. A negative
+// minReserve disables the check.
 func checkRoom(fsys vfs.FS, dir string, bytes, minReserve int64, reserves uint64) error {
 	u, err := fsys.GetDiskUsage(dir)
-	if err != nil || minReserve < 0 { // A write will fail if the device has failed.
+	if err != nil || minReserve < 0 { // If the device has failed, a later write reports the failure.
 		return nil
 	}
 	need := uint64(bytes) + reserves*max(uint64(minReserve), min(u.TotalBytes/100, maxReserve))
@@ -91,7 +92,7 @@ func checkRoom(fsys vfs.FS, dir string, bytes, minReserve int64, reserves uint64
 // remove deletes an external directory, unless the directory is in use.
 func (d *Device) remove(dir string) error {
 	return d.do(func() error {
-		// Without the parent, the device may be unmounted and still hold the directory.
+		// If the parent is missing, the device may just be unmounted, and may still hold the directory.
 		if _, err := d.FS.Stat(d.FS.PathDir(dir)); err != nil {
 			return err
 		}

@@ -43,7 +43,8 @@ type pointer struct {
 	jsonsum.Field
 }
 
-// parsePointer also checks that each directory has the name of an index of the backend, because the directories get deleted.
+// parsePointer decodes [File]. Because the directories in the file get deleted, it checks that each is named like an
+// index of this backend.
 func parsePointer(text []byte, id foci.BackendID) (p pointer, err error) {
 	if err := jsonsum.Decode(text, &p); err != nil {
 		return pointer{}, err

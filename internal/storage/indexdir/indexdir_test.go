@@ -75,7 +75,7 @@ func TestUnmountedDeviceIsNotFilled(t *testing.T) {
 	}
 }
 
-// A copy of a backend's directory names the index of the original.
+// A copy of a backend's directory points to the original's index, and must leave that index alone.
 func TestIndexInUseIsLeftAlone(t *testing.T) {
 	c := testConfig(t)
 	original := mustOpen(t, c)

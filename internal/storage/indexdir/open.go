@@ -27,7 +27,7 @@ type Config struct {
 	// Reserve is the least space that a device must keep free, or negative if there is no reserve.
 	Reserve int64
 
-	Progress func(done, total int64) // Progress receives the bytes of a copy.
+	Progress func(done, total int64) // Progress receives the progress of a copy in bytes.
 	Log      *slog.Logger
 }
 
@@ -71,7 +71,7 @@ func Open(c Config) (*Place, error) {
 	return &Place{Dir: m.saved.Dir, Problem: problem, lock: m.lock, reserve: c.Reserve}, nil
 }
 
-// move returns the reason why the index is not in the configured place, if there is such a reason.
+// move moves the index. If the index does not end up in the configured place, problem says why.
 func (m *mover) move() (problem, err error) {
 	if err := m.findIndex(); err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func (m *mover) useRoot() error {
 		return err
 	}
 	isThere := m.lock != nil && d.FS.PathDir(m.saved.Dir) == root
-	if !isThere && m.saved.Root == root && len(mount) < len(m.saved.Mount) { // The index would fill the parent file system.
+	if !isThere && m.saved.Root == root && len(mount) < len(m.saved.Mount) { // The device is unmounted, so the index would fill the parent file system.
 		return fmt.Errorf("no file system is mounted at %s", m.saved.Mount)
 	}
 	_ = d.sweep(root, func(dir string) bool { // The next start tries again.
@@ -200,7 +200,7 @@ func (m *mover) moveToRoot(mount string) (err error) {
 		if err := vfs.MkdirAll(d.FS, root); err != nil {
 			return err
 		}
-		// The second reserve keeps the index from leaving again at once.
+		// Require twice the reserve, so that the index does not have to leave the device again at once.
 		if err := checkRoom(d.FS, root, bytes, reserve, 2); err != nil {
 			return err
 		}
@@ -249,7 +249,7 @@ func (m *mover) useHome() error {
 	}
 	m.unlock()
 	if err := m.save(m.saved.retired()); err != nil {
-		// A missing file also means that the index is here, and a removal needs no space.
+		// Remove the file instead, which needs no space. A missing file also means that the index is in the backend's directory.
 		former := m.saved.retired()
 		err = m.removePointer()
 		m.saved = former

@@ -20,7 +20,7 @@ type Place struct {
 }
 
 // Check tests the external directory through fsys. It fails if the directory is gone or cannot be written. It fails
-// with the cause [foci.ErrNoSpace] if only the device's reserve is free.
+// with the cause [foci.ErrNoSpace] if the device has less free space than its reserve.
 func (p *Place) Check(fsys vfs.FS) error {
 	if _, err := readStamp(fsys, p.Dir); err != nil {
 		return err

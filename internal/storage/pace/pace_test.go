@@ -46,7 +46,7 @@ type load struct {
 	work       []Priority
 }
 
-// run returns the bytes per second of each work, and the p99 latency of the independent requests.
+// run returns the bytes per second of each background task, and the p99 latency of the independent requests.
 func (l load) run(t *testing.T) (rates []float64, p99 time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -122,7 +122,7 @@ func TestRebuildDelaysClientsLittle(t *testing.T) {
 	}
 }
 
-// A scrub that is behind has the priority Normal, and should read the log in 80% of 14 days.
+// A scrub that is behind schedule runs at priority Normal, and should read the log in 80% of 14 days.
 func TestScrubOf20TBKeepsItsScheduleBesideClients(t *testing.T) {
 	const needed = 20e12 / (0.8 * 14 * 24 * 3600)
 	rates, _ := load{interval: 20 * time.Millisecond, work: []Priority{Normal}}.run(t)

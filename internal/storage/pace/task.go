@@ -25,7 +25,7 @@ const (
 const (
 	// rateSlack is how far work may run ahead of its rate limit.
 	rateSlack = 20 * time.Millisecond
-	// Under a rate limit, a step holds at most the bytes of 1/limitedSteps seconds, but at least minStepBytes.
+	// Under a rate limit, a step holds at most 1/limitedSteps of one second's bytes, but at least minStepBytes.
 	limitedSteps = 4
 	minStepBytes = 64 << 10
 )

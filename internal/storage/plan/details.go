@@ -39,8 +39,7 @@ func (p *Plan) describe(rows *index.Rows, rec *segment.Record, s *index.Summary)
 	}
 }
 
-// forgetBase deletes the detail row that an object has because of its base, whose operation is op. r is any record of
-// the object.
+// forgetBase deletes the detail row of an object's base. op is the base's operation, and r is any record of the object.
 func (p *Plan) forgetBase(rows *index.Rows, r *record.Record, op record.Op) {
 	switch {
 	case !p.index.HasDetails():
@@ -73,7 +72,7 @@ func (p *Plan) listUploads(rows *index.Rows, r *record.Record, live *index.Place
 		rows.Stage(&staged)
 		return
 	}
-	if head, err := record.DecodeHead(r.Payload); err == nil { // Without the row, garbage collection reports the error.
+	if head, err := record.DecodeHead(r.Payload); err == nil { // If decoding fails, there is no row, and garbage collection reports the error.
 		rows.SetUploads(&r.ID, e.Version, head)
 	}
 }

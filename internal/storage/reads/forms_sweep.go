@@ -16,7 +16,7 @@ import (
 const (
 	// ScanStep is the number of index rows after which a step of a [Sweep] ends. A step includes all records of its last object.
 	ScanStep = 4096
-	// minWalked is the number of records from which a walk over a segment's heads is cheaper than a seek for each head.
+	// minWalked is the smallest number of records for which a walk over a segment's heads is cheaper than a seek per head.
 	minWalked = 8
 	// maxScans limits the index scans of one sweep.
 	maxScans = 8
@@ -41,8 +41,8 @@ type SweepOptions struct {
 //  3. Return the noted records of each segment, or else walk its heads and look each selected head up in the index.
 //  4. If compaction or damage has cut a walk short, repeat the steps for that segment and for the new end of the log.
 //
-// A sweep returns every record that is selected from its start to its end, and may return a record twice. It omits placeholders.
-// A Sweep is not safe for concurrent use, and holds no files between steps.
+// A sweep returns every record that stays selected throughout the sweep, and may return a record twice. It omits
+// placeholders. A Sweep is not safe for concurrent use, and holds no files between steps.
 type Sweep struct {
 	forms *Forms
 	opts  SweepOptions
@@ -264,8 +264,8 @@ func (s *Sweep) list() (page []HeldRecord, err error) {
 
 var errWalkEnded = errors.New("the walk has ended early")
 
-// walk calls yield for the selected records that a segment holds or held, until yield returns false. isCut reports that some
-// heads were unreadable. The error concerns the index.
+// walk calls yield for the selected records that a segment holds or held, until yield returns false. isCut reports
+// that some heads were unreadable. An error always comes from the index.
 func (s *Sweep) walk(p *sweptRecords, yield func(*HeldRecord, *segment.Head, segment.Loc) bool) (isCut bool, err error) {
 	x, next := formScan{index: s.forms.reader.Index()}, p.from
 	walkErr := s.walkHeads(p, func(h *segment.Head, loc segment.Loc) error {

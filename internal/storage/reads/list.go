@@ -47,7 +47,7 @@ func (a *API) addMetadata(bucket string, p *page, share wire.Share) {
 	if err != nil {
 		return
 	}
-	defer func() { _ = heads.Close() }() // After an error, the log has provided the heads.
+	defer func() { _ = heads.Close() }() // Ignore the error, because the log supplies any head that the index cannot.
 	size := 0
 	for i := range p.Keys {
 		k := &p.Keys[i]

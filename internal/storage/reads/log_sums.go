@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/index"
 )
 
-// needsHistory reports whether a new owner needs any record below the base of the object with row s. It does not need
-// the former content of a freed chunk, or plain puts, appends and removes that have all expired.
+// needsHistory reports whether a new owner needs any record below the base of the object with row s. The owner does
+// not need the former content of a freed chunk, or plain puts, appends and removes that have all expired.
 func (a *API) needsHistory(id *foci.ID, s *index.Summary) (bool, error) {
 	if s.ReplicaState.BaseOp == record.OpChunk {
 		return false, nil

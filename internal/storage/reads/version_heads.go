@@ -12,8 +12,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// headsPerRow limits the head rows that a page of a version set reads, for each row that the page may have. A version
-// normally has two head rows: its own and that of its fact. For a larger set, the lookups by ID cost less.
+// headsPerRow limits the head rows that are read for a page of a version set, as a multiple of the page's row limit.
+// A version normally has two head rows: one for itself and one for its fact. For a larger set, lookups by ID cost
+// less.
 const headsPerRow = 8
 
 // versionHeads serves a page of a version set from rows that lie in name order. A listing of versions requests the sets

@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// enableDetails makes the replay write detail rows if the index already has such rows, whatever feature level the node
-// knows so far. An empty index begins to have detail rows if the level allows, and then needs no backfill.
+// enableDetails makes the replay write detail rows if the index already has such rows, whatever feature level the
+// node knows so far. If the level allows, an empty index gets detail rows from the start, and needs no backfill.
 func (r *replayer) enableDetails() error {
 	_, enabled, err := r.index.Fill()
 	isEmpty := r.meta.Cursor == segment.Pos{} && r.meta.Totals == index.Totals{}

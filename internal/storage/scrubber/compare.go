@@ -48,7 +48,7 @@ type suspect struct {
 // A head's length fits in suspect.head.
 const _ = uint16(segment.MaxHead)
 
-// DefaultSuspects is the default of [Config.MaxSuspects]. So many suspects take 48 MiB.
+// DefaultSuspects is the default of [Config.MaxSuspects]. That many suspects take 48 MiB.
 const DefaultSuspects = 1 << 21
 
 // The approximate numbers of bytes that an operation reads from the disk.
@@ -167,7 +167,7 @@ func (c *comparison) checkRow(r *row, cost *int64) {
 func (c *comparison) collect(cost *int64) error {
 	for {
 		number, length, ok := c.s.segmentFrom(c.at, c.end)
-		if number != c.at.Segment || c.at.Offset == 0 { // The segment has not been begun.
+		if number != c.at.Segment || c.at.Offset == 0 { // This is the first step in the segment.
 			if !ok || len(c.suspects) >= cmp.Or(c.s.cfg.MaxSuspects, DefaultSuspects) {
 				c.beginClearing()
 				return nil

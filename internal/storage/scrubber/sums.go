@@ -8,8 +8,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// class is a part of a segment's records that is summed separately. Tombstones lose their rows when they are
-// destroyed, so their sums differ in many segments. The other records of those segments then need no closer look.
+// class is a subset of a segment's records that has its own sum. Tombstones lose their rows when they are destroyed,
+// so their sums differ in many segments. With separate sums, the other records of those segments need no closer look.
 type class int
 
 const (

@@ -25,7 +25,7 @@ type Chain struct {
 	skipsBadSectors bool
 }
 
-// link is a segment of the chain. Only number and removing are set before [Chain.load].
+// link is a segment of the chain. Only the fields number and removing are set before [Chain.load].
 type link struct {
 	number   uint64
 	removing bool

@@ -31,7 +31,7 @@ type End struct {
 	inPlace bool // inPlace reports whether the file system overwrites the note in place.
 
 	unsynced bool          // the last write has not been synced
-	syncing  func() error  // syncing completes the sync under way; nil: none
+	syncing  func() error  // syncing completes the sync that is under way. It is nil if there is none.
 	began    time.Duration // start of the last sync
 	err      error         // error of a failed sync; permanent
 }

@@ -66,7 +66,7 @@ func (c *Files) unlink(number uint64) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return foci.Errorf(foci.ReadOnly, "remove segment %d: %w", number, err)
 	}
-	_ = c.RemoveSummary(number) // No reader uses a summary that is left, and the next start deletes it.
+	_ = c.RemoveSummary(number) // A leftover summary is never read, and the next start deletes it.
 	if err := vfs.SyncDir(c.fs, c.dir); err != nil {
 		return foci.Errorf(foci.ReadOnly, "remove segment %d: %w", number, err)
 	}

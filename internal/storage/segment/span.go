@@ -25,8 +25,8 @@ func (s *File) ReadSpan(offset uint32, buf []byte) (Span, error) {
 	return Span{file: s, offset: offset, data: buf[:n]}, nil
 }
 
-// Record is like [File.Read] for a record in the span. If loc.Length is zero, Record returns only the head of a record
-// of any length. The result shares no memory with the span.
+// Record is like [File.Read] for a record in the span. If loc.Length is zero, Record returns only the head, whatever
+// the record's length. The result shares no memory with the span.
 func (sp *Span) Record(loc Loc) (*Head, error) {
 	from := int64(loc.Offset) - int64(sp.offset)
 	payloadAt := from + int64(loc.Head)
@@ -44,8 +44,8 @@ func (sp *Span) Record(loc Loc) (*Head, error) {
 	return &h, sp.file.verify(&h, h.Payload, 0)
 }
 
-// WalkSummary calls fn for each head that the segment's summary has at the offsets from first to last. It never reads the
-// log, so it calls fn for no head if the summary is missing or damaged. fn must not retain h.
+// WalkSummary calls fn for each head that the segment's summary has at the offsets from first to last. It never reads
+// the log, so it does not call fn if the summary is missing or damaged. fn must not retain h.
 func (s *File) WalkSummary(first, last uint32, fn func(h *Head)) {
 	sum, _ := readSummaryOf(s.fs, s.dir, &s.header) // After an error, the summary is empty.
 	_ = sum.walk(first, math.MaxUint32, func(h *Head, loc Loc) error {

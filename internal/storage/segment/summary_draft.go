@@ -6,7 +6,8 @@ import (
 )
 
 const (
-	// maxDraftBytes bounds the heads of the open segment, and also the heads of all sealed segments together.
+	// maxDraftBytes limits the memory for the heads of the open segment. The heads of all sealed segments share a
+	// second limit of that size.
 	maxDraftBytes = 4 << 20
 	maxDrafts     = 64
 )

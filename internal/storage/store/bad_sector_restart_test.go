@@ -40,7 +40,7 @@ func TestCrashWhileABadSectorIsRemoved(t *testing.T) {
 	}
 }
 
-// TestShortenedSegmentHeals cuts a segment that the start does not replay.
+// TestShortenedSegmentHeals truncates a segment that is not replayed at startup.
 func TestShortenedSegmentHeals(t *testing.T) {
 	t.Parallel()
 	for _, hasSummaries := range []bool{false, true} {
@@ -74,7 +74,7 @@ func TestSavedSumsDoNotHideALostRecord(t *testing.T) {
 	sumsHold(t, b)
 }
 
-// TestBadSectorInTheTail has an unreadable sector in the last batch, as a power loss during a write can leave it.
+// TestBadSectorInTheTail makes a sector of the last batch unreadable, as a power loss during a write can.
 func TestBadSectorInTheTail(t *testing.T) {
 	t.Parallel()
 	for place, distance := range map[string]int64{"head": 0, "payload": 4 * sectorBytes, "far in the payload": 400 << 10} {

@@ -221,7 +221,7 @@ func TestGapIsRefusedUnlessTheMarkIsDurable(t *testing.T) {
 	}
 }
 
-// TestReadErrorThatEndsDuringCompaction lets the classification see fewer records than the copy sees.
+// TestReadErrorThatEndsDuringCompaction ends a read error after the classification, so that the copy sees more records.
 func TestReadErrorThatEndsDuringCompaction(t *testing.T) {
 	t.Parallel()
 	s := newSectorScene(t, false)

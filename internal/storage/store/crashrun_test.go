@@ -30,7 +30,7 @@ type crashRun struct {
 	opts    Options
 	disk    *vfs.Crashable
 	ssd     *vfs.Crashable // ssd may hold the index, and crashes independently of disk.
-	roots   []string       // roots lists the places of the index, which each start rotates.
+	roots   []string       // roots lists the places of the index. Each start uses the next place.
 	b       *Backend
 	chunks  int // sent
 	compact sync.WaitGroup

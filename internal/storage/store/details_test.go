@@ -123,8 +123,8 @@ func TestBackfillDuringWritesAndCrashes(t *testing.T) {
 	}
 }
 
-// TestBackfillPassesAnUnreadableSegment first fails all reads of the log, and then only those of one segment. The
-// backfill must wait for the disk, but not for the segment.
+// TestBackfillPassesAnUnreadableSegment first fails all reads of the log, and then only the reads of one segment. The
+// backfill must wait while the whole disk fails, but must skip the single segment.
 func TestBackfillPassesAnUnreadableSegment(t *testing.T) {
 	t.Parallel()
 	var finalized, disconnected atomic.Bool

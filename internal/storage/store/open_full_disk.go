@@ -113,7 +113,7 @@ func (b *Backend) promote(a *openAttempt, birth foci.Birth) {
 		b.refuseQueued(reader.Closed())
 		return
 	}
-	if r.err == nil && b.dir.Birth() != birth { // Only this replay has met a gap, so the in-memory index is the complete one.
+	if r.err == nil && b.dir.Birth() != birth { // This replay found a gap that the in-memory replay did not, so only the in-memory index is complete.
 		r.err = foci.Errorf(foci.Corrupt, "a part of the log has become unreadable")
 	}
 	if r.err != nil {

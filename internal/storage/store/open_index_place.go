@@ -87,8 +87,8 @@ func (b *Backend) canLeaveDevice() bool {
 	return b.indexFS != nil && b.opts.Index.Avoid == nil && b.place.Problem == nil
 }
 
-// blameDevice returns an error if the external device is the reason why an attempt has failed, or why it waits for
-// space. The argument is nil for an attempt that waits.
+// blameDevice returns an error if the external device has made an attempt fail or wait for space. r is the attempt's
+// result, or nil if the attempt is still waiting.
 func (b *Backend) blameDevice(r *openResult) error {
 	if r != nil && (r.err == nil || foci.KindOf(r.err) == foci.Closed) || !b.canLeaveDevice() {
 		return nil

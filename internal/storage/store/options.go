@@ -76,7 +76,8 @@ type Options struct {
 	Index IndexPlace
 	// Progress, if not nil, receives the progress of the slow steps of Open. It must not block.
 	Progress func(step OpenStep, done, total int64)
-	// Cancel, if not nil, makes those steps fail with Closed when it is closed. The next Open resumes a replay.
+	// Closing Cancel makes the slow steps of Open fail with Closed. Cancel may be nil. The next Open resumes a canceled
+	// replay.
 	Cancel <-chan struct{}
 
 	Logger *slog.Logger // nil: slog.Default

@@ -35,7 +35,7 @@ func awaitSummaries(t *testing.T, b *Backend) {
 	})
 }
 
-// addSummaries opens a stopped backend until all its sealed segments have summaries.
+// addSummaries opens a stopped backend, and keeps it open until all its sealed segments have summaries.
 func addSummaries(t *testing.T, o Options) {
 	t.Helper()
 	o.WritesSummaries = true
@@ -122,7 +122,8 @@ func TestSummariesWaitForTheFeatureLevel(t *testing.T) {
 	}
 }
 
-// TestUnopenedSegmentHidesNothing harms a segment that a start does not open. The other backend has older versions at the same offsets.
+// TestUnopenedSegmentHidesNothing damages a segment that is not opened at startup. A second backend has older
+// versions at the same offsets.
 func TestUnopenedSegmentHidesNothing(t *testing.T) {
 	t.Parallel()
 	fill := func(at int64) (*vfs.Crashable, record.Record) {

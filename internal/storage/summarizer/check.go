@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// segmentCheckDelay is the time from the start until the check of the segments' headers and sizes.
+	// segmentCheckDelay is how long after startup the segments' headers and sizes are checked.
 	segmentCheckDelay = time.Minute
 	// The summaries are checked summaryCheckDelay after the segments, and then at the interval summaryCheckEvery.
 	summaryCheckDelay = 24 * time.Hour

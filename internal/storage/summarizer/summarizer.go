@@ -21,7 +21,7 @@ type Config struct {
 	Damage    *damage.List
 	Device    *pace.Device
 	IsEnabled func() bool // IsEnabled reports whether summaries may be written. It must not block.
-	// DistrustIndex makes the next start replay the whole log. That start finds a segment that repair cannot replace.
+	// DistrustIndex makes the next start replay the whole log. That replay detects a segment that repair cannot replace.
 	DistrustIndex func()
 	Now           func() int64
 	Log           *slog.Logger
@@ -37,7 +37,7 @@ type Summarizer struct {
 	tasks    sync.WaitGroup
 
 	mu      sync.Mutex // mu guards the fields below.
-	newest  uint64     // newest is the newest sealed segment that has been considered for pending.
+	newest  uint64     // newest is the newest sealed segment that has been considered for the pending list.
 	pending []uint64   // pending holds the segments that lack a summary. The last segment is summarized first.
 }
 
@@ -185,7 +185,7 @@ func (s *Summarizer) summarize(e segment.Entry, turns *pace.Loop) error {
 		switch {
 		case !turns.Next(bytes):
 			return errClosing
-		case s.manifest.IsRemoved(e.Number): // Compaction waits for the file.
+		case s.manifest.IsRemoved(e.Number): // Stop, because compaction is waiting to delete the file.
 			return segment.ErrRemoved
 		}
 		return nil

@@ -94,8 +94,9 @@ func keyOf(r *record.Record) recordKey { return recordKey{r.ID, r.Version} }
 // isCodable is [record.Entry.IsCodable] without the minimum size, so that the records of objects can be a few bytes long.
 func isCodable(e *record.Entry) bool { return !e.Manifest && e.Size > 0 }
 
-// scaled returns an entry with the size by which the scheme judges the record. The records of objects are a few bytes long. They
-// count as larger than any minimum size, or in a run with [MinSizes] as lying between the sizes of [cluster.drawMinSize].
+// scaled returns the entry with the size that the scheme should see. Simulated records are only a few bytes long, so
+// they normally count as larger than any minimum size. In a run with [MinSizes], the records of objects get sizes
+// around the values that [cluster.drawMinSize] draws.
 func (c *cluster) scaled(e record.Entry) record.Entry {
 	switch {
 	case e.Size == 0:

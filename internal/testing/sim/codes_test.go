@@ -66,7 +66,7 @@ func TestCodesHappen(t *testing.T) {
 	}
 	names := []string{"Swapped", "Drops", "Delivered", "Compared", "Crashes", "Emptied", "PutBack", "Grown", "Shrunk", "Reversed", "LeftDead"}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[CodeCounts]()) {
-		if field.Name != "Resized" && field.Name != "SmallExpansions" { // TestMinSizes has these events.
+		if field.Name != "Resized" && field.Name != "SmallExpansions" { // TestMinSizes covers these events.
 			names = append(names, field.Name)
 		}
 	}

@@ -45,8 +45,8 @@ func refusesCodedBuckets(t *testing.T, old release, current string) {
 	}
 }
 
-// readsSmallShards checks that the commands and the gateway of an old release, which cannot see a bucket's minimum size, use
-// the small objects that the nodes store as shards.
+// readsSmallShards checks that the commands and the gateway of an old release can use small objects that are stored
+// as shards. That release cannot see a bucket's minimum size.
 func readsSmallShards(t *testing.T, old release, current string) {
 	c := startRelease(t, release{has: old.has, binary: current})
 	alice := lines[user](t, c.run(old.binary, nil, "user", "add", "alice", "--json"))[0]
