@@ -34,8 +34,9 @@ disks: 1
 storage: 100Gi
 storageClass: ""
 
-# A further volume of each pod, usually on an SSD, for the indexes of its disks. An empty size means no such
-# volume. Kubernetes cannot change the volumes of a StatefulSet, so see the docs before you change a release.
+# An extra volume in each pod for the indexes of its disks, usually on an SSD. Leave storage empty for no volume.
+# Kubernetes cannot change the volumes of a StatefulSet, so read docs/operations/kubernetes.md before you add or
+# remove this volume in an installed release.
 index:
   storage: ""
   storageClass: ""
@@ -99,7 +100,7 @@ users: []
 
 # Buckets to create:
 #   - {name: photos, versioning: true, objectLock: false, quota: 500GiB}
-# In a bucket with an erasure code, erasureMinSize: 16KiB stores smaller objects as shards too.
+# In a bucket with an erasure code, "erasureMinSize: 16KiB" stores objects over 16 KiB as shards (default: 256KiB).
 buckets: []
 
 # A ServiceMonitor for the Prometheus Operator.
