@@ -74,6 +74,7 @@ func (c *committer) take() (*commitBatch, bool) {
 	}
 	batch := c.freeBatch()
 	c.awaitMoreRecords()
+	c.syncNoteIfIdle()
 	var ok bool
 	batch.taken, ok = c.queue.take(batch.taken[:0], c.opts.MaxBatchRecords, c.opts.MaxBatchBytes)
 	c.reclaimApplied()
@@ -89,6 +90,15 @@ func (c *committer) take() (*commitBatch, bool) {
 		return nil, true
 	}
 	return batch, true
+}
+
+// syncNoteIfIdle syncs the length note if no batch arrives in time to share the sync. The note keeps the error of a
+// failed sync, and returns that error from its next write.
+func (c *committer) syncNoteIfIdle() {
+	_ = c.end.Wait() // A batch that writes nothing to the log does not complete the sync that it starts.
+	if due, ok := c.end.Due(); ok && !c.queue.await(due) {
+		_ = c.end.Flush()
+	}
 }
 
 // commit writes a batch to the log. It reports whether the batch must now be applied to the

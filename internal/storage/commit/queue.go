@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/datadir"
@@ -115,6 +117,7 @@ type Queue struct {
 	bytes   int64
 	waiting map[queuedKey]QueuedRecord
 	closed  bool
+	alarm   time.Duration // alarm is the latest deadline for which await has set a timer.
 }
 
 // NewQueue returns a queue with the given limits.
@@ -175,6 +178,31 @@ func (q *Queue) take(dst []Item, maxRecords int, maxBytes int64) ([]Item, bool) 
 		q.arrived.Wait()
 	}
 	return q.takeLocked(dst, maxRecords, maxBytes)
+}
+
+// await waits until take would not block. It returns false if the deadline, on the clock of [latency.Now], comes first.
+func (q *Queue) await(deadline time.Duration) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for len(q.items) == 0 && !q.closed {
+		left := deadline - latency.Now()
+		if left <= 0 {
+			return false
+		}
+		if q.alarm != deadline { // Many calls have the same deadline, and share one timer.
+			q.alarm = deadline
+			time.AfterFunc(left, q.wake)
+		}
+		q.arrived.Wait()
+	}
+	return true
+}
+
+// wake makes await check its deadline.
+func (q *Queue) wake() {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.arrived.Broadcast()
 }
 
 // takeAll removes and returns all items that no worker has taken. It does not wait.

@@ -16,8 +16,9 @@ import (
 // so it is exact after a process crash.
 //
 // While records are being written, the note is synced every [EndBehind], together with a
-// batch and before that batch is acknowledged. After a power loss the note therefore lacks at most
-// the last batch and the writes of the EndBehind before that batch. It is never ahead of the log.
+// batch and before that batch is acknowledged. If no batch arrives by the time that [End.Due] returns,
+// the caller must call [End.Flush]. After a power loss the note is therefore at most EndBehind old,
+// plus the time that the disk needs for the running batch and the next. It is never ahead of the log.
 //
 // On a hard disk nearly every batch syncs the note, so the sync should not need a flush of its own.
 // Where the file system overwrites in place, the note's page is sent to the disk before the batch.
@@ -31,6 +32,7 @@ type End struct {
 	inPlace bool // inPlace reports whether the file system overwrites the note in place.
 
 	unsynced bool          // the last write has not been synced
+	due      time.Duration // due is EndBehind after the oldest write that no sync has begun to cover.
 	syncing  func() error  // syncing completes the sync that is under way. It is nil if there is none.
 	began    time.Duration // start of the last sync
 	err      error         // error of a failed sync; permanent
@@ -107,10 +109,10 @@ func OpenEnd(fsys vfs.FS, dir string, backend foci.BackendID, p Pos) (*End, erro
 		return nil, foci.Errorf(foci.ReadOnly, "open the length note: %w", err)
 	}
 	// The previous process may have been killed before it synced the note.
-	e := &End{file: f, backend: backend, inPlace: vfs.OverwritesInPlace(f), unsynced: true}
+	e := &End{file: f, backend: backend, inPlace: vfs.OverwritesInPlace(f), unsynced: true, due: latency.Now() + EndBehind}
 	if have != p {
 		if err = e.Write(p); err == nil {
-			err = e.finish()
+			err = e.Flush()
 		}
 	}
 	if err != nil {
@@ -129,9 +131,15 @@ func (e *End) Write(p Pos) error {
 	if _, err := e.file.WriteAt(appendEnd(make([]byte, 0, endSize), e.backend, p), 0); err != nil {
 		return foci.Errorf(foci.ReadOnly, "write the length note: %w", err)
 	}
-	e.unsynced = true
+	if !e.unsynced {
+		e.unsynced, e.due = true, latency.Now()+EndBehind
+	}
 	return nil
 }
+
+// Due returns the time, on the clock of [latency.Now], by which the next sync must start. It returns false if the note
+// needs no further sync, or if a sync has failed.
+func (e *End) Due() (time.Duration, bool) { return e.due, e.unsynced && e.err == nil }
 
 // Sync starts a sync of the note, unless the last one started less than [EndBehind] ago. It does
 // not wait. Call Sync before a batch is written; the Write after the batch completes the sync.
@@ -167,12 +175,12 @@ func (e *End) Wait() error {
 	return e.err
 }
 
-// finish makes the position written last durable.
-func (e *End) finish() error {
+// Flush makes the position written last durable.
+func (e *End) Flush() error {
 	err := e.Wait()
 	e.sync(latency.Now())
 	return errors.Join(err, e.Wait())
 }
 
 // Close makes the position written last durable and closes the file.
-func (e *End) Close() error { return errors.Join(e.finish(), e.file.Close()) }
+func (e *End) Close() error { return errors.Join(e.Flush(), e.file.Close()) }

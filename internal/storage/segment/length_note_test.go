@@ -47,3 +47,30 @@ func TestNoteSharesTheFlushOfItsBatch(t *testing.T) {
 		}
 	}
 }
+
+// TestNoteAfterAPowerLoss cuts the power after each step, with both ways to sync the note.
+func TestNoteAfterAPowerLoss(t *testing.T) {
+	for _, inPlace := range []bool{false, true} {
+		disk := vfs.NewCrashable()
+		at := func(offset uint32) Pos { return Pos{Segment: 1, Offset: offset} }
+		e, err := OpenEnd(disk, "/", backend, at(HeaderSize))
+		must(t, err)
+		e.inPlace = inPlace
+		want := func(step string, durable Pos, isDue bool) {
+			t.Helper()
+			got, err := readEnd(disk.Clone(vfs.Crash{}), "/", backend)
+			if _, due := e.Due(); err != nil || got != durable || due != isDue {
+				t.Errorf("in place %v, %s: the note is %v, %v, due %v, want %v, due %v", inPlace, step, got, err, due, durable, isDue)
+			}
+		}
+		must(t, e.Write(at(1000)))
+		e.Sync()
+		must(t, e.Write(at(2000)))
+		want("after a batch", at(1000), true)
+		must(t, e.Flush())
+		want("after a flush", at(2000), false)
+		must(t, e.Write(at(3000)))
+		must(t, e.Close())
+		want("after closing", at(3000), false)
+	}
+}

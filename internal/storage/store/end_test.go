@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // atEnd reports whether an operation is on the length note.
@@ -152,6 +153,22 @@ func TestNoteIsSyncedInTime(t *testing.T) {
 	closeIt(t, b)
 	if end := noted(t, b, disk.Clone(vfs.Crash{})); !all[len(all)-1].end.Less(end) {
 		t.Errorf("after an orderly end the note says %+v, before it was %+v", end, all[len(all)-1].end)
+	}
+}
+
+// TestNoteIsSyncedWhenIdle checks that the note of the last write becomes durable although no batch follows.
+func TestNoteIsSyncedWhenIdle(t *testing.T) {
+	t.Parallel()
+	disk := vfs.NewCrashable()
+	b := open(t, testOptions(disk))
+	defer closeIt(t, b)
+	m := storetest.NewModel()
+	for i := range 3 {
+		stores(t, b, m, newRecord(i, 100))
+		want := noted(t, b, disk)
+		testwait.True(t, storetest.Patience, "the note survives a power loss", func() bool {
+			return noted(t, b, disk.Clone(vfs.Crash{})) == want
+		})
 	}
 }
 

@@ -63,7 +63,7 @@ func TestFlushesOfLargePuts(t *testing.T) {
 	if log.Flushes != wantBatches || log.Written > chunks*foci.MaxPayload+mib {
 		t.Errorf("the log costs %+v, want %d flushes and each byte written once", log, wantBatches)
 	}
-	if note := work[endNote].Flushes; note > wantBatches || work.Sum(nil).Flushes != log.Flushes+note {
-		t.Errorf("the flushes are %+v, want at most one of the length note for each batch, and no others", work)
+	if note := work[endNote].Flushes; note > wantBatches+1 || work.Sum(nil).Flushes != log.Flushes+note {
+		t.Errorf("the flushes are %+v, want at most one of the length note for each batch, one for the idle note, and no others", work)
 	}
 }
