@@ -28,7 +28,8 @@ func (p *Paths) Forward(in *mesh.Incoming, f *wire.Forward) {
 	}
 	method, head := relayed(in, l.Peer().Protocol, f)
 	// Object lock trusts the writes of storage nodes, so no other member may write or add nodes under this node's identity.
-	trusted := method == wire.MethodStore || method == wire.MethodChange
+	// A log has deleted records, so no other member may read it by position either.
+	trusted := method == wire.MethodStore || method == wire.MethodChange || method == wire.MethodPlaces || method == wire.MethodPullAt
 	if trusted && l.Peer().Protocol >= wire.ProtocolProtection && in.From.Principal.IsNode() && p.cfg.Unlisted != nil && p.cfg.Unlisted(in.From.Node) {
 		method, head = wrapped(&in.From, wire.Relayed{Method: f.Method, Head: f.Head})
 	}
