@@ -38,7 +38,7 @@ type Prefill struct {
 // Each prefill counts as stalled until [Machine.PrefillsAdvanced] or [Machine.Prefilled] is called. Save a checkpoint
 // first, so that a node that keeps restarting during its prefills gives them up.
 func (m *Machine) BeginPrefill() (all []Prefill) {
-	if m.pulling.Do != Pull || !m.sources[m.sourceIndex(m.pulling.From)].awaitsPrefill() {
+	if m.pulling.Do != Pull || !m.sources[m.sourceIndex(m.pulling.From)].awaitsPrefill() || m.isDetour() {
 		return nil
 	}
 	for i := range m.sources {
@@ -61,6 +61,17 @@ func (m *Machine) BeginPrefill() (all []Prefill) {
 		all = append(all, p)
 	}
 	return all
+}
+
+// isDetour reports whether the current pull is from another group, although an old owner in the backend's own group will
+// get another attempt at a prefill. A prefill from the other group would store a stub for each remaining shard, and the
+// backend would have to fetch all those shards while it is out of quorum.
+func (m *Machine) isDetour() bool {
+	willRetry := func(s int) bool {
+		return m.sources[s].Group == m.cfg.Group && m.sources[s].err != nil && m.sources[s].awaitsPrefill()
+	}
+	return m.pulling.From.Group != m.cfg.Group &&
+		slices.ContainsFunc(m.covers, func(i int) bool { return slices.ContainsFunc(m.fragments[i].sources, willRetry) })
 }
 
 // PrefillsAdvanced reports that the prefills from [Machine.BeginPrefill] have stored records. The copied argument is

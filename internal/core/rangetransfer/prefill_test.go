@@ -143,3 +143,26 @@ func TestRunEndsAtGapsSegmentsAndLimit(t *testing.T) {
 		}
 	}
 }
+
+// Another group would send a stub for each shard, and the move would have to copy all shards while it is out of quorum.
+func TestPrefillReturnsToTheOldOwnerAfterAFailure(t *testing.T) {
+	cfg := refillOfTwoHalves()
+	own := ring.Member{Group: 1, Backend: foci.BackendID{1}}
+	cfg.Switched, cfg.Parts = false, 64
+	for i := range cfg.Fragments {
+		cfg.Fragments[i].Owners = append(cfg.Fragments[i].Owners, own)
+	}
+	m, now := New(cfg), time.Duration(0)
+	for attempt := 1; attempt <= maxStalls; attempt++ {
+		if s, round := m.Next(now), m.BeginPrefill(); s.From != own || len(round) != 1 {
+			t.Fatalf("attempt %d pulls from %v after the prefills %+v, want the old owner", attempt, s.From, round)
+		}
+		m.Pulled(now, 0, foci.Errorf(foci.Unreachable, "the node is down"))
+		m.Next(now)
+		if round := m.BeginPrefill(); len(round) > 0 != (attempt == maxStalls) {
+			t.Fatalf("after failure %d of %d, the prefills are %+v", attempt, maxStalls, round)
+		}
+		now += time.Hour
+		m.Pulled(now, 0, nil)
+	}
+}
