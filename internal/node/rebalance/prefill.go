@@ -41,6 +41,8 @@ const (
 	windowRecords = 4 << 20
 	// minRequestBytes is the payload of a request while the backend takes small steps.
 	minRequestBytes = 1 << 20
+	// maxFetches limits the responses, of up to 8 MiB each, that a backend awaits or holds for all its sources together.
+	maxFetches = 8
 )
 
 // prefill runs the prefills that are due before a pull from the given old owner. It returns the number of objects that
@@ -54,7 +56,7 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 		return 0, nil
 	}
 	f.checkpoint(w, at, false)
-	round := prefillRound{capacity: f.windowRecords / len(plans)}
+	round := newPrefillRound(f.windowRecords / len(plans))
 	saveOnce := sync.OnceFunc(func() { f.checkpoint(w, at, false) })
 	round.advanced = func(copied float64) {
 		at.machine.PrefillsAdvanced(plans, copied)
@@ -64,7 +66,7 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 	for _, plan := range plans {
 		p := f.newPuller(w, l, plan.From, plan.TokenRanges)
 		if t.configure(l, p) {
-			round.sources = append(round.sources, &prefiller{puller: p, wantsHistory: plan.History, expected: &round.expected})
+			round.sources = append(round.sources, &prefiller{puller: p, wantsHistory: plan.History, round: round})
 		}
 	}
 	moved := round.run(ctx)
@@ -86,10 +88,15 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 // prefillRound is the concurrent prefills from the backends of one group.
 type prefillRound struct {
 	sources  []*prefiller
-	capacity int          // capacity is the size of each source's window.
-	expected atomic.Int64 // expected estimates the number of missing content records.
+	capacity int           // capacity is the size of each source's window.
+	expected atomic.Int64  // expected estimates the number of missing content records.
+	fetches  chan struct{} // fetches has an element for each request whose records have not reached the writer.
 	// advanced is called after each batch that has added records, with the share of the expected records that are stored.
 	advanced func(copied float64)
+}
+
+func newPrefillRound(capacity int) *prefillRound {
+	return &prefillRound{capacity: capacity, fetches: make(chan struct{}, maxFetches)}
 }
 
 // run copies the content and then the history, and sets the error of each source. It returns the number of new objects.
@@ -134,8 +141,8 @@ func (r *prefillRound) sweep(ctx context.Context, sources []*prefiller, history 
 type prefiller struct {
 	*puller
 	wantsHistory bool
-	expected     *atomic.Int64 // expected points to the round's field.
-	lastMissing  foci.ID       // lastMissing is the object of the record that was last added to a window.
+	round        *prefillRound
+	lastMissing  foci.ID // lastMissing is the object of the record that was last added to a window.
 	err          error
 }
 
@@ -150,7 +157,7 @@ func (p *prefiller) sweep(ctx context.Context, w *rangetransfer.Window, history 
 			return err
 		}
 		if w.From == 0 && !history {
-			p.expected.Add(int64(w.Estimate()))
+			p.round.expected.Add(int64(w.Estimate()))
 		}
 		err = p.fetchAll(ctx, w.Sorted(), out)
 	}
@@ -223,6 +230,11 @@ func (p *prefiller) fetchAll(ctx context.Context, missing []rangetransfer.Missin
 	previous := make(chan struct{})
 	close(previous)
 	for len(missing) > 0 && ctx.Err() == nil {
+		select { // The requests take their places in order, so no request holds a place that an earlier request needs.
+		case p.round.fetches <- struct{}{}:
+		case <-ctx.Done():
+			continue
+		}
 		n := rangetransfer.Request(missing, max(p.pace.StepBytes(), minRequestBytes))
 		some, turn, sent := missing[:n], previous, make(chan struct{})
 		eg.Go(func() error {
@@ -230,6 +242,7 @@ func (p *prefiller) fetchAll(ctx context.Context, missing []rangetransfer.Missin
 			records, err := p.fetch(ctx, some)
 			<-turn
 			out <- records
+			<-p.round.fetches
 			return err
 		})
 		missing, previous = missing[n:], sent

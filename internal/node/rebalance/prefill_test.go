@@ -2,18 +2,25 @@ package rebalance
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -264,4 +271,61 @@ func TestPutAllFitsIntoASmallQueue(t *testing.T) {
 	r.onRequest = func(q codec.Message) bool { return wire.MethodOf(q) != wire.MethodPull }
 	r.finish()
 	r.expectSameLogs(records)
+}
+
+// A backend can have hundreds of sources, and each response has up to 8 MiB.
+func TestPrefillLimitsTheResponsesInMemory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var requests atomic.Int64
+		cfg := &Config{Host: &fakeHost{call: func(context.Context, codec.Message, time.Duration) (codec.Message, []byte, error) {
+			requests.Add(1)
+			return &wire.PulledAt{Records: []*record.Record{nil}}, nil, nil
+		}}}
+		missing := slices.Repeat([]rangetransfer.Missing{{Extent: wire.Extent{Length: foci.MaxPayload}}}, 4)
+		round, out := newPrefillRound(1), make(chan []fetchedRecord)
+		var sources sync.WaitGroup
+		for range 3 * maxFetches {
+			p := &prefiller{puller: &puller{cfg: cfg, pace: pace.NewDevice().NewTask(pace.Normal, func() int64 { return 1 })}, round: round}
+			sources.Go(func() {
+				if err := p.fetchAll(t.Context(), missing, out); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+		synctest.Wait()
+		if n := requests.Load(); n == 0 || n > maxFetches {
+			t.Errorf("%d responses wait for the writer, want at most %d", n, maxFetches)
+		}
+		for range 3 * maxFetches * len(missing) {
+			<-out
+		}
+		sources.Wait()
+	})
+}
+
+func TestRefillRescuesWhatAPrefillCannotRead(t *testing.T) {
+	for name, damaged := range map[string][]foci.Group{"one source": {2}, "both sources": {2, 3}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			r := newRefillRig(t, nil)
+			records := []record.Record{
+				storetest.Record(record.OpPut, "rotten", 1, []byte(rottenContent), nil),
+				storetest.Record(record.OpAppend, "rotten", 2, []byte("appended"), nil),
+			}
+			r.put(records...)
+			for _, g := range damaged {
+				damageText(t, r.disks[g], rottenContent)
+			}
+			r.finish()
+			if len(damaged) == 1 {
+				r.backends[2] = r.backends[3]
+				r.expectSameLogs(records)
+				return
+			}
+			_, body, err := r.backends[1].Fetch(&wire.Fetch{ID: rottenID, MaxBytes: foci.MaxPayload}, nil)
+			if foci.KindOf(err) != foci.Corrupt {
+				t.Errorf("got %q (%v), want the error of a placeholder", body, err)
+			}
+		})
+	}
 }

@@ -49,6 +49,12 @@ func rottenBackend(t *testing.T, id byte, text string) *store.Backend {
 	t.Cleanup(func() { _ = source.Close() })
 	storeIn(t, source, "rotten", putOf(1, "older content"))
 	storeIn(t, source, "rotten", putOf(2, rottenContent))
+	damageText(t, disk, text)
+	return source
+}
+
+// damageText damages the last place where a small log holds the given text.
+func damageText(t *testing.T, disk vfs.FS, text string) {
 	const path = "/b/segments/0000000000000002.seg"
 	log, err := vfs.ReadFile(disk, path, 1<<30)
 	if err != nil {
@@ -66,7 +72,6 @@ func rottenBackend(t *testing.T, id byte, text string) *store.Backend {
 	if _, err := f.WriteAt([]byte("C"), int64(offset)); err != nil {
 		t.Fatal(err)
 	}
-	return source
 }
 
 func rigOf(t *testing.T, source, other *store.Backend) *rescueRig {
