@@ -109,7 +109,7 @@ func (s *Sweep) Step() ([]HeldRecord, error) {
 	case len(s.segments) > 0:
 		return s.list()
 	case s.scans == maxScans:
-		return nil, foci.Errorf(foci.Busy, "the heads of %d segments cannot be read, because of compaction or damage", len(s.cut))
+		return nil, foci.Errorf(foci.Busy, "the heads of %d segments cannot be read, because of compaction or damage; the scan is repeated later", len(s.cut))
 	}
 	cut, tail := s.cut, s.tail
 	s.beginScan(func(number uint64) bool { return cut[number] || number >= tail })
