@@ -109,6 +109,10 @@ func (ad *adminService) scrubs(start bool) []report.ScrubReport {
 		all = append(all, s)
 	})
 	ad.nameBadRecords(all)
+	for _, lb := range ad.backends.opening() {
+		s := report.ScrubReport{Backend: lb.ID, Group: lb.Group, Dir: ad.backends.refusal(lb.ID).dir, Phase: "idle", Bad: []report.BadRecord{}, Error: stillOpening}
+		all = append(all, s)
+	}
 	return all
 }
 
@@ -125,6 +129,9 @@ func (ad *adminService) compactions(start bool) []report.CompactionReport {
 			Copied: c.Copied, Freed: c.Freed, Removed: c.Removed, Dropped: c.Dropped, Left: c.Left, Why: c.Why, Full: c.Full,
 		})
 	})
+	for _, lb := range ad.backends.opening() {
+		all = append(all, report.CompactionReport{Backend: lb.ID, Group: lb.Group, Dir: ad.backends.refusal(lb.ID).dir, Error: stillOpening})
+	}
 	return all
 }
 

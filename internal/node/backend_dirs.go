@@ -158,7 +158,9 @@ func (bs *backendSet) assignDirs(s *layout.Snapshot, local []*layout.Backend, un
 		if dirs[i] != "" {
 			continue
 		}
-		if dir := bs.existingDir(lb); dir != "" {
+		if o := unserved[lb.ID].opening; o != nil { // the identity file lists a backend only after it has joined
+			dirs[i], taken[o.dir] = o.dir, true
+		} else if dir := bs.existingDir(lb); dir != "" {
 			dirs[i], taken[dir] = dir, true
 		}
 	}

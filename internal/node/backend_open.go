@@ -113,9 +113,25 @@ func (bs *backendSet) await(o *opening, began time.Time) bool {
 	}
 }
 
+// opening returns the backends of the layout that are still being opened.
+func (bs *backendSet) opening() (all []*layout.Backend) {
+	l := bs.layout.Load()
+	if l == nil {
+		return nil
+	}
+	for _, lb := range l.BackendsOf(bs.self) {
+		if bs.refusal(lb.ID).opening != nil {
+			all = append(all, lb)
+		}
+	}
+	return all
+}
+
+const stillOpening = "the node is still opening the backend"
+
 // pending returns the refusal that represents the backend until it joins.
 func (o *opening) pending() refusedBackend {
-	why := &foci.Error{Kind: foci.NotReady, Where: o.dir, Msg: "the node is still opening the backend", Fix: "wait until the backend joins by itself"}
+	why := &foci.Error{Kind: foci.NotReady, Where: o.dir, Msg: stillOpening, Fix: "wait until the backend joins by itself"}
 	return refusedBackend{why: why, dir: o.dir, opening: o}
 }
 

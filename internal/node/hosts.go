@@ -40,6 +40,8 @@ type repairHost struct{ replicaHost }
 
 func (h repairHost) Own(f func(*layout.Backend, *store.Backend)) { h.n.backends.eachServed(f) }
 
+func (h repairHost) Opening() []*layout.Backend { return h.n.backends.opening() }
+
 func (h repairHost) Lost(id foci.BackendID) error { return h.n.backends.lost(id) }
 
 func (h repairHost) OnDisk(id foci.BackendID, f func()) error { return h.n.backends.onDisk(id, f) }

@@ -25,6 +25,9 @@ type difference struct {
 // compare compares a pair of backends and returns the objects that differ. It returns at most
 // maxObjects of them.
 func (c *Repairer) compare(ctx context.Context, t *task, maxObjects int) difference {
+	if t.store == nil {
+		return difference{err: foci.Errorf(foci.NotReady, "the node is still opening backend %s", t.own.Backend.Short())}
+	}
 	var d difference
 	if err := c.cfg.Host.OnDisk(t.own.Backend, func() { d = c.compareSets(ctx, t, maxObjects) }); err != nil {
 		return difference{err: err}

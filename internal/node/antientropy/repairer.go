@@ -35,6 +35,8 @@ type Host interface {
 	Layout() *layout.Snapshot
 	// Own calls f for each backend of the layout that the node serves.
 	Own(f func(*layout.Backend, *store.Backend))
+	// Opening returns the backends that the node is still opening.
+	Opening() []*layout.Backend
 	// Lost returns an error if a local backend has lost data and must not be compared.
 	Lost(id foci.BackendID) error
 	// OnDisk calls f, which uses the local backend id. It fails with NotReady if the backend is not
@@ -71,9 +73,10 @@ type Repairer struct {
 
 	mu      sync.Mutex // guards the fields below
 	reports map[pair]*report.ComparisonReport
-	failed  map[pair]foci.Kind         // error kind of the last comparison, if it failed
-	known   map[pair][]ring.TokenRange // token ranges of the last successful comparison
-	layout  *layout.Snapshot           // layout from which the field "all" was computed
+	failed  map[pair]foci.Kind                // error kind of the last comparison, if it failed
+	known   map[pair][]ring.TokenRange        // token ranges of the last successful comparison
+	layout  *layout.Snapshot                  // layout from which the field "all" was computed
+	stores  map[foci.BackendID]*store.Backend // backends from which the field "all" was computed
 	all     []task
 	doubts  map[foci.BackendID]*doubts
 }

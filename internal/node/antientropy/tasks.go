@@ -2,6 +2,7 @@ package antientropy
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -16,7 +17,7 @@ type pair struct{ own, other ring.Member }
 // task describes the work of comparing one pair of backends.
 type task struct {
 	pair
-	store  *store.Backend
+	store  *store.Backend // store is nil while the local backend is being opened.
 	epoch  foci.Epoch
 	ranges []ring.TokenRange // token ranges that both backends own
 	sets   []uint32          // group sets that contain both groups; see [layout.Snapshot.SharedSets]
@@ -41,14 +42,26 @@ func (c *Repairer) failure(t *task) foci.Kind {
 // whose index still has the set numbers from before a change of groups.
 func (c *Repairer) tasks() []task {
 	l := c.cfg.Host.Layout()
+	if l == nil {
+		return nil
+	}
+	stores := map[foci.BackendID]*store.Backend{} // A backend can join or be reopened under the same layout.
+	for _, lb := range c.cfg.Host.Opening() {
+		stores[lb.ID] = nil
+	}
+	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) { stores[lb.ID] = b })
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if l != c.layout {
-		c.layout, c.all = l, nil
-		c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) { c.all = append(c.all, tasksOf(l, lb, b)...) })
+	if l != c.layout || !maps.Equal(stores, c.stores) {
+		c.layout, c.stores, c.all = l, stores, nil
+		for i := range l.Backends {
+			if b, isOwn := stores[l.Backends[i].ID]; isOwn {
+				c.all = append(c.all, tasksOf(l, &l.Backends[i], b)...)
+			}
+		}
 		slices.SortStableFunc(c.all, func(a, b task) int { return cmp.Compare(a.other.Group, b.other.Group) })
 	}
-	return slices.DeleteFunc(slices.Clone(c.all), func(t task) bool { return t.store.Ranges().SweptAt() < l.Regrouped })
+	return slices.DeleteFunc(slices.Clone(c.all), func(t task) bool { return t.store != nil && t.store.Ranges().SweptAt() < l.Regrouped })
 }
 
 func tasksOf(l *layout.Snapshot, lb *layout.Backend, b *store.Backend) (all []task) {

@@ -76,8 +76,9 @@ type filling struct {
 	to    *store.Backend
 	pace  *pace.Task
 	began time.Time
-	woken chan struct{} // signals a layout change
-	moved atomic.Int64  // number of objects copied
+	woken chan struct{}      // signals a layout change
+	stop  context.CancelFunc // stop ends the work.
+	moved atomic.Int64       // number of objects copied
 	why   atomic.Pointer[string]
 	stuck atomic.Pointer[layout.Move] // stuck is the move for which too few old owners are usable, or nil.
 
@@ -113,7 +114,12 @@ func (f *Filler) Run(ctx context.Context) {
 	defer running.Wait()
 	for {
 		for _, w := range f.begin() {
-			running.Go(func() { f.work(ctx, w) })
+			working, stop := context.WithCancel(ctx)
+			w.stop = stop // Only this goroutine uses the field.
+			running.Go(func() {
+				defer stop()
+				f.work(working, w)
+			})
 		}
 		select {
 		case <-ctx.Done():
@@ -134,10 +140,14 @@ func (f *Filler) begin() (added []*filling) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, w := range f.filling {
+	own := f.cfg.Host.Own()
+	for id, w := range f.filling {
+		if own != nil && own[id] != w.to { // The node has closed the backend, to refill it or to move its index.
+			w.stop()
+		}
 		signal(w.woken)
 	}
-	for id, b := range f.cfg.Host.Own() {
+	for id, b := range own {
 		if f.filling[id] == nil && b.Epoch() <= l.Epoch && (needsSweep(l, b) || l.MoveTo(id) != nil || l.HasRegroupWork(l.Backend(id)) || !f.hasNoSurplus(l, id)) {
 			w := &filling{to: b, pace: b.Device().NewTask(pace.Normal, f.cfg.Host.Rate), began: time.Now(), woken: make(chan struct{}, 1)}
 			if c := f.copied[id]; c == nil || c.change != l.Regrouped {
@@ -163,9 +173,6 @@ func (f *Filler) work(ctx context.Context, w *filling) {
 	log := event.Of(f.cfg.Log, event.Layout).With("backend", id.Short())
 	for filled := false; ctx.Err() == nil; {
 		l := f.cfg.Host.Layout()
-		if b := f.cfg.Host.Own()[id]; b != nil && b != w.to {
-			return // A refill has replaced the backend's damaged directory.
-		}
 		if needsSweep(l, w.to) {
 			f.sweep(ctx, w, l)
 			return

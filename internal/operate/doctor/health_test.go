@@ -30,14 +30,21 @@ func TestHealth(t *testing.T) {
 		spoil func(n *client.NodeReport, l *client.LayoutStatus)
 		want  string // parts of the text; empty: nothing is found
 	}{
-		"nothing":        {func(*client.NodeReport, *client.LayoutStatus) {}, ""},
-		"small offset":   {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = time.Second / 2 }, ""},
-		"clock":          {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = -5 * time.Second }, "clock n2|5s behind the other nodes|chrony"},
-		"very wrong":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff, n.NotVoting = time.Hour, "x" }, "clock n2|takes no part"},
-		"full":           {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ReadOnly = "no space" }, "disk n2 /disk|no space|foci gc"},
-		"nearly full":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Free = 10 }, "disk n2 /disk|only 0 MiB are free"},
-		"failed":         {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].NotReady = "gone" }, "disk n2 /disk|not served: gone"},
-		"wrong bytes":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Damaged = 3 }, "disk n2 /disk|has 3 damaged|foci repair run|overwrite or delete"},
+		"nothing":      {func(*client.NodeReport, *client.LayoutStatus) {}, ""},
+		"small offset": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = time.Second / 2 }, ""},
+		"clock":        {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff = -5 * time.Second }, "clock n2|5s behind the other nodes|chrony"},
+		"very wrong":   {func(n *client.NodeReport, _ *client.LayoutStatus) { n.ClockOff, n.NotVoting = time.Hour, "x" }, "clock n2|takes no part"},
+		"full":         {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ReadOnly = "no space" }, "disk n2 /disk|no space|foci gc"},
+		"nearly full":  {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Free = 10 }, "disk n2 /disk|only 0 MiB are free"},
+		"failed":       {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].NotReady = "gone" }, "disk n2 /disk|not served: gone"},
+		"wrong bytes":  {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].Damaged = 3 }, "disk n2 /disk|has 3 damaged|foci repair run|overwrite or delete"},
+		"opening": {func(n *client.NodeReport, _ *client.LayoutStatus) {
+			n.Backends[0].Opening, n.Backends[0].NotReady = "copying", "half done"
+		}, "disk n2 /disk|not served yet: half done|joins by itself"},
+		"index at home": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].IndexMisplaced = "unmounted" }, "the index is in /disk |unmounted|device of index_dir"},
+		"index pending": {func(n *client.NodeReport, _ *client.LayoutStatus) {
+			n.Backends[0].IndexMisplaced, n.Backends[0].IndexPending = "level 3", true
+		}, "disk n2 /disk|level 3|once the upgrade is finalized"},
 		"late scrub":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ScrubLate = true }, "disk n2 /disk|the scrub is late|rate under [scrub]"},
 		"certificate":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = now.Add(time.Hour) }, "certificate n2|expires|issuing_key"},
 		"no certificate": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = time.Time{} }, ""},

@@ -8,7 +8,10 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-var errIndexAhead = errors.New("the index is newer than the log, so the backend's disk was probably restored from a copy")
+var (
+	errIndexAhead  = errors.New("the index is newer than the log, so the backend's disk was probably restored from a copy")
+	errIndexBehind = errors.New("the index is older than a compaction, so its device was probably restored from a copy")
+)
 
 // checkNotAhead fails with [index.ErrDamaged] if an index on another device covers records that the log lacks. After the
 // rebuild, the backend has the same state as if its index had been restored with the disk, and the other nodes detect
@@ -44,6 +47,20 @@ func checkNotAhead(o *Config, chain *segment.Chain, cursor segment.Pos) error {
 		return index.Damaged(errIndexAhead)
 	}
 	return err
+}
+
+// checkNoRemovedRecords fails with [index.ErrDamaged] if an index on another device lists records in a segment that
+// compaction has removed. Such an index is an older copy, and the replay cannot tell which of its rows were dropped.
+func checkNoRemovedRecords(o *Config, chain *segment.Chain, live map[uint64]index.Live) error {
+	if o.IndexOptions.External == nil {
+		return nil
+	}
+	for number := range live {
+		if !chain.Has(number) {
+			return index.Damaged(errIndexBehind)
+		}
+	}
+	return nil
 }
 
 // reportProgress calls [Config.Progress] when the replay enters another segment.

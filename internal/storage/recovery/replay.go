@@ -71,6 +71,9 @@ func replay(o *Config, x *index.Index, chain *segment.Chain, acceptsGaps bool, a
 		err = checkNotAhead(o, chain, r.meta.Cursor)
 	}
 	if err == nil {
+		err = checkNoRemovedRecords(o, chain, live)
+	}
+	if err == nil {
 		err = r.enableDetails()
 	}
 	if err != nil {

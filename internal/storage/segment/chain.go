@@ -257,6 +257,9 @@ func (c *Chain) Removing(number uint64) bool {
 	return ok && c.list.entries[i].State == Removing
 }
 
+// Has reports whether a segment is part of the log or is being removed.
+func (c *Chain) Has(number uint64) bool { return c.at(number) != nil || c.Removing(number) }
+
 // Noted returns the position in the length note, or an error if there is no valid note. Without
 // the note, records missing from the end of the log go undetected.
 func (c *Chain) Noted() (Pos, error) { return c.syncedEnd, c.syncedEndErr }

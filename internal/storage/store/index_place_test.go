@@ -393,3 +393,46 @@ func (d *twoDevices) harm(name string, how func(now, before []byte) []byte, old 
 	noError(d.t, vfs.WriteFile(fs, name, next))
 	return true
 }
+
+// TestIndexOlderThanACompaction restores a snapshot of the SSD from the same run. The snapshot's cursor is still in
+// the log, but compaction has since removed a deleted object.
+func TestIndexOlderThanACompaction(t *testing.T) {
+	t.Parallel()
+	disk, ssd := vfs.NewCrashable(), vfs.NewCrashable()
+	log := new(warnings)
+	start := func(disk, ssd vfs.FS) *Backend {
+		o := compactOptions(disk)
+		o.Index, o.Logger = IndexPlace{Root: ssdRoot, FS: ssd}, slog.New(log)
+		return open(t, o)
+	}
+	b := start(disk, ssd)
+	put := func(op record.Op, key string, at int64, size int) {
+		_, err := storetest.Put(b, storetest.Record(op, key, at, make([]byte, size), nil))
+		noError(t, err)
+	}
+	put(record.OpPut, "deleted", 1, 7000)
+	put(record.OpPut, "kept 1", 1, 7000)
+	put(record.OpPut, "kept 2", 1, 7000)
+	noError(t, b.reader.Index().Flush())
+	all := vfs.Crash{Keep: 100}
+	old := ssd.Clone(all)
+	put(record.OpPut, "kept 3", 1, 7000)
+	put(record.OpRemove, "deleted", 2, 0)
+	put(record.OpPut, "kept 4", 1, 7000)
+	put(record.OpPut, "kept 5", 1, 7000)
+	compactNow(t, b)
+	want := b.Stats()
+	crashedDisk, crashedSSD := disk.Clone(all), ssd.Clone(vfs.Crash{})
+	closeIt(t, b)
+
+	log.n.Store(0)
+	closeIt(t, start(crashedDisk, crashedSSD))
+	if log.n.Load() > 0 {
+		t.Error("a crash after the compaction has caused a rebuild")
+	}
+	b = start(disk, old)
+	defer closeIt(t, b)
+	if got := b.Stats(); got.Records != want.Records || got.LiveBytes != want.LiveBytes {
+		t.Errorf("the index has %d records of %d bytes, want %d of %d", got.Records, got.LiveBytes, want.Records, want.LiveBytes)
+	}
+}
