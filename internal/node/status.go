@@ -44,10 +44,10 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
 	refusals := ad.backends.refusals() // A joining backend is added to the served backends before it leaves this map.
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
-		if refusals[lb.ID].why != nil {
+		o, hung := ad.backends.find(lb.ID), ad.backends.diskOf(b).Refusal()
+		if refusals[lb.ID].why != nil || o.Backend == nil { // A backend that was just closed must not look ready and empty.
 			return
 		}
-		o, hung := ad.backends.find(lb.ID), ad.backends.diskOf(b).Refusal()
 		stats := o.stats()
 		if err := cmp.Or(hung, ad.backends.detector.Refusal(lb.ID)); err != nil && stats.NotReady == "" {
 			stats.NotReady = err.Error()

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -47,7 +49,7 @@ func newSSDCluster(t *testing.T) *ssdCluster {
 	c := &ssdCluster{faultyCluster: &faultyCluster{t: t}}
 	dir := t.TempDir()
 	ssd := filepath.Join(dir, "ssd")
-	files := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+	files := vfs.WithErrors(testcluster.Unsynced(vfs.OS()), func(op vfs.Op) error {
 		if c.isDead.Load() && strings.HasPrefix(op.Path, ssd) {
 			return syscall.EIO
 		}
@@ -82,6 +84,12 @@ func (c *ssdCluster) await(line, pattern string) {
 	})
 }
 
+// awaitBackend waits until the first node's backend meets a condition.
+func (c *ssdCluster) awaitBackend(what string, holds func(report.BackendReport) bool) {
+	c.t.Helper()
+	testwait.True(c.t, time.Minute, what, func() bool { return slices.ContainsFunc(c.Nodes[0].Status().Backends, holds) })
+}
+
 func TestCommandsWhileABackendOpens(t *testing.T) {
 	t.Parallel()
 	c := newSSDCluster(t)
@@ -90,6 +98,7 @@ func TestCommandsWhileABackendOpens(t *testing.T) {
 	home := filepath.Join(c.Dir(0), backendDirName, "index") + "/"
 	release := c.block(func(op vfs.Op) bool { return strings.HasPrefix(op.Path, home) })
 	c.isDead.Store(true)
+	c.awaitBackend("the backend is being opened", func(b report.BackendReport) bool { return b.Opening != "" })
 	c.await("backend ls", ` n1 .* (opening 0.0%|disk hung) `)
 	c.refuses("node can-stop n2", "of node n1 is not ready")
 	c.refuses("scrub --wait", "still opening")
@@ -127,7 +136,7 @@ func TestMoveSurvivesTheSSDOfItsTarget(t *testing.T) {
 	c.foci("backend refill --yes " + c.backend(0))
 	c.await("backend ls", ` n1 .*/ssd/`)
 	c.isDead.Store(true)
-	testwait.True(t, time.Minute, "the backend is reopened", func() bool { return c.Nodes[0].Status().Backends[0].IndexMisplaced != "" })
+	c.awaitBackend("the backend is open again", func(b report.BackendReport) bool { return b.IndexMisplaced != "" })
 	release()
 	c.awaitMoves()
 	c.await("backend ls", ` n1 .* up +[1-9]`)

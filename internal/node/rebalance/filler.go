@@ -28,7 +28,7 @@ const (
 type Host interface {
 	// Layout returns the node's current layout, or nil if it has none yet.
 	Layout() *layout.Snapshot
-	// Own returns the backends that the node serves. It returns none while the node's layout may
+	// Own returns the backends that the node serves. It returns nil while the node's layout may
 	// have diverged from the cluster's.
 	Own() map[foci.BackendID]*store.Backend
 	// Gone reports to the node that one of its backends has left the layout.
