@@ -39,7 +39,7 @@ type SweepOptions struct {
 //  1. Scan the index, and note the selected records of each segment. If they exceed MaxHeld, note only their range of offsets.
 //  2. Read the unknown buckets from the segments' heads.
 //  3. Return the noted records of each segment, or else walk its heads and look each selected head up in the index.
-//  4. If compaction or damage has cut a walk short, repeat the steps for that segment and for the new end of the log.
+//  4. If compaction or damage has left gaps in the walks, repeat the steps for the gaps and for the new end of the log.
 //
 // A sweep returns every record that stays selected throughout the sweep, and may return a record twice. It omits
 // placeholders. A Sweep is not safe for concurrent use, and holds no files between steps.
@@ -48,16 +48,19 @@ type Sweep struct {
 	opts  SweepOptions
 
 	scans    int                      // scans counts the scans that have begun.
-	covers   func(uint64) bool        // covers reports whether the scan includes a segment.
-	tail     uint64                   // tail is the open segment at the start of the scan.
+	covers   func(segment.Loc) bool   // covers reports whether the scan includes a record.
+	tail     segment.Pos              // tail is at most the end of the log at the start of the scan.
 	after    foci.ID                  // after is the position of the scan.
 	found    map[uint64]*sweptRecords // found is nil unless a scan is running.
 	selected int                      // selected counts the records that the scan has selected.
 
-	segments []*sweptRecords // segments lists the segments that step 3 has yet to return.
-	named    int             // named counts the leading segments for which step 2 is complete.
-	cut      map[uint64]bool // cut holds the segments whose walk was cut short.
+	segments []*sweptRecords  // segments lists the segments that step 3 has yet to return.
+	named    int              // named counts the leading segments for which step 2 is complete.
+	gaps     map[uint64][]gap // gaps lists the ranges that the walks have missed, by segment.
 }
+
+// gap is a range of offsets in which a walk has found no readable head.
+type gap struct{ from, to uint32 }
 
 // sweptRecords describes the selected records of one segment.
 type sweptRecords struct {
@@ -76,21 +79,25 @@ type placedRecord struct {
 // Sweep returns a sweep that has not read anything yet.
 func (f *Forms) Sweep(o SweepOptions) *Sweep {
 	s := &Sweep{forms: f, opts: o}
-	s.beginScan(func(uint64) bool { return true })
+	s.beginScan(func(segment.Loc) bool { return true })
 	return s
 }
 
-func (s *Sweep) beginScan(covers func(uint64) bool) {
+func (s *Sweep) beginScan(covers func(segment.Loc) bool) {
 	s.scans++
-	s.covers, s.tail, s.after = covers, s.forms.reader.Visible().Segment(), foci.ID{}
-	s.found, s.selected, s.named, s.cut = map[uint64]*sweptRecords{}, 0, 0, map[uint64]bool{}
+	s.covers, s.after = covers, foci.ID{}
+	s.tail = segment.Pos{Segment: s.forms.reader.Visible().Segment()}
+	if end, ok := s.forms.dir.VisibleEnd(); ok {
+		s.tail = end
+	}
+	s.found, s.selected, s.named, s.gaps = map[uint64]*sweptRecords{}, 0, 0, map[uint64][]gap{}
 }
 
 // IsCounted reports whether all calls of [SweepOptions.Count] have been made.
 func (s *Sweep) IsCounted() bool { return s.scans > 1 || s.found == nil && s.named == len(s.segments) }
 
 // IsDone reports whether the sweep has returned all records.
-func (s *Sweep) IsDone() bool { return s.found == nil && len(s.segments) == 0 && len(s.cut) == 0 }
+func (s *Sweep) IsDone() bool { return s.found == nil && len(s.segments) == 0 && len(s.gaps) == 0 }
 
 // Step reads one page of the index, or the heads of one segment. It returns the next records, which may be none. A record's
 // Bucket is empty if its head is unreadable. Do not call Step after an error, or when the sweep is done.
@@ -109,10 +116,13 @@ func (s *Sweep) Step() ([]HeldRecord, error) {
 	case len(s.segments) > 0:
 		return s.list()
 	case s.scans == maxScans:
-		return nil, foci.Errorf(foci.Busy, "the heads of %d segments cannot be read, because of compaction or damage; the scan is repeated later", len(s.cut))
+		return nil, foci.Errorf(foci.Busy, "the heads of %d segments cannot be read, because of compaction or damage; the scan is repeated later", len(s.gaps))
 	}
-	cut, tail := s.cut, s.tail
-	s.beginScan(func(number uint64) bool { return cut[number] || number >= tail })
+	gaps, tail := s.gaps, s.tail
+	s.beginScan(func(loc segment.Loc) bool {
+		contains := func(g gap) bool { return g.from <= loc.Offset && loc.Offset < g.to }
+		return !loc.Start().Less(tail) || slices.ContainsFunc(gaps[loc.Segment], contains)
+	})
 	return nil, nil
 }
 
@@ -134,7 +144,7 @@ func (s *Sweep) scan() error {
 		bucket, _, _ := bytes.Cut(name, []byte{0})
 		x.eachRecord(&id, row, func(at *index.Placed) bool {
 			rows++
-			if s.covers(at.Loc.Segment) && x.isOffered(&id, row, at) {
+			if s.covers(at.Loc) && x.isOffered(&id, row, at) {
 				s.note(&HeldRecord{ID: id, Bucket: string(bucket), Entry: at.Entry}, at.Loc)
 			}
 			return true
@@ -245,14 +255,14 @@ func (s *Sweep) list() (page []HeldRecord, err error) {
 		page = append(page, p.records[i].HeldRecord)
 	}
 	if s.selected > s.opts.MaxHeld {
-		var isCut bool
-		isCut, err = s.walk(p, func(r *HeldRecord, _ *segment.Head, loc segment.Loc) bool {
+		var gaps []gap
+		gaps, err = s.walk(p, func(r *HeldRecord, _ *segment.Head, loc segment.Loc) bool {
 			page = append(page, *r)
 			p.from, isFull = loc.End().Offset, len(page) == s.opts.MaxHeld
 			return !isFull
 		})
-		if isCut {
-			s.cut[p.number] = true
+		if len(gaps) > 0 {
+			s.gaps[p.number] = append(s.gaps[p.number], gaps...)
 		}
 	}
 	if !isFull || p.from >= p.to {
@@ -264,12 +274,15 @@ func (s *Sweep) list() (page []HeldRecord, err error) {
 
 var errWalkEnded = errors.New("the walk has ended early")
 
-// walk calls yield for the selected records that a segment holds or held, until yield returns false. isCut reports
-// that some heads were unreadable. An error always comes from the index.
-func (s *Sweep) walk(p *sweptRecords, yield func(*HeldRecord, *segment.Head, segment.Loc) bool) (isCut bool, err error) {
+// walk calls yield for the selected records that a segment holds or held, until yield returns false. It returns the
+// ranges whose heads were unreadable. An error always comes from the index.
+func (s *Sweep) walk(p *sweptRecords, yield func(*HeldRecord, *segment.Head, segment.Loc) bool) (gaps []gap, err error) {
 	x, next := formScan{index: s.forms.reader.Index()}, p.from
 	walkErr := s.walkHeads(p, func(h *segment.Head, loc segment.Loc) error {
-		isCut, next = isCut || loc.Offset != next, loc.End().Offset
+		if next < loc.Offset {
+			gaps = append(gaps, gap{next, loc.Offset})
+		}
+		next = loc.End().Offset
 		r := HeldRecord{ID: h.ID, Bucket: h.Name.Bucket, Entry: h.Entry}
 		if h.Kind != segment.Object || !isConvertible(&r.Entry) || !s.opts.Want(&r) {
 			return nil
@@ -283,7 +296,10 @@ func (s *Sweep) walk(p *sweptRecords, yield func(*HeldRecord, *segment.Head, seg
 		}
 		return x.err
 	})
-	return isCut || walkErr != errWalkEnded && next != p.to, x.err
+	if walkErr != errWalkEnded && next < p.to {
+		gaps = append(gaps, gap{next, p.to})
+	}
+	return gaps, x.err
 }
 
 // walkHeads calls fn for the readable heads in the range of a segment's selected records.

@@ -99,3 +99,38 @@ func TestSmallShardNeedsLevel4(t *testing.T) {
 	_, err := storetest.PutStore(b, reformOf(b, &r, fullForm, secondShard))
 	wantKind(t, err, foci.Invalid)
 }
+
+// TestSweepPassesDamagedHeads walks several segments in which some heads are damaged. A summary still has those heads.
+func TestSweepPassesDamagedHeads(t *testing.T) {
+	t.Parallel()
+	for _, hasSummaries := range []bool{false, true} {
+		disk := vfs.NewCrashable()
+		o := testOptions(disk)
+		o.SegmentBytes, o.NoCompaction, o.WritesSummaries = 1<<20, true, hasSummaries
+		b := open(t, o)
+		var all []record.Record
+		for i := range 150 {
+			all = append(all, smallCodable(fmt.Sprint(strings.Repeat("long/", i%2*10), i), 1))
+			storeAll(t, b, all[i])
+		}
+		if hasSummaries {
+			awaitSummaries(t, b)
+		}
+		if got := finishSweep(t, sweepOfAll(b, 7)); len(got) != len(all) {
+			t.Errorf("summaries %t: the sweep of an intact log returns %d of %d records", hasSummaries, len(got), len(all))
+		}
+		for _, i := range []int{0, 31, 80, len(all) - 1} {
+			spoilRecord(t, disk, b, &all[i], true)
+		}
+		for _, maxHeld := range []int{7, len(all) - 1, len(all)} {
+			found := map[foci.ID]bool{}
+			for _, r := range finishSweep(t, sweepOfAll(b, maxHeld)) {
+				found[r.ID] = true
+			}
+			if len(found) != len(all) {
+				t.Errorf("summaries %t: a sweep that holds %d records finds %d of %d", hasSummaries, maxHeld, len(found), len(all))
+			}
+		}
+		closeIt(t, b)
+	}
+}
