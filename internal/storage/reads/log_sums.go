@@ -11,7 +11,8 @@ import (
 )
 
 // needsHistory reports whether a new owner needs any record below the base of the object with row s. The owner does
-// not need the former content of a freed chunk, or plain puts, appends and removes that have all expired.
+// not need the former content of a freed chunk, or plain puts, appends and removes that have all expired. It does
+// need an expired head, because the collector finds the chunks to free through that head.
 func (a *API) needsHistory(id *foci.ID, s *index.Summary) (bool, error) {
 	if s.ReplicaState.BaseOp == record.OpChunk {
 		return false, nil
@@ -25,7 +26,8 @@ func (a *API) needsHistory(id *foci.ID, s *index.Summary) (bool, error) {
 	}
 	needed := false
 	err = a.reader.Index().Versions(id, foci.Version{}, func(at index.Placed) bool {
-		needed = at.Entry.Op.IsReplicatedHistory() || at.Entry.Op.IsFenced()
+		e := &at.Entry
+		needed = e.Op.IsReplicatedHistory() || e.Op.IsFenced() || e.Manifest && e.Version.Less(s.ReplicaState.Base)
 		return !needed
 	})
 	return needed && err == nil, err
