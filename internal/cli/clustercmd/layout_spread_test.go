@@ -8,13 +8,17 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
+
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -253,15 +257,30 @@ func TestKeepersSpreadAndSpreadPlansAgain(t *testing.T) {
 	}
 }
 
+// nearlyFullDisk has room for small writes only, once tight is set. On a full disk, any background write would make the
+// node read-only.
+type nearlyFullDisk struct {
+	vfs.FS
+	tight atomic.Bool
+}
+
+func (d *nearlyFullDisk) GetDiskUsage(path string) (pebblevfs.DiskUsage, error) {
+	if !d.tight.Load() {
+		return d.FS.GetDiskUsage(path)
+	}
+	const reserve, room, used = 64 << 20, 2 << 20, 1 << 30
+	return pebblevfs.DiskUsage{AvailBytes: reserve + room, UsedBytes: used, TotalBytes: reserve + room + used}, nil
+}
+
 func TestSpreadNeedsRoom(t *testing.T) {
 	t.Parallel()
-	disk := newFaultyDisk()
+	disk := &nearlyFullDisk{FS: vfs.OS()}
 	c := newCrowdedCluster(t, func(cfg *node.Config) { cfg.FS = testcluster.Unsynced(disk) })
 	c.foci("bucket create docs")
 	for i := range 16 {
-		c.put(fmt.Sprint("docs/", i), "content")
+		c.put(fmt.Sprint("docs/", i), strings.Repeat("x", 1<<20))
 	}
-	disk.capacity.Store(1)
+	disk.tight.Store(true)
 	c.refuses("layout spread --yes", "too little room")
 	if l := c.Nodes[0].Layout(); len(l.Moves)+len(l.Reservations()) > 0 {
 		t.Errorf("a refused command has started the moves %v", l.Moves)
