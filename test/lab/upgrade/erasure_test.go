@@ -57,9 +57,14 @@ func readsSmallShards(t *testing.T, old release, current string) {
 		return bytes.Contains(c.run(current, nil, "bucket", "stat", "album", "--json"), []byte(`"disk_per_byte":1.5`))
 	})
 	must(t, same(c.run(old.binary, nil, "get", "album/photo"), content))
-	r, err := c.sendTo(c.startGateway(old.binary), alice, "GET", "/album/photo", nil)
+	gateway := c.startGateway(old.binary)
+	testwait.Until(t, patience, "the gateway has a layout", func() error {
+		_, err := c.succeed(gateway, alice, "HEAD", "/album", nil)
+		return err
+	})
+	body, err := c.succeed(gateway, alice, "GET", "/album/photo", nil)
 	must(t, err)
-	must(t, same(r.body, content))
+	must(t, same(body, content))
 
 	backup := filepath.Join(t.TempDir(), "backup")
 	c.run(old.binary, nil, "backup", backup)
