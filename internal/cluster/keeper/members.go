@@ -24,6 +24,9 @@ func (k *Keeper) reconcileMembers(s *server, r *raft.Raft) time.Duration {
 		s.caughtUpTerm.Store(term)
 	}
 	current := s.state.current()
+	if current == nil {
+		return 0 // A server of 0.5.0 has sent only the membership of a new Raft cluster. Keeper.check refuses proposals.
+	}
 	l, err := current.layout()
 	if err != nil {
 		return 0 // Keeper.adopt has logged the error

@@ -96,17 +96,16 @@ func (s *store) GetUint64(key []byte) (uint64, error) {
 	return binary.LittleEndian.Uint64(b), nil
 }
 
-// bootstrap initializes the store for a new Raft cluster in one commit. The log
-// starts with the membership and the layout, so no other server can become the
-// first leader.
+// bootstrap initializes the store for a new Raft cluster in one commit. The layout precedes the membership. Other
+// servers receive one entry at a time and cannot start an election without the membership, so every leader has a layout.
 func (s *store) bootstrap(servers raft.Configuration, first *change) error {
 	return s.write(func(b *pebble.Batch) error {
 		if err := b.Set(valueKey([]byte(currentTerm)), codec.AppendU64(nil, 1), nil); err != nil {
 			return err
 		}
 		return putLogs(b, []*raft.Log{
-			{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(servers)},
-			{Index: 2, Term: 1, Type: raft.LogCommand, Data: first.Append(nil)},
+			{Index: 1, Term: 1, Type: raft.LogCommand, Data: first.Append(nil)},
+			{Index: 2, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(servers)},
 		})
 	})
 }
