@@ -147,7 +147,8 @@ func (e *environment) parse(name, value string) (err error) {
 	case envZone:
 		e.place.Zone, err = value, settings.CheckPlace("zone", value)
 	case envIndexDir:
-		if e.indexDir = value; !filepath.IsAbs(value) {
+		e.indexDir = value
+		if !filepath.IsAbs(value) {
 			err = foci.Errorf(foci.Invalid, "want the absolute path of a volume, such as /var/lib/foci-index")
 		}
 	case envGroup:

@@ -151,10 +151,7 @@ func (r *Detector) add(b *store.Backend, dir string, lost, isReinitialized bool)
 	all[b.ID()] = o
 	r.validator.Add(o.atOpen)
 	o.reported = lost
-	if lost || o.isIncomplete {
-		r.validator.Replace(b.ID())
-	}
-	if isReinitialized && o.atOpen.New {
+	if lost || o.isIncomplete || isReinitialized && o.atOpen.New {
 		r.validator.Replace(b.ID())
 	}
 	clear(r.responded)

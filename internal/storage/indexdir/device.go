@@ -125,7 +125,7 @@ func (d *Device) sweep(root string, isObsolete func(dir string) bool) error {
 	return err
 }
 
-// lock locks an external directory. It cannot be canceled, because nobody would release the lock.
+// lock locks an external directory. It ignores d.Cancel, because a canceled call could still take the lock and leak it.
 func (d *Device) lock(dir string) (io.Closer, error) {
 	return call(&Device{Patience: d.Patience}, func() (io.Closer, error) { return d.FS.Lock(d.FS.PathJoin(dir, lockName)) })
 }

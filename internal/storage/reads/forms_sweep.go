@@ -288,7 +288,8 @@ func (s *Sweep) walk(p *sweptRecords, yield func(*HeldRecord, *segment.Head, seg
 			return nil
 		}
 		at, seen, found, err := s.forms.reader.Locate(&r.ID, r.Entry.Version)
-		if x.err = err; found && err == nil && at.Entry.Shard == r.Entry.Shard && x.isOffered(&r.ID, &seen.Row, &at) {
+		x.err = err
+		if found && err == nil && at.Entry.Shard == r.Entry.Shard && x.isOffered(&r.ID, &seen.Row, &at) {
 			r.Bucket, r.Entry = strings.Clone(r.Bucket), at.Entry
 			if !yield(&r, h, loc) {
 				return errWalkEnded
