@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	lostAfter    = 2 * time.Second        // how long a node must be unreachable before a recovery proceeds without it
-	outlookPause = 100 * time.Millisecond // delay between queries for unreachable nodes
+	lostAfter    = 2 * time.Second        // how long the keepers must fail before a recovery proceeds
+	outlookPause = 100 * time.Millisecond // delay between two queries of the nodes
 	maxShown     = 8                      // nodes listed in one error message
 )
 
@@ -87,9 +87,9 @@ func (ls *layoutService) otherLayouts(l *layout.Snapshot, o *keeper.Outlook) (ot
 	return others, known
 }
 
-// settledOutlook queries the nodes until all of them respond, the keepers work, or lostAfter has passed.
-// One query is not enough: just after a restart, a running node may have no link yet. A recovery without
-// that node would permanently discard its layout. For the same reason, settledOutlook fails with Busy if a node
+// settledOutlook queries the nodes until the keepers work or lostAfter has passed. One query is not enough, because the
+// keepers may be in the middle of a change. Also, just after a restart, a running node may have no link yet, and a recovery
+// without that node would permanently discard its layout. For the same reason, settledOutlook fails with Busy if a node
 // responds to an earlier query but not to the last one.
 func settledOutlook(ctx context.Context, query func(context.Context) (*keeper.Outlook, error)) (*keeper.Outlook, error) {
 	responded := map[foci.NodeID]bool{}
@@ -99,7 +99,7 @@ func settledOutlook(ctx context.Context, query func(context.Context) (*keeper.Ou
 		if err == nil && ctx.Err() != nil { // A canceled query reports every other node as unreachable.
 			return nil, foci.Errorf(foci.Unreachable, "the nodes could not be queried, so nothing was changed: %w", ctx.Err())
 		}
-		if err != nil || o.Works || len(o.Unreachable) == 0 {
+		if err != nil || o.Works {
 			return o, err
 		}
 		if last {

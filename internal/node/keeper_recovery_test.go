@@ -19,8 +19,8 @@ func TestRecoveryWaitsForLinks(t *testing.T) {
 		wantWait  time.Duration
 		wantLost  int
 	}{
-		{name: "all nodes respond"},
-		{name: "a link comes up late", linkAfter: time.Second, wantWait: time.Second},
+		{name: "all nodes respond", wantWait: lostAfter},
+		{name: "a link comes up late", linkAfter: time.Second, wantWait: lostAfter},
 		{name: "a node is lost", linkAfter: time.Hour, wantWait: lostAfter, wantLost: 1},
 		{name: "no recovery is needed", linkAfter: time.Hour, works: true, wantLost: 1},
 	} {
@@ -37,6 +37,19 @@ func TestRecoveryWaitsForLinks(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestRecoveryWaitsForKeepers checks that keepers that start to work during the check are not replaced.
+func TestRecoveryWaitsForKeepers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		o, err := settledOutlook(t.Context(), func(context.Context) (*keeper.Outlook, error) {
+			return &keeper.Outlook{Works: time.Since(began) >= time.Second}, nil
+		})
+		if err != nil || !o.Works {
+			t.Errorf("got %+v, %v; want working keepers", o, err)
+		}
+	})
 }
 
 // TestCanceledRecoveryLosesNoNode checks that a recovery fails if its query is canceled, for example at shutdown.

@@ -103,3 +103,21 @@ func TestNothingToRecover(t *testing.T) {
 		}
 	})
 }
+
+// The first keeper has started a new Raft cluster, and the other keepers have not received its log yet. There is nothing
+// to recover.
+func TestNothingToRecoverDuringBootstrap(t *testing.T) {
+	conntest.InBubble(t, func(t *testing.T) {
+		c := newCluster(t, planned(t, 4))
+		first, requester := c.nodes[0], c.nodes[3]
+		hasLog := func() bool { return first.k.localView(serverID{}).joined }
+		c.net.partition(func(from, _ foci.NodeID) bool { return from == first.id && hasLog() })
+		testwait.True(t, long, "the first keeper has a log", func() bool {
+			requester.k.Status(t.Context()) // The queries start the idle keepers.
+			return hasLog()
+		})
+		if o, err := requester.k.Outlook(t.Context()); err != nil || !o.Works {
+			t.Errorf("got %+v, %v; want working keepers", o, err)
+		}
+	})
+}

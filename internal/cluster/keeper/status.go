@@ -87,7 +87,8 @@ func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
 		nodes[i] = current.Nodes[i].ID
 	}
 	o, keepers, voters, raftExists, leaderBehind, distrusted := new(Outlook), current.KeeperIDs(), 0, false, false, false
-	for _, v := range k.queryNodes(ctx, nodes) {
+	views := k.queryNodes(ctx, nodes)
+	for _, v := range views {
 		if v.err != nil {
 			o.Unreachable = append(o.Unreachable, v.node)
 			continue
@@ -99,7 +100,7 @@ func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
 		if v.lostEpoch > current.Epoch || current.CheckNotDiscarded(v.lostEpoch) != nil {
 			o.Diverged = append(o.Diverged, Diverged{Node: v.node, Ended: current.Unknown(v.lostEpoch), Lost: true})
 		}
-		if v.isVoter && slices.Contains(keepers, v.node) {
+		if v.willVote(views) && slices.Contains(keepers, v.node) {
 			voters++
 		}
 		raftExists, distrusted = raftExists || v.joined, distrusted || v.distrustsLayout

@@ -28,6 +28,10 @@ type view struct {
 	isVoter         bool       // the node is a voter according to its own log
 	lostEpoch       foci.Epoch // epoch of a layout that the node has lost, or 0; see Host.LostEpoch
 	distrustsLayout bool       // the node distrusts its layout; see Host.Divergence
+	// awaitsLog reports that the node's Raft server is not a voter according to its own log, and can store entries.
+	awaitsLog bool
+	// members is the Raft membership in a voter's log. It is empty for other nodes.
+	members raft.Configuration
 
 	node foci.NodeID // the node that was queried; not encoded
 	err  error       // why the query failed; not encoded
@@ -43,7 +47,12 @@ func (v *view) Append(b []byte) []byte {
 	}
 	b = append(b, v.lineage[:]...)
 	b = codec.AppendBool(codec.AppendU64(codec.AppendU64(b, v.sum), uint64(v.appliedEpoch)), v.isVoter)
-	return codec.AppendBool(codec.AppendU64(b, uint64(v.lostEpoch)), v.distrustsLayout)
+	b = codec.AppendBool(codec.AppendU64(b, uint64(v.lostEpoch)), v.distrustsLayout)
+	b = codec.AppendBool(b, v.awaitsLog)
+	if len(v.members.Servers) > 0 {
+		b = appendServers(b, v.members)
+	}
+	return b
 }
 
 // Decode implements [codec.Message].
@@ -59,6 +68,21 @@ func (v *view) Decode(r *codec.Reader) {
 	if r.More() {
 		v.lostEpoch, v.distrustsLayout = foci.Epoch(r.U64()), r.Bool()
 	}
+	if r.More() {
+		v.awaitsLog = r.Bool()
+	}
+	if r.More() {
+		v.members = readServers(r)
+	}
+}
+
+// willVote reports whether the node is a voter, or will be one as soon as a voter has sent it the log. The keepers of a
+// new Raft cluster are in the second state until the first keeper has won the election.
+func (v *view) willVote(all []view) bool {
+	self := serverID{v.node, v.generation}.voter()
+	return v.isVoter || v.awaitsLog && slices.ContainsFunc(all, func(other view) bool {
+		return other.err == nil && slices.Contains(other.members.Servers, self)
+	})
 }
 
 // leads reports whether the node claims to be the leader.
@@ -78,13 +102,16 @@ func (k *Keeper) localView(requester serverID) *view {
 		return v
 	}
 	v.generation = s.self.generation
+	v.awaitsLog = s.failure.Load() == nil && !k.files.Load().IsFull()
 	r := s.raft.Load()
 	if r == nil || s.trans.ctx.Err() != nil {
 		return v
 	}
 	v.term, v.lastIndex, v.applied = r.CurrentTerm(), r.LastIndex(), r.AppliedIndex()
 	v.joined, v.appliedEpoch = v.lastIndex > 0, s.epoch()
-	v.isVoter = slices.Contains(r.GetConfiguration().Configuration().Servers, s.self.voter())
+	if members := r.GetConfiguration().Configuration(); slices.Contains(members.Servers, s.self.voter()) {
+		v.isVoter, v.awaitsLog, v.members = true, false, members
+	}
 	if _, id := r.LeaderWithID(); id != "" {
 		leader, _ := parseServerID(id) // cannot fail: every ID comes from serverID.String
 		v.leader = leader.node
