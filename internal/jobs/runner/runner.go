@@ -89,7 +89,7 @@ func (p *poller) refresh(ctx context.Context) {
 		}
 	}
 	if err != nil && !p.failed && ctx.Err() == nil && (len(p.jobs) > 0 || errors.Is(err, job.ErrDamaged)) {
-		p.Log.Warn("cannot read the definitions of mirrors and notification rules", "err", err)
+		p.Log.Warn("cannot read the definitions of the jobs", "err", err)
 	}
 	p.failed = err != nil
 }

@@ -67,14 +67,14 @@ func (s Store) onClockOf(node string, t time.Time) time.Time {
 }
 
 // Drain prepares a failover. It waits until every change that was acknowledged before the call has arrived.
-// It makes a file system mirror run a round, and fails if the job is paused.
+// It makes a periodic job run a round, and fails if the job is paused.
 func (s Store) Drain(ctx context.Context, name string) (Status, error) {
 	began := time.Now()
 	first, err := s.Status(ctx, name)
 	if err == nil {
 		err = refusePaused(&first)
 	}
-	if err == nil && first.Kind == FileSystemMirror {
+	if err == nil && first.Kind.Traits().Periodic {
 		err = s.Compare(ctx, name)
 	}
 	if err != nil {
@@ -82,7 +82,7 @@ func (s Store) Drain(ctx context.Context, name string) (Status, error) {
 	}
 	return s.await(ctx, name, func(status *Status) (bool, error) {
 		// The comparison with the first save guards against a local clock that is far behind.
-		if !status.Through.After(first.State.Saved) && status.Kind != FileSystemMirror {
+		if !status.Through.After(first.State.Saved) && !status.Kind.Traits().Periodic {
 			return false, refusePaused(status)
 		}
 		return s.delivered(status, began)
