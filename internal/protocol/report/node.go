@@ -157,6 +157,18 @@ type BackendReport struct {
 	// IndexPending reports that the configured place needs a higher feature level than the backend had when it was opened.
 	IndexPending bool `json:"index_pending,omitempty"`
 
+	// Disk is the state of a backend that its node cannot serve: "failed", "missing", "empty", "foreign", "damaged", "blank" or
+	// "emptied". NotReady has the details. Disk is empty while the backend is served or being opened.
+	Disk string `json:"disk,omitempty"`
+	// NextBirth is set for a blank or emptied disk. The node creates the backend there once the layout names this disk generation.
+	NextBirth foci.Birth `json:"next_birth,omitzero"`
+	// MountPoint is where the backend's file system was mounted when the node last served the backend. It is empty if unknown.
+	MountPoint string `json:"mount_point,omitempty"`
+	// IOErrors counts the disk's I/O errors since the node started.
+	IOErrors uint64 `json:"io_errors,omitempty"`
+	// Failing says why the disk should be retired, or is empty.
+	Failing string `json:"failing,omitempty"`
+
 	Syncs Latencies `json:"syncs"` // fsync latency of commit batches
 }
 
