@@ -194,7 +194,7 @@ func (c *Collector) sweepTombstones(ctx context.Context, lb *layout.Backend, b *
 	for after, last := (ring.TokenRange{Last: math.MaxUint64}).IDs(); after != last && ctx.Err() == nil; {
 		var tombstones []record.Record
 		err := task.Do(ctx, func() (_ int64, err error) {
-			tombstones, after, err = b.Garbage().GCCandidates(after, last, math.MinInt64, maxTime)
+			tombstones, after, err = b.Garbage().OldTombstones(after, last, maxTime)
 			return 0, err
 		})
 		if err != nil {

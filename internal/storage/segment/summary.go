@@ -18,7 +18,7 @@ import (
 //  3. A summary need not be complete. A reader walks the log wherever the summary has no head.
 
 const (
-	summaryMagic  = "FOCI SUM"
+	summaryMagic  = "FOCI HDR"
 	summaryFormat = 1
 	summarySuffix = ".sum"
 

@@ -2,7 +2,6 @@ package segment
 
 import (
 	"errors"
-	"time"
 
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -33,15 +32,6 @@ func (s *File) ReadAhead(h *Head, off, n uint32) {
 // DropCache drops a range from the page cache.
 func (s *File) DropCache(from, to uint32) { vfs.DropCache(s.f, int64(from), int64(to)-int64(from)) }
 
-// Time measures how long the disk takes to fill buf from the given offset, after evicting that
-// range from the page cache. It reads fewer bytes at the end of the file.
-func (s *File) Time(at uint32, buf []byte) (n int, took time.Duration, err error) {
-	s.DropCache(at, at+uint32(len(buf)))
-	began := time.Now()
-	n, err = readAt(s.f, buf, int64(at))
-	return n, time.Since(began), err
-}
-
 // Probe opens a segment anew, and reads its first block from the disk. If Probe succeeds after another read has failed, that read
 // has failed because of its own bytes, and not because the disk is unavailable.
 func (c *Files) Probe(number uint64) error {
@@ -49,6 +39,7 @@ func (c *Files) Probe(number uint64) error {
 	if err != nil {
 		return err
 	}
-	_, _, err = f.Time(0, make([]byte, Block))
+	f.DropCache(0, Block)
+	_, err = readAt(f.f, make([]byte, Block), 0)
 	return errors.Join(err, f.Close())
 }

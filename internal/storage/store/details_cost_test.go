@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"math"
 	"strings"
 	"sync"
 	"testing"
@@ -151,7 +150,7 @@ func wantCheapScans(t *testing.T, disk vfs.FS) {
 		"versions":  func(b *Backend) { listVersions(t, b) },
 		"tombstones": func(b *Backend) {
 			_, last := wholeRing[0].IDs()
-			found, _, err := b.Garbage().GCCandidates(foci.ID{}, last, math.MinInt64, storetest.Now)
+			found, _, err := b.Garbage().OldTombstones(foci.ID{}, last, storetest.Now)
 			if err != nil || len(found) != 2*costKeys || found[0].Name.Bucket != "bucket" {
 				t.Fatalf("%d tombstones, %v", len(found), err)
 			}

@@ -199,7 +199,7 @@ func TestFormsAreInvisible(t *testing.T) {
 		set, setErr := b.VersionSet(&wire.VersionSet{ID: r.ID})
 		log, _, fetchErr := b.Fetch(&wire.Fetch{ID: r.ID}, nil)
 		usage, usageErr := b.Usage(r.Name.Bucket)
-		candidates, _, gcErr := b.Garbage().GCCandidates(foci.ID{}, chunk.ID, storetest.Now, 0)
+		candidates, _, gcErr := b.Garbage().candidates(foci.ID{}, chunk.ID, storetest.Now, 0)
 		noError(t, errors.Join(statErr, queryErr, listErr, setErr, fetchErr, usageErr, gcErr))
 		got := fmt.Sprint(state, *stat, page, set, log, usage, candidates, b.Stats().AllSum)
 		if form.IsFull() {

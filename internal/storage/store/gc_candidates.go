@@ -1,6 +1,7 @@
 package store
 
 import (
+	"math"
 	"strings"
 	"time"
 
@@ -12,28 +13,26 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// gcStep is the maximum number of rows that one call of GCCandidates scans.
+// gcStep is the maximum number of rows that one call of OldTombstones scans.
 const gcStep = 16 << 10
 
-// GCCandidates returns the heads of garbage collection candidates: non-empty chunks, and tombstones
-// that are their object's only record. maxChunkTime and maxTombstoneTime are the latest version
-// time to include for each kind, in Unix nanoseconds. Unreadable records are skipped.
-//
-// The head of a chunk comes from the log, so prefer [Garbage.OldChunks]. The head of a tombstone normally comes from
-// the index, and may then lack its key and metadata.
+// OldTombstones returns the heads of the tombstones that are their object's only record, and whose version time is at most
+// maxTime, in Unix nanoseconds. Unreadable records are skipped. A head normally comes from the index, and may then lack its
+// key and metadata.
 //
 // One call scans a limited number of rows in (startID, endID]. To continue, pass nextID as the
 // startID of another call. The scan is complete when nextID equals endID.
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
-func (g *Garbage) GCCandidates(startID, endID foci.ID, maxChunkTime, maxTombstoneTime int64) (found []record.Record, nextID foci.ID, err error) {
+func (g *Garbage) OldTombstones(startID, endID foci.ID, maxTime int64) (found []record.Record, nextID foci.ID, err error) {
 	if err := g.reader.Enter(); err != nil {
 		return nil, nextID, err
 	}
 	defer g.reader.Leave()
-	return g.candidates(startID, endID, maxChunkTime, maxTombstoneTime)
+	return g.candidates(startID, endID, math.MinInt64, maxTime)
 }
 
+// candidates is like [Garbage.OldTombstones], but also returns non-empty chunks up to maxChunkTime. Their heads come from the log.
 func (g *Garbage) candidates(startID, endID foci.ID, maxChunkTime, maxTombstoneTime int64) (found []record.Record, nextID foci.ID, err error) {
 	var indexed []record.Record
 	var places []segment.Loc
@@ -66,7 +65,7 @@ func (g *Garbage) candidates(startID, endID foci.ID, maxChunkTime, maxTombstoneT
 }
 
 // WithHistory returns the objects that have records besides their content. It scans like
-// [Garbage.GCCandidates].
+// [Garbage.OldTombstones].
 //
 // Kinds of errors: NotReady, Corrupt (damaged index), Closed.
 func (g *Garbage) WithHistory(startID, endID foci.ID) (ids []foci.ID, nextID foci.ID, err error) {

@@ -104,7 +104,7 @@ func TestSummariesWaitForTheFeatureLevel(t *testing.T) {
 	for range 8 {
 		put()
 	}
-	if found := filesWith(t, disk, "/backend", "FOCI SUM"); len(found) > 0 {
+	if found := filesWith(t, disk, "/backend", "FOCI HDR"); len(found) > 0 {
 		t.Errorf("summaries below feature level 4: %v", found)
 	}
 	isFinalized.Store(true)
