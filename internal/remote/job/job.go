@@ -16,6 +16,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -207,8 +208,9 @@ func Restored(backedUp []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	jobs = slices.DeleteFunc(jobs, func(j Job) bool { return j.Kind == Lifecycle && !j.Paused }) // A gateway defines it again.
 	for i := range jobs {
-		jobs[i].Paused, jobs[i].Restored, jobs[i].Start.Cursor = true, true, ""
+		jobs[i].Paused, jobs[i].Restored, jobs[i].Start.Cursor = true, jobs[i].Kind != Lifecycle, ""
 		jobs[i].Arrived, jobs[i].Failback.Active, jobs[i].Failback.Complete = time.Time{}, false, false
 	}
 	return json.Marshal(definitions{jobs})

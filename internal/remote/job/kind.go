@@ -18,6 +18,8 @@ const (
 	Notification Kind = "notification"
 	// Backup makes a backup in each round.
 	Backup Kind = "backup"
+	// Lifecycle applies the lifecycle rules of all buckets in each round. A cluster has at most one such job.
+	Lifecycle Kind = "lifecycle"
 )
 
 // Traits says what the jobs of a kind need, and how the runner drives them.
@@ -42,6 +44,7 @@ var traits = map[Kind]Traits{
 	FileSystemMirror: {Noun: "the mirror of a file system", Level: feature.Recovery, Bucket: true, Destination: true, Periodic: true},
 	Notification:     {Noun: "a notification rule", Level: feature.Recovery, Bucket: true, Destination: true},
 	Backup:           {Noun: "a backup schedule", Level: feature.Autonomy, Destination: true, Periodic: true, Costly: true},
+	Lifecycle:        {Noun: "the lifecycle job", Level: feature.Autonomy, Periodic: true, Costly: true},
 }
 
 // Traits returns the kind's traits. They are zero for a kind of a later release.

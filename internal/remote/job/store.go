@@ -169,6 +169,9 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	}
 }
 
+// Allows reports whether the cluster's feature level allows a kind of job.
+func (s Store) Allows(k Kind) bool { return s.checkLevel(k.Traits()) == nil }
+
 // checkLevel fails unless the cluster's feature level allows a kind of job.
 func (s Store) checkLevel(t Traits) error {
 	if l := peer.Of(s.Session.Client()).Layout(); l == nil || !l.Allows(t.Level) {

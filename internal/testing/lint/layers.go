@@ -160,6 +160,7 @@ var sideways = map[string]string{
 	"internal/remote/job -> internal/remote/*":                   "a job names its destination",
 	"internal/remote/s3store -> internal/remote/destination":     "a destination has the store's address and secret",
 	"internal/jobs/mirror -> internal/jobs/*":                    "a mirror is a job, and copies versions as an import does",
+	"internal/jobs/expiry -> internal/jobs/runner":               "a lifecycle run is a round of a job",
 	"internal/jobs/notify -> internal/jobs/runner":               "a notification rule is a job",
 	"internal/jobs/importer -> internal/jobs/*":                  "an import shares code with mirrors",
 	"internal/s3 -> internal/s3/*":                               "the gateway uses its parts",
