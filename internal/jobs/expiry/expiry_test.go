@@ -41,17 +41,18 @@ func (p stoppingProgress) SaveMemo(ctx context.Context, memo json.RawMessage) er
 	return context.Canceled
 }
 
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
 // TestAnotherNodeContinuesRun stops a node in the middle of a bucket. The next node must continue at once, after the saved key.
 func TestAnotherNodeContinuesRun(t *testing.T) {
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
 	c, err := testcluster.New(testcluster.Config{Dir: "/data", Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() }})
-	must(err)
-	t.Cleanup(func() { must(c.Close()) })
+	must(t, err)
+	t.Cleanup(func() { must(t, c.Close()) })
 	own := client.Hosted(c.Nodes[0].Peer())
 	s := own.Session(client.SessionOptions{})
 	put := func(n foci.Name, text string) error {
@@ -60,7 +61,7 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 	}
 	expiring := func() (keys []string) {
 		for item, err := range s.List(t.Context(), "logs", client.ListOptions{}) {
-			must(err)
+			must(t, err)
 			if item.Size > 0 {
 				keys = append(keys, item.Key)
 			}
@@ -72,12 +73,12 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 	for i := range 1000 {
 		puts.Go(func() error { return put(foci.Name{Bucket: "logs", Key: fmt.Sprint("m", i)}, "") })
 	}
-	must(puts.Wait())
-	must(put(foci.Name{Bucket: "logs", Key: "a"}, "x"))
-	must(put(foci.Name{Bucket: "logs", Key: "z"}, "x"))
-	must(put(reserved.Name(reserved.Lifecycle, "logs"), expireLarge))
+	must(t, puts.Wait())
+	must(t, put(foci.Name{Bucket: "logs", Key: "a"}, "x"))
+	must(t, put(foci.Name{Bucket: "logs", Key: "z"}, "x"))
+	must(t, put(reserved.Name(reserved.Lifecycle, "logs"), expireLarge))
 	jobs := job.Store{Session: s}
-	must(jobs.SetLifecycle(t.Context(), true, lifecycle.Interval))
+	must(t, jobs.SetLifecycle(t.Context(), true, lifecycle.Interval))
 
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
@@ -89,9 +90,9 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 		t.Fatalf("after the first node, %v have yet to expire; want z", got)
 	}
 
-	must(put(foci.Name{Bucket: "logs", Key: "b"}, "x"))
+	must(t, put(foci.Name{Bucket: "logs", Key: "b"}, "x"))
 	var second errgroup.Group
-	t.Cleanup(func() { must(second.Wait()) })
+	t.Cleanup(func() { must(t, second.Wait()) })
 	second.Go(func() error {
 		runner.Runner{Client: own, Node: "second", Kinds: map[job.Kind]runner.Open{job.Lifecycle: Open}}.Run(t.Context())
 		return nil
