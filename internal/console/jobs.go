@@ -65,12 +65,3 @@ func (h *jobHandlers) pollJobs(ctx context.Context) ([]*jobCard, error) {
 	}
 	return cards, err
 }
-
-// statuses returns the latest status of the jobs without waiting, and keeps them polled.
-func (h *jobHandlers) statuses() (all []job.Status) {
-	h.cards.demand()
-	for _, c := range h.cards.peek().Value {
-		all = append(all, c.Status)
-	}
-	return all
-}

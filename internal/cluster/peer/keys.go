@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -40,13 +38,6 @@ func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
 		return epoch, p.Layout().NameNodesIn(err)
 	})
 	return err
-}
-
-// isKeyRequest reports whether q asks a node to create a data key or to list its master keys. The status of a
-// node lists them too.
-func isKeyRequest(q codec.Message) bool {
-	ask, is := q.(*wire.Ask)
-	return is && (strings.HasPrefix(ask.What, wire.AskKey) || ask.What == status.AskKeys || ask.What == status.AskNode)
 }
 
 // RotateKey wraps the data keys of a name with the newest generation of that master key, and returns the epoch
