@@ -55,7 +55,7 @@ groups:
         annotations:
           summary: "The disk of a backend of group {{ $labels.group }} on {{ $labels.instance }} is nearly full, or is predicted to fill up within two days."
       - alert: FociCertificateEnds
-        expr: foci_certificate_end_seconds - time() < 7 * 86400
+        expr: foci_certificate_end_seconds - time() < 7 * 86400 unless foci_certificate_end_seconds - time() > foci_certificate_lifetime_seconds / 6
         for: 10m
         labels: {severity: page}
         annotations:

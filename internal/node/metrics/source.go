@@ -71,14 +71,15 @@ type S3Call struct {
 var s3Calls = histogram("s3_seconds", "Latency of S3 requests until the response is written, by S3 operation name and HTTP status code.", "operation", "status")
 
 var (
-	nodeInfo  = gauge("node_info", "Always 1. The labels identify the node.", "id", "name", "role")
-	nodeEpoch = gauge("layout_epoch", "Epoch of the node's layout, or 0 if the node has no layout.")
-	nodeUp    = gauge("node_uptime_seconds", "Time since the node started.")
-	nodeVotes = gauge("node_voting", "1 if the node takes part in quorums. 0 while its clock differs from most other nodes' clocks by more than 60 s.")
-	nodeHung  = gauge("node_dir_hung", "1 while the disk that holds the node's directory is not responding.")
-	nodeBuild = gauge("build_info", "Always 1. The labels give the version of the binary and the protocol versions that it supports.", "version", "protocols")
-	nodeCert  = gauge("certificate_end_seconds", "Expiry time of the node's certificate, as a Unix timestamp. Absent if the node has no certificate.")
-	nodeClock = gauge("node_clock_off_seconds", "Offset of the node's clock from most other nodes' clocks: positive if it is ahead, 0 while the clocks agree.")
+	nodeInfo         = gauge("node_info", "Always 1. The labels identify the node.", "id", "name", "role")
+	nodeEpoch        = gauge("layout_epoch", "Epoch of the node's layout, or 0 if the node has no layout.")
+	nodeUp           = gauge("node_uptime_seconds", "Time since the node started.")
+	nodeVotes        = gauge("node_voting", "1 if the node takes part in quorums. 0 while its clock differs from most other nodes' clocks by more than 60 s.")
+	nodeHung         = gauge("node_dir_hung", "1 while the disk that holds the node's directory is not responding.")
+	nodeBuild        = gauge("build_info", "Always 1. The labels give the version of the binary and the protocol versions that it supports.", "version", "protocols")
+	nodeCert         = gauge("certificate_end_seconds", "Expiry time of the node's certificate, as a Unix timestamp. Absent if the node has no certificate.")
+	nodeCertLifetime = gauge("certificate_lifetime_seconds", "Time from the issue of the node's certificate to its expiry. Absent if the node has no certificate.")
+	nodeClock        = gauge("node_clock_off_seconds", "Offset of the node's clock from most other nodes' clocks: positive if it is ahead, 0 while the clocks agree.")
 
 	chunksFreed   = counter("chunks_freed_total", "Unreferenced chunks that this node's garbage collection has freed in all groups.")
 	tombstoneGone = counter("tombstones_destroyed_total", "Tombstones of deleted objects that this node has purged from all groups.")
@@ -131,6 +132,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 	nodeBuild.emit(out, 1, s.Build, s.Protocols.String())
 	if !s.Certificate.IsZero() {
 		nodeCert.emit(out, float64(s.Certificate.Unix()))
+		nodeCertLifetime.emit(out, s.CertificateLifetime.Seconds())
 	}
 	nodeEpoch.emit(out, float64(s.Epoch))
 	nodeUp.emit(out, s.Uptime.Seconds())

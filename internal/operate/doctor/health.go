@@ -141,8 +141,11 @@ func replaceDisk(n *client.NodeStatus, b *client.BackendReport) string {
 }
 
 func (e *examination) certificate(n *client.NodeStatus, now time.Time) {
-	ends := n.Node.Certificate
-	if ends.IsZero() || ends.Sub(now) > minCertValidity {
+	ends, margin := n.Node.Certificate, minCertValidity
+	if lifetime := n.Node.CertificateLifetime; lifetime > 0 {
+		margin = min(margin, lifetime/6) // Renewal starts when a third of the lifetime remains.
+	}
+	if ends.IsZero() || ends.Sub(now) > margin {
 		return
 	}
 	e.add(Certificate, n.Name, fmt.Sprintf("the node's certificate has not been renewed and expires at %s", ends.Local().Format("2006-01-02 15:04")),

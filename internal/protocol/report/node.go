@@ -34,6 +34,9 @@ type NodeReport struct {
 	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
 
+	// CertificateLifetime is the time from the issue of the node's certificate to its expiry. Older releases omit it.
+	CertificateLifetime time.Duration `json:"certificate_lifetime_ns,omitempty"`
+
 	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key. Older releases omit it.
 	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
 

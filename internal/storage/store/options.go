@@ -84,7 +84,7 @@ type Options struct {
 
 	retentionSet bool // HistoryVersions or HistoryAge was given; see [datadir.Dir.KeepsHistory]
 
-	scrubDelay    time.Duration // delay before scrubbing resumes after startup; 0: a minute
+	scrubDelay    time.Duration // delay before scrubbing resumes after startup; 0: see scrubber.DelayFor
 	scrubSuspects int           // records that one extra index scan of a scrub checks; 0: [scrubber.DefaultSuspects]
 	spaceRetry    time.Duration // retry interval of index writes on a full disk; 0: 100 ms
 }
@@ -125,7 +125,7 @@ func (o *Options) fill() error {
 		return foci.Errorf(foci.Invalid, "backend: ScrubRate is %d, want 0 to %d bytes a second", o.ScrubRate, 1<<40)
 	}
 	if o.scrubDelay == 0 {
-		o.scrubDelay = scrubber.DefaultDelay
+		o.scrubDelay = scrubber.DelayFor(o.ScrubEvery)
 	}
 	if o.spaceRetry == 0 {
 		o.spaceRetry = 100 * time.Millisecond
