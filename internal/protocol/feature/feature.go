@@ -67,6 +67,7 @@ var table = [Newest + 1]Info{
 	// A backend may copy another backend's log by position, and takeover.json may count such copies that made no progress.
 	// A backend's index may be on another device, which the file index.json names.
 	// The layout may have reservations, which move disks to other groups.
+	// The layout may have a policy for healing, maintenance entries, vacancies, and moves that healing has started.
 	// A coded bucket may have a minimum size, and the log may hold shards of records from 16 KiB on.
 	// A backup may list its omissions, and has a second manifest and checksums that locate a flipped bit in a catalog.
 	// An index may have detail rows, which serve listings and garbage collection.
