@@ -215,7 +215,7 @@ func (ls *layoutService) changeMembersOrBucket(ctx context.Context, q *status.Ch
 	if err != nil {
 		return nil, err
 	}
-	done := describeChange(next, q.Refill)
+	done := describeChange(next, append(takingOver(next, &q.Change), q.Refill)...)
 	done.Impact = impact
 	return done, nil
 }

@@ -37,7 +37,10 @@ type Decision struct {
 }
 
 // Decider makes the decisions of healing. It is not safe for concurrent use.
-type Decider struct{ machine *healing.Machine }
+type Decider struct {
+	machine  *healing.Machine
+	refusals refusals
+}
 
 // New returns a decider that has observed nothing.
 func New() *Decider { return &Decider{machine: healing.New()} }
@@ -45,6 +48,8 @@ func New() *Decider { return &Decider{machine: healing.New()} }
 // Step returns the next action and the reasons for all waits. It assumes nothing about the outcome of earlier actions.
 func (d *Decider) Step(now time.Duration, l *layout.Snapshot, o *Observation) Decision {
 	p := newPlanner(l, o)
+	p.refusals = &d.refusals
+	d.refusals.expire(now, l.Epoch, p.cluster)
 	decision := d.machine.Step(now, p.cluster, p)
 	return Decision{Decision: decision, Next: p.next}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // planner implements [healing.Planner] for one step.
@@ -17,6 +18,7 @@ type planner struct {
 	seen     *Observation
 	cluster  *healing.Cluster
 	backends map[foci.BackendID]*healing.Backend
+	refusals *refusals
 	next     *layout.Layout // next is the result of the last successful plan.
 
 	placements []layout.Placement // placements caches the result of [planner.allPlacements].
@@ -26,9 +28,9 @@ type planner struct {
 func (p *planner) Plan(a *healing.Action) (o *healing.Obstacle) {
 	switch a.Kind {
 	case healing.Rebuild, healing.Retire, healing.Abandon:
-		p.next, o = p.planDrain(a)
+		p.next, o = p.unlessRefused(a, p.planDrain)
 	case healing.Refill, healing.TakeBack:
-		p.next, o = p.planFill(a)
+		p.next, o = p.unlessRefused(a, p.planFill)
 	default:
 		next, err := p.edit(a)
 		if err != nil {
@@ -81,6 +83,12 @@ func (p *planner) planDrain(a *healing.Action) (*layout.Layout, *healing.Obstacl
 	f := layout.Failure{Cause: layout.Cause(a.Cause), IsRetired: a.IsRetired, IsRelapse: a.IsRelapse}
 	room := p.room(g, a.Targets)
 	if a.Kind == healing.Abandon {
+		// An absent target may have copied records that no working backend has (invariant 3).
+		if p.backends[id].Disk.State != healing.Serving {
+			if o := p.checkSources(p.now, p.now.MoveTo(id)); o != nil && !mutant.On(mutant.HealingWithoutSources) {
+				return nil, o
+			}
+		}
 		return p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Abandon(id, f, r) })
 	}
 	next, o := p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Drain(id, f, r, a.Kind == healing.Rebuild) })
@@ -122,6 +130,9 @@ func (p *planner) planFill(a *healing.Action) (*layout.Layout, *healing.Obstacle
 	var err error
 	if a.Kind == healing.Refill {
 		next, err = p.now.EditMoves().Claim(first.ID, first.Disk.NextBirth, false)
+		if foci.KindOf(err) == foci.Invalid { // The backend's group is the only group of a bucket.
+			return nil, noSources([]foci.Group{first.Group})
+		}
 	} else {
 		var disks []layout.Return
 		for _, id := range a.Backends {

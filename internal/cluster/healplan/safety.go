@@ -39,7 +39,7 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 		} else if !p.keepsQuorum(s, m) {
 			return nil, &healing.Obstacle{
 				Reason: healing.NoQuorum, Text: "the other groups would have no quorum while the ranges change their owner",
-				Fix: "bring the other groups' backends back; if a bucket has fewer than three groups, use foci backend add and foci backend remove",
+				Fix: "bring the other groups' backends back, and end their maintenance; for a bucket on one or two groups, use foci backend remove and foci backend add",
 			}
 		}
 	}
@@ -119,15 +119,19 @@ func (p *planner) checkSources(s *layout.Snapshot, m *layout.Move) *healing.Obst
 				}
 			}
 			if owners < n.owners && (!n.isShards || !hasOwn) {
-				return &healing.Obstacle{
-					Reason: healing.NoSources,
-					Text:   "the working replicas cannot rebuild all data of the buckets on groups " + layout.GroupList(n.groups),
-					Fix:    "bring the failed nodes and disks back, and keep the old disk; if they are lost for good, foci doctor shows how to accept the loss",
-				}
+				return noSources(n.groups)
 			}
 		}
 	}
 	return nil
+}
+
+func noSources(groups []foci.Group) *healing.Obstacle {
+	return &healing.Obstacle{
+		Reason: healing.NoSources,
+		Text:   "the working replicas cannot rebuild all data of the buckets on groups " + layout.GroupList(groups),
+		Fix:    "bring the failed nodes and disks back, and keep the old disk; if they are lost for good, foci doctor shows how to accept the loss",
+	}
 }
 
 // serves reports whether a backend is in the quorums of the given ranges.

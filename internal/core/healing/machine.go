@@ -108,7 +108,7 @@ func (s *step) suspension(n *Node) *Obstacle {
 	case s.isOutage:
 		return &Obstacle{
 			Outage, "many nodes or disks have failed together, which suggests a partition or a power cut",
-			"restore the network, the power or the disks; if nodes are gone for good, remove them with foci node remove",
+			"restore the network, the power or the disks; if they are gone for good, use foci node remove or foci backend remove",
 		}
 	}
 	return nil

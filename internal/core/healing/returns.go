@@ -15,6 +15,11 @@ func (s *step) takeBack(b *Backend) {
 	}
 	problem := b.String() + " has an empty disk"
 	switch {
+	case b.IsRetired && !s.hasUsableDisk(b):
+		s.wait(b, b.String()+" has been retired because of its errors", &Obstacle{
+			NoDisk, "its ranges have moved to other disks",
+			"mount a blank disk in the backend's place; to do without the backend, run foci backend remove",
+		}, 0)
 	case !s.hasUsableDisk(b):
 		s.wait(b, b.String()+" has no working disk", &Obstacle{
 			NoDisk, "its ranges have moved to other disks",
@@ -117,7 +122,7 @@ func (s *step) switchObstacle(b *Backend) *Obstacle {
 	case slices.ContainsFunc(owners, func(o *Backend) bool { return o.hasRecovered() && !o.IsPastSwitch }):
 		return &Obstacle{Reason: Settling, Text: "the failed disk works again"}
 	case !s.planner.KeepsQuorum(b.ID):
-		return &Obstacle{NoQuorum, "the other groups have no quorum without the present owner", "bring the other groups' backends back"}
+		return &Obstacle{NoQuorum, "the other groups have no quorum without the present owner", "bring the other groups' backends back, and end their maintenance"}
 	}
 	return nil
 }
