@@ -129,6 +129,9 @@ func (p *planner) planFill(a *healing.Action) (*layout.Layout, *healing.Obstacle
 	var next *layout.Layout
 	var err error
 	if a.Kind == healing.Refill {
+		if o := p.checkMovesFrom(first); o != nil {
+			return nil, o
+		}
 		next, err = p.now.EditMoves().Claim(first.ID, first.Disk.NextBirth, false)
 		if foci.KindOf(err) == foci.Invalid { // The backend's group is the only group of a bucket.
 			return nil, noSources([]foci.Group{first.Group})

@@ -126,6 +126,19 @@ func (p *planner) checkSources(s *layout.Snapshot, m *layout.Move) *healing.Obst
 	return nil
 }
 
+// checkMovesFrom returns an obstacle if a switched move needs the lost disk of a backend as a source (invariant 3).
+func (p *planner) checkMovesFrom(lost *healing.Backend) *healing.Obstacle {
+	for _, b := range p.cluster.Backends {
+		if b.Move == nil || !b.Move.IsSwitched || !slices.Contains(b.Move.Owners, lost) {
+			continue
+		}
+		if o := p.checkSources(p.now, p.now.MoveTo(b.ID)); o != nil {
+			return o
+		}
+	}
+	return nil
+}
+
 func noSources(groups []foci.Group) *healing.Obstacle {
 	return &healing.Obstacle{
 		Reason: healing.NoSources,

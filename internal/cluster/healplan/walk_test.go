@@ -68,8 +68,10 @@ func (w *walker) step() {
 	name := w.pick(slices.Sorted(maps.Keys(w.named))...)
 	id, node := w.named[name], name[:1]
 	switch n := w.dice.IntN(100); {
-	case n < 14:
-		w.do(w.pick("fail ", "fail ", "fail ", "blank ", "failing ") + name)
+	case n < 11:
+		w.do(w.pick("fail ", "fail ", "fail ", "failing ") + name)
+	case n < 14 && w.mayLose(id):
+		w.do("blank " + name)
 	case n < 18:
 		w.do("down " + node)
 	case n < 32:
@@ -108,9 +110,22 @@ func (w *walker) operate(name string) {
 		w.do("operator weight " + name + " " + w.pick("50", "200"))
 	case "lost":
 		w.do("operator " + w.pick("lost ", "remove-node ") + name[:1])
+	case "refill", "give-up":
+		if w.mayLose(w.named[name]) {
+			w.do("operator " + command + " " + name)
+		}
 	default:
 		w.do("operator " + command + " " + name)
 	}
+}
+
+// mayLose reports whether the other groups have all their data, so that a backend can lose its data.
+func (w *walker) mayLose(id foci.BackendID) bool {
+	lost := w.l.Backend(id)
+	return lost == nil || !slices.ContainsFunc(w.l.Backends, func(b layout.Backend) bool {
+		state, m := w.disks[b.ID].state, w.l.MoveTo(b.ID)
+		return b.Group != lost.Group && (state == healing.Blank || state == healing.Emptied || m != nil && m.Switched != 0)
+	})
 }
 
 func (w *walker) checkLayout() {

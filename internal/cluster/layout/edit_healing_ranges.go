@@ -40,7 +40,8 @@ func (ed HealingEditor) Drain(id foci.BackendID, f Failure, room Room, preempt b
 		next.beginDraining(b, f)
 		if preempt {
 			next.dropCopies(func(m *Move, a TokenRange) bool {
-				return m.Healing && m.Group == b.Group && (!next.isIn(a.Owner, Draining) || next.VacancyOf(a.Owner).Cause == DiskFailing)
+				isRebuild := next.isIn(a.Owner, Draining) && next.VacancyOf(a.Owner).Cause != DiskFailing
+				return m.Healing && m.Group == b.Group && (!isRebuild || next.isIn(m.To, Returning))
 			})
 		}
 		kind := Move{Group: b.Group, Healing: true}
@@ -130,7 +131,7 @@ type Return struct {
 }
 
 // TakeBack adds vacant backends of one group to the layout again, and starts to copy their share to them. Each backend
-// gets a new disk generation, so its old directory can never be a source. The group must have no moves.
+// gets a new disk generation, so its old directory can never be a source. The group must have no copying moves.
 func (ed HealingEditor) TakeBack(disks []Return) (*Layout, error) {
 	return ed.edit(func(next draft) error {
 		var g foci.Group
@@ -145,11 +146,17 @@ func (ed HealingEditor) TakeBack(disks []Return) (*Layout, error) {
 			}
 			next.Backends = append(next.Backends, Backend{ID: v.ID, Node: v.Node, Group: g, Weight: v.Weight, Dir: v.Dir, Birth: d.Birth})
 		}
-		if slices.ContainsFunc(next.Moves, func(m Move) bool { return m.Group == g }) {
+		if slices.ContainsFunc(next.Moves, func(m Move) bool { return m.Group == g && m.Switched == 0 }) {
 			return ErrTargetsBusy
 		}
 		before, _ := next.ringGroup(g)
 		after := slices.Clone(before)
+		isReturning := func(b ring.Backend) bool { return len(b.Points) == 0 && next.isIn(b.ID, Returning) }
+		for i, b := range before {
+			if len(b.Points) == 0 && !isReturning(b) { // The backend is only a source of a switched move.
+				after[i].Weight = 0
+			}
+		}
 		if err := ring.Place(after, len(next.Backends)); err != nil {
 			return err
 		}
@@ -159,7 +166,7 @@ func (ed HealingEditor) TakeBack(disks []Return) (*Layout, error) {
 		}
 		gains := make(map[foci.BackendID][]TokenRange)
 		for _, t := range transfers {
-			if to := before[t.New]; len(to.Points) == 0 {
+			if to := before[t.New]; isReturning(to) {
 				gains[to.ID] = append(gains[to.ID], TokenRange{From: Point(t.From), End: Point(t.To), Owner: before[t.Old].ID})
 			}
 		}
@@ -254,7 +261,7 @@ func (next draft) receivers(kind Move, room Room) (portions []portion, isAnyBusy
 		}
 		m, err := next.moveTo(b.ID)
 		switch {
-		case err != nil && len(b.Points) == 0: // The backend is about to leave the layout.
+		case err != nil && len(b.Points) == 0 && kind.Switched == 0: // A preempted return starts again later, with a full share.
 			continue
 		case err != nil:
 		case m.Switched != 0 || kind.Switched != 0 || m.Healing != kind.Healing:

@@ -48,6 +48,11 @@ type Action struct {
 	Targets []foci.BackendID
 }
 
+// describe makes b the subject of the action. The problem argument states b's condition, and the remedy argument states the action.
+func (a *Action) describe(b *Backend, problem, remedy string) {
+	a.Backends, a.Node, a.Text = []foci.BackendID{b.ID}, b.Node.ID, problem+": "+remedy
+}
+
 // String returns the action and its reason.
 func (a *Action) String() string { return a.Text }
 

@@ -75,10 +75,9 @@ func (s *step) try(a *Action) *Obstacle {
 	return o
 }
 
-// act tries an action for one backend, and records a wait if there is an obstacle. The problem argument describes the
-// backend's condition, and the remedy argument describes the action.
+// act tries an action for one backend, and records a wait if there is an obstacle.
 func (s *step) act(b *Backend, a *Action, problem, remedy string) {
-	a.Backends, a.Node, a.Text = []foci.BackendID{b.ID}, b.Node.ID, problem+": "+remedy
+	a.describe(b, problem, remedy)
 	if o := s.try(a); o != nil {
 		s.wait(b, problem, o, 0)
 	}
@@ -179,11 +178,17 @@ func (s *step) unsettled(b *Backend) time.Duration {
 // drain returns an action that moves ranges away from a backend.
 func (s *step) drain(kind Kind, b *Backend, cause Cause) *Action {
 	a := &Action{Kind: kind, Cause: cause, IsRetired: b.Disk.IsFailing, IsRelapse: s.disks[b.ID].served/relapseFactor < s.settleTime(b)}
+	a.Targets = s.targets(b, func(t *Backend) bool { return t.Stage != Draining && !t.Disk.IsFailing })
+	return a
+}
+
+// targets returns the other backends of b's group that can receive ranges, and for which the function returns true.
+func (s *step) targets(b *Backend, isSuitable func(*Backend) bool) (ids []foci.BackendID) {
 	for _, t := range s.Backends {
-		isUsable := t.Disk.State == Serving && !t.Disk.IsFailing && !t.Node.InMaintenance && s.now >= s.disks[t.ID].fullUntil
-		if t != b && t.Group == b.Group && isUsable && t.Stage != Draining && t.Stage != Vacant && !t.IsBeingRemoved {
-			a.Targets = append(a.Targets, t.ID)
+		isUsable := t.Disk.State == Serving && !t.Node.InMaintenance && s.now >= s.disks[t.ID].fullUntil
+		if t != b && t.Group == b.Group && isUsable && t.Stage != Vacant && !t.IsBeingRemoved && isSuitable(t) {
+			ids = append(ids, t.ID)
 		}
 	}
-	return a
+	return ids
 }

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
@@ -62,11 +61,14 @@ func (s *step) repair(b *Backend) {
 }
 
 // mayRefill reports whether an empty disk can take over the ranges of its predecessor. A refill disowns the predecessor,
-// so no switched move may depend on that disk (invariant 3). A drain that is past its switch finishes first, and the
-// disk is then taken back with its full share.
+// so the switched moves from that disk finish first (invariant 3), and the disk is then taken back with its full share.
+// The refill does not wait for moves that are stalled, because they may need the empty disk as their target.
 func (s *step) mayRefill(b *Backend) bool {
-	isTooLate := b.IsPastSwitch && b.IsGivingUpAll
-	return b.isEmpty() && !b.IsSource && !isTooLate && !b.IsBeingRemoved && (b.Disk.State == Blank || !b.IsRetired)
+	if !b.isEmpty() || b.IsBeingRemoved || b.Disk.State != Blank && b.IsRetired {
+		return false
+	}
+	isTooLate := b.IsSource || b.IsPastSwitch && b.IsGivingUpAll
+	return !isTooLate || !s.hasLiveMoves(b)
 }
 
 // refill fills an empty disk without a delay, and reports whether that is the step's action. If a refill is impossible,
@@ -94,8 +96,23 @@ func (s *step) abandon(b *Backend, cause Cause, problem string) {
 			NoDisk, "an operator has added a backend that has no data yet",
 			"bring the backend up, or end its move with foci backend cancel",
 		}, 0)
+	case m.IsSwitched:
+		s.redirect(b, cause, problem)
 	default:
 		s.act(b, s.drain(Abandon, b, cause), problem, "ending the move to it")
+	}
+}
+
+// redirect gives the ranges of an absent target's switched move to other backends. Backends that are draining or
+// returning are the last resort.
+func (s *step) redirect(b *Backend, cause Cause, problem string) {
+	const remedy = "giving the ranges that it was taking over to other disks"
+	a := s.drain(Abandon, b, cause)
+	a.Targets = s.targets(b, func(t *Backend) bool { return t.Stage != Draining && t.Stage != Returning && !t.Disk.IsFailing })
+	a.describe(b, problem, remedy)
+	if s.try(a) != nil {
+		a.Targets = s.targets(b, func(*Backend) bool { return true })
+		s.act(b, a, problem, remedy)
 	}
 }
 
@@ -147,7 +164,7 @@ func (s *step) resolveRecovery(b *Backend) {
 			return
 		}
 		a := s.drain(Retire, b, b.Cause)
-		a.Backends, a.Node, a.Text = []foci.BackendID{b.ID}, b.Node.ID, problem+", but has already lost ranges: moving the rest, so that it can return empty"
+		a.describe(b, problem+", but has already lost ranges", "moving the rest, so that it can return empty")
 		if s.try(a) == nil {
 			return
 		}
@@ -162,4 +179,11 @@ func (s *step) resolveRecovery(b *Backend) {
 // hasMoves reports whether any backend in the group of b is the target of a move.
 func (s *step) hasMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && o.Move != nil })
+}
+
+// hasLiveMoves is like [step.hasMoves], but ignores stalled moves, which have switched to a target that is overdue.
+func (s *step) hasLiveMoves(b *Backend) bool {
+	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
+		return o.Group == b.Group && o.Move != nil && (!o.Move.IsSwitched || !s.isOverdue(o))
+	})
 }

@@ -28,7 +28,7 @@ func (s *step) takeBack(b *Backend) {
 	case s.isSuspended(b, problem), s.isCanceled(b, problem):
 	case !s.isReady(b):
 		s.wait(b, problem, &Obstacle{Reason: Settling, Text: "it is taken back if it keeps working"}, s.unsettled(b))
-	case s.hasMoves(b):
+	case s.hasLiveMoves(b):
 		s.wait(b, problem, &Obstacle{Reason: Busy, Text: "the running moves of its group must finish first"}, 0)
 	case slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && s.isInterrupted(o) }):
 		s.wait(b, problem, &Obstacle{Reason: Busy, Text: "another backend of its group must return or be rebuilt first"}, 0)
