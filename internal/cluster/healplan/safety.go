@@ -43,7 +43,7 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 			}
 		}
 	}
-	if hasNewMoves {
+	if hasNewMoves || next.LastSwitch() == next.Epoch {
 		if o := p.checkTolerance(next, g); o != nil {
 			return nil, o
 		}
@@ -158,6 +158,18 @@ func (p *planner) KeepsQuorum(target foci.BackendID) bool {
 	return p.keepsQuorum(p.now, p.now.MoveTo(target))
 }
 
+// HasSpareGroup implements [healing.Planner].
+func (p *planner) HasSpareGroup(g foci.Group) bool {
+	return !slices.ContainsFunc(p.allPlacements(), func(pl layout.Placement) bool {
+		return slices.Contains(pl.Groups, g) && len(pl.Groups) <= groupsNeeded(pl)
+	})
+}
+
+// groupsNeeded returns how many groups must serve for all reads and writes of a bucket to succeed.
+func groupsNeeded(pl layout.Placement) int {
+	return max(foci.Quorum.Need(len(pl.Groups)), int(pl.Code.Data))
+}
+
 // keepsQuorum reports whether the other groups can serve the ranges that a move takes from a serving owner (invariant 6).
 // A node in maintenance does not count, because it may stop at any time.
 func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
@@ -179,7 +191,7 @@ func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
 					others++
 				}
 			}
-			if slices.Contains(pl.Groups, m.Group) && others < max(foci.Quorum.Need(len(pl.Groups)), int(pl.Code.Data)) {
+			if slices.Contains(pl.Groups, m.Group) && others < groupsNeeded(pl) {
 				return false
 			}
 		}

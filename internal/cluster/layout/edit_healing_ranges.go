@@ -47,6 +47,7 @@ func (ed HealingEditor) Drain(id foci.BackendID, f Failure, room Room, preempt b
 		kind := Move{Group: b.Group, Healing: true}
 		if mutant.On(mutant.HealingDisownsEarly) && f.Cause != DiskFailing {
 			defer next.markCopiesLost(id)
+			next.switchWholeRing()
 			kind.Switched = next.Epoch
 		}
 		return next.distribute(next.unmovedRanges(b), kind, room)
@@ -55,11 +56,9 @@ func (ed HealingEditor) Drain(id foci.BackendID, f Failure, room Room, preempt b
 
 // Abandon takes a move away from a target that has failed or is full.
 //
-//   - A copying move ends. If an operator is removing the owner of some of its ranges, other backends copy those ranges.
-//   - The ranges of a switched move go to other backends at once, in switched moves that keep the old owners as sources.
-//     The failed target has never served those ranges, so it holds no write that the sources lack.
-//
-// A target that is left without ranges gets a vacancy, unless an operator is removing it.
+//  1. The move ends. If it has switched, the old owners get their ranges back.
+//  2. If an operator is removing an old owner, other backends copy that owner's ranges.
+//  3. A target that is left without ranges gets a vacancy, unless an operator is removing the target.
 func (ed HealingEditor) Abandon(target foci.BackendID, f Failure, room Room) (*Layout, error) {
 	return ed.edit(func(next draft) error {
 		b, err := next.backend(target)
@@ -75,13 +74,13 @@ func (ed HealingEditor) Abandon(target foci.BackendID, f Failure, room Room) (*L
 		isRemoved := !next.isIn(target, Draining) && len(b.Points) > 0 && len(next.unmovedRanges(b)) == 0 && !old.Birth.IsZero()
 		orphans := slices.DeleteFunc(slices.Clone(old.TokenRanges), func(a TokenRange) bool {
 			owner, err := next.backend(a.Owner)
-			return old.Healing || err != nil || !next.IsBeingRemoved(owner)
+			return old.Healing || err != nil || a.Owner == target || !next.IsBeingRemoved(owner)
 		})
 		next.Moves = slices.DeleteFunc(next.Moves, func(m Move) bool { return m.To == target })
-		if old.Switched == 0 {
-			err = next.distribute(orphans, Move{Group: b.Group}, room)
-		} else {
-			err = next.redirect(&old, room)
+		if old.Switched != 0 {
+			if err := next.undoSwitch(&old, room); err != nil {
+				return err
+			}
 		}
 		switch {
 		case isRemoved:
@@ -89,38 +88,65 @@ func (ed HealingEditor) Abandon(target foci.BackendID, f Failure, room Room) (*L
 		case len(b.Points) == 0:
 			next.beginDraining(b, f)
 		}
-		return err
+		return next.distribute(orphans, Move{Group: b.Group}, room)
 	})
 }
 
-// redirect gives the ranges of a switched move, which has left the draft, to other backends. A range returns to its old
-// owner if possible, because that owner has nearly all of the data.
-func (next draft) redirect(old *Move, room Room) error {
+// undoSwitch takes the ranges of a switched move, which has left the draft, away from its target.
+//
+// The target has never served the ranges, and each old owner has kept its data. An old owner therefore gets its ranges
+// back without a move, like a replica that was down for a while. Ranges whose old copy is lost go to other backends,
+// which fill them from the other groups.
+func (next draft) undoSwitch(old *Move, room Room) error {
 	moved := ringRanges(old.TokenRanges)
+	lost := slices.DeleteFunc(slices.Clone(old.TokenRanges), func(a TokenRange) bool { return a.Owner != old.To })
 	next.dropCopies(func(m *Move, a TokenRange) bool {
-		return m.Group == old.Group && (m.Healing || a.Owner == old.To && overlap(moved, ringRanges([]TokenRange{a})))
+		isInTheWay := m.Healing && len(lost) > 0 // A backend cannot have a copying and a switched move.
+		return m.Group == old.Group && (isInTheWay || a.Owner == old.To && overlap(moved, ringRanges([]TokenRange{a})))
 	})
+	group, index := next.ringGroup(old.Group)
+	for i := range group {
+		var ranges []ring.Range
+		for _, a := range old.TokenRanges {
+			if a.Owner == group[i].ID && a.Owner != old.To {
+				ranges = append(ranges, a.onRing())
+			}
+		}
+		if len(ranges) == 0 {
+			continue
+		}
+		if err := ring.Take(group, i, ranges); err != nil {
+			return err
+		}
+		next.repeatWork(group[i].ID)
+	}
+	next.setPoints(group, index)
 	kind := Move{Group: old.Group, Switched: next.Epoch, Healing: old.Healing}
 	gains := make(map[foci.BackendID][]TokenRange)
-	var rest []TokenRange
-	for _, a := range old.TokenRanges {
-		if _, works := room[a.Owner]; works && !next.hasMoveTo(a.Owner) {
-			gains[a.Owner] = append(gains[a.Owner], a)
-		} else {
-			rest = append(rest, a)
-		}
-	}
-	if err := next.divide(rest, kind, room, gains); err != nil {
+	if err := next.divide(lost, kind, room, gains); err != nil {
 		return err
 	}
 	for to, tokenRanges := range gains {
 		for i := range tokenRanges {
-			if tokenRanges[i].Owner == old.To { // The old copy was already lost.
-				tokenRanges[i].Owner = to
-			}
+			tokenRanges[i].Owner = to
 		}
 	}
+	next.recordSwitch(next.Epoch, old.TokenRanges)
 	return next.addGains(gains, kind)
+}
+
+// repeatWork makes a backend that has gained ranges without a move repeat its work in the running change of groups and expansions.
+func (cat *Catalog) repeatWork(id foci.BackendID) {
+	isBackend := func(done foci.BackendID) bool { return done == id }
+	if r := cat.Regroup; r != nil {
+		r.Done = slices.DeleteFunc(r.Done, isBackend)
+	}
+	cat.editBuckets(func(b *Bucket) {
+		if b.Erasure != nil && slices.Contains(b.Erasure.Done, id) {
+			b.Erasure = new(*b.Erasure)
+			b.Erasure.Done = slices.DeleteFunc(slices.Clone(b.Erasure.Done), isBackend)
+		}
+	})
 }
 
 // Return describes an empty disk for a vacant backend.
@@ -292,10 +318,9 @@ func sharePortions(portions []portion, fraction float64) bool {
 }
 
 // addGains adds ranges to the moves of their new owners. It creates the missing moves, which get the fields Group,
-// Switched and Healing from the kind argument.
+// Switched and Healing from the kind argument. For switched moves, the caller must record the switch.
 func (next draft) addGains(gains map[foci.BackendID][]TokenRange, kind Move) error {
 	group, index := next.ringGroup(kind.Group)
-	var all []TokenRange
 	for i := range group {
 		gain := gains[group[i].ID]
 		if len(gain) == 0 {
@@ -314,14 +339,12 @@ func (next draft) addGains(gains map[foci.BackendID][]TokenRange, kind Move) err
 		if err := ring.Take(group, i, ranges); err != nil {
 			return err
 		}
-		all = append(all, gain...)
 	}
 	if slices.ContainsFunc(group, func(b ring.Backend) bool { return len(b.Points) > foci.MaxPoints }) {
 		return ErrPoints
 	}
-	if kind.Switched != 0 && len(all) > 0 {
+	if kind.Switched != 0 {
 		next.setPoints(group, index)
-		next.recordSwitch(next.Epoch, sortedRanges(all))
 	}
 	return nil
 }

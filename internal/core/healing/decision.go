@@ -109,4 +109,6 @@ type Planner interface {
 	Plan(*Action) *Obstacle
 	// KeepsQuorum reports whether the move to a backend can switch without violating invariant 6.
 	KeepsQuorum(target foci.BackendID) bool
+	// HasSpareGroup reports whether all buckets of a group have a quorum without that group when the other groups work.
+	HasSpareGroup(foci.Group) bool
 }

@@ -103,8 +103,8 @@ func (s *step) abandon(b *Backend, cause Cause, problem string) {
 	}
 }
 
-// redirect gives the ranges of an absent target's switched move to other backends. Backends that are draining or
-// returning are the last resort.
+// redirect takes the ranges of a switched move away from its absent target. Backends that are draining or returning are
+// the last resort for the ranges that have no old owner.
 func (s *step) redirect(b *Backend, cause Cause, problem string) {
 	const remedy = "giving the ranges that it was taking over to other disks"
 	a := s.drain(Abandon, b, cause)

@@ -89,6 +89,8 @@ func (s *step) guardSwitches() {
 		}
 		o := s.switchObstacle(b)
 		switch {
+		case o != nil && b.Move.IsHeld && o.Reason == NoQuorum && !s.planner.HasSpareGroup(b.Group):
+			s.act(b, s.drain(Abandon, b, DiskFailed), "the move to "+b.String()+" can never switch, because a bucket has no quorum without its group", "ending the move")
 		case o != nil && b.Move.IsHeld:
 			s.wait(b, "the move to "+b.String()+" is held", o, 0)
 		case o != nil:
