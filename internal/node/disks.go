@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -140,7 +141,18 @@ const statsTimeout = time.Second
 // locks and asks the disk for its free space, so it can block on a hung disk.
 type statsCache struct {
 	latest  atomic.Pointer[store.Stats]
+	space   atomic.Pointer[wire.DiskSpace]
 	overdue atomic.Int32 // number of collections that have timed out and not returned
+}
+
+// space returns the size of the backend's disk when [servedBackend.stats] last measured it, or zero.
+func (b servedBackend) space() wire.DiskSpace {
+	if b.cache != nil {
+		if s := b.cache.space.Load(); s != nil {
+			return *s
+		}
+	}
+	return wire.DiskSpace{}
 }
 
 // stats returns the backend's statistics, or the cached statistics if collecting new ones blocks.
@@ -159,6 +171,7 @@ func (b servedBackend) stats() store.Stats {
 		fresh = b.Stats()
 		addShardStats(&fresh, b.Backend)
 		c.latest.Store(&fresh)
+		c.space.Store(new(b.DiskSpace()))
 	}()
 	select {
 	case <-done:

@@ -25,7 +25,8 @@
 //
 // Background work lives in subpackages. Package rollback detects lost or rolled-back directories,
 // rebalance fills backends that take over token ranges, antientropy compares replicas across
-// groups, chunkgc frees unreferenced chunks, and bucketsetup finishes bucket creation.
+// groups, chunkgc frees unreferenced chunks, bucketsetup finishes bucket creation, and healer
+// changes the layout after failures.
 //
 // Goroutines: [Node.serve] starts one for each of those subpackages, and one each for hint delivery,
 // evidence searches, the clock check, the readiness check and the removal of departed nodes. Each slow

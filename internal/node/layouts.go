@@ -118,7 +118,10 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		return
 	}
 	if q.Conditional != nil {
-		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, DefaultErasure: q.DefaultErasure, Why: q.Why}
+		q = status.ChangeRequest{
+			Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, DefaultErasure: q.DefaultErasure,
+			Healing: q.Healing, Maintenance: q.Maintenance, Why: q.Why,
+		}
 	}
 	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
 		in.Fail(err)
@@ -149,6 +152,8 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
 	switch b := q.Bucket; {
+	case q.Healing != nil, q.Maintenance != nil:
+		return ls.changeHealing(ctx, q, commit)
 	case q.Groups != nil:
 		return ls.changeGroups(ctx, q, commit)
 	case q.DefaultErasure != nil:
@@ -308,16 +313,21 @@ func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why stri
 			err = l.CheckSuccessor(next)
 		}
 		if err == nil && commit {
-			if why != "" {
-				next.Record(time.Now(), why)
-			}
-			err = ls.keeper.Load().Propose(ctx, l.Epoch, next)
+			err = ls.propose(ctx, l, next, why)
 		}
 		if foci.KindOf(err) == foci.StaleLayout && ctx.Err() == nil && ls.layout.Epoch() > l.Epoch {
 			continue
 		}
 		return next, err
 	}
+}
+
+// propose asks the keepers to commit the successor of a layout. It records why in the history, unless why is empty.
+func (ls *layoutService) propose(ctx context.Context, base *layout.Snapshot, next *layout.Layout, why string) error {
+	if why != "" {
+		next.Record(time.Now(), why)
+	}
+	return ls.keeper.Load().Propose(ctx, base.Epoch, next)
 }
 
 // isUp reports whether a node is this node or has a working path from it.

@@ -42,6 +42,11 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	ad.keyFile.report().AddTo(s)
 	s.Moves, s.GroupWork = ad.moves(), ad.filler.RegroupStatus()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
+	ad.describeBackends(s)
+}
+
+// describeBackends adds the node's backends to s.
+func (ad *adminService) describeBackends(s *report.NodeReport) {
 	refusals := ad.backends.refusals() // A joining backend is added to the served backends before it leaves this map.
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
 		o, hung := ad.backends.find(lb.ID), ad.backends.diskOf(b).Refusal()

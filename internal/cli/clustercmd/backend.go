@@ -58,7 +58,7 @@ of objects and bytes that it stores.
 		}
 		var rows [][]string
 		var indexes []string
-		for _, b := range l.Backends {
+		for _, b := range l.AllBackends() {
 			s := topology.BackendStatusOf(&b, l, nodes)
 			if a.JSON {
 				if err := a.Print(s, nil); err != nil {
@@ -69,6 +69,8 @@ of objects and bytes that it stores.
 			objects, bytes, dir := "-", "-", "-"
 			if r := s.Report; r != nil {
 				objects, bytes, dir = strconv.FormatUint(r.Objects, 10), settings.Size(r.Bytes).String(), r.Dir
+			} else if s.State == client.BackendVacant && s.Dir != "" {
+				dir = s.Dir
 			}
 			rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), stateText(s.State, s.Report), objects, bytes, dir})
 			indexes = append(indexes, indexText(s.Report))

@@ -45,6 +45,7 @@ has one of these kinds:
   missing shards      a backend has shards to rebuild, or cannot decode a record
   in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or holds damaged records
+  healing             automatic healing cannot rebuild a failed disk or node, or a backend is vacant
   certificate         a node's certificate expires within 14 days
   cluster key         a key or certificate file is invalid, or a stored secret needs a missing key
   deny list           a node's deny file is missing or unreadable, or has an invalid line

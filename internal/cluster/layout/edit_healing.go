@@ -55,9 +55,12 @@ func (ed HealingEditor) BeginMaintenance(node foci.NodeID, d time.Duration) (*La
 	})
 }
 
-// EndMaintenance ends the maintenance of a node, or of the cluster if the ID is zero. It fails with NotFound if there is no such entry.
+// EndMaintenance ends the maintenance of a node, or every maintenance if the ID is zero. It succeeds if there is no such entry.
 func (ed HealingEditor) EndMaintenance(node foci.NodeID) (*Layout, error) {
-	return ed.ShortenMaintenance(node, 0)
+	return ed.edit(func(next draft) error {
+		next.Maintenance = slices.DeleteFunc(next.Maintenance, func(m Maintenance) bool { return node.IsZero() || m.Node == node })
+		return nil
+	})
 }
 
 // ShortenMaintenance lowers the remaining time of a maintenance, and ends the maintenance if no time is left.

@@ -84,6 +84,7 @@ type KeyReport struct {
 	Node string // Node is the node's name.
 	Err  error  // Err says why the node did not respond, or is nil.
 	status.Keys
+	IsVacated bool // IsVacated is the result of [layout.Layout.IsVacated].
 }
 
 // KeyReports asks each of the nodes to read its master key file again and to list its keys.
@@ -94,7 +95,7 @@ func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport 
 	for i := range nodes {
 		eg.Go(func() error {
 			r := &reports[i]
-			r.Node = nodes[i].Name
+			r.Node, r.IsVacated = nodes[i].Name, p.Layout().IsVacated(nodes[i].ID)
 			r.Err = whileUnreachable(ctx, func() error { return p.Ask(ctx, nodes[i].ID, status.AskKeys, &r.Keys) })
 			return nil
 		})
@@ -104,7 +105,7 @@ func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport 
 }
 
 // AgreedKey returns the newest generation of a master key. It fails unless every node has responded, and
-// has the same newest generation. The error names the other nodes.
+// has the same newest generation. The error names the other nodes. A vacated node need not respond.
 func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 	var silent, lacking, holders []string
 	var cause error
@@ -112,6 +113,7 @@ func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 	agreed := keyring.Master{Name: name}
 	for _, r := range reports {
 		switch fingerprint, has := keyring.Newest(r.MasterKeys, name); {
+		case r.Err != nil && r.IsVacated: // Healing takes the node back only if the node has the keys.
 		case r.Err != nil:
 			silent, cause = append(silent, r.Node), r.Err
 		case r.KeyFileError != "": // The node would lose its keys at its next start.
@@ -132,7 +134,7 @@ func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 		e.Msg = "every node needs the key, but these nodes lack it: " + nameList(lacking)
 	case len(newest) > 1:
 		e.Msg = "the nodes have different keys of this name: " + nameList(holders)
-	case len(silent) > 0:
+	case len(silent) > 0, len(holders) == 0:
 		e.Kind, e.Err = foci.Unreachable, cause
 		e.Msg = "every node needs the key, but these nodes did not report their keys: " + nameList(silent)
 		e.Fix = "start these nodes or remove them from the layout; only the first use of a key and its rotation need all nodes"

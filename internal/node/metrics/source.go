@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -19,6 +20,7 @@ type Source interface {
 	PingTimes() mesh.PingTimes
 	Txns() report.TxnStatus
 	Comparisons() []report.ComparisonReport
+	Healing() healer.Counts
 	// NameOf returns a node's name in the layout, or its id if it has no name.
 	NameOf(foci.NodeID) string
 	// Unready returns a short reason why the node is not ready, or "" if the node is ready.
@@ -49,6 +51,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.mesh(out)
 	c.txns(out)
 	c.audit(out)
+	c.healing(out)
 	c.jobs(out)
 	if s, ok := c.source.(S3Source); ok {
 		for call, took := range s.S3Calls() {

@@ -65,6 +65,9 @@ func (o *Observation) Diagnose() Diagnosis {
 	add := func(found []doctor.Finding, scopeOf func(doctor.Finding) string) {
 		for _, f := range found {
 			f.Why = layout.NameNodes(f.Why, o.Snapshot.Nodes)
+			if h := o.Records.healing; h != nil {
+				f.Remedy = doctor.RemedyWithHealing(f, h, o.Snapshot, o.Nodes)
+			}
 			d.Findings = append(d.Findings, Finding{f, keyOf(f), scopeOf(f)})
 		}
 	}
@@ -91,6 +94,9 @@ func (o *Observation) Diagnose() Diagnosis {
 		if r.err != nil {
 			d.skip(c.name, r.err)
 		}
+	}
+	if h := o.Records.healing; h != nil && h.Available && h.Decider == "" { // The waits may be missing or outdated.
+		d.blind[healingCheck] = true
 	}
 	return d
 }

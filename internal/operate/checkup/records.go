@@ -23,7 +23,8 @@ const readTimeout = 5 * time.Second
 // Records holds the results of the checks that make requests of their own. The zero value means that none has run.
 type Records struct {
 	jobs    []job.Status
-	results []result // results has one entry for each row of checks.
+	healing *client.HealingStatus // healing is nil if the check of healing has failed.
+	results []result              // results has one entry for each row of checks.
 }
 
 type result struct {
@@ -42,8 +43,9 @@ type reader struct {
 
 // The names of the checks that other code refers to.
 const (
-	layoutCheck = "keepers and moves"
-	jobsCheck   = "jobs and backups"
+	layoutCheck  = "keepers and moves"
+	jobsCheck    = "jobs and backups"
+	healingCheck = "healing"
 )
 
 // checks lists the checks that make requests of their own. They run concurrently. A check that fails may still return
@@ -55,6 +57,7 @@ var checks = []struct {
 	{"secrets", (*reader).checkSecrets},
 	{"snapshot schedules", (*reader).checkSchedules},
 	{jobsCheck, (*reader).checkJobs},
+	{healingCheck, (*reader).checkHealing},
 }
 
 // ReadRecords runs the checks that make requests of their own. Most of them need an administrator's credential.
@@ -109,6 +112,13 @@ func (r *reader) checkSecrets(ctx context.Context) ([]doctor.Finding, error) {
 func (r *reader) checkSchedules(ctx context.Context) ([]doctor.Finding, error) {
 	failing, err := fsadmin.FailingSchedules(ctx, r.client, r.layout.Layout)
 	return doctor.Schedules(failing), err
+}
+
+func (r *reader) checkHealing(ctx context.Context) (_ []doctor.Finding, err error) {
+	if r.healing, err = r.client.Admin().Healing(ctx); err != nil {
+		return nil, err
+	}
+	return doctor.Healing(r.healing, r.nodes), nil
 }
 
 func (r *reader) checkJobs(ctx context.Context) (_ []doctor.Finding, err error) {
