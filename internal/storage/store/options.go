@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -56,6 +57,11 @@ type Options struct {
 
 	// Damaged, if not nil, is called when a read has found a damaged record that was not known. It must not block.
 	Damaged func()
+	// WrongBytes, if not nil, is called whenever a read finds that the disk has changed a segment's bytes. It must not block.
+	WrongBytes func(segment uint64)
+
+	// Origin applies if Open has to create the backend.
+	Origin datadir.Origin
 
 	// HoldHeads, if not nil, reports whether compaction must keep each expired head of a large object
 	// until [Garbage.Release]. It must not block.
