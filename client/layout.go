@@ -322,6 +322,9 @@ func (c *Client) requiredNode(ch *LayoutChange) (n foci.NodeID) {
 	if b := l.Backend(ch.Refill); b != nil {
 		return b.Node
 	}
+	if l != nil && l.IsVacant(ch.Refill) {
+		return l.VacancyOf(ch.Refill).Node
+	}
 	if len(ch.AddBackends) > 0 && l.Node(ch.AddBackends[0].Node) != nil {
 		return ch.AddBackends[0].Node
 	}

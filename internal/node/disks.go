@@ -18,9 +18,9 @@ import (
 // This file keeps a hung disk from blocking requests that do not need it.
 // See docs/adr/0020-full-and-hung-disks.md.
 
-// newDisk returns the watcher of a directory.
-func (e *env) newDisk(dir string) *diskwatch.Disk {
-	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk)})
+// newDisk returns the watcher of a directory. The function onError may be nil; see [diskwatch.Config].
+func (e *env) newDisk(dir string, onError func(file string)) *diskwatch.Disk {
+	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk), OnError: onError})
 }
 
 // onDisk is [diskwatch.Disk.Run] for a backend's disk.

@@ -74,7 +74,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{env: env{cfg: cfg, log: cfg.Logger, keys: keyring.NewRing(cfg.MasterKeys)}}
 	n.log = layout.NamingLogger(n.log, n.layout.Load)
 	n.running, n.stop = context.WithCancel(context.Background())
-	n.home = n.newDisk(cfg.Dir)
+	n.home = n.newDisk(cfg.Dir, nil)
 	n.createParts()
 	n.SetRates(cfg.ScrubRate, cfg.FillRate, cfg.CompactRate)
 	if err := n.start(); err != nil {
@@ -169,6 +169,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.keyFile.run(ctx) })
 	n.tasks.Go(func() { n.readiness.watchQuorum(ctx) })
 	n.tasks.Go(func() { n.backends.watchIndexDevices(ctx) })
+	n.tasks.Go(func() { n.backends.watchDisks(ctx) })
 	n.backends.mu.Lock()
 	defer n.backends.mu.Unlock()
 	n.backends.followOpenings()
@@ -198,9 +199,10 @@ func (n *Node) Close() error {
 		n.backends.closeOpenings()
 		for _, b := range n.backends.list() {
 			b.disk.Close()
-			errs = append(errs, b.Close())
+			errs = append(errs, b.close())
 		}
 		n.home.Close()
+		n.home.Detach()
 		if n.lock != nil {
 			errs = append(errs, n.lock.Close())
 		}

@@ -62,6 +62,10 @@ func (ad *adminService) describeBackends(s *report.NodeReport) {
 		}
 		stats.ID, stats.Group, stats.Dir, stats.Hung = lb.ID, lb.Group, o.dir, hung != nil
 		ad.backends.addPendingIndex(&stats, o)
+		ad.backends.describeDisk(&stats, &refusedBackend{})
+		if o.hasDamagedLog() {
+			stats.Disk = report.DiskDamaged
+		}
 		stats.Unconfirmed = ad.repairer.Unconfirmed(lb.ID)
 		for _, left := range ad.coder.Backlog(lb.ID) {
 			stats.LostRecords, stats.WaitingBytes = stats.LostRecords+left.Lost, stats.WaitingBytes+left.Bytes
@@ -70,13 +74,20 @@ func (ad *adminService) describeBackends(s *report.NodeReport) {
 	})
 	l := ad.layout.Load()
 	for id, r := range refusals {
-		if lb := l.Backend(id); lb != nil {
-			b := report.BackendReport{ID: id, Group: lb.Group, Dir: r.dir, NotReady: r.why.Error(), Syncs: latency.Empty()}
-			if r.opening != nil {
-				r.opening.describe(&b)
-			}
-			s.Backends = append(s.Backends, b)
+		b := report.BackendReport{ID: id, Dir: r.dir, NotReady: r.why.Error(), Syncs: latency.Empty()}
+		switch lb := l.Backend(id); {
+		case lb != nil:
+			b.Group = lb.Group
+		case l != nil && l.IsVacant(id):
+			b.Group = l.VacancyOf(id).Group
+		default:
+			continue
 		}
+		ad.backends.describeDisk(&b, &r)
+		if r.opening != nil {
+			ad.backends.describeOpening(&b, r.opening)
+		}
+		s.Backends = append(s.Backends, b)
 	}
 }
 

@@ -19,11 +19,9 @@ const inMounts = "FOCI_TEST_MOUNTS"
 // has finished, and the test should return.
 func SmallDisk(t *testing.T) string {
 	t.Helper()
-	if os.Getenv(inMounts) == "" {
-		againWithMounts(t)
+	if !InPrivateMounts(t) {
 		return ""
 	}
-	DropInheritedMounts()
 	disk := filepath.Join(t.TempDir(), "disk")
 	if err := os.Mkdir(disk, 0o755); err != nil {
 		t.Fatal(err)
@@ -33,6 +31,19 @@ func SmallDisk(t *testing.T) string {
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
 	return disk
+}
+
+// InPrivateMounts reruns a top-level test in a child process with a private mount namespace, whose mounts end with the
+// process. It returns true in the child. In the parent, it returns false after the child has finished, and the test should
+// return. It skips the test without root.
+func InPrivateMounts(t *testing.T) bool {
+	t.Helper()
+	if os.Getenv(inMounts) == "" {
+		againWithMounts(t)
+		return false
+	}
+	DropInheritedMounts()
+	return true
 }
 
 // DropInheritedMounts removes the copies of Foci mounts from a new private mount namespace. Such a
@@ -55,7 +66,7 @@ func DropInheritedMounts() {
 func againWithMounts(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root, to mount a small disk")
+		t.Skip("needs root, to mount disks")
 	}
 	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), inMounts+"=1")
@@ -66,5 +77,8 @@ func againWithMounts(t *testing.T) {
 	}
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
+	}
+	if strings.Contains(string(out), "--- SKIP: "+t.Name()+" ") {
+		t.Skipf("%s", out)
 	}
 }

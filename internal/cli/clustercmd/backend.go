@@ -280,8 +280,11 @@ func backendRefill(a *command.App) *cobra.Command {
 		Use:   "refill ID",
 		Short: "Rebuild a backend from the other groups after its disk was replaced or damaged",
 		Long: `Rebuild a backend whose directory was lost, by copying its objects from the other groups. Mount the
-new, empty disk at the old path, start the node, and run this command. If you still have the old
-disk, mount that disk instead.
+new, empty disk at the old path, and run this command. If you still have the old disk, mount that
+disk instead. Neither needs a restart of the node.
+
+Healing refills a blank disk at the backend's mount point without this command. The command then
+waits for that refill, or succeeds at once if the refill has finished.
 
 If damaged files keep the backend from serving, the node first moves the directory's content into a
 subdirectory named damaged-TIME. Delete that subdirectory when the refill has finished, unless you

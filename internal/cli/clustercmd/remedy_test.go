@@ -35,6 +35,8 @@ var (
 	deleteAdvice  = []string{"delete objects with foci rm", "then run foci gc"}
 )
 
+const blankAdvice = "start the refill with foci backend refill"
+
 var remedyTests = []remedyTest{
 	{name: "two lost disks", fault: loseTwoDisks, advice: []string{"only they have with foci backend refill"}},
 	{name: "hung disk", fault: func(c *faultyCluster) { c.disk.hung.Store(true) }, advice: replaceAdvice},
@@ -84,6 +86,7 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"to give up, run foci backend remove":                      TestGiveUpASpreadAsAdvised,
 
 	doubtAdvice: TestObjectInDoubtAsAdvised,
+	blankAdvice: TestBlankDiskWaitsForHealing,
 }
 
 func loseTwoDisks(c *faultyCluster) {

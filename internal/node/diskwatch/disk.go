@@ -24,6 +24,8 @@ type Config struct {
 	// Zero means DefaultHungAfter.
 	HungAfter time.Duration
 	Log       *slog.Logger
+	// OnError, if not nil, is called when the device has failed a call on a file. It must not block.
+	OnError func(file string)
 }
 
 // Disk is the disk of one directory. All methods may be called concurrently.
@@ -34,13 +36,16 @@ type Disk struct {
 	index    monitor // index watches the device of an external index, whose calls say nothing about the disk's progress.
 	watch    sync.Once
 	shed     atomic.Pointer[func(error)]
-	fs       vfs.FS
+	pin      *vfs.Pin
+	fs       vfs.FS // fs is pin, observed by monitor.
 	probeNow chan struct{}
 	stop     chan struct{}
 	tasks    sync.WaitGroup
 
 	refusal atomic.Pointer[foci.Error] // nil while the disk is in service; written under mu
 	hangs   atomic.Uint64
+	errors  atomic.Uint64 // errors counts the errors of the device.
+	checked atomic.Uint64 // checked is the value of errors at the start of the last Check.
 
 	mu        sync.Mutex // guards the fields below
 	closed    bool
@@ -81,7 +86,8 @@ func New(cfg Config) *Disk {
 		probeNow: make(chan struct{}), stop: make(chan struct{}), hung: make(chan struct{}), applied: make(chan struct{}),
 	}
 	close(d.applied)
-	d.fs = vfs.Observe(cfg.FS, &d.monitor)
+	d.pin = vfs.NewPin(cfg.FS, cfg.Dir, d.noteError)
+	d.fs = vfs.Observe(d.pin, &d.monitor)
 	return d
 }
 
