@@ -146,6 +146,30 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "No node can read the status of mirrors and notification rules. Run foci jobs."
+      - alert: FociBackupLate
+        expr: max by (job, name) (foci_backup_late) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The backup of schedule {{ $labels.name }} is late. Run foci doctor."
+      - alert: FociBackupIncomplete
+        expr: max by (job, name) (foci_backup_incomplete) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The newest backup of schedule {{ $labels.name }} lacks data. Run foci doctor."
+      - alert: FociBackupDamaged
+        expr: max by (job, name) (foci_backup_damaged) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Schedule {{ $labels.name }} has damaged backups. Run foci doctor."
+      - alert: FociBackupFailing
+        expr: max by (job, name) (foci_backup_failing) == 1
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The runs of backup schedule {{ $labels.name }} are failing. Run foci doctor."
       - alert: FociVersionsDiffer
         expr: count(count by (version) (foci_build_info)) > 1
         for: 1d

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/backups"
 	"github.com/foci-store/foci/internal/jobs/expiry"
 	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/jobs/notify"
@@ -26,7 +27,7 @@ func runJobs(ctx context.Context, n *node.Node, own *client.Client, keys *auth.K
 	}
 	runner.Runner{
 		Client: own, Keys: keys, Log: log, Node: n.NameOf(n.ID()),
-		Kinds: map[job.Kind]runner.Open{job.Lifecycle: expiry.Open, job.Notification: notify.Opener(n.Denied), job.Mirror: mirror.Open, job.FileSystemMirror: mirror.Open},
+		Kinds: map[job.Kind]runner.Open{job.Lifecycle: expiry.Open, job.Notification: notify.Opener(n.Denied), job.Backup: backups.Open, job.Mirror: mirror.Open, job.FileSystemMirror: mirror.Open},
 		Others: func() (up []string) {
 			for _, other := range n.Layout().Nodes {
 				if other.ID != n.ID() && n.Peer().Paths().IsUp(other.ID) {

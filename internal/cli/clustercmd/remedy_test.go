@@ -65,6 +65,9 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,
 	"or run foci jobs rm":                              TestRestoredJobsAsAdvised,
 
+	"try again with foci backups schedule run":   TestLateBackupAsAdvised,
+	"continue with foci backups schedule resume": TestLateBackupAsAdvised,
+
 	"fetch that data with foci mirror failback": TestRestoredMirrorAsAdvised,
 	"and continue with foci mirror resume":      TestRestoredMirrorAsAdvised,
 

@@ -52,7 +52,8 @@ has one of these kinds:
   open files          a node's limit on open files and connections is too low
   retention           migrated data keeps all its history, because [retention] is not set
   snapshots           a file system's snapshot schedule keeps failing
-  stuck job           a mirror or a notification rule is stuck, or is paused after a restore
+  stuck job           a job is stuck, or is paused after a restore
+  backup              a schedule's backups are late, incomplete, damaged or failing
   versions            nodes run different versions
 
 The exit status is 1 if there are any findings. To accept a bucket that deliberately depends on one

@@ -94,7 +94,8 @@ func (d *rounds) attempt(ctx context.Context, worker Periodic) {
 	case ctx.Err() != nil: // The run has ended in an orderly way, so the next run need not wait.
 		d.state.Attempts = before
 	default:
-		d.state.Attempts.At, d.state.Attempts.Error = time.Now(), reasonOf(err)
+		a := &d.state.Attempts
+		a.Failed, a.At, a.Error = true, time.Now(), reasonOf(err)
 	}
 	d.problems.texts[deliverStep], d.activeAt = d.state.Attempts.Error, time.Now()
 }

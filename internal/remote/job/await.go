@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
@@ -86,6 +87,30 @@ func (s Store) Drain(ctx context.Context, name string) (Status, error) {
 			return false, refusePaused(status)
 		}
 		return s.delivered(status, began)
+	})
+}
+
+// RunRound makes a job with costly rounds begin a round, and waits for the end of that round. It fails if the round fails
+// or the job is paused. It depends on no clock.
+func (s Store) RunRound(ctx context.Context, name string) (Status, error) {
+	asked, err := s.Update(ctx, name, func(j *Job) error {
+		if j.Paused {
+			return &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the job is paused", Fix: "resume it with foci jobs resume"}
+		}
+		j.askCompare()
+		return nil
+	})
+	if err != nil {
+		return Status{}, err
+	}
+	return s.await(ctx, name, func(status *Status) (bool, error) {
+		switch a := status.State.Attempts; {
+		case !status.State.CompareSeen.Before(asked.CompareAsked):
+			return true, nil
+		case a.Failed && !a.Asked.Before(asked.CompareAsked):
+			return false, &foci.Error{Kind: foci.Unreachable, Where: "job " + name, Msg: "the run has failed, and the job will try again: " + display.Text(a.Error)}
+		}
+		return false, refusePaused(status)
 	})
 }
 

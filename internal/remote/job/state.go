@@ -64,8 +64,9 @@ type State struct {
 // round, so a round that crashes its node counts too. Such a round must not crash one node after the other.
 type Attempts struct {
 	Count int `json:"count"`
-	// At is when the last attempt began, or when it failed.
-	At time.Time `json:"at"`
+	// Failed reports that the last attempt has ended. At is when that attempt ended, or else when it began.
+	Failed bool      `json:"failed,omitempty"`
+	At     time.Time `json:"at"`
 	// Asked is the latest Job.CompareAsked that the last attempt has seen.
 	Asked time.Time `json:"asked,omitzero"`
 	// Error says why the last finished attempt has failed.

@@ -139,10 +139,7 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	start := Start{Number: j.Start.Number + 1, Time: time.Now().UTC()}
 	t := j.Kind.Traits()
 	if !t.Bucket {
-		if _, err := s.List(ctx); err != nil { // The read refreshes an outdated layout.
-			return start, err
-		}
-		return start, s.checkLevel(t)
+		return start, s.CheckLevel(ctx, j.Kind)
 	}
 	if _, err := s.Session.StatBucket(ctx, j.Bucket); err != nil { // The reads also refresh an outdated layout.
 		return start, err
@@ -172,7 +169,14 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 // Allows reports whether the cluster's feature level allows a kind of job.
 func (s Store) Allows(k Kind) bool { return s.checkLevel(k.Traits()) == nil }
 
-// checkLevel fails unless the cluster's feature level allows a kind of job.
+// CheckLevel fails unless the cluster's feature level allows a kind of job.
+func (s Store) CheckLevel(ctx context.Context, kind Kind) error {
+	if _, err := s.List(ctx); err != nil { // The read refreshes an outdated layout.
+		return err
+	}
+	return s.checkLevel(kind.Traits())
+}
+
 func (s Store) checkLevel(t Traits) error {
 	if l := peer.Of(s.Session.Client()).Layout(); l == nil || !l.Allows(t.Level) {
 		return t.Level.Refuse(t.Noun)
