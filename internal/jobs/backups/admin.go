@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/s3repo"
 	"github.com/foci-store/foci/internal/remote/backupplan"
