@@ -73,6 +73,17 @@ func runSchedule(t *testing.T) string {
 	return r.Backup
 }
 
+// awaitBackupAdvice waits until the output of foci doctor matches a pattern.
+func awaitBackupAdvice(t *testing.T, pattern string) {
+	t.Helper()
+	clitest.Until(t, "foci doctor reports "+pattern, func() error {
+		if _, out, _ := clitest.Run(t, "doctor"); !regexp.MustCompile(pattern).MatchString(out) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
 // TestRestoreFromASchedule loses a cluster with an encrypted, locked bucket and a file system, and restores its scheduled backup.
 func TestRestoreFromASchedule(t *testing.T) {
 	t.Parallel()
@@ -122,7 +133,7 @@ func TestRestoreFromASchedule(t *testing.T) {
 	if o.must(errors.Join(err, files.Close())); string(notes) != "my notes" {
 		t.Errorf("the restored file holds %q", notes)
 	}
-	clitest.WantOutput(t, false, `foci jobs resume daily`, "doctor")
+	awaitBackupAdvice(t, `foci jobs resume daily`)
 	clitest.WantOutput(t, false, `the job is paused`, "backups", "schedule", "run", "daily")
 	clitest.MustRun(t, "jobs", "resume", "daily")
 	runSchedule(t)
@@ -154,20 +165,12 @@ func TestLateBackupAsAdvised(t *testing.T) {
 	o.must(err)
 	_, err = store.Update(t.Context(), "daily", func(j *job.Job) error { j.Start.Time = j.Start.Time.AddDate(0, 0, -2); return nil })
 	o.must(err)
-	awaitDoctor := func(pattern string) {
-		clitest.Until(t, "foci doctor reports "+pattern, func() error {
-			if _, out, _ := clitest.Run(t, "doctor"); !regexp.MustCompile(pattern).MatchString(out) {
-				return errors.New(out)
-			}
-			return nil
-		})
-	}
-	awaitDoctor(`(?s)backup: schedule daily \(late\).*foci backups schedule resume daily`)
+	awaitBackupAdvice(t, `(?s)backup: schedule daily \(late\).*foci backups schedule resume daily`)
 
 	refusal := o.Inject(s3fault.On(s3fault.Put), s3fault.Refuse)
 	clitest.MustRun(t, "backups", "schedule", "resume", "daily")
 	clitest.WantOutput(t, false, `the run has failed.*AccessDenied`, "backups", "schedule", "run", "daily")
-	awaitDoctor(`(?s)\(late\).*AccessDenied.*foci backups schedule run daily`)
+	awaitBackupAdvice(t, `(?s)\(late\).*AccessDenied.*foci backups schedule run daily`)
 	refusal.Remove()
 	runSchedule(t)
 	clitest.WantOutput(t, true, `keeps 7 daily, 12 monthly`, "backups", "schedule", "set", "daily", "--keep-monthly", "12")
