@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
 // healthy returns the observation of three nodes n0, n1 and n2, each with a disk /d that holds 1000 objects.
@@ -78,6 +79,22 @@ func TestSummary(t *testing.T) {
 			if got := o.text(); !strings.Contains(got, part) {
 				t.Errorf("want %q in %s", part, got)
 			}
+		}
+	}
+}
+
+func TestBackupRow(t *testing.T) {
+	fresh := backupplan.Report{Name: "fresh", State: backupplan.OK, Last: time.Unix(1, 0), Age: time.Hour}
+	weekly, late := fresh, backupplan.Report{Name: "new", State: backupplan.Late}
+	weekly.Name, weekly.Age = "weekly", 100*time.Hour
+	for want, backups := range map[string][]backupplan.Report{
+		"unknown":        nil,
+		"none scheduled": {},
+		"the last complete backup began 5 days ago (weekly: ok, the worst of 2 schedules)": {fresh, weekly},
+		"no complete backup yet (new: late, the worst of 3 schedules)":                     {fresh, late, weekly},
+	} {
+		if got := (&Summary{Backups: backups}).backupText(); got != want {
+			t.Errorf("got %q, want %q", got, want)
 		}
 	}
 }

@@ -39,7 +39,8 @@ type Skipped struct {
 
 // The scopes besides the names of the checks, of the nodes and of their disks. The empty scope is never blind.
 const (
-	networkScope  = "network"
+	// NetworkScope is blind unless the network was probed.
+	NetworkScope  = "network"
 	allNodesScope = "all nodes"
 )
 
@@ -48,7 +49,7 @@ func diskScope(thing string) string { return "disk " + thing }
 
 // Diagnose returns the findings, with those about silent nodes first.
 func (o *Observation) Diagnose() Diagnosis {
-	d := Diagnosis{blind: map[string]bool{networkScope: o.Network == nil || !o.AllUp(), allNodesScope: !o.AllUp()}}
+	d := Diagnosis{blind: map[string]bool{NetworkScope: o.Network == nil || !o.AllUp(), allNodesScope: !o.AllUp()}}
 	scopes := map[string]string{} // scopes maps a thing, or its first word, to a scope.
 	for i := range o.Nodes {
 		n := &o.Nodes[i]
@@ -75,7 +76,7 @@ func (o *Observation) Diagnose() Diagnosis {
 		if f.Kind == doctor.Silent || f.Kind == doctor.Clock {
 			return nodeScope(f.Thing)
 		}
-		return networkScope
+		return NetworkScope
 	})
 	add(doctor.Health(o.Nodes, cmp.Or(o.Layout, &client.LayoutStatus{}), o.Time), func(f doctor.Finding) string {
 		if f.Kind == doctor.Layout || f.Kind == doctor.StuckMove || f.Kind == doctor.StuckChange {

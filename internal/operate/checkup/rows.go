@@ -22,6 +22,7 @@ func (s *Summary) Rows() []Row {
 		{"disk space", s.Capacity.diskText()},
 		{"repairs", s.repairsText()},
 		{"scrub", s.Scrub.text()},
+		{"backup", s.backupText()},
 	}
 	if len(s.Skipped) > 0 {
 		rows = append(rows, Row{"not checked", s.skippedText()})
@@ -109,6 +110,32 @@ func (s *Scrub) text() string {
 		text += "; late on " + display.Plural(s.Late, "disk")
 	}
 	return text
+}
+
+// backupText describes the worst schedule: one that needs attention, or else the one with the oldest backup.
+func (s *Summary) backupText() string {
+	switch {
+	case s.Backups == nil:
+		return "unknown"
+	case len(s.Backups) == 0:
+		return "none scheduled"
+	}
+	worst := &s.Backups[0]
+	for i := range s.Backups {
+		b := &s.Backups[i]
+		if problem := b.State.IsProblem(); problem && !worst.State.IsProblem() || problem == worst.State.IsProblem() && b.Age > worst.Age {
+			worst = b
+		}
+	}
+	text := "the last complete backup began " + roughly(worst.Age) + " ago"
+	if worst.Last.IsZero() {
+		text = "no complete backup yet"
+	}
+	text += fmt.Sprintf(" (%s: %s", worst.Name, worst.State)
+	if len(s.Backups) > 1 {
+		text += fmt.Sprintf(", the worst of %d schedules", len(s.Backups))
+	}
+	return text + ")"
 }
 
 func (s *Summary) skippedText() string {

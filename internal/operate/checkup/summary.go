@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/remote/backupplan"
 )
 
 // Health is the overall state of a cluster.
@@ -36,8 +37,10 @@ type Summary struct {
 	Capacity  Capacity  `json:"capacity"`
 	Repairs   []Repair  `json:"repairs"`
 	Scrub     Scrub     `json:"scrub"`
-	Findings  []Finding `json:"findings"`
-	Skipped   []Skipped `json:"skipped"`
+	// Backups has an entry for each backup schedule. It is nil if the schedules could not be read.
+	Backups  []backupplan.Report `json:"backups"`
+	Findings []Finding           `json:"findings"`
+	Skipped  []Skipped           `json:"skipped"`
 }
 
 // Count says how many of some things work.
@@ -91,6 +94,9 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 		Nodes: o.countUp(o.Snapshot.NodeIDs()), Keepers: o.countUp(o.Snapshot.KeeperIDs()), Disks: Count{safety.Working, safety.Disks},
 		Capacity: o.capacity(), Repairs: o.repairs(), Scrub: o.scrub(),
 		Findings: append([]Finding{}, d.Findings...), Skipped: append([]Skipped{}, d.Skipped...),
+	}
+	if o.Records.errOf(jobsCheck) == nil {
+		s.Backups = append([]backupplan.Report{}, backupplan.Reports(o.Records.jobs, o.Time)...)
 	}
 	if t.MachinesKnown {
 		s.Tolerates.Machines = &t.Machines

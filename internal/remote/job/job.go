@@ -6,6 +6,7 @@
 //	definitions   all definitions, changed by compare-and-set
 //	state/ID      a job's cursor and status, written with the fence of the job's lock
 //	retry/ID      a job's failing keys, written with the same fence
+//	alerts/ID     the findings that alerts have reported, changed by compare-and-set
 //	lock/ID       the lock that a node holds while it runs the job
 //	.sessions/*   the leases of package lock
 //

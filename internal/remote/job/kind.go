@@ -18,6 +18,8 @@ const (
 	Notification Kind = "notification"
 	// Backup makes a backup in each round.
 	Backup Kind = "backup"
+	// Alerts examines the cluster in each round, and reports the changes to a webhook.
+	Alerts Kind = "alerts"
 	// Lifecycle applies the lifecycle rules of all buckets in each round. A cluster has at most one such job.
 	Lifecycle Kind = "lifecycle"
 )
@@ -45,6 +47,7 @@ var traits = map[Kind]Traits{
 	Notification:     {Noun: "a notification rule", Level: feature.Recovery, Bucket: true, Destination: true},
 	Backup:           {Noun: "a backup schedule", Level: feature.Autonomy, Destination: true, Periodic: true, Costly: true},
 	Lifecycle:        {Noun: "the lifecycle job", Level: feature.Autonomy, Periodic: true, Costly: true},
+	Alerts:           {Noun: "the job of alerts", Level: feature.Autonomy, Destination: true, Periodic: true},
 }
 
 // Traits returns the kind's traits. They are zero for a kind of a later release.

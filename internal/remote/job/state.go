@@ -15,6 +15,8 @@ const (
 	StatePrefix = "state/"
 	RetryPrefix = "retry/"
 	LockPrefix  = "lock/"
+	// AlertsPrefix is the prefix of the reported findings and the undelivered messages of alerts.
+	AlertsPrefix = "alerts/"
 )
 
 // State is a job's saved progress. Only the node that holds the job's lock writes it.
