@@ -68,6 +68,7 @@ var table = [Newest + 1]Info{
 	// A backend's index may be on another device, which the file index.json names.
 	// The layout may have reservations, which move disks to other groups.
 	// The layout may have a policy for healing, maintenance entries, vacancies, and moves that healing has started.
+	// The cluster may hold alerts, and a node's directory may hold a copy of them.
 	// A coded bucket may have a minimum size, and the log may hold shards of records from 16 KiB on.
 	// A backup may list its omissions, and has a second manifest and checksums that locate a flipped bit in a catalog.
 	// A node may record its disks' mount points. A directory may record its creation epoch, and may be marked as discarded.
