@@ -27,7 +27,7 @@ type chat struct {
 	down atomic.Bool
 
 	mu       sync.Mutex
-	text     string   // text has the accepted messages that await has not consumed.
+	text     string   // text has the accepted messages.
 	tried    []string // tried has the IDs of the requests that have failed.
 	accepted map[string]bool
 }
@@ -83,7 +83,7 @@ func (h *chat) run(want int, says string, args ...string) {
 	})
 }
 
-// await waits for messages with all the given parts, and then forgets the messages so far.
+// await waits for messages with all the given parts.
 func (h *chat) await(parts ...string) {
 	h.t.Helper()
 	testwait.Until(h.t, alertsPatience, "alerts", func() error {
@@ -94,10 +94,13 @@ func (h *chat) await(parts ...string) {
 				return fmt.Errorf("no %q in:\n%s", part, h.text)
 			}
 		}
-		h.t.Log(h.text)
-		h.text = ""
 		return nil
 	})
+}
+
+func (h *chat) awaitDelivery() {
+	h.t.Helper()
+	testwait.True(h.t, alertsPatience, "every failed message to arrive", func() bool { return h.undelivered() == 0 })
 }
 
 // undelivered counts the failed requests whose ID the webhook has never accepted.
@@ -121,7 +124,7 @@ func TestAlertsWithoutQuorum(t *testing.T) {
 	h.run(1, "503", "alerts", "test", "chat", "--timeout", "4m")
 	h.run(0, "failing", "alerts", "ls")
 	h.down.Store(false)
-	h.await("TEST ")
+	h.awaitDelivery()
 
 	for _, node := range []string{"n3", "n2", "n1"} {
 		must(t, c.kill(node))
@@ -136,7 +139,7 @@ func TestAlertsWithoutQuorum(t *testing.T) {
 	must(t, c.serve("n1"))
 	must(t, c.serve("n2"))
 	h.await("ENDED outage: ", "ENDED silent node: n1", "ENDED silent node: n2")
-	testwait.True(t, alertsPatience, "every ID to arrive", func() bool { return h.undelivered() == 0 })
+	h.awaitDelivery()
 
 	h.run(0, "", "alerts", "rm", "chat")
 	testwait.True(t, alertsPatience, "n3 to remove its copy", func() bool {

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/openid"
@@ -52,12 +53,14 @@ const (
 // the findings that it has.
 var checks = []struct {
 	name string
-	run  func(*reader, context.Context) ([]doctor.Finding, error)
+	// stored reports that the check reads objects. Without a quorum it is skipped, instead of waiting for its timeout.
+	stored bool
+	run    func(*reader, context.Context) ([]doctor.Finding, error)
 }{
-	{"secrets", (*reader).checkSecrets},
-	{"snapshot schedules", (*reader).checkSchedules},
-	{jobsCheck, (*reader).checkJobs},
-	{healingCheck, (*reader).checkHealing},
+	{"secrets", true, (*reader).checkSecrets},
+	{"snapshot schedules", true, (*reader).checkSchedules},
+	{jobsCheck, true, (*reader).checkJobs},
+	{healingCheck, false, (*reader).checkHealing},
 }
 
 // ReadRecords runs the checks that make requests of their own. Most of them need an administrator's credential.
@@ -67,12 +70,19 @@ func ReadRecords(ctx context.Context, cl *client.Client, l *layout.Snapshot, nod
 	all := Records{results: make([]result, len(checks))}
 	r := &reader{Records: &all, client: cl, session: cl.Session(client.SessionOptions{}), layout: l, nodes: nodes}
 	var running sync.WaitGroup
+	readable := (&topology.ClusterState{Layout: l, Nodes: nodes}).HasQuorum("")
 	for i, c := range checks {
+		if c.stored && !readable {
+			all.results[i].err = errNoQuorum
+			continue
+		}
 		running.Go(func() { all.results[i].found, all.results[i].err = c.run(r, ctx) })
 	}
 	running.Wait()
 	return all
 }
+
+var errNoQuorum = foci.Errorf(foci.NoQuorum, "the default groups have no quorum")
 
 // errPending is the result of a check that has not run yet.
 var errPending = errors.New("the check is still running")

@@ -71,6 +71,23 @@ func (s *ClusterState) Safety(disks map[foci.BackendID]uint64) Safety {
 	return all
 }
 
+// HasQuorum reports whether enough backends respond for every object of a bucket, or of the default groups if bucket is empty.
+func (s *ClusterState) HasQuorum(bucket string) bool {
+	c := &stopCheck{ClusterState: s}
+	c.findHandicaps()
+	return !c.anyHas(unavailable) || s.Layout.Tolerance(s.Layout.GroupsOf(bucket), c.without(unavailable)).Nodes >= 0
+}
+
+// anyHas reports whether some backend has one of the handicaps.
+func (c *stopCheck) anyHas(mask handicap) bool {
+	for _, h := range c.handicaps {
+		if h&mask != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // safetyCheck is one call of [ClusterState.Safety].
 type safetyCheck struct {
 	stopCheck
@@ -107,12 +124,12 @@ func (c *safetyCheck) findDisks(known map[foci.BackendID]uint64) {
 func (c *safetyCheck) access(bucket string) Access {
 	groups := c.Layout.GroupsOf(bucket)
 	fails := func(mask handicap) bool {
-		if slices.ContainsFunc(c.Layout.Backends, func(b layout.Backend) bool {
+		if !slices.ContainsFunc(c.Layout.Backends, func(b layout.Backend) bool {
 			return slices.Contains(groups, b.Group) && len(b.Points) > 0 && c.handicaps[b.ID]&mask != 0
 		}) {
-			mask |= merging
+			return false
 		}
-		return c.Layout.BucketTolerance(bucket, c.without(mask), nil).Nodes < 0
+		return c.Layout.BucketTolerance(bucket, c.without(mask|merging), nil).Nodes < 0
 	}
 	switch {
 	case fails(unavailable):
