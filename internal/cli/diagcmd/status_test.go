@@ -32,7 +32,7 @@ func TestStatusFollowsFailures(t *testing.T) {
 	await(0, "status", "OK: all data is available", "1 node", "3 of 3 disks in service", "room for", "the fullest disk is")
 	await(0, "status --json", `"health":"ok"`, `"nodes":1`, `"findings":[]`)
 	stop(2)
-	await(5, "status", "WARNING: all data is available, but redundancy is reduced", "0 nodes", "silent node: n3")
+	await(5, "status", "WARNING: all data is available, but redundancy is reduced", "no further failure", "silent node: n3")
 	stop(1)
 	await(6, "status", "CRITICAL: reads and writes fail", "1 of 3 up", "not checked", "jobs and backups")
 }

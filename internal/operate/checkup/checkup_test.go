@@ -62,7 +62,7 @@ func TestSummary(t *testing.T) {
 	scrubbed := func(o *Observation, i int, ago time.Duration) { o.disk(i).Scrubbed = o.Time.Add(-ago).UnixNano() }
 	for want, change := range map[string]func(o *Observation){
 		"ok: |1 disk, 1 node or 1 machine|none running|no disk has finished": func(*Observation) {},
-		"warning: all data is available, but redundancy|0 disks|2 of 3 up":   func(o *Observation) { o.stop(0) },
+		"warning: all data is available, but redundancy|no further failure|2 of 3 up":   func(o *Observation) { o.stop(0) },
 		"critical: reads and writes fail|no further failure":                 func(o *Observation) { o.stop(0); o.stop(1) },
 		"critical: some objects cannot be read":                              func(o *Observation) { o.disk(0).LostRecords = 1 },
 		"critical: writes fail":                                              func(o *Observation) { o.disk(0).ReadOnly, o.disk(1).ReadOnly = "full", "full" },

@@ -31,8 +31,12 @@ func (s *Summary) Rows() []Row {
 }
 
 func (t *Tolerance) text(h Health) string {
-	if h == Critical {
-		return "no further failure"
+	weakest := ""
+	if t.Bucket != "" {
+		weakest = "; the weakest bucket is " + t.Bucket
+	}
+	if h == Critical || t.Disks == 0 && t.Nodes == 0 {
+		return "no further failure" + weakest
 	}
 	parts := []string{display.Plural(t.Disks, "disk"), display.Plural(t.Nodes, "node")}
 	if t.Machines != nil {
@@ -44,12 +48,9 @@ func (t *Tolerance) text(h Health) string {
 	last := len(parts) - 1
 	text := "the failure of " + strings.Join(parts[:last], ", ") + " or " + parts[last]
 	if t.Disks < t.Nodes {
-		text += "; nodes may share a disk"
+		text += " (shared disks)"
 	}
-	if t.Bucket != "" {
-		text += "; the weakest bucket is " + t.Bucket
-	}
-	return text
+	return text + weakest
 }
 
 func (s *Summary) dataText() string {
@@ -58,7 +59,7 @@ func (s *Summary) dataText() string {
 	}
 	c := &s.Capacity
 	text := fmt.Sprintf("%v in %s", display.Size(c.ContentBytes), display.Plural(int(c.Objects), "object"))
-	if c.Space != nil {
+	if c.Space != nil && s.Health != Critical {
 		text += fmt.Sprintf(", room for %v more", display.Size(c.Space.Free))
 	}
 	return text
