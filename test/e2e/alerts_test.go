@@ -143,8 +143,8 @@ func TestAlertsWithoutQuorum(t *testing.T) {
 
 	h.run(0, "", "alerts", "rm", "chat")
 	testwait.True(t, alertsPatience, "n3 to remove its copy", func() bool {
-		_, err := os.Stat(filepath.Join(c.dir, "n3", "alerts.json"))
-		return os.IsNotExist(err)
+		text, _ := os.ReadFile(filepath.Join(c.dir, "n3", "alerts.json"))
+		return string(text) == "[]"
 	})
 }
 

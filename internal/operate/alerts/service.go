@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -25,7 +24,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// FileName is the name of the file in a node's directory. The file exists only while the cluster has alerts.
+// FileName is the name of the file in a node's directory. A node creates the file when the cluster first has alerts.
 const FileName = "alerts.json"
 
 const (
@@ -189,24 +188,22 @@ func (s *Service) markChanged() {
 
 // keepFile writes the file whenever its content has changed. It has its own goroutine, because the disk may hang.
 func (s *Service) keepFile(ctx context.Context) {
-	var last []byte
-	failed := false
+	last, failed := []byte("[]"), false
+	if _, err := files.OS().Stat(s.File); err == nil {
+		last = nil
+	}
 	for ctx.Err() == nil {
 		select {
 		case <-s.changed:
 		case <-ctx.Done():
 		}
 		watches := s.allWatches()
-		var all []memory
+		all := []memory{}
 		for _, id := range slices.Sorted(maps.Keys(watches)) {
 			all = append(all, watches[id].recall())
 		}
 		text, err := json.Marshal(all)
-		switch {
-		case err != nil || bytes.Equal(text, last):
-		case len(all) == 0:
-			_ = os.Remove(s.File) // The file rarely exists. If it remains, the next start removes it.
-		default:
+		if err == nil && !bytes.Equal(text, last) {
 			err = files.OS().WriteSecret(s.File, text)
 		}
 		if err == nil {
