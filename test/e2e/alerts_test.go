@@ -148,6 +148,19 @@ func TestAlertsWithoutQuorum(t *testing.T) {
 	})
 }
 
+func TestAlertsReportHealing(t *testing.T) {
+	t.Parallel()
+	c, err := newCluster(filepath.Join(t.TempDir(), "cluster"), 4)
+	must(t, err)
+	c.endWith(t)
+	must(t, c.start())
+	h := startChat(t, c)
+	h.run(0, "", "healing", "set", "--disk-delay", "1s", "--node-delay", "5s", "--margin", "1")
+	must(t, c.kill("n4"))
+	h.await("PROBLEM silent node: n4", "HEALING ")
+	h.run(5, "1 disk vacant", "status")
+}
+
 func TestAlertsWithFullDisk(t *testing.T) {
 	t.Parallel()
 	disk := process.SmallDisk(t)

@@ -182,6 +182,13 @@ func checkOf(o *checkup.Observation, since time.Time) alerting.Check {
 			Key: clip(f.Key, maxField), Scope: f.Scope, Kind: string(f.Kind), Thing: clip(f.Thing, maxField), Why: clip(f.Why, maxField), Remedy: clip(f.Remedy, maxField),
 		})
 	}
+	if s.Healing != nil {
+		for _, a := range s.Healing.Actions {
+			if a.Time.After(since) {
+				c.Actions = append(c.Actions, alerting.Action{Epoch: uint64(a.Epoch), What: clip(a.What, maxField)})
+			}
+		}
+	}
 	return c
 }
 

@@ -61,17 +61,17 @@ func (o *Observation) text() string {
 func TestSummary(t *testing.T) {
 	scrubbed := func(o *Observation, i int, ago time.Duration) { o.disk(i).Scrubbed = o.Time.Add(-ago).UnixNano() }
 	for want, change := range map[string]func(o *Observation){
-		"ok: |1 disk, 1 node or 1 machine|none running|no disk has finished": func(*Observation) {},
-		"warning: all data is available, but redundancy|no further failure|2 of 3 up":   func(o *Observation) { o.stop(0) },
-		"critical: reads and writes fail|no further failure":                 func(o *Observation) { o.stop(0); o.stop(1) },
-		"critical: some objects cannot be read":                              func(o *Observation) { o.disk(0).LostRecords = 1 },
-		"critical: writes fail":                                              func(o *Observation) { o.disk(0).ReadOnly, o.disk(1).ReadOnly = "full", "full" },
-		"warning: some records are damaged|2 damaged records":                func(o *Observation) { o.disk(0).Damaged = 2 },
-		"warning: |found 1 problem":                                          func(o *Observation) { o.Nodes[0].Node.DenyError = "invalid" },
-		"warning: |not checked secrets":                                      func(o *Observation) { o.Records.results[0].err = errors.New("timeout") },
-		"ok: |not checked secrets (the credential":                           func(o *Observation) { o.Records.results[0].err = foci.Errorf(foci.Denied, "no") },
-		"1 disk not scrubbed yet, the others within the last 4 days":         func(o *Observation) { scrubbed(o, 0, time.Hour); scrubbed(o, 1, 73*time.Hour) },
-		"rebuilding 600 shards, about 5 minutes left":                        func(o *Observation) { o.disk(0).MissingShards, o.Figures.Rates.Shards = 600, 2 },
+		"ok: |1 disk, 1 node or 1 machine|none running|no disk has finished":          func(*Observation) {},
+		"warning: all data is available, but redundancy|no further failure|2 of 3 up": func(o *Observation) { o.stop(0) },
+		"critical: reads and writes fail|no further failure":                          func(o *Observation) { o.stop(0); o.stop(1) },
+		"critical: some objects cannot be read":                                       func(o *Observation) { o.disk(0).LostRecords = 1 },
+		"critical: writes fail":                                                       func(o *Observation) { o.disk(0).ReadOnly, o.disk(1).ReadOnly = "full", "full" },
+		"warning: some records are damaged|2 damaged records":                         func(o *Observation) { o.disk(0).Damaged = 2 },
+		"warning: |found 1 problem":                                                   func(o *Observation) { o.Nodes[0].Node.DenyError = "invalid" },
+		"warning: |not checked secrets":                                               func(o *Observation) { o.Records.results[0].err = errors.New("timeout") },
+		"ok: |not checked secrets (the credential":                                    func(o *Observation) { o.Records.results[0].err = foci.Errorf(foci.Denied, "no") },
+		"1 disk not scrubbed yet, the others within the last 4 days":                  func(o *Observation) { scrubbed(o, 0, time.Hour); scrubbed(o, 1, 73*time.Hour) },
+		"rebuilding 600 shards, about 5 minutes left":                                 func(o *Observation) { o.disk(0).MissingShards, o.Figures.Rates.Shards = 600, 2 },
 	} {
 		o := healthy(t)
 		change(o)
@@ -96,6 +96,19 @@ func TestBackupRow(t *testing.T) {
 		if got := (&Summary{Backups: backups}).backupText(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
+	}
+}
+
+func TestHealingRow(t *testing.T) {
+	h := &client.HealingStatus{
+		Available: true, HealingPolicy: client.HealingPolicy{Enabled: true},
+		Maintenance: []client.Maintenance{{Node: "n1", Remaining: time.Minute}, {Remaining: time.Hour}},
+		Backends:    []client.HealingBackend{{State: client.BackendVacant}, {State: client.BackendDraining}, {State: client.BackendVacant}},
+		Waits:       []client.HealingWait{{Reason: "no-room"}, {Reason: "delay", Node: "n2", Remaining: time.Hour}, {Reason: "delay", Node: "n3", Remaining: time.Second}},
+	}
+	want := "on; maintenance of the cluster for 60 minutes, and 1 more; 1 disk draining; 2 disks vacant; waits 1 second for n3; 1 problem on hold (see foci healing)"
+	if got := healingText(h); got != want {
+		t.Errorf("got  %q\nwant %q", got, want)
 	}
 }
 

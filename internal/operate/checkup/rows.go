@@ -1,11 +1,15 @@
 package checkup
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/core/healing"
 )
 
 // Row is one labeled line of a summary.
@@ -21,6 +25,7 @@ func (s *Summary) Rows() []Row {
 		{"data", s.dataText()},
 		{"disk space", s.Capacity.diskText()},
 		{"repairs", s.repairsText()},
+		{"healing", healingText(s.Healing)},
 		{"scrub", s.Scrub.text()},
 		{"backup", s.backupText()},
 	}
@@ -91,6 +96,43 @@ func (s *Summary) repairsText() string {
 	}
 	if len(parts) == 0 {
 		return "none running"
+	}
+	return strings.Join(parts, "; ")
+}
+
+// healingText names the settings, the maintenance that ends last, the work, and the delay that ends first.
+func healingText(h *client.HealingStatus) string {
+	switch {
+	case h == nil:
+		return "unknown"
+	case !h.Available:
+		return "off until foci upgrade finalize and foci healing on"
+	}
+	parts := []string{"off"}
+	if h.Enabled && h.Error != "" {
+		parts[0] = "on, but unable to act (see foci healing)"
+	} else if h.Enabled {
+		parts[0] = "on"
+	}
+	if len(h.Maintenance) > 0 {
+		m := slices.MaxFunc(h.Maintenance, func(a, b client.Maintenance) int { return cmp.Compare(a.Remaining, b.Remaining) })
+		parts = append(parts, "maintenance of "+cmp.Or(m.Node, "the cluster")+" for "+roughly(m.Remaining))
+		if others := len(h.Maintenance) - 1; others > 0 {
+			parts[len(parts)-1] += fmt.Sprintf(", and %d more", others)
+		}
+	}
+	for _, state := range []string{client.BackendDraining, client.BackendReturning, client.BackendVacant} {
+		if n := len(slices.DeleteFunc(slices.Clone(h.Backends), func(b client.HealingBackend) bool { return b.State != state })); n > 0 {
+			parts = append(parts, display.Plural(n, "disk")+" "+state)
+		}
+	}
+	delays := slices.DeleteFunc(slices.Clone(h.Waits), func(w client.HealingWait) bool { return healing.Reason(w.Reason) != healing.Delay })
+	if len(delays) > 0 {
+		w := slices.MinFunc(delays, func(a, b client.HealingWait) int { return cmp.Compare(a.Remaining, b.Remaining) })
+		parts = append(parts, "waits "+roughly(w.Remaining)+" for "+w.Node)
+	}
+	if others := len(h.Waits) - len(delays); others > 0 {
+		parts = append(parts, display.Plural(others, "problem")+" on hold (see foci healing)")
 	}
 	return strings.Join(parts, "; ")
 }

@@ -37,6 +37,8 @@ type Summary struct {
 	Capacity  Capacity  `json:"capacity"`
 	Repairs   []Repair  `json:"repairs"`
 	Scrub     Scrub     `json:"scrub"`
+	// Healing is nil if the state of healing could not be read.
+	Healing *client.HealingStatus `json:"healing"`
 	// Backups has an entry for each backup schedule. It is nil if the schedules could not be read.
 	Backups  []backupplan.Report `json:"backups"`
 	Findings []Finding           `json:"findings"`
@@ -92,7 +94,7 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 	s := &Summary{
 		Cluster: o.Snapshot.Cluster, Epoch: o.Snapshot.Epoch, Tolerates: Tolerance{Disks: t.Disks, Nodes: t.Nodes, Bucket: safety.Bucket},
 		Nodes: o.countUp(o.Snapshot.NodeIDs()), Keepers: o.countUp(o.Snapshot.KeeperIDs()), Disks: Count{safety.Working, safety.Disks},
-		Capacity: o.capacity(), Repairs: o.repairs(), Scrub: o.scrub(),
+		Capacity: o.capacity(), Repairs: o.repairs(), Scrub: o.scrub(), Healing: o.Records.healing,
 		Findings: append([]Finding{}, d.Findings...), Skipped: append([]Skipped{}, d.Skipped...),
 	}
 	if o.Records.errOf(jobsCheck) == nil {
