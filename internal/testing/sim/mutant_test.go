@@ -177,6 +177,7 @@ var caughtBy = map[Mutant]uint64{
 
 var allMutants = slices.Concat(
 	Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, RefillMutants, ForwardMutants, FeedMutants,
+	HealingMutants,
 )
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -274,6 +275,8 @@ func firstSeedFor(v Mutant) uint64 {
 		return Forwards
 	case slices.Contains(FeedMutants, v):
 		return max(Feeds, known)
+	case slices.Contains(HealingMutants, v):
+		return max(Heals, known)
 	case slices.Contains(RegroupMutants, v):
 		return max(Regroups, known)
 	}
