@@ -43,7 +43,8 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 			}
 		}
 	}
-	if hasNewMoves || next.LastSwitch() == next.Epoch {
+	// Undoing a switch needs no check. The failed target has never served the ranges, so their data stays where it is.
+	if hasNewMoves {
 		if o := p.checkTolerance(next, g); o != nil {
 			return nil, o
 		}

@@ -46,7 +46,7 @@ func (ed HealingEditor) Drain(id foci.BackendID, f Failure, room Room, preempt b
 		}
 		kind := Move{Group: b.Group, Healing: true}
 		if mutant.On(mutant.HealingDisownsEarly) && f.Cause != DiskFailing {
-			defer next.markCopiesLost(id)
+			defer func() { next.markCopiesLost(id) }()
 			next.switchWholeRing()
 			kind.Switched = next.Epoch
 		}
