@@ -173,6 +173,16 @@ var caughtBy = map[Mutant]uint64{
 	MergingDrained:        Feeds + Regroups + Swaps + 344,
 	DestructionUnreported: Feeds + Voids + 862,
 	FormerOwnersIgnored:   Feeds + 275,
+
+	HealingAcceptsLoss:     Heals + Voids + 7,
+	HealingLowersTolerance: Heals + Fences + 5,
+	HealingWithoutSources:  Heals + Codes + 17,
+	HealingIgnoresOneGroup: Heals + Fences + 53,
+	HealingDisownsEarly:    Heals + Codes + 4,
+	HealingFillsDisk:       Heals + Codes + 1,
+	HealingDuringOutage:    Heals + Codes + 20,
+	HealingBreaksQuorum:    Heals + Regroups + Swaps + 6,
+	HealingWaitsSilently:   Heals + Swaps + 2,
 }
 
 var allMutants = slices.Concat(
