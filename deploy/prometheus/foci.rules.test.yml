@@ -177,3 +177,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "No node can read the status of mirrors and notification rules. Run foci jobs."}
+  - interval: 1m
+    input_series:
+      - {series: 'foci_healing_waits{instance="a", reason="delay"}', values: '1x30 0x30'}
+      - {series: 'foci_healing_waits{instance="a", reason="no-room"}', values: '0x30 1x30'}
+    alert_rule_test:
+      - {alertname: FociHealingBlocked, eval_time: 30m}
+      - eval_time: 50m
+        alertname: FociHealingBlocked
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "Automatic healing cannot rebuild a failed disk or node. Run foci healing."}

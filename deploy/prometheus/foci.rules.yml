@@ -120,6 +120,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Nodes are using different layout epochs: at least one node is not receiving layout updates from the others."
+      - alert: FociHealingBlocked
+        expr: sum by (job) (foci_healing_waits{reason!~"delay|settling|busy|maintenance|no-disk"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Automatic healing cannot rebuild a failed disk or node. Run foci healing."
       - alert: FociGroupChangeStuck
         expr: foci_backend_group_change_stuck == 1
         for: 15m

@@ -90,6 +90,9 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 
 	doubtAdvice: TestObjectInDoubtAsAdvised,
 	blankAdvice: TestBlankDiskWaitsForHealing,
+
+	removeVacantAdvice: TestHealingRebuildsAFailedDisk,
+	removeDeadAdvice:   TestHealingWaitsForMaintenance,
 }
 
 func loseTwoDisks(c *faultyCluster) {
