@@ -25,7 +25,7 @@ type remedyTest struct {
 	fault func(*faultyCluster)
 	// advice holds one excerpt of the remedy for each command to run. Each excerpt ends with the command's name.
 	advice []string
-	// nodesStayDown allows findings about silent nodes after the remedy.
+	// nodesStayDown allows findings about silent nodes and their healing after the remedy.
 	nodesStayDown bool
 }
 
@@ -174,7 +174,9 @@ func (test remedyTest) run(t *testing.T) {
 	}
 	c.awaitMoves()
 	awaitFindings(t, "the finding to go away", func(found []doctor.Finding) bool {
-		return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind != doctor.Silent || !test.nodesStayDown })
+		return !slices.ContainsFunc(found, func(f doctor.Finding) bool {
+			return f.Kind != doctor.Silent && f.Kind != doctor.HealingWaits || !test.nodesStayDown
+		})
 	}, "-R", c.Addrs[0])
 	if test.nodesStayDown {
 		return

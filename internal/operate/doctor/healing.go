@@ -15,8 +15,11 @@ import (
 const HealingWaits Kind = "healing"
 
 // Healing returns a finding for each wait of healing that needs an operator. The waits that have one cause in the whole
-// cluster share a finding.
+// cluster share a finding. The waits do not matter while the keepers have no leader, which [Health] reports.
 func Healing(s *client.HealingStatus, nodes []client.NodeStatus) (found []Finding) {
+	if s.Decider == "" {
+		return nil
+	}
 	for _, w := range s.Waits {
 		f := Finding{HealingWaits, w.Node, w.Why, w.Remedy}
 		if !w.Backend.IsZero() {
