@@ -166,14 +166,20 @@ func (bs *backendSet) checkRefused(ctx context.Context, id foci.BackendID) {
 	if r = bs.refusal(id); r.why == nil || r.opening != nil || bs.running.Err() != nil {
 		return
 	}
-	if f != diskhealth.Usable {
-		s.use(func(h *diskhealth.History, _ time.Duration) { h.Absent() })
+	isDue := true
+	s.use(func(h *diskhealth.History, now time.Duration) {
+		switch {
+		case f == diskhealth.Usable, f.IsProven() && r.isFailure: // Each offer after a failed creation costs an epoch.
+			isDue = h.TryOpen(now, bs.checkInterval())
+		case !f.IsProven():
+			h.Absent()
+		}
+	})
+	switch {
+	case !isDue:
+	case f != diskhealth.Usable:
 		bs.updateRefusal(id, r, refusalOf(id, r.dir, v, f))
-		return
-	}
-	var isDue bool
-	s.use(func(h *diskhealth.History, now time.Duration) { isDue = h.TryOpen(now, bs.checkInterval()) })
-	if isDue && bs.newest.Backend(id) != nil {
+	case bs.newest.Backend(id) != nil:
 		bs.openAgain(id, r, foci.Birth{})
 	}
 }

@@ -52,8 +52,11 @@ func (h *History) IOError(now time.Duration, file string) {
 }
 
 // Damage records that a read has found wrong bytes in a segment. Do not report a record that was damaged when it arrived.
+// Damage during a burst of I/O errors belongs to that burst, because every segment of a disconnected disk is unreadable.
 func (h *History) Damage(now time.Duration, segment uint64) {
-	remember(&h.damaged, segment, now, MaxDamagedSegments)
+	if now >= h.quietUntil {
+		remember(&h.damaged, segment, now, MaxDamagedSegments)
+	}
 }
 
 // remember adds a fault unless its key is known, and reports whether it did. It keeps only the newest limit faults.

@@ -16,8 +16,8 @@ func outage(h *History, now time.Duration) {
 
 func TestFailing(t *testing.T) {
 	oneSector := func(h *History, now time.Duration, _ int) {
-		h.IOError(now, "segment")
 		h.Damage(now, 1)
+		h.IOError(now, "segment")
 	}
 	newFile := func(h *History, now time.Duration, i int) { h.IOError(now, fmt.Sprint(i)) }
 	newSegment := func(h *History, now time.Duration, i int) { h.Damage(now, uint64(i)) }
@@ -34,6 +34,7 @@ func TestFailing(t *testing.T) {
 	}{
 		{"one bad sector", oneSector, time.Hour, 0},
 		{"one burst of errors", newFile, time.Millisecond, 0},
+		{"scrub of a disconnected disk", func(h *History, now time.Duration, i int) { newFile(h, now, i); newSegment(h, now, i) }, time.Millisecond, 0},
 		{"errors in many files", newFile, time.Hour, MaxBadFiles},
 		{"rare errors", newFile, 2 * 24 * time.Hour, 0},
 		{"damage in many segments", newSegment, time.Millisecond, MaxDamagedSegments},
