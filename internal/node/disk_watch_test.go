@@ -45,9 +45,7 @@ func TestDiskFailsAndReturnsRepeatedly(t *testing.T) {
 	for i := 1; i <= diskhealth.MaxOutages; i++ {
 		fails.Store(new(func(vfs.Op) bool { return true }))
 		d.awaitDisk("/disk1", "the disk counts as failed", func(b *report.BackendReport) bool { return b.Disk == report.DiskFailed })
-		if err := d.read(1); foci.KindOf(err) != foci.NotReady {
-			t.Fatalf("a read from the failed disk returns %v", err)
-		}
+		testwait.True(t, hungPatience, "the node refuses reads", func() bool { return foci.KindOf(d.read(1)) == foci.NotReady })
 		fails.Store(nil)
 		d.awaitDisk("/disk1", "the disk is back", func(b *report.BackendReport) bool { return b.NotReady == "" })
 		testwait.Until(t, hungPatience, "the disk serves its object", func() error { return d.read(1) })

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -72,9 +73,10 @@ func TestBlankDiskIsRefilled(t *testing.T) {
 	c.insert(c.newDisk())
 	testwait.True(t, time.Minute, "the refill to start", func() bool { return !c.birth().IsZero() })
 	refilled := c.birth()
-	c.foci("backend refill --yes " + c.backend(2))
-	c.Nodes[2].SetRates(0, 0, 0)
-	c.foci("backend refill --yes --wait " + c.backend(2))
+	if out := c.foci("backend refill --yes " + c.backend(2)); !strings.Contains(out, "other groups") {
+		t.Errorf("the command has not joined the refill:\n%s", out)
+	}
+	c.restart(func() {}) // The restart lifts the rate limit.
 	c.awaitServed(c.written)
 	c.foci("backend refill --yes --wait " + c.backend(2))
 	if b := c.report(); c.birth() != refilled || b.IndexDir == "" || b.MountPoint != c.point {
