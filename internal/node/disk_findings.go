@@ -89,7 +89,7 @@ func refusalOf(id foci.BackendID, dir string, v *diskwatch.View, f diskhealth.Fi
 		r.state, why.Msg = report.DiskEmptied, "the disk of backend "+id.String()+" has returned after its data was rebuilt on other disks, and has been emptied"
 		why.Fix = "wait until healing takes the disk back, or run " + refill
 	case f.IsEmpty():
-		r.state, why.Msg = report.DiskEmpty, heldAnd(id, v)+"; the node does not refill it by itself, because "+doubtOf(v, f)
+		r.state, why.Msg = report.DiskEmpty, heldAnd(id, v)+" (it is not refilled automatically, because "+doubtOf(v, f)+")"
 		why.Fix = "if the backend's disk is lost, " + refill + " fills the directory from the other groups; otherwise mount that disk" + reopens
 	default:
 		r.state, why.Msg, why.Fix = report.DiskMissing, "the directory is not empty any more", "wait until the node has opened the backend"
