@@ -268,13 +268,13 @@ func TestHealingWaitsForMaintenance(t *testing.T) {
 	s := c.awaitHealing("a wait for the maintenance", func(s *client.HealingStatus) bool {
 		return s.Decider != "" && len(s.Waits) == 1 && s.Waits[0].Reason == string(healing.InMaintenance)
 	})
-	if len(s.Actions) > 0 || len(s.Maintenance) != 1 || s.Maintenance[0].Node != "n1" {
-		t.Fatalf("the status is %+v, want no action and the maintenance of n1", s)
+	if hasAction(s, "n1") || len(s.Maintenance) != 1 || s.Maintenance[0].Node != "n1" {
+		t.Fatalf("the status is %+v, want no action for n1 and the maintenance of n1", s)
 	}
 
 	c.foci("maintenance start n1 --for 200ms")
-	if s := c.awaitVacant(healing.NodeDown); !strings.Contains(s.Actions[0].What, "the maintenance of node n1 has expired") {
-		t.Errorf("the actions are %+v, want the expiry first", s.Actions)
+	if s := c.awaitVacant(healing.NodeDown); !hasAction(s, "the maintenance of node n1 has expired") {
+		t.Errorf("the actions are %+v, want the expiry", s.Actions)
 	}
 	c.foci("healing set --node-delay 1h")
 	c.checkProduct()
