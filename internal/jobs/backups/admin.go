@@ -6,11 +6,13 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/backup"
+	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/backup/s3repo"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/destination"
@@ -39,7 +41,7 @@ func (a Admin) Add(ctx context.Context, name string, interval time.Duration, spe
 		return j, err
 	}
 	defer store.S3.Close()
-	if err := a.probe(ctx, store); err != nil {
+	if err := a.probe(ctx, store, at); err != nil {
 		return j, err
 	}
 	return a.Create(ctx, j, nil)
@@ -59,7 +61,7 @@ func (a Admin) setSpec(ctx context.Context, j *job.Job, spec *backupplan.Spec) (
 
 // probe tries each kind of request that a schedule needs. It also refuses a repository in this cluster, which would be lost
 // with the cluster, and which each backup would store again.
-func (a Admin) probe(ctx context.Context, store *s3repo.Store) (err error) {
+func (a Admin) probe(ctx context.Context, store repo.Store, at s3repo.Location) (err error) {
 	const dir = "probes"
 	name := dir + "/" + rand.Text()
 	content := []byte("foci backups schedule add has written this file as a test. It can be deleted.\n")
@@ -67,8 +69,11 @@ func (a Admin) probe(ctx context.Context, store *s3repo.Store) (err error) {
 		return err
 	}
 	defer func() { err = cmp.Or(err, store.Delete(ctx, name)) }()
-	if _, err := a.Session.Stat(ctx, foci.Name{Bucket: store.Bucket, Key: store.Prefix + name}); err == nil {
+	switch _, err := a.Session.Stat(ctx, foci.Name{Bucket: at.Bucket, Key: at.Prefix + name}); {
+	case err == nil:
 		return &foci.Error{Kind: foci.Invalid, Where: store.String(), Msg: "the repository is in this cluster, so it would be lost with the cluster", Fix: "choose a destination that leads to another store"}
+	case foci.KindOf(err) != foci.NotFound && foci.KindOf(err) != foci.Invalid: // Another store may allow other names.
+		return fmt.Errorf("cannot check that the repository is outside this cluster: %w", err)
 	}
 	read, err := store.Get(ctx, name, 0, int64(len(content)))
 	if err != nil {

@@ -1,13 +1,17 @@
 package backups
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,10 +21,12 @@ import (
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/backup/s3repo"
 	"github.com/foci-store/foci/internal/core/schedule"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -48,14 +54,18 @@ type rig struct {
 
 var errFull = errors.New("the destination is full")
 
-func newRig(t *testing.T, level feature.Level) *rig {
-	t.Parallel()
+func startCluster(t *testing.T, level feature.Level) *client.Client {
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: &level})
 	must(t, err)
 	cl, err := client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Timeout: 5 * time.Minute})
 	must(t, err)
 	t.Cleanup(func() { must(t, errors.Join(cl.Close(), c.Close())) })
-	r := &rig{t: t, client: cl, dir: t.TempDir(), spec: backupplan.Spec{Repository: "dest://far/backups", Keep: schedule.Retention{Last: 1}, VerifyRuns: 1}}
+	return cl
+}
+
+func newRig(t *testing.T, level feature.Level) *rig {
+	t.Parallel()
+	r := &rig{t: t, client: startCluster(t, level), dir: t.TempDir(), spec: backupplan.Spec{Repository: "dest://far/backups", Keep: schedule.Retention{Last: 1}, VerifyRuns: 1}}
 	r.Store = repo.Directory(r.dir)
 	r.write("books", "first", "the first object")
 	return r
@@ -208,6 +218,101 @@ func TestNothingExpiresWhileDamageCannotBeMarked(t *testing.T) {
 	r.refused.Store(nil)
 	r.want(0, r.mustRound().Backup)
 	must(t, r.verifyNewest())
+}
+
+func TestNoBackupDuringARestore(t *testing.T) {
+	r := newRig(t, feature.Newest)
+	r.write(rights.Restoring.Bucket, rights.Restoring.Key, "{}")
+	if _, err := r.round(); foci.KindOf(err) != foci.Busy {
+		t.Errorf("got %v, want Busy", err)
+	}
+	r.want(0)
+}
+
+// The backup expires after a restore has opened it.
+func TestRestoreOfAnExpiredBackupNamesTheCause(t *testing.T) {
+	r := newRig(t, feature.Newest)
+	from, err := backup.OpenRepository(t.Context(), r, r.mustRound().Backup)
+	must(t, err)
+	_, err = r.client.Session(client.SessionOptions{}).Remove(t.Context(), foci.Name{Bucket: "books", Key: "first"})
+	must(t, err)
+	r.mustRound()
+	report, err := backup.RestorePart(t.Context(), r.client, from, backup.Request{Selection: backup.Selection{Bucket: "books"}}, backup.Options{})
+	if err == nil || !strings.Contains(strings.Join(report.Warnings, "\n"), "was removed during the restore") {
+		t.Errorf("got %+v, %v", report, err)
+	}
+}
+
+// An operator defines jobs during a restore. The restore must still bring back the schedule.
+func TestRestoreKeepsNewJobs(t *testing.T) {
+	r, ctx := newRig(t, feature.Newest), t.Context()
+	define := func(c *client.Client, kind job.Kind, names ...string) {
+		for _, name := range names {
+			_, err := job.Store{Session: c.Session(client.SessionOptions{})}.Create(ctx, job.Job{Name: name, Kind: kind, Destination: "far", Interval: time.Hour}, nil)
+			if err != nil {
+				t.Error(err)
+			}
+		}
+	}
+	define(r.client, job.Backup, "daily", "taken")
+	to := startCluster(t, feature.Newest)
+	s := to.Session(client.SessionOptions{})
+	var once sync.Once
+	from, err := backup.OpenRepository(ctx, readHook{r, func() {
+		if _, err := s.Stat(ctx, rights.Restoring); err == nil {
+			once.Do(func() { define(to, job.Alerts, "alerts", "taken") })
+		}
+	}}, r.mustRound().Backup)
+	must(t, err)
+	report, err := backup.RestoreFrom(ctx, to, from, backup.Options{})
+	must(t, err)
+	jobs, err := job.Store{Session: s}.List(ctx)
+	must(t, err)
+	var got []string
+	for _, j := range jobs {
+		got = append(got, fmt.Sprintf("%s %s %t", j.Name, j.Kind, j.Paused))
+	}
+	want := []string{"alerts alerts false", "daily backup true", "taken alerts false"}
+	if !slices.Equal(got, want) || !strings.Contains(strings.Join(report.Warnings, "\n"), "job taken") {
+		t.Errorf("got the jobs %q and the warnings %q, want %q and a warning", got, report.Warnings, want)
+	}
+}
+
+// readHook calls a function before each read.
+type readHook struct {
+	repo.Store
+	before func()
+}
+
+func (h readHook) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	h.before()
+	return h.Store.Get(ctx, name, offset, length)
+}
+
+// ownStore stands in for a gateway, which keeps its objects in a cluster.
+type ownStore struct {
+	repo.Store
+	session *client.Session
+	at      s3repo.Location
+}
+
+func (s ownStore) Put(ctx context.Context, name string, data []byte) error {
+	_, err := s.session.Put(ctx, foci.Name{Bucket: s.at.Bucket, Key: s.at.Prefix + name}, bytes.NewReader(data), int64(len(data)), client.PutOptions{})
+	return cmp.Or(err, s.Store.Put(ctx, name, data))
+}
+
+func TestProbeRefusesTheClusterItself(t *testing.T) {
+	r := newRig(t, feature.Newest)
+	admin := Admin{job.Store{Session: r.client.Session(client.SessionOptions{})}}
+	at := s3repo.Location{Destination: "far", Bucket: "books", Prefix: "site/"}
+	must(t, admin.probe(t.Context(), r, at))
+	if err := admin.probe(t.Context(), ownStore{r, admin.Session, at}, at); err == nil || !strings.Contains(err.Error(), "is in this cluster") {
+		t.Errorf("a repository in the cluster gives %v", err)
+	}
+	must(t, r.client.Close())
+	if err := admin.probe(t.Context(), r, at); err == nil || !strings.Contains(err.Error(), "cannot check") {
+		t.Errorf("a cluster that cannot be read gives %v", err)
+	}
 }
 
 func TestScheduleNeedsLevel4(t *testing.T) {

@@ -123,6 +123,26 @@ func (s Store) Create(ctx context.Context, j Job, check func(others []Job) error
 	return j, err
 }
 
+// AddRestored adds the missing jobs from a result of [Restored]. It returns the names that already belong to other jobs.
+func (s Store) AddRestored(ctx context.Context, restored []byte) (skipped []string, err error) {
+	jobs, err := parseDefinitions(restored)
+	if err != nil {
+		return nil, err
+	}
+	err = s.edit(ctx, func(all []Job) ([]Job, error) {
+		skipped = nil
+		for _, j := range jobs {
+			if i, err := find(all, j.Name); err != nil {
+				all = append(all, j)
+			} else if all[i].ID != j.ID {
+				skipped = append(skipped, j.Name)
+			}
+		}
+		return all, nil
+	})
+	return skipped, err
+}
+
 // prepare validates a new job, and sets the fields that belong to the store.
 func (s Store) prepare(ctx context.Context, j *Job) (err error) {
 	if err := j.Validate(); err != nil {
