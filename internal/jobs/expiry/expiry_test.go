@@ -90,6 +90,7 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 		t.Fatalf("after the first node, %v have yet to expire; want z", got)
 	}
 
+	stopped := time.Now()
 	must(t, put(foci.Name{Bucket: "logs", Key: "b"}, "x"))
 	var second errgroup.Group
 	t.Cleanup(func() { must(t, second.Wait()) })
@@ -103,6 +104,9 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 	})
 	if got := expiring(); !slices.Equal(got, []string{"b"}) {
 		t.Errorf("after the second node, %v have yet to expire; want b, which is before the saved key", got)
+	}
+	if status, err := jobs.Status(t.Context(), "lifecycle"); err != nil || status.State.CursorTime.After(stopped) {
+		t.Errorf("the interval counts from %v, not from the beginning of the run: %v", status.State.CursorTime, err)
 	}
 }
 

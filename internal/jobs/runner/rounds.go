@@ -115,6 +115,9 @@ func (d *rounds) round(worker Periodic) error {
 	if d.finished(err, time.Now()); err != nil && !errors.Is(err, ErrSkipped) {
 		return err
 	}
+	if d.job.Kind == job.Lifecycle { // The call may have continued a run, whose interval counts from the run's beginning.
+		began = through
+	}
 	d.state.CursorTime, d.state.CompareSeen = began, asked
 	if through.After(d.state.Through) || d.state.Through.Sub(d.finishedAt) > maxSkew {
 		d.state.Through, d.state.Progressed = through, d.finishedAt
