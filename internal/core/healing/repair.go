@@ -159,7 +159,7 @@ func (s *step) resolveRecovery(b *Backend) {
 		if b.IsGivingUpAll || s.isSuspended(b, problem) {
 			return
 		}
-		if s.hasMoves(b) {
+		if s.mustAwaitMoves(b) {
 			s.wait(b, problem, &Obstacle{Reason: Busy, Text: "the running moves of its group must finish first"}, 0)
 			return
 		}
@@ -179,6 +179,14 @@ func (s *step) resolveRecovery(b *Backend) {
 // hasMoves reports whether any backend in the group of b is the target of a move.
 func (s *step) hasMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && o.Move != nil })
+}
+
+// mustAwaitMoves is like [step.hasMoves], but ignores the copying moves to targets that are overdue. Such a move may need b
+// as its new target, which b cannot be while it is draining.
+func (s *step) mustAwaitMoves(b *Backend) bool {
+	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
+		return o.Group == b.Group && o.Move != nil && (o.Move.IsSwitched || !s.isOverdue(o))
+	})
 }
 
 // hasLiveMoves is like [step.hasMoves], but ignores stalled moves, which have switched to a target that is overdue.
