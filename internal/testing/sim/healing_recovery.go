@@ -206,7 +206,19 @@ func (h *healingRun) supplyDisks() {
 		if !d.dead && !d.isBlank && v != nil && v.State == production.Vacant && v.Retired || d.isBroken {
 			h.mountBlank(d, 3*groupBytes)
 		}
+		if h.blocksRefill(d) {
+			edited, _ := h.newest().full.EditMoves().CancelMove(d.backend)
+			h.commit(edited, "canceled removal", d)
+		}
 	}
+}
+
+// blocksRefill reports whether an operator's removal keeps a blank disk from being refilled. The refill would switch the
+// removal's move, which invariant 6 forbids for a bucket on two groups. The operator must then cancel the move.
+func (h *healingRun) blocksRefill(d *drive) bool {
+	m := h.newest().full.MoveTo(d.backend)
+	return d.isBlank && h.smallestSet() < 3 && m != nil && !m.Healing && m.Switched == 0 &&
+		slices.ContainsFunc(m.TokenRanges, func(a production.TokenRange) bool { return h.driveOf(a.Owner).wasRemoved })
 }
 
 // isComplete reports whether all disks serve, and all changes and maintenance entries have ended.

@@ -362,7 +362,8 @@ func (c *cluster) verify() error {
 	if c.fenced || c.versioned || c.codes { // these changes take more round trips
 		least /= 2
 	}
-	if r.Acked < least && c.ambush == nil { // ambushes may leave little time for other operations
+	// Ambushes may leave little time for other operations. With healing, a bucket on two groups may lack a quorum until the faults end.
+	if r.Acked < least && c.ambush == nil && c.healing == nil {
 		return fmt.Errorf("too little traffic: %d of %d operations acknowledged", r.Acked, r.Ops)
 	}
 	if err := check.Appends(c.unprunedHistory()); err != nil {
