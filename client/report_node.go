@@ -104,6 +104,11 @@ type BackendReport struct {
 	NotReady string         `json:"not_ready"`      // why the backend refuses requests; empty if it accepts them
 	Hung     bool           `json:"hung,omitempty"` // the disk does not respond; NotReady has the details
 
+	// ServiceTime is the median time that the disk has needed for one operation, without queueing, in the fastest of the last five
+	// minutes. BestServiceTime is the lowest value that the disk has kept for five minutes. Both are 0 for five minutes after a start.
+	ServiceTime     time.Duration `json:"service_time_ns,omitempty"`
+	BestServiceTime time.Duration `json:"best_service_time_ns,omitempty"`
+
 	Damaged    uint64  `json:"damaged"`          // records found to be damaged
 	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0 if no scrub has finished
 	ScrubPart  float64 `json:"scrub_part"`       // progress of the running scrub, 0 to 1

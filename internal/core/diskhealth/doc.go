@@ -23,4 +23,6 @@
 //  3. While the backend is closed, call TryOpen before each attempt to open it, and Absent if no attempt is possible.
 //  4. Call Opened when the backend is served, and start a new History for a new disk.
 //  5. Serialize all of these calls.
+//
+// A [Service] measures the speed of a disk that is not hung. Pass it the result of each End, and call Roll every [ServicePeriod].
 package diskhealth

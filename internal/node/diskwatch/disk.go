@@ -59,9 +59,13 @@ type Disk struct {
 type monitor struct {
 	mu      sync.Mutex
 	machine diskhealth.Machine // guarded by mu
+	service diskhealth.Service // guarded by mu
+	rolled  time.Duration      // rolled is when the service's period began. It is guarded by mu.
+	origin  time.Time          // origin is the zero of the monitor's clock.
 }
 
 func (m *monitor) Begin(c diskhealth.Call) diskhealth.Ticket {
+	c.Began = time.Since(m.origin)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.machine.Begin(c)
@@ -70,12 +74,16 @@ func (m *monitor) Begin(c diskhealth.Call) diskhealth.Ticket {
 func (m *monitor) End(t diskhealth.Ticket) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.machine.End(t)
+	m.service.Add(m.machine.End(t), time.Since(m.origin))
 }
 
 func (m *monitor) tick() diskhealth.Verdict {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if now := time.Since(m.origin); now-m.rolled >= diskhealth.ServicePeriod {
+		m.rolled = now
+		m.service.Roll()
+	}
 	return m.machine.Tick()
 }
 
@@ -88,6 +96,7 @@ func New(cfg Config) *Disk {
 	close(d.applied)
 	d.pin = vfs.NewPin(cfg.FS, cfg.Dir, d.noteError)
 	d.fs = vfs.Observe(d.pin, &d.monitor)
+	d.monitor.origin, d.index.origin = time.Now(), time.Now()
 	return d
 }
 
@@ -153,6 +162,13 @@ func (d *Disk) Refusal() error {
 		return e
 	}
 	return nil
+}
+
+// ServiceTime returns the present and the best time that the disk needs for one call; see [diskhealth.Service].
+func (d *Disk) ServiceTime() (present, best time.Duration) {
+	d.monitor.mu.Lock()
+	defer d.monitor.mu.Unlock()
+	return d.monitor.service.Time(), d.monitor.service.Best()
 }
 
 // Hangs returns how often the disk has been declared hung.

@@ -119,6 +119,7 @@ var (
 	backendReadOnly = gauge("backend_read_only", "1 if a backend rejects writes, for example because its disk is full.", "backend", "group")
 	backendNotReady = gauge("backend_not_ready", "1 if a backend is not ready to serve requests.", "backend", "group")
 	backendHung     = gauge("backend_disk_hung", "1 while a backend is out of quorum because its disk does not respond.", "backend", "group")
+	backendService  = gauge("backend_disk_service_seconds", "Median time that a backend's disk needs for one operation, without queueing, in the fastest of the last five minutes. It is 0 for five minutes after a start.", "backend", "group")
 	backendMoving   = gauge("backend_moving", "Rebalance state of a backend: 0 idle, 1 copying a token range that it will take over, 2 owning the range but still out of quorum for it.", "backend", "group")
 	backendMoved    = gauge("backend_moved_objects", "Objects that the backend has copied in the current range transfer. The count resets when the node restarts.", "backend", "group")
 
@@ -175,6 +176,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 		backendReadOnly.emit(out, number(b.ReadOnly != ""), labels...)
 		backendNotReady.emit(out, number(b.NotReady != ""), labels...)
 		backendHung.emit(out, number(b.Hung), labels...)
+		backendService.emit(out, b.ServiceTime.Seconds(), labels...)
 		state, moved := moveOf(s.Moves, b.ID)
 		backendMoving.emit(out, state, labels...)
 		backendMoved.emit(out, moved, labels...)

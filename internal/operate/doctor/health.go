@@ -40,6 +40,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.masterKeys(n)
 		e.files(n)
 	}
+	e.slowDisks(nodes)
 	e.stuckMoves(nodes, l)
 	e.stuckChange(l.GroupChange)
 	e.retention(nodes)
