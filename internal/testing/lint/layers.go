@@ -147,6 +147,7 @@ var layers = []layer{
 var sideways = map[string]string{
 	"internal/core/quorum -> internal/core/object":               "an object's history decides a void",
 	"internal/core/quorum -> internal/core/erasure":              "a plan includes the bucket's erasure coding",
+	"internal/core/operation -> internal/core/path":              "the outcome of a request is a latency sample",
 	"internal/core/operation -> internal/core/coded":             "the stories of an operation include a chunk that a node spreads",
 	"internal/core/digest -> internal/core/ring":                 "two backends compare the ranges that both own",
 	"internal/core/rangetransfer -> internal/core/ring":          "a transfer moves token ranges between members of the ring",
