@@ -156,6 +156,16 @@ func (h *hardDisk) work() (w diskWork, err error) {
 	return w, err
 }
 
+// slowDown makes the disk wait factor times as long as at its creation.
+func (h *hardDisk) slowDown(factor int) error {
+	f, err := os.OpenFile(filepath.Join(h.model(), "slowdown"), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(f, factor*h.slowdown)
+	return errors.Join(err, f.Close())
+}
+
 // release removes the mounts, the loop device and the model's process.
 func (h *hardDisk) release() error {
 	err := h.unmount()
