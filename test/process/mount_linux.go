@@ -62,6 +62,40 @@ func DropInheritedMounts() {
 	}
 }
 
+// ErrNoMounts reports that this process cannot create a mount namespace, or cannot use FUSE.
+var ErrNoMounts = errors.New("this test needs root, FUSE and a mount namespace")
+
+// RerunWithMounts builds foci, and runs this test binary again in a private mount namespace. The child process finds the
+// path of foci in the given environment variable, and must call [DropInheritedMounts]. The error matches [ErrNoMounts]
+// if the tests should be skipped, and is an [exec.ExitError] if they have failed.
+func RerunWithMounts(variable string) error {
+	if os.Geteuid() != 0 {
+		return ErrNoMounts
+	}
+	dev, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNoMounts, err)
+	}
+	dev.Close()
+	dir, err := os.MkdirTemp("", "foci-mount")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	built, err := Build(dir)
+	if err := errors.Join(err, os.Chmod(dir, 0o755)); err != nil {
+		return err
+	}
+	cmd := exec.Command(os.Args[0], os.Args[1:]...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), variable+"="+built), os.Stdout, os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
+	err = cmd.Run()
+	if errors.Is(err, os.ErrPermission) {
+		return fmt.Errorf("%w: %w", ErrNoMounts, err)
+	}
+	return err
+}
+
 // againWithMounts reruns the test in a child process with a private mount namespace.
 func againWithMounts(t *testing.T) {
 	t.Helper()

@@ -190,6 +190,7 @@ var sideways = map[string]string{
 	"test/mount -> test/process":                                 "system tests share process helpers",
 	"test/e2e -> test/*":                                         "system tests share process helpers and workloads",
 	"test/erasure -> test/*":                                     "system tests share process helpers and workloads",
+	"test/soak -> test/*":                                        "system tests share process helpers and workloads",
 	"test/lab -> test/process":                                   "system tests share process helpers",
 	"test/lab/upgrade -> test/*":                                 "system tests share process helpers and the lab",
 	"test/speed -> test/process":                                 "system tests share process helpers",
