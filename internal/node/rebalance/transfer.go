@@ -138,9 +138,25 @@ func (f *Filler) timeoutFor(o ring.Member) time.Duration {
 }
 
 // linked reports whether the link to an old owner's node is up.
-func (f *Filler) linked(o ring.Member) bool {
-	b := f.cfg.Host.Layout().Backend(o.Backend)
-	return b != nil && f.cfg.Host.Linked(b.Node)
+func (f *Filler) linked(o ring.Member) bool { return isLinked(f.cfg.Host, o) }
+
+func isLinked(h Host, o ring.Member) bool {
+	b := h.Layout().Backend(o.Backend)
+	return b != nil && h.Linked(b.Node)
+}
+
+// linkedFirst reorders old owners, and returns how many of them have a link. A request to any later owner may last until its
+// timeout, so callers ask those owners only if the others do not suffice.
+func linkedFirst(h Host, owners []ring.Member) (ordered []ring.Member, linked int) {
+	var others []ring.Member
+	for _, o := range owners {
+		if isLinked(h, o) {
+			ordered = append(ordered, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	return append(ordered, others...), len(ordered)
 }
 
 // propose commits the next layout. After a failure it pauses, because another layout may already
