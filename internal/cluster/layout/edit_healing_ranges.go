@@ -3,6 +3,7 @@ package layout
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"math"
 	"slices"
 
@@ -78,7 +79,11 @@ func (ed HealingEditor) Abandon(target foci.BackendID, f Failure, room Room) (*L
 		})
 		next.Moves = slices.DeleteFunc(next.Moves, func(m Move) bool { return m.To == target })
 		if old.Switched != 0 {
-			if err := next.undoSwitch(&old, room); err != nil {
+			var passedOn []TokenRange
+			if slices.ContainsFunc(old.TokenRanges, func(a TokenRange) bool { return a.Owner == target }) {
+				passedOn, orphans = orphans, nil // The receivers of the lost ranges cannot also have copying moves.
+			}
+			if err := next.undoSwitch(&old, passedOn, room); err != nil {
 				return err
 			}
 		}
@@ -96,8 +101,12 @@ func (ed HealingEditor) Abandon(target foci.BackendID, f Failure, room Room) (*L
 //
 // The target has never served the ranges, and each old owner has kept its data. An old owner therefore gets its ranges
 // back without a move, like a replica that was down for a while. Ranges whose old copy is lost go to other backends,
-// which fill them from the other groups.
-func (next draft) undoSwitch(old *Move, room Room) error {
+// which fill them from the other groups. The ranges in passedOn join those moves, and keep their old owners as sources.
+func (next draft) undoSwitch(old *Move, passedOn []TokenRange, room Room) error {
+	room = maps.Clone(room)
+	for _, a := range passedOn {
+		delete(room, a.Owner)
+	}
 	moved := ringRanges(old.TokenRanges)
 	lost := slices.DeleteFunc(slices.Clone(old.TokenRanges), func(a TokenRange) bool { return a.Owner != old.To })
 	next.dropCopies(func(m *Move, a TokenRange) bool {
@@ -123,12 +132,14 @@ func (next draft) undoSwitch(old *Move, room Room) error {
 	next.setPoints(group, index)
 	kind := Move{Group: old.Group, Switched: next.Epoch, Healing: old.Healing}
 	gains := make(map[foci.BackendID][]TokenRange)
-	if err := next.divide(lost, kind, room, gains); err != nil {
+	if err := next.divide(append(lost, passedOn...), kind, room, gains); err != nil {
 		return err
 	}
 	for to, tokenRanges := range gains {
 		for i := range tokenRanges {
-			tokenRanges[i].Owner = to
+			if tokenRanges[i].Owner == old.To {
+				tokenRanges[i].Owner = to
+			}
 		}
 	}
 	next.recordSwitch(next.Epoch, old.TokenRanges)
