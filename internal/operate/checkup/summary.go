@@ -125,7 +125,7 @@ func (o *Observation) verdict(s *Summary, safety *topology.Safety) (Health, stri
 	case safety.Access == topology.Unwritable:
 		return Critical, "writes fail in " + subject + ", because too many disks are full or down"
 	case slices.ContainsFunc(all, func(b *client.BackendReport) bool { return b.Damaged > 0 || b.Unconfirmed > 0 }):
-		return Warning, "some records are damaged or in doubt, so redundancy is reduced"
+		return Warning, "some records are damaged or in doubt, and may be unreadable"
 	case safety.Reduced:
 		return Warning, "all data is available, but redundancy is reduced"
 	case len(s.Findings) > 0:

@@ -146,7 +146,9 @@ func (c *safetyCheck) tolerance(bucket string) layout.Tolerance {
 	h.Disks, h.Places = c.disks, c.places
 	var lacking []foci.BackendID
 	for id, has := range c.handicaps {
-		if c.damaged[id] || has&incomplete != 0 && c.Layout.SchemeOf(bucket) != nil {
+		// A damaged record may be one of the copies on which its write was acknowledged, and the other groups may lack it.
+		h.Failed[id] = h.Failed[id] || c.damaged[id]
+		if has&incomplete != 0 && c.Layout.SchemeOf(bucket) != nil {
 			lacking = append(lacking, id)
 		}
 	}

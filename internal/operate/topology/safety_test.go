@@ -26,6 +26,7 @@ func TestSafety(t *testing.T) {
 		{"two full disks", "123", func(f *fixture) { f.backend(0).ReadOnly, f.backend(1).ReadOnly = "full", "full" }, `1 "" 0 0 0 true`},
 		{"objects in doubt", "123", func(f *fixture) { f.backend(0).Unconfirmed = 1 }, `0 "" 0 0 0 true`},
 		{"in doubt and down", "123", func(f *fixture) { f.backend(0).Unconfirmed = 1; f.down(1) }, `2 "" 0 0 0 true`},
+		{"damage on one disk", "123", func(f *fixture) { f.backend(0).Damaged = 1 }, `0 "" 0 0 0 true`},
 		{"damage on two disks", "123", func(f *fixture) { f.backend(0).Damaged, f.backend(1).Damaged = 1, 1 }, `0 "" 0 0 0 true`},
 		{"crowded machine", "123", func(f *fixture) { f.Nodes[1].Node.Machine = "m0" }, `0 "" 1 1 0 false`},
 		{"unnamed machine", "123", func(f *fixture) { f.Nodes[1].Node.Machine = "" }, `0 "" 1 1 unknown false`},
