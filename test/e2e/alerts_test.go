@@ -117,6 +117,9 @@ func (h *chat) undelivered() (n int) {
 
 // The last node of three reports the outage, although it starts without a quorum and finds the webhook down.
 func TestAlertsWithoutQuorum(t *testing.T) {
+	if os.Getenv("FOCI_FULL") == "" {
+		t.Skip("the test waits about 100 s for timeouts; set FOCI_FULL=1")
+	}
 	t.Parallel()
 	c := startCluster(t)
 	h := startChat(t, c, "n3")
@@ -140,12 +143,6 @@ func TestAlertsWithoutQuorum(t *testing.T) {
 	must(t, c.serve("n2"))
 	h.await("ENDED outage: ", "ENDED silent node: n1", "ENDED silent node: n2")
 	h.awaitDelivery()
-
-	h.run(0, "", "alerts", "rm", "chat")
-	testwait.True(t, alertsPatience, "n3 to remove its copy", func() bool {
-		text, _ := os.ReadFile(filepath.Join(c.dir, "n3", "alerts.json"))
-		return string(text) == "[]"
-	})
 }
 
 func TestAlertsReportHealing(t *testing.T) {
@@ -154,11 +151,19 @@ func TestAlertsReportHealing(t *testing.T) {
 	must(t, err)
 	c.endWith(t)
 	must(t, c.start())
-	h := startChat(t, c)
+	h := startChat(t, c, "n3")
 	h.run(0, "", "healing", "set", "--disk-delay", "1s", "--node-delay", "5s", "--margin", "1")
 	must(t, c.kill("n4"))
 	h.await("PROBLEM silent node: n4", "HEALING ")
 	h.run(5, "1 disk vacant", "status")
+
+	h.run(0, "", "jobs", "pause", "alerts-chat")
+	h.run(1, "foci jobs resume alerts-chat", "alerts", "add", "chat")
+	h.run(0, "", "alerts", "rm", "chat")
+	testwait.True(t, alertsPatience, "n3 to remove its copy", func() bool {
+		text, _ := os.ReadFile(filepath.Join(c.dir, "n3", "alerts.json"))
+		return string(text) == "[]"
+	})
 }
 
 func TestAlertsWithFullDisk(t *testing.T) {

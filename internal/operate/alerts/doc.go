@@ -8,6 +8,6 @@
 //
 // # Goroutines and locks
 //
-// [Service.Run] polls the definitions, and has one goroutine for each alert and one that writes the file. The runner's
-// goroutines call the workers. The lock order is watch.turn, then watch.mu. Service.mu never nests.
+// [Service.Run] has one goroutine for each alert and one that writes the file. The runner's goroutines call
+// [Service.Define] and the workers. The lock order is watch.turn, then watch.mu. Service.mu never nests.
 package alerts

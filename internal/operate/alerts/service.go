@@ -2,6 +2,7 @@ package alerts
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -16,10 +17,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/base/wait"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/alerting"
 	"github.com/foci-store/foci/internal/jobs/runner"
-	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -28,7 +27,7 @@ import (
 const FileName = "alerts.json"
 
 const (
-	// pollInterval is the time between two looks at the definitions, and at the jobs for which the node would stand in.
+	// pollInterval is the time between two looks at the jobs for which the node would stand in.
 	pollInterval = 5 * time.Second
 	// refreshInterval is the greatest age of a node's copy of a destination or of a shared state.
 	refreshInterval = time.Minute
@@ -54,8 +53,9 @@ type Config struct {
 // Service is a node's part in the alerts.
 type Service struct {
 	Config
-	store   Store
-	changed chan struct{} // changed wakes the writer of the file.
+	store     Store
+	changed   chan struct{} // changed wakes the writer of the file.
+	redefined chan struct{} // redefined wakes Run.
 
 	mu      sync.Mutex // mu guards watches.
 	watches map[string]*watch
@@ -63,7 +63,10 @@ type Service struct {
 
 // NewService returns a service that knows the alerts of the node's last run.
 func NewService(c Config) *Service {
-	s := &Service{Config: c, store: Store{c.Client.Session(client.SessionOptions{})}, changed: make(chan struct{}, 1), watches: map[string]*watch{}}
+	s := &Service{
+		Config: c, store: Store{c.Client.Session(client.SessionOptions{})}, watches: map[string]*watch{},
+		changed: make(chan struct{}, 1), redefined: make(chan struct{}, 1),
+	}
 	text, err := files.ReadFile(files.OS(), c.File, maxFile)
 	var all []memory
 	if err == nil {
@@ -91,17 +94,21 @@ func parseFile(text []byte) (all []memory, err error) {
 	return all, nil
 }
 
-// watchOf returns the watch of a job, and updates its definition.
-func (s *Service) watchOf(j job.Job) *watch {
-	s.mu.Lock()
-	w := s.watches[j.ID]
-	if w == nil {
-		w = &watch{Service: s, id: j.ID, memory: memory{Job: j}}
-		s.watches[j.ID] = w
+// Define replaces the definitions. It is the function for [runner.Runner.Defined].
+func (s *Service) Define(jobs []job.Job) {
+	old, watches := s.allWatches(), map[string]*watch{}
+	for _, j := range jobs {
+		if j.Kind == job.Alerts {
+			w := cmp.Or(old[j.ID], &watch{Service: s, id: j.ID})
+			w.remember(func(m *memory) { m.Job = j })
+			watches[j.ID] = w
+		}
 	}
+	s.mu.Lock()
+	s.watches = watches
 	s.mu.Unlock()
-	w.remember(func(m *memory) { m.Job = j })
-	return w
+	wake(s.redefined)
+	wake(s.changed)
 }
 
 func (s *Service) allWatches() map[string]*watch {
@@ -110,26 +117,26 @@ func (s *Service) allWatches() map[string]*watch {
 	return maps.Clone(s.watches)
 }
 
-// Open implements [runner.Open].
+// Open implements [runner.Open]. It never changes a definition, because the job may have been paused or removed since
+// the runner decided to open it.
 func (s *Service) Open(ctx context.Context, env runner.Env) (runner.Worker, error) {
-	w := s.watchOf(env.Job)
-	if err := w.readDestination(ctx, env.Job); err != nil {
+	w := s.allWatches()[env.Job.ID]
+	if w == nil {
+		return nil, foci.Errorf(foci.NotFound, "the job has been removed")
+	}
+	if err := w.readDestination(ctx, w.recall().Job); err != nil {
 		return nil, err
 	}
 	return worker{w}, nil
 }
 
-// Run follows the definitions, and stands in for the jobs that cannot run, until ctx ends.
+// Run stands in for the jobs that cannot run, until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	written := make(chan struct{})
 	go func() { defer close(written); s.keepFile(ctx) }()
 	var running sync.WaitGroup
-	var version foci.Version
 	stops := map[*watch]context.CancelFunc{}
-	for ok := true; ok; ok = wait.For(ctx, pollInterval) {
-		if peer.Of(s.Client).Layout().Allows(feature.Autonomy) {
-			version = s.readDefinitions(ctx, version)
-		}
+	for ctx.Err() == nil {
 		watches := s.allWatches()
 		for w, stop := range stops {
 			if watches[w.id] != w {
@@ -144,6 +151,10 @@ func (s *Service) Run(ctx context.Context) {
 				running.Go(func() { w.standBy(ctx) })
 			}
 		}
+		select {
+		case <-s.redefined:
+		case <-ctx.Done():
+		}
 	}
 	running.Wait()
 	select {
@@ -152,36 +163,9 @@ func (s *Service) Run(ctx context.Context) {
 	}
 }
 
-// readDefinitions updates the watches unless the definitions still have the given version. It returns the version that
-// the watches have afterwards. After an error, the watches stay as they are.
-func (s *Service) readDefinitions(ctx context.Context, known foci.Version) foci.Version {
-	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
-	defer cancel()
-	obsolete := s.allWatches() // A watch that a worker adds from now on may belong to a newer definition.
-	info, err := s.store.Session.Stat(ctx, job.Definitions)
-	if err != nil && foci.KindOf(err) != foci.NotFound || info.Version == known && (!known.IsZero() || len(obsolete) == 0) {
-		return known
-	}
-	jobs, err := s.store.jobs().List(ctx)
-	if err != nil {
-		return known
-	}
-	for _, j := range jobs {
-		if j.Kind == job.Alerts {
-			s.watchOf(j)
-			delete(obsolete, j.ID)
-		}
-	}
-	s.mu.Lock()
-	maps.DeleteFunc(s.watches, func(id string, _ *watch) bool { return obsolete[id] != nil })
-	s.mu.Unlock()
-	s.markChanged()
-	return info.Version
-}
-
-func (s *Service) markChanged() {
+func wake(c chan<- struct{}) {
 	select {
-	case s.changed <- struct{}{}:
+	case c <- struct{}{}:
 	default:
 	}
 }

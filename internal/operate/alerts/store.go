@@ -36,7 +36,7 @@ func (s Store) states() table.Table[alerting.State] {
 	return t
 }
 
-// Add starts the alerts to a webhook, or changes their interval.
+// Add starts the alerts to a webhook, or changes their interval. It fails if the alerts are paused.
 func (s Store) Add(ctx context.Context, to string, interval time.Duration) error {
 	d, err := destination.NewStore(s.Session).Get(ctx, to)
 	if err != nil {
@@ -53,10 +53,17 @@ func (s Store) Add(ctx context.Context, to string, interval time.Duration) error
 		return err
 	}
 	_, err = s.jobs().Update(ctx, j.Name, func(old *job.Job) error {
+		if old.Paused {
+			return errPaused(old.Name)
+		}
 		old.Interval, old.DestinationCreated = interval, d.Created
 		return nil
 	})
 	return err
+}
+
+func errPaused(name string) error {
+	return &foci.Error{Kind: foci.PreconditionFailed, Where: "job " + name, Msg: "the job is paused", Fix: "run foci jobs resume " + name}
 }
 
 // get returns the job of a destination. It never returns another kind of job that has the same name.
@@ -120,7 +127,7 @@ func (s Store) Test(ctx context.Context, to string) error {
 		return err
 	}
 	if j.Paused {
-		return &foci.Error{Kind: foci.PreconditionFailed, Where: "job " + j.Name, Msg: "the job is paused", Fix: "run foci jobs resume " + j.Name}
+		return errPaused(j.Name)
 	}
 	m := alerting.Message{ID: rand.Text(), Time: time.Now().UnixNano(), Events: []alerting.Event{{Type: alerting.Test}}}
 	err = s.states().Update(ctx, j.ID, func(state *alerting.State, _ foci.Version) (table.Action, error) {
