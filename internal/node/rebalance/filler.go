@@ -180,6 +180,7 @@ func (f *Filler) work(ctx context.Context, w *filling) {
 		if m := l.MoveTo(id); m != nil {
 			if !filled {
 				log.Info("the backend starts taking over token ranges of its group")
+				f.expectSurplus(id)
 			}
 			filled = true
 			f.stage(ctx, w, l, m)
