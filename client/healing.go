@@ -50,7 +50,7 @@ type Maintenance struct {
 // These are the states of a backend that healing is working on.
 const (
 	BackendDraining  = "draining"  // The backend's data is being rebuilt on other disks, or is moving there.
-	BackendVacant    = "vacant"    // The backend stores nothing, and is taken back when it has a working disk.
+	BackendVacant    = "vacant"    // The backend stores nothing, and gets data again when it has a working disk.
 	BackendReturning = "returning" // The backend is receiving its share of the data again.
 )
 

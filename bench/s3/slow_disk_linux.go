@@ -136,7 +136,7 @@ func (r *slowDiskRun) latencies(ctx context.Context, folder string, set objectSe
 }
 
 // saturate gets distinct objects from many callers. It returns two cells of the table: the share of bytes that the disks have
-// read beyond usualBytes for each get, and the throughput. The objects' size is no basis for comparison, because the kernel reads ahead.
+// read beyond usualBytes for each get, and the throughput. The baseline is not the object size, because the kernel reads ahead.
 func (r *slowDiskRun) saturate(ctx context.Context, folder string, set objectSet, usualBytes float64) (string, error) {
 	err := r.onEachDisk(func(i int) error { return r.disks[i].slowDown(saturatedFactor) })
 	if err != nil {

@@ -72,7 +72,7 @@ func (c *cluster) pausedJobs(ctx context.Context, s *client.Session, began time.
 	return text, nil // Without those times, a failback after the restore only deletes less.
 }
 
-// restoreJobs stores the paused jobs. It keeps the jobs that the cluster has got since the restore began.
+// restoreJobs stores the paused jobs. It keeps any jobs that were defined after the restore began.
 func (r *restoring) restoreJobs(ctx context.Context) error {
 	if r.m.Jobs == nil {
 		return nil

@@ -143,7 +143,7 @@ func manifestOf(l *layout.Snapshot) (m repo.Manifest) {
 	return m
 }
 
-// CheckSelection fails unless the buckets can be the value of [Plan.Buckets].
+// CheckSelection fails unless the buckets are a valid value for [Plan.Buckets].
 func CheckSelection(ctx context.Context, s *client.Session, buckets []string) error {
 	for _, name := range buckets {
 		if strings.HasPrefix(name, rights.Reserved) {
@@ -166,8 +166,8 @@ func (b *updating) keepCheckpointing(ctx, running context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		// The commit waits for this write. Canceling it with running would let it reach the store after the commit.
-		// No commit follows the end of ctx.
+		// The commit waits for this write. The write uses ctx instead of running, because a canceled write could reach the
+		// store after the commit. If ctx ends, there is no commit.
 		if err := b.draft.Checkpoint(ctx); err != nil && foci.KindOf(err) == foci.Conflict {
 			return err
 		}

@@ -47,7 +47,7 @@ type opening struct {
 	indexMount string
 	// former is the refusal that the open replaces. It is the zero value for the first open, and for the move of an index.
 	former refusedBackend
-	// birth, if not zero, makes the open create the backend with this disk generation in the empty directory of former.
+	// birth, if not zero, is the disk generation with which to create the backend in the empty directory that former names.
 	birth foci.Birth
 	// avoid is the failure of the index device that made the node reopen the backend. It is nil for any other open.
 	avoid error

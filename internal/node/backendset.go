@@ -64,7 +64,7 @@ type refusedBackend struct {
 	mountID    string
 	free       uint64
 	birth      foci.Birth // birth is the disk generation that the node offers for an empty directory.
-	isSetAside bool       // isSetAside reports that an operator has had the directory emptied since the last look.
+	isSetAside bool       // isSetAside reports that an operator's command has emptied the directory since the last look.
 }
 
 // refusal returns why a backend of the layout is not served. Its why field is nil if no reason is

@@ -81,7 +81,7 @@ func (bs *backendSet) describeDisk(b *report.BackendReport, r *refusedBackend) {
 }
 
 // updateDisk durably changes what the identity file records about a backend's disk. It changes nothing below feature
-// level 4, or if it fails. The caller holds mu.
+// level 4. A failure also leaves the record unchanged. The caller holds mu.
 func (bs *backendSet) updateDisk(id foci.BackendID, change func(*identity.Disk)) error {
 	return bs.updateDisks(func(disks map[foci.BackendID]identity.Disk) {
 		d := disks[id]

@@ -127,7 +127,7 @@ func (bs *backendSet) closeFailed(b servedBackend, state, what string, cause err
 	log.Error("the node closes a backend, and opens it again when its disk is back", "backend", id.Short(), "err", why)
 	bs.setRefusal(id, refusedBackend{why: why, dir: b.dir, state: state, since: bs.newest})
 	bs.remove(id)
-	// The backend's last writes end before the node adopts another layout, or else they count as late.
+	// The backend's last writes either end before the node adopts another layout, or count as late.
 	b.disk.Apply(func() {
 		if err := b.close(); err != nil {
 			log.Warn("cannot cleanly close a backend", "backend", id.Short(), "err", err)
@@ -169,7 +169,7 @@ func (bs *backendSet) checkRefused(ctx context.Context, id foci.BackendID) {
 	isDue := true
 	s.use(func(h *diskhealth.History, now time.Duration) {
 		switch {
-		case f == diskhealth.Usable, f.IsProven() && r.isFailure: // Each offer after a failed creation costs an epoch.
+		case f == diskhealth.Usable, f.IsProven() && r.isFailure: // After a failed creation, each new offer causes a layout change.
 			isDue = h.TryOpen(now, bs.checkInterval())
 		case !f.IsProven():
 			h.Absent()
@@ -223,8 +223,8 @@ func (bs *backendSet) prepareLook(id foci.BackendID) (r refusedBackend, site dis
 	return r, bs.siteOf(id, r.dir, l, false), true
 }
 
-// updateRefusal replaces a refusal by a newer one. An offered generation stays while the same empty directory is found.
-// The caller holds mu.
+// updateRefusal replaces a refusal by a newer one. The offered disk generation does not change while the node finds the
+// same empty directory. The caller holds mu.
 func (bs *backendSet) updateRefusal(id foci.BackendID, old, r refusedBackend) {
 	r.since = old.since
 	if !old.birth.IsZero() && old.finding == r.finding && old.mountID == r.mountID {

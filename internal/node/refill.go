@@ -41,7 +41,7 @@ func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, co
 	return &status.Change{Epoch: l.Epoch, Transfers: running.Transfers()}, nil
 }
 
-// awaitReopening waits until an open that a check of the disk has started has ended, or turns out to be slow.
+// awaitReopening waits while a disk check is reopening the backend. It stops waiting if the open turns out to be slow.
 func (bs *backendSet) awaitReopening(ctx context.Context, id foci.BackendID) {
 	for {
 		o := bs.refusal(id).opening

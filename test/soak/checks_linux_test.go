@@ -114,7 +114,7 @@ func (s *soak) awaitRedundancy(absent ...*disk) {
 }
 
 // awaitCensus waits until every group has its copy or shard of each version in a bucket. A write in progress has not
-// reached every group, so the wait ends when no version has been incomplete in every census.
+// reached every group, so the wait ends when each version has been complete in at least one census.
 func (s *soak) awaitCensus(bucket string) {
 	s.t.Helper()
 	var incomplete map[string]bucketcheck.Result

@@ -11,8 +11,8 @@ import (
 
 // fault breaks something, and returns when every disk is mounted and every node runs again.
 //
-// A short fault usually ends before the delay of healing. A stall can make it last longer, so no fault requires that
-// healing has not acted.
+// A short fault usually ends before the delay of healing. A stall can make it last longer, so every fault must allow for
+// healing to have acted.
 type fault struct {
 	name   string
 	inject func(*soak)
@@ -74,7 +74,7 @@ var allFaults = append(slices.Clone(basicFaults), []fault{
 }...)
 
 // deck deals each element once, in random order, before it repeats any element. Independent choices would sometimes fail
-// one disk so often that healing takes the disk for a flapping disk, and waits for a long time before it takes the disk back.
+// one disk so often that healing treats the disk as flapping, and waits for a long time before it takes the disk back.
 type deck[T any] []T
 
 func (d *deck[T]) deal(rng *rand.Rand, all []T) T {

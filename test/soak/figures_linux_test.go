@@ -137,7 +137,7 @@ type count struct {
 }
 
 func (s *soak) counts() ([]count, error) {
-	abandoned := s.load.abandoned.Load() // A later count would take new uploads for freed uploads.
+	abandoned := s.load.abandoned.Load() // A later count would mistake new uploads for freed uploads.
 	held, err := s.heldUploads()
 	var expired int64
 	for _, text := range s.readLogs() {

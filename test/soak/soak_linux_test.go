@@ -108,7 +108,7 @@ func (s *soak) runFaults() {
 				return
 			}
 			s.survive(allFaults[i])
-			s.awaitProgress(s.rng.Int64N(int64(s.calm / s.uploadInterval()))) // The slowest worker sets the length of the calm.
+			s.awaitProgress(s.rng.Int64N(int64(s.calm / s.uploadInterval()))) // The slowest worker sets the time between two faults.
 		}
 	}
 }

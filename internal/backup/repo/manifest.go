@@ -51,7 +51,7 @@ type Manifest struct {
 	Incomplete bool `json:"incomplete,omitempty"`
 	// Schedule identifies the schedule that has made the backup, or is empty. It needs feature level 4.
 	Schedule string `json:"schedule,omitempty"`
-	// Abandoned marks the draft of a schedule that its process will never commit.
+	// Abandoned marks a scheduled backup's draft that will never be committed.
 	Abandoned bool `json:"abandoned,omitempty"`
 	// Written is the size of the data files that this backup has added.
 	Written int64 `json:"written"`

@@ -207,7 +207,7 @@ func (v *shareVerifier) verifyPack(ctx context.Context, file string, p *sharedPa
 			return corrupt("the record at byte %d is damaged", piece.offset)
 		}
 	}
-	if v.marks[file] { // A draft may use other records, so the mark goes only if the whole pack is intact.
+	if v.marks[file] { // A draft may use other records, so the mark is removed only if the whole pack is intact.
 		return scanPack(ctx, v.store, file, int64(p.size), func(f *archive.Frame) error { return f.Damage })
 	}
 	return nil

@@ -102,7 +102,7 @@ func addRetentionFlags(f *pflag.FlagSet, r *schedule.Retention) {
 	f.IntVar(&r.Monthly, "keep-monthly", 0, "keep the first backup of this `number` of months")
 }
 
-// retentionFlags is parallel to [schedule.Retention.Counts].
+// retentionFlags has the same order as [schedule.Retention.Counts].
 var retentionFlags = [...]string{"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly"}
 
 func hasRetention(c *cobra.Command) bool {
@@ -138,7 +138,7 @@ func (o *scheduleFlags) add(c *cobra.Command) {
 	}
 }
 
-// apply copies the flags that were given. A rule of retention without a flag keeps its count.
+// apply copies the flags that were given. A retention rule keeps its count if its flag was not given.
 func (o *scheduleFlags) apply(given func(flag string) bool, s *backupplan.Spec, interval *time.Duration) {
 	for i, count := range []*int{&s.Keep.Last, &s.Keep.Hourly, &s.Keep.Daily, &s.Keep.Weekly, &s.Keep.Monthly} {
 		if given(retentionFlags[i]) {

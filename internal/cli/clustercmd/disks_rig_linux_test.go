@@ -72,7 +72,7 @@ func (c *mountedCluster) write(flags string) {
 
 func contentOfObject(i int) string { return strings.Repeat(fmt.Sprint(i, " "), 4<<10) }
 
-// newDisk mounts a blank file system out of the nodes' sight, and returns the path.
+// newDisk mounts a blank file system at a path that no node uses, and returns the path.
 func (c *mountedCluster) newDisk() string {
 	disk := c.t.TempDir()
 	c.check(unix.Mount("tmpfs", disk, "tmpfs", 0, "size=1g"))

@@ -245,7 +245,7 @@ func TestHealingTakesANodeBack(t *testing.T) {
 	c.checkWithoutGroup2()
 }
 
-// TestHealingWaitsForMaintenance also checks the cluster beside a node that stays down.
+// TestHealingWaitsForMaintenance also checks that the cluster works while a node stays down.
 func TestHealingWaitsForMaintenance(t *testing.T) {
 	t.Parallel()
 	c := newHealingCluster(t, 4, 0)

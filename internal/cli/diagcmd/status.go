@@ -55,11 +55,11 @@ no node can be reached.
 	})
 }
 
-// The screen leaves one of 24 lines for the prompt.
+// The output fits a terminal of 24 lines, and leaves one line for the prompt.
 const (
 	screenLines, screenWidth = 23, 80
 	labelWidth               = 13
-	// rowLines limits a row. The rows leave at least four lines for the findings.
+	// rowLines is the maximum height of a row. The rows leave at least four lines for the findings.
 	rowLines = 3
 )
 

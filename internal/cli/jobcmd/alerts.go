@@ -60,7 +60,7 @@ func alertsAction(a *command.App, c *cobra.Command, success string, do func(aler
 	return c
 }
 
-// maxAlertsInterval keeps the three checks that precede a message within a useful time.
+// maxAlertsInterval limits the delay of a message, which is sent only after three checks.
 const maxAlertsInterval = time.Hour
 
 func alertsAdd(a *command.App) *cobra.Command {

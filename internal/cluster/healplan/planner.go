@@ -99,8 +99,8 @@ func (p *planner) planDrain(a *healing.Action) (*layout.Layout, *healing.Obstacl
 	return p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Drain(id, f, r, false) })
 }
 
-// chooseTargets makes an edit with all targets. If that would lower a tolerance, chooseTargets repeats the edit with only the
-// targets that could each take all the ranges without lowering a tolerance.
+// chooseTargets makes an edit with all targets. If that edit would lower a bucket's tolerance, chooseTargets repeats it
+// with only the safe targets. A target is safe if it could take all the ranges alone without lowering a tolerance.
 func (p *planner) chooseTargets(g foci.Group, room layout.Room, edit func(layout.Room) (*layout.Layout, error)) (*layout.Layout, *healing.Obstacle) {
 	attempt := func(r layout.Room) (*layout.Layout, *healing.Obstacle) {
 		next, err := edit(r)

@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 )
 
-// checked returns the layout if the moves that it begins in group g keep invariants 1, 2 and 6.
+// checked returns the layout if the layout's new moves in group g satisfy invariants 1, 2 and 6.
 func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *healing.Obstacle) {
 	s, err := layout.NewSnapshot(next)
 	if err != nil {
@@ -33,7 +33,7 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 		default:
 			return nil, o
 		}
-		// A move that grows is guarded before its switch, so its earlier ranges do not block the new ranges.
+		// A copying move that gains ranges is held instead of refused, so that its earlier ranges do not block the new ranges.
 		if old := p.now.MoveTo(m.To); old != nil && old.Switched == 0 && m.Switched == 0 {
 			m.Held = m.Healing && (m.Held || !p.keepsQuorum(s, m))
 		} else if !p.keepsQuorum(s, m) {

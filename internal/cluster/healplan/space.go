@@ -13,7 +13,7 @@ import (
 const (
 	// headroom is the factor by which a move may turn out larger than estimated without reaching the margin.
 	headroom = 1.05
-	// unlimited is the room of a backend that can take the whole ring in addition to its running move.
+	// unlimited is the room of a backend that has space for the whole ring in addition to its running move.
 	unlimited = 2.0
 )
 

@@ -28,8 +28,8 @@ func (ed HealingEditor) edit(change func(next draft) error) (*Layout, error) {
 	return next.validated()
 }
 
-// SetPolicy replaces the policy. A policy that turns healing off cancels the copying moves of healing. A policy that
-// has healing on lets healing repeat the moves that an operator has canceled.
+// SetPolicy replaces the policy. A policy that turns healing off cancels the copying moves of healing. If the new policy
+// enables healing, healing may repeat the moves that an operator has canceled.
 func (ed HealingEditor) SetPolicy(p HealingPolicy) (*Layout, error) {
 	return ed.edit(func(next draft) error {
 		next.Policy = &p

@@ -105,7 +105,7 @@ type Vacancy struct {
 
 	State VacancyState `json:"state"`
 	Cause Cause        `json:"cause"`
-	// Failures counts the failures of the backend that followed each other closely.
+	// Failures counts the backend's failures that occurred in close succession.
 	Failures uint32 `json:"failures"`
 	// Retired means that the disk has produced too many errors. Only a blank disk may take its place.
 	Retired bool `json:"retired,omitempty"`

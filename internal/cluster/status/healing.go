@@ -54,7 +54,7 @@ type Healing struct {
 	// Error says why the leader's latest change was not committed.
 	Error string        `json:"error,omitempty"`
 	Waits []HealingWait `json:"waits"`
-	// Maintenance holds the layout's entries, with the time that the keeper has left for each.
+	// Maintenance holds the layout's entries, each with its remaining time according to the keeper.
 	Maintenance []layout.Maintenance `json:"maintenance"`
 }
 

@@ -71,7 +71,7 @@ type Machine struct {
 // trend is the recent history of one finding.
 type trend struct {
 	scope  string
-	score  int // score leads to the report of a finding that is not open.
+	score  int // score decides when a finding that is not open is reported.
 	absent int // absent counts the checks in a row that lacked the finding.
 	flaps  int // flaps counts the times that the finding has ended.
 }
@@ -142,8 +142,8 @@ func (m *Machine) absent(key string) []Event {
 	return nil
 }
 
-// Unsettled reports whether a finding of the scope is about to be reported or to end. A caller that examines a scope only
-// rarely should then examine it in every check.
+// Unsettled reports whether a finding of the scope is about to be reported, or is about to end. While the result is true,
+// the caller should examine the scope in every check, even if it usually does so only rarely.
 func (m *Machine) Unsettled(scope string) bool {
 	for key, t := range m.trends {
 		if t.scope == scope && (t.score > 0 || t.absent > 0 && m.State.find(key) >= 0) {
@@ -168,7 +168,8 @@ func (m *Machine) Merge(shared State) {
 	m.State, m.Base = merged, shared
 }
 
-// merge returns the shared items without those that were removed from own, followed by those that were added to own.
+// merge applies the changes in own to the shared items. It drops the items that were removed from own, and appends the
+// items that were added to own.
 func merge[T any](base, own, shared []T, identity func(T) string) (merged []T) {
 	setOf := func(items []T) map[string]bool {
 		set := make(map[string]bool, len(items))

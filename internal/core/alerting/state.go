@@ -31,7 +31,7 @@ type Finding struct {
 // Open is a finding that has been reported.
 type Open struct {
 	Finding
-	// Message tells this occurrence of the finding from other occurrences.
+	// Message distinguishes this occurrence of the finding from other occurrences.
 	Message string `json:"message"`
 }
 

@@ -131,8 +131,9 @@ func (r *Read) askFragments(s *erasure.Scheme) {
 	}
 }
 
-// skipSlowFragments gives up the fragments on slow disks, so that parity shards replace them. A read of the complete record
-// transfers no more bytes that way. A read of a range must decode the complete record, so it avoids only a very slow disk.
+// skipSlowFragments skips the fragments on slow disks, so that parity shards replace them. This costs no additional bytes
+// in a read of the complete record. A read of a range must decode the complete record, so it avoids only a very slow
+// disk.
 func (r *Read) skipSlowFragments() {
 	isFree := r.decodingCost() == 0 || slices.ContainsFunc(r.fragments, func(f fragment) bool { return f.failed })
 	for i := range r.fragments {
@@ -142,7 +143,7 @@ func (r *Read) skipSlowFragments() {
 	}
 }
 
-// isSlow reports whether a group has a slow disk, and enough groups to decode the record are nearer.
+// isSlow reports whether a group has a slow disk and the nearer groups are enough to decode the record.
 func (r *Read) isSlow(g foci.Group) bool {
 	plan := &r.Config().Plan
 	return slices.Contains(plan.Slow, g) && slices.Index(plan.Groups, g) >= int(r.codeInUse().Data)

@@ -22,7 +22,8 @@ const (
 const (
 	// Window is how long a fault counts against a disk.
 	Window = 7 * 24 * time.Hour
-	// burst is how long further I/O errors belong to the first one. A loose cable fails many files within a second.
+	// burst is the time after an I/O error in which further errors count as the same fault. A loose cable fails many files
+	// within a second.
 	burst = time.Minute
 	// strikes is the number of consecutive checks that must agree that a disk has failed.
 	strikes = 2

@@ -10,7 +10,7 @@ const (
 	ServicePeriod = time.Minute
 	// servicePeriods is the number of consecutive periods in which a disk must be slow to be reported as slow.
 	servicePeriods = 5
-	// A period is judged by its latest periodSamples samples, and only if it has at least minSamples.
+	// A period uses only its latest periodSamples samples, and is ignored if it has fewer than minSamples.
 	periodSamples = 63
 	minSamples    = 3
 	// maxCacheHit is the longest call that is assumed to have been served by the page cache.
@@ -56,7 +56,7 @@ func (s *Service) Roll() {
 	}
 }
 
-// Time returns the median service time of the fastest of the last five periods, or 0 before the fifth period.
+// Time returns the lowest median service time among the last five periods, or 0 before the fifth period.
 func (s *Service) Time() time.Duration { return slices.Min(s.medians[:]) }
 
 // Best returns the lowest service time that the disk has kept for five consecutive periods, or 0 before the fifth period.

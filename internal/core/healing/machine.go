@@ -12,9 +12,9 @@ import (
 const (
 	// maxDoublings limits how often repeated failures double the time for which a returned disk must work.
 	maxDoublings = 8
-	// relapseFactor is the multiple of that time for which a backend must serve before its failures are forgotten.
+	// A backend's failures are forgotten after it has served for relapseFactor times [step.settleTime].
 	relapseFactor = 8
-	// fullPenalty is the multiple of the disk delay for which a disk gets no ranges after a move has filled it.
+	// After a move has filled a disk, the disk gets no ranges for fullPenalty times the disk delay.
 	fullPenalty = 6
 	// minCheckpoint is the shortest time after which the remaining time of a maintenance is stored.
 	minCheckpoint = 5 * time.Minute

@@ -27,7 +27,7 @@ func (s *step) delay(b *Backend) (Cause, time.Duration) {
 	switch {
 	case b.Stage == Draining && b.Cause != DiskFailing: // The layout shows that the delay has passed.
 		return cause, 0
-	case b.isHealingTarget(): // A rebuild must not wait for a node as long as the node's own ranges do.
+	case b.isHealingTarget(): // The node delay is too long to wait for the target of a rebuild.
 		delay = min(delay, s.Policy.DiskDelay)
 	}
 	return cause, max(delay-failed, 0)
@@ -38,13 +38,13 @@ func (s *step) isOverdue(b *Backend) bool {
 	return b.isAbsent() && left == 0
 }
 
-// repair restores the redundancy that an absent backend has cost.
+// repair restores the redundancy that was lost with an absent backend.
 func (s *step) repair(b *Backend) {
 	if b.Stage == Vacant || !b.isAbsent() {
 		return
 	}
 	problem := problemOf(b)
-	// A retirement that turns into a rebuild still needs an action, which makes it urgent.
+	// A retirement that turns into a rebuild still needs an action, which marks the drain as urgent.
 	isMovingAway := b.IsGivingUpAll && (b.Stage != Draining || b.Cause != DiskFailing || !b.HasRanges)
 	if isMovingAway && !s.mayRefill(b) || s.isSuspended(b, problem) || s.refill(b, problem) || isMovingAway {
 		return
@@ -181,8 +181,8 @@ func (s *step) hasMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && o.Move != nil })
 }
 
-// mustAwaitMoves is like [step.hasMoves], but ignores the copying moves to targets that are overdue. Such a move may need b
-// as its new target, which b cannot be while it is draining.
+// mustAwaitMoves is like [step.hasMoves], but ignores the copying moves to targets that are overdue. Such a move may need
+// b as its new target, and a draining backend cannot be a target.
 func (s *step) mustAwaitMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
 		return o.Group == b.Group && o.Move != nil && (o.Move.IsSwitched || !s.isOverdue(o))

@@ -28,7 +28,8 @@ type timer struct {
 	working time.Duration // working is the time since the last failure or gap in the observations.
 }
 
-// observe counts the elapsed time if the condition has not changed. A recovery that lasts for the time forget ends a series of failures.
+// observe counts the elapsed time if the condition has not changed. A series of failures ends when a recovery has lasted
+// as long as the forget argument.
 func (t *timer) observe(c condition, elapsed, forget time.Duration) {
 	switch {
 	case c != t.last:

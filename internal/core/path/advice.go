@@ -72,8 +72,9 @@ const (
 	hedgesPerTimeout = 15
 )
 
-// A disk is slow if it takes slowFactor times as long as its peers, and at least [distanceStep]. Below maxSeek, most of its
-// requests must take that long, because a few cache misses on a healthy hard disk look the same.
+// A disk is slow if it takes slowFactor times as long as its peers, and at least [distanceStep]. If that time is below
+// maxSeek, most of the disk's requests must take that long, because a few cache misses on a healthy hard disk look the
+// same.
 const (
 	slowFactor = 3
 	maxSeek    = 32 * time.Millisecond
@@ -198,8 +199,8 @@ func (m *Machine) probe(list, asked []ranked, work *Work, now time.Duration) (*r
 	return r, kind
 }
 
-// probeUnused returns the second replica if the first replica may be slow, but cannot be compared with any other. This happens
-// on a node, which reads all content from its own disks.
+// probeUnused returns the second replica if the first replica may be slow but cannot be compared with another replica.
+// This happens on a node, which reads all content from its own disks.
 func (m *Machine) probeUnused(list []ranked, work *Work, now time.Duration) *ranked {
 	kind := KindOf(work.Bytes)
 	first := list[0].disk.window(kind)

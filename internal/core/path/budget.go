@@ -3,14 +3,14 @@ package path
 import "github.com/foci-store/foci"
 
 const (
-	// hedgeShare is the amount of ordinary work that pays for the same amount of hedged work.
+	// hedgeShare is the number of bytes of ordinary work that pay for one byte of hedged work.
 	hedgeShare = 32
 
 	// The budget counts bytes. Each request also has a fixed cost, so that small requests are limited too.
 	lookupCost = 16 << 10
 	readCost   = 128 << 10
 
-	// maxBudget pays for the hedges of chunks that it takes to find a slow disk.
+	// maxBudget allows enough hedged chunk reads to detect a slow disk.
 	maxBudget = evidence * (readCost + foci.MaxPayload)
 )
 

@@ -69,7 +69,7 @@ func withoutContent(d time.Duration, bytes int) time.Duration {
 type window struct {
 	samples [windowSize]time.Duration // samples is ordered from newest to oldest.
 	sorted  [windowSize]time.Duration // sorted holds the same samples in ascending order.
-	service [evidence]time.Duration   // service holds the newest samples without the time before the preceding response.
+	service [evidence]time.Duration   // service holds the newest samples without the wait for the preceding response.
 	count   int
 	updated time.Duration // updated is the time of the newest sample.
 
@@ -140,8 +140,8 @@ func (w *window) serviceTime() time.Duration {
 	return sorted[evidence/2]
 }
 
-// late returns the longest response time that the disk has reached [evidence] times, including once in its latest
-// [evidence] samples. It returns 0 if the window has too few samples.
+// late returns the longest response time that at least [evidence] samples have reached. One of those samples must be
+// among the latest [evidence] samples. late returns 0 if the window has too few samples.
 func (w *window) late() time.Duration {
 	if w.count < evidence {
 		return 0

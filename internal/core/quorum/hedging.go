@@ -25,7 +25,7 @@ type Hedging struct {
 	Escape time.Duration
 	// Measured reports that a healthy replica completes its response within Config.Hedge.
 	Measured bool
-	// Bytes is the content that the hedge of an [Any] reads.
+	// Bytes is the number of content bytes that a hedge of an [Any] operation reads.
 	Bytes int
 }
 

@@ -47,7 +47,7 @@ func calendar(hourly, daily, weekly, monthly int) []rule {
 	return []rule{{hourly, time.Hour}, {daily, day}, {weekly, 7 * day}, {monthly, 0}}
 }
 
-// mark sets kept for the first time of each of the rule's last periods.
+// mark sets kept for the first backup in each of the rule's last periods.
 func (r rule) mark(times []int64, kept []bool) {
 	if r.keep <= 0 {
 		return

@@ -59,8 +59,8 @@ func (a Admin) setSpec(ctx context.Context, j *job.Job, spec *backupplan.Spec) (
 	return backup.CheckSelection(ctx, a.Session, spec.Buckets)
 }
 
-// probe tries each kind of request that a schedule needs. It also refuses a repository in this cluster, which would be lost
-// with the cluster, and which each backup would store again.
+// probe tries each kind of request that a schedule needs. It also refuses a repository in this cluster. Such a repository
+// would be lost with the cluster, and each backup would include the repository itself.
 func (a Admin) probe(ctx context.Context, store repo.Store, at s3repo.Location) (err error) {
 	const dir = "probes"
 	name := dir + "/" + rand.Text()

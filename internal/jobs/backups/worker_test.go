@@ -48,7 +48,7 @@ type rig struct {
 	spec   backupplan.Spec
 	memo   json.RawMessage
 	lost   bool // lost reports that another node has taken over the job.
-	// refused is the part of a name for which Put fails, or nil.
+	// refused, unless it is nil, makes Put fail for the names that contain its text.
 	refused atomic.Pointer[string]
 }
 

@@ -65,7 +65,7 @@ func (d *Disk) noteError(file string) {
 	}
 }
 
-// Check examines the disk of an open backend, and returns the result together with any error that the result rests on.
+// Check examines the disk of an open backend, and returns the result together with any error that has caused the result.
 // The argument isBroken says that the backend rejects writes. Check tests the device only after an error, so it causes no
 // I/O on a healthy disk. Calls must not overlap.
 func (d *Disk) Check(isBroken bool) (c diskhealth.Check, cause error) {

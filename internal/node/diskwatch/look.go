@@ -23,7 +23,7 @@ type Site struct {
 	// These fields are copied to the [diskhealth.Sighting].
 	IsKnown, IsVacant, IsStart, IsHomeGone bool
 	Recorded                               diskhealth.Mount
-	// ObsoleteBefore makes a directory obsolete that was created at an earlier epoch.
+	// ObsoleteBefore is an epoch. A directory that was created before that epoch is obsolete.
 	ObsoleteBefore foci.Epoch
 	// Birth, if not zero, is the disk generation that has superseded all others.
 	Birth foci.Birth
@@ -64,7 +64,7 @@ func (d *Disk) Look(site *Site) View {
 	if v.Content == diskhealth.Nothing && present.Point != "" && present.Point == site.Recorded.Point {
 		v.HoldsMore = d.holdsMore(present.Point, site.Siblings)
 	}
-	// The table and holdsMore may have seen another file system than the attached one.
+	// The mount table and holdsMore may describe a file system other than the attached file system.
 	if err := d.checkPath(); err != nil || present.ID == "" && d.IsDetached() {
 		v.Content, v.Err = diskhealth.Unreadable, errors.Join(vfs.ErrDisplaced, err)
 	}
@@ -116,7 +116,7 @@ func (d *Disk) listContent(labelErr error, v *View) diskhealth.Content {
 	return diskhealth.Nothing
 }
 
-// isLitter reports whether an entry leaves the directory empty for the purpose of a refill.
+// isLitter reports whether a refill may ignore an entry and treat the directory as empty.
 func (d *Disk) isLitter(name string) bool {
 	return name == lostAndFound || name == ProbeFile || datadir.IsRemnant(d.fs, d.cfg.Dir, name)
 }

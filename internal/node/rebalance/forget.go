@@ -19,8 +19,8 @@ func (f *Filler) hasNoSurplus(l *layout.Snapshot, id foci.BackendID) bool {
 	return b != nil && slices.Equal(f.dropped[id], l.Left(b))
 }
 
-// expectSurplus makes a backend look for surplus data after its move. A move that ends early leaves copies in ranges that
-// the backend has dropped before.
+// expectSurplus makes a backend look for surplus data after its move. A move that ends early leaves copies in ranges
+// whose data the backend had already dropped.
 func (f *Filler) expectSurplus(id foci.BackendID) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

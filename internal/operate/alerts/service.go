@@ -245,8 +245,8 @@ func (w *watch) savedAt(ctx context.Context) time.Time {
 	return state.Saved
 }
 
-// refresh renews the copies of the destination and of the shared state, hands over the changes of an earlier stand-in,
-// and reports whether it has succeeded.
+// refresh renews the copies of the destination and of the shared state, stores the changes that the node made while it
+// stood in for the job, and reports whether it has succeeded.
 func (w *watch) refresh(ctx context.Context, j job.Job) bool {
 	if w.readDestination(ctx, j) != nil {
 		return false

@@ -69,7 +69,7 @@ func (w *watch) recall() memory {
 	return w.memory
 }
 
-// remember changes the memory, and has the file written.
+// remember changes the memory, and requests a write of the file.
 func (w *watch) remember(change func(m *memory)) {
 	w.mu.Lock()
 	change(&w.memory)

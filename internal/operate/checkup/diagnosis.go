@@ -37,7 +37,7 @@ type Skipped struct {
 	Denied bool `json:"denied,omitempty"`
 }
 
-// The scopes besides the names of the checks, of the nodes and of their disks. The empty scope is never blind.
+// Each check, node and disk is a scope. These constants are the other scopes. The empty scope is never blind.
 const (
 	// NetworkScope is blind unless the network was probed.
 	NetworkScope  = "network"
@@ -50,7 +50,7 @@ func diskScope(thing string) string { return "disk " + thing }
 // Diagnose returns the findings, with those about silent nodes first.
 func (o *Observation) Diagnose() Diagnosis {
 	d := Diagnosis{blind: map[string]bool{NetworkScope: o.Network == nil || !o.AllUp(), allNodesScope: !o.AllUp()}}
-	scopes := map[string]string{} // scopes maps a thing, or its first word, to a scope.
+	scopes := map[string]string{} // scopes maps a finding's Thing, or its first word, to a scope.
 	for i := range o.Nodes {
 		n := &o.Nodes[i]
 		scopes[n.Name], d.blind[nodeScope(n.Name)] = nodeScope(n.Name), n.Node == nil
@@ -137,15 +137,15 @@ func (o *Observation) networkFindings() []doctor.Finding {
 	return append(silent, probed...)
 }
 
-// otherBuckets matches the end of a thing that counts further buckets.
+// otherBuckets matches the suffix of a finding's Thing that counts further buckets.
 var otherBuckets = regexp.MustCompile(` and \d+ more.*`)
 
-// keyOf identifies a finding by its kind and its thing. A disk can have several problems of one kind, and a new problem
+// keyOf identifies a finding by its Kind and Thing. A disk can have several problems of one kind, and a new problem
 // must not hide behind an earlier problem. The first words of the description therefore count too.
 func keyOf(f doctor.Finding) string {
 	key := string(f.Kind) + ": " + otherBuckets.ReplaceAllString(f.Thing, "")
 	switch f.Kind {
-	case doctor.Retention: // The thing lists the nodes.
+	case doctor.Retention: // The field Thing lists the nodes.
 		return string(f.Kind)
 	case doctor.Disk, doctor.MissingShards:
 		const count = 5

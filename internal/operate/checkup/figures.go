@@ -48,7 +48,7 @@ func anyBucket(l *layout.Snapshot) string {
 	return name
 }
 
-// Rates has the speed of the work that a single report does not time, per second. Zero means unknown.
+// Rates holds the rates, per second, that a single report cannot provide. Zero means unknown.
 type Rates struct {
 	Shards float64 // Shards is the decrease of the missing shards.
 	Stage  float64 // Stage is the progress of the slowest backend in a change of groups, from 0 to 1.

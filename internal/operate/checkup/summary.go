@@ -51,7 +51,8 @@ type Count struct {
 	Total int `json:"total"`
 }
 
-// Tolerance counts the further failures of each kind. Machines and Zones are nil unless every node names its own.
+// Tolerance counts the further failures of each kind. Machines and Zones are nil unless every node names its machine or
+// zone, respectively.
 type Tolerance struct {
 	Disks    int  `json:"disks"`
 	Nodes    int  `json:"nodes"`
@@ -76,7 +77,7 @@ type Capacity struct {
 
 // Scrub describes the scrubs of the disks that are served.
 type Scrub struct {
-	// Age is the age of the oldest last scrub, among the disks that have finished one.
+	// Age is the longest time since any disk's last scrub. It ignores the disks that have not finished a scrub.
 	Age   time.Duration `json:"age_ns"`
 	Disks int           `json:"disks"`
 	Never int           `json:"never"` // Never counts the disks that have not finished a scrub.

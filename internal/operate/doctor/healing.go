@@ -46,7 +46,7 @@ func Healing(s *client.HealingStatus, nodes []client.NodeStatus) (found []Findin
 	return found
 }
 
-// vacantBackends finds the vacant backends of a running node that have no disk which healing could take back.
+// vacantBackends finds a running node's vacant backends for which healing has no disk to take back.
 func vacantBackends(s *client.HealingStatus, n *client.NodeStatus) (found []Finding) {
 	for i := range n.Vacant {
 		b := &n.Vacant[i]
@@ -68,8 +68,8 @@ func vacantBackends(s *client.HealingStatus, n *client.NodeStatus) (found []Find
 	return found
 }
 
-// RemedyWithHealing returns the remedy of a finding about a silent node or a disk, after what healing has done or is
-// going to do about that problem. It returns the remedy of any other finding unchanged.
+// RemedyWithHealing returns the remedy of a finding about a silent node or a disk. The result first says what healing has
+// done or is going to do about that problem. It returns the remedy of any other finding unchanged.
 func RemedyWithHealing(f Finding, s *client.HealingStatus, l *layout.Snapshot, nodes []client.NodeStatus) string {
 	for i := range nodes {
 		n := &nodes[i]

@@ -8,8 +8,9 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// A disk is slow if its service time is slowDiskFactor times the median of the other disks, and the disk is not just of a slower
-// type. No healthy disk needs brokenServiceTime. A disk that needs degradedServiceTime must have been much faster before.
+// A disk is slow if its service time is slowDiskFactor times the median of the other disks, and the disk is not just of a
+// slower type. To rule out a slower type, the service time must reach either brokenServiceTime, which no healthy disk
+// does, or both degradedServiceTime and degradedFactor times the disk's best service time.
 const (
 	slowDiskFactor      = 5
 	brokenServiceTime   = 100 * time.Millisecond

@@ -29,7 +29,7 @@ func FindNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
 	return nil, lookupError("node", text, len(found), "run foci layout show to list the nodes, or foci node add to add one")
 }
 
-// FindBackend finds a backend in the layout, which may be vacant, by a unique prefix of its ID.
+// FindBackend finds a backend in the layout by a unique prefix of its ID. The backend may be vacant.
 func FindBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, error) {
 	var found []*client.LayoutBackend
 	for _, b := range l.AllBackends() {

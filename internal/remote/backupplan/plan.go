@@ -38,7 +38,8 @@ type Spec struct {
 	// Buckets selects buckets and file systems. If it is empty, the backups cover the whole cluster.
 	Buckets []string           `json:"buckets,omitempty"`
 	Keep    schedule.Retention `json:"keep"`
-	// VerifyRuns is the number of runs that together verify the whole repository. Zero selects the runs of [VerifyPeriod].
+	// VerifyRuns is the number of runs that together verify the whole repository. Zero selects the number of runs in
+	// [VerifyPeriod].
 	VerifyRuns int `json:"verify_runs,omitempty"`
 	// Parallel is the number of parts that a run processes concurrently. Zero selects [DefaultParallel].
 	Parallel int `json:"parallel,omitempty"`
@@ -110,7 +111,7 @@ type Memo struct {
 	Error string `json:"error,omitempty"`
 }
 
-// ParseMemo decodes a memo. An unreadable memo counts as that of a schedule without backups.
+// ParseMemo decodes a memo. If the memo is unreadable, the result describes a schedule without backups.
 func ParseMemo(text json.RawMessage) (m Memo) {
 	if json.Unmarshal(text, &m) != nil {
 		return Memo{}

@@ -32,7 +32,7 @@ const (
 	minGrace = time.Minute
 	// maxSkew is how far a backup's time may be in the future. A later time would hide that backups have stopped.
 	maxSkew = 15 * time.Minute
-	// damageReported is how long damage to older backups is reported. A report without an end would urge the operator to
+	// damageReported is how long damage to older backups is reported. A permanent report would push the operator to
 	// remove backups that are mostly intact.
 	damageReported = 7 * 24 * time.Hour
 )

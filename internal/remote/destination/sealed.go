@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// Sealed is a destination with everything but the cluster key that is needed to decrypt its secret. A node can store its
+// Sealed is a destination whose secret can be decrypted with only the cluster key. A node can store its
 // JSON form, and open it while the cluster has no quorum.
 type Sealed struct {
 	Destination Destination `json:"definition"`

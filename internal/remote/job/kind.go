@@ -7,7 +7,7 @@ type Kind string
 
 // The kinds of jobs. The names are stored.
 //
-// A command of an earlier release drops the fields of [Job] that it does not know when it edits any job. A new kind
+// When a command of an earlier release edits any job, it drops all fields of [Job] that it does not know. A new kind
 // must therefore keep all its settings in Job.Spec.
 const (
 	// Mirror follows the change feed, and compares the whole bucket when the feed is not enough.

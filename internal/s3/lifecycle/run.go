@@ -209,7 +209,8 @@ func (r *Run) warnOfInvalid(bucket string, rules []s3xml.LifecycleRule) {
 	}
 }
 
-// digestOf identifies a list of rules. If another release encodes the rules differently, it only repeats the bucket's steps.
+// digestOf identifies a list of rules. If another release encodes the rules differently, the only effect is that the
+// bucket's steps are repeated.
 func digestOf(rules []s3xml.LifecycleRule) string {
 	text, _ := json.Marshal(rules) // A rule has only values that JSON can encode.
 	sum := sha256.Sum256(text)

@@ -145,7 +145,7 @@ func (p *Pin) at(name string, f func(path string) error) error {
 	return p.note(name, a.use(func() error { return f(a.alias + "/" + rel) }))
 }
 
-// use calls f, and keeps the handle's number from being reused meanwhile.
+// use calls f, and keeps the handle's file descriptor from being reused meanwhile.
 func (a *anchor) use(f func() error) (err error) {
 	conn, unusable := a.handle.SyscallConn()
 	if unusable != nil || conn.Control(func(uintptr) { err = f() }) != nil {
@@ -154,7 +154,7 @@ func (a *anchor) use(f func() error) (err error) {
 	return err
 }
 
-// note reports an error of the device, and gives any error the paths that the caller knows.
+// note reports an error of the device, and restores the caller's paths in any error.
 func (p *Pin) note(name string, err error) error {
 	if err == nil || err == io.EOF {
 		return err

@@ -88,14 +88,14 @@ type healingRun struct {
 	hosts         []*host
 	drives        []*drive
 	places        production.Places
-	unreliable    *drive // unreliable fails whenever it has its data back. It is nil in most runs.
+	unreliable    *drive // unreliable is a drive that fails whenever it has been refilled. It is nil in most runs.
 	births        int    // births counts the disk generations that have been drawn.
 
 	leader     *host // leader is nil while the keepers have no quorum.
 	leaderFrom int   // leaderFrom is the index of the first sample under the current leader.
 	samples    []sample
 	staleRate  float64 // staleRate is the probability that a keeper misses a report.
-	churns     bool    // churns reports that the leader changes more often than any delay lasts, even after the faults.
+	churns     bool    // churns reports that the leader changes before any delay can pass, even after the faults.
 
 	stage  recoveryStage
 	events []healingEvent

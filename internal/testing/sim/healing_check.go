@@ -122,7 +122,7 @@ func (v *verdict) checkSources() {
 	}
 }
 
-// checkHolders checks invariant 3. Only the end of a move may take the duty for a token from a disk that still has its data.
+// checkHolders checks invariant 3. Only the end of a move may relieve a disk of a token while the disk still has its data.
 func (v *verdict) checkHolders() {
 	for _, token := range slices.Concat(v.before.cuts, v.after.cuts) {
 		for _, g := range v.Next.DefaultGroups {

@@ -115,7 +115,7 @@ func (h *healingRun) flap(d *drive, times int, period time.Duration) {
 	h.later(down+h.Between(period/2, period*3/2), func() { h.flap(d, times-1, period) })
 }
 
-// relapse soon makes a disk fail for about as long as its rebuild takes.
+// relapse makes a disk fail after a short delay, for about as long as its rebuild takes.
 func (h *healingRun) relapse(d *drive) {
 	h.later(h.UpTo(pollPeriod), func() { h.detach(d, h.Between(2*diskDelay, 4*diskDelay)) })
 }
