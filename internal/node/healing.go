@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
@@ -48,6 +49,9 @@ func (h healerHost) Commit(ctx context.Context, base *layout.Snapshot, next *lay
 		return err
 	}
 	if err := base.CheckSuccessor(next); err != nil {
+		return err
+	}
+	if err := groupcheck.CheckHealing(ctx, surveyor{h.n.layouts}, base, next); err != nil {
 		return err
 	}
 	return h.n.layouts.propose(ctx, base, next, why)
