@@ -141,7 +141,7 @@ func (bs *backendSet) openAdded(s *layout.Snapshot) {
 	if err == nil && !maps.Equal(before, bs.id.Backends) {
 		err = bs.save()
 	}
-	bs.recordMounts()
+	bs.recordDisks()
 	if err != nil {
 		bs.log.Error("cannot open the backends that the new layout adds to this node", "epoch", s.Epoch, "err", err)
 	}

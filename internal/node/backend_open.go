@@ -34,6 +34,8 @@ const (
 	// cancelWait is how long a closing node waits for its canceled opens.
 	cancelWait = 2 * time.Second
 	openPoll   = 20 * time.Millisecond
+	// slowRetryFactor is the pause after a slow open has failed, as a multiple of the open's duration.
+	slowRetryFactor = 10
 )
 
 // opening is a backend that is being opened.
@@ -93,7 +95,7 @@ func (bs *backendSet) run(o *opening) {
 		o.refusal = refusalOf(o.id, o.dir, v, f)
 		o.refusal.isFailure = v.Content == diskhealth.OtherFiles && o.site.Recorded.Point == ""
 	} else if b, err := bs.open(o); err != nil {
-		o.refusal = refusedBackend{why: err, dir: o.dir, state: stateOfError(err), isFailure: true}
+		o.refusal = bs.refusalAfter(o, err)
 	} else {
 		o.opened = b
 		return
@@ -101,6 +103,16 @@ func (bs *backendSet) run(o *opening) {
 	o.refusal.since = o.previous()
 	o.disk.Close()
 	o.disk.Release()
+}
+
+// refusalAfter returns the refusal for an open that has failed. A pause follows a slow open, because healing and the refill
+// command can act on the failure only between two attempts.
+func (bs *backendSet) refusalAfter(o *opening, err error) refusedBackend {
+	r := refusedBackend{why: err, dir: o.dir, state: stateOfError(err), isFailure: true, isCreationFailure: !o.birth.IsZero()}
+	if p := o.progress.Load(); p != nil && bs.isSlow(o) {
+		r.retryAt = time.Now().Add(slowRetryFactor * time.Since(p.began))
+	}
+	return r
 }
 
 // accepts reports whether the open may go on after a look at the directory. It rejects a directory that has lost the
@@ -237,7 +249,7 @@ func (bs *backendSet) joinLate(o *opening) {
 	b.disk.Apply(func() { bs.advanceLayout(b.Backend, o.previous(), newest) })
 	bs.serve(o)
 	bs.clearRefusal(o.id)
-	bs.recordMounts()
+	bs.recordDisks()
 	b.TrackSets()
 	b.SetRates(bs.rates.scrub.Load(), bs.rates.compact.Load())
 	bs.joined()

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
@@ -58,6 +59,10 @@ type refusedBackend struct {
 	since *layout.Snapshot // since is the last layout that the backend has adopted, or was meant to adopt.
 	// isFailure reports that the backend has failed to open, as opposed to being absent. See [backendSet.openBackends].
 	isFailure bool
+	// isCreationFailure reports that the failed open was meant to create the backend.
+	isCreationFailure bool
+	// retryAt is the earliest time for another open after a slow open has failed. It is zero in any other case.
+	retryAt time.Time
 
 	// These fields hold the result of the last look at the directory.
 	finding    diskhealth.Finding

@@ -126,7 +126,8 @@ func explainContent(id foci.BackendID, v *diskwatch.View, why *foci.Error) (stat
 		why.Msg = fmt.Sprintf("the directory holds backend %s, not %s", v.Holder.Short(), id.Short())
 		why.Fix = "mount each backend's disk at its own directory again: nothing was changed on this disk"
 	case diskhealth.OwnData:
-		why.Msg, why.Fix = "the directory is newer than the node's layout", "start a node that has the newest layout"
+		why.Msg = "the layout lists the backend as vacant, but the directory may be newer than that layout"
+		why.Fix = "start a node that has the newest layout; if the keepers were recovered and no data is missing, empty the directory and run " + refill
 	default:
 		why.Msg, why.Fix = heldAnd(id, v), "mount the directory's disk; if the disk is lost, empty the directory and run "+refill
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -126,10 +127,34 @@ func (bs *backendSet) isRecorded(id foci.BackendID) bool {
 	return false
 }
 
-// recordMounts records the mount points of the served backends and of their indexes. It touches none of their disks. If
-// it fails, the next layout change or start tries again. The caller holds mu.
-func (bs *backendSet) recordMounts() {
+// recoveriesBefore returns the number of keeper recoveries that preceded an epoch.
+func recoveriesBefore(e foci.Epoch) uint64 { return uint64(e / layout.Span) }
+
+// markListed updates the record of a backend that the layout of epoch e lists.
+func markListed(d identity.Disk, lb *layout.Backend, e foci.Epoch) identity.Disk {
+	d.Recoveries = recoveriesBefore(e)
+	// A backend that was taken back has a disk generation. Without one, a recovery has discarded the backend's vacancy.
+	if lb.Birth.IsZero() && recoveriesBefore(d.ObsoleteBefore) < d.Recoveries {
+		d.ObsoleteBefore = 0
+	}
+	return d
+}
+
+// markVacant updates the record of a backend that is vacant at epoch e. A recovery may have restored an old vacancy, after
+// which the disk was filled again. The disk's data therefore becomes obsolete only if the backend was listed since the recovery.
+func markVacant(d *identity.Disk, e foci.Epoch) {
+	if d.Recoveries == recoveriesBefore(e) {
+		d.ObsoleteBefore = max(d.ObsoleteBefore, e)
+	}
+}
+
+// recordDisks records which backends the newest layout lists, and the mount points of the served backends and of their
+// indexes. It touches none of their disks. If it fails, the next layout change or start tries again. The caller holds mu.
+func (bs *backendSet) recordDisks() {
 	_ = bs.updateDisks(func(disks map[foci.BackendID]identity.Disk) {
+		for _, lb := range bs.newest.BackendsOf(bs.self) {
+			disks[lb.ID] = markListed(disks[lb.ID], lb, bs.newest.Epoch)
+		}
 		for id, b := range bs.list() {
 			d := disks[id]
 			if b.mount != nil {

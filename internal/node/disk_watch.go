@@ -169,7 +169,9 @@ func (bs *backendSet) checkRefused(ctx context.Context, id foci.BackendID) {
 	isDue := true
 	s.use(func(h *diskhealth.History, now time.Duration) {
 		switch {
-		case f == diskhealth.Usable, f.IsProven() && r.isFailure: // After a failed creation, each new offer causes a layout change.
+		case f == diskhealth.Usable && time.Now().Before(r.retryAt):
+			isDue = false
+		case f == diskhealth.Usable, f.IsProven() && r.isCreationFailure: // Each new offer causes a layout change.
 			isDue = h.TryOpen(now, bs.checkInterval())
 		case !f.IsProven():
 			h.Absent()
@@ -200,7 +202,7 @@ func (bs *backendSet) prepareLook(id foci.BackendID) (r refusedBackend, site dis
 	case bs.running.Err() != nil || l.Epoch != bs.layout.Epoch() || bs.guard.divergence() != nil:
 		return r, site, false
 	case lb == nil:
-		if bs.updateDisk(id, func(d *identity.Disk) { d.ObsoleteBefore = max(d.ObsoleteBefore, l.Epoch) }) != nil {
+		if bs.updateDisk(id, func(d *identity.Disk) { markVacant(d, l.Epoch) }) != nil {
 			return r, site, false
 		}
 	case r.birth.IsZero() || lb.Birth != r.birth:

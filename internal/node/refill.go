@@ -153,6 +153,6 @@ func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, 
 	}
 	bs.startServing(o, true)
 	bs.clearRefusal(id)
-	bs.recordMounts()
+	bs.recordDisks()
 	return true, nil
 }

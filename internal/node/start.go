@@ -41,7 +41,7 @@ func (n *Node) start() error {
 			return err
 		}
 	}
-	n.backends.recordMounts()
+	n.backends.recordDisks()
 	if err := n.keyFile.checkAtStart(); err != nil {
 		return err
 	}

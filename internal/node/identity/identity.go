@@ -50,6 +50,8 @@ type Disk struct {
 	IndexMount string `json:"index_mount,omitempty"`
 	// ObsoleteBefore is an epoch at which the backend owned no data. A directory that was created earlier is obsolete.
 	ObsoleteBefore foci.Epoch `json:"obsolete_before,omitempty"`
+	// Recoveries counts the keeper recoveries that preceded the last layout that listed the backend.
+	Recoveries uint64 `json:"recoveries,omitempty"`
 	// Offered is the last disk generation that the node offered and the layout accepted.
 	Offered foci.Birth `json:"offered,omitzero"`
 }
