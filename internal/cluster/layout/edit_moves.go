@@ -124,6 +124,7 @@ func (ed MoveEditor) Claim(id foci.BackendID, generation foci.Birth, acceptLoss 
 		}
 		if m, err := next.moveTo(id); err == nil && acceptLoss {
 			m.Accepted = true
+			next.spareOldOwners(m)
 		}
 		lost = true
 	}
@@ -146,7 +147,18 @@ func (ed MoveEditor) AcceptLoss(to foci.BackendID) (*Layout, error) {
 		return nil, refuse(foci.Invalid, next.name(to), "data loss has already been accepted for this backend", "run foci layout show to see the progress")
 	}
 	m.Accepted, m.AwaitAll = true, false
+	next.spareOldOwners(m)
 	return next.validated()
+}
+
+// spareOldOwners ends the vacancies of the old owners of a move whose loss was accepted. Their disks may hold the only copy
+// of some data, and a node empties the disk of a vacant backend.
+func (next draft) spareOldOwners(m *Move) {
+	for _, a := range m.TokenRanges {
+		if a.Owner != m.To && next.isIn(a.Owner, Draining) {
+			next.dropVacancy(a.Owner)
+		}
+	}
 }
 
 // GiveUp stops waiting for an old owner that will never return. The backends that take over the old

@@ -68,3 +68,18 @@ func TestNewBackendEndsTheVacancyOfItsDirectory(t *testing.T) {
 		t.Errorf("the vacancy remains: %+v", l.Vacancies)
 	}
 }
+
+func TestAcceptedLossLeavesNoVacancy(t *testing.T) {
+	l := made(t, plan(4, 3))
+	failed, other, birth := l.Backends[0].ID, l.Backends[3].ID, foci.Birth{1}
+	l = must(t)(l.EditHealing().Drain(failed, Failure{Cause: DiskFailed}, Room{other: 1}, true))
+	l = must(t)(l.EditMoves().SwitchMove(other))
+	for name, accepted := range map[string]*Layout{
+		"AcceptLoss": must(t)(l.EditMoves().AcceptLoss(other)),
+		"Claim":      must(t)(l.EditMoves().Claim(other, birth, true)),
+	} {
+		if must(t)(accepted.EditMoves().FinishMove(other, birth)).IsVacant(failed) {
+			t.Errorf("after %s, the node would empty a disk that may hold the only copy of some data", name)
+		}
+	}
+}
