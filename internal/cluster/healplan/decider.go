@@ -49,7 +49,7 @@ func New() *Decider { return &Decider{machine: healing.New()} }
 func (d *Decider) Step(now time.Duration, l *layout.Snapshot, o *Observation) Decision {
 	p := newPlanner(l, o)
 	p.refusals = &d.refusals
-	d.refusals.expire(now, l.Epoch, p.cluster)
+	d.refusals.expire(now, p)
 	decision := d.machine.Step(now, p.cluster, p)
 	return Decision{Decision: decision, Next: p.next}
 }
