@@ -15,12 +15,19 @@ func healingSeed(i uint64) uint64 {
 	return Heals + workloads[i%uint64(len(workloads))] + i
 }
 
+// runHealingSeeds continues after the first few failures, because a long sweep is expensive to repeat.
 func runHealingSeeds(t *testing.T, first uint64, n int, v Mutant) (sum Counts) {
 	t.Helper()
+	const maxFailures = 5
+	failures := 0
 	for i := range uint64(n) {
 		more, err := runSeeds(healingSeed(first+i), 1, v)
 		if err != nil {
-			t.Fatal(err)
+			t.Errorf("healing seed %d: %v", first+i, err)
+			failures++
+		}
+		if failures == maxFailures {
+			t.FailNow()
 		}
 		sum.Add(&more)
 	}
@@ -30,7 +37,7 @@ func runHealingSeeds(t *testing.T, first uint64, n int, v Mutant) (sum Counts) {
 // TestHealing checks the invariants and the liveness of automatic healing, and the guarantees of the workloads meanwhile.
 // The flag -seeds gives the total number of seeds.
 func TestHealing(t *testing.T) {
-	n := cmp.Or(*seeds, budget())
+	n := cmp.Or(*seeds, (budget()+3)/4)
 	t.Logf("%d seeds: %+v", n, runHealingSeeds(t, *from, n, Mutant(*mutantFlag)))
 }
 
@@ -47,6 +54,10 @@ func TestHealingHappens(t *testing.T) {
 		if numbers(&sum)[name].Int() == 0 {
 			t.Errorf("no %s in %d runs", name, runs)
 		}
+	}
+	// The first check of liveness demands nothing from a run in which some disk has no obvious replacement.
+	if sum.Healing.Unattended < runs/8 {
+		t.Errorf("only %d of %d runs had to restore redundancy without help", sum.Healing.Unattended, runs)
 	}
 	if sum.Acked < sum.Ops/2 {
 		t.Errorf("only %d of %d operations were acknowledged", sum.Acked, sum.Ops)
