@@ -10,11 +10,11 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// The limits of the garbage, for the whole cluster.
+// The limits of the garbage, for the whole cluster. A cluster that frees nothing exceeds each limit within an hour.
 const (
-	maxDiskBytes    = 2 << 30
-	maxIndexObjects = 20_000 // maxIndexObjects counts every replica, but excludes the permanent records.
-	maxTombstones   = 3000   // maxTombstones applies to each bucket, and counts each deleted key once.
+	maxDiskBytes    = 1 << 30
+	maxIndexObjects = 8000 // maxIndexObjects counts every replica, but excludes the permanent records.
+	maxTombstones   = 800  // maxTombstones applies to each bucket, and counts each deleted key once.
 	// maxUploadAges is the number of upload ages after which an abandoned upload must have been freed.
 	maxUploadAges = 4
 )
@@ -128,6 +128,22 @@ func (s *soak) checkGarbage() error {
 	}
 	s.peakDiskBytes, s.peakIndexObjects = max(s.peakDiskBytes, used), max(s.peakIndexObjects, objects)
 	return nil
+}
+
+// awaitNoGarbage waits until the garbage of the stopped workload is gone. Unlike checkGarbage, it needs no estimate, and
+// also finds a leak in a short run. Only a long run waits for the abandoned uploads, which take more than uploadAge.
+func (s *soak) awaitNoGarbage() {
+	s.await("the garbage of the stopped workload is gone", func(*view) error {
+		tombstones, errTombstones := s.heldTombstones()
+		uploads, errUploads := s.heldUploads()
+		if err := errors.Join(errTombstones, errUploads); err != nil {
+			return err
+		}
+		if tombstones[replicatedBucket]+tombstones[codedBucket] > 0 || s.duration > 0 && uploads > 0 {
+			return fmt.Errorf("the cluster holds the tombstones %v and %d abandoned uploads", tombstones, uploads)
+		}
+		return nil
+	})
 }
 
 // count is the evidence that periodic work has run.
