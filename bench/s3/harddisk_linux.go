@@ -174,7 +174,9 @@ func (h *hardDisk) release() error {
 		err = errors.Join(err, errDetach)
 	}
 	if h.server != nil {
-		err = errors.Join(err, unmountWhenUnused(h.model()))
+		if unmountWhenUnused(h.model()) != nil { // A copy of the mount in another mount namespace can keep the loop device open.
+			err = errors.Join(err, unix.Unmount(h.model(), unix.MNT_DETACH))
+		}
 		_ = h.server.Process.Kill() // The process may have exited already.
 		_ = h.server.Wait()
 	}

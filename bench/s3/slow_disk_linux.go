@@ -24,10 +24,29 @@ const (
 	saturatedFactor = 2
 
 	latencyCallers   = 2
-	saturatedCallers = 32
+	saturatedCallers = 16
 	// learningGets is the number of gets after a change that are reported separately from the p99.
 	learningGets = 6
+	// percentileGets is the number of gets that a p99 needs to differ from the maximum.
+	percentileGets = 200
 )
+
+// spacedSet is a set of objects that are stored between filler objects, which are never read. Without the fillers, the kernel's
+// read-ahead would cache other objects of the set. Gets would then not be cold, and their cost would depend on the choice of replicas.
+type spacedSet struct {
+	objectSet
+	folder  string
+	stride  int64 // stride is the number of stored objects for each object of the set.
+	inOrder bool  // inOrder stores one object at a time, which guarantees the spacing.
+}
+
+var (
+	smallGets = spacedSet{objectSet{200, 16}, "small", 8, false}
+	largeGets = spacedSet{objectSet{32, 4 << 10}, "large", 3, true}
+)
+
+// stored describes the objects together with the fillers.
+func (s spacedSet) stored() objectSet { return objectSet{s.count * s.stride, s.kib} }
 
 // slowDiskRun measures one build of Foci with one redundancy.
 type slowDiskRun struct {
@@ -54,7 +73,7 @@ func measureSlowDisk(ctx context.Context, out io.Writer, o options) error {
 	defer os.RemoveAll(dir)
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, "build\tsystem\tgets\tusual p99, ms\tslow p99, ms\tratio\tslowest first get, ms\tsaturated: extra bytes\tMB/s")
-	sets := diskOptions{small: objectSet{300, 16}, large: objectSet{saturatedCallers, 8 << 10}, slowdown: o.diskOptions.slowdown}
+	sets := diskOptions{small: smallGets.stored(), large: largeGets.stored(), slowdown: o.diskOptions.slowdown}
 	for _, name := range []string{"foci", "foci-4+2"} {
 		for _, build := range [][2]string{{"baseline", o.baseline}, {"current", foci}} {
 			r := &slowDiskRun{diskRun: diskRun{diskOptions: sets}, build: build[0], time: o.time, out: w}
@@ -75,86 +94,124 @@ func (r *slowDiskRun) steps(ctx context.Context) error {
 	if err := r.awaitReady(ctx, r.nodes); err != nil {
 		return err
 	}
-	folders, sets := []string{"small", "large"}, []objectSet{r.small, r.large}
-	if err := errors.Join(r.fill(ctx, folders[0], sets[0]), r.fill(ctx, folders[1], sets[1]), r.syncDisks()); err != nil {
-		return err
-	}
-	var rows [2]struct {
-		saturated   string
-		usual, slow []time.Duration
-	}
-	var err error
-	for i := 0; i < len(rows) && err == nil; i++ {
-		err = r.measure("get "+folders[i], func(*diskRow) (err error) {
-			rows[i].usual, err = r.latencies(ctx, folders[i], sets[i])
+	for _, set := range []spacedSet{smallGets, largeGets} {
+		if err := r.measureSet(ctx, set); err != nil {
 			return err
-		})
-		if err == nil {
-			rows[i].saturated, err = r.saturate(ctx, folders[i], sets[i], r.bytesRead()/float64(len(rows[i].usual)))
 		}
-	}
-	for i := 0; i < len(rows) && err == nil; i++ {
-		rows[i].slow, err = r.latenciesWithSlowDisk(ctx, folders[i], sets[i])
-	}
-	if err != nil {
-		return err
-	}
-	for i, row := range rows {
-		usual, slow := percentile99(row.usual[learningGets:]), percentile99(row.slow[learningGets:])
-		fmt.Fprintf(r.out, "%s\t%s\t%d KiB\t%d (of %d)\t%d (of %d)\t%.1f\t%d\t%s\n", r.build, r.title, sets[i].kib,
-			usual.Milliseconds(), len(row.usual)-learningGets, slow.Milliseconds(), len(row.slow)-learningGets,
-			float64(slow)/float64(usual), slices.Max(row.slow[:learningGets]).Milliseconds(), row.saturated)
 	}
 	return nil
 }
 
-func (r *slowDiskRun) fill(ctx context.Context, folder string, set objectSet) error {
+// measureSet runs all phases with one set of objects, and prints a row.
+func (r *slowDiskRun) measureSet(ctx context.Context, set spacedSet) error {
+	if err := errors.Join(r.fill(ctx, set), r.syncDisks()); err != nil {
+		return err
+	}
+	if err := r.restartCold(ctx); err != nil { // The gateway must forget the overload of the previous set.
+		return err
+	}
+	if err := r.warmUp(ctx, set); err != nil {
+		return err
+	}
+	var usual []time.Duration
+	err := r.measure("get "+set.folder, func(*diskRow) (err error) {
+		usual, err = r.latencies(ctx, set)
+		return errors.Join(err, r.awaitReads(ctx))
+	})
+	if err != nil {
+		return err
+	}
+	usualBytes := r.bytesRead() / float64(len(usual))
+	slow, err := r.latenciesWithSlowDisk(ctx, set)
+	if err != nil {
+		return err
+	}
+	if err := r.restartCold(ctx); err != nil { // The gateway must forget the slow disk.
+		return err
+	}
+	saturated, err := r.saturate(ctx, set, usualBytes)
+	if err != nil {
+		return err
+	}
+	first, slow := slow[:learningGets], slow[learningGets:]
+	fmt.Fprintf(r.out, "%s\t%s\t%d KiB\t%d (of %d)\t%d (of %d)\t%.1f\t%d\t%s\n", r.build, r.title, set.kib,
+		percentile99(usual).Milliseconds(), len(usual), percentile99(slow).Milliseconds(), len(slow),
+		float64(percentile99(slow))/float64(percentile99(usual)), slices.Max(first).Milliseconds(), saturated)
+	return nil
+}
+
+func (r *slowDiskRun) fill(ctx context.Context, set spacedSet) error {
 	content := set.randomContent()
-	_, _, err := load(unlimited, set.count, func(i int64) error { return r.put(ctx, folder, content, i) })
-	return err
+	put := func(i int64) error {
+		if i%set.stride != 0 {
+			return r.put(ctx, set.folder+"-filler", content, i)
+		}
+		return r.put(ctx, set.folder, content, i/set.stride)
+	}
+	if !set.inOrder {
+		_, _, err := load(unlimited, set.stored().count, put)
+		return err
+	}
+	for i := range set.stored().count {
+		if err := put(i); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func percentile99(latencies []time.Duration) time.Duration {
 	return slices.Sorted(slices.Values(latencies))[(len(latencies)*99+99)/100-1]
 }
 
+// warmUp gets each object once, so that the index is cached and the gateway has measured the disks.
+func (r *slowDiskRun) warmUp(ctx context.Context, set spacedSet) error {
+	_, err := r.getCold(ctx, set, latencyCallers, func(started int, _ time.Duration) bool { return started >= int(set.count) })
+	return errors.Join(err, r.awaitReads(ctx))
+}
+
 // latenciesWithSlowDisk slows down the disk of the gateway's own node, which the gateway prefers. In a coded bucket, that disk
-// holds data shards. A few gets first replace the gateway's measurements from the saturated phase.
-func (r *slowDiskRun) latenciesWithSlowDisk(ctx context.Context, folder string, set objectSet) ([]time.Duration, error) {
-	if _, err := r.getCold(ctx, folder, set, latencyCallers, 0, int(min(set.count/2, 50))); err != nil {
-		return nil, err
-	}
+// holds data shards.
+func (r *slowDiskRun) latenciesWithSlowDisk(ctx context.Context, set spacedSet) ([]time.Duration, error) {
 	if err := r.disks[0].slowDown(slowFactor); err != nil {
 		return nil, err
 	}
-	latencies, err := r.latencies(ctx, folder, set)
+	latencies, err := r.latencies(ctx, set)
 	return latencies, errors.Join(err, r.disks[0].slowDown(1))
 }
 
-func (r *slowDiskRun) latencies(ctx context.Context, folder string, set objectSet) ([]time.Duration, error) {
-	return r.getCold(ctx, folder, set, latencyCallers, r.time, 2*learningGets)
+// latencies gets objects for the measuring time. It continues for up to three times as long if the gets are too few for a p99.
+func (r *slowDiskRun) latencies(ctx context.Context, set spacedSet) ([]time.Duration, error) {
+	return r.getCold(ctx, set, latencyCallers, func(started int, elapsed time.Duration) bool {
+		return started >= learningGets+percentileGets && elapsed >= r.time || started >= 2*learningGets && elapsed >= 3*r.time
+	})
 }
 
-// saturate gets distinct objects from many callers. It returns two cells of the table: the share of bytes that the disks have
-// read beyond usualBytes for each get, and the throughput. The baseline is not the object size, because the kernel reads ahead.
-func (r *slowDiskRun) saturate(ctx context.Context, folder string, set objectSet, usualBytes float64) (string, error) {
-	err := r.onEachDisk(func(i int) error { return r.disks[i].slowDown(saturatedFactor) })
-	if err != nil {
-		return "", err
-	}
+// saturate gets objects from many callers. It returns two cells of the table: the share of bytes that the disks have read
+// beyond usualBytes for each get, and the throughput. The baseline is not the object size, because the kernel reads ahead.
+// The first pass does not count, because the gateway then spends the hedges that it has saved up.
+func (r *slowDiskRun) saturate(ctx context.Context, set spacedSet, usualBytes float64) (string, error) {
+	slowDown := func(factor int) error { return r.onEachDisk(func(i int) error { return r.disks[i].slowDown(factor) }) }
+	var gets []time.Duration
 	var elapsed time.Duration
-	gets := set.count
-	err = r.measure("saturate with "+set.String(), func(*diskRow) error {
+	runFor := func(d time.Duration) (err error) {
 		began := time.Now()
-		_, err := r.getCold(ctx, folder, set, saturatedCallers, 0, int(gets))
+		gets, err = r.getCold(ctx, set, saturatedCallers, func(started int, e time.Duration) bool { return started >= int(set.count) && e >= d })
 		elapsed = time.Since(began)
-		return errors.Join(err, r.onEachDisk(func(i int) error { return r.disks[i].slowDown(1) }), r.awaitReads(ctx))
-	})
-	if err != nil {
+		return errors.Join(err, r.awaitReads(ctx))
+	}
+	err := slowDown(saturatedFactor)
+	if err == nil {
+		err = runFor(0)
+	}
+	if err == nil {
+		err = r.measure("saturate with "+set.String(), func(*diskRow) error { return runFor(r.time) })
+	}
+	if err = errors.Join(err, slowDown(1)); err != nil {
 		return "", err
 	}
-	extra := r.bytesRead()/float64(gets)/usualBytes - 1
-	return fmt.Sprintf("%.0f%%\t%.1f", 100*extra, float64(gets*set.kib<<10)/1e6/elapsed.Seconds()), nil
+	extra := r.bytesRead()/float64(len(gets))/usualBytes - 1
+	return fmt.Sprintf("%.0f%%\t%.1f", 100*extra, float64(int64(len(gets))*set.kib<<10)/1e6/elapsed.Seconds()), nil
 }
 
 // bytesRead returns the bytes that all disks have read in the latest step.
@@ -178,12 +235,12 @@ func (r *slowDiskRun) awaitReads(ctx context.Context) error {
 	}
 }
 
-// getCold gets objects until the duration d has passed and at least the given number of gets have started. It evicts the objects
+// getCold gets objects until isEnough returns true. It evicts the objects
 // from the page cache before each pass over the set. The latencies are in the order in which the gets have started.
-func (r *slowDiskRun) getCold(ctx context.Context, folder string, set objectSet, callers int, d time.Duration, gets int) ([]time.Duration, error) {
+func (r *slowDiskRun) getCold(ctx context.Context, set spacedSet, callers int, isEnough func(started int, elapsed time.Duration) bool) ([]time.Duration, error) {
 	var all []time.Duration
 	began := time.Now()
-	isOver := func(started int) bool { return started >= gets && time.Since(began) >= d }
+	isOver := func(started int) bool { return isEnough(started, time.Since(began)) }
 	for !isOver(len(all)) {
 		if err := r.onEachDisk(r.evict); err != nil {
 			return nil, err
@@ -195,7 +252,7 @@ func (r *slowDiskRun) getCold(ctx context.Context, folder string, set objectSet,
 			running.Go(func() {
 				for i := next.Add(1) - 1; i < set.count && errs[caller] == nil && !isOver(len(all)+int(i)); i = next.Add(1) - 1 {
 					start := time.Now()
-					errs[caller] = r.get(ctx, folder, set, i)
+					errs[caller] = r.get(ctx, set.folder, set.objectSet, i)
 					pass[i] = time.Since(start)
 				}
 			})
