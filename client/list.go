@@ -14,7 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/listing"
-	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -276,12 +275,11 @@ func (l *lister) ask(q *wire.List, deadline time.Duration) (newEpoch foci.Epoch,
 	}
 	hedge := time.NewTicker(max(pageHedge, cfg.Hedge))
 	defer hedge.Stop()
-	var gate quorum.HedgeGate
 	got := 0
 	for len(r.waiting) > 0 && r.newEpoch == 0 { // Under a newer layout, the other groups may be gone for good.
 		select {
 		case <-hedge.C:
-			if len(r.unasked) > 0 && gate.Pass(&cfg, l.s.client.peer.Now(), 0, nil) {
+			if len(r.unasked) > 0 {
 				l.markSlow(r.waiting...)
 				r.next(wire.AllKeys)
 			}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -12,62 +11,62 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/path"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// TestProbesFindARecoveredDisk gives a client slow measurements of a healthy disk. Gets then avoid that disk, so
-// only probes can replace the measurements.
-func TestProbesFindARecoveredDisk(t *testing.T) {
+// TestProbesMeasureSlowDisks checks that nodes serve each kind of probe, and that the response replaces the measurements
+// of the right disk and kind. The test prepares reads without running them, so that only probes reach the nodes. All
+// invented response times are far above a real one, so the machine's speed does not affect the result.
+func TestProbesMeasureSlowDisks(t *testing.T) {
 	c := newCluster(t, 3, 3)
+	writer := c.dial(ackAll)
 	for bucket, erasure := range map[string]string{"replicated": "", "coded": "2+1"} {
-		s := c.dial(ackAll)
-		if err := s.Client().CreateBucket(t.Context(), bucket, client.BucketOptions{Groups: []foci.Group{1, 2, 3}, Erasure: erasure, AcceptLowerRedundancy: true}); err != nil {
+		options := client.BucketOptions{Groups: []foci.Group{1, 2, 3}, Erasure: erasure, AcceptLowerRedundancy: true}
+		if err := writer.Client().CreateBucket(t.Context(), bucket, options); err != nil {
 			t.Fatal(err)
 		}
 		for kind, size := range map[path.Kind]int{path.Lookup: 100, path.Small: 1000, path.Large: 600 << 10} {
-			var names []foci.Name // A disk is probed only for an object that would be read from that disk.
-			content := random(size, 1)
-			for i := range 12 {
-				names = append(names, foci.Name{Bucket: bucket, Key: strconv.Itoa(i)})
-				must(s.Put(t.Context(), names[i], bytes.NewReader(content), int64(size), client.PutOptions{}))
+			if kind == path.Large && erasure != "" {
+				continue // The content would be in a chunk, whose ID the test does not know.
 			}
-			p := peer.Of(s.Client())
-			replicas := markFirstDiskSlow(p, names[0], kind)
-			work := path.Work{Purpose: path.ForLookup}
+			n := foci.Name{Bucket: bucket, Key: fmt.Sprint(kind)}
+			must(writer.Put(t.Context(), n, bytes.NewReader(random(size, 1)), int64(size), client.PutOptions{}))
+			p := peer.Of(c.dial(ackAll).Client())
+			soon(t, "the client knows the bucket", func() bool { return p.Layout().Epoch >= peer.Of(writer.Client()).Layout().Epoch })
+			purpose, fetched := path.ForQuery, 0
 			if kind == path.Large {
-				work = path.Work{Purpose: path.ForFetch, Bytes: size}
+				purpose, fetched = path.ForFetch, size
 			}
-			isSlow := func() bool { return slices.Contains(p.Paths().Order(0, slices.Clone(replicas), work).Slow, 1) }
-			if !isSlow() {
-				t.Fatalf("%s, kind %d: the disk does not count as slow", bucket, kind)
+			replicas := markDisksSlow(p, n, kind)
+			countSlow := func() int {
+				return len(p.Paths().Order(0, slices.Clone(replicas), path.Work{Purpose: path.ForLookup, Bytes: fetched}).Slow)
 			}
-			soon(t, fmt.Sprintf("the disk has recovered in bucket %s for kind %d", bucket, kind), func() bool {
-				for _, n := range slices.Repeat(names, 5) { // Call isSlow rarely, because it discards the probe that is due.
-					r := must(s.Get(t.Context(), n, client.GetOptions{}))
-					if got := must(readToEnd(r, int64(size))); !bytes.Equal(got, content) {
-						t.Fatalf("%s, kind %d: the content is wrong", bucket, kind)
-					}
-					_ = r.Close() // never fails
-				}
-				return !isSlow()
+			soon(t, "all disks count as slow", func() bool { return countSlow() == len(replicas) })
+			soon(t, fmt.Sprintf("a probe of kind %d has measured a disk in bucket %s", kind, bucket), func() bool {
+				op := peer.Op{ID: foci.ObjectID(n), Bucket: bucket, Scope: wire.ObjectScope(n), Class: foci.Bulk, Deadline: p.Now() + patience}
+				must(p.ReadConfig(&op, foci.Quorum, purpose, fetched))
+				return countSlow() < len(replicas)
 			})
 		}
 	}
 }
 
-// markFirstDiskSlow feeds a client measurements in which group 1 is very slow, and returns the replicas. The newest
-// measurement is short, so that the first probe is followed by a short pause.
-func markFirstDiskSlow(p *peer.Peer, n foci.Name, kind path.Kind) (replicas []path.Replica) {
+// markDisksSlow makes all replicas of an object slow in comparison with an invented disk, and returns the replicas. A probe is
+// then due whichever replica is nearest. One real sample ends that state, because a disk needs three late samples.
+func markDisksSlow(p *peer.Peer, n foci.Name, kind path.Kind) (replicas []path.Replica) {
+	observe := func(r path.Replica, took time.Duration, times int) {
+		for range times {
+			p.Paths().Observe(path.Sample{Replica: r, Kind: kind, Took: took})
+		}
+	}
 	for g := foci.Group(1); g <= 3; g++ {
 		backend, node, _ := p.Layout().Owner(g, foci.ObjectID(n))
 		r := path.Replica{Group: g, Node: node, Backend: backend}
 		replicas = append(replicas, r)
-		for i := range 12 {
-			took := time.Millisecond
-			if g == 1 && i < 11 {
-				took = time.Hour
-			}
-			p.Paths().Observe(path.Sample{Replica: r, Kind: kind, Took: took})
-		}
+		observe(r, time.Hour, 1) // The next sample pushes this sample out of the window.
+		observe(r, time.Minute, 9)
+		observe(r, time.Hour, 2)
 	}
+	observe(path.Replica{Node: replicas[0].Node}, time.Minute, 30)
 	return replicas
 }

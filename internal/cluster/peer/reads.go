@@ -55,6 +55,11 @@ type hedgeBudget struct{ p *Peer }
 
 func (b hedgeBudget) SpendHedge(bytes int) bool { return b.p.paths.SpendHedge(bytes) }
 
+func (b hedgeBudget) IsDown(g foci.Group, id *foci.ID) bool {
+	_, node, ok := b.p.Layout().Owner(g, *id)
+	return !ok || !b.p.paths.IsUp(node) && b.p.paths.Relay(node).IsZero()
+}
+
 func (b hedgeBudget) IsBusy(g foci.Group, id *foci.ID, within time.Duration) bool {
 	backend, node, ok := b.p.Layout().Owner(g, *id)
 	return ok && b.p.paths.IsBusy(path.Replica{Group: g, Node: node, Backend: backend}, within)

@@ -78,6 +78,8 @@ func (r *diskRig) IsBusy(g foci.Group, _ *foci.ID, within time.Duration) bool {
 	return r.paths.IsBusy(path.Replica{Node: nodeOf(g)}, within, r.now)
 }
 
+func (*diskRig) IsDown(foci.Group, *foci.ID) bool { return false }
+
 func nodeOf(g foci.Group) foci.NodeID { return foci.NodeID{byte(g)} }
 
 // newDiskRig returns three replicas, or six groups with the code 4+2. If onNode is set, the client runs on the first node.

@@ -105,7 +105,7 @@ func TestHungDiskIsEscapedWithoutBudget(t *testing.T) {
 		for range 50 {
 			for r.paths.SpendHedge(0) {
 			}
-			if took := r.run(1, 1, size)[0]; took > 1500*time.Millisecond {
+			if took := r.run(1, 1, size)[0]; took > 600*time.Millisecond {
 				t.Fatalf("a get took %v", took)
 			}
 		}

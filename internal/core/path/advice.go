@@ -59,14 +59,15 @@ type Advice struct {
 // These constants define the hedging delay.
 const (
 	hedgeFactor  = 2 // the delay as a multiple of the usual response time
-	escapeFactor = 8 // the additional wait without budget, as a multiple of the usual response time
+	escapeFactor = 3 // the additional wait without budget, as a multiple of the usual response time
 
 	minHedge      = 10 * time.Millisecond
 	minLargeHedge = 25 * time.Millisecond
 	maxQueryHedge = time.Second
 	maxFetchHedge = 2 * time.Second
-	// CautiousHedge is the shortest delay for a fetch without measurements, and the shortest [Advice.Escape].
+	// CautiousHedge is the shortest delay for a fetch without measurements, or without budget.
 	CautiousHedge = 500 * time.Millisecond
+	minEscape     = 100 * time.Millisecond
 	// hedgesPerTimeout limits the delay of a fetch to a fraction of the time until the deadline. A response that
 	// arrives slowly may be hedged only after nine delays, and the next group needs the remaining time.
 	hedgesPerTimeout = 15
@@ -169,10 +170,12 @@ func (m *Machine) delays(asked []ranked, work *Work, now time.Duration) Advice {
 			least = minLargeHedge
 		}
 	}
-	return Advice{
-		Hedge: min(max(hedgeFactor*expected, least), most), Escape: max(escapeFactor*expected, CautiousHedge),
-		Measured: measured && hedgeFactor*expected <= most && work.Purpose != ForLookup,
+	hedge := min(max(hedgeFactor*expected, least), most)
+	escape := max(escapeFactor*expected, minEscape)
+	if work.fetches() {
+		escape = max(escape, CautiousHedge-hedge)
 	}
+	return Advice{Hedge: hedge, Escape: escape, Measured: measured && hedgeFactor*expected <= most && work.Purpose != ForLookup}
 }
 
 // probe picks a replica to measure in the background, and returns nil if no probe is due. The list is in the order that

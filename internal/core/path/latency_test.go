@@ -109,6 +109,10 @@ func TestBudget(t *testing.T) {
 	if n := hedges(); n != 2 {
 		t.Errorf("%d reads pay for %d hedges, want 2", 2*hedgeShare+1, n)
 	}
+	d.Order(0, d.replicas, Work{}, refillTime)
+	if n := hedges(); n != evidence {
+		t.Errorf("after an idle period, the budget pays for %d chunks, want %d", n, evidence)
+	}
 }
 
 func TestMeasuredDisksAreBounded(t *testing.T) {

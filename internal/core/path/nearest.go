@@ -72,9 +72,8 @@ func (m *Machine) Order(point uint64, replicas []Replica, work Work, now time.Du
 	}
 	var probe foci.Group
 	var probeKind Kind
-	if work.Purpose == ForLookup || len(list) == 0 {
-		m.budget.earn(len(asked) * lookupCost)
-	} else {
+	m.budget.refill(now)
+	if work.Purpose != ForLookup && len(list) > 0 {
 		m.budget.earn(readCost)
 		if r, kind := m.probe(list, asked, &work, now); r != nil {
 			probe, probeKind = r.Group, kind

@@ -7,13 +7,15 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Budget limits the hedges of all operations of a process. A request that replaces a failed request is not a hedge.
+// Budget limits the hedges of all operations of a process. It covers only hedges that read content. A request is
+// free if the request that it replaces has failed or waits for an unreachable node.
 type Budget interface {
 	// SpendHedge reports whether the budget allows a hedge that reads bytes of content, and charges for the hedge if so.
-	// Zero bytes stand for a request that reads only the index.
 	SpendHedge(bytes int) bool
 	// IsBusy reports whether the disk that owns an ID in group g has completed other requests within the given time.
 	IsBusy(g foci.Group, id *foci.ID, within time.Duration) bool
+	// IsDown reports whether no path leads to the node that owns an ID in group g.
+	IsDown(g foci.Group, id *foci.ID) bool
 }
 
 // Hedging holds the settings that refine [Config.Hedge]. With the zero value, every late request is hedged.
@@ -25,7 +27,7 @@ type Hedging struct {
 	Escape time.Duration
 	// Measured reports that a healthy replica completes its response within Config.Hedge.
 	Measured bool
-	// Bytes is the number of content bytes that a hedge of an [Any] operation reads.
+	// Bytes is the number of content bytes that a hedge of an [Any] operation reads. If it is zero, the hedge needs no budget.
 	Bytes int
 }
 
@@ -47,8 +49,11 @@ type HedgeGate struct {
 func (g *HedgeGate) Pass(c *Config, now time.Duration, bytes int, late []foci.Group) bool {
 	h := &c.Hedging
 	maybeHung := func(group foci.Group) bool { return !h.Budget.IsBusy(group, &h.ID, h.Escape) }
+	isReachable := func(group foci.Group) bool { return !h.Budget.IsDown(group, &h.ID) }
 	switch {
-	case h.Budget == nil || h.Budget.SpendHedge(bytes):
+	case h.Budget == nil || bytes == 0:
+	case len(late) > 0 && !slices.ContainsFunc(late, isReachable):
+	case h.Budget.SpendHedge(bytes):
 	case g.escapeAt == 0:
 		g.escapeAt = now + g.wait(c, now)
 		return false

@@ -9,17 +9,19 @@ import (
 )
 
 // spentBudget refuses every hedge.
-type spentBudget struct{ busy bool }
+type spentBudget struct{ busy, down bool }
 
 func (spentBudget) SpendHedge(int) bool { return false }
 
 func (b spentBudget) IsBusy(foci.Group, *foci.ID, time.Duration) bool { return b.busy }
 
+func (b spentBudget) IsDown(foci.Group, *foci.ID) bool { return b.down }
+
 // withoutBudget returns a fetch from two groups whose hedges are refused.
 func withoutBudget(timeout time.Duration, busy bool) *Any {
 	return NewAny(Config{
 		Plan: Plan{Groups: []foci.Group{1, 2}}, Hedge: 10 * time.Millisecond, Deadline: timeout,
-		Hedging: Hedging{Budget: spentBudget{busy}, Escape: 500 * time.Millisecond},
+		Hedging: Hedging{Budget: spentBudget{busy: busy}, Escape: 500 * time.Millisecond, Bytes: 1},
 	}, wire.Fetch{})
 }
 
@@ -28,6 +30,20 @@ func TestFailoverNeedsNoBudget(t *testing.T) {
 	first := y.Start(0).Asks[0].RequestID
 	if out := y.Answer(1, first, Answer{Err: foci.Errorf(foci.Corrupt, "damaged")}); len(out.Asks) != 1 {
 		t.Errorf("a failure has caused %d requests, want 1", len(out.Asks))
+	}
+}
+
+func TestHedgesThatNeedNoBudget(t *testing.T) {
+	for name, hedging := range map[string]Hedging{
+		"no content":       {Budget: spentBudget{}, Escape: time.Second},
+		"unreachable node": {Budget: spentBudget{down: true}, Escape: time.Second, Bytes: 1},
+	} {
+		cfg := Config{Plan: Plan{Groups: []foci.Group{1, 2}}, Hedge: 10 * time.Millisecond, Deadline: time.Minute, Hedging: hedging}
+		y := NewAny(cfg, wire.Fetch{})
+		y.Start(0)
+		if out := y.Wake(cfg.Hedge); len(out.Asks) != 1 {
+			t.Errorf("%s: the hedging delay has caused %d requests, want 1", name, len(out.Asks))
+		}
 	}
 }
 
