@@ -41,6 +41,7 @@ func (v *verdict) check() {
 	v.checkNoOutage()
 	v.checkQuorumKept()
 	v.checkPatience()
+	v.checkOperatorObeyed()
 }
 
 // reject reports that the action violates a rule.
@@ -285,6 +286,23 @@ func (v *verdict) checkPatience() {
 			v.reject("back and forth", "%v has been retired", d)
 		case isOwnDisk && d.working < diskDelay<<min(d.relapses, 1):
 			v.reject("back and forth", "%v has worked for at most %v, after %d quick relapses", d, d.working, d.relapses)
+		}
+	}
+}
+
+// checkOperatorObeyed checks that no host in maintenance gets ranges, and that healing does not repeat a canceled move.
+func (v *verdict) checkOperatorObeyed() {
+	for _, g := range v.gains {
+		if d := v.driveOf(g.move.To); v.Now < d.host.maintainedUntil {
+			v.reject("maintenance", "%v gets ranges", d)
+		}
+	}
+	if v.Action.Kind == healing.Abandon || v.Action.Kind == healing.Refill {
+		return
+	}
+	for _, id := range v.Action.Backends {
+		if vacancy := v.before.full.VacancyOf(id); vacancy != nil && vacancy.Canceled {
+			v.reject("cancellation", "an operator has canceled the move of %v", v.driveOf(id))
 		}
 	}
 }
