@@ -33,10 +33,13 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 		default:
 			return nil, o
 		}
-		// A copying move that gains ranges is held instead of refused, so that its earlier ranges do not block the new ranges.
-		if old := p.now.MoveTo(m.To); old != nil && old.Switched == 0 && m.Switched == 0 {
+		switch old := p.now.MoveTo(m.To); {
+		case old != nil && old.Switched == 0 && m.Switched == 0:
+			// A copying move that gains ranges is held instead of refused, so that its earlier ranges do not block the new ranges.
 			m.Held = m.Healing && (m.Held || !p.keepsQuorum(s, m))
-		} else if !p.keepsQuorum(s, m) {
+		case !m.Healing && m.Switched == 0 && !p.HasSpareGroup(g):
+			// An operator's removal only gets another target. Waiting for a quorum would block the old target's rebuild forever.
+		case !p.keepsQuorum(s, m):
 			return nil, &healing.Obstacle{
 				Reason: healing.NoQuorum, Text: "the other groups would have no quorum while the ranges change their owner",
 				Fix: "bring the other groups' backends back, and end their maintenance; for a bucket on one or two groups, use foci backend remove and foci backend add",

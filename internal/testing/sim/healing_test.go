@@ -70,6 +70,7 @@ func TestHealingRegressions(t *testing.T) {
 		"the target of a switched move dies, and the failed old owner shares a host with another group": 3921,
 		"the target of a removal dies, and the only other disk has recovered during its rebuild":        7679,
 		"a refill that has taken over ranges of a removed disk loses its target":                        20591,
+		"the target of a removal dies during a change to two groups":                                    31326,
 	} {
 		if _, err := runSeeds(healingSeed(i), 1, Correct); err != nil {
 			t.Errorf("%s: %v", name, err)
