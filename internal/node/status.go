@@ -3,6 +3,8 @@ package node
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -11,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/coder"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/version"
@@ -68,7 +71,9 @@ func (ad *adminService) describeBackends(s *report.NodeReport) {
 			stats.Disk = report.DiskDamaged
 		}
 		stats.Unconfirmed = ad.repairer.Unconfirmed(lb.ID)
-		for _, left := range ad.coder.Backlog(lb.ID) {
+		backlogs := slices.Collect(maps.Values(ad.coder.Backlog(lb.ID)))
+		stats.MissingShards = coder.MissingShards(stats.MissingShards, backlogs...)
+		for _, left := range backlogs {
 			stats.LostRecords, stats.WaitingBytes = stats.LostRecords+left.Lost, stats.WaitingBytes+left.Bytes
 		}
 		s.Backends = append(s.Backends, stats)

@@ -58,6 +58,22 @@ type Backlog struct {
 	Scanning       bool  // Scanning reports that the other fields are incomplete.
 	Records, Bytes int64 // Records counts the full copies to shrink or the shards to expand, and Bytes is the size of their content.
 	Lost           int64 // Lost counts the records that are needed and cannot be decoded at the moment.
+	// Missing counts the missing stubs that the coder has to replace, including those of lost records. The backend may
+	// have further stubs that no reader needs, such as those of freed chunks, until compaction drops them.
+	Missing int64
+}
+
+// MissingShards returns how many of a backend's missing stubs have to be replaced, given its backlogs. Every stub counts until a
+// sweep has finished counting.
+func MissingShards(stubs int64, backlogs ...Backlog) int64 {
+	var needed int64
+	for _, b := range backlogs {
+		if b.Scanning {
+			return stubs
+		}
+		needed += b.Missing
+	}
+	return min(stubs, needed)
 }
 
 // New returns a Coder that does nothing until Run is called.
