@@ -46,7 +46,8 @@ const (
 	// and metadata, or a remove if the version is a delete marker.
 	Reinstate
 	// Clear records that all versions are erased. Change.Record is a remove. If the condition identifies
-	// unversioned content, Clear deletes that content for good, and needs no copy of it.
+	// unversioned content, Clear deletes that content for good, and needs no copy of it. Otherwise a quorum must
+	// already have the erasure of the current version, because the tombstone states it even if the change fails.
 	Clear
 	// Convert turns unversioned content into a version, and changes nothing else. If Change.Record
 	// is a put, it must hold a copy of the content that the condition identifies; see
@@ -77,11 +78,17 @@ func (p *Proposer) successor() (record.Op, record.VersionHeader) {
 	case e.Kind == Clear:
 		if h.Older = p.avoidsFloor(); !h.Older && !p.cfg.Plan.Locked && !h.Prev.IsZero() {
 			h.NullID, h.Erased = foci.Version{}, record.Erasure{ID: h.Prev, AndOlder: true}
+		} else if !prev.ID.IsZero() {
+			// A repair may copy the tombstone to a replica that has destroyed it with its erasures. Without this
+			// erasure, the header would imply a Keep fact there, and the deleted version would be listed again.
+			h.Erased = record.Erasure{ID: prev.ID}
 		}
 		op = record.OpEmpty
 	case e.Kind == Insert:
 		h.Older = h.Older || !prev.ID.IsZero() && prev.ID != e.ID
-		if prev.ID.IsZero() && h.Erased.ID.IsZero() { // Replicas may have destroyed this erasure with the tombstone.
+		// Replicas may have destroyed this erasure with the tombstone. The erasure of only the last version is not
+		// repeated, because readers would take it for a side effect of the insertion instead of a deletion.
+		if prev.ID.IsZero() && h.Erased.ID.IsZero() && prev.Erased != (record.Erasure{ID: prev.PrevID}) {
 			h.Erased = prev.Erased
 		}
 		fallthrough

@@ -244,3 +244,31 @@ func TestExpiryDuringUndelete(t *testing.T) {
 	r.delete(marker)
 	r.want("a")
 }
+
+// A read repair copies only the tombstone, and may reach a replica that has just destroyed the object's erasures.
+func TestCopiedTombstoneBringsNoVersionBack(t *testing.T) {
+	for title, plan := range map[string]func(*quorum.Plan){
+		"floor":       func(*quorum.Plan) {},
+		"object lock": func(p *quorum.Plan) { p.Locked = true },
+		"migration":   func(p *quorum.Plan) { p.Migrating = true },
+	} {
+		t.Run(title, func(t *testing.T) {
+			r := newReplica(t)
+			plan(&r.plan)
+			a, b := r.put("a"), r.put("b")
+			r.delete(b)
+			r.delete(a)
+			tombstone, _ := r.log.Get(r.log.ReplicaState().Base)
+			if tombstone.Op != record.OpEmpty {
+				t.Fatalf("the base is a %v, want a tombstone", tombstone.Op)
+			}
+
+			r.log = object.Log{}
+			r.store(&wire.Store{Repair: true, Record: tombstone})
+			page := result(r, NewScan(r.config(), name, Range{}))
+			if v := page.Live(); v != nil {
+				t.Errorf("the deleted version %v is listed again", v.ID)
+			}
+		})
+	}
+}
