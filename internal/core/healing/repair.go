@@ -99,8 +99,24 @@ func (s *step) abandon(b *Backend, cause Cause, problem string) {
 	case m.IsSwitched:
 		s.redirect(b, cause, problem)
 	default:
-		s.act(b, s.drain(Abandon, b, cause), problem, "ending the move to it")
+		s.endCopying(b, cause, problem)
 	}
+}
+
+// endCopying ends the copying move to an absent target. If the move belongs to an operator's removal, other backends must
+// take its ranges. Draining backends that have recovered are the last resort, because their drain may depend on the same move.
+func (s *step) endCopying(b *Backend, cause Cause, problem string) {
+	const remedy = "ending the move to it"
+	a := s.drain(Abandon, b, cause)
+	a.describe(b, problem, remedy)
+	o := s.try(a)
+	if o == nil {
+		return
+	}
+	if o.Reason != Busy {
+		a.Targets = append(a.Targets, s.targets(b, (*Backend).hasRecovered)...)
+	}
+	s.act(b, a, problem, remedy)
 }
 
 // redirect takes the ranges of a switched move away from its absent target. Backends that are draining or returning are

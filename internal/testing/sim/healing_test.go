@@ -71,6 +71,7 @@ func TestHealingRegressions(t *testing.T) {
 		"the target of a removal dies, and the only other disk has recovered during its rebuild":        7679,
 		"a refill that has taken over ranges of a removed disk loses its target":                        20591,
 		"the target of a removal dies during a change to two groups":                                    31326,
+		"a removal adopts the rebuild of a disk that has recovered, and the target dies":                40800,
 	} {
 		if _, err := runSeeds(healingSeed(i), 1, Correct); err != nil {
 			t.Errorf("%s: %v", name, err)
