@@ -214,6 +214,13 @@ func (q *queue) backlog(stamp string) (all map[string]Backlog, counted bool) {
 	return all, q.stamp == stamp
 }
 
+// hasUnreadableStubs reports whether the sweep has found a missing stub whose bucket is unknown.
+func (q *queue) hasUnreadableStubs() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.dropped[""].Missing > 0
+}
+
 // isExpanded reports whether a sweep for the given stamp has left no needed shard or stub of a bucket.
 func (q *queue) isExpanded(bucket, stamp string) bool {
 	q.mu.Lock()

@@ -97,4 +97,8 @@ func TestGarbageStubsAreNotMissingShards(t *testing.T) {
 	if got := MissingShards(3, all["b"], Backlog{Scanning: true}); got != 3 {
 		t.Errorf("got %d missing shards during a sweep, want all 3 stubs", got)
 	}
+	q.swept("stamp", []store.HeldRecord{{Entry: record.Entry{Shard: record.Shard{Form: record.FormMissing}}}}, true)
+	if !q.hasUnreadableStubs() {
+		t.Error("a stub with an unreadable head is not reported")
+	}
 }
