@@ -47,12 +47,36 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 		}
 	}
 	// Undoing a switch needs no check. The failed target has never served the ranges, so their data stays where it is.
-	if hasNewMoves {
-		if o := p.checkTolerance(next, g); o != nil {
-			return nil, o
-		}
+	if !hasNewMoves {
+		return next, nil
+	}
+	o := p.checkTolerance(p.now.Layout, next, g)
+	if undone := p.withSwitchUndone(next); o != nil && undone != nil {
+		o = p.checkTolerance(undone, next, g)
+	}
+	if o != nil {
+		return nil, o
 	}
 	return next, nil
+}
+
+// withSwitchUndone returns nil unless next abandons a switched move. It then returns the present layout with additional
+// moves that give the ranges back to their old owners. The result is valid only for a forecast.
+func (p *planner) withSwitchUndone(next *layout.Layout) *layout.Layout {
+	for _, old := range p.now.Moves {
+		if old.Switched == 0 || slices.ContainsFunc(next.Moves, func(m layout.Move) bool { return m.To == old.To }) {
+			continue
+		}
+		undone := *p.now.Layout
+		undone.Moves = slices.Clone(undone.Moves)
+		for _, a := range old.TokenRanges {
+			if a.Owner != old.To {
+				undone.Moves = append(undone.Moves, layout.Move{Group: old.Group, To: a.Owner, TokenRanges: []layout.TokenRange{a}})
+			}
+		}
+		return &undone
+	}
+	return nil
 }
 
 // allPlacements returns the distinct present and future placements of the buckets.
@@ -203,10 +227,10 @@ func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
 	return true
 }
 
-// checkTolerance returns an obstacle if a bucket would survive fewer failures after the moves of group g (invariant 1).
+// checkTolerance returns an obstacle if a bucket would survive fewer failures than in base after the moves of group g (invariant 1).
 // The comparison assumes that all disks work. It is made with and without the copying moves of the other groups, which
 // may finish first or never.
-func (p *planner) checkTolerance(next *layout.Layout, g foci.Group) *healing.Obstacle {
+func (p *planner) checkTolerance(base, next *layout.Layout, g foci.Group) *healing.Obstacle {
 	if mutant.On(mutant.HealingLowersTolerance) {
 		return nil
 	}
@@ -214,10 +238,10 @@ func (p *planner) checkTolerance(next *layout.Layout, g foci.Group) *healing.Obs
 	for id, d := range p.seen.Disks {
 		h.Disks[id] = d.Device
 	}
-	pairs := [][2]*layout.Layout{{p.now.Layout, next}}
+	pairs := [][2]*layout.Layout{{base, next}}
 	isOther := func(m layout.Move) bool { return m.Group != g && m.Switched == 0 }
 	if slices.ContainsFunc(next.Moves, isOther) {
-		before, after := *p.now.Layout, *next
+		before, after := *base, *next
 		before.Moves, after.Moves = slices.DeleteFunc(slices.Clone(before.Moves), isOther), slices.DeleteFunc(slices.Clone(after.Moves), isOther)
 		pairs = append(pairs, [2]*layout.Layout{&before, &after})
 	}

@@ -105,8 +105,11 @@ func (v *verdict) checkTolerance() {
 		data int
 	}{{v.before.set, max(1, v.before.dataShards())}, {v.Next.DefaultGroups, 1}} {
 		for _, needed := range []int{foci.Quorum.Need(len(p.set)), p.data} {
-			old := min(v.toleratedHosts(v.before, p.set, needed, false), v.toleratedHosts(v.before, p.set, needed, true))
-			if got := v.toleratedHosts(v.after, p.set, needed, true); got < old {
+			old := min(v.toleratedHosts(v.before, p.set, needed, false, nil), v.toleratedHosts(v.before, p.set, needed, true, nil))
+			if v.Action.Kind == healing.Abandon {
+				old = min(old, v.toleratedHosts(v.before, p.set, needed, true, v.driveOf(v.Action.Backends[0])))
+			}
+			if got := v.toleratedHosts(v.after, p.set, needed, true, nil); got < old {
 				v.reject("invariant 1", "groups %d keep %d replicas after %d failed hosts, instead of %d", p.set, needed, got, old)
 			}
 		}

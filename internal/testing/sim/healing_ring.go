@@ -109,14 +109,18 @@ func (h *healingRun) hasQuorumWithout(l *layout, g foci.Group, token uint64, wor
 }
 
 // toleratedHosts returns how many hosts may fail, so that every token keeps the given number of a set's replicas. If isFinal
-// is set, the result assumes that all moves have finished.
-func (h *healingRun) toleratedHosts(l *layout, set []foci.Group, needed int, isFinal bool) int {
+// is set, the result assumes that all moves have finished. The tokens that the abandoned drive is merging count for their
+// old owners, which have the data. The abandoned argument may be nil.
+func (h *healingRun) toleratedHosts(l *layout, set []foci.Group, needed int, isFinal bool, abandoned *drive) int {
 	least := len(set)
 	for _, token := range l.cuts {
 		var replicas [maxNodes]int // by host
 		for _, g := range set {
 			r := h.replicaAt(l, g, token)
-			if isFinal && r.copying != nil {
+			switch {
+			case r.owner == abandoned && r.merging != nil && r.holder != nil:
+				r.owner = r.holder
+			case isFinal && r.copying != nil:
 				r.owner = h.driveOf(r.copying.To)
 			}
 			replicas[r.owner.host.index]++
