@@ -45,8 +45,12 @@ no node can be reached.
 		d := o.Diagnose()
 		s := o.Summarize(&d)
 		err = a.Print(s, func() error {
-			_, err := fmt.Fprintln(a.Stdout, strings.Join(statusScreen(s), "\n"))
-			return err
+			for _, line := range statusScreen(s) {
+				if err := a.Line("%s", line); err != nil {
+					return err
+				}
+			}
+			return nil
 		})
 		if exit := healthStatuses[s.Health]; err == nil && exit != 0 {
 			return exit
