@@ -38,7 +38,7 @@ func (p *Peer) config(bucket string, id foci.ID, level foci.Level, work path.Wor
 	plan.Slow, plan.VerySlow = advice.Slow, advice.VerySlow
 	return quorum.Config{
 		Plan: plan, Level: level, Deadline: work.Deadline, Hedge: advice.Hedge,
-		Hedging: quorum.Hedging{Budget: hedgeBudget{p}, ID: id, Escape: advice.Escape, Measured: advice.Measured, Bytes: work.Bytes},
+		Hedging: quorum.Hedging{Budget: hedgeBudget{p}, Token: id.Prefix(), Escape: advice.Escape, Measured: advice.Measured, Bytes: work.Bytes},
 		Clock:   func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names, NewSalt: newSalt,
 		Unmarked: !l.Allows(feature.Recovery),
 	}, advice, nil

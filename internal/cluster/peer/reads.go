@@ -55,12 +55,17 @@ type hedgeBudget struct{ p *Peer }
 
 func (b hedgeBudget) SpendHedge(bytes int) bool { return b.p.paths.SpendHedge(bytes) }
 
-func (b hedgeBudget) IsDown(g foci.Group, id *foci.ID) bool {
-	_, node, ok := b.p.Layout().Owner(g, *id)
-	return !ok || !b.p.paths.IsUp(node) && b.p.paths.Relay(node).IsZero()
+func (b hedgeBudget) IsDown(g foci.Group, token uint64) bool {
+	r, ok := b.owner(g, token)
+	return !ok || !b.p.paths.IsUp(r.Node) && b.p.paths.Relay(r.Node).IsZero()
 }
 
-func (b hedgeBudget) IsBusy(g foci.Group, id *foci.ID, within time.Duration) bool {
-	backend, node, ok := b.p.Layout().Owner(g, *id)
-	return ok && b.p.paths.IsBusy(path.Replica{Group: g, Node: node, Backend: backend}, within)
+func (b hedgeBudget) IsBusy(g foci.Group, token uint64, within time.Duration) bool {
+	r, ok := b.owner(g, token)
+	return ok && b.p.paths.IsBusy(r, within)
+}
+
+func (b hedgeBudget) owner(g foci.Group, token uint64) (path.Replica, bool) {
+	o, ok := b.p.Layout().Ring.OwnerAt(g, token)
+	return path.Replica{Group: g, Node: o.Node, Backend: o.Backend}, ok
 }

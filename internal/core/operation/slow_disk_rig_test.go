@@ -74,11 +74,11 @@ func (*diskRig) RTT(foci.NodeID) time.Duration   { return roundTrip }
 
 func (r *diskRig) SpendHedge(bytes int) bool { return r.paths.SpendHedge(bytes) }
 
-func (r *diskRig) IsBusy(g foci.Group, _ *foci.ID, within time.Duration) bool {
+func (r *diskRig) IsBusy(g foci.Group, _ uint64, within time.Duration) bool {
 	return r.paths.IsBusy(path.Replica{Node: nodeOf(g)}, within, r.now)
 }
 
-func (*diskRig) IsDown(foci.Group, *foci.ID) bool { return false }
+func (*diskRig) IsDown(foci.Group, uint64) bool { return false }
 
 func nodeOf(g foci.Group) foci.NodeID { return foci.NodeID{byte(g)} }
 

@@ -12,16 +12,16 @@ import (
 type Budget interface {
 	// SpendHedge reports whether the budget allows a hedge that reads bytes of content, and charges for the hedge if so.
 	SpendHedge(bytes int) bool
-	// IsBusy reports whether the disk that owns an ID in group g has completed other requests within the given time.
-	IsBusy(g foci.Group, id *foci.ID, within time.Duration) bool
-	// IsDown reports whether no path leads to the node that owns an ID in group g.
-	IsDown(g foci.Group, id *foci.ID) bool
+	// IsBusy reports whether the disk that owns a token in group g has completed other requests within the given time.
+	IsBusy(g foci.Group, token uint64, within time.Duration) bool
+	// IsDown reports whether no path leads to the node that owns a token in group g.
+	IsDown(g foci.Group, token uint64) bool
 }
 
 // Hedging holds the settings that refine [Config.Hedge]. With the zero value, every late request is hedged.
 type Hedging struct {
-	Budget Budget  // Budget may be nil.
-	ID     foci.ID // ID selects the replicas.
+	Budget Budget // Budget may be nil.
+	Token  uint64 // Token is the prefix of the object's ID, which selects the replicas.
 	// Escape is how long an operation waits after the budget has refused a hedge. The operation then hedges anyway,
 	// because the replica may be hung. It waits longer for a replica that is merely busy.
 	Escape time.Duration
@@ -48,8 +48,8 @@ type HedgeGate struct {
 // at [HedgeGate.EscapeAt], and may do so earlier. The late argument lists the groups that the operation waits for.
 func (g *HedgeGate) Pass(c *Config, now time.Duration, bytes int, late []foci.Group) bool {
 	h := &c.Hedging
-	maybeHung := func(group foci.Group) bool { return !h.Budget.IsBusy(group, &h.ID, h.Escape) }
-	isReachable := func(group foci.Group) bool { return !h.Budget.IsDown(group, &h.ID) }
+	maybeHung := func(group foci.Group) bool { return !h.Budget.IsBusy(group, h.Token, h.Escape) }
+	isReachable := func(group foci.Group) bool { return !h.Budget.IsDown(group, h.Token) }
 	switch {
 	case h.Budget == nil || bytes == 0:
 	case len(late) > 0 && !slices.ContainsFunc(late, isReachable):

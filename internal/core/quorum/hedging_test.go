@@ -13,9 +13,9 @@ type spentBudget struct{ busy, down bool }
 
 func (spentBudget) SpendHedge(int) bool { return false }
 
-func (b spentBudget) IsBusy(foci.Group, *foci.ID, time.Duration) bool { return b.busy }
+func (b spentBudget) IsBusy(foci.Group, uint64, time.Duration) bool { return b.busy }
 
-func (b spentBudget) IsDown(foci.Group, *foci.ID) bool { return b.down }
+func (b spentBudget) IsDown(foci.Group, uint64) bool { return b.down }
 
 // withoutBudget returns a fetch from two groups whose hedges are refused.
 func withoutBudget(timeout time.Duration, busy bool) *Any {
