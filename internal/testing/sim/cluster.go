@@ -41,6 +41,7 @@ type cluster struct {
 	history            []check.Op
 	destroyedUpTo      map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
 	destroyedTombstone map[foci.ID]foci.Version // newest tombstone that was destroyed
+	destroyedUnder     map[foci.ID]foci.Epoch   // destroyedUnder holds the epoch since which the owners that destroyed that tombstone had the range.
 	faultsEnded        bool                     // faults have ended
 	keepersDownUntil   time.Duration            // the layout keepers accept no change before this time
 	busyRate           float64                  // share of requests that a node refuses
@@ -98,6 +99,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed, regroups),
 		destroyedUpTo:      map[foci.ID]foci.Version{},
 		destroyedTombstone: map[foci.ID]foci.Version{},
+		destroyedUnder:     map[foci.ID]foci.Epoch{},
 		states:             map[string]content{},
 		versions:           newVersionState(),
 		uploads:            uploadState{heads: map[foci.Version]*record.Record{}, freedAt: map[string]time.Duration{}},

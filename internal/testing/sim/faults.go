@@ -251,6 +251,7 @@ func (c *cluster) destroyTombstone(key string) {
 	}
 	if c.destroyedUpTo[id].Less(first.Newest) {
 		c.destroyedUpTo[id], c.destroyedTombstone[id] = first.Newest, first.Base
+		c.destroyedUnder[id] = since
 	}
 }
 

@@ -73,6 +73,7 @@ func TestHealingRegressions(t *testing.T) {
 		"the target of a removal dies during a change to two groups":                                    31326,
 		"a removal adopts the rebuild of a disk that has recovered, and the target dies":                40800,
 		"a refill loses its target, and an old owner of its ranges shares a host with another group":    48219,
+		"a replaced disk returns with its old layout, and stores a delayed write of a removed object":   1098,
 	} {
 		if _, err := runSeeds(healingSeed(i), 1, Correct); err != nil {
 			t.Errorf("%s: %v", name, err)
