@@ -52,6 +52,7 @@ func startHealer(t *testing.T, index int) *fakeHost {
 	h.nodes = h.Layout().NodeIDs()
 	h.leader = h.nodes[index]
 	go h.healer.Run(t.Context())
+	synctest.Wait() // The healer must see the first layout before the test changes it.
 	return h
 }
 
