@@ -103,7 +103,7 @@ func (r *refillRig) run() (finished bool, objects int64) {
 	for _, d := range r.disks {
 		d.Take()
 	}
-	ctx, end := context.WithTimeout(r.t.Context(), time.Minute)
+	ctx, end := context.WithTimeout(r.t.Context(), 10*time.Minute) // The race detector can slow a refill to minutes.
 	defer end()
 	f := New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
 		layout: func() *layout.Snapshot { return r.layout }, linked: func(foci.NodeID) bool { return true },

@@ -97,7 +97,11 @@ func TestPrefillInSeveralWindowsAndPages(t *testing.T) {
 	for i := range wire.MaxPlaces + 100 {
 		records = append(records, storetest.Record(record.OpAppend, "7", int64(2+i), []byte("x"), nil))
 	}
-	r.put(records...)
+	// The windows end at the latest position that the first pages have listed, and the length of a page depends on timing.
+	// The record that is listed first is therefore stored last.
+	first := slices.MinFunc(records, func(a, b record.Record) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+	r.put(slices.DeleteFunc(slices.Clone(records), func(o record.Record) bool { return o.ID == first.ID })...)
+	r.put(first)
 	requested, windows := map[wire.LogPosition]int{}, map[wire.LogPosition]bool{}
 	r.onRequest = func(q codec.Message) bool {
 		switch q := q.(type) {
