@@ -75,6 +75,7 @@ type Client struct {
 
 	snapshots  snapshots
 	chunkQueue chunkQueue
+	fetchPace  fetchPace
 	listHints  listHints
 
 	callbacks callbacks

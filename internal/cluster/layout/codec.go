@@ -45,10 +45,6 @@ type stored struct {
 	Renumbered foci.Epoch `json:"renumbered,omitempty"`
 
 	DefaultErasure *Placement `json:"default_erasure,omitempty"`
-
-	Policy      *HealingPolicy `json:"healing,omitempty"`
-	Maintenance []Maintenance  `json:"maintenance,omitempty"`
-	Vacancies   []Vacancy      `json:"vacancies,omitempty"`
 }
 
 func newStored(l *Layout) *stored {
@@ -57,7 +53,6 @@ func newStored(l *Layout) *stored {
 		Keepers: l.Keepers, Moves: l.Moves, Since: l.Since, Recent: l.Recent,
 		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredLevel: l.StoredLevel, DataKeys: l.DataKeys,
 		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
-		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies,
 	}
 }
 
@@ -121,7 +116,6 @@ func Parse(b []byte) (*Layout, error) {
 		},
 		StoredLevel: f.StoredLevel,
 		DataKeys:    DataKeys(f.DataKeys),
-		Healing:     Healing{Policy: f.Policy, Maintenance: f.Maintenance, Vacancies: f.Vacancies},
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
@@ -160,10 +154,6 @@ type file struct {
 	Renumbered foci.Epoch   `json:"renumbered"`
 
 	DefaultErasure *filePlacement `json:"default_erasure"`
-
-	Policy      *HealingPolicy  `json:"healing"`
-	Maintenance maintenanceList `json:"maintenance"`
-	Vacancies   vacancyList     `json:"vacancies"`
 }
 
 type fileNode struct {

@@ -1,7 +1,5 @@
 package diskhealth
 
-import "time"
-
 // These limits are in ticks.
 const (
 	// Patience is how long a call may be in flight on a disk that shows no progress.
@@ -32,8 +30,6 @@ func (o Op) String() string { return [...]string{"read", "write", "sync"}[o] }
 type Call struct {
 	Op   Op
 	Path string
-	// Began is the start of the call. Only [Service] uses it.
-	Began time.Duration
 }
 
 // Verdict is the state of a disk at a tick.
@@ -61,12 +57,12 @@ type Machine struct {
 // Begin records the start of a call. The caller passes the ticket to End.
 func (m *Machine) Begin(c Call) Ticket { return m.calls.Add(c) }
 
-// End records that a call has returned, and returns the call.
+// End records that a call has returned.
 //
 // A completed read never counts as write progress, because a frozen file system still serves reads.
 // A quick sync counts as write progress only: it does not show that the disk is busy enough to
 // delay a read.
-func (m *Machine) End(t Ticket) Call {
+func (m *Machine) End(t Ticket) {
 	c, age := m.calls.Remove(t)
 	now := m.calls.now
 	if c.Op == Sync {
@@ -78,7 +74,6 @@ func (m *Machine) End(t Ticket) Call {
 			m.writeProgress = now
 		}
 	}
-	return c
 }
 
 // Tick advances the time by one tick and returns the state of the disk.

@@ -82,7 +82,6 @@ type filling struct {
 	why   atomic.Pointer[string]
 	stuck atomic.Pointer[layout.Move] // stuck is the move for which too few old owners are usable, or nil.
 
-	stageBegan time.Time // stageBegan is the start of the current task.
 	copied     *copied
 	regrouping atomic.Pointer[report.GroupWork] // regrouping is nil unless the backend works on a change of groups.
 }
@@ -181,7 +180,6 @@ func (f *Filler) work(ctx context.Context, w *filling) {
 		if m := l.MoveTo(id); m != nil {
 			if !filled {
 				log.Info("the backend starts taking over token ranges of its group")
-				f.expectSurplus(id)
 			}
 			filled = true
 			f.stage(ctx, w, l, m)

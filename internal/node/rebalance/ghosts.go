@@ -19,8 +19,7 @@ import (
 // other replicas have deleted, and whose tombstones they have destroyed; see [rangetransfer.IsGhost].
 // deleteGhosts writes a tombstone whose version directly follows the ghost's. That tombstone is later
 // destroyed like any other. The candidates are the objects that differ between this backend and one
-// old owner. Each candidate is checked against all old owners that have a link,
-// and against the others if those are too few.
+// old owner. Each candidate is checked against all old owners.
 func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
 	for _, fragment := range l.Fragments(m) {
 		if len(fragment.Owners) == 0 || w.to.Watermarks().Newest(fragment.TokenRanges).IsZero() {
@@ -28,8 +27,7 @@ func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapsho
 		}
 		for _, set := range l.SourceSets(m.Group, m.Group) {
 			var err error
-			owners, _ := linkedFirst(f.cfg.Host, fragment.Owners)
-			for _, o := range owners { // one owner of the set is enough, and some may be gone for good
+			for _, o := range fragment.Owners { // one owner of the set is enough, and some may be gone for good
 				if !slices.Contains(l.SourceSets(m.Group, o.Group), set) {
 					continue
 				}
@@ -77,10 +75,6 @@ type suspect struct {
 	versioned bool           // the object is versioned, and content is its oldest record
 }
 
-func (s suspect) hasTooFewResponses() bool {
-	return len(s.others) < rangetransfer.Needed(len(s.groups))
-}
-
 // deleteGhostsAmong deletes the ghosts among ids. If too few old owners respond and the operator has accepted
 // data loss, the objects stay, because losing an object is worse than resurrecting one.
 func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owners []ring.Member, ids []foci.ID, accepted bool) error {
@@ -89,16 +83,12 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 		return err
 	}
 	var failed error
-	ordered, linked := linkedFirst(p.cfg.Host, owners)
-	for i, o := range ordered {
-		if i >= linked && !slices.ContainsFunc(suspects, suspect.hasTooFewResponses) {
-			break
-		}
+	for _, o := range owners {
 		failed = cmp.Or(p.askOldest(ctx, o, suspects), failed)
 	}
 	for i := range suspects {
 		s := &suspects[i]
-		few := s.hasTooFewResponses()
+		few := len(s.others) < rangetransfer.Needed(len(s.groups))
 		if few && accepted {
 			continue
 		}

@@ -3,6 +3,7 @@ package vfs
 import (
 	"errors"
 	"io"
+	"os"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
@@ -23,7 +24,7 @@ func Shorten(fs FS, name string, n int64) (err error) {
 		})
 	}
 	call := beginOn(f, diskhealth.Write)
-	err = truncate(f, name, n)
+	err = os.Truncate(name, n)
 	if call.end(); err != nil {
 		return err
 	}

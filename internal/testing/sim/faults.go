@@ -213,11 +213,6 @@ func (c *cluster) destroyTombstones() {
 	if c.codes {
 		key = c.keys[1]
 	}
-	c.destroyTombstone(key)
-}
-
-// destroyTombstone makes one attempt of [cluster.destroyTombstones] for a key.
-func (c *cluster) destroyTombstone(key string) {
 	id := objectID(key)
 	tokenRange := rangeOf(id)
 	owners, since := c.owners(tokenRange), c.layouts[c.epoch].changedAt[tokenRange][0]
@@ -251,7 +246,6 @@ func (c *cluster) destroyTombstone(key string) {
 	}
 	if c.destroyedUpTo[id].Less(first.Newest) {
 		c.destroyedUpTo[id], c.destroyedTombstone[id] = first.Newest, first.Base
-		c.destroyedUnder[id] = since
 	}
 }
 

@@ -13,10 +13,9 @@ import (
 // Credentials authenticate a process and its peers. A nil *Credentials disables
 // authentication.
 type Credentials struct {
-	keys     *Keys
-	tls      *Certificates // with cluster keys, nil until [Credentials.For] signs a certificate
-	deny     func(*Certificates) error
-	lifetime time.Duration // lifetime applies to the certificates that the keys sign.
+	keys *Keys
+	tls  *Certificates // with cluster keys, nil until [Credentials.For] signs a certificate
+	deny func(*Certificates) error
 }
 
 // WithKey returns credentials for a holder of the cluster key. Call
@@ -52,7 +51,7 @@ func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Cr
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
-	certs, err := newCertificates(c.keys.log, time.Now, &keySource{c.keys, identity, leaf, c.lifetime})
+	certs, err := newCertificates(c.keys.log, time.Now, &keySource{c.keys, identity, leaf})
 	if err != nil {
 		return nil, err
 	}

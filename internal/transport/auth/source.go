@@ -47,9 +47,6 @@ type Files struct {
 	// certificates for other processes and for itself. If IssuingKey is empty, this node does not sign
 	// renewals.
 	IssuingKey string
-
-	// Lifetime applies to the certificates that IssuingKey signs. Zero selects 90 days.
-	Lifetime time.Duration
 }
 
 // fileSource loads certificates from the PEM files that [Files] names.
@@ -75,11 +72,8 @@ func (s *fileSource) read(time.Time) (*certSet, error) {
 	if err != nil || s.files.IssuingKey == "" {
 		return l, err
 	}
-	if l.signer, err = LoadAuthority(s.fs, s.files.CA, s.files.IssuingKey); err != nil {
-		return nil, err
-	}
-	l.signer.lifetime = s.files.Lifetime
-	return l, nil
+	l.signer, err = LoadAuthority(s.fs, s.files.CA, s.files.IssuingKey)
+	return l, err
 }
 
 func (s *fileSource) stamp(time.Time) string {
@@ -146,7 +140,6 @@ type keySource struct {
 	keys     *Keys
 	identity Name
 	leaf     ed25519.PrivateKey // generated at startup; never stored
-	lifetime time.Duration      // lifetime applies to every certificate that the process signs.
 }
 
 func (s *keySource) read(now time.Time) (*certSet, error) {
@@ -162,7 +155,7 @@ func (s *keySource) read(now time.Time) (*certSet, error) {
 		if i > 0 {
 			continue
 		}
-		signer, a.lifetime = a, s.lifetime
+		signer = a
 		if own, err = a.sign(s.identity, string(s.identity.Principal()), s.leaf.Public(), now); err != nil {
 			return nil, err
 		}
@@ -192,4 +185,10 @@ func (s *keySource) stamp(now time.Time) string {
 
 func (s *keySource) needsReissue(own *x509.Certificate, now time.Time) bool {
 	return renewalDue(own, now)
+}
+
+// renewalDue reports whether two thirds of a certificate's lifetime have passed.
+func renewalDue(own *x509.Certificate, now time.Time) bool {
+	begun := own.NotBefore.Add(clockSkew)
+	return now.Sub(begun) >= own.NotAfter.Sub(begun)*2/3
 }
