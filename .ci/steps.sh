@@ -157,6 +157,9 @@ in_lab() { FOCI_LAB=$1 go test -parallel 4 -timeout "$2" ./test/lab; }
 # mount, it also fails if a test is skipped.
 on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/fs; }
 
+# soaked LENGTH TIMEOUT fails disks and nodes of a cluster that must heal by itself. LENGTH is "ci" or a duration.
+soaked() { FOCI_SOAK=$1 go test -v -timeout "$2" ./test/soak; }
+
 # on_volumes tests the CSI driver. On a machine that can mount, it also fails if a test is skipped.
 on_volumes() {
   local test=(go -C csi test -timeout 20m ./...)

@@ -75,7 +75,6 @@ type Client struct {
 
 	snapshots  snapshots
 	chunkQueue chunkQueue
-	fetchPace  fetchPace
 	listHints  listHints
 
 	callbacks callbacks

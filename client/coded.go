@@ -56,20 +56,17 @@ func (s *Session) fetchCoded(ctx context.Context, n foci.Name, c paging.Chunk) p
 // readCoded returns a range of a chunk as consecutive slices, whose buffers belong to bodies.
 func (s *Session) readCoded(ctx context.Context, n foci.Name, c paging.Chunk, bodies *peer.Bodies) (content [][]byte, err error) {
 	p, id := s.client.peer, foci.ChunkID(n.Bucket, c.Upload, c.Index)
-	cfg, err := s.config(ctx, n, id, foci.Quorum)
-	if err != nil {
-		return nil, err
+	if ctx.Err() != nil {
+		return nil, canceled(context.Cause(ctx))
 	}
-	began := p.Now()
-	cfg.Hedge = max(cfg.Hedge, s.client.fetchPace.hedge(began, cfg.Deadline))
 	want := coded.Want{
 		Subject: coded.Subject{ID: id, Version: c.Version, Size: uint64(c.Size), Down: p.Down(n.Bucket, id)}, Offset: c.Offset, Length: c.Length,
 	}
-	op := s.op(id, wire.ChunkScope(n.Bucket, c.Upload, c.Index), n.Bucket, foci.Bulk, cfg.Deadline)
+	op := s.op(id, wire.ChunkScope(n.Bucket, c.Upload, c.Index), n.Bucket, foci.Bulk, s.deadline(ctx))
 	op.Trace, op.Bodies = traceOf(ctx), bodies
 	var chunk record.Record
 	var wrong []foci.Group
-	err = p.RunCoded(ctx, cfg, want, op, func(r *coded.Read) (err error) {
+	err = p.ReadCoded(ctx, want, op, func(r *coded.Read) (err error) {
 		_, wrong = r.WrongShards()
 		chunk, content, err = r.Content()
 		return err
@@ -77,7 +74,6 @@ func (s *Session) readCoded(ctx context.Context, n foci.Name, c paging.Chunk, bo
 	if err != nil {
 		return nil, c.Explain(err)
 	}
-	s.client.fetchPace.observe(p.Now(), int(c.Length), p.Now()-began)
 	if err := s.checkReadable(encryptionOf(chunk.Encryption)); err != nil {
 		return nil, err
 	}

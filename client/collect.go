@@ -35,8 +35,8 @@ const (
 // finished. Compaction then reclaims the disk space; see [Client.Compactions]. Nodes also collect
 // automatically. Collect requires administrator rights.
 //
-// The result has one entry for each node, in layout order. A node that did not take part has an error
-// instead of a report. If ctx ends, the nodes still finish the collection.
+// The result has one entry for each node, in layout order, except for the nodes whose backends are all vacant.
+// A node that did not take part has an error instead of a report. If ctx ends, the nodes still finish the collection.
 func (c *Client) Collect(ctx context.Context, o CollectOptions) ([]ProcessStatus[CollectionReport], error) {
 	switch {
 	case o.AbortOlderThan < 0, o.AbortOlderThan > 0 && !o.AbortUploads:
@@ -45,12 +45,13 @@ func (c *Client) Collect(ctx context.Context, o CollectOptions) ([]ProcessStatus
 		return nil, foci.Errorf(foci.Invalid, "DeletedOnly cannot be combined with AbortUploads or AwaitRetention")
 	}
 	snap := c.layout.Load()
-	all := make([]ProcessStatus[CollectionReport], len(snap.Nodes))
+	nodes := storageNodes(snap)
+	all := make([]ProcessStatus[CollectionReport], len(nodes))
 	topic := status.CollectRequest{Abort: o.AbortUploads, OlderThan: o.AbortOlderThan, Await: o.AwaitRetention, HeadsOnly: o.DeletedOnly}.Topic()
 	running := func(p ProcessStatus[CollectionReport]) bool { return p.Is != nil && p.Is.Running }
 	for first := true; ; first, topic = false, status.AskCollect {
 		one, cancel := context.WithTimeout(ctx, collectTimeout)
-		for i, p := range askAll[CollectionReport](one, c, snap, topic) {
+		for i, p := range ask[CollectionReport](one, c, snap, nodes, topic) {
 			if p.Is != nil && !p.Is.Running && p.Is.Ended.IsZero() {
 				p.Is, p.Error = nil, "the node restarted during the collection"
 			}

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -47,7 +48,7 @@ func TestDiskFails(t *testing.T) {
 			cl := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
 				if i == 1 {
 					cfg.FS = vfs.WithErrors(testcluster.Unsynced(vfs.OS()), func(op vfs.Op) error {
-						if broken.Load() && strings.Contains(op.Path, "segments") && c.fails(op.Kind) {
+						if broken.Load() && isLogOrProbe(op.Path) && c.fails(op.Kind) {
 							return c.cause
 						}
 						return nil
@@ -82,6 +83,11 @@ func TestDiskFails(t *testing.T) {
 			put(t, all, "all", []byte("again"))
 		})
 	}
+}
+
+// isLogOrProbe includes the probe file, because a node reopens a backend if the probe shows that the disk works.
+func isLogOrProbe(path string) bool {
+	return strings.Contains(path, "segments") || filepath.Base(path) == diskwatch.ProbeFile
 }
 
 // awaitReadOnly waits until node i is up and reports that its backend accepts no writes.

@@ -2,34 +2,15 @@ package client
 
 import (
 	"context"
-	"sync"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/paging"
+	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
-
-// fetchPace makes a [paging.Pace] safe for concurrent use.
-type fetchPace struct {
-	mu   sync.Mutex
-	pace paging.Pace // guarded by mu
-}
-
-func (p *fetchPace) observe(now time.Duration, size int, took time.Duration) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.pace.Observe(now, size, took)
-}
-
-func (p *fetchPace) hedge(now, deadline time.Duration) time.Duration {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.pace.Hedge(now, deadline)
-}
 
 // resolved converts the result of a version query to the form that package paging uses.
 func resolved(n foci.Name, f *quorum.Found) *paging.Object {
@@ -76,13 +57,16 @@ func (s *Session) scan(ctx context.Context, n foci.Name, f *quorum.Found, prefet
 // newFetch builds the state machine and the operation for a fetch. On success it takes a reference
 // on bodies, which receives the buffer of the response and may be nil.
 func (s *Session) newFetch(ctx context.Context, n foci.Name, q paging.Request, scope wire.Scope, bodies *peer.Bodies) (*quorum.Any, peer.Op, error) {
-	cfg, err := s.config(ctx, n, q.Fetch.ID, foci.Quorum)
+	if ctx.Err() != nil {
+		return nil, peer.Op{}, canceled(context.Cause(ctx))
+	}
+	op := s.op(q.Fetch.ID, scope, n.Bucket, foci.Bulk, s.deadline(ctx))
+	cfg, err := s.client.peer.ReadConfig(&op, foci.Quorum, path.ForFetch, int(q.Fetch.MaxBytes))
 	if err != nil {
 		return nil, peer.Op{}, err
 	}
-	cfg.Hedge = max(cfg.Hedge, s.client.fetchPace.hedge(s.client.peer.Now(), cfg.Deadline))
+	q.Avoid(cfg.Plan.Slow)
 	cfg.Plan.Groups = q.Groups(cfg.Plan.Groups)
-	op := s.op(q.Fetch.ID, scope, n.Bucket, foci.Bulk, cfg.Deadline)
 	op.Trace, op.Bodies = traceOf(ctx), bodies
 	bodies.Hold()
 	return quorum.NewAny(cfg, q.Fetch).Only(q.Wanted), op, nil
@@ -98,7 +82,6 @@ func (s *Session) fetch(ctx context.Context, n foci.Name, q paging.Request, bodi
 	}
 	s.run(ctx, m, op)
 	reply, body, err := m.Result()
-	s.client.fetchPace.observe(s.client.peer.Now(), len(body), m.Took())
 	if err = orCanceled(ctx, err); err != nil {
 		bodies.Release()
 		if foci.KindOf(err) == foci.NotFound {
@@ -122,7 +105,6 @@ func (s *Session) fetchChunk(ctx context.Context, n foci.Name, c paging.Chunk) p
 	done := make(chan part, 1)
 	op.Done = func() {
 		reply, body, err := m.Result()
-		s.client.fetchPace.observe(s.client.peer.Now(), len(body), m.Took())
 		if err = c.Check(reply, body, err); err == nil {
 			if err = s.checkReadable(encryptionOf(reply.Entries[0].Encryption)); err != nil {
 				body = nil // The head lacks the mark, which only a client of an older release can cause.

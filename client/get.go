@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/core/paging"
+	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -276,12 +277,16 @@ func readNoContent(cfg quorum.Config, id foci.ID) *quorum.Read { return quorum.N
 // versionQuery builds the version query for an object.
 func (s *Session) versionQuery(ctx context.Context, n foci.Name, newQuery finder) (*quorum.Read, peer.Op, error) {
 	id := foci.ObjectID(n)
-	cfg, err := s.config(ctx, n, id, s.opts.Read)
+	if ctx.Err() != nil {
+		return nil, peer.Op{}, canceled(context.Cause(ctx))
+	}
+	op := s.op(id, wire.Scope{}, n.Bucket, foci.Reg, s.deadline(ctx))
+	op.Object, op.Trace = n, traceOf(ctx)
+	cfg, err := s.client.peer.ReadConfig(&op, s.opts.Read, path.ForQuery, 0)
 	if err != nil {
 		return nil, peer.Op{}, err
 	}
-	op := s.op(id, wire.Scope{}, n.Bucket, foci.Reg, cfg.Deadline)
-	op.Object, op.Trace = n, traceOf(ctx)
+	s.applyOptions(&cfg)
 	return newQuery(cfg, id), op, nil
 }
 

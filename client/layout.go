@@ -28,6 +28,8 @@ type LayoutStatus struct {
 	History       []LayoutEvent   `json:"history"` // the last changes, oldest first
 	Text          []byte          `json:"-"`       // the layout in JSON, as nodes store it
 
+	// Vacant lists the backends whose data healing has moved to other disks. They are not in Backends.
+	Vacant []LayoutBackend `json:"vacant,omitempty"`
 	// GroupChange is the running change of groups, or nil.
 	GroupChange *GroupChange `json:"group_change,omitempty"`
 	// Conversions lists the buckets whose replicas are shrinking full copies to shards, or expanding shards.
@@ -43,6 +45,9 @@ func (l *LayoutStatus) Changes() []GroupChange {
 	}
 	return append([]GroupChange{*l.GroupChange}, l.Conversions...)
 }
+
+// AllBackends returns a new slice with the entries of Backends and Vacant.
+func (l *LayoutStatus) AllBackends() []LayoutBackend { return slices.Concat(l.Backends, l.Vacant) }
 
 // KeeperStatus describes a keeper: a member of the consensus group that decides on layout changes.
 // A change needs a majority of the keepers.
@@ -60,6 +65,8 @@ type LayoutNode struct {
 	Name    string      `json:"name"`
 	Addrs   []string    `json:"addrs"`
 	Leaving bool        `json:"leaving,omitempty"` // Leaving means that the node is removed once its backends are empty.
+
+	Maintenance bool `json:"maintenance,omitempty"` // Maintenance reports that healing is suspended for the node.
 }
 
 // LayoutBackend is a backend of the layout.
@@ -71,6 +78,8 @@ type LayoutBackend struct {
 	Weight uint32         `json:"weight"`
 	Dir    string         `json:"dir,omitempty"` // empty unless the layout sets the directory
 	Share  float64        `json:"share"`         // fraction of the group's objects, 0 to 1
+
+	Healing string `json:"healing,omitempty"` // Healing is BackendDraining, BackendVacant, BackendReturning or empty.
 }
 
 // Layout fetches the cluster layout from any reachable node, and adds the progress of the running
@@ -114,7 +123,7 @@ func describeLayout(l *layout.Snapshot, s *status.Layout) *LayoutStatus {
 		out.Keepers = append(out.Keepers, KeeperStatus{ID: k.Node, Name: nameIn(l, k.Node), Up: k.Up, Joined: k.Joined, Leader: k.Node == s.Leader})
 	}
 	for i := range l.Nodes {
-		n := LayoutNode{ID: l.Nodes[i].ID, Name: l.Nodes[i].Name, Leaving: l.Nodes[i].Leaving}
+		n := LayoutNode{ID: l.Nodes[i].ID, Name: l.Nodes[i].Name, Leaving: l.Nodes[i].Leaving, Maintenance: l.InMaintenance(l.Nodes[i].ID)}
 		for _, a := range l.Nodes[i].Addrs {
 			n.Addrs = append(n.Addrs, a.String())
 		}
@@ -124,9 +133,16 @@ func describeLayout(l *layout.Snapshot, s *status.Layout) *LayoutStatus {
 		out.History = append(out.History, LayoutEvent{Epoch: e.Epoch, Lineage: int(e.Epoch / layout.Span), Time: e.Time, Why: e.Why})
 	}
 	shares := sharesOf(l)
+	describe := func(b *layout.Backend) LayoutBackend {
+		return LayoutBackend{
+			ID: b.ID, Node: b.Node, Name: nameIn(l, b.Node), Group: b.Group, Weight: b.Weight, Dir: b.Dir, Share: shares[b.ID], Healing: healingStateOf(l, b.ID),
+		}
+	}
 	for i := range l.Backends {
-		b := &l.Backends[i]
-		out.Backends = append(out.Backends, LayoutBackend{ID: b.ID, Node: b.Node, Name: nameIn(l, b.Node), Group: b.Group, Weight: b.Weight, Dir: b.Dir, Share: shares[b.ID]})
+		out.Backends = append(out.Backends, describe(&l.Backends[i]))
+	}
+	for _, b := range l.VacantBackends() {
+		out.Vacant = append(out.Vacant, describe(&b))
 	}
 	return out
 }
@@ -305,6 +321,9 @@ func (c *Client) requiredNode(ch *LayoutChange) (n foci.NodeID) {
 	l := c.layout.Load()
 	if b := l.Backend(ch.Refill); b != nil {
 		return b.Node
+	}
+	if l != nil && l.IsVacant(ch.Refill) {
+		return l.VacancyOf(ch.Refill).Node
 	}
 	if len(ch.AddBackends) > 0 && l.Node(ch.AddBackends[0].Node) != nil {
 		return ch.AddBackends[0].Node

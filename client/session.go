@@ -202,6 +202,12 @@ func (s *Session) config(ctx context.Context, n foci.Name, id foci.ID, level foc
 // configWithDeadline is like config, but takes an explicit deadline.
 func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
 	cfg, err := s.client.peer.Config(n.Bucket, id, level, deadline)
+	s.applyOptions(&cfg)
+	return cfg, err
+}
+
+// applyOptions adds the session's settings to the configuration of an operation.
+func (s *Session) applyOptions(cfg *quorum.Config) {
 	cfg.Shared, cfg.Access = s.shared, wire.Access(s.opts.FileSystem)
 	cfg.NoFloor = s.noFloor
 	if s.deleting {
@@ -209,9 +215,8 @@ func (s *Session) configWithDeadline(n foci.Name, id foci.ID, level foci.Level, 
 	}
 	cfg.LockOptions = wire.LockOptions{Lock: s.lock, Bypass: s.opts.BypassGovernance}
 	if s.opts.Ask == AskAll {
-		cfg.Hedge = 0
+		cfg.Hedge, cfg.Hedging = 0, quorum.Hedging{}
 	}
-	return cfg, err
 }
 
 // annotate adds the operation and the object's name to err. If op is "", annotate returns err

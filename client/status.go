@@ -26,6 +26,12 @@ type NodeStatus struct {
 	// Groups lists the groups to which the layout assigns the node's backends.
 	Groups []foci.Group `json:"groups"`
 	Node   *NodeReport  `json:"node,omitempty"` // nil: the node did not answer
+
+	// Maintenance reports that healing is suspended for the node.
+	Maintenance bool `json:"maintenance,omitempty"`
+	// Vacant lists the backends whose data healing has moved to other disks. They are not in Groups or in Node.Backends.
+	// If the node is down, the entries have only the fields from the layout.
+	Vacant []BackendReport `json:"vacant,omitempty"`
 }
 
 // NodeStates requests a report from every node in the layout, and yields each node as its response
@@ -81,6 +87,8 @@ func nodeStatus(snap *layout.Snapshot, n *layout.Node, p *ProcessStatus[NodeRepo
 	for _, b := range snap.BackendsOf(n.ID) {
 		s.Groups = append(s.Groups, b.Group)
 	}
+	s.Maintenance = snap.Node(n.ID) != nil && snap.InMaintenance(n.ID)
+	s.separateVacant(snap)
 	return s
 }
 
@@ -122,14 +130,16 @@ func (c *Client) Comparisons(ctx context.Context, start bool) ([]ProcessStatus[[
 	return tasks[ComparisonReport](ctx, c, status.AskRepair, start)
 }
 
-// tasks requests every node's reports on a background task, and returns them in layout order.
+// tasks requests every node's reports on a background task, and returns them in layout order. It skips the
+// nodes whose backends are all vacant.
 func tasks[T any](ctx context.Context, c *Client, topic string, start bool) ([]ProcessStatus[[]T], error) {
 	if start {
 		topic = wire.Do + topic
 	}
 	snap := c.layout.Load()
-	all := make([]ProcessStatus[[]T], len(snap.Nodes))
-	for i, p := range askAll[[]T](ctx, c, snap, topic) {
+	nodes := storageNodes(snap)
+	all := make([]ProcessStatus[[]T], len(nodes))
+	for i, p := range ask[[]T](ctx, c, snap, nodes, topic) {
 		all[i] = p
 	}
 	return all, ctx.Err()

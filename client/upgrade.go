@@ -32,7 +32,8 @@ type UpgradeStatus struct {
 	Current FeatureLevel   `json:"current"`
 	Pending []FeatureLevel `json:"pending"` // Pending lists the levels that finalizing would add.
 	Nodes   []UpgradeNode  `json:"nodes"`
-	// Ready reports that a level is pending, and that every node responds and supports all pending levels.
+	// Ready reports that a level is pending, and that every node responds and supports all pending levels. A node
+	// whose backends are all vacant need not respond.
 	Ready bool `json:"ready"`
 	// ClientIsOlder reports that a node speaks a newer protocol than this client, and may know more levels.
 	ClientIsOlder bool `json:"client_is_older,omitempty"`
@@ -68,7 +69,8 @@ func (a *Admin) UpgradeStatus(ctx context.Context) (*UpgradeStatus, error) {
 			node.Build, node.Supports = n.Node.Build, int(feature.Supported(n.Node.Protocols.Max))
 			s.ClientIsOlder = s.ClientIsOlder || n.Node.Protocols.Max > wire.MaxProtocol
 		}
-		s.Nodes, s.Ready = append(s.Nodes, node), s.Ready && node.Supports == int(feature.Newest)
+		s.Nodes = append(s.Nodes, node)
+		s.Ready = s.Ready && (node.Supports == int(feature.Newest) || n.Node == nil && l.IsVacated(n.ID))
 	}
 	return s, nil
 }

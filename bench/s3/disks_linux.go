@@ -43,7 +43,7 @@ func compareOnDisks(ctx context.Context, out io.Writer, o options) error {
 			continue
 		}
 		r := &diskRun{diskOptions: o.diskOptions, diskSystem: y}
-		err := r.run(ctx, dir)
+		err := r.run(ctx, dir, r.runSteps)
 		if err = errors.Join(err, r.print(out)); err != nil {
 			return err
 		}
@@ -107,8 +107,8 @@ type diskRow struct {
 	latencies []time.Duration
 }
 
-// run creates the disks and the cluster below dir, runs the steps, and removes everything.
-func (r *diskRun) run(ctx context.Context, dir string) (err error) {
+// run creates the disks and the cluster below dir, calls steps, and removes everything.
+func (r *diskRun) run(ctx context.Context, dir string, steps func(context.Context) error) (err error) {
 	s := &server{system: system{name: r.title, binary: r.binary}, access: accessKey, secret: secretKey}
 	if s.dir, err = os.MkdirTemp(dir, "data-"); err != nil {
 		return err
@@ -134,7 +134,7 @@ func (r *diskRun) run(ctx context.Context, dir string) (err error) {
 		err = eventually(func() error { return r.createBucket(ctx) })
 	}
 	if err == nil {
-		err = r.runSteps(ctx)
+		err = steps(ctx)
 	}
 	if err != nil {
 		return s.explain(err)

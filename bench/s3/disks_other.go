@@ -12,4 +12,8 @@ func compareOnDisks(context.Context, io.Writer, options) error {
 	return errors.New("-disks needs Linux, because it uses FUSE and loop devices")
 }
 
+func measureSlowDisk(context.Context, io.Writer, options) error {
+	return errors.New("-slow-disk needs Linux, because it uses FUSE and loop devices")
+}
+
 func serveDiskIfRequested() {}

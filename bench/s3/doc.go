@@ -12,6 +12,7 @@
 // With -versions, the command instead measures the cost of versions and copies, in Foci and MinIO.
 // With -erasure, it measures six nodes with the erasure code 4+2, in the same two systems.
 // With -disks, it counts the seeks and flushes of Foci, MinIO and Garage on modelled hard disks, which needs root.
+// With -slow-disk, it measures Foci's gets on such disks while one disk is slow, and while all disks are saturated.
 // docs/reference/performance.md describes the workloads.
 //
 // The command is a separate module, so that Foci does not depend on an S3 client.

@@ -156,6 +156,16 @@ func (h *hardDisk) work() (w diskWork, err error) {
 	return w, err
 }
 
+// slowDown makes the disk wait factor times as long as at its creation.
+func (h *hardDisk) slowDown(factor int) error {
+	f, err := os.OpenFile(filepath.Join(h.model(), "slowdown"), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprint(f, factor*h.slowdown)
+	return errors.Join(err, f.Close())
+}
+
 // release removes the mounts, the loop device and the model's process.
 func (h *hardDisk) release() error {
 	err := h.unmount()
@@ -164,7 +174,9 @@ func (h *hardDisk) release() error {
 		err = errors.Join(err, errDetach)
 	}
 	if h.server != nil {
-		err = errors.Join(err, unmountWhenUnused(h.model()))
+		if unmountWhenUnused(h.model()) != nil { // A copy of the mount in another mount namespace can keep the loop device open.
+			err = errors.Join(err, unix.Unmount(h.model(), unix.MNT_DETACH))
+		}
 		_ = h.server.Process.Kill() // The process may have exited already.
 		_ = h.server.Wait()
 	}

@@ -81,13 +81,13 @@ func (m *diskModel) flush() {
 // slowImage is a FUSE file that serves a disk image at the speed of the model.
 type slowImage struct {
 	fs.Inode
-	image    *os.File
-	size     int64
-	slowdown int // slowdown multiplies the waits, but not the counted time.
+	image *os.File
+	size  int64
 
-	mu    sync.Mutex // mu guards the fields below, and is held while a request waits.
-	model diskModel
-	free  time.Time // free is when the disk finishes its work.
+	mu       sync.Mutex // mu guards the fields below, and is held while a request waits.
+	slowdown int        // slowdown multiplies the waits, but not the counted time.
+	model    diskModel
+	free     time.Time // free is when the disk finishes its work.
 }
 
 // perform applies a request to the model, and waits until the disk would have finished the request.
@@ -142,6 +142,27 @@ func (w *workFile) Open(context.Context, uint32) (fs.FileHandle, uint32, syscall
 	return fixedText(text), fuse.FOPEN_DIRECT_IO, fs.ToErrno(err)
 }
 
+// slowdownFile is a FUSE file that sets a disk's slowdown to the number that is written to the file.
+type slowdownFile struct {
+	fs.Inode
+	disk *slowImage
+}
+
+func (s *slowdownFile) Open(context.Context, uint32) (fs.FileHandle, uint32, syscall.Errno) {
+	return nil, fuse.FOPEN_DIRECT_IO, 0
+}
+
+func (s *slowdownFile) Write(_ context.Context, _ fs.FileHandle, data []byte, _ int64) (uint32, syscall.Errno) {
+	slowdown, err := strconv.Atoi(string(data))
+	if err != nil {
+		return 0, syscall.EINVAL
+	}
+	s.disk.mu.Lock()
+	defer s.disk.mu.Unlock()
+	s.disk.slowdown = slowdown
+	return uint32(len(data)), 0
+}
+
 type fixedText []byte
 
 func (t fixedText) Read(_ context.Context, _ []byte, offset int64) (fuse.ReadResult, syscall.Errno) {
@@ -187,6 +208,7 @@ func serveDisk(h *hardDisk) error {
 		OnAdd: func(ctx context.Context) {
 			root.AddChild("disk", root.NewPersistentInode(ctx, d, fs.StableAttr{}), false)
 			root.AddChild("work", root.NewPersistentInode(ctx, &workFile{disk: d}, fs.StableAttr{}), false)
+			root.AddChild("slowdown", root.NewPersistentInode(ctx, &slowdownFile{disk: d}, fs.StableAttr{}), false)
 		},
 	})
 	if err != nil {

@@ -21,6 +21,8 @@ type options struct {
 	runs int
 	foci string
 
+	baseline string
+
 	codedMiB int64
 	versionOptions
 	diskOptions diskOptions
@@ -42,12 +44,14 @@ func main() {
 	erasure := flag.Bool("erasure", false, "measure six nodes with the erasure code 4+2, in Foci and MinIO")
 	flag.Int64Var(&o.codedMiB, "coded", 64, "with -erasure: size of the larger objects in MiB")
 	disks := flag.Bool("disks", false, "measure Foci, MinIO and Garage on modelled hard disks; needs root")
+	slowDisk := flag.Bool("slow-disk", false, "measure Foci's gets with one slow disk and with saturated disks; needs root")
+	flag.StringVar(&o.baseline, "baseline", "", "with -slow-disk: another foci binary to measure first")
 	o.diskOptions.addFlags()
 	flag.Parse()
 	run := compare
 	switch {
-	case *versions && *erasure, *disks && (*versions || *erasure):
-		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure and -disks")
+	case *versions && *erasure, *disks && (*versions || *erasure), *slowDisk && (*versions || *erasure || *disks):
+		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure, -disks and -slow-disk")
 		os.Exit(2)
 	case *versions:
 		run = compareVersions
@@ -55,6 +59,8 @@ func main() {
 		run = compareErasure
 	case *disks:
 		run = compareOnDisks
+	case *slowDisk:
+		run = measureSlowDisk
 	}
 	if err := run(context.Background(), os.Stdout, o); err != nil {
 		fmt.Fprintln(os.Stderr, err)

@@ -112,6 +112,38 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, instance: b, group: "2"}
             exp_annotations: {summary: "A backend of group 2 on b cannot decode some records, because too few shards are reachable. Run foci bucket check."}
+  - name: each problem of a backup schedule raises one alert for all nodes
+    interval: 1m
+    input_series:
+      - {series: 'foci_backup_late{instance="a", name="daily"}', values: '0x10 1x90'}
+      - {series: 'foci_backup_late{instance="b", name="daily"}', values: '0x10 1x90'}
+      - {series: 'foci_backup_late{instance="a", name="hourly"}', values: '0x100'}
+      - {series: 'foci_backup_incomplete{instance="a", name="hourly"}', values: '1x100'}
+      - {series: 'foci_backup_damaged{instance="a", name="hourly"}', values: '1x100'}
+      - {series: 'foci_backup_failing{instance="a", name="daily"}', values: '1x100'}
+    alert_rule_test:
+      - {alertname: FociBackupLate, eval_time: 12m}
+      - {alertname: FociBackupFailing, eval_time: 30m}
+      - eval_time: 70m
+        alertname: FociBackupLate
+        exp_alerts:
+          - exp_labels: {severity: ticket, name: daily}
+            exp_annotations: {summary: "The backup of schedule daily is late. Run foci doctor."}
+      - eval_time: 70m
+        alertname: FociBackupIncomplete
+        exp_alerts:
+          - exp_labels: {severity: ticket, name: hourly}
+            exp_annotations: {summary: "The newest backup of schedule hourly lacks data. Run foci doctor."}
+      - eval_time: 70m
+        alertname: FociBackupDamaged
+        exp_alerts:
+          - exp_labels: {severity: ticket, name: hourly}
+            exp_annotations: {summary: "Schedule hourly has damaged backups. Run foci doctor."}
+      - eval_time: 70m
+        alertname: FociBackupFailing
+        exp_alerts:
+          - exp_labels: {severity: ticket, name: daily}
+            exp_annotations: {summary: "The runs of backup schedule daily are failing. Run foci doctor."}
   - name: a stuck job raises one alert for all nodes, and a paused job raises one after six hours
     interval: 1m
     input_series:
@@ -145,3 +177,14 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket}
             exp_annotations: {summary: "No node can read the status of mirrors and notification rules. Run foci jobs."}
+  - interval: 1m
+    input_series:
+      - {series: 'foci_healing_waits{instance="a", reason="delay"}', values: '1x30 0x30'}
+      - {series: 'foci_healing_waits{instance="a", reason="no-room"}', values: '0x30 1x30'}
+    alert_rule_test:
+      - {alertname: FociHealingBlocked, eval_time: 30m}
+      - eval_time: 50m
+        alertname: FociHealingBlocked
+        exp_alerts:
+          - exp_labels: {severity: ticket}
+            exp_annotations: {summary: "Automatic healing cannot rebuild a failed disk or node. Run foci healing."}

@@ -55,7 +55,7 @@ groups:
         annotations:
           summary: "The disk of a backend of group {{ $labels.group }} on {{ $labels.instance }} is nearly full, or is predicted to fill up within two days."
       - alert: FociCertificateEnds
-        expr: foci_certificate_end_seconds - time() < 7 * 86400
+        expr: foci_certificate_end_seconds - time() < 7 * 86400 unless foci_certificate_end_seconds - time() > foci_certificate_lifetime_seconds / 6
         for: 10m
         labels: {severity: page}
         annotations:
@@ -120,6 +120,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Nodes are using different layout epochs: at least one node is not receiving layout updates from the others."
+      - alert: FociHealingBlocked
+        expr: sum by (job) (foci_healing_waits{reason!~"delay|settling|busy|maintenance|no-disk"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Automatic healing cannot rebuild a failed disk or node. Run foci healing."
       - alert: FociGroupChangeStuck
         expr: foci_backend_group_change_stuck == 1
         for: 15m
@@ -146,6 +152,30 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "No node can read the status of mirrors and notification rules. Run foci jobs."
+      - alert: FociBackupLate
+        expr: max by (job, name) (foci_backup_late) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The backup of schedule {{ $labels.name }} is late. Run foci doctor."
+      - alert: FociBackupIncomplete
+        expr: max by (job, name) (foci_backup_incomplete) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "The newest backup of schedule {{ $labels.name }} lacks data. Run foci doctor."
+      - alert: FociBackupDamaged
+        expr: max by (job, name) (foci_backup_damaged) == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Schedule {{ $labels.name }} has damaged backups. Run foci doctor."
+      - alert: FociBackupFailing
+        expr: max by (job, name) (foci_backup_failing) == 1
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The runs of backup schedule {{ $labels.name }} are failing. Run foci doctor."
       - alert: FociVersionsDiffer
         expr: count(count by (version) (foci_build_info)) > 1
         for: 1d

@@ -72,14 +72,18 @@ func (c *cluster) pausedJobs(ctx context.Context, s *client.Session, began time.
 	return text, nil // Without those times, a failback after the restore only deletes less.
 }
 
-// restoreJobs stores the paused jobs, unless an earlier run has stored them.
+// restoreJobs stores the paused jobs. It keeps any jobs that were defined after the restore began.
 func (r *restoring) restoreJobs(ctx context.Context) error {
 	if r.m.Jobs == nil {
 		return nil
 	}
 	_, err := r.done.s.Put(ctx, job.Definitions, bytes.NewReader(r.m.Jobs), int64(len(r.m.Jobs)), client.PutOptions{IfAbsent: true})
-	if foci.KindOf(err) == foci.PreconditionFailed {
-		return nil
+	if foci.KindOf(err) != foci.PreconditionFailed {
+		return err
+	}
+	skipped, err := job.Store{Session: r.done.s}.AddRestored(ctx, r.m.Jobs)
+	for _, name := range skipped {
+		r.warn("job %s of the backup is not restored, because the cluster has another job with that name", name)
 	}
 	return err
 }

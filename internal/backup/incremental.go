@@ -28,6 +28,8 @@ type Plan struct {
 	Buckets []string
 	// Full reads everything again, so that the backup shares no file with earlier backups.
 	Full bool
+	// Schedule is the value of [repo.Manifest.Schedule].
+	Schedule string
 }
 
 const (
@@ -54,12 +56,12 @@ func partsFor(entries uint64, least int) int {
 func SaveTo(ctx context.Context, c *client.Client, store repo.Store, p Plan, o Options) (Report, error) {
 	o = o.defaults()
 	b := &updating{cluster: newCluster(c, &o), Options: o, began: time.Now(), buckets: slices.Compact(slices.Sorted(slices.Values(p.Buckets)))}
-	if err := b.begin(ctx, store, p.Full); err != nil {
+	if err := b.begin(ctx, store, p); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
 	running, stop := context.WithCancelCause(ctx)
 	var checkpoints sync.WaitGroup
-	checkpoints.Go(func() { stop(b.keepCheckpointing(running)) })
+	checkpoints.Go(func() { stop(b.keepCheckpointing(ctx, running)) })
 	err := b.saveAll(running)
 	if running.Err() != nil {
 		err = context.Cause(running)
@@ -69,6 +71,7 @@ func SaveTo(ctx context.Context, c *client.Client, store repo.Store, p Plan, o O
 	if err != nil {
 		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastCheckpoint)
 		defer cancel()
+		b.draft.Update(func(m *repo.Manifest) { m.Abandoned = m.Schedule != "" })
 		_ = b.draft.Checkpoint(last) // Without it, the next run only reads more.
 		return Report{}, orCanceled(ctx, err)
 	}
@@ -91,8 +94,11 @@ type updating struct {
 	encrypted map[uint32]bool
 }
 
-func (b *updating) begin(ctx context.Context, store repo.Store, full bool) (err error) {
-	if err := b.checkBuckets(ctx); err != nil {
+func (b *updating) begin(ctx context.Context, store repo.Store, p Plan) (err error) {
+	if err := CheckSelection(ctx, b.client.Session(client.SessionOptions{Timeout: b.patience}), b.buckets); err != nil {
+		return err
+	}
+	if err := refuseMigration(b.peer.Layout()); err != nil {
 		return err
 	}
 	// A listing fails without the necessary rights, before anything is written.
@@ -113,8 +119,9 @@ func (b *updating) begin(ctx context.Context, store repo.Store, full bool) (err 
 	size, objects := estimate(ctx, b.client)
 	m := manifestOf(l)
 	m.Buckets, m.Parts, m.Began = b.buckets, repo.NewParts("", partsFor(objects, numRanges)), b.began.UTC()
+	m.Schedule = p.Schedule
 	_, _ = rand.Read(m.Backup[:]) // never fails
-	b.draft, err = repo.Begin(ctx, store, m, func(parent *repo.Manifest) bool { return !full && len(parent.Parts)*maxGrowth >= len(m.Parts) })
+	b.draft, err = repo.Begin(ctx, store, m, func(parent *repo.Manifest) bool { return !p.Full && len(parent.Parts)*maxGrowth >= len(m.Parts) })
 	if err != nil {
 		return err
 	}
@@ -136,9 +143,9 @@ func manifestOf(l *layout.Snapshot) (m repo.Manifest) {
 	return m
 }
 
-func (b *updating) checkBuckets(ctx context.Context) error {
-	s := b.client.Session(client.SessionOptions{Timeout: b.patience})
-	for _, name := range b.buckets {
+// CheckSelection fails unless the buckets are a valid value for [Plan.Buckets].
+func CheckSelection(ctx context.Context, s *client.Session, buckets []string) error {
+	for _, name := range buckets {
 		if strings.HasPrefix(name, rights.Reserved) {
 			return &foci.Error{Kind: foci.Invalid, Where: "bucket " + foci.Clip(name), Msg: "a reserved bucket cannot be selected", Fix: "back up the whole cluster"}
 		}
@@ -146,21 +153,22 @@ func (b *updating) checkBuckets(ctx context.Context) error {
 			return err
 		}
 	}
-	return refuseMigration(b.peer.Layout())
+	return nil
 }
 
-// keepCheckpointing stores the draft periodically, until ctx ends or the backup is removed.
-func (b *updating) keepCheckpointing(ctx context.Context) error {
+// keepCheckpointing stores the draft periodically, until running ends or the backup is removed.
+func (b *updating) keepCheckpointing(ctx, running context.Context) error {
 	tick := time.NewTicker(repo.CheckpointInterval)
 	defer tick.Stop()
 	for {
 		select {
-		case <-ctx.Done():
+		case <-running.Done():
 			return nil
 		case <-tick.C:
 		}
-		// The commit waits for this write. Canceling it would let it reach the store after the commit.
-		if err := b.draft.Checkpoint(context.WithoutCancel(ctx)); err != nil && foci.KindOf(err) == foci.Conflict {
+		// The commit waits for this write. The write uses ctx instead of running, because a canceled write could reach the
+		// store after the commit. If ctx ends, there is no commit.
+		if err := b.draft.Checkpoint(ctx); err != nil && foci.KindOf(err) == foci.Conflict {
 			return err
 		}
 	}

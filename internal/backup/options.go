@@ -53,12 +53,14 @@ type Report struct {
 	Chunks  uint64    `json:"chunks"`  // chunks of large objects
 	Kept    int       `json:"kept"`    // files of an earlier run that were not written or loaded again
 
-	// InRepository reports that the backup belongs to a repository. The next three fields are otherwise zero.
+	// InRepository reports that the backup belongs to a repository. The next four fields are otherwise zero.
 	InRepository bool `json:"in_repository,omitempty"`
 	// Buckets lists the buckets of a backup that does not cover the whole cluster.
 	Buckets []string `json:"buckets,omitempty"`
 	// Parent is the backup of the repository that an incremental backup was compared with.
 	Parent string `json:"parent,omitempty"`
+	// Scheduled reports that a schedule has made the backup.
+	Scheduled bool `json:"scheduled,omitempty"`
 	// Written is the size of the files that the backup has added to its repository. Size also counts shared files.
 	Written int64 `json:"written,omitempty"`
 

@@ -76,6 +76,7 @@ func RestorePart(ctx context.Context, c *client.Client, from Source, q Request, 
 		return PartReport{}, orCanceled(ctx, err)
 	}
 	r.Restored, r.Unchanged, r.Conflicts, r.Bytes = p.restored.Load(), p.unchanged.Load(), p.conflicts.Load(), p.Progress.Bytes.Load()
+	p.warnIfRemoved(ctx)
 	sum, err := p.failures.report(Report{})
 	r.Warnings, r.Failures = sum.Warnings, sum.Failures
 	return r, err

@@ -80,9 +80,18 @@ func RestoreFrom(ctx context.Context, c *client.Client, from Source, o Options) 
 	if r.failures.total() == 0 && (found.count > 0 || from.checkManifest(ctx) != nil) {
 		r.warn("the backup is damaged, but the restore has lost nothing: create a new backup")
 	}
+	r.warnIfRemoved(ctx)
 	sum, err = r.failures.report(sum)
 	sum.Warnings = slices.Concat(omissionWarnings(&sum), sum.Warnings, r.accessWarnings(ctx))
 	return sum, err
+}
+
+// warnIfRemoved explains the failures of a restore whose backup has left its repository meanwhile. The files of such a
+// backup look damaged.
+func (r *restoring) warnIfRemoved(ctx context.Context) {
+	if _, ok := r.from.(*stored); ok && r.failures.total() > 0 && foci.KindOf(r.from.checkManifest(ctx)) == foci.NotFound {
+		r.warn("%s was removed during the restore, so its files are missing: pause the backup schedule, and restore another backup", r.dir)
+	}
 }
 
 // finish ends a restore whose files are all loaded.

@@ -99,7 +99,7 @@ func (s *stored) report() Report {
 		m.Total.Add(&s.m.Parts[i].Counts)
 	}
 	r := report(&m)
-	r.InRepository, r.Incomplete = true, s.m.Incomplete
+	r.InRepository, r.Incomplete, r.Scheduled = true, s.m.Incomplete, s.m.Schedule != ""
 	r.Backup, r.Buckets, r.Parent, r.Written = s.m.ID, s.m.Buckets, s.m.Parent, s.m.Written
 	for i, p := range s.parts {
 		r.Files, r.Size = r.Files+p.Files, r.Size+p.Size

@@ -1,14 +1,13 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -26,9 +25,9 @@ const (
 
 // networkProbe is the result of probing all network paths.
 type networkProbe struct {
-	found []doctor.Finding
-	at    time.Time
-	up    []foci.NodeID // up lists the nodes that were up when the probe began.
+	*checkup.Network
+	at time.Time
+	up []foci.NodeID // up lists the nodes that were up when the probe began.
 }
 
 func upNodes(nodes []client.NodeStatus) (up []foci.NodeID) {
@@ -76,47 +75,35 @@ func (m *monitor) probeNetwork(up []foci.NodeID) (*networkProbe, error) {
 	if err != nil {
 		return nil, err
 	}
-	found := doctor.Examine(doctor.NodesOf(m.client.Routes(), l), reports)
-	found = slices.DeleteFunc(found, func(f doctor.Finding) bool { return f.Kind == doctor.Silent }) // The polls find these nodes sooner.
-	return &networkProbe{found: found, at: time.Now(), up: up}, nil
+	return &networkProbe{Network: checkup.NetworkOf(m.client, l, reports), at: time.Now(), up: up}, nil
 }
 
 // diagnosis holds the findings of foci doctor.
 type diagnosis struct {
-	Findings []doctor.Finding
+	checkup.Diagnosis
 	Probed   time.Time // Probed is when the network was probed. It is zero if no current probe exists.
-	Skipped  string    // Skipped says why the network is not probed, or is empty.
+	Unprobed string    // Unprobed says why the network is not probed, or is empty.
 }
 
-// diagnose examines the latest reports of the nodes, and adds the findings of the network probe unless
-// they are outdated.
-func (h *overviewHandlers) diagnose(ctx context.Context, nodes []client.NodeStatus) (d diagnosis) {
-	for i := range nodes {
-		if n := &nodes[i]; !n.Up {
-			d.Findings = append(d.Findings, doctor.SilentNode(n.Name, n.Error))
-		}
-	}
-	l := &client.LayoutStatus{}
-	up := upNodes(nodes)
+// diagnose adds the layout's status and the network probe to an observation, unless they are outdated, and returns
+// the findings.
+func (h *overviewHandlers) diagnose(ctx context.Context, o *checkup.Observation) (d diagnosis) {
+	up := upNodes(o.Nodes)
 	switch {
 	case !h.viewer.rights.Allows(rights.Read, ""):
-		d.Skipped = "Checking the network and the keepers needs the right to read all buckets."
+		d.Unprobed, o.LayoutErr = "Checking the network and the keepers needs the right to read all buckets.", h.viewer.mayObserve("the keepers")
 	case len(up) == 0:
-		d.Skipped = "The network cannot be checked while no node responds."
+		d.Unprobed = "The network cannot be checked while no node responds."
 	default:
 		h.monitor.network.demand() // A probe takes too long to wait for.
-		l = cmp.Or(h.monitor.layout.get(ctx).Value, l)
+		l := current(h.monitor.layout.get(ctx))
+		o.Layout, o.LayoutErr = l.Value, l.Err
 		if p := h.monitor.network.peek(); p.Value != nil && slices.Equal(p.Value.up, up) {
-			d.Findings = slices.DeleteFunc(d.Findings, func(down doctor.Finding) bool { // The probe knows why this node seems to be down.
-				return slices.ContainsFunc(p.Value.found, func(f doctor.Finding) bool { return f.Kind == doctor.Clock && f.Thing == down.Thing })
-			})
-			d.Findings, d.Probed = append(d.Findings, p.Value.found...), p.Value.at
+			o.Network, d.Probed = p.Value.Network, p.Value.at
 		} else if p.Err != nil {
-			d.Skipped = "The network check failed: " + p.Err.Error()
+			d.Unprobed = "The network check failed: " + p.Err.Error()
 		}
 	}
-	d.Findings = append(d.Findings, doctor.Health(nodes, l, time.Now())...)
-	d.Findings = append(d.Findings, doctor.Groups(h.monitor.peer.Layout(), nodes)...)
-	d.Findings = append(d.Findings, doctor.Jobs(h.jobs())...)
+	d.Diagnosis = o.Diagnose()
 	return d
 }

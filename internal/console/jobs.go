@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -17,10 +18,22 @@ const (
 	jobsWithFailures = 20
 )
 
-// jobCard describes one mirror or notification rule.
+// jobCard describes one job.
 type jobCard struct {
 	job.Status
 	Failures []job.Failure
+	Backup   *backupplan.Report // Backup is nil unless the job is a backup schedule.
+}
+
+// BackupBadge returns the style of a schedule's state.
+func (c *jobCard) BackupBadge() string {
+	switch {
+	case c.Backup.State.IsProblem():
+		return "bad"
+	case c.Backup.State == backupplan.OK:
+		return "ok"
+	}
+	return "info"
 }
 
 // Badge returns the style of the job's state.
@@ -57,6 +70,9 @@ func (h *jobHandlers) pollJobs(ctx context.Context) ([]*jobCard, error) {
 	cards, listed := make([]*jobCard, len(all)), 0
 	for i := range all {
 		c := &jobCard{Status: all[i]}
+		if c.Kind == job.Backup {
+			c.Backup = new(backupplan.ReportOf(&c.Status, time.Now()))
+		}
 		if cards[i] = c; c.Failing > 0 && listed < jobsWithFailures {
 			listed++
 			failures, _ := store.Failures(ctx, c.ID) // Without the keys, the card still has their number.
@@ -64,13 +80,4 @@ func (h *jobHandlers) pollJobs(ctx context.Context) ([]*jobCard, error) {
 		}
 	}
 	return cards, err
-}
-
-// statuses returns the latest status of the jobs without waiting, and keeps them polled.
-func (h *jobHandlers) statuses() (all []job.Status) {
-	h.cards.demand()
-	for _, c := range h.cards.peek().Value {
-		all = append(all, c.Status)
-	}
-	return all
 }

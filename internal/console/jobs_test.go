@@ -30,5 +30,12 @@ func TestJobsPage(t *testing.T) {
 	}
 	admin.await(t, "/jobs", "stuck</span>", "1 key cannot be delivered", `refused\u202e`).wantNot(t, markup, "\u202e")
 	admin.await(t, "/", "stuck job", "foci jobs show").wantNot(t, markup)
+	j, err = store.Create(ctx, job.Job{Name: "daily", Kind: job.Backup, Interval: time.Minute, Destination: "far", Spec: []byte(`{"repository":"dest://far/b","keep":{"daily":7}}`)}, nil)
+	state = job.State{Start: 1, Saved: old, Memo: []byte(`{"backup":"id","began":"2020-01-01T00:00:00Z","complete":"2020-01-01T00:00:00Z"}`)}
+	if err := errors.Join(err, store.SaveState(ctx, j.ID, client.Fence{}, &state)); err != nil {
+		t.Fatal(err)
+	}
+	admin.await(t, "/jobs", "late</span>", "the newest backup is", "Backs up the whole cluster", "keeps 7 daily")
+	admin.await(t, "/", "schedule daily (late)")
 	reader.get(t, "/jobs").want(t, http.StatusOK, "needs administrator rights")
 }

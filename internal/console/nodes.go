@@ -62,7 +62,7 @@ func (s healthState) Tone() string {
 		return "ok"
 	case "filling", "rebuilding", "copying", "merging":
 		return "info"
-	case "read only", "not voting", "not ready":
+	case "read only", "not voting", "not ready", client.BackendVacant:
 		return "warn"
 	}
 	return "bad"
@@ -104,10 +104,10 @@ func newNodeRow(n *client.NodeStatus, l *client.LayoutStatus) nodeRow {
 	if i := slices.IndexFunc(l.Keepers, func(k client.KeeperStatus) bool { return k.ID == n.ID }); i >= 0 {
 		row.Keeper = topology.KeeperState(&l.Keepers[i])
 	}
-	for i := range l.Backends {
-		if b := &l.Backends[i]; b.Node == n.ID {
-			s := topology.BackendStatusOf(b, l, []client.NodeStatus{*n})
-			row.Disks = append(row.Disks, diskRow{*b, healthState(s.State), s.Report})
+	for _, b := range l.AllBackends() {
+		if b.Node == n.ID {
+			s := topology.BackendStatusOf(&b, l, []client.NodeStatus{*n})
+			row.Disks = append(row.Disks, diskRow{s.LayoutBackend, healthState(s.State), s.Report})
 		}
 	}
 	if n.Node == nil {

@@ -8,10 +8,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // overview is the data of the overview page.
@@ -19,18 +18,23 @@ type overview struct {
 	Loading bool
 	Cluster string
 	Epoch   foci.Epoch
-	Verdict verdict
-	Health  health
 	Groups  []groupState
 	Moves   int
 	Regroup *layout.Regroup
 
-	Objects, Bytes int64 // Objects and Bytes describe the current objects, counted in the group that has the most.
-	Space          reading[client.Space]
+	// Summary is the result of foci status.
+	Summary *checkup.Summary
+	// Measuring reports that the capacity has not been read yet.
+	Measuring bool
+	// ReadOnly reports that the credential cannot write to any bucket.
+	ReadOnly bool
 
 	Diagnosis diagnosis
 	Charts    []chart
 }
+
+// detailsInterval is the time between two polls of the records and the capacity.
+const detailsInterval = 4 * time.Second
 
 var overviewSection = section{Name: "overview", Title: "Overview", Path: "/"}
 
@@ -38,15 +42,14 @@ var overviewSection = section{Name: "overview", Title: "Overview", Path: "/"}
 type overviewHandlers struct {
 	ui      *renderer
 	viewer  *viewer
-	session *client.Session
 	monitor *monitor
-	jobs    func() []job.Status // jobs returns the latest status of the jobs without waiting.
 
-	space *source[client.Space]
+	records *source[checkup.Records]
+	figures *source[checkup.Figures]
 }
 
 func (h *overviewHandlers) route(rt *router) {
-	h.space = newSource(h.monitor, 15*time.Second, h.freeSpace)
+	h.records, h.figures = newSource(h.monitor, detailsInterval, h.pollRecords), newSource(h.monitor, detailsInterval, h.pollFigures)
 	rt.fragment("overview-live", func(ctx context.Context, _ url.Values) (any, error) { return h.overview(ctx), nil })
 	rt.page("/{$}", func(w http.ResponseWriter, r *http.Request) error {
 		return h.ui.render(w, r, view{Title: "Overview", Nav: "overview", Template: "overview", Data: h.overview(r.Context())})
@@ -54,7 +57,8 @@ func (h *overviewHandlers) route(rt *router) {
 }
 
 func (h *overviewHandlers) overview(ctx context.Context) *overview {
-	h.space.demand() // All sources start polling now, so that the waits for them overlap.
+	h.records.demand() // All sources start polling now, so that the waits for them overlap.
+	h.figures.demand()
 	if h.viewer.rights.Allows(rights.Read, "") {
 		h.monitor.layout.demand()
 	}
@@ -63,54 +67,47 @@ func (h *overviewHandlers) overview(ctx context.Context) *overview {
 	if o.Loading {
 		return o
 	}
-	o.Health, o.Groups = healthOf(nodes.Value), groupStates(l, nodes.Value)
-	o.Verdict = verdictOf(quorumStates(l, o.Groups))
-	if !slices.ContainsFunc(append([]string{""}, h.viewer.rights.Named()...), func(bucket string) bool { return h.viewer.rights.Allows(rights.Write, bucket) }) {
-		o.Verdict.Text += " Your credential cannot write to any bucket."
-	}
-	o.Objects, o.Bytes = currentObjects(nodes.Value)
-	o.Space, o.Diagnosis, o.Charts = h.space.get(ctx), h.diagnose(ctx, nodes.Value), charts(h.monitor.history.all())
+	figures := current(h.figures.get(ctx))
+	seen := &checkup.Observation{Time: time.Now(), Snapshot: l, Nodes: nodes.Value, Records: current(h.records.get(ctx)).Value, Figures: figures.Value}
+	o.Diagnosis = h.diagnose(ctx, seen)
+	o.Summary, o.Measuring = seen.Summarize(&o.Diagnosis.Diagnosis), figures.Loading()
+	o.ReadOnly = !slices.ContainsFunc(append([]string{""}, h.viewer.rights.Named()...), func(bucket string) bool { return h.viewer.rights.Allows(rights.Write, bucket) })
+	o.Groups, o.Charts = groupStates(l, nodes.Value), charts(h.monitor.history.all())
 	return o
 }
 
-// currentObjects returns the number and size of the current objects in the group that has the most.
-func currentObjects(nodes []client.NodeStatus) (objects, bytes int64) {
-	groupObjects, groupBytes := map[foci.Group]int64{}, map[foci.Group]int64{}
-	for i := range nodes {
-		if nodes[i].Node == nil {
-			continue
-		}
-		for j := range nodes[i].Node.Backends {
-			b := &nodes[i].Node.Backends[j]
-			groupObjects[b.Group] += b.CurrentObjects
-			groupBytes[b.Group] += b.ObjectBytes
-			objects, bytes = max(objects, groupObjects[b.Group]), max(bytes, groupBytes[b.Group])
-		}
-	}
-	return objects, bytes
+// Tone returns the style of the cluster's health.
+func (o *overview) Tone() string {
+	return map[checkup.Health]string{checkup.OK: "ok", checkup.Warning: "warn", checkup.Critical: "bad"}[o.Summary.Health]
 }
 
-// freeSpace returns the capacity of the default groups.
-func (h *overviewHandlers) freeSpace(ctx context.Context) (client.Space, error) {
-	bucket, ok := bucketInDefaultGroups(h.monitor.peer.Layout(), h.viewer.rights)
-	if !ok {
-		return client.Space{}, foci.Errorf(foci.Denied, "the credential has no rights on a bucket in the default groups")
+func (h *overviewHandlers) pollRecords(ctx context.Context) (checkup.Records, error) {
+	updated := h.monitor.nodes.updated.wait()
+	if h.monitor.nodes.get(ctx).Loading() { // The check of the secrets needs the nodes' keys.
+		pause(ctx, pollTimeout, updated)
 	}
-	return h.session.FreeSpace(ctx, bucket)
+	return checkup.ReadRecords(ctx, h.monitor.client, h.monitor.peer.Layout(), h.monitor.nodes.peek().Value), nil
+}
+
+func (h *overviewHandlers) pollFigures(ctx context.Context) (checkup.Figures, error) {
+	f := checkup.ReadFigures(ctx, h.monitor.client, bucketInDefaultGroups(h.monitor.peer.Layout(), h.viewer.rights))
+	f.Rates = checkup.MeasureRates(ctx, h.monitor.client, h.monitor.nodes.get(ctx).Value)
+	return f, nil
 }
 
 // bucketInDefaultGroups returns the name of a bucket that uses the default groups and that r may read or
-// write. The bucket need not exist.
-func bucketInDefaultGroups(l *layout.Snapshot, r rights.Rights) (string, bool) {
+// write. The bucket need not exist. The result is empty if there is no such bucket.
+func bucketInDefaultGroups(l *layout.Snapshot, r rights.Rights) string {
 	for _, name := range append([]string{"console-free-space"}, r.Named()...) {
 		if l.SetOf(name) == 0 && (r.Allows(rights.Read, name) || r.Allows(rights.Write, name)) {
-			return name, true
+			return name
 		}
 	}
-	return "", false
+	return ""
 }
 
 // UsedFraction returns the part of the capacity that is not free.
 func (o *overview) UsedFraction() float64 {
-	return 1 - float64(o.Space.Value.Free)/float64(max(1, o.Space.Value.Total))
+	space := o.Summary.Capacity.Space
+	return 1 - float64(space.Free)/float64(max(1, space.Total))
 }

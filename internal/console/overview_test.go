@@ -24,20 +24,19 @@ func TestOverviewFollowsFailures(t *testing.T) {
 		}
 	}
 	tab := f.subscribe(t, "overview-live")
-	tab.until(t, "The cluster accepts writes", "<strong>1</strong> more group may fail", "4 of 4")
+	tab.until(t, "All data is available", "<strong>1</strong> more node may fail", "4 of 4", "4 of 4 disks in service")
 
 	_, err := f.session.Put(t.Context(), foci.Name{Bucket: "docs", Key: "a"}, strings.NewReader(strings.Repeat("x", 3<<10)), 3<<10, client.PutOptions{})
 	check(err)
 	tab.until(t, `<span class="value">3 KiB</span>`, "Write throughput", "<meter")
 
 	check(c.Stop(3))
-	tab.until(t, "The cluster accepts writes", "<strong>0</strong> more groups may fail", "1 of 2 disks", "silent node", "start the node")
-	c.console(t, "docs=r").await(t, "/", "3 of 4", "The cluster accepts writes", "<meter", "needs the right to read all buckets")
+	tab.until(t, "redundancy is reduced", "<strong>0</strong> more nodes may fail", "1 of 2 disks", "silent node", "start the node")
+	c.console(t, "docs=r").await(t, "/", "3 of 4", "All data is available", "<meter", "needs the right to read all buckets")
 
 	check(c.Stop(1))
-	tab.until(t, "Some writes may fail")
+	tab.until(t, "Reads and writes fail in the default groups", "no further failure")
 	check(c.Stop(0))
-	tab.until(t, "The cluster cannot accept writes")
 	check(c.Stop(2))
 	tab.until(t, "0 of 4")
 	f.await(t, "/", "cannot reach any node")
@@ -45,7 +44,7 @@ func TestOverviewFollowsFailures(t *testing.T) {
 	for i := range c.Nodes {
 		check(c.Start(i))
 	}
-	tab.until(t, "4 of 4", "<strong>1</strong> more group may fail")
+	tab.until(t, "4 of 4", "<strong>1</strong> more node may fail")
 }
 
 // Another client creates the bucket, so the console must fetch the new layout on its own.
@@ -56,12 +55,12 @@ func TestOverviewJudgesBucketsWithTheirOwnGroups(t *testing.T) {
 	if err := admin.CreateBucket(t.Context(), "single", client.BucketOptions{Groups: []foci.Group{3}}); err != nil {
 		t.Fatal(err)
 	}
-	f.await(t, "/", "bucket single: 1 of 1", "<strong>0</strong> more groups may fail", "Your credential cannot write")
-	c.console(t, "*=r,docs=w").await(t, "/", "The cluster accepts writes").wantNot(t, "Your credential cannot write")
+	f.await(t, "/", "the weakest bucket is single", "<strong>0</strong> more nodes may fail", "Your credential cannot write")
+	c.console(t, "*=r,docs=w").await(t, "/", "All data is available").wantNot(t, "Your credential cannot write")
 	if err := c.Stop(2); err != nil {
 		t.Fatal(err)
 	}
-	f.await(t, "/", "Some buckets cannot accept writes")
+	f.await(t, "/", "Reads and writes fail in bucket single")
 }
 
 func TestDisksThatRefuseWritesDoNotCount(t *testing.T) {
@@ -78,28 +77,6 @@ func TestDisksThatRefuseWritesDoNotCount(t *testing.T) {
 		var g groupState
 		if g.add(&client.NodeStatus{Up: true, Node: &report}, id, true); g.Backends != 1 || (g.Writable == 1) != (name == "healthy") {
 			t.Errorf("%s: %d of %d backends are writable", name, g.Writable, g.Backends)
-		}
-	}
-}
-
-// The set with the fewest healthy groups is not always the set that has lost its quorum.
-func TestVerdictNamesBucketsThatRefuseAllWrites(t *testing.T) {
-	t.Parallel()
-	v := verdictOf([]quorumState{
-		{Groups: []foci.Group{1, 2, 3}, Quorum: 2, Partial: 3},
-		{Groups: []foci.Group{4}, Buckets: []string{"single"}, Quorum: 1},
-	})
-	if v.Title != "Some buckets cannot accept writes" || !strings.Contains(v.Text, "bucket single: 0 of 1") {
-		t.Errorf("verdict %+v", v)
-	}
-}
-
-func TestVerdictCountsMissingShards(t *testing.T) {
-	t.Parallel()
-	for lacking, spare := range []int{2, 1, 0, 0} {
-		v := verdictOf([]quorumState{{Groups: []foci.Group{1, 2, 3, 4, 5, 6}, Quorum: 4, Healthy: 6, Needed: 4, Lacking: lacking}})
-		if v.Spare != spare || v.Title != "The cluster accepts writes" || (v.Tone == "warn") != (lacking > 0) {
-			t.Errorf("%d groups lack shards: verdict %+v", lacking, v)
 		}
 	}
 }

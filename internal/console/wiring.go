@@ -47,9 +47,8 @@ func (s *site) addPages() {
 	add, ui, viewer, client, session, monitor := s.router.addSection, s.ui, s.viewer, s.client, s.session, s.monitor
 	policy := &policy{viewer: viewer, session: session}
 	editor := &bucketEditor{ui: ui, viewer: viewer, client: client, session: session}
-	jobs := &jobHandlers{ui: ui, viewer: viewer, session: session, monitor: monitor}
 
-	add(overviewSection, &overviewHandlers{ui: ui, viewer: viewer, session: session, monitor: monitor, jobs: jobs.statuses})
+	add(overviewSection, &overviewHandlers{ui: ui, viewer: viewer, monitor: monitor})
 	add(meshSection, &meshHandlers{ui: ui, viewer: viewer, client: client, monitor: monitor})
 	add(transactionSection, &transactionHandlers{ui: ui, viewer: viewer, policy: policy, client: client, session: session, monitor: monitor})
 	add(nodeSection,
@@ -68,7 +67,7 @@ func (s *site) addPages() {
 		&uploadHandlers{viewer: viewer, policy: policy, client: client, session: session},
 	)
 	add(fileSystemSection, &fileSystemHandlers{ui: ui, viewer: viewer, policy: policy, client: client, monitor: monitor})
-	add(jobSection, jobs)
+	add(jobSection, &jobHandlers{ui: ui, viewer: viewer, session: session, monitor: monitor})
 	add(userSection, &userHandlers{ui: ui, viewer: viewer, users: account.Users{Session: session}})
 	add(keySection, &keyHandlers{ui: ui})
 }

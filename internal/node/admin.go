@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/node/antientropy"
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/coder"
+	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -29,6 +30,7 @@ type adminService struct {
 	collector *chunkgc.Collector
 	filler    *rebalance.Filler
 	coder     *coder.Coder
+	healer    *healer.Healer
 }
 
 // task returns the named status report. If the start argument is true and the report is about a
@@ -70,6 +72,10 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	case status.AskKeys:
 		ad.keyFile.reload()
 		return ad.keyFile.report(), nil
+	case status.AskDisks:
+		return ad.describeDisks(), nil
+	case status.AskHealing:
+		return ad.healer.Status(ad.running)
 	case status.AskLayout:
 		return ad.describeLayout()
 	case status.AskRepair:

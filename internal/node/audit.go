@@ -25,6 +25,12 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 	}
 	entry := in.AuditEntry("layout.change")
 	switch {
+	case q.Healing != nil:
+		entry.Action = "healing.set"
+	case q.Maintenance != nil && q.Maintenance.For == 0:
+		entry.Action = "maintenance.end"
+	case q.Maintenance != nil:
+		entry.Action = "maintenance.start"
 	case q.Groups != nil:
 		entry.Action, entry.Bucket = "layout.groups", q.Groups.Bucket
 	case q.DefaultErasure != nil:

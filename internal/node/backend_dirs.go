@@ -1,9 +1,7 @@
 package node
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -14,24 +12,27 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/store"
-	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// openBackends opens each backend that layout s gives this node and that is not open yet. A backend
-// whose directory was emptied or cannot be opened is recorded as refused, and the others are still
-// served. During startup, a failure to open is fatal if the disk did not cause it, or if no backend
+// openBackends opens each backend that layout s gives this node and that the node has not tried to open yet. A backend
+// whose directory was emptied or cannot be opened is recorded as refused, and [backendSet.watchDisks] takes over. The
+// others are still served. During startup, a failure to open is fatal if the disk did not cause it, or if no backend
 // could be opened. A backend that is slow to open joins later; see backend_open.go.
 func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	if bs.cfg.Role != foci.RoleData || s == nil {
 		return nil
 	}
 	bs.newest = s
-	local := s.BackendsOf(bs.self)
+	local := append(s.BackendsOf(bs.self), bs.vacantOf(s)...)
 	unserved := maps.Collect(maps.All(bs.refusals()))
-	maps.DeleteFunc(unserved, func(_ foci.BackendID, r refusedBackend) bool { return r.opening == nil })
+	maps.DeleteFunc(unserved, func(id foci.BackendID, r refusedBackend) bool {
+		return r.opening == nil && (r.dir == "" || s.Backend(id) == nil && !s.IsVacant(id))
+	})
 	dirs, err := bs.assignDirs(s, local, unserved)
 	if err != nil {
 		return err
@@ -41,10 +42,15 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	}
 	var all []*opening
 	for i, lb := range local {
-		if dirs[i] != "" && bs.find(lb.ID).Backend == nil && unserved[lb.ID].opening == nil {
-			all = append(all, bs.newOpening(lb.ID, dirs[i], s))
+		switch {
+		case dirs[i] == "" || bs.find(lb.ID).Backend != nil || unserved[lb.ID].why != nil:
+		case s.IsVacant(lb.ID):
+			unserved[lb.ID] = vacantRefusal(dirs[i])
+		default:
+			all = append(all, bs.newOpening(lb.ID, dirs[i], s, true))
 		}
 	}
+	before := bs.refusals()
 	failed, late := bs.openAll(all, unserved)
 	bs.refused.Store(&unserved)
 	if bs.detector == nil { // the node is starting
@@ -56,7 +62,7 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 		}
 	}
 	for id, r := range unserved {
-		if r.opening == nil {
+		if r.opening == nil && before[id].why == nil && !s.IsVacant(id) {
 			event.Of(bs.log, event.Disk).Error("a backend of the layout cannot be opened and is not served", "backend", id.Short(), "err", r.why)
 		}
 	}
@@ -64,7 +70,7 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 }
 
 // openAll opens backends in parallel, and serves the backends that open in time. It adds the others to unserved.
-// failed holds the errors, except for those of emptied directories. late is the number of opens that are still
+// failed holds the errors, except for those of absent disks. late is the number of opens that are still
 // running.
 func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refusedBackend) (failed []error, late int) {
 	began := time.Now()
@@ -81,7 +87,7 @@ func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refuse
 			bs.startServing(o, false)
 		default:
 			unserved[o.id] = o.refusal
-			if !o.refusal.emptied {
+			if o.refusal.isFailure {
 				failed = append(failed, o.refusal.why)
 			}
 		}
@@ -108,11 +114,13 @@ func (bs *backendSet) startServing(o *opening, lost bool) {
 	if bs.detector != nil { // nil during startup, where the rollback detector is later created with all open backends
 		bs.detector.Add(b.Backend, b.dir, lost) // must precede serving: an unregistered backend counts in quorums
 	}
-	bs.serve(b)
+	bs.serve(o)
 }
 
-// serve passes requests to a backend that has adopted the layout and is known to the rollback detector.
-func (bs *backendSet) serve(b servedBackend) {
+// serve passes requests to an opened backend that has adopted the layout and is known to the rollback detector.
+func (bs *backendSet) serve(o *opening) {
+	b := o.opened
+	bs.stateOf(o.id).noteOpened(!o.birth.IsZero() && o.former.finding != diskhealth.Emptied)
 	b.disk.Start(b.Shed)
 	bs.add(b.ID(), b)
 	if err := b.LogDamage(); err != nil {
@@ -133,6 +141,7 @@ func (bs *backendSet) openAdded(s *layout.Snapshot) {
 	if err == nil && !maps.Equal(before, bs.id.Backends) {
 		err = bs.save()
 	}
+	bs.recordDisks()
 	if err != nil {
 		bs.log.Error("cannot open the backends that the new layout adds to this node", "epoch", s.Epoch, "err", err)
 	}
@@ -158,8 +167,8 @@ func (bs *backendSet) assignDirs(s *layout.Snapshot, local []*layout.Backend, un
 		if dirs[i] != "" {
 			continue
 		}
-		if o := unserved[lb.ID].opening; o != nil { // the identity file lists a backend only after it has joined
-			dirs[i], taken[o.dir] = o.dir, true
+		if dir := unserved[lb.ID].dir; dir != "" { // the identity file lists a backend only after it has joined
+			dirs[i], taken[dir] = dir, true
 		} else if dir := bs.existingDir(lb); dir != "" {
 			dirs[i], taken[dir] = dir, true
 		}
@@ -176,7 +185,7 @@ func (bs *backendSet) assignDirs(s *layout.Snapshot, local []*layout.Backend, un
 			if s.Epoch == 1 {
 				return nil, err
 			}
-			unserved[lb.ID] = refusedBackend{why: err}
+			unserved[lb.ID] = refusedBackend{why: err, state: report.DiskMissing}
 			continue
 		}
 		taken[dirs[i]] = true
@@ -253,6 +262,11 @@ func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 	for _, dir := range known {
 		taken[dir] = true
 	}
+	for id, r := range bs.refusals() {
+		if next.IsVacant(id) {
+			taken[r.dir] = true
+		}
+	}
 	for i := range next.Backends {
 		b := &next.Backends[i]
 		if b.Node != bs.self || known[b.ID] != "" || now.Backend(b.ID) != nil {
@@ -273,40 +287,22 @@ func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 	return nil
 }
 
-// checkNotEmptied returns an error if dir, which once held backend id, is empty, missing or unreadable. That
-// happens when its disk is not mounted, has failed or was replaced.
-func checkNotEmptied(fsys vfs.FS, dir string, id foci.BackendID) error {
-	if store.Exists(fsys, dir) {
-		return nil
-	}
-	what, hasOtherFiles := describeDir(fsys, dir)
-	if hasOtherFiles {
-		return nil // open rejects such a directory
-	}
-	return &foci.Error{
-		Kind: foci.NotReady, Where: dir, Msg: "the directory held backend " + id.String() + " and " + what,
-		Fix: "mount the directory's disk and restart the node; if the disk is lost, foci backend refill " + id.Short() + " fills the directory from the other groups",
-	}
-}
-
-// open opens a backend of a layout that the node may not have adopted yet. It rejects a directory
-// that has lost the backend's identity file, because the backend would report that its objects
-// never existed.
+// open opens or creates a backend of a layout that the node may not have adopted yet. The caller has looked at the directory.
 func (bs *backendSet) open(o *opening) (servedBackend, error) {
 	dir, disk, s, lb := o.dir, o.disk, o.layout, o.layout.Backend(o.id)
-	if o.isRecorded && !store.Exists(disk.FS(), dir) {
-		what, _ := describeDir(disk.FS(), dir)
-		return servedBackend{}, &foci.Error{
-			Kind: foci.NotReady, Where: dir, Msg: "the directory held backend " + lb.ID.String() + " and " + what,
-			Fix: "mount the directory's disk; if the disk is lost, empty the directory, start the node, and run foci backend refill " + lb.ID.Short(),
-		}
-	}
 	if l, held := bs.layout.Load(), store.Held(disk.FS(), dir); held != lb.ID && l.Backend(held) != nil {
 		return servedBackend{}, &foci.Error{
 			Kind: foci.Denied, Where: dir,
 			Msg: fmt.Sprintf("this is the directory of backend %s of node %s, not of %s of node %s", held.Short(), bs.nameOf(l.Backend(held).Node), lb.ID.Short(), bs.nameOf(lb.Node)),
 			Fix: "mount each backend's disk at its own directory again: nothing was changed on this disk",
 		}
+	}
+	if err := disk.MakeDir(); err != nil {
+		return servedBackend{}, notWritable(dir, "the directory cannot be created", err)
+	}
+	origin := datadir.Origin{Birth: o.birth}
+	if s.Allows(feature.Autonomy) {
+		origin.Epoch = s.Epoch
 	}
 	place, isIndexPending := bs.indexPlace(o)
 	b, err := store.Open(store.Options{
@@ -319,13 +315,16 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
 		Index: place, Cancel: bs.running.Done(), Progress: o.noteProgress,
+		Origin: origin, WrongBytes: bs.stateOf(o.id).noteDamage,
 	})
 	if err != nil {
 		return servedBackend{}, err
 	}
 	cache := new(statsCache)
 	cache.latest.Store(new(b.Stats()))
-	return servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}, nil
+	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}
+	bs.findMounts(&served)
+	return served, nil
 }
 
 // bucketsOf returns a backend's source of bucket settings: layout s, or the node's current layout
@@ -337,26 +336,6 @@ func (bs *backendSet) bucketsOf(s *layout.Snapshot) func() store.Buckets {
 		}
 		return s
 	}
-}
-
-// describeDir describes the content of a directory that has no backend identity file. hasOtherFiles
-// reports whether the directory holds any other files. The lost+found of a new file system does not
-// count. Neither does the probe file, which a running node may create after the directory was emptied
-// or unmounted, nor do the files that [store.SetAside] has kept.
-func describeDir(fsys vfs.FS, dir string) (what string, hasOtherFiles bool) {
-	names, err := fsys.List(dir)
-	names = slices.DeleteFunc(names, func(name string) bool {
-		return name == "lost+found" || name == diskwatch.ProbeFile || store.IsSetAside(name)
-	})
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return "does not exist now", false
-	case err != nil:
-		return "cannot be read now: " + err.Error(), false
-	case len(names) == 0:
-		return "is empty now", false
-	}
-	return fmt.Sprintf("has no backend identity (the file %s) now, though it holds %d other files or directories", store.IdentityFile, len(names)), true
 }
 
 // adoptLayout makes a backend reject writes that were planned for an earlier owner of their token
@@ -392,40 +371,4 @@ func (bs *backendSet) resolveStoredPath(stored string) string {
 		return filepath.Join(bs.cfg.Dir, rel)
 	}
 	return stored
-}
-
-// reinitialize reopens a backend in its emptied or damaged directory. The backend stays out of quorum
-// until the layout records the new directory's disk generation and the backend has been refilled.
-// reinitialize creates nothing if the layout would reject the new directory.
-func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, err error) {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	if err := bs.setAsideIfDamaged(id, accept); err != nil {
-		return false, err
-	}
-	l := bs.layout.Load()
-	r, lb := bs.refusal(id), l.Backend(id)
-	if lb == nil || !r.emptied || bs.find(id).Backend != nil {
-		return false, nil
-	}
-	if bs.id.Backends[bs.storedPath(r.dir)] != id || checkNotEmptied(bs.cfg.FS, r.dir, id) == nil {
-		return false, &foci.Error{Kind: foci.Invalid, Where: r.dir, Msg: "the directory is not empty any more", Fix: "restart the node, which then serves the backend if its data is in the directory"}
-	}
-	if _, err := claimNewGeneration(l, id, accept); err != nil {
-		return false, err
-	}
-	if !slices.Contains(bs.id.Anew, id) { // save first: the node may crash before the layout records the new directory
-		bs.id.Anew = append(bs.id.Anew, id)
-		if err := bs.save(); err != nil {
-			return false, err
-		}
-	}
-	o := bs.newOpening(id, r.dir, l)
-	o.isRecorded = false
-	if bs.run(o); o.opened.Backend == nil {
-		return false, o.refusal.why
-	}
-	bs.startServing(o, true)
-	bs.clearRefusal(id)
-	return true, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -33,6 +34,8 @@ const (
 	// cancelWait is how long a closing node waits for its canceled opens.
 	cancelWait = 2 * time.Second
 	openPoll   = 20 * time.Millisecond
+	// slowRetryFactor is the pause after a slow open has failed, as a multiple of the open's duration.
+	slowRetryFactor = 10
 )
 
 // opening is a backend that is being opened.
@@ -41,8 +44,13 @@ type opening struct {
 	dir    string
 	layout *layout.Snapshot // layout is the node's layout when the open began.
 	disk   *diskwatch.Disk
-	// isRecorded reports that the node's identity file lists the backend in dir.
-	isRecorded bool
+	site   diskwatch.Site
+	// indexMount is the recorded mount point of the backend's external index.
+	indexMount string
+	// former is the refusal that the open replaces. It is the zero value for the first open, and for the move of an index.
+	former refusedBackend
+	// birth, if not zero, is the disk generation with which to create the backend in the empty directory that former names.
+	birth foci.Birth
 	// avoid is the failure of the index device that made the node reopen the backend. It is nil for any other open.
 	avoid error
 
@@ -69,11 +77,11 @@ func (o *opening) noteProgress(step store.OpenStep, done, total int64) {
 	o.progress.Store(next)
 }
 
-// newOpening prepares to open a backend of layout s. The caller holds mu.
-func (bs *backendSet) newOpening(id foci.BackendID, dir string, s *layout.Snapshot) *opening {
+// newOpening prepares to open a backend of layout s. The argument isStart marks the process's first attempt. The caller holds mu.
+func (bs *backendSet) newOpening(id foci.BackendID, dir string, s *layout.Snapshot, isStart bool) *opening {
 	return &opening{
-		id: id, dir: dir, layout: s, disk: bs.newDisk(dir), isRecorded: bs.id.Backends[bs.storedPath(dir)] == id,
-		done: make(chan struct{}),
+		id: id, dir: dir, layout: s, disk: bs.newDisk(dir, bs.stateOf(id).noteError), site: bs.siteOf(id, dir, s, isStart),
+		indexMount: bs.id.Disks[id].IndexMount, done: make(chan struct{}),
 	}
 }
 
@@ -81,18 +89,58 @@ func (bs *backendSet) newOpening(id foci.BackendID, dir string, s *layout.Snapsh
 func (bs *backendSet) run(o *opening) {
 	defer close(o.done)
 	o.disk.Watch()
-	var err error
-	if o.isRecorded {
-		err = checkNotEmptied(o.disk.FS(), o.dir, o.id)
+	v, f := bs.look(o.disk, o.dir, o.site)
+	f = bs.discardIfUnneeded(o.disk, o.dir, v, f)
+	if !o.accepts(v, f) {
+		o.refusal = refusalOf(o.id, o.dir, v, f)
+		o.refusal.isFailure = v.Content == diskhealth.OtherFiles && o.site.Recorded.Point == ""
+	} else if b, err := bs.open(o); err != nil {
+		o.refusal = bs.refusalAfter(o, err)
+	} else {
+		o.opened = b
+		return
 	}
-	isEmptied := err != nil
-	if err == nil {
-		o.opened, err = bs.open(o)
+	o.refusal.since = o.previous()
+	o.disk.Close()
+	o.disk.Release()
+}
+
+// refusalAfter returns the refusal for an open that has failed. A pause follows a slow open, because healing and the refill
+// command can act on the failure only between two attempts.
+func (bs *backendSet) refusalAfter(o *opening, err error) refusedBackend {
+	r := refusedBackend{why: err, dir: o.dir, state: stateOfError(err), isFailure: true, isCreationFailure: !o.birth.IsZero()}
+	if p := o.progress.Load(); p != nil && bs.isSlow(o) {
+		r.retryAt = time.Now().Add(slowRetryFactor * time.Since(p.began))
 	}
-	if err != nil {
-		o.refusal = refusedBackend{why: err, dir: o.dir, emptied: isEmptied}
-		o.disk.Close()
+	return r
+}
+
+// accepts reports whether the open may go on after a look at the directory. It rejects a directory that has lost the
+// backend's identity file, because the backend would report that its objects never existed.
+func (o *opening) accepts(v *diskwatch.View, f diskhealth.Finding) bool {
+	switch r := &o.former; {
+	case !o.birth.IsZero():
+		isSameDirectory := f == r.finding && v.MountID == r.mountID
+		return f.IsEmpty() && (isSameDirectory || r.isSetAside) || f == diskhealth.Usable && v.Content == diskhealth.Nothing
+	case f == diskhealth.Unusable && o.site.IsStart && o.site.Recorded.Point == "":
+		// The cause may be the configuration instead of a disk. The open then fails with an error that stops the node.
+		return v.Content == diskhealth.Garbled || v.Content == diskhealth.OtherBackend || v.Content == diskhealth.Unreadable && !v.IsKnown
 	}
+	return f == diskhealth.Usable
+}
+
+// previous returns the layout from which the opened backend advances to the newest layout.
+func (o *opening) previous() *layout.Snapshot {
+	if o.birth.IsZero() && o.former.since != nil {
+		return o.former.since
+	}
+	return o.layout
+}
+
+// isSlow reports whether an open has spent a long time in a slow step, or is blocked by a hung disk.
+func (bs *backendSet) isSlow(o *opening) bool {
+	p := o.progress.Load()
+	return p != nil && time.Since(p.began) > cmp.Or(bs.cfg.SlowOpenWait, defaultSlowOpenWait) || o.disk.Refusal() != nil
 }
 
 // await waits for the open, which began at the given time, and reports whether the open has ended.
@@ -105,9 +153,7 @@ func (bs *backendSet) await(o *opening, began time.Time) bool {
 			return false
 		case <-time.After(openPoll):
 		}
-		p := o.progress.Load()
-		isSlow := p != nil && time.Since(p.began) > cmp.Or(bs.cfg.SlowOpenWait, defaultSlowOpenWait)
-		if isSlow || o.disk.Refusal() != nil || time.Since(began) > maxOpenWait {
+		if bs.isSlow(o) || time.Since(began) > maxOpenWait {
 			return false
 		}
 	}
@@ -135,8 +181,13 @@ func (o *opening) pending() refusedBackend {
 	return refusedBackend{why: why, dir: o.dir, opening: o}
 }
 
-// describe adds the state of the open to a report.
-func (o *opening) describe(r *report.BackendReport) {
+// describeOpening adds the state of an open to a report. A short attempt to open a failed disk is not a recovery, so the
+// report keeps the failure.
+func (bs *backendSet) describeOpening(r *report.BackendReport, o *opening) {
+	if o.former.why != nil && o.birth.IsZero() && !o.hasSucceeded() && !bs.isSlow(o) {
+		r.Disk, r.NotReady = o.former.state, o.former.why.Error()
+		return
+	}
 	r.Opening = "opening the directory"
 	if p := o.progress.Load(); p != nil {
 		r.Opening, r.OpenPart = p.step, p.part
@@ -144,6 +195,15 @@ func (o *opening) describe(r *report.BackendReport) {
 	}
 	if err := o.disk.Refusal(); err != nil {
 		r.NotReady, r.Hung = err.Error(), true
+	}
+}
+
+func (o *opening) hasSucceeded() bool {
+	select {
+	case <-o.done:
+		return o.opened.Backend != nil
+	default:
+		return false
 	}
 }
 
@@ -168,7 +228,7 @@ func (bs *backendSet) joinLate(o *opening) {
 		return
 	}
 	log, b := event.Of(bs.log, event.Disk), o.opened
-	if b.Backend != nil && !bs.compareLate(b) {
+	if b.Backend != nil && !bs.compareLate(o) {
 		return
 	}
 	bs.joining.Lock()
@@ -186,9 +246,10 @@ func (bs *backendSet) joinLate(o *opening) {
 		}
 	}
 	newest := bs.newest
-	b.disk.Apply(func() { bs.advanceLayout(b.Backend, o.layout, newest) })
-	bs.serve(b)
+	b.disk.Apply(func() { bs.advanceLayout(b.Backend, o.previous(), newest) })
+	bs.serve(o)
 	bs.clearRefusal(o.id)
+	bs.recordDisks()
 	b.TrackSets()
 	b.SetRates(bs.rates.scrub.Load(), bs.rates.compact.Load())
 	bs.joined()
@@ -197,11 +258,15 @@ func (bs *backendSet) joinLate(o *opening) {
 
 // compareLate registers a backend with the rollback detector, and waits for the other nodes' responses. It returns false
 // if the node is closing.
-func (bs *backendSet) compareLate(b servedBackend) bool {
+func (bs *backendSet) compareLate(o *opening) bool {
+	b := o.opened
 	bs.mu.Lock()
 	isAnew := slices.Contains(bs.id.Anew, b.ID())
 	bs.mu.Unlock()
 	bs.detector.AddLate(b.Backend, b.dir, isAnew)
+	if !o.birth.IsZero() { // A directory that was just created cannot be an older copy.
+		return true
+	}
 	for began := time.Now(); time.Since(began) < rollbackWait; {
 		if bs.layout.Load() != nil && bs.detector.AllResponded() {
 			break
@@ -236,7 +301,7 @@ func (bs *backendSet) closeOpenings() {
 				defer close(closed)
 				if <-o.done; o.opened.Backend != nil {
 					o.disk.Close()
-					_ = o.opened.Close() // The backend has stored nothing.
+					_ = o.opened.close() // The backend has stored nothing.
 				}
 			}()
 		}

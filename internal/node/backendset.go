@@ -6,10 +6,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/node/rollback"
@@ -34,6 +36,9 @@ type backendSet struct {
 
 	devices pace.Devices // devices schedules the background work of the backends.
 
+	states     sync.Map                                         // states maps a backend's ID to its *diskState.
+	savedDisks atomic.Pointer[map[foci.BackendID]identity.Disk] // savedDisks is id.Disks, for readers that do not hold mu.
+
 	// joining is held while a layout is adopted, and while a backend joins late or is reopened. Acquire it before mu.
 	joining sync.Mutex
 	newest  *layout.Snapshot // newest is the last layout that the backends were given. It is guarded by mu.
@@ -49,6 +54,22 @@ type refusedBackend struct {
 	emptied bool   // the directory is empty or missing, so [backendSet.reinitialize] can reinitialize it
 
 	opening *opening // opening is not nil while the backend is being opened.
+
+	state string           // state is the value of [report.BackendReport.Disk].
+	since *layout.Snapshot // since is the last layout that the backend has adopted, or was meant to adopt.
+	// isFailure reports that the backend has failed to open, as opposed to being absent. See [backendSet.openBackends].
+	isFailure bool
+	// isCreationFailure reports that the failed open was meant to create the backend.
+	isCreationFailure bool
+	// retryAt is the earliest time for another open after a slow open has failed. It is zero in any other case.
+	retryAt time.Time
+
+	// These fields hold the result of the last look at the directory.
+	finding    diskhealth.Finding
+	mountID    string
+	free       uint64
+	birth      foci.Birth // birth is the disk generation that the node offers for an empty directory.
+	isSetAside bool       // isSetAside reports that an operator's command has emptied the directory since the last look.
 }
 
 // refusal returns why a backend of the layout is not served. Its why field is nil if no reason is
@@ -72,6 +93,15 @@ type servedBackend struct {
 
 	isIndexPending bool         // isIndexPending reports that the feature level was too low for the index's configured place.
 	isChecking     *atomic.Bool // isChecking is true while the index's device is being tested.
+
+	mount      *diskhealth.Mount // mount is nil if the backend's mount is unknown.
+	indexMount string            // indexMount is the mount point of an external index, or is empty.
+}
+
+// close closes the backend and any files that a failed index has left open.
+func (b servedBackend) close() error {
+	defer b.disk.Release()
+	return b.Close()
 }
 
 // find returns a backend; its Backend is nil if this node does not serve it.
@@ -111,7 +141,7 @@ func (bs *backendSet) clearRefusal(id foci.BackendID) {
 }
 
 // retire closes a backend that has left the layout. Its directory remains for the administrator to
-// delete, unless a reservation names the backend; see [backendSet.releaseDrained].
+// delete, unless the backend is vacant or a reservation names it; see [backendSet.releaseDrained].
 func (bs *backendSet) retire(id foci.BackendID) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
@@ -120,17 +150,22 @@ func (bs *backendSet) retire(id foci.BackendID) {
 		return
 	}
 	bs.remove(id)
-	if !slices.ContainsFunc(bs.layout.Load().Reservations(), func(r layout.Reservation) bool { return r.Old == id }) {
+	isVacant := bs.newest.IsVacant(id)
+	if isVacant {
+		bs.setRefusal(id, vacantRefusal(b.dir))
+	} else if !slices.ContainsFunc(bs.layout.Load().Reservations(), func(r layout.Reservation) bool { return r.Old == id }) {
 		maps.DeleteFunc(bs.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
 	}
 	bs.id.Anew = slices.DeleteFunc(bs.id.Anew, func(has foci.BackendID) bool { return has == id })
 	saveErr := bs.save()
 	b.disk.Apply(func() {
-		if err := errors.Join(b.Close(), saveErr); err != nil {
+		if err := errors.Join(b.close(), saveErr); err != nil {
 			bs.log.Warn("cannot cleanly close a backend that has left the layout", "backend", id.Short(), "dir", b.dir, "err", err)
 			return
 		}
-		event.Of(bs.log, event.Disk).Info("the backend has left the layout: its directory can be removed", "backend", id.Short(), "dir", b.dir)
+		if !isVacant {
+			event.Of(bs.log, event.Disk).Info("the backend has left the layout: its directory can be removed", "backend", id.Short(), "dir", b.dir)
+		}
 	})
 	bs.tasks.Go(b.disk.Close)
 }

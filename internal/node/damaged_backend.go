@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"crypto/rand"
 	"errors"
 	"maps"
 	"path/filepath"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -36,22 +38,40 @@ func (bs *backendSet) setAsideIfDamaged(id foci.BackendID, accept bool) error {
 		if err := b.disk.Refusal(); err != nil {
 			return err
 		}
-		r = refusedBackend{why: foci.Errorf(foci.Corrupt, "%v", b.LogDamage()), dir: b.dir}
+		r = refusedBackend{why: foci.Errorf(foci.Corrupt, "%v", b.LogDamage()), dir: b.dir, state: report.DiskDamaged}
 		bs.setRefusal(id, r)
 		bs.remove(id)
-		err := b.Close()
+		err := b.close()
 		bs.tasks.Go(b.disk.Close)
 		if err != nil {
 			return err
 		}
 	}
-	kept, err := store.SetAside(bs.cfg.FS, r.dir, time.Unix(0, bs.cfg.Now()))
+	kept, err := bs.setAside(r.dir)
 	if err != nil {
 		return err
 	}
 	event.Of(bs.log, event.Disk).Warn("the files of a damaged backend were set aside; delete them when the refill has finished, unless it needed --accept-loss", "backend", id.Short(), "dir", kept)
-	bs.setRefusal(id, refusedBackend{why: foci.Errorf(foci.NotReady, "the backend's damaged files were moved to %s", kept), dir: r.dir, emptied: true})
-	return nil
+	r = refusedBackend{
+		why: foci.Errorf(foci.NotReady, "the backend's damaged files were moved to %s", kept), dir: r.dir, state: report.DiskEmpty,
+		emptied: true, isSetAside: true,
+	}
+	r.birth, err = foci.NewUUID(rand.Reader)
+	bs.setRefusal(id, r)
+	return err
+}
+
+// setAside calls [store.SetAside], unless the disk has just been unmounted.
+func (bs *backendSet) setAside(dir string) (kept string, err error) {
+	disk := bs.newDisk(dir, nil)
+	defer disk.Release()
+	if err := disk.Attach(); err != nil {
+		return "", err
+	}
+	if !store.Exists(disk.FS(), dir) {
+		return "", &foci.Error{Kind: foci.NotReady, Where: dir, Msg: "the damaged files are gone", Fix: "repeat the command"}
+	}
+	return store.SetAside(disk.FS(), dir, time.Unix(0, bs.cfg.Now()))
 }
 
 // checkNothingNested fails if a backend's directory contains the directory of the node or of another backend.

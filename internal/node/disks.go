@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -17,9 +18,9 @@ import (
 // This file keeps a hung disk from blocking requests that do not need it.
 // See docs/adr/0020-full-and-hung-disks.md.
 
-// newDisk returns the watcher of a directory.
-func (e *env) newDisk(dir string) *diskwatch.Disk {
-	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk)})
+// newDisk returns the watcher of a directory. The function onError may be nil; see [diskwatch.Config].
+func (e *env) newDisk(dir string, onError func(file string)) *diskwatch.Disk {
+	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk), OnError: onError})
 }
 
 // onDisk is [diskwatch.Disk.Run] for a backend's disk.
@@ -140,7 +141,18 @@ const statsTimeout = time.Second
 // locks and asks the disk for its free space, so it can block on a hung disk.
 type statsCache struct {
 	latest  atomic.Pointer[store.Stats]
+	space   atomic.Pointer[wire.DiskSpace]
 	overdue atomic.Int32 // number of collections that have timed out and not returned
+}
+
+// space returns the size of the backend's disk when [servedBackend.stats] last measured it, or zero.
+func (b servedBackend) space() wire.DiskSpace {
+	if b.cache != nil {
+		if s := b.cache.space.Load(); s != nil {
+			return *s
+		}
+	}
+	return wire.DiskSpace{}
 }
 
 // stats returns the backend's statistics, or the cached statistics if collecting new ones blocks.
@@ -159,6 +171,7 @@ func (b servedBackend) stats() store.Stats {
 		fresh = b.Stats()
 		addShardStats(&fresh, b.Backend)
 		c.latest.Store(&fresh)
+		c.space.Store(new(b.DiskSpace()))
 	}()
 	select {
 	case <-done:

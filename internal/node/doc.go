@@ -11,7 +11,7 @@
 //
 //   - [replicaService] serves reads, writes and comparisons (replica.go, get.go, put.go, repair.go).
 //   - [backendSet] opens, tracks and closes backends (backendset.go, backend_dirs.go, backend_open.go), isolates hung
-//     disks (disks.go), and watches the devices of indexes (index_devices.go).
+//     disks (disks.go), follows disks that fail and return (disk_watch.go), and watches the devices of indexes (index_devices.go).
 //   - [layoutService] changes and adopts layouts (layouts.go, adopt.go).
 //   - [adminService] serves status requests and starts maintenance tasks (admin.go, status.go).
 //   - [hintDelivery] sends other groups the writes that they missed (hints.go).
@@ -25,7 +25,8 @@
 //
 // Background work lives in subpackages. Package rollback detects lost or rolled-back directories,
 // rebalance fills backends that take over token ranges, antientropy compares replicas across
-// groups, chunkgc frees unreferenced chunks, and bucketsetup finishes bucket creation.
+// groups, chunkgc frees unreferenced chunks, bucketsetup finishes bucket creation, and healer
+// changes the layout after failures.
 //
 // Goroutines: [Node.serve] starts one for each of those subpackages, and one each for hint delivery,
 // evidence searches, the clock check, the readiness check and the removal of departed nodes. Each slow
@@ -34,7 +35,7 @@
 //
 // Each backend is opened on a goroutine of its own, which Close abandons if the disk hangs.
 //
-// Lock order: backendSet.joining before backendSet.mu, evidenceFinder.mu before slots.mu, and slowRequests.mu before the lock of a
+// Lock order: diskState.turn before backendSet.joining before backendSet.mu, evidenceFinder.mu before slots.mu, and slowRequests.mu before the lock of a
 // diskwatch.Disk. ownerResponses.mu, hintBudget.mu and round.mu are never held with another lock. No lock
 // is held while a response is sent.
 package node

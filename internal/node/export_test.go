@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"path/filepath"
 	"time"
@@ -90,3 +91,8 @@ func (n *Node) SetFirstQuorum(at time.Time) { n.readiness.firstQuorum.Store(&at)
 
 // EpochOf returns the layout epoch that a served backend has adopted.
 func (n *Node) EpochOf(id foci.BackendID) foci.Epoch { return n.backends.find(id).Epoch() }
+
+// Propose commits the successor of the node's layout, as a backend does that ends a stage of its move.
+func (n *Node) Propose(ctx context.Context, next *layout.Layout) error {
+	return rebalanceHost{n}.Propose(ctx, next)
+}

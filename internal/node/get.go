@@ -109,6 +109,8 @@ func (rs *replicaService) fetch(in *mesh.Incoming, m *wire.Fetch) {
 // sendContent answers a fetch, and closes the content.
 func (rs *replicaService) sendContent(in *mesh.Incoming, b *store.Backend, m *wire.Fetch, reply *wire.FetchReply, content *store.Content) {
 	switch {
+	case in.Canceled(): // A hedge has succeeded while this request waited for its first block.
+		in.Fail(foci.Errorf(foci.Canceled, "the request was canceled"))
 	case content.NeedsDecoding():
 		rs.decode(in, m, reply)
 	case m.Derive.Form == record.FormShard && len(reply.Entries) > 0 && reply.Entries[0].Shard.IsFull() && reply.Entries[0].IsCodable():

@@ -109,7 +109,9 @@ func (ls *layoutService) surveyBackends(request string) status.Survey {
 		minSize = uint32(n)
 	}
 	for id, r := range ls.backends.refusals() {
-		all[id] = status.BackendSurvey{Failure: r.why.Error(), Place: ls.cfg.Place}
+		if !l.IsVacant(id) {
+			all[id] = status.BackendSurvey{Failure: r.why.Error(), Place: ls.cfg.Place}
+		}
 	}
 	var mu sync.Mutex
 	var surveying sync.WaitGroup

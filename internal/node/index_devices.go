@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -11,12 +12,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/mounts"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/indexdir"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // This file keeps indexes on other devices, and brings an index back to its backend's disk if its device fails.
@@ -56,7 +59,22 @@ func (bs *backendSet) indexPlace(o *opening) (p store.IndexPlace, isPending bool
 		return p, true
 	}
 	p.Root = root
+	if p.Avoid == nil {
+		p.Avoid = bs.checkIndexMount(root, o.indexMount)
+	}
 	return p, false
+}
+
+// checkIndexMount returns an error if root lies in the empty mount point of the device that held a backend's index. The
+// backend's directory has the same record, but a new disk lacks it.
+func (bs *backendSet) checkIndexMount(root, point string) error {
+	if point == "" || !mounts.Contains(point, root) || vfs.Mounts().Has(point) {
+		return nil
+	}
+	if _, err := bs.cfg.FS.Stat(root); err == nil { // The operator has moved the indexes.
+		return nil
+	}
+	return fmt.Errorf("no file system is mounted at %s", point)
 }
 
 // addPendingIndex notes in a report that the index cannot move to its configured place until the feature level rises.
@@ -114,13 +132,13 @@ func (bs *backendSet) reopen(b servedBackend, failure error) {
 	}
 	log := event.Of(bs.log, event.Disk)
 	log.Error("the device of an index has failed or is full; the index returns to the backend's disk", "backend", id.Short(), "index", b.IndexDir(), "err", failure)
-	o := bs.newOpening(id, b.dir, bs.newest)
+	o := bs.newOpening(id, b.dir, bs.newest, false)
 	o.avoid = failure
 	bs.setRefusal(id, o.pending())
 	bs.remove(id)
 	// The backend's last writes end before the node adopts another layout, or else they count as late.
 	b.disk.Apply(func() {
-		if err := b.Close(); err != nil {
+		if err := b.close(); err != nil {
 			log.Warn("cannot cleanly close a backend", "backend", id.Short(), "err", err)
 		}
 	})

@@ -118,7 +118,10 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 		return
 	}
 	if q.Conditional != nil {
-		q = status.ChangeRequest{Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, DefaultErasure: q.DefaultErasure, Why: q.Why}
+		q = status.ChangeRequest{
+			Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, DefaultErasure: q.DefaultErasure,
+			Healing: q.Healing, Maintenance: q.Maintenance, Why: q.Why,
+		}
 	}
 	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
 		in.Fail(err)
@@ -149,6 +152,8 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
 	switch b := q.Bucket; {
+	case q.Healing != nil, q.Maintenance != nil:
+		return ls.changeHealing(ctx, q, commit)
 	case q.Groups != nil:
 		return ls.changeGroups(ctx, q, commit)
 	case q.DefaultErasure != nil:
@@ -173,6 +178,8 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 			return nil, err
 		}
 		defer leave()
+	case !q.Refill.IsZero():
+		return ls.refill(ctx, q, commit)
 	}
 	return ls.changeMembersOrBucket(ctx, q, commit)
 }
@@ -209,13 +216,13 @@ func (ls *layoutService) changeMembersOrBucket(ctx context.Context, q *status.Ch
 		}
 		return next, err
 	})
-	if err != nil && begun {
+	if err != nil && begun && !errors.Is(err, errNoNewRefill) {
 		ls.reclaim(q.Refill) // keep trying, as for a directory that was detected as lost
 	}
 	if err != nil {
 		return nil, err
 	}
-	done := describeChange(next, q.Refill)
+	done := describeChange(next, append(takingOver(next, &q.Change), q.Refill)...)
 	done.Impact = impact
 	return done, nil
 }
@@ -260,35 +267,7 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 		}
 		return next, err
 	}
-	b := ls.backends.find(q.Refill)
-	switch r := ls.backends.refusal(q.Refill); {
-	case b.Backend == nil && r.emptied, b.hasDamagedLog(), r.isDamaged():
-		return claimNewGeneration(l, q.Refill, q.AcceptLoss)
-	case b.Backend == nil && r.why != nil:
-		return nil, r.why
-	case b.Backend == nil:
-		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + q.Refill.Short(), Msg: "this node does not serve the backend", Fix: "check the node's log for the reason"}
-	case b.disk.Refusal() != nil:
-		return nil, b.disk.Refusal()
-	case l.MoveTo(q.Refill) != nil && q.AcceptLoss && (ls.backends.lost(q.Refill) == nil || l.Backend(q.Refill).Birth == b.Directory().Birth()):
-		return l.EditMoves().AcceptLoss(q.Refill)
-	case l.MoveTo(q.Refill) != nil && l.Backend(q.Refill).Birth == b.Directory().Birth():
-		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "the backend is already being filled", Fix: "run foci layout show to see the progress"}
-	case ls.backends.lost(q.Refill) == nil:
-		return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + q.Refill.Short(), Msg: "the backend's directory is not lost, so the backend needs no refill", Fix: "use foci repair run to copy the records that a replica lacks"}
-	}
-	return l.EditMoves().Claim(q.Refill, b.Directory().Birth(), q.AcceptLoss)
-}
-
-// claimNewGeneration returns the layout that gives a backend a new, random disk generation
-// ([foci.Birth]). The caller uses it when the backend's directory is not initialized yet, and so has
-// no generation of its own.
-func claimNewGeneration(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
-	birth, err := foci.NewUUID(rand.Reader)
-	if err != nil {
-		return nil, err
-	}
-	return l.EditMoves().Claim(id, birth, accept)
+	return ls.buildRefill(l, q.Refill, q.AcceptLoss)
 }
 
 // changeLayout applies the callback to the current layout, and commits the result if commit is true.
@@ -308,16 +287,21 @@ func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why stri
 			err = l.CheckSuccessor(next)
 		}
 		if err == nil && commit {
-			if why != "" {
-				next.Record(time.Now(), why)
-			}
-			err = ls.keeper.Load().Propose(ctx, l.Epoch, next)
+			err = ls.propose(ctx, l, next, why)
 		}
 		if foci.KindOf(err) == foci.StaleLayout && ctx.Err() == nil && ls.layout.Epoch() > l.Epoch {
 			continue
 		}
 		return next, err
 	}
+}
+
+// propose asks the keepers to commit the successor of a layout. It records why in the history, unless why is empty.
+func (ls *layoutService) propose(ctx context.Context, base *layout.Snapshot, next *layout.Layout, why string) error {
+	if why != "" {
+		next.Record(time.Now(), why)
+	}
+	return ls.keeper.Load().Propose(ctx, base.Epoch, next)
 }
 
 // isUp reports whether a node is this node or has a working path from it.
@@ -370,10 +354,10 @@ func (ls *layoutService) reclaim(id foci.BackendID) {
 		for attempt := 0; ; attempt++ {
 			b := ls.backends.find(id)
 			_, err := ls.changeLayout(ls.running, true, "backend "+id.Short()+" begins with a new directory", func(l *layout.Snapshot) (*layout.Layout, error) {
-				if b.Backend == nil { // the loss was detected before the backend is served
+				switch lb := l.Backend(id); {
+				case lb != nil && b.Backend == nil: // the loss was detected before the backend is served
 					return nil, errStarting
-				}
-				if lb := l.Backend(id); lb == nil || lb.Birth == b.Directory().Birth() {
+				case lb == nil || lb.Birth == b.Directory().Birth():
 					return nil, errClaimed
 				}
 				return l.EditMoves().Claim(id, b.Directory().Birth(), false)

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/node/bucketsetup"
 	"github.com/foci-store/foci/internal/node/chunkgc"
 	"github.com/foci-store/foci/internal/node/coder"
+	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/node/rebalance"
 	"github.com/foci-store/foci/internal/node/watchlist"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -49,6 +50,7 @@ type Node struct {
 	filler    *rebalance.Filler
 	coder     *coder.Coder
 	settler   *bucketsetup.Settler
+	healer    *healer.Healer
 
 	linkSigner atomic.Pointer[LinkSigner] // linkSigner is nil unless the node serves S3.
 
@@ -72,7 +74,7 @@ func New(cfg Config) (*Node, error) {
 	n := &Node{env: env{cfg: cfg, log: cfg.Logger, keys: keyring.NewRing(cfg.MasterKeys)}}
 	n.log = layout.NamingLogger(n.log, n.layout.Load)
 	n.running, n.stop = context.WithCancel(context.Background())
-	n.home = n.newDisk(cfg.Dir)
+	n.home = n.newDisk(cfg.Dir, nil)
 	n.createParts()
 	n.SetRates(cfg.ScrubRate, cfg.FillRate, cfg.CompactRate)
 	if err := n.start(); err != nil {
@@ -87,6 +89,7 @@ func (n *Node) createParts() {
 	n.filler = rebalance.New(rebalance.Config{Host: rebalanceHost{n}, Log: n.log})
 	n.coder = coder.New(coderHost{replicaHost{n}}, event.Of(n.log, event.Repair))
 	n.settler = bucketsetup.New(bucketsetup.Config{Host: bucketHost{replicaHost{n}}, Log: n.log})
+	n.healer = healer.New(healerHost{n}, event.Of(n.log, event.Layout))
 	n.repairer = antientropy.New(antientropy.Config{Host: repairHost{replicaHost{n}}, Log: event.Of(n.log, event.Repair), Every: cfg.CompareEvery})
 	n.collector = chunkgc.New(chunkgc.Config{Host: gcHost{replicaHost{n}}, Log: n.log, Age: cfg.UploadAge, Now: cfg.Now})
 
@@ -112,7 +115,7 @@ func (n *Node) createParts() {
 	}
 	n.admin = &adminService{
 		env: e, backends: n.backends, guard: n.guard, layouts: n.layouts, keyFile: n.keyFile,
-		repairer: n.repairer, collector: n.collector, filler: n.filler, coder: n.coder,
+		repairer: n.repairer, collector: n.collector, filler: n.filler, coder: n.coder, healer: n.healer,
 	}
 }
 
@@ -152,6 +155,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.filler.Run(ctx) })
 	n.tasks.Go(func() { n.coder.Run(ctx) })
 	n.tasks.Go(func() { n.settler.Run(ctx) })
+	n.tasks.Go(func() { n.healer.Run(ctx) })
 	n.tasks.Go(func() { n.layouts.maintainMembers(ctx) })
 	n.tasks.Go(func() { n.layouts.spreadKeepers(ctx) })
 	n.tasks.Go(func() { n.layouts.fulfillReservations(ctx) })
@@ -165,6 +169,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.keyFile.run(ctx) })
 	n.tasks.Go(func() { n.readiness.watchQuorum(ctx) })
 	n.tasks.Go(func() { n.backends.watchIndexDevices(ctx) })
+	n.tasks.Go(func() { n.backends.watchDisks(ctx) })
 	n.backends.mu.Lock()
 	defer n.backends.mu.Unlock()
 	n.backends.followOpenings()
@@ -194,9 +199,10 @@ func (n *Node) Close() error {
 		n.backends.closeOpenings()
 		for _, b := range n.backends.list() {
 			b.disk.Close()
-			errs = append(errs, b.Close())
+			errs = append(errs, b.close())
 		}
 		n.home.Close()
+		n.home.Detach()
 		if n.lock != nil {
 			errs = append(errs, n.lock.Close())
 		}
@@ -237,6 +243,7 @@ func (n *Node) layoutChanged() {
 	n.filler.Wake()
 	n.coder.Wake()
 	n.settler.Wake()
+	n.healer.Wake()
 	if k := n.layouts.keeper.Load(); k != nil {
 		k.Adopted()
 	}

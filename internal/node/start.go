@@ -41,6 +41,7 @@ func (n *Node) start() error {
 			return err
 		}
 	}
+	n.backends.recordDisks()
 	if err := n.keyFile.checkAtStart(); err != nil {
 		return err
 	}
@@ -62,7 +63,7 @@ func (n *Node) lockDir() error {
 	switch {
 	case err == nil:
 		n.lock = lock
-		return nil
+		return n.home.Attach()
 	case errors.Is(err, fs.ErrPermission), errors.Is(err, syscall.EROFS), errors.Is(err, syscall.ENOSPC):
 		return notWritable(n.cfg.Dir, "the directory cannot be locked", err)
 	}
@@ -133,6 +134,7 @@ func (n *Node) identify() error {
 	n.pickIncarnation(&id)
 	id.Uploads = id.Uploads.Next(chunkgc.AgeOf(n.cfg.UploadAge), n.cfg.Now())
 	n.backends.id, n.self = id, id.Node
+	n.backends.savedDisks.Store(&id.Disks)
 	if n.cfg.Auth, err = n.cfg.Auth.For(n.cfg.Cluster, id.Node, n.cfg.Role); err != nil {
 		return err
 	}

@@ -3,6 +3,8 @@ package node
 import (
 	"cmp"
 	"context"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -11,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/coder"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/version"
@@ -42,6 +45,11 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	ad.keyFile.report().AddTo(s)
 	s.Moves, s.GroupWork = ad.moves(), ad.filler.RegroupStatus()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
+	ad.describeBackends(s)
+}
+
+// describeBackends adds the node's backends to s.
+func (ad *adminService) describeBackends(s *report.NodeReport) {
 	refusals := ad.backends.refusals() // A joining backend is added to the served backends before it leaves this map.
 	ad.backends.eachServed(func(lb *layout.Backend, b *store.Backend) {
 		o, hung := ad.backends.find(lb.ID), ad.backends.diskOf(b).Refusal()
@@ -56,22 +64,36 @@ func (ad *adminService) describe(s *report.NodeReport) {
 			stats.Syncs = latency.Empty()
 		}
 		stats.ID, stats.Group, stats.Dir, stats.Hung = lb.ID, lb.Group, o.dir, hung != nil
+		stats.ServiceTime, stats.BestServiceTime = o.disk.ServiceTime()
 		ad.backends.addPendingIndex(&stats, o)
+		ad.backends.describeDisk(&stats, &refusedBackend{})
+		if o.hasDamagedLog() {
+			stats.Disk = report.DiskDamaged
+		}
 		stats.Unconfirmed = ad.repairer.Unconfirmed(lb.ID)
-		for _, left := range ad.coder.Backlog(lb.ID) {
+		backlogs := slices.Collect(maps.Values(ad.coder.Backlog(lb.ID)))
+		stats.MissingShards = coder.MissingShards(stats.MissingShards, backlogs...)
+		for _, left := range backlogs {
 			stats.LostRecords, stats.WaitingBytes = stats.LostRecords+left.Lost, stats.WaitingBytes+left.Bytes
 		}
 		s.Backends = append(s.Backends, stats)
 	})
 	l := ad.layout.Load()
 	for id, r := range refusals {
-		if lb := l.Backend(id); lb != nil {
-			b := report.BackendReport{ID: id, Group: lb.Group, Dir: r.dir, NotReady: r.why.Error(), Syncs: latency.Empty()}
-			if r.opening != nil {
-				r.opening.describe(&b)
-			}
-			s.Backends = append(s.Backends, b)
+		b := report.BackendReport{ID: id, Dir: r.dir, NotReady: r.why.Error(), Syncs: latency.Empty()}
+		switch lb := l.Backend(id); {
+		case lb != nil:
+			b.Group = lb.Group
+		case l != nil && l.IsVacant(id):
+			b.Group = l.VacancyOf(id).Group
+		default:
+			continue
 		}
+		ad.backends.describeDisk(&b, &r)
+		if r.opening != nil {
+			ad.backends.describeOpening(&b, r.opening)
+		}
+		s.Backends = append(s.Backends, b)
 	}
 }
 

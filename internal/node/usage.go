@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/serve"
+	"github.com/foci-store/foci/internal/node/coder"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -49,7 +50,7 @@ func (rs *replicaService) addForms(b *store.Backend, reply *wire.UsageReply) err
 		u := &reply.Buckets[i]
 		f, left := forms[u.Bucket], backlog[u.Bucket]
 		u.Forms = wire.Forms{
-			CodedSize: f.ShardSize + f.MissingSize + f.UnwrittenSize, ShardBytes: f.ShardBytes, Missing: f.Missing,
+			CodedSize: f.ShardSize + f.MissingSize + f.UnwrittenSize, ShardBytes: f.ShardBytes, Missing: coder.MissingShards(f.Missing, left),
 			Lost: left.Lost, WaitingBytes: left.Bytes, Scanning: left.Scanning,
 		}
 	}

@@ -3,45 +3,53 @@ package s3
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
 	"time"
 
-	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/s3/migrate"
 )
 
-// runRules applies the lifecycle rules of all buckets as of the given time.
-func (s *Server) runRules(ctx context.Context, now time.Time) error {
-	var errs []error
-	for item, err := range s.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: catalog.Lifecycle.Prefix}) {
-		if err != nil {
-			return errors.Join(append(errs, err)...)
-		}
-		bucket := strings.TrimPrefix(item.Key, catalog.Lifecycle.Prefix)
-		if err := s.runBucketRules(ctx, bucket, now); err != nil {
-			errs = append(errs, fmt.Errorf("lifecycle rules of bucket %s: %w", bucket, err))
-		}
+// The records of a multipart upload are removed after expireAfter. By then its parts are unusable,
+// because by default a part must be added to an object within 7 days of the start of its upload.
+const (
+	expireEvery = time.Hour
+	expireAfter = 8 * 24 * time.Hour
+)
+
+// expire defines the job that applies the lifecycle rules. If this server wins the daily claim, expire also removes the records
+// of abandoned uploads. Below feature level 4 there is no such job, and the winner applies the rules itself.
+func (s *Server) expire() error {
+	ctx := s.running
+	if err := migrate.RefuseRestore(ctx, s.s); err != nil {
+		return err
 	}
-	return errors.Join(errs...)
+	jobs := job.Store{Session: s.s}
+	hasJob := jobs.Allows(job.Lifecycle)
+	var jobErr error
+	if hasJob {
+		jobErr = s.defineLifecycleJob(ctx, jobs)
+	}
+	won, err := lifecycle.Claim(ctx, s.s, s.cfg.Now(), lifecycle.Interval)
+	if won {
+		err = s.uploads.Expire(ctx, s.cfg.Now().Add(-expireAfter))
+	}
+	if won && !hasJob {
+		err = errors.Join(err, s.runRules(ctx, s.cfg.Now()))
+	}
+	return errors.Join(jobErr, err)
 }
 
-func (s *Server) runBucketRules(ctx context.Context, bucket string, now time.Time) error {
-	b := lifecycle.Bucket{Name: bucket, Settings: s.catalog, Session: s.s, Now: now}
-	rules, err := b.Settings.Rules(ctx, bucket)
+func (s *Server) defineLifecycleJob(ctx context.Context, jobs job.Store) error {
+	hasRules, err := lifecycle.HasRules(ctx, s.s)
 	if err != nil {
 		return err
 	}
-	if err := s.catalog.RequireMigrated(ctx, catalog.Scope{Bucket: bucket, Prefix: true}); err != nil {
-		return err
-	}
-	for i, r := range rules {
-		if r.Problem != nil {
-			s.cfg.Log.Warn("a stored lifecycle rule is invalid and is narrowed or skipped; correct the configuration and upload it again",
-				"bucket", bucket, "rule", i+1, "id", r.ID, "skipped", !r.Enabled, "err", r.Problem)
-		}
-	}
-	return b.Run(ctx, rules)
+	return jobs.SetLifecycle(ctx, hasRules, lifecycle.Interval)
+}
+
+// runRules applies the lifecycle rules of all buckets as of the given time. It saves no progress.
+func (s *Server) runRules(ctx context.Context, now time.Time) error {
+	run := lifecycle.Run{Catalog: s.catalog, Session: s.s, Log: s.cfg.Log, Now: now}
+	return run.Continue(ctx)
 }

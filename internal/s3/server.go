@@ -20,9 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
-	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/s3/limit"
-	"github.com/foci-store/foci/internal/s3/migrate"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/nowait"
@@ -178,27 +176,6 @@ func (s *Server) every(interval time.Duration, errorMessage string, task func() 
 			s.cfg.Log.Warn(errorMessage, "err", err)
 		}
 	}
-}
-
-// The records of a multipart upload are removed after expireAfter. By then its parts are unusable,
-// because by default a part must be added to an object within 7 days of the start of its upload.
-const (
-	expireEvery    = time.Hour
-	expireAfter    = 8 * 24 * time.Hour
-	lifecycleEvery = 23 * time.Hour // interval between runs; only one server does each run
-)
-
-// expire removes the records of abandoned uploads and applies lifecycle rules, if this server wins
-// the claim for the run.
-func (s *Server) expire() error {
-	if err := migrate.RefuseRestore(s.running, s.s); err != nil {
-		return err
-	}
-	mine, err := lifecycle.Claim(s.running, s.s, s.cfg.Now(), lifecycleEvery)
-	if mine {
-		err = errors.Join(s.uploads.Expire(s.running, s.cfg.Now().Add(-expireAfter)), s.runRules(s.running, s.cfg.Now()))
-	}
-	return err
 }
 
 // tidyInterval is the pause before each attempt of tidySettingsOnce.

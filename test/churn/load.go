@@ -123,6 +123,12 @@ func (l *Load) Check(ctx context.Context) error {
 	return nil
 }
 
+// CheckCopy is like [Load.Check], but reads another cluster that must hold the same objects. Call Check first.
+func (l *Load) CheckCopy(ctx context.Context, s *client.Session) error {
+	l.opts.Session = s
+	return l.Check(ctx)
+}
+
 // worker changes and reads its own keys.
 type worker struct {
 	load *Load

@@ -43,45 +43,18 @@ func TestMain(m *testing.M) {
 		fmt.Println("skipped:", process.SystemOff)
 		return
 	}
-	err := runInNamespace()
+	err := process.RerunWithMounts(binaryVariable)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		os.Exit(exit.ExitCode())
 	}
 	switch {
-	case errors.Is(err, os.ErrPermission), errors.Is(err, errNoFUSE):
-		skipReason = "this test needs root, FUSE and a mount namespace: " + err.Error()
+	case errors.Is(err, process.ErrNoMounts):
+		skipReason = err.Error()
 		os.Exit(m.Run())
 	case err != nil:
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-}
-
-var errNoFUSE = errors.New("/dev/fuse cannot be opened")
-
-// runInNamespace builds foci and runs the tests again in a private mount namespace.
-func runInNamespace() error {
-	if os.Geteuid() != 0 {
-		return os.ErrPermission
-	}
-	dev, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
-	if err != nil {
-		return errNoFUSE
-	}
-	dev.Close()
-	dir, err := os.MkdirTemp("", "foci-mount")
-	if err != nil {
-		return err
-	}
-	defer os.RemoveAll(dir)
-	built, err := process.Build(dir)
-	if err := errors.Join(err, os.Chmod(dir, 0o755)); err != nil {
-		return err
-	}
-	cmd := exec.Command(os.Args[0], os.Args[1:]...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), binaryVariable+"="+built), os.Stdout, os.Stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-	return cmd.Run()
 }
 
 // enterNamespace drops the namespace's copies of other tests' mounts, which would keep those mounts

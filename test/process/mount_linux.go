@@ -19,11 +19,9 @@ const inMounts = "FOCI_TEST_MOUNTS"
 // has finished, and the test should return.
 func SmallDisk(t *testing.T) string {
 	t.Helper()
-	if os.Getenv(inMounts) == "" {
-		againWithMounts(t)
+	if !InPrivateMounts(t) {
 		return ""
 	}
-	DropInheritedMounts()
 	disk := filepath.Join(t.TempDir(), "disk")
 	if err := os.Mkdir(disk, 0o755); err != nil {
 		t.Fatal(err)
@@ -33,6 +31,19 @@ func SmallDisk(t *testing.T) string {
 	}
 	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
 	return disk
+}
+
+// InPrivateMounts reruns a top-level test in a child process with a private mount namespace, whose mounts end with the
+// process. It returns true in the child. In the parent, it returns false after the child has finished, and the test should
+// return. It skips the test without root.
+func InPrivateMounts(t *testing.T) bool {
+	t.Helper()
+	if os.Getenv(inMounts) == "" {
+		againWithMounts(t)
+		return false
+	}
+	DropInheritedMounts()
+	return true
 }
 
 // DropInheritedMounts removes the copies of Foci mounts from a new private mount namespace. Such a
@@ -51,11 +62,45 @@ func DropInheritedMounts() {
 	}
 }
 
+// ErrNoMounts reports that this process cannot create a mount namespace, or cannot use FUSE.
+var ErrNoMounts = errors.New("this test needs root, FUSE and a mount namespace")
+
+// RerunWithMounts builds foci, and runs this test binary again in a private mount namespace. The child process finds the
+// path of foci in the given environment variable, and must call [DropInheritedMounts]. The error matches [ErrNoMounts]
+// if the tests should be skipped, and is an [exec.ExitError] if they have failed.
+func RerunWithMounts(variable string) error {
+	if os.Geteuid() != 0 {
+		return ErrNoMounts
+	}
+	dev, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrNoMounts, err)
+	}
+	dev.Close()
+	dir, err := os.MkdirTemp("", "foci-mount")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	built, err := Build(dir)
+	if err := errors.Join(err, os.Chmod(dir, 0o755)); err != nil {
+		return err
+	}
+	cmd := exec.Command(os.Args[0], os.Args[1:]...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = append(os.Environ(), variable+"="+built), os.Stdout, os.Stderr
+	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
+	err = cmd.Run()
+	if errors.Is(err, os.ErrPermission) {
+		return fmt.Errorf("%w: %w", ErrNoMounts, err)
+	}
+	return err
+}
+
 // againWithMounts reruns the test in a child process with a private mount namespace.
 func againWithMounts(t *testing.T) {
 	t.Helper()
 	if os.Geteuid() != 0 {
-		t.Skip("needs root, to mount a small disk")
+		t.Skip("needs root, to mount disks")
 	}
 	cmd := exec.Command(os.Args[0], "-test.run", "^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), inMounts+"=1")
@@ -66,5 +111,8 @@ func againWithMounts(t *testing.T) {
 	}
 	if err != nil {
 		t.Fatalf("%v\n%s", err, out)
+	}
+	if strings.Contains(string(out), "--- SKIP: "+t.Name()+" ") {
+		t.Skipf("%s", out)
 	}
 }

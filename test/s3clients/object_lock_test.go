@@ -2,10 +2,10 @@ package s3clients
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -19,8 +19,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
-	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 const vaultBucket = "vault"
@@ -215,20 +216,19 @@ func (v *vault) deleteThroughCLI(l lockedVersion) {
 	v.run(true, "rm", key)
 }
 
-// expireRules implements lifecycle.Settings.
-type expireRules []s3xml.LifecycleRule
-
-func (r expireRules) Rules(context.Context, string) ([]s3xml.LifecycleRule, error) { return r, nil }
-
 // expireEverything runs lifecycle rules as a gateway would whose clock is ten years ahead. Only the
 // replicas can then protect the versions. The rules must delete all other content.
 func (v *vault) expireEverything() {
 	ctx := v.t.Context()
-	rules, err := s3xml.ReadLifecycle(strings.NewReader(`<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>1</Days></Expiration>
-		<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>`))
+	const rules = `<LifecycleConfiguration><Rule><Status>Enabled</Status><Expiration><Days>1</Days></Expiration>
+		<NoncurrentVersionExpiration><NoncurrentDays>1</NoncurrentDays></NoncurrentVersionExpiration></Rule></LifecycleConfiguration>`
+	stored := reserved.Name(reserved.Lifecycle, vaultBucket)
+	_, err := v.session.Put(ctx, stored, strings.NewReader(rules), int64(len(rules)), client.PutOptions{})
 	must(v.t, err)
-	b := lifecycle.Bucket{Name: vaultBucket, Settings: expireRules(rules), Session: v.session, Now: time.Now().AddDate(10, 0, 0)}
-	must(v.t, b.Run(ctx, rules))
+	run := lifecycle.Run{Catalog: catalog.New(v.session, time.Now), Session: v.session, Log: slog.Default(), Now: time.Now().AddDate(10, 0, 0)}
+	must(v.t, run.Continue(ctx))
+	_, err = v.session.Remove(ctx, stored)
+	must(v.t, err)
 	var left []string
 	for version, err := range v.session.ListVersions(ctx, vaultBucket, client.ListVersionsOptions{}) {
 		if must(v.t, err); !version.DeleteMarker {

@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/schedule"
 )
 
 // Remove removes a complete or unfinished backup. [Collect] frees its space. If the backup is running, it fails at
@@ -37,11 +38,13 @@ func deleteRoots(ctx context.Context, s Store, id string) error {
 }
 
 // Policy selects old backups. It applies to each series separately, and always keeps the newest complete backup
-// of a series. If both fields are set, a backup must meet both conditions. A backup that is [Backup.Marked] or
+// of a series. If several fields are set, a backup must meet all conditions. A backup that is [Backup.Marked] or
 // [Manifest.Incomplete] does not count against an older backup that may hold the last copy of the missing data.
 type Policy struct {
 	Keep      int           // Keep, if positive, selects all but this many complete backups.
 	OlderThan time.Duration // OlderThan, if positive, selects the backups that began longer ago.
+	// Retention, unless it is zero, selects the backups that none of its rules keeps.
+	Retention schedule.Retention
 }
 
 // abandonedAfter is the time without a checkpoint after which a policy treats an unfinished backup as interrupted.
@@ -61,6 +64,9 @@ func (p Policy) Select(all []Backup, now time.Time) (ids []string) {
 			}
 		}
 		old := p != Policy{} && newer >= p.Keep && (p.OlderThan <= 0 || now.Sub(b.Manifest.Began) > p.OlderThan)
+		if old && p.Retention != (schedule.Retention{}) {
+			old = !isRetained(all, i, p.Retention, (*Manifest).replaces)
+		}
 		if !b.Complete {
 			old = now.Sub(b.Manifest.Ended) > abandonedAfter
 		}

@@ -39,6 +39,6 @@
 //
 // # Goroutines
 //
-// Only Collect starts goroutines, and it waits for them. A [Draft] is safe for concurrent use, and so are different
+// Only Collect and [VerifyShare] start goroutines, and they wait for them. A [Draft] is safe for concurrent use, and so are different
 // objects of one [Catalog]. An [Editor] is not. Draft.writing is locked before Draft.mu.
 package repo

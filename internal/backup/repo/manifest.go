@@ -49,6 +49,10 @@ type Manifest struct {
 	Tentative bool `json:"tentative,omitempty"`
 	// Incomplete marks a backup that has finished without some items, such as a mirrored or damaged file system.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// Schedule identifies the schedule that has made the backup, or is empty. It needs feature level 4.
+	Schedule string `json:"schedule,omitempty"`
+	// Abandoned marks a scheduled backup's draft that will never be committed.
+	Abandoned bool `json:"abandoned,omitempty"`
 	// Written is the size of the data files that this backup has added.
 	Written int64 `json:"written"`
 }

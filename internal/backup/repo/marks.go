@@ -16,7 +16,7 @@ import (
 const (
 	dataDir  = "data"
 	marksDir = "damaged"
-	markText = "foci backup --verify has found damage in the data file with this name. New backups do not use that file.\n"
+	markText = "A verification has found damage in the data file with this name. New backups do not use that file.\n"
 )
 
 // marks holds the paths of the data files that are marked as damaged.

@@ -30,6 +30,9 @@ func (r root) path() string {
 	return rootPath(r.id, completeSuffix)
 }
 
+// IsDraft reports whether a file of a repository is the manifest of an unfinished backup.
+func IsDraft(name string) bool { return strings.HasSuffix(name, draftSuffix) }
+
 // listRoots returns the roots, oldest first.
 func listRoots(ctx context.Context, s Store) (roots []root, err error) {
 	err = s.List(ctx, "backups", func(name string, _ int64) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/backoff"
+	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/s3store"
 )
 
@@ -49,6 +50,15 @@ type Store struct {
 	S3 *s3store.Store
 	// Patience is how long a request is repeated while the store is down or throttles.
 	Patience time.Duration
+}
+
+// Open returns the repository at a location of the destination d. The caller must close the field S3.
+func Open(d *destination.Opened, at Location, patience time.Duration) (*Store, error) {
+	s3, err := s3store.New(d, s3store.Options{Attempts: 1, Memory: 1 << 40}) // A backup bounds its own buffers.
+	if err != nil {
+		return nil, err
+	}
+	return &Store{Location: at, S3: s3, Patience: patience}, nil
 }
 
 // partSize lets one request store any pack, so that a killed backup leaves no open upload.

@@ -28,7 +28,7 @@ the key. The number -N means that at least N groups must return. The states are:
 The last two states are listed only with --reduced. The command also works without a quorum. It then
 uses the listings of the backends that respond, which may lack recent writes and deletes. A backend
 counts as failed for the rest of the check if its node refuses connections, or if it does not respond
-within --timeout.
+within --timeout. With --json, the field lacking counts the groups that lack their copy or shard.
 
 The exit status is 1 if a version is listed, or if some keys have no quorum.
 

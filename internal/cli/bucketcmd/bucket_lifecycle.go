@@ -24,7 +24,7 @@ func bucketLifecycle(a *command.App) *cobra.Command {
 		Use:   "lifecycle BUCKET --dry-run",
 		Short: "List what a bucket's lifecycle rules would delete",
 		Long: `List the objects, versions, delete markers and multipart uploads that one run of a bucket's
-lifecycle rules would delete. The command changes nothing, so --dry-run is required. An S3 gateway
+lifecycle rules would delete. The command changes nothing, so --dry-run is required. The cluster
 applies the rules about once a day. Set them with the S3 call PutBucketLifecycleConfiguration.
 
 Each line shows the action, the rule's position, the size, the version or upload ID, and the key.

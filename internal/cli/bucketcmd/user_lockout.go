@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
-	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
@@ -24,17 +23,4 @@ func LockedOutUsers(ctx context.Context, a *command.App, cl *client.Client, node
 		a.Message("the secrets of S3 users were not checked: %v", err)
 	}
 	return names
-}
-
-// LockedOutAccess is like [LockedOutUsers] for named keys and OpenID providers.
-func LockedOutAccess(ctx context.Context, a *command.App, cl *client.Client, nodes []client.NodeStatus) (accessKeys, providers []string) {
-	s := cl.Session(client.SessionOptions{Timeout: lockoutTimeout})
-	accessKeys, err := account.Users{Session: s}.LockedOutKeys(ctx, nodes)
-	if err == nil {
-		providers, err = openid.Store{Session: s}.LockedOut(ctx, nodes)
-	}
-	if err != nil && !errors.Is(err, foci.Denied) {
-		a.Message("the secrets of named keys and OpenID providers were not checked: %v", err)
-	}
-	return accessKeys, providers
 }

@@ -58,7 +58,7 @@ of objects and bytes that it stores.
 		}
 		var rows [][]string
 		var indexes []string
-		for _, b := range l.Backends {
+		for _, b := range l.AllBackends() {
 			s := topology.BackendStatusOf(&b, l, nodes)
 			if a.JSON {
 				if err := a.Print(s, nil); err != nil {
@@ -69,6 +69,8 @@ of objects and bytes that it stores.
 			objects, bytes, dir := "-", "-", "-"
 			if r := s.Report; r != nil {
 				objects, bytes, dir = strconv.FormatUint(r.Objects, 10), settings.Size(r.Bytes).String(), r.Dir
+			} else if s.State == client.BackendVacant && s.Dir != "" {
+				dir = s.Dir
 			}
 			rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), stateText(s.State, s.Report), objects, bytes, dir})
 			indexes = append(indexes, indexText(s.Report))
@@ -278,8 +280,11 @@ func backendRefill(a *command.App) *cobra.Command {
 		Use:   "refill ID",
 		Short: "Rebuild a backend from the other groups after its disk was replaced or damaged",
 		Long: `Rebuild a backend whose directory was lost, by copying its objects from the other groups. Mount the
-new, empty disk at the old path, start the node, and run this command. If you still have the old
-disk, mount that disk instead.
+new, empty disk at the old path, and run this command. If you still have the old disk, mount that
+disk instead. Neither needs a restart of the node.
+
+Healing refills a blank disk at the backend's mount point without this command. The command then
+waits for that refill, or succeeds at once if the refill has finished.
 
 If damaged files keep the backend from serving, the node first moves the directory's content into a
 subdirectory named damaged-TIME. Delete that subdirectory when the refill has finished, unless you

@@ -21,7 +21,6 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/remote/destination"
-	"github.com/foci-store/foci/internal/remote/s3store"
 )
 
 // maxBackupParallel bounds --parallel, because each range or file in progress needs buffers.
@@ -36,7 +35,8 @@ type backupFlags struct {
 
 const backupHelp = `Save objects, with their versions, appends and metadata. The cluster stays in service, and the backup
 contains every write that was acknowledged before the command started. A minority of the groups may be
-down, because the command reads from enough groups to see every such write.
+down, because the command reads from enough groups to see every such write. To let the cluster make
+backups by itself, use foci backups schedule.
 
 LOCATION is a local directory, or dest://DESTINATION/BUCKET[/PREFIX] for an S3 store that foci
 destination has defined. There are two kinds of locations:
@@ -175,12 +175,12 @@ func withLocation(ctx context.Context, r *command.Remote, name string, connect b
 			if err != nil {
 				return err
 			}
-			s3, err := s3store.New(d, s3store.Options{Attempts: 1, Memory: 1 << 40}) // The command bounds its own buffers.
+			store, err := s3repo.Open(d, at, cmp.Or(patience, defaultPatience))
 			if err != nil {
 				return err
 			}
-			defer s3.Close()
-			return do(ctx, cl, location{store: &s3repo.Store{Location: at, S3: s3, Patience: cmp.Or(patience, defaultPatience)}})
+			defer store.S3.Close()
+			return do(ctx, cl, location{store: store})
 		})
 	}
 	l := location{store: repo.Directory(name)}

@@ -21,16 +21,18 @@ import (
 
 func backupsCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "backups", Short: "List and remove the backups of a repository",
-		Long: `A repository is a directory or an S3 location to which foci backup adds backups. A local repository
-needs no cluster. For dest://DESTINATION/BUCKET[/PREFIX], the cluster supplies the destination.
+		Use: "backups", Short: "Schedule backups, and list and remove the backups of a repository",
+		Long: `A repository is a directory or an S3 location to which foci backup or a schedule adds backups. A local
+repository needs no cluster. For dest://DESTINATION/BUCKET[/PREFIX], the cluster supplies the destination.
 
+  # Let the cluster back itself up once a day
+  foci backups schedule add daily dest://offsite/backups/foci
   # List the backups
   foci backups ls /mnt/backup/repo`,
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(backupsListCommand(a), backupsRemoveCommand(a))
+	c.AddCommand(backupsListCommand(a), backupsRemoveCommand(a), scheduleCommand(a))
 	return c
 }
 
@@ -65,7 +67,7 @@ func backupsListCommand(a *command.App) *cobra.Command {
 		Long: `List the backups, oldest first. SIZE is the size of all files that a backup needs, and ADDED is the
 size of the files that it stored itself. An unfinished backup is running or was interrupted. An
 incomplete backup has left something out, such as a mirrored file system. A damaged backup has a
-damaged manifest, or needs a file in which foci backup --verify has found damage.
+damaged manifest, or needs a file in which a verification has found damage.
 
   # List the backups in an S3 store
   foci backups ls dest://offsite/backups/foci`,
@@ -117,14 +119,16 @@ func printBackups(a *command.App, all []repo.Backup) error {
 const backupsRemoveHelp = `Remove backups, and then delete the files that no remaining backup needs. Every other backup stays
 complete. The command may run during a backup. If it is interrupted, run it again.
 
-Name the backups, or select them with --keep and --older-than. With both flags, a backup must meet both
-conditions. The flags count the backups of each cluster and selection of buckets separately, and never
-remove the newest one. A damaged or incomplete backup does not count against an older backup that may
-have the missing data. Without IDs, the command also removes each interrupted backup that a later backup
-has replaced.
+Name the backups, or select them with --older-than and the --keep flags. A backup stays if any of these
+flags keeps it. The flags count the backups of each cluster and selection of buckets separately, and
+never remove the newest one. They also select the backups that a schedule has made. A damaged or
+incomplete backup does not count against an older backup that may have the missing data. Without IDs,
+the command also removes each interrupted backup that a later backup has replaced.
 
   # Keep the 30 newest backups
   foci backups rm dest://offsite/backups/foci --keep 30
+  # Keep the first backup of each of the last 7 days and 4 weeks
+  foci backups rm /mnt/backup/repo --keep-daily 7 --keep-weekly 4
   # Show which backups are older than 90 days
   foci backups rm /mnt/backup/repo --older-than 90d --dry-run
   # Remove one backup
@@ -152,6 +156,9 @@ func backupsRemoveCommand(a *command.App) *cobra.Command {
 			if c.Flags().Changed("keep") && policy.Keep < 1 {
 				return command.Usagef("--keep %d: want at least 1; to remove the newest backup, give its ID", policy.Keep)
 			}
+			if counts := policy.Retention.Counts(); hasRetention(c) && (slices.Min(counts[:]) < 0 || slices.Max(counts[:]) == 0) {
+				return command.Usagef("the --keep flags must not be negative, and at least one must be positive")
+			}
 			if len(args) > 1 && policy != (repo.Policy{}) {
 				return command.Usagef("give either IDs, or --keep and --older-than")
 			}
@@ -165,6 +172,7 @@ func backupsRemoveCommand(a *command.App) *cobra.Command {
 		},
 	}
 	c.Flags().IntVar(&policy.Keep, "keep", 0, "remove all but this `number` of the newest backups")
+	addRetentionFlags(c.Flags(), &policy.Retention)
 	c.Flags().StringVar(&olderThan, "older-than", "", "remove the backups that are older than this `duration`")
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "only show which backups would be removed")
 	remote.Add(a, c)

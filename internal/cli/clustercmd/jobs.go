@@ -3,19 +3,24 @@ package clustercmd
 import (
 	"context"
 	"log/slog"
+	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/backups"
+	"github.com/foci-store/foci/internal/jobs/expiry"
 	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/jobs/notify"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/alerts"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// runJobs runs the node's share of the mirrors and notification rules until ctx ends.
-func runJobs(ctx context.Context, n *node.Node, own *client.Client, keys *auth.Keys, log *slog.Logger) {
+// runJobs runs the node's share of the jobs until ctx ends. The argument dir is the node's directory.
+func runJobs(ctx context.Context, n *node.Node, dir string, own *client.Client, keys *auth.Keys, log *slog.Logger) {
 	for n.Layout() == nil || n.Layout().Node(n.ID()) == nil { // A node gets its name when it joins a layout.
 		select {
 		case <-time.After(time.Second):
@@ -23,16 +28,24 @@ func runJobs(ctx context.Context, n *node.Node, own *client.Client, keys *auth.K
 			return
 		}
 	}
-	runner.Runner{
-		Client: own, Keys: keys, Log: log, Node: n.NameOf(n.ID()),
-		Kinds: map[job.Kind]runner.Open{job.Notification: notify.Opener(n.Denied), job.Mirror: mirror.Open, job.FileSystemMirror: mirror.Open},
-		Others: func() (up []string) {
-			for _, other := range n.Layout().Nodes {
-				if other.ID != n.ID() && n.Peer().Paths().IsUp(other.ID) {
-					up = append(up, other.Name)
-				}
+	name := n.NameOf(n.ID())
+	others := func() (up []string) {
+		for _, other := range n.Layout().Nodes {
+			if other.ID != n.ID() && n.Peer().Paths().IsUp(other.ID) {
+				up = append(up, other.Name)
 			}
-			return up
+		}
+		return up
+	}
+	alerter := alerts.NewService(alerts.Config{Client: own, Keys: keys, Log: log, Node: name, Others: others, File: filepath.Join(dir, alerts.FileName)})
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { alerter.Run(ctx) })
+	runner.Runner{
+		Client: own, Keys: keys, Log: log, Node: name, Others: others, Defined: alerter.Define,
+		Kinds: map[job.Kind]runner.Open{
+			job.Mirror: mirror.Open, job.FileSystemMirror: mirror.Open, job.Notification: notify.Opener(n.Denied),
+			job.Lifecycle: expiry.Open, job.Backup: backups.Open, job.Alerts: alerter.Open,
 		},
 	}.Run(ctx)
 }

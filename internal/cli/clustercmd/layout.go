@@ -3,6 +3,7 @@ package clustercmd
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -52,6 +53,8 @@ A backend that takes over objects passes through two states. While it is copying
 owners still own the objects. While it is merging, it owns the objects, but does not count toward a
 quorum until it has all of them.
 
+The column HEALING appears while automatic healing is working on a backend; see foci help healing.
+
   # Print tables
   foci layout show
   # Print the layout as JSON
@@ -82,7 +85,7 @@ const directoryTimeout = 2 * time.Second
 // node.
 func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStatus) {
 	awaited := map[foci.NodeID]bool{}
-	for _, b := range l.Backends {
+	for _, b := range l.AllBackends() {
 		if b.Dir == "" {
 			awaited[b.Node] = true
 		}
@@ -98,6 +101,9 @@ func addDirectories(ctx context.Context, cl *client.Client, l *client.LayoutStat
 			if report := topology.BackendStatusOf(b, l, []client.NodeStatus{n}).Report; report != nil && b.Dir == "" {
 				b.Dir = report.Dir
 			}
+		}
+		for i := range l.Vacant {
+			l.Vacant[i].Dir = topology.BackendStatusOf(&l.Vacant[i], l, []client.NodeStatus{n}).Dir
 		}
 		if delete(awaited, n.ID); len(awaited) == 0 {
 			return
@@ -139,6 +145,8 @@ func showLayout(a *command.App, l *client.LayoutStatus) error {
 		state := "in the layout"
 		if n.Leaving {
 			state = "leaving"
+		} else if n.Maintenance {
+			state = "in maintenance"
 		}
 		nodes = append(nodes, []string{n.Name, n.ID.Short(), state, strings.Join(n.Addrs, " ")})
 	}
@@ -148,7 +156,7 @@ func showLayout(a *command.App, l *client.LayoutStatus) error {
 	if err := a.Tables(
 		command.Section{Header: "KEEPER STATE", Rows: keepers},
 		command.Section{Header: "NODE ID STATE ADDRESSES", Rows: nodes},
-		command.Section{Header: "BACKEND NODE GROUP WEIGHT SHARE DIRECTORY", Rows: backendRows(l)},
+		backendTable(l),
 	); err != nil || len(l.Moves) == 0 {
 		return err
 	}
@@ -158,12 +166,21 @@ func showLayout(a *command.App, l *client.LayoutStatus) error {
 	return printMoves(a, l.Moves)
 }
 
-func backendRows(l *client.LayoutStatus) (rows [][]string) {
-	for _, b := range l.Backends {
-		dir := cmp.Or(b.Dir, "unknown") // b.Dir is "" if the node did not respond.
-		rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), dir})
+func backendTable(l *client.LayoutStatus) command.Section {
+	all, table := l.AllBackends(), command.Section{Header: "BACKEND NODE GROUP WEIGHT SHARE DIRECTORY"}
+	isHealing := slices.ContainsFunc(all, func(b client.LayoutBackend) bool { return b.Healing != "" })
+	if isHealing {
+		table.Header += " HEALING"
 	}
-	return rows
+	for _, b := range all {
+		dir := cmp.Or(b.Dir, "unknown") // b.Dir is "" if the node did not respond.
+		row := []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), dir}
+		if isHealing {
+			row = append(row, cmp.Or(b.Healing, "-"))
+		}
+		table.Rows = append(table.Rows, row)
+	}
+	return table
 }
 
 // printMoves prints the moves in progress, and the reason for each move that is blocked.

@@ -149,7 +149,7 @@ func startTasks(c *settings.Node, n *node.Node, log *slog.Logger) (stop func(), 
 		(&sealing.Resealer{Keys: keys, Session: own.Session(client.SessionOptions{})}).Run(ctx, event.Of(log, event.S3))
 	})
 	running.Go(func() { fsadmin.Scheduler{Client: own, Log: log}.Run(ctx, n.Layout) })
-	running.Go(func() { runJobs(ctx, n, own, keys, log) })
+	running.Go(func() { runJobs(ctx, n, c.Dir, own, keys, log) })
 	return func() {
 		cancel()
 		running.Wait()

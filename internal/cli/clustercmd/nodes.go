@@ -24,7 +24,8 @@ func nodesCommand(a *command.App) *cobra.Command {
 		Long: `List the nodes with their roles, groups, addresses and state. For a node that does not respond, the
 state says why and for how long. A node in the state filling is taking over objects from other
 nodes; foci layout show has the details. A node in the state rebuilding lacks shards of a bucket with
-erasure coding. Responding nodes also report:
+erasure coding. The state starts with maintenance while healing is suspended for the node.
+Responding nodes also report:
 
   OBJECTS, DATA  number and size of the stored objects
   FREE           free space on the node's fullest disk
@@ -80,9 +81,13 @@ func showNodes(ctx context.Context, a *command.App, c *client.Client) error {
 	return nil
 }
 
-// warnAboutNode prints a message for each problem that a reachable node reports, such as being out of
+// warnAboutNode prints a message for each vacant backend and each problem that a node reports, such as being out of
 // quorum, a blocked move, or a backend that is not ready, read-only or damaged.
 func warnAboutNode(a *command.App, n *client.NodeStatus) {
+	for i := range n.Vacant {
+		b := &n.Vacant[i]
+		a.Message("node %s, group %d: backend %s is vacant, because healing has moved its data to other disks: see foci healing", n.Name, b.Group, b.ID.Short())
+	}
 	if n.Node == nil {
 		return
 	}
@@ -120,12 +125,15 @@ func nodeRow(n *client.NodeStatus) []string {
 		groups[i] = strconv.Itoa(int(g))
 	}
 	row := []string{n.Name, n.Role.String(), cmp.Or(strings.Join(groups, ","), "-"), strings.Join(n.Addrs, " ")}
-	s := n.Node
+	s, mode := n.Node, ""
+	if n.Maintenance {
+		mode = "maintenance, "
+	}
 	switch {
 	case s == nil && n.Lost.IsZero():
-		return append(row, "down: "+n.Error)
+		return append(row, mode+"down: "+n.Error)
 	case s == nil:
-		return append(row, "down for "+command.FormatAge(time.Since(n.Lost))+": "+n.Error)
+		return append(row, mode+"down for "+command.FormatAge(time.Since(n.Lost))+": "+n.Error)
 	}
 	var count, bytes uint64
 	minFree := uint64(math.MaxUint64) // Report the fullest disk, because it is the first to stop writes.
@@ -137,7 +145,7 @@ func nodeRow(n *client.NodeStatus) []string {
 		free = settings.Size(minFree).String()
 	}
 	served, took := servedClients(s)
-	return append(row, topology.NodeState(n), command.FormatAge(s.Uptime), strconv.FormatUint(count, 10), settings.Size(bytes).String(), free,
+	return append(row, mode+topology.NodeState(n), command.FormatAge(s.Uptime), strconv.FormatUint(count, 10), settings.Size(bytes).String(), free,
 		s.Build+" "+s.Protocols.String(), strconv.FormatUint(served, 10), command.FormatQuantile(&took, 0.99), strconv.FormatUint(uint64(s.Epoch), 10), n.ID.Short(),
 		cmp.Or(s.Machine, "-"), cmp.Or(s.Zone, "-"))
 }

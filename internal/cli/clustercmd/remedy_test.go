@@ -25,7 +25,7 @@ type remedyTest struct {
 	fault func(*faultyCluster)
 	// advice holds one excerpt of the remedy for each command to run. Each excerpt ends with the command's name.
 	advice []string
-	// nodesStayDown allows findings about silent nodes after the remedy.
+	// nodesStayDown allows findings about silent nodes and their healing after the remedy.
 	nodesStayDown bool
 }
 
@@ -34,6 +34,8 @@ var (
 	replaceAdvice = []string{"add another disk with foci backend add", "then run foci backend remove"}
 	deleteAdvice  = []string{"delete objects with foci rm", "then run foci gc"}
 )
+
+const blankAdvice = "start the refill with foci backend refill"
 
 var remedyTests = []remedyTest{
 	{name: "two lost disks", fault: loseTwoDisks, advice: []string{"only they have with foci backend refill"}},
@@ -63,6 +65,9 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,
 	"or run foci jobs rm":                              TestRestoredJobsAsAdvised,
 
+	"try again with foci backups schedule run":   TestLateBackupAsAdvised,
+	"continue with foci backups schedule resume": TestLateBackupAsAdvised,
+
 	"fetch that data with foci mirror failback": TestRestoredMirrorAsAdvised,
 	"and continue with foci mirror resume":      TestRestoredMirrorAsAdvised,
 
@@ -84,6 +89,10 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"to give up, run foci backend remove":                      TestGiveUpASpreadAsAdvised,
 
 	doubtAdvice: TestObjectInDoubtAsAdvised,
+	blankAdvice: TestBlankDiskWaitsForHealing,
+
+	removeVacantAdvice: TestHealingRebuildsAFailedDisk,
+	removeDeadAdvice:   TestHealingWaitsForMaintenance,
 }
 
 func loseTwoDisks(c *faultyCluster) {
@@ -165,7 +174,9 @@ func (test remedyTest) run(t *testing.T) {
 	}
 	c.awaitMoves()
 	awaitFindings(t, "the finding to go away", func(found []doctor.Finding) bool {
-		return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind != doctor.Silent || !test.nodesStayDown })
+		return !slices.ContainsFunc(found, func(f doctor.Finding) bool {
+			return f.Kind != doctor.Silent && f.Kind != doctor.HealingWaits || !test.nodesStayDown
+		})
 	}, "-R", c.Addrs[0])
 	if test.nodesStayDown {
 		return

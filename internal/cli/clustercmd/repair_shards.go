@@ -59,6 +59,9 @@ func reportShards(a *command.App, nodes []client.NodeStatus) (err error) {
 	lacking := 0
 	for i := range nodes {
 		n := &nodes[i]
+		if len(n.Groups) == 0 && len(n.Vacant) > 0 { // Healing has moved all of the node's data.
+			continue
+		}
 		if n.Node == nil {
 			err = foci.Errorf(foci.Unreachable, "node %s did not report its shards: %s", n.Name, n.Error)
 			continue

@@ -101,6 +101,8 @@ that level. Clients, gateways and mounts of 0.4.0 and later keep working.
 This command needs an administrator credential, and changes nothing unless every node responds and
 is upgraded. On a terminal, it asks for confirmation. It is safe to repeat.
 
+Finalizing does not turn on automatic healing. Run foci healing on afterwards.
+
   # Finish an upgrade
   foci upgrade finalize
   # Finish it although node n3 is lost
@@ -125,6 +127,9 @@ is upgraded. On a terminal, it asks for confirmation. It is safe to repeat.
 			}
 			if err := cl.Admin().FinalizeUpgrade(ctx, o); err != nil {
 				return err
+			}
+			if !cl.Admin().HealingPolicy().Enabled {
+				defer a.Message("automatic healing is off; to rebuild failed disks and nodes without a command, run foci healing on")
 			}
 			level := cl.Admin().FeatureLevel()
 			return a.Print(level, func() error { return printLevel(a, level) })

@@ -49,7 +49,7 @@ func (a *App) getenv(name string) string {
 func (a *App) Execute(ctx context.Context, root *cobra.Command) int {
 	a.abandon = make(chan error, 1)
 	err := a.await(ctx, func() error { return root.ExecuteContext(ctx) })
-	var ended ChildExit
+	var ended Exit
 	if errors.As(err, &ended) {
 		return int(ended)
 	}

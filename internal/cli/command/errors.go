@@ -121,7 +121,7 @@ var otherNames = map[string][]string{
 	"get":    {"cat", "download", "read"},
 	"ls":     {"dir", "list"},
 	"mv":     {"move", "rename"},
-	"nodes":  {"members", "status"},
+	"nodes":  {"members"},
 	"put":    {"upload", "write"},
 	"rm":     {"del", "delete", "remove"},
 	"serve":  {"run", "server"},
@@ -161,10 +161,10 @@ func ExitStatus(err error) int {
 	return StatusFailed
 }
 
-// ChildExit is an error that carries the nonzero exit status of a child command. foci exits with
-// the same status.
-type ChildExit int
+// Exit is an error that ends foci with a nonzero status and without a message. It carries the status of a child
+// command, or a result that the command has already printed.
+type Exit int
 
-func (e ChildExit) Error() string {
+func (e Exit) Error() string {
 	return fmt.Sprintf("the command exited with status %d", int(e))
 }

@@ -137,13 +137,13 @@ func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.G
 // addDisks gives a backend to each disk that has never had one.
 func (n *Node) addDisks(ctx context.Context) error {
 	l, id := n.served.Layout(), n.served.ID()
-	own := l.BackendsOf(id)
+	own := l.DisksOf(id) // Healing takes a vacant backend back, so its disk must not get a second backend.
 	if n.disks > max(n.vol.state().Disks, 1) && slices.ContainsFunc(l.Reservations(), func(r layout.Reservation) bool { return r.Node == id }) {
 		return waiting("the node is moving to another group")
 	}
 	change := &client.LayoutChange{IfEpoch: l.Epoch, Why: "node " + n.config.Name + " adds its new disks"}
 	for disk := max(n.vol.state().Disks, 1) + 1; disk <= n.disks && len(own) > 0; disk++ {
-		if !slices.ContainsFunc(own, func(b *layout.Backend) bool { return strings.HasPrefix(b.Dir, diskPrefix(disk)) }) {
+		if !slices.ContainsFunc(own, func(b layout.Backend) bool { return strings.HasPrefix(b.Dir, diskPrefix(disk)) }) {
 			change.AddBackends = append(change.AddBackends, client.NewBackend{Node: id, Group: own[0].Group, Dir: backendDir(disk)})
 		}
 	}

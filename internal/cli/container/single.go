@@ -112,10 +112,9 @@ func (e *environment) matchIdentity(vol *volume, l *layout.Layout) error {
 		return foci.Errorf(foci.Invalid, "%s is %s, but the volume belongs to node %s, and a node cannot be renamed: correct or unset the variable", envNodeName, e.name, own.Name)
 	}
 	e.name = own.Name
-	inOther := func(b layout.Backend) bool { return b.Node == own.ID && b.Group != e.group }
-	inSame := func(b layout.Backend) bool { return b.Node == own.ID && b.Group == e.group }
-	if j := slices.IndexFunc(l.Backends, inOther); e.group != 0 && j >= 0 && !slices.ContainsFunc(l.Backends, inSame) {
-		return foci.Errorf(foci.Invalid, "%s is %d, but the node is in group %d, and cannot change its group: correct or unset the variable", envGroup, e.group, l.Backends[j].Group)
+	disks := l.DisksOf(own.ID)
+	if e.group != 0 && len(disks) > 0 && !slices.ContainsFunc(disks, func(b layout.Backend) bool { return b.Group == e.group }) {
+		return foci.Errorf(foci.Invalid, "%s is %d, but the node is in group %d, and cannot change its group: correct or unset the variable", envGroup, e.group, disks[0].Group)
 	}
 	return nil
 }

@@ -1,5 +1,5 @@
 // Package diagcmd implements the commands under "Diagnostics" in foci help. They inspect and
-// measure a running cluster. Packages doctor and bench do the analysis and the measurements.
+// measure a running cluster. Packages checkup, doctor and bench do the analysis and the measurements.
 package diagcmd
 
 import (
@@ -11,6 +11,6 @@ import (
 // Commands builds the commands of this section.
 func Commands(a *command.App) []*cobra.Command {
 	return []*cobra.Command{
-		doctorCommand(a), eventsCommand(a), routeCommand(a), meshCommand(a), txnsCommand(a), traceCommand(a), benchCommand(a),
+		statusCommand(a), doctorCommand(a), eventsCommand(a), routeCommand(a), meshCommand(a), txnsCommand(a), traceCommand(a), benchCommand(a),
 	}
 }

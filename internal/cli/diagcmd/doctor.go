@@ -9,16 +9,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/remote/destination"
-	"github.com/foci-store/foci/internal/remote/job"
 )
 
 func doctorCommand(a *command.App) *cobra.Command {
@@ -49,13 +45,15 @@ has one of these kinds:
   missing shards      a backend has shards to rebuild, or cannot decode a record
   in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or holds damaged records
+  healing             automatic healing cannot rebuild a failed disk or node, or a backend is vacant
   certificate         a node's certificate expires within 14 days
   cluster key         a key or certificate file is invalid, or a stored secret needs a missing key
   deny list           a node's deny file is missing or unreadable, or has an invalid line
   open files          a node's limit on open files and connections is too low
   retention           migrated data keeps all its history, because [retention] is not set
   snapshots           a file system's snapshot schedule keeps failing
-  stuck job           a mirror or a notification rule is stuck, or is paused after a restore
+  stuck job           a job is stuck, or is paused after a restore
+  backup              a schedule's backups are late, incomplete, damaged or failing
   versions            nodes run different versions
 
 The exit status is 1 if there are any findings. To accept a bucket that deliberately depends on one
@@ -68,36 +66,8 @@ node, run foci bucket set BUCKET --accept-low-redundancy.
 	}, func(ctx context.Context, cl *client.Client) error { return runDoctor(ctx, a, cl) })
 }
 
-// readTimeout keeps a bucket without a quorum from delaying the other findings.
+// readTimeout keeps a bucket without a quorum from delaying the findings.
 const readTimeout = 5 * time.Second
-
-func failingSchedules(ctx context.Context, a *command.App, cl *client.Client, l *layout.Layout) []doctor.Finding {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	failing, err := fsadmin.FailingSchedules(ctx, cl, l)
-	if err != nil {
-		a.Message("not all snapshot schedules were checked: %v", err)
-	}
-	return doctor.Schedules(failing)
-}
-
-// checkJobs returns the findings for destinations and jobs. Only an administrator can read them.
-func checkJobs(ctx context.Context, a *command.App, cl *client.Client, nodes []client.NodeStatus) []doctor.Finding {
-	ctx, cancel := context.WithTimeout(ctx, readTimeout)
-	defer cancel()
-	s := cl.Session(client.SessionOptions{})
-	var lockedOut []string
-	jobs, err := job.Store{Session: s}.Statuses(ctx)
-	if err == nil {
-		lockedOut, err = destination.NewStore(s).LockedOut(ctx, nodes)
-	}
-	if errors.Is(err, foci.Denied) {
-		a.Message("jobs and destinations were not checked, because that needs an administrator's credential")
-	} else if err != nil {
-		a.Message("not all jobs and destinations were checked: %v", err)
-	}
-	return append(doctor.LockedOutDestinations(lockedOut), doctor.Jobs(jobs)...)
-}
 
 // spaceNotes returns a note for each coded bucket that may take less space with a lower minimum size. The default
 // size is a valid choice, so the notes are not findings.
@@ -118,51 +88,42 @@ func spaceNotes(ctx context.Context, cl *client.Client, l *layout.Layout) (notes
 }
 
 func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
-	reports, err := cl.ProbePaths(ctx)
+	o, err := checkup.Observe(ctx, cl, checkup.Options{Probe: true})
 	if err != nil {
 		return err
 	}
-	l, err := cl.Layout(ctx)
-	if err != nil {
-		return err
+	if o.LayoutErr != nil {
+		return o.LayoutErr
 	}
-	for i := range reports {
-		if r := &reports[i]; r.Is == nil {
+	for i := range o.Network.Reports {
+		if r := &o.Network.Reports[i]; r.Is == nil {
 			a.Message("node %s did not report its network paths: %s", r.Name, r.Error)
 		}
 	}
-	nodes, err := cl.Nodes(ctx)
-	if err != nil {
-		return err
+	d := o.Diagnose()
+	for _, c := range d.Skipped {
+		if c.Denied {
+			a.Message("%s were not checked, because that needs an administrator's credential", c.Check)
+		} else {
+			a.Message("not all %s were checked: %s", c.Check, c.Reason)
+		}
 	}
-	snapshot, err := topology.Snapshot(l)
-	if err != nil {
-		return err
-	}
-	found := append(doctor.Examine(doctor.NodesOf(cl.Routes(), l), reports), doctor.Health(nodes, l, time.Now())...)
-	found = append(found, doctor.Groups(snapshot, nodes)...)
-	found = append(found, doctor.LockedOut(bucketcmd.LockedOutUsers(ctx, a, cl, nodes))...)
-	found = append(found, doctor.LockedOutAccess(bucketcmd.LockedOutAccess(ctx, a, cl, nodes))...)
-	found = append(found, failingSchedules(ctx, a, cl, snapshot.Layout)...)
-	found = append(found, checkJobs(ctx, a, cl, nodes)...)
-	_, notes := doctor.Places(snapshot, topology.PlacesOf(nodes))
-	for _, note := range append(notes, spaceNotes(ctx, cl, snapshot.Layout)...) {
+	_, notes := doctor.Places(o.Snapshot, topology.PlacesOf(o.Nodes))
+	for _, note := range append(notes, spaceNotes(ctx, cl, o.Snapshot.Layout)...) {
 		a.Message("note: %s", note)
 	}
-	for i := range found {
-		f := &found[i]
-		f.Why = a.WithNodeNames(f.Why)
+	for _, f := range d.Findings {
 		if err := a.Print(f, func() error {
 			return errors.Join(a.Line("%s: %s: %s", f.Kind, f.Thing, f.Why), a.Line("  %s", f.Remedy))
 		}); err != nil {
 			return err
 		}
 	}
-	if len(found) > 0 {
+	if len(d.Findings) > 0 {
 		return command.ErrReported
 	}
 	if !a.JSON {
-		return a.Line("no problems found in %d nodes and their networks", len(l.Nodes))
+		return a.Line("no problems found in %d nodes and their networks", len(o.Nodes))
 	}
 	return nil
 }

@@ -173,7 +173,7 @@ func (m *mountFlags) spawn(ctx context.Context, a *command.App, f *pflag.FlagSet
 	a.SetGrace(command.ServeGrace)
 	ready, err := mounting.Spawn(ctx, append(args, "--", m.cfg.Source(), m.cfg.Dir), a.Stderr)
 	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
-		return command.ChildExit(exit.ExitCode()) // The process has printed its error.
+		return command.Exit(exit.ExitCode()) // The process has printed its error.
 	} else if err != nil {
 		return foci.Errorf(foci.Internal, "mount %s: %w", m.cfg.Dir, err)
 	}

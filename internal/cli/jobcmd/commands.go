@@ -11,6 +11,6 @@ import (
 // Commands builds the commands of this section.
 func Commands(a *command.App) []*cobra.Command {
 	return []*cobra.Command{
-		destinationCommand(a), importCommand(a), mirrorCommand(a), notifyCommand(a), jobsCommand(a),
+		destinationCommand(a), importCommand(a), mirrorCommand(a), notifyCommand(a), alertsCommand(a), jobsCommand(a),
 	}
 }

@@ -89,7 +89,7 @@ func jobList(a *command.App, c *cobra.Command, kinds []job.Kind) *cobra.Command 
 
 func jobRow(s *job.Status) []string {
 	return []string{
-		command.Printable(s.Name), string(s.Kind), command.Printable(s.Source()), s.Destination, string(s.Health),
+		command.Printable(s.Name), string(s.Kind), cmp.Or(command.Printable(s.Source()), "-"), cmp.Or(s.Destination, "-"), string(s.Health),
 		formatLag(s.Lag), strconv.Itoa(s.Pending), strconv.Itoa(s.Failing), cmp.Or(s.Node, "-"),
 	}
 }
@@ -182,8 +182,8 @@ func (d *jobDetail) print(a *command.App, allKeys bool) error {
 	rows := [][]string{
 		{"name", command.Printable(d.Name)},
 		{"kind", string(d.Kind)},
-		{"source", command.Printable(d.Source())},
-		{"destination", d.Destination},
+		{"source", cmp.Or(command.Printable(d.Source()), "-")},
+		{"destination", cmp.Or(d.Destination, "-")},
 	}
 	rows = append(append(rows, d.settingRows()...), [][]string{
 		{"state", string(d.Health)},

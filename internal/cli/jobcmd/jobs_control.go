@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/jobs/mirror"
+	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -103,7 +104,7 @@ func waitJob(a *command.App) *cobra.Command {
 		Use: "wait NAME", Short: "Wait until all changes so far have arrived",
 		Long: `Wait until every change that was acknowledged before this command has arrived at the destination.
 The command keeps waiting while keys fail, and fails if the job is paused. For the mirror of a file
-system, it starts a round.
+system and for a backup schedule, it starts a round.
 
   # Wait at most ten minutes for the mirror photos
   foci jobs wait photos --timeout 10m`,
@@ -111,6 +112,9 @@ system, it starts a round.
 		ended := a.Waiting("waiting for the job to catch up")
 		s, err := jobs.Drain(ctx, name)
 		if ended(); err != nil {
+			return err
+		}
+		if err := backupplan.RequireComplete(&s); err != nil {
 			return err
 		}
 		return printJob(a, &s, "all changes until "+command.FormatTime(s.Through)+" have arrived")
@@ -155,7 +159,7 @@ rule must be paused. Later changes of these keys produce events as usual.
 func removeJob(a *command.App) *cobra.Command {
 	return namedJob(a, &cobra.Command{
 		Use: "rm NAME", Short: "Remove a job and drop its undelivered changes",
-		Long: `Remove a mirror or a notification rule. Its undelivered changes are dropped, and the data at the
+		Long: `Remove a job. Its undelivered changes are dropped, and the data at the
 destination stays. The job stops within a few seconds.
 
   # Remove the notification rule thumbs of the bucket photos

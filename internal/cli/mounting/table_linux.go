@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/foci-store/foci/internal/base/mounts"
 )
 
 // fsType is the type of Foci's mounts in the kernel's mount table.
@@ -25,7 +27,7 @@ type mountEntry struct {
 type mountTable []mountEntry
 
 func readMountTable() (mountTable, error) {
-	text, err := os.ReadFile("/proc/self/mountinfo")
+	text, err := os.ReadFile(mounts.TablePath)
 	if err != nil {
 		return nil, fmt.Errorf("cannot read the mount table: %w (mount /proc)", err)
 	}
@@ -34,14 +36,9 @@ func readMountTable() (mountTable, error) {
 
 // parseMountTable skips the lines that it cannot parse.
 func parseMountTable(text string) (table mountTable) {
-	for line := range strings.Lines(text) {
-		before, after, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " - ")
-		mount, super := strings.Split(before, " "), strings.Split(after, " ")
-		if len(mount) < 6 || len(super) < 3 {
-			continue
-		}
-		e := mountEntry{device: mount[2], dir: unescape(mount[4]), fsType: super[0], source: unescape(super[1])}
-		for option := range strings.SplitSeq(super[2], ",") {
+	for _, m := range mounts.Parse(text) {
+		e := mountEntry{device: m.Device, dir: m.Point, fsType: m.Type, source: m.Source}
+		for _, option := range m.Options {
 			e.readOnly = e.readOnly || option == "ro"
 			if id, ok := strings.CutPrefix(option, "user_id="); ok {
 				e.owner, _ = strconv.Atoi(id) // The kernel prints a number.
@@ -51,9 +48,6 @@ func parseMountTable(text string) (table mountTable) {
 	}
 	return table
 }
-
-// unescape reverses the kernel's escaping of a path or a source.
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043`, "#", `\134`, `\`).Replace
 
 // at returns the topmost mount at dir. The zero value means that dir is not a mount point.
 func (t mountTable) at(dir string) mountEntry {

@@ -154,7 +154,7 @@ func (l *lockRunner) runChild(held *lock.Held, path string, argv []string) error
 			var exit *exec.ExitError
 			switch {
 			case errors.As(err, &exit):
-				return command.ChildExit(childStatus(exit))
+				return command.Exit(childStatus(exit))
 			case err == nil && lost == nil:
 				return command.ErrReported
 			}

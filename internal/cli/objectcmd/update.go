@@ -87,7 +87,7 @@ func runFilter(ctx context.Context, a *command.App, argv []string, in []byte) ([
 	case ctx.Err() != nil:
 		return nil, context.Cause(ctx)
 	case errors.As(err, &exit):
-		return nil, command.ChildExit(childStatus(exit))
+		return nil, command.Exit(childStatus(exit))
 	}
 	return out, err
 }

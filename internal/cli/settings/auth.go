@@ -3,7 +3,9 @@ package settings
 import (
 	"log/slog"
 	"path/filepath"
+	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -20,6 +22,19 @@ func (c *Node) credentials(log *slog.Logger) (*auth.Credentials, error) {
 		return creds, creds.DenyExpecting(files.OS(), c.Auth.Deny)
 	}
 	return creds, creds.Deny(files.OS(), filepath.Join(c.Dir, denyFile))
+}
+
+func (c *Node) checkCertificateLifetime() error {
+	signs := c.TLS.IssuingKey != "" || c.Key != "" && c.TLS == TLS{}
+	switch lifetime := time.Duration(c.Auth.CertificateLifetime); {
+	case lifetime == 0:
+		return nil
+	case lifetime < auth.MinLifetime || lifetime > auth.MaxLifetime:
+		return foci.Errorf(foci.Invalid, "auth.certificate_lifetime = %v: want %v to 90d, or omit it for the default of 90d", lifetime, auth.MinLifetime)
+	case !signs:
+		return foci.Errorf(foci.Invalid, "auth.certificate_lifetime is set, but this node signs no certificates: remove the setting, or set key or tls.issuing_key")
+	}
+	return nil
 }
 
 // denyFile is the name of the deny list in a node's directory.
@@ -39,15 +54,17 @@ func (c *Node) loadCredentials(log *slog.Logger) (*auth.Credentials, error) {
 	if err != nil {
 		return nil, err
 	}
+	lifetime := time.Duration(c.Auth.CertificateLifetime)
 	switch {
 	case c.TLS != (TLS{}):
-		certs, err := auth.LoadCertificates(files.OS(), auth.Files{Cert: c.TLS.Cert, Key: c.TLS.Key, CA: c.TLS.CA, IssuingKey: c.TLS.IssuingKey}, log)
+		f := auth.Files{Cert: c.TLS.Cert, Key: c.TLS.Key, CA: c.TLS.CA, IssuingKey: c.TLS.IssuingKey, Lifetime: lifetime}
+		certs, err := auth.LoadCertificates(files.OS(), f, log)
 		if err != nil {
 			return nil, err
 		}
 		return auth.WithCertificates(certs, keys), nil
 	case keys != nil:
-		return auth.WithKeys(keys), nil
+		return auth.WithKeys(keys).WithLifetime(lifetime), nil
 	}
 	return nil, nil
 }

@@ -56,7 +56,7 @@ func (c *Node) Complete() error {
 	if err := c.Txn.check(); err != nil {
 		return err
 	}
-	if err := c.Disk.check(); err != nil {
+	if err := cmp.Or(c.Disk.check(), c.checkCertificateLifetime()); err != nil {
 		return err
 	}
 	if err := c.Scrub.check(); err != nil {
@@ -101,7 +101,7 @@ func (c *Node) checkSpace() error {
 
 // Bounds of Scrub.
 const (
-	minScrubEvery = time.Minute
+	minScrubEvery = 10 * time.Second
 	maxScrubEvery = 366 * 24 * time.Hour
 	maxScrubRate  = 1 << 40
 )

@@ -65,6 +65,7 @@ foci.toml; every setting is optional:
 
   [auth]
   deny = "deny"               # denied certificates and names; reloaded when it changes
+  certificate_lifetime = "90d"  # of the certificates that this node signs or renews, also for clients; 30s to 90d
 
   [encryption]                # encryption at rest; see foci help key
   master_key_file = "/etc/foci/master.key"  # the same keys on every node; must be outside dir and the backends
@@ -73,7 +74,7 @@ foci.toml; every setting is optional:
   cert = "a.pem"
   key = "a.key"
   ca = "ca.pem"
-  issuing_key = "ca.key"      # lets this node renew certificates, which expire after 90 days; set on at least one node
+  issuing_key = "ca.key"      # lets this node renew certificates, which expire after 90 days by default; set on at least one node
 
   [[address]]                 # default: the node's addresses in the layout
   addr = "203.0.113.7:1025:2-2"

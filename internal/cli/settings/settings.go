@@ -69,7 +69,7 @@ type Node struct {
 	// TLS authenticates members and clients with certificates from a separate authority.
 	TLS TLS `toml:"tls,omitempty"`
 
-	// Auth rejects members and clients whose credentials are otherwise valid.
+	// Auth configures the deny list and the lifetime of certificates.
 	Auth Auth `toml:"auth,omitempty"`
 
 	// Encryption configures encryption at rest.
@@ -177,7 +177,7 @@ type Compaction struct {
 
 // Scrub is the [scrub] section of the configuration file.
 type Scrub struct {
-	// Every is the interval between the starts of two scrubs. It ranges from 1m to a year; the
+	// Every is the interval between the starts of two scrubs. It ranges from 10s to a year; the
 	// default is 336h. With "-1s", only foci scrub starts a scrub.
 	Every Duration `toml:"every,omitempty"`
 
@@ -258,6 +258,10 @@ type Auth struct {
 	// starts a comment. The list is reloaded when it changes, and denied channels are closed within
 	// 5 s. The default is the file deny in Dir, if it exists.
 	Deny string `toml:"deny,omitempty"`
+
+	// CertificateLifetime applies to the certificates that the node signs: its own, and those that it renews for
+	// other nodes and for clients. It ranges from 30s to the default of 90d, and should be the same on all nodes.
+	CertificateLifetime Duration `toml:"certificate_lifetime,omitempty"`
 }
 
 // Address is one [[address]] section of the configuration file.

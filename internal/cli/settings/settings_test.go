@@ -148,6 +148,8 @@ func TestConfigRules(t *testing.T) {
 		"remove index_dir":                {Addresses: addr, Role: "client", Disk: Disk{IndexDir: "/a"}},
 		"disk.hung_after":                 {Addresses: addr, Disk: Disk{HungAfter: Duration(time.Millisecond)}},
 		"scrub.every":                     {Addresses: addr, Scrub: Scrub{Every: Duration(time.Second)}},
+		"certificate_lifetime = 1s":       {Addresses: addr, Auth: Auth{CertificateLifetime: Duration(time.Second)}},
+		"signs no certificates":           {Addresses: addr, Auth: Auth{CertificateLifetime: Duration(time.Hour)}},
 		"repair.every":                    {Addresses: addr, Repair: Repair{Every: 1}},
 		"repair.rate":                     {Addresses: addr, Repair: Repair{Rate: 1<<40 + 1}},
 		"retention.age":                   {Addresses: addr, Retention: Retention{Age: new(Duration(3600))}}, // age = 3600

@@ -41,6 +41,21 @@ func (k *Keeper) Status(ctx context.Context) Status {
 	return out
 }
 
+// Leader returns the leader that this node's Raft server knows, or zero. It sends no messages.
+func (k *Keeper) Leader() foci.NodeID {
+	s := k.server.Load()
+	if s == nil || s.trans.ctx.Err() != nil {
+		return foci.NodeID{}
+	}
+	r := s.raft.Load()
+	if r == nil {
+		return foci.NodeID{}
+	}
+	_, id := r.LeaderWithID()
+	leader, _ := parseServerID(id) // The ID is empty if there is no leader.
+	return leader.node
+}
+
 // IsJoining reports whether this node is one of the layout's keepers, and has yet to become a Raft voter. It returns
 // false if the keeper's disk is full or has failed, because the keeper cannot join then. It sends no messages.
 func (k *Keeper) IsJoining() bool {

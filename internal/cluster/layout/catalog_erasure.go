@@ -40,8 +40,8 @@ func (cat *Catalog) IsChanging(bucket string) bool {
 	return cat.RegroupOf(bucket) != nil || s != nil && !s.IsCoding()
 }
 
-// contentHolders returns the groups on which the content of a bucket's large records depends, and how many of them a read needs.
-func (cat *Catalog) contentHolders(bucket string) (groups []foci.Group, needed int) {
+// ContentHolders returns the groups on which the content of a bucket's large records depends, and how many of them a read needs.
+func (cat *Catalog) ContentHolders(bucket string) (groups []foci.Group, needed int) {
 	current, scheme := cat.GroupsOf(bucket), cat.SchemeOf(bucket)
 	within := func(part, all []foci.Group) bool {
 		return !slices.ContainsFunc(part, func(g foci.Group) bool { return !slices.Contains(all, g) })

@@ -45,6 +45,10 @@ type stored struct {
 	Renumbered foci.Epoch `json:"renumbered,omitempty"`
 
 	DefaultErasure *Placement `json:"default_erasure,omitempty"`
+
+	Policy      *HealingPolicy `json:"healing,omitempty"`
+	Maintenance []Maintenance  `json:"maintenance,omitempty"`
+	Vacancies   []Vacancy      `json:"vacancies,omitempty"`
 }
 
 func newStored(l *Layout) *stored {
@@ -53,6 +57,7 @@ func newStored(l *Layout) *stored {
 		Keepers: l.Keepers, Moves: l.Moves, Since: l.Since, Recent: l.Recent,
 		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredLevel: l.StoredLevel, DataKeys: l.DataKeys,
 		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
+		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies,
 	}
 }
 
@@ -116,6 +121,7 @@ func Parse(b []byte) (*Layout, error) {
 		},
 		StoredLevel: f.StoredLevel,
 		DataKeys:    DataKeys(f.DataKeys),
+		Healing:     Healing{Policy: f.Policy, Maintenance: f.Maintenance, Vacancies: f.Vacancies},
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
@@ -154,6 +160,10 @@ type file struct {
 	Renumbered foci.Epoch   `json:"renumbered"`
 
 	DefaultErasure *filePlacement `json:"default_erasure"`
+
+	Policy      *HealingPolicy  `json:"healing"`
+	Maintenance maintenanceList `json:"maintenance"`
+	Vacancies   vacancyList     `json:"vacancies"`
 }
 
 type fileNode struct {

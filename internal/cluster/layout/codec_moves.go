@@ -10,6 +10,8 @@ type fileMove struct {
 	Switched    foci.Epoch     `json:"switched"`
 	Accepted    bool           `json:"accepted"`
 	AwaitAll    bool           `json:"await_all"`
+	Healing     bool           `json:"healing"`
+	Held        bool           `json:"held"`
 	TokenRanges rangeList      `json:"arcs"`
 }
 
@@ -41,7 +43,10 @@ func (l *keeperList) UnmarshalJSON(b []byte) error {
 
 func (l *moveList) UnmarshalJSON(b []byte) error {
 	return decodeInto(b, (*[]Move)(l), foci.MaxBackends, "moves", func(m fileMove) (Move, error) {
-		return Move{Group: m.Group, To: m.To, Birth: m.Birth, Began: m.Began, Switched: m.Switched, Accepted: m.Accepted, AwaitAll: m.AwaitAll, TokenRanges: m.TokenRanges}, nil
+		return Move{
+			Group: m.Group, To: m.To, Birth: m.Birth, Began: m.Began, Switched: m.Switched, Accepted: m.Accepted, AwaitAll: m.AwaitAll,
+			Healing: m.Healing, Held: m.Held, TokenRanges: m.TokenRanges,
+		}, nil
 	})
 }
 

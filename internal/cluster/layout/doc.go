@@ -19,6 +19,7 @@
 //     settings and erasure coding.
 //   - [StoredLevel] owns the feature level.
 //   - [DataKeys] owns the wrapped encryption keys.
+//   - [Healing] owns the policy of automatic healing, the maintenance entries, and the backends that may return.
 //
 // A birth ([foci.Birth]) is a disk generation: a random ID that distinguishes a
 // directory from its replacement. A lineage is the sequence of layouts
@@ -32,7 +33,7 @@
 //	next, err := l.EditBuckets().RemoveBucket("photos")
 //
 // The editors are [MemberEditor], [MoveEditor], [KeeperEditor], [BucketEditor],
-// [GroupEditor], [ErasureEditor], [KeyEditor] and [LevelEditor]. An edit copies the
+// [GroupEditor], [ErasureEditor], [KeyEditor], [HealingEditor] and [LevelEditor]. An edit copies the
 // base into a draft with the next epoch, changes the draft's parts, ends the
 // stages of group changes and conversions that are complete, and validates the
 // result. Before the caller proposes the result, it may still change the result in

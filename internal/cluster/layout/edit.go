@@ -14,6 +14,7 @@ func newDraft(base *Layout) draft {
 
 // validated completes and validates the draft, and returns the finished layout.
 func (next draft) validated() (*Layout, error) {
+	next.advanceHealing()
 	next.advanceRegroup()
 	next.advanceErasure()
 	if err := next.Validate(); err != nil {

@@ -54,6 +54,7 @@ func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
 	}
 	next.switchWholeRing()
 	next.dropUnusedBackends()
+	next.advanceHealing()
 	if err := next.acceptBlockedMoves(); err != nil {
 		return nil, err
 	}
@@ -99,7 +100,7 @@ func (mc *memberChange) reassignLost(g foci.Group) error {
 	if err := mc.takeLostRanges(g, gains); err != nil {
 		return err
 	}
-	gains, err := mc.divideLostRanges(g, lost)
+	gains, err := mc.divideLostRanges(g, lost, func(id foci.BackendID) bool { return mc.isIn(id, Draining) })
 	if err != nil {
 		return err
 	}

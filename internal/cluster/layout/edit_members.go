@@ -40,9 +40,11 @@ func (l *Layout) EditMembers() MemberEditor { return MemberEditor{l} }
 // already has moves or would be left without a backend. The random argument supplies new IDs
 // and the positions of redrawn points.
 //
-// Backends of [Layout.UnusedGroups] are an exception: they can always be removed, and leave at once.
-func (ed MemberEditor) Change(c *Change, random io.Reader) (*Layout, error) {
+// Backends of [Layout.UnusedGroups] are an exception: they can always be removed, and leave at once. Copying moves of
+// healing yield to the change, and a vacant backend can be removed or reweighted.
+func (ed MemberEditor) Change(request *Change, random io.Reader) (*Layout, error) {
 	next := newMemberChange(ed.base)
+	c := next.yieldHealing(request)
 	if err := next.add(c, random); err != nil {
 		return nil, err
 	}
@@ -63,7 +65,7 @@ func (ed MemberEditor) Change(c *Change, random io.Reader) (*Layout, error) {
 	if err := next.checkRedraw(c.Redraw); err != nil {
 		return nil, err
 	}
-	if len(next.touched) == 0 && len(c.AddNodes)+len(c.RemoveNodes) == 0 {
+	if len(next.touched) == 0 && len(c.AddNodes)+len(c.RemoveNodes)+len(request.Remove)+len(request.Weights) == 0 {
 		return nil, refuse(foci.Invalid, "change", "the layout change is empty", "specify nodes or backends to add or remove, new weights, or backends to redraw")
 	}
 	if err := newValidator(next.Layout).check(); err != nil {
@@ -73,6 +75,9 @@ func (ed MemberEditor) Change(c *Change, random io.Reader) (*Layout, error) {
 		return nil, err
 	}
 	for _, g := range slices.Sorted(maps.Keys(next.touched)) {
+		if next.adopted[g] {
+			continue
+		}
 		if err := next.moveGroup(g, c.Redraw, random); err != nil {
 			return nil, err
 		}
@@ -97,10 +102,13 @@ type memberChange struct {
 	draft
 	touched map[foci.Group]bool     // touched holds the groups whose token ranges must be divided again.
 	leaving map[foci.BackendID]bool // leaving holds the backends that the change removes.
+	adopted map[foci.Group]bool     // adopted holds the groups in which the moves of healing already carry out the change.
 }
 
 func newMemberChange(base *Layout) *memberChange {
-	return &memberChange{draft: newDraft(base), touched: make(map[foci.Group]bool), leaving: make(map[foci.BackendID]bool)}
+	return &memberChange{
+		draft: newDraft(base), touched: make(map[foci.Group]bool), leaving: make(map[foci.BackendID]bool), adopted: make(map[foci.Group]bool),
+	}
 }
 
 // add appends new nodes and backends.

@@ -16,7 +16,7 @@ func (l *Layout) EditMoves() MoveEditor { return MoveEditor{l} }
 
 // SwitchMove makes a backend the owner of the ranges that it has copied. It
 // fails with Busy while another switched move overlaps those ranges, because a range may change its
-// owner in only one group at a time.
+// owner in only one group at a time. It also fails with Busy while the move is held.
 func (ed MoveEditor) SwitchMove(to foci.BackendID) (*Layout, error) {
 	next := newDraft(ed.base)
 	m, err := next.moveTo(to)
@@ -25,6 +25,9 @@ func (ed MoveEditor) SwitchMove(to foci.BackendID) (*Layout, error) {
 	}
 	if m.Switched != 0 {
 		return nil, refuse(foci.Invalid, next.name(to), "the move has already transferred ownership to this backend", "finish the move")
+	}
+	if m.Held {
+		return nil, refuse(foci.Busy, next.name(to), "healing holds the move before its switch", "foci healing shows the reason")
 	}
 	if err := next.switchOwners(m); err != nil {
 		return nil, err
@@ -62,7 +65,8 @@ func (ed MoveEditor) FinishMove(to foci.BackendID, generation foci.Birth) (*Layo
 // CancelMove cancels a move in its copy phase. It also cancels the group's
 // other copying moves, because they belong to the same change. Switched moves
 // continue. Backends that were to be removed stay, new backends that own
-// nothing are removed, and changed weights are kept.
+// nothing are removed, and changed weights are kept. If the move belongs to healing,
+// healing does not repeat it; see [Vacancy.Canceled].
 func (ed MoveEditor) CancelMove(to foci.BackendID) (*Layout, error) {
 	next := newDraft(ed.base)
 	m, err := next.moveTo(to)
@@ -71,6 +75,9 @@ func (ed MoveEditor) CancelMove(to foci.BackendID) (*Layout, error) {
 	}
 	if m.Switched != 0 {
 		return nil, refuse(foci.Invalid, next.name(to), "the move cannot be canceled, because the backend already owns the token ranges", "if the move does not finish, foci doctor names the cause and the remedy")
+	}
+	if m.Healing {
+		next.markCanceled(m.Group)
 	}
 	next.cancelCopies(m.Group)
 	next.dropUnusedBackends()
@@ -81,7 +88,7 @@ func (ed MoveEditor) CancelMove(to foci.BackendID) (*Layout, error) {
 // the disk generation of the new directory. The backend keeps its token ranges, refills them
 // from the other groups, and stays out of quorum until the refill is complete. The layout
 // records the refill as a move that is already switched. A running move to the backend
-// restarts.
+// restarts. Healing stops copying to and from the backend.
 //
 // Claim fails if the backend's group is the only group of some bucket, unless acceptLoss is
 // true. acceptLoss also has the effect of [MoveEditor.AcceptLoss].
@@ -101,6 +108,10 @@ func (ed MoveEditor) Claim(id foci.BackendID, generation foci.Birth, acceptLoss 
 		return nil, refuse(foci.Invalid, next.name(id), "nothing to claim: the directory is already assigned to this backend", "no action is needed")
 	}
 	b.Birth = generation
+	if len(b.Points) > 0 { // The backend needs its refill first.
+		next.endDraining(id)
+		next.dropCopies(func(m *Move, _ TokenRange) bool { return m.Healing && m.To == id })
+	}
 	lost := next.markCopiesLost(id)
 	group, _ := next.ringGroup(b.Group)
 	owned, err := ring.Owned(group, slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == id }))
@@ -113,6 +124,7 @@ func (ed MoveEditor) Claim(id foci.BackendID, generation foci.Birth, acceptLoss 
 		}
 		if m, err := next.moveTo(id); err == nil && acceptLoss {
 			m.Accepted = true
+			next.spareOldOwners(m)
 		}
 		lost = true
 	}
@@ -135,7 +147,18 @@ func (ed MoveEditor) AcceptLoss(to foci.BackendID) (*Layout, error) {
 		return nil, refuse(foci.Invalid, next.name(to), "data loss has already been accepted for this backend", "run foci layout show to see the progress")
 	}
 	m.Accepted, m.AwaitAll = true, false
+	next.spareOldOwners(m)
 	return next.validated()
+}
+
+// spareOldOwners ends the vacancies of the old owners of a move whose loss was accepted. Their disks may hold the only copy
+// of some data, and a node empties the disk of a vacant backend.
+func (next draft) spareOldOwners(m *Move) {
+	for _, a := range m.TokenRanges {
+		if a.Owner != m.To && next.isIn(a.Owner, Draining) {
+			next.dropVacancy(a.Owner)
+		}
+	}
 }
 
 // GiveUp stops waiting for an old owner that will never return. The backends that take over the old
@@ -166,6 +189,7 @@ func (ed MoveEditor) GiveUp(id foci.BackendID) (*Layout, error) {
 		return nil, refuse(foci.Invalid, next.name(id), "no data is moving from this backend", "first move its data to other backends with foci backend remove")
 	}
 	next.markCopiesLost(id)
+	next.dropVacancy(id)
 	next.recordSwitch(next.Epoch, tokenRanges)
 	next.dropUnusedBackends()
 	return next.validated()
@@ -204,7 +228,7 @@ func (next draft) switchOwners(m *Move) error {
 		}
 	}
 	next.setPoints(group, index)
-	m.Switched = next.Epoch
+	m.Switched, m.Held = next.Epoch, false
 	return nil
 }
 

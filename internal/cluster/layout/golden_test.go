@@ -61,9 +61,22 @@ func TestGoldenLevel4(t *testing.T) {
 	}
 }
 
+// TestGoldenHealing uses level4-healing.json, which is level4.json with the fields of healing.
+func TestGoldenHealing(t *testing.T) {
+	l := must(t)(Parse(golden(t, "level4-healing")))
+	if got := encoded(t, l); got != string(golden(t, "level4-healing")) {
+		t.Errorf("the encoding differs from level4-healing.json:\n%s", got)
+	}
+	reduced := l.ForProtocol(feature.Recovery.Info().Protocol)
+	delete(reduced.Buckets, reductions[feature.Autonomy].mark)
+	if got := encoded(t, reduced); got != string(golden(t, "level3")) {
+		t.Errorf("the reduced layout differs from level3.json:\n%s", got)
+	}
+}
+
 func TestGoldenLayoutUsesEveryField(t *testing.T) {
 	used := make(map[string]bool)
-	for _, name := range []string{"level3", "level4"} {
+	for _, name := range []string{"level3", "level4", "level4-healing"} {
 		var l Layout
 		if err := json.Unmarshal(golden(t, name), &l); err != nil {
 			t.Fatal(err)

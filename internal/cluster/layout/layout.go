@@ -23,6 +23,7 @@ type Layout struct {
 	Catalog
 	StoredLevel
 	DataKeys
+	Healing
 }
 
 // Clone returns a deep copy from which to build the next layout.
@@ -36,6 +37,7 @@ func (l *Layout) Clone() *Layout {
 		Catalog:     l.Catalog.clone(),
 		StoredLevel: l.StoredLevel,
 		DataKeys:    slices.Clone(l.DataKeys),
+		Healing:     l.Healing.clone(),
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"reflect"
 	"runtime"
 	"slices"
@@ -366,6 +367,9 @@ func TestHostileListsStaySmall(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
+	if text, err := os.ReadFile("testdata/golden/level4-healing.json"); err == nil {
+		f.Add(text)
+	}
 	for _, n := range []int{1, 3} {
 		b, err := made(f, plan(n, n)).Marshal()
 		if err != nil {

@@ -90,12 +90,14 @@ func (ms *Members) place() error {
 	return nil
 }
 
-// divideLostRanges distributes the ranges of lost backends to the group's other backends, by weight.
-func (ms *Members) divideLostRanges(g foci.Group, lost map[foci.BackendID]bool) (map[foci.BackendID][]ring.Range, error) {
+// divideLostRanges distributes the ranges of lost backends to the group's other backends, by weight. The backends
+// for which avoid returns true get ranges only if the group has no others.
+func (ms *Members) divideLostRanges(g foci.Group, lost map[foci.BackendID]bool, avoid func(foci.BackendID) bool) (map[foci.BackendID][]ring.Range, error) {
 	before, _ := ms.ringGroup(g)
 	after := slices.Clone(before)
+	hasChoice := slices.ContainsFunc(after, func(b ring.Backend) bool { return !lost[b.ID] && !avoid(b.ID) })
 	for i := range after {
-		if lost[after[i].ID] {
+		if lost[after[i].ID] || hasChoice && avoid(after[i].ID) {
 			after[i].Weight = 0
 		}
 	}

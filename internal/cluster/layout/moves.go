@@ -47,6 +47,23 @@ func (ms *Moves) cancelCopies(g foci.Group) {
 	*ms = slices.DeleteFunc(*ms, func(m Move) bool { return m.Group == g && m.Switched == 0 })
 }
 
+// dropCopies removes the ranges for which drop returns true from the copying moves. A move without ranges ends.
+func (ms *Moves) dropCopies(drop func(*Move, TokenRange) bool) {
+	for i := range *ms {
+		if m := &(*ms)[i]; m.Switched == 0 {
+			m.TokenRanges = slices.DeleteFunc(m.TokenRanges, func(a TokenRange) bool { return drop(m, a) })
+		}
+	}
+	*ms = slices.DeleteFunc(*ms, func(m Move) bool { return len(m.TokenRanges) == 0 })
+}
+
+// IsSwitchedSource reports whether a backend is an old owner in the switched move of another backend.
+func (ms Moves) IsSwitchedSource(id foci.BackendID) bool {
+	return slices.ContainsFunc(ms, func(m Move) bool {
+		return m.Switched != 0 && m.To != id && slices.ContainsFunc(m.TokenRanges, func(a TokenRange) bool { return a.Owner == id })
+	})
+}
+
 // markCopiesLost marks a backend as unavailable as a source in the switched moves
 // of other backends. It reports whether any range was affected.
 func (ms Moves) markCopiesLost(id foci.BackendID) (lost bool) {
@@ -105,9 +122,15 @@ type Move struct {
 	// only by lost old owners, so the move may finish with too few of them.
 	Accepted bool `json:"accepted,omitempty"`
 	// AwaitAll limits the accepted loss to owners that have left the layout. It needs feature level 3.
-	AwaitAll    bool         `json:"await_all,omitempty"`
+	AwaitAll bool `json:"await_all,omitempty"`
+	// Healing marks a move that healing has started, and may therefore hold or cancel. It needs feature level 4.
+	Healing bool `json:"healing,omitempty"`
+	// Held means that healing does not allow the switch for now. The copying continues.
+	Held        bool         `json:"held,omitempty"`
 	TokenRanges []TokenRange `json:"arcs"`
 }
+
+func (m *Move) isHealingCopy() bool { return m.Healing && m.Switched == 0 }
 
 // Fraction returns the fraction of the ring that the move covers, in (0, 1].
 func (m *Move) Fraction() (sum float64) {

@@ -40,6 +40,7 @@ var reductions = [feature.Newest + 1]struct {
 	}},
 	feature.Autonomy: {"foci.hidden-level-4", func(l *Layout) {
 		l.hideStaying()
+		l.hideHealing()
 		l.editBuckets((*Bucket).clearMinSize)
 		l.editBuckets(func(b *Bucket) { b.LowRedundancyAccepted = false })
 	}},

@@ -87,7 +87,7 @@ func (bs Buckets) StatedTolerance(bucket string, objects, defaults Tolerance) To
 // The incomplete backends work, but lack some of the bucket's shards or copies. Each of these backends may lack
 // different records, so incomplete backends never make a tolerance negative.
 func (s *Snapshot) BucketTolerance(bucket string, h Health, incomplete []foci.BackendID) Tolerance {
-	holders, needed := s.contentHolders(bucket)
+	holders, needed := s.ContentHolders(bucket)
 	working := toleranceFor(s.Ring, holders, needed, needed, h)
 	lacking := Health{Failed: map[foci.BackendID]bool{}, Disks: h.Disks, Places: h.Places}
 	maps.Copy(lacking.Failed, h.Failed)

@@ -39,7 +39,7 @@ func (v *validator) check() error {
 		return foci.Errorf(foci.Invalid, "layout of %s: epoch 0 is invalid: epochs start at 1", v.Cluster)
 	}
 	for _, check := range []func() error{
-		v.checkNodes, v.checkKeepers, v.checkRecent, v.checkEnded, v.checkHistory, v.checkLevel, v.checkKeys, v.checkBackends,
+		v.checkNodes, v.checkKeepers, v.checkRecent, v.checkEnded, v.checkHistory, v.checkLevel, v.checkKeys, v.checkBackends, v.checkHealing,
 	} {
 		if err := check(); err != nil {
 			return err

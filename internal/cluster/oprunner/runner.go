@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	core "github.com/foci-store/foci/internal/core/operation"
+	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -26,8 +27,6 @@ type Paths interface {
 	// WhyDown returns why no channel to a node is open; nil if one is open or the
 	// reason is unknown.
 	WhyDown(node foci.NodeID) error
-	// Observe records how long a node took to answer a query.
-	Observe(node foci.NodeID, took time.Duration)
 }
 
 // Layouts uses the layout to decide where the requests of an operation go.
@@ -37,6 +36,8 @@ type Layouts interface {
 	Route(t txn.Target, class foci.Class) (txn.Path, error)
 	// Nearest returns the groups of an object, nearest owner first.
 	Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group
+	// Observe records the response time of a request to the given target. It is called under the runner's lock.
+	Observe(t txn.Target, s path.Sample)
 	// Need calls notify once with a layout of at least the given epoch. deadline is a time on the
 	// clock of Config.Now. If the deadline passes first, notify is not called.
 	Need(epoch foci.Epoch, until time.Duration, tell func(*layout.Snapshot))
@@ -88,14 +89,11 @@ func New(cfg Config) *Runner {
 	return r
 }
 
-// maxLatencySample is the largest response body that is used as a latency sample.
-const maxLatencySample = 64 << 10
-
-// observeLatency records the latency of a query. Large responses are skipped, because
-// their transfer time hides the distance to the node.
+// observeLatency records the response time of a query or fetch.
 func (r *Runner) observeLatency(request codec.Message, o txn.Outcome) {
-	if _, query := request.(*wire.Query); query && o.Err == nil && len(o.Body) <= maxLatencySample {
-		r.cfg.Paths.Observe(o.Peer, o.Took)
+	if s, ok := core.SampleOf(request, &o); ok {
+		q := request.(wire.Aimed)
+		r.cfg.Layouts.Observe(txn.Target{Group: q.Aim().Group, Backend: q.Aim().Backend, ID: q.About()}, s)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	core "github.com/foci-store/foci/internal/core/operation"
+	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/core/txn"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -25,7 +26,7 @@ type network struct {
 func (n *network) Send(a *core.Attempt, q *mesh.Request) error  { return n.send(a, q) }
 func (*network) Delivered(_, _ foci.NodeID, _ *txn.Delivery)    {}
 func (*network) WhyDown(foci.NodeID) error                      { return nil }
-func (*network) Observe(foci.NodeID, time.Duration)             {}
+func (*network) Observe(txn.Target, path.Sample)                {}
 func (*network) Route(txn.Target, foci.Class) (txn.Path, error) { return txn.Path{Peer: node}, nil }
 func (*network) Nearest(*layout.Snapshot, string, foci.ID) []foci.Group {
 	return nil

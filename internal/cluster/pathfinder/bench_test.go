@@ -27,11 +27,11 @@ func BenchmarkPaths(b *testing.B) {
 	b.RunParallel(func(pb *testing.PB) {
 		order := append([]core.Replica(nil), replicas...)
 		for pb.Next() {
-			p.Order(0, order)
+			p.Order(0, order, core.Work{Purpose: core.ForQuery})
 			for _, r := range order {
 				_, _ = p.Find(r.Node)
 				_, _ = p.Find(r.Node)
-				p.Observe(r.Node, time.Millisecond)
+				p.Observe(core.Sample{Replica: r, Kind: core.Small, Took: time.Millisecond})
 			}
 		}
 	})

@@ -92,19 +92,32 @@ func (p *Paths) Find(node foci.NodeID) (core.Path, error) {
 	return p.machine.Find(node, p.cfg.Host.Now())
 }
 
-// Order sorts the replicas of the object at a point of the ring, nearest first, and returns
-// the hedging delay.
-func (p *Paths) Order(point uint64, replicas []core.Replica) (hedge time.Duration) {
+// Order sorts the replicas of the object at a point of the ring, nearest first: see [core.Machine.Order].
+func (p *Paths) Order(point uint64, replicas []core.Replica, work core.Work) core.Advice {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.machine.Order(point, replicas, p.cfg.Host.Now())
+	return p.machine.Order(point, replicas, work, p.cfg.Host.Now())
 }
 
-// Observe records how long a node took to answer a query.
-func (p *Paths) Observe(node foci.NodeID, took time.Duration) {
+// Observe records the response time of a request.
+func (p *Paths) Observe(s core.Sample) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.machine.Observe(node, took, p.cfg.Host.Now())
+	p.machine.Observe(s, p.cfg.Host.Now())
+}
+
+// SpendHedge charges a hedge to the process's budget: see [core.Machine.SpendHedge].
+func (p *Paths) SpendHedge(bytes int) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.machine.SpendHedge(bytes)
+}
+
+// IsBusy reports whether a replica's disk has recently completed a request: see [core.Machine.IsBusy].
+func (p *Paths) IsBusy(r core.Replica, within time.Duration) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.machine.IsBusy(r, within, p.cfg.Host.Now())
 }
 
 // IsUp reports whether requests to a node can be sent immediately, without a

@@ -44,7 +44,8 @@ const (
 // ask sends a request to a node and decodes the JSON response body into v.
 func (p *Peer) ask(ctx context.Context, node foci.NodeID, m wire.Method, q codec.Message, v any) error {
 	call := func() (*mesh.Reply, error) {
-		if node == p.cfg.Mesh.Node && (m == wire.MethodChange || isKeyRequest(q)) { // A node has no link to itself, and may be the only node.
+		// A node has no link to itself, and may be the only node.
+		if node == p.cfg.Mesh.Node && (m == wire.MethodChange || m == wire.MethodStatus || m == wire.MethodBackupKey) {
 			return p.mesh.CallLocal(ctx, foci.State, m, q.Append(nil))
 		}
 		return p.paths.Call(ctx, node, foci.State, m, q.Append(nil))

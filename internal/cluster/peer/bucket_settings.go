@@ -102,7 +102,7 @@ func (p *Peer) changeIdempotently(ctx context.Context, send changeSender) (epoch
 // CheckBucketChange fails unless every node of l supports the settings that c changes.
 func (p *Peer) CheckBucketChange(ctx context.Context, l *layout.Snapshot, c *layout.BucketChange) error {
 	if c.ObjectLock != nil && !l.IsLocked(c.Name) {
-		return p.checkNodes(ctx, l.Nodes, c.Level(), "enabling object lock for a bucket needs all nodes")
+		return p.checkNodes(ctx, l, c.Level(), "enabling object lock for a bucket needs all nodes")
 	}
 	return p.CheckLevel(ctx, l, c.Level())
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/coded"
 	"github.com/foci-store/foci/internal/core/erasure"
-	"github.com/foci-store/foci/internal/core/paging"
+	"github.com/foci-store/foci/internal/core/path"
 	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -48,15 +48,25 @@ func (p *Peer) Delegates(bucket string, id foci.ID) coded.Delegates {
 	return nodes
 }
 
-// ReadCoded runs a [coded.Read] with the deadline op.Deadline. It then calls take to extract the content from the finished read,
+// ReadCoded runs a [coded.Read] in the bucket op.Bucket. It then calls take to extract the content from the finished read,
 // and returns take's error. If take fails with [erasure.ErrUndecodable], ReadCoded reads the shards of all groups and calls take again.
-func (p *Peer) ReadCoded(ctx context.Context, bucket string, w coded.Want, op Op, take func(*coded.Read) error) error {
-	cfg, err := p.Config(bucket, w.ID, foci.Quorum, op.Deadline)
+func (p *Peer) ReadCoded(ctx context.Context, w coded.Want, op Op, take func(*coded.Read) error) error {
+	cfg, err := p.codedConfig(&op, &w)
 	if err != nil {
 		return err
 	}
-	cfg.Hedge = max(cfg.Hedge, new(paging.Pace).Hedge(p.Now(), op.Deadline))
 	return p.RunCoded(ctx, cfg, w, op, take)
+}
+
+// codedConfig is [Peer.ReadConfig] for a [coded.Read].
+func (p *Peer) codedConfig(op *Op, w *coded.Want) (quorum.Config, error) {
+	bytes := w.Length
+	if l := p.Layout(); l != nil {
+		if s := l.SchemeOf(op.Bucket); s != nil {
+			bytes = min(bytes, s.Code.ShardLen(w.Size))
+		}
+	}
+	return p.ReadConfig(op, foci.Quorum, path.ForShards, int(bytes))
 }
 
 // RunCoded is like [Peer.ReadCoded], but uses the given configuration.
@@ -68,5 +78,6 @@ func (p *Peer) RunCoded(ctx context.Context, cfg quorum.Config, w coded.Want, op
 			return err
 		}
 		cfg, w.All = *r.Config(), true
+		cfg.Hedge, cfg.Hedging = max(cfg.Hedge, path.CautiousHedge), quorum.Hedging{} // Every shard may be needed.
 	}
 }

@@ -39,7 +39,7 @@ func (p *Peer) CheckLevel(ctx context.Context, l *layout.Snapshot, level feature
 	case level > feature.MaxAutomatic:
 		return level.Refuse("this request")
 	}
-	return p.checkNodes(ctx, l.Nodes, level, "only the first use of these features needs all nodes")
+	return p.checkNodes(ctx, l, level, "only the first use of these features needs all nodes")
 }
 
 // CheckFinalize is like [Peer.CheckLevel] for an operator's request, which may name any level.
@@ -47,10 +47,10 @@ func (p *Peer) CheckFinalize(ctx context.Context, l *layout.Snapshot, q *status.
 	if q.Level > feature.Newest {
 		return &foci.Error{Kind: foci.Invalid, Msg: fmt.Sprintf("this node's release does not support feature level %d", q.Level), Fix: "upgrade all nodes"}
 	}
-	return p.checkNodes(ctx, l.Nodes, q.Level, "to finalize without a lost node, name it with --skip", q.Skip...)
+	return p.checkNodes(ctx, l, q.Level, "to finalize without a lost node, name it with --skip", q.Skip...)
 }
 
-// Finalize raises the feature level, and returns when all nodes except q.Skip have the new layout. It needs
+// Finalize raises the feature level, and returns when all nodes except q.Skip and the vacated nodes have the new layout. It needs
 // administrator rights, and may be repeated after any error.
 func (p *Peer) Finalize(ctx context.Context, q *status.Finalize, why string) error {
 	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
@@ -65,7 +65,7 @@ func (p *Peer) Finalize(ctx context.Context, q *status.Finalize, why string) err
 		return err
 	}
 	for _, n := range p.Layout().Nodes {
-		if !slices.Contains(q.Skip, n.ID) && !p.pollEpoch(ctx, n.ID, epoch) {
+		if !slices.Contains(q.Skip, n.ID) && !p.Layout().IsVacated(n.ID) && !p.pollEpoch(ctx, n.ID, epoch) {
 			return &foci.Error{
 				Kind: foci.OutcomeUnknown, Msg: "the upgrade is finalized, but node " + n.Name + " has not confirmed the new layout", Err: context.Cause(ctx),
 				Fix: "run foci upgrade status to check that the node is up and upgraded",
@@ -75,8 +75,9 @@ func (p *Peer) Finalize(ctx context.Context, q *status.Finalize, why string) err
 	return p.AwaitLayout(ctx, epoch, p.Now()+setBucketTimeout)
 }
 
-// checkNodes fails unless all nodes support a level. The nodes in mayBeDown need not respond.
-func (p *Peer) checkNodes(ctx context.Context, nodes []layout.Node, level feature.Level, note string, mayBeDown ...foci.NodeID) error {
+// checkNodes fails unless all nodes support a level. The nodes in mayBeDown and the vacated nodes need not respond.
+func (p *Peer) checkNodes(ctx context.Context, l *layout.Snapshot, level feature.Level, note string, mayBeDown ...foci.NodeID) error {
+	nodes := l.Nodes
 	reports, errs := make([]releaseReport, len(nodes)), make([]error, len(nodes))
 	var eg errgroup.Group
 	eg.SetLimit(maxAsked)
@@ -93,7 +94,7 @@ func (p *Peer) checkNodes(ctx context.Context, nodes []layout.Node, level featur
 	var old, silent []string
 	for i, n := range nodes {
 		switch {
-		case errs[i] != nil && !slices.Contains(mayBeDown, n.ID):
+		case errs[i] != nil && !slices.Contains(mayBeDown, n.ID) && !l.IsVacated(n.ID):
 			silent = append(silent, n.Name)
 		case errs[i] == nil && feature.Supported(reports[i].Protocols.Max) < level:
 			old = append(old, n.Name)

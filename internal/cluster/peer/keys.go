@@ -3,7 +3,6 @@ package peer
 import (
 	"context"
 	"slices"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
-	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -40,13 +38,6 @@ func (p *Peer) RequireKey(ctx context.Context, bucket, name string) error {
 		return epoch, p.Layout().NameNodesIn(err)
 	})
 	return err
-}
-
-// isKeyRequest reports whether q asks a node to create a data key or to list its master keys. The status of a
-// node lists them too.
-func isKeyRequest(q codec.Message) bool {
-	ask, is := q.(*wire.Ask)
-	return is && (strings.HasPrefix(ask.What, wire.AskKey) || ask.What == status.AskKeys || ask.What == status.AskNode)
 }
 
 // RotateKey wraps the data keys of a name with the newest generation of that master key, and returns the epoch
@@ -93,6 +84,7 @@ type KeyReport struct {
 	Node string // Node is the node's name.
 	Err  error  // Err says why the node did not respond, or is nil.
 	status.Keys
+	IsVacated bool // IsVacated is the result of [layout.Layout.IsVacated].
 }
 
 // KeyReports asks each of the nodes to read its master key file again and to list its keys.
@@ -103,7 +95,7 @@ func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport 
 	for i := range nodes {
 		eg.Go(func() error {
 			r := &reports[i]
-			r.Node = nodes[i].Name
+			r.Node, r.IsVacated = nodes[i].Name, p.Layout().IsVacated(nodes[i].ID)
 			r.Err = whileUnreachable(ctx, func() error { return p.Ask(ctx, nodes[i].ID, status.AskKeys, &r.Keys) })
 			return nil
 		})
@@ -113,7 +105,7 @@ func (p *Peer) KeyReports(ctx context.Context, nodes []layout.Node) []KeyReport 
 }
 
 // AgreedKey returns the newest generation of a master key. It fails unless every node has responded, and
-// has the same newest generation. The error names the other nodes.
+// has the same newest generation. The error names the other nodes. A vacated node need not respond.
 func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 	var silent, lacking, holders []string
 	var cause error
@@ -121,6 +113,7 @@ func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 	agreed := keyring.Master{Name: name}
 	for _, r := range reports {
 		switch fingerprint, has := keyring.Newest(r.MasterKeys, name); {
+		case r.Err != nil && r.IsVacated: // Healing takes the node back only if the node has the keys.
 		case r.Err != nil:
 			silent, cause = append(silent, r.Node), r.Err
 		case r.KeyFileError != "": // The node would lose its keys at its next start.
@@ -141,7 +134,7 @@ func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 		e.Msg = "every node needs the key, but these nodes lack it: " + nameList(lacking)
 	case len(newest) > 1:
 		e.Msg = "the nodes have different keys of this name: " + nameList(holders)
-	case len(silent) > 0:
+	case len(silent) > 0, len(holders) == 0:
 		e.Kind, e.Err = foci.Unreachable, cause
 		e.Msg = "every node needs the key, but these nodes did not report their keys: " + nameList(silent)
 		e.Fix = "start these nodes or remove them from the layout; only the first use of a key and its rotation need all nodes"

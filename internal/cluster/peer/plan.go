@@ -19,21 +19,29 @@ import (
 // Config returns the configuration for an operation on a bucket. It uses the
 // current layout and lists the nearest groups first.
 func (p *Peer) Config(bucket string, id foci.ID, level foci.Level, deadline time.Duration) (quorum.Config, error) {
+	cfg, _, err := p.config(bucket, id, level, path.Work{Deadline: deadline})
+	return cfg, err
+}
+
+func (p *Peer) config(bucket string, id foci.ID, level foci.Level, work path.Work) (quorum.Config, path.Advice, error) {
 	l := p.Layout()
 	if l == nil {
-		return quorum.Config{}, membership.NoLayout()
+		return quorum.Config{}, path.Advice{}, membership.NoLayout()
 	}
 	affinity := id.Prefix()
 	if level == foci.One {
 		affinity = rand.Uint64() // a replica that is stale or damaged must not answer every read
 	}
-	groups, hedge := p.nearest(l, bucket, id, affinity)
+	groups, advice := p.nearest(l, bucket, id, affinity, work)
 	epoch, _ := l.PlannedBy(bucket)
+	plan := l.PlanFor(bucket, epoch, groups)
+	plan.Slow, plan.VerySlow = advice.Slow, advice.VerySlow
 	return quorum.Config{
-		Plan: l.PlanFor(bucket, epoch, groups), Level: level, Deadline: deadline, Hedge: hedge,
-		Clock: func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names, NewSalt: newSalt,
+		Plan: plan, Level: level, Deadline: work.Deadline, Hedge: advice.Hedge,
+		Hedging: quorum.Hedging{Budget: hedgeBudget{p}, Token: id.Prefix(), Escape: advice.Escape, Measured: advice.Measured, Bytes: work.Bytes},
+		Clock:   func() int64 { return time.Now().UnixNano() }, Nonce: nonce, Name: p.names, NewSalt: newSalt,
 		Unmarked: !l.Allows(feature.Recovery),
-	}, nil
+	}, advice, nil
 }
 
 func newSalt() (s record.Salt) {
@@ -48,7 +56,7 @@ func (p *Peer) Nearest(bucket string, id foci.ID) []foci.Group {
 	if l == nil {
 		return nil
 	}
-	groups, _ := p.nearest(l, bucket, id, id.Prefix())
+	groups, _ := p.nearest(l, bucket, id, id.Prefix(), path.Work{})
 	return groups
 }
 
@@ -60,17 +68,17 @@ func (p *Peer) nodeName(id foci.NodeID) string {
 	return ""
 }
 
-// nearest returns the groups of an object, nearest owner first, and the hedging delay. The affinity
+// nearest returns the groups of an object, nearest owner first, and advice on hedging. The affinity
 // argument decides which of several equally near owners comes first: see [path.Machine.Order].
-func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity uint64) ([]foci.Group, time.Duration) {
+func (p *Peer) nearest(l *layout.Snapshot, bucket string, id foci.ID, affinity uint64, work path.Work) ([]foci.Group, path.Advice) {
 	groups := slices.Clone(l.GroupsOf(bucket))
 	replicas := make([]path.Replica, len(groups), foci.MaxGroups)
 	for i, g := range groups {
-		_, node, _ := l.Owner(g, id)
-		replicas[i] = path.Replica{Group: g, Node: node}
+		backend, node, _ := l.Owner(g, id)
+		replicas[i] = path.Replica{Group: g, Node: node, Backend: backend}
 	}
-	hedge := p.paths.Order(affinity, replicas)
-	return inQuorumFirst(l, id, replicas, groups[:0]), hedge
+	advice := p.paths.Order(affinity, replicas, work)
+	return inQuorumFirst(l, id, replicas, groups[:0]), advice
 }
 
 // inQuorumFirst appends the group of each replica to the groups argument. Replicas that are out of
@@ -129,8 +137,20 @@ func (p planner) hop(node foci.NodeID) (txn.Path, error) {
 
 // Nearest returns the groups of an object, nearest first.
 func (p planner) Nearest(s *layout.Snapshot, bucket string, id foci.ID) []foci.Group {
-	groups, _ := p.nearest(s, bucket, id, id.Prefix())
+	groups, _ := p.nearest(s, bucket, id, id.Prefix(), path.Work{})
 	return groups
+}
+
+// Observe records a response time for the backend that owns the target. It ignores a response from any other backend.
+func (p planner) Observe(t txn.Target, s path.Sample) {
+	l := p.Layout()
+	if l == nil {
+		return
+	}
+	if backend, node, ok := l.Owner(t.Group, t.ID); ok && node == s.Node && (t.Backend.IsZero() || t.Backend == backend) {
+		s.Group, s.Backend = t.Group, backend
+		p.paths.Observe(s)
+	}
 }
 
 // Need lets an operation wait for a newer layout.

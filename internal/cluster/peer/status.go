@@ -19,7 +19,7 @@ func (p *Peer) Status() report.NodeReport {
 		Uptime: p.Now(), Protocols: report.Protocols(wire.Spoken()), Build: release.Version, Backends: []report.BackendReport{},
 	}
 	if certs := p.cfg.Mesh.Auth.Certificates(); certs != nil {
-		s.Certificate, s.DenyError = certs.Ends(), certs.DenyError()
+		s.Certificate, s.CertificateLifetime, s.DenyError = certs.Ends(), certs.Lifetime(), certs.DenyError()
 		s.AuthFileError = cmp.Or(p.cfg.Mesh.Auth.Keys().FileError(time.Now()), certs.FileError())
 	}
 	for _, a := range p.cfg.Addresses {

@@ -19,6 +19,7 @@ const (
 	checkInterval  = time.Minute // mean time between checks of the certificate
 	minPause       = 5 * time.Second
 	maxPause       = 10 * time.Minute
+	checksPerLife  = 20              // checksPerLife shortens checkInterval and maxPause for a short-lived certificate.
 	requestTimeout = 5 * time.Second // timeout for one node's response
 	maxSigners     = 8               // maximum number of nodes tried per renewal
 	// settleTimeout is how long Settle waits for a renewal. The wait lets
@@ -122,7 +123,9 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 	var pause time.Duration
 	var last time.Time // time of the last renewal attempt
 	for {
-		wait := checkInterval/2 + rand.N(checkInterval)
+		limit := r.certs.Lifetime() / checksPerLife
+		interval := min(checkInterval, limit)
+		wait := interval/2 + rand.N(interval)
 		if pause > 0 && r.certs.Due() { // the last attempt failed, or the signer did not have the new authority of a key rotation yet
 			wait = max(0, pause-time.Since(last)) // an intervening check does not postpone the retry
 		}
@@ -140,7 +143,7 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 		case err == nil:
 			pause = minPause
 		case ctx.Err() == nil:
-			pause = backoff.Policy{First: minPause, Max: maxPause}.Next(pause)
+			pause = backoff.Policy{First: minPause, Max: min(maxPause, max(minPause, limit))}.Next(pause)
 			r.log.Warn("the certificate of this process cannot be renewed yet", "err", err)
 		}
 	}

@@ -56,6 +56,10 @@ type ChangeRequest struct {
 	// Retention may be combined only with Why. An older node refuses this request as empty.
 	Retention *RetentionRequest `json:"set_retention,omitempty"`
 
+	// Healing and Maintenance may each be combined only with Why. Both need feature level 4.
+	Healing     *PolicyRequest      `json:"healing,omitempty"`
+	Maintenance *MaintenanceRequest `json:"maintenance,omitempty"`
+
 	// Finalize raises the feature level. It may be combined only with Why.
 	Finalize *Finalize `json:"finalize,omitempty"`
 

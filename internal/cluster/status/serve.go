@@ -101,6 +101,9 @@ func answer(s Source, what string) (any, error) {
 	if strings.HasPrefix(what, wire.AskNewDisk) {
 		return s.Task(what, false)
 	}
+	if what == AskDisks || what == AskHealing {
+		return s.Task(what, false)
+	}
 	if what == AskRetention || strings.HasPrefix(what, AskEvents) || strings.HasPrefix(what, AskSurvey) || strings.HasPrefix(what, wire.AskSharing) || strings.HasPrefix(what, wire.AskKey) {
 		return s.Task(what, false)
 	}

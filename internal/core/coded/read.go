@@ -29,6 +29,7 @@ type Want struct {
 
 // Read fetches a range of a record whose replicas may hold any mix of forms. It first asks each data position for its
 // fragment of the range. If a position fails or is late, Read collects a full copy or enough shards to decode the record.
+// It does so from the start if a position has a slow disk.
 //
 // While a bucket joins or leaves the groups of its code, some positions do not serve, and other groups hold full copies. Read
 // then asks one of those groups for the complete range, as in a replicated bucket.
@@ -46,6 +47,7 @@ type Read struct {
 	decoding  bool         // decoding reports that the read collects stored forms.
 	hedges    int          // hedges counts the extra sources that were asked because others were late.
 	skips     int          // skips counts how often hedging was postponed since the last response.
+	gate      quorum.HedgeGate
 }
 
 // fragment is the part of the wanted range that one group is asked for.
@@ -66,9 +68,6 @@ type source struct {
 }
 
 func (s *source) entry() *wire.FetchedEntry { return &s.reply.Entries[0] }
-
-// maxSkips limits how many hedging delays are skipped while responses are arriving.
-const maxSkips = 8
 
 // NewRead returns the machine for one read.
 func NewRead(cfg quorum.Config, w Want) *Read {
@@ -121,11 +120,56 @@ func (r *Read) askFragments(s *erasure.Scheme) {
 			continue
 		}
 		f.complete = f.from == first && f.to == end
-		if f.failed = slices.Contains(w.Down, g) || !slices.Contains(r.Config().Plan.Groups, g) || w.Former.Group == g; !f.failed {
-			r.fetchFragment(&f)
-		}
+		f.failed = slices.Contains(w.Down, g) || !slices.Contains(r.Config().Plan.Groups, g) || w.Former.Group == g
 		r.fragments = append(r.fragments, f)
 	}
+	r.skipSlowFragments()
+	for i := range r.fragments {
+		if f := &r.fragments[i]; !f.failed {
+			r.fetchFragment(f)
+		}
+	}
+}
+
+// skipSlowFragments skips the fragments on slow disks, so that parity shards replace them. This costs no additional bytes
+// in a read of the complete record. A read of a range must decode the complete record, so it avoids only a very slow
+// disk.
+func (r *Read) skipSlowFragments() {
+	isFree := r.decodingCost() == 0 || slices.ContainsFunc(r.fragments, func(f fragment) bool { return f.failed })
+	for i := range r.fragments {
+		if f := &r.fragments[i]; r.isSlow(f.group) && (isFree || slices.Contains(r.Config().Plan.VerySlow, f.group)) {
+			f.failed = true
+		}
+	}
+}
+
+// isSlow reports whether a group has a slow disk and the nearer groups are enough to decode the record.
+func (r *Read) isSlow(g foci.Group) bool {
+	plan := &r.Config().Plan
+	return slices.Contains(plan.Slow, g) && slices.Index(plan.Groups, g) >= int(r.codeInUse().Data)
+}
+
+// decodingCost returns the bytes that decoding needs in addition to the fragments that are complete shards.
+func (r *Read) decodingCost() int {
+	cost := int(r.want.Size)
+	for i := range r.fragments {
+		if f := &r.fragments[i]; f.complete {
+			cost -= int(f.to - f.from)
+		}
+	}
+	return cost
+}
+
+// hedgeCost returns the bytes that the next hedge reads.
+func (r *Read) hedgeCost() int {
+	shard := int(r.want.Size) / max(int(r.codeInUse().Data), 1)
+	switch {
+	case r.decoding:
+		return shard
+	case r.pendingFragments(true) > 0:
+		return r.decodingCost() + shard
+	}
+	return r.decodingCost()
 }
 
 // rank orders the groups whose stored forms may be requested. A group that has been asked for a fragment is either
@@ -135,6 +179,8 @@ func (r *Read) rank(g foci.Group) int {
 	case at >= 0:
 		return at - len(r.copies)
 	case r.isDown(g):
+		return 3
+	case r.isSlow(g):
 		return 2
 	case r.fragmentOf(g) != nil:
 		return 1
@@ -265,9 +311,10 @@ func (r *Read) pendingFragments(complete bool) (n int) {
 
 // Arriving reports that part of a response has arrived since the last event; see [quorum.Any.Arriving].
 func (r *Read) Arriving(now time.Duration) {
-	if r.skips < maxSkips && r.Config().Hedge > 0 {
+	wait, times := r.gate.Patience(r.Config(), now)
+	if r.skips < times && r.Config().Hedge > 0 {
 		r.skips++
-		r.WakeAt(now + r.Config().Hedge)
+		r.WakeAt(now + wait)
 	}
 }
 
@@ -275,6 +322,10 @@ func (r *Read) Arriving(now time.Duration) {
 func (r *Read) Woken(now time.Duration, expired bool) {
 	if _, have, need := r.shards(); expired || r.want.All && have > need {
 		r.end()
+		return
+	}
+	if !r.gate.Pass(r.Config(), now, r.hedgeCost(), r.Silent()) {
+		r.WakeAt(r.gate.EscapeAt())
 		return
 	}
 	if r.decoding || r.pendingFragments(true) > 0 {

@@ -1,5 +1,7 @@
 package diskhealth
 
+import "time"
+
 // These limits are in ticks.
 const (
 	// Patience is how long a call may be in flight on a disk that shows no progress.
@@ -30,6 +32,8 @@ func (o Op) String() string { return [...]string{"read", "write", "sync"}[o] }
 type Call struct {
 	Op   Op
 	Path string
+	// Began is the start of the call. Only [Service] uses it.
+	Began time.Duration
 }
 
 // Verdict is the state of a disk at a tick.
@@ -57,12 +61,12 @@ type Machine struct {
 // Begin records the start of a call. The caller passes the ticket to End.
 func (m *Machine) Begin(c Call) Ticket { return m.calls.Add(c) }
 
-// End records that a call has returned.
+// End records that a call has returned, and returns the call.
 //
 // A completed read never counts as write progress, because a frozen file system still serves reads.
 // A quick sync counts as write progress only: it does not show that the disk is busy enough to
 // delay a read.
-func (m *Machine) End(t Ticket) {
+func (m *Machine) End(t Ticket) Call {
 	c, age := m.calls.Remove(t)
 	now := m.calls.now
 	if c.Op == Sync {
@@ -74,6 +78,7 @@ func (m *Machine) End(t Ticket) {
 			m.writeProgress = now
 		}
 	}
+	return c
 }
 
 // Tick advances the time by one tick and returns the state of the disk.

@@ -34,7 +34,7 @@ type player struct {
 func (p *player) event(words []string) []string {
 	switch op, isCall := ops[words[0]]; {
 	case isCall:
-		p.calls[words[1]] = p.m.Begin(Call{op, words[1]})
+		p.calls[words[1]] = p.m.Begin(Call{Op: op, Path: words[1]})
 	case words[0] == "end":
 		p.m.End(p.calls[words[1]])
 	case words[0] == "probe?":
@@ -52,7 +52,7 @@ func (p *player) tick(n int, load []string) (out []string) {
 	age := 0
 	for range n {
 		if len(load) > 0 && age == 0 {
-			other = p.m.Begin(Call{ops[load[0]], "other"})
+			other = p.m.Begin(Call{Op: ops[load[0]], Path: "other"})
 		}
 		v := p.m.Tick()
 		switch {

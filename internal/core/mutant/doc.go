@@ -6,7 +6,7 @@
 //
 // To add a mutant:
 //
-//  1. Name it in this package, and guard the rule with [On]. Use guards only in internal/core.
+//  1. Name it in this package, and guard the rule with [On]. Use guards only in pure code, such as internal/core.
 //  2. Add a row to test/mutants, which runs one test with and without the rule. If the
 //     simulator catches the mutant instead, add it to the tables in internal/testing/sim, or in
 //     internal/testing/fssim for a rule of the file system.

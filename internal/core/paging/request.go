@@ -72,9 +72,20 @@ type Request struct {
 	// anyGroup reports that a wrong reply is detected at once, so that groups outside [Object.Holders]
 	// may be asked.
 	anyGroup bool
+	// past reports that a holder may lack records, so that the caller tries the holders in turn.
+	past bool
 	// demoted is the number of groups that are asked last because they returned a wrong reply. Only a
 	// [Reader] sets demoted, and its requests have no holders.
 	demoted int
+}
+
+// Avoid makes the request ask the given holders last, unless the caller depends on the order of the holders.
+func (q *Request) Avoid(slow []foci.Group) {
+	if len(slow) == 0 || q.past {
+		return
+	}
+	q.holders = slices.Clone(q.holders)
+	slices.SortStableFunc(q.holders, func(a, b foci.Group) int { return slices.Index(slow, a) - slices.Index(slow, b) })
 }
 
 // Groups returns the groups to ask. The argument lists all of the bucket's groups, nearest first.

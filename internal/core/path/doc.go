@@ -12,6 +12,7 @@
 //  3. Call [Machine.Order] to sort replicas, and [Machine.Find] to route each request.
 //  4. Report response times with [Machine.Observe], and the result of each relayed request with
 //     [Machine.Relayed].
+//  5. Call [Machine.SpendHedge] before each hedge, and send the probe that an [Advice] asks for.
 //
 // Each link has one [Addresses], which tracks the health of each route table from that table's
 // pings. A broken path therefore demotes the path, not the peer. Its caller does the following,
@@ -35,6 +36,12 @@
 // Classes with large messages use equally preferred tables together. Their channels are spread
 // round-robin over those tables, and [Pick] chooses a table for each request from the requests
 // in flight and the measured throughput.
+//
+// # Slow disks
+//
+// The machine keeps the latest response times of each backend, separately for each [Kind] of request. A disk that is much
+// slower than the object's other replicas moves back in the order, so readers stop asking it. Probes measure that disk in
+// the background until it has recovered. Hedges cover the reads before a slow disk is found, and one budget limits them.
 //
 // # Relays
 //

@@ -32,13 +32,17 @@ type Machine struct {
 	peers   map[foci.NodeID]*peer
 	targets map[foci.NodeID]*target // nodes that need a relay
 	changes uint64                  // counts the events that invalidate cached relay choices
+
+	pool            [kinds]pool
+	readsUntilProbe [kinds]int
+	budget          budget
 }
 
 // peer is the state of a node that has responded, or to which this process has or had a link.
 type peer struct {
 	linked bool // this process maintains a link to the node
 	up     bool // up reports whether a channel is open in any route table.
-	timing
+	disks  map[foci.BackendID]*disk
 }
 
 // New returns a machine that knows no peer.
@@ -80,9 +84,10 @@ func (m *Machine) Unlinked(node foci.NodeID) {
 }
 
 // Up records that a link has an open channel. The peer may have restarted, so its earlier refusals
-// to relay are forgotten.
+// to relay and its response times are forgotten.
 func (m *Machine) Up(node foci.NodeID) {
-	m.peer(node).up = true
+	p := m.peer(node)
+	p.up, p.disks = true, nil
 	m.changes++
 	for _, t := range m.targets {
 		delete(t.backoffs, node)

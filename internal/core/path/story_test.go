@@ -128,7 +128,7 @@ func (s *player) simple(w []string) {
 		s.net.rtt[node] = s.Duration(w[2])
 	case "observe":
 		for range s.Number(s.option(w, "times", "1")) {
-			s.m.Observe(node, s.Duration(w[2]), s.Now)
+			s.m.Observe(Sample{Replica: Replica{Node: node}, Took: s.Duration(w[2])}, s.Now)
 		}
 	default:
 		s.T.Fatalf("event %v is unknown", w)
@@ -175,9 +175,9 @@ func (s *player) path(p Path, err error) string {
 func (s *player) order(w []string) []string {
 	var list []Replica
 	for _, n := range w[1:] {
-		list = append(list, Replica{foci.Group(n[0]), s.node(n)})
+		list = append(list, Replica{Group: foci.Group(n[0]), Node: s.node(n)})
 	}
-	hedge := s.m.Order(uint64(w[0][0]), list, s.Now)
+	hedge := s.m.Order(uint64(w[0][0]), list, Work{}, s.Now).Hedge
 	var names []string
 	for _, r := range list {
 		names = append(names, s.name(r.Node))

@@ -18,16 +18,10 @@ type Any struct {
 	fetch      wire.Fetch
 	groups     fanOut
 	lack       int
-	hedgeSkips int             // how often hedging was postponed since the last request
-	askedAt    []time.Duration // askedAt holds the time of each request, by RequestID.
-	took       time.Duration
+	hedgeSkips int // how often hedging was postponed since the last request
 	answer     Answer
 	wanted     func(*wire.FetchedEntry) bool
 }
-
-// maxHedgeSkips limits how many hedging delays are skipped while a response is arriving. It bounds
-// the delay caused by a group that only trickles bytes.
-const maxHedgeSkips = 8
 
 // NewAny returns a machine that tries the plan's groups in order.
 func NewAny(cfg Config, f wire.Fetch) *Any { return &Any{op: op{cfg: cfg}, fetch: f} }
@@ -51,6 +45,7 @@ func HoldsVersion(id foci.Version) func(*wire.FetchedEntry) bool {
 func (y *Any) Start(now time.Duration) Out {
 	y.lack = 0
 	y.groups.start(&y.op, now, y, y.cfg.Plan.Groups, 1)
+	y.groups.bytes = y.cfg.Hedging.Bytes
 	return y.output()
 }
 
@@ -74,7 +69,7 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 	case !ok:
 		y.fail(g, &a, foci.Errorf(foci.Protocol, "group %d: the response has an unexpected type (%T)", g, a.Msg))
 	default:
-		y.answer, y.took = a, now-y.askedAt[request]
+		y.answer = a
 		y.finish(nil)
 		return y.output()
 	}
@@ -94,9 +89,10 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 // postponed, because a second copy from the next group would slow both down. The shell calls
 // Arriving before Wake.
 func (y *Any) Arriving(now time.Duration) {
-	if now >= y.groups.hedgeAt && y.hedgeSkips < maxHedgeSkips && !mutant.On(mutant.ArrivingIsLate) {
+	wait, times := y.groups.gate.Patience(&y.cfg, now)
+	if now >= y.groups.hedgeAt && y.hedgeSkips < times && !mutant.On(mutant.ArrivingIsLate) {
 		y.hedgeSkips++
-		y.groups.hedgeAt = now + y.cfg.Hedge
+		y.groups.hedgeAt = now + wait
 	}
 }
 
@@ -126,12 +122,8 @@ func (y *Any) Result() (*wire.FetchReply, []byte, error) {
 	return m, y.answer.Body, y.err
 }
 
-// Took returns how long the group that supplied the result took to respond. The duration excludes the
-// wait for groups that were asked earlier.
-func (y *Any) Took() time.Duration { return y.took }
-
-func (y *Any) request(now time.Duration, to wire.Target) codec.Message {
-	y.askedAt, y.hedgeSkips = append(y.askedAt, now), 0
+func (y *Any) request(_ time.Duration, to wire.Target) codec.Message {
+	y.hedgeSkips = 0
 	f := y.fetch
 	f.Target = to
 	return &f

@@ -15,6 +15,8 @@ type awaited struct {
 	waits      bool
 	until      time.Duration // time at which the read stops waiting, so that the content is fetched from a holder instead
 	extensions int           // times the timeout was extended
+	arrived    bool          // arrived reports that a part of a response has arrived.
+	gate       HedgeGate
 }
 
 const (
@@ -35,10 +37,16 @@ const (
 
 // expects reports whether the read should wait for the first group to send the content inline. That
 // is the case if the first group has not responded yet, and the other responses describe a single
-// record that is large enough to wait for and small enough to be sent inline.
+// record that is large enough to wait for and small enough to be sent inline. With a budget, any content
+// is large enough, because fetching it again is a hedge.
 func (r *Read) expects() bool {
 	q, v := &r.query, &r.query.states[0].reply.ReplicaState
-	return v.Count == 1 && v.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited) && v.Size <= uint64(q.inline) && r.asking(q.groups.order[0]) && !mutant.On(mutant.ArrivingIsLate)
+	awaits := r.isWorthAwaiting() || r.cfg.Hedging.Budget != nil && v.Size > 0
+	return v.Count == 1 && awaits && v.Size <= uint64(q.inline) && r.asking(q.groups.order[0]) && !mutant.On(mutant.ArrivingIsLate)
+}
+
+func (r *Read) isWorthAwaiting() bool {
+	return r.query.states[0].reply.ReplicaState.Size >= cmp.Or(r.cfg.LeastAwaited, defLeastAwaited)
 }
 
 // asking reports whether a group has not responded in the current phase.
@@ -51,8 +59,15 @@ func (o *op) asking(g foci.Group) bool {
 	return false
 }
 
+// awaitContent starts to wait for the first group. If the hedging delay was measured, that group is already late, and only a
+// response that is arriving is worth more time.
 func (r *Read) awaitContent(now time.Duration) {
-	r.content = awaited{waits: true, until: now + r.contentWait()}
+	c := &r.content
+	*c = awaited{waits: true, until: now + r.contentWait(), arrived: c.arrived}
+	if !r.isWorthAwaiting() || r.cfg.Hedging.Measured && !c.arrived {
+		c.until = now
+		r.wakeContent(now)
+	}
 }
 
 func (r *Read) contentWait() time.Duration {
@@ -73,15 +88,23 @@ func (r *Read) answerContent(g foci.Group, a *Answer) {
 }
 
 func (r *Read) wakeContent(now time.Duration) {
-	if now >= r.content.until || r.expired(now) {
+	switch c := &r.content; {
+	case r.expired(now):
 		r.resolve()
+	case now < c.until:
+	case c.gate.Pass(&r.cfg, now, int(r.query.states[0].reply.ReplicaState.Size), r.query.groups.order[:1]):
+		r.resolve()
+	default:
+		c.until = c.gate.EscapeAt()
 	}
 }
 
 // Arriving reports that a part of a response has arrived since the last event. The shell calls
 // it before Wake.
 func (r *Read) Arriving(now time.Duration) {
-	if c := &r.content; c.waits && now >= c.until && c.extensions < maxContentExtensions {
+	c := &r.content
+	c.arrived = true
+	if c.waits && now >= c.until && c.extensions < maxContentExtensions {
 		c.extensions++
 		c.until = now + r.contentWait()
 	}

@@ -42,6 +42,9 @@ func (d *Driver) Send(g foci.Group, q wire.Aimed) {
 // WakeAt sets the time of the next call of [Steps.Woken]. Zero means the deadline.
 func (d *Driver) WakeAt(t time.Duration) { d.wake = t }
 
+// Silent returns the groups that have not responded to a request.
+func (d *Driver) Silent() []foci.Group { return d.silent() }
+
 // Fail notes why a group's response was of no use. [Driver.Explain] lists the reasons.
 func (d *Driver) Fail(g foci.Group, a *Answer, err error) { d.fail(g, a, err) }
 

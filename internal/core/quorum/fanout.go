@@ -10,7 +10,7 @@ import (
 
 // fanOut sends the requests of a phase that needs responses from only some groups. It asks the nearest
 // groups first, and one more whenever a group fails or [Config.Hedge] passes after the last request
-// (hedging). Each group is asked at most once in a phase.
+// (hedging). A hedge must pass a [HedgeGate]. Each group is asked at most once in a phase.
 //
 // A machine uses it as follows:
 //
@@ -23,6 +23,8 @@ type fanOut struct {
 	asked   int           // asked counts the groups at the front of order that have been asked.
 	open    int           // open counts the requests without a response.
 	hedgeAt time.Duration // hedgeAt is the time at which the next group is asked.
+	gate    HedgeGate
+	bytes   int // bytes is the content that a hedge reads.
 }
 
 // requestMaker builds the requests of a fanOut.
@@ -52,7 +54,7 @@ func (f *fanOut) askNext(o *op, now time.Duration) {
 	o.ask(g, f.maker.request(now, wire.Target{Epoch: o.cfg.Plan.Epoch, Group: g}))
 	f.asked++
 	f.open++
-	f.hedgeAt = now + o.cfg.Hedge
+	f.hedgeAt, f.gate = now+o.cfg.Hedge, HedgeGate{}
 }
 
 // answered records that a request has ended, with a response or an error.
@@ -60,8 +62,12 @@ func (f *fanOut) answered() { f.open-- }
 
 // hedge asks one more group if the hedging delay has passed and the operation is not suspended.
 func (f *fanOut) hedge(o *op, now time.Duration) {
-	if o.awaiting == 0 && now >= f.hedgeAt {
+	switch {
+	case o.awaiting != 0 || now < f.hedgeAt || !f.hasUnasked():
+	case f.gate.Pass(&o.cfg, now, f.bytes, o.silent()):
 		f.askNext(o, now)
+	default:
+		f.hedgeAt = f.gate.EscapeAt()
 	}
 }
 

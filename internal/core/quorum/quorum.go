@@ -74,6 +74,9 @@ type Plan struct {
 	Epoch  foci.Epoch
 	Groups []foci.Group // Groups are the bucket's groups, nearest first.
 
+	Slow     []foci.Group // Slow lists the groups whose disks readers should avoid.
+	VerySlow []foci.Group // VerySlow lists the slow groups that are worth avoiding at the cost of more bytes.
+
 	Versioning record.Versioning // Versioning is the bucket's versioning state in this epoch.
 	Migrating  bool              // Migrating reports that versions of release 0.3.0 are still being imported.
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
@@ -102,6 +105,7 @@ func (p *Plan) Ask(first []foci.Group) {
 type Config struct {
 	Plan     Plan
 	Hedge    time.Duration // how long to wait for a group before also trying the next; 0 = try all at once
+	Hedging  Hedging       // Hedging limits the hedges.
 	Deadline time.Duration // latest time at which the operation ends, on the same clock as the now arguments
 	Restarts int           // limit on a read's restarts after a failed write-back; 0 = 64
 	Clock    func() int64  // the caller's wall clock, nanoseconds since 1970

@@ -1,5 +1,6 @@
-// Package schedule decides when a file system gets a scheduled snapshot, and which scheduled snapshots expire. Its
-// functions are pure. Times are in Unix nanoseconds, and periods follow the calendar in UTC.
+// Package schedule decides when a file system gets a scheduled snapshot, and which scheduled snapshots expire.
+// [Retention] applies the same rules to backups. The functions are pure.
+// Times are in Unix nanoseconds, and periods follow the calendar in UTC.
 //
 // A schedule has one rule for each kind of period. A rule keeps the first snapshot of each of the last N periods
 // that have a snapshot. Rules count snapshots in the order of their creation and never look at their age. After
@@ -35,13 +36,12 @@ const (
 var retryBackoff = backoff.Policy{First: 30 * time.Second, Max: 8 * time.Minute}
 
 type rule struct {
-	keep   uint16
+	keep   int
 	length time.Duration // length is 0 for a calendar month.
 }
 
 func rules(s fsformat.Schedule) []rule {
-	const day = 24 * time.Hour
-	all := []rule{{s.Keep, s.Every}, {s.Hourly, time.Hour}, {s.Daily, day}, {s.Weekly, 7 * day}, {s.Monthly, 0}}
+	all := append([]rule{{int(s.Keep), s.Every}}, calendar(int(s.Hourly), int(s.Daily), int(s.Weekly), int(s.Monthly))...)
 	return slices.DeleteFunc(all, func(r rule) bool { return r.keep == 0 })
 }
 
@@ -65,21 +65,19 @@ func Due(c *fsformat.Catalog, now int64) bool {
 
 // Kept returns the snapshots that have not expired. Nothing expires while the schedule is off.
 func Kept(c *fsformat.Catalog) []fsformat.Snapshot {
-	kept := map[fsformat.Generation]bool{}
-	for _, r := range rules(c.Schedule) {
-		var firsts []fsformat.Generation
-		seen := map[int64]bool{}
-		for _, s := range c.Snapshots {
-			if period := r.period(s.Time); s.Scheduled() && !seen[period] {
-				seen[period], firsts = true, append(firsts, s.Generation)
-			}
-		}
-		for _, g := range firsts[max(len(firsts)-int(r.keep), 0):] {
-			kept[g] = true
+	var times []int64
+	var generations []fsformat.Generation
+	for _, s := range c.Snapshots {
+		if s.Scheduled() {
+			times, generations = append(times, s.Time), append(generations, s.Generation)
 		}
 	}
+	kept := make([]bool, len(times))
+	for _, r := range rules(c.Schedule) {
+		r.mark(times, kept)
+	}
 	return slices.DeleteFunc(slices.Clone(c.Snapshots), func(s fsformat.Snapshot) bool {
-		return c.Schedule.Total() > 0 && s.Scheduled() && !kept[s.Generation]
+		return c.Schedule.Total() > 0 && s.Scheduled() && !kept[slices.Index(generations, s.Generation)]
 	})
 }
 

@@ -12,7 +12,7 @@ import (
 // finish ends a request and emits its only Finish effect.
 func (m *Machine) finish(out []Effect, p *pending, o Outcome) []Effect {
 	invariant.Check(m.find(p.id) == p, "a request finishes once, and is pending until then")
-	o.Peer = m.peers[p.peer].id
+	o.Peer, o.Class = m.peers[p.peer].id, p.class
 	o.Attempts = int(p.attempt)
 	o.Took = m.now - p.submitted
 	if o.Err == nil {

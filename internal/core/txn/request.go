@@ -104,6 +104,7 @@ type Outcome struct {
 	Epoch    foci.Epoch    // the refusing replica's layout epoch, set with StaleLayout
 	MayApply bool          // set only with Err: the mutation may have been applied, or may still be
 	Peer     foci.NodeID
+	Class    foci.Class
 	Attempts int
 	Took     time.Duration
 }

@@ -97,11 +97,17 @@ func Check(ctx context.Context, d *destination.Opened) error {
 	if err := d.Require(destination.Webhook, destination.NATS); err != nil {
 		return err
 	}
+	return Send(ctx, d, idOf(rand.Text()).String(), testEvent(time.Now()))
+}
+
+// Send makes one attempt to deliver a JSON message to a webhook or NATS destination. An error that concerns only this
+// message is marked with [runner.Refused]. No error holds a secret.
+func Send(ctx context.Context, d *destination.Opened, id string, body []byte) error {
 	s := newSender(d)
 	defer s.Close()
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	return s.send(ctx, idOf(rand.Text()).String(), testEvent(time.Now()))
+	return s.send(ctx, id, body)
 }
 
 // Admit implements [runner.Notifier]. It ignores the kind of the change, because the object's state decides the event.

@@ -1,8 +1,9 @@
-// Package runner runs the mirrors and notification rules of a cluster. Every node has one [Runner].
+// Package runner runs the jobs of a cluster. Every node has one [Runner].
 //
 // The runner polls the definitions of package job. For each job, the nodes that are up have an order of preference,
 // and the first two nodes queue for the job's lock. The holder opens the job's [Worker], feeds the change feed into a
-// window of package jobwindow, performs the window's tasks, and saves the position with fenced writes. The lock alone
+// window of package jobwindow, performs the window's tasks, and saves the position with fenced writes. A periodic job
+// has no feed, and runs one round per interval instead. The lock alone
 // decides who runs a job, so nodes need not agree on which nodes are up.
 //
 // A run is the time during which one node works on one definition of a job. A run ends when the job is paused or

@@ -59,7 +59,7 @@ func (r *rig) start(t *testing.T, node string) (stop func()) {
 		f, _ := r.fakes.Load(env.Job.Name)
 		return &worker{f.(*fake), env}, nil
 	}
-	kinds := map[job.Kind]runner.Open{job.Mirror: open, job.Notification: open, job.FileSystemMirror: open}
+	kinds := map[job.Kind]runner.Open{job.Mirror: open, job.Notification: open, job.FileSystemMirror: open, job.Backup: open}
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() {
@@ -100,6 +100,8 @@ func (f *fake) define(kind job.Kind) *fake {
 		f.name = job.RuleName(f.bucket, "rule")
 	case job.FileSystemMirror:
 		j.Interval = time.Hour
+	case job.Backup:
+		j.Bucket, j.Interval = "", time.Hour
 	}
 	j.Name = f.name
 	f.fakes.Store(f.name, f)

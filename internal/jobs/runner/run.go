@@ -141,7 +141,7 @@ func (r *run) start(ctx context.Context) error {
 	if r.job.Kind == job.Mirror && peer.Of(r.Client).Layout().Allows(feature.Autonomy) {
 		r.state.Downtimes = r.state.DowntimesUntil(now)
 	}
-	if r.job.Kind == job.FileSystemMirror {
+	if r.job.Kind.Traits().Periodic {
 		r.driver = newRounds(r, target)
 	} else if r.driver, err = newFollower(ctx, r, target); err != nil {
 		return err
@@ -176,6 +176,9 @@ func sameRun(a, b job.Job) bool {
 // readDestination stores the version of the destination's definition, and returns a text that changes when the
 // destination leads elsewhere. Both are zero if the destination cannot be used. The worker reports the reason.
 func (r *run) readDestination(ctx context.Context, version *foci.Version) (target string, err error) {
+	if !r.job.Kind.Traits().Destination {
+		return "", nil
+	}
 	d, err := destination.OnNode(r.store.Session, r.Keys).Get(ctx, r.job.Destination)
 	if k := foci.KindOf(err); err != nil && (k == foci.NotFound || k == foci.Invalid || k == foci.Corrupt || k == foci.Internal) {
 		return "", nil

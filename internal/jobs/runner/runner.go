@@ -41,6 +41,9 @@ type Runner struct {
 	Node string
 	// Others returns the names of the other nodes that are up. If Others is nil, this node queues for every job.
 	Others func() []string
+	// Defined, if it is not nil, receives all definitions after the first read and after each change, before a worker is
+	// opened for them. It must not block or modify the slice.
+	Defined func([]job.Job)
 }
 
 // host is a running [Runner].
@@ -70,6 +73,7 @@ type poller struct {
 	*host
 	jobs    []job.Job
 	version foci.Version // version is no newer than the definitions in jobs.
+	listed  bool         // listed reports that a read has succeeded.
 	failed  bool         // failed reports that the last read has failed and was logged.
 	sweepAt time.Time    // sweepAt is zero in a cluster that has never had a job.
 	slots   map[string]*slot
@@ -82,14 +86,19 @@ func (p *poller) refresh(ctx context.Context) {
 	if foci.KindOf(err) == foci.NotFound {
 		err = nil
 	}
-	if err == nil && info.Version != p.version {
+	changed := err == nil && info.Version != p.version
+	if changed {
 		var jobs []job.Job
 		if jobs, err = p.store.List(ctx); err == nil {
 			p.jobs, p.version, p.sweepAt = jobs, info.Version, time.Now().Add(sweepDelay)
 		}
 	}
+	if err == nil && (changed || !p.listed) && p.Defined != nil {
+		p.Defined(p.jobs)
+	}
+	p.listed = p.listed || err == nil
 	if err != nil && !p.failed && ctx.Err() == nil && (len(p.jobs) > 0 || errors.Is(err, job.ErrDamaged)) {
-		p.Log.Warn("cannot read the definitions of mirrors and notification rules", "err", err)
+		p.Log.Warn("cannot read the definitions of the jobs", "err", err)
 	}
 	p.failed = err != nil
 }

@@ -37,6 +37,7 @@ func TestRunner(t *testing.T) {
 		"a rule's bucket is replaced":     replacedBucketOfRule,
 		"a mirror's bucket is replaced":   replacedBucketOfMirror,
 		"rounds":                          rounds,
+		"costly rounds":                   costlyRounds,
 		"a late request after a takeover": lateRequest,
 		"a clean handover":                cleanHandover,
 		"a restore":                       restore,
@@ -206,6 +207,28 @@ func rounds(t *testing.T, r *rig) {
 	if s := must(r.Drain(within(t), f.name)); len(s.State.Memo) <= len(first.State.Memo) {
 		t.Errorf("the memo has changed from %s to %s, so it has not counted another round", first.State.Memo, s.State.Memo)
 	}
+}
+
+func costlyRounds(t *testing.T, _ *rig) {
+	r := newRig(t)
+	f := r.bucket(t, "costly")
+	f.intercept = func(ctx context.Context, _ string) error {
+		if s, err := r.Status(ctx, f.name); err == nil && (s.State.Attempts.Count == 0 || s.State.Attempts.Failed) {
+			t.Errorf("a round has begun before its attempt was saved: %+v", s.State.Attempts)
+		}
+		return errDown
+	}
+	f.define(job.Backup)
+	stop := r.start(t, "n1")
+	if _, err := r.RunRound(within(t), f.name); err == nil || !strings.Contains(err.Error(), errDown.Error()) {
+		t.Errorf("a round that fails returns %v", err)
+	}
+	stop()
+	r.start(t, "n2")
+	f.await("the next node shows the error", func(s *job.Status) bool { return s.Node == "n2" && s.Reason == errDown.Error() })
+	f.fail("", nil)
+	must(r.RunRound(within(t), f.name))
+	f.await("the failures are forgotten", func(s *job.Status) bool { return s.State.Attempts.Count == 0 && s.Health == job.Running })
 }
 
 func lateRequest(t *testing.T, _ *rig) {

@@ -110,11 +110,14 @@ type Notifier interface {
 	NotifyGap(ctx context.Context, from, to time.Time) error
 }
 
-// Periodic is the worker of a [job.FileSystemMirror].
+// Periodic is the worker of a kind with the trait Periodic.
 type Periodic interface {
 	Worker
 	// Sync runs one round, and returns a time before which all changes have arrived, such as the time just before
-	// it took its snapshot. The runner calls Sync once per Job.Interval, on request, and soon after an error.
+	// it took its snapshot. The runner calls Sync once per Job.Interval, on request, and after an error.
+	//
+	// Only a round that returns nil or [ErrSkipped] counts as done. After a restart or a takeover, the runner therefore calls
+	// Sync for an interrupted round without waiting for the interval. To continue that round, keep its position in the memo.
 	Sync(ctx context.Context) (through time.Time, err error)
 }
 

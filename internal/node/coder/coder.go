@@ -58,6 +58,24 @@ type Backlog struct {
 	Scanning       bool  // Scanning reports that the other fields are incomplete.
 	Records, Bytes int64 // Records counts the full copies to shrink or the shards to expand, and Bytes is the size of their content.
 	Lost           int64 // Lost counts the records that are needed and cannot be decoded at the moment.
+	// Missing counts the missing stubs that the coder has to replace, including those of lost records. The backend may
+	// have further stubs that no reader needs, such as those of freed chunks, until compaction drops them.
+	Missing int64
+	// isPartial reports that Missing omits some stubs: those of a running move, or those with an unreadable head.
+	isPartial bool
+}
+
+// MissingShards returns how many of a backend's missing stubs have to be replaced, given its backlogs. If a backlog is incomplete,
+// every stub counts.
+func MissingShards(stubs int64, backlogs ...Backlog) int64 {
+	var needed int64
+	for _, b := range backlogs {
+		if b.Scanning || b.isPartial {
+			return stubs
+		}
+		needed += b.Missing
+	}
+	return min(stubs, needed)
 }
 
 // New returns a Coder that does nothing until Run is called.
@@ -80,12 +98,14 @@ func (c *Coder) Backlog(id foci.BackendID) map[string]Backlog {
 	w := c.workers[id]
 	c.mu.Unlock()
 	all, scanned := map[string]Backlog{}, false
+	isPartial := l.MoveTo(id) != nil
 	if w != nil {
 		all, scanned = w.queue.backlog(stampOf(l, id))
+		isPartial = isPartial || w.queue.hasUnreadableStubs()
 	}
 	for name, b := range l.Buckets {
 		if backlog := all[name]; b.Erasure != nil {
-			backlog.Scanning = !scanned
+			backlog.Scanning, backlog.isPartial = !scanned, isPartial
 			all[name] = backlog
 		}
 	}

@@ -77,7 +77,7 @@ func (q *queue) swept(stamp string, page []store.HeldRecord, isLast bool) {
 	for i := range page {
 		r := &queued{HeldRecord: page[i], isSwept: true}
 		left, listed := q.unswept[r.Bucket], Backlog{}.with(r)
-		q.unswept[r.Bucket] = Backlog{Records: max(0, left.Records-listed.Records), Bytes: max(0, left.Bytes-listed.Bytes)}
+		q.unswept[r.Bucket] = Backlog{Records: max(0, left.Records-listed.Records), Bytes: max(0, left.Bytes-listed.Bytes), Missing: max(0, left.Missing-listed.Missing)}
 		if r.Bucket != "" {
 			q.put(r)
 		} else if !r.Entry.Shard.IsFull() { // The scrub replaces a record whose head is unreadable.
@@ -130,6 +130,9 @@ func (q *queue) drop(r *queued) {
 }
 
 func (b Backlog) with(r *queued) Backlog {
+	if r.Entry.Shard.Form == record.FormMissing && r.outcome != ignored {
+		b.Missing++
+	}
 	switch {
 	case r.outcome == lost:
 		b.Lost++
@@ -201,7 +204,7 @@ func (q *queue) backlog(stamp string) (all map[string]Backlog, counted bool) {
 	maps.Copy(all, q.dropped)
 	for bucket, left := range q.unswept {
 		b := all[bucket]
-		b.Records, b.Bytes = b.Records+left.Records, b.Bytes+left.Bytes
+		b.Records, b.Bytes, b.Missing = b.Records+left.Records, b.Bytes+left.Bytes, b.Missing+left.Missing
 		all[bucket] = b
 	}
 	delete(all, "")
@@ -209,6 +212,13 @@ func (q *queue) backlog(stamp string) (all map[string]Backlog, counted bool) {
 		all[r.Bucket] = all[r.Bucket].with(r)
 	}
 	return all, q.stamp == stamp
+}
+
+// hasUnreadableStubs reports whether the sweep has found a missing stub whose bucket is unknown.
+func (q *queue) hasUnreadableStubs() bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.dropped[""].Missing > 0
 }
 
 // isExpanded reports whether a sweep for the given stamp has left no needed shard or stub of a bucket.

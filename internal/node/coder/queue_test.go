@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -74,5 +75,30 @@ func TestLostRecordsKeepNoRecordOut(t *testing.T) {
 	backlog, _ := q.backlog("stamp")
 	if _, hasDropped := q.state(); len(tried) != len(all) || backlog["media"].Lost != int64(len(all)) || !hasDropped {
 		t.Errorf("%d of %d records were tried, the backlog is %+v, and another sweep is due: %t", len(tried), len(all), backlog, hasDropped)
+	}
+}
+
+// TestGarbageStubsAreNotMissingShards has three stubs in the log. The first belongs to a freed chunk, so its attempt leaves it in place.
+func TestGarbageStubsAreNotMissingShards(t *testing.T) {
+	q, now := &queue{capacity: 8}, time.Now()
+	q.beginSweep()
+	q.swept("stamp", nil, true)
+	for i := range 3 {
+		q.add(store.HeldRecord{ID: foci.ID{byte(i)}, Bucket: "b", Entry: record.Entry{Shard: record.Shard{Form: record.FormMissing}}}, now)
+	}
+	due, _ := q.take(now, false)
+	for i, o := range []outcome{done, waiting, lost} {
+		q.attempted(due[i], o, now)
+	}
+	all, _ := q.backlog("stamp")
+	if got := MissingShards(3, all["b"]); got != 2 || all["b"].Lost != 1 {
+		t.Errorf("got %d missing shards with the backlog %+v, want 2, of which 1 is lost", got, all["b"])
+	}
+	if got := MissingShards(3, all["b"], Backlog{Scanning: true}); got != 3 {
+		t.Errorf("got %d missing shards during a sweep, want all 3 stubs", got)
+	}
+	q.swept("stamp", []store.HeldRecord{{Entry: record.Entry{Shard: record.Shard{Form: record.FormMissing}}}}, true)
+	if !q.hasUnreadableStubs() {
+		t.Error("a stub with an unreadable head is not reported")
 	}
 }

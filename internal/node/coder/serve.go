@@ -69,7 +69,7 @@ func (c *Coder) decode(ctx context.Context, class foci.Class, bucket string, w c
 	bodies.Hold()
 	defer bodies.Release()
 	op := peer.Op{ID: w.ID, Bucket: bucket, Class: class, Deadline: p.Now() + decodeTimeout, Bodies: bodies}
-	err := p.ReadCoded(ctx, bucket, w, op, func(r *coded.Read) error {
+	err := p.ReadCoded(ctx, w, op, func(r *coded.Read) error {
 		c.repairWrongShards(ctx, r)
 		_, content, err := r.Content()
 		for at, i := 0, 0; err == nil && i < len(content); i++ {

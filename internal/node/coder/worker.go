@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -48,7 +49,8 @@ func (w *worker) signal() {
 	}
 }
 
-// stampOf summarizes the parts of a layout that decide which records of a backend have work.
+// stampOf summarizes the parts of a layout that decide which records of a backend have work. The backend's token ranges
+// are one part, because a backend regains ranges without a move when healing undoes a switch.
 func stampOf(l *layout.Snapshot, id foci.BackendID) string {
 	var s strings.Builder
 	fmt.Fprint(&s, l.MoveTo(id) != nil)
@@ -59,6 +61,9 @@ func stampOf(l *layout.Snapshot, id foci.BackendID) string {
 	}
 	if m := l.MoveTo(id); m != nil {
 		fmt.Fprint(&s, " ", m.Began)
+	}
+	if b := l.Backend(id); b != nil {
+		fmt.Fprint(&s, " ", l.Ring.Owned(ring.Member{Group: b.Group, Backend: id}))
 	}
 	return s.String()
 }

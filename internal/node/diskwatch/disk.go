@@ -24,6 +24,8 @@ type Config struct {
 	// Zero means DefaultHungAfter.
 	HungAfter time.Duration
 	Log       *slog.Logger
+	// OnError, if not nil, is called when the device has failed a call on a file. It must not block.
+	OnError func(file string)
 }
 
 // Disk is the disk of one directory. All methods may be called concurrently.
@@ -34,13 +36,16 @@ type Disk struct {
 	index    monitor // index watches the device of an external index, whose calls say nothing about the disk's progress.
 	watch    sync.Once
 	shed     atomic.Pointer[func(error)]
-	fs       vfs.FS
+	pin      *vfs.Pin
+	fs       vfs.FS // fs is pin, observed by monitor.
 	probeNow chan struct{}
 	stop     chan struct{}
 	tasks    sync.WaitGroup
 
 	refusal atomic.Pointer[foci.Error] // nil while the disk is in service; written under mu
 	hangs   atomic.Uint64
+	errors  atomic.Uint64 // errors counts the errors of the device.
+	checked atomic.Uint64 // checked is the value of errors at the start of the last Check.
 
 	mu        sync.Mutex // guards the fields below
 	closed    bool
@@ -54,9 +59,13 @@ type Disk struct {
 type monitor struct {
 	mu      sync.Mutex
 	machine diskhealth.Machine // guarded by mu
+	service diskhealth.Service // guarded by mu
+	rolled  time.Duration      // rolled is when the service's period began. It is guarded by mu.
+	origin  time.Time          // origin is the zero of the monitor's clock.
 }
 
 func (m *monitor) Begin(c diskhealth.Call) diskhealth.Ticket {
+	c.Began = time.Since(m.origin)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.machine.Begin(c)
@@ -65,12 +74,16 @@ func (m *monitor) Begin(c diskhealth.Call) diskhealth.Ticket {
 func (m *monitor) End(t diskhealth.Ticket) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.machine.End(t)
+	m.service.Add(m.machine.End(t), time.Since(m.origin))
 }
 
 func (m *monitor) tick() diskhealth.Verdict {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if now := time.Since(m.origin); now-m.rolled >= diskhealth.ServicePeriod {
+		m.rolled = now
+		m.service.Roll()
+	}
 	return m.machine.Tick()
 }
 
@@ -81,7 +94,9 @@ func New(cfg Config) *Disk {
 		probeNow: make(chan struct{}), stop: make(chan struct{}), hung: make(chan struct{}), applied: make(chan struct{}),
 	}
 	close(d.applied)
-	d.fs = vfs.Observe(cfg.FS, &d.monitor)
+	d.pin = vfs.NewPin(cfg.FS, cfg.Dir, d.noteError)
+	d.fs = vfs.Observe(d.pin, &d.monitor)
+	d.monitor.origin, d.index.origin = time.Now(), time.Now()
 	return d
 }
 
@@ -147,6 +162,13 @@ func (d *Disk) Refusal() error {
 		return e
 	}
 	return nil
+}
+
+// ServiceTime returns the present and the best time that the disk needs for one call; see [diskhealth.Service].
+func (d *Disk) ServiceTime() (present, best time.Duration) {
+	d.monitor.mu.Lock()
+	defer d.monitor.mu.Unlock()
+	return d.monitor.service.Time(), d.monitor.service.Best()
 }
 
 // Hangs returns how often the disk has been declared hung.

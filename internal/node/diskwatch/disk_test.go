@@ -100,3 +100,19 @@ func TestHungDiskBlocksNoCaller(t *testing.T) {
 		}
 	})
 }
+
+// TestServiceTimeOfAnIdleDisk checks that the probes alone measure a disk.
+func TestServiceTimeOfAnIdleDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const usual, slow = 8 * time.Millisecond, 160 * time.Millisecond
+		var delay atomic.Int64
+		delay.Store(int64(usual))
+		d := watch(t, func() { <-time.After(time.Duration(delay.Load())) })
+		pass(6 * time.Minute)
+		delay.Store(int64(slow))
+		pass(6 * time.Minute)
+		if present, best := d.ServiceTime(); present != slow || best != usual {
+			t.Errorf("the service time is %v and was %v at best, want %v and %v", present, best, slow, usual)
+		}
+	})
+}

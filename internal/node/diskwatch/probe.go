@@ -1,6 +1,7 @@
 package diskwatch
 
 import (
+	"cmp"
 	"encoding/binary"
 	"time"
 
@@ -11,7 +12,7 @@ import (
 const ProbeFile = "PROBE"
 
 // probe writes and syncs the probe file on request, until the Disk is closed. It ignores errors:
-// a disk that returns an error is not hung, and the store reports the errors of its own calls.
+// a disk that returns an error is not hung, and [Disk.Check] learns of the error through the file system.
 func (d *Disk) probe() {
 	var f vfs.File
 	for {
@@ -25,12 +26,20 @@ func (d *Disk) probe() {
 		}
 		if f == nil {
 			var err error
-			if f, err = d.fs.OpenReadWrite(d.fs.PathJoin(d.cfg.Dir, ProbeFile), ""); err != nil {
+			if f, err = d.openProbe(); err != nil {
 				continue
 			}
 		}
-		// The content changes, so that no layer can skip the write.
-		_, _ = f.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(time.Now().UnixNano())), 0)
-		_ = f.SyncData()
+		_ = writeProbe(f)
 	}
+}
+
+func (d *Disk) openProbe() (vfs.File, error) {
+	return d.fs.OpenReadWrite(d.fs.PathJoin(d.cfg.Dir, ProbeFile), "")
+}
+
+func writeProbe(f vfs.File) error {
+	// The content changes, so that no layer can skip the write.
+	_, err := f.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(time.Now().UnixNano())), 0)
+	return cmp.Or(err, f.SyncData())
 }

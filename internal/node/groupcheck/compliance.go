@@ -86,6 +86,12 @@ func CheckStep(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.
 	return checkRemoval(ctx, c, l, next)
 }
 
+// CheckHealing applies the compliance rules to a layout of automatic healing. Healing keeps the tolerances by itself, but
+// its layout can also complete a stage of a change of groups, for example by dropping the last unfinished backend.
+func CheckHealing(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
+	return checkRemoval(ctx, c, l, next)
+}
+
 // checkRemoval applies the compliance rules when a running change removes a group, or lets the replicas shrink
 // their copies to shards. A return to the original groups is exempt, because it is the remedy for a refused step.
 func checkRemoval(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {

@@ -119,7 +119,9 @@ func (c *cluster) change(target, refusal string) *report.GroupPlan {
 }
 
 // advance lets the working backends finish stages until the change ends or has reached the given groups.
-func (c *cluster) advance(until string) error {
+func (c *cluster) advance(until string) error { return c.advanceWith(groupcheck.CheckStep, until) }
+
+func (c *cluster) advanceWith(check func(context.Context, groupcheck.Cluster, *layout.Snapshot, *layout.Layout) error, until string) error {
 	for c.l.Regroup != nil && !slices.Equal(c.l.GroupsOf(""), groups(until)) {
 		i := slices.IndexFunc(c.l.Backends, func(b layout.Backend) bool { return c.l.HasRegroupWork(&b) && c.survey[b.ID].Failure == "" })
 		if i < 0 {
@@ -127,7 +129,7 @@ func (c *cluster) advance(until string) error {
 		}
 		next, err := c.l.EditGroups().FinishRegroupWork(c.l.Backends[i].ID)
 		c.want(err, "")
-		if err := groupcheck.CheckStep(c.t.Context(), c, c.l, next); err != nil {
+		if err := check(c.t.Context(), c, c.l, next); err != nil {
 			return err
 		}
 		c.adopt(next, nil)
@@ -272,6 +274,7 @@ func TestLockDuringChangeStopsNextRemoval(t *testing.T) {
 	c.change("4", "")
 	c.lock()
 	c.want(c.advance(""), "--cancel")
+	c.want(c.advanceWith(groupcheck.CheckHealing, ""), "--cancel")
 	if got := c.l.GroupsOf("vault"); !slices.Equal(got, groups("1234")) {
 		t.Errorf("the change has stopped at groups %v", got)
 	}

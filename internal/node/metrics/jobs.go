@@ -93,6 +93,7 @@ func (c collector) jobs(out chan<- prometheus.Metric) {
 	}
 	all, age, readable := c.jobReader.read(source)
 	jobsReadable.emit(out, number(readable))
+	emitBackups(out, all, time.Now())
 	for i := range all {
 		s := &all[i]
 		jobInfo.emit(out, 1, s.Name, string(s.Kind), s.Bucket, s.Destination)

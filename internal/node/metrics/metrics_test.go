@@ -114,7 +114,7 @@ func TestErasureCoding(t *testing.T) {
 type withS3 struct{ Source }
 
 func (withS3) Jobs(context.Context) ([]job.Status, error) {
-	return []job.Status{{Name: "photos", Health: job.Stuck, Lag: 90 * time.Second}}, nil
+	return []job.Status{{Name: "photos", Health: job.Stuck, Lag: 90 * time.Second}, {Name: "daily", Kind: job.Backup}}, nil
 }
 
 func (withS3) S3Calls() map[S3Call]latency.Counts {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -19,6 +20,7 @@ type Source interface {
 	PingTimes() mesh.PingTimes
 	Txns() report.TxnStatus
 	Comparisons() []report.ComparisonReport
+	Healing() healer.Counts
 	// NameOf returns a node's name in the layout, or its id if it has no name.
 	NameOf(foci.NodeID) string
 	// Unready returns a short reason why the node is not ready, or "" if the node is ready.
@@ -49,6 +51,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.mesh(out)
 	c.txns(out)
 	c.audit(out)
+	c.healing(out)
 	c.jobs(out)
 	if s, ok := c.source.(S3Source); ok {
 		for call, took := range s.S3Calls() {
@@ -71,14 +74,15 @@ type S3Call struct {
 var s3Calls = histogram("s3_seconds", "Latency of S3 requests until the response is written, by S3 operation name and HTTP status code.", "operation", "status")
 
 var (
-	nodeInfo  = gauge("node_info", "Always 1. The labels identify the node.", "id", "name", "role")
-	nodeEpoch = gauge("layout_epoch", "Epoch of the node's layout, or 0 if the node has no layout.")
-	nodeUp    = gauge("node_uptime_seconds", "Time since the node started.")
-	nodeVotes = gauge("node_voting", "1 if the node takes part in quorums. 0 while its clock differs from most other nodes' clocks by more than 60 s.")
-	nodeHung  = gauge("node_dir_hung", "1 while the disk that holds the node's directory is not responding.")
-	nodeBuild = gauge("build_info", "Always 1. The labels give the version of the binary and the protocol versions that it supports.", "version", "protocols")
-	nodeCert  = gauge("certificate_end_seconds", "Expiry time of the node's certificate, as a Unix timestamp. Absent if the node has no certificate.")
-	nodeClock = gauge("node_clock_off_seconds", "Offset of the node's clock from most other nodes' clocks: positive if it is ahead, 0 while the clocks agree.")
+	nodeInfo         = gauge("node_info", "Always 1. The labels identify the node.", "id", "name", "role")
+	nodeEpoch        = gauge("layout_epoch", "Epoch of the node's layout, or 0 if the node has no layout.")
+	nodeUp           = gauge("node_uptime_seconds", "Time since the node started.")
+	nodeVotes        = gauge("node_voting", "1 if the node takes part in quorums. 0 while its clock differs from most other nodes' clocks by more than 60 s.")
+	nodeHung         = gauge("node_dir_hung", "1 while the disk that holds the node's directory is not responding.")
+	nodeBuild        = gauge("build_info", "Always 1. The labels give the version of the binary and the protocol versions that it supports.", "version", "protocols")
+	nodeCert         = gauge("certificate_end_seconds", "Expiry time of the node's certificate, as a Unix timestamp. Absent if the node has no certificate.")
+	nodeCertLifetime = gauge("certificate_lifetime_seconds", "Time from the issue of the node's certificate to its expiry. Absent if the node has no certificate.")
+	nodeClock        = gauge("node_clock_off_seconds", "Offset of the node's clock from most other nodes' clocks: positive if it is ahead, 0 while the clocks agree.")
 
 	chunksFreed   = counter("chunks_freed_total", "Unreferenced chunks that this node's garbage collection has freed in all groups.")
 	tombstoneGone = counter("tombstones_destroyed_total", "Tombstones of deleted objects that this node has purged from all groups.")
@@ -115,6 +119,7 @@ var (
 	backendReadOnly = gauge("backend_read_only", "1 if a backend rejects writes, for example because its disk is full.", "backend", "group")
 	backendNotReady = gauge("backend_not_ready", "1 if a backend is not ready to serve requests.", "backend", "group")
 	backendHung     = gauge("backend_disk_hung", "1 while a backend is out of quorum because its disk does not respond.", "backend", "group")
+	backendService  = gauge("backend_disk_service_seconds", "Median time that a backend's disk needs for one operation, without queueing, in the fastest of the last five minutes. It is 0 for five minutes after a start.", "backend", "group")
 	backendMoving   = gauge("backend_moving", "Rebalance state of a backend: 0 idle, 1 copying a token range that it will take over, 2 owning the range but still out of quorum for it.", "backend", "group")
 	backendMoved    = gauge("backend_moved_objects", "Objects that the backend has copied in the current range transfer. The count resets when the node restarts.", "backend", "group")
 
@@ -131,6 +136,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 	nodeBuild.emit(out, 1, s.Build, s.Protocols.String())
 	if !s.Certificate.IsZero() {
 		nodeCert.emit(out, float64(s.Certificate.Unix()))
+		nodeCertLifetime.emit(out, s.CertificateLifetime.Seconds())
 	}
 	nodeEpoch.emit(out, float64(s.Epoch))
 	nodeUp.emit(out, s.Uptime.Seconds())
@@ -170,6 +176,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 		backendReadOnly.emit(out, number(b.ReadOnly != ""), labels...)
 		backendNotReady.emit(out, number(b.NotReady != ""), labels...)
 		backendHung.emit(out, number(b.Hung), labels...)
+		backendService.emit(out, b.ServiceTime.Seconds(), labels...)
 		state, moved := moveOf(s.Moves, b.ID)
 		backendMoving.emit(out, state, labels...)
 		backendMoved.emit(out, moved, labels...)

@@ -82,6 +82,7 @@ type filling struct {
 	why   atomic.Pointer[string]
 	stuck atomic.Pointer[layout.Move] // stuck is the move for which too few old owners are usable, or nil.
 
+	stageBegan time.Time // stageBegan is the start of the current task.
 	copied     *copied
 	regrouping atomic.Pointer[report.GroupWork] // regrouping is nil unless the backend works on a change of groups.
 }
@@ -180,6 +181,7 @@ func (f *Filler) work(ctx context.Context, w *filling) {
 		if m := l.MoveTo(id); m != nil {
 			if !filled {
 				log.Info("the backend starts taking over token ranges of its group")
+				f.expectSurplus(id)
 			}
 			filled = true
 			f.stage(ctx, w, l, m)

@@ -19,6 +19,14 @@ func (f *Filler) hasNoSurplus(l *layout.Snapshot, id foci.BackendID) bool {
 	return b != nil && slices.Equal(f.dropped[id], l.Left(b))
 }
 
+// expectSurplus makes a backend look for surplus data after its move. A move that ends early leaves copies in ranges
+// whose data the backend had already dropped.
+func (f *Filler) expectSurplus(id foci.BackendID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	delete(f.dropped, id)
+}
+
 // forget drops a backend's objects that other backends own, or retires the backend if it has left
 // the layout. It stops early when the layout changes, because the new layout may give the objects
 // back.

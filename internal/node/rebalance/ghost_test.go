@@ -69,6 +69,29 @@ func TestGhostsBesideUnusedGroup(t *testing.T) {
 	}}), s, to)
 }
 
+// A request to an owner without a link lasts until its timeout, so the search asks such an owner only if the others are too few.
+func TestGhostsDoNotWaitForDeadOwner(t *testing.T) {
+	s := switched(t)
+	for linked := 1; linked <= 2; linked++ {
+		to, other := backend(t, 1), backend(t, 2)
+		testwait.True(t, time.Minute, "the sums are complete", func() bool { return to.Stats().AllSum != "" && other.Stats().AllSum != "" })
+		hasLink := func(n foci.NodeID) bool { return n == s.Nodes[1].ID || n == s.Nodes[2].ID && linked == 2 }
+		unlinked := 0
+		hidesNothing(t, New(Config{Log: slog.New(slog.DiscardHandler), Host: &fakeHost{
+			linked: hasLink, layout: func() *layout.Snapshot { return s },
+			call: func(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, []byte, error) {
+				if !hasLink(s.Backend(q.(wire.Aimed).Aim().Backend).Node) {
+					unlinked++
+				}
+				return answer(other, q)
+			},
+		}}), s, to)
+		if want := 2 - linked; unlinked != want {
+			t.Errorf("with %d linked owners, %d requests went to the other owners, want %d", linked, unlinked, want)
+		}
+	}
+}
+
 // switched is the layout of three nodes with a group each, in which a further backend takes over
 // all that the one of the first group had.
 func switched(t *testing.T) *layout.Snapshot {

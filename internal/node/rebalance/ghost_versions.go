@@ -87,8 +87,9 @@ func (p *puller) baseOf(id foci.ID) (e record.Entry, h record.VersionHeader, err
 // in a newer record than the one that was pulled.
 func (p *puller) eraseIfUnknown(ctx context.Context, owners []ring.Member, s *suspect, id foci.Version) (ghost bool, err error) {
 	unknown := 0
-	for _, o := range owners {
-		if !slices.Contains(s.groups, o.Group) {
+	ordered, linked := linkedFirst(p.cfg.Host, owners)
+	for i, o := range ordered {
+		if !slices.Contains(s.groups, o.Group) || i >= linked && unknown >= rangetransfer.Needed(len(s.groups)) {
 			continue
 		}
 		q := wire.VersionSet{Target: wire.Target{Epoch: p.epoch, Group: o.Group, Backend: o.Backend}, ID: s.id, Only: id, Limit: 1, Scope: wire.ObjectScope(s.name)}

@@ -19,7 +19,8 @@ import (
 // other replicas have deleted, and whose tombstones they have destroyed; see [rangetransfer.IsGhost].
 // deleteGhosts writes a tombstone whose version directly follows the ghost's. That tombstone is later
 // destroyed like any other. The candidates are the objects that differ between this backend and one
-// old owner. Each candidate is checked against all old owners.
+// old owner. Each candidate is checked against all old owners that have a link,
+// and against the others if those are too few.
 func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapshot, m *layout.Move) error {
 	for _, fragment := range l.Fragments(m) {
 		if len(fragment.Owners) == 0 || w.to.Watermarks().Newest(fragment.TokenRanges).IsZero() {
@@ -27,7 +28,8 @@ func (f *Filler) deleteGhosts(ctx context.Context, w *filling, l *layout.Snapsho
 		}
 		for _, set := range l.SourceSets(m.Group, m.Group) {
 			var err error
-			for _, o := range fragment.Owners { // one owner of the set is enough, and some may be gone for good
+			owners, _ := linkedFirst(f.cfg.Host, fragment.Owners)
+			for _, o := range owners { // one owner of the set is enough, and some may be gone for good
 				if !slices.Contains(l.SourceSets(m.Group, o.Group), set) {
 					continue
 				}
@@ -75,6 +77,10 @@ type suspect struct {
 	versioned bool           // the object is versioned, and content is its oldest record
 }
 
+func (s suspect) hasTooFewResponses() bool {
+	return len(s.others) < rangetransfer.Needed(len(s.groups))
+}
+
 // deleteGhostsAmong deletes the ghosts among ids. If too few old owners respond and the operator has accepted
 // data loss, the objects stay, because losing an object is worse than resurrecting one.
 func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owners []ring.Member, ids []foci.ID, accepted bool) error {
@@ -83,12 +89,16 @@ func (p *puller) deleteGhostsAmong(ctx context.Context, l *layout.Snapshot, owne
 		return err
 	}
 	var failed error
-	for _, o := range owners {
+	ordered, linked := linkedFirst(p.cfg.Host, owners)
+	for i, o := range ordered {
+		if i >= linked && !slices.ContainsFunc(suspects, suspect.hasTooFewResponses) {
+			break
+		}
 		failed = cmp.Or(p.askOldest(ctx, o, suspects), failed)
 	}
 	for i := range suspects {
 		s := &suspects[i]
-		few := len(s.others) < rangetransfer.Needed(len(s.groups))
+		few := s.hasTooFewResponses()
 		if few && accepted {
 			continue
 		}

@@ -36,6 +36,7 @@ type task interface {
 func (f *Filler) transfer(ctx context.Context, w *filling, l *layout.Snapshot, at *stage, t task) {
 	f.resume(w, at)
 	began, regrouped := time.Now(), l.Regrouped
+	w.stageBegan = began
 	wanted := func(now *layout.Snapshot) bool { return now.Regrouped == regrouped && t.isCurrent(now) }
 	for ctx.Err() == nil {
 		if now := f.cfg.Host.Layout(); now.Epoch != l.Epoch {
@@ -84,7 +85,7 @@ func (f *Filler) pullStep(ctx context.Context, w *filling, l *layout.Snapshot, a
 func (f *Filler) newPuller(w *filling, l *layout.Snapshot, from ring.Member, ranges []ring.TokenRange) *puller {
 	return &puller{
 		cfg: &f.cfg, to: w.to, group: l.Backend(w.to.ID()).Group, from: from, epoch: l.Epoch, ranges: ranges,
-		count: &w.moved, wait: f.timeoutFor(from),
+		count: &w.moved, wait: f.pullTimeout(l.MoveTo(w.to.ID()), from, time.Since(w.stageBegan)),
 		pace: w.to.Device().NewTask(pace.Restore, nil), // A stage that copies much uses another task.
 	}
 }
@@ -137,10 +138,44 @@ func (f *Filler) timeoutFor(o ring.Member) time.Duration {
 	return requestTimeout
 }
 
+// An old owner that healing has given up and that has no link gets givenUpTimeout during the first hastyFor of a stage.
+// The first retries follow each other within seconds, so unlinkedTimeout would leave no time for the other owners.
+const (
+	givenUpTimeout = 100 * time.Millisecond
+	hastyFor       = 30 * time.Second
+)
+
+// pullTimeout is like timeoutFor, but for a pull, which the machine retries. A move with accepted loss never uses
+// givenUpTimeout, because that move counts an owner as lost after several failures.
+func (f *Filler) pullTimeout(m *layout.Move, o ring.Member, stageAge time.Duration) time.Duration {
+	v := f.cfg.Host.Layout().VacancyOf(o.Backend)
+	isGivenUp := v != nil && v.State == layout.Draining && !f.linked(o)
+	if isGivenUp && m != nil && !m.Accepted && stageAge < hastyFor {
+		return givenUpTimeout
+	}
+	return f.timeoutFor(o)
+}
+
 // linked reports whether the link to an old owner's node is up.
-func (f *Filler) linked(o ring.Member) bool {
-	b := f.cfg.Host.Layout().Backend(o.Backend)
-	return b != nil && f.cfg.Host.Linked(b.Node)
+func (f *Filler) linked(o ring.Member) bool { return isLinked(f.cfg.Host, o) }
+
+func isLinked(h Host, o ring.Member) bool {
+	b := h.Layout().Backend(o.Backend)
+	return b != nil && h.Linked(b.Node)
+}
+
+// linkedFirst reorders old owners, and returns how many of them have a link. A request to any later owner may last until its
+// timeout, so callers ask those owners only if the others do not suffice.
+func linkedFirst(h Host, owners []ring.Member) (ordered []ring.Member, linked int) {
+	var others []ring.Member
+	for _, o := range owners {
+		if isLinked(h, o) {
+			ordered = append(ordered, o)
+		} else {
+			others = append(others, o)
+		}
+	}
+	return append(ordered, others...), len(ordered)
 }
 
 // propose commits the next layout. After a failure it pauses, because another layout may already

@@ -11,7 +11,7 @@
 //
 // [Run] checks several keys at a time, and waits for those goroutines before it returns. A slow request also has a
 // goroutine that probes its node, and is canceled when the request ends. One mutex guards the set of unavailable
-// backends, and is never held during a request.
+// backends, and each key has a mutex for its counts. No mutex is held during a request.
 package bucketcheck
 
 import (
@@ -52,6 +52,9 @@ type Result struct {
 	// Spare is the number of further groups that may fail. In the states Unreadable and NoQuorum it is negative, and gives
 	// the least number of groups that must return.
 	Spare int `json:"spare"`
+	// Lacking is the highest number of groups that have neither a reachable copy nor a reachable shard of one of the
+	// version's records. It can be positive for a healthy version, because a read needs only one copy.
+	Lacking int `json:"lacking"`
 }
 
 // Summary describes a finished check.

@@ -137,7 +137,7 @@ func TestCheckListsAffectedVersions(t *testing.T) {
 
 	f.must(nil, f.Stop(1))
 	all := await("", "[no quorum -1:[replaced small written later] unreadable -1:[appended copy deleted* large multipart replaced*]]", 3)
-	if want := (bucketcheck.Result{Key: "replaced", Version: old, Size: large, State: bucketcheck.Unreadable, Spare: -1}); !slices.Contains(all, want) {
+	if want := (bucketcheck.Result{Key: "replaced", Version: old, Size: large, State: bucketcheck.Unreadable, Spare: -1, Lacking: 3}); !slices.Contains(all, want) {
 		t.Errorf("%+v lacks %+v", all, want)
 	}
 }

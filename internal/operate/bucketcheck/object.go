@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
@@ -32,6 +33,9 @@ type object struct {
 	// responded is the lowest number of groups that have responded about the key's own records.
 	responded int
 	current   versioning.Current // current has the state and, for a versioned object, the ID and the header.
+
+	mu      sync.Mutex
+	lacking int // lacking is Result.Lacking for the version that is being checked. It is guarded by mu.
 }
 
 // checkKey calls emit for the current content of a key, and then for its noncurrent versions.
@@ -70,7 +74,7 @@ func versionID(v *versioning.Version) client.VersionID {
 }
 
 func (o *object) result(id client.VersionID, latest bool, size uint64, spare int) Result {
-	res := Result{Key: o.name.Key, Version: id, Latest: latest, Size: size}
+	res := Result{Key: o.name.Key, Version: id, Latest: latest, Size: size, Lacking: o.lacking}
 	res.State, res.Spare = classify(spare, o.responded, len(o.groups))
 	return res
 }
@@ -168,6 +172,7 @@ func (o *object) checkNoncurrent(ctx context.Context, emit func(Result) error) e
 			if !o.current.IsNoncurrent(v) || v.Entry.Op.IsTombstone() {
 				continue
 			}
+			o.lacking = 0
 			spare, err := o.checkRecord(ctx, &v.Entry, false)
 			if err == nil && spare != deleted {
 				err = emit(o.result(versionID(v), false, v.Entry.Size, spare))
@@ -257,5 +262,19 @@ func (o *object) census(ctx context.Context, id foci.ID, v foci.Version, scope w
 			c.Reports = append(c.Reports, erasure.Report{Group: o.groups[i], Inspected: *reply})
 		}
 	}
+	o.noteLacking(c)
 	return c, err
+}
+
+// noteLacking counts the groups that have neither a copy nor a shard of a record.
+func (o *object) noteLacking(c *erasure.Census) {
+	lacking := len(o.groups)
+	for i := range c.Reports {
+		if r := &c.Reports[i]; r.HasFull() || r.HasShard() {
+			lacking--
+		}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.lacking = max(o.lacking, lacking)
 }

@@ -1,5 +1,5 @@
 // Package doctor diagnoses problems with the route tables and nodes of a cluster and suggests
-// remedies. The caller collects the reports of the nodes and passes them to [Examine],
+// remedies. Package checkup collects the reports of the nodes and passes them to [Examine],
 // [Health] and [Groups], which are pure functions.
 package doctor
 

@@ -40,6 +40,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.masterKeys(n)
 		e.files(n)
 	}
+	e.slowDisks(nodes)
 	e.stuckMoves(nodes, l)
 	e.stuckChange(l.GroupChange)
 	e.retention(nodes)
@@ -101,14 +102,14 @@ func (e *examination) disks(n *client.NodeStatus) {
 		case strings.Contains(b.NotReady, "too few nodes have responded"): // A new directory waits for rollback detection.
 			e.add(Disk, thing, "the backend is not served: "+b.NotReady, "start the other nodes, and make sure that this node can reach them")
 		case b.NotReady != "":
-			e.add(Disk, thing, "the backend is not served: "+b.NotReady,
-				"if the disk is unmounted, mount it and restart the node; if its content is lost or damaged, run foci backend refill "+b.ID.Short()+"; if the disk is dead, "+replaceDisk(n, b))
+			e.add(Disk, thing, "the backend is not served: "+b.NotReady, unservedRemedy(n, b))
 			continue // Single records of this backend cannot be repaired.
 		case b.ReadOnly != "":
 			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, "+freeSpace+"; if the disk is too small or has failed, "+replaceDisk(n, b))
 		case free > 0 && free/(free+used) < minFreeFraction:
 			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), freeSpace+"; if the disk is too small, "+replaceDisk(n, b))
 		}
+		e.failingDisk(thing, n, b)
 		if b.Damaged > 0 {
 			e.add(Disk, thing, fmt.Sprintf("the backend has %d damaged records", b.Damaged), repairDamage)
 		}
@@ -141,8 +142,11 @@ func replaceDisk(n *client.NodeStatus, b *client.BackendReport) string {
 }
 
 func (e *examination) certificate(n *client.NodeStatus, now time.Time) {
-	ends := n.Node.Certificate
-	if ends.IsZero() || ends.Sub(now) > minCertValidity {
+	ends, margin := n.Node.Certificate, minCertValidity
+	if lifetime := n.Node.CertificateLifetime; lifetime > 0 {
+		margin = min(margin, lifetime/6) // Renewal starts when a third of the lifetime remains.
+	}
+	if ends.IsZero() || ends.Sub(now) > margin {
 		return
 	}
 	e.add(Certificate, n.Name, fmt.Sprintf("the node's certificate has not been renewed and expires at %s", ends.Local().Format("2006-01-02 15:04")),

@@ -45,8 +45,11 @@ func TestHealth(t *testing.T) {
 		"index pending": {func(n *client.NodeReport, _ *client.LayoutStatus) {
 			n.Backends[0].IndexMisplaced, n.Backends[0].IndexPending = "level 3", true
 		}, "disk n2 /disk|level 3|once the upgrade is finalized"},
-		"late scrub":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ScrubLate = true }, "disk n2 /disk|the scrub is late|rate under [scrub]"},
-		"certificate":    {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = now.Add(time.Hour) }, "certificate n2|expires|issuing_key"},
+		"late scrub":  {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Backends[0].ScrubLate = true }, "disk n2 /disk|the scrub is late|rate under [scrub]"},
+		"certificate": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = now.Add(time.Hour) }, "certificate n2|expires|issuing_key"},
+		"short-lived": {func(n *client.NodeReport, _ *client.LayoutStatus) {
+			n.Certificate, n.CertificateLifetime = now.Add(time.Hour), 2*time.Hour
+		}, ""},
 		"no certificate": {func(n *client.NodeReport, _ *client.LayoutStatus) { n.Certificate = time.Time{} }, ""},
 		"few files":      {func(n *client.NodeReport, _ *client.LayoutStatus) { n.MaxFiles = 1024 }, "open files n2|its limit is 1024|LimitNOFILE"},
 		"many files":     {func(n *client.NodeReport, _ *client.LayoutStatus) { n.OpenFiles = 19000 }, "open files n2|19000"},

@@ -11,7 +11,9 @@ import (
 // StuckJob is the kind of finding for a mirror or a notification rule that is stuck, or that a restore has left paused.
 const StuckJob Kind = "stuck job"
 
-// Jobs returns the findings for mirrors and notification rules. A reason can quote a key or a destination's
+const noNodeRemedy = "check that the default groups accept writes, and look for the job's name in the logs of the nodes"
+
+// Jobs returns the findings for the cluster's jobs, including its backup schedules. A reason can quote a key or a destination's
 // response, so the reason is escaped.
 func Jobs(all []job.Status) (found []Finding) {
 	for i := range all {
@@ -26,10 +28,13 @@ func Jobs(all []job.Status) (found []Finding) {
 					name + ", and continue with foci mirror resume " + name
 			}
 			remedy += "; or run foci jobs rm " + name
+		case s.Kind == job.Backup:
+			found = append(found, backupFindings(s, time.Now())...)
+			continue
 		case s.Health != job.Stuck:
 			continue
 		case s.Node == "":
-			remedy = "check that the default groups accept writes, and look for the job's name in the logs of the nodes"
+			remedy = noNodeRemedy
 		}
 		found = append(found, Finding{StuckJob, string(s.Kind) + " " + s.Name, display.Text(s.Reason) + "; the lag is " + s.Lag.Round(time.Second).String(), remedy})
 	}
@@ -39,7 +44,7 @@ func Jobs(all []job.Status) (found []Finding) {
 // shellWord quotes a name for a command that an administrator may paste. The owner of a bucket chooses the names of
 // its notification rules.
 func shellWord(name string) string {
-	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./") == "" {
+	if strings.Trim(name, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_./:") == "" {
 		return name
 	}
 	return "'" + strings.ReplaceAll(name, "'", `'\''`) + "'"

@@ -29,12 +29,12 @@ func FindNode(l *client.LayoutStatus, text string) (*client.LayoutNode, error) {
 	return nil, lookupError("node", text, len(found), "run foci layout show to list the nodes, or foci node add to add one")
 }
 
-// FindBackend finds a backend in the layout by a unique prefix of its ID.
+// FindBackend finds a backend in the layout by a unique prefix of its ID. The backend may be vacant.
 func FindBackend(l *client.LayoutStatus, text string) (*client.LayoutBackend, error) {
 	var found []*client.LayoutBackend
-	for i := range l.Backends {
-		if hasIDPrefix(l.Backends[i].ID.String(), text) {
-			found = append(found, &l.Backends[i])
+	for _, b := range l.AllBackends() {
+		if hasIDPrefix(b.ID.String(), text) {
+			found = append(found, &b)
 		}
 	}
 	if len(found) == 1 {
@@ -59,8 +59,8 @@ func lookupError(what, text string, found int, fix string) error {
 
 // BackendName formats a backend as its short ID and the name of its node.
 func BackendName(l *client.LayoutStatus, id foci.BackendID) string {
-	for i := range l.Backends {
-		if b := &l.Backends[i]; b.ID == id {
+	for _, b := range l.AllBackends() {
+		if b.ID == id {
 			return id.Short() + " (" + b.Name + ")"
 		}
 	}

@@ -66,7 +66,7 @@ func DrainNode(l *client.LayoutStatus, node string) (*Request, error) {
 		return nil, err
 	}
 	q := new(Request)
-	for _, b := range l.Backends {
+	for _, b := range l.AllBackends() {
 		if b.Node == n.ID {
 			q.Remove = append(q.Remove, b.ID)
 		}

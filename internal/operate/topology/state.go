@@ -27,6 +27,9 @@ type BackendStatus struct {
 
 // BackendStatusOf returns the state of a backend, given the reports of the nodes.
 func BackendStatusOf(b *client.LayoutBackend, l *client.LayoutStatus, nodes []client.NodeStatus) BackendStatus {
+	if b.Healing == client.BackendVacant {
+		return vacantStatusOf(b, nodes)
+	}
 	s := BackendStatus{LayoutBackend: *b, State: "down"}
 	for _, n := range nodes {
 		if n.ID != b.Node || n.Node == nil {
@@ -42,6 +45,19 @@ func BackendStatusOf(b *client.LayoutBackend, l *client.LayoutStatus, nodes []cl
 	for _, m := range l.Moves {
 		if m.Backend == b.ID && s.State == "up" {
 			s.State = MoveState(&m)
+		}
+	}
+	return s
+}
+
+// vacantStatusOf returns the state of a vacant backend. The result has no report, because the backend stores nothing.
+func vacantStatusOf(b *client.LayoutBackend, nodes []client.NodeStatus) BackendStatus {
+	s := BackendStatus{LayoutBackend: *b, State: client.BackendVacant}
+	for i := range nodes {
+		for j := range nodes[i].Vacant {
+			if r := &nodes[i].Vacant[j]; r.ID == b.ID {
+				s.Dir = cmp.Or(r.Dir, s.Dir)
+			}
 		}
 	}
 	return s

@@ -67,10 +67,14 @@ var table = [Newest + 1]Info{
 	// A backend may copy another backend's log by position, and takeover.json may count such copies that made no progress.
 	// A backend's index may be on another device, which the file index.json names.
 	// The layout may have reservations, which move disks to other groups.
+	// The layout may have a policy for healing, maintenance entries, vacancies, and moves that healing has started.
+	// The cluster may hold alerts, and a node's directory may hold a copy of them.
 	// A coded bucket may have a minimum size, and the log may hold shards of records from 16 KiB on.
 	// A backup may list its omissions, and has a second manifest and checksums that locate a flipped bit in a catalog.
+	// A node may record its disks' mount points. A directory may record its creation epoch, and may be marked as discarded.
+	// The cluster may hold backup schedules, and a backup's manifest may name its schedule.
 	// An index may have detail rows, which serve listings and garbage collection.
-	Autonomy: {"0.6.0", 8, "failback of mirrors, placeholders for damaged records, changes of the default groups beside coded buckets, accepted low redundancy, spreading groups over machines, redundant backup manifests, marks of changed tags, Authorization headers for webhooks, records of ended access, listings from the index, segment summaries, rebuilds in log order, indexes on an SSD and erasure coding of small objects"},
+	Autonomy: {"0.6.0", 8, "failback of mirrors, placeholders for damaged records, changes of the default groups beside coded buckets, accepted low redundancy, spreading groups over machines, redundant backup manifests, marks of changed tags, Authorization headers for webhooks, records of ended access, listings from the index, segment summaries, rebuilds in log order, indexes on an SSD, erasure coding of small objects, automatic healing, scheduled backups, alerts and resumable lifecycle runs"},
 }
 
 // Info describes the level, which must not be above [Newest].

@@ -34,6 +34,9 @@ type NodeReport struct {
 	DirHung     string           `json:"dir_hung,omitempty"`        // DirHung says why the disk of the node's directory is hung, or is empty.
 	ClockOff    time.Duration    `json:"clock_off_ns,omitempty"`    // the node's clock minus its peers' clocks; 0: no known skew
 
+	// CertificateLifetime is the time from the issue of the node's certificate to its expiry. Older releases omit it.
+	CertificateLifetime time.Duration `json:"certificate_lifetime_ns,omitempty"`
+
 	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key. Older releases omit it.
 	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
 
@@ -99,6 +102,11 @@ type BackendReport struct {
 	NotReady string         `json:"not_ready"`      // why the backend refuses requests; empty if it accepts them
 	Hung     bool           `json:"hung,omitempty"` // the disk does not respond; NotReady has the details
 
+	// ServiceTime is the median time that the disk has needed for one operation, without queueing, in the fastest of the last five
+	// minutes. BestServiceTime is the lowest value that the disk has kept for five minutes. Both are 0 for five minutes after a start.
+	ServiceTime     time.Duration `json:"service_time_ns,omitempty"`
+	BestServiceTime time.Duration `json:"best_service_time_ns,omitempty"`
+
 	Damaged    uint64  `json:"damaged"`          // records found to be damaged
 	Scrubbed   int64   `json:"scrubbed_unix_ns"` // when the last scrub of all records ended, in nanoseconds since 1970; 0 if no scrub has finished
 	ScrubPart  float64 `json:"scrub_part"`       // progress of the running scrub, 0 to 1
@@ -156,6 +164,18 @@ type BackendReport struct {
 	IndexMisplaced string `json:"index_misplaced,omitempty"`
 	// IndexPending reports that the configured place needs a higher feature level than the backend had when it was opened.
 	IndexPending bool `json:"index_pending,omitempty"`
+
+	// Disk is the state of a backend that its node cannot serve: "failed", "missing", "empty", "foreign", "damaged", "blank" or
+	// "emptied". NotReady has the details. Disk is empty while the backend is served or being opened.
+	Disk string `json:"disk,omitempty"`
+	// NextBirth is set for a blank or emptied disk. The node creates the backend there once the layout names this disk generation.
+	NextBirth foci.Birth `json:"next_birth,omitzero"`
+	// MountPoint is where the backend's file system was mounted when the node last served the backend. It is empty if unknown.
+	MountPoint string `json:"mount_point,omitempty"`
+	// IOErrors counts the disk's I/O errors since the node started.
+	IOErrors uint64 `json:"io_errors,omitempty"`
+	// Failing says why the disk should be retired, or is empty.
+	Failing string `json:"failing,omitempty"`
 
 	Syncs Latencies `json:"syncs"` // fsync latency of commit batches
 }

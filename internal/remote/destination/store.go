@@ -30,9 +30,7 @@ func NewStore(s *client.Session) *Store { return &Store{s, peer.Of(s.Client()).O
 // OnNode returns the Store of a node, which decrypts secrets with its cluster keys. The keys argument is nil if
 // the cluster has no key.
 func OnNode(s *client.Session, keys *auth.Keys) *Store {
-	return &Store{s, func(_ context.Context, q *wire.OpenSecret) ([]byte, error) {
-		return keys.OpenDestination(time.Now(), q.Destination, q.Binding, q.GatewayKey, q.Sealed)
-	}}
+	return &Store{s, func(_ context.Context, q *wire.OpenSecret) ([]byte, error) { return unsealWith(keys, q) }}
 }
 
 // Opened is a destination with its decrypted secret.
@@ -93,33 +91,15 @@ func (s *Store) All(ctx context.Context) ([]*Destination, error) {
 // Invalid if kinds are given and the destination has another kind, and with NotReady if the nodes lack the cluster
 // key that protects the secret.
 func (s *Store) Open(ctx context.Context, name string, kinds ...Kind) (*Opened, error) {
-	d, err := s.Get(ctx, name)
-	if err == nil && len(kinds) > 0 {
-		err = d.Require(kinds...)
-	}
-	if err == nil {
-		err = d.Validate()
-	}
+	sealed, err := s.Sealed(ctx, name, kinds...)
 	if err != nil {
 		return nil, err
 	}
-	o := &Opened{Destination: *d, store: s}
-	if d.sealed == nil {
-		return o, o.Secret.validate(d.Kind)
+	o, err := sealed.open(func(q *wire.OpenSecret) ([]byte, error) { return s.unseal(ctx, q) })
+	if o != nil {
+		o.store = s
 	}
-	gateway, err := sealing.SealedKey(ctx, s.session, *d.sealed)
-	if err != nil {
-		return nil, err
-	}
-	gateway = gateway[:min(len(gateway), wire.MaxGatewayCopies)]
-	text, err := s.unseal(ctx, &wire.OpenSecret{Destination: name, Binding: d.binding(), GatewayKey: gateway, Sealed: d.sealed.Sealed})
-	if err != nil {
-		return nil, err
-	}
-	if json.Unmarshal(text, (*plainSecret)(&o.Secret)) != nil { // The JSON error is dropped because it might quote the secret.
-		return nil, d.fail(foci.Corrupt, "this version of Foci cannot read the secret", "upgrade Foci")
-	}
-	return o, nil
+	return o, err
 }
 
 // Add creates a destination. It fails with PreconditionFailed if the name is taken.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/peer"
 )
 
@@ -67,14 +68,14 @@ func (s Store) onClockOf(node string, t time.Time) time.Time {
 }
 
 // Drain prepares a failover. It waits until every change that was acknowledged before the call has arrived.
-// It makes a file system mirror run a round, and fails if the job is paused.
+// It makes a periodic job run a round, and fails if the job is paused.
 func (s Store) Drain(ctx context.Context, name string) (Status, error) {
 	began := time.Now()
 	first, err := s.Status(ctx, name)
 	if err == nil {
 		err = refusePaused(&first)
 	}
-	if err == nil && first.Kind == FileSystemMirror {
+	if err == nil && first.Kind.Traits().Periodic {
 		err = s.Compare(ctx, name)
 	}
 	if err != nil {
@@ -82,10 +83,34 @@ func (s Store) Drain(ctx context.Context, name string) (Status, error) {
 	}
 	return s.await(ctx, name, func(status *Status) (bool, error) {
 		// The comparison with the first save guards against a local clock that is far behind.
-		if !status.Through.After(first.State.Saved) && status.Kind != FileSystemMirror {
+		if !status.Through.After(first.State.Saved) && !status.Kind.Traits().Periodic {
 			return false, refusePaused(status)
 		}
 		return s.delivered(status, began)
+	})
+}
+
+// RunRound makes a job with costly rounds begin a round, and waits for the end of that round. It fails if the round fails
+// or the job is paused. It depends on no clock.
+func (s Store) RunRound(ctx context.Context, name string) (Status, error) {
+	asked, err := s.Update(ctx, name, func(j *Job) error {
+		if j.Paused {
+			return &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the job is paused", Fix: "resume it with foci jobs resume"}
+		}
+		j.askCompare()
+		return nil
+	})
+	if err != nil {
+		return Status{}, err
+	}
+	return s.await(ctx, name, func(status *Status) (bool, error) {
+		switch a := status.State.Attempts; {
+		case !status.State.CompareSeen.Before(asked.CompareAsked):
+			return true, nil
+		case a.Failed && !a.Asked.Before(asked.CompareAsked):
+			return false, &foci.Error{Kind: foci.Unreachable, Where: "job " + name, Msg: "the run has failed, and the job will try again: " + display.Text(a.Error)}
+		}
+		return false, refusePaused(status)
 	})
 }
 

@@ -1,11 +1,12 @@
-// Package job stores the definitions and the progress of the jobs that a cluster runs: mirrors and
-// notification rules. Package runner runs the jobs. Every call requires administrator rights.
+// Package job stores the definitions and the progress of the jobs that a cluster runs, such as mirrors and
+// backup schedules. [Kind] lists them. Package runner runs the jobs. Every call requires administrator rights.
 //
 // The reserved bucket [Bucket] holds these objects:
 //
 //	definitions   all definitions, changed by compare-and-set
 //	state/ID      a job's cursor and status, written with the fence of the job's lock
 //	retry/ID      a job's failing keys, written with the same fence
+//	alerts/ID     the findings that alerts have reported, changed by compare-and-set
 //	lock/ID       the lock that a node holds while it runs the job
 //	.sessions/*   the leases of package lock
 //
@@ -16,6 +17,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -40,36 +42,23 @@ const (
 	MaxSpec = 16 << 10 // MaxSpec limits Job.Spec, in bytes.
 )
 
-// Kind selects the code that runs a job.
-type Kind string
-
-// The kinds of jobs. The names are stored.
-const (
-	// Mirror follows the change feed, and compares the whole bucket when the feed is not enough.
-	Mirror Kind = "mirror"
-	// FileSystemMirror runs once per Job.Interval, and uses no feed.
-	FileSystemMirror Kind = "fs-mirror"
-	// Notification follows the change feed, and delivers every change.
-	Notification Kind = "notification"
-)
-
 // Job is the definition of a job.
 type Job struct {
 	// Name is unique in the cluster. [RuleName] returns the name of a notification rule.
 	Name string `json:"name"`
 	Kind Kind   `json:"kind"`
 	// Bucket and Prefix select the source keys. Locks also reports changes of retention and legal holds.
-	// Name, Kind and these three fields never change.
+	// Name, Kind and these three fields never change. The three fields are zero for a job of the whole cluster.
 	Bucket string `json:"bucket"`
 	Prefix string `json:"prefix,omitempty"`
 	Locks  bool   `json:"locks,omitempty"`
-	// Destination is the name of the destination.
+	// Destination is the name of the destination, or empty if the kind needs none.
 	Destination string `json:"destination"`
 	// DestinationCreated tells the destination from a later destination with the same name. See [Job.Bind].
 	DestinationCreated time.Time `json:"destination_created,omitzero"`
 	// Owner is the user who defined the job. Its name is empty for an administrator.
 	Owner Owner `json:"owner,omitzero"`
-	// Interval is the time between two rounds of a FileSystemMirror.
+	// Interval is the time between two rounds of a periodic job.
 	Interval time.Duration `json:"interval_ns,omitempty"`
 	// Spec holds the settings of the job's kind. It must not hold secrets.
 	Spec   json.RawMessage `json:"spec,omitempty"`
@@ -148,8 +137,11 @@ func (j *Job) sameSource(other *Job) bool {
 
 // Validate checks the fields that a caller sets.
 func (j *Job) Validate() error {
-	if err := foci.ValidateBucket(j.Bucket); err != nil {
-		return err
+	t := j.Kind.Traits()
+	if t.Bucket {
+		if err := foci.ValidateBucket(j.Bucket); err != nil {
+			return err
+		}
 	}
 	why := ""
 	switch {
@@ -157,22 +149,26 @@ func (j *Job) Validate() error {
 		return foci.Errorf(foci.Invalid, "%q is not a valid job name: want 1 to %d bytes of printable UTF-8", foci.Clip(j.Name), MaxName)
 	case len(j.Spec) > MaxSpec:
 		return foci.Errorf(foci.TooLarge, "job %s: the settings have %d bytes, the limit is %d", j.Name, len(j.Spec), MaxSpec)
-	case j.Kind != Mirror && j.Kind != FileSystemMirror && j.Kind != Notification:
+	case t == Traits{}:
 		why = "the kind of job is unknown"
 	case j.Kind == Notification && (j.RuleID() == j.Name || j.RuleID() == ""):
 		why = "the name of a notification rule must have the form BUCKET/ID"
 	case j.Kind != Notification && strings.Contains(j.Name, "/"):
-		why = "the name of a mirror must not contain a slash"
+		why = "the name of " + t.Noun + " must not contain a slash"
+	case !t.Bucket && (j.Bucket != "" || j.Prefix != "" || j.Locks):
+		why = t.Noun + " has no source bucket"
 	case rights.IsReserved(j.Bucket):
 		why = "the bucket is reserved for the cluster"
 	case len(j.Prefix) > foci.MaxKeyLen || !utf8.ValidString(j.Prefix):
 		why = "the prefix must be valid UTF-8 and no longer than a key"
-	case j.Destination == "":
+	case t.Destination && j.Destination == "":
 		why = "the job needs a destination"
-	case j.Kind == FileSystemMirror && j.Interval < time.Second:
+	case !t.Destination && j.Destination != "":
+		why = t.Noun + " has no destination"
+	case t.Periodic && j.Interval < time.Second:
 		why = "the interval must be at least one second"
-	case j.Kind != FileSystemMirror && j.Interval != 0:
-		why = "only the mirror of a file system has an interval"
+	case !t.Periodic && j.Interval != 0:
+		why = t.Noun + " follows the change feed and has no interval"
 	case len(j.Spec) > 0 && !json.Valid(j.Spec):
 		why = "the settings are not valid JSON"
 	default:
@@ -213,8 +209,9 @@ func Restored(backedUp []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	jobs = slices.DeleteFunc(jobs, func(j Job) bool { return j.Kind == Lifecycle && !j.Paused }) // A gateway defines it again.
 	for i := range jobs {
-		jobs[i].Paused, jobs[i].Restored, jobs[i].Start.Cursor = true, true, ""
+		jobs[i].Paused, jobs[i].Restored, jobs[i].Start.Cursor = true, jobs[i].Kind != Lifecycle, ""
 		jobs[i].Arrived, jobs[i].Failback.Active, jobs[i].Failback.Complete = time.Time{}, false, false
 	}
 	return json.Marshal(definitions{jobs})

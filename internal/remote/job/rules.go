@@ -106,6 +106,8 @@ func (s Store) DropFailures(ctx context.Context, name string, match func(key str
 	switch {
 	case err != nil:
 		return nil, err
+	case status.Kind.Traits().Periodic && !status.Kind.Traits().Bucket:
+		return nil, &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: status.Kind.Traits().Noun + " has no failing keys", Fix: "run foci jobs show to see why the job fails"}
 	case status.Kind != Notification:
 		return nil, &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "a mirror cannot skip a key, because its next comparison would find the key again", Fix: "remove the cause, or delete the key from the source"}
 	case status.Health != Paused || status.Node != "":

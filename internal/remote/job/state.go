@@ -15,6 +15,8 @@ const (
 	StatePrefix = "state/"
 	RetryPrefix = "retry/"
 	LockPrefix  = "lock/"
+	// AlertsPrefix is the prefix of the reported findings and the undelivered messages of alerts.
+	AlertsPrefix = "alerts/"
 )
 
 // State is a job's saved progress. Only the node that holds the job's lock writes it.
@@ -46,6 +48,8 @@ type State struct {
 	Memo json.RawMessage `json:"memo,omitempty"`
 	// Downtimes lists the periods between the runs of a mirror. It needs feature level 4.
 	Downtimes []Downtime `json:"downtimes,omitempty"`
+	// Attempts is set only in a job with costly rounds.
+	Attempts Attempts `json:"attempts,omitzero"`
 
 	Counts
 	// FailingSince is the time of the first failure of the oldest failing key.
@@ -56,6 +60,19 @@ type State struct {
 	// Progressed is when the job last delivered something or reported progress. Activity is the last report.
 	Progressed time.Time `json:"progressed,omitzero"`
 	Activity   string    `json:"activity,omitempty"`
+}
+
+// Attempts describes the rounds that a job has begun since its last successful round. The runner saves it before each
+// round, so a round that crashes its node counts too. Such a round must not crash one node after the other.
+type Attempts struct {
+	Count int `json:"count"`
+	// Failed reports that the last attempt has ended. At is when that attempt ended, or else when it began.
+	Failed bool      `json:"failed,omitempty"`
+	At     time.Time `json:"at"`
+	// Asked is the latest Job.CompareAsked that the last attempt has seen.
+	Asked time.Time `json:"asked,omitzero"`
+	// Error says why the last finished attempt has failed.
+	Error string `json:"error,omitempty"`
 }
 
 // Counts are a job's figures. The totals omit the last seconds before a node failed.

@@ -61,7 +61,7 @@ type Status struct {
 	State State `json:"-"`
 }
 
-// Source returns the job's bucket and prefix as a path.
+// Source returns the job's bucket and prefix as a path, or "" for a job of the whole cluster.
 func (s *Status) Source() string {
 	if s.Prefix == "" {
 		return s.Bucket

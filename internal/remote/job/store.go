@@ -90,7 +90,7 @@ func (s Store) edit(ctx context.Context, change func(all []Job) ([]Job, error)) 
 			return nil, err
 		}
 		if len(all) > MaxJobs {
-			return nil, &foci.Error{Kind: foci.TooLarge, Msg: "the cluster has too many mirrors and notification rules", Fix: "list them with foci jobs, and remove some"}
+			return nil, &foci.Error{Kind: foci.TooLarge, Msg: "the cluster has too many jobs", Fix: "list them with foci jobs, and remove some"}
 		}
 		slices.SortFunc(all, func(a, b Job) int { return strings.Compare(a.Name, b.Name) })
 		return json.Marshal(definitions{all})
@@ -101,7 +101,7 @@ func (s Store) edit(ctx context.Context, change func(all []Job) ([]Job, error)) 
 	return err
 }
 
-// Create defines a job for an existing bucket, and returns the stored definition. The job covers every
+// Create defines a job, and returns the stored definition. The job's bucket must exist. The job covers every
 // write that begins after Create has returned. Create fails with PreconditionFailed if the name is in use.
 //
 // Unless check is nil, it receives the other jobs, and can refuse the new job atomically.
@@ -123,6 +123,26 @@ func (s Store) Create(ctx context.Context, j Job, check func(others []Job) error
 	return j, err
 }
 
+// AddRestored adds the missing jobs from a result of [Restored]. It returns the names that already belong to other jobs.
+func (s Store) AddRestored(ctx context.Context, restored []byte) (skipped []string, err error) {
+	jobs, err := parseDefinitions(restored)
+	if err != nil {
+		return nil, err
+	}
+	err = s.edit(ctx, func(all []Job) ([]Job, error) {
+		skipped = nil
+		for _, j := range jobs {
+			if i, err := find(all, j.Name); err != nil {
+				all = append(all, j)
+			} else if all[i].ID != j.ID {
+				skipped = append(skipped, j.Name)
+			}
+		}
+		return all, nil
+	})
+	return skipped, err
+}
+
 // prepare validates a new job, and sets the fields that belong to the store.
 func (s Store) prepare(ctx context.Context, j *Job) (err error) {
 	if err := j.Validate(); err != nil {
@@ -137,13 +157,17 @@ func (s Store) prepare(ctx context.Context, j *Job) (err error) {
 // nextStart binds a job to the present bucket, and starts its feed.
 func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	start := Start{Number: j.Start.Number + 1, Time: time.Now().UTC()}
+	t := j.Kind.Traits()
+	if !t.Bucket {
+		return start, s.CheckLevel(ctx, j.Kind)
+	}
 	if _, err := s.Session.StatBucket(ctx, j.Bucket); err != nil { // The reads also refresh an outdated layout.
 		return start, err
 	}
-	if !s.Available() {
-		return start, feature.Recovery.Refuse("a mirror or a notification rule")
+	if err := s.checkLevel(t); err != nil {
+		return start, err
 	}
-	if j.Kind != FileSystemMirror {
+	if !t.Periodic {
 		feed, err := s.Session.Changes(ctx, j.Bucket, j.FeedOptions(""))
 		if err != nil {
 			return start, err
@@ -162,6 +186,24 @@ func (s Store) nextStart(ctx context.Context, j *Job) (Start, error) {
 	}
 }
 
+// Allows reports whether the cluster's feature level allows a kind of job.
+func (s Store) Allows(k Kind) bool { return s.checkLevel(k.Traits()) == nil }
+
+// CheckLevel fails unless the cluster's feature level allows a kind of job.
+func (s Store) CheckLevel(ctx context.Context, kind Kind) error {
+	if _, err := s.List(ctx); err != nil { // The read refreshes an outdated layout.
+		return err
+	}
+	return s.checkLevel(kind.Traits())
+}
+
+func (s Store) checkLevel(t Traits) error {
+	if l := peer.Of(s.Session.Client()).Layout(); l == nil || !l.Allows(t.Level) {
+		return t.Level.Refuse(t.Noun)
+	}
+	return nil
+}
+
 // marker returns the version with which a bucket's marker was written, or zero if the bucket has no marker. It does not
 // use Stat, whose version also changes when a compare-and-set only confirms the marker.
 func (s Store) marker(ctx context.Context, bucket string) (foci.Version, error) {
@@ -175,6 +217,9 @@ func (s Store) marker(ctx context.Context, bucket string) (foci.Version, error) 
 // BucketRemoved reports whether the job's bucket has been removed since the job's start. A bucket with the
 // same name may exist again.
 func (s Store) BucketRemoved(ctx context.Context, j *Job) (bool, error) {
+	if !j.Kind.Traits().Bucket {
+		return false, nil
+	}
 	marker, err := s.marker(ctx, j.Bucket)
 	return err == nil && marker != j.Start.Marker, err
 }
@@ -240,7 +285,7 @@ func (j *Job) askCompare() {
 }
 
 // Compare makes a mirror compare its whole bucket with the destination and retry its failing keys. It makes a
-// notification rule retry its failing keys, and a file system mirror run a round. The request counts as lag
+// notification rule retry its failing keys, and a periodic job run a round. The request counts as lag
 // until the work is done, so [Store.AwaitDelivered] waits for it.
 func (s Store) Compare(ctx context.Context, name string) error {
 	_, err := s.Update(ctx, name, func(j *Job) error { j.askCompare(); return nil })
@@ -271,9 +316,12 @@ func (s Store) Resume(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	d, err := destination.NewStore(s.Session).Get(ctx, old.Destination)
-	if err != nil && foci.KindOf(err) != foci.NotFound { // The job's status reports a missing destination.
-		return err
+	var d *destination.Destination
+	if old.Kind.Traits().Destination {
+		d, err = destination.NewStore(s.Session).Get(ctx, old.Destination)
+		if err != nil && foci.KindOf(err) != foci.NotFound { // The job's status reports a missing destination.
+			return err
+		}
 	}
 	_, err = s.Update(ctx, name, func(j *Job) error {
 		if d != nil && j.Destination == d.Name {

@@ -36,7 +36,7 @@ func (s Store) Sweep(ctx context.Context) error {
 		folder, id, _ := strings.Cut(item.Key, "/")
 		unused := false
 		switch folder + "/" {
-		case StatePrefix, RetryPrefix, LockPrefix:
+		case StatePrefix, RetryPrefix, LockPrefix, AlertsPrefix:
 			unused = !slices.ContainsFunc(jobs, func(j Job) bool { return j.ID == id })
 		case leasePrefix:
 			unused = time.Since(item.Modified) > deadLease

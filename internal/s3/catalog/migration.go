@@ -50,6 +50,11 @@ func (c *Catalog) RequireMigrated(ctx context.Context, scope Scope) error {
 	return nil
 }
 
+// RequireBucketMigrated calls [Catalog.RequireMigrated] for all keys of a bucket.
+func (c *Catalog) RequireBucketMigrated(ctx context.Context, bucket string) error {
+	return c.RequireMigrated(ctx, Scope{Bucket: bucket, Prefix: true})
+}
+
 func (c *Catalog) migrate(ctx context.Context, scope Scope) error {
 	ctx, cancel := context.WithTimeout(ctx, maxMigrationWait)
 	defer cancel()

@@ -1,8 +1,8 @@
 // Package lifecycle applies a bucket's lifecycle rules: it expires current objects, noncurrent
 // versions and delete markers, and aborts abandoned multipart uploads.
 //
-// The types rule and sieve decide what has expired. Bucket.Run deletes it, and Bucket.Preview only
-// reports it.
+// The types rule and sieve decide what has expired. A [Run] deletes the expired data of all buckets, and
+// Bucket.Preview only reports the expired data of one bucket.
 //
 // A run keeps three invariants:
 //
@@ -12,6 +12,6 @@
 //     successor still existed just before. A version that is written during the run stays.
 //  3. The bucket's rules are read again before each removal, because a run can take hours.
 //
-// Claim picks one of all servers to run the rules. The package has no state or locks; Run starts
-// up to 16 goroutines.
+// A run saves its [Progress], so that another process can continue the run. Two concurrent runs are safe.
+// The package has no locks, and a run starts up to 16 goroutines.
 package lifecycle

@@ -2,139 +2,217 @@ package lifecycle
 
 import (
 	"context"
+	"crypto/sha256"
+	"encoding/json"
 	"errors"
-	"reflect"
-	"slices"
+	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3xml"
-	"github.com/foci-store/foci/internal/s3/upload"
 )
 
-// removesAtOnce is how many objects are removed at a time.
-const removesAtOnce = 16
+// Interval is the time between two runs.
+const Interval = 23 * time.Hour
 
-// record is the object that a server writes to claim a run.
-var record = foci.Name{Bucket: reserved.Bucket, Key: reserved.LifecycleRun}
+// maxFailed limits Progress.Failed. Further failures wait for the next run.
+const maxFailed = 32
 
-// Claim reports whether this server should run the rules now. It returns true for at most one
-// server of the cluster in each period of the given length.
-func Claim(ctx context.Context, s *client.Session, now time.Time, every time.Duration) (bool, error) {
-	o := client.PutOptions{IfAbsent: true}
-	info, err := s.Stat(ctx, record)
-	switch {
-	case err == nil:
-		o = client.PutOptions{IfVersion: info.Version}
-	case foci.KindOf(err) != foci.NotFound:
-		return false, err
-	}
-	if err == nil && now.Sub(time.Unix(0, info.Version.Time)) < every {
-		return false, nil
-	}
-	_, err = s.Put(ctx, record, strings.NewReader(""), 0, o)
-	if foci.KindOf(err) == foci.PreconditionFailed {
-		return false, nil
-	}
-	return err == nil, err
+// Position is a point in a run. A run takes the buckets in the order of their names. A step is one action of one rule.
+type Position struct {
+	Bucket string `json:"bucket"`
+	// Rules is a digest of the rules to which Step and After refer. It is empty if the bucket's first step has not begun.
+	Rules string `json:"rules,omitempty"`
+	Step  int    `json:"step,omitempty"`
+	// After is the last key for which the step is complete.
+	After string `json:"after,omitempty"`
 }
 
-// Settings reads the settings of buckets. It is called for each removal, so it should cache.
-type Settings interface {
-	// Rules returns a bucket's lifecycle rules, or nil if it has none.
-	Rules(ctx context.Context, bucket string) ([]s3xml.LifecycleRule, error)
+// Progress is the stored state of a run. The zero value begins a new run.
+type Progress struct {
+	Began time.Time `json:"began,omitzero"`
+	// Next is where the run continues, unless Listed reports that the run has passed the last bucket.
+	Next   Position `json:"next,omitzero"`
+	Listed bool     `json:"listed,omitempty"`
+	// Failed lists the steps that have failed, each with the position at which to try again.
+	Failed []Position `json:"failed,omitempty"`
 }
 
-// Bucket is one run of a bucket's rules.
-type Bucket struct {
-	Name     string
-	Settings Settings
-	Session  *client.Session
-	Now      time.Time // Now is when the run started.
+// Bucket returns the bucket on which the run is working.
+func (p *Progress) Bucket() string {
+	if p.Listed && len(p.Failed) > 0 {
+		return p.Failed[0].Bucket
+	}
+	return p.Next.Bucket
 }
 
-var errWithdrawn = errors.New("the rule was changed or deleted")
+// Catalog gives a run the settings of all buckets.
+type Catalog interface {
+	Settings
+	// RequireBucketMigrated fails if a bucket still has versions in the format of an earlier release.
+	RequireBucketMigrated(ctx context.Context, bucket string) error
+}
 
-// Run applies the rules in order. An error stops only the action in which it occurred; Run returns all
-// errors.
-func (b *Bucket) Run(ctx context.Context, rules []s3xml.LifecycleRule) error {
+// Run applies the rules of all buckets once.
+type Run struct {
+	Catalog Catalog
+	Session *client.Session
+	Log     *slog.Logger
+	// Now is the time at which the rules are evaluated.
+	Now time.Time
+	Progress
+	// Checkpoint is called each time that Progress has advanced, which can be for every key. An error interrupts the run.
+	// Checkpoint may be nil.
+	Checkpoint func() error
+
+	interrupted error // interrupted is the error of Checkpoint.
+}
+
+// HasRules reports whether any bucket has a lifecycle configuration.
+func HasRules(ctx context.Context, s *client.Session) (bool, error) {
+	for _, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Lifecycle, Limit: 1}) {
+		return err == nil, err
+	}
+	return false, nil
+}
+
+// Continue takes the run from its Progress to its end. A step that fails does not stop the other steps. Continue returns the
+// errors of all such steps, and a later call repeats only those steps. So that a lasting failure cannot suspend all other
+// rules, the run starts again once it is older than [Interval].
+func (r *Run) Continue(ctx context.Context) error {
+	if r.Began.IsZero() || r.Listed && r.Now.Sub(r.Began).Abs() >= Interval {
+		r.Progress = Progress{Began: r.Now}
+	}
+	r.interrupted = nil
+	if r.Listed {
+		return r.repeatFailed(ctx)
+	}
+	earlier := len(r.Failed)
 	var errs []error
-	for i := range rules {
-		if !rules[i].Enabled {
+	for item, err := range r.Session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Lifecycle}) {
+		if err != nil {
+			return errors.Join(append(errs, err)...)
+		}
+		bucket := strings.TrimPrefix(item.Key, reserved.Lifecycle)
+		if bucket < r.Next.Bucket {
 			continue
 		}
-		for _, action := range []func(context.Context, rule) error{b.expireCurrent, b.expireVersions, b.abortUploads} {
-			if err := action(ctx, rule{&rules[i], b.Now}); !errors.Is(err, errWithdrawn) {
-				errs = append(errs, err)
-			}
+		if bucket > r.Next.Bucket {
+			r.Next = Position{Bucket: bucket}
 		}
+		errs = append(errs, r.runBucket(ctx, &r.Next, true))
+		if err := r.checkpoint(ctx); err != nil {
+			return err
+		}
+	}
+	r.Next, r.Listed = Position{}, true
+	if err := errors.Join(errs...); err != nil || earlier == 0 {
+		return err
+	}
+	return r.repeatFailed(ctx)
+}
+
+// repeatFailed tries each failed step once more.
+func (r *Run) repeatFailed(ctx context.Context) error {
+	var errs []error
+	for range len(r.Failed) {
+		at := r.Failed[0] // The step stays in the list while it runs, so that an interrupted run does not lose the step.
+		errs = append(errs, r.runBucket(ctx, &at, at.Rules == ""))
+		if err := r.interruption(ctx); err != nil {
+			return err
+		}
+		r.Failed = r.Failed[1:]
 	}
 	return errors.Join(errs...)
 }
 
-// inForce fails with errWithdrawn if the bucket does not have the rule anymore.
-func (b *Bucket) inForce(ctx context.Context, r rule) error {
-	rules, err := b.Settings.Rules(ctx, b.Name)
-	if err == nil && !slices.ContainsFunc(rules, func(other s3xml.LifecycleRule) bool {
-		return other.ID == r.ID && reflect.DeepEqual(&other, r.LifecycleRule)
-	}) {
-		return errWithdrawn
+// runBucket runs the step at a position, and the bucket's later steps if toEnd is set. It advances the position. If the
+// bucket's rules have changed since the position was saved, runBucket runs all steps.
+func (r *Run) runBucket(ctx context.Context, at *Position, toEnd bool) error {
+	rules, err := r.Catalog.Rules(ctx, at.Bucket)
+	if err == nil {
+		err = r.Catalog.RequireBucketMigrated(ctx, at.Bucket)
 	}
-	return err
-}
-
-// expireCurrent applies Expiration by days or by date.
-func (b *Bucket) expireCurrent(ctx context.Context, r rule) error {
-	if !r.expiresObjects() {
-		return nil
+	if err != nil && toEnd {
+		return r.fail(ctx, Position{Bucket: at.Bucket}, err)
+	} else if err != nil {
+		return r.fail(ctx, *at, err)
 	}
-	eg, ctx := errgroup.WithContext(ctx)
-	eg.SetLimit(removesAtOnce)
-	for item, err := range b.Session.List(ctx, b.Name, client.ListOptions{Prefix: r.Filter.Prefix, Meta: true}) {
-		if err != nil {
-			eg.Go(func() error { return err })
+	if digest := digestOf(rules); at.Rules != digest || at.Step < 0 {
+		*at, toEnd = Position{Bucket: at.Bucket, Rules: digest}, true
+		r.warnOfInvalid(at.Bucket, rules)
+	}
+	var errs []error
+	for at.Step < len(rules)*len(actions) {
+		if err := r.runStep(ctx, at, &rules[at.Step/len(actions)]); err != nil {
+			errs = append(errs, r.fail(ctx, *at, err))
+		}
+		if r.interruption(ctx) != nil || !toEnd {
 			break
 		}
-		if info := objmeta.ItemInfo(b.Name, &item); !item.Removed && r.expired(&info) {
-			eg.Go(func() error { return b.removeCurrent(ctx, r, &info) })
-		}
+		at.Step, at.After = at.Step+1, ""
 	}
-	return eg.Wait()
+	return errors.Join(errs...)
 }
 
-// removeCurrent removes an object unless it has changed since it was listed.
-func (b *Bucket) removeCurrent(ctx context.Context, r rule, info *client.Info) error {
-	if err := b.inForce(ctx, r); err != nil {
-		return err
+func (r *Run) runStep(ctx context.Context, at *Position, of *s3xml.LifecycleRule) error {
+	if !of.Enabled {
+		return nil
 	}
-	_, err := b.Session.Delete(ctx, info.Name, client.Condition{IfVersion: info.Version})
-	if foci.KindOf(err) == foci.PreconditionFailed {
+	b := &Bucket{Name: at.Bucket, Settings: r.Catalog, Session: r.Session, Now: r.Now}
+	err := actions[at.Step%len(actions)](b, ctx, rule{of, r.Now}, cursor{after: at.After, reached: func(key string) error {
+		at.After = key
+		return r.checkpoint(ctx)
+	}})
+	if errors.Is(err, errWithdrawn) {
 		return nil
 	}
 	return err
 }
 
-// abortUploads applies AbortIncompleteMultipartUpload. A rule with this action filters only by prefix.
-func (b *Bucket) abortUploads(ctx context.Context, r rule) error {
-	if r.AbortDays == 0 {
-		return nil
+// fail records a failed step, unless the step was only interrupted. It adds the bucket's name to the error.
+func (r *Run) fail(ctx context.Context, at Position, err error) error {
+	limit := maxFailed
+	if r.Listed {
+		limit++ // The first entry is the step that is being repeated.
 	}
-	store := upload.Store{Session: b.Session}
-	for u, err := range store.Open(ctx, b.Name, r.Filter.Prefix, "", "") {
-		if err == nil && r.due(u.Began, r.AbortDays) {
-			if err = b.inForce(ctx, r); err == nil {
-				err = store.Abort(ctx, u)
-			}
-		}
-		if err != nil {
-			return err
+	if r.interruption(ctx) == nil && len(r.Failed) < limit {
+		r.Failed = append(r.Failed, at)
+	}
+	return fmt.Errorf("lifecycle rules of bucket %s: %w", at.Bucket, err)
+}
+
+func (r *Run) checkpoint(ctx context.Context) error {
+	if r.interruption(ctx) == nil && r.Checkpoint != nil {
+		r.interrupted = r.Checkpoint()
+	}
+	return r.interruption(ctx)
+}
+
+// interruption returns the reason for which the run must stop, or nil.
+func (r *Run) interruption(ctx context.Context) error {
+	if r.interrupted != nil {
+		return r.interrupted
+	}
+	return ctx.Err()
+}
+
+func (r *Run) warnOfInvalid(bucket string, rules []s3xml.LifecycleRule) {
+	for i := range rules {
+		if rule := &rules[i]; rule.Problem != nil {
+			r.Log.Warn("a stored lifecycle rule is invalid and is narrowed or skipped; correct the configuration and upload it again",
+				"bucket", bucket, "rule", i+1, "id", rule.ID, "skipped", !rule.Enabled, "err", rule.Problem)
 		}
 	}
-	return nil
+}
+
+// digestOf identifies a list of rules. If another release encodes the rules differently, the only effect is that the
+// bucket's steps are repeated.
+func digestOf(rules []s3xml.LifecycleRule) string {
+	text, _ := json.Marshal(rules) // A rule has only values that JSON can encode.
+	sum := sha256.Sum256(text)
+	return fmt.Sprintf("%x", sum[:12])
 }

@@ -60,7 +60,7 @@ func (b *batch) take() (oldest []expiry, more bool) {
 }
 
 // expireVersions applies NoncurrentVersionExpiration, and removes expired delete markers.
-func (b *Bucket) expireVersions(ctx context.Context, r rule) error {
+func (b *Bucket) expireVersions(ctx context.Context, r rule, at cursor) error {
 	if !r.expiresVersions() {
 		return nil
 	}
@@ -70,9 +70,12 @@ func (b *Bucket) expireVersions(ctx context.Context, r rule) error {
 	expired := &batch{limit: maxBatch}
 	s := &sieve{rule: r, drop: expired.add, keep: func(*client.ObjectVersion) {}}
 	n := foci.Name{Bucket: b.Name}
-	for v, err := range b.Session.ListVersions(ctx, b.Name, client.ListVersionsOptions{Prefix: r.Filter.Prefix}) {
+	for v, err := range b.Session.ListVersions(ctx, b.Name, client.ListVersionsOptions{Prefix: r.Filter.Prefix, AfterKey: at.after}) {
 		if err == nil && v.Key != n.Key {
 			err = b.finishKey(ctx, n, s, expired)
+			if err == nil && n.Key != "" {
+				err = at.reached(n.Key)
+			}
 			n.Key = v.Key
 		}
 		if err != nil {

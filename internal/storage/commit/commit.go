@@ -273,7 +273,7 @@ func (c *committer) writeError(err error) error {
 	if segment.IsSyncError(err) {
 		return c.health.Stop(&foci.Error{
 			Kind: foci.ReadOnly, Op: "commit", Where: c.opts.Dir, Msg: "writes are rejected", Err: err,
-			Fix: "check the disk and restart the node; if it happens again, replace the disk",
+			Fix: "check the disk; if writes do not resume when the disk works, restart the node",
 		})
 	}
 	e := &foci.Error{

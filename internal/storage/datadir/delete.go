@@ -37,6 +37,14 @@ func Empty(fs vfs.FS, dir string, id foci.BackendID) error {
 }
 
 func removeBackend(fs vfs.FS, dir string) error {
+	if err := removeData(fs, dir); err != nil {
+		return err
+	}
+	return errors.Join(fs.Remove(fs.PathJoin(dir, IdentityFile)), fs.Remove(fs.PathJoin(dir, lockFile)), vfs.SyncDir(fs, dir))
+}
+
+// removeData durably deletes a backend's files, apart from its identity and its lock.
+func removeData(fs vfs.FS, dir string) error {
 	names, err := fs.List(dir)
 	if err != nil {
 		return err
@@ -49,10 +57,7 @@ func removeBackend(fs vfs.FS, dir string) error {
 			return err
 		}
 	}
-	if err := vfs.SyncDir(fs, dir); err != nil {
-		return err
-	}
-	return errors.Join(fs.Remove(fs.PathJoin(dir, IdentityFile)), fs.Remove(fs.PathJoin(dir, lockFile)), vfs.SyncDir(fs, dir))
+	return vfs.SyncDir(fs, dir)
 }
 
 // Delete is like [Empty], and then removes the directory unless it holds other files.

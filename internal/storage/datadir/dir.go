@@ -19,6 +19,7 @@ type Config struct {
 	ID      foci.BackendID // ID is the expected backend. Zero accepts any backend.
 	Now     func() int64
 	Logger  *slog.Logger
+	Origin  Origin
 
 	// RetentionSet reports that a retention is configured; see [Dir.KeepsHistory].
 	RetentionSet bool

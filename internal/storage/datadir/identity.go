@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -29,6 +30,7 @@ const (
 	encryptedFormat   = 5 // dirFormat with Encrypted set, and possibly the fields of earlier formats
 	shardsFormat      = 6 // dirFormat with Shards set, and possibly the fields of earlier formats
 	placeholderFormat = 7 // dirFormat with Placeholders set, and possibly the fields of earlier formats
+	discardedFormat   = 8 // only Backend and Discarded are set
 	maxIdentityBytes  = 4 << 10
 )
 
@@ -52,6 +54,10 @@ type identity struct {
 	Shards bool `json:"shards,omitempty"`
 	// Placeholders reports that the log may hold placeholders for damaged records. It is never cleared.
 	Placeholders bool `json:"placeholders,omitempty"`
+	// Created is [Origin.Epoch].
+	Created foci.Epoch `json:"created,omitempty"`
+	// Discarded reports that the directory's data must not be used; see [Discard].
+	Discarded bool `json:"discarded,omitempty"`
 }
 
 // Lock creates the directory if needed and locks it against other processes.
@@ -107,6 +113,10 @@ func identify(o *Config) (identity, error) {
 		}
 	}
 	switch {
+	case have.Discarded && have.Backend == o.ID && !o.Origin.Birth.IsZero():
+		return createBackend(o, path)
+	case have.Discarded:
+		return refuse("the data of backend " + have.Backend.String() + " was deleted from the directory")
 	case have.Format < 1 || have.Format > have.withKeepHistory(have.KeepHistory).Format:
 		return refuse("the directory has a format that this version of Foci does not support")
 	case have.Cluster != o.Cluster:
@@ -139,7 +149,7 @@ func createBackend(o *Config, path string) (identity, error) {
 	if err != nil {
 		return identity{}, err
 	}
-	id := identity{Format: dirFormat, Backend: o.ID, Cluster: o.Cluster, Birth: birth, New: true}
+	id := identity{Format: dirFormat, Backend: o.ID, Cluster: o.Cluster, Birth: cmp.Or(o.Origin.Birth, birth), New: true, Created: o.Origin.Epoch}
 	if id.Backend.IsZero() {
 		if id.Backend, err = foci.NewUUID(rand.Reader); err != nil {
 			return identity{}, err
@@ -182,11 +192,8 @@ func (id identity) write(fs vfs.FS, path string) error {
 
 // Held returns the id of the backend in dir, or zero if the id cannot be read.
 func Held(fsys vfs.FS, dir string) foci.BackendID {
-	var id identity
-	if b, err := vfs.ReadFile(fsys, fsys.PathJoin(dir, IdentityFile), maxIdentityBytes); err != nil || json.Unmarshal(b, &id) != nil {
-		return foci.BackendID{}
-	}
-	return id.Backend
+	label, _ := ReadLabel(fsys, dir)
+	return label.Backend
 }
 
 // Exists reports whether dir contains a backend.

@@ -19,8 +19,14 @@ import (
 // FileName is the name of the file in a backend's directory that stores the scrub position.
 const FileName = "scrub"
 
-// DefaultDelay is the time between a backend's start and its first scrub step.
-const DefaultDelay = time.Minute
+// DelayFor returns the time between a backend's start and its first scrub step: a minute, or the scrub period if that
+// is shorter.
+func DelayFor(every time.Duration) time.Duration {
+	if every > 0 {
+		return min(every, time.Minute)
+	}
+	return time.Minute
+}
 
 // Config configures the Scrubber of one backend.
 type Config struct {

@@ -286,26 +286,9 @@ func isInitialFile(name string) bool {
 // RemoveUnused removes the files left by an interrupted creation of a backend. If the log has
 // records, it fails with Corrupt and removes nothing.
 func RemoveUnused(fs vfs.FS, dir string) error {
-	names, err := fs.List(dir)
+	unused, err := ListUnused(fs, dir)
 	if err != nil {
 		return err
-	}
-	var unused []string
-	for _, name := range names {
-		path := fs.PathJoin(dir, name)
-		switch number := parseName(name); {
-		case number != 0:
-			info, err := fs.Stat(path)
-			if err != nil {
-				return err
-			}
-			if info.Size() > HeaderSize || number != 1 {
-				return corrupt("%s holds records", name)
-			}
-		case !strings.HasSuffix(name, tmpSuffix) && !isInitialFile(name):
-			continue
-		}
-		unused = append(unused, path)
 	}
 	for _, path := range unused {
 		if err := fs.Remove(path); err != nil {
@@ -313,4 +296,29 @@ func RemoveUnused(fs vfs.FS, dir string) error {
 		}
 	}
 	return nil
+}
+
+// ListUnused returns the paths that [RemoveUnused] would remove, and fails in the same way.
+func ListUnused(fs vfs.FS, dir string) (unused []string, err error) {
+	names, err := fs.List(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		path := fs.PathJoin(dir, name)
+		switch number := parseName(name); {
+		case number != 0:
+			info, err := fs.Stat(path)
+			if err != nil {
+				return nil, err
+			}
+			if info.Size() > HeaderSize || number != 1 {
+				return nil, corrupt("%s holds records", name)
+			}
+		case !strings.HasSuffix(name, tmpSuffix) && !isInitialFile(name):
+			continue
+		}
+		unused = append(unused, path)
+	}
+	return unused, nil
 }

@@ -21,6 +21,7 @@ type File struct {
 	hasCopiedHeader bool
 
 	shortenedTo *atomic.Uint32 // shortenedTo points to Reading.end if the file belongs to a Reading.
+	onDamage    func(uint64)   // onDamage is the function given to [Files.Notifying], or nil.
 }
 
 // OpenFile opens a segment and checks its header. It fails with Corrupt if the header is damaged, and the
@@ -200,5 +201,12 @@ func (s *File) damaged(offset uint32, what string) error {
 	if s.isCutOff(offset) {
 		return corrupt("%w: offset %d of segment %d", ErrRemoved, offset, s.header.Number)
 	}
+	s.noteDamage()
 	return corrupt("record at %d of segment %d: %w: %s", offset, s.header.Number, errDamaged, what)
+}
+
+func (s *File) noteDamage() {
+	if s.onDamage != nil {
+		s.onDamage(s.header.Number)
+	}
 }

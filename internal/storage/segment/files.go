@@ -17,6 +17,8 @@ type Files struct {
 
 	backend foci.BackendID // backend is zero if the owner of the segments is not checked.
 
+	onDamage func(segment uint64) // onDamage may be nil.
+
 	mu     sync.Mutex // guards the fields below
 	closed bool
 	tick   uint64
@@ -52,6 +54,13 @@ func (c *Files) OwnedBy(backend foci.BackendID) *Files {
 	return c
 }
 
+// Notifying makes c call onDamage with a segment's number whenever a read finds wrong bytes there, and returns c. A
+// placeholder is an intact record. Call Notifying before c is shared.
+func (c *Files) Notifying(onDamage func(segment uint64)) *Files {
+	c.onDamage = onDamage
+	return c
+}
+
 // Acquire opens a segment for reading, unless it is already open. It fails with Corrupt if the file
 // is missing. If the segment has been removed, the error also matches [ErrRemoved].
 func (c *Files) Acquire(number uint64) (*Reading, error) {
@@ -64,7 +73,7 @@ func (c *Files) Acquire(number uint64) (*Reading, error) {
 			r.err = foci.Errorf(foci.Corrupt, "open segment %d: %w", number, r.err)
 			return
 		}
-		r.shortenedTo = &r.end
+		r.shortenedTo, r.onDamage = &r.end, c.onDamage
 	})
 	if r.err != nil {
 		c.forget(number, r)

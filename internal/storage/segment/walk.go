@@ -107,6 +107,7 @@ func (w *walker) all(fn func(h *Head, loc Loc) error, onDamage func(from, to uin
 		if onDamage == nil {
 			return w.file.damaged(w.at, "the record does not match its checksum")
 		}
+		w.file.noteDamage()
 		from := w.at
 		if !w.search(from + 1) {
 			w.at = w.end

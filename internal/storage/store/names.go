@@ -61,9 +61,6 @@ func SetAside(fsys vfs.FS, dir string, now time.Time) (string, error) {
 	return datadir.SetAside(fsys, dir, now)
 }
 
-// IsSetAside calls [datadir.IsSetAside].
-func IsSetAside(name string) bool { return datadir.IsSetAside(name) }
-
 // The values of [Need], in ascending order.
 const (
 	NeedAbsent     = reads.Absent

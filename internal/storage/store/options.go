@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/storage/atrest"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
@@ -56,6 +57,11 @@ type Options struct {
 
 	// Damaged, if not nil, is called when a read has found a damaged record that was not known. It must not block.
 	Damaged func()
+	// WrongBytes, if not nil, is called whenever a read finds that the disk has changed a segment's bytes. It must not block.
+	WrongBytes func(segment uint64)
+
+	// Origin applies if Open has to create the backend.
+	Origin datadir.Origin
 
 	// HoldHeads, if not nil, reports whether compaction must keep each expired head of a large object
 	// until [Garbage.Release]. It must not block.
@@ -84,7 +90,7 @@ type Options struct {
 
 	retentionSet bool // HistoryVersions or HistoryAge was given; see [datadir.Dir.KeepsHistory]
 
-	scrubDelay    time.Duration // delay before scrubbing resumes after startup; 0: a minute
+	scrubDelay    time.Duration // delay before scrubbing resumes after startup; 0: see scrubber.DelayFor
 	scrubSuspects int           // records that one extra index scan of a scrub checks; 0: [scrubber.DefaultSuspects]
 	spaceRetry    time.Duration // retry interval of index writes on a full disk; 0: 100 ms
 }
@@ -125,7 +131,7 @@ func (o *Options) fill() error {
 		return foci.Errorf(foci.Invalid, "backend: ScrubRate is %d, want 0 to %d bytes a second", o.ScrubRate, 1<<40)
 	}
 	if o.scrubDelay == 0 {
-		o.scrubDelay = scrubber.DefaultDelay
+		o.scrubDelay = scrubber.DelayFor(o.ScrubEvery)
 	}
 	if o.spaceRetry == 0 {
 		o.spaceRetry = 100 * time.Millisecond

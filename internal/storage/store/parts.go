@@ -29,7 +29,7 @@ func (b *Backend) openParts() (err error) {
 	o := &b.opts
 	b.dir, err = datadir.Open(datadir.Config{
 		FS: o.FS, Dir: o.Dir, Cluster: o.Cluster, ID: o.ID, Now: o.Now, Logger: o.Logger, RetentionSet: o.retentionSet,
-		WriteRefusal: b.identityRefusal,
+		WriteRefusal: b.identityRefusal, Origin: o.Origin,
 	})
 	if err != nil {
 		return err
@@ -45,7 +45,7 @@ func (b *Backend) openParts() (err error) {
 	b.disk = space.New(o.FS, o.Dir, o.ReserveBytes, o.MaxBatchBytes)
 	b.destroyed = destroyed.NewList(o.FS, o.Dir)
 	b.codec = atrest.New(o.Keys)
-	b.reader = reader.New(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments).OwnedBy(b.id))
+	b.reader = reader.New(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments).OwnedBy(b.id).Notifying(o.WrongBytes))
 	b.health = health.New(o.Dir, b.reader, b.log, b.closing)
 	b.history = history.NewPolicy(history.Config{
 		Default: compaction.Retention{Versions: o.HistoryVersions, Age: max(o.HistoryAge, 0)},

@@ -135,7 +135,7 @@ func (s *stage) flush() error {
 		switch {
 		case err == unix.EINTR:
 		case err != nil:
-			return os.NewSyscallError("pwrite", err)
+			return noteOn(s.file, os.NewSyscallError("pwrite", err))
 		case n == 0:
 			return io.ErrShortWrite
 		default:

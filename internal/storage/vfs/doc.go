@@ -7,8 +7,9 @@
 //   - [Fork], a view of a directory whose changes stay in memory.
 //   - [Direct], which appends without using the page cache.
 //   - [Observe], which reports every call so that a hung disk can be detected.
+//   - [Pin], which keeps writes out of the mount point of an unmounted disk.
 //
 // The package starts no goroutines. A Waiting read-locks space.gate during each change, and may
-// take space.mu while it holds the gate. Fork.mu and Crashable.mu are never held together with
-// another lock.
+// take space.mu while it holds the gate. Fork.mu, Crashable.mu, Pin.mu and lockedAnchors are never held
+// together with another lock. A pinned file read-locks its own mutex during each call.
 package vfs

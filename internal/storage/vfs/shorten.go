@@ -3,7 +3,6 @@ package vfs
 import (
 	"errors"
 	"io"
-	"os"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
@@ -24,7 +23,7 @@ func Shorten(fs FS, name string, n int64) (err error) {
 		})
 	}
 	call := beginOn(f, diskhealth.Write)
-	err = os.Truncate(name, n)
+	err = truncate(f, name, n)
 	if call.end(); err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func writeSome(f File, parts [][]byte) (int, error) {
 	for {
 		n, err := unix.Writev(int(fd), parts[:min(len(parts), maxParts)])
 		if err != unix.EINTR {
-			return max(n, 0), os.NewSyscallError("writev", err)
+			return max(n, 0), noteOn(f, os.NewSyscallError("writev", err))
 		}
 	}
 }

@@ -26,7 +26,7 @@ var clockReaders = map[string]bool{
 
 // composed maps a state machine to the other state machines that it may import.
 var composed = map[string][]string{
-	"internal/core/operation":     {"internal/core/coded", "internal/core/quorum", "internal/core/txn"},
+	"internal/core/operation":     {"internal/core/coded", "internal/core/path", "internal/core/quorum", "internal/core/txn"},
 	"internal/core/coded":         {"internal/core/erasure", "internal/core/quorum"},
 	"internal/core/feed":          {"internal/core/quorum", "internal/core/versionset"},
 	"internal/core/mount":         {"internal/core/schedule"},

@@ -241,6 +241,9 @@ func (c *client) ended() {
 		if c.regroups { // the operations must last for several changes
 			pause *= 3
 		}
+		if c.healing != nil && !c.codes { // the operations must last for several rebuilds
+			pause *= 3
+		}
 		if c.codes { // the background work makes up most of a coded run
 			pause *= 4
 		}

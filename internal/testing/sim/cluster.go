@@ -41,6 +41,7 @@ type cluster struct {
 	history            []check.Op
 	destroyedUpTo      map[foci.ID]foci.Version // newest version that was destroyed with a tombstone
 	destroyedTombstone map[foci.ID]foci.Version // newest tombstone that was destroyed
+	destroyedUnder     map[foci.ID]foci.Epoch   // destroyedUnder holds the epoch since which the owners that destroyed that tombstone had the range.
 	faultsEnded        bool                     // faults have ended
 	keepersDownUntil   time.Duration            // the layout keepers accept no change before this time
 	busyRate           float64                  // share of requests that a node refuses
@@ -56,7 +57,8 @@ type cluster struct {
 	uploads        uploadState
 	regrouping     regroupState
 	coding         codeState
-	following      *mirror // following is nil in a run without a mirror.
+	following      *mirror     // following is nil in a run without a mirror.
+	healing        *healingRun // healing is nil in a run without automatic healing.
 	startedVoids   []startedVoid
 	states         map[string]content // content of each key, as last seen by a client
 	tokens         uint64             // number of fencing tokens granted
@@ -73,7 +75,8 @@ func (c *cluster) failCompletion(format string, args ...any) {
 
 const (
 	maxGroups = 7
-	spares    = 2 // extra nodes that layout changes can move data to
+	spares    = 2  // extra nodes that layout changes can move data to
+	maxNodes  = 15 // limit for a run with healing
 	callers   = 4
 )
 
@@ -86,7 +89,8 @@ func drawGroups(seed uint64) int {
 func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)).IntN(16) == 0 }
 
 func newCluster(seed uint64, v Mutant) *cluster {
-	world, refills := engine.New(seed, 0x666f6369), seed >= Refills
+	world, refills := engine.New(seed, 0x666f6369), seed%Heals >= Refills
+	heals := seed >= Heals
 	forwards, feeds := seed%Feeds >= Forwards, seed%Refills >= Feeds
 	regroups := seed%Forwards >= Regroups || seed%Regroups >= Codes
 	seed %= Regroups
@@ -95,6 +99,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		mutant: v, groups: drawGroups(seed), epoch: 1, clockRand: newClockRand(seed), ambush: newAmbush(seed, regroups),
 		destroyedUpTo:      map[foci.ID]foci.Version{},
 		destroyedTombstone: map[foci.ID]foci.Version{},
+		destroyedUnder:     map[foci.ID]foci.Epoch{},
 		states:             map[string]content{},
 		versions:           newVersionState(),
 		uploads:            uploadState{heads: map[foci.Version]*record.Record{}, freedAt: map[string]time.Duration{}},
@@ -102,6 +107,10 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	}
 	if feeds {
 		c.following = newMirror()
+	}
+	if heals { // These runs need the same rules as changes of groups, such as a new start of a move whose sources change.
+		c.healing = &healingRun{cluster: c, changesGroups: regroups && !c.codes}
+		c.regroups, c.ambush = true, nil
 	}
 	c.coding.resizes = c.codes && seed%Swaps >= MinSizes
 	first := c.firstLayout()
@@ -116,17 +125,7 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	c.drawTables()
 	c.uploads.inParts = seed%4 == 2
 	c.mesh = simmesh.New(c.Network, c.drawLinks(seed))
-	for i := range c.groups + spares {
-		at := engine.Endpoint(i)
-		c.nodes = append(c.nodes, &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(v), flights: &claims.Flights{}})
-		c.nodes[i].conversions, c.nodes[i].pulledStubs = map[recordKey]*queued{}, map[recordKey]bool{}
-		c.nodes[i].disk.epoch, c.nodes[i].disk.logged = 1, 1
-		for tokenRange := range ranges {
-			if c.nodes[i].inSync[tokenRange] = i < c.groups; i < c.groups {
-				first.owners[tokenRange][i+1] = at
-			}
-		}
-	}
+	c.addNodes(first)
 	for _, n := range c.nodes {
 		n.clock = c.skew()
 		n.resetForwarder()
@@ -143,6 +142,27 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	return c
 }
 
+// addNodes creates the nodes of the first layout.
+func (c *cluster) addNodes(first *layout) {
+	count := c.groups + spares
+	if c.healing != nil {
+		count = len(c.healing.drives)
+	}
+	for at := range engine.Endpoint(count) {
+		n := &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(c.mutant), flights: &claims.Flights{}}
+		n.conversions, n.pulledStubs = map[recordKey]*queued{}, map[recordKey]bool{}
+		n.disk.epoch, n.disk.logged = 1, 1
+		for tokenRange := range ranges {
+			n.inSync[tokenRange] = first.groupOf(at, tokenRange) != 0
+		}
+		if c.healing != nil {
+			n.drive = c.healing.drives[at]
+			n.drive.node = n
+		}
+		c.nodes = append(c.nodes, n)
+	}
+}
+
 // drawRates picks how often messages, requests and fsyncs fail or are slow.
 func (c *cluster) drawRates() {
 	c.Loss = c.Rand.Float64() * 0.06
@@ -153,8 +173,11 @@ func (c *cluster) drawRates() {
 	c.relayFailureRate = c.Rand.Float64() * 0.03
 }
 
-// firstLayout returns the layout of epoch 1, without owners. It adds unused groups if the run changes groups.
+// firstLayout returns the layout of epoch 1. It adds unused groups if the run changes groups.
 func (c *cluster) firstLayout() *layout {
+	if c.healing != nil {
+		return c.healing.firstLayout()
+	}
 	l := &layout{changedAt: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
 	for g := range c.groups {
 		l.set = append(l.set, foci.Group(g+1))
@@ -168,6 +191,11 @@ func (c *cluster) firstLayout() *layout {
 		c.firstCoding(l)
 	}
 	l.groups = c.groups
+	for tokenRange := range ranges {
+		for g := range c.groups {
+			l.owners[tokenRange][g+1] = engine.Endpoint(g)
+		}
+	}
 	return l
 }
 

@@ -154,7 +154,9 @@ func (c *cluster) firstCoding(l *layout) {
 
 // beginCodes starts the operator and the background work of a coded run.
 func (c *cluster) beginCodes() {
-	c.After(c.UpTo(time.Second), c.administerCoding)
+	if c.healing == nil {
+		c.After(c.UpTo(time.Second), c.administerCoding)
+	}
 	repairPause := []time.Duration{50 * time.Millisecond, 500 * time.Millisecond, 10 * time.Second}[c.Rand.IntN(3)]
 	c.repeat(repairPause, c.repairSomeRecord)
 	c.repeat(200*time.Millisecond, func() { c.involvedNode().compactReplaced() })
@@ -268,7 +270,7 @@ func (c *coding) canceledKeepFor(next *erasure.Scheme) int {
 // advanceCoding leaves a state that is complete.
 func (c *cluster) advanceCoding() {
 	l := c.layouts[c.epoch]
-	if l.coding.scheme == nil || c.Now < c.keepersDownUntil {
+	if l.coding.scheme == nil || c.Now < c.keepersDownUntil || c.healing != nil {
 		return
 	}
 	expanded := func(g foci.Group) bool { return !slices.Contains(l.coding.done[g][:], false) }

@@ -87,6 +87,9 @@ func (n *node) convertDue() {
 			})
 		}
 		if s := l.coding.scheme; expanded && s != nil && s.State == erasure.Expanding && slices.Contains(s.Keep, g) && !l.coding.done[g][tokenRange] {
+			if n.drive != nil {
+				n.drive.expanded[tokenRange] = n.epoch
+			}
 			n.propose(func(next *layout, _ foci.Epoch) bool {
 				next.coding.done[g][tokenRange] = true
 				return true

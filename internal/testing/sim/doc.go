@@ -61,6 +61,20 @@
 // Adding [Refills] to a seed runs the same workload, without links or relays, while crashed nodes often lose their disks.
 // After the faults have ended, the disks of two or more groups are replaced in turn, while no client reads.
 //
+// # Healing
+//
+// Adding [Heals] to a seed runs the same workload on three to six groups of up to three disks, which only automatic
+// healing repairs. The keepers run cluster/healplan on a production layout, which only the production editors change.
+// Disks fail, flap, fill up, produce errors or are destroyed, and blank disks arrive. Hosts stop, the power fails, and the
+// network splits. The leader changes or pauses, and its reports are outdated. An operator begins maintenance, moves
+// ranges, overrules healing, changes the groups, or converts the bucket.
+//
+// Each decision of the leader is checked against the true state of the hardware. After the faults, some disks stay down,
+// and healing must restore the redundancy wherever there is room. Then all hardware returns, and must be taken back.
+//
+// The objects occupy only two tokens of the ring. The rest of a move takes a random time, and needs enough working sources.
+// These runs do not cover versions, shared uploads, zones, or backends that share a disk.
+//
 // # Forwarding
 //
 // Adding [Forwards] to a seed runs the same workload with forwarding. Three of the four clients

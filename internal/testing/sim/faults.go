@@ -213,6 +213,11 @@ func (c *cluster) destroyTombstones() {
 	if c.codes {
 		key = c.keys[1]
 	}
+	c.destroyTombstone(key)
+}
+
+// destroyTombstone makes one attempt of [cluster.destroyTombstones] for a key.
+func (c *cluster) destroyTombstone(key string) {
 	id := objectID(key)
 	tokenRange := rangeOf(id)
 	owners, since := c.owners(tokenRange), c.layouts[c.epoch].changedAt[tokenRange][0]
@@ -246,6 +251,7 @@ func (c *cluster) destroyTombstones() {
 	}
 	if c.destroyedUpTo[id].Less(first.Newest) {
 		c.destroyedUpTo[id], c.destroyedTombstone[id] = first.Newest, first.Base
+		c.destroyedUnder[id] = since
 	}
 }
 

@@ -10,11 +10,15 @@ import (
 // mayBeEmptied reports whether the simulator may wipe one more data directory. Every quorum must
 // keep at least one intact directory.
 func (c *cluster) mayBeEmptied() bool {
-	return !c.faultsEnded && c.lostDirectories() < c.toleratedLosses()
+	return !c.faultsEnded && c.healing == nil && c.lostDirectories() < c.toleratedLosses()
 }
 
-// lostDirectories counts the lost directories that have not been refilled yet.
+// lostDirectories counts the lost directories that have not been refilled yet. In a run with healing, the directories of
+// one group count as one.
 func (c *cluster) lostDirectories() (lost int) {
+	if c.healing != nil {
+		return countGroups(c.healing.lossyGroups())
+	}
 	for _, n := range c.nodes {
 		if n.directoryLost() || slices.ContainsFunc(c.layouts[c.epoch].moves, func(m move) bool { return m.from == m.to && m.to == n.at }) {
 			lost++
@@ -66,7 +70,7 @@ func (n *node) directoryLost() bool {
 // claim proposes a layout that registers the node's new directory and refills it. It retries
 // until the layout has changed.
 func (n *node) claim() {
-	if n.claiming {
+	if n.claiming || n.drive != nil { // Healing makes its own claims.
 		return
 	}
 	n.claiming = true

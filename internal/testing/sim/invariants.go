@@ -136,6 +136,9 @@ func (n *node) checkNoResurrection(batch []*pending) {
 		if !slices.Contains(n.members(), l.groupOf(n.at, tokenRange)) {
 			continue // The group has left without knowing it. checkSingleQuorum shows that its layout has no quorum.
 		}
+		if n.epoch < n.destroyedUnder[id] {
+			continue // The node was replaced before the destruction, and does not know it. Its layout has no quorum either.
+		}
 		for _, r := range log.From(log.ReplicaState().Base) {
 			invariant.Check(r.Op.IsTombstone() || r.Op.IsAnnotation() || gone.Less(r.Version), "node %d serves version %v of %q, although the object was removed at version %v", n.at, r.Version, r.Name.Key, gone)
 		}

@@ -40,13 +40,14 @@ type layout struct {
 	owners      [ranges][maxGroups + 1]engine.Endpoint // by group; group 0 has none
 	changedAt   [ranges][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
 	moves       []move
-	set         []foci.Group            // groups that form the bucket's quorums, in ascending order
-	regroup     *groupChange            // running change of groups, or nil
-	regrouped   foci.Epoch              // when a change of groups last began or ended
-	generations [maxGroups + spares]int // disk generation of each node
+	set         []foci.Group  // groups that form the bucket's quorums, in ascending order
+	regroup     *groupChange  // running change of groups, or nil
+	regrouped   foci.Epoch    // when a change of groups last began or ended
+	generations [maxNodes]int // disk generation of each node
 	coding      coding
 	versioning  record.Versioning
 	migrating   bool // versions may be imported
+	*projection      // projection is nil in a run without healing.
 }
 
 // move is the transfer of one group's token range to a node.
@@ -240,7 +241,13 @@ func (n *node) fetchNewerLayout(e foci.Epoch) error {
 
 // propose asks the layout keepers to change the node's current layout. The simulator models
 // the keepers as a single compare-and-set register.
+//
+// In a run with healing, a backend reports the progress of all its token ranges together, with a production edit instead of f.
 func (n *node) propose(f change) {
+	if n.drive != nil {
+		n.drive.proposeProgress()
+		return
+	}
 	from := n.epoch
 	n.After(max(0, n.keepersDownUntil-n.Now)+n.UpTo(20*time.Millisecond), func() {
 		if from == n.cluster.epoch || n.mutant == EpochUnchecked {
@@ -265,6 +272,9 @@ func (c *cluster) rebalance() {
 // range is already being copied, beginMove starts nothing, and cancels that transfer if
 // cancelIfCopying is set.
 func (c *cluster) beginMove(tokenRange int, group foci.Group, first int, cancelIfCopying bool) {
+	if c.healing != nil { // The operator of these runs begins the moves.
+		return
+	}
 	c.apply(func(next *layout, e foci.Epoch) bool {
 		if m := next.copying(tokenRange, group); m != nil {
 			have := *m

@@ -23,6 +23,7 @@ type mover struct {
 	machine          *rangetransfer.Machine
 	holderCounts     map[foci.Version]int // by version: how many of the pulled sources hold the record
 	takeover         promise.TransferTracker
+	isReady          bool         // isReady reports that the move may switch or finish.
 	rebuilt          bool         // the shards of a coded bucket are complete
 	sourceWatermark  foci.Version // newest watermark among the pulled sources
 }
@@ -93,7 +94,9 @@ func (m *mover) next() {
 	if !m.current() {
 		return
 	}
-	switch s := m.machine.Next(m.Now * transferSpeedup); s.Do {
+	s := m.machine.Next(m.Now * transferSpeedup)
+	m.isReady = s.Do == rangetransfer.Switch
+	switch s.Do {
 	case rangetransfer.Pull:
 		if len(m.takeover.Promised) > 0 {
 			m.saveCheckpoint(true)
@@ -130,7 +133,7 @@ func (m *mover) complete() {
 		})
 		return
 	}
-	m.inSync[m.move.tokenRange] = true
+	m.inSync[m.move.tokenRange], m.isReady = true, true
 	m.propose(m.finish)
 	m.After(m.Between(50*time.Millisecond, 200*time.Millisecond), m.next)
 }

@@ -173,10 +173,21 @@ var caughtBy = map[Mutant]uint64{
 	MergingDrained:        Feeds + Regroups + Swaps + 344,
 	DestructionUnreported: Feeds + Voids + 862,
 	FormerOwnersIgnored:   Feeds + 275,
+
+	HealingAcceptsLoss:     Heals + Voids + 7,
+	HealingLowersTolerance: Heals + Fences + 5,
+	HealingWithoutSources:  Heals + Codes + 17,
+	HealingIgnoresOneGroup: Heals + Fences + 53,
+	HealingDisownsEarly:    Heals + Codes + 4,
+	HealingFillsDisk:       Heals + Codes + 1,
+	HealingDuringOutage:    Heals + Codes + 20,
+	HealingBreaksQuorum:    Heals + Regroups + Swaps + 6,
+	HealingWaitsSilently:   Heals + Swaps + 2,
 }
 
 var allMutants = slices.Concat(
 	Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, RefillMutants, ForwardMutants, FeedMutants,
+	HealingMutants,
 )
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -274,6 +285,8 @@ func firstSeedFor(v Mutant) uint64 {
 		return Forwards
 	case slices.Contains(FeedMutants, v):
 		return max(Feeds, known)
+	case slices.Contains(HealingMutants, v):
+		return max(Heals, known)
 	case slices.Contains(RegroupMutants, v):
 		return max(Regroups, known)
 	}

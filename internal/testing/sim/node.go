@@ -33,6 +33,7 @@ type node struct {
 	clock       time.Duration // offset of the node's clock
 	ahead       time.Duration // extra clock offset, until the clock is corrected
 	readyAt     time.Duration // the node is out of quorum until this time
+	drive       *drive        // drive is nil in a run without healing.
 	hints       *hintService
 	held        []func() // queries that wait until the node destroys a tombstone
 
@@ -85,9 +86,9 @@ func (n *node) crash(keep int) {
 	n.hints.crash()
 }
 
-// start restarts a crashed node, unless its group is dead.
+// start restarts a crashed node, unless its group is dead or its disk is absent.
 func (n *node) start() {
-	if n.dead {
+	if n.dead || n.drive != nil && !n.drive.mayOpen() {
 		return
 	}
 	n.up = true
@@ -294,7 +295,7 @@ func (n *node) fetch(f *wire.Fetch, records []record.Record) quorum.Answer {
 
 // put stores a record, using the given evidence to validate its timestamp.
 func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.Answer)) {
-	if err := cmp.Or(n.sealed(m), n.checkAge(m)); err != nil {
+	if err := cmp.Or(n.sealed(m), n.checkAge(m), n.checkSpace()); err != nil {
 		reply(quorum.Answer{Err: err})
 		return
 	}

@@ -83,11 +83,14 @@ func (l *layout) retains(g foci.Group) bool {
 	return slices.Contains(l.regroup.From, g)
 }
 
-// hasWork reports whether the owner of a group's token range has to do the work of the current stage.
+// hasWork reports whether the owner of a group's token range has to do the work of the current stage. In a run with healing,
+// an owner also works on the ranges that another backend is copying, because it reports all its ranges together.
 func (l *layout) hasWork(g foci.Group, tokenRange int) bool {
 	r := l.regroup
 	return r != nil && !r.done[g][tokenRange] && slices.Contains(r.Workers(), g) &&
-		!slices.ContainsFunc(l.moves, func(m move) bool { return m.group == g && m.tokenRange == tokenRange })
+		!slices.ContainsFunc(l.moves, func(m move) bool {
+			return m.group == g && m.tokenRange == tokenRange && (m.switched != 0 || l.projection == nil)
+		})
 }
 
 // moveSets returns the sets of groups from which a refill or a range move in group g merges.

@@ -25,6 +25,7 @@ type regroupTask struct {
 	machine          *rangetransfer.Machine
 	source           *node // source is the node of the current pull.
 	takeover         promise.TransferTracker
+	isDone           bool // isDone reports that only the proposal remains.
 }
 
 // startRegroupTasks starts the work that the node has in the current stage. Some tasks start late, so that
@@ -119,6 +120,7 @@ func (t *regroupTask) pulled(err error) {
 
 // complete proposes, until it succeeds, a layout that marks the task as done.
 func (t *regroupTask) complete() {
+	t.isDone = true
 	if !t.stagePaused() {
 		t.propose(func(next *layout, _ foci.Epoch) bool {
 			next.regroup.done[t.group][t.tokenRange] = true

@@ -70,6 +70,7 @@ type Counts struct {
 	Regroup              RegroupCounts
 	Code                 CodeCounts
 	Feed                 FeedCounts
+	Healing              HealingCounts
 	Links                simmesh.Counts
 }
 
@@ -81,10 +82,10 @@ func (c *Counts) Add(o *Counts) {
 	}
 }
 
-// numbers returns the integer fields of c, c.Regroup, c.Code, c.Feed and c.Links, by name.
+// numbers returns the integer fields of c, c.Regroup, c.Code, c.Feed, c.Healing and c.Links, by name.
 func numbers(c *Counts) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
-	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Feed, &c.Links} {
+	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Feed, &c.Healing, &c.Links} {
 		v := reflect.ValueOf(part).Elem()
 		for i := range v.NumField() {
 			if v.Field(i).Kind() == reflect.Int {
@@ -114,15 +115,8 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	}
 	c.runWithFaults()
 	c.heal()
-	if c.refills {
-		if err := c.replaceDisks(); err != nil {
-			return c.report(), err
-		}
-	}
-	if c.codes {
-		if err := c.convergeCodes(); err != nil {
-			return c.report(), err
-		}
+	if err := c.converge(); err != nil {
+		return c.report(), err
 	}
 	healed := c.Now + simmesh.Settle
 	c.Run(func() bool { return c.Now < healed })
@@ -150,15 +144,30 @@ func Run(seed uint64, v Mutant) (_ Report, err error) {
 	return r, c.usable()
 }
 
+// converge runs the steps that some kinds of runs take after the faults have ended.
+func (c *cluster) converge() (err error) {
+	switch {
+	case c.healing != nil:
+		err = c.healing.recover()
+	case c.refills:
+		err = c.replaceDisks()
+	}
+	if err == nil && c.codes {
+		err = c.convergeCodes()
+	}
+	return err
+}
+
 // runWithFaults runs the workload and injects faults, until enough operations have ended.
 func (c *cluster) runWithFaults() {
 	for _, cl := range c.clients {
 		c.After(c.Between(0, 5*time.Millisecond), cl.proc.During(cl.next))
 	}
-	if c.ambush == nil {
-		c.After(c.Between(0, 300*time.Millisecond), c.injectFaults)
-	} else {
+	switch {
+	case c.ambush != nil:
 		c.After(0, c.scheduleAmbushes)
+	case c.healing == nil || c.Chance(0.4):
+		c.After(c.Between(0, 300*time.Millisecond), c.injectFaults)
 	}
 	c.After(c.Between(0, 300*time.Millisecond), c.destroyTombstones)
 	if c.versioned || c.regroups || c.refills || c.following != nil {
@@ -166,7 +175,7 @@ func (c *cluster) runWithFaults() {
 	}
 	if c.codes {
 		c.beginCodes()
-	} else if c.regroups {
+	} else if c.regroups && c.healing == nil {
 		c.After(c.UpTo(300*time.Millisecond), c.administer)
 	}
 	if c.versioned {
@@ -179,6 +188,11 @@ func (c *cluster) runWithFaults() {
 	c.beginTimestampFaults()
 	if !c.mesh.Direct {
 		c.mesh.Plan(runTime)
+	}
+	if c.healing != nil {
+		c.healing.begin()
+		c.Run(c.healing.needsFaults)
+		return
 	}
 	c.Run(func() bool {
 		short := c.Now < runTime || (len(c.history) < minOps || c.Acked < minAcked) && c.Now < maxRunTime
@@ -280,7 +294,7 @@ func (c *cluster) readBack() error {
 	if err := c.drain(); err != nil {
 		return err
 	}
-	if len(c.regrouping.dead) > 0 { // under an old layout, a read from all groups fails before any replica reports the new layout
+	if len(c.regrouping.dead) > 0 || c.healing != nil { // under an old layout, a read from all groups fails before any replica reports the new layout
 		c.clients[0].adoptNewest()
 	}
 	if err := c.readThroughQuorums(); err != nil {
@@ -348,7 +362,8 @@ func (c *cluster) verify() error {
 	if c.fenced || c.versioned || c.codes { // these changes take more round trips
 		least /= 2
 	}
-	if r.Acked < least && c.ambush == nil { // ambushes may leave little time for other operations
+	// Ambushes may leave little time for other operations. With healing, a bucket on two groups may lack a quorum until the faults end.
+	if r.Acked < least && c.ambush == nil && c.healing == nil {
 		return fmt.Errorf("too little traffic: %d of %d operations acknowledged", r.Acked, r.Ops)
 	}
 	if err := check.Appends(c.unprunedHistory()); err != nil {

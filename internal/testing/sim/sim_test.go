@@ -175,7 +175,8 @@ func TestFaultsHappen(t *testing.T) {
 	for name, n := range numbers(&sum) {
 		_, codes := reflect.TypeFor[CodeCounts]().FieldByName(name)
 		_, feeds := reflect.TypeFor[FeedCounts]().FieldByName(name)
-		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !feeds { // Other tests check these counts.
+		_, heals := reflect.TypeFor[HealingCounts]().FieldByName(name)
+		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !feeds && !heals { // Other tests check these counts.
 			t.Errorf("no %s in 100 runs", name)
 		}
 	}
@@ -190,7 +191,7 @@ func TestFaultsHappen(t *testing.T) {
 // TestSameSeedSameRun is what makes a failure worth reporting: a seed decides
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
-	workloads := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups, Refills + Swaps}
+	workloads := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups, Refills + Swaps, Heals + Codes}
 	for i := range min(48, budget()/2) {
 		seed := workloads[i%len(workloads)] + uint64(i/len(workloads))
 		a, errA := Run(seed, Correct)

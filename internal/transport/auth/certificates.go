@@ -121,12 +121,6 @@ func (c *Certificates) check(l *certSet, chain []*x509.Certificate, use x509.Ext
 	return n, err
 }
 
-// isExpired reports whether a certificate has expired even after allowing for
-// clock skew.
-func isExpired(leaf *x509.Certificate, now time.Time) bool {
-	return now.After(leaf.NotAfter.Add(clockSkew))
-}
-
 // untrustedError returns the error for a certificate that failed verification.
 func untrustedError(err error, leaf *x509.Certificate, now time.Time) error {
 	var invalid x509.CertificateInvalidError

@@ -13,9 +13,10 @@ import (
 // Credentials authenticate a process and its peers. A nil *Credentials disables
 // authentication.
 type Credentials struct {
-	keys *Keys
-	tls  *Certificates // with cluster keys, nil until [Credentials.For] signs a certificate
-	deny func(*Certificates) error
+	keys     *Keys
+	tls      *Certificates // with cluster keys, nil until [Credentials.For] signs a certificate
+	deny     func(*Certificates) error
+	lifetime time.Duration // lifetime applies to the certificates that the keys sign.
 }
 
 // WithKey returns credentials for a holder of the cluster key. Call
@@ -51,7 +52,7 @@ func (c *Credentials) For(cluster string, node foci.NodeID, role foci.Role) (*Cr
 	if err != nil {
 		return nil, foci.Errorf(foci.Internal, "generating a private key: %w", err)
 	}
-	certs, err := newCertificates(c.keys.log, time.Now, &keySource{c.keys, identity, leaf})
+	certs, err := newCertificates(c.keys.log, time.Now, &keySource{c.keys, identity, leaf, c.lifetime})
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/ed25519"
@@ -24,15 +25,16 @@ const (
 	authorityLife   = 10 * 365 * 24 * time.Hour
 	certificateLife = 90 * 24 * time.Hour
 	// clockSkew is the tolerated clock skew. A certificate's validity is extended by this much at both
-	// ends: before it was issued and after it expires.
+	// ends: before it was issued and after it expires. See isExpired for short-lived certificates.
 	clockSkew = 48 * time.Hour
 )
 
 // Authority signs the certificates of one cluster.
 type Authority struct {
-	cluster string // AnyCluster if the authority is derived from a cluster key
-	cert    *x509.Certificate
-	key     crypto.Signer
+	cluster  string // AnyCluster if the authority is derived from a cluster key
+	cert     *x509.Certificate
+	key      crypto.Signer
+	lifetime time.Duration // lifetime applies to the certificates that the authority signs. Zero means certificateLife.
 }
 
 // NewAuthority generates an authority for a cluster, independent of any cluster
@@ -185,7 +187,7 @@ func (a *Authority) sign(identity Name, commonName string, public crypto.PublicK
 		SerialNumber: serial(),
 		Subject:      pkix.Name{CommonName: commonName, Organization: []string{identity.Cluster}},
 		NotBefore:    now.Add(-clockSkew),
-		NotAfter:     now.Add(certificateLife),
+		NotAfter:     now.Add(cmp.Or(a.lifetime, certificateLife)),
 		KeyUsage:     x509.KeyUsageDigitalSignature,
 		ExtKeyUsage:  uses,
 		URIs:         uris,

@@ -16,9 +16,6 @@ import (
 // reloadEvery is the minimum interval between checks of the files for changes.
 const reloadEvery = time.Second
 
-// expiryWarning is the remaining lifetime below which loading a certificate logs a warning.
-const expiryWarning = certificateLife / 6
-
 // Certificates holds this process's TLS certificate and the trusted
 // authorities. They are reloaded when their source changes. If the new certificates are invalid,
 // the error is logged and the old certificates stay in use.
@@ -71,7 +68,7 @@ func (c *Certificates) load() (*certSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if left := l.own.Leaf.NotAfter.Sub(c.now()); left < expiryWarning {
+	if expiresSoon(l.own.Leaf, c.now()) {
 		c.log.Warn("this process's certificate expires soon or has expired, and must be replaced", "name", l.name, "ends", l.own.Leaf.NotAfter)
 	}
 	return l, nil

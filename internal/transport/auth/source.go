@@ -47,6 +47,9 @@ type Files struct {
 	// certificates for other processes and for itself. If IssuingKey is empty, this node does not sign
 	// renewals.
 	IssuingKey string
+
+	// Lifetime applies to the certificates that IssuingKey signs. Zero selects 90 days.
+	Lifetime time.Duration
 }
 
 // fileSource loads certificates from the PEM files that [Files] names.
@@ -72,8 +75,11 @@ func (s *fileSource) read(time.Time) (*certSet, error) {
 	if err != nil || s.files.IssuingKey == "" {
 		return l, err
 	}
-	l.signer, err = LoadAuthority(s.fs, s.files.CA, s.files.IssuingKey)
-	return l, err
+	if l.signer, err = LoadAuthority(s.fs, s.files.CA, s.files.IssuingKey); err != nil {
+		return nil, err
+	}
+	l.signer.lifetime = s.files.Lifetime
+	return l, nil
 }
 
 func (s *fileSource) stamp(time.Time) string {
@@ -140,6 +146,7 @@ type keySource struct {
 	keys     *Keys
 	identity Name
 	leaf     ed25519.PrivateKey // generated at startup; never stored
+	lifetime time.Duration      // lifetime applies to every certificate that the process signs.
 }
 
 func (s *keySource) read(now time.Time) (*certSet, error) {
@@ -155,7 +162,7 @@ func (s *keySource) read(now time.Time) (*certSet, error) {
 		if i > 0 {
 			continue
 		}
-		signer = a
+		signer, a.lifetime = a, s.lifetime
 		if own, err = a.sign(s.identity, string(s.identity.Principal()), s.leaf.Public(), now); err != nil {
 			return nil, err
 		}
@@ -185,10 +192,4 @@ func (s *keySource) stamp(now time.Time) string {
 
 func (s *keySource) needsReissue(own *x509.Certificate, now time.Time) bool {
 	return renewalDue(own, now)
-}
-
-// renewalDue reports whether two thirds of a certificate's lifetime have passed.
-func renewalDue(own *x509.Certificate, now time.Time) bool {
-	begun := own.NotBefore.Add(clockSkew)
-	return now.Sub(begun) >= own.NotAfter.Sub(begun)*2/3
 }

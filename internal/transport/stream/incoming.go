@@ -2,6 +2,7 @@ package stream
 
 import (
 	"io"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -201,15 +202,15 @@ func Local(cfg *Config, self handshake.Identity, q *Request) error {
 		localRequest: q,
 		local: func(a response) {
 			give()
-			q.done(a.toReply(self, q.Reuse))
+			q.done(a.toReply(self, q))
 		},
 	})
 	return nil
 }
 
-// toReply converts a response into the Reply to a local request. The reuse argument is the request's
-// [Request.Reuse].
-func (a *response) toReply(from handshake.Identity, reuse bool) (*Reply, error) {
+// toReply converts a response into the Reply to a local request. It reads a source in fragments, as a channel does, so that
+// the requester sees the progress and can cancel the rest.
+func (a *response) toReply(from handshake.Identity, q *Request) (*Reply, error) {
 	defer closeSource(a.source)
 	if a.flags&frame.FlagError != 0 {
 		return nil, frame.DecodeError(from.Node, a.head)
@@ -217,11 +218,19 @@ func (a *response) toReply(from handshake.Identity, reuse bool) (*Reply, error) 
 	if a.source == nil {
 		return &Reply{Head: a.head, Body: a.body}, nil
 	}
-	r, body := newReply(int(a.source.Size()), reuse)
+	r, body := newReply(int(a.source.Size()), q.Reuse)
 	r.Head, r.Body = a.head, body
-	if _, err := io.ReadFull(io.NewSectionReader(a.source, 0, a.source.Size()), body); err != nil {
-		r.Memory.Free()
-		return nil, foci.Errorf(foci.Internal, "reading the response body: %w", err)
+	source := io.NewSectionReader(a.source, 0, a.source.Size())
+	for fragment := range slices.Chunk(body, frame.MaxFragment) {
+		if q.canceled.Load() {
+			r.Memory.Free()
+			return nil, errCanceledByPeer
+		}
+		if _, err := io.ReadFull(source, fragment); err != nil {
+			r.Memory.Free()
+			return nil, foci.Errorf(foci.Internal, "reading the response body: %w", err)
+		}
+		q.localRead.Add(int64(len(fragment)))
 	}
 	return r, nil
 }

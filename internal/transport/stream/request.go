@@ -62,18 +62,19 @@ type Request struct {
 	// per request.
 	Receiver Receiver
 
-	size     int64
-	moves    int                    // moves to another channel; owned by the link that sends it
-	since    time.Duration          // when the request began to wait for a channel; owned by the link that sends it
-	result   chan callResult        // used by Call instead of Done
-	copied   bool                   // short enough to be copied into the write queue
-	finished atomic.Bool            // the goroutine that sets it calls Done
-	canceled atomic.Bool            // the request was canceled
-	sent     atomic.Bool            // a channel has accepted the request
-	channel  atomic.Pointer[Client] // the current channel, or nil
-	quota    atomic.Pointer[Quota]  // the quota charged
-	id       uint32                 // id and the fields below are guarded by the channel's mu
-	out      *outgoing              // set while the request's body is being sent
+	size      int64
+	moves     int                    // moves to another channel; owned by the link that sends it
+	since     time.Duration          // when the request began to wait for a channel; owned by the link that sends it
+	result    chan callResult        // used by Call instead of Done
+	copied    bool                   // short enough to be copied into the write queue
+	finished  atomic.Bool            // the goroutine that sets it calls Done
+	canceled  atomic.Bool            // the request was canceled
+	sent      atomic.Bool            // a channel has accepted the request
+	localRead atomic.Int64           // localRead counts the bytes of a local response that have been read.
+	channel   atomic.Pointer[Client] // the current channel, or nil
+	quota     atomic.Pointer[Quota]  // the quota charged
+	id        uint32                 // id and the fields below are guarded by the channel's mu
+	out       *outgoing              // set while the request's body is being sent
 }
 
 // Receiver receives the outcome of a request, like [Request.Done]. The reply and its Head are valid
@@ -156,7 +157,7 @@ func (q *Request) Channel() (link.Conn, foci.Table) {
 func (q *Request) Moved() (own, others int64) {
 	ch := q.channel.Load()
 	if ch == nil {
-		return 0, 0
+		return q.localRead.Load(), 0
 	}
 	ch.mu.Lock()
 	defer ch.mu.Unlock()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 )
 
 // This file has the steps that use the features of level 4, before and after an upgrade is finalized.
@@ -21,6 +22,8 @@ var createSmallShards = strings.Fields("bucket create album --erasure 2+1 --eras
 func (c *cluster) refusesAutonomy(current string, u user) {
 	c.refuses(current, unfinalized, acceptLowRedundancy...)
 	c.refuses(current, unfinalized, createSmallShards...)
+	c.refuses(current, unfinalized, "healing", "on")
+	c.refuses(current, unfinalized, "maintenance", "start", "--for", "1h")
 	c.refuses(current, unfinalized, c.startWebhook()...)
 	if c.marksNewTags(u) {
 		c.t.Error("new tags are marked before the upgrade is finalized")
@@ -34,8 +37,20 @@ func (c *cluster) usesAutonomy(current string, u user) {
 	}
 	c.run(current, nil, c.startWebhook()...)
 	c.run(current, nil, "destination", "check", "hook")
+	c.turnsHealingOn(current)
 	if !c.marksNewTags(u) {
 		c.t.Error("new tags are not marked after the upgrade is finalized")
+	}
+}
+
+// turnsHealingOn checks that an upgraded cluster does not heal until an operator says so.
+func (c *cluster) turnsHealingOn(current string) {
+	if s := lines[client.HealingStatus](c.t, c.run(current, nil, "healing", "--json"))[0]; !s.Available || s.Enabled {
+		c.t.Errorf("after finalizing, the state of healing is %+v, want it available and off", s)
+	}
+	c.run(current, nil, "healing", "on")
+	if s := lines[client.HealingStatus](c.t, c.run(current, nil, "healing", "--json"))[0]; !s.Enabled {
+		c.t.Error("healing is off after foci healing on")
 	}
 }
 

@@ -1,0 +1,224 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// HealingPolicy holds the settings of automatic healing.
+type HealingPolicy struct {
+	Enabled bool `json:"enabled"`
+	// DiskDelay is how long a disk must have failed before its data is rebuilt on other disks.
+	DiskDelay time.Duration `json:"disk_delay_ns"`
+	// NodeDelay is how long a node must have been down before its data is rebuilt on other nodes.
+	NodeDelay time.Duration `json:"node_delay_ns"`
+	// Margin is the percentage of each disk that healing leaves free.
+	Margin int `json:"margin_percent"`
+}
+
+// HealingStatus describes what automatic healing is doing, and why it waits.
+type HealingStatus struct {
+	// Available reports whether the cluster's feature level allows healing; see [Admin.FinalizeUpgrade].
+	Available bool `json:"available"`
+	HealingPolicy
+	// Decider names the keepers' leader, which makes the decisions. It is empty if no leader has responded.
+	Decider string `json:"decider,omitempty"`
+	// Error says why healing cannot change the layout at the moment, or is empty.
+	Error string `json:"error,omitempty"`
+
+	Maintenance []Maintenance    `json:"maintenance"`
+	Backends    []HealingBackend `json:"backends"`
+	Waits       []HealingWait    `json:"waits"`
+	// Actions lists healing's changes among the layout's last 50 changes, oldest first.
+	Actions []HealingAction `json:"actions"`
+}
+
+// Maintenance is a period in which healing is suspended.
+type Maintenance struct {
+	Node      string        `json:"node,omitempty"` // Node is the name of a node, or is empty for the whole cluster.
+	Remaining time.Duration `json:"remaining_ns"`
+}
+
+// These are the states of a backend that healing is working on.
+const (
+	BackendDraining  = "draining"  // The backend's data is being rebuilt on other disks, or is moving there.
+	BackendVacant    = "vacant"    // The backend stores nothing, and gets data again when it has a working disk.
+	BackendReturning = "returning" // The backend is receiving its share of the data again.
+)
+
+// HealingBackend describes a backend that healing is working on.
+type HealingBackend struct {
+	ID    foci.BackendID `json:"id"`
+	Node  string         `json:"node"` // Node is the name of the backend's node.
+	Group foci.Group     `json:"group"`
+	State string         `json:"state"` // State is BackendDraining, BackendVacant or BackendReturning.
+	Cause string         `json:"cause"` // Cause is "disk-failed", "disk-failing" or "node-down".
+	// Retired reports that the disk has produced too many errors, so that only a blank disk can take its place.
+	Retired bool `json:"retired,omitempty"`
+}
+
+// HealingWait is a problem on which healing does not act at the moment.
+type HealingWait struct {
+	// Reason is a short code, such as "delay" or "no-room". The page docs/operations/healing.md lists the codes.
+	Reason string `json:"reason"`
+	Node   string `json:"node"` // Node is the name of the affected node.
+	// Backend and Group are zero if the wait concerns the whole node.
+	Backend foci.BackendID `json:"backend,omitzero"`
+	Group   foci.Group     `json:"group,omitempty"`
+	Why     string         `json:"why"`
+	Remedy  string         `json:"remedy,omitempty"` // Remedy is empty if the operator need not do anything.
+	// Remaining is the rest of a delay, or zero if the wait has no known end.
+	Remaining time.Duration `json:"remaining_ns,omitempty"`
+}
+
+// HealingAction is a layout change that healing has made.
+type HealingAction struct {
+	Epoch foci.Epoch `json:"epoch"` // Epoch identifies the action. Later actions have higher epochs.
+	Time  time.Time  `json:"time"`
+	What  string     `json:"what"` // What states the problem and the change.
+}
+
+// Healing returns the state of automatic healing. It needs the right to read all buckets. If no keeper responds, the
+// result has no waits, and its Error field says why.
+func (a *Admin) Healing(ctx context.Context) (*HealingStatus, error) {
+	p, l := a.c.peer, a.c.layout.Load()
+	if !l.Allows(feature.Autonomy) {
+		return describeHealing(l, new(status.Healing)), nil
+	}
+	r, from, err := p.AskHealing(ctx)
+	switch {
+	case foci.KindOf(err) == foci.Denied:
+		return nil, err
+	case err != nil && ctx.Err() != nil:
+		return nil, canceled(context.Cause(ctx))
+	case err != nil:
+		r = &status.Healing{Error: "no keeper has reported on healing: " + err.Error()}
+	case !r.IsLeader:
+		r.Error = "the keepers have no leader, or the leader does not respond"
+	}
+	_ = p.AwaitLayout(ctx, r.Epoch, p.Now()+time.Second) // After an error, only the latest actions are missing.
+	l = a.c.layout.Load()
+	s := describeHealing(l, r)
+	if r.IsLeader {
+		s.Decider = nameIn(l, from)
+	}
+	return s, nil
+}
+
+// describeHealing combines a layout with a keeper's report.
+func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
+	s := &HealingStatus{
+		Available: l.Allows(feature.Autonomy), HealingPolicy: HealingPolicy(l.HealingPolicy()), Error: withNodeNames(l, r.Error),
+		Maintenance: []Maintenance{}, Backends: []HealingBackend{}, Waits: []HealingWait{}, Actions: []HealingAction{},
+	}
+	for _, m := range l.Maintenance {
+		if i := slices.IndexFunc(r.Maintenance, func(timed layout.Maintenance) bool { return timed.Since == m.Since }); i >= 0 {
+			m = r.Maintenance[i]
+		}
+		s.Maintenance = append(s.Maintenance, Maintenance{Node: nameIn(l, m.Node), Remaining: m.Left})
+	}
+	for _, v := range l.Vacancies {
+		if state := healingStateOf(l, v.ID); state != "" {
+			s.Backends = append(s.Backends, HealingBackend{ID: v.ID, Node: nameIn(l, v.Node), Group: v.Group, State: state, Cause: string(v.Cause), Retired: v.Retired})
+		}
+	}
+	for _, w := range r.Waits {
+		s.Waits = append(s.Waits, HealingWait{Reason: w.Reason, Node: nameIn(l, w.Node), Backend: w.Backend, Group: w.Group, Why: w.Text, Remedy: w.Fix, Remaining: w.Left})
+	}
+	for _, e := range l.History {
+		if what, isAction := strings.CutPrefix(e.Why, status.HealingPrefix); isAction {
+			s.Actions = append(s.Actions, HealingAction{Epoch: e.Epoch, Time: e.Time, What: what})
+		}
+	}
+	return s
+}
+
+// healingStateOf returns the state of a backend that healing is working on, and "" for any other backend.
+func healingStateOf(l *layout.Snapshot, id foci.BackendID) string {
+	if v := l.VacancyOf(id); v != nil && v.State != layout.Filled {
+		return string(v.State)
+	}
+	return ""
+}
+
+// HealingChange changes the settings in a [HealingPolicy]. A nil field leaves that setting unchanged.
+type HealingChange struct {
+	// Enabled turns healing on or off. Turning healing off also cancels its moves that are still copying.
+	Enabled   *bool
+	DiskDelay *time.Duration
+	NodeDelay *time.Duration
+	Margin    *int
+	Why       string // Why is recorded in the layout history.
+}
+
+// SetHealing changes the settings of automatic healing, and returns the new settings. Healing also repeats any of its
+// moves that an administrator has canceled. The call needs administrator rights and feature level 4, and may be repeated
+// after any error.
+func (a *Admin) SetHealing(ctx context.Context, c HealingChange) (HealingPolicy, error) {
+	q := &status.PolicyRequest{Enabled: c.Enabled, DiskDelay: c.DiskDelay, NodeDelay: c.NodeDelay, Margin: c.Margin}
+	if err := a.c.peer.ChangeHealing(ctx, &status.ChangeRequest{Healing: q, Why: cmp.Or(c.Why, "a client in Go")}); err != nil {
+		return HealingPolicy{}, err
+	}
+	return a.HealingPolicy(), nil
+}
+
+// HealingPolicy returns the settings in the client's current layout. It sends no request and needs no rights.
+func (a *Admin) HealingPolicy() HealingPolicy {
+	return HealingPolicy(a.c.layout.Load().HealingPolicy())
+}
+
+// MaintenanceOptions are the options of [Admin.StartMaintenance] and [Admin.EndMaintenance].
+type MaintenanceOptions struct {
+	Node foci.NodeID // Node is zero for the whole cluster.
+	Why  string      // Why is recorded in the layout history.
+}
+
+// StartMaintenance suspends healing for a node or for the cluster. The maintenance expires after d, and replaces an
+// earlier maintenance of the same scope. The call has the same requirements as [Admin.SetHealing].
+func (a *Admin) StartMaintenance(ctx context.Context, d time.Duration, o MaintenanceOptions) error {
+	if d <= 0 {
+		return foci.Errorf(foci.Invalid, "the maintenance lasts %v, want more than 0s", d)
+	}
+	return a.setMaintenance(ctx, d, o)
+}
+
+// EndMaintenance ends the maintenance of a node. Without a node, it ends the maintenance of the cluster and of every node.
+// It succeeds if there is no such maintenance. The call has the same requirements as [Admin.SetHealing].
+func (a *Admin) EndMaintenance(ctx context.Context, o MaintenanceOptions) error {
+	return a.setMaintenance(ctx, 0, o)
+}
+
+func (a *Admin) setMaintenance(ctx context.Context, d time.Duration, o MaintenanceOptions) error {
+	q := &status.MaintenanceRequest{Node: o.Node, For: d}
+	return a.c.peer.ChangeHealing(ctx, &status.ChangeRequest{Maintenance: q, Why: cmp.Or(o.Why, "a client in Go")})
+}
+
+// separateVacant lists a node's vacant backends in s.Vacant, and removes them from the node's report.
+func (s *NodeStatus) separateVacant(l *layout.Snapshot) {
+	for _, v := range l.VacantBackends() {
+		if v.Node != s.ID {
+			continue
+		}
+		r := BackendReport{ID: v.ID, Group: v.Group, Dir: v.Dir}
+		if s.Node != nil {
+			if i := slices.IndexFunc(s.Node.Backends, func(b BackendReport) bool { return b.ID == v.ID }); i >= 0 {
+				r = s.Node.Backends[i]
+				s.Node.Backends = slices.Delete(s.Node.Backends, i, i+1)
+			}
+		}
+		s.Vacant = append(s.Vacant, r)
+	}
+}
+
+// storageNodes returns the nodes of a layout that take part in a task on all stored data.
+func storageNodes(l *layout.Snapshot) []layout.Node {
+	return slices.DeleteFunc(slices.Clone(l.Nodes), func(n layout.Node) bool { return l.IsVacated(n.ID) })
+}

@@ -1,0 +1,73 @@
+// Package mounts parses the mount table of Linux, which a process finds in the file [TablePath].
+//
+// The package does no I/O, starts no goroutines and has no locks.
+package mounts
+
+import (
+	"slices"
+	"strings"
+)
+
+// TablePath is the file that lists the mounts of the calling process; see proc(5).
+const TablePath = "/proc/self/mountinfo"
+
+// Entry is one mount.
+type Entry struct {
+	ID      string // ID is unique among the present mounts.
+	Device  string // Device is "major:minor". All bind mounts of one file system share it.
+	Root    string // Root is the directory of the file system that appears at Point. It is "/" unless only a part is mounted.
+	Point   string
+	Type    string
+	Source  string
+	Options []string // Options belong to the file system, not only to this mount.
+}
+
+// Table lists mounts in the order in which they were made.
+type Table []Entry
+
+// Parse parses the content of [TablePath]. It skips the lines that it cannot parse.
+func Parse(text string) (table Table) {
+	for line := range strings.Lines(text) {
+		before, after, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " - ")
+		mount, super := strings.Split(before, " "), strings.Split(after, " ")
+		if len(mount) < 6 || len(super) < 3 {
+			continue
+		}
+		table = append(table, Entry{
+			ID: mount[0], Device: mount[2], Root: unescape(mount[3]), Point: unescape(mount[4]),
+			Type: super[0], Source: unescape(super[1]), Options: strings.Split(super[2], ","),
+		})
+	}
+	return table
+}
+
+// unescape reverses the kernel's escaping of a path or a source.
+var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\043`, "#", `\134`, `\`).Replace
+
+// Has reports whether a file system is mounted exactly at the given path.
+func (t Table) Has(point string) bool {
+	return slices.ContainsFunc(t, func(e Entry) bool { return e.Point == point })
+}
+
+// WithID returns the mount with the given ID, or the zero value.
+func (t Table) WithID(id string) Entry {
+	if i := slices.IndexFunc(t, func(e Entry) bool { return e.ID == id }); i >= 0 {
+		return t[i]
+	}
+	return Entry{}
+}
+
+// PointOf returns the longest mount point that contains an absolute path, or "". It does not follow symbolic links.
+func (t Table) PointOf(path string) (point string) {
+	for _, e := range t {
+		if len(e.Point) > len(point) && Contains(e.Point, path) {
+			point = e.Point
+		}
+	}
+	return point
+}
+
+// Contains reports whether a path is dir, or lies below dir. Both paths must be absolute and clean.
+func Contains(dir, path string) bool {
+	return dir != "" && strings.HasPrefix(path+"/", strings.TrimSuffix(dir, "/")+"/")
+}

@@ -1,0 +1,346 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/backup/s3repo"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/core/schedule"
+	"github.com/foci-store/foci/internal/jobs/backups"
+	"github.com/foci-store/foci/internal/remote/backupplan"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+const scheduleHelp = `Let the cluster back itself up to an S3 store. Each run adds an incremental backup, verifies a share
+of the repository, and removes the schedule's expired backups. Without a subcommand, list the schedules.
+All subcommands need an administrator's credential. A schedule is a job, so foci jobs shows it too.
+
+The state of a schedule is one of these:
+
+  ok          the newest backup is complete and on time
+  pending     the first backup has not finished yet
+  late        the newest backup is older than one and a half intervals, and at least a minute overdue
+  incomplete  the newest backup lacks data, such as a damaged file system
+  damaged     a verification has found damaged backups in the last seven days
+  failing     the job is stuck, or cannot verify the repository or remove expired backups
+  paused      the schedule makes no backups until it is resumed
+
+  # Back up the cluster once a day, and keep 7 daily and 4 weekly backups
+  foci backups schedule add daily dest://offsite/backups/foci
+  # Show the age of each schedule's last backup
+  foci backups schedule ls`
+
+func scheduleCommand(a *command.App) *cobra.Command {
+	c := scheduleList(a, &cobra.Command{Use: "schedule", Short: "Let the cluster make, verify and expire backups", Long: scheduleHelp})
+	c.AddCommand(scheduleAdd(a), scheduleList(a, &cobra.Command{
+		Use: "ls", Aliases: []string{"list"}, Short: "List the backup schedules with their state",
+		Long: `List the schedules. AGE is the time since the newest complete backup began. The help of foci backups
+schedule explains the states.
+
+  # Print one JSON object per schedule
+  foci backups schedule ls --json`,
+	}), scheduleSet(a), scheduleRun(a), schedulePause(a), scheduleResume(a), scheduleRemove(a))
+	return c
+}
+
+func schedulesOf(cl *client.Client) backups.Admin {
+	return backups.Admin{Store: job.Store{Session: cl.Session(client.SessionOptions{})}}
+}
+
+func scheduleList(a *command.App, c *cobra.Command) *cobra.Command {
+	return a.QueryCommand(c, func(ctx context.Context, cl *client.Client) error {
+		all, err := schedulesOf(cl).Statuses(ctx)
+		if err != nil {
+			return err
+		}
+		reports := backupplan.Reports(all, time.Now())
+		var rows [][]string
+		for _, r := range reports {
+			age := "-"
+			if !r.Last.IsZero() {
+				age = command.FormatAge(r.Age)
+			}
+			row := []string{r.Name, string(r.State), age, formatInterval(r.Interval), r.Keep.String(), cmp.Or(strings.Join(r.Buckets, ","), "all"), r.Repository}
+			if err := a.Print(r, func() error { rows = append(rows, row); return nil }); err != nil {
+				return err
+			}
+		}
+		if len(reports) == 0 {
+			a.Message("there are no backup schedules: add one with foci backups schedule add")
+		}
+		if len(rows) == 0 {
+			return nil
+		}
+		err = a.Table("NAME STATE AGE EVERY ~KEEP ~BUCKETS ~REPOSITORY", rows)
+		for _, r := range reports {
+			if r.Reason != "" { // A line is never cut to fit the terminal.
+				err = cmp.Or(err, a.Line("%s: %s", command.Printable(r.Name), command.EscapeText(r.Reason)))
+			}
+		}
+		return err
+	})
+}
+
+// formatInterval omits the trailing zeros of a text such as "24h0m0s".
+func formatInterval(d time.Duration) string {
+	return strings.Replace(strings.Replace(d.String(), "m0s", "m", 1), "h0m", "h", 1)
+}
+
+// addRetentionFlags adds the flags that set a retention.
+func addRetentionFlags(f *pflag.FlagSet, r *schedule.Retention) {
+	f.IntVar(&r.Last, "keep-last", 0, "keep this `number` of the newest backups")
+	f.IntVar(&r.Hourly, "keep-hourly", 0, "keep the first backup of this `number` of hours")
+	f.IntVar(&r.Daily, "keep-daily", 0, "keep the first backup of this `number` of days")
+	f.IntVar(&r.Weekly, "keep-weekly", 0, "keep the first backup of this `number` of weeks")
+	f.IntVar(&r.Monthly, "keep-monthly", 0, "keep the first backup of this `number` of months")
+}
+
+// retentionFlags has the same order as [schedule.Retention.Counts].
+var retentionFlags = [...]string{"keep-last", "keep-hourly", "keep-daily", "keep-weekly", "keep-monthly"}
+
+func hasRetention(c *cobra.Command) bool {
+	for _, name := range retentionFlags {
+		if c.Flags().Changed(name) {
+			return true
+		}
+	}
+	return false
+}
+
+// scheduleFlags are the flags that both add and set have.
+type scheduleFlags struct {
+	spec     backupplan.Spec
+	interval time.Duration
+}
+
+func (o *scheduleFlags) add(c *cobra.Command) {
+	f := c.Flags()
+	command.DurationVar(f, &o.interval, "every", 24*time.Hour, "time from the start of one backup to the start of the next")
+	addRetentionFlags(f, &o.spec.Keep)
+	f.StringSliceVar(&o.spec.Buckets, "bucket", nil, "back up only this bucket or file system; may be repeated")
+	f.IntVar(&o.spec.VerifyRuns, "verify-runs", 0, "verify the whole repository in this `number` of runs (default: the runs of 30 days)")
+	f.IntVar(&o.spec.Parallel, "parallel", backupplan.DefaultParallel, "number of files to process concurrently; each uses up to 200 MiB of a node's memory")
+	c.PreRunE = func(*cobra.Command, []string) error {
+		switch {
+		case f.Changed("bucket") && len(o.spec.Buckets) == 0:
+			return command.Usagef("--bucket is empty: want the name of a bucket")
+		case o.spec.Parallel < 1 || o.spec.Parallel > backupplan.MaxParallel:
+			return command.Usagef("--parallel %d: want 1 to %d", o.spec.Parallel, backupplan.MaxParallel)
+		}
+		return nil
+	}
+}
+
+// apply copies the flags that were given. A retention rule keeps its count if its flag was not given.
+func (o *scheduleFlags) apply(given func(flag string) bool, s *backupplan.Spec, interval *time.Duration) {
+	for i, count := range []*int{&s.Keep.Last, &s.Keep.Hourly, &s.Keep.Daily, &s.Keep.Weekly, &s.Keep.Monthly} {
+		if given(retentionFlags[i]) {
+			*count = o.spec.Keep.Counts()[i]
+		}
+	}
+	if given("every") {
+		*interval = o.interval
+	}
+	if given("bucket") {
+		s.Buckets = o.spec.Buckets
+	}
+	if given("verify-runs") {
+		s.VerifyRuns = o.spec.VerifyRuns
+	}
+	if given("parallel") {
+		s.Parallel = o.spec.Parallel
+	}
+}
+
+// printSchedule prints a schedule's report as JSON, or else one line that says what has happened to the schedule.
+func printSchedule(a *command.App, s *job.Status, happened func(*backupplan.Report) string) error {
+	r := backupplan.ReportOf(s, time.Now())
+	return a.Print(r, func() error { return a.Line("%s: %s", command.Printable(r.Name), happened(&r)) })
+}
+
+func describeSchedule(r *backupplan.Report) string {
+	scope := cmp.Or(strings.Join(r.Buckets, ","), "the whole cluster")
+	return "backs up " + command.Printable(scope) + " to " + command.Printable(r.Repository) + " every " + formatInterval(r.Interval) + ", and keeps " + r.Keep.String()
+}
+
+const scheduleAddHelp = `Add a schedule. The first backup begins at once. Create the bucket at the S3 store, and define the
+destination with foci destination add first. This command and all nodes must be able to reach the store.
+
+Each --keep flag is a rule, and a backup stays if any rule keeps it. A rule counts only the hours, days,
+weeks or months that have a backup, in UTC. Without these flags, the schedule keeps 7 daily and 4 weekly
+backups. It always keeps its newest good backup, and never removes a backup that it has not made.
+
+A restore after the loss of the cluster needs the store's address and key pair, the cluster key, and the
+master key file if objects are encrypted. Keep copies of them outside the cluster.
+
+  # Back up the cluster once a day, and keep 7 daily and 4 weekly backups
+  foci backups schedule add daily dest://offsite/backups/foci
+  # Back up one bucket every hour
+  foci backups schedule add hourly dest://offsite/backups/docs --bucket docs --every 1h --keep-hourly 24 --keep-daily 30`
+
+func scheduleAdd(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var o scheduleFlags
+	c := &cobra.Command{
+		Use: "add NAME dest://DESTINATION/BUCKET[/PREFIX]", Short: "Start to make backups regularly", Long: scheduleAddHelp,
+		Args: command.UsageArgs(cobra.ExactArgs(2)),
+		RunE: func(c *cobra.Command, args []string) error {
+			if _, err := s3repo.Parse(args[1]); err != nil {
+				return command.Usagef("%v; any node can run a schedule, so a local directory is not possible", err)
+			}
+			spec := backupplan.Spec{Repository: args[1]}
+			if !hasRetention(c) {
+				spec.Keep = backupplan.DefaultRetention
+			}
+			o.apply(c.Flags().Changed, &spec, &o.interval)
+			if err := spec.Validate(); err != nil {
+				return command.Usage(err)
+			}
+			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+				j, err := schedulesOf(cl).Add(ctx, args[0], o.interval, spec)
+				if err != nil {
+					return err
+				}
+				a.Message("a restore needs the store's address and key pair, the cluster key and any master key file: keep copies outside the cluster")
+				s := job.StatusOf(j, job.State{}, time.Now())
+				return printSchedule(a, &s, describeSchedule)
+			})
+		},
+	}
+	o.add(c)
+	r.Add(a, c)
+	return c
+}
+
+// namedSchedule completes a command whose only argument is the name of a schedule.
+func namedSchedule(a *command.App, c *cobra.Command, do func(ctx context.Context, admin backups.Admin, name string) (job.Status, error), happened func(*backupplan.Report) string) *cobra.Command {
+	var r command.Remote
+	c.Args = command.UsageArgs(cobra.ExactArgs(1))
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			admin := schedulesOf(cl)
+			j, err := admin.Get(ctx, args[0])
+			if err != nil {
+				return err
+			}
+			if j.Kind != job.Backup {
+				_, err := backupplan.SpecOf(&j)
+				return err
+			}
+			s, err := do(ctx, admin, args[0])
+			if err != nil {
+				return err
+			}
+			return printSchedule(a, &s, happened)
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+func scheduleSet(a *command.App) *cobra.Command {
+	var o scheduleFlags
+	c := &cobra.Command{
+		Use: "set NAME", Short: "Change the interval, the retention or the buckets of a schedule",
+		Long: `Change the given settings, and keep the others. To drop a rule of retention, set its count to 0. A
+shorter retention takes effect in the next run. If you drop a bucket, the backups that contain it stay
+until you remove them with foci backups rm.
+
+  # Also keep one backup of each of the last 12 months
+  foci backups schedule set daily --keep-monthly 12`,
+	}
+	o.add(c)
+	return namedSchedule(a, c, func(ctx context.Context, admin backups.Admin, name string) (job.Status, error) {
+		given := c.Flags().Changed
+		if !hasRetention(c) && !given("every") && !given("bucket") && !given("verify-runs") && !given("parallel") {
+			return job.Status{}, command.Usagef("nothing to change: give --every, a --keep flag, --bucket, --verify-runs or --parallel")
+		}
+		if _, err := admin.Change(ctx, name, func(s *backupplan.Spec, interval *time.Duration) { o.apply(given, s, interval) }); err != nil {
+			return job.Status{}, err
+		}
+		return admin.Status(ctx, name)
+	}, describeSchedule)
+}
+
+func scheduleRun(a *command.App) *cobra.Command {
+	return namedSchedule(a, &cobra.Command{
+		Use: "run NAME", Short: "Make a scheduled backup now, and wait for it",
+		Long: `Start a run of a schedule, and wait until the run has ended. The command fails if the backup fails or is
+incomplete. The next run begins one interval after this run began. If you interrupt the command, the run
+continues.
+
+  # Back up before an upgrade
+  foci backups schedule run daily`,
+	}, func(ctx context.Context, admin backups.Admin, name string) (job.Status, error) {
+		defer a.Waiting("waiting for the backup; foci jobs show prints its progress")()
+		s, err := admin.RunRound(ctx, name)
+		if err != nil {
+			return s, err
+		}
+		if r := backupplan.ReportOf(&s, time.Now()); r.State == backupplan.Damaged || r.State == backupplan.Failing {
+			a.Message("%s", command.EscapeText(r.Reason))
+		}
+		return s, backupplan.RequireComplete(&s)
+	}, func(r *backupplan.Report) string { return "made backup " + r.Backup })
+}
+
+// stopSchedule pauses a schedule, and waits until no node runs it.
+func stopSchedule(ctx context.Context, admin backups.Admin, name string) (job.Status, error) {
+	if err := admin.Pause(ctx, name); err != nil {
+		return job.Status{}, err
+	}
+	return admin.AwaitStopped(ctx, name)
+}
+
+func schedulePause(a *command.App) *cobra.Command {
+	return namedSchedule(a, &cobra.Command{
+		Use: "pause NAME", Short: "Stop making backups for a while",
+		Long: `Pause a schedule, and wait until its node has stopped. A backup that is running continues from its
+saved progress when you resume the schedule. A paused schedule still becomes late.
+
+  # Pause the schedule daily
+  foci backups schedule pause daily`,
+	}, stopSchedule, func(*backupplan.Report) string { return "paused" })
+}
+
+func scheduleResume(a *command.App) *cobra.Command {
+	return namedSchedule(a, &cobra.Command{
+		Use: "resume NAME", Short: "Continue a paused schedule",
+		Long: `Continue a paused schedule. If a backup is due, it begins at once. A schedule that came from a restore
+starts with a full backup, and never removes the backups of the original cluster.
+
+  # Resume the schedule daily
+  foci backups schedule resume daily`,
+	}, func(ctx context.Context, admin backups.Admin, name string) (job.Status, error) {
+		if err := admin.Resume(ctx, name); err != nil {
+			return job.Status{}, err
+		}
+		return admin.Status(ctx, name)
+	}, func(*backupplan.Report) string { return "resumed" })
+}
+
+func scheduleRemove(a *command.App) *cobra.Command {
+	return namedSchedule(a, &cobra.Command{
+		Use: "rm NAME", Aliases: []string{"remove"}, Short: "Remove a schedule, and keep its backups",
+		Long: `Stop a schedule and remove it. Its backups stay until you remove them with foci backups rm, even if you
+add a schedule with the same name.
+
+  # Remove the schedule daily
+  foci backups schedule rm daily`,
+	}, func(ctx context.Context, admin backups.Admin, name string) (job.Status, error) {
+		s, err := stopSchedule(ctx, admin, name)
+		if err == nil {
+			_, err = admin.Remove(ctx, name)
+		}
+		return s, err
+	}, func(r *backupplan.Report) string {
+		return "removed; its backups stay in " + command.Printable(r.Repository)
+	})
+}

@@ -1,0 +1,134 @@
+package diagcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/operate/checkup"
+)
+
+// statusWait limits each of the two rounds of requests, so that a frozen node delays the answer only briefly.
+const statusWait = 4 * time.Second
+
+// healthStatuses maps the health to the exit status. The statuses 1 to 4 have the same meaning in all commands.
+var healthStatuses = map[checkup.Health]command.Exit{checkup.Warning: 5, checkup.Critical: 6}
+
+func statusCommand(a *command.App) *cobra.Command {
+	return a.QueryCommand(&cobra.Command{
+		Use:   "status",
+		Short: "Show whether the data is safe, on one screen",
+		Long: `Show the cluster's health and capacity, the failures that it tolerates now, the running repairs,
+the state of healing, and the age of the last scrub and backup. The command needs only one node
+that responds. It runs the checks of foci doctor, except for the probes of the network.
+
+The tolerated failures are a lower bound for the weakest bucket. After that many further failures,
+every acknowledged write can still be read.
+
+The exit status is 0 if the health is ok, 5 for a warning, 6 if some reads or writes fail, and 1 if
+no node can be reached.
+
+  # Check the cluster
+  foci status
+  # Print the disk failures that the cluster tolerates
+  foci status --json | jq .tolerates.disks`,
+	}, func(ctx context.Context, cl *client.Client) error {
+		o, err := checkup.Observe(ctx, cl, checkup.Options{Wait: statusWait, Figures: true})
+		if err != nil {
+			return err
+		}
+		d := o.Diagnose()
+		s := o.Summarize(&d)
+		err = a.Print(s, func() error {
+			for _, line := range statusScreen(s) {
+				if err := a.Line("%s", line); err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+		if exit := healthStatuses[s.Health]; err == nil && exit != 0 {
+			return exit
+		}
+		return err
+	})
+}
+
+// The output fits a terminal of 24 lines, and leaves one line for the prompt.
+const (
+	screenLines, screenWidth = 23, 80
+	labelWidth               = 13
+	// rowLines is the maximum height of a row. The rows leave at least four lines for the findings.
+	rowLines = 3
+)
+
+// statusScreen returns the lines of a summary. The findings get the lines that the other rows leave.
+func statusScreen(s *checkup.Summary) []string {
+	rows := append([]checkup.Row{
+		{Label: "cluster", Text: fmt.Sprintf("%s, layout epoch %d", s.Cluster, s.Epoch)},
+		{Label: "health", Text: strings.ToUpper(string(s.Health)) + ": " + s.Reason},
+	}, s.Rows()...)
+	const findingLines = 4
+	var lines []string
+	for i, r := range rows {
+		room := screenLines - findingLines - len(lines) - (len(rows) - i - 1)
+		label := r.Label
+		for _, text := range fitText(r.Text, screenWidth-labelWidth, min(rowLines, room)) {
+			lines, label = append(lines, fmt.Sprintf("%-*s%s", labelWidth, label, text)), ""
+		}
+	}
+	if len(s.Findings) == 0 {
+		return lines
+	}
+	shown := min(len(s.Findings), screenLines-len(lines)-2)
+	heading := command.Plural(len(s.Findings), "finding") + "; foci doctor shows the remedies:"
+	if shown < len(s.Findings) {
+		heading = fmt.Sprintf("%d of %d findings; foci doctor shows all, with their remedies:", shown, len(s.Findings))
+	}
+	lines = append(lines, "", heading)
+	each := min(rowLines, (screenLines-len(lines))/shown)
+	for _, f := range s.Findings[:shown] {
+		indent := "  "
+		for _, text := range fitText(fmt.Sprintf("%s: %s: %s", f.Kind, f.Thing, f.Why), screenWidth-4, each) {
+			lines, indent = append(lines, indent+text), "    "
+		}
+	}
+	return lines
+}
+
+// fitText escapes a text, wraps it between words, and cuts it after the given number of lines.
+func fitText(text string, width, limit int) (lines []string) {
+	rest := command.EscapeText(strings.Join(strings.Fields(text), " "))
+	for rest != "" {
+		line := prefixOf(rest, width)
+		switch space := strings.LastIndexByte(rest[:min(len(rest), len(line)+1)], ' '); {
+		case line == rest:
+		case len(lines) == limit-1:
+			return append(lines, prefixOf(rest, width-3)+"...")
+		case space > 0:
+			line = rest[:space]
+		}
+		lines, rest = append(lines, line), strings.TrimPrefix(rest[len(line):], " ")
+	}
+	return lines
+}
+
+// prefixOf returns the start of a text that fits in a number of columns. It counts two columns for every character
+// from the first East Asian block on, because many of those characters are wide.
+func prefixOf(text string, columns int) string {
+	for i, r := range text {
+		columns--
+		if r >= 0x1100 {
+			columns--
+		}
+		if columns < 0 {
+			return text[:i]
+		}
+	}
+	return text
+}

@@ -1,0 +1,35 @@
+package diagcmd
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/operate/doctor"
+)
+
+func TestStatusFitsOnOneScreen(t *testing.T) {
+	t.Parallel()
+	for _, word := range []string{"word ", "unbroken", "\x1b[2J\n", "漢"} {
+		for _, findings := range []int{0, 1, 2, 5, 1000} {
+			long := strings.Repeat(word, 300)
+			s := &checkup.Summary{
+				Cluster: long, Reason: long, Tolerates: checkup.Tolerance{Bucket: long},
+				Repairs: []checkup.Repair{{What: long}}, Skipped: []checkup.Skipped{{Check: long}},
+			}
+			for range findings {
+				s.Findings = append(s.Findings, checkup.Finding{Finding: doctor.Finding{Kind: doctor.Disk, Thing: long}})
+			}
+			lines := statusScreen(s)
+			screen := strings.Join(lines, "\n")
+			if strings.Count(screen, "\n") >= 23 || strings.Contains(screen, "\x1b") || strings.Contains(screen, "  disk:") != (findings > 0) {
+				t.Fatalf("%d findings:\n%s", findings, screen)
+			}
+			for _, line := range lines {
+				if len(strings.ReplaceAll(line, "漢", "..")) > 80 {
+					t.Fatalf("the line %q is too wide", line)
+				}
+			}
+		}
+	}
+}

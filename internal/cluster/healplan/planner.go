@@ -1,0 +1,181 @@
+package healplan
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// planner implements [healing.Planner] for one step.
+type planner struct {
+	now      *layout.Snapshot
+	seen     *Observation
+	cluster  *healing.Cluster
+	backends map[foci.BackendID]*healing.Backend
+	refusals *refusals
+	next     *layout.Layout // next is the result of the last successful plan.
+
+	placements []layout.Placement // placements caches the result of [planner.allPlacements].
+}
+
+// Plan implements [healing.Planner].
+func (p *planner) Plan(a *healing.Action) (o *healing.Obstacle) {
+	switch a.Kind {
+	case healing.Rebuild, healing.Retire, healing.Abandon:
+		p.next, o = p.unlessRefused(a, p.planDrain)
+	case healing.Refill, healing.TakeBack:
+		p.next, o = p.unlessRefused(a, p.planFill)
+	default:
+		next, err := p.edit(a)
+		if err != nil {
+			return obstacleOf(err, 0)
+		}
+		p.next = next
+	}
+	return o
+}
+
+// edit makes a change that starts no move.
+func (p *planner) edit(a *healing.Action) (*layout.Layout, error) {
+	ed := p.now.EditHealing()
+	switch a.Kind {
+	case healing.Keep:
+		return ed.Keep(a.Backends[0])
+	case healing.Hold, healing.Release:
+		return ed.Hold(a.Backends, a.Kind == healing.Hold)
+	case healing.ReplaceKeeper:
+		return ed.ReplaceKeeper(a.Node, p.bestKeeper(a.Node))
+	case healing.EndMaintenance, healing.ShortenMaintenance:
+		return ed.ShortenMaintenance(a.Node, a.Left)
+	}
+	return nil, foci.Errorf(foci.Internal, "unknown action %q", a.Kind)
+}
+
+// bestKeeper returns the available node that shares the fewest machines, and then zones, with the remaining keepers.
+// Nodes that store data are preferred.
+func (p *planner) bestKeeper(old foci.NodeID) (best foci.NodeID) {
+	rest := slices.DeleteFunc(slices.Clone(p.now.KeeperIDs()), func(id foci.NodeID) bool { return id == old })
+	var lowest []int
+	for _, n := range p.cluster.Nodes {
+		if !n.CanBecomeKeeper() {
+			continue
+		}
+		machines, zones := p.seen.Places.Crowding(append(rest, n.ID))
+		rank := []int{machines, zones, -min(len(p.now.BackendsOf(n.ID)), 1)}
+		if lowest == nil || slices.Compare(rank, lowest) < 0 {
+			best, lowest = n.ID, rank
+		}
+	}
+	return best
+}
+
+// planDrain moves ranges away from a backend. A rebuild first tries to preempt the group's less urgent moves. If that
+// fails, the rebuild may still fit on a disk that is returning.
+func (p *planner) planDrain(a *healing.Action) (*layout.Layout, *healing.Obstacle) {
+	id, ed := a.Backends[0], p.now.EditHealing()
+	g := p.backends[id].Group
+	f := layout.Failure{Cause: layout.Cause(a.Cause), IsRetired: a.IsRetired, IsRelapse: a.IsRelapse}
+	room := p.room(g, a.Targets)
+	if a.Kind == healing.Abandon {
+		// An absent target may have copied records that no working backend has (invariant 3).
+		if p.backends[id].Disk.State != healing.Serving {
+			if o := p.checkSources(p.now, p.now.MoveTo(id)); o != nil && !mutant.On(mutant.HealingWithoutSources) {
+				return nil, o
+			}
+		}
+		return p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Abandon(id, f, r) })
+	}
+	next, o := p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Drain(id, f, r, a.Kind == healing.Rebuild) })
+	isReturning := func(t foci.BackendID) bool { return p.backends[t].Stage == healing.Returning }
+	if o == nil || a.Kind != healing.Rebuild || !slices.ContainsFunc(a.Targets, isReturning) {
+		return next, o
+	}
+	return p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Drain(id, f, r, false) })
+}
+
+// chooseTargets makes an edit with all targets. If that edit would lower a bucket's tolerance, chooseTargets repeats it
+// with only the safe targets. A target is safe if it could take all the ranges alone without lowering a tolerance.
+func (p *planner) chooseTargets(g foci.Group, room layout.Room, edit func(layout.Room) (*layout.Layout, error)) (*layout.Layout, *healing.Obstacle) {
+	attempt := func(r layout.Room) (*layout.Layout, *healing.Obstacle) {
+		next, err := edit(r)
+		if err != nil {
+			return nil, obstacleOf(err, g)
+		}
+		return p.checked(next, g)
+	}
+	next, o := attempt(room)
+	if o == nil || o.Reason != healing.LessTolerance {
+		return next, o
+	}
+	maps.DeleteFunc(room, func(id foci.BackendID, _ float64) bool {
+		_, o := attempt(layout.Room{id: unlimited})
+		return o != nil
+	})
+	if len(room) == 0 {
+		return nil, o
+	}
+	return attempt(room)
+}
+
+// planFill gives ranges to empty disks.
+func (p *planner) planFill(a *healing.Action) (*layout.Layout, *healing.Obstacle) {
+	first := p.backends[a.Backends[0]]
+	var next *layout.Layout
+	var err error
+	if a.Kind == healing.Refill {
+		if o := p.checkMovesFrom(first); o != nil {
+			return nil, o
+		}
+		next, err = p.now.EditMoves().Claim(first.ID, first.Disk.NextBirth, false)
+		if foci.KindOf(err) == foci.Invalid { // The backend's group is the only group of a bucket.
+			return nil, noSources([]foci.Group{first.Group})
+		}
+	} else {
+		var disks []layout.Return
+		for _, id := range a.Backends {
+			d := &p.backends[id].Disk
+			disks = append(disks, layout.Return{ID: id, Birth: d.NextBirth, IsBlank: d.State == healing.Blank})
+		}
+		next, err = p.now.EditHealing().TakeBack(disks)
+	}
+	if err != nil {
+		return nil, obstacleOf(err, first.Group)
+	}
+	room := p.room(first.Group, a.Backends)
+	for i := range next.Moves {
+		if limit, ok := room[next.Moves[i].To]; ok && next.Moves[i].Fraction() > limit {
+			fix := "mount a larger disk, or lower the margin with foci healing set; foci backend refill fills the disk regardless"
+			if a.Kind == healing.TakeBack {
+				fix = "mount a larger disk, or lower the backend's weight with foci backend weight"
+			}
+			return nil, &healing.Obstacle{Reason: healing.NoRoom, Text: "the disk is too small for the backend's share", Fix: fix}
+		}
+	}
+	return p.checked(next, first.Group)
+}
+
+// obstacleOf explains why an edit in group g has failed.
+func obstacleOf(err error, g foci.Group) *healing.Obstacle {
+	add := fmt.Sprintf("mount a blank disk in the backend's place, or add a disk to group %d with foci backend add", g)
+	o := &healing.Obstacle{Reason: healing.Refused, Text: err.Error()}
+	var e *foci.Error
+	switch {
+	case errors.Is(err, layout.ErrNoTarget):
+		o.Reason, o.Fix = healing.NoTarget, add
+	case errors.Is(err, layout.ErrNoRoom):
+		o.Reason, o.Fix = healing.NoRoom, add
+	case errors.Is(err, layout.ErrTargetsBusy):
+		o.Reason = healing.Busy
+	case errors.Is(err, layout.ErrPoints):
+		o.Fix = fmt.Sprintf("add a disk to group %d with foci backend add", g)
+	case errors.As(err, &e):
+		o.Text, o.Fix = e.Msg, e.Fix
+	}
+	return o
+}

@@ -1,0 +1,271 @@
+package healplan
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/core/mutant"
+	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// checked returns the layout if the layout's new moves in group g satisfy invariants 1, 2 and 6.
+func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *healing.Obstacle) {
+	s, err := layout.NewSnapshot(next)
+	if err != nil {
+		return nil, obstacleOf(err, g)
+	}
+	hasNewMoves := false
+	for i := range next.Moves {
+		m := &next.Moves[i]
+		if m.Began != next.Epoch {
+			continue
+		}
+		hasNewMoves = true
+		switch o := p.checkSources(s, m); {
+		case o == nil, mutant.On(mutant.HealingWithoutSources):
+		case mutant.On(mutant.HealingAcceptsLoss):
+			m.Accepted = true
+		default:
+			return nil, o
+		}
+		switch old := p.now.MoveTo(m.To); {
+		case old != nil && old.Switched == 0 && m.Switched == 0:
+			// A copying move that gains ranges is held instead of refused, so that its earlier ranges do not block the new ranges.
+			m.Held = m.Healing && (m.Held || !p.keepsQuorum(s, m))
+		case !m.Healing && m.Switched == 0 && !p.HasSpareGroup(g):
+			// An operator's removal only gets another target. Waiting for a quorum would block the old target's rebuild forever.
+		case !p.keepsQuorum(s, m):
+			return nil, &healing.Obstacle{
+				Reason: healing.NoQuorum, Text: "the other groups would have no quorum while the ranges change their owner",
+				Fix: "bring the other groups' backends back, and end their maintenance; for a bucket on one or two groups, use foci backend remove and foci backend add",
+			}
+		}
+	}
+	// Undoing a switch needs no check. The failed target has never served the ranges, so their data stays where it is.
+	if !hasNewMoves {
+		return next, nil
+	}
+	o := p.checkTolerance(p.now.Layout, next, g)
+	if undone := p.withSwitchUndone(next); o != nil && undone != nil {
+		o = p.checkTolerance(undone, next, g)
+	}
+	if o != nil {
+		return nil, o
+	}
+	return next, nil
+}
+
+// withSwitchUndone returns nil unless next abandons a switched move. It then returns the present layout with additional
+// moves that give the ranges back to their old owners. The result is valid only for a forecast.
+func (p *planner) withSwitchUndone(next *layout.Layout) *layout.Layout {
+	for _, old := range p.now.Moves {
+		if old.Switched == 0 || slices.ContainsFunc(next.Moves, func(m layout.Move) bool { return m.To == old.To }) {
+			continue
+		}
+		undone := *p.now.Layout
+		undone.Moves = slices.Clone(undone.Moves)
+		for _, a := range old.TokenRanges {
+			if a.Owner != old.To {
+				undone.Moves = append(undone.Moves, layout.Move{Group: old.Group, To: a.Owner, TokenRanges: []layout.TokenRange{a}})
+			}
+		}
+		return &undone
+	}
+	return nil
+}
+
+// allPlacements returns the distinct present and future placements of the buckets.
+func (p *planner) allPlacements() []layout.Placement {
+	if p.placements != nil {
+		return p.placements
+	}
+	add := func(pl layout.Placement) {
+		if !slices.ContainsFunc(p.placements, pl.Equal) {
+			p.placements = append(p.placements, pl)
+		}
+	}
+	for _, name := range p.bucketNames() {
+		add(layout.Placement{Code: p.now.CodeOf(name), Groups: p.now.GroupsOf(name)})
+		add(p.now.TargetOf(name))
+		if c := p.now.Buckets[name].Creating; c != nil {
+			add(layout.Placement{Code: c.Erasure, Groups: c.Groups})
+		}
+	}
+	for _, groups := range p.now.Forecast().RemainingSets() {
+		add(layout.Placement{Groups: groups})
+	}
+	return p.placements
+}
+
+// bucketNames returns the names of the layout's buckets, after the empty name that stands for the default groups.
+func (p *planner) bucketNames() []string {
+	return append([]string{""}, slices.Sorted(maps.Keys(p.now.Buckets))...)
+}
+
+// need says how many usable owners a move needs among some groups.
+type need struct {
+	groups   []foci.Group
+	owners   int
+	isShards bool // isShards means that the old owner in the move's own group is enough, and that other owners must have all their shards.
+}
+
+// needsOf returns what the buckets of group g need for a complete merge.
+func (p *planner) needsOf(g foci.Group) (needs []need) {
+	for _, groups := range p.now.SetsWith(g) {
+		if len(groups) > 1 || !mutant.On(mutant.HealingIgnoresOneGroup) {
+			needs = append(needs, need{groups: groups, owners: rangetransfer.Needed(len(groups))})
+		}
+	}
+	for _, name := range p.now.CodedBuckets() {
+		groups, owners := p.now.ContentHolders(name)
+		isKnown := func(n need) bool { return n.isShards && n.owners == owners && slices.Equal(n.groups, groups) }
+		if slices.Contains(groups, g) && !slices.ContainsFunc(needs, isKnown) {
+			needs = append(needs, need{groups: groups, owners: owners, isShards: true})
+		}
+	}
+	return needs
+}
+
+// checkSources returns an obstacle unless the serving backends can supply everything that a move needs (invariant 2).
+func (p *planner) checkSources(s *layout.Snapshot, m *layout.Move) *healing.Obstacle {
+	needs := p.needsOf(m.Group)
+	for _, f := range s.Fragments(m) {
+		for _, n := range needs {
+			owners, hasOwn := 0, false
+			for _, o := range f.Owners {
+				if !slices.Contains(n.groups, o.Group) || !p.serves(s, o.Backend, f.TokenRanges) {
+					continue
+				}
+				hasOwn = hasOwn || o.Group == m.Group
+				if !n.isShards || !p.backends[o.Backend].Disk.LacksShards {
+					owners++
+				}
+			}
+			if owners < n.owners && (!n.isShards || !hasOwn) {
+				return noSources(n.groups)
+			}
+		}
+	}
+	return nil
+}
+
+// checkMovesFrom returns an obstacle if a switched move needs the lost disk of a backend as a source (invariant 3).
+func (p *planner) checkMovesFrom(lost *healing.Backend) *healing.Obstacle {
+	for _, b := range p.cluster.Backends {
+		if b.Move == nil || !b.Move.IsSwitched || !slices.Contains(b.Move.Owners, lost) {
+			continue
+		}
+		if o := p.checkSources(p.now, p.now.MoveTo(b.ID)); o != nil {
+			return o
+		}
+	}
+	return nil
+}
+
+func noSources(groups []foci.Group) *healing.Obstacle {
+	return &healing.Obstacle{
+		Reason: healing.NoSources,
+		Text:   "the working replicas cannot rebuild all data of the buckets on groups " + layout.GroupList(groups),
+		Fix:    "bring the failed nodes and disks back, and keep the old disk; if they are lost for good, foci doctor shows how to accept the loss",
+	}
+}
+
+// serves reports whether a backend is in the quorums of the given ranges.
+func (p *planner) serves(s *layout.Snapshot, id foci.BackendID, ranges []ring.TokenRange) bool {
+	b := p.backends[id]
+	return b != nil && b.Disk.State == healing.Serving && s.InSync(id, ranges)
+}
+
+// KeepsQuorum implements [healing.Planner].
+func (p *planner) KeepsQuorum(target foci.BackendID) bool {
+	return p.keepsQuorum(p.now, p.now.MoveTo(target))
+}
+
+// HasSpareGroup implements [healing.Planner].
+func (p *planner) HasSpareGroup(g foci.Group) bool {
+	return !slices.ContainsFunc(p.allPlacements(), func(pl layout.Placement) bool {
+		return slices.Contains(pl.Groups, g) && len(pl.Groups) <= groupsNeeded(pl)
+	})
+}
+
+// groupsNeeded returns how many groups must serve for all reads and writes of a bucket to succeed.
+func groupsNeeded(pl layout.Placement) int {
+	return max(foci.Quorum.Need(len(pl.Groups)), int(pl.Code.Data))
+}
+
+// keepsQuorum reports whether the other groups can serve the ranges that a move takes from a serving owner (invariant 6).
+// A node in maintenance does not count, because it may stop at any time.
+func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
+	if mutant.On(mutant.HealingBreaksQuorum) {
+		return true
+	}
+	for _, f := range s.Fragments(m) {
+		isServed := slices.ContainsFunc(f.Owners, func(o ring.Member) bool {
+			owner, _ := p.now.Ring.OwnerAt(m.Group, f.TokenRanges[0].First)
+			return o.Group == m.Group && o.Backend == owner.Backend && p.serves(p.now, o.Backend, f.TokenRanges)
+		})
+		if !isServed {
+			continue
+		}
+		for _, pl := range p.allPlacements() {
+			others := 0
+			for _, o := range f.Owners {
+				if o.Group != m.Group && slices.Contains(pl.Groups, o.Group) && p.serves(s, o.Backend, f.TokenRanges) && !p.backends[o.Backend].Node.InMaintenance {
+					others++
+				}
+			}
+			if slices.Contains(pl.Groups, m.Group) && others < groupsNeeded(pl) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// checkTolerance returns an obstacle if a bucket would survive fewer failures than in base after the moves of group g (invariant 1).
+// The comparison assumes that all disks work. It is made with and without the copying moves of the other groups, which
+// may finish first or never.
+func (p *planner) checkTolerance(base, next *layout.Layout, g foci.Group) *healing.Obstacle {
+	if mutant.On(mutant.HealingLowersTolerance) {
+		return nil
+	}
+	h := layout.Health{Disks: make(map[foci.BackendID]uint64), Places: p.seen.Places}
+	for id, d := range p.seen.Disks {
+		h.Disks[id] = d.Device
+	}
+	pairs := [][2]*layout.Layout{{base, next}}
+	isOther := func(m layout.Move) bool { return m.Group != g && m.Switched == 0 }
+	if slices.ContainsFunc(next.Moves, isOther) {
+		before, after := *base, *next
+		before.Moves, after.Moves = slices.DeleteFunc(slices.Clone(before.Moves), isOther), slices.DeleteFunc(slices.Clone(after.Moves), isOther)
+		pairs = append(pairs, [2]*layout.Layout{&before, &after})
+	}
+	for _, pair := range pairs {
+		before, err := pair[0].Forecast().Ring()
+		if err != nil {
+			return obstacleOf(err, g)
+		}
+		after, err := pair[1].Forecast().Ring()
+		if err != nil {
+			return obstacleOf(err, g)
+		}
+		for _, pl := range p.allPlacements() {
+			if !slices.Contains(pl.Groups, g) {
+				continue
+			}
+			if old, t := pl.ToleranceOn(before, h), pl.ToleranceOn(after, h); t.Below(old) || t.BelowInPlaces(old) {
+				return &healing.Obstacle{
+					Reason: healing.LessTolerance,
+					Text:   "the move would put several replicas of the buckets on groups " + layout.GroupList(pl.Groups) + " on one disk, machine or zone",
+					Fix:    fmt.Sprintf("add a disk to group %d on a machine that has no other group, with foci backend add", g),
+				}
+			}
+		}
+	}
+	return nil
+}

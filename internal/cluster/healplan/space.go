@@ -1,0 +1,89 @@
+package healplan
+
+import (
+	"math"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+const (
+	// headroom is the factor by which a move may turn out larger than estimated without reaching the margin.
+	headroom = 1.05
+	// unlimited is the room of a backend that has space for the whole ring in addition to its running move.
+	unlimited = 2.0
+)
+
+// room returns the fraction of the ring that each target in group g can store within the margin (invariant 4).
+// Targets on the same disk divide its space, after the running moves to the disk's other backends.
+func (p *planner) room(g foci.Group, targets []foci.BackendID) layout.Room {
+	room := make(layout.Room, len(targets))
+	if len(targets) == 0 {
+		return room
+	}
+	size := p.sizeOf(g) * headroom
+	for _, id := range targets {
+		disk := &p.backends[id].Disk
+		spare, sharers := disk.Spare(p.cluster.Policy.Margin), 1.0
+		for _, o := range p.cluster.Backends {
+			switch {
+			case o.ID == id || disk.Device == 0 || o.Disk.Device != disk.Device:
+			case slices.Contains(targets, o.ID):
+				sharers++
+			case o.Move != nil:
+				spare -= p.now.MoveTo(o.ID).Fraction() * p.sizeOf(o.Group)
+			}
+		}
+		room[id] = min(max(spare, 0)/sharers/max(size, 1), unlimited)
+		if mutant.On(mutant.HealingFillsDisk) {
+			room[id] = unlimited
+		}
+	}
+	return room
+}
+
+// sizeOf estimates the bytes that group g stores. A failed disk cannot report its size, so the estimate comes from the
+// group's other backends, or else from the groups that store the same buckets.
+func (p *planner) sizeOf(g foci.Group) float64 {
+	if size, ok := p.measure(g); ok {
+		return size
+	}
+	sets := len(p.now.SharedSets(g, g))
+	smallestSuperset, largest := math.Inf(1), 0.0
+	for other := range p.now.Ring.Groups() {
+		size, ok := p.measure(other)
+		shared := len(p.now.SharedSets(g, other))
+		if ok && shared == sets {
+			smallestSuperset = min(smallestSuperset, size)
+		}
+		if ok && shared > 0 {
+			largest = max(largest, size)
+		}
+	}
+	return min(smallestSuperset, largest)
+}
+
+// measure extrapolates the size of group g from its serving backends. It uses the targets of moves only if there are no
+// others, because their data does not match their share.
+func (p *planner) measure(g foci.Group) (size float64, ok bool) {
+	var stored, share [2]float64 // The second elements count the targets of moves.
+	for owner, fraction := range p.now.Ring.Shares(g) {
+		b := p.backends[owner.Backend]
+		switch {
+		case b == nil || b.Disk.State != healing.Serving:
+		case b.Move == nil:
+			stored[0], share[0] = stored[0]+float64(b.Disk.Stored), share[0]+fraction
+		case !b.Move.IsSwitched:
+			stored[1], share[1] = stored[1]+float64(b.Disk.Stored), share[1]+fraction
+		}
+	}
+	for i := range share {
+		if share[i] > 0 {
+			return stored[i] / share[i], true
+		}
+	}
+	return 0, false
+}

@@ -1,0 +1,224 @@
+package healplan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/testing/story"
+)
+
+// TestStories runs the machine of package healing on real layouts. A node is a letter, and its disks are numbered
+// from 0. The delays are the defaults, 10 minutes for a disk and an hour for a node. These events describe the cluster:
+//
+//	cluster a=1,1 b=2 ... [upgraded]   start again; node a has two disks in group 1
+//	machine NAME NODE... | device DISK...   the nodes share a machine, or the disks share a device
+//	down NODE... | up NODE...
+//	fail DISK... | serve DISK... | recover DISK... | blank DISK... | failing DISK... | lacks-shards DISK...
+//	occupy PERCENT DISK...             other files take this part of the disks
+//	restart                            a process that has observed nothing takes over the decisions
+//	suspend DURATION                   the time passes without a step
+//
+// These events let the cluster work:
+//
+//	wait DURATION                      step once a minute, and print the actions and the final waits
+//	advance DISK...                    switch or finish the moves to the disks
+//	complete                           finish every move that can finish
+//	show GROUPS | keepers | regroup
+//
+// [player.command] lists the operator's commands.
+func TestStories(t *testing.T) {
+	story.Run(t, func(s *story.Story) func([]string) []string { return (&player{Story: s}).event })
+}
+
+type player struct {
+	*story.Story
+	*world
+}
+
+func (p *player) event(words []string) (effects []string) {
+	var err error
+	switch args := words[1:]; words[0] {
+	case "cluster":
+		p.create(args)
+	case "wait":
+		effects = p.wait(p.Duration(args[0]))
+	case "advance":
+		for _, id := range p.ids(args) {
+			err = p.advance(id)
+		}
+	case "complete":
+		p.completeMoves()
+	case "show":
+		effects = p.describe(p.groups(args[0]))
+	case "keepers":
+		for _, id := range p.l.KeeperIDs() {
+			effects = append(effects, p.l.NodeName(id))
+		}
+		effects = []string{strings.Join(effects, " ")}
+	case "regroup":
+		effects = []string{fmt.Sprintf("groups %s, stage %v", layout.GroupList(p.l.GroupsOf("")), p.l.Regroup.Stage)}
+	case "operator":
+		err = p.commit(p.command(args[0], args[1:]))
+	default:
+		p.change(words[0], args)
+	}
+	if err != nil {
+		effects = append(effects, "error: "+p.readable(err.Error()))
+	}
+	return effects
+}
+
+func (p *player) create(args []string) {
+	p.world = newWorld(p.T, slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "upgraded" }))
+	if slices.Contains(args, "upgraded") {
+		p.l.Initial = feature.Recovery
+	}
+}
+
+// change applies an event to the model.
+func (p *player) change(event string, args []string) {
+	states := map[string]healing.State{"fail": healing.Failed, "serve": healing.Serving, "recover": healing.Recovering}
+	each := func(names []string, f func(*disk)) {
+		for _, id := range p.ids(names) {
+			f(p.disks[id])
+		}
+	}
+	switch event {
+	case "down", "up":
+		for _, name := range args {
+			p.isDown[p.node(name)] = event == "down"
+		}
+	case "machine":
+		for _, name := range args[1:] {
+			p.places[p.node(name)] = layout.Place{Machine: args[0]}
+		}
+	case "device":
+		each(args, func(d *disk) { d.device = uint64(args[0][0]) })
+	case "fail", "serve", "recover":
+		each(args, func(d *disk) { d.state = states[event] })
+	case "blank":
+		each(args, func(d *disk) {
+			d.isFailing = false
+			p.mount(d, healing.Blank)
+		})
+	case "failing", "lacks-shards":
+		each(args, func(d *disk) { d.isFailing, d.lacksShards = event == "failing", event == "lacks-shards" })
+	case "occupy":
+		each(args[1:], func(d *disk) { d.foreign = capacity / 100 * int64(p.Number(args[0])) })
+	case "restart":
+		p.decider = New()
+	case "suspend":
+		p.now += p.Duration(args[0])
+	default:
+		p.T.Fatalf("unknown event %q", event)
+	}
+}
+
+// command returns the result of an operator's command:
+//
+//	on | off | maintenance NODE|cluster DURATION | end NODE|cluster
+//	add DISK GROUP | remove DISK... | weight DISK WEIGHT | cancel DISK | give-up DISK | refill DISK
+//	remove-node NODE | lost NODE
+//	bucket NAME GROUPS [CODE] | groups GROUPS | done DISK
+func (p *player) command(name string, args []string) (*layout.Layout, error) {
+	change := func(c layout.Change) (*layout.Layout, error) { return p.l.EditMembers().Change(&c, p.random) }
+	switch name {
+	case "on", "off":
+		policy := p.l.HealingPolicy()
+		policy.Enabled = name == "on"
+		return p.l.EditHealing().SetPolicy(policy)
+	case "maintenance":
+		return p.l.EditHealing().BeginMaintenance(p.node(args[0]), p.Duration(args[1]))
+	case "end":
+		return p.l.EditHealing().EndMaintenance(p.node(args[0]))
+	case "add":
+		return change(layout.Change{AddBackends: []layout.Backend{{Node: p.node(args[0][:1]), Group: p.groups(args[1])[0], Dir: args[0]}}})
+	case "remove":
+		return change(layout.Change{Remove: p.ids(args)})
+	case "weight":
+		return change(layout.Change{Weights: map[foci.BackendID]uint32{p.named[args[0]]: uint32(p.Number(args[1]))}})
+	case "remove-node":
+		return change(layout.Change{RemoveNodes: []foci.NodeID{p.node(args[0])}})
+	case "cancel":
+		return p.l.EditMoves().CancelMove(p.named[args[0]])
+	case "give-up":
+		return p.l.EditMoves().GiveUp(p.named[args[0]])
+	case "refill":
+		d := p.disks[p.named[args[0]]]
+		p.mount(d, healing.Emptied)
+		return p.l.EditMoves().Claim(p.named[args[0]], d.nextBirth, false)
+	case "lost":
+		return p.l.EditMembers().RemoveLostNodes([]foci.NodeID{p.node(args[0])})
+	case "bucket":
+		return p.createBucket(args)
+	case "groups":
+		return p.l.EditGroups().ChangeGroups("", p.groups(args[0]), nil)
+	case "done":
+		return p.l.EditGroups().FinishRegroupWork(p.named[args[0]])
+	}
+	p.T.Fatalf("unknown command %q", name)
+	return nil, nil
+}
+
+func (p *player) createBucket(args []string) (*layout.Layout, error) {
+	code, err := layout.ParseErasure(append(args, "off")[2])
+	if err != nil {
+		return nil, err
+	}
+	next, err := p.l.EditBuckets().Create(&layout.NewBucket{Name: args[0], Groups: p.groups(args[1]), Erasure: code})
+	if err != nil || next.Buckets[args[0]].Creating == nil {
+		return next, err
+	}
+	_ = p.commit(next, nil)
+	return next.EditBuckets().DecideBucket(args[0], true)
+}
+
+// wait steps now and after each minute of d. It prints each action with its time since the event began.
+func (p *player) wait(d time.Duration) (effects []string) {
+	for passed := time.Duration(0); ; passed += time.Minute {
+		actions, last := p.decide()
+		for _, a := range actions {
+			effects = append(effects, p.readable(fmt.Sprintf("%.0fm %s: %s", passed.Minutes(), a.Kind, a)))
+		}
+		if passed < d {
+			p.now += time.Minute
+			continue
+		}
+		for _, w := range last.Waits {
+			line := fmt.Sprintf("waits, %s: %s", w.Reason, w.Text)
+			if w.Left > 0 {
+				line += fmt.Sprintf(" (%.0fm)", w.Left.Minutes())
+			}
+			if w.Fix == "" && !w.Reason.EndsByItself() {
+				p.T.Errorf("the wait has no remedy: %s", line)
+			}
+			effects = append(effects, p.readable(line))
+		}
+		return effects
+	}
+}
+
+func (p *player) ids(names []string) (ids []foci.BackendID) {
+	for _, name := range names {
+		if p.named[name].IsZero() {
+			p.T.Fatalf("unknown disk %q", name)
+		}
+		ids = append(ids, p.named[name])
+	}
+	return ids
+}
+
+// node returns the ID of a node, or zero for the word cluster.
+func (p *player) node(name string) foci.NodeID {
+	if name == "cluster" {
+		return foci.NodeID{}
+	}
+	return p.l.NodeNamed(name).ID
+}

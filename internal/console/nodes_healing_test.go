@@ -1,0 +1,31 @@
+package console
+
+import (
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+func TestNodePageShowsHealing(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 4) // The nodes n1 and n4 share group 1.
+	f, id := c.console(t, "*=rw,admin"), c.Layout.Nodes[3].ID
+	admin, page := f.client.Admin(), "/nodes/node?id="+id.String()
+	if err := admin.StartMaintenance(t.Context(), time.Hour, client.MaintenanceOptions{Node: id}); err != nil {
+		t.Fatal(err)
+	}
+	f.await(t, page, "Maintenance")
+
+	if err := c.Stop(3); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := admin.SetHealing(t.Context(), client.HealingChange{NodeDelay: new(layout.MinHealingDelay), Margin: new(1)}); err != nil {
+		t.Fatal(err)
+	}
+	if err := admin.EndMaintenance(t.Context(), client.MaintenanceOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	f.await(t, page, "Vacant", "Healing has moved its data", "op=remove-disk").wantNot(t, "Maintenance<")
+}

@@ -1,0 +1,152 @@
+package healing
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+// Policy holds the operator's settings.
+type Policy struct {
+	Enabled   bool
+	DiskDelay time.Duration // DiskDelay is how long a disk must fail. The other periods of the machine are multiples of it.
+	NodeDelay time.Duration // NodeDelay is how long a node must be down.
+	Margin    int           // Margin is the percentage of each disk that must stay free.
+}
+
+// State is the condition of a backend's disk, according to its node.
+type State uint8
+
+// The states of a disk.
+const (
+	Unknown    State = iota // The node is down, or has not reported the backend.
+	Serving                 // The backend is open and trusted. It may be full, or be the target of a move.
+	Recovering              // The backend is out of quorum but will return without help, such as during an index rebuild.
+	Failed                  // The disk has failed, hangs, is missing, or has lost data.
+	Emptied                 // The backend's own disk has returned, and the node has deleted the obsolete content.
+	Blank                   // A new, empty disk is mounted in the backend's place.
+)
+
+// Disk is a node's report about one backend.
+type Disk struct {
+	State       State
+	IsFailing   bool // IsFailing means that the disk keeps producing I/O errors or damaged records.
+	LacksShards bool // LacksShards means that the backend has yet to rebuild some of its shards.
+	// NextBirth is the disk generation with which the node will create the backend once the layout records that
+	// generation. It is set in the states Emptied and Blank.
+	NextBirth foci.Birth
+
+	Stored      int64 // Stored is the number of bytes that the backend occupies.
+	Free, Total int64 // Free and Total are the sizes of the file system in bytes. Total is 0 if the disk is empty or unknown.
+	// Device has the same nonzero value for all backends of the cluster that share a disk. It is 0 if the disk is unknown.
+	Device uint64
+}
+
+// Spare returns how many more bytes the disk can store before it reaches the margin. The result is negative beyond the margin.
+func (d *Disk) Spare(margin int) float64 {
+	return float64(d.Free) - float64(max(d.Total, d.Free))*float64(margin)/100
+}
+
+// Stage is the progress of healing for one backend.
+type Stage string
+
+// The stages of a backend. A backend that healing has never changed has the zero stage.
+const (
+	Draining  Stage = "draining"  // The backend's ranges are moving away.
+	Vacant    Stage = "vacant"    // The backend has no ranges, and may return.
+	Returning Stage = "returning" // The backend is copying its new share.
+	Filled    Stage = "filled"    // The backend has its ranges again.
+)
+
+// Cause says why a backend's ranges move away.
+type Cause string
+
+// The causes.
+const (
+	DiskFailed  Cause = "disk-failed"
+	NodeDown    Cause = "node-down"
+	DiskFailing Cause = "disk-failing"
+)
+
+// Cluster is the input of a step.
+type Cluster struct {
+	Policy      Policy
+	Nodes       []*Node
+	Backends    []*Backend // Backends includes the vacant backends, and omits the groups that no bucket uses.
+	Maintenance []Maintenance
+}
+
+// Node describes a node.
+type Node struct {
+	ID            foci.NodeID
+	Name          string
+	Machine       string // Machine is empty if the node's machine is unknown.
+	IsUp          bool
+	IsKeeper      bool
+	IsLeaving     bool
+	InMaintenance bool // InMaintenance includes the maintenance of the cluster.
+}
+
+// Backend describes a backend.
+type Backend struct {
+	ID    foci.BackendID
+	Node  *Node
+	Group foci.Group
+	Birth foci.Birth // Birth is the disk generation in the layout.
+	Disk  Disk       // Disk is zero while the node is down.
+
+	HasRanges      bool  // HasRanges means that the backend owns ranges.
+	IsGivingUpAll  bool  // IsGivingUpAll means that the backend gains nothing, and that all of its ranges are moving away.
+	IsBeingRemoved bool  // IsBeingRemoved means that an operator is removing the backend or its node.
+	IsSource       bool  // IsSource means that the backend is an old owner in a switched move.
+	Move           *Move // Move is the move to this backend, or nil.
+
+	Stage        Stage
+	Cause        Cause // Cause belongs to the backend's last drain.
+	Failures     int   // Failures counts the backend's recent failures.
+	IsRetired    bool  // IsRetired means that only a blank disk may take the backend's place.
+	IsPastSwitch bool  // IsPastSwitch means that the drain has already given some ranges to new owners.
+	IsCanceled   bool  // IsCanceled means that an operator has canceled the backend's drain or return.
+}
+
+// Move describes the ranges that a backend is taking over.
+type Move struct {
+	Owners     []*Backend // Owners are the old owners in the same group.
+	IsHealing  bool       // IsHealing means that healing has started the move.
+	IsSwitched bool
+	IsHeld     bool
+	IsAccepted bool // IsAccepted means that an operator has accepted a loss.
+}
+
+// Maintenance suspends healing for a node, or for the cluster if Node is zero.
+type Maintenance struct {
+	Node  foci.NodeID
+	Since foci.Epoch    // Since distinguishes the entry from earlier entries for the same node.
+	Left  time.Duration // Left is the remaining time.
+}
+
+// String returns the backend's name for messages.
+func (b *Backend) String() string { return "backend " + b.ID.Short() + " of node " + b.Node.Name }
+
+// isEmpty reports whether an empty disk is waiting for the layout to record its generation.
+func (b *Backend) isEmpty() bool {
+	d := &b.Disk
+	return (d.State == Blank || d.State == Emptied) && !d.NextBirth.IsZero() && d.NextBirth != b.Birth
+}
+
+// hasFailedDisk reports whether the backend's node is up, but the data is not there.
+func (b *Backend) hasFailedDisk() bool {
+	return b.Disk.State == Failed || b.Stage != Vacant && b.isEmpty()
+}
+
+func (b *Backend) isAbsent() bool { return !b.Node.IsUp || b.hasFailedDisk() }
+
+// isHealingTarget reports whether the backend is copying ranges for healing.
+func (b *Backend) isHealingTarget() bool {
+	return b.Move != nil && b.Move.IsHealing && !b.Move.IsSwitched
+}
+
+// hasRecovered reports whether a backend serves again although its ranges are being rebuilt.
+func (b *Backend) hasRecovered() bool {
+	return b.Stage == Draining && b.Disk.State == Serving && !b.IsRetired && !b.Disk.IsFailing
+}

@@ -1,0 +1,13 @@
+package healing
+
+// Kinds returns the kinds of all actions that are not routine.
+func Kinds() []Kind {
+	return []Kind{Rebuild, Retire, Keep, Abandon, Refill, TakeBack, Hold, Release, ReplaceKeeper, EndMaintenance}
+}
+
+// Reasons returns all reasons to wait.
+func Reasons() []Reason {
+	return []Reason{
+		Delay, Settling, Busy, InMaintenance, Disabled, Canceled, Outage, NoTarget, NoRoom, NoSources, NoQuorum, LessTolerance, NoDisk, Refused,
+	}
+}

@@ -1,0 +1,194 @@
+package healing
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// These constants damp the reactions to disks that flap or fill up.
+const (
+	// maxDoublings limits how often repeated failures double the time for which a returned disk must work.
+	maxDoublings = 8
+	// A backend's failures are forgotten after it has served for relapseFactor times [step.settleTime].
+	relapseFactor = 8
+	// After a move has filled a disk, the disk gets no ranges for fullPenalty times the disk delay.
+	fullPenalty = 6
+	// minCheckpoint is the shortest time after which the remaining time of a maintenance is stored.
+	minCheckpoint = 5 * time.Minute
+)
+
+// Machine holds one process's timers. All other state is in the layout.
+type Machine struct {
+	now         time.Duration
+	nodes       map[foci.NodeID]*timer
+	disks       map[foci.BackendID]*diskTimers
+	maintenance map[foci.NodeID]maintenanceTimer
+}
+
+// New returns a machine that has observed nothing.
+func New() *Machine { return &Machine{maintenance: make(map[foci.NodeID]maintenanceTimer)} }
+
+// step is the state of one call of [Machine.Step].
+type step struct {
+	*Machine
+	*Cluster
+	planner  Planner
+	isOutage bool
+	decision Decision
+}
+
+// Step observes the cluster, and returns the most urgent action that is safe, together with the reasons for all waits.
+func (m *Machine) Step(now time.Duration, c *Cluster, p Planner) Decision {
+	m.observe(now, c)
+	s := &step{Machine: m, Cluster: c, planner: p, isOutage: c.isOutage()}
+	if s.isOutage { // After a power cut, the last machine to return gets a full delay.
+		m.restartDelays()
+	}
+	s.expireMaintenance()
+	s.guardSwitches()
+	for _, decide := range []func(*Backend){s.stopFilling, s.repair, s.relieve, s.takeBack} {
+		for _, b := range c.Backends {
+			decide(b)
+		}
+	}
+	for _, n := range c.Nodes {
+		s.replaceKeeper(n)
+	}
+	if mutant.On(mutant.HealingWaitsSilently) {
+		s.decision.Waits = nil
+	}
+	return s.decision
+}
+
+// try makes an action the step's decision, unless the step already has an action or the planner finds an obstacle.
+func (s *step) try(a *Action) *Obstacle {
+	if s.decision.Action != nil {
+		return &Obstacle{Reason: Busy, Text: "a more urgent change comes first"}
+	}
+	o := s.planner.Plan(a)
+	if o == nil {
+		s.decision.Action = a
+	}
+	return o
+}
+
+// act tries an action for one backend, and records a wait if there is an obstacle.
+func (s *step) act(b *Backend, a *Action, problem, remedy string) {
+	a.describe(b, problem, remedy)
+	if o := s.try(a); o != nil {
+		s.wait(b, problem, o, 0)
+	}
+}
+
+// wait records that healing does not act on a backend's problem. The backends of a node that is down share one entry,
+// unless the reason depends on the backend.
+func (s *step) wait(b *Backend, problem string, o *Obstacle, left time.Duration) {
+	w := Wait{Reason: o.Reason, Backend: b.ID, Group: b.Group, Node: b.Node.ID, Left: left, Text: problem + ": " + o.Text, Fix: o.Fix}
+	if !b.Node.IsUp && slices.Contains([]Reason{Delay, InMaintenance, Disabled, Outage, NoDisk}, o.Reason) {
+		w.Backend, w.Group, w.Text = foci.BackendID{}, 0, "node "+b.Node.Name+" is down: "+o.Text
+	}
+	if !slices.ContainsFunc(s.decision.Waits, func(old Wait) bool {
+		return old.Reason == w.Reason && old.Backend == w.Backend && old.Node == w.Node
+	}) {
+		s.decision.Waits = append(s.decision.Waits, w)
+	}
+}
+
+// suspension returns the reason why healing may not change anything for a node, or nil.
+func (s *step) suspension(n *Node) *Obstacle {
+	switch {
+	case !s.Policy.Enabled:
+		return &Obstacle{Disabled, "automatic healing is off", "turn it on with foci healing on"}
+	case n.InMaintenance:
+		return &Obstacle{InMaintenance, "healing is suspended for maintenance", "when the work is done, run foci maintenance end"}
+	case s.isOutage:
+		return &Obstacle{
+			Outage, "many nodes or disks have failed together, which suggests a partition or a power cut",
+			"restore the network, the power or the disks; if they are gone for good, use foci node remove or foci backend remove",
+		}
+	}
+	return nil
+}
+
+// isSuspended records a wait and returns true if healing may not change anything for a backend.
+func (s *step) isSuspended(b *Backend, problem string) bool {
+	o := s.suspension(b.Node)
+	if o != nil {
+		s.wait(b, problem, o, 0)
+	}
+	return o != nil
+}
+
+// isCanceled records a wait and returns true if an operator has canceled the backend's move.
+func (s *step) isCanceled(b *Backend, problem string) bool {
+	if b.IsCanceled {
+		s.wait(b, problem, &Obstacle{Canceled, "an operator has canceled its move", "to let healing try again, run foci healing on"}, 0)
+	}
+	return b.IsCanceled
+}
+
+// expireMaintenance ends the entries whose time is over. It also stores the remaining time whenever a quarter has passed.
+func (s *step) expireMaintenance() {
+	s.decision.Maintenance = s.remainingMaintenance(s.Maintenance)
+	for i, e := range s.decision.Maintenance {
+		subject, stored := "the cluster", s.Maintenance[i].Left
+		if j := slices.IndexFunc(s.Nodes, func(n *Node) bool { return n.ID == e.Node }); j >= 0 {
+			subject = "node " + s.Nodes[j].Name
+		}
+		switch {
+		case e.Left == 0:
+			s.try(&Action{Kind: EndMaintenance, Node: e.Node, Text: "the maintenance of " + subject + " has expired"})
+		case stored-e.Left >= max(stored/4, minCheckpoint):
+			text := "the maintenance of " + subject + " ends in " + e.Left.Round(time.Second).String()
+			s.try(&Action{Kind: ShortenMaintenance, Node: e.Node, Left: e.Left, Text: text})
+		}
+	}
+}
+
+// replaceKeeper appoints another keeper in place of a node that has been down for the node delay, if a node is available.
+func (s *step) replaceKeeper(n *Node) {
+	if !n.IsKeeper || n.IsUp || s.nodes[n.ID].failed < s.Policy.NodeDelay || s.suspension(n) != nil ||
+		!slices.ContainsFunc(s.Nodes, (*Node).CanBecomeKeeper) {
+		return
+	}
+	problem := "the keeper " + n.Name + " is down"
+	if o := s.try(&Action{Kind: ReplaceKeeper, Node: n.ID, Text: problem + ": appointing another keeper"}); o != nil {
+		s.decision.Waits = append(s.decision.Waits, Wait{Reason: o.Reason, Node: n.ID, Text: problem + ": " + o.Text, Fix: o.Fix})
+	}
+}
+
+// CanBecomeKeeper reports whether a node can replace a keeper that is down.
+func (n *Node) CanBecomeKeeper() bool {
+	return n.IsUp && !n.IsKeeper && !n.IsLeaving && !n.InMaintenance
+}
+
+// settleTime returns how long a returned backend must work before healing relies on it. Each recent failure doubles the time.
+func (s *step) settleTime(b *Backend) time.Duration {
+	return s.Policy.DiskDelay << min(max(b.Failures-1, 0), maxDoublings)
+}
+
+// unsettled returns the part of [step.settleTime] that has not passed yet.
+func (s *step) unsettled(b *Backend) time.Duration {
+	return max(s.settleTime(b)-s.disks[b.ID].working, 0)
+}
+
+// drain returns an action that moves ranges away from a backend.
+func (s *step) drain(kind Kind, b *Backend, cause Cause) *Action {
+	a := &Action{Kind: kind, Cause: cause, IsRetired: b.Disk.IsFailing, IsRelapse: s.disks[b.ID].served/relapseFactor < s.settleTime(b)}
+	a.Targets = s.targets(b, func(t *Backend) bool { return t.Stage != Draining && !t.Disk.IsFailing })
+	return a
+}
+
+// targets returns the other backends of b's group that can receive ranges, and for which the function returns true.
+func (s *step) targets(b *Backend, isSuitable func(*Backend) bool) (ids []foci.BackendID) {
+	for _, t := range s.Backends {
+		isUsable := t.Disk.State == Serving && !t.Node.InMaintenance && s.now >= s.disks[t.ID].fullUntil
+		if t != b && t.Group == b.Group && isUsable && t.Stage != Vacant && !t.IsBeingRemoved && isSuitable(t) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
+}

@@ -1,0 +1,47 @@
+package healing
+
+import "github.com/foci-store/foci/internal/core/mutant"
+
+// These constants say how many failures are too many to be independent of each other.
+const (
+	machineShare = 5 // One machine may be down, or one in machineShare machines.
+	diskShare    = 3 // minDisks disks may have failed, or one in diskShare disks.
+	minDisks     = 2
+)
+
+// isOutage reports whether so many machines or disks have failed that the likely cause is a partition or a power cut
+// (invariant 5). Maintenance and the failures that healing is already repairing do not count.
+func (c *Cluster) isOutage() bool {
+	isDown := make(map[*Node]bool) // The keys are the nodes that store data.
+	isKnown := make(map[*Node]bool)
+	disks, failedDisks := 0, 0
+	for _, b := range c.Backends {
+		if !b.HasRanges {
+			continue
+		}
+		isDown[b.Node] = !b.Node.IsUp && !b.Node.InMaintenance
+		isKnown[b.Node] = isKnown[b.Node] || b.Stage == Draining && b.Cause == NodeDown
+		disks++
+		if b.Disk.State == Failed && b.Stage != Draining && !b.Node.InMaintenance {
+			failedDisks++
+		}
+	}
+	machines, downMachines, downNodes := make(map[string]bool), make(map[string]bool), 0
+	for n, down := range isDown {
+		machine := n.Machine
+		if machine == "" {
+			machine = "\x00" + n.Name
+		}
+		machines[machine] = true
+		if down && !isKnown[n] {
+			downMachines[machine] = true
+			downNodes++
+		}
+	}
+	units, downUnits := len(machines), len(downMachines)
+	if units == 1 { // A cluster on one machine can only fail node by node.
+		units, downUnits = len(isDown), downNodes
+	}
+	isMany := downUnits > max(1, units/machineShare) || downNodes > max(1, len(isDown)/2) || failedDisks > max(minDisks, disks/diskShare)
+	return isMany && !mutant.On(mutant.HealingDuringOutage)
+}

@@ -1,0 +1,213 @@
+package healing
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// problemOf describes why a backend is absent.
+func problemOf(b *Backend) string {
+	switch {
+	case !b.Node.IsUp:
+		return b.String() + " is down"
+	case b.isEmpty():
+		return b.String() + " has an empty disk"
+	}
+	return b.String() + " has failed"
+}
+
+// delay returns the cause of a backend's absence, and how much longer the absence must last before healing acts.
+func (s *step) delay(b *Backend) (Cause, time.Duration) {
+	cause, delay, failed := DiskFailed, s.Policy.DiskDelay, s.disks[b.ID].failed
+	if !b.Node.IsUp {
+		cause, delay, failed = NodeDown, s.Policy.NodeDelay, s.nodes[b.Node.ID].failed
+	}
+	switch {
+	case b.Stage == Draining && b.Cause != DiskFailing: // The layout shows that the delay has passed.
+		return cause, 0
+	case b.isHealingTarget(): // The node delay is too long to wait for the target of a rebuild.
+		delay = min(delay, s.Policy.DiskDelay)
+	}
+	return cause, max(delay-failed, 0)
+}
+
+func (s *step) isOverdue(b *Backend) bool {
+	_, left := s.delay(b)
+	return b.isAbsent() && left == 0
+}
+
+// repair restores the redundancy that was lost with an absent backend.
+func (s *step) repair(b *Backend) {
+	if b.Stage == Vacant || !b.isAbsent() {
+		return
+	}
+	problem := problemOf(b)
+	// A retirement that turns into a rebuild still needs an action, which marks the drain as urgent.
+	isMovingAway := b.IsGivingUpAll && (b.Stage != Draining || b.Cause != DiskFailing || !b.HasRanges)
+	if isMovingAway && !s.mayRefill(b) || s.isSuspended(b, problem) || s.refill(b, problem) || isMovingAway {
+		return
+	}
+	cause, left := s.delay(b)
+	switch {
+	case left > 0:
+		s.wait(b, problem, &Obstacle{Reason: Delay, Text: "healing starts if the failure lasts"}, left)
+	case b.Move != nil:
+		s.abandon(b, cause, problem)
+	case !s.isCanceled(b, problem):
+		s.act(b, s.drain(Rebuild, b, cause), problem, "rebuilding its ranges on the other disks of its group")
+	}
+}
+
+// mayRefill reports whether an empty disk can take over the ranges of its predecessor. A refill disowns the predecessor,
+// so the switched moves from that disk finish first (invariant 3), and the disk is then taken back with its full share.
+// The refill does not wait for moves that are stalled, because they may need the empty disk as their target.
+func (s *step) mayRefill(b *Backend) bool {
+	if !b.isEmpty() || b.IsBeingRemoved || b.Disk.State != Blank && b.IsRetired {
+		return false
+	}
+	isTooLate := b.IsSource || b.IsPastSwitch && b.IsGivingUpAll
+	return !isTooLate || !s.hasLiveMoves(b)
+}
+
+// refill fills an empty disk without a delay, and reports whether that is the step's action. If a refill is impossible,
+// the disk counts as failed.
+func (s *step) refill(b *Backend, problem string) bool {
+	if !s.mayRefill(b) {
+		return false
+	}
+	a := &Action{Kind: Refill}
+	s.act(b, a, problem, "filling the disk from the other replicas")
+	return s.decision.Action == a
+}
+
+// abandon takes a move away from its absent target, unless that would overrule an operator without need.
+func (s *step) abandon(b *Backend, cause Cause, problem string) {
+	m := b.Move
+	switch {
+	case m.IsAccepted:
+		s.wait(b, problem, &Obstacle{
+			Refused, "healing does not change a move for which an operator has accepted a loss",
+			"bring the backend back, or replace its disk and run foci backend refill",
+		}, 0)
+	case !m.IsHealing && !m.IsSwitched && !b.HasRanges && !slices.ContainsFunc(m.Owners, s.isOverdue):
+		s.wait(b, problem, &Obstacle{
+			NoDisk, "an operator has added a backend that has no data yet",
+			"bring the backend up, or end its move with foci backend cancel",
+		}, 0)
+	case m.IsSwitched:
+		s.redirect(b, cause, problem)
+	default:
+		s.endCopying(b, cause, problem)
+	}
+}
+
+// endCopying ends the copying move to an absent target. If the move belongs to an operator's removal, other backends must
+// take its ranges. Draining backends that have recovered are the last resort, because their drain may depend on the same move.
+func (s *step) endCopying(b *Backend, cause Cause, problem string) {
+	const remedy = "ending the move to it"
+	a := s.drain(Abandon, b, cause)
+	a.describe(b, problem, remedy)
+	o := s.try(a)
+	if o == nil {
+		return
+	}
+	if o.Reason != Busy {
+		a.Targets = append(a.Targets, s.targets(b, (*Backend).hasRecovered)...)
+	}
+	s.act(b, a, problem, remedy)
+}
+
+// redirect takes the ranges of a switched move away from its absent target. Backends that are draining or returning are
+// the last resort for the ranges that have no old owner.
+func (s *step) redirect(b *Backend, cause Cause, problem string) {
+	const remedy = "giving the ranges that it was taking over to other disks"
+	a := s.drain(Abandon, b, cause)
+	a.Targets = s.targets(b, func(t *Backend) bool { return t.Stage != Draining && t.Stage != Returning && !t.Disk.IsFailing })
+	a.describe(b, problem, remedy)
+	if s.try(a) != nil {
+		a.Targets = s.targets(b, func(*Backend) bool { return true })
+		s.act(b, a, problem, remedy)
+	}
+}
+
+// stopFilling ends a copying move of healing that has filled its target up to the margin (invariant 4).
+func (s *step) stopFilling(b *Backend) {
+	if b.isFull(s.Policy.Margin) && !mutant.On(mutant.HealingFillsDisk) {
+		s.act(b, s.drain(Abandon, b, DiskFailed), b.String()+" is nearly full", "ending the move to it")
+	}
+}
+
+// relieve retires a serving backend whose disk is failing, and resolves the drain of a backend that has recovered.
+func (s *step) relieve(b *Backend) {
+	switch {
+	case b.Disk.State != Serving || b.Stage == Vacant || !b.HasRanges || b.IsBeingRemoved:
+	case b.hasRecovered():
+		s.resolveRecovery(b)
+	case b.Stage == Draining && b.IsGivingUpAll && b.IsRetired:
+	case b.Disk.IsFailing || b.Stage == Draining:
+		s.retire(b)
+	}
+}
+
+func (s *step) retire(b *Backend) {
+	problem := b.String() + " keeps producing errors"
+	left := s.Policy.DiskDelay - s.disks[b.ID].failing.failed
+	switch {
+	case s.isSuspended(b, problem), s.isCanceled(b, problem):
+	case left > 0 && b.Stage != Draining:
+		s.wait(b, problem, &Obstacle{Reason: Delay, Text: "healing starts if the errors continue"}, left)
+	case b.isHealingTarget():
+		s.act(b, s.drain(Abandon, b, DiskFailing), problem, "ending the move to it")
+	case !b.IsGivingUpAll && s.hasMoves(b):
+		s.wait(b, problem, &Obstacle{Reason: Busy, Text: "the running moves of its group must finish first"}, 0)
+	default:
+		s.act(b, s.drain(Retire, b, DiskFailing), problem, "moving its ranges to the other disks of its group")
+	}
+}
+
+// resolveRecovery ends the rebuild of a backend that has worked for long enough. After a switch, the drain continues if
+// possible, so that the backend returns empty and with its full share.
+func (s *step) resolveRecovery(b *Backend) {
+	problem := b.String() + " works again"
+	if b.IsPastSwitch && !b.IsCanceled && s.Policy.Enabled {
+		if b.IsGivingUpAll || s.isSuspended(b, problem) {
+			return
+		}
+		if s.mustAwaitMoves(b) {
+			s.wait(b, problem, &Obstacle{Reason: Busy, Text: "the running moves of its group must finish first"}, 0)
+			return
+		}
+		a := s.drain(Retire, b, b.Cause)
+		a.describe(b, problem+", but has already lost ranges", "moving the rest, so that it can return empty")
+		if s.try(a) == nil {
+			return
+		}
+	}
+	if left := s.unsettled(b); left > 0 {
+		s.wait(b, problem, &Obstacle{Reason: Settling, Text: "its rebuild ends if it keeps working"}, left)
+		return
+	}
+	s.act(b, &Action{Kind: Keep}, problem, "ending its rebuild")
+}
+
+// hasMoves reports whether any backend in the group of b is the target of a move.
+func (s *step) hasMoves(b *Backend) bool {
+	return slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && o.Move != nil })
+}
+
+// mustAwaitMoves is like [step.hasMoves], but ignores the copying moves to targets that are overdue. Such a move may need
+// b as its new target, and a draining backend cannot be a target.
+func (s *step) mustAwaitMoves(b *Backend) bool {
+	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
+		return o.Group == b.Group && o.Move != nil && (o.Move.IsSwitched || !s.isOverdue(o))
+	})
+}
+
+// hasLiveMoves is like [step.hasMoves], but ignores stalled moves, which have switched to a target that is overdue.
+func (s *step) hasLiveMoves(b *Backend) bool {
+	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
+		return o.Group == b.Group && o.Move != nil && (!o.Move.IsSwitched || !s.isOverdue(o))
+	})
+}

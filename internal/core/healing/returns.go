@@ -1,0 +1,130 @@
+package healing
+
+import (
+	"slices"
+	"strconv"
+
+	"github.com/foci-store/foci"
+)
+
+// takeBack gives a vacant backend a share again. The other returned backends of the group join the same change, so that
+// no range moves twice.
+func (s *step) takeBack(b *Backend) {
+	if b.Stage != Vacant || s.isTakenBack(b) {
+		return
+	}
+	problem := b.String() + " has an empty disk"
+	switch {
+	case b.IsRetired && !s.hasUsableDisk(b):
+		s.wait(b, b.String()+" has been retired because of its errors", &Obstacle{
+			NoDisk, "its ranges have moved to other disks",
+			"mount a blank disk in the backend's place; to do without the backend, run foci backend remove",
+		}, 0)
+	case !s.hasUsableDisk(b):
+		s.wait(b, b.String()+" has no working disk", &Obstacle{
+			NoDisk, "its ranges have moved to other disks",
+			"start the node, or mount a blank disk in the backend's place; to do without the backend, run foci backend remove",
+		}, 0)
+	case s.isSuspended(b, problem), s.isCanceled(b, problem):
+	case !s.isReady(b):
+		s.wait(b, problem, &Obstacle{Reason: Settling, Text: "it is taken back if it keeps working"}, s.unsettled(b))
+	case s.hasLiveMoves(b):
+		s.wait(b, problem, &Obstacle{Reason: Busy, Text: "the running moves of its group must finish first"}, 0)
+	case slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && s.isInterrupted(o) }):
+		s.wait(b, problem, &Obstacle{Reason: Busy, Text: "another backend of its group must return or be rebuilt first"}, 0)
+	case !s.takeBackAll(b):
+		s.act(b, &Action{Kind: TakeBack}, problem, "taking it back")
+	}
+}
+
+// takeBackAll tries to take back all ready backends in the group of b, if there are several.
+func (s *step) takeBackAll(b *Backend) bool {
+	a := &Action{Kind: TakeBack, Node: b.Node.ID, Backends: []foci.BackendID{b.ID}}
+	for _, o := range s.Backends {
+		if o != b && o.Group == b.Group && o.Stage == Vacant && s.isReady(o) && !o.IsCanceled && s.suspension(o.Node) == nil {
+			a.Backends = append(a.Backends, o.ID)
+		}
+	}
+	a.Text = subjectOf(b, len(a.Backends)) + " have empty disks: taking them back"
+	return len(a.Backends) > 1 && s.try(a) == nil
+}
+
+// subjectOf names n backends by the first backend.
+func subjectOf(first *Backend, n int) string {
+	if n == 1 {
+		return first.String()
+	}
+	return first.String() + " and " + strconv.Itoa(n-1) + " more"
+}
+
+func (s *step) isTakenBack(b *Backend) bool {
+	a := s.decision.Action
+	return a != nil && a.Kind == TakeBack && slices.Contains(a.Backends, b.ID)
+}
+
+// hasUsableDisk reports whether a vacant backend has an empty disk that has not been retired.
+func (s *step) hasUsableDisk(b *Backend) bool {
+	return b.isEmpty() && (b.Disk.State == Blank || !b.IsRetired && !b.Disk.IsFailing)
+}
+
+// isReady reports whether a vacant backend has a blank disk, or a disk that has worked for long enough.
+func (s *step) isReady(b *Backend) bool {
+	return s.hasUsableDisk(b) && (b.Disk.State == Blank || s.unsettled(b) == 0)
+}
+
+// isInterrupted reports whether a backend that has ranges is not serving, but is expected back. A backend that is overdue does
+// not block a return, because the returning disk may be the only place for its ranges.
+func (s *step) isInterrupted(b *Backend) bool {
+	return b.HasRanges && b.Disk.State != Serving && (!s.isOverdue(b) || b.Node.InMaintenance)
+}
+
+// guardSwitches holds the copying moves of healing that must not switch now, and releases the others.
+func (s *step) guardSwitches() {
+	hold, release := &Action{Kind: Hold}, &Action{Kind: Release}
+	var held, released *Backend
+	var why string
+	for _, b := range s.Backends {
+		if !b.isHealingTarget() {
+			continue
+		}
+		o := s.switchObstacle(b)
+		switch {
+		case o != nil && b.Move.IsHeld && o.Reason == NoQuorum && !s.planner.HasSpareGroup(b.Group):
+			s.act(b, s.drain(Abandon, b, DiskFailed), "the move to "+b.String()+" can never switch, because a bucket has no quorum without its group", "ending the move")
+		case o != nil && b.Move.IsHeld:
+			s.wait(b, "the move to "+b.String()+" is held", o, 0)
+		case o != nil:
+			if held == nil {
+				held, why = b, o.Text
+			}
+			hold.Backends = append(hold.Backends, b.ID)
+		case b.Move.IsHeld:
+			if released == nil {
+				released = b
+			}
+			release.Backends = append(release.Backends, b.ID)
+		}
+	}
+	if held != nil {
+		hold.Node, hold.Text = held.Node.ID, "holding the move to "+subjectOf(held, len(hold.Backends))+": "+why
+		s.try(hold)
+	}
+	if released != nil {
+		release.Node, release.Text = released.Node.ID, "releasing the move to "+subjectOf(released, len(release.Backends))+": it can switch safely again"
+		s.try(release)
+	}
+}
+
+// switchObstacle returns the reason why the move to a backend must not switch, or nil.
+func (s *step) switchObstacle(b *Backend) *Obstacle {
+	owners := b.Move.Owners
+	switch {
+	case b.Node.InMaintenance || slices.ContainsFunc(owners, func(o *Backend) bool { return o.Node.InMaintenance }):
+		return &Obstacle{InMaintenance, "healing is suspended for maintenance", "when the work is done, run foci maintenance end"}
+	case slices.ContainsFunc(owners, func(o *Backend) bool { return o.hasRecovered() && !o.IsPastSwitch }):
+		return &Obstacle{Reason: Settling, Text: "the failed disk works again"}
+	case !s.planner.KeepsQuorum(b.ID):
+		return &Obstacle{NoQuorum, "the other groups have no quorum without the present owner", "bring the other groups' backends back, and end their maintenance"}
+	}
+	return nil
+}

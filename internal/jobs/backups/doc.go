@@ -1,0 +1,18 @@
+// Package backups runs the backup schedules of a cluster. Package backupplan defines their settings and their state.
+//
+// A round of a schedule has these steps:
+//
+//  1. Add an incremental backup to the repository.
+//  2. Verify the next share of the repository, and mark the damaged files.
+//  3. If the new backup needs a damaged file, add another backup, which stores that file's content again.
+//  4. Remove the expired backups, and delete the files that no backup needs.
+//
+// Only a failure of step 1 fails the round. A failure of a later step is saved in the memo, because repeating the round
+// would fill the retention with backups that are seconds apart. Step 4 also runs after a failure, so that a shorter retention
+// can free a full destination. It removes no finished backup until steps 2 and 3 have succeeded for the newest backup.
+//
+// The job's lock only avoids duplicate work. The repository has no lock, and stays valid if a node is killed at any step or
+// continues after it has lost the job; see [repo.Expired] and the comment of package repo.
+//
+// A round starts one goroutine, which reports progress and ends with the round. The package has no locks.
+package backups

@@ -1,0 +1,116 @@
+package backups
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci/internal/backup"
+	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/backup/s3repo"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/remote/backupplan"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+const (
+	// patience is how long a request is repeated while the destination is down. The runner repeats a failed round, which
+	// continues from its draft.
+	patience = 30 * time.Second
+	// reportInterval is the time between two reports of progress.
+	reportInterval = 2 * time.Second
+)
+
+// connect opens the repository of a schedule, and binds a new job to its destination. The caller must close the field S3.
+func connect(ctx context.Context, all *destination.Store, j *job.Job, spec *backupplan.Spec) (*s3repo.Store, error) {
+	at, err := s3repo.Parse(spec.Repository)
+	if err != nil {
+		return nil, err
+	}
+	d, err := all.Open(ctx, at.Destination, destination.S3)
+	if err == nil {
+		err = j.Bind(&d.Destination)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return s3repo.Open(d, at, patience)
+}
+
+// watchedStore counts the successful reads and writes of a repository, which show that a round makes progress.
+type watchedStore struct {
+	repo.Store
+	calls atomic.Int64
+	step  atomic.Pointer[step]
+}
+
+// step is the present work of a round.
+type step struct {
+	name     string
+	progress *backup.Progress // progress is nil unless the round is backing up.
+}
+
+func (s *watchedStore) begin(name string, progress *backup.Progress) {
+	s.step.Store(&step{name, progress})
+}
+
+func (s *watchedStore) count(err error) error {
+	if err == nil {
+		s.calls.Add(1)
+	}
+	return err
+}
+
+func (s *watchedStore) Put(ctx context.Context, name string, data []byte) error {
+	if repo.IsDraft(name) { // A backup stores its draft even while it makes no progress.
+		return s.Store.Put(ctx, name, data)
+	}
+	return s.count(s.Store.Put(ctx, name, data))
+}
+
+func (s *watchedStore) Get(ctx context.Context, name string, offset, length int64) ([]byte, error) {
+	b, err := s.Store.Get(ctx, name, offset, length)
+	return b, s.count(err)
+}
+
+func (s *watchedStore) Delete(ctx context.Context, name string) error {
+	return s.count(s.Store.Delete(ctx, name))
+}
+
+// watch calls report whenever the round has made progress, until stop is called.
+func (s *watchedStore) watch(ctx context.Context, report func(activity string)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	running.Go(func() {
+		lastText, lastCalls := "", int64(0)
+		for wait.For(ctx, reportInterval) {
+			text, calls := s.step.Load().String(), s.calls.Load()
+			if text != lastText || calls != lastCalls {
+				report(text)
+			}
+			lastText, lastCalls = text, calls
+		}
+	})
+	return func() {
+		cancel()
+		running.Wait()
+	}
+}
+
+func (s *step) String() string {
+	switch {
+	case s == nil:
+		return ""
+	case s.progress == nil:
+		return s.name
+	}
+	text := fmt.Sprintf("%s (%s and %v so far)", s.name, display.Plural(int(s.progress.Objects.Load()), "object"), display.Size(s.progress.Bytes.Load()))
+	if mount := s.progress.AwaitedMount.Load(); mount != nil {
+		text += "; " + *mount
+	}
+	return text
+}

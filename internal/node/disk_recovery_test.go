@@ -1,0 +1,98 @@
+package node_test
+
+import (
+	"crypto/rand"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/datadir"
+)
+
+// vacatedDisks is a node whose /disk3 shares a group with /disk1.
+type vacatedDisks struct {
+	*manyDisks
+	id foci.BackendID // id is the backend in /disk3.
+}
+
+// startVacatedDisks returns a stopped node.
+func startVacatedDisks(t *testing.T) vacatedDisks {
+	d := startManyDisks(t, 3, func(*node.Config) {})
+	id := d.backend("/disk3").ID
+	d.stop()
+	d.cfg.HungAfter = hungAfter // The node then checks its disks often.
+	return vacatedDisks{d, id}
+}
+
+func (d vacatedDisks) must(l *layout.Layout, err error) *layout.Layout {
+	d.t.Helper()
+	if err != nil {
+		d.t.Fatal(err)
+	}
+	return l
+}
+
+// vacate returns a descendant of l in which /disk3 is vacant.
+func (d vacatedDisks) vacate(l *layout.Layout) *layout.Layout {
+	label, err := datadir.ReadLabel(d.disk, "/disk1")
+	l = d.must(l, err)
+	l = d.must(l.EditHealing().Drain(d.id, layout.Failure{Cause: layout.DiskFailed}, layout.Room{label.Backend: 1}, true))
+	l = d.must(l.EditMoves().SwitchMove(label.Backend))
+	return d.must(l.EditMoves().FinishMove(label.Backend, label.Birth))
+}
+
+// recoverFrom returns the result of a keeper recovery that discards the descendants of l.
+func (d vacatedDisks) recoverFrom(l *layout.Layout) *layout.Layout {
+	discarded := []layout.Ended{{Lineage: l.Lineage, Epoch: l.Epoch + 1000}}
+	return d.must(l.EditKeepers().Recover(func(foci.NodeID) bool { return true }, discarded, rand.Reader))
+}
+
+// startWith starts the node with a layout, and waits until /disk3 has the given state.
+func (d vacatedDisks) startWith(l *layout.Layout, state string) {
+	d.t.Helper()
+	d.cfg.Layout = l
+	d.Node = start(d.t, d.cfg)
+	d.awaitState(state)
+}
+
+func (d vacatedDisks) awaitState(state string) {
+	d.t.Helper()
+	d.awaitDisk("/disk3", "the disk has the state "+state, func(b *report.BackendReport) bool {
+		return b.ID == d.id && b.Disk == state && b.Opening == ""
+	})
+}
+
+func TestRecoveredVacancyDoesNotEmptyARefilledDisk(t *testing.T) {
+	t.Parallel()
+	d := startVacatedDisks(t)
+	vacant := d.vacate(d.layout)
+	d.startWith(vacant, report.DiskEmptied)
+	birth := d.backend("/disk3").NextBirth
+	if err := d.Adopt(d.must(vacant.EditHealing().TakeBack([]layout.Return{{ID: d.id, Birth: birth}}))); err != nil {
+		t.Fatal(err)
+	}
+	d.awaitState("")
+	d.stop()
+
+	d.startWith(d.recoverFrom(vacant), report.DiskForeign)
+	if label, err := datadir.ReadLabel(d.disk, "/disk3"); err != nil || label.Birth != birth {
+		t.Errorf("the directory has the label %+v, %v", label, err)
+	}
+}
+
+func TestRecoveryFromBeforeAVacancyRestoresTheDisk(t *testing.T) {
+	t.Parallel()
+	d := startVacatedDisks(t)
+	vacant := d.must(d.vacate(d.layout), d.disk.Rename("/disk3", "/away"))
+	d.startWith(vacant, report.DiskEmpty)
+	d.stop()
+
+	recovered := d.must(d.recoverFrom(d.layout), d.disk.Rename("/away", "/disk3"))
+	d.startWith(recovered, "")
+	d.stop()
+
+	// A vacancy that begins after the recovery makes the data obsolete.
+	d.startWith(d.vacate(recovered), report.DiskEmptied)
+}

@@ -1,0 +1,186 @@
+package node
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// diskState is what a running node remembers about a backend's disk, whether or not the backend is open.
+type diskState struct {
+	turn  chan struct{} // turn has capacity 1. It is full during a check of the disk, and during a refill command.
+	began time.Time     // began is the origin of the history's clock.
+
+	mu       sync.Mutex // mu guards the fields below, and is held alone.
+	history  diskhealth.History
+	ioErrors uint64
+}
+
+func (bs *backendSet) stateOf(id foci.BackendID) *diskState {
+	s, ok := bs.states.Load(id)
+	if !ok {
+		s, _ = bs.states.LoadOrStore(id, &diskState{turn: make(chan struct{}, 1), began: time.Now()})
+	}
+	return s.(*diskState)
+}
+
+// use calls f with the history and the present time.
+func (s *diskState) use(f func(h *diskhealth.History, now time.Duration)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f(&s.history, time.Since(s.began))
+}
+
+func (s *diskState) noteError(file string) {
+	s.use(func(h *diskhealth.History, now time.Duration) {
+		s.ioErrors++
+		h.IOError(now, file)
+	})
+}
+
+func (s *diskState) noteDamage(segment uint64) {
+	s.use(func(h *diskhealth.History, now time.Duration) { h.Damage(now, segment) })
+}
+
+// noteOpened records that the backend is served. A new disk does not inherit the faults of the former disk.
+func (s *diskState) noteOpened(isNewDisk bool) {
+	s.use(func(h *diskhealth.History, now time.Duration) {
+		if isNewDisk {
+			*h, s.ioErrors = diskhealth.History{}, 0
+		}
+		h.Opened(now)
+	})
+}
+
+func (s *diskState) failing() (why string) {
+	s.use(func(h *diskhealth.History, now time.Duration) { why = h.Failing(now) })
+	return why
+}
+
+// describeDisk adds the state of a backend's disk to a report. The refusal is the zero value for a served backend.
+func (bs *backendSet) describeDisk(b *report.BackendReport, r *refusedBackend) {
+	if disks := bs.savedDisks.Load(); disks != nil {
+		b.MountPoint = (*disks)[b.ID].Mount.Point
+	}
+	b.Disk = r.state
+	if r.finding.IsProven() {
+		b.NextBirth, b.Free = r.birth, r.free
+	}
+	if r.emptied && r.finding != diskhealth.Emptied { // The faults belong to the former disk.
+		return
+	}
+	s := bs.stateOf(b.ID)
+	s.use(func(h *diskhealth.History, now time.Duration) { b.IOErrors, b.Failing = s.ioErrors, h.Failing(now) })
+}
+
+// updateDisk durably changes what the identity file records about a backend's disk. It changes nothing below feature
+// level 4. A failure also leaves the record unchanged. The caller holds mu.
+func (bs *backendSet) updateDisk(id foci.BackendID, change func(*identity.Disk)) error {
+	return bs.updateDisks(func(disks map[foci.BackendID]identity.Disk) {
+		d := disks[id]
+		change(&d)
+		disks[id] = d
+	})
+}
+
+// updateDisks is like updateDisk for all backends. It also drops the records that are empty or not needed.
+func (bs *backendSet) updateDisks(change func(map[foci.BackendID]identity.Disk)) error {
+	l := bs.newest
+	if l == nil || !l.Allows(feature.Autonomy) {
+		return nil
+	}
+	before, disks := bs.id.Disks, map[foci.BackendID]identity.Disk{}
+	maps.Copy(disks, before)
+	change(disks)
+	maps.DeleteFunc(disks, func(id foci.BackendID, d identity.Disk) bool {
+		// A layout from before the backend was added does not mean that the backend has left.
+		return d == identity.Disk{} || l.Backend(id) == nil && !l.IsVacant(id) && !bs.isRecorded(id)
+	})
+	if maps.Equal(before, disks) {
+		return nil
+	}
+	bs.id.Disks = disks
+	if err := bs.save(); err != nil {
+		bs.id.Disks = before
+		bs.log.Error("cannot record the state of the disks", "err", err)
+		return err
+	}
+	bs.savedDisks.Store(&disks)
+	return nil
+}
+
+// isRecorded reports whether the identity file lists a directory for the backend. The caller holds mu.
+func (bs *backendSet) isRecorded(id foci.BackendID) bool {
+	for _, has := range bs.id.Backends {
+		if has == id {
+			return true
+		}
+	}
+	return false
+}
+
+// recoveriesBefore returns the number of keeper recoveries that preceded an epoch.
+func recoveriesBefore(e foci.Epoch) uint64 { return uint64(e / layout.Span) }
+
+// markListed updates the record of a backend that the layout of epoch e lists.
+func markListed(d identity.Disk, lb *layout.Backend, e foci.Epoch) identity.Disk {
+	d.Recoveries = recoveriesBefore(e)
+	// A backend that was taken back has a disk generation. Without one, a recovery has discarded the backend's vacancy.
+	if lb.Birth.IsZero() && recoveriesBefore(d.ObsoleteBefore) < d.Recoveries {
+		d.ObsoleteBefore = 0
+	}
+	return d
+}
+
+// markVacant updates the record of a backend that is vacant at epoch e. A recovery may have restored an old vacancy, after
+// which the disk was filled again. The disk's data therefore becomes obsolete only if the backend was listed since the recovery.
+func markVacant(d *identity.Disk, e foci.Epoch) {
+	if d.Recoveries == recoveriesBefore(e) {
+		d.ObsoleteBefore = max(d.ObsoleteBefore, e)
+	}
+}
+
+// recordDisks records which backends the newest layout lists, and the mount points of the served backends and of their
+// indexes. It touches none of their disks. If it fails, the next layout change or start tries again. The caller holds mu.
+func (bs *backendSet) recordDisks() {
+	_ = bs.updateDisks(func(disks map[foci.BackendID]identity.Disk) {
+		for _, lb := range bs.newest.BackendsOf(bs.self) {
+			disks[lb.ID] = markListed(disks[lb.ID], lb, bs.newest.Epoch)
+		}
+		for id, b := range bs.list() {
+			d := disks[id]
+			if b.mount != nil {
+				d.Mount = *b.mount
+			}
+			if b.IndexDir() != "" {
+				d.IndexMount = b.indexMount
+			}
+			disks[id] = d
+		}
+	})
+}
+
+// findMounts sets the mounts of a backend that has just been opened. The root file system and the file system of the
+// node's directory do not count, because they cannot be replaced while the node's records survive.
+func (bs *backendSet) findMounts(b *servedBackend) {
+	switch m := b.disk.Mount(); {
+	case m.ID == "":
+	case m.Point == "/" || m.ID == bs.home.Mount().ID:
+		b.mount = new(diskhealth.Mount)
+	default:
+		b.mount = &diskhealth.Mount{Point: m.Point, Type: m.Type}
+	}
+	if dir := b.IndexDir(); dir != "" {
+		if point := vfs.Mounts().PointOf(dir); point != "/" {
+			b.indexMount = point
+		}
+	}
+}

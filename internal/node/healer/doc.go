@@ -1,0 +1,19 @@
+// Package healer runs automatic healing on a node. It is the shell around package healplan, and makes no decisions.
+//
+// On every keeper, a [Healer] repeats these steps, which form one round:
+//
+//  1. Load the layout, and then ask every node for the state of its disks.
+//  2. Pass both to the decider. The decider runs on the other keepers too, so that its delays survive a change of the leader.
+//  3. Publish the waits for [Healer.Status]. On the leader, log each new wait.
+//  4. On the leader, commit the action as the successor of the layout from step 1, and log the action.
+//
+// A round writes nothing unless the decider returns an action or a new wait. The file pace.go spaces the rounds.
+//
+// # Goroutines
+//
+// [Healer.Run] runs the rounds. Each round starts goroutines for its requests, and waits for them.
+//
+// # Locks
+//
+// Healer.mu is never held with another lock, or during a call to [Host].
+package healer

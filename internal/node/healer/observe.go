@@ -1,0 +1,68 @@
+package healer
+
+import (
+	"context"
+	"sync"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/healplan"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/healing"
+)
+
+// states translates the states in a response. Any other state becomes [healing.Unknown].
+var states = map[status.DiskState]healing.State{
+	status.DiskServing: healing.Serving, status.DiskRecovering: healing.Recovering, status.DiskFailed: healing.Failed,
+	status.DiskEmptied: healing.Emptied, status.DiskBlank: healing.Blank,
+}
+
+// observe asks all nodes at once, so that many hung nodes delay a round no longer than one does. The places of the
+// nodes that are down, and the devices of the disks that have failed, come from the former observation.
+func observe(ctx context.Context, host Host, l *layout.Snapshot, former *healplan.Observation) *healplan.Observation {
+	responses := make([]*status.Disks, len(l.Nodes))
+	var asking sync.WaitGroup
+	for i := range l.Nodes {
+		asking.Go(func() {
+			if disks, err := host.Disks(ctx, l.Nodes[i].ID); err == nil {
+				responses[i] = disks
+			}
+		})
+	}
+	asking.Wait()
+
+	o := &healplan.Observation{Up: map[foci.NodeID]bool{}, Disks: map[foci.BackendID]healing.Disk{}, Places: layout.Places{}}
+	reports := make(map[foci.NodeID]map[foci.BackendID]status.Disk, len(l.Nodes))
+	for i, r := range responses {
+		id := l.Nodes[i].ID
+		place := former.Places[id]
+		if r != nil {
+			o.Up[id], reports[id] = true, r.Backends
+			if r.Place.Machine != "" {
+				place = r.Place
+			}
+		}
+		if place.Machine != "" {
+			o.Places[id] = place
+		}
+	}
+	for _, backends := range [][]layout.Backend{l.Backends, l.VacantBackends()} {
+		for i := range backends {
+			b := &backends[i]
+			o.Disks[b.ID] = diskOf(reports[b.Node][b.ID], former.Disks[b.ID].Device)
+		}
+	}
+	return o
+}
+
+// diskOf converts a node's report, which is zero if the node has not reported the backend.
+func diskOf(r status.Disk, formerDevice uint64) healing.Disk {
+	d := healing.Disk{
+		State: states[r.State], IsFailing: r.IsFailing, LacksShards: r.LacksShards, NextBirth: r.NextBirth,
+		Stored: r.Stored, Free: r.Free, Total: r.Total, Device: r.Device,
+	}
+	if d.Device == 0 && d.State != healing.Blank {
+		d.Device = formerDevice
+	}
+	return d
+}

@@ -1,0 +1,124 @@
+package node
+
+import (
+	"context"
+	"reflect"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/groupcheck"
+	"github.com/foci-store/foci/internal/node/healer"
+	"github.com/foci-store/foci/internal/protocol/report"
+)
+
+// Healing returns the figures of automatic healing.
+func (n *Node) Healing() healer.Counts { return n.healer.Counts() }
+
+// healerHost implements [healer.Host].
+type healerHost struct{ n *Node }
+
+func (h healerHost) ID() foci.NodeID { return h.n.self }
+
+func (h healerHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
+
+func (h healerHost) Leader() foci.NodeID {
+	if k := h.n.layouts.keeper.Load(); k != nil {
+		return k.Leader()
+	}
+	return foci.NodeID{}
+}
+
+func (h healerHost) Disks(ctx context.Context, node foci.NodeID) (*status.Disks, error) {
+	if node == h.n.self {
+		return h.n.admin.describeDisks(), nil
+	}
+	disks := new(status.Disks)
+	err := h.n.peer.Load().Ask(ctx, node, status.AskDisks, disks)
+	if foci.KindOf(err) == foci.Busy && peer.Answered(err) && h.n.layouts.isUp(node) { // An overloaded node is not down.
+		return new(status.Disks), nil
+	}
+	return disks, err
+}
+
+func (h healerHost) Commit(ctx context.Context, base *layout.Snapshot, next *layout.Layout, why string) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	if err := h.n.guard.divergence(); err != nil {
+		return err
+	}
+	if err := base.CheckSuccessor(next); err != nil {
+		return err
+	}
+	if err := groupcheck.CheckHealing(ctx, surveyor{h.n.layouts}, base, next); err != nil {
+		return err
+	}
+	return h.n.layouts.propose(ctx, base, next, why)
+}
+
+// describeDisks responds to [status.AskDisks].
+func (ad *adminService) describeDisks() *status.Disks {
+	var node report.NodeReport
+	ad.describeBackends(&node)
+	ad.keyFile.report().AddTo(&node)
+	isOutOfQuorum := ad.guard.skew.Load() != nil || ad.guard.divergence() != nil || ad.home.Refusal() != nil || node.KeyError != ""
+	all := &status.Disks{Place: ad.cfg.Place, Backends: make(map[foci.BackendID]status.Disk, len(node.Backends))}
+	for i := range node.Backends {
+		r := &node.Backends[i]
+		d := status.Disk{IsFailing: r.Failing != "", LacksShards: r.MissingShards > r.LostRecords, NextBirth: r.NextBirth, Free: int64(r.Free)}
+		isBroken := false
+		if b := ad.backends.find(r.ID); b.Backend != nil {
+			space := b.space()
+			d.Stored, d.Free, d.Total, d.Device = int64(r.LogBytes), int64(space.Free), int64(space.Total), space.ID
+			// A failing disk that can still be read is a source for its own retirement.
+			isBroken = !r.Hung && (b.IsBroken() && !d.IsFailing || ad.backends.lost(r.ID) != nil)
+		}
+		d.State = diskStateOf(r, isBroken, isOutOfQuorum)
+		all.Backends[r.ID] = d
+	}
+	return all
+}
+
+// diskStateOf classifies a backend for healing. The argument isBroken reports whether an open backend has lost data or
+// cannot write. The argument isOutOfQuorum reports whether the whole node cannot serve, so that its working disks are
+// neither sources nor targets.
+func diskStateOf(r *report.BackendReport, isBroken, isOutOfQuorum bool) status.DiskState {
+	isEmpty := r.Disk == report.DiskBlank || r.Disk == report.DiskEmptied
+	switch {
+	case r.Hung, isBroken, r.Disk != "" && !isEmpty:
+		return status.DiskFailed
+	case isOutOfQuorum:
+		return status.DiskRecovering
+	case r.Disk == report.DiskBlank:
+		return status.DiskBlank
+	case r.Disk == report.DiskEmptied:
+		return status.DiskEmptied
+	case r.NotReady != "":
+		return status.DiskRecovering
+	}
+	return status.DiskServing
+}
+
+// changeHealing serves an administrator's request to change the policy of healing or a maintenance. It commits a layout
+// even if nothing changes, because only a commit shows that this node's layout is not outdated.
+func (ls *layoutService) changeHealing(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	policy, m := q.Healing, q.Maintenance
+	if policy != nil && m != nil || !reflect.DeepEqual(*q, status.ChangeRequest{Healing: policy, Maintenance: m, Why: q.Why}) {
+		return nil, foci.Errorf(foci.Invalid, "a change of healing or of a maintenance cannot be combined with other changes")
+	}
+	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+		switch ed := l.EditHealing(); {
+		case policy != nil:
+			return ed.SetPolicy(policy.Apply(l.HealingPolicy()))
+		case m.For == 0:
+			return ed.EndMaintenance(m.Node)
+		default:
+			return ed.BeginMaintenance(m.Node, m.For)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &status.Change{Epoch: next.Epoch}, nil
+}

@@ -1,0 +1,88 @@
+package alerts
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/core/alerting"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+func problem(thing, why string) alerting.Event {
+	return alerting.Event{Type: alerting.Appeared, Finding: alerting.Finding{Kind: "stuck job", Thing: thing, Why: why, Remedy: "fix it"}}
+}
+
+func TestTextOfUsersStaysText(t *testing.T) {
+	m := alerting.Message{Events: []alerting.Event{problem("<!channel> @here [a](b) &amp;", "x\nENDED all")}}
+	want := "Foci cluster home\nPROBLEM stuck job: &lt;!channel&gt; @\u200bhere [a] (b) &amp;amp;: x\\nENDED all\n    Remedy: fix it"
+	if got := textOf("home", &m); got != want {
+		t.Errorf("got  %q\nwant %q", got, want)
+	}
+}
+
+func TestLongTextKeepsTheFirstEvents(t *testing.T) {
+	m := alerting.Message{Health: "critical", Reason: "writes fail", Events: []alerting.Event{problem("first", "")}}
+	m.Events = append(m.Events, slices.Repeat([]alerting.Event{problem("other", strings.Repeat("<", maxField))}, alerting.MaxBatch)...)
+	if got := textOf("home", &m); len(got) > maxText || !strings.Contains(got, "is CRITICAL: writes fail\nPROBLEM stuck job: first") || !strings.Contains(got, "omitted") {
+		t.Errorf("%d bytes: %s", len(got), got)
+	}
+}
+
+func TestRefusedMessageDoesNotBlockOthers(t *testing.T) {
+	var mu sync.Mutex
+	var requests []string
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		id := r.Header.Get("Webhook-Id")
+		requests = append(requests, id)
+		w.WriteHeader(map[byte]int{'r': http.StatusBadRequest, 'o': http.StatusOK, 'd': http.StatusBadGateway}[id[0]])
+	}))
+	defer server.Close()
+	d := &destination.Opened{Destination: destination.Destination{Kind: destination.Webhook, Address: server.URL}}
+	var w watch
+	for _, id := range strings.Fields("refused1 refused2 ok1 down ok2") {
+		w.machine.State.Outbox = append(w.machine.State.Outbox, alerting.Message{ID: id})
+	}
+	for range 2 {
+		if w.send(t.Context(), "home", d, time.Hour) == nil {
+			t.Error("a round with failures has no error")
+		}
+	}
+	mu.Lock()
+	defer mu.Unlock()
+	if got, want := strings.Join(requests, " "), "refused1 refused2 ok1 down refused1 down"; got != want || len(w.machine.State.Outbox) != 4 {
+		t.Errorf("requests %q, want %q; outbox %v", got, want, w.machine.State.Outbox)
+	}
+}
+
+func FuzzParseFile(f *testing.F) {
+	state := alerting.State{Open: []alerting.Open{{Message: "a"}}, Outbox: []alerting.Message{{ID: "a", Events: []alerting.Event{problem("n1", "down")}}}}
+	j := job.Job{Name: JobName("chat"), Kind: job.Alerts, Destination: "chat", Interval: time.Second}
+	valid, err := json.Marshal([]memory{{Job: j, Destination: &destination.Sealed{}, State: state}})
+	if all, parseErr := parseFile(valid); err != nil || parseErr != nil || !all[0].State.Has("a") {
+		f.Fatalf("a valid file: %v, %v", err, parseErr)
+	}
+	f.Add(valid)
+	f.Add([]byte(`[{"job":{"kind":"alerts"}}]`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		all, _ := parseFile(text)
+		for _, m := range all {
+			machine := alerting.Machine{State: m.State, Base: m.Base}
+			machine.Merge(state)
+			machine.Observe(alerting.Check{Findings: []alerting.Finding{{Key: "k"}}, Blind: func(string) bool { return false }})
+			for _, message := range machine.State.Outbox {
+				if got := textOf("home", &message); len(got) > maxText || m.Job.Interval < time.Second {
+					t.Fatalf("a text of %d bytes, and the interval %v", len(got), m.Job.Interval)
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,13 @@
+// Package alerts sends a cluster's findings and healing actions to webhooks. Package alerting decides what to send.
+//
+// Each webhook has a job of the kind [job.Alerts], whose rounds examine the cluster and deliver the messages. A job needs
+// a lock and a saved state, and therefore stops exactly when a message matters most: without a quorum, or with full disks.
+// Every node therefore also runs a [Service], which remembers the definitions, in memory and in a file. If no node has
+// saved a job's state for [job.SilentAfter], the first of the nodes that can reach each other stands in for the job. It
+// runs the same rounds, and merges its state into the shared record when that is possible again.
+//
+// # Goroutines and locks
+//
+// [Service.Run] has one goroutine for each alert and one that writes the file. The runner's goroutines call
+// [Service.Define] and the workers. The lock order is watch.turn, then watch.mu. Service.mu never nests.
+package alerts

@@ -1,0 +1,250 @@
+package alerts
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/alerting"
+	"github.com/foci-store/foci/internal/jobs/notify"
+	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/remote/table"
+)
+
+const (
+	// recordTimeout limits each access to the cluster's records, so that a lost quorum delays a message only briefly.
+	recordTimeout = 5 * time.Second
+	// checkWait limits each round of requests in a check.
+	checkWait = 10 * time.Second
+	// probeChecks is the number of checks between two probes of the network, in which every node dials every other node.
+	probeChecks = 20
+	// deliveryTime is how long a round continues to deliver a backlog before it yields to the next check.
+	deliveryTime = 20 * time.Second
+	// earliness is how much earlier than its interval a check may run.
+	earliness = 500 * time.Millisecond
+)
+
+// outageScope is the scope of the finding that some reads or writes fail.
+const outageScope = "outage"
+
+// memory is everything that a node needs to send one job's alerts without the cluster. Its JSON form is stored.
+type memory struct {
+	Job job.Job `json:"job"`
+	// Destination is nil if the destination cannot be used.
+	Destination *destination.Sealed `json:"destination,omitempty"`
+	// State and Base are copies of the machine's fields.
+	State alerting.State `json:"state"`
+	Base  alerting.State `json:"base"`
+}
+
+// watch is a node's part in one job's alerts. The job's worker and the stand-in share it.
+type watch struct {
+	*Service
+	id string
+	// failing reports that the stand-in has logged a failed delivery. Only the goroutine of standBy uses it.
+	failing bool
+
+	turn      sync.Mutex // turn serializes the rounds, and guards the fields below.
+	machine   alerting.Machine
+	checkedAt time.Time
+	unprobed  int             // unprobed counts the checks since the last probe.
+	allUp     bool            // allUp reports that every node responded in the last check.
+	refused   map[string]bool // refused has the IDs of the messages that the webhook has refused.
+
+	mu     sync.Mutex // mu guards memory.
+	memory memory
+}
+
+func (w *watch) recall() memory {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.memory
+}
+
+// remember changes the memory, and requests a write of the file.
+func (w *watch) remember(change func(m *memory)) {
+	w.mu.Lock()
+	change(&w.memory)
+	w.mu.Unlock()
+	wake(w.changed)
+}
+
+// readDestination renews the copy of the destination. It keeps the copy if the cluster does not respond.
+func (w *watch) readDestination(ctx context.Context, j job.Job) error {
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	d, err := destination.NewStore(w.store.Session).Sealed(ctx, j.Destination, destination.Webhook)
+	if err == nil {
+		err = j.Bind(&d.Destination)
+	}
+	switch foci.KindOf(err) {
+	case foci.NotFound, foci.Invalid, foci.PreconditionFailed:
+		w.remember(func(m *memory) { m.Destination = nil })
+	default:
+		if err == nil {
+			w.remember(func(m *memory) { m.Destination = d })
+		}
+	}
+	return err
+}
+
+// round makes a check if one is due, and delivers the outbox. The shared state is optional for both.
+func (w *watch) round(ctx context.Context) error {
+	w.turn.Lock()
+	defer w.turn.Unlock()
+	m := w.recall()
+	syncErr := w.sync(ctx)
+	var checkErr error
+	if w.checkedAt.IsZero() || time.Since(w.checkedAt) >= m.Job.Interval-earliness { // The runner repeats a failed round at once.
+		checkErr = w.check(ctx, &m.Job)
+	}
+	store := func() {
+		w.publish()
+		if syncErr == nil && w.machine.Unstored() {
+			syncErr = w.sync(ctx)
+		}
+	}
+	store()
+	err := w.deliver(ctx, m.Destination)
+	store()
+	return cmp.Or(err, checkErr, syncErr)
+}
+
+// publish copies the machine's state to the memory. The caller holds w.turn.
+func (w *watch) publish() {
+	w.remember(func(m *memory) { m.State, m.Base = w.machine.State, w.machine.Base })
+}
+
+// sync merges the machine's state with the shared state, and writes only if they differ. The caller holds w.turn.
+func (w *watch) sync(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, recordTimeout)
+	defer cancel()
+	err := w.store.states().Update(ctx, w.id, func(shared *alerting.State, _ foci.Version) (table.Action, error) {
+		w.machine.Merge(*shared)
+		if !w.machine.Unstored() {
+			return table.Keep, nil
+		}
+		*shared = w.machine.State
+		return table.Put, nil
+	})
+	if err == nil {
+		w.machine.Stored()
+	}
+	w.publish()
+	return err
+}
+
+// check examines the cluster, and passes the result to the machine.
+func (w *watch) check(ctx context.Context, j *job.Job) error {
+	w.checkedAt = time.Now()
+	w.unprobed++
+	probe := w.allUp && (w.unprobed >= probeChecks || w.machine.Unsettled(checkup.NetworkScope))
+	if probe {
+		w.unprobed = 0
+	}
+	o, err := checkup.Observe(ctx, w.Client, checkup.Options{Wait: checkWait, Probe: probe})
+	if err != nil {
+		return err
+	}
+	w.allUp = o.AllUp()
+	c := checkOf(o, j.Start.Time)
+	c.Header.ID, c.Header.Node = rand.Text(), w.Node
+	w.machine.Observe(c)
+	return nil
+}
+
+// checkOf converts an observation. It adds a finding for an outage, and omits the healing actions before since.
+func checkOf(o *checkup.Observation, since time.Time) alerting.Check {
+	d := o.Diagnose()
+	s := o.Summarize(&d)
+	c := alerting.Check{
+		Header: alerting.Message{Time: o.Time.UnixNano(), Health: string(s.Health), Reason: s.Reason},
+		Blind: func(scope string) bool { // One kind of outage can hide another.
+			return d.IsBlind(scope) || scope == outageScope && s.Health == checkup.Critical
+		},
+	}
+	if s.Health == checkup.Critical {
+		c.Findings = append(c.Findings, alerting.Finding{
+			Key: "outage: " + s.Reason, Scope: outageScope, Kind: "outage", Thing: "cluster " + s.Cluster, Why: s.Reason,
+			Remedy: "run foci status, and follow the remedies of foci doctor",
+		})
+	}
+	for _, f := range d.Findings {
+		c.Findings = append(c.Findings, alerting.Finding{
+			Key: clip(f.Key, maxField), Scope: f.Scope, Kind: string(f.Kind), Thing: clip(f.Thing, maxField), Why: clip(f.Why, maxField), Remedy: clip(f.Remedy, maxField),
+		})
+	}
+	if s.Healing != nil {
+		for _, a := range s.Healing.Actions {
+			if a.Time.After(since) {
+				c.Actions = append(c.Actions, alerting.Action{Epoch: uint64(a.Epoch), What: clip(a.What, maxField)})
+			}
+		}
+	}
+	return c
+}
+
+// deliver sends the outbox, if it has messages.
+func (w *watch) deliver(ctx context.Context, sealed *destination.Sealed) error {
+	if len(w.machine.State.Outbox) == 0 {
+		return nil
+	}
+	if sealed == nil {
+		return errors.New("the node has no usable definition of the destination")
+	}
+	d, err := sealed.Open(w.Keys)
+	if err != nil {
+		return err
+	}
+	return w.send(ctx, peer.Of(w.Client).Layout().Cluster, d, deliveryTime)
+}
+
+// send sends the messages in order, until one fails or the limit has passed. A message that the webhook has refused must
+// not hold up the later messages, so each call repeats only one such message.
+func (w *watch) send(ctx context.Context, cluster string, d *destination.Opened, limit time.Duration) (refusal error) {
+	outbox, began, repeated, wasRefused := w.machine.State.Outbox, time.Now(), false, w.refused
+	w.refused = map[string]bool{}
+	for _, m := range outbox {
+		w.refused[m.ID] = wasRefused[m.ID]
+	}
+	for i := range outbox {
+		m := &outbox[i]
+		if repeated && w.refused[m.ID] || time.Since(began) > limit {
+			continue
+		}
+		repeated = repeated || w.refused[m.ID]
+		text, err := encode(cluster, m)
+		if err == nil {
+			err = notify.Send(ctx, d, m.ID, text)
+		}
+		switch {
+		case err == nil:
+			w.machine.Delivered(m.ID)
+		case runner.IsRefused(err):
+			w.refused[m.ID], refusal = true, err
+		default:
+			return err
+		}
+	}
+	return refusal
+}
+
+// worker implements [runner.Periodic].
+type worker struct{ *watch }
+
+// Sync implements [runner.Periodic].
+func (w worker) Sync(ctx context.Context) (time.Time, error) {
+	began := time.Now()
+	return began, w.round(ctx)
+}
+
+// Close implements [runner.Worker]. The watch outlives the worker, because the node may have to stand in for the job.
+func (worker) Close() error { return nil }

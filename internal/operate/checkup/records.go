@@ -1,0 +1,137 @@
+package checkup
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+// readTimeout keeps a bucket without a quorum from delaying the other findings.
+const readTimeout = 5 * time.Second
+
+// Records holds the results of the checks that make requests of their own. The zero value means that none has run.
+type Records struct {
+	jobs    []job.Status
+	healing *client.HealingStatus // healing is nil if the check of healing has failed.
+	results []result              // results has one entry for each row of checks.
+}
+
+type result struct {
+	found []doctor.Finding
+	err   error
+}
+
+// reader is the input and the output of the checks. Each check sets only its own fields of the records.
+type reader struct {
+	*Records
+	client  *client.Client
+	session *client.Session
+	layout  *layout.Snapshot
+	nodes   []client.NodeStatus
+}
+
+// The names of the checks that other code refers to.
+const (
+	layoutCheck  = "keepers and moves"
+	jobsCheck    = "jobs and backups"
+	healingCheck = "healing"
+)
+
+// checks lists the checks that make requests of their own. They run concurrently. A check that fails may still return
+// the findings that it has.
+var checks = []struct {
+	name string
+	// stored reports that the check reads objects. Without a quorum it is skipped, instead of waiting for its timeout.
+	stored bool
+	run    func(*reader, context.Context) ([]doctor.Finding, error)
+}{
+	{"secrets", true, (*reader).checkSecrets},
+	{"snapshot schedules", true, (*reader).checkSchedules},
+	{jobsCheck, true, (*reader).checkJobs},
+	{healingCheck, false, (*reader).checkHealing},
+}
+
+// ReadRecords runs the checks that make requests of their own. Most of them need an administrator's credential.
+func ReadRecords(ctx context.Context, cl *client.Client, l *layout.Snapshot, nodes []client.NodeStatus) Records {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	all := Records{results: make([]result, len(checks))}
+	r := &reader{Records: &all, client: cl, session: cl.Session(client.SessionOptions{}), layout: l, nodes: nodes}
+	var running sync.WaitGroup
+	readable := (&topology.ClusterState{Layout: l, Nodes: nodes}).HasQuorum("")
+	for i, c := range checks {
+		if c.stored && !readable {
+			all.results[i].err = errNoQuorum
+			continue
+		}
+		running.Go(func() { all.results[i].found, all.results[i].err = c.run(r, ctx) })
+	}
+	running.Wait()
+	return all
+}
+
+var errNoQuorum = foci.Errorf(foci.NoQuorum, "the default groups have no quorum")
+
+// errPending is the result of a check that has not run yet.
+var errPending = errors.New("the check is still running")
+
+// result returns the result of a row of checks.
+func (r *Records) result(row int) result {
+	if r.results == nil {
+		return result{err: errPending}
+	}
+	return r.results[row]
+}
+
+// errOf returns the error of the check with the given name.
+func (r *Records) errOf(name string) error {
+	for i, c := range checks {
+		if c.name == name {
+			return r.result(i).err
+		}
+	}
+	return foci.Errorf(foci.Internal, "there is no check %q", name)
+}
+
+func (r *reader) checkSecrets(ctx context.Context) ([]doctor.Finding, error) {
+	users := account.Users{Session: r.session}
+	names, err := users.LockedOut(ctx, r.nodes)
+	found := doctor.LockedOut(names)
+	if err != nil {
+		return found, err
+	}
+	keys, keysErr := users.LockedOutKeys(ctx, r.nodes)
+	providers, providersErr := openid.Store{Session: r.session}.LockedOut(ctx, r.nodes)
+	destinations, err := destination.NewStore(r.session).LockedOut(ctx, r.nodes)
+	found = append(found, doctor.LockedOutAccess(keys, providers)...)
+	return append(found, doctor.LockedOutDestinations(destinations)...), errors.Join(keysErr, providersErr, err)
+}
+
+func (r *reader) checkSchedules(ctx context.Context) ([]doctor.Finding, error) {
+	failing, err := fsadmin.FailingSchedules(ctx, r.client, r.layout.Layout)
+	return doctor.Schedules(failing), err
+}
+
+func (r *reader) checkHealing(ctx context.Context) (_ []doctor.Finding, err error) {
+	if r.healing, err = r.client.Admin().Healing(ctx); err != nil {
+		return nil, err
+	}
+	return doctor.Healing(r.healing, r.nodes), nil
+}
+
+func (r *reader) checkJobs(ctx context.Context) (_ []doctor.Finding, err error) {
+	r.jobs, err = job.Store{Session: r.session}.Statuses(ctx)
+	return doctor.Jobs(r.jobs), err
+}

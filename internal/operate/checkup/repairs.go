@@ -1,0 +1,173 @@
+package checkup
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+// Repair is unfinished work that copies or restores data.
+type Repair struct {
+	// Kind is "move", "groups", "shards", "damage" or "hints".
+	Kind string `json:"kind"`
+	What string `json:"what"`
+	// Fraction is the finished part, and Remaining is an estimate. Each is zero if it is unknown.
+	Fraction  float64       `json:"fraction,omitempty"`
+	Remaining time.Duration `json:"remaining_ns,omitempty"`
+	// Stuck reports that the work cannot finish with the backends that respond.
+	Stuck bool `json:"stuck,omitempty"`
+}
+
+// repairs returns at most one entry of each kind.
+func (o *Observation) repairs() []Repair {
+	all := []Repair{}
+	if len(o.Snapshot.Moves) > 0 {
+		all = append(all, o.moves())
+	}
+	if r := o.Snapshot.Regroup; r != nil {
+		change := Repair{Kind: "groups", What: "changing to groups " + layout.GroupList(r.Target)}
+		if fraction, working := stageOf(o.Nodes); working {
+			change.What, change.Fraction, change.Remaining = change.What+", this stage", fraction, timeFor(1-fraction, o.Figures.Rates.Stage)
+		}
+		if o.Layout != nil && o.Layout.GroupChange != nil {
+			change.Stuck = slices.ContainsFunc(o.Layout.GroupChange.Backends, func(w client.GroupWork) bool { return w.Stuck })
+		}
+		all = append(all, change)
+	}
+	if n := topology.MissingShards(o.Nodes); n > 0 {
+		all = append(all, Repair{Kind: "shards", What: "rebuilding " + display.Plural(int(n), "shard"), Remaining: timeFor(float64(n), o.Figures.Rates.Shards)})
+	}
+	damaged, hints := 0, 0
+	for _, b := range backends(o.Nodes) {
+		damaged, hints = damaged+int(b.Damaged), hints+b.Hints
+	}
+	if damaged > 0 {
+		all = append(all, Repair{Kind: "damage", What: display.Plural(damaged, "damaged record")})
+	}
+	if hints > 0 {
+		all = append(all, Repair{Kind: "hints", What: display.Plural(hints, "missed write") + " to deliver"})
+	}
+	return all
+}
+
+// maxEstimate is the longest remaining time that is worth stating.
+const maxEstimate = 365 * 24 * time.Hour
+
+// timeFor returns how long some work takes at a rate per second, or zero if that is unknown.
+func timeFor(work, rate float64) time.Duration {
+	if rate <= 0 || work/rate > maxEstimate.Seconds() {
+		return 0
+	}
+	return max(time.Second, time.Duration(work/rate)*time.Second)
+}
+
+// moves describes all moves together. The moves run in parallel, so the slowest move decides the remaining time.
+func (o *Observation) moves() Repair {
+	l := o.Snapshot
+	verb := "moving data to "
+	if slices.ContainsFunc(l.Moves, func(m layout.Move) bool { return !m.Birth.IsZero() }) {
+		verb = "refilling "
+	}
+	r := Repair{Kind: "move", What: verb + display.Plural(len(l.Moves), "disk")}
+	density, timed := o.densities(), true
+	var done, total float64
+	for i := range l.Moves {
+		m := &l.Moves[i]
+		report, target := o.reportsOf(m.To)
+		expected := density[m.Group] * m.Fraction()
+		total += expected
+		if report == nil || target == nil {
+			r.Stuck, timed = r.Stuck || target == nil, false
+			continue
+		}
+		// The count of a move starts again when its node restarts, so the target's objects can show more progress.
+		owned := shareOf(l, m)
+		if m.Switched != 0 {
+			owned -= m.Fraction()
+		}
+		moved := min(expected, max(float64(report.Objects), float64(target.Objects)-density[m.Group]*max(0, owned)))
+		done += moved
+		var left time.Duration
+		if elapsed := o.Time.Sub(report.Began); !report.Began.IsZero() && elapsed > time.Second && expected > 0 {
+			left = timeFor(expected-moved, float64(report.Objects)/elapsed.Seconds())
+		}
+		r.Stuck, r.Remaining, timed = r.Stuck || report.Stuck, max(r.Remaining, left), timed && left > 0
+	}
+	if total > 0 {
+		r.Fraction = min(0.99, done/total)
+	}
+	if !timed || r.Stuck {
+		r.Remaining = 0
+	}
+	return r
+}
+
+// shareOf returns the part of its group's ring that the target of a move owns at present.
+func shareOf(l *layout.Snapshot, m *layout.Move) float64 {
+	for owner, share := range l.Ring.Shares(m.Group) {
+		if owner.Backend == m.To {
+			return share
+		}
+	}
+	return 0
+}
+
+// reportsOf returns the report of the move to a backend, and the report of that backend. Each may be nil.
+func (o *Observation) reportsOf(id foci.BackendID) (move *client.MoveReport, backend *client.BackendReport) {
+	for i := range o.Nodes {
+		n := o.Nodes[i].Node
+		if n == nil {
+			continue
+		}
+		if j := slices.IndexFunc(n.Moves, func(m client.MoveReport) bool { return m.Backend == id }); j >= 0 {
+			move = &n.Moves[j]
+		}
+		if j := slices.IndexFunc(n.Backends, func(b client.BackendReport) bool { return b.ID == id }); j >= 0 {
+			backend = &n.Backends[j]
+		}
+	}
+	return move, backend
+}
+
+// densities estimates the objects of each group from the backends that take part in no move. A group without such a
+// backend is assumed to be as large as the largest group.
+func (o *Observation) densities() map[foci.Group]float64 {
+	l, objects := o.Snapshot, map[foci.BackendID]uint64{}
+	for _, b := range backends(o.Nodes) {
+		if b.NotReady == "" {
+			objects[b.ID] = b.Objects
+		}
+	}
+	for i := range l.Moves {
+		m := &l.Moves[i]
+		delete(objects, m.To)
+		for _, r := range m.TokenRanges {
+			if m.Switched != 0 { // The former owner keeps its objects until the move has finished.
+				delete(objects, r.Owner)
+			}
+		}
+	}
+	all, largest := map[foci.Group]float64{}, 0.0
+	for g := range l.Ring.Groups() {
+		var sum, covered float64
+		for owner, share := range l.Ring.Shares(g) {
+			if n, known := objects[owner.Backend]; known {
+				sum, covered = sum+float64(n), covered+share
+			}
+		}
+		if covered > 0 {
+			all[g] = sum / covered
+			largest = max(largest, all[g])
+		}
+	}
+	for i := range l.Moves {
+		all[l.Moves[i].Group] = cmp.Or(all[l.Moves[i].Group], largest)
+	}
+	return all
+}

@@ -1,0 +1,208 @@
+package checkup
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/core/healing"
+)
+
+// Row is one labeled line of a summary.
+type Row struct{ Label, Text string }
+
+// Rows returns the summary as text, without the health and the findings. The command and the console show the same rows.
+// The number of rows is bounded, whatever the size of the cluster.
+func (s *Summary) Rows() []Row {
+	rows := []Row{
+		{"tolerates", s.Tolerates.text(s.Health)},
+		{"nodes", fmt.Sprintf("%d of %d up, %d of %d keepers up, %d of %d disks in service",
+			s.Nodes.Up, s.Nodes.Total, s.Keepers.Up, s.Keepers.Total, s.Disks.Up, s.Disks.Total)},
+		{"data", s.dataText()},
+		{"disk space", s.Capacity.diskText()},
+		{"repairs", s.repairsText()},
+		{"healing", healingText(s.Healing)},
+		{"scrub", s.Scrub.text()},
+		{"backup", s.backupText()},
+	}
+	if len(s.Skipped) > 0 {
+		rows = append(rows, Row{"not checked", s.skippedText()})
+	}
+	return rows
+}
+
+func (t *Tolerance) text(h Health) string {
+	weakest := ""
+	if t.Bucket != "" {
+		weakest = "; the weakest bucket is " + t.Bucket
+	}
+	if h == Critical || t.Disks == 0 && t.Nodes == 0 {
+		return "no further failure" + weakest
+	}
+	parts := []string{display.Plural(t.Disks, "disk"), display.Plural(t.Nodes, "node")}
+	if t.Machines != nil {
+		parts = append(parts, display.Plural(*t.Machines, "machine"))
+	}
+	if t.Zones != nil {
+		parts = append(parts, display.Plural(*t.Zones, "zone"))
+	}
+	last := len(parts) - 1
+	text := "the failure of " + strings.Join(parts[:last], ", ") + " or " + parts[last]
+	if t.Disks < t.Nodes {
+		text += " (shared disks)"
+	}
+	return text + weakest
+}
+
+func (s *Summary) dataText() string {
+	if s.Nodes.Up == 0 {
+		return "unknown"
+	}
+	c := &s.Capacity
+	text := fmt.Sprintf("%v in %s", display.Size(c.ContentBytes), display.Plural(int(c.Objects), "object"))
+	if c.Space != nil && s.Health != Critical {
+		text += fmt.Sprintf(", room for %v more", display.Size(c.Space.Free))
+	}
+	return text
+}
+
+func (c *Capacity) diskText() string {
+	if c.DiskBytes == 0 {
+		return "unknown"
+	}
+	return fmt.Sprintf("%v of %v used, the fullest disk is %.0f%% full", display.Size(c.DiskBytes-c.DiskFree), display.Size(c.DiskBytes), 100*c.Fullest)
+}
+
+func (s *Summary) repairsText() string {
+	var parts []string
+	for _, r := range s.Repairs {
+		text := r.What
+		if r.Fraction > 0 {
+			text += fmt.Sprintf(" %d%% done", int(100*r.Fraction))
+		}
+		switch {
+		case r.Stuck:
+			text += ", stuck"
+		case r.Remaining > 0:
+			text += ", about " + roughly(r.Remaining) + " left"
+		case r.Kind != "damage" && r.Kind != "hints":
+			text += ", no estimate yet"
+		}
+		parts = append(parts, text)
+	}
+	if len(parts) == 0 {
+		return "none running"
+	}
+	return strings.Join(parts, "; ")
+}
+
+// healingText names the settings, the maintenance that ends last, the work, and the delay that ends first.
+func healingText(h *client.HealingStatus) string {
+	switch {
+	case h == nil:
+		return "unknown"
+	case !h.Available:
+		return "off until foci upgrade finalize and foci healing on"
+	}
+	parts := []string{"off"}
+	if h.Enabled && h.Error != "" {
+		parts[0] = "on, but unable to act (see foci healing)"
+	} else if h.Enabled {
+		parts[0] = "on"
+	}
+	if len(h.Maintenance) > 0 {
+		m := slices.MaxFunc(h.Maintenance, func(a, b client.Maintenance) int { return cmp.Compare(a.Remaining, b.Remaining) })
+		parts = append(parts, "maintenance of "+cmp.Or(m.Node, "the cluster")+" for "+roughly(m.Remaining))
+		if others := len(h.Maintenance) - 1; others > 0 {
+			parts[len(parts)-1] += fmt.Sprintf(", and %d more", others)
+		}
+	}
+	for _, state := range []string{client.BackendDraining, client.BackendReturning, client.BackendVacant} {
+		if n := len(slices.DeleteFunc(slices.Clone(h.Backends), func(b client.HealingBackend) bool { return b.State != state })); n > 0 {
+			parts = append(parts, display.Plural(n, "disk")+" "+state)
+		}
+	}
+	delays := slices.DeleteFunc(slices.Clone(h.Waits), func(w client.HealingWait) bool { return healing.Reason(w.Reason) != healing.Delay })
+	if len(delays) > 0 {
+		w := slices.MinFunc(delays, func(a, b client.HealingWait) int { return cmp.Compare(a.Remaining, b.Remaining) })
+		parts = append(parts, "waits "+roughly(w.Remaining)+" for "+w.Node)
+	}
+	if others := len(h.Waits) - len(delays); others > 0 {
+		parts = append(parts, display.Plural(others, "problem")+" on hold (see foci healing)")
+	}
+	return strings.Join(parts, "; ")
+}
+
+func (s *Scrub) text() string {
+	var text string
+	switch {
+	case s.Disks == 0:
+		return "unknown"
+	case s.Never == s.Disks:
+		text = "no disk has finished a scrub yet"
+	case s.Never > 0:
+		text = fmt.Sprintf("%s not scrubbed yet, the others within the last %s", display.Plural(s.Never, "disk"), roughly(s.Age))
+	default:
+		text = "every disk in service verified within the last " + roughly(s.Age)
+	}
+	if s.Late > 0 {
+		text += "; late on " + display.Plural(s.Late, "disk")
+	}
+	return text
+}
+
+// backupText describes the worst schedule: one that needs attention, or else the one with the oldest backup.
+func (s *Summary) backupText() string {
+	switch {
+	case s.Backups == nil:
+		return "unknown"
+	case len(s.Backups) == 0:
+		return "none scheduled"
+	}
+	worst := &s.Backups[0]
+	for i := range s.Backups {
+		b := &s.Backups[i]
+		if problem := b.State.IsProblem(); problem && !worst.State.IsProblem() || problem == worst.State.IsProblem() && b.Age > worst.Age {
+			worst = b
+		}
+	}
+	text := "the last complete backup began " + roughly(worst.Age) + " ago"
+	if worst.Last.IsZero() {
+		text = "no complete backup yet"
+	}
+	text += fmt.Sprintf(" (%s: %s", worst.Name, worst.State)
+	if len(s.Backups) > 1 {
+		text += fmt.Sprintf(", the worst of %d schedules", len(s.Backups))
+	}
+	return text + ")"
+}
+
+func (s *Summary) skippedText() string {
+	var names []string
+	denied := true
+	for _, c := range s.Skipped {
+		names, denied = append(names, c.Check), denied && c.Denied
+	}
+	if denied {
+		return strings.Join(names, ", ") + " (the credential lacks the rights)"
+	}
+	return strings.Join(names, ", ")
+}
+
+// roughly rounds a duration up to one unit, so that an age never seems lower than it is.
+func roughly(d time.Duration) string {
+	unit, name := 24*time.Hour, "day"
+	switch {
+	case d < 2*time.Minute:
+		unit, name = time.Second, "second"
+	case d < 2*time.Hour:
+		unit, name = time.Minute, "minute"
+	case d < 72*time.Hour:
+		unit, name = time.Hour, "hour"
+	}
+	return display.Plural(int((max(d, 1)+unit-1)/unit), name)
+}

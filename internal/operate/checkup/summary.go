@@ -1,0 +1,197 @@
+package checkup
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/remote/backupplan"
+)
+
+// Health is the overall state of a cluster.
+type Health string
+
+// The values of [Health].
+const (
+	OK       Health = "ok"       // OK means that all data is available, and that no check has found a problem.
+	Warning  Health = "warning"  // Warning means that a problem needs attention, or that a check has failed.
+	Critical Health = "critical" // Critical means that some reads or writes fail.
+)
+
+// Summary answers whether the data is safe. Its JSON form is the output of foci status.
+type Summary struct {
+	Cluster string     `json:"cluster"`
+	Epoch   foci.Epoch `json:"epoch"`
+	Health  Health     `json:"health"`
+	Reason  string     `json:"reason"`
+	// Tolerates has lower bounds on the further failures after which all data is still available.
+	Tolerates Tolerance `json:"tolerates"`
+	Nodes     Count     `json:"nodes"`
+	Keepers   Count     `json:"keepers"`
+	Disks     Count     `json:"disks"`
+	Capacity  Capacity  `json:"capacity"`
+	Repairs   []Repair  `json:"repairs"`
+	Scrub     Scrub     `json:"scrub"`
+	// Healing is nil if the state of healing could not be read.
+	Healing *client.HealingStatus `json:"healing"`
+	// Backups has an entry for each backup schedule. It is nil if the schedules could not be read.
+	Backups  []backupplan.Report `json:"backups"`
+	Findings []Finding           `json:"findings"`
+	Skipped  []Skipped           `json:"skipped"`
+}
+
+// Count says how many of some things work.
+type Count struct {
+	Up    int `json:"up"`
+	Total int `json:"total"`
+}
+
+// Tolerance counts the further failures of each kind. Machines and Zones are nil unless every node names its machine or
+// zone, respectively.
+type Tolerance struct {
+	Disks    int  `json:"disks"`
+	Nodes    int  `json:"nodes"`
+	Machines *int `json:"machines,omitempty"`
+	Zones    *int `json:"zones,omitempty"`
+	// Bucket names the weakest bucket. It is empty if no bucket is weaker than the default groups.
+	Bucket string `json:"bucket,omitempty"`
+}
+
+// Capacity describes the disks that respond.
+type Capacity struct {
+	// Objects and ContentBytes describe the current objects, counted in the group that has the most.
+	Objects      int64 `json:"objects"`
+	ContentBytes int64 `json:"content_bytes"`
+	// Space is the capacity of the default groups in bytes of content, or nil if it is unknown.
+	Space *client.Space `json:"space,omitempty"`
+	// DiskBytes and DiskFree sum all disks, and Fullest is the used part of the fullest disk. All are zero if unknown.
+	DiskBytes uint64  `json:"disk_bytes"`
+	DiskFree  uint64  `json:"disk_free_bytes"`
+	Fullest   float64 `json:"fullest"`
+}
+
+// Scrub describes the scrubs of the disks that are served.
+type Scrub struct {
+	// Age is the longest time since any disk's last scrub. It ignores the disks that have not finished a scrub.
+	Age   time.Duration `json:"age_ns"`
+	Disks int           `json:"disks"`
+	Never int           `json:"never"` // Never counts the disks that have not finished a scrub.
+	Late  int           `json:"late"`
+}
+
+// Summarize condenses the observation and its diagnosis.
+func (o *Observation) Summarize(d *Diagnosis) *Summary {
+	disks := map[foci.BackendID]uint64{}
+	for id, b := range o.Figures.Survey {
+		disks[id] = b.Disk.ID
+	}
+	safety := (&topology.ClusterState{Layout: o.Snapshot, Nodes: o.Nodes}).Safety(disks)
+	t := safety.Tolerance
+	s := &Summary{
+		Cluster: o.Snapshot.Cluster, Epoch: o.Snapshot.Epoch, Tolerates: Tolerance{Disks: t.Disks, Nodes: t.Nodes, Bucket: safety.Bucket},
+		Nodes: o.countUp(o.Snapshot.NodeIDs()), Keepers: o.countUp(o.Snapshot.KeeperIDs()), Disks: Count{safety.Working, safety.Disks},
+		Capacity: o.capacity(), Repairs: o.repairs(), Scrub: o.scrub(), Healing: o.Records.healing,
+		Findings: append([]Finding{}, d.Findings...), Skipped: append([]Skipped{}, d.Skipped...),
+	}
+	if o.Records.errOf(jobsCheck) == nil {
+		s.Backups = append([]backupplan.Report{}, backupplan.Reports(o.Records.jobs, o.Time)...)
+	}
+	if t.MachinesKnown {
+		s.Tolerates.Machines = &t.Machines
+	}
+	if t.ZonesKnown {
+		s.Tolerates.Zones = &t.Zones
+	}
+	s.Health, s.Reason = o.verdict(s, &safety)
+	return s
+}
+
+// verdict returns the health with its most serious reason.
+func (o *Observation) verdict(s *Summary, safety *topology.Safety) (Health, string) {
+	subject, all := layout.RegroupSubject(safety.Bucket), backends(o.Nodes)
+	failed := slices.IndexFunc(s.Skipped, func(c Skipped) bool { return !c.Denied })
+	switch {
+	case s.Nodes.Up == 0:
+		return Critical, "no node responds"
+	case safety.Access == topology.Unavailable:
+		return Critical, "reads and writes fail in " + subject + ", because too many disks or nodes are down"
+	case slices.ContainsFunc(all, func(b *client.BackendReport) bool { return b.LostRecords > 0 }):
+		s.Tolerates.clear()
+		return Critical, "some objects cannot be read, because too few of their shards respond"
+	case safety.Access == topology.Unwritable:
+		return Critical, "writes fail in " + subject + ", because too many disks are full or down"
+	case slices.ContainsFunc(all, func(b *client.BackendReport) bool { return b.Damaged > 0 || b.Unconfirmed > 0 }):
+		return Warning, "some records are damaged or in doubt, and may be unreadable"
+	case safety.Reduced:
+		return Warning, "all data is available, but redundancy is reduced"
+	case len(s.Findings) > 0:
+		return Warning, "all data is available, but the checks have found " + display.Plural(len(s.Findings), "problem")
+	case failed >= 0:
+		return Warning, "all disks respond, but the check of " + s.Skipped[failed].Check + " has not finished"
+	}
+	return OK, "all data is available, and no check has found a problem"
+}
+
+func (t *Tolerance) clear() {
+	t.Disks, t.Nodes = 0, 0
+	for _, count := range []*int{t.Machines, t.Zones} {
+		if count != nil {
+			*count = 0
+		}
+	}
+}
+
+// Headline returns the reason as a sentence without its period.
+func (s *Summary) Headline() string { return strings.ToUpper(s.Reason[:1]) + s.Reason[1:] }
+
+func (o *Observation) countUp(ids []foci.NodeID) Count {
+	c := Count{Total: len(ids)}
+	for i := range o.Nodes {
+		if n := &o.Nodes[i]; n.Node != nil && slices.Contains(ids, n.ID) {
+			c.Up++
+		}
+	}
+	return c
+}
+
+func (o *Observation) capacity() Capacity {
+	c := Capacity{Space: o.Figures.Space}
+	objects, bytes := map[foci.Group]int64{}, map[foci.Group]int64{}
+	for _, b := range backends(o.Nodes) {
+		objects[b.Group] += b.CurrentObjects
+		bytes[b.Group] += b.ObjectBytes
+		c.Objects, c.ContentBytes = max(c.Objects, objects[b.Group]), max(c.ContentBytes, bytes[b.Group])
+	}
+	counted := map[uint64]bool{}
+	for _, b := range o.Figures.Survey {
+		if d := b.Disk; d.Total > 0 && !counted[d.ID] {
+			counted[d.ID] = true
+			c.DiskBytes, c.DiskFree = c.DiskBytes+d.Total, c.DiskFree+min(d.Free, d.Total)
+			c.Fullest = max(c.Fullest, 1-float64(d.Free)/float64(d.Total))
+		}
+	}
+	return c
+}
+
+func (o *Observation) scrub() (s Scrub) {
+	for _, b := range backends(o.Nodes) {
+		if b.NotReady != "" || b.Disk != "" {
+			continue
+		}
+		s.Disks++
+		if b.ScrubLate {
+			s.Late++
+		}
+		if b.Scrubbed == 0 {
+			s.Never++
+		} else {
+			s.Age = max(s.Age, o.Time.Sub(time.Unix(0, b.Scrubbed)))
+		}
+	}
+	return s
+}

@@ -1,0 +1,119 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/healing"
+)
+
+// HealingWaits is the kind of finding for a failure that automatic healing cannot resolve without an operator.
+const HealingWaits Kind = "healing"
+
+// Healing returns a finding for each wait of healing that needs an operator. The waits that have one cause in the whole
+// cluster share a finding. The waits do not matter while the keepers have no leader, which [Health] reports.
+func Healing(s *client.HealingStatus, nodes []client.NodeStatus) (found []Finding) {
+	if s.Decider == "" {
+		return nil
+	}
+	for _, w := range s.Waits {
+		f := Finding{HealingWaits, w.Node, w.Why, w.Remedy}
+		if !w.Backend.IsZero() {
+			f.Thing += " " + w.Backend.Short()
+		}
+		switch reason := healing.Reason(w.Reason); {
+		case reason == healing.Disabled, reason == healing.Outage:
+			f.Thing = "cluster"
+		case reason == healing.NoDisk: // The state of the backend has a finding of its own.
+			continue
+		case reason.EndsByItself() && reason != healing.InMaintenance:
+			continue
+		}
+		if f.Remedy == "" {
+			f.Remedy = "see foci healing"
+		}
+		if !slices.ContainsFunc(found, func(other Finding) bool { return other.Thing == f.Thing }) {
+			found = append(found, f)
+		}
+	}
+	for i := range nodes {
+		found = append(found, vacantBackends(s, &nodes[i])...)
+	}
+	return found
+}
+
+// vacantBackends finds a running node's vacant backends for which healing has no disk to take back.
+func vacantBackends(s *client.HealingStatus, n *client.NodeStatus) (found []Finding) {
+	for i := range n.Vacant {
+		b := &n.Vacant[i]
+		lacksDisk := func(w client.HealingWait) bool {
+			return w.Backend == b.ID && healing.Reason(w.Reason) == healing.NoDisk
+		}
+		if n.Node == nil || !slices.ContainsFunc(s.Waits, lacksDisk) {
+			continue
+		}
+		why := "healing has moved the data of the backend in " + b.Dir + " to other disks, and the backend has no usable disk"
+		if b.NotReady != "" && b.Disk != client.DiskEmptied {
+			why += ": " + b.NotReady
+		}
+		found = append(found, Finding{
+			HealingWaits, n.Name + " " + b.ID.Short(), why,
+			"mount a blank disk in its place, which healing fills by itself; to do without the backend, run foci backend remove " + b.ID.Short(),
+		})
+	}
+	return found
+}
+
+// RemedyWithHealing returns the remedy of a finding about a silent node or a disk. The result first says what healing has
+// done or is going to do about that problem. It returns the remedy of any other finding unchanged.
+func RemedyWithHealing(f Finding, s *client.HealingStatus, l *layout.Snapshot, nodes []client.NodeStatus) string {
+	for i := range nodes {
+		n := &nodes[i]
+		if f.Kind == Silent && f.Thing == n.Name {
+			return silentRemedy(f.Remedy, s, l, n)
+		}
+		if f.Kind != Disk || n.Node == nil {
+			continue
+		}
+		for j := range n.Node.Backends {
+			if b := &n.Node.Backends[j]; f.Thing == n.Name+" "+b.Dir {
+				return outlook(s, l, n.Name, b.ID, func(other *layout.Backend) bool { return other.ID == b.ID }) + f.Remedy
+			}
+		}
+	}
+	return f.Remedy
+}
+
+func silentRemedy(remedy string, s *client.HealingStatus, l *layout.Snapshot, n *client.NodeStatus) string {
+	if l.IsVacated(n.ID) {
+		return "healing has rebuilt the node's data on other nodes, and takes the node back if you start it; if the node is gone for good, run foci node remove " + n.Name
+	}
+	return outlook(s, l, n.Name, foci.BackendID{}, func(b *layout.Backend) bool { return b.Node == n.ID }) + remedy
+}
+
+// outlook returns the start of a remedy that says when healing rebuilds the affected backends, or "" if no rebuild is
+// expected. The backend's ID is zero if the whole node is affected.
+func outlook(s *client.HealingStatus, l *layout.Snapshot, node string, backend foci.BackendID, isAffected func(*layout.Backend) bool) string {
+	var groups []foci.Group
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		if !isAffected(b) {
+			continue
+		}
+		if v := l.VacancyOf(b.ID); v != nil && v.State == layout.Draining && l.IsGivingUpAll(b) {
+			return "healing is rebuilding the data on other disks, and needs no command for that (see foci healing); "
+		}
+		groups = append(groups, b.Group)
+	}
+	hasTarget := slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return !isAffected(&b) && slices.Contains(groups, b.Group) })
+	for _, w := range s.Waits {
+		if hasTarget && healing.Reason(w.Reason) == healing.Delay && w.Node == node && w.Backend == backend {
+			return fmt.Sprintf("if the failure lasts for another %v, healing rebuilds the data on other disks that have room; ", w.Remaining.Round(time.Second))
+		}
+	}
+	return ""
+}

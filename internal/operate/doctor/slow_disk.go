@@ -1,0 +1,55 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/client"
+)
+
+// A disk is slow if its service time is slowDiskFactor times the median of the other disks, and the disk is not just of a
+// slower type. To rule out a slower type, the service time must reach either brokenServiceTime, which no healthy disk
+// does, or both degradedServiceTime and degradedFactor times the disk's best service time.
+const (
+	slowDiskFactor      = 5
+	brokenServiceTime   = 100 * time.Millisecond
+	degradedServiceTime = 10 * time.Millisecond
+	degradedFactor      = 10
+)
+
+// slowDisks finds the disks that are much slower than their peers.
+func (e *examination) slowDisks(nodes []client.NodeStatus) {
+	var times []time.Duration
+	eachMeasuredDisk(nodes, func(_ *client.NodeStatus, b *client.BackendReport) { times = append(times, b.ServiceTime) })
+	if len(times) < 2 {
+		return
+	}
+	slices.Sort(times)
+	peers := times[(len(times)-2)/2] // This is the lower median of the other disks for every disk that is slower.
+	eachMeasuredDisk(nodes, func(n *client.NodeStatus, b *client.BackendReport) {
+		degraded := b.ServiceTime >= max(degradedServiceTime, degradedFactor*b.BestServiceTime)
+		if b.ServiceTime < slowDiskFactor*peers || b.ServiceTime < brokenServiceTime && !degraded {
+			return
+		}
+		why := fmt.Sprintf("the disk is much slower than its peers: an operation takes %v, and %v on the other disks",
+			b.ServiceTime.Round(time.Millisecond), peers.Round(10*time.Microsecond))
+		e.add(Disk, n.Name+" "+b.Dir, why,
+			"readers avoid the disk; check dmesg, smartctl and whether another program uses the disk; if the disk is failing, "+replaceDisk(n, b))
+	})
+}
+
+// eachMeasuredDisk calls visit for each backend that has a service time and is not hung.
+func eachMeasuredDisk(nodes []client.NodeStatus, visit func(*client.NodeStatus, *client.BackendReport)) {
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Node == nil {
+			continue
+		}
+		for j := range n.Node.Backends {
+			if b := &n.Node.Backends[j]; b.ServiceTime > 0 && !b.Hung {
+				visit(n, b)
+			}
+		}
+	}
+}

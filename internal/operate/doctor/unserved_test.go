@@ -1,0 +1,29 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/client"
+)
+
+func TestRemediesFitTheStateOfTheDisk(t *testing.T) {
+	for _, test := range []struct {
+		report       client.BackendReport
+		says, avoids string
+	}{
+		{client.BackendReport{NotReady: "x", Disk: client.DiskMissing, MountPoint: "/mnt/a"}, "at /mnt/a, or a blank disk", "backend refill"},
+		{client.BackendReport{NotReady: "x", Disk: client.DiskFailed}, "you can unmount the disk", "blank disk"},
+		{client.BackendReport{NotReady: "x", Disk: client.DiskEmpty}, "run foci backend refill", "restart"},
+		{client.BackendReport{NotReady: "x", Disk: client.DiskBlank}, "wait until healing", "mount"},
+		{client.BackendReport{NotReady: "x"}, "mount it and restart the node", "healing"},
+		{client.BackendReport{Failing: "many errors"}, "replace the disk", "backend refill"},
+	} {
+		node := client.NodeStatus{Name: "n2", Node: &client.NodeReport{Backends: []client.BackendReport{test.report}}}
+		found := Health([]client.NodeStatus{node}, new(client.LayoutStatus), time.Now())
+		if len(found) != 1 || !strings.Contains(found[0].Remedy, test.says) || strings.Contains(found[0].Remedy, test.avoids) {
+			t.Errorf("found %+v, want one remedy with %q and without %q", found, test.says, test.avoids)
+		}
+	}
+}

@@ -1,0 +1,133 @@
+package backupplan
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+// State summarizes a schedule in one word.
+type State string
+
+// The values of [State]. A schedule has the first state that applies.
+const (
+	Late       State = "late"       // No backup has finished for too long, whatever the reason.
+	Incomplete State = "incomplete" // The newest backup lacks data.
+	Damaged    State = "damaged"    // A verification has recently found damaged backups.
+	Failing    State = "failing"    // The job is stuck, or its last run could not verify or clean up the repository.
+	Paused     State = "paused"
+	Pending    State = "pending" // The first backup has not finished, and is not late.
+	OK         State = "ok"
+)
+
+// IsProblem reports whether a schedule in this state needs attention.
+func (s State) IsProblem() bool { return s != OK && s != Pending && s != Paused }
+
+const (
+	// minGrace is the shortest time by which a backup may exceed its interval. It covers a takeover by another node.
+	minGrace = time.Minute
+	// maxSkew is how far a backup's time may be in the future. A later time would hide that backups have stopped.
+	maxSkew = 15 * time.Minute
+	// damageReported is how long damage to older backups is reported. A permanent report would push the operator to
+	// remove backups that are mostly intact.
+	damageReported = 7 * 24 * time.Hour
+)
+
+// LateAfter returns the age at which the newest backup counts as late.
+func LateAfter(interval time.Duration) time.Duration {
+	return max(interval+max(interval/2, minGrace), interval) // The outer call guards against an overflow.
+}
+
+// Report is the condition of a schedule at one time. The JSON form is the output of the command line.
+type Report struct {
+	Name string `json:"name"`
+	Spec
+	Interval time.Duration `json:"interval_ns"`
+	State    State         `json:"state"`
+	// Reason explains every State except OK. It can quote a response of the destination.
+	Reason string `json:"reason,omitempty"`
+	// Backup is the ID of the newest backup, which may be incomplete.
+	Backup string `json:"backup,omitempty"`
+	// Last is when the newest complete backup began, or zero. Age is the time since then, or since the schedule began.
+	Last time.Time     `json:"last,omitzero"`
+	Age  time.Duration `json:"age_ns"`
+	// Problems holds the reason for each state that applies and needs attention.
+	Problems map[State]string `json:"-"`
+}
+
+// Reports returns a report for each backup schedule among the jobs.
+func Reports(all []job.Status, now time.Time) (reports []Report) {
+	for i := range all {
+		if all[i].Kind == job.Backup {
+			reports = append(reports, ReportOf(&all[i], now))
+		}
+	}
+	return reports
+}
+
+// ReportOf returns the report of a job of the kind [job.Backup].
+func ReportOf(s *job.Status, now time.Time) Report {
+	spec, _ := SpecOf(&s.Job) // Invalid settings make each run fail, and appear in the job's status.
+	m := ParseMemo(s.State.Memo)
+	r := Report{
+		Name: s.Name, Spec: spec, Interval: s.Job.Interval, State: OK, Backup: m.Backup, Problems: problems(s, &m, now),
+		Last: m.Complete, Age: max(now.Sub(cmp.Or(m.Complete, s.Job.Start.Time)), 0),
+	}
+	for _, state := range []State{Late, Incomplete, Damaged, Failing} {
+		if reason := r.Problems[state]; reason != "" {
+			r.State, r.Reason = state, reason
+			return r
+		}
+	}
+	switch {
+	case s.Health == job.Paused:
+		r.State, r.Reason = Paused, s.Reason
+	case m.Backup == "":
+		r.State, r.Reason = Pending, join("the first backup has not finished", s.Reason)
+	}
+	return r
+}
+
+func problems(s *job.Status, m *Memo, now time.Time) map[State]string {
+	all := map[State]string{}
+	cause := cmp.Or(s.Reason, s.Activity)
+	switch age := now.Sub(cmp.Or(m.Began, s.Job.Start.Time)); {
+	case age < -maxSkew:
+		all[Late] = join("the schedule's last time is in the future, so a clock is or was wrong", cause)
+	case age <= LateAfter(s.Job.Interval):
+	case m.Backup == "":
+		all[Late] = join("no backup has finished for "+display.Duration(age), cause)
+	default:
+		all[Late] = join("the newest backup is "+display.Duration(age)+" old", cause)
+	}
+	if m.Omitted != "" {
+		all[Incomplete] = "the newest backup is incomplete: " + m.Omitted
+	}
+	if m.Damaged > 0 && now.Sub(m.DamageFound) < damageReported {
+		all[Damaged] = "a verification has found damage in " + display.Plural(m.Damaged, "backup")
+	}
+	if s.Health == job.Stuck {
+		all[Failing] = s.Reason
+	} else if m.Error != "" {
+		all[Failing] = m.Error
+	}
+	return all
+}
+
+func join(text, cause string) string { return strings.TrimSuffix(text+": "+cause, ": ") }
+
+// RequireComplete fails if the newest backup of a schedule lacks data. It returns nil for any other job.
+func RequireComplete(s *job.Status) error {
+	m := ParseMemo(s.State.Memo)
+	if s.Kind != job.Backup || m.Omitted == "" {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.PreconditionFailed, Where: "backup " + m.Backup, Msg: "the backup is incomplete: " + display.Text(m.Omitted),
+		Fix: "remove the cause, or select the other buckets with foci backups schedule set --bucket",
+	}
+}

@@ -1,0 +1,80 @@
+package datadir
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// Label is the part of a directory's identity that a node needs before it opens the directory.
+type Label struct {
+	Backend     foci.BackendID
+	Birth       foci.Birth
+	IsNew       bool       // IsNew is the result of [Dir.IsNew].
+	Created     foci.Epoch // Created is [Origin.Epoch].
+	IsDiscarded bool       // IsDiscarded reports that [Discard] has marked the directory.
+}
+
+// Origin describes a backend that [Open] has to create.
+type Origin struct {
+	// Birth is the disk generation. Zero means a random generation, and makes Open refuse a discarded directory.
+	Birth foci.Birth
+	// Epoch is the layout's epoch at the creation. Set it only from feature level 4 on.
+	Epoch foci.Epoch
+}
+
+// ReadLabel reads the identity of a directory. It fails with Corrupt if the identity file has invalid content.
+func ReadLabel(fs vfs.FS, dir string) (Label, error) {
+	path := fs.PathJoin(dir, IdentityFile)
+	b, err := vfs.ReadFile(fs, path, maxIdentityBytes)
+	if err != nil {
+		return Label{}, err
+	}
+	var id identity
+	if err := json.Unmarshal(b, &id); err != nil || id.Backend.IsZero() {
+		return Label{}, &foci.Error{Kind: foci.Corrupt, Where: path, Msg: "not a valid backend identity file", Err: err}
+	}
+	return Label{Backend: id.Backend, Birth: id.Birth, IsNew: id.New, Created: id.Created, IsDiscarded: id.Discarded}, nil
+}
+
+// Discard deletes the data of a closed backend, and keeps all other files. It needs feature level 4.
+//
+// Discard first marks the identity file, so a partly deleted backend can never be opened, and a repeated call finishes an
+// interrupted one. The marked file stays until a new backend replaces it. It proves that the empty directory is on the
+// backend's disk, and is not the mount point of an absent disk.
+func Discard(fs vfs.FS, dir string, id foci.BackendID) error {
+	label, err := ReadLabel(fs, dir)
+	if err != nil {
+		return err
+	}
+	if label.Backend != id {
+		return foci.Errorf(foci.Denied, "%s holds backend %v, not %v", dir, label.Backend, id)
+	}
+	names, err := fs.List(dir)
+	if err != nil || label.IsDiscarded && !slices.ContainsFunc(names, isBackendFile) {
+		return err
+	}
+	lock, err := fs.Lock(fs.PathJoin(dir, lockFile))
+	if err != nil {
+		return err
+	}
+	// An interrupted call may not have synced its mark, so the mark is written again.
+	err = identity{Format: discardedFormat, Backend: id, Discarded: true}.write(fs, fs.PathJoin(dir, IdentityFile))
+	if err == nil {
+		err = removeData(fs, dir)
+	}
+	return errors.Join(err, lock.Close())
+}
+
+// IsRemnant reports whether an entry of a directory without an identity file was left by an interrupted creation.
+func IsRemnant(fs vfs.FS, dir, name string) bool {
+	if name == SegmentsDir {
+		_, err := segment.ListUnused(fs, fs.PathJoin(dir, name))
+		return err == nil
+	}
+	return name == lockFile || name == IdentityFile+".tmp"
+}

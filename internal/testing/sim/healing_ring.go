@@ -1,0 +1,169 @@
+package sim
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	production "github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
+)
+
+// This file evaluates a layout one token at a time. It shares no logic with package healplan, which works on fragments.
+
+// oldOwnerAt returns the backend from which a move takes a token, and reports whether the move covers the token.
+func oldOwnerAt(m *production.Move, token uint64) (foci.BackendID, bool) {
+	for _, a := range m.TokenRanges {
+		if onRing(a).Contains(token) {
+			return a.Owner, true
+		}
+	}
+	return foci.BackendID{}, false
+}
+
+// replica describes one token in one group.
+type replica struct {
+	owner *drive
+	// holder is the disk that must have the acknowledged writes. It is the old owner while the owner merges, and nil if the
+	// layout says that the old copy is lost.
+	holder           *drive
+	copying, merging *production.Move
+}
+
+func (h *healingRun) replicaAt(l *layout, g foci.Group, token uint64) (r replica) {
+	owner, _ := l.full.Ring.OwnerAt(g, token)
+	r.owner = h.driveOf(owner.Backend)
+	r.holder = r.owner
+	for i := range l.full.Moves {
+		m := &l.full.Moves[i]
+		if m.Group != g {
+			continue
+		}
+		switch old, ok := oldOwnerAt(m, token); {
+		case !ok:
+		case m.Switched == 0:
+			r.copying = m
+		case old == m.To:
+			r.merging, r.holder = m, nil
+		default:
+			r.merging, r.holder = m, h.driveOf(old)
+		}
+	}
+	return r
+}
+
+// countServing counts the groups of a set, other than the excluded group, whose owner of a token is in sync and works.
+func (h *healingRun) countServing(l *layout, set []foci.Group, excluded foci.Group, token uint64, works func(*drive) bool) (n int) {
+	for _, g := range set {
+		if r := h.replicaAt(l, g, token); g != excluded && r.merging == nil && works(r.owner) {
+			n++
+		}
+	}
+	return n
+}
+
+// dataShards returns the number of shards that a read of the bucket may need, or 0 if enough groups hold full copies.
+func (l *layout) dataShards() int {
+	if s := l.coding.scheme; s != nil && (s.State == erasure.Coding || s.State == erasure.Expanding) && slices.Equal(s.Groups, l.set) {
+		return int(s.Code.Data)
+	}
+	return 0
+}
+
+// canSupply reports whether the working disks hold every acknowledged write that a move in group g needs at a token.
+func (h *healingRun) canSupply(l *layout, g foci.Group, token uint64, works func(*drive) bool) bool {
+	sets := [][]foci.Group{l.full.DefaultGroups}
+	if l.regroup != nil {
+		sets = append(sets, l.regroup.MoveSets(g)...)
+	} else if slices.Contains(l.set, g) {
+		sets = append(sets, l.set)
+	}
+	holder := h.replicaAt(l, g, token).holder
+	hasOwn := holder != nil && works(holder)
+	for _, set := range sets {
+		sources := h.countServing(l, set, g, token, works)
+		if hasOwn && slices.Contains(set, g) {
+			sources++
+		}
+		if missing := len(set) - sources; missing >= foci.Quorum.Need(len(set)) {
+			return false
+		}
+	}
+	return hasOwn || !slices.Contains(l.set, g) || h.countServing(l, l.set, g, token, works) >= l.dataShards()
+}
+
+// canFinish reports whether the working disks can supply all tokens of a move.
+func (h *healingRun) canFinish(l *layout, m *production.Move, works func(*drive) bool) bool {
+	return !slices.ContainsFunc(l.cuts, func(token uint64) bool {
+		_, covers := oldOwnerAt(m, token)
+		return covers && !h.canSupply(l, m.Group, token, works)
+	})
+}
+
+// hasQuorumWithout reports whether all buckets can serve a token without group g.
+func (h *healingRun) hasQuorumWithout(l *layout, g foci.Group, token uint64, works func(*drive) bool) bool {
+	defaults := l.full.DefaultGroups
+	if h.countServing(l, defaults, g, token, works) < foci.Quorum.Need(len(defaults)) {
+		return false
+	}
+	return !slices.Contains(l.set, g) || h.countServing(l, l.set, g, token, works) >= max(foci.Quorum.Need(len(l.set)), l.dataShards())
+}
+
+// toleratedHosts returns how many hosts may fail, so that every token keeps the given number of a set's replicas. If isFinal
+// is set, the result assumes that all moves have finished. The tokens that the abandoned drive is merging count for their
+// old owners, which have the data. The abandoned argument may be nil.
+func (h *healingRun) toleratedHosts(l *layout, set []foci.Group, needed int, isFinal bool, abandoned *drive) int {
+	least := len(set)
+	for _, token := range l.cuts {
+		var replicas [maxNodes]int // by host
+		for _, g := range set {
+			r := h.replicaAt(l, g, token)
+			switch {
+			case r.owner == abandoned && r.merging != nil && r.holder != nil:
+				r.owner = r.holder
+			case isFinal && r.copying != nil:
+				r.owner = h.driveOf(r.copying.To)
+			}
+			replicas[r.owner.host.index]++
+		}
+		slices.Sort(replicas[:])
+		failures := 0
+		for left := len(set) - replicas[maxNodes-1]; left >= needed; left -= replicas[maxNodes-1-failures] {
+			failures++
+		}
+		least = min(least, failures)
+	}
+	return least
+}
+
+// gain is a token that an edit has added to a move.
+type gain struct {
+	token uint64
+	move  *production.Move
+}
+
+// gainsOf returns the tokens that begin to move between two layouts.
+func gainsOf(before, after *layout) (gains []gain) {
+	for i := range after.full.Moves {
+		m := &after.full.Moves[i]
+		old := before.full.MoveTo(m.To)
+		for _, token := range after.cuts {
+			_, isNew := oldOwnerAt(m, token)
+			if isNew && old != nil && old.Switched == m.Switched {
+				_, wasMoving := oldOwnerAt(old, token)
+				isNew = !wasMoving
+			}
+			if isNew {
+				gains = append(gains, gain{token, m})
+			}
+		}
+	}
+	return gains
+}
+
+// keepsRanges reports whether a disk owns a token that no other disk is copying.
+func (h *healingRun) keepsRanges(l *layout, d *drive) bool {
+	return slices.ContainsFunc(l.cuts, func(token uint64) bool {
+		r := h.replicaAt(l, d.group, token)
+		return r.owner == d && r.copying == nil
+	})
+}
