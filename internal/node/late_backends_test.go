@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -173,6 +174,11 @@ func TestRollbackOfALateBackend(t *testing.T) {
 		must(c.Stop(0))
 		must(c.Start(0))
 	}
+	// The copy includes the node's keeper. The other keepers can elect a leader only if they have received the log.
+	testwait.True(t, hungPatience, "every keeper votes", func() bool {
+		keepers := c.Nodes[0].Keepers(t.Context())
+		return len(keepers) == 3 && !slices.ContainsFunc(keepers, func(k status.Keeper) bool { return !k.Joined })
+	})
 	put("old")
 	backend := c.Nodes[0].Status().Backends[0]
 	old := first.Clone(vfs.Crash{Keep: 100})
