@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 )
 
@@ -54,7 +55,7 @@ func (s *soak) printProgress() {
 	if o.view.layout == nil {
 		return
 	}
-	tombstones, _ := s.heldTombstones() // A failed listing only makes the line incomplete.
+	tombstones, _ := s.heldTombstones("") // A failed listing only makes the line incomplete.
 	sum, elder := s.totalsOf(&o), o.usage[s.elder.name]
 	succeeded, failed := s.load.operations()
 	s.logf("progress: %d operations (%d failed), epoch %d, %d backups, %d scrubs, %d renewals, %d tombstones destroyed; "+
@@ -74,11 +75,11 @@ func (s *soak) heldUploads() (int64, error) {
 	return u.ChunkBytes / abandonedSize, err
 }
 
-// heldTombstones returns the number of tombstones in each bucket that destroys them.
-func (s *soak) heldTombstones() (map[string]int64, error) {
+// heldTombstones returns the number of tombstones with a key prefix in each bucket that destroys them.
+func (s *soak) heldTombstones(prefix string) (map[string]int64, error) {
 	held := map[string]int64{}
 	for _, bucket := range []string{replicatedBucket, codedBucket, versionedBucket, fileSystem} {
-		for item, err := range s.client.Session(client.SessionOptions{}).List(s.t.Context(), bucket, client.ListOptions{Removed: true}) {
+		for item, err := range s.client.Session(client.SessionOptions{}).List(s.t.Context(), bucket, client.ListOptions{Prefix: prefix, Removed: true}) {
 			if err != nil {
 				return held, err
 			}
@@ -111,7 +112,7 @@ func (s *soak) checkGarbage() error {
 		used += bytes
 	}
 	held, errUploads := s.heldUploads()
-	tombstones, errTombstones := s.heldTombstones()
+	tombstones, errTombstones := s.heldTombstones("")
 	if err := errors.Join(errUploads, errTombstones); err != nil {
 		return err
 	}
@@ -130,16 +131,26 @@ func (s *soak) checkGarbage() error {
 	return nil
 }
 
-// awaitNoGarbage waits until the garbage of the stopped workload is gone. Unlike checkGarbage, it needs no estimate, and
-// also finds a leak in a short run. Only a long run waits for the abandoned uploads, which take more than uploadAge.
-func (s *soak) awaitNoGarbage() {
+// probeCount is the number of tombstones that awaitCollection writes into a bucket. Every disk gets some of them.
+const probeCount = 64
+
+// awaitCollection checks that garbage collection works on all disks after the faults. Unlike checkGarbage, it needs no
+// estimate. It removes keys that never existed, because any other tombstone stays until the segments with its object's older
+// records have enough garbage to be compacted. Only a long run waits for the abandoned uploads, which take more than uploadAge.
+func (s *soak) awaitCollection() {
+	for _, bucket := range []string{replicatedBucket, codedBucket} {
+		for i := range probeCount {
+			_, err := s.client.Session(client.SessionOptions{Timeout: patience}).Remove(s.t.Context(), foci.Name{Bucket: bucket, Key: fmt.Sprint("probes/", i)})
+			must(s.t, err)
+		}
+	}
 	s.await("the garbage of the stopped workload is gone", func(*view) error {
-		tombstones, errTombstones := s.heldTombstones()
+		tombstones, errTombstones := s.heldTombstones("probes/")
 		uploads, errUploads := s.heldUploads()
 		if err := errors.Join(errTombstones, errUploads); err != nil {
 			return err
 		}
-		if tombstones[replicatedBucket]+tombstones[codedBucket] > 0 || s.duration > 0 && uploads > 0 {
+		if len(tombstones) > 0 || s.duration > 0 && uploads > 0 {
 			return fmt.Errorf("the cluster holds the tombstones %v and %d abandoned uploads", tombstones, uploads)
 		}
 		return nil

@@ -58,7 +58,7 @@ func TestSoak(t *testing.T) {
 	must(t, mount.Unmount(patience))
 	s.compareLedgers(s.client)
 	s.awaitBackup()
-	s.awaitNoGarbage()
+	s.awaitCollection()
 	stopMonitor()
 	s.printSummary()
 	for _, n := range s.nodes {
