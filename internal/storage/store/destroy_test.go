@@ -92,3 +92,31 @@ func TestDestroyBesideRottenTombstone(t *testing.T) {
 		t.Errorf("gone: %v, %v", gone, err)
 	}
 }
+
+// TestTombstoneWaitsForCompaction removes a small object from a segment that is otherwise live. The tombstone stays until
+// the segment has enough garbage, because an index rebuild would find the object's put.
+func TestTombstoneWaitsForCompaction(t *testing.T) {
+	t.Parallel()
+	o := compactOptions(vfs.NewCrashable())
+	o.HistoryAge = -1
+	b := open(t, o)
+	defer closeIt(t, b)
+	removed, neverWritten := storetest.Record(record.OpRemove, "small", 3, nil, nil), storetest.Record(record.OpRemove, "absent", 3, nil, nil)
+	compactAfter := func(all ...record.Record) {
+		storeAll(t, b, all...)
+		endSegment(t, b)
+		compactNow(t, b)
+	}
+	wantDestroyable := func(r *record.Record, want bool) {
+		t.Helper()
+		if got, err := b.Garbage().OnlyTombstone(r.ID, r.Version); got != want || err != nil {
+			t.Errorf("%v is destroyable: %v (%v), want %v", r.Name, got, err, want)
+		}
+	}
+	compactAfter(storetest.Record(record.OpPut, "small", 1, pattern(1, 10), nil), storetest.Record(record.OpPut, "large", 2, pattern(2, 4000), nil))
+	compactAfter(removed, neverWritten)
+	wantDestroyable(&removed, false)
+	wantDestroyable(&neverWritten, true)
+	compactAfter(storetest.Record(record.OpRemove, "large", 4, nil, nil))
+	wantDestroyable(&removed, true)
+}
