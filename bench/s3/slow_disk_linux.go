@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"os/signal"
 	"slices"
@@ -246,13 +247,14 @@ func (r *slowDiskRun) getCold(ctx context.Context, set spacedSet, callers int, i
 			return nil, err
 		}
 		pass, errs := make([]time.Duration, set.count), make([]error, callers)
+		order := rand.Perm(int(set.count)) // In log order, the read-ahead of one disk would serve several gets.
 		var next atomic.Int64
 		var running sync.WaitGroup
 		for caller := range callers {
 			running.Go(func() {
 				for i := next.Add(1) - 1; i < set.count && errs[caller] == nil && !isOver(len(all)+int(i)); i = next.Add(1) - 1 {
 					start := time.Now()
-					errs[caller] = r.get(ctx, set.folder, set.objectSet, i)
+					errs[caller] = r.get(ctx, set.folder, set.objectSet, int64(order[i]))
 					pass[i] = time.Since(start)
 				}
 			})
