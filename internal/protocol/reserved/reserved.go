@@ -23,11 +23,14 @@ const (
 	Encryption        = "encryption/"
 	Import            = "import/" // Import records what foci import has done with the bucket.
 	Lifecycle         = "lifecycle/"
+	Limits            = "limits/" // Limits holds the bucket's limits on requests and bytes per second.
+	Logging           = "logging/"
 	Ownership         = "ownership/"
 	Policy            = "policy/"
 	PublicAccessBlock = "public-access-block/"
 	Tags              = "tags/"
 	Versioning        = "versioning/"
+	Website           = "website/"
 )
 
 // A bucket can have many records with each of these key prefixes. In the record's key, the prefix is
@@ -51,6 +54,10 @@ const (
 	People = "person/"
 	// Roles is followed by the name of a role.
 	Roles = "role/"
+	// IdentityPolicies is followed by the name of an identity policy.
+	IdentityPolicies = "identity-policy/"
+	// UserLimits is followed by the name of a user. The record holds the user's limits on requests and bytes per second.
+	UserLimits = "user-limits/"
 	// Providers is followed by the name of an OpenID provider.
 	Providers = "provider/"
 	// Logouts is the prefix of the console sessions that were ended before their expiry.
@@ -68,7 +75,7 @@ const (
 // An interrupted removal must not leave a public ACL without the policy that restricts it,
 // a public policy without its public access block, or lifecycle rules without the versioning that
 // makes their deletions reversible.
-var Settings = [...]string{ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags, Encryption, Import}
+var Settings = [...]string{Website, ACL, Lifecycle, CORS, Policy, PublicAccessBlock, Ownership, Versioning, Tags, Encryption, Import, Logging, Limits}
 
 // CacheTime is how long a gateway may use a setting, or assume that a bucket exists, after
 // it has read the record.
