@@ -119,7 +119,11 @@ func (g *guard) hasSession(r *http.Request) bool {
 
 // hasCSRFToken reports whether the request's header or the given form field has the CSRF token.
 func (g *guard) hasCSRFToken(r *http.Request, field string) bool {
-	return equal(cmp.Or(r.Header.Get(csrfHeader), field), g.csrf)
+	token := cmp.Or(r.Header.Get(csrfHeader), field)
+	if v := visitOf(r.Context()); v != nil {
+		return v.AcceptsCSRF(token)
+	}
+	return equal(token, g.csrf)
 }
 
 // allowsHost defends against DNS rebinding. It accepts loopback names and the names in the

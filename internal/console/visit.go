@@ -40,6 +40,8 @@ type Visit interface {
 
 	// Client returns the person's identity and present rights.
 	Client() *account.Client
+	// AcceptsCSRF reports whether a CSRF token belongs to the session, or to a session of the same browser and credentials.
+	AcceptsCSRF(token string) bool
 	// Keys, AddKey and RemoveKey manage the person's own named keys. They fail with Denied unless
 	// [account.Client.MayManageKeys] is true.
 	Keys(ctx context.Context) ([]account.Key, error)

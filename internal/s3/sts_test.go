@@ -420,6 +420,10 @@ func TestRefusalsAndSessionsAreAudited(t *testing.T) {
 	if !slices.EqualFunc(denied, codes, func(e audit.Entry, code string) bool { return e.Reason == code }) {
 		t.Fatalf("denied.log has\n%swant the reasons %q", denials, codes)
 	}
+	// Only the tokens with a valid signature count: the expired token, the early token, and three calls with the valid token.
+	if !strings.Contains(denials, `"sub=ben"`) || strings.Count(denials, `"groups=staff"`) != 5 || strings.Contains(issues, `"claims"`) {
+		t.Errorf("the audit log has the wrong claims:\n%s%s", denials, issues)
+	}
 	if e := denied[0]; e.Person != "ann@example.org" || e.AccessKey != s.pair.AccessKey || denied[1].Person != "ben" || denied[len(denied)-1].Claimed != s.pair.AccessKey {
 		t.Errorf("denied.log does not identify the requesters:\n%s", denials)
 	}

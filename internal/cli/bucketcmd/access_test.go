@@ -94,7 +94,11 @@ func addRoles(t *testing.T) {
 	runLine(t, true, "role add analysts --rights sales=r --allow-user alice --max-duration 2d", "^$")
 	runLine(t, true, "role set analysts --rights sales=rw", "^$")
 	runLine(t, true, "role ls --json", `"rights":"sales=rw","max_duration_ns":172800000000000,"users":\["alice"\]`)
+	runLine(t, false, "role set analysts --max-key-duration 91d", "out of range")
+	runLine(t, true, "role set analysts --max-key-duration 1h", "^$")
 	runLine(t, true, "role set analysts --allow-user=", "^$")
+	runLine(t, true, "role ls --json", `"max_duration_ns":172800000000000,.*"max_key_duration_ns":3600000000000`)
+	runLine(t, true, "role set analysts --max-key-duration 0", "^$")
 	runLine(t, true, "role ls", `analysts +sales=rw +.* -\n`)
 }
 
@@ -110,6 +114,11 @@ func addProvider(t *testing.T, p *testprovider.Provider) {
 	runLine(t, true, "provider map corp analysts groups=analytics", "^$")
 	runLine(t, true, "provider map corp analysts groups=analytics", "^$")
 	runLine(t, true, "provider map corp analysts sub=job:* team=data", "^$")
+	runLine(t, true, "provider set corp --internal-url https://keycloak.example", "^$")
+	runLine(t, true, "provider map corp analysts email=*@example.com", "^$")
+	runLine(t, true, "provider show corp", `(?s)internal URL +https://keycloak.example\n.*analysts if email=\*@example.com\n$`)
+	runLine(t, true, "provider unmap corp analysts email=*@example.com", "^$")
+	runLine(t, true, "provider set corp --internal-url=", "^$")
 	runLine(t, true, "provider set corp --audience account", "share the audience")
 	runLine(t, true, "provider set corp --audience s3 --block ann --block bob", "^$")
 	runLine(t, true, "provider set corp --unblock ann", "^$")

@@ -43,7 +43,8 @@ func providerAdd(a *command.App) *cobra.Command {
 provider; foci provider check does.
 
 --client-id lets people log in to the console. AssumeRoleWithWebIdentity accepts tokens for the client ID
-and for each --audience. The nodes contact only the hosts of ISSUER, --jwks and --allow-host.
+and for each --audience. The nodes contact only the hosts of ISSUER, --jwks and --allow-host. With
+--internal-url, they contact that address instead of ISSUER, and browsers still go to ISSUER.
 
   # Register a provider for the console and for programs
   foci provider add corp https://login.example.com/realms/corp --client-id foci --client-secret secret.txt
@@ -154,6 +155,9 @@ comes from this machine. Only the nodes can decrypt a stored bearer token, so pa
 			keys, err := p.Check(c.Context(), token)
 			if err != nil && strings.Contains(err.Error(), "unknown authority") { // Check does not wrap the x509 error, so match its text.
 				a.Message("to trust a private certificate authority, run foci provider set %s --ca FILE", p.Name)
+			}
+			if err != nil && p.InternalURL != "" {
+				a.Message("the check uses the internal address %s, so run it on a machine that reaches that address", p.InternalURL)
 			}
 			if err != nil {
 				return err

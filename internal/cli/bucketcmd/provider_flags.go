@@ -31,6 +31,7 @@ func (f *providerFlags) add(c *cobra.Command) {
 	flags.BoolVar(&p.UserInfo, "user-info", false, "at a login, also read the claims of the UserInfo endpoint")
 	flags.StringVar(&p.NameClaim, "name-claim", "", "claim that names a person (default: email, preferred_username or sub)")
 	flags.StringVar(&f.caFile, "ca", "", "PEM file with the only authorities to trust for TLS (default: the system's authorities)")
+	flags.StringVar(&p.InternalURL, "internal-url", "", "URL at which the nodes reach the issuer's host, such as https://keycloak.auth.svc:8443 (default: the issuer)")
 	flags.StringVar(&p.JWKS, "jwks", "", "URL of the provider's keys (default: the URL in the discovery document)")
 	flags.StringVar(&f.tokenFile, "bearer-token", "", "file with a token for reading the discovery document and the keys, or - for standard input")
 	flags.StringArrayVar(&p.Hosts, "allow-host", nil, "further host that the discovery document may name, such as https://keys.example.com; can be repeated")
@@ -45,15 +46,16 @@ func withoutEmpty(list []string) []string {
 func (f *providerFlags) setters(p *openid.Provider) map[string]func() {
 	g := &f.given
 	return map[string]func(){
-		"client-id":  func() { p.ClientID = g.ClientID },
-		"audience":   func() { p.Audiences = withoutEmpty(g.Audiences) },
-		"scope":      func() { p.Scopes = withoutEmpty(g.Scopes) },
-		"user-info":  func() { p.UserInfo = g.UserInfo },
-		"name-claim": func() { p.NameClaim = g.NameClaim },
-		"ca":         func() { p.CA = g.CA },
-		"jwks":       func() { p.JWKS = g.JWKS },
-		"allow-host": func() { p.Hosts = withoutEmpty(g.Hosts) },
-		"allow-http": func() { p.AllowHTTP = g.AllowHTTP },
+		"client-id":    func() { p.ClientID = g.ClientID },
+		"audience":     func() { p.Audiences = withoutEmpty(g.Audiences) },
+		"scope":        func() { p.Scopes = withoutEmpty(g.Scopes) },
+		"user-info":    func() { p.UserInfo = g.UserInfo },
+		"name-claim":   func() { p.NameClaim = g.NameClaim },
+		"ca":           func() { p.CA = g.CA },
+		"internal-url": func() { p.InternalURL = g.InternalURL },
+		"jwks":         func() { p.JWKS = g.JWKS },
+		"allow-host":   func() { p.Hosts = withoutEmpty(g.Hosts) },
+		"allow-http":   func() { p.AllowHTTP = g.AllowHTTP },
 	}
 }
 

@@ -34,8 +34,12 @@ func providerMap(a *command.App) *cobra.Command {
 claim equals the value, or is a list that has the value. A final * matches any rest of the claim. Dots
 lead into nested claims. A token gets the roles of all rules that it meets.
 
+The condition email=*@DOMAIN is met by an address in exactly that domain, if email_verified is true.
+
   # Map a group
   foci provider map corp analysts groups=analytics
+  # Map everyone with a verified address at example.com
+  foci provider map corp staff 'email=*@example.com'
   # Map a role of a Keycloak realm
   foci provider map corp admins realm_access.roles=storage-admin
   # Map all service accounts of a Kubernetes namespace

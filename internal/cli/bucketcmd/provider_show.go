@@ -95,6 +95,7 @@ func (l *providerLine) rows() [][]string {
 	rows := [][]string{
 		{"name", l.Name},
 		{"issuer", l.Issuer},
+		{"internal URL", l.InternalURL},
 		{"client ID", l.ClientID},
 		{"client secret", when(l.HasClientSecret, "stored")},
 		{"audiences", strings.Join(l.Audiences, " ")},

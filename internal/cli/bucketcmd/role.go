@@ -44,12 +44,16 @@ type roleFlags struct{ given account.Role }
 func (f *roleFlags) add(c *cobra.Command, maxDuration time.Duration) {
 	c.Flags().StringVar(&f.given.Rights, "rights", "", "rights of the role, as for foci user add")
 	command.DurationVar(c.Flags(), &f.given.MaxDuration, "max-duration", maxDuration, "longest time for which the role can be obtained, from 15m to 90d")
+	command.DurationVar(c.Flags(), &f.given.MaxKeyDuration, "max-key-duration", 0, "longest time for which a person's named key has the role, from 15m to 90d, or 0 to follow --max-duration")
 	c.Flags().StringSliceVar(&f.given.Users, "allow-user", nil, "S3 users who may assume the role, separated by commas")
 }
 
 func (f *roleFlags) check(c *cobra.Command) error {
 	if d := f.given.MaxDuration; c.Flags().Changed("max-duration") && (d < account.MinDuration || d > account.MaxRoleDuration) {
 		return command.Usagef("--max-duration %v is out of range: want 15m to 90d", d)
+	}
+	if d := f.given.MaxKeyDuration; d != 0 && (d < account.MinDuration || d > account.MaxRoleDuration) {
+		return command.Usagef("--max-key-duration %v is out of range: want 15m to 90d, or 0", d)
 	}
 	_, err := rights.Parse(f.given.Rights)
 	return command.Usage(err)
@@ -62,8 +66,8 @@ func roleAdd(a *command.App) *cobra.Command {
 		Use:   "add NAME --rights RIGHTS",
 		Short: "Add a role",
 		Long: `Add a role. --max-duration limits its temporary credentials. For people from an OpenID provider, it
-also limits console logins and named keys, so it is the longest time for which a person keeps access
-after leaving the provider.
+also limits console logins, and named keys unless --max-key-duration is set. The longer duration is the
+longest time for which a person keeps access after leaving the provider.
 
   # Add a role for administrators, who must log in again every four hours
   foci role add admins --rights 'admin,*=rw' --max-duration 4h
@@ -117,7 +121,7 @@ func roleSet(a *command.App) *cobra.Command {
 		Short: "Change a role",
 		Long: `Change the settings that the flags name, and keep the others. --allow-user replaces the list. Existing
 temporary credentials lose removed rights within two seconds, and do not gain new rights. A longer
---max-duration applies only to new logins and credentials.
+--max-duration or --max-key-duration applies only to new logins and credentials.
 
 Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of the role.
 
@@ -129,7 +133,7 @@ Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of 
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		changed := c.Flags().Changed
-		if !changed("rights") && !changed("max-duration") && !changed("allow-user") {
+		if !changed("rights") && !changed("max-duration") && !changed("max-key-duration") && !changed("allow-user") {
 			return command.Usagef("no setting was given; foci role set --help lists the flags")
 		}
 		if err := flags.check(c); err != nil {
@@ -144,6 +148,9 @@ Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of 
 				}
 				if changed("max-duration") {
 					role.MaxDuration = flags.given.MaxDuration
+				}
+				if changed("max-key-duration") {
+					role.MaxKeyDuration = flags.given.MaxKeyDuration
 				}
 				if changed("allow-user") {
 					role.Users = flags.given.Users
@@ -175,6 +182,8 @@ type roleLine struct {
 	MaxDuration time.Duration `json:"max_duration_ns"`
 	Users       []string      `json:"users,omitempty"`
 	Created     time.Time     `json:"created"`
+	// MaxKeyDuration is zero if MaxDuration applies to keys.
+	MaxKeyDuration time.Duration `json:"max_key_duration_ns,omitempty"`
 }
 
 func roleList(a *command.App) *cobra.Command {
@@ -182,7 +191,7 @@ func roleList(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "ls",
 		Short: "List the roles",
-		Long: `List the roles with their rights, their maximum duration and the users who may assume them.
+		Long: `List the roles with their rights, their maximum durations and the users who may assume them.
 
   # Print a table
   foci role ls
@@ -198,12 +207,13 @@ func roleList(a *command.App) *cobra.Command {
 			}
 			var rows [][]string
 			for _, role := range all {
-				rows = append(rows, []string{role.Name, cmp.Or(role.Rights, "-"), command.FormatAge(role.MaxDuration), listOrDash(role.Users)})
-				if err := a.Print(roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created}, func() error { return nil }); err != nil {
+				keys := command.FormatAge(cmp.Or(role.MaxKeyDuration, role.MaxDuration))
+				rows = append(rows, []string{role.Name, cmp.Or(role.Rights, "-"), command.FormatAge(role.MaxDuration), keys, listOrDash(role.Users)})
+				if err := a.Print(roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created, role.MaxKeyDuration}, func() error { return nil }); err != nil {
 					return err
 				}
 			}
-			return tableUnlessJSON(a, "NAME RIGHTS MAX-DURATION USERS", rows)
+			return tableUnlessJSON(a, "NAME RIGHTS MAX-DURATION MAX-KEY-DURATION USERS", rows)
 		})
 	}
 	r.Add(a, c)

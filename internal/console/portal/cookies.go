@@ -23,6 +23,7 @@ const (
 	loginCookie   cookieKind = "login"  // loginCookie binds a login at an OpenID provider to the browser.
 	deviceCookie  cookieKind = "device" // deviceCookie marks a browser that has logged in before.
 	noticeCookie  cookieKind = "notice"
+	siblingCookie cookieKind = "tab" // siblingCookie describes a session that another tab's login may have replaced.
 )
 
 // Browsers drop a cookie of more than 4 KiB, so a long value is split into several cookies.

@@ -389,6 +389,10 @@ func TestPortal(t *testing.T) {
 		{"ReturnAddress", testReturnAddress},
 		{"CrossSite", testCrossSite},
 		{"Transport", testTransport},
+		{"TabsWithKeys", testTabsWithKeys},
+		{"TabsWithProvider", testTabsWithProvider},
+		{"RefusedClaims", testRefusedClaims},
+		{"LoginWithLongKey", testLoginWithLongKey},
 	}))
 	t.Run("rights", onSite(1, []siteTest{
 		{"Isolation", testIsolation},

@@ -183,9 +183,12 @@ func (v *visit) startSession(w http.ResponseWriter) error {
 	id := v.client.FullIdentity()
 	sess := &session{ID: rand.Text(), CSRF: rand.Text(), Expires: v.cfg.Now().Add(v.cfg.Lifetime).Truncate(time.Second), Identity: id}
 	if id.Key != "" {
-		sess.NamedKey = v.field("access_key")
+		sess.NamedKey, sess.Began = v.field("access_key"), v.cfg.Now().Unix()
 	}
 	if err := v.setCookie(w, sessionCookie, sess, v.cfg.Lifetime); err != nil {
+		return err
+	}
+	if err := v.keepSibling(w, sess); err != nil {
 		return err
 	}
 	v.session = sess
@@ -255,7 +258,7 @@ func (v *visit) beginLogin(w http.ResponseWriter) {
 		p.Login, to, err = v.directory.BeginLogin(ctx, v.r.URL.Query().Get("provider"), v.origin+callbackPath, v.cfg.Now())
 	}
 	if err == nil {
-		err = v.setCookie(w, loginCookie, p, openid.LoginTimeout)
+		err = v.keepPending(w, p)
 	}
 	if err != nil {
 		v.refuseLogin(w, next, v.entry("console.login"), err)
@@ -266,18 +269,20 @@ func (v *visit) beginLogin(w http.ResponseWriter) {
 
 // finishLogin serves the browser's return from a provider.
 func (v *visit) finishLogin(w http.ResponseWriter) {
-	var p pendingLogin
-	if !v.readCookie(loginCookie, &p) {
+	p, found := v.takePending(w, v.r.URL.Query().Get("state"))
+	if !found {
 		v.refuseLogin(w, "/", v.entry("console.login"), foci.Errorf(foci.Denied, "this browser has not started a login in the last %.0f minutes; start again", openid.LoginTimeout.Minutes()))
 		return
 	}
-	v.clearCookie(w, loginCookie)
 	err := v.attempt(w, loginID("provider", p.Login.Provider), func(ctx context.Context) (*account.Client, error) {
 		return v.directory.FinishLogin(ctx, p.Login, v.r.URL.Query(), v.cfg.Now())
 	})
 	if err != nil {
 		e := v.entry("console.login")
-		e.Detail = map[string]string{"provider": p.Login.Provider}
+		e.Detail = struct {
+			Provider string   `json:"provider"`
+			Claims   []string `json:"claims,omitempty"`
+		}{p.Login.Provider, openid.RefusedClaims(err)}
 		v.refuseLogin(w, p.Next, e, err)
 		return
 	}

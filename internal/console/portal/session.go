@@ -2,7 +2,7 @@ package portal
 
 import (
 	"context"
-	"crypto/subtle"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -21,6 +21,8 @@ type session struct {
 	Identity account.Identity `json:"identity"`
 	// NamedKey is the access key of the login if that is a named key, and otherwise empty.
 	NamedKey string `json:"named_key,omitempty"`
+	// Began is the Unix time of a login with a named key, and otherwise zero.
+	Began int64 `json:"began,omitempty"`
 }
 
 var (
@@ -45,7 +47,9 @@ func (s *Server) resolve(ctx context.Context, sess *session) (*account.Client, e
 	case ended:
 		return nil, errLoggedOut
 	}
-	c, err := s.directory.ResolveLogin(ctx, sess.Identity, sess.Expires, now)
+	id := sess.Identity
+	id.Began = sess.Began
+	c, err := s.directory.ResolveLogin(ctx, id, sess.Expires, now)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +129,7 @@ const (
 		"A stolen copy of your session could then be used until %s. If that is a risk, ask an administrator to revoke your access."
 )
 
-// logOut ends the session on all nodes. It does not check the person's rights, so it also works while they are unknown.
+// logOut ends the browser's sessions on all nodes. It does not check the person's rights, so it also works while they are unknown.
 func (v *visit) logOut(w http.ResponseWriter) {
 	sess := new(session)
 	if !v.readCookie(sessionCookie, sess) {
@@ -134,12 +138,12 @@ func (v *visit) logOut(w http.ResponseWriter) {
 		return
 	}
 	v.session = sess
-	if v.readForm(w) != nil || subtle.ConstantTimeCompare([]byte(v.r.PostForm.Get("csrf")), []byte(sess.CSRF)) != 1 {
+	if v.readForm(w) != nil || !v.AcceptsCSRF(v.r.PostForm.Get("csrf")) {
 		v.refuse(w, http.StatusForbidden, "The request lacks the session's CSRF token. Reload the page and try again.")
 		return
 	}
 	v.clearCookie(w, sessionCookie)
-	if err := v.endSession(); err != nil {
+	if err := v.endSessions(v.takeSiblings(w)); err != nil {
 		v.cfg.Log.Warn("cannot store a logout, so other nodes still accept the session; will retry", "session", sess.ID, "err", err)
 		// The page lists no providers, because reading them during an outage would delay the response.
 		page := console.LoginPage{Next: "/", Problem: fmt.Sprintf(logoutDelayed, sess.Expires.UTC().Format("2006-01-02 15:04 MST"))}
@@ -150,17 +154,27 @@ func (v *visit) logOut(w http.ResponseWriter) {
 	http.Redirect(w, v.r, "/login", http.StatusSeeOther)
 }
 
-// endSession stores the logout, even if the browser does not wait for the response. It gives up early, because only the
-// response removes the browser's cookie, and a person or a proxy will not wait for long.
-func (v *visit) endSession() error {
-	defer v.views.drop(v.session.ID)
+// endSessions stores the logouts of the visit's session and of the sessions that it has replaced, even if the browser
+// does not wait for the response. It gives up early, because only the response removes the browser's cookie, and a person
+// or a proxy will not wait for long.
+func (v *visit) endSessions(replaced []*session) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(v.r.Context()), v.cfg.Timeout/4)
 	defer cancel()
-	repeated, err := v.logouts.add(ctx, v.session)
+	err := v.endSession(ctx, v.session)
+	for _, sess := range replaced {
+		err = errors.Join(err, v.endSession(ctx, sess))
+	}
+	return err
+}
+
+func (v *visit) endSession(ctx context.Context, sess *session) error {
+	defer v.views.drop(sess.ID)
+	repeated, err := v.logouts.add(ctx, sess)
 	if repeated {
 		return err
 	}
 	e := v.entry("console.logout")
+	e.Request = sess.ID
 	if err != nil {
 		e.Reason = "the record is delayed: " + err.Error()
 	}

@@ -146,7 +146,7 @@ func (p *Provider) settings() string {
 	if p.sealed.BearerToken != nil {
 		bearer = p.sealed.BearerToken.Made
 	}
-	return fmt.Sprintf("%q %q %q %q %v %v", p.addresses(), p.JWKS, p.CA, p.ClientID, p.Created, bearer)
+	return fmt.Sprintf("%q %q %q %q %q %v %v", p.addresses(), p.InternalURL, p.JWKS, p.CA, p.ClientID, p.Created, bearer)
 }
 
 func newCache(settings string) *cache {

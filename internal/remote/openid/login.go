@@ -48,7 +48,7 @@ func (p *Provider) checkEndpoints(discovery *oidc.Provider) error {
 			return err
 		}
 	}
-	return nil
+	return p.checkPublic(discovery.Endpoint().AuthURL)
 }
 
 // loginConfig returns the provider's OAuth 2.0 settings without the client secret, and its discovery document.
@@ -133,9 +133,9 @@ func (v *Verifier) FinishLogin(ctx context.Context, p *Provider, l Login, query 
 	case err != nil:
 		return nil, err
 	case !equal(l.Nonce, verified.Nonce):
-		return nil, invalid("its nonce belongs to another login")
+		return nil, p.refuse(c, invalid("its nonce belongs to another login"))
 	case c.hasOtherParty(p.ClientID):
-		return nil, invalid("it was issued to another client")
+		return nil, p.refuse(c, invalid("it was issued to another client"))
 	}
 	if p.UserInfo {
 		if c, err = p.addUserInfo(ctx, discovery, tokens, verified.Subject, c); err != nil {
@@ -186,9 +186,17 @@ func (p *Provider) addUserInfo(ctx context.Context, discovery *oidc.Provider, to
 		return nil, p.unavailable(fmt.Errorf("cannot get the UserInfo claims: %w", err))
 	}
 	if info.Subject != subject {
-		return nil, invalid("the UserInfo claims belong to another subject")
+		return nil, p.refuse(c, invalid("the UserInfo claims belong to another subject"))
 	}
-	all := decodeClaims(text)
+	return c.with(decodeClaims(text)), nil
+}
+
+// with returns the claims of c and of more. The claims of c take precedence.
+func (c claims) with(more claims) claims {
+	all := maps.Clone(more)
 	maps.Copy(all, c)
-	return all, nil
+	if address := all.verifiedEmail(); address != "" && address != c.verifiedEmail() && address != more.verifiedEmail() {
+		delete(all, "email_verified") // The claim refers to another address.
+	}
+	return all
 }

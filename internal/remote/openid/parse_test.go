@@ -49,7 +49,11 @@ func TestMalformedProvidersAreRefused(t *testing.T) {
 		"need a client ID":      func(p *Provider) { p.UserInfo = true },
 		"PEM format":            func(p *Provider) { p.CA = "text" },
 		"1 to 16 conditions":    func(p *Provider) { p.Rules = []Rule{{Role: "r"}} },
-		"only at the end":       func(p *Provider) { p.Rules = []Rule{{Role: "r", Claims: []Match{{"email", "*@example.com"}}}} },
+		"only at the end":       func(p *Provider) { p.Rules = []Rule{{Role: "r", Claims: []Match{{"upn", "*@example.com"}}}} },
+		"want one domain":       func(p *Provider) { p.Rules = []Rule{{Role: "r", Claims: []Match{{"email", "*@*.example.com"}}}} },
+		"could forge its keys":  func(p *Provider) { p.InternalURL = "http://keycloak.example" },
+		"issuer's host":         func(p *Provider) { p.InternalURL = "https://login.example:443/other" },
+		"address has a query":   func(p *Provider) { p.InternalURL = "https://keycloak.example?a" },
 		"more than 256 rules":   func(p *Provider) { p.Rules = make([]Rule, MaxRules+1) },
 		"subject \"\" is malfo": func(p *Provider) { p.Blocked = []string{""} },
 	} {
@@ -66,6 +70,7 @@ func TestMalformedProvidersAreRefused(t *testing.T) {
 
 func FuzzParseMatch(f *testing.F) {
 	f.Add("a.b=c*", `{"a":{"b":["cd"]}}`)
+	f.Add("email=*@a.b", `{"email":"c@a.b","email_verified":true}`)
 	f.Fuzz(func(t *testing.T, text, payload string) {
 		m, err := ParseMatch(text)
 		if err != nil {

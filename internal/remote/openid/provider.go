@@ -49,6 +49,10 @@ type Provider struct {
 	// NameClaim is the claim that names a person. The default is email, then preferred_username, then sub.
 	NameClaim string `json:"name_claim,omitempty"`
 
+	// InternalURL is the address at which the nodes reach the issuer's host. Browsers and tokens keep using Issuer.
+	// It needs feature level 4.
+	InternalURL string `json:"internal_url,omitempty"`
+
 	JWKS string `json:"jwks,omitempty"` // JWKS replaces the address of the keys in the discovery document.
 	// Hosts lists further origins that the discovery document may name, such as https://keys.example.com.
 	Hosts []string `json:"hosts,omitempty"`
@@ -92,7 +96,7 @@ func (p *Provider) Validate() error {
 	if err := CheckName(p.Name); err != nil {
 		return err
 	}
-	return cmp.Or(p.checkAddresses(), p.checkCA(), p.checkSettings(), p.checkRules())
+	return cmp.Or(p.checkAddresses(), p.checkInternalURL(), p.checkCA(), p.checkSettings(), p.checkRules())
 }
 
 func (p *Provider) fail(kind foci.Kind, msg, fix string) *foci.Error {
@@ -104,6 +108,9 @@ func (p *Provider) addresses() []string {
 	all := append([]string{p.Issuer}, p.Hosts...)
 	if p.JWKS != "" {
 		all = append(all, p.JWKS)
+	}
+	if p.InternalURL != "" {
+		all = append(all, p.InternalURL)
 	}
 	return all
 }

@@ -34,7 +34,8 @@ func (r Rule) Equal(o Rule) bool {
 type Match struct {
 	// Claim is the name of a claim. Dots can select a nested claim, as in realm_access.roles.
 	Claim string `json:"claim"`
-	// Value must equal the claim, or an element of a list. A final * matches any suffix.
+	// Value must equal the claim, or an element of a list. A final * matches any suffix. For the claim email, the
+	// value *@DOMAIN matches the verified addresses in exactly that domain, and needs feature level 4.
 	Value string `json:"value"`
 }
 
@@ -49,11 +50,13 @@ func ParseMatch(text string) (Match, error) {
 func (m Match) String() string { return m.Claim + "=" + m.Value }
 
 func (m Match) check() error {
-	switch {
+	switch domain, isDomain := m.emailDomain(); {
 	case !isText(m.Claim) || !isText(m.Value):
 		return foci.Errorf(foci.Invalid, "the condition %q is malformed: want CLAIM=VALUE, each with 1 to %d bytes", foci.Clip(strings.TrimSuffix(m.String(), "=")), MaxText)
-	case strings.Contains(m.Claim+strings.TrimSuffix(m.Value, "*"), "*"):
-		return foci.Errorf(foci.Invalid, "the condition %q is not supported: a * may stand only at the end of the value", foci.Clip(m.String()))
+	case isDomain && !domainName.MatchString(domain):
+		return foci.Errorf(foci.Invalid, "the condition %q is malformed: want one domain in ASCII, as in email=*@example.com", foci.Clip(m.String()))
+	case !isDomain && strings.Contains(m.Claim+strings.TrimSuffix(m.Value, "*"), "*"):
+		return foci.Errorf(foci.Invalid, "the condition %q is not supported: a * may stand only at the end of the value, or in email=*@DOMAIN", foci.Clip(m.String()))
 	}
 	return nil
 }
@@ -119,6 +122,9 @@ func scalars(value any) (all []string) {
 }
 
 func (c claims) meet(m Match) bool {
+	if domain, ok := m.emailDomain(); ok {
+		return c.inDomain(domain)
+	}
 	prefix, wild := strings.CutSuffix(m.Value, "*")
 	return slices.ContainsFunc(c.values(m.Claim), func(v string) bool { return v == m.Value || wild && strings.HasPrefix(v, prefix) })
 }
@@ -137,6 +143,11 @@ type Person struct {
 	Blocked bool // Blocked reports whether an administrator has blocked the person.
 	// BlockStamp is the argument for later calls of [Provider.BlockedSince].
 	BlockStamp int64
+	// Claims lists the claims for an administrator, as a bounded number of printable lines of the form CLAIM=VALUE.
+	// The list omits credentials. Never base a decision on it.
+	Claims []string
+	// GroupOverage reports whether Microsoft Entra has omitted the person's groups, because there are too many.
+	GroupOverage bool
 
 	// Login reports whether the claims come from a login to the console, and not from a token that a program has sent.
 	Login bool
@@ -148,6 +159,7 @@ type Person struct {
 // person applies the provider's rules to the claims of a verified token.
 func (p *Provider) person(subject, audience string, c claims) *Person {
 	person := &Person{Provider: p.Name, Issuer: p.Issuer, Audience: audience, Subject: subject, Name: subject, BlockStamp: p.blockStamp()}
+	person.Claims, person.GroupOverage = p.show(c), c.hasGroupOverage()
 	candidates := []string{"email", "preferred_username"}
 	if p.NameClaim != "" {
 		candidates = []string{p.NameClaim}
@@ -200,8 +212,16 @@ func (p *Provider) tokenPerson(token *oidc.IDToken, audience string, c claims) *
 		return person
 	}
 	person.AsOf = token.IssuedAt
-	person.Lacks = p.rolesRuledOut(func(m Match) bool { return c.has(m.Claim) && !c.meet(m) })
+	person.Lacks = p.rolesRuledOut(func(m Match) bool { return c.decide(m) && !c.meet(m) })
 	return person
+}
+
+// decide reports whether the token has all claims that a condition tests.
+func (c claims) decide(m Match) bool {
+	if m.isEmailDomain() {
+		return c["email"] != nil && c["email_verified"] != nil
+	}
+	return c.has(m.Claim)
 }
 
 // has reports whether a claim has a value, or is an empty list.

@@ -55,6 +55,7 @@ func (s Store) allows(level feature.Level) bool {
 func (r record) provider(name string, version foci.Version) (*Provider, error) {
 	p := &r.Provider
 	p.Name, p.Version, p.sealed, p.ended = name, version, r.Secrets, r.Ended
+	p.Rules = withoutGuards(p.Rules)
 	if version.IsZero() {
 		return nil, p.fail(foci.NotFound, "there is no such provider", "list the providers with foci provider ls")
 	}
@@ -123,16 +124,27 @@ func (s Store) Update(ctx context.Context, name string, secrets Secrets, change 
 	})
 }
 
-// newRecord validates p, and returns its stored form.
-func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r record, err error) {
+// Validate fails unless the cluster can store a definition. It writes nothing, and does not contact the provider.
+func (s Store) Validate(ctx context.Context, p *Provider) error {
 	if err := p.Validate(); err != nil {
-		return r, err
+		return err
 	}
-	if err := s.checkOthers(ctx, &p); err != nil {
-		return r, err
+	if err := s.checkOthers(ctx, p); err != nil {
+		return err
 	}
 	if !s.allows(feature.Recovery) {
-		return r, feature.Recovery.Refuse("an OpenID provider")
+		return feature.Recovery.Refuse("an OpenID provider")
+	}
+	if setting := p.level4Setting(); setting != "" && !s.allows(feature.Autonomy) {
+		return feature.Autonomy.Refuse(setting)
+	}
+	return nil
+}
+
+// newRecord validates p, and returns its stored form.
+func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r record, err error) {
+	if err := s.Validate(ctx, &p); err != nil {
+		return r, err
 	}
 	for i := range p.Rules {
 		if p.Rules[i].ID == "" {
@@ -140,6 +152,7 @@ func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r re
 		}
 	}
 	r.Provider, r.Ended = p, p.ended
+	r.Rules = p.guardedRules()
 	if r.Secrets.ClientSecret, err = s.seal(ctx, &p, clientSecret, secrets.ClientSecret, p.sealed.ClientSecret); err != nil {
 		return r, err
 	}

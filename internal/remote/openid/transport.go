@@ -36,12 +36,12 @@ func (p *Provider) httpClient(bearer string) *http.Client {
 		Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, TLSHandshakeTimeout: RequestTimeout,
 		DisableKeepAlives: true, MaxResponseHeaderBytes: maxHeader,
 	}
-	return &http.Client{Transport: &transport{p, bearer, next}, Timeout: RequestTimeout, CheckRedirect: checkRedirect}
+	return &http.Client{Transport: &transport{p, bearer, next}, Timeout: RequestTimeout, CheckRedirect: p.checkRedirect}
 }
 
 // checkRedirect lets only a GET follow a redirect, and only within one origin.
-func checkRedirect(r *http.Request, via []*http.Request) error {
-	if len(via) > maxRedirects || via[0].Method != http.MethodGet || origin(r.URL) != origin(via[0].URL) {
+func (p *Provider) checkRedirect(r *http.Request, via []*http.Request) error {
+	if len(via) > maxRedirects || via[0].Method != http.MethodGet || origin(p.route(r.URL)) != origin(p.route(via[0].URL)) {
 		return fmt.Errorf("the provider redirects to %q, and Foci does not follow this redirect", foci.Clip(origin(r.URL)))
 	}
 	return nil
@@ -55,8 +55,10 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		}
 		return nil, err
 	}
+	r = r.Clone(r.Context())
+	r.URL = t.provider.route(r.URL)
+	r.Host = r.URL.Host
 	if t.bearer != "" {
-		r = r.Clone(r.Context())
 		r.Header.Set("Authorization", "Bearer "+t.bearer)
 	}
 	response, err := t.next.RoundTrip(r)

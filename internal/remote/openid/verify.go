@@ -177,25 +177,33 @@ func (v *Verifier) verify(ctx context.Context, p *Provider, t *unverified, audie
 	if keys.err != nil {
 		return nil, nil, keys.err
 	}
+	c := decodeClaims(keys.payload) // The payload is empty unless the signature is valid.
+	if err := checkVerified(verified, c, err, now); err != nil {
+		return nil, nil, p.refuse(c, err)
+	}
+	return verified, c, nil
+}
+
+// checkVerified turns the library's result into an error of this package, and adds the checks that the library lacks.
+func checkVerified(verified *oidc.IDToken, c claims, err error, now time.Time) error {
 	if expired, ok := errors.AsType[*oidc.TokenExpiredError](err); ok {
 		if expired.Expiry.IsZero() {
-			return nil, nil, invalid("it has no expiry")
+			return invalid("it has no expiry")
 		}
-		return nil, nil, foci.Errorf(foci.Denied, "%w: it was valid until %s", ErrExpired, expired.Expiry.UTC().Format(time.RFC3339))
+		return foci.Errorf(foci.Denied, "%w: it was valid until %s", ErrExpired, expired.Expiry.UTC().Format(time.RFC3339))
 	}
-	c := decodeClaims(keys.payload)
 	for _, text := range c.values("nbf") { // The library tolerates five minutes.
 		if seconds, _ := strconv.ParseFloat(text, 64); seconds > float64(now.Add(clockSkew).Unix()) { // The library refuses other text.
-			return nil, nil, invalid("it is not valid yet; compare the clocks of the provider and the nodes")
+			return invalid("it is not valid yet; compare the clocks of the provider and the nodes")
 		}
 	}
 	switch {
 	case err != nil:
-		return nil, nil, invalid("%.200q", err.Error())
+		return invalid("%.200q", err.Error())
 	case !isText(verified.Subject):
-		return nil, nil, invalid("its subject is not a text of 1 to %d bytes", MaxText)
+		return invalid("its subject is not a text of 1 to %d bytes", MaxText)
 	}
-	return verified, c, nil
+	return nil
 }
 
 // decodeClaims returns the claims of a JSON object, or no claims for other text.

@@ -160,6 +160,7 @@ func TestNothingReturnsBelowLevel4(t *testing.T) {
 	}
 	testLongerDurationBelowLevel4(t, r.server(t, r.key))
 	testUnblockBelowLevel4(t, r.server(t, r.key))
+	testSettingsNeedLevel4(t, r.server(t, r.key))
 }
 
 func testLongerDurationBelowLevel4(t *testing.T, r *rig) {

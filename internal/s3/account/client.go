@@ -53,6 +53,8 @@ type Client struct {
 	restricted  bool          // restricted reports whether a named key has a limit or an expiry.
 	maxDuration time.Duration // maxDuration is the longest session that one of the client's roles allows.
 	firstEnd    time.Time     // firstEnd is the earliest end of one of the client's present roles, or zero.
+	minDuration time.Duration // minDuration is the longest session that all of the client's present roles allow, or zero.
+	keyEnd      time.Time     // keyEnd is the time at which a new key would lose its last role, or zero.
 	proofs      []proof       // proofs[i] recognizes Secrets[i].
 }
 
@@ -78,6 +80,8 @@ type Identity struct {
 	Roles []RoleGrant `json:"roles,omitempty"`
 	// Since is the Unix time at which the roles were granted. A role ends after its maximum duration.
 	Since int64 `json:"since,omitempty"`
+	// Began is the Unix time at which a session or a console login began, or zero. The token or the cookie stores it.
+	Began int64 `json:"-"`
 	// Temporary reports whether the identity belongs to a session. The session's other limits are only in its token.
 	Temporary bool `json:"temporary,omitempty"`
 }

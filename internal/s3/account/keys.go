@@ -95,15 +95,17 @@ func (u Users) AddKey(ctx context.Context, user string, k KeySpec, secret string
 }
 
 // AddOwnKey is like [Users.AddKey] for a request of the key's owner. It fails with Denied unless the client may
-// manage keys. The key of an OpenID person expires with the person's roles at the latest, because Foci does not learn
+// manage keys. The key of an OpenID person expires at [Client.KeyLimit] at the latest, because Foci does not learn
 // when the person leaves the provider.
 func (u Users) AddOwnKey(ctx context.Context, c *Client, k KeySpec, secret string) (Pair, error) {
-	switch {
+	switch limit := c.KeyLimit(); {
 	case !c.MayManageKeys():
 		return Pair{}, &foci.Error{Kind: foci.Denied, Msg: "these credentials may not create access keys", Fix: "log in with a user's own secret key, or with an OpenID provider"}
+	case !limit.IsZero() && limit.Before(time.Now()):
+		return Pair{}, &foci.Error{Kind: foci.Invalid, Msg: "this login is older than the maximum duration of your keys", Fix: "log out, and log in again"}
 	case k.Expires.IsZero():
-		k.Expires = c.Expires
-	case !c.Expires.IsZero() && k.Expires.After(c.Expires):
+		k.Expires = limit
+	case !limit.IsZero() && k.Expires.After(limit):
 		return Pair{}, c.errKeyTooLong()
 	}
 	return u.addKey(ctx, c.FullIdentity(), k, secret)
@@ -251,13 +253,14 @@ func (r resolver) listKeys(ctx context.Context, owner string) (keys []Key, err e
 	if err != nil {
 		return nil, err
 	}
+	r.ring = ring
 	for _, k := range ring.Keys {
 		key := Key{User: owner, Name: k.Name, AccessKey: namedAccessKey(owner, k.Name), Created: k.Created, Expires: k.Expires, LastUsed: used[k.ID], secret: k.Secret}
 		if key.Limit, err = k.limit(); err != nil {
 			return nil, err
 		}
 		if k.Login != nil {
-			if err := r.describeLogin(ctx, &key, k.Login); err != nil {
+			if err := r.describeLogin(ctx, &key, &k); err != nil {
 				return nil, err
 			}
 		}
@@ -267,9 +270,10 @@ func (r resolver) listKeys(ctx context.Context, owner string) (keys []Key, err e
 }
 
 // describeLogin adds the person, and the present state of the person's roles, to the description of a key.
-func (r resolver) describeLogin(ctx context.Context, key *Key, login *Identity) error {
-	key.Person, key.Subject = login.Person, login.Subject
-	c := &Client{Identity: *login}
+func (r resolver) describeLogin(ctx context.Context, key *Key, stored *storedKey) error {
+	key.Person, key.Subject = stored.Login.Person, stored.Login.Subject
+	c := &Client{Identity: *stored.Login}
+	c.Identity.KeyID = stored.ID
 	switch err := r.resolvePerson(ctx, c); {
 	case errors.Is(err, ErrRevoked):
 		key.Revoked = true

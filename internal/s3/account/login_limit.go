@@ -15,7 +15,7 @@ import (
 // with the login, and so do the keys, sessions and links that the client creates.
 func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now time.Time) (*Client, error) {
 	c, err := b.Resolve(ctx, id, now)
-	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(c.Expires) { // A key loses its roles at every level.
+	if err != nil || id.Provider == "" || id.KeyID != "" || !ends.Before(latest(c.Expires, c.keyEnd)) { // A key loses its roles at every level.
 		return c, err
 	}
 	tracked, err := resolver{Directory: b, now: now}.tracksRoles(ctx, c.Identity)
@@ -23,7 +23,8 @@ func (b *Directory) ResolveLogin(ctx context.Context, id Identity, ends, now tim
 		return nil, err
 	}
 	if !tracked {
-		c.Expires, c.EndsWithLogin = ends, true
+		c.endBy(ends)
+		c.keyEnd, c.EndsWithLogin = earliest(c.keyEnd, c.Expires), true
 	}
 	return c, nil
 }
@@ -47,15 +48,15 @@ func (r resolver) tracksRoles(ctx context.Context, id Identity) (bool, error) {
 
 // errKeyTooLong refuses a key that would outlive the client.
 func (c *Client) errKeyTooLong() error {
-	end := c.Expires.UTC().Format(time.RFC3339)
-	if c.EndsWithLogin {
+	end := c.KeyLimit().UTC().Format(time.RFC3339)
+	if c.EndsWithLogin && c.KeyLimit().Equal(c.Expires) {
 		return &foci.Error{
 			Kind: foci.Invalid, Msg: "the key cannot outlive this login, which ends at " + end + ", because the cluster has no record of the login's roles",
 			Fix: "choose an earlier expiry, or log in again after an administrator has run foci upgrade finalize",
 		}
 	}
 	return &foci.Error{
-		Kind: foci.Invalid, Msg: "the key cannot outlive your roles, which end at " + end,
-		Fix: "choose an earlier expiry, or ask an administrator to raise the role's maximum duration",
+		Kind: foci.Invalid, Msg: "the key cannot outlive your roles, which end for keys at " + end,
+		Fix: "choose an earlier expiry, or ask an administrator to raise the role's maximum duration for keys",
 	}
 }

@@ -35,13 +35,19 @@ type NoRoleError struct {
 	Person    string // Person is the name to display.
 	Subject   string
 	Blocked   bool // Blocked reports whether an administrator has blocked the person.
+	// GroupOverage is [openid.Person.GroupOverage].
+	GroupOverage bool
 }
 
 func (e *NoRoleError) Error() string {
 	if e.Blocked {
 		return fmt.Sprintf("the OpenID token of %q is valid, but an administrator has blocked that person", e.Person)
 	}
-	return fmt.Sprintf("the OpenID token of %q is valid, but no rule gives it a role (ask an administrator to add a rule with foci provider map)", e.Person)
+	advice := "an administrator finds the token's claims in the audit log, and can add a rule with foci provider map"
+	if e.GroupOverage {
+		advice = openid.GroupOverage
+	}
+	return fmt.Sprintf("the OpenID token of %q is valid, but no rule gives it a role (%s)", e.Person, advice)
 }
 
 // Unwrap gives the error its kind.
@@ -140,11 +146,13 @@ func (b *Directory) admit(ctx context.Context, person *openid.Person, now time.T
 	err := b.noteLostRoles(ctx, observation{id: id, person: person})
 	switch {
 	case len(id.Roles) == 0:
-		return nil, &NoRoleError{rights.Client(id.Owner()), id.Person, id.Subject, person.Blocked}
+		return nil, person.Refuse(&NoRoleError{rights.Client(id.Owner()), id.Person, id.Subject, person.Blocked, person.GroupOverage})
 	case err != nil:
 		return nil, err
 	case len(id.Roles) > MaxPersonRoles:
-		return nil, foci.Errorf(foci.Denied, "%w: it matches more than %d roles; ask an administrator to combine them", openid.ErrInvalid, MaxPersonRoles)
+		return nil, person.Refuse(foci.Errorf(foci.Denied, "%w: it matches more than %d roles; ask an administrator to combine them", openid.ErrInvalid, MaxPersonRoles))
+	case person.GroupOverage && person.Login && len(person.Lacks) > 0:
+		b.Log.Warn("a login may lack roles: "+openid.GroupOverage, "provider", id.Provider, "subject", id.Subject)
 	}
 	b.records.providers.Forget(id.Provider) // The cached record could lack a new rule, which would cost the person a role.
 	return b.Resolve(ctx, id, now)

@@ -1,6 +1,7 @@
 package account
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -137,9 +138,9 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 	case id.KeyID == "" && !slices.Contains(user.fingerprints(), id.Secret):
 		return nil, refuse(ErrRevoked, "the user was removed, or the user's secret key was replaced")
 	case len(id.Roles) > 0:
-		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) time.Duration {
+		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) durations {
 			if !slices.Contains(role.Users, id.User) {
-				return 0
+				return durations{}
 			}
 			return role.lifetime(g, role.memberships[id.User])
 		})
@@ -163,13 +164,13 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 	if err != nil {
 		return err
 	}
-	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) (lasts time.Duration) {
+	return r.applyRoles(ctx, c, func(g RoleGrant, role *Role) (lasts durations) {
 		if slices.Contains(lost, g.Name) {
-			return 0
+			return lasts
 		}
 		for _, rule := range p.Rules {
 			if rule.Role == role.Name {
-				lasts = max(lasts, role.lifetime(g, rule.ID))
+				lasts = cmp.Or(lasts, role.lifetime(g, rule.ID))
 			}
 		}
 		return lasts
@@ -179,7 +180,7 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 // applyRoles gives a client the rights of those of its roles that exist, are still granted, and have not ended. It
 // also sets the client's expiry if it fails with [ErrExpired]. The function lifetime returns how long a grant
 // lasts, or zero if the grant was withdrawn.
-func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleGrant, *Role) time.Duration) error {
+func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleGrant, *Role) durations) error {
 	id, since := &c.Identity, time.Unix(c.Identity.Since, 0).UTC()
 	var current []RoleGrant
 	for _, g := range id.Roles {
@@ -187,13 +188,14 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleG
 		if err != nil {
 			return err
 		}
-		var lasts time.Duration
+		var lasts durations
 		if role != nil {
 			lasts = lifetime(g, role)
 		}
-		c.maxDuration = max(c.maxDuration, lasts)
-		end := since.Add(lasts)
-		if lasts == 0 || !r.now.Before(end) {
+		c.maxDuration = max(c.maxDuration, lasts.session)
+		end := lasts.end(id)
+		c.Expires = latest(c.Expires, end)
+		if lasts.session == 0 || !r.now.Before(end) {
 			c.EndedRoles = append(c.EndedRoles, g.Name)
 			continue
 		}
@@ -203,8 +205,10 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleG
 		}
 		current, c.Rights = append(current, g), c.Rights.Union(more)
 		c.firstEnd = earliest(c.firstEnd, end)
+		c.keyEnd = latest(c.keyEnd, since.Add(lasts.key))
+		c.minDuration = min(cmp.Or(c.minDuration, lasts.session), lasts.session)
 	}
-	switch c.Expires = since.Add(c.maxDuration); {
+	switch {
 	case c.maxDuration == 0:
 		return refuse(ErrRevoked, "the role was removed, or is not granted any more")
 	case len(current) == 0:

@@ -67,6 +67,7 @@ func TestAccounts(t *testing.T) {
 		"web identity": testWebIdentity, "revoked person": testRevokedPerson, "person's key": testPersonsKey, "code flow": testCodeFlow,
 		"UserInfo": testUserInfo, "Kubernetes": testKubernetes, "signer": testSigner, "listed keys": testListedKeys,
 		"key loses group": testKeyLosesGroup, "login loses group": testLoginLosesGroup, "token shows lost group": testTokenShowsLostGroup,
+		"longer keys": testLongerKeys, "shorter keys": testShorterKeys, "raised key duration": testRaisedKeyDuration, "email domain": testEmailDomain,
 		"longer duration": testLongerDuration, "unblock": testUnblock, "login without history": testLoginWithoutHistory,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -34,14 +34,15 @@ const (
 type Role struct {
 	Name   string `json:"name"`
 	Rights string `json:"rights"`
-	// MaxDuration limits sessions, and also the console logins and named keys of OpenID people. Zero stands for
-	// [DefaultRoleDuration].
+	// MaxDuration limits sessions, and also the console logins of OpenID people. Zero stands for [DefaultRoleDuration].
 	MaxDuration time.Duration `json:"-"`
-	Users       []string      `json:"users,omitempty"` // Users may assume the role with their own secret keys.
+	// MaxKeyDuration limits the named keys of OpenID people. Zero stands for MaxDuration. Other values need feature level 4.
+	MaxKeyDuration time.Duration `json:"-"`
+	Users          []string      `json:"users,omitempty"` // Users may assume the role with their own secret keys.
 
 	// The store sets the remaining fields.
 
-	ID      string    `json:"id"` // ID changes if the role is removed and created again, or if MaxDuration rises.
+	ID      string    `json:"id"` // ID changes if the role is removed and created again, or if a duration rises.
 	Created time.Time `json:"created"`
 	// memberships has a random ID for each user. The ID changes if the user is taken off the role and added again.
 	memberships map[string]string
@@ -51,7 +52,7 @@ type Role struct {
 // roleRecord is the stored form of a role.
 type roleRecord struct {
 	Role
-	MaxSeconds  int64             `json:"max_seconds"`
+	storedDurations
 	Memberships map[string]string `json:"memberships,omitempty"`
 	Former      []formerID        `json:"former,omitempty"` // Former needs feature level 4.
 }
@@ -59,7 +60,8 @@ type roleRecord struct {
 // role returns the role of a record that was read. It fails with NotFound if the record does not exist.
 func (record roleRecord) role(name string, version foci.Version) (*Role, error) {
 	r := &record.Role
-	r.Name, r.MaxDuration, r.memberships = name, time.Duration(record.MaxSeconds)*time.Second, record.Memberships
+	r.Name, r.MaxDuration, r.memberships = name, record.storedDurations.durations().session, record.Memberships
+	r.MaxKeyDuration = time.Duration(record.KeySeconds) * time.Second
 	r.former = record.Former
 	if version.IsZero() {
 		return nil, r.fail(foci.NotFound, "there is no such role", "list the roles with foci role ls")
@@ -166,14 +168,17 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 	case len(r.Users) > MaxRoleUsers:
 		return record, r.fail(foci.Invalid, fmt.Sprintf("a role can name at most %d users", MaxRoleUsers), "add a second role with the same rights")
 	}
+	if err := s.CheckKeyDuration(&r); err != nil {
+		return record, err
+	}
 	r.former = old.former
-	if old.MaxDuration != 0 && r.MaxDuration.Truncate(time.Second) > old.MaxDuration {
+	if d := r.durations(); old.MaxDuration != 0 && d.atMost(old.durations()) != d {
 		r.ID = rand.Text()
 		if RecordsEndedAccess(s.Session) {
 			r.keepFormerIDs(old)
 		}
 	}
-	record = roleRecord{r, int64(r.MaxDuration / time.Second), map[string]string{}, r.former}
+	record = roleRecord{r, r.durations().stored(r.MaxKeyDuration != 0), map[string]string{}, r.former}
 	for _, name := range r.Users {
 		record.Memberships[name] = cmp.Or(old.memberships[name], rand.Text())
 		if slices.Contains(old.Users, name) {

@@ -94,7 +94,7 @@ func (b *Directory) Issue(ctx context.Context, parent *Client, q SessionRequest,
 	if _, err := rights.Parse(c.Rights.String()); err != nil {
 		return nil, &foci.Error{Kind: foci.TooLarge, Msg: fmt.Sprintf("the session's rights would name more than %d buckets", rights.MaxBuckets), Fix: "request a single role"}
 	}
-	end := earliest(now.Add(duration), c.SessionLimit())
+	end := earliest(now.Add(min(duration, cmp.Or(c.minDuration, duration))), c.SessionLimit())
 	content := tokenContent{Identity: c.FullIdentity(), Rights: c.Rights.String(), Name: q.Name, Issued: now.Unix(), Expires: end.Unix(), policy: q.Policy}
 	if len(q.Policy) == 0 && parent.Session != nil {
 		content.policy = parent.Session.Policy
@@ -191,6 +191,7 @@ func (b *Directory) sessionClient(ctx context.Context, content *tokenContent, pa
 	if err != nil {
 		return nil, errAltered
 	}
+	content.Identity.Began = content.Issued
 	c, err := b.resolve(ctx, content.Identity, now)
 	if err != nil {
 		return nil, err

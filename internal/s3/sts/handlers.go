@@ -32,6 +32,8 @@ type auditDetail struct {
 	Policy    bool      `json:"policy,omitempty"`
 	// Why explains a refusal. It never quotes a token.
 	Why string `json:"why,omitempty"`
+	// Claims lists the claims of a refused token whose signature is valid.
+	Claims []string `json:"claims,omitempty"`
 }
 
 // Serve runs the call and sends its response.
@@ -42,14 +44,17 @@ func (h Handlers) Serve(q *Call) error {
 	}
 	out, detail := new(result), new(auditDetail)
 	h.Req.AuditDetail = detail
+	var person *openid.Person
 	if q.action == webIdentity {
-		person, err := h.identify(q.token, detail)
+		var err error
+		person, err = h.identify(q.token, detail)
 		if err != nil {
 			return err
 		}
+		detail.Claims = person.Claims // A successful call replaces the detail.
 		out.Subject, out.Audience, out.Provider = person.Subject, person.Audience, person.Issuer
 	}
-	issued, err := h.issue(q, detail)
+	issued, err := h.issue(q, person, detail)
 	if err != nil {
 		return err
 	}
@@ -75,6 +80,7 @@ func (h Handlers) identify(token string, detail *auditDetail) (*openid.Person, e
 		h.Req.Client, detail.Provider, detail.Subject = c, c.Identity.Provider, c.Identity.Subject
 		return person, h.Admit()
 	}
+	detail.Claims = openid.RefusedClaims(err)
 	var f *s3err.Fault
 	switch noRole, ok := errors.AsType[*account.NoRoleError](err); {
 	case ok:
@@ -96,8 +102,8 @@ func (h Handlers) identify(token string, detail *auditDetail) (*openid.Person, e
 }
 
 // issue creates a session for the request's client. If that client is itself a session, the new session keeps its
-// policies and roles, and package account caps the expiry.
-func (h Handlers) issue(q *Call, detail *auditDetail) (issued *account.Credentials, err error) {
+// policies and roles, and package account caps the expiry. The person is nil unless the call has a web identity token.
+func (h Handlers) issue(q *Call, person *openid.Person, detail *auditDetail) (issued *account.Credentials, err error) {
 	parent, want := h.Req.Client, account.SessionRequest{Role: q.role, Name: q.name, Duration: q.duration}
 	if parent.Session != nil {
 		if q.role != "" && q.role != parent.Role() { // Dropping one of several roles would escape a Deny for that role.
@@ -114,6 +120,9 @@ func (h Handlers) issue(q *Call, detail *auditDetail) (issued *account.Credentia
 	switch foci.KindOf(err) {
 	case foci.Denied:
 		detail.Why = err.Error()
+		if person != nil && person.GroupOverage {
+			detail.Why += "; " + openid.GroupOverage
+		}
 		return nil, s3err.AccessDenied.With("%s", detail.Why)
 	case foci.Invalid, foci.TooLarge:
 		return nil, s3err.Validation.With("%s", err.Error())

@@ -102,6 +102,11 @@ func Group(group, role string) openid.Rule {
 	return openid.Rule{Role: role, Claims: []openid.Match{{Claim: "groups", Value: group}}}
 }
 
+// GroupOverage returns the claims that Microsoft Entra sends instead of too many groups.
+func GroupOverage() Claims {
+	return Claims{"_claim_names": Claims{"groups": "src1"}, "_claim_sources": Claims{"src1": Claims{"endpoint": "https://graph.example/groups"}}}
+}
+
 func (p *Provider) locked(f func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,0 +1,126 @@
+package portal
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"encoding/hex"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci/internal/remote/openid"
+)
+
+// The tabs of a browser share their cookies, so a login in one tab overwrites the cookies of a login in another tab.
+// Neither request need see the other's cookie. Each login therefore also sets cookies with names of its own:
+//
+//  1. A pending login at a provider has a cookie that is named after the login's state.
+//  2. A session has a cookie that is named after its CSRF token. The browser uses only the newest session, but that
+//     session accepts the tokens of the browser's other sessions with the same credentials.
+
+// These limits apply to the cookies of earlier logins, in bytes. Each limit fits about eight cookies. Reverse proxies
+// refuse requests with large headers.
+const (
+	maxPendingBytes = 4 << 10
+	maxSiblingBytes = 2 << 10
+)
+
+const tagBytes = 6
+
+// of returns the kind of the cookie that belongs to one login.
+func (k cookieKind) of(id string) cookieKind {
+	sum := sha256.Sum256([]byte(id))
+	return k + "-" + cookieKind(hex.EncodeToString(sum[:tagBytes]))
+}
+
+// cookiesOf returns the request's cookies whose kinds come from family.of, newest first.
+func (v *visit) cookiesOf(family cookieKind) (kinds []cookieKind) {
+	for _, c := range slices.Backward(v.r.Cookies()) { // Browsers send the oldest cookie first.
+		_, tag, _ := strings.Cut(c.Name, "foci-"+string(family)+"-")
+		if len(tag) < 2*tagBytes {
+			continue
+		}
+		kind := family + "-" + cookieKind(tag[:2*tagBytes])
+		if c.Name == v.cookie(kind, 0).Name {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}
+
+// trimCookies deletes the oldest cookies of a family, so that the others have at most limit bytes.
+func (v *visit) trimCookies(w http.ResponseWriter, family cookieKind, limit int) {
+	for _, kind := range v.cookiesOf(family) {
+		limit -= len(v.cookieText(kind))
+		if limit < 0 {
+			v.clearCookie(w, kind)
+		}
+	}
+}
+
+// keepPending binds a login to the browser. Nodes of release 0.5.0 know only the cookie without a tag, and the browser
+// may return to such a node.
+func (v *visit) keepPending(w http.ResponseWriter, p pendingLogin) error {
+	v.trimCookies(w, loginCookie, maxPendingBytes)
+	if err := v.setCookie(w, loginCookie.of(p.Login.State), p, openid.LoginTimeout); err != nil {
+		return err
+	}
+	return v.setCookie(w, loginCookie, p, openid.LoginTimeout)
+}
+
+// takePending returns the login with the given state, and deletes its cookies. If the browser has no such login,
+// takePending returns the browser's last login, and keeps that login's cookies.
+func (v *visit) takePending(w http.ResponseWriter, state string) (p pendingLogin, found bool) {
+	found = v.readCookie(loginCookie, &p)
+	if found && p.Login.State == state {
+		v.clearCookie(w, loginCookie)
+	}
+	var own pendingLogin
+	if v.readCookie(loginCookie.of(state), &own) {
+		v.clearCookie(w, loginCookie.of(state))
+		return own, true
+	}
+	return p, found
+}
+
+// sibling is the content of a sibling cookie. It describes one of the browser's sessions, and grants no access.
+type sibling struct {
+	ID      string    `json:"id"`
+	CSRF    string    `json:"csrf"`
+	Expires time.Time `json:"expires"`
+	Login   string    `json:"login"` // Login is [session.login].
+}
+
+// login identifies the person, the user, the named key or the derived pair of a session.
+func (s *session) login() string {
+	return loginID(s.Identity.Owner(), s.Identity.KeyID+" "+s.Identity.Derived)
+}
+
+// keepSibling lets the pages of a new session work after another login has replaced the session.
+func (v *visit) keepSibling(w http.ResponseWriter, s *session) error {
+	v.trimCookies(w, siblingCookie, maxSiblingBytes)
+	return v.setCookie(w, siblingCookie.of(s.CSRF), sibling{s.ID, s.CSRF, s.Expires, s.login()}, v.cfg.Lifetime)
+}
+
+// takeSiblings returns the browser's other sessions without their identities, and deletes all sibling cookies.
+func (v *visit) takeSiblings(w http.ResponseWriter) (others []*session) {
+	for _, kind := range v.cookiesOf(siblingCookie) {
+		var s sibling
+		if v.readCookie(kind, &s) && s.ID != v.session.ID {
+			others = append(others, &session{ID: s.ID, Expires: s.Expires})
+		}
+		v.clearCookie(w, kind)
+	}
+	return others
+}
+
+// AcceptsCSRF implements [console.Visit].
+func (v *visit) AcceptsCSRF(token string) bool {
+	matches := func(want string) bool { return subtle.ConstantTimeCompare([]byte(token), []byte(want)) == 1 }
+	if matches(v.session.CSRF) {
+		return true
+	}
+	var s sibling
+	return v.readCookie(siblingCookie.of(token), &s) && matches(s.CSRF) && s.Login == v.session.login()
+}
