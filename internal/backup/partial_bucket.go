@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -14,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
@@ -21,6 +23,7 @@ import (
 // s3Settings lists the settings that a bucket gets back under its old name. The restrictions precede the grants.
 var s3Settings = []string{
 	reserved.Encryption, reserved.Tags, reserved.Ownership, reserved.PublicAccessBlock, reserved.Policy, reserved.CORS, reserved.Lifecycle, reserved.ACL,
+	reserved.Website,
 }
 
 // prepare makes the target bucket ready. Only its first call does any work.
@@ -133,6 +136,17 @@ func (p *partial) restoreSetting(ctx context.Context, prefix string) error {
 	if p.ToBucket != p.Bucket { // A policy names its bucket, and a copy must not publish or expire data.
 		p.warn("bucket %s does not get the S3 settings of bucket %s, such as its policy and lifecycle rules", p.ToBucket, p.Bucket)
 		return nil
+	}
+	if prefix == reserved.Website {
+		if !p.peer.Layout().Allows(feature.Autonomy) {
+			p.warn("bucket %s does not get its setting %s, which needs feature level %d", p.ToBucket, strings.TrimSuffix(prefix, "/"), feature.Autonomy)
+			return nil
+		}
+		// Gateways ignore the setting unless the bucket has a marker, which a new coded bucket lacks.
+		_, err := p.session.Put(ctx, reserved.Name(reserved.Marker, p.ToBucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
+		if err != nil && foci.KindOf(err) != foci.PreconditionFailed {
+			return err
+		}
 	}
 	o := client.PutOptions{IfAbsent: true, Meta: client.Meta(content.meta)}
 	_, err = p.session.Put(ctx, reserved.Name(prefix, p.ToBucket), bytes.NewReader(content.data), int64(len(content.data)), o)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/sharelink"
+	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/request"
@@ -34,6 +35,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.req.Audit(err)
 	if err != nil && c.isSTS {
 		sts.Fail(&c.req, err)
+	} else if err != nil && c.site != nil {
+		c.site.Fail(err)
 	} else if err != nil {
 		c.req.Fail(err)
 	}
@@ -43,11 +46,19 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c.req.W.Finish()
 }
 
-// serve routes, authenticates and authorizes the request, and then runs its handler.
+// serve passes the request to a website or to the S3 API, according to its host.
 func (c *call) serve() error {
 	if err := c.req.FindOrigin(c.server.cfg.TrustedProxies); err != nil {
 		return err
 	}
+	if bucket, ok := sitehost.Bucket(c.req.HTTP.Host, c.server.cfg.WebsiteDomain); ok {
+		return c.serveSite(bucket)
+	}
+	return c.serveAPI()
+}
+
+// serveAPI routes, authenticates and authorizes the request, and then runs its handler.
+func (c *call) serveAPI() error {
 	query, err := url.ParseQuery(c.req.HTTP.URL.RawQuery)
 	if err != nil || !strings.HasPrefix(c.req.HTTP.URL.Path, "/") {
 		return s3err.InvalidURI

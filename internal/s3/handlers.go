@@ -7,7 +7,6 @@ import (
 	"github.com/foci-store/foci/internal/s3/multipart"
 	"github.com/foci-store/foci/internal/s3/objects"
 	"github.com/foci-store/foci/internal/s3/objlock"
-	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 // handler implements one S3 operation.
@@ -52,8 +51,9 @@ var handlers = map[string]handler{
 	"GetBucketNotificationConfiguration": {rights.Read, on(bucketNotifications, buckets.Notifications.Get)},
 	"PutBucketNotificationConfiguration": {rights.Write, on(bucketNotifications, buckets.Notifications.Put)},
 
-	"GetBucketWebsite":    {rights.Read, on(bucketSettings, buckets.UnsupportedSetting(s3err.NoSuchWebsite))},
-	"DeleteBucketWebsite": {rights.Write, on(bucketSettings, buckets.UnsupportedSetting(nil))},
+	"GetBucketWebsite":    {rights.Read, on(bucketSettings, buckets.GetSetting(catalog.Website))},
+	"PutBucketWebsite":    {rights.Write, on(bucketSettings, buckets.Settings.PutWebsite)},
+	"DeleteBucketWebsite": {rights.Write, on(bucketSettings, buckets.DeleteSetting(catalog.Website))},
 
 	"GetObjectLockConfiguration": {rights.Read, on(objectLocks, (*objlock.Locks).GetConfiguration)},
 	"PutObjectLockConfiguration": {rights.Write, on(objectLocks, (*objlock.Locks).PutConfiguration)},

@@ -48,7 +48,7 @@ func TestRestrictedKeyCannotWeakenABucket(t *testing.T) {
 	keys := d.restrictedKeys("guarded-ann", bucket)
 	d.putPolicy(bucket, statementFor("guarded-ann", allowing("s3:*", "ARN*")))
 
-	harmless := []string{"CreateBucket", "PostObject", "DeleteObjects", "PutBucketTagging", "DeleteBucketTagging", "DeleteBucketWebsite"}
+	harmless := []string{"CreateBucket", "PostObject", "DeleteObjects", "PutBucketTagging", "DeleteBucketTagging"}
 	bodies := map[string][]string{
 		"PutBucketVersioning":                {versioningXML("Suspended")},
 		"PutBucketNotificationConfiguration": {"<NotificationConfiguration></NotificationConfiguration>"},

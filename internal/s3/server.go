@@ -41,6 +41,9 @@ type Config struct {
 	Domain string // Domain, if set, enables virtual-hosted addressing as BUCKET.Domain.
 	TLS    *tls.Config
 
+	// WebsiteDomain, if set, enables websites at BUCKET.WebsiteDomain. It must not overlap Domain.
+	WebsiteDomain string
+
 	// PublicURL is the address in share links. If it is empty, links use the listen address.
 	PublicURL string
 	// Revoked returns an error if the owner of a share link has lost access. If it is nil, all links are refused.

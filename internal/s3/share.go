@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/sharelink"
+	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/objmeta"
@@ -80,6 +81,12 @@ func (s *Server) linkEndpoint(requested string) (*url.URL, error) {
 	u, err := sharelink.ParseEndpoint(text)
 	if err != nil {
 		return nil, err
+	}
+	if sitehost.Within(u.Host, s.cfg.WebsiteDomain) {
+		return nil, &foci.Error{
+			Kind: foci.Invalid, Msg: "the host " + u.Host + " belongs to the websites, which ignore signatures",
+			Fix: "use the address of the S3 gateway",
+		}
 	}
 	if bucket, ok := sharelink.BucketOfHost(u.Host, s.cfg.Domain); ok {
 		return nil, &foci.Error{

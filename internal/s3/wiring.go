@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/sse"
 	"github.com/foci-store/foci/internal/s3/sts"
+	"github.com/foci-store/foci/internal/s3/website"
 )
 
 // call holds the parts that serve one request, in one allocation. Only the steps before the handler use a
@@ -25,7 +26,8 @@ type call struct {
 	locks   objlock.Locks
 	writer  objwrite.Writer
 	sources objwrite.Sources
-	isSTS   bool // isSTS reports whether the request is an STS call, whose errors have another format.
+	site    *website.Site // site is nil unless the request is for a website.
+	isSTS   bool          // isSTS reports whether the request is an STS call, whose errors have another format.
 }
 
 func (s *Server) newCall(r request.Request) *call {

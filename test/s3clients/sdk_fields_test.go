@@ -130,7 +130,7 @@ func (r *sdkRun) checkInputs(op string) {
 		r.t.Errorf("%s gives different results:\n%+v\n%+v", op, plain, again)
 		return
 	}
-	if plain.refused != (op == "GetBucketWebsite") {
+	if plain.refused {
 		r.t.Errorf("%s: %+v", op, plain)
 		return
 	}

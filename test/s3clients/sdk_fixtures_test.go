@@ -28,7 +28,7 @@ var neverSet = []exception{
 	{`.*\.RequestCharged`, "No bucket charges the requester."},
 	{`(.*MultipartUploads?|UploadPart.*|ListParts)\.(Uploads\.)?VersionId`, "A version gets its ID when the upload is completed."},
 	{`.*\.(Restore|RestoreStatus\..*|ArchiveStatus|ReplicationStatus)|.*Transitions\..*`, "Foci has no archive, transitions or bucket replication."},
-	{`.*EventHold.*|.*\.EmailAddress|GetBucketVersioning\.MFADelete|GetBucketWebsite\..*`, "These settings are refused."},
+	{`.*EventHold.*|.*\.EmailAddress|GetBucketVersioning\.MFADelete`, "These settings are refused."},
 	{`GetBucketNotificationConfiguration\.(Topic|LambdaFunction)Configurations\..*`, "These settings are refused."},
 	{`HeadBucket\.BucketLocation.*|ListBuckets\.Buckets\.BucketArn`, "AWS sets these fields only for directory buckets."},
 	{`GetBucketLocation\.LocationConstraint`, "An empty location means us-east-1."},
@@ -43,6 +43,7 @@ const (
 	listedBucket = "sdk-listed"
 	lockRule     = "ObjectLockConfiguration.Rule.DefaultRetention."
 	queueRule    = "NotificationConfiguration.QueueConfigurations."
+	siteIndex    = "WebsiteConfiguration.IndexDocument.Suffix"
 	everyone     = "http://acs.amazonaws.com/groups/global/AllUsers"
 )
 
@@ -77,6 +78,7 @@ var settings = map[string]fields{
 	"PublicAccessBlock": {"PublicAccessBlockConfiguration.BlockPublicAcls": false},
 	"Tagging":           {"Tagging.TagSet.Key": "color", "Tagging.TagSet.Value": "blue"},
 	"Versioning":        {"VersioningConfiguration.Status": "Enabled"},
+	"Website":           {siteIndex: "index.html"},
 }
 
 // settingOf returns the name of the bucket setting that a call reads or changes, and its Get and Put calls.
@@ -237,6 +239,8 @@ func (f *fixture) companions(op, path string) fields {
 		{`.*\.Filter\.Tag\.Value`, fields{rule + "Filter.Tag.Key": "color"}},
 		{`.*\.And\.Tags\.Value`, fields{rule + "Filter.And.Tags.Key": "color"}},
 		{`.*\.QueueConfigurations\..*\.Name`, fields{queueRule + "Filter.Key.FilterRules.Value": ".jpg"}},
+		{`.*\.RedirectAllRequestsTo\..*`, fields{siteIndex: omitted, "WebsiteConfiguration.RedirectAllRequestsTo.HostName": "example.org"}},
+		{`.*\.RoutingRules\.Condition\..*`, fields{"WebsiteConfiguration.RoutingRules.Redirect.HostName": "example.org"}},
 		{`.*\.Grantee\.URI`, fields{"AccessControlPolicy.Grants.Grantee.Type": "Group"}},
 		{`ListMultipartUploads\.UploadIdMarker|ListObjectVersions\.VersionIdMarker`, fields{"KeyMarker": "a"}},
 	} {
@@ -278,6 +282,8 @@ func (f *fixture) sample(op, path string) any {
 		{`.*\.(Metadata|Tagging)Directive`, "COPY"},
 		{`.*\.Tagging`, "name=sample"},
 		{`.*\.WebsiteRedirectLocation`, "/sample"},
+		{`.*\.HttpErrorCodeReturnedEquals`, "404"},
+		{`.*\.HttpRedirectCode`, "302"},
 		{`.*\.ServerSideEncryption`, "AES256"},
 		{`.*\.(SSEKMSKeyId|KMSMasterKeyID)`, namedKey},
 		{`.*\.SSEKMSEncryptionContext`, base64.StdEncoding.EncodeToString([]byte(`{"a":"b"}`))},

@@ -55,6 +55,8 @@ s3:
   tlsSecret: ""
   # Domain for virtual-hosted requests, such as s3.example.org for photos.s3.example.org.
   domain: ""
+  # Domain for static websites, such as sites.example.net for docs.sites.example.net. It must not overlap the names of S3 and the console.
+  websiteDomain: ""
   # Address in share links. The default is that of the Ingress.
   publicURL: ""
   # Addresses or networks of the ingress controller.

@@ -112,11 +112,14 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 	return f, nil
 }
 
+// localWebsiteDomain is the domain of the websites of foci up. Browsers resolve all names below localhost themselves.
+const localWebsiteDomain = "sites.localhost"
+
 // openS3 starts the S3 gateway at the configured address, or else at fallbackAddr if that address is free.
 func (f *listeners) openS3(c *settings.Node, fallbackAddr string, n *instrumentedNode, log *slog.Logger) (err error) {
 	at := *c
 	if at.S3.Listen == "" {
-		at.S3.Listen = fallbackAddr
+		at.S3.Listen, at.S3.WebsiteDomain = fallbackAddr, cmp.Or(c.S3.WebsiteDomain, localWebsiteDomain)
 	}
 	if at.S3.Listen == "" {
 		return nil
@@ -175,7 +178,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	session := own.Session(client.SessionOptions{})
 	cfg := s3.Config{
 		TrustedProxies: proxies, DisableSignatureV2: c.S3.DisableSignatureV2, PublicURL: c.S3.PublicURL, Revoked: n.Revoked,
-		Listen: c.S3.Listen, Domain: c.S3.Domain, Log: event.Of(log, event.S3), Audit: n.Audit(),
+		Listen: c.S3.Listen, Domain: c.S3.Domain, WebsiteDomain: c.S3.WebsiteDomain, Log: event.Of(log, event.S3), Audit: n.Audit(),
 		Session: session, Ready: func() bool { return n.Peer().Layout() != nil },
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}

@@ -53,6 +53,7 @@ func serveCommand(a *command.App) *cobra.Command {
 	f.StringVar(&s.metrics, "metrics", "", "IP:port at which to serve /metrics for Prometheus")
 	f.StringVar(&s.metricsToken, "metrics-token", "", "file with the token that scrapers must send; required unless --metrics is a loopback address")
 	f.StringVar(&s.s3, "s3", "", "IP:port, or :port for all addresses, at which to serve S3 clients")
+	f.StringVar(&s.websiteDomain, "website-domain", "", "domain below which the S3 gateway serves buckets as static websites, such as sites.example.net")
 	f.StringVar(&s.s3IfFree, "s3-if-free", "", "like --s3, but ignored if the configuration sets an S3 address or the port is in use")
 	_ = f.MarkHidden("s3-if-free")
 	f.StringVar(&s.console, "console", "", "IP:port, or :port for all addresses, at which to serve the web console to people who log in")
@@ -66,7 +67,7 @@ func serveCommand(a *command.App) *cobra.Command {
 type serveFlags struct {
 	config, name, dir, cluster, role, key, metrics, metricsToken, multicast string
 
-	s3, s3IfFree, console, masterKeyFile string
+	s3, s3IfFree, websiteDomain, console, masterKeyFile string
 
 	insecure     bool
 	addrs, seeds []string
@@ -91,6 +92,7 @@ func (s *serveFlags) settings() (settings.Node, error) {
 		}
 	}
 	c.Encryption.MasterKeyFile = cmp.Or(s.masterKeyFile, c.Encryption.MasterKeyFile)
+	c.S3.WebsiteDomain = cmp.Or(s.websiteDomain, c.S3.WebsiteDomain)
 	c.Machine, c.Zone = cmp.Or(s.placing.Machine, c.Machine), cmp.Or(s.placing.Zone, c.Zone)
 	c.Insecure = c.Insecure || s.insecure
 	if len(s.addrs) > 0 {

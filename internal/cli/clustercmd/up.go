@@ -32,7 +32,7 @@ nodes, followed by the line "ready". With --json, it prints one object per line,
 
 The first node also serves S3. The command prints the endpoint, a key pair, and the commands that
 configure aws, rclone and mc. It also serves a web console with administrator rights, and prints the
-link; see foci help console.
+link; see foci help console. A bucket's website is served on the S3 port, at BUCKET.sites.localhost.
 
 The first run also creates a cluster key, so other users of this machine cannot join or access the
 cluster. Every run writes a new client.credential and admin.credential to --dir, and selects a

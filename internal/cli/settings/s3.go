@@ -20,6 +20,10 @@ type S3 struct {
 	// path-style requests are accepted.
 	Domain string `toml:"domain,omitempty"`
 
+	// WebsiteDomain enables static websites at BUCKET.WEBSITE-DOMAIN. The gateway and the console serve nothing else
+	// in this domain. It is the only setting of the section that is valid without Listen, for a node with a console.
+	WebsiteDomain string `toml:"website_domain,omitempty"`
+
 	// PublicURL is the address that foci share puts in links, such as https://s3.example.org. If it is
 	// empty, links use the listen address.
 	PublicURL string `toml:"public_url,omitempty"`
@@ -63,7 +67,7 @@ func parseProxies(section string, list []string) ([]netip.Prefix, error) {
 // which it is when the configuration has a cluster key or sets insecure.
 func (s *S3) check(allowPublic bool) error {
 	switch host, port, err := net.SplitHostPort(s.Listen); {
-	case s.Listen == "" && !reflect.ValueOf(*s).IsZero():
+	case s.Listen == "" && !reflect.DeepEqual(*s, S3{WebsiteDomain: s.WebsiteDomain}):
 		return foci.Errorf(foci.Invalid, "[s3] has no listen address: set listen to IP:port, like 127.0.0.1:9000")
 	case s.Listen == "":
 		return nil

@@ -151,6 +151,12 @@ func testTransport(t *testing.T, s *site) {
 	b.get("/buckets?a=b").wantRedirect("https://console.example:9001/buckets?a=b")
 	b.get("/login", "X-Forwarded-Proto", "https").want(http.StatusForbidden, "trusted_proxies")
 	b.tryLogin("tara", secretOf("tara")).want(http.StatusForbidden)
+
+	anyHost := s.start(t, 0, func(c *Config) {
+		c.Certificate, c.WebsiteDomain = func() *tls.Certificate { return &cert }, "sites.example"
+	})
+	s.browser(t).direct(anyHost, "https://other.example").get("/login").want(http.StatusOK)
+	s.browser(t).direct(anyHost, "https://docs.sites.example:9001").get("/login").want(http.StatusMisdirectedRequest, "websites")
 }
 
 // beginLogin returns the provider's address to which the browser is sent.

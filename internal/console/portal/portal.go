@@ -41,6 +41,8 @@ type Config struct {
 	Certificate func() *tls.Certificate
 	// PublicURL is the origin that people open. If it is nil, every host name is accepted over HTTPS.
 	PublicURL *url.URL
+	// WebsiteDomain is the domain of static websites, or "". The portal refuses its host names.
+	WebsiteDomain string
 	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers count.
 	TrustedProxies []netip.Prefix
 	// Lifetime is the time from a login to the end of its session.

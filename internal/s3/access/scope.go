@@ -54,6 +54,8 @@ var ownerOnly = map[string]bool{
 	"PutBucketOwnershipControls": true, "DeleteBucketOwnershipControls": true, "PutBucketCors": true, "DeleteBucketCors": true,
 	// Lifecycle rules delete with the cluster's rights, whatever the policy denies, and keep running after the key has ended.
 	"PutBucketLifecycleConfiguration": true, "DeleteBucketLifecycle": true,
+	// A website's redirects outlast the key.
+	"PutBucketWebsite": true, "DeleteBucketWebsite": true,
 	// A bucket that is removed and created again has none of its settings.
 	"DeleteBucket": true, "DeleteBucketEncryption": true,
 	// With the bypass, a default retention in governance mode would protect nothing from the key.

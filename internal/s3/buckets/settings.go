@@ -5,7 +5,6 @@ import (
 
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
 // Settings reads or changes a bucket's settings for one authorized request.
@@ -92,19 +91,4 @@ func (h Settings) deleteSetting(d *catalog.Document) error {
 	}
 	h.Req.W.WriteHeader(http.StatusNoContent)
 	return nil
-}
-
-// UnsupportedSetting returns a handler for a setting that Foci does not support. The handler fails
-// with the given error, or responds with 204 if that error is nil.
-func UnsupportedSetting(fault *s3err.Fault) func(Settings) error {
-	return func(h Settings) error {
-		if err := h.Catalog.RequireBucket(h.Req.Context(), h.Req.Bucket); err != nil {
-			return err
-		}
-		if fault != nil {
-			return fault
-		}
-		h.Req.W.WriteHeader(http.StatusNoContent)
-		return nil
-	}
 }

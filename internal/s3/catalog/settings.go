@@ -48,6 +48,11 @@ func (c *Catalog) readWithDialect(ctx context.Context, bucket string, d *Documen
 		return nil, "", err
 	}
 	defer r.Close()
+	if d.bound {
+		if leftover, err := c.isLeftover(ctx, bucket, &r.Info); err != nil || leftover {
+			return nil, "", err
+		}
+	}
 	text, err = io.ReadAll(r)
 	return text, string(r.Meta), err
 }
@@ -76,6 +81,13 @@ func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []
 		return err
 	}
 	o.Meta = client.Meta([]byte(d.dialect))
+	if d.bound {
+		marker, err := c.markerVersion(ctx, bucket)
+		if err != nil {
+			return err
+		}
+		o.Meta = client.Meta([]byte(marker.String()))
+	}
 	_, err := c.session.Put(ctx, d.record(bucket), bytes.NewReader(text), int64(len(text)), o)
 	c.settings.Forget(d.Prefix + bucket)
 	return err

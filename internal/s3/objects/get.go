@@ -1,6 +1,7 @@
 package objects
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"mime"
@@ -31,7 +32,18 @@ type Reads struct {
 	SSE     *sse.State
 	Finder  *lookup.Finder
 	Locks   *objlock.Locks
+
+	// Redirects makes Get and Head fail with a [Redirect] for an object that has a website redirect location.
+	Redirects bool
+	// Status, unless it is 0, replaces the status of a successful Get or Head.
+	Status int
 }
+
+// Redirect is the website redirect location of an object that the client may read.
+type Redirect string
+
+// Error implements error.
+func (r Redirect) Error() string { return "the object redirects to " + string(r) }
 
 // Get handles GetObject.
 func (h Reads) Get() error {
@@ -149,7 +161,7 @@ func (h Reads) Head() error {
 	h.show(&info, a, id)
 	h.showRangeChecksum(a, want, length == info.Size)
 	h.Req.W.Header().Set("Content-Length", strconv.FormatInt(length, 10))
-	h.Req.W.WriteHeader(status)
+	h.Req.W.WriteHeader(cmp.Or(h.Status, status))
 	return nil
 }
 
@@ -166,6 +178,9 @@ func (h Reads) wanted() (*objmeta.Range, string, error) {
 // checkRead evaluates the conditional headers of a read. If the object is not modified, checkRead
 // sets the headers with which a cache refreshes its copy. Otherwise it sets the lock headers.
 func (h Reads) checkRead(info *client.Info, a *objmeta.Attributes) error {
+	if h.Redirects && a.Redirect != "" {
+		return Redirect(a.Redirect)
+	}
 	err := objmeta.CheckConditions(h.Req.HTTP.Header, "", info, a)
 	if errors.Is(err, s3err.NotModified) {
 		a.ShowCaching(h.Req.W.Header(), info, h.Req.Query)
@@ -216,7 +231,7 @@ func (h Reads) showChecksum(a *objmeta.Attributes) {
 // sent, so the connection closes short of Content-Length and the client notices the failure.
 func (h Reads) send(status int, size int64, from io.Reader) {
 	h.Req.W.Header().Set("Content-Length", strconv.FormatInt(size, 10))
-	h.Req.W.WriteHeader(status)
+	h.Req.W.WriteHeader(cmp.Or(h.Status, status))
 	if n, err := io.Copy(h.Req.W, from); err != nil || n != size {
 		h.Req.Log.Debug("an S3 download ended before the whole object was sent", "id", h.Req.ID, "sent", n, "size", size, "err", err)
 	}

@@ -208,6 +208,7 @@ var gatewayLayers = [][]string{
 	{"objlock"},
 	{"objwrite"},
 	{"objects", "multipart", "buckets", "sts"},
+	{"website"},
 }
 
 // gatewayLayer returns the row of a package in gatewayLayers, or -1.

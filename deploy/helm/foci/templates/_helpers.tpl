@@ -60,6 +60,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
   {{- $_ := set $table "public_url" (printf "%s://%s" $scheme $e.ingress.host) -}}
 {{- end -}}
 {{- with $e.domain }}{{ $_ := set $table "domain" . }}{{ end -}}
+{{- with $e.websiteDomain }}{{ $_ := set $table "website_domain" . }}{{ end -}}
 {{- with $e.trustedProxies }}{{ $_ := set $table "trusted_proxies" . }}{{ end -}}
 {{- toJson $table -}}
 {{- end -}}

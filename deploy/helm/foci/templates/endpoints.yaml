@@ -20,6 +20,7 @@ spec:
 {{- if $e.ingress.enabled }}
 {{- $hosts := list $e.ingress.host }}
 {{- with $e.domain }}{{ $hosts = append $hosts (printf "*.%s" .) }}{{ end }}
+{{- with $e.websiteDomain }}{{ $hosts = append $hosts (printf "*.%s" .) }}{{ end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress

@@ -1,0 +1,67 @@
+package bucketadmin
+
+import (
+	"bytes"
+	"context"
+	"reflect"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+)
+
+// ReadWebsite returns a bucket's website configuration, or nil if it has none. Like [SetWebsite] and
+// [RemoveWebsite], it requires administrator rights.
+func ReadWebsite(ctx context.Context, s *client.Session, bucket string) (*s3xml.Website, error) {
+	return catalog.New(s, time.Now).Website(ctx, bucket)
+}
+
+// CheckWebsite fails with Invalid if [SetWebsite] would refuse the configuration, or if the cluster's feature level is
+// too low. It writes nothing, and needs no bucket.
+func CheckWebsite(s *client.Session, w *s3xml.Website) error {
+	_, err := encodeWebsite(s, w)
+	return err
+}
+
+// SetWebsite replaces a bucket's website configuration. It fails with NotFound if the bucket does not exist.
+func SetWebsite(ctx context.Context, s *client.Session, bucket string, w *s3xml.Website) error {
+	if _, err := s.StatBucket(ctx, bucket); err != nil {
+		return err
+	}
+	text, err := encodeWebsite(s, w)
+	if err != nil {
+		return err
+	}
+	return catalog.New(s, time.Now).Store(ctx, bucket, catalog.Website, text)
+}
+
+// RemoveWebsite removes a bucket's website configuration, if it has one.
+func RemoveWebsite(ctx context.Context, s *client.Session, bucket string) error {
+	return catalog.New(s, time.Now).Remove(ctx, bucket, catalog.Website)
+}
+
+// encodeWebsite returns the record of a configuration that passes the checks of PutBucketWebsite.
+func encodeWebsite(s *client.Session, w *s3xml.Website) ([]byte, error) {
+	text, err := w.Marshal()
+	if err != nil {
+		return nil, err
+	}
+	if len(text) > reserved.MaxSetting {
+		return nil, foci.Errorf(foci.Invalid, "the website configuration is larger than %d bytes: shorten its rules", reserved.MaxSetting)
+	}
+	parsed, err := s3xml.ReadWebsite(bytes.NewReader(text))
+	if err != nil {
+		return nil, foci.Errorf(foci.Invalid, "the website configuration is invalid: %s", s3err.Of(err).Msg)
+	}
+	if len(w.Rules) == 0 {
+		parsed.Rules = w.Rules // An empty list equals a nil list.
+	}
+	if !reflect.DeepEqual(parsed, w) {
+		return nil, foci.Errorf(foci.Invalid, "the website configuration has characters that XML cannot represent: remove them")
+	}
+	return text, catalog.New(s, time.Now).RequireWebsites()
+}
