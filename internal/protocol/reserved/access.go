@@ -24,17 +24,20 @@ func DescribeAccess(key string, payload []byte, removed bool) (action string, de
 			Expires string  `json:"expires,omitempty"`
 		} `json:"keys,omitzero"`
 
-		Rights     *string  `json:"rights,omitempty"`
-		MaxSeconds int64    `json:"max_seconds,omitempty"`
-		Users      []string `json:"users,omitempty"`
+		Rights         *string  `json:"rights,omitempty"`
+		MaxSeconds     int64    `json:"max_seconds,omitempty"`
+		SessionSeconds int64    `json:"max_session_seconds,omitempty"`
+		KeySeconds     int64    `json:"max_key_seconds,omitempty"`
+		Users          []string `json:"users,omitempty"`
 
-		Issuer    string   `json:"issuer,omitempty"`
-		ClientID  string   `json:"client_id,omitempty"`
-		Audiences []string `json:"audiences,omitempty"`
-		JWKS      string   `json:"jwks,omitempty"`
-		Hosts     []string `json:"hosts,omitempty"`
-		Blocked   []string `json:"blocked,omitempty"`
-		Rules     []struct {
+		Issuer      string   `json:"issuer,omitempty"`
+		ClientID    string   `json:"client_id,omitempty"`
+		Audiences   []string `json:"audiences,omitempty"`
+		InternalURL string   `json:"internal_url,omitempty"`
+		JWKS        string   `json:"jwks,omitempty"`
+		Hosts       []string `json:"hosts,omitempty"`
+		Blocked     []string `json:"blocked,omitempty"`
+		Rules       []struct {
 			Role   string `json:"role"`
 			Claims []struct {
 				Claim string `json:"claim"`
