@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/remote/job"
 )
@@ -165,7 +166,10 @@ func (d *jobDetail) settingRows() (rows [][]string) {
 		label, value := strings.ReplaceAll(name, "_", " "), string(fields[name])
 		_ = json.Unmarshal(fields[name], &value) // A value that is not a string stays JSON.
 		switch name {
-		case "id", "created":
+		case "id", "restricted_id", "created":
+		case "bytes_per_second":
+			n, _ := strconv.ParseInt(value, 10, 64) // The JSON output shows a malformed value.
+			rows = append(rows, []string{"bandwidth", display.Size(n).String() + "/s"})
 		case "bucket":
 			rows = append(rows, []string{"destination bucket", value})
 		default:

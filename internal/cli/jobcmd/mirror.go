@@ -3,6 +3,7 @@ package jobcmd
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/remote/destination"
@@ -57,6 +59,8 @@ type mirrorInfo struct {
 	AllowPlaintext bool          `json:"allow_plaintext"`
 	SkipEncrypted  bool          `json:"skip_encrypted"`
 	Interval       time.Duration `json:"interval_ns,omitempty"`
+	Prefix         string        `json:"prefix,omitempty"`
+	BytesPerSecond int64         `json:"bytes_per_second,omitempty"`
 }
 
 func printMirror(a *command.App, verb string, j *job.Job) error {
@@ -64,9 +68,16 @@ func printMirror(a *command.App, verb string, j *job.Job) error {
 	if err != nil {
 		return err
 	}
-	info := mirrorInfo{j.Name, j.Bucket, j.Destination, s.Bucket, s.Delete, s.Adopt, s.AllowPlaintext, s.SkipEncrypted, j.Interval}
+	info := mirrorInfo{j.Name, j.Bucket, j.Destination, s.Bucket, s.Delete, s.Adopt, s.AllowPlaintext, s.SkipEncrypted, j.Interval, s.Prefix, s.BytesPerSecond}
+	var restrictions string
+	if s.Prefix != "" {
+		restrictions = ", only the prefix " + command.Printable(s.Prefix)
+	}
+	if s.BytesPerSecond > 0 {
+		restrictions += ", at most " + display.Size(s.BytesPerSecond).String() + "/s"
+	}
 	return a.Print(info, func() error {
-		return a.Line("%s mirror %s: %s to %s/%s", verb, j.Name, j.Bucket, j.Destination, command.Printable(s.Bucket))
+		return a.Line("%s mirror %s: %s to %s/%s%s", verb, j.Name, j.Bucket, j.Destination, command.Printable(s.Bucket), restrictions)
 	})
 }
 
@@ -80,6 +91,8 @@ func (o *mirrorOptions) add(f *pflag.FlagSet) {
 	f.BoolVar(&o.spec.Delete, "delete", false, "also copy permanent deletions; the mirror deletes only what it wrote")
 	f.BoolVar(&o.spec.AllowPlaintext, "allow-plaintext", false, "copy encrypted objects even if the destination stores them unencrypted")
 	f.BoolVar(&o.spec.SkipEncrypted, "skip-encrypted", false, "leave out the encrypted objects that the destination cannot store encrypted, instead of reporting them as failing")
+	f.StringVar(&o.spec.Prefix, "prefix", "", "mirror only the keys that begin with this text, and leave all other keys alone on both sides")
+	f.Var((*display.Size)(&o.spec.BytesPerSecond), "bandwidth", "most bytes of content per second, such as 50MiB; 0 means no limit")
 	command.DurationVar(f, &o.interval, "interval", mirror.DefaultInterval, "time between two snapshots of a file system")
 }
 
@@ -96,6 +109,8 @@ the source's later writes, but the mirror never deletes it.
   foci mirror add photos site-b
   # Mirror to another bucket, and copy permanent deletions too
   foci mirror add photos aws/example-photos --name photos-aws --delete
+  # Mirror one folder, at no more than 20 MiB per second
+  foci mirror add photos site-b --prefix 2026/ --bandwidth 20MiB
   # Copy a snapshot of a file system every five minutes
   foci mirror add home site-b --interval 5m`
 
@@ -107,6 +122,9 @@ func mirrorAdd(a *command.App) *cobra.Command {
 		Use: "add BUCKET DESTINATION[/BUCKET]", Short: "Start to mirror a bucket", Long: mirrorAddHelp,
 		Args: command.UsageArgs(cobra.ExactArgs(2)),
 		RunE: func(c *cobra.Command, args []string) (err error) {
+			if c.Flags().Changed("prefix") && o.spec.Prefix == "" { // An unset shell variable must not select the whole bucket.
+				return command.Usagef("--prefix is empty: leave it out to mirror the whole bucket")
+			}
 			d := mirror.Definition{Bucket: strings.TrimSuffix(command.WithoutScheme(args[0]), "/"), Spec: o.spec}
 			if d.Destination, d.Spec.Bucket, err = parseMirrorTarget(args[1], d.Bucket); err != nil {
 				return command.Usage(err)
@@ -140,16 +158,19 @@ func parseMirrorTarget(text, source string) (name, bucket string, err error) {
 		name, bucket = text[:i], strings.TrimSuffix(text[i+1:], "/")
 	}
 	if bucket == "" || strings.ContainsAny(bucket, ":/") {
-		return "", "", foci.Errorf(foci.Invalid, "a mirror copies a whole bucket to a whole bucket: want BUCKET and DESTINATION[/BUCKET], not %q and %q", foci.Clip(source), foci.Clip(text))
+		return "", "", foci.Errorf(foci.Invalid, "a mirror copies a bucket to a bucket, and --prefix selects the keys: want BUCKET and DESTINATION[/BUCKET], not %q and %q", foci.Clip(source), foci.Clip(text))
 	}
 	return name, bucket, cmp.Or(foci.ValidateBucket(source), destination.CheckName(name))
 }
 
-const mirrorSetHelp = `Change the options of a mirror. The mirror then compares the whole bucket again. With --delete, that
-comparison deletes the mirror's copies of everything that the source has deleted so far.
+const mirrorSetHelp = `Change the options of a mirror. Unless only the bandwidth changes, the mirror then compares the whole
+bucket again. With --delete, that comparison deletes the mirror's copies of everything that the source
+has deleted so far. The copies outside a new prefix stay as they are.
 
   # Stop copying permanent deletions
-  foci mirror set photos --delete=false`
+  foci mirror set photos --delete=false
+  # Mirror the whole bucket at full speed
+  foci mirror set photos --prefix "" --bandwidth 0`
 
 func mirrorSet(a *command.App) *cobra.Command {
 	var r command.Remote
@@ -159,14 +180,16 @@ func mirrorSet(a *command.App) *cobra.Command {
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			given := c.Flags().Changed
-			if !given("delete") && !given("allow-plaintext") && !given("skip-encrypted") && !given("interval") {
-				return command.Usagef("nothing to change: give --delete, --allow-plaintext, --skip-encrypted or --interval")
+			if !slices.ContainsFunc([]string{"delete", "allow-plaintext", "skip-encrypted", "prefix", "bandwidth", "interval"}, given) {
+				return command.Usagef("nothing to change: give --delete, --allow-plaintext, --skip-encrypted, --prefix, --bandwidth or --interval")
 			}
 			return withMirrors(c, &r, func(ctx context.Context, admin mirror.Admin, _ job.Store) error {
 				j, err := admin.Change(ctx, args[0], func(s *mirror.Spec, interval *time.Duration) {
 					setIfGiven(given("delete"), &s.Delete, o.spec.Delete)
 					setIfGiven(given("allow-plaintext"), &s.AllowPlaintext, o.spec.AllowPlaintext)
 					setIfGiven(given("skip-encrypted"), &s.SkipEncrypted, o.spec.SkipEncrypted)
+					setIfGiven(given("prefix"), &s.Prefix, o.spec.Prefix)
+					setIfGiven(given("bandwidth"), &s.BytesPerSecond, o.spec.BytesPerSecond)
 					setIfGiven(given("interval"), interval, o.interval)
 				})
 				if err != nil {

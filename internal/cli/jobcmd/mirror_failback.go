@@ -77,6 +77,7 @@ func mirrorFailback(a *command.App) *cobra.Command {
 	f.BoolVar(&o.Overwrite, "overwrite", false, "take the destination's content if both sides have changed an object")
 	f.BoolVar(&o.AllowPlaintext, "allow-plaintext", false, "store encrypted objects in plain text if this cluster has no master key for them")
 	f.BoolVar(&o.OpaqueETags, "opaque-etags", false, "accept content that does not match its ETag, for an S3 store whose ETags are not MD5 sums")
+	f.StringVar(&o.Prefix, "prefix", "", "in a new cluster, fetch only the keys that begin with this text, and give the new mirror this prefix")
 	f.IntVar(&o.Parallel, "parallel", mirror.DefaultParallel, "number of keys to fetch concurrently")
 	r.Add(a, c)
 	return c

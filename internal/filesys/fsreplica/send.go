@@ -24,6 +24,8 @@ type SendOptions struct {
 	Encrypt func(ctx context.Context, key string) (client.Encryption, error)
 	// Report is called often with a phrase that describes the progress. It may be called concurrently.
 	Report func(activity string)
+	// Pace, unless it is nil, is called before n bytes of a page or a block are sent. It may block, and may be called concurrently.
+	Pace func(ctx context.Context, n int) error
 	// RecentOnly keeps only the most recent snapshots, instead of up to [MaxKept] snapshots.
 	RecentOnly bool
 }
@@ -206,7 +208,17 @@ func (d *round) stagePage(ctx context.Context, c *change) error {
 	d.wanted, d.present = append(d.wanted, blocksOf(&c.Page)...), append(d.present, blocksOf(&old.Page)...)
 	d.mu.Unlock()
 	d.Report(fmt.Sprintf("copying page %d of the changed metadata", d.pages.Add(1)))
-	return d.put(ctx, d.data, stagedKey(d.snap.Generation, c.ID.Key()), c.Encode(), client.PutOptions{Meta: client.Meta(c.meta), Encryption: encryption})
+	return d.send(ctx, stagedKey(d.snap.Generation, c.ID.Key()), c.Encode(), client.PutOptions{Meta: client.Meta(c.meta), Encryption: encryption})
+}
+
+// send stores a page or a block at the pace that the options allow.
+func (d *round) send(ctx context.Context, key string, data []byte, o client.PutOptions) error {
+	if d.Pace != nil {
+		if err := d.Pace(ctx, len(data)); err != nil {
+			return err
+		}
+	}
+	return d.put(ctx, d.data, key, data, o)
 }
 
 func (d *round) encryption(ctx context.Context, key string) (client.Encryption, error) {
@@ -267,7 +279,7 @@ func (d *round) copyBlocks(ctx context.Context) error {
 			return err
 		}
 		d.blocks.Add(1)
-		return d.put(ctx, d.data, b.Key(), block.Data, client.PutOptions{Encryption: encryption})
+		return d.send(ctx, b.Key(), block.Data, client.PutOptions{Encryption: encryption})
 	})
 }
 

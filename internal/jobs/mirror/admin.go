@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
-	"encoding/json"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -41,6 +40,9 @@ func (a Admin) Add(ctx context.Context, d Definition) (j job.Job, notes []string
 	if err != nil {
 		return j, nil, err
 	}
+	if err := a.CheckRestrictions(&d.Spec, bucket.FileSystem); err != nil {
+		return j, nil, err
+	}
 	d.Spec.ID, d.Spec.Created = newID(), time.Now().UTC()
 	d.Spec.Inherit = d.Spec.Adopt && !bucket.FileSystem && a.hasLevel4()
 	// The feed includes locks even without object lock, because the bucket can get it later.
@@ -48,7 +50,7 @@ func (a Admin) Add(ctx context.Context, d Definition) (j job.Job, notes []string
 	if bucket.FileSystem {
 		j.Kind, j.Locks, j.Interval = job.FileSystemMirror, false, cmp.Or(d.Interval, DefaultInterval)
 	}
-	if j.Spec, err = json.Marshal(d.Spec); err != nil {
+	if j.Spec, err = d.Spec.encode(); err != nil {
 		return j, nil, err
 	}
 	check := func(others []job.Job) error { return checkOthers(&j, &d.Spec, others) }
@@ -88,16 +90,21 @@ func checkOthers(j *job.Job, spec *Spec, others []job.Job) error {
 	return nil
 }
 
-// Change changes the options of a mirror, which then compares its whole bucket again. It may call change several
-// times. The callback may also change the interval.
+// Change changes the options of a mirror, which then compares its whole bucket again unless only the bandwidth has
+// changed. It may call change several times. The callback may also change the interval.
 func (a Admin) Change(ctx context.Context, name string, change func(*Spec, *time.Duration)) (job.Job, error) {
 	return a.jobs().Update(ctx, name, func(j *job.Job) error {
 		spec, err := SpecOf(j)
 		if err != nil {
 			return err
 		}
+		former := spec.Prefix
 		change(&spec, &j.Interval)
-		j.Spec, err = json.Marshal(spec)
+		if err := a.CheckRestrictions(&spec, j.Kind == job.FileSystemMirror); err != nil {
+			return err
+		}
+		forgetOtherKeys(j, &spec, former)
+		j.Spec, err = spec.encode()
 		return err
 	})
 }

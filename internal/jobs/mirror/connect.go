@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -20,7 +21,11 @@ func SpecOf(j *job.Job) (spec Spec, err error) {
 	if j.Kind != job.Mirror && j.Kind != job.FileSystemMirror {
 		return spec, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the job is not a mirror", Fix: "run foci mirror ls to list the mirrors"}
 	}
-	if err := json.Unmarshal(j.Spec, &spec); err != nil || spec.ID == "" || spec.Bucket == "" {
+	var stored storedSpec
+	err = json.Unmarshal(j.Spec, &stored)
+	spec = stored.Spec
+	spec.ID = cmp.Or(spec.ID, stored.RestrictedID)
+	if err != nil || spec.ID == "" || spec.Bucket == "" {
 		return spec, &foci.Error{Kind: foci.Invalid, Where: "job " + j.Name, Msg: "the mirror's settings are not valid", Fix: "remove the mirror with foci jobs rm, and add it again"}
 	}
 	spec.failback = j.Failback
@@ -56,8 +61,9 @@ func (c *connection) Close() error {
 // s3Attempts is how often a request to an S3 store is sent. The runner repeats a failed key anyway.
 const s3Attempts = 3
 
-// connect opens the destination of a mirror, and binds a new job to that destination. The logger may be nil.
-func connect(ctx context.Context, c *client.Client, all *destination.Store, j *job.Job, log *slog.Logger) (*connection, error) {
+// connect opens the destination of a mirror, and binds a new job to that destination. The argument env is nil
+// for a command, to which the bandwidth limit does not apply.
+func connect(ctx context.Context, c *client.Client, all *destination.Store, j *job.Job, env *runner.Env) (*connection, error) {
 	spec, err := SpecOf(j)
 	if err != nil {
 		return nil, err
@@ -70,6 +76,16 @@ func connect(ctx context.Context, c *client.Client, all *destination.Store, j *j
 		return nil, err
 	}
 	conn := &connection{spec: spec, destination: d, src: NewSource(c, j.Bucket)}
+	conn.src.prefix = spec.Prefix
+	var log *slog.Logger
+	o := s3store.Options{Attempts: s3Attempts}
+	if env != nil {
+		log, conn.src.downtimes, conn.src.Progress = env.Log, env.Downtimes, env.Progress
+	}
+	if env != nil && spec.BytesPerSecond > 0 {
+		conn.src.bandwidth = newBandwidth(spec.BytesPerSecond)
+		o.BytesPerSecond, o.Sending = spec.BytesPerSecond, func() { conn.src.Report(pacedActivity) }
+	}
 	if d.Kind == destination.Foci {
 		return conn, conn.dial(ctx, d, j.Kind, spec, log)
 	}
@@ -77,7 +93,7 @@ func connect(ctx context.Context, c *client.Client, all *destination.Store, j *j
 		err := foci.Errorf(foci.Invalid, "bucket %s holds a file system, which only another Foci cluster can mount", j.Bucket)
 		return nil, withFix(err, "mirror it to a destination of the kind foci, or back it up with foci backup")
 	}
-	store, err := s3store.New(d, s3store.Options{Attempts: s3Attempts})
+	store, err := s3store.New(d, o)
 	if err != nil {
 		return nil, err
 	}
@@ -108,12 +124,11 @@ func (c *connection) dial(ctx context.Context, d *destination.Opened, kind job.K
 // Open is the [runner.Open] of both kinds of mirrors.
 func Open(ctx context.Context, env runner.Env) (runner.Worker, error) {
 	all := destination.OnNode(env.Client.Session(client.SessionOptions{}), env.Keys)
-	c, err := connect(ctx, env.Client, all, &env.Job, env.Log)
+	c, err := connect(ctx, env.Client, all, &env.Job, &env)
 	if err != nil {
 		return nil, err
 	}
-	c.src.downtimes = env.Downtimes
-	if c.src.Progress = env.Progress; c.fs != nil {
+	if c.fs != nil {
 		return fileSystemWorker{c}, nil
 	}
 	return &worker{connection: c}, nil

@@ -13,6 +13,7 @@
 //     (inherit.go).
 //  4. Syncing a key whose destination matches writes nothing, so repeats are harmless and loops come to rest.
 //  5. Encrypted content is stored unencrypted only with [Spec.AllowPlaintext].
+//  6. No key outside [Spec.Prefix] is changed, on either side.
 //
 // A worker also watches for a destination that has lost its copies (watch.go).
 //

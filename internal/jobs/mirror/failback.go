@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -16,6 +15,8 @@ import (
 type FailbackOptions struct {
 	// Destination and Bucket name the second site. They are needed only if the mirror does not exist.
 	Destination, Bucket string
+	// Prefix is the prefix of the mirror that the run adds. For an existing mirror, it must be empty or the mirror's prefix.
+	Prefix string
 
 	DryRun bool // DryRun reports what a run would do, and changes nothing.
 	// Delete also brings back the changes that discard something in the source: permanent deletions, older content,
@@ -106,6 +107,10 @@ func (a Admin) noteFailback(ctx context.Context, began *job.Job, complete bool) 
 		if j.ID != began.ID || !j.Paused || !j.Resumed.Equal(began.Resumed) {
 			return &foci.Error{Kind: foci.Conflict, Where: "mirror " + j.Name, Msg: "the mirror was resumed or replaced during the failback", Fix: "pause it, and run the command again"}
 		}
+		before, _ := SpecOf(began) // The run has validated the settings.
+		if present, err := SpecOf(j); err != nil || present.Prefix != before.Prefix {
+			return &foci.Error{Kind: foci.Conflict, Where: "mirror " + j.Name, Msg: "the mirror's prefix was changed during the failback", Fix: "run the command again"}
+		}
 		if !j.Failback.Active {
 			j.Failback = job.Failback{Began: time.Now().UTC(), Active: true}
 		}
@@ -137,6 +142,8 @@ func (a Admin) mirrorToFailBack(ctx context.Context, name string, o *FailbackOpt
 		return refuse("a file system cannot be merged with its copy", fixFileSystemFailback)
 	case o.Destination != "" && (o.Destination != j.Destination || o.Bucket != spec.Bucket):
 		return refuse(fmt.Sprintf("the mirror writes to %s/%s", j.Destination, spec.Bucket), "leave out the destination")
+	case o.Prefix != "" && o.Prefix != spec.Prefix:
+		return refuse(fmt.Sprintf("the mirror has the prefix %q", spec.Prefix), "leave out --prefix")
 	case !j.Paused && !o.DryRun:
 		return refuse("the mirror is not paused, and could undo the changes at the destination", "run foci mirror pause "+name)
 	}
@@ -151,13 +158,14 @@ const fixFileSystemFailback = "promote the copy with foci fs promote, and mirror
 
 // addForFailback adds a paused mirror. In a dry run, it only returns the definition.
 func (a Admin) addForFailback(ctx context.Context, name string, o *FailbackOptions) (j job.Job, err error) {
-	d := Definition{Name: name, Bucket: name, Destination: o.Destination, Paused: true, Spec: Spec{Bucket: o.Bucket, Adopt: true}}
+	d := Definition{Name: name, Bucket: name, Destination: o.Destination, Paused: true, Spec: Spec{Bucket: o.Bucket, Adopt: true, Prefix: o.Prefix}}
 	j = job.Job{Name: name, Kind: job.Mirror, Bucket: name, Destination: o.Destination, Start: job.Start{Number: 1}}
-	if j.Spec, err = json.Marshal(Spec{ID: newID(), Bucket: o.Bucket}); err != nil {
+	spec := Spec{ID: newID(), Bucket: o.Bucket, Prefix: o.Prefix}
+	if j.Spec, err = spec.encode(); err != nil {
 		return j, err
 	}
 	others, err := a.jobs().List(ctx)
-	if err = cmp.Or(err, j.Validate(), checkOthers(&j, &d.Spec, others)); err != nil {
+	if err = cmp.Or(err, j.Validate(), a.CheckRestrictions(&spec, false), checkOthers(&j, &d.Spec, others)); err != nil {
 		return j, err
 	}
 	if a.Client.Bucket(name).FileSystem {

@@ -67,7 +67,7 @@ func (t *fociTarget) Prepare(ctx context.Context) (notes []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for first, err := range t.session.ListVersions(ctx, bucket, client.ListVersionsOptions{Limit: 1}) {
+	for first, err := range t.session.ListVersions(ctx, bucket, client.ListVersionsOptions{Prefix: t.spec.Prefix, Limit: 1}) {
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +123,7 @@ func (t *fociTarget) Check(ctx context.Context) error {
 
 // Keys implements [Target].
 func (t *fociTarget) Keys(ctx context.Context, after string) iter.Seq2[Listed, error] {
-	return Digests(t.session.ListVersions(ctx, t.spec.Bucket, client.ListVersionsOptions{AfterKey: after}))
+	return Digests(t.session.ListVersions(ctx, t.spec.Bucket, client.ListVersionsOptions{Prefix: t.spec.Prefix, AfterKey: after}))
 }
 
 // Has implements [Target].

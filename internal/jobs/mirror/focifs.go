@@ -66,6 +66,9 @@ func (t *fileSystemTarget) Round(ctx context.Context) (through time.Time, err er
 	began := time.Now()
 	_, err = t.replica.Send(ctx, t.src.Client, t.src.Bucket, fsreplica.SendOptions{
 		Report: t.src.Report, RecentOnly: t.options.Delete,
+		Pace: func(ctx context.Context, n int) error {
+			return t.src.bandwidth.pay(ctx, n, func() { t.src.Report(pacedActivity) })
+		},
 		Encrypt: func(ctx context.Context, key string) (client.Encryption, error) {
 			return t.encryptionFor(ctx, client.Encryption{Key: key})
 		},

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"hash"
@@ -117,6 +118,8 @@ type fociContent struct {
 	r        io.ReadCloser // r is nil until the first read.
 	src      *Source
 	activity string
+	// pay waits for the bandwidth limit. It is nil if the content stays in the source's cluster.
+	pay func(n int) error
 	// failed is the error of a read. A put would report it as invalid input.
 	failed error
 	sum    hash.Hash // sum receives the content that is read, unless it is nil.
@@ -131,7 +134,9 @@ func (k *fociKey) open(ctx context.Context, s *client.Session, n foci.Name, id f
 	if err != nil {
 		return nil, err
 	}
-	return &fociContent{Object: o, info: o.Info(), src: k.src, activity: "copying " + foci.Clip(n.Key)}, nil
+	c := &fociContent{Object: o, info: o.Info(), src: k.src, activity: "copying " + foci.Clip(n.Key)}
+	c.pay = func(n int) error { return k.src.bandwidth.pay(ctx, n, func() { k.src.Report(c.activity) }) }
+	return c, nil
 }
 
 func (c *fociContent) Read(b []byte) (int, error) {
@@ -140,6 +145,9 @@ func (c *fociContent) Read(b []byte) (int, error) {
 	}
 	c.src.Report(c.activity)
 	n, err := c.r.Read(b)
+	if c.pay != nil {
+		err = cmp.Or(c.pay(n), err)
+	}
 	if c.sum != nil {
 		c.sum.Write(b[:n])
 	}
@@ -175,6 +183,9 @@ func (k *fociKey) contentSum(ctx context.Context, s *client.Session, n foci.Name
 		return nil, errMoved
 	}
 	c.activity = "comparing " + foci.Clip(n.Key)
+	if s == k.src.Session {
+		c.pay = nil
+	}
 	sum := sha256.New()
 	_, err = io.Copy(sum, struct{ io.Reader }{c})
 	return sum.Sum(nil), err

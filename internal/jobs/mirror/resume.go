@@ -2,7 +2,6 @@ package mirror
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -110,7 +109,7 @@ func (a Admin) Resync(ctx context.Context, name string, overwrite bool) (notes [
 		return nil, feature.Autonomy.Refuse("overwriting other data at a mirror's destination")
 	}
 	spec.Adopt = true // The bucket may hold the mirror's copies.
-	if j.Spec, err = json.Marshal(spec); err != nil {
+	if j.Spec, err = spec.encode(); err != nil {
 		return nil, err
 	}
 	c, err := connect(ctx, a.Client, a.Destinations, &j, nil)

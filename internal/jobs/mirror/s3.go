@@ -168,7 +168,7 @@ func (t *s3Target) Prepare(ctx context.Context) (notes []string, err error) {
 }
 
 // probeKey returns a key that never has an object.
-func (t *s3Target) probeKey() string { return "foci-mirror-probe-" + t.spec.ID }
+func (t *s3Target) probeKey() string { return t.spec.Prefix + "foci-mirror-probe-" + t.spec.ID }
 
 // probe tests that the bucket is writable and is not the source, by starting an upload and aborting it.
 func (t *s3Target) probe(ctx context.Context) error {
@@ -208,13 +208,13 @@ func (t *s3Target) Keys(ctx context.Context, after string) iter.Seq2[Listed, err
 	return func(yield func(Listed, error) bool) {
 		var last minio.ObjectInfo
 		flush := func() bool {
-			if last.Key == "" {
+			if last.Key == "" || !t.spec.covers(last.Key) { // Some stores match a prefix in any letter case.
 				return true
 			}
 			t.known.markOldest(last.Key, last.VersionID)
 			return yield(Listed{Key: last.Key}, nil)
 		}
-		for entry, err := range t.store.List(ctx, t.spec.Bucket, s3store.ListOptions{After: after, Versions: t.settings.Load().versioned}) {
+		for entry, err := range t.store.List(ctx, t.spec.Bucket, s3store.ListOptions{Prefix: t.spec.Prefix, After: after, Versions: t.settings.Load().versioned}) {
 			if err != nil {
 				yield(Listed{}, err)
 				return

@@ -56,7 +56,7 @@ func (s *s3SecondSite) hasNullCopy(ctx context.Context) (bool, error) {
 	if !s.run.versioned || s.run.arrived == 0 {
 		return false, nil
 	}
-	for v, err := range t.store.List(ctx, t.spec.Bucket, s3store.ListOptions{Versions: true}) {
+	for v, err := range t.store.List(ctx, t.spec.Bucket, s3store.ListOptions{Prefix: t.spec.Prefix, Versions: true}) {
 		if err != nil {
 			return false, err
 		}

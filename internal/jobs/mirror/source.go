@@ -22,6 +22,8 @@ type Source struct {
 	Progress runner.Progress
 
 	downtimes []job.Downtime // downtimes is set for the running job and for a failback.
+	prefix    string         // prefix is [Spec.Prefix].
+	bandwidth *bandwidth     // bandwidth is set only for the running job.
 }
 
 // NewSource returns the source for a bucket.
@@ -44,12 +46,12 @@ func (s *Source) Settings() client.Bucket { return s.Client.Bucket(s.Bucket) }
 
 // Keys lists the source as [Target.Keys] lists the destination.
 func (s *Source) Keys(ctx context.Context, after string) iter.Seq2[Listed, error] {
-	return Digests(s.Session.ListVersions(ctx, s.Bucket, client.ListVersionsOptions{AfterKey: after}))
+	return Digests(s.Session.ListVersions(ctx, s.Bucket, client.ListVersionsOptions{Prefix: s.prefix, AfterKey: after}))
 }
 
-// isEmpty reports whether the bucket has no object, version or delete marker.
+// isEmpty reports whether the bucket has no object, version or delete marker with the prefix.
 func (s *Source) isEmpty(ctx context.Context) (bool, error) {
-	for _, err := range s.Session.ListVersions(ctx, s.Bucket, client.ListVersionsOptions{Limit: 1}) {
+	for _, err := range s.Session.ListVersions(ctx, s.Bucket, client.ListVersionsOptions{Prefix: s.prefix, Limit: 1}) {
 		return false, err
 	}
 	return true, nil

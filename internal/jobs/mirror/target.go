@@ -15,7 +15,7 @@ import (
 // Spec is the part of a job's definition that belongs to mirrors.
 type Spec struct {
 	// ID is 16 random hex digits. It distinguishes this mirror's copies from all other data at the destination.
-	ID string `json:"id"`
+	ID string `json:"id,omitempty"`
 	// Bucket is the bucket at the destination.
 	Bucket string `json:"bucket"`
 	// Created is when the mirror was added.
@@ -36,6 +36,10 @@ type Spec struct {
 	Inherit bool `json:"inherit,omitempty"`
 	// Overwrite, unless it is zero, lets the mirror replace the data that others wrote to the destination before this time.
 	Overwrite time.Time `json:"overwrite,omitzero"`
+	// Prefix restricts the mirror to the keys that begin with it, on both sides.
+	Prefix string `json:"prefix,omitempty"`
+	// BytesPerSecond, unless it is zero, limits the content that the running mirror exchanges with the destination.
+	BytesPerSecond int64 `json:"bytes_per_second,omitempty"`
 
 	failback job.Failback // failback comes from the job.
 }
@@ -51,8 +55,8 @@ type Target interface {
 	// It runs before the first Keys, Sync or Verify, and again when its result is a few seconds old.
 	// While Check fails, the mirror waits and blames no key.
 	Check(ctx context.Context) error
-	// Keys yields, in byte order, each key after the given key that has a version or a delete marker. An
-	// incomplete listing ends with an error.
+	// Keys yields, in byte order, each key after the given key that has [Spec.Prefix], and a version or a delete
+	// marker. An incomplete listing ends with an error.
 	Keys(ctx context.Context, after string) iter.Seq2[Listed, error]
 	// Has reports whether a key has a version or a delete marker. It sends one request.
 	Has(ctx context.Context, key string) (bool, error)

@@ -204,7 +204,7 @@ func (w *worker) searchWitnesses(ctx context.Context, d runner.Deliveries) ([]cl
 	if began.Before(w.searchAt) {
 		return nil, nil
 	}
-	page, err := w.src.Session.ListPage(ctx, w.src.Bucket, client.ListOptions{Limit: witnessPage})
+	page, err := w.src.Session.ListPage(ctx, w.src.Bucket, client.ListOptions{Prefix: w.spec.Prefix, Limit: witnessPage})
 	if took := time.Since(began); err == nil && took > slowSearch {
 		w.searchAt = time.Now().Add(10 * took)
 	}

@@ -41,8 +41,14 @@ func (w *worker) check(ctx context.Context) error {
 	return err
 }
 
+// Admit implements [runner.Filter].
+func (w *worker) Admit(c *client.Change) bool { return w.spec.covers(c.Key) }
+
 // Apply implements [runner.Mirror].
 func (w *worker) Apply(ctx context.Context, work *runner.Work) error {
+	if !w.spec.covers(work.Key) { // The key has failed under an earlier prefix.
+		return runner.ErrSkipped
+	}
 	if err := w.check(ctx); err != nil {
 		return err
 	}
@@ -95,7 +101,7 @@ func (w *worker) Compare(ctx context.Context, c runner.Comparison) error {
 		return err
 	}
 	after, err := hex.DecodeString(c.Position())
-	if err != nil {
+	if err != nil || !w.spec.covers(string(after)) {
 		after = nil // Starting again is always safe.
 	}
 	n := 0

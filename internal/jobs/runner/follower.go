@@ -43,6 +43,9 @@ func (f *follower) drive(ctx context.Context, w Worker) error {
 	source := &source{follower: f}
 	if m, ok := w.(Mirror); ok && f.job.Kind == job.Mirror {
 		deliver = func(work *Work, _ *jobwindow.Task[job.Change]) error { return m.Apply(f.working, work) }
+		if filter, ok := m.(Filter); ok {
+			source.admit = filter.Admit
+		}
 		f.tasks.Go(func() { f.compare(ctx, m) })
 		if watcher, ok := m.(Watcher); ok {
 			f.startWatching(ctx, watcher)

@@ -20,7 +20,7 @@ const bucketInterval = 4 * time.Second
 // removal, and then removes itself.
 type source struct {
 	*follower
-	admit func(*client.Change) bool // admit is nil for a mirror.
+	admit func(*client.Change) bool // admit is nil if the job wants all changes.
 
 	checkedAt time.Time // checkedAt is when the bucket was last checked.
 	// noticedAt is when the source noticed the removal of the bucket, or zero. removedAt is when the removal happened,

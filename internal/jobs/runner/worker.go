@@ -84,6 +84,12 @@ type Mirror interface {
 	Compare(ctx context.Context, c Comparison) error
 }
 
+// Filter is a [Mirror] that wants only some changes. Apply can still get other keys, from the retry records of earlier runs.
+type Filter interface {
+	// Admit reports whether the mirror wants a change. It must not block.
+	Admit(c *client.Change) bool
+}
+
 // Comparison is one call of [Mirror.Compare].
 type Comparison interface {
 	// Position returns the position at which to resume, or "" to begin.

@@ -62,7 +62,7 @@ func (s Store) NoteArrivals(ctx context.Context, restored []byte, began time.Tim
 	mirrors.SetLimit(64)
 	for _, status := range running {
 		i, err := find(jobs, status.Name)
-		if err != nil || jobs[i].ID != status.ID || status.Kind != Mirror || status.Failing > 0 {
+		if err != nil || jobs[i].ID != status.ID || status.Kind != Mirror || status.Failing > 0 || jobs[i].keyPrefix() != status.Prefix {
 			continue
 		}
 		mirrors.Go(func() error {

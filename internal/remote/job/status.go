@@ -90,7 +90,7 @@ func StatusOf(j Job, state State, now time.Time) Status {
 		state = State{Through: j.Start.Time, Saved: j.Start.Time, Stopped: true, Counts: state.Counts, FailingSince: state.FailingSince}
 	}
 	s := Status{
-		Name: j.Name, ID: j.ID, Kind: j.Kind, Bucket: j.Bucket, Prefix: j.Prefix, Destination: j.Destination,
+		Name: j.Name, ID: j.ID, Kind: j.Kind, Bucket: j.Bucket, Prefix: j.keyPrefix(), Destination: j.Destination,
 		Through: state.Through, Counts: state.Counts, Rechecking: state.Rechecking, Activity: state.Activity, Job: j, State: state,
 	}
 	if j.CompareAsked.After(state.CompareSeen) && j.CompareAsked.Before(s.Through) {

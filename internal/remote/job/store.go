@@ -241,8 +241,8 @@ func (s Store) RemovalTime(ctx context.Context, j *Job) (time.Time, error) {
 }
 
 // Update changes a job's destination, owner, interval, settings or pause. The job keeps its position and its
-// failing keys. A mirror compares its bucket again if the destination or the settings change. Update may call
-// change several times.
+// failing keys. A mirror compares its bucket again if the destination or a setting other than the bandwidth
+// changes. Update may call change several times.
 func (s Store) Update(ctx context.Context, name string, change func(j *Job) error) (updated Job, err error) {
 	err = s.edit(ctx, func(all []Job) ([]Job, error) {
 		i, err := find(all, name)
@@ -260,7 +260,7 @@ func (s Store) Update(ctx context.Context, name string, change func(j *Job) erro
 		if updated.Destination != old.Destination {
 			updated.DestinationCreated = time.Time{}
 		}
-		if updated.Kind == Mirror && (updated.Destination != old.Destination || !sameJSON(updated.Spec, old.Spec)) {
+		if updated.Kind == Mirror && (updated.Destination != old.Destination || !sameCopies(updated.Spec, old.Spec)) {
 			updated.askCompare()
 		}
 		all[i] = updated

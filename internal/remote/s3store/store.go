@@ -21,6 +21,8 @@ import (
 type Options struct {
 	// BytesPerSecond limits uploads and downloads together. The default is no limit.
 	BytesPerSecond int64
+	// Sending, unless it is nil, is called whenever an upload makes progress. It must be safe for concurrent use.
+	Sending func()
 	// Stall is how long the store may make no progress before a request fails. The default is 30 s.
 	Stall time.Duration
 	// Attempts is how often a request is sent before an outage or throttling is reported. The default is 5.

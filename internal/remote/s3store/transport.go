@@ -38,6 +38,7 @@ type transport struct {
 	base    *http.Transport
 	stall   time.Duration
 	limiter *rate.Limiter // limiter is nil if the bandwidth is unlimited.
+	sending func()        // sending is [Options.Sending].
 
 	mu     sync.Mutex
 	pause  time.Duration // pause is the length of the latest pause. Each accepted request halves it.
@@ -45,7 +46,7 @@ type transport struct {
 }
 
 func newTransport(config *tls.Config, o Options) *transport {
-	t := &transport{stall: cmp.Or(o.Stall, defaultStall), base: &http.Transport{
+	t := &transport{sending: o.Sending, stall: cmp.Or(o.Stall, defaultStall), base: &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext,
 		TLSClientConfig: config, TLSHandshakeTimeout: dialTimeout,
 		MaxIdleConns: maxIdleConns, MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleTimeout,
@@ -70,7 +71,7 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	x := t.begin(req)
 	out := req.WithContext(x.ctx)
 	if req.Body != nil && req.Body != http.NoBody {
-		sent := &requestBody{x: x, body: req.Body, unread: req.ContentLength}
+		sent := &requestBody{x: x, body: req.Body, unread: req.ContentLength, sending: t.sending}
 		defer sent.detach()
 		out.Body = sent
 	}
@@ -177,7 +178,8 @@ func (x *exchange) pay(n int) error {
 
 // requestBody is the body of one attempt.
 type requestBody struct {
-	x *exchange
+	x       *exchange
+	sending func() // sending may be nil.
 
 	mu     sync.Mutex
 	body   io.ReadCloser // body is nil after detach.
@@ -197,6 +199,9 @@ func (b *requestBody) Read(p []byte) (int, error) {
 	defer b.x.timer.Reset(b.x.stall)
 	n, err := b.body.Read(b.x.portion(p))
 	b.unread -= int64(n)
+	if b.sending != nil && n > 0 {
+		b.sending()
+	}
 	return n, cmp.Or(b.x.pay(n), err)
 }
 

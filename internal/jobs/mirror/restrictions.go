@@ -1,0 +1,96 @@
+package mirror
+
+import (
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"golang.org/x/time/rate"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+// The ranges of a mirror's restrictions.
+const (
+	// MaxPrefix leaves room for the name of the probe in a key.
+	MaxPrefix    = foci.MaxKeyLen - 64
+	MinBandwidth = 64 << 10
+)
+
+// storedSpec is the stored form of a [Spec]. Release 0.5.0 would ignore a prefix and a bandwidth, and would drop them in a
+// change. That release refuses settings without the field "id", so a restricted mirror stores its ID in another field.
+type storedSpec struct {
+	Spec
+	RestrictedID string `json:"restricted_id,omitempty"`
+}
+
+func (s *Spec) restricted() bool { return s.Prefix != "" || s.BytesPerSecond != 0 }
+
+func (s *Spec) encode() (json.RawMessage, error) {
+	stored := storedSpec{Spec: *s}
+	if s.restricted() {
+		stored.ID, stored.RestrictedID = "", s.ID
+	}
+	return json.Marshal(stored)
+}
+
+// covers reports whether a key belongs to the mirror.
+func (s *Spec) covers(key string) bool { return strings.HasPrefix(key, s.Prefix) }
+
+// CheckRestrictions fails if a mirror cannot have the prefix or the bandwidth of spec. It sends no request.
+func (a Admin) CheckRestrictions(spec *Spec, fileSystem bool) error {
+	switch {
+	case !spec.restricted():
+	case len(spec.Prefix) > MaxPrefix || !utf8.ValidString(spec.Prefix):
+		return foci.Errorf(foci.Invalid, "prefix %q: want at most %d bytes of UTF-8", foci.Clip(spec.Prefix), MaxPrefix)
+	case spec.Prefix != "" && fileSystem:
+		return &foci.Error{Kind: foci.Invalid, Msg: "the mirror of a file system cannot have a prefix, because a snapshot needs all its objects", Fix: "leave out --prefix"}
+	case spec.BytesPerSecond != 0 && spec.BytesPerSecond < MinBandwidth:
+		return foci.Errorf(foci.Invalid, "a bandwidth of %v per second is too low: want at least %v, or 0 for no limit", display.Size(spec.BytesPerSecond), display.Size(MinBandwidth))
+	case !a.hasLevel4():
+		return feature.Autonomy.Refuse("a mirror with a prefix or a bandwidth limit")
+	}
+	return nil
+}
+
+// forgetOtherKeys drops the facts and permissions that were established for the former prefix, if the new prefix has
+// additional keys. A failback would otherwise take those keys for deleted, and the mirror could overwrite their data.
+func forgetOtherKeys(j *job.Job, spec *Spec, former string) {
+	if !strings.HasPrefix(spec.Prefix, former) {
+		j.Arrived, j.Failback.Complete, spec.Overwrite = time.Time{}, false, time.Time{}
+	}
+}
+
+// bandwidth paces the content that a mirror exchanges with another Foci cluster. The nil bandwidth is unlimited.
+type bandwidth struct{ limiter *rate.Limiter }
+
+// maxPortion limits the bytes between two pauses.
+const maxPortion = 64 << 10
+
+func newBandwidth(bytesPerSecond int64) *bandwidth {
+	if bytesPerSecond <= 0 {
+		return nil
+	}
+	return &bandwidth{rate.NewLimiter(rate.Limit(bytesPerSecond), int(min(maxPortion, bytesPerSecond/10+1)))}
+}
+
+// pay waits until n more bytes fit the limit. It calls progress after each portion, so that a slow copy does not count as stuck.
+func (b *bandwidth) pay(ctx context.Context, n int, progress func()) error {
+	for b != nil && n > 0 {
+		portion := min(n, b.limiter.Burst())
+		if err := b.limiter.WaitN(ctx, portion); err != nil {
+			return err
+		}
+		n -= portion
+		progress()
+	}
+	return nil
+}
+
+// pacedActivity is the activity of a mirror whose copies wait for the bandwidth limit.
+const pacedActivity = "copying within the bandwidth limit"

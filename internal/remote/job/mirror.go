@@ -1,0 +1,34 @@
+package job
+
+import (
+	"encoding/json"
+	"reflect"
+)
+
+// This file reads the few settings of a mirror that the store needs. Package mirror defines them.
+
+// keyPrefix returns the prefix of the keys that a job delivers. A mirror's prefix can change, so it is a setting and
+// does not restrict the feed.
+func (j *Job) keyPrefix() string {
+	var spec struct {
+		Prefix string `json:"prefix"`
+	}
+	if j.Kind != Mirror || json.Unmarshal(j.Spec, &spec) != nil || spec.Prefix == "" {
+		return j.Prefix
+	}
+	return spec.Prefix
+}
+
+// sameCopies reports whether two settings of one mirror call for the same copies. The bandwidth does not matter, and
+// neither does the name of the ID's field, which depends on the bandwidth.
+func sameCopies(a, b json.RawMessage) bool {
+	var x, y map[string]any
+	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {
+		return sameJSON(a, b)
+	}
+	for _, field := range []string{"bytes_per_second", "id", "restricted_id"} {
+		delete(x, field)
+		delete(y, field)
+	}
+	return reflect.DeepEqual(x, y)
+}
