@@ -22,6 +22,7 @@ import (
 
 // s3Settings lists the settings that a bucket gets back under its old name. The restrictions precede the grants.
 var s3Settings = []string{
+	reserved.Limits,
 	reserved.Encryption, reserved.Tags, reserved.Ownership, reserved.PublicAccessBlock, reserved.Policy, reserved.CORS, reserved.Lifecycle, reserved.ACL,
 	reserved.Website,
 }

@@ -29,6 +29,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c := s.newCall(request.New(w, r, cmp.Or(s.cfg.stallTimeout, limit.StallTimeout)))
 	began := time.Now()
+	defer func() { c.req.Body.Pass.Done(c.req.W.Status) }()
 	w.Header().Set("X-Amz-Request-Id", c.req.ID)
 	w.Header().Set("Server", "Foci")
 	err := c.serve()
@@ -99,12 +100,20 @@ func (c *call) serveAPI() error {
 		c.req.Refused = true
 		return err
 	}
+	if err := c.throttleUnlessDeferred(); err != nil {
+		return err
+	}
 	if err := c.refuseFileSystem(); err != nil {
 		return err
 	}
 	if err := c.checkFields(); err != nil {
 		return err
 	}
+	return c.run(h)
+}
+
+// run reserves the memory for the request's document, if there is one, and runs the handler.
+func (c *call) run(h handler) error {
 	if c.mayReadDocument() {
 		release, err := c.server.budget.Document(c.req.Context(), c.req.Body)
 		if err != nil {

@@ -5,7 +5,7 @@
 //
 //  1. Package s3op identifies the operation.
 //  2. Package sigv4 verifies the signature.
-//  3. Package access authorizes the request.
+//  3. Package access authorizes the request, and package throttle charges it to the rate limits.
 //  4. This package refuses the headers and parameters that the operation would ignore.
 //  5. A handler in package objects, multipart, buckets or objlock runs a few operations of package client.
 //

@@ -62,6 +62,9 @@ func (c *call) acceptForm(file io.Reader, p *sigv4.Policy, fields map[string]str
 	if err := c.access.Authorize(rights.Write); err != nil {
 		return err
 	}
+	if err := c.throttle(); err != nil {
+		return err
+	}
 	if err := c.refuseFileSystem(); err != nil {
 		return err
 	}

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/limit"
+	"github.com/foci-store/foci/internal/s3/throttle"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/nowait"
@@ -62,6 +63,8 @@ type Config struct {
 	Audit   *audit.Log       // Audit records administrative changes and denied requests. It may be nil.
 	Now     func() time.Time // nil: the system's clock
 
+	// Throttled, unless nil, is called for each request that a rate limit refuses; see [limit.NewRates].
+	Throttled func(kind, unit string)
 	// Begin, if not nil, is called before each request is served. It returns the request with the
 	// context to use.
 	Begin func(*http.Request) *http.Request
@@ -82,6 +85,8 @@ type Server struct {
 	catalog *catalog.Catalog
 	uploads upload.Store
 	cleaner *upload.Cleaner
+
+	throttle throttle.Throttle
 
 	running context.Context // canceled by Close
 	stop    context.CancelFunc
@@ -106,6 +111,7 @@ func New(cfg Config) *Server {
 	}
 	s.running, s.stop = context.WithCancel(context.Background())
 	s.catalog, s.uploads = catalog.New(s.s, cfg.Now), upload.Store{Session: s.s}
+	s.throttle = throttle.Throttle{Catalog: s.catalog, Rates: limit.NewRates(cfg.Now, cfg.Throttled)}
 	s.cleaner = upload.NewCleaner(s.running, cfg.Log)
 	return s
 }

@@ -70,7 +70,7 @@ func objectCopies(c *call) objects.Copies {
 func objectDeletes(c *call) objects.Deletes {
 	return objects.Deletes{
 		Req: &c.req, Session: c.server.s, Catalog: c.server.catalog,
-		Access: &c.access, Finder: &c.finder, Locks: &c.locks,
+		Access: &c.access, Finder: &c.finder, Locks: &c.locks, Throttle: c.throttle,
 	}
 }
 

@@ -15,5 +15,6 @@ import (
 func Commands(a *command.App) []*cobra.Command {
 	return []*cobra.Command{
 		bucketCommand(a), userCommand(a), accessKeyCommand(a), roleCommand(a), providerCommand(a), credentialCommand(a), keyCommand(a),
+		limitCommand(a),
 	}
 }

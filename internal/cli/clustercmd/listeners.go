@@ -183,6 +183,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}
 	cfg.Clients.Log = cfg.Log
+	cfg.Throttled = n.throttled.add
 	if c.S3.Cert != "" {
 		f.certificate = new(atomic.Pointer[tls.Certificate])
 		if err := f.reload(c); err != nil {

@@ -23,6 +23,7 @@ type instrumentedNode struct {
 	traces *otlp.Exporter // nil if no collector is configured
 	// listening is set once all listeners are open.
 	listening atomic.Bool
+	throttled throttleCounts
 }
 
 // Unready implements metrics.Source.

@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/s3/throttle"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
@@ -30,6 +32,9 @@ func TestRecoveryBeforeTheUpgradeIsFinalized(t *testing.T) {
 	d.to.put("new", "2")
 
 	s3WantError(t, d.admin.Failback(ctx, d.name, &FailbackOptions{}), "feature level 4")
+	_, err = d.admin.Change(ctx, d.name, func(s *Spec, _ *time.Duration) { s.Prefix = "a/" })
+	s3WantError(t, err, "feature level 4")
+	s3WantError(t, throttle.Store{Session: d.src.Session}.Set(ctx, throttle.Subject{Kind: throttle.Bucket, Name: d.name}, throttle.Limit{Requests: 1}), "feature level 4")
 	_, err = d.admin.Resync(ctx, d.name, true)
 	s3WantError(t, err, "feature level 4")
 	d.wantFinding(d.failBack(FailbackOptions{DryRun: true}), Fetched, "new")

@@ -117,6 +117,10 @@ func (withS3) Jobs(context.Context) ([]job.Status, error) {
 	return []job.Status{{Name: "photos", Health: job.Stuck, Lag: 90 * time.Second}, {Name: "daily", Kind: job.Backup}}, nil
 }
 
+func (withS3) S3Throttled() map[S3Limit]uint64 {
+	return map[S3Limit]uint64{{Kind: "user", Unit: "requests"}: 1}
+}
+
 func (withS3) S3Calls() map[S3Call]latency.Counts {
 	return map[S3Call]latency.Counts{{Operation: "PutObject", Status: 200}: {}}
 }

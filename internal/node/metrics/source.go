@@ -53,6 +53,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.audit(out)
 	c.healing(out)
 	c.jobs(out)
+	c.throttled(out)
 	if s, ok := c.source.(S3Source); ok {
 		for call, took := range s.S3Calls() {
 			s3Calls.emitCounts(out, &took, call.Operation, strconv.Itoa(call.Status))

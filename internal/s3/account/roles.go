@@ -118,6 +118,11 @@ func (s Roles) Add(ctx context.Context, r Role) error {
 	if err != nil {
 		return err
 	}
+	if _, err := s.Get(ctx, r.Name); foci.KindOf(err) == foci.NotFound { // Release 0.5.0 leaves the limit of a removed role.
+		if err := dropLimit(ctx, s.Session, RoleLimits, r.Name); err != nil {
+			return err
+		}
+	}
 	_, err = s.table().Put(ctx, r.Name, record, foci.Version{})
 	if foci.KindOf(err) == foci.PreconditionFailed {
 		return r.fail(foci.PreconditionFailed, "the role already exists", "change it with foci role set "+r.Name)
@@ -219,5 +224,9 @@ func (s Roles) Remove(ctx context.Context, name string) error {
 	if _, err := s.Get(ctx, name); err != nil && foci.KindOf(err) != foci.Corrupt {
 		return err
 	}
-	return s.table().Delete(ctx, name)
+	if err := s.table().Delete(ctx, name); err != nil {
+		return err
+	}
+	_ = dropLimit(ctx, s.Session, RoleLimits, name) // Adding the role again removes a limit that is left.
+	return nil
 }

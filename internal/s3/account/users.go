@@ -87,6 +87,9 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 		if err := (Roles{u.Session}).DropUser(ctx, name); err != nil {
 			return err
 		}
+		if err := dropLimit(ctx, u.Session, reserved.UserLimits, name); err != nil {
+			return err
+		}
 	}
 	return u.write(ctx, &User{Name: name, Rights: r.String(), Secrets: []Secret{sealed}}, version)
 }
@@ -175,6 +178,7 @@ func (u Users) Remove(ctx context.Context, name string) error {
 	if err := u.write(ctx, &User{Name: user.Name}, version); err != nil {
 		return err
 	}
+	_ = dropLimit(ctx, u.Session, reserved.UserLimits, name) // Adding the user again removes a limit that is left.
 	if unreadable == nil && !ring.version.IsZero() {
 		ring.Keys = nil
 		_ = u.writeKeyring(ctx, name, ring) // The keys are invalid without the user's secrets, so this only frees space.

@@ -1,6 +1,7 @@
 package limit
 
 import (
+	"cmp"
 	"errors"
 	"io"
 	"net/http"
@@ -16,6 +17,11 @@ var errEvicted = s3err.RequestTimeout.With("The body arrived too slowly while ot
 // Body is a request body that fails when the client stalls. It also measures the speed of the
 // client for a [Gate].
 type Body struct {
+	// Pass holds the rate limits of the request. It is nil until the request is admitted, and if no limit applies.
+	Pass *Pass
+	// metered reports whether the body is content that counts against Pass.
+	metered bool
+
 	from    io.ReadCloser
 	control *http.ResponseController // Its methods fail only if there is no connection, as in tests.
 	size    int64                    // size is the Content-Length, or -1.
@@ -49,6 +55,14 @@ func NewBody(w http.ResponseWriter, r *http.Request, stall time.Duration) *Body 
 
 // Read implements [io.Reader].
 func (b *Body) Read(p []byte) (int, error) {
+	if !b.metered {
+		return b.read(p)
+	}
+	n, err := b.read(p[:min(len(p), b.Pass.portion)])
+	return n, cmp.Or(b.Pass.move(n), err) // The pause lies between two reads, so it does not count as a stall.
+}
+
+func (b *Body) read(p []byte) (int, error) {
 	if err := b.beginRead(); err != nil {
 		return 0, err
 	}

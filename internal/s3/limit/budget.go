@@ -60,10 +60,20 @@ func (b *Budget) upload(size int64) (*Gate, int64) {
 	return b.Small, size
 }
 
-// Upload admits a request that stores size bytes from body. A negative size is unknown.
+// Upload admits a request that stores size bytes from body, and applies the limits of [Body.Pass] to the body. A
+// negative size is unknown.
 func (b *Budget) Upload(ctx context.Context, size int64, body *Body) (*Ticket, error) {
 	gate, memory := b.upload(size)
-	return gate.Admit(ctx, memory, body)
+	t, err := gate.Admit(ctx, memory, body)
+	if err != nil || body == nil || !body.Pass.limitsBytes() {
+		return t, err
+	}
+	if err := body.Pass.begin(size, t); err != nil {
+		t.Release()
+		return nil, err
+	}
+	body.metered = true
+	return t, nil
 }
 
 // CheckUpload fails with SlowDown if the queue for such an upload is full. It reserves nothing, so

@@ -5,5 +5,8 @@
 // the gateway waits for the client, so a request may take any time while it makes progress.
 // [Writer] ends a request whose body was not read.
 //
+// [Rates] applies the limits on requests and bytes per second, and gives each admitted request a [Pass]. The lock of
+// Rates is never held with the lock of a Gate or a Body.
+//
 // A Gate with waiting requests runs a timer. The lock of a Gate is taken before the lock of a Body.
 package limit

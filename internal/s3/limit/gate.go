@@ -66,6 +66,7 @@ type Ticket struct {
 	size          int64
 	element       *list.Element
 	pool          *int64    // pool is the counter that includes size, or nil while the ticket waits.
+	released      bool      // released reports whether the reservation has ended.
 	busy          bool      // busy reports whether busyHeld includes size.
 	periodStart   time.Time // periodStart is the start of the period in which the sender is measured.
 	startProgress progress  // startProgress is the body's progress at the start of that period.
@@ -217,7 +218,7 @@ func (t *Ticket) Shrink(size int64) {
 	g := t.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if size = max(size, minCharge); size < t.size {
+	if size = max(size, minCharge); size < t.size && !t.released {
 		t.setBusy(false)
 		*t.pool -= t.size - size
 		t.size = size
@@ -225,11 +226,15 @@ func (t *Ticket) Shrink(size int64) {
 	}
 }
 
-// Release ends the reservation. It must be called exactly once.
+// Release ends the reservation. Further calls do nothing.
 func (t *Ticket) Release() {
 	g := t.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if t.released {
+		return
+	}
+	t.released = true
 	switch t.pool {
 	case nil:
 		g.waiting.Remove(t.element)

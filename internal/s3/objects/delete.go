@@ -30,6 +30,8 @@ type Deletes struct {
 	Access  *access.Checker
 	Finder  *lookup.Finder
 	Locks   *objlock.Locks
+	// Throttle charges a DeleteObjects request to the rate limits.
+	Throttle func() error
 }
 
 // deletesAtOnce is how many keys of a DeleteObjects request are removed concurrently.
@@ -50,6 +52,11 @@ func (h Deletes) DeleteMany() error {
 	}
 	if err := in.Drain(); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(asked.Objects, h.mayDelete) { // A stranger must not use up the bucket's allowance.
+		if err := h.Throttle(); err != nil {
+			return err
+		}
 	}
 	faults, done := make([]*s3err.Fault, len(asked.Objects)), make([]s3xml.DeletedKey, len(asked.Objects))
 	var eg errgroup.Group
@@ -79,6 +86,10 @@ func (h Deletes) DeleteMany() error {
 		}
 	}
 	return h.Req.SendXML(http.StatusOK, out)
+}
+
+func (h Deletes) mayDelete(v s3xml.ObjectIdentifier) bool {
+	return foci.ValidateKey(v.Key) == nil && h.Access.May(rights.Write, "DeleteObject", v.VersionID, h.Req.Bucket, v.Key) == nil
 }
 
 // allDenied reports whether the client was allowed to delete none of the keys of a request.

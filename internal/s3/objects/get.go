@@ -57,7 +57,7 @@ func (h Reads) Get() error {
 	}
 	defer ticket.Release()
 	if want != nil || id != "" || h.SSE.Customer != nil {
-		return h.getRange(want, id, ticket.Shrink)
+		return h.getRange(want, id, ticket)
 	}
 	r, err := h.Session.Get(h.Req.Context(), h.Req.Name(), client.GetOptions{})
 	if err != nil {
@@ -75,22 +75,26 @@ func (h Reads) Get() error {
 	if err := h.checkRead(&r.Info, a); err != nil {
 		return err
 	}
+	ticket.Shrink(r.Size)
+	to, err := h.Req.Body.Pass.Writer(h.Req.W, r.Size, ticket)
+	if err != nil {
+		return err
+	}
 	h.show(&r.Info, a, id)
 	h.showChecksum(a)
-	ticket.Shrink(r.Size)
-	h.send(http.StatusOK, r.Size, r)
+	h.send(http.StatusOK, r.Size, to, r)
 	return nil
 }
 
 // getRange handles a GetObject for a range, for a specific version or with a customer key.
-func (h Reads) getRange(want *objmeta.Range, id string, shrink func(int64)) error {
+func (h Reads) getRange(want *objmeta.Range, id string, ticket *limit.Ticket) error {
 	o, a, err := h.Finder.Open(h.Req.Name(), id)
 	if err != nil {
 		return h.Finder.Missing(id, err)
 	}
 	defer o.Close()
 	info := lookup.Describe(o, a)
-	shrink(info.Size)
+	ticket.Shrink(info.Size)
 	h.Finder.ShowVersion(info.VersionID)
 	if !h.wantsChecksum() {
 		a.Sum, a.PartSums = "", nil // Decrypting them would cost a key derivation each.
@@ -118,7 +122,11 @@ func (h Reads) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 			status = http.StatusPartialContent
 		}
 	}
-	r, err := content.ReadRange(from, length)
+	var r io.ReadCloser
+	to, err := h.Req.Body.Pass.Writer(h.Req.W, length, ticket)
+	if err == nil {
+		r, err = content.ReadRange(from, length)
+	}
 	if err != nil {
 		h.Req.W.Header().Del("Content-Range")
 		return err
@@ -126,7 +134,7 @@ func (h Reads) getRange(want *objmeta.Range, id string, shrink func(int64)) erro
 	defer r.Close()
 	h.show(&info, a, id)
 	h.showRangeChecksum(a, want, length == info.Size)
-	h.send(status, length, r)
+	h.send(status, length, to, r)
 	return nil
 }
 
@@ -229,10 +237,10 @@ func (h Reads) showChecksum(a *objmeta.Attributes) {
 
 // send writes the status and size bytes of content. If reading fails, the status has already been
 // sent, so the connection closes short of Content-Length and the client notices the failure.
-func (h Reads) send(status int, size int64, from io.Reader) {
+func (h Reads) send(status int, size int64, to io.Writer, from io.Reader) {
 	h.Req.W.Header().Set("Content-Length", strconv.FormatInt(size, 10))
 	h.Req.W.WriteHeader(cmp.Or(h.Status, status))
-	if n, err := io.Copy(h.Req.W, from); err != nil || n != size {
+	if n, err := io.Copy(to, from); err != nil || n != size {
 		h.Req.Log.Debug("an S3 download ended before the whole object was sent", "id", h.Req.ID, "sent", n, "size", size, "err", err)
 	}
 }

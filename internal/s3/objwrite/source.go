@@ -3,6 +3,7 @@ package objwrite
 import (
 	"cmp"
 	"errors"
+	"io"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -41,6 +42,24 @@ type Source struct {
 	encryption client.Encryption
 
 	ticket *limit.Ticket
+	pass   *limit.Pass
+}
+
+// ReadRange reads a part of the source within the request's limits on bytes.
+func (s *Source) ReadRange(at, length int64) (io.ReadCloser, error) {
+	r, err := s.Readable.ReadRange(at, length)
+	if err != nil {
+		return nil, err
+	}
+	paced, err := s.pass.Reader(r, length, s.ticket)
+	if err != nil {
+		_ = r.Close() // Nothing was read.
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{paced, r}, nil
 }
 
 // Close closes the object and releases the memory that was reserved for the copy.
@@ -71,7 +90,7 @@ func (src *Sources) admit(gate *limit.Gate, memory int64) (*Source, error) {
 		ticket.Release()
 		return nil, err
 	}
-	s.ticket = ticket
+	s.ticket, s.pass = ticket, src.Req.Body.Pass
 	ticket.Shrink(2 * min(s.Info.Size, limit.MaxRequest)) // The content is read and written.
 	return s, nil
 }

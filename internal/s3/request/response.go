@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
@@ -59,7 +60,8 @@ func (r *Request) NoteFailure(err error) *s3err.Fault {
 		r.W.Header().Set("Retry-After", "1")
 	}
 	// A refusal by admission control is routine, and a warning for each would flood the log.
-	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && f != s3err.SlowDown {
+	routine := f == s3err.SlowDown || errors.Is(f, limit.ErrRateLimited)
+	if f.Status >= http.StatusInternalServerError && f.Status != http.StatusNotImplemented && !routine {
 		r.Log.Warn("an S3 request failed", "id", r.ID, "client", r.ClientAddr(), "method", r.HTTP.Method, "path", foci.Clip(path), "err", err)
 	}
 	return f

@@ -203,7 +203,7 @@ var sideways = map[string]string{
 var gatewayLayers = [][]string{
 	{"account", "lifecycle", "migrate", "notification", "objmeta", "oldversions", "upload"},
 	{"request", "catalog"},
-	{"access", "sse"},
+	{"access", "sse", "throttle"},
 	{"lookup"},
 	{"objlock"},
 	{"objwrite"},

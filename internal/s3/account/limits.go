@@ -1,0 +1,26 @@
+package account
+
+import (
+	"context"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+)
+
+// RoleLimits is followed by the name of a role. The record holds the role's rate limit. No user's name has a slash.
+const RoleLimits = reserved.UserLimits + rolePrefix
+
+// dropLimit removes the rate limit of a user or a role, so that a successor of the same name does not inherit the
+// limit. It writes nothing if there is no limit.
+func dropLimit(ctx context.Context, s *client.Session, prefix, name string) error {
+	n := reserved.Name(prefix, name)
+	_, err := s.Stat(ctx, n)
+	if err == nil {
+		_, err = s.Remove(ctx, n)
+	}
+	if foci.KindOf(err) == foci.NotFound {
+		return nil
+	}
+	return err
+}
