@@ -138,7 +138,7 @@ func (p *partial) restoreSetting(ctx context.Context, prefix string) error {
 		p.warn("bucket %s does not get the S3 settings of bucket %s, such as its policy and lifecycle rules", p.ToBucket, p.Bucket)
 		return nil
 	}
-	if prefix == reserved.Website {
+	if prefix == reserved.Website || prefix == reserved.Limits {
 		if !p.peer.Layout().Allows(feature.Autonomy) {
 			p.warn("bucket %s does not get its setting %s, which needs feature level %d", p.ToBucket, strings.TrimSuffix(prefix, "/"), feature.Autonomy)
 			return nil

@@ -8,6 +8,12 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
+// Bound returns a setting like d that a later bucket of the same name does not inherit, even from release 0.5.0.
+func Bound(d Document) *Document {
+	d.bound = true
+	return &d
+}
+
 // markerVersion returns the version with which a bucket's marker was written, or zero if the bucket has no marker. The
 // version from Stat would also change when a compare-and-set only confirms the marker.
 func (c *Catalog) markerVersion(ctx context.Context, bucket string) (foci.Version, error) {

@@ -64,7 +64,7 @@ const (
 
 // documents describes the records of each kind.
 var documents = map[Kind]*catalog.Document{
-	User: document(reserved.UserLimits), Role: document(account.RoleLimits), Bucket: document(reserved.Limits),
+	User: document(reserved.UserLimits), Role: document(account.RoleLimits), Bucket: catalog.Bound(*document(reserved.Limits)),
 }
 
 func document(prefix string) *catalog.Document {
