@@ -24,7 +24,7 @@ import (
 var s3Settings = []string{
 	reserved.Limits,
 	reserved.Encryption, reserved.Tags, reserved.Ownership, reserved.PublicAccessBlock, reserved.Policy, reserved.CORS, reserved.Lifecycle, reserved.ACL,
-	reserved.Website,
+	reserved.Website, reserved.Logging,
 }
 
 // prepare makes the target bucket ready. Only its first call does any work.
@@ -138,7 +138,7 @@ func (p *partial) restoreSetting(ctx context.Context, prefix string) error {
 		p.warn("bucket %s does not get the S3 settings of bucket %s, such as its policy and lifecycle rules", p.ToBucket, p.Bucket)
 		return nil
 	}
-	if prefix == reserved.Website || prefix == reserved.Limits {
+	if prefix == reserved.Website || prefix == reserved.Limits || prefix == reserved.Logging {
 		if !p.peer.Layout().Allows(feature.Autonomy) {
 			p.warn("bucket %s does not get its setting %s, which needs feature level %d", p.ToBucket, strings.TrimSuffix(prefix, "/"), feature.Autonomy)
 			return nil

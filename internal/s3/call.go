@@ -44,6 +44,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if s.cfg.Answered != nil {
 		s.cfg.Answered(r.Context(), c.req.Operation(), cmp.Or(c.req.W.Status, http.StatusOK), began)
 	}
+	c.logAccess(began, err)
 	c.req.W.Finish()
 }
 

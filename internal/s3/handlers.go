@@ -2,6 +2,7 @@ package s3
 
 import (
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/buckets"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/multipart"
@@ -47,6 +48,9 @@ var handlers = map[string]handler{
 	"GetBucketLifecycleConfiguration": {rights.Read, on(bucketSettings, buckets.Settings.GetLifecycle)},
 	"PutBucketLifecycleConfiguration": {rights.Write, on(bucketSettings, buckets.Settings.PutLifecycle)},
 	"DeleteBucketLifecycle":           {rights.Write, on(bucketSettings, buckets.DeleteSetting(catalog.Lifecycle))},
+
+	"GetBucketLogging": {rights.Read, on(bucketLogging, accesslog.Handlers.Get)},
+	"PutBucketLogging": {rights.Write, on(bucketLogging, accesslog.Handlers.Put)},
 
 	"GetBucketNotificationConfiguration": {rights.Read, on(bucketNotifications, buckets.Notifications.Get)},
 	"PutBucketNotificationConfiguration": {rights.Write, on(bucketNotifications, buckets.Notifications.Put)},

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/limit"
@@ -65,6 +66,9 @@ type Config struct {
 
 	// Throttled, unless nil, is called for each request that a rate limit refuses; see [limit.NewRates].
 	Throttled func(kind, unit string)
+	// AccessLogs counts the lines of the buckets' access logs. It may be nil.
+	AccessLogs *accesslog.Counters
+
 	// Begin, if not nil, is called before each request is served. It returns the request with the
 	// context to use.
 	Begin func(*http.Request) *http.Request
@@ -74,6 +78,7 @@ type Config struct {
 
 	headerTimeout time.Duration // headerTimeout replaces the default header timeout unless it is 0.
 	stallTimeout  time.Duration // stallTimeout replaces limit.StallTimeout unless it is 0.
+	logInterval   time.Duration // logInterval replaces the default interval of access logs unless it is 0.
 	budget        *limit.Budget // budget replaces the default budget unless it is nil.
 }
 
@@ -86,7 +91,8 @@ type Server struct {
 	uploads upload.Store
 	cleaner *upload.Cleaner
 
-	throttle throttle.Throttle
+	throttle  throttle.Throttle
+	accessLog *accesslog.Logger // accessLog is nil unless the server listens.
 
 	running context.Context // canceled by Close
 	stop    context.CancelFunc
@@ -140,6 +146,7 @@ func Serve(cfg Config) (*Server, error) {
 		s.every(expireEvery, "cannot apply S3 lifecycle rules or clean up abandoned uploads; will retry", s.expire)
 	})
 	s.tasks.Go(s.tidySettingsOnce)
+	s.accessLog = accesslog.New(accesslog.Config{Session: s.s, Denied: cfg.Denied, Log: s.cfg.Log, Counters: cfg.AccessLogs, Interval: cfg.logInterval})
 	go func() {
 		defer close(s.ended)
 		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
@@ -152,7 +159,7 @@ func Serve(cfg Config) (*Server, error) {
 // Addr returns the address that the server listens on.
 func (s *Server) Addr() net.Addr { return s.addr }
 
-// Close stops the server. It waits a few seconds for running requests to finish.
+// Close stops the server. It waits a few seconds for running requests to finish, and then delivers the access logs.
 func (s *Server) Close() error {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
@@ -162,6 +169,7 @@ func (s *Server) Close() error {
 	}
 	<-s.ended
 	s.stop()
+	s.accessLog.Close()
 	s.tasks.Wait()
 	s.cleaner.Wait()
 	return err

@@ -2,6 +2,7 @@ package s3
 
 import (
 	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/buckets"
 	"github.com/foci-store/foci/internal/s3/lookup"
 	"github.com/foci-store/foci/internal/s3/multipart"
@@ -98,6 +99,10 @@ func bucketHandlers(c *call) buckets.Handlers {
 
 func bucketSettings(c *call) buckets.Settings {
 	return buckets.Settings{Req: &c.req, Catalog: c.server.catalog}
+}
+
+func bucketLogging(c *call) accesslog.Handlers {
+	return accesslog.Handlers{Req: &c.req, Session: c.server.s, Catalog: c.server.catalog, Access: &c.access, Logger: c.server.accessLog}
 }
 
 func bucketNotifications(c *call) buckets.Notifications {

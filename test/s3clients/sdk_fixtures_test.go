@@ -30,6 +30,7 @@ var neverSet = []exception{
 	{`.*\.(Restore|RestoreStatus\..*|ArchiveStatus|ReplicationStatus)|.*Transitions\..*`, "Foci has no archive, transitions or bucket replication."},
 	{`.*EventHold.*|.*\.EmailAddress|GetBucketVersioning\.MFADelete`, "These settings are refused."},
 	{`GetBucketNotificationConfiguration\.(Topic|LambdaFunction)Configurations\..*`, "These settings are refused."},
+	{`GetBucketLogging\.LoggingEnabled\.TargetGrants\..*`, "These settings are refused."},
 	{`HeadBucket\.BucketLocation.*|ListBuckets\.Buckets\.BucketArn`, "AWS sets these fields only for directory buckets."},
 	{`GetBucketLocation\.LocationConstraint`, "An empty location means us-east-1."},
 	{`(GetObject|HeadObject|GetObjectAttributes)\.DeleteMarker`, "A read of a delete marker fails, so the SDK returns no output."},
@@ -68,6 +69,7 @@ var settings = map[string]fields{
 	"LifecycleConfiguration": {
 		"LifecycleConfiguration.Rules.ID": "rule", "LifecycleConfiguration.Rules.Status": "Enabled", "LifecycleConfiguration.Rules.Expiration.Days": 30,
 	},
+	"Logging":                   {"BucketLoggingStatus.LoggingEnabled.TargetBucket": objectBucket, "BucketLoggingStatus.LoggingEnabled.TargetPrefix": "logs/"},
 	"NotificationConfiguration": {queueRule + "QueueArn": "arn:foci:sqs::sdk:webhook", queueRule + "Events": "s3:ObjectCreated:*"},
 	"ObjectLockConfiguration": {
 		"ObjectLockConfiguration.ObjectLockEnabled": "Enabled", lockRule + "Mode": "GOVERNANCE", lockRule + "Days": 1,

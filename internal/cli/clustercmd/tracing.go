@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 )
 
 // instrumentedNode wraps a node to record metrics for its S3 requests. If a collector is configured, it
@@ -21,6 +22,8 @@ type instrumentedNode struct {
 	*node.Node
 	calls  latency.Keyed[metrics.S3Call]
 	traces *otlp.Exporter // nil if no collector is configured
+	// accessLogs counts the lines of the gateway's access logs.
+	accessLogs accesslog.Counters
 	// listening is set once all listeners are open.
 	listening atomic.Bool
 	throttled throttleCounts
@@ -37,6 +40,11 @@ func (m *instrumentedNode) Unready() string {
 
 // S3Calls implements metrics.S3Source.
 func (m *instrumentedNode) S3Calls() map[metrics.S3Call]latency.Counts { return m.calls.Counts() }
+
+// AccessLogLines supplies the metrics of access logs.
+func (m *instrumentedNode) AccessLogLines() (delivered, waiting int64, lost map[string]int64) {
+	return m.accessLogs.Delivered(), m.accessLogs.Waiting(), m.accessLogs.Lost()
+}
 
 type parentKey struct{}
 

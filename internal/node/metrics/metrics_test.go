@@ -113,6 +113,10 @@ func TestErasureCoding(t *testing.T) {
 // withS3 is a node that has answered an S3 client, in a cluster with a job.
 type withS3 struct{ Source }
 
+func (withS3) AccessLogLines() (delivered, waiting int64, lost map[string]int64) {
+	return 3, 2, map[string]int64{"denied": 1}
+}
+
 func (withS3) Jobs(context.Context) ([]job.Status, error) {
 	return []job.Status{{Name: "photos", Health: job.Stuck, Lag: 90 * time.Second}, {Name: "daily", Kind: job.Backup}}, nil
 }

@@ -51,6 +51,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.mesh(out)
 	c.txns(out)
 	c.audit(out)
+	c.accessLogs(out)
 	c.healing(out)
 	c.jobs(out)
 	c.throttled(out)

@@ -52,6 +52,8 @@ var ownerOnly = map[string]bool{
 	// These operations could give the key's holder access that is wider than the key, or that outlasts the key.
 	"PutBucketPolicy": true, "DeleteBucketPolicy": true, "PutBucketAcl": true, "PutPublicAccessBlock": true, "DeletePublicAccessBlock": true,
 	"PutBucketOwnershipControls": true, "DeleteBucketOwnershipControls": true, "PutBucketCors": true, "DeleteBucketCors": true,
+	// A stolen key must not be able to hide its requests.
+	"PutBucketLogging": true,
 	// Lifecycle rules delete with the cluster's rights, whatever the policy denies, and keep running after the key has ended.
 	"PutBucketLifecycleConfiguration": true, "DeleteBucketLifecycle": true,
 	// A website's redirects outlast the key.

@@ -30,6 +30,8 @@ type User struct {
 	Name    string   `json:"name"`
 	Rights  string   `json:"rights"`
 	Secrets []Secret `json:"secrets"` // Secrets lists up to maxSecrets secrets, newest first. It is empty if the user was removed.
+	// Origin keeps the result of [Users.Origin] when a secret is replaced. It needs feature level 4.
+	Origin string `json:"origin,omitempty"`
 
 	Version foci.Version `json:"-"` // Version is the version of the record that was read.
 }
@@ -107,6 +109,9 @@ func (u Users) Renew(ctx context.Context, name, secret string, revokePrevious bo
 	}
 	if err := u.anchorKeys(ctx, user, sealed); err != nil {
 		return err
+	}
+	if RecordsEndedAccess(u.Session) {
+		user.Origin = user.origin()
 	}
 	if revokePrevious {
 		user.Secrets = nil

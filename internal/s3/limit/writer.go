@@ -18,7 +18,8 @@ const (
 // Writer is a response that can be sent before the request body has been read.
 type Writer struct {
 	http.ResponseWriter
-	Status int // Status is the status that was written, or 0.
+	Status int   // Status is the status that was written, or 0.
+	Sent   int64 // Sent is the number of bytes of the body that were written.
 
 	body    *Body
 	expects bool // expects reports whether the client asked for 100 Continue.
@@ -46,7 +47,9 @@ func (w *Writer) Write(b []byte) (int, error) {
 	if w.Status == 0 {
 		w.WriteHeader(http.StatusOK)
 	}
-	return w.ResponseWriter.Write(b)
+	n, err := w.ResponseWriter.Write(b)
+	w.Sent += int64(n)
+	return n, err
 }
 
 // drain discards the rest of the request body if it is short, and reports whether the body has

@@ -72,6 +72,9 @@ func (h Deletes) DeleteMany() error {
 		})
 	}
 	_ = eg.Wait() // The goroutines return no errors.
+	for i, o := range asked.Objects {
+		h.Req.Deletions = append(h.Req.Deletions, request.Deletion{Key: o.Key, VersionID: o.VersionID, Fault: faults[i]})
+	}
 	if h.Req.Client.Name == "" && allDenied(faults) {
 		return s3err.AccessDenied
 	}

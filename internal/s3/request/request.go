@@ -54,11 +54,20 @@ type Request struct {
 	// authorization has failed. The audit log uses both.
 	Verified, Refused bool
 
+	// Deletions holds the results of a DeleteObjects request, for the access log.
+	Deletions []Deletion
+
 	// committed reports whether a long copy has already sent the status and the XML declaration;
 	// see [Request.KeepAlive].
 	committed bool
 	// placeholder is the algorithm of a checksum that dropPlaceholderChecksum has removed.
 	placeholder checksum.Algorithm
+}
+
+// Deletion is the result for one key of a DeleteObjects request.
+type Deletion struct {
+	Key, VersionID string
+	Fault          *s3err.Fault // Fault is nil after a success.
 }
 
 // New wraps a received request and gives it an ID. Reading the body fails if the client stalls for the given time.

@@ -14,6 +14,7 @@ func FuzzRequest(f *testing.F) {
 	f.Add("<PublicAccessBlockConfiguration><BlockPublicAcls>true</BlockPublicAcls></PublicAccessBlockConfiguration>")
 	f.Add("<NotificationConfiguration><QueueConfiguration><Queue>a</Queue><Event>b</Event><Filter><S3Key><FilterRule><Name>prefix</Name>" +
 		"<Value>c</Value></FilterRule></S3Key></Filter></QueueConfiguration></NotificationConfiguration>")
+	f.Add("<BucketLoggingStatus><LoggingEnabled><TargetBucket>a</TargetBucket><TargetObjectKeyFormat><PartitionedPrefix/></TargetObjectKeyFormat></LoggingEnabled></BucketLoggingStatus>")
 	f.Add(strings.Repeat("<Delete>", 20))
 	f.Fuzz(func(t *testing.T, text string) {
 		if d, err := ReadDelete(strings.NewReader(text)); err == nil && len(d.Objects) > MaxDeletes {
@@ -24,6 +25,9 @@ func FuzzRequest(f *testing.F) {
 		}
 		if queues, err := ReadNotifications(strings.NewReader(text), 2); err == nil && len(queues) > 2 {
 			t.Errorf("%d notification rules", len(queues))
+		}
+		if l, err := ReadLogging(strings.NewReader(text)); err == nil && l != nil && l.TargetBucket == "" {
+			t.Error("no target")
 		}
 		_, _ = ReadCreateBucket(strings.NewReader(text))
 		_ = CheckCORSElements(strings.NewReader(text))

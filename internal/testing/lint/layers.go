@@ -204,7 +204,7 @@ var gatewayLayers = [][]string{
 	{"account", "lifecycle", "migrate", "notification", "objmeta", "oldversions", "upload"},
 	{"request", "catalog"},
 	{"access", "sse", "throttle"},
-	{"lookup"},
+	{"lookup", "accesslog"},
 	{"objlock"},
 	{"objwrite"},
 	{"objects", "multipart", "buckets", "sts"},

@@ -1,0 +1,96 @@
+package accesslog
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Cause is the reason why lines were lost.
+type Cause uint8
+
+// The causes of lost lines.
+const (
+	Overflow Cause = iota // Overflow means that the gateway's memory for lines was full.
+	Denied                // Denied means that the owner of the setting has lost access.
+	NoTarget              // NoTarget means that the target bucket was removed.
+	Quota                 // Quota means that the target bucket is over its quota.
+	Failed                // Failed means that the delivery kept failing, or failed while the gateway was stopping.
+	Unknown               // Unknown means that the gateway could not read the setting, so the bucket may have no logging.
+)
+
+var causeNames = [...]string{Overflow: "overflow", Denied: "denied", NoTarget: "no_target", Quota: "quota", Failed: "failed", Unknown: "unknown_setting"}
+
+// String returns the cause as it appears in metrics and in the node's log.
+func (c Cause) String() string { return causeNames[c] }
+
+// Counters counts the lines of a [Logger]. The zero value is ready to use, and the methods are safe for concurrent use.
+type Counters struct {
+	delivered, waiting atomic.Int64
+	lost               [len(causeNames)]atomic.Int64
+}
+
+// Delivered returns the number of lines that were stored in their target buckets.
+func (c *Counters) Delivered() int64 { return c.delivered.Load() }
+
+// Waiting returns the number of lines that are queued for delivery.
+func (c *Counters) Waiting() int64 { return c.waiting.Load() }
+
+// Lost returns the number of lost lines for the name of each cause.
+func (c *Counters) Lost() map[string]int64 {
+	all := map[string]int64{}
+	for cause, name := range causeNames {
+		all[name] = c.lost[cause].Load()
+	}
+	return all
+}
+
+const (
+	// reportInterval is the shortest time between two warnings for the same bucket and cause.
+	reportInterval = time.Minute
+	// maxReports limits the buckets that the warnings of one interval name.
+	maxReports = 100
+)
+
+// lossKey identifies a warning. The bucket is empty in a warning about several buckets.
+type lossKey struct {
+	bucket string
+	cause  Cause
+}
+
+type loss struct {
+	lines int
+	err   error // err is the most recent error.
+}
+
+// lose counts lost lines, and schedules a warning. The caller holds l.mu.
+func (l *Logger) lose(bucket string, cause Cause, lines int, err error) {
+	if lines == 0 {
+		return
+	}
+	l.cfg.Counters.lost[cause].Add(int64(lines))
+	key := lossKey{bucket, cause}
+	if _, known := l.losses[key]; !known && len(l.losses) >= maxReports {
+		key.bucket = ""
+	}
+	l.losses[key] = loss{l.losses[key].lines + lines, err}
+	if !l.reporting && l.stopping.Err() == nil { // Close reports the last losses.
+		l.reporting = true
+		l.tasks.Go(func() {
+			for l.report() {
+				l.pause(reportInterval)
+			}
+		})
+	}
+}
+
+// report logs the losses since its last call, and reports whether there were any.
+func (l *Logger) report() bool {
+	l.mu.Lock()
+	losses := l.losses
+	l.losses, l.reporting = map[lossKey]loss{}, len(losses) > 0
+	l.mu.Unlock()
+	for key, loss := range losses {
+		l.cfg.Log.Warn("lines of an S3 access log were lost", "bucket", key.bucket, "cause", key.cause.String(), "lines", loss.lines, "err", loss.err)
+	}
+	return len(losses) > 0
+}

@@ -1,0 +1,92 @@
+package accesslog
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/checksum"
+	"github.com/foci-store/foci/internal/s3/migrate"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/sse"
+)
+
+func (c cluster) deliver(ctx context.Context, b *batch) error {
+	if b.name.Key == "" { // A retry keeps the name, so that the lines are stored at most once.
+		b.name = b.record.newName(b.bucket, b.day, time.Now())
+	}
+	if err := migrate.RefuseRestore(ctx, c.session); err != nil {
+		return err
+	}
+	if err := c.authorize(ctx, b.bucket, b.record, b.name); err != nil {
+		return err
+	}
+	if err := c.requireTarget(ctx, b.record); err != nil {
+		return err
+	}
+	err := c.put(ctx, b)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, foci.ErrFileSystem):
+		return &refusal{NoTarget, err}
+	case errors.Is(s3err.Of(err), s3err.QuotaExceeded):
+		return &refusal{Quota, err}
+	}
+	return err
+}
+
+// put stores a batch as PutObject with If-None-Match would. The client and the replicas apply the target's versioning,
+// encryption, retention, quota and erasure code.
+func (c cluster) put(ctx context.Context, b *batch) error {
+	buckets := c.catalog()
+	if err := buckets.RequireMigrated(ctx, catalog.Scope{Bucket: b.name.Bucket, Key: b.name.Key}); err != nil {
+		return err
+	}
+	digest := checksum.NewDigest(bytes.NewReader(b.text), checksum.Default)
+	_, _ = io.Copy(io.Discard, digest) // never fails
+	a := &objmeta.Attributes{ContentType: "text/plain", Content: objmeta.ContentOf(digest)}
+	encryption := sse.NewState(&request.Request{HTTP: new(http.Request).WithContext(ctx), Bucket: b.name.Bucket}, buckets)
+	if err := encryption.Choose(a); err != nil {
+		return err
+	}
+	meta, err := a.Encode()
+	if err != nil {
+		return err
+	}
+	_, err = c.session.Put(ctx, b.name, bytes.NewReader(b.text), int64(len(b.text)), client.PutOptions{IfAbsent: true, Meta: client.Meta(meta)})
+	if foci.KindOf(err) != foci.PreconditionFailed {
+		return err
+	}
+	info, err := c.session.Stat(ctx, b.name)
+	if err != nil || bytes.Equal(objmeta.Of(&info).MD5, a.MD5) { // An earlier attempt with an unknown outcome has succeeded.
+		return err
+	}
+	b.name = foci.Name{}
+	return foci.Errorf(foci.Conflict, "another object has the key that was chosen for the log")
+}
+
+func (c cluster) withdraw(ctx context.Context, r *record, n foci.Name) error {
+	if same, err := c.hasTarget(ctx, r); err != nil || same {
+		return err
+	}
+	info, err := c.session.Stat(ctx, n)
+	switch {
+	case foci.KindOf(err) == foci.NotFound:
+		return nil
+	case err != nil:
+	case c.catalog().Versioned(n.Bucket):
+		_, err = c.session.DeleteVersion(ctx, n, info.VersionID)
+	default:
+		_, err = c.session.RemoveIf(ctx, n, client.Condition{IfVersion: info.Version})
+	}
+	return err
+}

@@ -1,0 +1,65 @@
+package accesslog
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+)
+
+func TestDeliveryNeitherRepeatsNorReplacesNorRecreates(t *testing.T) {
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
+	must(nil, err)
+	defer func() { must(nil, nodes.Close()) }()
+	ctx, s := t.Context(), client.Hosted(nodes.Nodes[0].Peer()).Session(client.SessionOptions{})
+	c := cluster{session: s}
+	wantObjects := func(want int) {
+		t.Helper()
+		page, err := s.ListPage(ctx, "target", client.ListOptions{})
+		if err != nil || len(page.Items) != want {
+			t.Fatalf("the target has %v, %v; want %d objects", page.Items, err, want)
+		}
+	}
+	must(s.RegisterBucket(ctx, "source"))
+	must(s.RegisterBucket(ctx, "target"))
+	r := &record{Setting: Setting{TargetBucket: "target"}, Owner: job.Owner{Name: "ann", Rights: rights.Data().String()}}
+	must(nil, c.write(ctx, "source", r))
+
+	// A compare-and-set that only confirms the marker does not make the target another bucket.
+	marker := reserved.Name(reserved.Marker, "target")
+	if _, err := s.Put(ctx, marker, strings.NewReader(""), 0, client.PutOptions{IfAbsent: true}); foci.KindOf(err) != foci.PreconditionFailed {
+		t.Fatal(err)
+	}
+	first := &batch{bucket: "source", record: r, day: dayOf(time.Now()), text: []byte("first\n")}
+	must(nil, c.deliver(ctx, first))
+	must(nil, c.deliver(ctx, first))
+	must(nil, c.withdraw(ctx, r, first.name))
+	wantObjects(1)
+
+	second := &batch{bucket: "source", record: r, text: []byte("second\n"), name: first.name}
+	if err := c.deliver(ctx, second); foci.KindOf(err) != foci.Conflict {
+		t.Fatalf("a delivery to an existing key gives %v", err)
+	}
+	must(nil, c.deliver(ctx, second))
+	wantObjects(2)
+
+	// A removal that has found the bucket empty ends after the deliveries.
+	must(s.Remove(ctx, marker))
+	must(nil, c.withdraw(ctx, r, first.name))
+	must(nil, c.withdraw(ctx, r, second.name))
+	if exists, err := s.BucketExists(ctx, "target"); err != nil || exists {
+		t.Errorf("the removed target exists: %v, %v", exists, err)
+	}
+}

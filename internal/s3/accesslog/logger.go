@@ -1,0 +1,246 @@
+package accesslog
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/backoff"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/s3/s3err"
+	"github.com/foci-store/foci/internal/s3/ttlcache"
+)
+
+const (
+	defaultInterval = time.Minute
+	// closeTimeout limits how long Close delivers lines, and closeLookupTimeout how long it reads settings. Most
+	// buckets have no logging, so a lookup must not hold up a node that has lost its quorum.
+	closeTimeout       = 10 * time.Second
+	closeLookupTimeout = 3 * time.Second
+
+	maxSettings = 10_000   // maxSettings is the size of a generation of the cache.
+	maxLookups  = 4096     // maxLookups limits the buckets with held lines.
+	maxHeld     = 16 << 20 // maxHeld limits the bytes of all held lines.
+)
+
+var retries = backoff.Policy{First: time.Second, Max: 30 * time.Second}
+
+var (
+	errOverflow = errors.New("requests arrive faster than their lines can be delivered; check the target bucket with foci doctor")
+	errLookups  = errors.New("too many buckets wait for their logging settings to be read; check the cluster with foci doctor")
+	errStopped  = errors.New("the request ended after the gateway had stopped")
+)
+
+// storage is the cluster, as a Logger needs it.
+type storage interface {
+	// enabled reports whether any bucket can have logging. It does no I/O.
+	enabled() bool
+	// read returns a bucket's record, or nil if logging is off. Any error may be temporary.
+	read(ctx context.Context, bucket string) (*record, error)
+	// deliver authorizes and stores a batch, and sets its name. It can be repeated unless it fails with a *refusal.
+	deliver(ctx context.Context, b *batch) error
+	// withdraw removes the delivered object n if the record's target has been removed.
+	withdraw(ctx context.Context, r *record, n foci.Name) error
+}
+
+// Config holds the dependencies of a [Logger].
+type Config struct {
+	Session *client.Session
+	Denied  func(rights.Principal) error // Denied returns an error for a client on the deny list.
+	Log     *slog.Logger
+	// Counters may be nil.
+	Counters *Counters
+	// Interval is how long a line waits for more lines before it is delivered. Zero means a minute.
+	Interval time.Duration
+}
+
+// Logger collects and delivers the lines of one gateway. It is safe for concurrent use.
+type Logger struct {
+	cfg      Config
+	storage  storage
+	settings *ttlcache.Map[*record] // settings holds nil for a bucket without logging.
+	slots    chan struct{}          // slots limits the concurrent deliveries.
+	tasks    sync.WaitGroup
+
+	// Close ends these contexts in this order. stopping ends while mu is held.
+	stopping, looking, delivering context.Context
+	stop, endLookups, endDelivery context.CancelFunc
+
+	mu          sync.Mutex // mu guards the following fields.
+	held        map[string]*heldLines
+	heldBytes   int
+	queues      map[string]*queue
+	queuedBytes int
+	losses      map[lossKey]loss
+	reporting   bool // reporting reports whether a goroutine logs the losses.
+}
+
+// heldLines are the lines of a bucket whose setting is not in the cache.
+type heldLines struct {
+	lines   []heldLine
+	dropped int // dropped counts the lines that did not fit. They are lost only if the bucket has logging.
+}
+
+type heldLine struct {
+	began time.Time
+	text  []byte
+}
+
+// New returns a Logger, which must be closed.
+func New(cfg Config) *Logger { return newLogger(cfg, cluster{cfg.Session, cfg.Denied}) }
+
+func newLogger(cfg Config, s storage) *Logger {
+	cfg.Counters, cfg.Interval = cmp.Or(cfg.Counters, new(Counters)), cmp.Or(cfg.Interval, defaultInterval)
+	l := &Logger{
+		cfg: cfg, storage: s, settings: ttlcache.New[*record](maxSettings, reserved.CacheTime), slots: make(chan struct{}, maxDeliveries),
+		held: map[string]*heldLines{}, queues: map[string]*queue{}, losses: map[lossKey]loss{},
+	}
+	l.stopping, l.stop = context.WithCancel(context.Background())
+	l.looking, l.endLookups = context.WithCancel(context.Background())
+	l.delivering, l.endDelivery = context.WithCancel(context.Background())
+	return l
+}
+
+// Close delivers the remaining lines, and counts those that it cannot deliver within ten seconds as lost.
+func (l *Logger) Close() {
+	l.mu.Lock()
+	l.stop()
+	l.mu.Unlock()
+	defer time.AfterFunc(closeLookupTimeout, l.endLookups).Stop()
+	defer time.AfterFunc(closeTimeout, l.endDelivery).Stop()
+	l.tasks.Wait()
+	l.report()
+}
+
+// pause waits for the given time, or until Close is called.
+func (l *Logger) pause(d time.Duration) { wait.For(l.stopping, d) }
+
+// Record logs a finished request, whose result is err. site reports whether the request was for a website. Record never
+// waits for I/O. As in AWS, the source of a copy and each key of a DeleteObjects request get their own lines.
+func (l *Logger) Record(r *request.Request, site bool, began time.Time, err error) {
+	if r.Bucket == "" {
+		return
+	}
+	e := event{req: r, site: site, began: began, bucket: r.Bucket, key: r.Key, version: r.Query.Get("versionId"), status: cmp.Or(r.W.Status, http.StatusOK)}
+	if err != nil {
+		e.fault = s3err.Of(err)
+	}
+	now := time.Now()
+	l.add(&e, now)
+	if r.Op != nil && r.Op.Header == request.CopySourceHeader {
+		source, version, _ := request.ParseSource(r.HTTP.Header.Get(request.CopySourceHeader)) // add ignores an invalid bucket.
+		e.bucket, e.key, e.version, e.operation = source.Bucket, source.Key, version, operationNames[r.Op.Name]+"_GET"
+		l.add(&e, now)
+	}
+	for _, d := range r.Deletions {
+		e.key, e.version, e.operation, e.fault, e.status = d.Key, d.VersionID, "BATCH.DELETE.OBJECT", d.Fault, http.StatusNoContent
+		if d.Fault != nil {
+			e.status = d.Fault.Status
+		}
+		l.add(&e, now)
+	}
+}
+
+func (l *Logger) add(e *event, now time.Time) {
+	r, known := l.settings.Get(e.bucket, now)
+	if known && r == nil {
+		return
+	}
+	if !known && (foci.ValidateBucket(e.bucket) != nil || rights.IsReserved(e.bucket) || !l.storage.enabled()) {
+		return
+	}
+	line := e.appendTo(make([]byte, 0, 1024))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch stopped := l.stopping.Err() != nil; {
+	case stopped && known:
+		l.lose(e.bucket, Failed, 1, errStopped)
+	case stopped:
+		l.lose("", Unknown, 1, errStopped)
+	case known:
+		l.enqueue(e.bucket, r, e.began, line)
+	default:
+		l.hold(e.bucket, e.began, line)
+	}
+}
+
+// hold keeps a line until its bucket's setting has been read. The caller holds l.mu.
+func (l *Logger) hold(bucket string, began time.Time, line []byte) {
+	h := l.held[bucket]
+	if h == nil {
+		if len(l.held) >= maxLookups {
+			l.lose("", Unknown, 1, errLookups)
+			return
+		}
+		own := strings.Clone(bucket) // A substring would keep the request's headers alive.
+		h = new(heldLines)
+		l.held[own] = h
+		l.tasks.Go(func() {
+			for l.release(own) {
+			}
+		})
+	}
+	if l.heldBytes+len(line) > maxHeld {
+		h.dropped++
+		return
+	}
+	l.heldBytes += len(line)
+	h.lines = append(h.lines, heldLine{began, bytes.Clone(line)})
+}
+
+// release reads a bucket's setting, and queues or discards the lines that were held before the read began. A later line
+// waits for the next call, because a slow read could otherwise apply an outdated setting. release reports whether more
+// lines are held.
+func (l *Logger) release(bucket string) bool {
+	l.mu.Lock()
+	waiting := l.held[bucket]
+	h := *waiting
+	*waiting = heldLines{}
+	l.mu.Unlock()
+
+	r, err := l.lookUp(bucket)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, line := range h.lines {
+		l.heldBytes -= len(line.text)
+		if r != nil {
+			l.enqueue(bucket, r, line.began, line.text)
+		}
+	}
+	if err != nil {
+		l.lose(bucket, Unknown, len(h.lines)+h.dropped, err)
+	} else if r != nil {
+		l.lose(bucket, Overflow, h.dropped, errOverflow)
+	}
+	if len(waiting.lines) > 0 || waiting.dropped > 0 {
+		return true
+	}
+	delete(l.held, bucket)
+	return false
+}
+
+// lookUp returns a bucket's record, or nil if logging is off. It repeats a failed read for up to maxRetryTime.
+func (l *Logger) lookUp(bucket string) (*record, error) {
+	began := time.Now()
+	for attempt := 0; ; attempt++ {
+		r, err := l.settings.Find(l.looking, bucket, time.Now(), func(context.Context) (*record, error) {
+			return l.storage.read(l.looking, bucket) // The context that Find passes is never canceled.
+		})
+		if err == nil || l.stopping.Err() != nil || time.Since(began) >= maxRetryTime {
+			return r, err
+		}
+		l.pause(retries.Delay(attempt))
+	}
+}

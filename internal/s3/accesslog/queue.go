@@ -1,0 +1,185 @@
+package accesslog
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+)
+
+const (
+	maxObject = foci.MaxPayload // maxObject limits a log object, in bytes.
+	// maxQueued limits the bytes of all queues, and maxQueue those of one bucket, so that a stuck target cannot displace
+	// the lines of other buckets.
+	maxQueued = 64 << 20
+	maxQueue  = 16 << 20
+	// batchCost is charged for each batch, for its record and its queue's goroutine.
+	batchCost = 8 << 10
+
+	maxDeliveries  = 16
+	attemptTimeout = time.Minute
+	// maxRetryTime is the age at which a batch is given up after a failed attempt.
+	maxRetryTime = 10 * time.Minute
+	// removalTime is the time that a bucket's removal normally takes after it has found the bucket empty.
+	removalTime = 3 * time.Second
+)
+
+// batch holds the lines of one log object. They have the same bucket, setting and day.
+type batch struct {
+	bucket string
+	record *record
+	day    time.Time
+	opened time.Time
+
+	// Logger.mu guards these fields until the batch is sealed.
+	text   []byte
+	lines  int
+	sealed bool
+
+	name foci.Name // name is zero until the first attempt of the delivery.
+}
+
+// queue holds the batches of a bucket, oldest first. A queue exists only while it has a batch, and has one goroutine.
+type queue struct {
+	bucket  string
+	batches []*batch
+	bytes   int
+	full    chan struct{} // full wakes the goroutine when the oldest batch gets a successor.
+}
+
+// enqueue adds a line to its bucket's queue. The caller holds l.mu.
+func (l *Logger) enqueue(bucket string, r *record, began time.Time, line []byte) {
+	q, day := l.queues[bucket], dayOf(began)
+	if q == nil {
+		q = &queue{bucket: strings.Clone(bucket), full: make(chan struct{}, 1)}
+	}
+	b, cost := q.openBatch(r, day, len(line)), len(line)
+	if b == nil {
+		cost += batchCost
+	}
+	if q.bytes+cost > maxQueue || l.queuedBytes+cost > maxQueued {
+		l.lose(q.bucket, Overflow, 1, errOverflow)
+		return
+	}
+	if b == nil {
+		b = &batch{bucket: q.bucket, record: r, day: day, opened: time.Now()}
+		l.addBatch(q, b)
+	}
+	b.text = append(b.text, line...)
+	b.lines++
+	q.bytes += cost
+	l.queuedBytes += cost
+	l.cfg.Counters.waiting.Add(1)
+}
+
+// openBatch returns the batch that can take a line of the given size, or nil.
+func (q *queue) openBatch(r *record, day time.Time, size int) *batch {
+	for _, b := range slices.Backward(q.batches) {
+		if !b.sealed && b.day.Equal(day) && b.record.text == r.text && len(b.text)+size <= maxObject {
+			return b
+		}
+	}
+	return nil
+}
+
+// addBatch appends a batch to a queue, and starts or wakes the queue's goroutine. The caller holds l.mu.
+func (l *Logger) addBatch(q *queue, b *batch) {
+	q.batches = append(q.batches, b)
+	if len(q.batches) == 1 {
+		l.queues[q.bucket] = q
+		l.tasks.Go(func() {
+			for l.deliverOldest(q) {
+			}
+		})
+		return
+	}
+	select {
+	case q.full <- struct{}{}:
+	default:
+	}
+}
+
+// sealOldest waits until the oldest batch is due or has a successor, and returns that batch.
+func (l *Logger) sealOldest(q *queue) *batch {
+	for {
+		l.mu.Lock()
+		b := q.batches[0]
+		remaining := l.cfg.Interval - time.Since(b.opened)
+		sealed := remaining <= 0 || len(q.batches) > 1 || l.stopping.Err() != nil
+		b.sealed = sealed
+		l.mu.Unlock()
+		if sealed {
+			return b
+		}
+		select {
+		case <-time.After(remaining):
+		case <-q.full:
+		case <-l.stopping.Done():
+		}
+	}
+}
+
+// deliverOldest delivers or gives up the oldest batch, and reports whether the queue has more batches.
+func (l *Logger) deliverOldest(q *queue) bool {
+	b := l.sealOldest(q)
+	err := l.deliver(b)
+
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	cost := len(b.text) + batchCost
+	q.bytes -= cost
+	l.queuedBytes -= cost
+	l.cfg.Counters.waiting.Add(-int64(b.lines))
+	if refused, ok := errors.AsType[*refusal](err); ok {
+		l.lose(b.bucket, refused.cause, b.lines, err)
+	} else if err != nil {
+		l.lose(b.bucket, Failed, b.lines, err)
+	} else {
+		l.cfg.Counters.delivered.Add(int64(b.lines))
+	}
+	q.batches = slices.Delete(q.batches, 0, 1)
+	if len(q.batches) == 0 {
+		delete(l.queues, q.bucket)
+	}
+	return len(q.batches) > 0
+}
+
+// deliver stores a sealed batch, and repeats the attempts that may succeed later.
+func (l *Logger) deliver(b *batch) error {
+	for attempt := 0; ; attempt++ {
+		err := l.inSlot(func(ctx context.Context) error { return l.storage.deliver(ctx, b) })
+		if r, n := b.record, b.name; n.Key != "" && (err == nil || foci.KindOf(err) == foci.OutcomeUnknown) {
+			l.tasks.Go(func() { l.watchTarget(r, n) })
+		}
+		_, refused := errors.AsType[*refusal](err)
+		if err == nil || refused || l.stopping.Err() != nil || time.Since(b.opened) >= maxRetryTime {
+			return err
+		}
+		l.pause(retries.Delay(attempt))
+	}
+}
+
+// watchTarget withdraws an object that was written while its bucket was being removed, because any object makes its bucket
+// exist. The first check finds a removal that has ended, and the second a removal that was still running.
+func (l *Logger) watchTarget(r *record, n foci.Name) {
+	var err error
+	for _, delay := range [...]time.Duration{0, removalTime} {
+		l.pause(delay)
+		err = l.inSlot(func(ctx context.Context) error { return l.storage.withdraw(ctx, r, n) })
+	}
+	if err != nil {
+		l.cfg.Log.Debug("cannot check that the target of an S3 access log still exists", "bucket", n.Bucket, "err", err)
+	}
+}
+
+// inSlot runs one attempt, as soon as fewer than maxDeliveries attempts are running.
+func (l *Logger) inSlot(attempt func(context.Context) error) error {
+	l.slots <- struct{}{}
+	defer func() { <-l.slots }()
+	ctx, cancel := context.WithTimeout(l.delivering, attemptTimeout)
+	defer cancel()
+	return attempt(ctx)
+}

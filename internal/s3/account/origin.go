@@ -1,0 +1,45 @@
+package account
+
+import (
+	"context"
+	"slices"
+)
+
+// origin returns a value that tells this user from every other user who has had, or will have, the same name. It is the
+// fingerprint of the user's oldest known secret. The user must have a secret.
+func (user *User) origin() string {
+	if user.Origin != "" {
+		return user.Origin
+	}
+	return fingerprint(user.Secrets[len(user.Secrets)-1].Sealed)
+}
+
+// Origin returns the value that [Users.RequireOrigin] needs to recognize a user later. It is empty for a derived pair.
+// Origin fails with NotFound if the user does not exist, and with Denied if id names a secret that the user lacks.
+func (u Users) Origin(ctx context.Context, id Identity) (string, error) {
+	if id.Derived != "" {
+		return "", nil
+	}
+	user, _, err := u.existing(ctx, id.User)
+	if err != nil {
+		return "", err
+	}
+	if id.KeyID == "" && id.Secret != "" && !slices.Contains(user.fingerprints(), id.Secret) {
+		return "", refuse(ErrRevoked, "the user's secret key was replaced")
+	}
+	return user.origin(), nil
+}
+
+// RequireOrigin fails with Denied unless a name still belongs to the user for whom [Users.Origin] has returned origin.
+func (u Users) RequireOrigin(ctx context.Context, name, origin string) error {
+	user, _, err := u.read(ctx, name)
+	switch {
+	case err != nil:
+		return err
+	case user == nil && origin == "":
+		return nil
+	case user != nil && origin != "" && (user.Origin == origin || slices.Contains(user.fingerprints(), origin)):
+		return nil
+	}
+	return refuse(ErrRevoked, "the user was removed, and the name may belong to another user")
+}
