@@ -1,6 +1,9 @@
 package s3
 
 import (
+	"errors"
+	"io"
+	"net/http"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -90,5 +93,26 @@ func TestRateLimits(t *testing.T) {
 	d.want(alice.do("GET", "/limited/c", ""), 200, content)
 	if took := time.Since(began); took < 240*time.Millisecond { // 80 KiB are a quarter of a second above the burst.
 		t.Errorf("the download paused for only %v", took)
+	}
+}
+
+// BenchmarkAdmission measures what the limits of a user and a bucket add to a small get, once they are cached.
+func BenchmarkAdmission(b *testing.B) {
+	d, name := newDoorWith(b, func(*Config) {}), "bench-"+account.NewSecret()[:8]
+	d.bucket(name)
+	d.addUser(name, "*=rw")
+	for _, kind := range []throttle.Kind{throttle.User, throttle.Bucket} {
+		l := throttle.Limit{Requests: throttle.MaxRequests, Bytes: throttle.MaxBytes}
+		d.check(throttle.Store{Session: d.s.s}.Set(b.Context(), throttle.Subject{Kind: kind, Name: name}, l))
+	}
+	user, content := &account.Client{Name: name, Identity: account.Identity{User: name}}, make([]byte, 1<<10)
+	b.ReportAllocs()
+	for b.Loop() {
+		pass, err := d.s.throttle.Admit(b.Context(), user, name)
+		d.check(errors.Join(err, pass.Await()))
+		w, err := pass.Writer(io.Discard, int64(len(content)), nil)
+		d.check(err)
+		_, _ = w.Write(content)
+		pass.Done(http.StatusServiceUnavailable) // The refund keeps the loop within the limit.
 	}
 }
