@@ -22,7 +22,7 @@ func BenchmarkSessions(b *testing.B) {
 	d.bucket(bucket)
 	user := d.addUser("bench-"+account.NewSecret()[:8], "*=rw")
 	policy := policyOf(bucket, allowing("s3:ListBucket s3:GetBucketLocation", "ARN"), allowing("s3:GetObject s3:PutObject s3:DeleteObject", "ARN/table/*"))
-	kinds := []holder{user, user.assume(), user.assume("Policy=" + policy)}
+	kinds := []holder{user, user.assume(), user.assume("Policy=" + policy), d.addPolicyUser(user.pair.AccessKey+"-p", "", bucket, allowing("s3:*Object", "ARN/table/*"), denying("s3:*", "ARN/${aws:username}/*"))}
 	web := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: callers, DisableCompression: true}}
 	batch := func(b *testing.B, h holder, method, body string) time.Duration {
 		began := time.Now()
@@ -58,6 +58,7 @@ func BenchmarkSessions(b *testing.B) {
 			b.ReportMetric(float64(b.N*callers*each)/took[0].Seconds(), "permanent-requests/s")
 			b.ReportMetric(float64(took[0])/float64(took[1]), "session/permanent")
 			b.ReportMetric(float64(took[0])/float64(took[2]), "policy/permanent")
+			b.ReportMetric(float64(took[0])/float64(took[3]), "identity-policy/permanent")
 		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -29,6 +30,7 @@ const (
 	heirBucket = "heirs"
 	heirUser   = "heirs-ann"
 	heirRole   = "heirs-role"
+	heirKey    = "heirs-key"
 )
 
 // probe is one access that the generated test decides.
@@ -115,13 +117,32 @@ var (
 	drawRights = rapid.SampledFrom(append([]string{""}, keyRights...))
 )
 
-// drawGrants gives the user and the role new rights, and the bucket a new policy and new ACLs.
+// drawPolicy returns either no policy, or the named identity policy with new statements.
+func (f *family) drawPolicy(t *rapid.T, name string) []string {
+	if rapid.Bool().Draw(t, "without the policy "+name) {
+		return nil
+	}
+	f.setPolicy(name, modelStatements.Draw(t, "policy "+name))
+	return []string{name}
+}
+
+func (f *family) setPolicy(name string, policy []modelStatement) {
+	var statements []map[string]any
+	for _, s := range policy {
+		statements = append(statements, s.json())
+	}
+	_, err := account.Policies{Session: f.s.s}.Set(f.t.Context(), name, []byte(policyJSON(statements)))
+	f.check(err)
+}
+
+// drawGrants gives the user and the role new rights and policies, and the bucket a new policy and new ACLs.
 func (f *family) drawGrants(t *rapid.T) {
 	r, err := rights.Parse(drawRights.Draw(t, "user's rights"))
 	f.check(err)
 	ctx, ofRole := f.t.Context(), drawRights.Draw(t, "role's rights")
-	f.check(account.Users{Session: f.s.s}.SetRights(ctx, heirUser, r))
-	f.check(account.Roles{Session: f.s.s}.Update(ctx, heirRole, func(r *account.Role) error { r.Rights = ofRole; return nil }))
+	forUser, forRole := f.drawPolicy(t, heirUser), f.drawPolicy(t, heirRole)
+	f.check(account.Users{Session: f.s.s}.Change(ctx, heirUser, func(a *account.Access) { a.Rights, a.Policies = r, forUser }))
+	f.check(account.Roles{Session: f.s.s}.Update(ctx, heirRole, func(r *account.Role) error { r.Rights, r.Policies = ofRole, forRole; return nil }))
 	var statements []map[string]any
 	for _, s := range modelStatements.Draw(t, "bucket policy") {
 		out, element := s.json(), "Principal"
@@ -148,8 +169,12 @@ func (f *family) drawHeirs(t *rapid.T) map[string]heir {
 	limit, err := rights.Parse(text)
 	f.check(err)
 	all := map[string]heir{"user": {holder: f.user}, "key": {holder: f.keys[text], parent: "user", limit: &limit}}
+	ofKey, everything := modelStatements.Draw(t, "key's policy"), rights.Data()
+	f.setPolicy(heirKey, ofKey)
+	f.clock.expireCaches()
+	all["narrowed key"] = heir{holder: f.keys[heirKey], parent: "user", policy: ofKey, limit: &everything}
 	all["role"], all["person"] = heir{holder: f.user.assume(roleARN(heirRole))}, heir{holder: f.granted(f.webIdentity(f.token))}
-	for _, parent := range []string{"user", "key", "role", "person", "session of user", "session of key"} {
+	for _, parent := range []string{"user", "key", "narrowed key", "role", "person", "session of user", "session of key"} {
 		h := heir{parent: parent}
 		var parameters []string
 		if rapid.IntRange(0, 4).Draw(t, "without a policy") < 4 {
@@ -181,6 +206,13 @@ func (f *family) allowed(h holder, probes []probe) map[probe]bool {
 		err := c.access.Authorize(handlers[p.call].right)
 		if all[p] = err == nil; err != nil && s3err.Of(err).Status >= http.StatusInternalServerError {
 			f.t.Fatal(err)
+		}
+		q := access.Query{Operation: p.call, Bucket: c.req.Bucket, Key: p.key, Version: p.version}
+		e, err := access.Authorizer{Catalog: f.s.catalog, Now: f.s.cfg.Now}.Explain(f.t.Context(), first.req.Client, q)
+		// The gateway has not yet confirmed a read that the bucket's ACL allows.
+		unconfirmed := all[p] && e.Source == access.ByDefault && strings.HasSuffix(p.call, "Object")
+		if err != nil || e.Allowed != all[p] && !unconfirmed {
+			f.t.Fatalf("%+v is allowed: %t, but the explanation is %+v, %v", p, all[p], e, err)
 		}
 	}
 	return all
@@ -217,6 +249,10 @@ func TestSessionNeverExceedsItsParent(t *testing.T) {
 	for i, text := range keyRights {
 		f.keys[text] = f.addKey(heirUser, fmt.Sprint("app", i), text)
 	}
+	for _, name := range []string{heirUser, heirRole, heirKey} {
+		f.addPolicy(name, heirBucket, allowing("s3:*", "ARN"))
+	}
+	f.keys[heirKey] = f.addNarrowedKey(heirUser, heirKey)
 	f.addRole(heirRole, "", heirUser)
 	f.register(provider, "heirs", testprovider.Group("staff", heirRole))
 	f.token = provider.Token(testprovider.Claims{"groups": []string{"staff"}, "exp": time.Now().AddDate(1, 0, 0).Unix()})

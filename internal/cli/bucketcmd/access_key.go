@@ -48,11 +48,17 @@ func checkedArgs(count cobra.PositionalArgs, checks ...func(string) error) cobra
 }
 
 // keyFlags holds the flags of foci access-key add.
-type keyFlags struct{ rights, expires string }
+type keyFlags struct {
+	rights, expires string
+	policies        policyFlag
+}
 
 // spec returns the key that the flags describe. It refuses empty values, which an unset shell variable produces.
 func (f *keyFlags) spec(c *cobra.Command, name string, now time.Time) (k account.KeySpec, err error) {
-	k.Name = name
+	if err := f.policies.check(c, false); err != nil {
+		return k, err
+	}
+	k.Name, k.Policies = name, f.policies
 	if c.Flags().Changed("rights") {
 		if f.rights == "" {
 			return k, command.Usagef("--rights is empty: give it a value, or leave it out for the rights of the user")
@@ -87,7 +93,8 @@ func accessKeyAdd(a *command.App) *cobra.Command {
 
 The key never has more rights than the user has at the time of a request, and never has the admin
 right. --rights narrows the key further, and also limits what bucket policies and ACLs grant to it.
-A key with --rights or an expiry can create a bucket, but cannot remove one or weaken its settings.
+With --policy, the key can do only what both its user and the policy allow. A key with --rights,
+--policy or an expiry can create a bucket, but cannot remove one or weaken its settings.
 
   # Add a key with the rights of the user
   foci access-key add alice laptop
@@ -122,6 +129,7 @@ A key with --rights or an expiry can create a bucket, but cannot remove one or w
 	}
 	c.Flags().StringVar(&flags.rights, "rights", "", "upper limit of the key's rights (default: the rights of the user)")
 	c.Flags().StringVar(&flags.expires, "expires", "", "duration such as 30d, or time, after which the key stops working (default: never)")
+	flags.policies.add(c, "identity policies that narrow the key")
 	secret.add(c)
 	r.Add(a, c)
 	return c
@@ -140,10 +148,11 @@ type keyLine struct {
 	Expired   bool      `json:"expired"`
 	Revoked   bool      `json:"revoked,omitempty"` // Revoked reports whether the person is blocked, or has lost all roles of the key.
 	LastUsed  time.Time `json:"last_used,omitzero"`
+	Policies  []string  `json:"policies,omitempty"`
 }
 
 func newKeyLine(k *account.Key, now time.Time) keyLine {
-	l := keyLine{k.User, k.Person, k.Subject, k.Name, k.AccessKey, nil, k.Created, k.Expires, !k.Expires.IsZero() && !k.Expires.After(now), k.Revoked, k.LastUsed}
+	l := keyLine{k.User, k.Person, k.Subject, k.Name, k.AccessKey, nil, k.Created, k.Expires, !k.Expires.IsZero() && !k.Expires.After(now), k.Revoked, k.LastUsed, k.Policies}
 	if k.Limit != nil {
 		l.Rights = new(k.Limit.String())
 	}
@@ -157,6 +166,9 @@ func (l *keyLine) row() []string {
 	}
 	if l.Rights != nil {
 		limit = cmp.Or(*l.Rights, "-")
+	}
+	if len(l.Policies) > 0 {
+		limit += ", within policy " + listOrDash(l.Policies)
 	}
 	switch {
 	case l.Expired:

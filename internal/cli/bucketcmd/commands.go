@@ -1,5 +1,5 @@
 // Package bucketcmd implements the commands under "Buckets and users" in foci help. They
-// manage buckets, S3 users, access keys, roles, OpenID providers, credentials and master keys.
+// manage buckets, S3 users, access keys, roles, policies, OpenID providers, credentials and master keys.
 //
 // The other sections may import this package, so that they parse and print buckets and users in the
 // same way.
@@ -14,7 +14,7 @@ import (
 // Commands builds the commands of this section.
 func Commands(a *command.App) []*cobra.Command {
 	return []*cobra.Command{
-		bucketCommand(a), userCommand(a), accessKeyCommand(a), roleCommand(a), providerCommand(a), credentialCommand(a), keyCommand(a),
+		bucketCommand(a), userCommand(a), accessKeyCommand(a), roleCommand(a), policyCommand(a), providerCommand(a), credentialCommand(a), keyCommand(a),
 		limitCommand(a),
 	}
 }

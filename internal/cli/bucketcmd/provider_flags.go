@@ -30,6 +30,7 @@ func (f *providerFlags) add(c *cobra.Command) {
 	flags.StringSliceVar(&p.Scopes, "scope", nil, "scopes to request at a login besides openid, separated by commas (default: profile,email)")
 	flags.BoolVar(&p.UserInfo, "user-info", false, "at a login, also read the claims of the UserInfo endpoint")
 	flags.StringVar(&p.NameClaim, "name-claim", "", "claim that names a person (default: email, preferred_username or sub)")
+	flags.StringArrayVar(&p.PolicyClaims, "policy-claim", nil, "claim that identity policies can use as ${jwt:CLAIM}; can be repeated, and replaces the list")
 	flags.StringVar(&f.caFile, "ca", "", "PEM file with the only authorities to trust for TLS (default: the system's authorities)")
 	flags.StringVar(&p.InternalURL, "internal-url", "", "URL at which the nodes reach the issuer's host, such as https://keycloak.auth.svc:8443 (default: the issuer)")
 	flags.StringVar(&p.JWKS, "jwks", "", "URL of the provider's keys (default: the URL in the discovery document)")
@@ -51,6 +52,7 @@ func (f *providerFlags) setters(p *openid.Provider) map[string]func() {
 		"scope":        func() { p.Scopes = withoutEmpty(g.Scopes) },
 		"user-info":    func() { p.UserInfo = g.UserInfo },
 		"name-claim":   func() { p.NameClaim = g.NameClaim },
+		"policy-claim": func() { p.PolicyClaims = withoutEmpty(g.PolicyClaims) },
 		"ca":           func() { p.CA = g.CA },
 		"internal-url": func() { p.InternalURL = g.InternalURL },
 		"jwks":         func() { p.JWKS = g.JWKS },

@@ -102,6 +102,7 @@ func (l *providerLine) rows() [][]string {
 		{"scopes", strings.Join(l.Scopes, " ")},
 		{"UserInfo", when(l.UserInfo, "read at a login")},
 		{"name claim", l.NameClaim},
+		{"policy claims", strings.Join(l.PolicyClaims, " ")},
 		{"keys", l.JWKS},
 		{"bearer token", when(l.HasBearerToken, "stored")},
 		{"allowed hosts", strings.Join(l.Hosts, " ")},

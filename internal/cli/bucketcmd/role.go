@@ -46,6 +46,7 @@ func (f *roleFlags) add(c *cobra.Command, maxDuration time.Duration) {
 	command.DurationVar(c.Flags(), &f.given.MaxDuration, "max-duration", maxDuration, "longest time for which the role can be obtained, from 15m to 90d")
 	command.DurationVar(c.Flags(), &f.given.MaxKeyDuration, "max-key-duration", 0, "longest time for which a person's named key has the role, from 15m to 90d, or 0 to follow --max-duration")
 	c.Flags().StringSliceVar(&f.given.Users, "allow-user", nil, "S3 users who may assume the role, separated by commas")
+	(*policyFlag)(&f.given.Policies).add(c, "identity policies of the role")
 }
 
 func (f *roleFlags) check(c *cobra.Command) error {
@@ -55,8 +56,31 @@ func (f *roleFlags) check(c *cobra.Command) error {
 	if d := f.given.MaxKeyDuration; d != 0 && (d < account.MinDuration || d > account.MaxRoleDuration) {
 		return command.Usagef("--max-key-duration %v is out of range: want 15m to 90d, or 0", d)
 	}
+	if err := (*policyFlag)(&f.given.Policies).check(c, c.Name() == "set"); err != nil {
+		return err
+	}
 	_, err := rights.Parse(f.given.Rights)
 	return command.Usage(err)
+}
+
+// apply copies the flags that were given to a role.
+func (f *roleFlags) apply(c *cobra.Command, role *account.Role) {
+	changed := c.Flags().Changed
+	if changed("policy") {
+		role.Policies = f.given.Policies
+	}
+	if changed("rights") {
+		role.Rights = f.given.Rights
+	}
+	if changed("max-duration") {
+		role.MaxDuration = f.given.MaxDuration
+	}
+	if changed("max-key-duration") {
+		role.MaxKeyDuration = f.given.MaxKeyDuration
+	}
+	if changed("allow-user") {
+		role.Users = f.given.Users
+	}
 }
 
 func roleAdd(a *command.App) *cobra.Command {
@@ -76,8 +100,8 @@ longest time for which a person keeps access after leaving the provider.
 		Args: roleArg,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
-		if !c.Flags().Changed("rights") {
-			return command.Usagef(`a role needs --rights; with --rights "", it can do only what bucket policies allow`)
+		if !c.Flags().Changed("rights") && !c.Flags().Changed("policy") {
+			return command.Usagef(`a role needs --rights or --policy; with --rights "", it can do only what bucket policies allow`)
 		}
 		if err := flags.check(c); err != nil {
 			return err
@@ -91,6 +115,7 @@ longest time for which a person keeps access after leaving the provider.
 			if err := (account.Roles{Session: s}).Add(c.Context(), flags.given); err != nil {
 				return err
 			}
+			warnAboutRights(c.Context(), a, s, "role", args[0], flags.given.Rights, flags.given.Policies)
 			for _, name := range mapped {
 				a.Message("provider %s still has rules for an earlier role %s, which apply to the new role; check them with foci provider show %[1]s", name, args[0])
 			}
@@ -119,8 +144,8 @@ func roleSet(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "set NAME",
 		Short: "Change a role",
-		Long: `Change the settings that the flags name, and keep the others. --allow-user replaces the list. Existing
-temporary credentials lose removed rights within two seconds, and do not gain new rights. A longer
+		Long: `Change the settings that the flags name, and keep the others. --allow-user and --policy replace their lists.
+Existing temporary credentials lose removed rights within two seconds, and do not gain new rights. A longer
 --max-duration or --max-key-duration applies only to new logins and credentials.
 
 Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of the role.
@@ -133,7 +158,7 @@ Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of 
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		changed := c.Flags().Changed
-		if !changed("rights") && !changed("max-duration") && !changed("max-key-duration") && !changed("allow-user") {
+		if !changed("rights") && !changed("policy") && !changed("max-duration") && !changed("max-key-duration") && !changed("allow-user") {
 			return command.Usagef("no setting was given; foci role set --help lists the flags")
 		}
 		if err := flags.check(c); err != nil {
@@ -141,22 +166,16 @@ Until the upgrade to 0.6.0 is finalized, a longer duration ends all sessions of 
 		}
 		return r.Session(c.Context(), a, func(s *client.Session) error {
 			var raised bool
+			var result *account.Role
 			err := account.Roles{Session: s}.Update(c.Context(), args[0], func(role *account.Role) error {
 				raised = flags.given.MaxDuration.Truncate(time.Second) > role.MaxDuration
-				if changed("rights") {
-					role.Rights = flags.given.Rights
-				}
-				if changed("max-duration") {
-					role.MaxDuration = flags.given.MaxDuration
-				}
-				if changed("max-key-duration") {
-					role.MaxKeyDuration = flags.given.MaxKeyDuration
-				}
-				if changed("allow-user") {
-					role.Users = flags.given.Users
-				}
+				result = role
+				flags.apply(c, role)
 				return nil
 			})
+			if err == nil && (changed("rights") || changed("policy")) {
+				warnAboutRights(c.Context(), a, s, "role", args[0], result.Rights, result.Policies)
+			}
 			if err == nil && raised {
 				reportEndedSessions(a, s, "with role "+args[0])
 			}
@@ -184,6 +203,7 @@ type roleLine struct {
 	Created     time.Time     `json:"created"`
 	// MaxKeyDuration is zero if MaxDuration applies to keys.
 	MaxKeyDuration time.Duration `json:"max_key_duration_ns,omitempty"`
+	Policies       []string      `json:"policies,omitempty"`
 }
 
 func roleList(a *command.App) *cobra.Command {
@@ -208,8 +228,8 @@ func roleList(a *command.App) *cobra.Command {
 			var rows [][]string
 			for _, role := range all {
 				keys := command.FormatAge(cmp.Or(role.MaxKeyDuration, role.MaxDuration))
-				rows = append(rows, []string{role.Name, cmp.Or(role.Rights, "-"), command.FormatAge(role.MaxDuration), keys, listOrDash(role.Users)})
-				if err := a.Print(roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created, role.MaxKeyDuration}, func() error { return nil }); err != nil {
+				rows = append(rows, []string{role.Name, describeRights(role.Rights, role.Policies), command.FormatAge(role.MaxDuration), keys, listOrDash(role.Users)})
+				if err := a.Print(roleLine{role.Name, role.Rights, role.MaxDuration, role.Users, role.Created, role.MaxKeyDuration, role.Policies}, func() error { return nil }); err != nil {
 					return err
 				}
 			}

@@ -1,6 +1,7 @@
 package bucketcmd
 
 import (
+	"context"
 	"errors"
 	"strconv"
 	"strings"
@@ -35,7 +36,7 @@ nothing. A derived key pair is rejected once its name has been given to a user.
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(userAdd(a), userKey(a), userList(a), userRemove(a))
+	c.AddCommand(userAdd(a), userSet(a), userSwitch(a, true), userSwitch(a, false), userKey(a), userList(a), userRemove(a))
 	return c
 }
 
@@ -76,6 +77,7 @@ func userAdd(a *command.App) *cobra.Command {
 	var r command.Remote
 	var secret secretFlag
 	var text string
+	var policies policyFlag
 	c := &cobra.Command{
 		Use:   "add NAME",
 		Short: "Add a user and print its key pair",
@@ -83,7 +85,8 @@ func userAdd(a *command.App) *cobra.Command {
 
 --rights is a comma-separated list. *=OPS applies to all buckets and BUCKET=OPS to one bucket, where
 OPS is r, w or rw. With --rights "", the user can do only what bucket policies and ACLs allow. The
-right admin makes the user an administrator in the console of a node.
+right admin makes the user an administrator in the console of a node. With --policy, the user
+gets no rights unless you also give --rights.
 
 Policies and ACLs identify users by name. A user with the name of a removed user inherits the
 access that they still grant to that name, and the command prints a warning.
@@ -92,11 +95,19 @@ access that they still grant to that name, and the command prints a warning.
   foci user add alice
   # Add a user who can only read two buckets
   foci user add reader --rights photos=r,music=r
+  # Add a user who can do only what a policy allows
+  foci user add ann --policy private-folder
   # Add a user with an existing secret key
   foci user add moved --secret - <former-secret`,
 		Args: userArg,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := policies.check(c, false); err != nil {
+			return err
+		}
+		if len(policies) > 0 && !c.Flags().Changed("rights") {
+			text = ""
+		}
 		may, err := rights.Parse(text)
 		if err != nil {
 			return command.Usage(err)
@@ -106,24 +117,30 @@ access that they still grant to that name, and the command prints a warning.
 			return err
 		}
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			users := account.Users{Session: s}
-			inherited, err := users.LeftoverGrants(c.Context(), pair.AccessKey)
-			if err != nil {
-				return err
-			}
-			if err := users.Add(c.Context(), pair.AccessKey, may, pair.SecretKey); err != nil {
-				return err
-			}
-			for _, grant := range inherited {
-				a.Message("user %s inherits access from %s; remove that grant if it was meant only for the removed user", pair.AccessKey, grant)
-			}
-			return printPair(a, pair)
+			return addUser(c.Context(), a, s, pair, account.Access{Rights: may, Policies: policies})
 		})
 	}
 	c.Flags().StringVar(&text, "rights", rights.Data().String(), "rights of the user")
+	policies.add(c, "identity policies of the user")
 	secret.add(c)
 	r.Add(a, c)
 	return c
+}
+
+func addUser(ctx context.Context, a *command.App, s *client.Session, pair account.Pair, access account.Access) error {
+	users := account.Users{Session: s}
+	inherited, err := users.LeftoverGrants(ctx, pair.AccessKey)
+	if err != nil {
+		return err
+	}
+	if err := users.Create(ctx, pair.AccessKey, access, pair.SecretKey); err != nil {
+		return err
+	}
+	for _, grant := range inherited {
+		a.Message("user %s inherits access from %s; remove that grant if it was meant only for the removed user", pair.AccessKey, grant)
+	}
+	warnAboutRights(ctx, a, s, "user", pair.AccessKey, access.Rights.String(), access.Policies)
+	return printPair(a, pair)
 }
 
 func userKey(a *command.App) *cobra.Command {
@@ -177,6 +194,9 @@ type userLine struct {
 	Rights  string    `json:"rights"`
 	Secrets int       `json:"secrets"` // number of valid secrets
 	Renewed time.Time `json:"renewed"` // creation time of the newest secret
+
+	Policies []string `json:"policies,omitempty"`
+	Disabled bool     `json:"disabled,omitempty"`
 }
 
 func userList(a *command.App) *cobra.Command {
@@ -200,16 +220,16 @@ their newest key.
 				if err != nil {
 					return err
 				}
-				l := userLine{u.Name, u.Rights, len(u.Secrets), u.Secrets[0].Made}
+				l := userLine{u.Name, u.Rights, len(u.Secrets), u.Secrets[0].Made, u.Policies, u.Disabled}
 				if a.JSON {
 					if err := a.Print(l, nil); err != nil {
 						return err
 					}
 					continue
 				}
-				shown := l.Rights
-				if shown == "" {
-					shown = "-"
+				shown := describeRights(l.Rights, l.Policies)
+				if l.Disabled {
+					shown += " (disabled)"
 				}
 				rows = append(rows, []string{l.Name, shown, strconv.Itoa(l.Secrets), command.FormatTime(l.Renewed)})
 			}

@@ -116,10 +116,16 @@ func (v *visit) Authorize(ctx context.Context, a *console.Access) error {
 	}
 	checker := access.NewChecker(&r, v.catalog, nil)
 	err := checker.NotDeniedOn(a.Call, string(a.Version), a.Name, cmp.Or(a.Object, new(objmeta.Attributes)))
+	if err == nil && len(v.client.KeyPolicies) > 0 { // The view's client has the rights of the key's owner.
+		err = checker.May(access.RightFor(a.Call), a.Call, string(a.Version), a.Name.Bucket, a.Name.Key)
+	}
 	if !errors.Is(err, s3err.AccessDenied) {
 		return err
 	}
 	err = foci.Errorf(foci.Denied, "the policy of bucket %s denies you the operation %s", a.Name.Bucket, a.Call)
+	if len(v.client.Policies)+len(v.client.KeyPolicies) > 0 {
+		err = foci.Errorf(foci.Denied, "a policy denies you the operation %s in bucket %s", a.Call, a.Name.Bucket)
+	}
 	v.recordDenial(a.Name, err)
 	return err
 }

@@ -53,12 +53,12 @@ func (o *ownerCheck) permit(ctx context.Context) error {
 		o.allowedAt = began
 	case o.job.Owner.Key != "" && (errors.Is(err, account.ErrRevoked) || errors.Is(err, account.ErrExpired)):
 		return &foci.Error{
-			Kind: foci.Denied, Msg: fmt.Sprintf("the access key with which %s added the rule was removed or has expired", o.job.Owner.Name),
+			Kind: foci.Denied, Msg: fmt.Sprintf("the access key with which %s added the rule was removed or has expired, or the user is disabled", o.job.Owner.Name),
 			Fix: "put the rule again with another key, remove the rule, or take it over by adding the same rule with foci notify add",
 		}
 	case foci.KindOf(err) == foci.Denied || errors.Is(err, s3err.AccessDenied):
 		return &foci.Error{
-			Kind: foci.Denied, Msg: fmt.Sprintf("the rule's owner %s was removed, is denied, or may not list the bucket", o.job.Owner.Name),
+			Kind: foci.Denied, Msg: fmt.Sprintf("the rule's owner %s was removed, is disabled or denied, or may not list the bucket", o.job.Owner.Name),
 			Fix: "restore the user's access, remove the rule, or take it over by adding the same rule with foci notify add",
 		}
 	}

@@ -48,6 +48,8 @@ type Provider struct {
 	UserInfo bool `json:"user_info,omitempty"`
 	// NameClaim is the claim that names a person. The default is email, then preferred_username, then sub.
 	NameClaim string `json:"name_claim,omitempty"`
+	// PolicyClaims lists the claims that identity policies can use as variables. It needs feature level 4.
+	PolicyClaims []string `json:"policy_claims,omitempty"`
 
 	// InternalURL is the address at which the nodes reach the issuer's host. Browsers and tokens keep using Issuer.
 	// It needs feature level 4.
@@ -96,7 +98,7 @@ func (p *Provider) Validate() error {
 	if err := CheckName(p.Name); err != nil {
 		return err
 	}
-	return cmp.Or(p.checkAddresses(), p.checkInternalURL(), p.checkCA(), p.checkSettings(), p.checkRules())
+	return cmp.Or(p.checkAddresses(), p.checkInternalURL(), p.checkCA(), p.checkSettings(), p.checkRules(), p.checkPolicyClaims())
 }
 
 func (p *Provider) fail(kind foci.Kind, msg, fix string) *foci.Error {

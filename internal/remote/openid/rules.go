@@ -148,6 +148,8 @@ type Person struct {
 	Claims []string
 	// GroupOverage reports whether Microsoft Entra has omitted the person's groups, because there are too many.
 	GroupOverage bool
+	// Variables maps the provider's PolicyClaims, in lower case, to their values. A claim that is not one short text has the value "".
+	Variables map[string]string
 
 	// Login reports whether the claims come from a login to the console, and not from a token that a program has sent.
 	Login bool
@@ -160,6 +162,7 @@ type Person struct {
 func (p *Provider) person(subject, audience string, c claims) *Person {
 	person := &Person{Provider: p.Name, Issuer: p.Issuer, Audience: audience, Subject: subject, Name: subject, BlockStamp: p.blockStamp()}
 	person.Claims, person.GroupOverage = p.show(c), c.hasGroupOverage()
+	person.Variables = p.policyClaims(c)
 	candidates := []string{"email", "preferred_username"}
 	if p.NameClaim != "" {
 		candidates = []string{p.NameClaim}

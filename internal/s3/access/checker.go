@@ -1,5 +1,5 @@
-// Package access authorizes an authenticated S3 request. It combines the access key's rights, the bucket policy,
-// the ACLs, and the restrictions of a share link, a named key or a session. Package iam evaluates the policies and ACLs.
+// Package access authorizes an authenticated S3 request. It combines the access key's rights, the identity policies, the
+// bucket policy, the ACLs, and the restrictions of a share link, a named key or a session. Package iam evaluates the policies and ACLs.
 //
 // Some facts are unknown when a request arrives, so authorization has up to four steps:
 //
@@ -10,6 +10,8 @@
 //     [Checker.MayOnNewObject] or [Checker.NotDeniedOn].
 //  4. A handler that has read an object calls [Checker.Confirm] before it sends or changes anything. Package
 //     lookup does this for its callers.
+//
+// [Authorizer] makes and explains the same decisions for callers that have no S3 request.
 package access
 
 import (

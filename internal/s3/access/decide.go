@@ -32,8 +32,8 @@ func (c *Checker) Authorize(right rights.Op) error {
 	return nil
 }
 
-// May authorizes an operation. It fails if the operation is outside the scope of the credentials, if the bucket's
-// policy denies it, or if none of the access key's rights, the policy and the ACL allows it. version is the version ID that the
+// May authorizes an operation. It fails if the operation is outside the scope of the credentials, if a
+// policy denies it, or if no right, policy or ACL allows it. version is the version ID that the
 // operation accesses, or "".
 func (c *Checker) May(right rights.Op, call, version, bucket, key string) error {
 	return c.checkAccess(&access{right: right, call: call, version: version, name: foci.Name{Bucket: bucket, Key: key}})
@@ -49,7 +49,7 @@ func (c *Checker) Permitted(right rights.Op, call, version, key string) (bool, e
 	return err == nil, err
 }
 
-// notDenied fails if the bucket's policy or a session policy denies an action that the request performs as a side
+// notDenied fails if any policy denies an action that the request performs as a side
 // effect. Unlike [Checker.May], it does not require an Allow.
 func (c *Checker) notDenied(call, version, bucket, key string) error {
 	return c.checkAccess(&access{implied: true, call: call, version: version, name: foci.Name{Bucket: bucket, Key: key}})
@@ -60,9 +60,16 @@ func (c *Checker) NotDeniedOn(call, version string, n foci.Name, a *objmeta.Attr
 	return c.checkAccess(&access{implied: true, call: call, version: version, name: n, object: a})
 }
 
-// decide applies the key's rights, the policy and the ACLs to an access.
+// decide makes every access decision, and records its cause in q.why. The order is:
+//
+//  1. The gateway's own rules, which no policy changes.
+//  2. The Deny statements of the identity policies.
+//  3. The scope of a named key or a session.
+//  4. The Deny statements of the bucket policy.
+//  5. The grants: the rights, the identity policies, the bucket policy and the ACLs.
 func (c *Checker) decide(q *access) error {
 	call, bucket := q.call, q.name.Bucket
+	q.why = cause{source: ByGateway}
 	switch {
 	case foci.ValidateBucket(bucket) != nil && call == "CreateBucket":
 		return s3err.InvalidBucketName
@@ -75,43 +82,63 @@ func (c *Checker) decide(q *access) error {
 	case c.req.Client.Link != nil && !c.linkAllows(q):
 		return s3err.AccessDenied // Neither a policy nor an ACL extends a share link.
 	}
-	if err := c.checkScope(q); err != nil {
-		return err
-	}
-	owns := q.implied || c.linkAllows(q) || c.req.Client.Rights.Allows(q.right, bucket)
-	if owns && strings.HasSuffix(call, "BucketPolicy") {
-		return nil // Otherwise a faulty policy could lock everyone out of correcting it.
-	}
-	policy, err := c.catalog.Policy(c.req.Context(), bucket)
+	r := c.accessRequest(q)
+	granted, err := c.checkIdentity(q, r)
 	if err != nil {
 		return err
 	}
-	r := c.accessRequest(q)
-	if !owns && policy != nil {
-		block, err := c.catalog.PublicAccessBlock(c.req.Context(), bucket)
+	if q.implied || c.linkAllows(q) || c.req.Client.Rights.Allows(q.right, bucket) {
+		granted, q.why = true, cause{source: ByRights}
+		if strings.HasSuffix(call, "BucketPolicy") {
+			return nil // Otherwise a faulty policy could lock everyone out of correcting it.
+		}
+	}
+	return c.decideInBucket(q, r, granted)
+}
+
+// decideInBucket applies the bucket's policy and the ACLs. granted reports whether the client's own rights or policies
+// allow the access.
+func (c *Checker) decideInBucket(q *access, r *iam.Request, granted bool) error {
+	policy, err := c.catalog.Policy(c.req.Context(), q.name.Bucket)
+	if err != nil {
+		return err
+	}
+	if !granted && policy != nil {
+		block, err := c.catalog.PublicAccessBlock(c.req.Context(), q.name.Bucket)
 		if err != nil {
 			return err
 		}
 		r.RestrictPublic = block.RestrictPublicBuckets
 	}
-	switch d := policy.Decide(r); {
+	d, by := policy.Explain(r)
+	byPolicy := cause{source: ByBucketPolicy, match: iam.Match{Statement: by}}
+	switch {
 	case q.err != nil:
 		return q.err
 	case d == iam.Denied:
+		q.why = byPolicy
 		return c.explicitDeny(policy, r)
-	case d == iam.Allowed && strings.HasSuffix(call, "BucketPolicy"):
+	case granted:
+		return nil
+	case d == iam.Allowed && strings.HasSuffix(q.call, "BucketPolicy"):
+		q.why = cause{source: ByGateway, note: "a bucket policy cannot grant access to itself"}
 		return s3err.MethodNotAllowed
-	case d == iam.Allowed, owns:
+	case d == iam.Allowed:
+		q.why = byPolicy
 		return nil
 	}
-	if allowed, err := c.aclAllows(q, r); err != nil || allowed && call != "DeleteObjects" {
+	if allowed, err := c.aclAllows(q, r); err != nil || allowed && q.call != "DeleteObjects" {
+		q.why = cause{source: ByACL}
 		return err
+	}
+	if q.why.note != "" {
+		return c.denial(q, r, "because no identity-based policy allows the action")
 	}
 	return c.explain(policy, s3err.AccessDenied)
 }
 
 func (c *Checker) accessRequest(q *access) *iam.Request {
-	r := &iam.Request{Principal: c.req.Client.Name, Action: iam.Action(q.call, q.version != ""), Resource: q.name.Bucket}
+	r := &iam.Request{Principal: c.req.Client.Name, Action: iam.Action(q.call, q.version != ""), Resource: q.name.Bucket, Claims: c.req.Client.Claims}
 	if q.name.Key != "" {
 		r.Resource += "/" + q.name.Key
 	}

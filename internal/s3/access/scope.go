@@ -8,23 +8,28 @@ import (
 )
 
 // checkScope fails if an access is outside the scope of the credentials. The scope consists of a named key's own
-// rights and of a session's policies. The scope grants nothing, and no bucket policy or ACL extends it.
+// rights and policies, and of a session's policies. The scope grants nothing, and no bucket policy or ACL extends it.
 //
-// [Checker.decide] calls checkScope before it considers any grant. Restricted credentials therefore never have
+// The scope is checked before any grant counts. Restricted credentials therefore never have
 // access that their parent lacks.
-func (c *Checker) checkScope(q *access) error {
+func (c *Checker) checkScope(q *access, r *iam.Request) error {
 	if err := c.checkKeyScope(q); err != nil {
+		q.why = cause{source: ByKeyLimit}
+		return err
+	}
+	if err := c.checkKeyPolicies(q, r); err != nil {
 		return err
 	}
 	session := c.req.Client.Session
 	if session == nil || len(session.Policy) == 0 {
 		return nil
 	}
+	q.why = cause{source: BySessionPolicy}
 	policies, ok := session.Compiled(compilePolicies).(iam.SessionPolicies)
 	if !ok {
 		return s3err.AccessDenied.With("The session policy has an element that this gateway does not support. Upgrade the gateway, or get new credentials from it.")
 	}
-	r, why := c.accessRequest(q), "because no session policy allows the action"
+	why := "because no session policy allows the action"
 	switch d := policies.Decide(r); {
 	case q.err != nil:
 		return q.err
@@ -33,7 +38,7 @@ func (c *Checker) checkScope(q *access) error {
 	case d == iam.Allowed, q.implied:
 		return nil
 	}
-	return s3err.AccessDenied.With("User: %s is not authorized to perform: %s on resource: %q %s", c.req.Client.Name, r.Action, "arn:aws:s3:::"+r.Resource, why)
+	return c.denial(q, r, why)
 }
 
 // compilePolicies returns the [iam.SessionPolicies] of a session, or an error.
@@ -85,8 +90,18 @@ func (c *Checker) checkKeyScope(q *access) error {
 	return nil
 }
 
-// RequireInScope fails if an operation on the request's bucket is outside the scope of a named key or a session. It
-// consults neither the bucket's policy nor its ACL, so it suits requests that have no bucket yet.
+// RequireInScope fails if an operation on the request's bucket is outside the scope of a named key or a session, or
+// if the client's identity policies deny it. A client with identity policies also needs a right or an Allow. It consults
+// neither the bucket's policy nor its ACL, so it suits requests that have no bucket yet.
 func (c *Checker) RequireInScope(call string) error {
-	return c.checkScope(&access{right: rights.Write, call: call, name: foci.Name{Bucket: c.req.Bucket}})
+	return c.requireInScope(&access{right: rights.Write, call: call, name: foci.Name{Bucket: c.req.Bucket}})
+}
+
+func (c *Checker) requireInScope(q *access) error {
+	client, r := c.req.Client, c.accessRequest(q)
+	granted, err := c.checkIdentity(q, r)
+	if err != nil || granted || q.name.Bucket == "" || len(client.Policies) == 0 || client.Rights.Allows(q.right, q.name.Bucket) {
+		return err
+	}
+	return c.denial(q, r, "because no identity-based policy allows the action")
 }

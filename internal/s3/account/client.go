@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -40,6 +41,13 @@ type Client struct {
 	// Link refers to the certificate of the owner of a share link. It is nil for other access keys.
 	Link *auth.Reference
 
+	// Policies holds the identity policies of the user and the roles. They add to Rights, and their Deny statements
+	// override every grant. Package access evaluates them, so never decide by Rights alone.
+	Policies iam.Attachments
+	// KeyPolicies holds the policies of a named key. If there are any, they must also allow a request.
+	KeyPolicies iam.Attachments
+	Claims      map[string]string // Claims holds the variables of a person; see [iam.Request].
+
 	Identity Identity  // Identity is zero for a link and for an anonymous client.
 	Expires  time.Time // Expires is the end of the client's access, or zero.
 	Session  *Session  // Session is nil unless the credentials are temporary.
@@ -49,8 +57,10 @@ type Client struct {
 	// EndsWithLogin reports whether Expires is the end of a console login; see [Directory.ResolveLogin].
 	EndsWithLogin bool
 
+	inactiveRoles []RoleGrant // inactiveRoles lists the ended roles, and the roles that a session has not chosen.
+
 	stored      bool          // stored reports whether the client has a record.
-	restricted  bool          // restricted reports whether a named key has a limit or an expiry.
+	restricted  bool          // restricted reports whether a named key has a limit, a policy or an expiry.
 	maxDuration time.Duration // maxDuration is the longest session that one of the client's roles allows.
 	firstEnd    time.Time     // firstEnd is the earliest end of one of the client's present roles, or zero.
 	minDuration time.Duration // minDuration is the longest session that all of the client's present roles allow, or zero.
@@ -76,6 +86,8 @@ type Identity struct {
 	SubjectHash string `json:"hash,omitempty"`
 	// BlockStamp is [openid.Person.BlockStamp] at the login. It is zero below feature level 4.
 	BlockStamp int64 `json:"block_stamp,omitempty"`
+	// Claims is [openid.Person.Variables] at the login.
+	Claims map[string]string `json:"claims,omitempty"`
 
 	Roles []RoleGrant `json:"roles,omitempty"`
 	// Since is the Unix time at which the roles were granted. A role ends after its maximum duration.
@@ -92,6 +104,9 @@ type RoleGrant struct {
 	// Proof is a fingerprint of the role's ID, and of the ID of the rule or the membership that gave the role. It is
 	// empty if the role has ended for good.
 	Proof string `json:"proof"`
+	// Policies lists the role's policies at the time of the grant, separated by spaces. Their Deny statements apply after
+	// the role has been removed.
+	Policies string `json:"policies,omitempty"`
 }
 
 // Owner returns the name of the user, or the name "oidc.PROVIDER.HASH" of an OpenID person. No user can have a
@@ -149,7 +164,7 @@ func (c *Client) Within(op rights.Op, bucket string) bool {
 	return c.Limit == nil || c.Limit.Allows(op, bucket)
 }
 
-// Restricted reports whether the client uses a named key with a limit or an expiry, or a session of such a key.
+// Restricted reports whether the client uses a named key with a limit, a policy or an expiry, or a session of such a key.
 func (c *Client) Restricted() bool { return c.restricted }
 
 // IsShareLink reports whether the client is a link of foci share or of a node's console.
@@ -171,10 +186,7 @@ func (c *Client) SessionLimit() time.Time { return earliest(c.Expires, c.firstEn
 // includes the ended roles, whose Deny statements must still apply.
 func (c *Client) FullIdentity() Identity {
 	id := c.Identity
-	id.Roles = slices.Clone(id.Roles)
-	for _, name := range c.EndedRoles {
-		id.Roles = append(id.Roles, RoleGrant{Name: name})
-	}
+	id.Roles = slices.Concat(id.Roles, c.inactiveRoles)
 	return id
 }
 

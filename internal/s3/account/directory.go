@@ -121,7 +121,7 @@ func (b *Directory) lookup(ctx context.Context, access string, now time.Time) (*
 		c.setSecrets(b.derived(access, now))
 		c.Identity.Secret = c.proofs[0].fingerprint
 		return c, nil
-	case len(user.Secrets) == 0 || access != name:
+	case len(user.Secrets) == 0 || user.Disabled || access != name:
 		return nil, noKey(access)
 	}
 	return b.userClient(ctx, user, now)

@@ -19,6 +19,8 @@
 // record ends the keys, sessions and console logins that depend on it. Access that has ended never returns; see
 // lifetime.go and lost_roles.go.
 //
+// Users, roles and named keys can have identity policies. A [Client] carries them in compiled form; see attach.go.
+//
 // A Directory runs one goroutine while it has uses of keys to record, and another while it has lost roles to store.
 // Its mutexes are never held with another lock or during I/O.
 package account

@@ -33,7 +33,7 @@ type keyring struct {
 type storedKey struct {
 	Name    string    `json:"name"`
 	ID      string    `json:"id"`
-	Rights  *string   `json:"rights,omitempty"` // Rights is the key's limit, or nil.
+	Rights  *string   `json:"rights,omitempty"` // Rights holds the key's limit and policies; see [encodeKeyRights].
 	Created time.Time `json:"created"`
 	Expires time.Time `json:"expires,omitzero"`
 	Secret  Secret    `json:"secret"`
@@ -43,14 +43,6 @@ type storedKey struct {
 // purpose binds the secret to its key.
 func (k *storedKey) purpose(owner string) string {
 	return fmt.Sprintf("foci s3 named key %q %q", owner, k.ID)
-}
-
-func (k *storedKey) limit() (*rights.Rights, error) {
-	if k.Rights == nil {
-		return nil, nil
-	}
-	r, err := rights.Parse(*k.Rights)
-	return &r, err
 }
 
 // fingerprints identifies the user's secrets.
@@ -92,7 +84,8 @@ func (u Users) anchorKeys(ctx context.Context, user *User, next Secret) error {
 	})
 }
 
-// Fingerprints identifies the secrets in the content of a user's record. It returns nil if the record is malformed.
+// Fingerprints identifies the secrets in the content of a user's record. It returns nil if the record is malformed,
+// or if the user is disabled or has a policy. The keys of such a user must not pass to a user without that restriction.
 func Fingerprints(record []byte) []string {
 	var user User
 	if json.Unmarshal(record, &user) != nil {
@@ -185,14 +178,16 @@ func (c *Client) narrowToKey(ring *keyring, user *User) (err error) {
 		return refuse(ErrRevoked, "the access key was removed")
 	}
 	k := &ring.Keys[i]
-	if c.Limit, err = k.limit(); err != nil {
+	var policies []string
+	if c.Limit, policies, err = k.scope(); err != nil {
 		return err
 	}
+	c.KeyPolicies = attachments("key "+k.Name, policies, false)
 	// A key never gets the admin right. With that right, it could create a user and escape its limit and expiry.
 	if c.Rights = c.Rights.Intersect(rights.Data()); c.Limit != nil {
 		c.Rights = c.Rights.Intersect(*c.Limit)
 	}
 	c.endBy(k.Expires)
-	c.Identity.Key, c.restricted = k.Name, c.Limit != nil || !k.Expires.IsZero()
+	c.Identity.Key, c.restricted = k.Name, k.Rights != nil || !k.Expires.IsZero()
 	return nil
 }

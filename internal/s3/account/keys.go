@@ -55,6 +55,8 @@ type KeySpec struct {
 	Name    string
 	Limit   *rights.Rights // Limit narrows the owner's rights, unless it is nil.
 	Expires time.Time      // Expires is zero for a key that does not expire.
+	// Policies names identity policies. If there are any, the key may do only what they allow.
+	Policies []string
 }
 
 // Key describes a named key, without its secret.
@@ -65,6 +67,7 @@ type Key struct {
 	Name      string
 	AccessKey string
 	Limit     *rights.Rights
+	Policies  []string
 	Created   time.Time
 	Expires   time.Time // Expires is the key's expiry, or the end of a person's roles if that is earlier.
 	Revoked   bool      // Revoked reports whether the person is blocked, or has lost all roles of the key.
@@ -116,14 +119,15 @@ func (u Users) addKey(ctx context.Context, creator Identity, spec KeySpec, secre
 	if err := spec.Check(now); err != nil {
 		return Pair{}, err
 	}
-	k := storedKey{Name: spec.Name, ID: rand.Text(), Created: now, Expires: spec.Expires.UTC()}
-	if spec.Limit != nil {
-		k.Rights = new(spec.Limit.String())
+	policies, err := Policies{u.Session}.checkAttached(ctx, spec.Policies, nil)
+	if err != nil {
+		return Pair{}, err
 	}
+	k := storedKey{Name: spec.Name, ID: rand.Text(), Rights: encodeKeyRights(spec.Limit, policies), Created: now, Expires: spec.Expires.UTC()}
 	if creator.Provider != "" {
 		k.Login = &creator
 	}
-	err := u.changeKeys(ctx, owner, func(ring *keyring, user *User) (err error) {
+	err = u.changeKeys(ctx, owner, func(ring *keyring, user *User) (err error) {
 		if user == nil { // A person's keys all expire, and would otherwise accumulate.
 			ring.Keys = slices.DeleteFunc(ring.Keys, func(old storedKey) bool { return old.Expires.Before(now) })
 		}
@@ -154,7 +158,7 @@ func (u Users) RemoveKey(ctx context.Context, owner, name string) error {
 	return u.changeKeys(ctx, owner, func(ring *keyring, _ *User) error {
 		i := slices.IndexFunc(ring.Keys, func(k storedKey) bool { return k.Name == name })
 		if i < 0 {
-			return &foci.Error{Kind: foci.NotFound, Where: "user " + owner, Msg: fmt.Sprintf("there is no key named %q", foci.Clip(name)), Fix: "list the keys with foci access-key ls"}
+			return errNoKey(owner, name)
 		}
 		ring.Keys = slices.Delete(ring.Keys, i, i+1)
 		return nil
@@ -256,7 +260,7 @@ func (r resolver) listKeys(ctx context.Context, owner string) (keys []Key, err e
 	r.ring = ring
 	for _, k := range ring.Keys {
 		key := Key{User: owner, Name: k.Name, AccessKey: namedAccessKey(owner, k.Name), Created: k.Created, Expires: k.Expires, LastUsed: used[k.ID], secret: k.Secret}
-		if key.Limit, err = k.limit(); err != nil {
+		if key.Limit, key.Policies, err = k.scope(); err != nil {
 			return nil, err
 		}
 		if k.Login != nil {
@@ -320,11 +324,8 @@ func (b *Directory) lookupKey(ctx context.Context, access string, now time.Time)
 	if i < 0 {
 		return nil, noKey(access)
 	}
-	k, id := &ring.Keys[i], Identity{User: owner}
-	if k.Login != nil {
-		id = *k.Login
-	}
-	id.KeyID = k.ID
+	k := &ring.Keys[i]
+	id := k.identity(owner)
 	c, err := resolver{Directory: b, now: now, fresh: true, ring: ring}.resolve(ctx, id)
 	if errors.Is(err, ErrRevoked) { // The user may have got a new secret after the keyring was read.
 		c, err = resolver{Directory: b, now: now, fresh: true}.resolve(ctx, id)

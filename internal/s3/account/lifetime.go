@@ -1,5 +1,7 @@
 package account
 
+import "strings"
+
 // A grant lasts for the shortest maximum duration that its role has had since the grant. Otherwise a longer duration
 // would bring back sessions, logins and keys that have ended.
 //
@@ -27,7 +29,7 @@ func (r *Role) keepFormerIDs(old *Role) {
 
 // grantOf returns the grant of a role. sourceID is the ID of a provider's rule, or of a user's membership.
 func grantOf(role *Role, sourceID string) RoleGrant {
-	return RoleGrant{role.Name, proofOf(role.ID, sourceID)}
+	return RoleGrant{role.Name, proofOf(role.ID, sourceID), strings.Join(role.Policies, " ")}
 }
 
 func proofOf(roleID, sourceID string) string { return fingerprint(roleID + " " + sourceID) }

@@ -129,7 +129,7 @@ func (b *Directory) admit(ctx context.Context, person *openid.Person, now time.T
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q", person.Issuer, person.Subject))
 	id := Identity{
 		Provider: person.Provider, Subject: person.Subject, Person: person.Name, SubjectHash: hex.EncodeToString(sum[:16]),
-		BlockStamp: person.BlockStamp, Since: now.Unix(),
+		BlockStamp: person.BlockStamp, Claims: person.Variables, Since: now.Unix(),
 	}
 	for _, rule := range person.Rules {
 		if slices.ContainsFunc(id.Roles, func(g RoleGrant) bool { return g.Name == rule.Role }) {

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
@@ -21,6 +22,7 @@ type recordCaches struct {
 	roles     *ttlcache.Map[*Role]
 	providers *ttlcache.Map[*openid.Provider]
 	listing   *ttlcache.Map[[]*openid.Provider] // listing holds all providers under the empty key.
+	policies  *ttlcache.Map[*iam.Policy]
 }
 
 func newRecordCaches() recordCaches {
@@ -28,6 +30,7 @@ func newRecordCaches() recordCaches {
 		ttlcache.New[*User](maxCached, CacheTTL), ttlcache.New[*keyring](maxCached/4, CacheTTL),
 		ttlcache.New[history](maxCached, CacheTTL), ttlcache.New[*Role](maxCached, CacheTTL),
 		ttlcache.New[*openid.Provider](openid.MaxProviders, CacheTTL), ttlcache.New[[]*openid.Provider](1, CacheTTL),
+		ttlcache.New[*iam.Policy](maxCached, CacheTTL),
 	}
 }
 
@@ -100,14 +103,27 @@ func (r resolver) resolve(ctx context.Context, id Identity) (c *Client, err erro
 	} else {
 		user, err = r.resolveUser(ctx, c)
 	}
-	if err != nil || id.KeyID == "" {
+	if err != nil {
 		return c, err
 	}
-	ring, err := r.keyring(ctx, id.Owner())
-	if err != nil {
-		return nil, err
+	return c, r.restrict(ctx, c, user)
+}
+
+// restrict applies the limits of a client's named key, and its policies. user is nil unless the client has a user's record.
+func (r resolver) restrict(ctx context.Context, c *Client, user *User) error {
+	if user != nil {
+		c.attachUser(user)
 	}
-	return c, c.narrowToKey(ring, user)
+	if c.Identity.KeyID != "" {
+		ring, err := r.keyring(ctx, c.Identity.Owner())
+		if err != nil {
+			return err
+		}
+		if err := c.narrowToKey(ring, user); err != nil {
+			return err
+		}
+	}
+	return r.loadPolicies(ctx, c)
 }
 
 func (r resolver) keyring(ctx context.Context, owner string) (*keyring, error) {
@@ -135,6 +151,8 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 		return nil, err
 	case user == nil || len(user.Secrets) == 0:
 		return nil, refuse(ErrRevoked, "the user was removed")
+	case user.Disabled:
+		return nil, errDisabled
 	case id.KeyID == "" && !slices.Contains(user.fingerprints(), id.Secret):
 		return nil, refuse(ErrRevoked, "the user was removed, or the user's secret key was replaced")
 	case len(id.Roles) > 0:
@@ -160,6 +178,7 @@ func (r resolver) resolvePerson(ctx context.Context, c *Client) error {
 	case p.BlockedSince(c.Identity.Subject, c.Identity.Person, c.Identity.BlockStamp):
 		return refuse(ErrRevoked, "the person was blocked after the login")
 	}
+	c.Claims = claimsFrom(p, c.Identity.Claims)
 	lost, err := r.lostRoles(ctx, c.Identity)
 	if err != nil {
 		return err
@@ -196,7 +215,7 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleG
 		end := lasts.end(id)
 		c.Expires = latest(c.Expires, end)
 		if lasts.session == 0 || !r.now.Before(end) {
-			c.EndedRoles = append(c.EndedRoles, g.Name)
+			c.addInactiveRole(g, role)
 			continue
 		}
 		more, err := rights.Parse(role.Rights)
@@ -204,6 +223,7 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleG
 			return err
 		}
 		current, c.Rights = append(current, g), c.Rights.Union(more)
+		c.Policies = append(c.Policies, attachments("role "+g.Name, role.Policies, false)...)
 		c.firstEnd = earliest(c.firstEnd, end)
 		c.keyEnd = latest(c.keyEnd, since.Add(lasts.key))
 		c.minDuration = min(cmp.Or(c.minDuration, lasts.session), lasts.session)

@@ -69,6 +69,7 @@ func TestAccounts(t *testing.T) {
 		"key loses group": testKeyLosesGroup, "login loses group": testLoginLosesGroup, "token shows lost group": testTokenShowsLostGroup,
 		"longer keys": testLongerKeys, "shorter keys": testShorterKeys, "raised key duration": testRaisedKeyDuration, "email domain": testEmailDomain,
 		"longer duration": testLongerDuration, "unblock": testUnblock, "login without history": testLoginWithoutHistory,
+		"disabled user": testDisabledUser, "old decoding": testOldDecoding, "admin with a Deny": testAdminWithDeny,
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := shared.server(t, shared.key)
@@ -85,7 +86,11 @@ func TestNewRecordsNeedTheFeatureLevel(t *testing.T) {
 	_, key := r.AddKey(ctx, "alice", KeySpec{Name: "app"}, NewSecret())
 	_, session := r.Issue(ctx, user, SessionRequest{}, r.now)
 	provider := r.providers.Add(ctx, openid.Provider{Name: "corp", Issuer: "https://login.example", ClientID: "foci"}, openid.Secrets{})
-	for _, err := range []error{key, session, provider, r.roles.Add(ctx, Role{Name: "readers"})} {
+	for _, err := range []error{
+		key, session, provider, errorOf(Policies{r.Session}.Add(ctx, "p", denyDeletes)),
+		r.Change(ctx, "alice", func(a *Access) { a.Disabled = true }), r.Change(ctx, "alice", func(a *Access) { a.Policies = []string{"backup"} }),
+		r.roles.Add(ctx, Role{Name: "readers"}),
+	} {
 		wantError(t, err, foci.Invalid, "foci upgrade finalize")
 	}
 	check(t, r.Renew(ctx, "alice", NewSecret(), false))

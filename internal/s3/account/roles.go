@@ -38,7 +38,8 @@ type Role struct {
 	MaxDuration time.Duration `json:"-"`
 	// MaxKeyDuration limits the named keys of OpenID people. Zero stands for MaxDuration. Other values need feature level 4.
 	MaxKeyDuration time.Duration `json:"-"`
-	Users          []string      `json:"users,omitempty"` // Users may assume the role with their own secret keys.
+	Users          []string      `json:"users,omitempty"`    // Users may assume the role with their own secret keys.
+	Policies       []string      `json:"policies,omitempty"` // Policies names the role's identity policies. It needs feature level 4.
 
 	// The store sets the remaining fields.
 
@@ -55,6 +56,7 @@ type roleRecord struct {
 	storedDurations
 	Memberships map[string]string `json:"memberships,omitempty"`
 	Former      []formerID        `json:"former,omitempty"` // Former needs feature level 4.
+	StoredName  any               `json:"name"`             // StoredName hides Role.Name; see [storedName].
 }
 
 // role returns the role of a record that was read. It fails with NotFound if the record does not exist.
@@ -143,7 +145,7 @@ func (s Roles) Update(ctx context.Context, name string, change func(*Role) error
 			return table.Keep, err
 		}
 		r := *old
-		r.Users = slices.Clone(old.Users)
+		r.Users, r.Policies = slices.Clone(old.Users), slices.Clone(old.Policies)
 		if err := change(&r); err != nil {
 			return table.Keep, err
 		}
@@ -176,6 +178,9 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 	if err := s.CheckKeyDuration(&r); err != nil {
 		return record, err
 	}
+	if r.Policies, err = Policies(s).checkAttached(ctx, r.Policies, old.Policies); err != nil {
+		return record, err
+	}
 	r.former = old.former
 	if d := r.durations(); old.MaxDuration != 0 && d.atMost(old.durations()) != d {
 		r.ID = rand.Text()
@@ -183,7 +188,7 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 			r.keepFormerIDs(old)
 		}
 	}
-	record = roleRecord{r, r.durations().stored(r.MaxKeyDuration != 0), map[string]string{}, r.former}
+	record = roleRecord{r, r.durations().stored(r.MaxKeyDuration != 0), map[string]string{}, r.former, storedName(r.Name, len(r.Policies) > 0)}
 	for _, name := range r.Users {
 		record.Memberships[name] = cmp.Or(old.memberships[name], rand.Text())
 		if slices.Contains(old.Users, name) {

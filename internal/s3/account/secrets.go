@@ -32,7 +32,8 @@ func (b *Directory) userClient(ctx context.Context, user *User, now time.Time) (
 	}
 	c := &Client{Name: user.Name, Rights: r, Identity: Identity{User: user.Name, Secret: secrets[0].fingerprint}, stored: true}
 	c.setSecrets(secrets)
-	return c, nil
+	c.attachUser(user)
+	return c, resolver{Directory: b, now: now}.loadPolicies(ctx, c)
 }
 
 // decrypt returns those of the sealed secrets that the server can open, and fails if it can open none.

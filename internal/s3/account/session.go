@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -124,7 +123,7 @@ func (b *Directory) assume(ctx context.Context, parent *Client, name string, now
 	}
 	id := parent.Identity
 	if id.Provider != "" {
-		id.Roles = slices.DeleteFunc(slices.Clone(id.Roles), func(g RoleGrant) bool { return g.Name != name })
+		id.Roles = parent.chooseRole(name)
 	} else {
 		role, err := resolver{Directory: b, now: now, fresh: true}.role(ctx, name)
 		if err != nil {

@@ -33,6 +33,12 @@ type User struct {
 	// Origin keeps the result of [Users.Origin] when a secret is replaced. It needs feature level 4.
 	Origin string `json:"origin,omitempty"`
 
+	// Policies and Disabled need feature level 4.
+
+	Policies []string `json:"policies,omitempty"` // Policies names the user's identity policies.
+	// Disabled suspends the user's secrets, named keys, sessions, logins and links.
+	Disabled bool `json:"disabled,omitempty"`
+
 	Version foci.Version `json:"-"` // Version is the version of the record that was read.
 }
 
@@ -47,8 +53,8 @@ const (
 	userPrefix = reserved.Users
 )
 
-func (u Users) userTable() table.Table[User] {
-	return table.New[User](u.Session, reserved.Bucket, userPrefix)
+func (u Users) userTable() table.Table[userRecord] {
+	return table.New[userRecord](u.Session, reserved.Bucket, userPrefix)
 }
 
 // NewSecret returns a random secret.
@@ -71,7 +77,16 @@ func CheckSecret(text string) error {
 
 // Add creates a user, who is on no role. It fails with PreconditionFailed if the user exists.
 func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret string) error {
+	return u.Create(ctx, name, Access{Rights: r}, secret)
+}
+
+// Create is like [Users.Add], but can also give the user policies. It fails with NotFound if a policy does not exist.
+func (u Users) Create(ctx context.Context, name string, a Access, secret string) error {
 	if err := CheckName(name); err != nil {
+		return err
+	}
+	user := &User{Name: name}
+	if err := u.setAccess(ctx, user, a); err != nil {
 		return err
 	}
 	old, version, err := u.read(ctx, name)
@@ -93,7 +108,8 @@ func (u Users) Add(ctx context.Context, name string, r rights.Rights, secret str
 			return err
 		}
 	}
-	return u.write(ctx, &User{Name: name, Rights: r.String(), Secrets: []Secret{sealed}}, version)
+	user.Secrets = []Secret{sealed}
+	return u.write(ctx, user, version)
 }
 
 // Renew gives a user a new secret. The previous secret stays valid unless revokePrevious is true. The sessions
@@ -129,7 +145,7 @@ func (u Users) seal(ctx context.Context, purpose, secret string) (Secret, error)
 	return sealing.Seal(ctx, u.Session, purpose, []byte(secret))
 }
 
-// SetRights replaces a user's rights, and keeps the user's secrets.
+// SetRights replaces a user's rights, and keeps the user's secrets and policies.
 func (u Users) SetRights(ctx context.Context, name string, r rights.Rights) error {
 	user, version, err := u.existing(ctx, name)
 	if err != nil {
@@ -147,7 +163,7 @@ func (u Users) Find(ctx context.Context, name string) (*User, error) {
 
 // Present looks up the client of an earlier request again, and returns it with its current rights and without secrets.
 // A derived pair has no record, so it keeps the earlier rights. keyID is the ID of the request's named key, or "".
-// Present fails with Denied if the user or the key was removed, or if the key has expired.
+// Present fails with Denied if the user or the key was removed, if the user is disabled, or if the key has expired.
 func (u Users) Present(ctx context.Context, name, earlier, keyID string, now time.Time) (*Client, error) {
 	user, _, err := u.read(ctx, name)
 	switch {
@@ -155,18 +171,16 @@ func (u Users) Present(ctx context.Context, name, earlier, keyID string, now tim
 		return nil, err
 	case user != nil && len(user.Secrets) == 0, user == nil && keyID != "":
 		return nil, refuse(ErrRevoked, "the user was removed")
+	case user != nil && user.Disabled:
+		return nil, errDisabled
 	case user != nil:
 		earlier = user.Rights
 	}
 	c := &Client{Name: name, Identity: Identity{User: name, KeyID: keyID}}
-	if c.Rights, err = rights.Parse(earlier); err != nil || keyID == "" {
+	if c.Rights, err = rights.Parse(earlier); err != nil || user == nil {
 		return c, err
 	}
-	ring, err := u.readKeyring(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	if err := c.narrowToKey(ring, user); err != nil {
+	if err := u.lister().restrict(ctx, c, user); err != nil {
 		return nil, err
 	}
 	return c, c.checkExpiry(now)
@@ -236,17 +250,17 @@ func (u Users) existing(ctx context.Context, name string) (*User, foci.Version, 
 
 // read returns the record of the named user, or nil if there is no such record.
 func (u Users) read(ctx context.Context, name string) (*User, foci.Version, error) {
-	user, version, err := u.userTable().Get(ctx, name)
+	record, version, err := u.userTable().Get(ctx, name)
 	if err != nil || version.IsZero() {
 		return nil, version, err
 	}
 	// The record's key decides the name, so a record that is copied to another key does not act as the original user.
-	user.Name, user.Version = name, version
-	return &user, version, nil
+	record.Name, record.Version = name, version
+	return &record.User, version, nil
 }
 
 func (u Users) write(ctx context.Context, user *User, version foci.Version) error {
-	_, err := u.userTable().Put(ctx, user.Name, *user, version)
+	_, err := u.userTable().Put(ctx, user.Name, recordOf(user), version)
 	return err
 }
 

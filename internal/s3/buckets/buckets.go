@@ -12,7 +12,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/request"
@@ -87,7 +86,7 @@ func (h Handlers) Delete() error {
 // maxListed is the largest number of buckets in one response.
 const maxListed = 10_000
 
-// List handles ListBuckets. It lists the buckets that the client may read or write.
+// List handles ListBuckets. It lists the buckets that the client may use; see [access.Visible].
 func (h Handlers) List() error {
 	ctx, prefix := h.Req.Context(), h.Req.Query.Get("prefix")
 	limit, err := h.Req.Limit("max-buckets", maxListed)
@@ -106,8 +105,7 @@ func (h Handlers) List() error {
 		if err != nil {
 			return err
 		}
-		mayUse := h.Req.Client.Rights.Allows(rights.Read, b.Name) || h.Req.Client.Rights.Allows(rights.Write, b.Name)
-		if b.Name <= after || !strings.HasPrefix(b.Name, prefix) || rights.IsReserved(b.Name) || !mayUse {
+		if b.Name <= after || !strings.HasPrefix(b.Name, prefix) || !access.Visible(h.Req.Client, b.Name) {
 			continue
 		}
 		if len(out.Buckets) == limit {

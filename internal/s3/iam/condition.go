@@ -15,6 +15,8 @@ type condition struct {
 	tests []test
 	// restricts reports whether the condition limits a statement to known users or networks.
 	restricts bool
+	// variables lists the variables in the values of an identity policy's condition.
+	variables []token
 }
 
 // holds evaluates the condition for an Allow or a Deny. If the request lacks the key, the condition is true
@@ -22,6 +24,8 @@ type condition struct {
 func (c *condition) holds(r *Request, deny bool) bool {
 	values, pending := r.values(c.key)
 	switch {
+	case c.lacksValue(r):
+		return deny
 	case pending:
 		return !deny
 	case c.null:
@@ -50,20 +54,20 @@ func (p *parser) conditions(values []json.RawMessage, actions []string) (all []c
 	}
 	blocks, complete := parseObject(values[0])
 	if !complete {
-		p.failed(malformed("Condition must be a JSON object"))
+		p.failedAt(values[0], malformed("Condition must be a JSON object"))
 	}
 	for _, block := range blocks {
 		op, members, err := parseBlock(block)
 		if err == nil && p.basic && (op.forAll || op.forAny) {
 			err = malformed("The operator %s was not supported when the policy was stored", op.name)
 		}
-		if p.failed(err) {
+		if p.failedAt(block.at, err) {
 			complete = false
 			continue
 		}
 		for _, m := range members {
 			c, err := p.condition(op, m, actions)
-			if p.failed(err) {
+			if p.failedAt(m.at, err) {
 				complete = false
 				continue
 			}
@@ -92,7 +96,7 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 		return c, malformed("The condition %s on %.100s was not supported when the policy was stored", op.name, m.name)
 	}
 	c.restricts = true
-	if err := c.checkKey(m, actions); err != nil {
+	if err := c.checkKey(m, actions, p.identity); err != nil {
 		return c, err
 	}
 	values := elements(m.values[0])
@@ -125,14 +129,17 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 			return c, malformed("The value %.100q of %s on %s is invalid: %s", want, op.name, m.name, reason(err))
 		}
 		c.tests = append(c.tests, t)
+		if p.identity {
+			c.variables = append(c.variables, variablesIn(want, p.variables)...)
+		}
 	}
 	return c, nil
 }
 
 // checkKey fails unless the key is supported and fits the operator and the actions.
-func (c *condition) checkKey(m member, actions []string) error {
+func (c *condition) checkKey(m member, actions []string, allowClaims bool) error {
 	info, known := describeKey(c.key)
-	if !known {
+	if !known && (!allowClaims || !isClaim(c.key)) {
 		return unknownKey(m.name)
 	}
 	for _, a := range actions {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"strings"
+	"unicode/utf8"
 )
 
 // A member is one name within a JSON object, together with every value given for that name.
@@ -12,13 +13,15 @@ import (
 type member struct {
 	name   string
 	values []json.RawMessage
+	at     []byte // at is the text from the last occurrence of the name on.
 }
 
 // object holds the members of a JSON object, in the order in which they appear in the text. Names that
 // differ only in letter case are the same member.
 type object []member
 
-// parseObject splits valid JSON into members. It reports false if text is not an object.
+// parseObject splits valid JSON into members. It reports false if text is not an object. The values are
+// slices of text, so [position] can locate them.
 func parseObject(text []byte) (object, bool) {
 	d := json.NewDecoder(bytes.NewReader(text))
 	if open, err := d.Token(); err != nil || open != json.Delim('{') {
@@ -27,6 +30,7 @@ func parseObject(text []byte) (object, bool) {
 	var o object
 	index := map[string]int{}
 	for d.More() {
+		at := bytes.TrimLeft(text[d.InputOffset():], ", \t\r\n")
 		t, err := d.Token()
 		name, ok := t.(string)
 		var value json.RawMessage
@@ -39,9 +43,22 @@ func parseObject(text []byte) (object, bool) {
 			i, index[folded] = len(o), len(o)
 			o = append(o, member{name: name})
 		}
-		o[i].values = append(o[i].values, value)
+		o[i].values, o[i].at = append(o[i].values, original(text[:d.InputOffset()], value)), at
 	}
 	return o, true
+}
+
+// original returns the last part of text that equals a copied value.
+func original(text, value []byte) []byte {
+	start := bytes.LastIndex(text, value)
+	return text[start : start+len(value)]
+}
+
+// position returns the line and the column at which a slice of text begins. Both count from 1.
+func position(text, part []byte) (line, column int) {
+	before := text[:max(0, min(len(text), cap(text)-cap(part)))]
+	last := before[bytes.LastIndexByte(before, '\n')+1:]
+	return bytes.Count(before, []byte("\n")) + 1, utf8.RuneCount(last) + 1
 }
 
 // get returns all values of the member with the given name.
@@ -66,6 +83,11 @@ func (m member) checkOnce() error {
 func elements(text json.RawMessage) []json.RawMessage {
 	var all []json.RawMessage
 	if bytes.HasPrefix(text, []byte("[")) && json.Unmarshal(text, &all) == nil {
+		rest := text[1:]
+		for i, element := range all {
+			rest = bytes.TrimLeft(rest, ", \t\r\n")
+			all[i], rest = rest[:len(element)], rest[len(element):]
+		}
 		return all
 	}
 	return []json.RawMessage{text}

@@ -67,14 +67,30 @@ func invalid(message, value string) error {
 type parser struct {
 	bucket    string
 	basic     bool // basic reports whether the policy was stored without [Dialect].
-	session   bool // session reports whether the text is a session policy, which has no principal and no bucket.
+	session   bool // session reports whether the policy has no principal and no bucket, as a session policy has.
+	identity  bool // identity reports whether the text is an identity policy. It implies session.
 	variables variableMode
 	err       error
+	warnings  []Problem
+
+	// The following fields locate errors and warnings. Each of their values is a slice of text.
+	text    []byte
+	current []byte            // current is the statement that is being parsed, or the policy.
+	listed  map[string][]byte // listed holds the actions and resources of the current statement.
+	errAt   []byte
 }
 
 // failed records err, and reports whether it is an error.
-func (p *parser) failed(err error) bool {
-	p.err = cmp.Or(p.err, err)
+func (p *parser) failed(err error) bool { return p.failedAt(nil, err) }
+
+// failedAt is like failed for an error in the given part of the text. A nil part stands for the current statement.
+func (p *parser) failedAt(part []byte, err error) bool {
+	if err != nil && p.err == nil {
+		p.err, p.errAt = err, part
+		if part == nil {
+			p.errAt = p.current
+		}
+	}
 	return err != nil
 }
 
@@ -83,7 +99,9 @@ func (p *parser) failed(err error) bool {
 var denyAll = statement{deny: true, principals: []string{everybody}, actions: []pattern{anything}, resources: []pattern{anything}}
 
 func (p *parser) policy(text []byte) *Policy {
+	p.text, p.listed = text, map[string][]byte{}
 	text = TrimPolicy(text)
+	p.current = text
 	o, ok := parseObject(text)
 	if !bytes.HasPrefix(text, []byte("{")) {
 		p.failed(malformed("Policies must be valid JSON and the first byte must be '{'"))
@@ -100,17 +118,22 @@ func (p *parser) policy(text []byte) *Policy {
 	p.checkMembers(o, "Version", "Id", "Statement")
 	p.checkLabel(o, "Id")
 	p.variables = p.version(o.get("Version"))
+	if p.identity && p.variables == variablesOff {
+		p.variables = variablesUnknown // A variable that counted as literal text would disable a Deny.
+	}
 	policy := new(Policy)
 	for i, list := range lists {
 		all := elements(list)
 		if len(all) == 0 || isNull(list) {
-			p.failed(malformed("Could not parse the policy: Statement is empty!"))
+			p.failedAt(list, malformed("Could not parse the policy: Statement is empty!"))
 			continue
 		}
-		for _, text := range all {
+		for j, text := range all {
 			// If Statement is repeated, keep every Deny, but Allow statements only from the last
 			// list.
 			if s, ok := p.statement(text); ok && (s.deny || i == len(lists)-1) {
+				s.Number = j + 1
+				s.Line, _ = position(p.text, text)
 				policy.statements = append(policy.statements, s)
 			}
 		}
@@ -133,9 +156,12 @@ func (p *parser) version(values []json.RawMessage) variableMode {
 		if p.basic {
 			return variablesBasic
 		}
+		if p.identity {
+			return variablesIdentity
+		}
 		return variablesOn
 	}
-	p.failed(invalid("The policy must contain a valid version string", version))
+	p.failedAt(values[0], invalid("The policy must contain a valid version string", version))
 	return variablesUnknown
 }
 
@@ -147,7 +173,7 @@ func (p *parser) checkMembers(o object, names ...string) bool {
 		if !slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, m.name) }) {
 			err = malformed("The policy element %.100q is not supported here: use %s", m.name, strings.Join(names, ", "))
 		}
-		ok = !p.failed(err) && ok
+		ok = !p.failedAt(m.at, err) && ok
 	}
 	return ok
 }
@@ -156,13 +182,14 @@ func (p *parser) checkMembers(o object, names ...string) bool {
 func (p *parser) checkLabel(o object, name string) {
 	for _, text := range o.get(name) {
 		if _, ok := stringOf(text); !ok && !isNull(text) {
-			p.failed(malformed("%s must be a string", name))
+			p.failedAt(text, malformed("%s must be a string", name))
 		}
 	}
 }
 
 // statement parses one statement. It reports false for an Allow that must be ignored.
 func (p *parser) statement(text json.RawMessage) (statement, bool) {
+	p.current = text
 	o, ok := parseObject(text)
 	if !ok {
 		p.failed(malformed("Each Statement must be a JSON object"))
@@ -170,7 +197,7 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 	}
 	ok = p.checkMembers(o, p.elementNames()...)
 	p.checkLabel(o, "Sid")
-	s := statement{deny: p.denies(o.get("Effect"))}
+	s := statement{deny: p.denies(o.get("Effect")), strict: p.identity, Statement: Statement{Sid: sidOf(o)}}
 	element := func(name string) (values []json.RawMessage, not bool) {
 		values, negated := o.get(name), o.get("Not"+name)
 		switch {
@@ -191,7 +218,7 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 
 	// A negated list fails closed in the opposite direction: it must shrink in a Deny and grow in an Allow.
 	s.principals = p.principals(principals, s.deny != s.notPrincipal)
-	covered, listed := stringsOf(resources), stringsOf(actions)
+	covered, listed := p.stringsOf(resources), p.stringsOf(actions)
 	if p.session && !s.deny {
 		var grants bool
 		listed, covered, grants = p.dropUnknown(&s, listed, covered)
@@ -209,8 +236,17 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 	}
 	var complete bool
 	s.conditions, complete = p.conditions(o.get("Condition"), named)
-	s.actions = p.actions(listed, covered, s.deny != s.notAction)
+	s.actions = p.actions(&s, listed, covered)
 	return s, s.deny || ok && complete
+}
+
+func sidOf(o object) string {
+	for _, text := range o.get("Sid") {
+		if sid, ok := stringOf(text); ok {
+			return sid
+		}
+	}
+	return ""
 }
 
 // elementNames returns the elements that a statement may have.
@@ -234,7 +270,7 @@ func (p *parser) denies(effects []json.RawMessage) bool {
 	for _, text := range effects {
 		effect, _ := stringOf(text)
 		if effect != "Allow" && effect != "Deny" {
-			p.failed(malformed("Invalid effect: %.50s", effect))
+			p.failedAt(text, malformed("Invalid effect: %.50s", effect))
 		}
 		deny = deny || effect != "Allow"
 	}
@@ -243,12 +279,12 @@ func (p *parser) denies(effects []json.RawMessage) bool {
 
 // stringsOf flattens the values of Action or Resource. An element that is not a string keeps
 // its JSON text, which is never a valid action or resource.
-func stringsOf(values []json.RawMessage) []string {
+func (p *parser) stringsOf(values []json.RawMessage) []string {
 	var all []string
 	for _, value := range values {
 		for _, text := range elements(value) {
 			s, _ := stringOf(text)
-			all = append(all, s)
+			all, p.listed[s] = append(all, s), text
 		}
 	}
 	return all
@@ -264,7 +300,7 @@ func (p *parser) resources(all []string, deny bool) []pattern {
 	for _, text := range all {
 		r, err := p.resource(text)
 		switch {
-		case !p.failed(err):
+		case !p.failedAt(p.listed[text], err):
 			out = append(out, r)
 		case deny:
 			out = append(out, p.widenResource(text))
@@ -296,7 +332,8 @@ func (p *parser) widenResource(text string) pattern {
 	return anything
 }
 
-func (p *parser) actions(all, resources []string, deny bool) []pattern {
+func (p *parser) actions(s *statement, all, resources []string) []pattern {
+	deny := s.deny != s.notAction
 	if len(all) == 0 {
 		p.failed(invalid(invalidAction, ""))
 		if deny {
@@ -304,9 +341,13 @@ func (p *parser) actions(all, resources []string, deny bool) []pattern {
 		}
 	}
 	var out []pattern
-	for _, action := range all {
-		action = cmp.Or(actionAliases[strings.ToLower(action)], action)
-		if !p.failed(p.checkAction(action, resources)) || deny {
+	for _, text := range all {
+		action := cmp.Or(actionAliases[strings.ToLower(text)], text)
+		err := p.checkAction(action, resources)
+		if err != nil && p.identity {
+			err = unknownIdentityAction(s, action)
+		}
+		if !p.failedAt(p.listed[text], err) || deny {
 			out = append(out, glob(strings.ToLower(action)))
 		}
 	}

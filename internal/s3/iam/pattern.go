@@ -18,6 +18,8 @@ type token struct {
 	// key is the condition key of a variable, in lower case.
 	key        string
 	hasDefault bool
+	// strict reports whether the variable belongs to an identity policy; see [token.value].
+	strict bool
 }
 
 type tokenKind uint8
@@ -36,10 +38,11 @@ var anything = pattern{{kind: anyText}}
 type variableMode uint8
 
 const (
-	variablesOff     variableMode = iota // 2008-10-17 or no Version: "${" is literal text
-	variablesOn                          // 2012-10-17
-	variablesBasic                       // 2012-10-17 in a policy of the basic dialect, which lacks UserID
-	variablesUnknown                     // the Version is invalid or ambiguous: "${" is an error
+	variablesOff      variableMode = iota // 2008-10-17 or no Version: "${" is literal text
+	variablesOn                           // 2012-10-17
+	variablesBasic                        // 2012-10-17 in a policy of the basic dialect, which lacks UserID
+	variablesIdentity                     // 2012-10-17 in an identity policy, which also has claims
+	variablesUnknown                      // the Version is invalid or ambiguous: "${" is an error
 )
 
 // glob compiles a text that has wildcards and no variables.
@@ -85,7 +88,8 @@ func parseVariable(text string, mode variableMode) (token, int, error) {
 		return token{}, 0, malformed("The policy variable in %.100q is malformed: write ${KEY} or ${KEY, 'DEFAULT'}", text)
 	}
 	t := token{kind: variable, key: strings.ToLower(m[1]), hasDefault: m[2] != "", text: m[3]}
-	_, known := keys[t.key]
+	t.strict = mode == variablesIdentity
+	known := isVariable(t.key) || t.strict && isClaim(t.key)
 	switch {
 	case mode == variablesUnknown:
 		return t, 0, malformed("The policy variable %.100s needs exactly one Version, 2012-10-17", m[0])
@@ -111,17 +115,23 @@ func (p pattern) resolve(r *Request) (pattern, bool) {
 		if t.kind != variable {
 			continue
 		}
-		value, ok := r.lookup(t.key)
-		switch {
-		case ok:
-			p[i] = token{text: value}
-		case t.hasDefault:
-			p[i] = token{text: t.text}
-		default:
+		value, ok := t.value(r)
+		if !ok {
 			return nil, false
 		}
+		p[i] = token{text: value}
 	}
 	return p, true
+}
+
+// value returns the value of a variable, or else its default. In an identity policy, a name or a claim that could leave
+// its folder has no value, and the default does not replace it.
+func (t token) value(r *Request) (string, bool) {
+	value, ok := r.lookup(t.key)
+	if !ok {
+		return t.text, t.hasDefault
+	}
+	return value, !t.strict || !namesClient(t.key) || isSegment(value)
 }
 
 // match reports whether text matches a resolved pattern. Only the last "*" is ever retried, so the

@@ -5,13 +5,24 @@ import (
 	"strings"
 )
 
-// Policy is a parsed bucket policy or session policy.
+// Policy is a parsed bucket policy, session policy or identity policy.
 type Policy struct {
 	statements []statement
 	degraded   bool
+	// inactive holds the actions, in lower case, that an identity policy cannot allow because they are newer than the policy.
+	inactive map[string]bool
+}
+
+// Statement identifies a statement in the text of its policy. The zero value stands for no statement.
+type Statement struct {
+	Number int    `json:"number"` // Number and Line count from 1.
+	Line   int    `json:"line"`
+	Sid    string `json:"sid,omitempty"`
 }
 
 type statement struct {
+	Statement
+	strict     bool // strict reports whether the statement belongs to an identity policy.
 	deny       bool
 	principals []string  // user names, role names after RolePrefix, or everybody
 	actions    []pattern // in lower case
@@ -46,6 +57,8 @@ type Request struct {
 	// known yet. Conditions on such a key permit the request, so the caller must decide again
 	// when it knows the values.
 	Values func(key string) (values []string, pending bool)
+	// Claims maps the names of a person's claims, in lower case, to their values. Only identity policies can use them.
+	Claims map[string]string
 	// RestrictPublic disables the Allow statements that make the policy public.
 	RestrictPublic bool
 }
@@ -57,7 +70,7 @@ func (r *Request) isFrom(name string) bool {
 
 // values is like lookup for a key of either dialect.
 func (r *Request) values(key string) (values []string, pending bool) {
-	if isVariable(key) {
+	if isVariable(key) || isClaim(key) {
 		if value, ok := r.lookup(key); ok {
 			return []string{value}, false
 		}
@@ -72,6 +85,10 @@ func (r *Request) values(key string) (values []string, pending bool) {
 // lookup returns the value of a condition key. A key exists only for the actions that define
 // it: a "prefix" parameter on a GetObject request is not s3:prefix.
 func (r *Request) lookup(key string) (string, bool) {
+	if claim, ok := strings.CutPrefix(key, ClaimPrefix); ok {
+		value, ok := r.Claims[claim]
+		return value, ok
+	}
 	if !keys[key].definedFor(r.Action) {
 		return "", false
 	}
@@ -90,25 +107,32 @@ const (
 
 // Decide evaluates the policy for a request. For a nil policy, the decision is NoMatch.
 func (p *Policy) Decide(r *Request) Decision {
-	d := NoMatch
+	d, _ := p.Explain(r)
+	return d
+}
+
+// Explain is like [Policy.Decide], and also returns the first matching Deny, or else the first matching Allow.
+func (p *Policy) Explain(r *Request) (d Decision, by Statement) {
 	if p == nil {
-		return d
+		return NoMatch, by
 	}
 	action := strings.ToLower(r.Action)
 	for i := range p.statements {
 		s := &p.statements[i]
 		if r.AsUser != nil && s.deniesByName(r.AsUser.Principal) && s.covers(r.AsUser, action) {
-			return Denied
+			return Denied, s.Statement
 		}
-		if r.RestrictPublic && s.public() || !s.covers(r, action) {
+		if r.RestrictPublic && s.public() || !s.deny && p.inactive[action] || !s.covers(r, action) {
 			continue
 		}
 		if s.deny {
-			return Denied
+			return Denied, s.Statement
 		}
-		d = Allowed
+		if d == NoMatch {
+			d, by = Allowed, s.Statement
+		}
 	}
-	return d
+	return d, by
 }
 
 // deniesByName reports whether the statement is a Deny that selects a user, as a principal or by a condition on
@@ -121,16 +145,31 @@ func (s *statement) deniesByName(user string) bool {
 // covers reports whether the statement matches a request. action is r.Action in lower case.
 func (s *statement) covers(r *Request, action string) bool {
 	resource := func(p pattern) bool {
-		p, ok := p.resolve(r)
-		if !ok { // An exception with an unresolved variable must not widen an Allow.
-			return s.notResource && !s.deny
-		}
-		return p.match(r.Resource)
+		p, ok := s.resolve(p, r)
+		return ok && p.match(r.Resource)
 	}
-	return s.coversPrincipal(r) &&
-		slices.ContainsFunc(s.actions, func(p pattern) bool { return p.match(action) }) != s.notAction &&
+	return s.coversPrincipal(r) && s.coversAction(action) &&
 		slices.ContainsFunc(s.resources, resource) != s.notResource &&
 		!slices.ContainsFunc(s.conditions, func(c condition) bool { return !c.holds(r, s.deny) })
+}
+
+// coversAction reports whether the statement matches an action, which is given in lower case.
+func (s *statement) coversAction(action string) bool {
+	return slices.ContainsFunc(s.actions, func(p pattern) bool { return p.match(action) }) != s.notAction
+}
+
+// resolve replaces the variables in one of the statement's resources. It reports false if the resource matches nothing.
+func (s *statement) resolve(p pattern, r *Request) (pattern, bool) {
+	resolved, ok := p.resolve(r)
+	switch {
+	case ok:
+		return resolved, true
+	case s.notResource && !s.deny: // An exception with an unresolved variable must not widen an Allow.
+		return anything, true
+	case s.strict && s.deny && !s.notResource:
+		return p.withWildcards(), true
+	}
+	return nil, false
 }
 
 func (s *statement) coversPrincipal(r *Request) bool {

@@ -63,12 +63,17 @@ func parseSessionPolicy(text []byte) (*Policy, error) {
 	if p.err == nil {
 		return policy, nil
 	}
-	f := s3err.Of(p.err)
+	return nil, s3err.MalformedSessionPolicy.With("The session policy is not valid. %s", withDetails(p.err))
+}
+
+// withDetails returns the message and the details of a parser's error, for callers that cannot send details separately.
+func withDetails(err error) string {
+	f := s3err.Of(err)
 	why := f.Msg
-	for _, d := range f.Details { // An STS error has no element for details.
+	for _, d := range f.Details {
 		why += `: "` + d.Value + `"`
 	}
-	return nil, s3err.MalformedSessionPolicy.With("The session policy is not valid. %s", why)
+	return why
 }
 
 // Decide returns Denied if any policy denies the request, and Allowed if every policy allows it.
@@ -92,6 +97,9 @@ var anyAction = regexp.MustCompile(`^[a-z0-9-]+:[a-z0-9*?]+$`)
 // isUnknownAction reports whether an action is well-formed, but names no operation of Foci. Catalogs and other programs
 // allow such actions in their session policies, for example those of KMS. Foci has nothing to grant for them.
 func (p *parser) isUnknownAction(action string) bool {
+	if p.identity {
+		return p.warnIfUnsupported(action)
+	}
 	name := strings.ToLower(action)
 	return anyAction.MatchString(name) && actionAliases[name] == "" && p.checkAction(action, nil) != nil
 }
@@ -102,7 +110,7 @@ func isForeignResource(resource string) bool {
 	return len(fields) == 6 && fields[0] == "arn" && fields[2] != "s3" && !strings.ContainsAny(fields[2], "*?")
 }
 
-// dropUnknown removes the unknown actions and the foreign resources from an Allow of a session policy. It reports
+// dropUnknown removes the unknown actions and the foreign resources from an Allow of a session or identity policy. It reports
 // false if the statement then grants nothing. The lists of NotAction and NotResource stay complete, because a
 // misspelled exception would grant more than its author meant.
 func (p *parser) dropUnknown(s *statement, actions, resources []string) (_, _ []string, grants bool) {
@@ -113,7 +121,13 @@ func (p *parser) dropUnknown(s *statement, actions, resources []string) (_, _ []
 		}
 	}
 	if !s.notResource && len(resources) > 0 {
-		resources = slices.DeleteFunc(resources, isForeignResource)
+		resources = slices.DeleteFunc(resources, func(resource string) bool {
+			foreign := isForeignResource(resource)
+			if foreign {
+				p.warn(resource, "the resource %.200q does not belong to S3, so it grants nothing")
+			}
+			return foreign
+		})
 		if len(resources) == 0 {
 			return nil, nil, false
 		}

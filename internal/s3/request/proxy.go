@@ -16,6 +16,9 @@ type Origin struct {
 	forwarded bool       // forwarded reports whether a trusted proxy described the client.
 }
 
+// OriginAt returns the origin of a client at an address, which may be invalid.
+func OriginAt(addr netip.Addr, secure bool) Origin { return Origin{addr: addr.Unmap(), Secure: secure} }
+
 // ClientAddr returns the address of the client. The address is invalid if it is unknown.
 func (r *Request) ClientAddr() netip.Addr { return r.Origin.addr }
 

@@ -1,0 +1,236 @@
+package bucketcmd
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/iam"
+)
+
+func policyCommand(a *command.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "policy",
+		Short: "Manage identity policies, and explain decisions",
+		Long: `An identity policy is a document in the JSON format of AWS. It allows or denies S3 actions to the users
+and roles to which it is attached, and can narrow a named key. The policies read-only, write-data and
+backup are built in. Policies do not apply to native credentials.
+
+These commands need an administrator credential.
+
+  # Store a policy
+  foci policy add private-folder private-folder.json
+  # Attach it to a user
+  foci policy attach private-folder --user ann
+  # Check the result
+  foci policy explain GetObject home/ann/notes.txt --user ann`,
+		Args: command.UsageArgs(cobra.NoArgs),
+		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
+	}
+	c.AddCommand(policyStore(a, false), policyStore(a, true), policyList(a), policyShow(a), policyAttach(a, true), policyAttach(a, false), policyExplain(a), policyRemove(a))
+	return c
+}
+
+var policyArg = checkedArgs(cobra.ExactArgs(1), account.CheckPolicyName)
+
+// policyStore returns the command foci policy add or foci policy set.
+func policyStore(a *command.App, replace bool) *cobra.Command {
+	var r command.Remote
+	store := account.Policies.Add
+	c := &cobra.Command{
+		Use:   "add NAME FILE",
+		Short: "Store a policy",
+		Long: `Store the policy in FILE, or in standard input if FILE is -. An element that Foci cannot enforce is
+refused with its line and column. An Allow of an unsupported action gets a warning, and grants nothing.
+
+  # Store a policy
+  foci policy add teams teams.json`,
+		Args: checkedArgs(cobra.ExactArgs(2), account.CheckPolicyName, func(path string) error { return command.CheckLocalPath("FILE", path) }),
+	}
+	if replace {
+		store, c.Use, c.Short = account.Policies.Set, "set NAME FILE", "Replace the text of a policy"
+		c.Long = `Replace a policy with the text in FILE, or in standard input if FILE is -. The change applies within two
+seconds, also to existing keys, temporary credentials and logins.
+
+  # Replace a policy
+  foci policy set teams teams.json`
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		text, err := a.ReadText(args[1], 4*iam.MaxPolicy) // The file may have CRLF, and the parser checks the size.
+		if err != nil {
+			return command.Usage(err)
+		}
+		if _, err := account.CheckPolicy(args[0], text); err != nil {
+			return command.Usage(err)
+		}
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			warnings, err := store(account.Policies{Session: s}, c.Context(), args[0], text)
+			if err != nil {
+				return err
+			}
+			for _, w := range warnings {
+				a.Message("policy %s: %v", args[0], w)
+			}
+			warnAboutClaims(c.Context(), a, s, text)
+			return nil
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+// warnAboutClaims warns about each claim in a stored policy that no provider names.
+func warnAboutClaims(ctx context.Context, a *command.App, s *client.Session, text []byte) {
+	claims := iam.LoadIdentityPolicy(text, nil).Claims()
+	if len(claims) == 0 {
+		return
+	}
+	providers, err := openid.Store{Session: s}.All(ctx)
+	if err != nil {
+		a.Message("the policy was stored, but its claims were not checked: %v", err)
+		return
+	}
+	for _, p := range providers {
+		for _, named := range p.PolicyClaims {
+			claims = slices.DeleteFunc(claims, func(claim string) bool { return strings.EqualFold(claim, named) })
+		}
+	}
+	for _, claim := range claims {
+		a.Message("no provider names the claim %q, so it matches no Allow and every Deny; name it with foci provider set NAME --policy-claim CLAIM", claim)
+	}
+}
+
+// policyLine is the output of foci policy ls --json and show --json for one policy.
+type policyLine struct {
+	Name    string   `json:"name"`
+	State   string   `json:"state"`
+	Holders []string `json:"holders,omitempty"`
+	Text    string   `json:"text,omitempty"`
+}
+
+func newPolicyLine(p *account.Policy) policyLine {
+	l := policyLine{Name: p.Name, State: "stored"}
+	switch {
+	case p.BuiltIn:
+		l.State = "built-in"
+	case p.Damaged:
+		l.State = "damaged"
+	}
+	return l
+}
+
+func policyList(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "ls",
+		Short: "List the policies and their holders",
+		Long: `List the policies with the users, roles and keys that have them. A damaged or missing policy denies
+everything to its holders.
+
+  # Print a table
+  foci policy ls`,
+		Args: command.UsageArgs(cobra.NoArgs),
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			lines, err := policyLines(c.Context(), account.Policies{Session: s})
+			if err != nil {
+				return err
+			}
+			var rows [][]string
+			for _, l := range lines {
+				rows = append(rows, []string{l.Name, l.State, listOrDash(l.Holders)})
+				if err := a.Print(l, func() error { return nil }); err != nil {
+					return err
+				}
+			}
+			return tableUnlessJSON(a, "NAME STATE ATTACHED-TO", rows)
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+// policyLines describes all policies, including those that are attached but missing.
+func policyLines(ctx context.Context, policies account.Policies) (lines []policyLine, err error) {
+	all, err := policies.All(ctx)
+	if err != nil {
+		return nil, err
+	}
+	holders, err := policies.Holders(ctx)
+	for _, p := range all {
+		l := newPolicyLine(p)
+		l.Holders = holders[p.Name]
+		lines = append(lines, l)
+		delete(holders, p.Name)
+	}
+	for name := range holders {
+		lines = append(lines, policyLine{Name: name, State: "missing", Holders: holders[name]})
+	}
+	slices.SortFunc(lines, func(a, b policyLine) int { return strings.Compare(a.Name, b.Name) })
+	return lines, err
+}
+
+func policyShow(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "show NAME",
+		Short: "Print the text of a policy",
+		Long: `Print the text of a stored or built-in policy.
+
+  # Start a policy from a built-in one
+  foci policy show write-data >teams.json`,
+		Args: policyArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			p, err := account.Policies{Session: s}.Get(c.Context(), args[0])
+			if err != nil {
+				return err
+			}
+			if p.Damaged {
+				return &foci.Error{Kind: foci.Corrupt, Where: "policy " + p.Name, Msg: "the record is damaged", Fix: "store the policy again with foci policy set"}
+			}
+			l := newPolicyLine(p)
+			l.Text = p.Text
+			return a.Print(l, func() error {
+				for line := range strings.Lines(p.Text) {
+					// Line would escape a tab, which JSON permits only as white space.
+					if err := a.Line("%s", strings.ReplaceAll(strings.TrimRight(line, "\r\n"), "\t", "  ")); err != nil {
+						return err
+					}
+				}
+				return nil
+			})
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+func policyRemove(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "rm NAME",
+		Short: "Remove a policy",
+		Long: `Remove a policy that no user, role or key has.
+
+  # Remove the policy teams
+  foci policy rm teams`,
+		Args: policyArg,
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			return account.Policies{Session: s}.Remove(c.Context(), args[0])
+		})
+	}
+	r.Add(a, c)
+	return c
+}

@@ -1,0 +1,69 @@
+package account
+
+import (
+	"strings"
+
+	"github.com/foci-store/foci/internal/protocol/rights"
+)
+
+// Earlier releases ignore unknown fields, and drop them when they rewrite a record. They would therefore serve a disabled
+// user, or an identity with a policy, as if it had no restriction. Two encodings prevent that:
+//
+//   - In the record of such a user or role, the field name holds an object instead of a string. An earlier release
+//     cannot decode the record, so it can neither use nor rewrite the record.
+//   - One record holds all keys of an owner, and the other keys must keep working. A key's policies are therefore a part of
+//     the text of its rights. An earlier release cannot parse that text, but keeps it when it rewrites the record.
+
+// storedName returns the value of the field name in the record of a user or a role.
+func storedName(name string, restricted bool) any {
+	if restricted {
+		return map[string]string{"restricted": name}
+	}
+	return name
+}
+
+// userRecord is the stored form of a user.
+type userRecord struct {
+	StoredName any `json:"name"` // StoredName hides User.Name.
+	User
+}
+
+func recordOf(user *User) userRecord {
+	return userRecord{storedName(user.Name, user.Disabled || len(user.Policies) > 0), *user}
+}
+
+// keyPolicies starts the rights of a key with policies, as in "policy:a+b" or "policy:a,photos=r".
+const keyPolicies = "policy:"
+
+// encodeKeyRights returns the value of [storedKey.Rights].
+func encodeKeyRights(limit *rights.Rights, policies []string) *string {
+	var parts []string
+	if len(policies) > 0 {
+		parts = append(parts, keyPolicies+strings.Join(policies, "+"))
+	}
+	if limit != nil {
+		parts = append(parts, limit.String())
+	}
+	if parts == nil {
+		return nil
+	}
+	return new(strings.Join(parts, ","))
+}
+
+// scope is the inverse of encodeKeyRights.
+func (k *storedKey) scope() (limit *rights.Rights, policies []string, err error) {
+	if k.Rights == nil {
+		return nil, nil, nil
+	}
+	text, limited := *k.Rights, true
+	if rest, ok := strings.CutPrefix(text, keyPolicies); ok {
+		var names string
+		names, text, limited = strings.Cut(rest, ",")
+		policies = strings.Split(names, "+")
+	}
+	if !limited {
+		return nil, policies, nil
+	}
+	r, err := rights.Parse(text)
+	return &r, policies, err
+}
