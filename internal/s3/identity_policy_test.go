@@ -90,7 +90,7 @@ func TestIdentityPolicyCannotBeEvaded(t *testing.T) {
 	d.addRole("evaded-role", "*=rw", "evaded-ann")
 	settings := func(h holder) map[string]answer {
 		all := map[string]answer{"DELETE policy": h.do("DELETE", path+"?policy", "")}
-		for _, setting := range []string{"policy", "acl", "lifecycle", "publicAccessBlock", "ownershipControls", "logging"} {
+		for _, setting := range []string{"policy", "acl", "lifecycle", "publicAccessBlock", "ownershipControls"} {
 			all[setting] = h.do("PUT", path+"?"+setting, "")
 		}
 		return all
@@ -102,6 +102,7 @@ func TestIdentityPolicyCannotBeEvaded(t *testing.T) {
 	}
 	bob := d.addPolicyUser("evaded-bob", "", bucket, allowing("s3:*", "ARN/in/*"), allowing("s3:Put* s3:DeleteBucket*", "ARN"), allowing("s3:PutObjectAcl", "ARN/*"))
 	refused := settings(bob)
+	refused["logging"] = bob.do("PUT", path+"?logging", "")
 	refused["object ACL"] = bob.do("PUT", path+"/out/a?acl", "", publicRead)
 	d.expect(403, "also needs", refused)
 	d.want(bob.do("PUT", path+"/in/a?acl", "", publicRead), 200, "")

@@ -20,6 +20,8 @@ func (p *Provider) level4Setting() string {
 	switch {
 	case p.InternalURL != "":
 		return "an internal address of a provider"
+	case len(p.PolicyClaims) > 0:
+		return "a claim for identity policies"
 	case slices.ContainsFunc(p.Rules, Rule.hasEmailDomain):
 		return "a rule for an email domain"
 	}

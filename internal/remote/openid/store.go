@@ -146,9 +146,6 @@ func (s Store) newRecord(ctx context.Context, p Provider, secrets Secrets) (r re
 	if err := s.Validate(ctx, &p); err != nil {
 		return r, err
 	}
-	if len(p.PolicyClaims) > 0 && !s.allows(feature.Autonomy) {
-		return r, feature.Autonomy.Refuse("a claim for identity policies")
-	}
 	for i := range p.Rules {
 		if p.Rules[i].ID == "" {
 			p.Rules[i].ID = rand.Text()
