@@ -77,8 +77,10 @@ func (e *env) auditRecord(in *mesh.Incoming, m *wire.Store, err error) {
 	}
 	entry.Bucket, entry.Key, entry.Request = r.Name.Bucket, r.Name.Key, r.Version.String()
 	var user struct {
-		Rights  string     `json:"rights"`
-		Secrets []struct{} `json:"secrets"`
+		Rights   string     `json:"rights"`
+		Secrets  []struct{} `json:"secrets"`
+		Policies []string   `json:"policies"`
+		Disabled bool       `json:"disabled"`
 	}
 	destination, isDestination := strings.CutPrefix(r.Name.Key, reserved.Destinations)
 	action, detail, isAccess := reserved.DescribeAccess(r.Name.Key, r.Payload, r.Op.IsTombstone())
@@ -93,7 +95,11 @@ func (e *env) auditRecord(in *mesh.Incoming, m *wire.Store, err error) {
 	case len(user.Secrets) == 0:
 		entry.Action = "user.remove"
 	default:
-		entry.Action, entry.Detail = "user.set", map[string]any{"rights": user.Rights, "valid_keys": len(user.Secrets)}
+		detail := map[string]any{"rights": user.Rights, "valid_keys": len(user.Secrets)}
+		if user.Disabled || len(user.Policies) > 0 {
+			detail["policies"], detail["disabled"] = append([]string{}, user.Policies...), user.Disabled
+		}
+		entry.Action, entry.Detail = "user.set", detail
 	}
 	e.cfg.Audit.Change(entry, err)
 }

@@ -5,9 +5,10 @@ import (
 	"strings"
 )
 
-// IsAccess reports whether a key names the record of named keys, of a role or of an OpenID provider.
+// IsAccess reports whether a key names the record of named keys, of a role, of an identity policy or of an OpenID provider.
 func IsAccess(key string) bool {
-	return strings.HasPrefix(key, AccessKeys) || strings.HasPrefix(key, Roles) || strings.HasPrefix(key, Providers)
+	return strings.HasPrefix(key, AccessKeys) || strings.HasPrefix(key, Roles) || strings.HasPrefix(key, Providers) ||
+		strings.HasPrefix(key, IdentityPolicies)
 }
 
 // DescribeAccess returns the audit action and detail of a write to a record for which [IsAccess] reports true. The
@@ -29,6 +30,10 @@ func DescribeAccess(key string, payload []byte, removed bool) (action string, de
 		SessionSeconds int64    `json:"max_session_seconds,omitempty"`
 		KeySeconds     int64    `json:"max_key_seconds,omitempty"`
 		Users          []string `json:"users,omitempty"`
+		Policies       []string `json:"policies,omitempty"`
+
+		Text         string   `json:"text,omitempty"` // Text is the text of an identity policy.
+		PolicyClaims []string `json:"policy_claims,omitempty"`
 
 		Issuer      string   `json:"issuer,omitempty"`
 		ClientID    string   `json:"client_id,omitempty"`
