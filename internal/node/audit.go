@@ -122,7 +122,7 @@ func describeDestination(name string, r *record.Record) (action string, detail a
 	return action, d
 }
 
-// isAdministrative reports whether a record of a reserved bucket holds a user, a role, a provider, a destination, a key, a bucket's marker
+// isAdministrative reports whether a record of a reserved bucket holds a user, a role, a limit, a provider, a destination, a key, a bucket's marker
 // or setting, or the marker of a restore.
 func isAdministrative(n foci.Name) bool {
 	has := func(prefix string) bool { return strings.HasPrefix(n.Key, prefix) }
@@ -130,5 +130,5 @@ func isAdministrative(n foci.Name) bool {
 		return n == rights.Restoring
 	}
 	return n.Key == reserved.GatewayKey || has(reserved.Users) || has(reserved.Destinations) || has(reserved.Marker) ||
-		reserved.IsAccess(n.Key) || slices.ContainsFunc(reserved.Settings[:], has)
+		reserved.IsAccess(n.Key) || has(reserved.UserLimits) || slices.ContainsFunc(reserved.Settings[:], has)
 }
