@@ -103,6 +103,9 @@ func (a Admin) Change(ctx context.Context, name string, change func(*Spec, *time
 		if err := a.CheckRestrictions(&spec, j.Kind == job.FileSystemMirror); err != nil {
 			return err
 		}
+		if err := CheckPrefixChange(j, spec.Prefix); err != nil {
+			return err
+		}
 		forgetOtherKeys(j, &spec, former)
 		j.Spec, err = spec.encode()
 		return err

@@ -107,9 +107,8 @@ func (a Admin) noteFailback(ctx context.Context, began *job.Job, complete bool) 
 		if j.ID != began.ID || !j.Paused || !j.Resumed.Equal(began.Resumed) {
 			return &foci.Error{Kind: foci.Conflict, Where: "mirror " + j.Name, Msg: "the mirror was resumed or replaced during the failback", Fix: "pause it, and run the command again"}
 		}
-		before, _ := SpecOf(began) // The run has validated the settings.
-		if present, err := SpecOf(j); err != nil || present.Prefix != before.Prefix {
-			return &foci.Error{Kind: foci.Conflict, Where: "mirror " + j.Name, Msg: "the mirror's prefix was changed during the failback", Fix: "run the command again"}
+		if err := requireSamePrefix(began, j); err != nil {
+			return err
 		}
 		if !j.Failback.Active {
 			j.Failback = job.Failback{Began: time.Now().UTC(), Active: true}

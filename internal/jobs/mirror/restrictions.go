@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -54,6 +55,32 @@ func (a Admin) CheckRestrictions(spec *Spec, fileSystem bool) error {
 		return foci.Errorf(foci.Invalid, "a bandwidth of %v per second is too low: want at least %v, or 0 for no limit", display.Size(spec.BytesPerSecond), display.Size(MinBandwidth))
 	case !a.hasLevel4():
 		return feature.Autonomy.Refuse("a mirror with a prefix or a bandwidth limit")
+	}
+	return nil
+}
+
+// CheckPrefixChange fails if an existing mirror cannot get the given prefix. It sends no request.
+//
+// After a restore, or after the bucket was created again, the destination can hold the only copies of lost writes. A failback
+// and the check of [Admin.Resume] cover only the prefix of their time. Once the mirror has started again, nothing tells the
+// remaining copies from outdated copies, so the prefix must not gain keys.
+func CheckPrefixChange(j *job.Job, prefix string) error {
+	spec, err := SpecOf(j)
+	if err != nil || strings.HasPrefix(prefix, spec.Prefix) || j.Start.Number <= 1 || j.Restored {
+		return err
+	}
+	return &foci.Error{
+		Kind: foci.Conflict, Where: "mirror " + j.Name,
+		Msg: fmt.Sprintf("the bucket was restored or created again, so the mirror could destroy newer copies outside its prefix %q", foci.Clip(spec.Prefix)),
+		Fix: "remove the mirror, and add it again with the new prefix and --adopt; the new mirror keeps those copies, and foci mirror failback fetches them",
+	}
+}
+
+// requireSamePrefix fails if a mirror's prefix has changed since a command began to compare both sides.
+func requireSamePrefix(began, present *job.Job) error {
+	before, _ := SpecOf(began) // The comparison has validated the settings.
+	if spec, err := SpecOf(present); err != nil || spec.Prefix != before.Prefix {
+		return &foci.Error{Kind: foci.Conflict, Where: "mirror " + began.Name, Msg: "the mirror's prefix was changed while the command ran", Fix: "run the command again"}
 	}
 	return nil
 }

@@ -7,7 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -18,6 +20,7 @@ func TestRestrictedMirrors(t *testing.T) {
 	tests := map[string]func(*testing.T){}
 	for _, kind := range destinationKinds {
 		tests[string(kind)] = func(t *testing.T) { site.drill(t, site, kind, s3Plain, 0).staysWithinPrefix() }
+		tests[string(kind)+" with versions"] = func(t *testing.T) { site.drill(t, site, kind, s3Versioned, 0).keepsVersionsWithinPrefix() }
 	}
 	s3Together(t, tests)
 }
@@ -75,6 +78,77 @@ func (d *drill) staysWithinPrefix() {
 	for key, want := range map[string]string{"a/kept": "2", "b/old": "2", "b/new": "3", "theirs": "1"} {
 		d.to.want(key, want)
 	}
+}
+
+// keepsVersionsWithinPrefix fails back a versioned bucket, and then removes the prefix.
+func (d *drill) keepsVersionsWithinPrefix() {
+	for _, key := range []string{"a/k", "b/k"} {
+		d.from.put(key, "1")
+		d.from.put(key, "2")
+	}
+	d.failOver(Spec{Prefix: "a/", Delete: true})
+	d.to.want("a/k", "1 2")
+	d.to.want("b/k", "")
+	d.to.put("a/k", "3")
+	d.to.put("theirs", "4")
+	d.wantOnly(d.failBack(FailbackOptions{Delete: true}), Fetched)
+
+	// The mirror's position says nothing about the additional keys, so they do not count as deleted at the destination.
+	d.set(func(s *Spec) { s.Prefix = "" })
+	d.wantFinding(d.failBack(FailbackOptions{Delete: true, DryRun: true}), Unsent, "b/k")
+	d.from.want("theirs", "")
+	d.wantOnly(d.failBack(FailbackOptions{Delete: true}), Fetched, Unsent)
+	s3Must(d.t, d.resume(false))
+	d.wantComplete()
+	for key, want := range map[string]string{"a/k": "1 2 3", "b/k": "1 2", "theirs": "4"} {
+		d.from.want(key, want)
+		d.to.want(key, want)
+	}
+}
+
+// TestWiderPrefixAfterRestore restores a backup in which the mirror had a narrower prefix than at the end.
+func TestWiderPrefixAfterRestore(t *testing.T) {
+	t.Parallel()
+	ctx, dir := t.Context(), t.TempDir()
+	lost, restored := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil)
+	lost.runJobs(t)
+	d := lost.drill(t, newS3SiteOf(t, 1, nil), destination.S3, s3Plain, 0)
+	d.from.put("a/k", "old")
+	d.from.put("b/k", "old")
+	d.add(Spec{Prefix: "a/", Delete: true})
+	_, err := backup.Save(ctx, lost.client, dir, backup.Options{})
+	s3Must(t, err)
+	d.set(func(s *Spec) { s.Prefix = "" })
+	d.from.put("b/k", "new")
+	d.from.put("b/later", "new")
+	d.wantComplete()
+	d.pause()
+
+	_, err = backup.Restore(ctx, restored.client, dir, backup.Options{})
+	s3Must(t, err)
+	restored.runJobs(t)
+	d.src, d.from.Store = NewSource(restored.client, d.from.name), restored.gateway.store(t)
+	d.admin = Admin{restored.client, destination.OnNode(d.src.Session, nil)}
+	d.wantOnly(d.failBack(FailbackOptions{}))
+	d.set(func(s *Spec) { s.Prefix = "" })
+	s3WantError(t, d.resume(false), "the destination has changes")
+	d.set(func(s *Spec) { s.Prefix = "a/" })
+	s3Must(t, d.resume(false))
+	_, err = d.admin.Change(ctx, d.name, func(s *Spec, _ *time.Duration) { s.Prefix = "" })
+	d.catchUp()
+	d.to.want("b/k", "new")
+	d.to.want("b/later", "new")
+	s3WantError(t, err, "--adopt")
+	d.set(func(s *Spec) { s.Prefix = "a/k" })
+
+	// The error's remedy keeps the copies.
+	d.remove()
+	d.add(Spec{Adopt: true, Delete: true})
+	d.until("the newer copy makes its key fail", func(s *job.Status) bool { return s.Failing > 0 })
+	d.pause()
+	d.wantOnly(d.failBack(FailbackOptions{Overwrite: true}), Fetched)
+	d.from.want("b/k", "new")
+	d.from.want("b/later", "new")
 }
 
 func TestRetriesOutsideThePrefixAreSkipped(t *testing.T) {

@@ -86,8 +86,12 @@ func (a Admin) refuseNewerData(ctx context.Context, j job.Job) error {
 			Msg: fmt.Sprintf("the destination has changes that bucket %s lacks, for example in the key %q, and the mirror could destroy them", j.Bucket, foci.Clip(first.Key)),
 			Fix: fmt.Sprintf("fetch them with foci mirror failback %s, and then resume the mirror; %s", j.Name, discard),
 		}
-	case err == nil:
-		return nil
+	case err == nil: // The comparison can take hours.
+		present, err := a.jobs().Get(ctx, j.Name)
+		if err != nil {
+			return err
+		}
+		return requireSamePrefix(&j, &present)
 	}
 	return &foci.Error{Kind: foci.KindOf(err), Where: where, Msg: "cannot check whether the destination has newer data", Err: err, Fix: "fix the cause and try again; " + discard}
 }
