@@ -29,7 +29,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	c := s.newCall(request.New(w, r, cmp.Or(s.cfg.stallTimeout, limit.StallTimeout)))
 	began := time.Now()
-	defer func() { c.req.Body.Pass.Done(c.req.W.Status) }()
+	defer c.endPass()
 	w.Header().Set("X-Amz-Request-Id", c.req.ID)
 	w.Header().Set("Server", "Foci")
 	err := c.serve()

@@ -23,6 +23,7 @@ func newThrottledDoor(t *testing.T) *throttledDoor {
 	d, start := new(throttledDoor), time.Now()
 	d.door = newPrivateDoor(t, func(c *Config) {
 		c.Now = func() time.Time { return start.Add(time.Duration(d.elapsed.Load())) }
+		c.WebsiteDomain = "sites.test"
 		c.Throttled = func(_, _ string) { d.refusals.Add(1) }
 	})
 	return d
@@ -81,6 +82,31 @@ func TestRateLimits(t *testing.T) {
 	d.want(d.unsigned("/limited/a"), 503, "SlowDown")
 	d.want(alice.do("GET", "/limited/a", ""), 200, "")
 	d.want(d.do("GET", "/limited/a", ""), 503, "bucket limited")
+
+	// A copy counts against its source's bucket, unless the client may not read the source.
+	d.bucket("other")
+	d.limit(throttle.Bucket, "limited", throttle.Limit{Requests: 1})
+	d.want(d.do("PUT", "/other/a", "", "X-Amz-Copy-Source: /limited/a"), 200, "")
+	d.want(d.do("PUT", "/other/a", "", "X-Amz-Copy-Source: /limited/a"), 503, "bucket limited")
+	d.want(stranger.do("PUT", "/other/a", "", "X-Amz-Copy-Source: /limited/private"), 403, "")
+
+	// A website's pages and its error document count, and a plain refusal does not.
+	site := testSite{d.door, "other"}
+	site.configure(siteDocuments)
+	site.upload("index.html")
+	site.upload("error.html")
+	const allowPage = `{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":"ARN/index.html"}`
+	d.putPolicy("other", allowPage)
+	d.limit(throttle.Bucket, "other", throttle.Limit{Requests: 1})
+	d.want(site.visit("GET", "/a"), 403, "AccessDenied")
+	d.want(site.visit("GET", "/"), 200, "page index.html")
+	d.want(site.visit("GET", "/"), 503, "SlowDown")
+	d.putPolicy("other", strings.Replace(allowPage, "index", "error", 1))
+	d.limit(throttle.Bucket, "other", throttle.Limit{Requests: 2})
+	for range 2 {
+		d.want(site.visit("GET", "/a"), 403, "page error.html")
+	}
+	d.want(site.visit("GET", "/a"), 503, "SlowDown")
 
 	// Uploads, copies and downloads share one allowance.
 	d.limit(throttle.Bucket, "limited", throttle.Limit{})

@@ -32,6 +32,11 @@ const strangers = "anonymous"
 // Admit charges an authorized request to the limits of its user, its roles and its bucket, or fails with SlowDown. The
 // bucket is empty if the request names none. The pass is nil if no limit applies.
 func (t Throttle) Admit(ctx context.Context, c *account.Client, bucket string) (*limit.Pass, error) {
+	return t.AdmitCopy(ctx, c, bucket, "")
+}
+
+// AdmitCopy is like [Throttle.Admit], and also charges the bucket of a copy's source unless source is empty.
+func (t Throttle) AdmitCopy(ctx context.Context, c *account.Client, bucket, source string) (*limit.Pass, error) {
 	var rules []limit.Rule
 	var failed error
 	add := func(s Subject, holder string) {
@@ -53,10 +58,13 @@ func (t Throttle) Admit(ctx context.Context, c *account.Client, bucket string) (
 	for _, role := range id.Roles {
 		add(Subject{Role, role.Name}, id.Owner())
 	}
+	holder := ""
 	if id.User == "" && id.Provider == "" {
-		add(Subject{Bucket, bucket}, strangers)
-	} else {
-		add(Subject{Bucket, bucket}, "")
+		holder = strangers
+	}
+	add(Subject{Bucket, bucket}, holder)
+	if source != bucket {
+		add(Subject{Bucket, source}, holder)
 	}
 	if failed != nil {
 		return nil, failed

@@ -42,7 +42,8 @@ func (s *Site) sendErrorDocument(status int) bool {
 		s.Req.Log.Debug("a website's error document cannot be sent", "id", s.Req.ID, "bucket", s.Req.Bucket, "err", err)
 		s.clearObjectHeaders()
 	}
-	return err == nil
+	s.SentErrorDocument = err == nil
+	return s.SentErrorDocument
 }
 
 const errorPage = `<!DOCTYPE html>

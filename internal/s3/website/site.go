@@ -37,6 +37,9 @@ type Site struct {
 	Finder  *lookup.Finder
 	Reads   objects.Reads
 
+	// SentErrorDocument reports whether [Site.Fail] has responded with the site's error document.
+	SentErrorDocument bool
+
 	// path is the requested path without its first slash.
 	path string
 	// config is nil until Load has succeeded.
