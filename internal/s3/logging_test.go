@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -252,4 +253,62 @@ func TestLogsNeedTheirOwnTarget(t *testing.T) {
 	d.check(d.s.s.Client().SetBucket(t.Context(), target, client.BucketSettings{Quota: &client.Quota{Bytes: 10}}))
 	testwait.True(t, time.Minute, "the quota to apply", func() bool { return d.do("PUT", "/"+target+"/a", "more than ten bytes").status == 403 })
 	d.wantOutcome(source, "quota")
+}
+
+func TestLogsFollowIdentityPolicies(t *testing.T) {
+	t.Parallel()
+	d, ctx := newDoor(t).quiet(), t.Context()
+	const source, target, name = "logiam", "logiam-to", "logiam-ann"
+	d.bucket(source)
+	d.bucket(target)
+	enabled, write := loggingXML(target, ""), allowing("s3:PutObject", "ARN-to/in/*")
+	ann := d.addPolicyUser(name, "", source, allowing("s3:PutBucketLogging s3:ListBucket", "ARN"), write)
+	ownFolder := `{"Effect":"Allow","Action":"s3:ListBucket","Resource":"ARN","Condition":{"StringLikeIfExists":{"s3:prefix":"own/*"}}}`
+	d.expect(403, "AccessDenied", map[string]answer{
+		"other prefix": ann.putLogging(source, strings.Replace(enabled, "in/", "out/", 1)),
+		"short prefix": ann.putLogging(source, strings.Replace(enabled, "in/", "in", 1)),
+		"narrowed key": d.addNarrowedKey(name, name).putLogging(source, enabled),
+		"own folder":   d.addPolicyUser("logiam-bob", "", source, allowing("s3:PutBucketLogging", "ARN"), ownFolder, write).putLogging(source, enabled),
+		"denied list":  d.addPolicyUser("logiam-eve", "*=rw", source, denying("s3:ListBucket", "ARN")).putLogging(source, enabled),
+	})
+	d.want(ann.putLogging(source, enabled), 200, "")
+	d.wantOutcome(source, "delivered")
+
+	d.addPolicy("logiam-no-put", target, denying("s3:PutObject", "ARN/*"))
+	d.addPolicy("logiam-no-list", source, denying("s3:ListBucket", "ARN"))
+	for _, step := range []struct {
+		access account.Access
+		want   string
+	}{
+		{account.Access{Rights: rights.Data(), Policies: []string{name, "logiam-no-put"}}, "denied"},
+		{account.Access{Rights: rights.Data(), Policies: []string{name, "logiam-no-list"}}, "denied"},
+		{account.Access{Policies: []string{name}, Disabled: true}, "denied"},
+		{account.Access{}, "denied"},
+		{account.Access{Policies: []string{name}}, "delivered"},
+	} {
+		d.check(account.Users{Session: d.s.s}.Change(ctx, name, func(a *account.Access) { *a = step.access }))
+		d.wantOutcome(source, step.want)
+	}
+}
+
+// A coded bucket exists in the layout, so it may have no marker until the logging is set.
+func TestLogsInACodedTarget(t *testing.T) {
+	t.Parallel()
+	d := newDoorOn(t, startCluster(t, 3, func(_ int, cfg *node.Config) { cfg.KeepersNow = true })).quiet()
+	d.bucket("source")
+	d.check(d.s.s.Client().SetDefaultErasure(t.Context(), "2+1", nil, client.GroupOptions{AcceptLowerRedundancy: true}))
+	d.bucket("coded")
+	d.want(d.with(d.pair).putLogging("source", loggingXML("coded", "")), 200, "")
+	d.wantOutcome("source", "delivered")
+	text, _ := d.readLogs("coded")
+	if !strings.Contains(text, "/source/probe") {
+		t.Fatalf("the target has these lines:\n%s", text)
+	}
+	for item, err := range d.s.s.List(t.Context(), "coded", client.ListOptions{}) {
+		d.check(err)
+		d.want(d.do("DELETE", "/coded/"+item.Key, ""), 204, "")
+	}
+	d.want(d.do("DELETE", "/coded", ""), 204, "")
+	d.bucket("coded")
+	d.wantOutcome("source", "no_target")
 }

@@ -3,6 +3,7 @@ package accesslog
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"errors"
 	"io"
 	"net/http"
@@ -74,7 +75,7 @@ func (c cluster) put(ctx context.Context, b *batch) error {
 	return foci.Errorf(foci.Conflict, "another object has the key that was chosen for the log")
 }
 
-func (c cluster) withdraw(ctx context.Context, r *record, n foci.Name) error {
+func (c cluster) withdraw(ctx context.Context, r *record, n foci.Name, sum [md5.Size]byte) error {
 	if same, err := c.hasTarget(ctx, r); err != nil || same {
 		return err
 	}
@@ -83,10 +84,14 @@ func (c cluster) withdraw(ctx context.Context, r *record, n foci.Name) error {
 	case foci.KindOf(err) == foci.NotFound:
 		return nil
 	case err != nil:
+	case !bytes.Equal(objmeta.Of(&info).MD5, sum[:]): // A user of a new bucket has written the key.
 	case c.catalog().Versioned(n.Bucket):
 		_, err = c.session.DeleteVersion(ctx, n, info.VersionID)
 	default:
 		_, err = c.session.RemoveIf(ctx, n, client.Condition{IfVersion: info.Version})
 	}
-	return err
+	if kind := foci.KindOf(err); err == nil || kind == foci.NotFound || kind == foci.PreconditionFailed {
+		return nil
+	}
+	return &refusal{NoTarget, err}
 }

@@ -1,6 +1,7 @@
 package accesslog
 
 import (
+	"crypto/md5"
 	"strings"
 	"testing"
 	"time"
@@ -45,7 +46,7 @@ func TestDeliveryNeitherRepeatsNorReplacesNorRecreates(t *testing.T) {
 	first := &batch{bucket: "source", record: r, day: dayOf(time.Now()), text: []byte("first\n")}
 	must(nil, c.deliver(ctx, first))
 	must(nil, c.deliver(ctx, first))
-	must(nil, c.withdraw(ctx, r, first.name))
+	must(nil, c.withdraw(ctx, r, first.name, md5.Sum(first.text)))
 	wantObjects(1)
 
 	second := &batch{bucket: "source", record: r, text: []byte("second\n"), name: first.name}
@@ -57,9 +58,15 @@ func TestDeliveryNeitherRepeatsNorReplacesNorRecreates(t *testing.T) {
 
 	// A removal that has found the bucket empty ends after the deliveries.
 	must(s.Remove(ctx, marker))
-	must(nil, c.withdraw(ctx, r, first.name))
-	must(nil, c.withdraw(ctx, r, second.name))
+	must(nil, c.withdraw(ctx, r, first.name, md5.Sum(first.text)))
+	must(nil, c.withdraw(ctx, r, second.name, md5.Sum(second.text)))
 	if exists, err := s.BucketExists(ctx, "target"); err != nil || exists {
 		t.Errorf("the removed target exists: %v, %v", exists, err)
 	}
+
+	// A user's object in a new bucket of the same name stays, even if it has the key of a log.
+	must(s.RegisterBucket(ctx, "target"))
+	must(s.Put(ctx, first.name, strings.NewReader("mine"), 4, client.PutOptions{}))
+	must(nil, c.withdraw(ctx, r, first.name, md5.Sum(first.text)))
+	wantObjects(1)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"crypto/md5"
 	"errors"
 	"log/slog"
 	"net/http"
@@ -50,8 +51,9 @@ type storage interface {
 	read(ctx context.Context, bucket string) (*record, error)
 	// deliver authorizes and stores a batch, and sets its name. It can be repeated unless it fails with a *refusal.
 	deliver(ctx context.Context, b *batch) error
-	// withdraw removes the delivered object n if the record's target has been removed.
-	withdraw(ctx context.Context, r *record, n foci.Name) error
+	// withdraw removes the delivered object n if the record's target has been removed, and the content of n still has the
+	// given MD5. It fails with a *refusal if the target has been removed, but the object may remain.
+	withdraw(ctx context.Context, r *record, n foci.Name, sum [md5.Size]byte) error
 }
 
 // Config holds the dependencies of a [Logger].

@@ -3,6 +3,7 @@ package accesslog
 import (
 	"bytes"
 	"context"
+	"crypto/md5"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -67,7 +68,7 @@ func (f *fakeStorage) deliver(ctx context.Context, b *batch) error {
 	return f.call(ctx, "deliver "+b.bucket, func() { f.delivered = append(f.delivered, b) })
 }
 
-func (f *fakeStorage) withdraw(ctx context.Context, _ *record, _ foci.Name) error {
+func (f *fakeStorage) withdraw(ctx context.Context, _ *record, _ foci.Name, _ [md5.Size]byte) error {
 	return f.call(ctx, "withdraw", func() { f.checks++ })
 }
 

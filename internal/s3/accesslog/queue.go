@@ -2,6 +2,7 @@ package accesslog
 
 import (
 	"context"
+	"crypto/md5"
 	"errors"
 	"slices"
 	"strings"
@@ -152,7 +153,8 @@ func (l *Logger) deliver(b *batch) error {
 	for attempt := 0; ; attempt++ {
 		err := l.inSlot(func(ctx context.Context) error { return l.storage.deliver(ctx, b) })
 		if r, n := b.record, b.name; n.Key != "" && (err == nil || foci.KindOf(err) == foci.OutcomeUnknown) {
-			l.tasks.Go(func() { l.watchTarget(r, n) })
+			sum := md5.Sum(b.text)
+			l.tasks.Go(func() { l.watchTarget(r, n, sum) })
 		}
 		_, refused := errors.AsType[*refusal](err)
 		if err == nil || refused || l.stopping.Err() != nil || time.Since(b.opened) >= maxRetryTime {
@@ -164,13 +166,16 @@ func (l *Logger) deliver(b *batch) error {
 
 // watchTarget withdraws an object that was written while its bucket was being removed, because any object makes its bucket
 // exist. The first check finds a removal that has ended, and the second a removal that was still running.
-func (l *Logger) watchTarget(r *record, n foci.Name) {
+func (l *Logger) watchTarget(r *record, n foci.Name, sum [md5.Size]byte) {
 	var err error
 	for _, delay := range [...]time.Duration{0, removalTime} {
 		l.pause(delay)
-		err = l.inSlot(func(ctx context.Context) error { return l.storage.withdraw(ctx, r, n) })
+		err = l.inSlot(func(ctx context.Context) error { return l.storage.withdraw(ctx, r, n, sum) })
 	}
-	if err != nil {
+	if _, remains := errors.AsType[*refusal](err); remains {
+		l.cfg.Log.Warn("an S3 access log was stored after its target bucket had been removed, and cannot be withdrawn; delete the object",
+			"bucket", n.Bucket, "key", n.Key, "err", err)
+	} else if err != nil {
 		l.cfg.Log.Debug("cannot check that the target of an S3 access log still exists", "bucket", n.Bucket, "err", err)
 	}
 }
