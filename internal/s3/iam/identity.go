@@ -105,6 +105,8 @@ func unknownIdentityAction(s *statement, action string) error {
 		return malformed("The action %.100q is malformed: write an action such as s3:GetObject", action)
 	case s.notAction && !strings.HasPrefix(name, "s3:"): // An exception for another service changes nothing.
 		return nil
+	case name == "admin:createuser": // MinIO's policy readonly has this Deny. It holds, because every Deny suspends the admin right.
+		return nil
 	case s.notAction:
 		return malformed("The action %.100q in NotAction is not known: remove it or correct its name", action)
 	}
