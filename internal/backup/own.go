@@ -49,19 +49,32 @@ func ownIDs(own []string) map[foci.ID]bool {
 	return ids
 }
 
-// noteReplacedUser saves the fingerprints of a user's secrets from a backup record that the restore skips. It ignores
-// other records. Records arrive oldest first, so the newest record wins.
-func (p *progress) noteReplacedUser(rec *record.Record) {
-	name, ok := strings.CutPrefix(rec.Name.Key, reserved.Users)
-	if !ok || !rec.Op.IsBase() {
-		return
+// replacedUsers maps the name of each declared user to the content of that user's record in the backup.
+type replacedUsers map[string][]byte
+
+// note saves a backup record that the restore skips, if it is a user's record. Records arrive oldest first, so the newest
+// record wins.
+func (u replacedUsers) note(rec *record.Record) {
+	if name, ok := strings.CutPrefix(rec.Name.Key, reserved.Users); ok && rec.Op.IsBase() {
+		u[name] = rec.Payload
 	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.ReplacedUsers == nil {
-		p.ReplacedUsers = map[string][]string{}
+}
+
+// adoptUsers gives each declared user the restrictions of the backup's user of the same name, and saves the fingerprints
+// that [progress.adoptKeys] needs.
+func (p *progress) adoptUsers(ctx context.Context, users replacedUsers) error {
+	for name, content := range users {
+		if err := (account.Users{Session: p.s}).AdoptRecord(ctx, name, content); err != nil {
+			return err
+		}
+		p.mu.Lock()
+		if p.ReplacedUsers == nil {
+			p.ReplacedUsers = map[string][]string{}
+		}
+		p.ReplacedUsers[name] = account.Fingerprints(content)
+		p.mu.Unlock()
 	}
-	p.ReplacedUsers[name] = account.Fingerprints(rec.Payload)
+	return nil
 }
 
 // adoptKeys gives each declared user the named keys of the backup's user of the same name.

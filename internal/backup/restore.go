@@ -252,6 +252,7 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 	l := newLoader(ctx, r.cluster)
 	l.shared = r.m.ObjectModel
 	var gatewayKeys []byte
+	users := replacedUsers{}
 	store := func(rec *record.Record) error {
 		// A bucket may have been emptied and become a file system during the backup. An earlier release saves running jobs.
 		if r.m.FileSystem(rec.Name.Bucket) != nil || rec.Name.Bucket == job.Bucket {
@@ -262,7 +263,7 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 			if rec.Name.Key == reserved.GatewayKey && rec.Op.IsBase() {
 				gatewayKeys = rec.Payload
 			}
-			r.done.noteReplacedUser(rec)
+			users.note(rec)
 			return nil
 		}
 		r.Progress.Bytes.Add(int64(rec.Length))
@@ -279,6 +280,9 @@ func (r *restoring) load(ctx context.Context, unit int) error {
 	}
 	if err == nil && len(gatewayKeys) > 0 { // The restored secrets need the old keys.
 		err = sealing.AddFormer(ctx, r.done.s, gatewayKeys)
+	}
+	if err == nil {
+		err = r.done.adoptUsers(ctx, users)
 	}
 	return errors.Join(err, l.wait())
 }

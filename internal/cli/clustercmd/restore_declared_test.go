@@ -23,6 +23,9 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 		cl := client.Hosted(startKeyed(t, key).Nodes[0].Peer())
 		t.Cleanup(func() { _ = cl.Close() })
 		d := provision.Declaration{Root: &provision.User{Name: "admin", Rights: "admin,*=rw", Secret: secret}, Buckets: buckets}
+		for _, name := range []string{"fenced", "paused"} {
+			d.Users = append(d.Users, provision.User{Name: name, Rights: "*=rw", Secret: secret})
+		}
 		if err := provision.Apply(t.Context(), cl, keys, &d, slog.New(slog.DiscardHandler)); err != nil {
 			t.Fatal(err)
 		}
@@ -38,6 +41,14 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	old := start("the-old-secret", provision.Bucket{Name: "photos"})
 	clitest.MustRun(t, "user", "add", "alice")
 	adminsKey, alicesKey := addKey(old, "admin"), addKey(old, "alice")
+	fencedKey, pausedKey := addKey(old, "fenced"), addKey(old, "paused")
+	policy := []byte(`{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}}`)
+	if _, err := (account.Policies{Session: old.Session(client.SessionOptions{})}).Add(t.Context(), "get", policy); err != nil {
+		t.Fatal(err)
+	}
+	clitest.MustRun(t, "user", "set", "fenced", "--rights", "photos=r", "--policy", "get")
+	clitest.MustRun(t, "user", "disable", "paused")
+	clitest.MustRun(t, "role", "add", "readers", "--policy", "get", "--allow-user", "admin,alice")
 	clitest.MustRun(t, "backup", dir)
 
 	start("the-new-secret", provision.Bucket{Name: "photos"})
@@ -53,9 +64,18 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	if out, _ := clitest.MustRun(t, "bucket", "ls"); !strings.Contains(out, "photos") {
 		t.Errorf("the restored buckets are:\n%s", out)
 	}
+	if out, _ := clitest.MustRun(t, "user", "ls"); !strings.Contains(out, " photos=r and policy get") {
+		t.Errorf("the restored users are:\n%s", out)
+	}
+	for _, user := range []string{"admin", "alice"} {
+		if out, _ := clitest.MustRun(t, "policy", "explain", "GetObject", "photos/a", "--user", user, "--role", "readers"); !strings.Contains(out, "policy get of role readers") {
+			t.Errorf("%s has lost the role: %s", user, out)
+		}
+	}
 	directory := account.NewDirectory(keys, account.Users{Session: fresh.Session(client.SessionOptions{})})
 	for pair, valid := range map[account.Pair]bool{
 		{AccessKey: "admin", SecretKey: "the-new-secret"}: true, {AccessKey: "admin", SecretKey: "the-old-secret"}: false, adminsKey: true, alicesKey: true,
+		{AccessKey: "paused", SecretKey: "the-new-secret"}: false, pausedKey: false, fencedKey: true,
 	} {
 		if _, err := directory.Authenticate(t.Context(), pair.AccessKey, pair.SecretKey, time.Now()); (err == nil) != valid {
 			t.Errorf("%+v should be valid: %v; the error is %v", pair, valid, err)

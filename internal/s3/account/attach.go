@@ -52,14 +52,12 @@ func (c *Client) addInactiveRole(g RoleGrant, role *Role) {
 		g.Proof, c.EndedRoles = "", append(c.EndedRoles, g.Name)
 	}
 	c.inactiveRoles = append(c.inactiveRoles, g)
-	var names []string
 	if role != nil {
-		names = role.Policies
+		c.Policies = append(c.Policies, attachments("role "+g.Name, role.Policies, true)...)
 	}
 	if role == nil || role.Created.After(time.Unix(c.Identity.Since, 0)) { // The record of the granted role is gone.
-		names = slices.Concat(names, strings.Fields(g.Policies))
+		c.formerPolicies = append(c.formerPolicies, attachments("role "+g.Name, strings.Fields(g.Policies), true)...)
 	}
-	c.Policies = append(c.Policies, attachments("role "+g.Name, names, true)...)
 }
 
 // claimsFrom returns those of a login's claims that the provider still names as variables.
@@ -78,12 +76,24 @@ func claimsFrom(p *openid.Provider, login map[string]string) (claims map[string]
 
 // loadPolicies adds the statements to the client's policies. A client with a Deny loses the admin right, with which it
 // could detach the policy, or read the data with the console's native client.
-func (r resolver) loadPolicies(ctx context.Context, c *Client) (err error) {
+func (r resolver) loadPolicies(ctx context.Context, c *Client) error {
 	for _, all := range [...]iam.Attachments{c.Policies, c.KeyPolicies} {
 		for i := range all {
-			if all[i].Policy, err = r.policy(ctx, all[i].Name); err != nil {
+			p, err := r.policy(ctx, all[i].Name)
+			if err != nil {
 				return err
 			}
+			all[i].Policy = p.compiled
+		}
+	}
+	for _, former := range c.formerPolicies {
+		p, err := r.policy(ctx, former.Name)
+		if err != nil {
+			return err
+		}
+		if p.exists {
+			former.Policy = p.compiled
+			c.Policies = append(c.Policies, former)
 		}
 	}
 	if c.Policies.HasDeny() {
@@ -92,18 +102,23 @@ func (r resolver) loadPolicies(ctx context.Context, c *Client) (err error) {
 	return nil
 }
 
-// policy returns a compiled policy, or nil if the policy is missing or damaged. Many clients share a policy, so policy
-// always uses the cache.
-func (r resolver) policy(ctx context.Context, name string) (*iam.Policy, error) {
-	return r.records.policies.Find(ctx, name, r.now, func(ctx context.Context) (*iam.Policy, error) {
+// cachedPolicy is the result of looking up a policy.
+type cachedPolicy struct {
+	exists   bool
+	compiled *iam.Policy // compiled is nil if the policy is missing or damaged.
+}
+
+// policy looks up a policy. Many clients share a policy, so policy always uses the cache.
+func (r resolver) policy(ctx context.Context, name string) (cachedPolicy, error) {
+	return r.records.policies.Find(ctx, name, r.now, func(ctx context.Context) (cachedPolicy, error) {
 		p, err := Policies{r.users.Session}.Get(ctx, name)
 		switch kind := foci.KindOf(err); {
 		case err == nil:
-			return p.Compile(), nil
+			return cachedPolicy{true, p.Compile()}, nil
 		case kind == foci.NotFound, kind == foci.Invalid:
-			return nil, nil
+			return cachedPolicy{}, nil
 		}
-		return nil, err
+		return cachedPolicy{}, err
 	})
 }
 

@@ -58,6 +58,8 @@ type Client struct {
 	EndsWithLogin bool
 
 	inactiveRoles []RoleGrant // inactiveRoles lists the ended roles, and the roles that a session has not chosen.
+	// formerPolicies names the policies of the client's removed roles. Their Deny statements apply while the policies exist.
+	formerPolicies iam.Attachments
 
 	stored      bool          // stored reports whether the client has a record.
 	restricted  bool          // restricted reports whether a named key has a limit, a policy or an expiry.

@@ -2,7 +2,6 @@ package account
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"time"
@@ -82,16 +81,6 @@ func (u Users) anchorKeys(ctx context.Context, user *User, next Secret) error {
 		ring.anchor(user, fingerprint(next.Sealed))
 		return table.Put, nil
 	})
-}
-
-// Fingerprints identifies the secrets in the content of a user's record. It returns nil if the record is malformed,
-// or if the user is disabled or has a policy. The keys of such a user must not pass to a user without that restriction.
-func Fingerprints(record []byte) []string {
-	var user User
-	if json.Unmarshal(record, &user) != nil {
-		return nil
-	}
-	return user.fingerprints()
 }
 
 // AdoptKeys ties a restored keyring to the present user of that name, if the keyring belonged to the backup's user. The

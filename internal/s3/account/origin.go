@@ -14,6 +14,11 @@ func (user *User) origin() string {
 	return fingerprint(user.Secrets[len(user.Secrets)-1].Sealed)
 }
 
+// hasOrigin reports whether this is the user for whom [User.origin] has returned origin.
+func (user *User) hasOrigin(origin string) bool {
+	return origin != "" && (user.Origin == origin || slices.Contains(user.fingerprints(), origin))
+}
+
 // Origin returns the value that [Users.RequireOrigin] needs to recognize a user later. It is empty for a derived pair.
 // Origin fails with NotFound if the user does not exist, and with Denied if id names a secret that the user lacks.
 func (u Users) Origin(ctx context.Context, id Identity) (string, error) {
@@ -38,7 +43,7 @@ func (u Users) RequireOrigin(ctx context.Context, name, origin string) error {
 		return err
 	case user == nil && origin == "":
 		return nil
-	case user != nil && origin != "" && (user.Origin == origin || slices.Contains(user.fingerprints(), origin)):
+	case user != nil && user.hasOrigin(origin):
 		return nil
 	}
 	return refuse(ErrRevoked, "the user was removed, and the name may belong to another user")

@@ -10,7 +10,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
-	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
@@ -22,7 +21,7 @@ type recordCaches struct {
 	roles     *ttlcache.Map[*Role]
 	providers *ttlcache.Map[*openid.Provider]
 	listing   *ttlcache.Map[[]*openid.Provider] // listing holds all providers under the empty key.
-	policies  *ttlcache.Map[*iam.Policy]
+	policies  *ttlcache.Map[cachedPolicy]
 }
 
 func newRecordCaches() recordCaches {
@@ -30,7 +29,7 @@ func newRecordCaches() recordCaches {
 		ttlcache.New[*User](maxCached, CacheTTL), ttlcache.New[*keyring](maxCached/4, CacheTTL),
 		ttlcache.New[history](maxCached, CacheTTL), ttlcache.New[*Role](maxCached, CacheTTL),
 		ttlcache.New[*openid.Provider](openid.MaxProviders, CacheTTL), ttlcache.New[[]*openid.Provider](1, CacheTTL),
-		ttlcache.New[*iam.Policy](maxCached, CacheTTL),
+		ttlcache.New[cachedPolicy](maxCached, CacheTTL),
 	}
 }
 
@@ -157,7 +156,7 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 		return nil, refuse(ErrRevoked, "the user was removed, or the user's secret key was replaced")
 	case len(id.Roles) > 0:
 		return user, r.applyRoles(ctx, c, func(g RoleGrant, role *Role) durations {
-			if !slices.Contains(role.Users, id.User) {
+			if !role.admits(user) {
 				return durations{}
 			}
 			return role.lifetime(g, role.memberships[id.User])

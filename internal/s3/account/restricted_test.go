@@ -46,8 +46,7 @@ func testOldDecoding(t *testing.T, r *rig) {
 		check(t, r.Renew(ctx, "fenced", NewSecret(), true))
 		check(t, r.roles.Update(ctx, "fenced", func(role *Role) error { role.Policies = want.Policies; return nil }))
 		free := want.Policies == nil && !want.Disabled
-		adoptable := Fingerprints(r.readRecord(reserved.Users+"fenced")) != nil
-		if readable(reserved.Users+"fenced") != free || adoptable != free || readable(reserved.Roles+"fenced") != (want.Policies == nil) {
+		if readable(reserved.Users+"fenced") != free || readable(reserved.Roles+"fenced") != (want.Policies == nil) {
 			t.Errorf("with %+v, an earlier release reads the wrong records", want)
 		}
 	}
@@ -72,4 +71,55 @@ func testAdminWithDeny(t *testing.T, r *rig) {
 	wantRights(t, r.client(pair), "*=rw")
 	wantRights(t, must(r.session(inRole))(t), "*=r")
 	wantRights(t, must(r.Present(ctx, "bound", "", "", r.now))(t), "*=rw")
+}
+
+// testRoleIsNotInherited replaces a user as release 0.5.0 does, which skips the roles that have a policy.
+func testRoleIsNotInherited(t *testing.T, r *rig) {
+	ctx, name := t.Context(), "heir"
+	assume := func(p Pair) error { return errorOf(r.Issue(ctx, r.client(p), SessionRequest{Role: name}, r.now)) }
+	update := func(change func(*Role)) {
+		check(t, r.roles.Update(ctx, name, func(role *Role) error { change(role); return nil }))
+	}
+	replace := func() Pair {
+		p := Pair{name, NewSecret()}
+		sealed := must(r.seal(ctx, purpose(name), p.SecretKey))(t)
+		r.writeRecord(reserved.Users+name, must(json.Marshal(User{Name: name, Secrets: []Secret{sealed}}))(t))
+		return p
+	}
+	pair := r.addUser(name, "")
+	check(t, r.roles.Add(ctx, Role{Name: name, Users: []string{name}}))
+	update(func(role *Role) { role.Policies = []string{"backup"} })
+	check(t, r.Renew(ctx, name, pair.SecretKey, true))
+	check(t, assume(pair))
+
+	pair = replace()
+	wantError(t, assume(pair), foci.Denied, "")
+	for _, role := range must(r.roles.All(ctx))(t) {
+		if slices.Contains(role.Users, name) {
+			t.Errorf("the role %s lists the former user", role.Name)
+		}
+	}
+	update(func(role *Role) { role.Users = []string{name} })
+	check(t, assume(pair))
+
+	pair = replace()
+	update(func(role *Role) { role.Policies = nil })
+	wantError(t, assume(pair), foci.Denied, "")
+}
+
+// An administrator removes a role and then its policy. The people who had that role must keep their other roles.
+func testPolicyOfRemovedRole(t *testing.T, r *rig) {
+	ctx, p, policies := t.Context(), r.startProvider("tidy"), Policies{r.Session}
+	must(policies.Add(ctx, "tidy", denyDeletes))(t)
+	check(t, r.roles.Update(ctx, "tidy-w", func(role *Role) error { role.Policies = []string{"tidy"}; return nil }))
+	person := must(r.person(p.Token(inGroups("r", "w"))))(t)
+	key := must(r.AddOwnKey(ctx, person, KeySpec{Name: "app"}, NewSecret()))(t)
+	check(t, r.roles.Remove(ctx, "tidy-w"))
+	if !r.client(key).Policies.HasDeny() {
+		t.Error("the Deny has ended with its role")
+	}
+	check(t, policies.Remove(ctx, "tidy"))
+	if r.client(key).Policies.HasDeny() {
+		t.Error("the removed policy of a removed role denies everything")
+	}
 }

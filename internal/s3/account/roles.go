@@ -47,7 +47,8 @@ type Role struct {
 	Created time.Time `json:"created"`
 	// memberships has a random ID for each user. The ID changes if the user is taken off the role and added again.
 	memberships map[string]string
-	former      []formerID // former is ordered newest first.
+	origins     map[string]string // origins has the origin of each user if the role has a policy; see membership.go.
+	former      []formerID        // former is ordered newest first.
 }
 
 // roleRecord is the stored form of a role.
@@ -55,8 +56,9 @@ type roleRecord struct {
 	Role
 	storedDurations
 	Memberships map[string]string `json:"memberships,omitempty"`
-	Former      []formerID        `json:"former,omitempty"` // Former needs feature level 4.
-	StoredName  any               `json:"name"`             // StoredName hides Role.Name; see [storedName].
+	Origins     map[string]string `json:"origins,omitempty"` // Origins needs feature level 4.
+	Former      []formerID        `json:"former,omitempty"`  // Former needs feature level 4.
+	StoredName  any               `json:"name"`              // StoredName hides Role.Name; see [storedName].
 }
 
 // role returns the role of a record that was read. It fails with NotFound if the record does not exist.
@@ -64,7 +66,7 @@ func (record roleRecord) role(name string, version foci.Version) (*Role, error) 
 	r := &record.Role
 	r.Name, r.MaxDuration, r.memberships = name, record.storedDurations.durations().session, record.Memberships
 	r.MaxKeyDuration = time.Duration(record.KeySeconds) * time.Second
-	r.former = record.Former
+	r.origins, r.former = record.Origins, record.Former
 	if version.IsZero() {
 		return nil, r.fail(foci.NotFound, "there is no such role", "list the roles with foci role ls")
 	}
@@ -107,7 +109,13 @@ func (s Roles) Get(ctx context.Context, name string) (*Role, error) {
 
 // All returns the roles in the order of their names.
 func (s Roles) All(ctx context.Context) ([]*Role, error) {
-	return table.Collect(ctx, s.table(), s.Get)
+	return table.Collect(ctx, s.table(), func(ctx context.Context, name string) (*Role, error) {
+		r, err := s.Get(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		return r, s.dropFormerUsers(ctx, r)
+	})
 }
 
 // Add creates a role. It fails with PreconditionFailed if the name is taken, and with NotFound if one of the role's
@@ -142,6 +150,9 @@ func (s Roles) Update(ctx context.Context, name string, change func(*Role) error
 	err := s.table().Update(ctx, name, func(record *roleRecord, version foci.Version) (_ table.Action, err error) {
 		old, err = record.role(name, version)
 		if err != nil {
+			return table.Keep, err
+		}
+		if err := s.dropFormerUsers(ctx, old); err != nil {
 			return table.Keep, err
 		}
 		r := *old
@@ -188,15 +199,12 @@ func (s Roles) newRecord(ctx context.Context, r Role, old *Role) (record roleRec
 			r.keepFormerIDs(old)
 		}
 	}
-	record = roleRecord{r, r.durations().stored(r.MaxKeyDuration != 0), map[string]string{}, r.former, storedName(r.Name, len(r.Policies) > 0)}
+	if r.origins, err = s.userOrigins(ctx, &r, old); err != nil {
+		return record, err
+	}
+	record = roleRecord{r, r.durations().stored(r.MaxKeyDuration != 0), map[string]string{}, r.origins, r.former, storedName(r.Name, len(r.Policies) > 0)}
 	for _, name := range r.Users {
 		record.Memberships[name] = cmp.Or(old.memberships[name], rand.Text())
-		if slices.Contains(old.Users, name) {
-			continue
-		}
-		if _, err := (Users{Session: s.Session}).Find(ctx, name); err != nil {
-			return record, err
-		}
 	}
 	return record, requireLevel(s.Session, "a role")
 }

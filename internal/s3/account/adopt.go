@@ -1,0 +1,68 @@
+package account
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/table"
+)
+
+// decodeUser returns the user in the content of a record, or nil if the record is malformed or the user was removed.
+func decodeUser(content []byte) *User {
+	var record userRecord
+	if json.Unmarshal(content, &record) != nil || len(record.Secrets) == 0 {
+		return nil
+	}
+	return &record.User
+}
+
+// Fingerprints identifies the secrets in the content of a user's record. It returns nil if the record is malformed.
+func Fingerprints(record []byte) []string {
+	if user := decodeUser(record); user != nil {
+		return user.fingerprints()
+	}
+	return nil
+}
+
+// AdoptRecord lets the present user of a name take the place of a backup's user, whose record has the given content.
+// The user keeps its secrets, and gets the origin, the policies and the disabled state of the backup's user. With
+// policies, the user also loses the rights that the backup's user lacks, because those rights would bypass the policies.
+//
+// Call AdoptRecord before [Users.AdoptKeys]. The call can be repeated, and does nothing if either user does not exist.
+func (u Users) AdoptRecord(ctx context.Context, name string, content []byte) error {
+	former := decodeUser(content)
+	if former == nil {
+		return nil
+	}
+	if err := requireRestrictions(u.Session, "restoring the restrictions of user "+name); err != nil {
+		if former.Disabled || len(former.Policies) > 0 {
+			return err
+		}
+		return nil
+	}
+	users := u.userTable()
+	users.RetryUnknown = true
+	return users.Update(ctx, name, func(record *userRecord, _ foci.Version) (table.Action, error) {
+		user := record.User
+		if len(user.Secrets) == 0 {
+			return table.Keep, nil
+		}
+		user.Name, user.Origin = name, former.origin()
+		user.Disabled = user.Disabled || former.Disabled
+		if len(former.Policies) > 0 {
+			has, err := rights.Parse(user.Rights)
+			if err != nil {
+				return table.Keep, err
+			}
+			had, err := rights.Parse(former.Rights)
+			if err != nil {
+				return table.Keep, err
+			}
+			user.Rights, user.Policies = has.Intersect(had).String(), former.Policies
+		}
+		*record = recordOf(&user)
+		return table.Put, nil
+	})
+}
