@@ -83,14 +83,37 @@ func TestRateLimits(t *testing.T) {
 	d.want(alice.do("GET", "/limited/a", ""), 200, "")
 	d.want(d.do("GET", "/limited/a", ""), 503, "bucket limited")
 
-	// A copy counts against its source's bucket, unless the client may not read the source.
+	d.limitsCopySources(stranger)
+	d.limitsWebsites()
+	d.limitsBytes(alice)
+}
+
+// limitsBytes checks that uploads, copies and downloads share one allowance.
+func (d *throttledDoor) limitsBytes(alice holder) {
+	d.limit(throttle.Bucket, "limited", throttle.Limit{})
+	content := strings.Repeat("x", 20<<10)
+	d.limit(throttle.User, "alice", throttle.Limit{Bytes: throttle.MinBytes})
+	d.want(alice.do("PUT", "/limited/b", content), 200, "")
+	d.want(alice.do("PUT", "/limited/c", "", "X-Amz-Copy-Source: /limited/b", "X-Amz-Checksum-Algorithm: SHA1"), 200, "")
+	d.want(alice.do("GET", "/limited/c", "", "Range: bytes=1-"), 206, content[1:])
+	began := time.Now()
+	d.want(alice.do("GET", "/limited/c", ""), 200, content)
+	if took := time.Since(began); took < 240*time.Millisecond { // 80 KiB are a quarter of a second above the burst.
+		d.t.Errorf("the download paused for only %v", took)
+	}
+}
+
+// limitsCopySources checks that a copy counts against its source's bucket, unless the client may not read the source.
+func (d *throttledDoor) limitsCopySources(stranger holder) {
 	d.bucket("other")
 	d.limit(throttle.Bucket, "limited", throttle.Limit{Requests: 1})
 	d.want(d.do("PUT", "/other/a", "", "X-Amz-Copy-Source: /limited/a"), 200, "")
 	d.want(d.do("PUT", "/other/a", "", "X-Amz-Copy-Source: /limited/a"), 503, "bucket limited")
 	d.want(stranger.do("PUT", "/other/a", "", "X-Amz-Copy-Source: /limited/private"), 403, "")
+}
 
-	// A website's pages and its error document count, and a plain refusal does not.
+// limitsWebsites checks that a website's pages and its error document count, and that a plain refusal does not.
+func (d *throttledDoor) limitsWebsites() {
 	site := testSite{d.door, "other"}
 	site.configure(siteDocuments)
 	site.upload("index.html")
@@ -107,19 +130,6 @@ func TestRateLimits(t *testing.T) {
 		d.want(site.visit("GET", "/a"), 403, "page error.html")
 	}
 	d.want(site.visit("GET", "/a"), 503, "SlowDown")
-
-	// Uploads, copies and downloads share one allowance.
-	d.limit(throttle.Bucket, "limited", throttle.Limit{})
-	content := strings.Repeat("x", 20<<10)
-	d.limit(throttle.User, "alice", throttle.Limit{Bytes: throttle.MinBytes})
-	d.want(alice.do("PUT", "/limited/b", content), 200, "")
-	d.want(alice.do("PUT", "/limited/c", "", "X-Amz-Copy-Source: /limited/b", "X-Amz-Checksum-Algorithm: SHA1"), 200, "")
-	d.want(alice.do("GET", "/limited/c", "", "Range: bytes=1-"), 206, content[1:])
-	began := time.Now()
-	d.want(alice.do("GET", "/limited/c", ""), 200, content)
-	if took := time.Since(began); took < 240*time.Millisecond { // 80 KiB are a quarter of a second above the burst.
-		t.Errorf("the download paused for only %v", took)
-	}
 }
 
 // BenchmarkAdmission measures what the limits of a user and a bucket add to a small get, once they are cached.
