@@ -42,13 +42,7 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	clitest.MustRun(t, "user", "add", "alice")
 	adminsKey, alicesKey := addKey(old, "admin"), addKey(old, "alice")
 	fencedKey, pausedKey := addKey(old, "fenced"), addKey(old, "paused")
-	policy := []byte(`{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}}`)
-	if _, err := (account.Policies{Session: old.Session(client.SessionOptions{})}).Add(t.Context(), "get", policy); err != nil {
-		t.Fatal(err)
-	}
-	clitest.MustRun(t, "user", "set", "fenced", "--rights", "photos=r", "--policy", "get")
-	clitest.MustRun(t, "user", "disable", "paused")
-	clitest.MustRun(t, "role", "add", "readers", "--policy", "get", "--allow-user", "admin,alice")
+	restrictDeclaredUsers(t, old)
 	clitest.MustRun(t, "backup", dir)
 
 	start("the-new-secret", provision.Bucket{Name: "photos"})
@@ -64,14 +58,7 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	if out, _ := clitest.MustRun(t, "bucket", "ls"); !strings.Contains(out, "photos") {
 		t.Errorf("the restored buckets are:\n%s", out)
 	}
-	if out, _ := clitest.MustRun(t, "user", "ls"); !strings.Contains(out, " photos=r and policy get") {
-		t.Errorf("the restored users are:\n%s", out)
-	}
-	for _, user := range []string{"admin", "alice"} {
-		if out, _ := clitest.MustRun(t, "policy", "explain", "GetObject", "photos/a", "--user", user, "--role", "readers"); !strings.Contains(out, "policy get of role readers") {
-			t.Errorf("%s has lost the role: %s", user, out)
-		}
-	}
+	checkRestoredPolicies(t)
 	directory := account.NewDirectory(keys, account.Users{Session: fresh.Session(client.SessionOptions{})})
 	for pair, valid := range map[account.Pair]bool{
 		{AccessKey: "admin", SecretKey: "the-new-secret"}: true, {AccessKey: "admin", SecretKey: "the-old-secret"}: false, adminsKey: true, alicesKey: true,
@@ -79,6 +66,27 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	} {
 		if _, err := directory.Authenticate(t.Context(), pair.AccessKey, pair.SecretKey, time.Now()); (err == nil) != valid {
 			t.Errorf("%+v should be valid: %v; the error is %v", pair, valid, err)
+		}
+	}
+}
+
+func restrictDeclaredUsers(t *testing.T, cl *client.Client) {
+	policy := []byte(`{"Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"*"}}`)
+	if _, err := (account.Policies{Session: cl.Session(client.SessionOptions{})}).Add(t.Context(), "get", policy); err != nil {
+		t.Fatal(err)
+	}
+	clitest.MustRun(t, "user", "set", "fenced", "--rights", "photos=r", "--policy", "get")
+	clitest.MustRun(t, "user", "disable", "paused")
+	clitest.MustRun(t, "role", "add", "readers", "--policy", "get", "--allow-user", "admin,alice")
+}
+
+func checkRestoredPolicies(t *testing.T) {
+	if out, _ := clitest.MustRun(t, "user", "ls"); !strings.Contains(out, " photos=r and policy get") {
+		t.Errorf("the restored users are:\n%s", out)
+	}
+	for _, user := range []string{"admin", "alice"} {
+		if out, _ := clitest.MustRun(t, "policy", "explain", "GetObject", "photos/a", "--user", user, "--role", "readers"); !strings.Contains(out, "policy get of role readers") {
+			t.Errorf("%s has lost the role: %s", user, out)
 		}
 	}
 }
