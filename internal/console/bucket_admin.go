@@ -1,12 +1,13 @@
 package console
 
 import (
+	"context"
 	"net/http"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
-	"github.com/foci-store/foci/internal/s3/bucketadmin"
 )
 
 // bucketSettingsHandlers serves the page that changes the settings of a bucket or removes the bucket.
@@ -19,8 +20,8 @@ type bucketSettingsHandlers struct {
 
 func (h *bucketSettingsHandlers) route(rt *router) {
 	rt.page("/buckets/settings", h.bucketSettingsPage)
-	rt.action("/buckets/settings", h.editor.adminAction(h.saveBucket))
-	rt.action("/buckets/remove", h.editor.adminAction(h.removeBucket))
+	rt.action("/buckets/settings", h.editor.action(h.saveBucket))
+	rt.action("/buckets/remove", h.editor.action(h.removeBucket))
 }
 
 func (h *bucketSettingsHandlers) bucketSettingsPage(w http.ResponseWriter, r *http.Request) error {
@@ -40,14 +41,29 @@ func (h *bucketSettingsHandlers) bucketSettingsPage(w http.ResponseWriter, r *ht
 func (h *bucketSettingsHandlers) renderBucketSettings(w http.ResponseWriter, r *http.Request, b *client.Bucket, f *bucketForm) error {
 	return h.ui.render(w, r, view{Title: "Settings of " + b.Name, Nav: "buckets", Template: "bucket-settings", Data: struct {
 		settingsForm
+		May         settingControls
 		Was, Groups string
 		Usage       *client.Usage
 		Redundancy  *client.Redundancy
 		Regroup     *layout.Regroup
 	}{
-		h.editor.settingsForm(r.Context(), b, f), bucketFields(b).Encode(), layout.GroupList(b.Groups),
+		h.editor.settingsForm(r.Context(), b, f), h.controls(r.Context(), b.Name), bucketFields(b).Encode(), layout.GroupList(b.Groups),
 		h.editor.usage(r.Context(), b), h.editor.redundancy(r.Context(), b), peer.Of(h.client).Layout().RegroupOf(b.Name),
 	}})
+}
+
+// settingControls lists the settings that the page shows, and the changes that it offers.
+type settingControls struct{ SeeVersioning, SeeEncryption, SeeLock, Change, Remove bool }
+
+func (h *bucketSettingsHandlers) controls(ctx context.Context, bucket string) settingControls {
+	allows := func(operation string) bool { return h.policy.allowsSetting(ctx, operation, bucket) }
+	c := settingControls{
+		SeeVersioning: allows("GetBucketVersioning"), SeeEncryption: allows("GetBucketEncryption"), SeeLock: allows("GetObjectLockConfiguration"),
+		Remove: allows("DeleteBucket"),
+	}
+	c.Change = h.policy.viewer.isAdmin() || c.SeeVersioning && allows("PutBucketVersioning") ||
+		c.SeeEncryption && allows("PutBucketEncryption") || c.SeeLock && allows("PutObjectLockConfiguration")
+	return c
 }
 
 func (h *bucketSettingsHandlers) saveBucket(w http.ResponseWriter, r *http.Request) error {
@@ -58,9 +74,12 @@ func (h *bucketSettingsHandlers) saveBucket(w http.ResponseWriter, r *http.Reque
 	ctx, page := r.Context(), link("/buckets/settings", "bucket", b.Name)
 	f := mergeBucketForm(r.PostForm, b)
 	change := f.change(b)
-	f.refuse("", h.policy.authorizeSettings(ctx, b.Name, &change))
-	if change.Encryption != nil {
-		f.refuse("encryption", h.client.CheckEncryption(ctx, *change.Encryption))
+	buckets := h.policy.buckets(ctx)
+	if err := buckets.Check(ctx, b.Name, change); foci.KindOf(err) == foci.Denied || change.Encryption == nil {
+		recordRefusal(r, err)
+		f.refuse("", err)
+	} else {
+		f.refuse("encryption", err)
 	}
 	if len(f.Errors) > 0 {
 		return h.renderBucketSettings(w, r, b, f)
@@ -73,7 +92,8 @@ func (h *bucketSettingsHandlers) saveBucket(w http.ResponseWriter, r *http.Reque
 		return err
 	}
 	change.Why = "foci console: settings of bucket " + b.Name
-	if err := h.client.SetBucket(ctx, b.Name, change); err != nil {
+	if err := buckets.Set(ctx, b.Name, change); err != nil {
+		recordRefusal(r, err)
 		f.refuse("", err)
 		return h.renderBucketSettings(w, r, b, f)
 	}
@@ -85,7 +105,8 @@ func (h *bucketSettingsHandlers) removeBucket(w http.ResponseWriter, r *http.Req
 	if err != nil {
 		return err
 	}
-	if err := h.policy.authorizeBucket(r.Context(), "DeleteBucket", b.Name); err != nil {
+	buckets := h.policy.buckets(r.Context())
+	if err := buckets.Authorize(r.Context(), "DeleteBucket", b.Name); err != nil {
 		return err
 	}
 	c := confirmation{
@@ -101,12 +122,12 @@ func (h *bucketSettingsHandlers) removeBucket(w http.ResponseWriter, r *http.Req
 		c.Text, c.Items = "The bucket is still being created. Removing it cancels the creation.", nil
 	}
 	o := client.BucketOptions{DryRun: true, Why: "foci console: remove bucket " + b.Name}
-	if err = bucketadmin.Remove(r.Context(), h.client, b.Name, o); err == nil {
+	if err = buckets.Remove(r.Context(), b.Name, o); err == nil {
 		if ok, err := h.ui.confirmed(w, r, c); !ok {
 			return err
 		}
 		o.DryRun = false
-		err = bucketadmin.Remove(r.Context(), h.client, b.Name, o)
+		err = buckets.Remove(r.Context(), b.Name, o)
 	}
 	if err != nil {
 		f := newBucketForm(bucketFields(b))

@@ -27,17 +27,45 @@ const createTimeout = time.Minute
 type newBucketHandlers struct {
 	ui     *renderer
 	viewer *viewer
+	policy *policy
 	editor *bucketEditor
 	client *client.Client
 }
 
 func (h *newBucketHandlers) route(rt *router) {
 	if h.viewer.restricted() {
-		rt.page("/buckets/new", rt.adminOnly("Creating a bucket", nil))
-	} else {
-		rt.page("/buckets/new", h.newBucketPage)
+		rt.page("/buckets/new", func(w http.ResponseWriter, r *http.Request) error {
+			return h.renderNameForm(w, r, newBucketForm(url.Values{}))
+		})
+		rt.action("/buckets/new", h.createByName)
+		return
 	}
-	rt.action("/buckets/new", h.editor.adminAction(h.createBucket))
+	rt.page("/buckets/new", h.newBucketPage)
+	rt.action("/buckets/new", h.editor.action(h.createBucket))
+}
+
+func (h *newBucketHandlers) renderNameForm(w http.ResponseWriter, r *http.Request, f *bucketForm) error {
+	return h.ui.render(w, r, view{Title: "New bucket", Nav: "buckets", Template: "bucket-new-name", Data: f})
+}
+
+// createByName serves a person who is not an administrator. As in S3, the bucket gets the cluster's default placement.
+func (h *newBucketHandlers) createByName(w http.ResponseWriter, r *http.Request) error {
+	ctx, cancel := context.WithTimeout(r.Context(), createTimeout)
+	defer cancel()
+	f := newBucketForm(r.PostForm)
+	name := strings.TrimSpace(f.Get("bucket"))
+	err := foci.ValidateBucket(name)
+	if err == nil {
+		err = h.policy.buckets(ctx).Create(ctx, name, &bucketadmin.Creation{BucketOptions: client.BucketOptions{Why: "foci console: create bucket " + name}})
+	}
+	switch kind := foci.KindOf(err); {
+	case err == nil:
+		return h.ui.redirect(w, r, folderQuery{Bucket: name}.URL(), "Bucket "+name+" was created.")
+	case kind != foci.Invalid && kind != foci.PreconditionFailed:
+		return err
+	}
+	f.refuse("bucket", err)
+	return h.renderNameForm(w, r, f)
 }
 
 // groupChoice is the checkbox of a group.
@@ -136,7 +164,7 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 	o := &bucketadmin.Creation{BucketOptions: f.placement(), Encryption: client.Encryption{Key: f.Get("encryption")}, Lock: change.ObjectLock}
 	o.DryRun, o.Why = true, "foci console: create bucket "+b.Name
 	if len(f.Errors) == 0 {
-		f.refuse("", bucketadmin.Create(ctx, h.client, b.Name, o))
+		f.refuse("", h.policy.buckets(ctx).Create(ctx, b.Name, o))
 	}
 	if len(f.Errors) > 0 {
 		return h.renderNewBucket(w, r, f)
@@ -156,7 +184,7 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 		return err
 	}
 	o.DryRun = false
-	if err := bucketadmin.Create(ctx, h.client, b.Name, o); err != nil {
+	if err := h.policy.buckets(ctx).Create(ctx, b.Name, o); err != nil {
 		f.refuse("", err)
 		return h.renderNewBucket(w, r, f)
 	}

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"net/http"
 	"slices"
@@ -19,27 +18,28 @@ const detailTimeout = 3 * time.Second
 
 // bucketEditor has the steps that the pages for new buckets, settings and lifecycle rules share.
 type bucketEditor struct {
-	ui      *renderer
-	viewer  *viewer
-	client  *client.Client
-	session *client.Session
+	ui     *renderer
+	viewer *viewer
+	policy *policy
+	client *client.Client
 }
 
-// adminAction refuses a credential without the admin right at once, instead of after a confirmation.
-func (e *bucketEditor) adminAction(h handler) handler {
+// action refuses a credential without the admin right at once, instead of after a confirmation. For a person,
+// [Buckets] decides.
+func (e *bucketEditor) action(h handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {
-		if !e.viewer.isAdmin() {
+		if !e.viewer.isAdmin() && !e.viewer.personal {
 			return foci.Errorf(foci.Denied, "creating, changing and removing buckets needs the admin right")
 		}
 		return h(w, r)
 	}
 }
 
-// current describes the bucket that a request names. It first fetches a node's layout, because a
-// change of a quota does not make the client's layout stale.
+// current describes the bucket that a request names, without the settings that the viewer may not read. It first
+// fetches a node's layout, because a change of a quota does not make the client's layout stale.
 func (e *bucketEditor) current(r *http.Request) (*client.Bucket, error) {
 	ctx, name := r.Context(), r.FormValue("bucket")
-	if err := cmp.Or(foci.ValidateBucket(name), e.viewer.checkVisible(name)); err != nil {
+	if err := foci.ValidateBucket(name); err != nil {
 		return nil, err
 	}
 	p := peer.Of(e.client)
@@ -54,10 +54,8 @@ func (e *bucketEditor) current(r *http.Request) (*client.Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b := e.client.Bucket(name); b.Creating {
-		return &b, nil
-	}
-	b, err := e.session.StatBucket(ctx, name)
+	b, err := e.policy.buckets(ctx).Stat(ctx, name)
+	e.policy.redact(ctx, &b)
 	return &b, err
 }
 
@@ -68,7 +66,11 @@ func (e *bucketEditor) usage(ctx context.Context, b *client.Bucket) *client.Usag
 	}
 	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
 	defer cancel()
-	u, err := e.session.Usage(ctx, b.Name)
+	s := e.policy.grantUsage(ctx, b.Name, "ListObjectsV2", "ListObjectVersions", "ListMultipartUploads")
+	if s == nil {
+		return nil
+	}
+	u, err := s.Usage(ctx, b.Name)
 	if err != nil {
 		return nil
 	}
@@ -77,7 +79,7 @@ func (e *bucketEditor) usage(ctx context.Context, b *client.Bucket) *client.Usag
 
 // redundancy returns the redundancy of a bucket, or nil if the redundancy cannot be read.
 func (e *bucketEditor) redundancy(ctx context.Context, b *client.Bucket) *client.Redundancy {
-	if b.Creating {
+	if b.Creating || e.viewer.restricted() {
 		return nil
 	}
 	r, err := impatient(e.client).Redundancy(ctx, b.Name)

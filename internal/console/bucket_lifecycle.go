@@ -28,17 +28,16 @@ var errRulesChanged = foci.Errorf(foci.PreconditionFailed, "someone else changed
 
 // lifecycleHandlers serves the page of a bucket's lifecycle rules.
 type lifecycleHandlers struct {
-	ui      *renderer
-	viewer  *viewer
-	policy  *policy
-	editor  *bucketEditor
-	session *client.Session
+	ui     *renderer
+	viewer *viewer
+	policy *policy
+	editor *bucketEditor
 }
 
 func (h *lifecycleHandlers) route(rt *router) {
 	rt.page("/buckets/lifecycle", h.lifecyclePage)
-	rt.action("/buckets/lifecycle/add", h.editor.adminAction(h.addRule))
-	rt.action("/buckets/lifecycle/remove", h.editor.adminAction(h.removeRule))
+	rt.action("/buckets/lifecycle/add", h.editor.action(h.addRule))
+	rt.action("/buckets/lifecycle/remove", h.editor.action(h.removeRule))
 }
 
 // ruleRow describes a lifecycle rule.
@@ -97,17 +96,10 @@ type rulePreview struct {
 
 func (h *lifecycleHandlers) previewRules(ctx context.Context, bucket string, rules []s3xml.LifecycleRule, at time.Time) *rulePreview {
 	p := new(rulePreview)
-	if p.Err = h.policy.authorizeListing(ctx, "ListObjectVersions", bucket, ""); p.Err != nil {
-		return p
-	}
-	if p.Err = bucketadmin.RequireMigrated(ctx, h.session, bucket); p.Err != nil {
-		return p
-	}
 	deadline := time.Now().Add(rulePreviewTimeout)
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	run := lifecycle.Bucket{Name: bucket, Session: h.session, Now: at}
-	p.Err = run.Preview(ctx, rules, func(d lifecycle.Deletion) error {
+	p.Err = h.policy.buckets(ctx).Preview(ctx, bucket, rules, at, func(d lifecycle.Deletion) error {
 		if p.Count++; d.Action != lifecycle.AddMarker {
 			p.Bytes += d.Size
 		}
@@ -147,17 +139,10 @@ func (h *lifecycleHandlers) currentRules(r *http.Request) (*client.Bucket, *buck
 		return nil, nil, err
 	case b.FileSystem:
 		return nil, nil, invalidf("bucket %s holds a file system, so it cannot have lifecycle rules", b.Name)
-	case !h.viewer.isAdmin():
+	case !h.viewer.isAdmin() && !h.viewer.personal:
 		return b, new(bucketadmin.Lifecycle), nil // The page explains that the rules cannot be read.
 	}
-	call := "PutBucketLifecycleConfiguration"
-	if IsSafe(r) {
-		call = "GetBucketLifecycleConfiguration"
-	}
-	if err := h.policy.authorizeBucket(r.Context(), call, b.Name); err != nil {
-		return nil, nil, err
-	}
-	l, err := bucketadmin.ReadLifecycle(r.Context(), h.session, b.Name)
+	l, err := h.policy.buckets(r.Context()).Lifecycle(r.Context(), b.Name)
 	return b, l, err
 }
 
@@ -181,12 +166,13 @@ func (h *lifecycleHandlers) renderLifecycle(w http.ResponseWriter, r *http.Reque
 		preview = h.previewRules(r.Context(), b.Name, l.Rules, time.Now().AddDate(0, 0, int(days)))
 	}
 	return h.ui.render(w, r, view{Title: "Lifecycle rules of " + b.Name, Nav: "buckets", Template: "bucket-lifecycle", Data: struct {
-		Bucket  *client.Bucket
-		Form    *bucketForm
-		Rules   []ruleRow
-		Version string
-		Preview *rulePreview
-	}{b, f, rows, l.Version.String(), preview}})
+		Bucket    *client.Bucket
+		Form      *bucketForm
+		Rules     []ruleRow
+		Version   string
+		Preview   *rulePreview
+		MayChange bool
+	}{b, f, rows, l.Version.String(), preview, h.policy.allowsSetting(r.Context(), "DeleteBucketLifecycle", b.Name)}})
 }
 
 // plainFault removes the S3 error code from an error.
@@ -221,6 +207,9 @@ func (f *bucketForm) rule() *bucketadmin.Rule {
 func (h *lifecycleHandlers) addRule(w http.ResponseWriter, r *http.Request) error {
 	b, l, err := h.currentRules(r)
 	if err != nil {
+		return err
+	}
+	if err := h.policy.buckets(r.Context()).Authorize(r.Context(), "PutBucketLifecycleConfiguration", b.Name); err != nil {
 		return err
 	}
 	f := newBucketForm(r.PostForm)
@@ -273,11 +262,14 @@ func (h *lifecycleHandlers) removeRule(w http.ResponseWriter, r *http.Request) e
 }
 
 func (h *lifecycleHandlers) saveRules(w http.ResponseWriter, r *http.Request, l *bucketadmin.Lifecycle, notice string) error {
-	err := l.Save(r.Context(), h.session)
+	err := h.policy.buckets(r.Context()).SaveLifecycle(r.Context(), r.FormValue("bucket"), l)
 	if err == nil {
 		return h.ui.redirect(w, r, link("/buckets/lifecycle", "bucket", r.FormValue("bucket")), notice)
 	}
-	if foci.KindOf(err) == foci.PreconditionFailed {
+	switch foci.KindOf(err) {
+	case foci.Denied:
+		return err
+	case foci.PreconditionFailed:
 		err = errRulesChanged
 	}
 	f := newBucketForm(r.PostForm)

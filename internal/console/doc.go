@@ -1,5 +1,5 @@
 // Package console is the web interface that foci console and foci up serve. It is an ordinary client
-// of the cluster, and has exactly the rights of its credential.
+// of the cluster, and has exactly the rights of its credential or of its person.
 //
 // # Parts
 //
@@ -15,7 +15,7 @@
 //   - templateSet owns the parsed templates.
 //   - renderer sends pages, errors, confirmations and redirects. It owns the notices that wait for the next page.
 //   - monitor owns the cached status of the cluster, the history for the charts, and all polling goroutines.
-//   - policy checks bucket policies, and has no state.
+//   - policy authorizes each access to objects and buckets, and returns the session for that access. It has no state.
 //   - liveHandlers serves the streams of live updates, and counts the open streams.
 //
 // # Pages
@@ -38,7 +38,7 @@
 //	              objectChangeHandlers     none
 //	              contentHandlers          none
 //	              uploadHandlers           none
-//	File systems  fileSystemHandlers       the source of the file systems
+//	File systems  fileSystemHandlers       the source of the file systems, and its sessions
 //	Jobs          jobHandlers              the source of the jobs, which the overview also reads
 //	Users         userHandlers             new secret keys, until a page has shown them
 //	Access keys   keyHandlers              none
@@ -56,9 +56,12 @@
 //
 // # People
 //
-// Package portal lets people log in at a node. It gives each session a [View]: the same console, with a client
-// that has the person's rights. A view differs in three ways. It checks bucket policies (policy.go), it shows the
-// cluster only to administrators, and it keeps nothing that another node would need for the next request.
+// Package portal lets people log in at a node. It gives each session a [View], which differs from the console of a
+// credential in three ways. It allows what S3 allows to the person, it shows the cluster only to administrators, and it
+// keeps nothing that another node would need for the next request.
+//
+// The client of a view has no rights, unless the person is an administrator. Get a session for objects from policy.grant,
+// and manage buckets through [Buckets].
 //
 // # Live updates
 //

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -43,6 +45,8 @@ type fileSystemHandlers struct {
 	monitor *monitor
 
 	cards *source[[]*fileSystemCard]
+	// granted holds the sessions that the latest request was granted, by the name of the file system. The poll has no other session.
+	granted atomic.Pointer[map[string]*client.Session]
 }
 
 func (h *fileSystemHandlers) route(rt *router) {
@@ -53,34 +57,57 @@ func (h *fileSystemHandlers) route(rt *router) {
 	})
 }
 
-// allowedCards returns the latest cards. If a bucket's policy denies listings, the card of that file system has
-// only the name and the error.
+// allowedCards returns the latest cards of the file systems that the viewer may read at present. The layout lists every file
+// system, so the buckets need not be listed.
 func (h *fileSystemHandlers) allowedCards(ctx context.Context) reading[[]*fileSystemCard] {
-	all := h.cards.get(ctx)
-	all.Value = slices.Clone(all.Value)
-	for i, c := range all.Value {
-		if err := h.policy.authorizeListing(ctx, "ListObjects", c.Name, ""); err != nil {
-			all.Value[i] = &fileSystemCard{Summary: fsadmin.Summary{Name: c.Name}, Err: err}
+	granted := map[string]*client.Session{}
+	var undecided []*fileSystemCard
+	for _, name := range slices.Sorted(maps.Keys(peer.Of(h.client).Layout().Buckets)) {
+		if !h.client.Bucket(name).FileSystem || !h.policy.lists(ctx, name) {
+			continue
+		}
+		switch s, err := h.grantCard(ctx, name); {
+		case err == nil:
+			granted[name] = s
+		case foci.KindOf(err) != foci.Denied:
+			undecided = append(undecided, &fileSystemCard{Summary: fsadmin.Summary{Name: name}, Err: err})
 		}
 	}
+	h.granted.Store(&granted)
+	all := h.cards.get(ctx)
+	all.Value = slices.DeleteFunc(slices.Clone(all.Value), func(c *fileSystemCard) bool { return granted[c.Name] == nil })
+	all.Value = append(all.Value, undecided...)
 	return all
 }
 
-// pollFileSystems describes the file systems that the credential may read. The layout lists every file
-// system, so the buckets need not be listed. A file system that cannot be read does not hide the others.
+// grantCard returns the session that describes a file system. A card shows the usage, the superblock and the mounts' records.
+func (h *fileSystemHandlers) grantCard(ctx context.Context, name string) (*client.Session, error) {
+	if !h.viewer.personal && !h.viewer.rights.Allows(rights.Read, name) {
+		return nil, foci.Errorf(foci.Denied, "your credential may not read bucket %s", name)
+	}
+	for _, key := range []string{fsformat.SuperKey, fsformat.SessionPrefix} {
+		if err := h.policy.check(ctx, objectRef{Name: foci.Name{Bucket: name, Key: key}}.queryOn("GetObject", client.Info{})); err != nil {
+			return nil, err
+		}
+	}
+	return h.policy.grant(ctx, onBucket("ListObjectsV2", name))
+}
+
+// pollFileSystems describes the granted file systems. A file system that cannot be read does not hide the others.
 func (h *fileSystemHandlers) pollFileSystems(ctx context.Context) ([]*fileSystemCard, error) {
 	h.monitor.nodes.demand() // Polling the nodes keeps the layout up to date.
+	granted, epoch := *h.granted.Load(), peer.Of(h.client).Layout().Epoch
 	var cards []*fileSystemCard
 	var eg errgroup.Group
 	eg.SetLimit(fileSystemsAtOnce)
-	for _, name := range slices.Sorted(maps.Keys(peer.Of(h.client).Layout().Buckets)) {
-		if !h.client.Bucket(name).FileSystem || !h.viewer.rights.Allows(rights.Read, name) {
-			continue
-		}
+	for _, name := range slices.Sorted(maps.Keys(granted)) {
 		c := new(fileSystemCard)
 		cards = append(cards, c)
 		eg.Go(func() error {
-			c.Summary, c.Err = fsadmin.Summarize(ctx, h.client, name)
+			reader := granted[name].Client()
+			p := peer.Of(reader)
+			_ = p.AwaitLayout(ctx, epoch, p.Now()+pollTimeout) // If this fails, the card shows the earlier quota.
+			c.Summary, c.Err = fsadmin.Summarize(ctx, reader, name)
 			return nil
 		})
 	}

@@ -42,7 +42,6 @@ func (t *templateSet) funcs() template.FuncMap {
 		"restricted": t.viewer.restricted,
 		"canAdmin":   t.viewer.isAdmin,
 		"canRead":    func(bucket string) bool { return t.viewer.rights.Allows(rights.Read, bucket) },
-		"canWrite":   func(bucket string) bool { return t.viewer.rights.Allows(rights.Write, bucket) },
 
 		"csrf":    func() (template.HTML, error) { return t.component("csrf", t.csrf) },
 		"name":    func(v any) (template.HTML, error) { return t.component("name", v) },

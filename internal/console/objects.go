@@ -3,9 +3,13 @@ package console
 import (
 	"context"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 )
 
@@ -15,16 +19,16 @@ var bucketSection = section{Name: "buckets", Title: "Buckets", Path: "/buckets",
 
 // bucketListHandlers serves the list of buckets.
 type bucketListHandlers struct {
-	ui      *renderer
-	viewer  *viewer
-	client  *client.Client
-	session *client.Session
+	ui     *renderer
+	viewer *viewer
+	policy *policy
 }
 
 func (h *bucketListHandlers) route(rt *router) { rt.page("/buckets", h.showBucketList) }
 
 const (
 	bucketPageSize = 100
+	bucketsAtOnce  = 16 // bucketsAtOnce limits the buckets whose policies are read concurrently.
 	// usageTimeout keeps a node that hangs from delaying the list of buckets for long.
 	usageTimeout = 2 * time.Second
 )
@@ -34,10 +38,13 @@ type bucketList struct {
 	Buckets     []listedBucket
 	After, Next string
 	UsageErr    error // UsageErr is the reason why the sizes are missing.
+	Denied      error // Denied is set if the person may not list the buckets, and must open a bucket by name.
+	MayCreate   bool
 }
 
 type listedBucket struct {
 	client.Bucket
+	Counted    bool // Counted reports whether the viewer may see the usage.
 	Usage      client.Usage
 	Redundancy *client.Redundancy // Redundancy is nil if it is not known, or if the bucket is empty.
 }
@@ -48,12 +55,28 @@ func impatient(c *client.Client) *client.Session {
 }
 
 func (h *bucketListHandlers) showBucketList(w http.ResponseWriter, r *http.Request) error {
-	page := bucketList{After: r.URL.Query().Get("after")}
-	for b, err := range h.session.Buckets(r.Context()) {
+	ctx := r.Context()
+	page := bucketList{After: r.URL.Query().Get("after"), MayCreate: h.policy.mayCreateBuckets(ctx)}
+	switch s, err := h.policy.grant(ctx, onBucket("ListBuckets", "")); {
+	case foci.KindOf(err) == foci.Denied:
+		page.Denied = err
+	case err != nil:
+		return err
+	default:
+		if err := h.listBuckets(ctx, s, &page); err != nil {
+			return err
+		}
+		h.addFigures(ctx, s, &page)
+	}
+	return h.ui.render(w, r, view{Title: "Buckets", Nav: "buckets", Template: "objects-buckets", Data: &page})
+}
+
+func (h *bucketListHandlers) listBuckets(ctx context.Context, s *client.Session, page *bucketList) error {
+	for b, err := range s.Buckets(ctx) {
 		if err != nil {
 			return err
 		}
-		if b.Name <= page.After || h.viewer.hides(b.Name) {
+		if b.Name <= page.After || !h.policy.lists(ctx, b.Name) {
 			continue
 		}
 		if len(page.Buckets) == bucketPageSize {
@@ -62,20 +85,45 @@ func (h *bucketListHandlers) showBucketList(w http.ResponseWriter, r *http.Reque
 		}
 		page.Buckets = append(page.Buckets, listedBucket{Bucket: b})
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), usageTimeout)
+	var eg errgroup.Group
+	eg.SetLimit(bucketsAtOnce)
+	for i := range page.Buckets {
+		b := &page.Buckets[i]
+		eg.Go(func() error {
+			h.policy.redact(ctx, &b.Bucket)
+			b.Counted = h.policy.grantUsage(ctx, b.Name, "ListObjectsV2") != nil
+			return nil
+		})
+	}
+	return eg.Wait()
+}
+
+// addFigures adds the usage and the redundancy to the buckets whose usage the viewer may see.
+func (h *bucketListHandlers) addFigures(ctx context.Context, s *client.Session, page *bucketList) {
+	if !slices.ContainsFunc(page.Buckets, func(b listedBucket) bool { return b.Counted }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, usageTimeout)
 	defer cancel()
 	var usages map[string]client.Usage
 	var redundancies map[string]client.Redundancy
 	var reading sync.WaitGroup
-	reading.Go(func() { redundancies, _ = impatient(h.client).Redundancies(ctx) }) // The page shows dashes if this fails.
-	usages, page.UsageErr = h.session.Usages(ctx)
+	if !h.viewer.restricted() {
+		reading.Go(func() { redundancies, _ = impatient(s.Client()).Redundancies(ctx) }) // The page shows dashes if this fails.
+	}
+	usages, page.UsageErr = s.Usages(ctx)
 	reading.Wait()
+	if page.UsageErr != nil && h.viewer.restricted() { // The error may name another bucket.
+		page.UsageErr = foci.Errorf(foci.KindOf(page.UsageErr), "too few nodes respond")
+	}
 	for i := range page.Buckets {
 		b := &page.Buckets[i]
+		if !b.Counted {
+			continue
+		}
 		b.Usage = usages[b.Name]
 		if known, ok := redundancies[b.Name]; ok {
 			b.Redundancy = &known
 		}
 	}
-	return h.ui.render(w, r, view{Title: "Buckets", Nav: "buckets", Template: "objects-buckets", Data: &page})
 }

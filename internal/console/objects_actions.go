@@ -1,23 +1,25 @@
 package console
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
+	"net/url"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
-// objectChangeHandlers deletes and restores objects and their versions.
+// objectChangeHandlers deletes and restores objects and their versions, and changes their tags and legal holds.
 type objectChangeHandlers struct {
-	ui      *renderer
-	viewer  *viewer
-	policy  *policy
-	client  *client.Client
-	session *client.Session
+	ui     *renderer
+	viewer *viewer
+	policy *policy
 }
 
 func (h *objectChangeHandlers) route(rt *router) {
@@ -25,6 +27,9 @@ func (h *objectChangeHandlers) route(rt *router) {
 	rt.action("/buckets/delete-version", h.deleteObjectVersion)
 	rt.action("/buckets/restore", h.restoreVersion)
 	rt.action("/buckets/undelete", h.undeleteObject)
+	rt.action("/buckets/delete-selection", h.deleteSelection)
+	rt.action("/buckets/tags", h.saveTags)
+	rt.action("/buckets/hold", h.setHold)
 }
 
 // label returns the object's name for use in a message.
@@ -36,7 +41,7 @@ func (h *objectChangeHandlers) versionToChange(r *http.Request) (objectRef, erro
 	if err == nil && ref.Version == "" {
 		err = invalidf("the request names no version of %s", ref.label())
 	}
-	return ref, cmp.Or(err, h.viewer.checkWriteRight(ref.Bucket))
+	return ref, err
 }
 
 // objectToChange returns the target of an action that applies to an object.
@@ -45,7 +50,7 @@ func (h *objectChangeHandlers) objectToChange(r *http.Request) (objectRef, error
 	if err == nil && ref.Version != "" {
 		err = invalidf("this action applies to the object %s, not to one of its versions", ref.label())
 	}
-	return ref, cmp.Or(err, h.viewer.checkWriteRight(ref.Bucket))
+	return ref, err
 }
 
 // finishChange is like [renderer.redirect] for an action that has changed an object.
@@ -60,19 +65,24 @@ type overwrite struct {
 	// Lost is the version that is deleted permanently, or zero. Unless versioning is enabled, each write
 	// replaces the version with the ID null, even if that version is not current.
 	Lost client.ObjectVersion
+	// Hidden reports that the viewer may not list the versions, so that no text may describe Lost.
+	Hidden bool
 }
 
-func overwriteOf(ctx context.Context, c *client.Client, s *client.Session, n foci.Name) (overwrite, error) {
+// overwriteOf takes the session that was granted for the put or the delete.
+func (p *policy) overwriteOf(ctx context.Context, s *client.Session, n foci.Name) (overwrite, error) {
 	null, err := s.StatVersion(ctx, n, client.NullVersion)
-	o := overwrite{Versioning: c.Bucket(n.Bucket).Versioning} // The read has refreshed an outdated layout.
+	o := overwrite{Versioning: s.Client().Bucket(n.Bucket).Versioning} // The read has refreshed an outdated layout.
 	if foci.KindOf(err) == foci.NotFound {
 		return o, nil
 	}
 	if o.Versioning != client.VersioningEnabled && !null.DeleteMarker {
-		o.Lost = null
+		o.Lost, o.Hidden = null, o.Versioning == client.VersioningSuspended && !p.allows(ctx, versionsOf(n))
 	}
 	return o, err
 }
+
+const suspendedConsequence = "Versioning is suspended, so a version with the ID null is deleted permanently. Other versions are kept."
 
 func (o *overwrite) loses() bool { return o.Lost.ID != "" }
 
@@ -83,12 +93,19 @@ func (o *overwrite) consequence(ifKept string) string {
 		return ifKept
 	case o.Versioning == client.VersioningOff:
 		return "The bucket has no versioning, so the console cannot bring the current content back."
+	case o.Hidden:
+		return suspendedConsequence
 	}
 	return fmt.Sprintf("Versioning is suspended, so the version with the ID null (%s) is deleted permanently. Other versions are kept.", summarize(&o.Lost))
 }
 
 // state returns a string that changes whenever the consequence changes.
-func (o *overwrite) state() string { return string(o.Versioning) + "/" + versionState(&o.Lost) }
+func (o *overwrite) state() string {
+	if o.Hidden {
+		return string(o.Versioning) + "/hidden"
+	}
+	return string(o.Versioning) + "/" + versionState(&o.Lost)
+}
 
 // summarize returns the size and age by which a user recognizes a version.
 func summarize(v *client.ObjectVersion) string {
@@ -107,22 +124,27 @@ func (h *objectChangeHandlers) deleteObject(w http.ResponseWriter, r *http.Reque
 	if err != nil {
 		return err
 	}
-	obj, err := h.policy.open(r.Context(), sealedSession(h.session), ref)
+	s, err := h.policy.grant(r.Context(), ref.query("DeleteObject"))
+	if err != nil {
+		return err
+	}
+	obj, err := h.policy.open(r.Context(), ref, sealed)
+	if foci.KindOf(err) == foci.Denied && h.viewer.personal { // The confirmation of a selection does not describe the object.
+		folder, _ := splitKey(ref.Key)
+		return h.confirmAndDelete(w, r, &selection{bucket: ref.Bucket, prefix: folder, entries: []selected{{key: ref.Key}}})
+	}
 	if err != nil {
 		return err
 	}
 	defer obj.Close()
 	info := obj.Info()
-	if err := h.policy.authorizeOn(r.Context(), "DeleteObject", ref, &info); err != nil {
-		return err
-	}
 	if q := r.URL.Query(); q.Has("content") && q.Get("content") != contentTag(info.Written, info.Size) {
 		return &foci.Error{
 			Kind: foci.PreconditionFailed, Msg: ref.label() + " has changed since the page was loaded, so it was not deleted",
 			Fix: "reload the page and check the new content",
 		}
 	}
-	effect, err := overwriteOf(r.Context(), h.client, h.session, ref.Name)
+	effect, err := h.policy.overwriteOf(r.Context(), s, ref.Name)
 	if err != nil {
 		return err
 	}
@@ -141,7 +163,11 @@ func (h *objectChangeHandlers) deleteObjectVersion(w http.ResponseWriter, r *htt
 	if err != nil {
 		return err
 	}
-	v, err := h.policy.statVersion(r.Context(), ref, "DeleteObject")
+	s, err := h.policy.grant(r.Context(), ref.query("DeleteObject"))
+	if err != nil {
+		return err
+	}
+	v, err := s.StatVersion(r.Context(), ref.Name, ref.Version)
 	if err != nil {
 		return err
 	}
@@ -152,15 +178,18 @@ func (h *objectChangeHandlers) deleteObjectVersion(w http.ResponseWriter, r *htt
 	if v.Latest {
 		text += " If other versions remain, the newest one becomes current."
 	}
-	to := ref.Current().URL("object")
-	if ok, err := h.ui.confirmedFor(w, r, versionState(&v), confirmation{Title: "Delete this version permanently?", Text: text, Button: "Delete version", Cancel: to}); !ok {
+	to, state := ref.Current().URL("object"), versionState(&v)
+	if !h.policy.allows(r.Context(), versionsOf(ref.Name)) {
+		text, state = fmt.Sprintf("This deletes version %s of %s. You cannot undo this.", v.ID, ref.label()), ""
+	}
+	if ok, err := h.ui.confirmedFor(w, r, state, confirmation{Title: "Delete this version permanently?", Text: text, Button: "Delete version", Cancel: to}); !ok {
 		return err
 	}
-	if _, err := h.session.DeleteVersion(r.Context(), ref.Name, exactID(&v)); err != nil {
+	if _, err := s.DeleteVersion(r.Context(), ref.Name, exactID(&v)); err != nil {
 		return err
 	}
-	if _, err := h.session.StatVersion(r.Context(), ref.Name, ""); err != nil {
-		to = ref.folderURL() // No version is left.
+	if _, _, err := h.policy.statVersion(r.Context(), ref.Current()); err != nil {
+		to = ref.folderURL() // No readable version is left.
 	}
 	return h.finishChange(w, r, ref, to, fmt.Sprintf("Deleted version %s of %s.", v.ID, ref.label()))
 }
@@ -171,19 +200,20 @@ func (h *objectChangeHandlers) restoreVersion(w http.ResponseWriter, r *http.Req
 	if err != nil {
 		return err
 	}
-	v, err := h.policy.statVersion(r.Context(), ref)
-	if err == nil {
-		err = h.policy.authorizeRestore(r.Context(), ref.Name, &v)
+	_, v, err := h.policy.statVersion(r.Context(), ref)
+	if err != nil {
+		return err
 	}
+	s, err := h.policy.grantRestore(r.Context(), ref, &v)
 	if err != nil {
 		return err
 	}
 	// Read the condition first, so that any write that the confirmation does not describe makes the restore fail.
-	o, err := h.ifUnchanged(r.Context(), ref.Name)
+	o, err := ifUnchanged(r.Context(), s, ref.Name)
 	if err != nil {
 		return err
 	}
-	effect, err := overwriteOf(r.Context(), h.client, h.session, ref.Name)
+	effect, err := h.policy.overwriteOf(r.Context(), s, ref.Name)
 	if err != nil {
 		return err
 	}
@@ -192,19 +222,44 @@ func (h *objectChangeHandlers) restoreVersion(w http.ResponseWriter, r *http.Req
 	if ok, err := h.ui.confirmedFor(w, r, effect.state(), confirmation{Title: "Restore this version?", Text: text, Button: "Restore", Cancel: page}); !ok {
 		return err
 	}
-	if _, err := sealedSession(h.session).Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: exactID(&v), PutOptions: o}); err != nil {
+	if a := objmeta.Decode(v.Meta); h.viewer.personal && a.ACL != "" {
+		a.ACL, o.Meta = iam.Private, a.EncodeChanged // As in S3, a copy does not get the grants of its source.
+	}
+	if _, err := s.With(sealed).Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: exactID(&v), PutOptions: o}); err != nil {
 		return err
 	}
 	return h.finishChange(w, r, ref, page, fmt.Sprintf("Restored version %s.", v.ID))
 }
 
+// restoreQuery describes the CopyObject request that restores a version.
+func restoreQuery(n foci.Name, v *client.ObjectVersion) access.Query {
+	q := objectRef{Name: n}.query("CopyObject")
+	q.Tags, q.Header = objmeta.Decode(v.Meta).Tags, http.Header{}
+	q.Header.Set(request.CopySourceHeader, url.PathEscape(n.Bucket+"/"+n.Key)+"?versionId="+string(v.ID))
+	return q
+}
+
+// grantRestore returns the session that copies a readable version onto its own key. The copy keeps the version's tags.
+func (p *policy) grantRestore(ctx context.Context, ref objectRef, v *client.ObjectVersion) (*client.Session, error) {
+	q := restoreQuery(ref.Name, v)
+	if q.Tags != "" {
+		read, write := ref.queryOn("GetObjectTagging", objmeta.VersionInfo(ref.Bucket, v)), q
+		write.Operation, write.OnNewObject = "PutObjectTagging", true
+		read.Implied, write.Implied = true, true
+		if err := p.check(ctx, read, write); err != nil {
+			return nil, err
+		}
+	}
+	return p.grant(ctx, q)
+}
+
 // ifUnchanged returns options that keep a put from destroying content that is written after this call. A
 // bucket with versioning enabled needs no condition, and no condition matches an object with appends.
-func (h *objectChangeHandlers) ifUnchanged(ctx context.Context, n foci.Name) (o client.PutOptions, err error) {
-	if h.client.Bucket(n.Bucket).Versioning == client.VersioningEnabled {
+func ifUnchanged(ctx context.Context, s *client.Session, n foci.Name) (o client.PutOptions, err error) {
+	if s.Client().Bucket(n.Bucket).Versioning == client.VersioningEnabled {
 		return o, nil
 	}
-	info, err := sealedSession(h.session).Stat(ctx, n)
+	info, err := s.With(sealed).Stat(ctx, n)
 	if foci.KindOf(err) == foci.NotFound {
 		return client.PutOptions{IfAbsent: true}, nil
 	}
@@ -220,12 +275,37 @@ func (h *objectChangeHandlers) undeleteObject(w http.ResponseWriter, r *http.Req
 	if err != nil {
 		return err
 	}
-	if err := h.policy.authorizeUndelete(r.Context(), ref); err != nil {
+	s, err := h.policy.grantUndelete(r.Context(), ref.Name)
+	if err != nil {
 		return err
 	}
-	v, err := h.session.Undelete(r.Context(), ref.Name)
+	v, err := s.Undelete(r.Context(), ref.Name)
 	if err != nil {
 		return err
 	}
 	return h.finishChange(w, r, ref, ref.URL("object"), fmt.Sprintf("Restored %s (%s).", ref.label(), summarize(&v)))
+}
+
+// grantUndelete returns a session if the viewer may list an object's versions, and may delete each delete marker that hides
+// the object's content.
+func (p *policy) grantUndelete(ctx context.Context, n foci.Name) (s *client.Session, err error) {
+	lister, err := p.grant(ctx, versionsOf(n))
+	if err != nil {
+		return nil, err
+	}
+	for v, err := range lister.Versions(ctx, n) {
+		if err != nil {
+			return nil, err
+		}
+		if s != nil && !v.DeleteMarker {
+			break
+		}
+		if s, err = p.grant(ctx, objectRef{n, v.ID}.queryOn("DeleteObject", objmeta.VersionInfo(n.Bucket, &v))); err != nil {
+			return nil, err
+		}
+	}
+	if s == nil {
+		return nil, foci.Errorf(foci.NotFound, "%s has no versions", objectRef{Name: n}.label())
+	}
+	return s, nil
 }

@@ -19,18 +19,19 @@ import (
 
 // contentHandlers sends the content of objects.
 type contentHandlers struct {
-	policy  *policy
-	session *client.Session
+	policy *policy
 }
 
 func (h *contentHandlers) route(rt *router) {
 	rt.stream("GET /buckets/download", h.downloadObject)
 	rt.stream("GET /buckets/image", h.serveImage)
+	rt.stream("GET /buckets/archive", h.downloadFolder)
+	rt.download("/buckets/archive", h.downloadSelection)
 }
 
 // Stored content reaches the browser in three ways, and none of them uses the stored content type:
 //
-//  1. A download has the type application/octet-stream, so it is neither rendered nor accepted as a script.
+//  1. A download has the type application/octet-stream or application/zip, so it is neither rendered nor accepted as a script.
 //  2. An image is served only if its first bytes are those of a raster format, and with that format's type.
 //  3. Text, including HTML and SVG, is escaped into the object's page.
 //
@@ -104,23 +105,24 @@ func previewOf(head []byte, size int64) objectPreview {
 }
 
 // openContent opens the version that a request selects. It fails for an SSE-C object.
-func (h *contentHandlers) openContent(r *http.Request) (*client.Object, error) {
+func (h *contentHandlers) openContent(r *http.Request) (objectRef, *client.Object, error) {
 	ref, err := parseObjectRef(r)
 	if err != nil {
-		return nil, err
+		return ref, nil, err
 	}
-	return h.policy.open(r.Context(), h.session, ref)
+	obj, err := h.policy.open(r.Context(), ref, client.SessionOptions{})
+	return ref, obj, err
 }
 
 func (h *contentHandlers) downloadObject(w http.ResponseWriter, r *http.Request) error {
-	obj, err := h.openContent(r)
+	ref, obj, err := h.openContent(r)
 	if err != nil {
 		return err
 	}
 	defer obj.Close()
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": downloadName(obj.Info().Name.Key)}))
-	return sendContent(w, r, obj)
+	return h.sendContent(w, r, ref, obj)
 }
 
 // downloadName returns the name under which the browser saves an object: the last part of the key, without
@@ -137,7 +139,7 @@ func downloadName(key string) string {
 }
 
 func (h *contentHandlers) serveImage(w http.ResponseWriter, r *http.Request) error {
-	obj, err := h.openContent(r)
+	ref, obj, err := h.openContent(r)
 	if err != nil {
 		return err
 	}
@@ -151,17 +153,17 @@ func (h *contentHandlers) serveImage(w http.ResponseWriter, r *http.Request) err
 		return invalidf("the object is not a PNG, JPEG, GIF, WebP or AVIF image")
 	}
 	w.Header().Set("Content-Type", t)
-	return sendContent(w, r, obj)
+	return h.sendContent(w, r, ref, obj)
 }
 
 // sendContent sends an object, or the one range that the request asks for. If a read fails after the
 // first byte, the caller must abort the response.
-func sendContent(w http.ResponseWriter, r *http.Request, obj *client.Object) error {
-	h, info := w.Header(), obj.Info()
+func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, ref objectRef, obj *client.Object) error {
+	header, info := w.Header(), obj.Info()
 	etag := objmeta.Quoted(contentTag(info.Written, info.Size))
-	h.Set("Content-Security-Policy", storedContentPolicy)
-	h.Set("Accept-Ranges", "bytes")
-	h.Set("ETag", etag)
+	header.Set("Content-Security-Policy", storedContentPolicy)
+	header.Set("Accept-Ranges", "bytes")
+	header.Set("ETag", etag)
 	from, length, status := int64(0), info.Size, http.StatusOK
 	// A resumed download must not continue with different content. Clients send the expected tag in If-Match
 	// or If-Range.
@@ -172,24 +174,24 @@ func sendContent(w http.ResponseWriter, r *http.Request, obj *client.Object) err
 	if resumed := r.Header.Get("If-Range"); resumed == "" || resumed == etag {
 		wanted, err := objmeta.ParseRange(r.Header.Get("Range"))
 		if wanted != nil {
-			from, length, err = wanted.Resolve(h, &info, nil)
+			from, length, err = wanted.Resolve(header, &info, nil)
 		}
 		if err != nil {
 			w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
 			return nil
 		}
-		if h.Get("Content-Range") != "" {
+		if header.Get("Content-Range") != "" {
 			status = http.StatusPartialContent
 		}
 	}
-	h.Set("Content-Length", strconv.FormatInt(length, 10))
+	header.Set("Content-Length", strconv.FormatInt(length, 10))
 	if r.Method == http.MethodHead || length == 0 {
 		w.WriteHeader(status)
 		return nil
 	}
 	content := obj.Range(from, length)
 	defer content.Close()
-	buffered := bufio.NewReader(content)
+	buffered := bufio.NewReader(h.policy.whileAllowed(r.Context(), ref.queryOn("GetObject", info), content))
 	if _, err := buffered.Peek(1); err != nil { // Until the header is sent, an error can still be explained.
 		return err
 	}

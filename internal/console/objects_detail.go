@@ -10,15 +10,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
 // objectHandlers serves the page of an object, and creates share links.
 type objectHandlers struct {
-	ui      *renderer
-	viewer  *viewer
-	policy  *policy
-	client  *client.Client
-	session *client.Session
+	ui     *renderer
+	policy *policy
 }
 
 func (h *objectHandlers) route(rt *router) {
@@ -64,10 +62,8 @@ func exactID(v *client.ObjectVersion) client.VersionID { return client.VersionID
 // after a newer one changes the content but not the time of the last write.
 func contentTag(written foci.Version, size int64) string { return fmt.Sprintf("%v-%d", written, size) }
 
-// sealedSession returns a session that can open SSE-C objects. Their content is ciphertext, which must not reach the browser.
-func sealedSession(s *client.Session) *client.Session {
-	return s.With(client.SessionOptions{CustomerSealed: true})
-}
+// sealed lets a session open SSE-C objects. Their content is ciphertext, which must not reach the browser.
+var sealed = client.SessionOptions{CustomerSealed: true}
 
 const versionPageSize = 50
 
@@ -77,16 +73,18 @@ type objectPage struct {
 	Title    string
 	Crumbs   []folderCrumb
 	Settings client.Bucket
-	Writable bool
+	May      objectControls
 
-	Shown      client.ObjectVersion // Shown is the version that Ref selects. It may be a delete marker.
-	Info       client.Info
-	Attributes *objmeta.Attributes
-	Modified   time.Time
-	Preview    objectPreview
-	Lock       client.ObjectLock
-	LockErr    error
-	DeleteURL  string
+	Shown                                client.ObjectVersion // Shown is the version that Ref selects. It may be a delete marker.
+	Info                                 client.Info
+	Attributes                           *objmeta.Attributes
+	Modified                             time.Time
+	Preview                              objectPreview
+	Lock                                 client.ObjectLock
+	LockErr                              error
+	ShowsRetention, ShowsHold, ShowsTags bool
+	Tags                                 []s3xml.Tag
+	DeleteURL                            string
 
 	Versions           []objectVersionRow
 	VersionsErr        error
@@ -96,6 +94,9 @@ type objectPage struct {
 	LinkErr error
 	Expires string // Expires is the lifetime that is selected in the form for a share link.
 }
+
+// objectControls lists the changes that the page of an object offers.
+type objectControls struct{ Delete, DeleteVersions, Restore, Tag, PlaceHold, LiftHold bool }
 
 // objectVersionRow is a row of the table of versions.
 type objectVersionRow struct {
@@ -126,39 +127,66 @@ func (h *objectHandlers) loadObjectPage(r *http.Request) (*objectPage, error) {
 	}
 	folder, name := splitKey(ref.Key)
 	p := &objectPage{Ref: ref, Title: cmp.Or(name, ref.Key), Crumbs: folderCrumbs(ref.Bucket, folder), Expires: "1h"}
-	if p.Shown, err = h.policy.statVersion(ctx, ref); err != nil {
+	s, shown, err := h.policy.statVersion(ctx, ref)
+	if err != nil {
 		return nil, err
 	}
-	p.Settings = h.client.Bucket(ref.Bucket)
-	p.Writable = h.viewer.mayChangeObjects(&p.Settings)
+	p.Shown, p.Settings = shown, s.Client().Bucket(ref.Bucket)
 	if p.Settings.Versioning != client.VersioningOff {
-		if p.VersionsErr = h.policy.authorizeListing(ctx, "ListObjectVersions", ref.Bucket, ref.Key); p.VersionsErr == nil {
-			p.VersionsErr = p.loadVersions(ctx, h.session, client.VersionID(r.URL.Query().Get("after")))
+		if s, p.VersionsErr = h.policy.grant(ctx, versionsOf(ref.Name)); p.VersionsErr == nil {
+			p.VersionsErr = p.loadVersions(ctx, s, client.VersionID(r.URL.Query().Get("after")))
 		}
+	}
+	if !p.Settings.FileSystem {
+		h.addControls(ctx, p)
 	}
 	if p.Shown.DeleteMarker {
 		return p, nil
 	}
 	p.Info = objmeta.VersionInfo(ref.Bucket, &p.Shown)
 	if p.Settings.ObjectLock != nil {
-		p.LockErr = cmp.Or(h.policy.authorizeOn(ctx, "GetObjectRetention", ref, &p.Info), h.policy.authorizeOn(ctx, "GetObjectLegalHold", ref, &p.Info))
-		if p.LockErr == nil {
-			p.Lock, p.LockErr = h.session.ObjectLock(ctx, ref.Name, ref.Version)
-		}
+		h.addLock(ctx, p)
 	}
-	if obj, err := h.policy.open(ctx, sealedSession(h.session), ref); err != nil {
+	if obj, err := h.policy.open(ctx, ref, sealed); err != nil {
 		p.Preview.Err = err
 	} else {
 		defer obj.Close()
 		p.Info, p.Preview = obj.Info(), previewObject(obj)
 	}
+	p.ShowsTags = h.policy.allows(ctx, ref.queryOn("GetObjectTagging", p.Info))
 	p.Attributes = objmeta.Of(&p.Info)
-	if p.Attributes.Tags != "" && h.policy.authorizeOn(ctx, "GetObjectTagging", ref, &p.Info) != nil {
+	if !p.ShowsTags {
 		p.Attributes.Tags = ""
 	}
-	p.Modified = p.Attributes.Modified(&p.Info)
+	p.Tags, p.Modified = tagsOf(p.Attributes.Tags), p.Attributes.Modified(&p.Info)
 	p.DeleteURL = link("/buckets/delete", "bucket", ref.Bucket, "key", ref.Key, "content", contentTag(p.Info.Written, p.Info.Size))
 	return p, nil
+}
+
+// addControls decides which changes to offer. The shown version stands for all versions, and each action has its own check.
+func (h *objectHandlers) addControls(ctx context.Context, p *objectPage) {
+	current, info := p.Ref.Current(), objmeta.VersionInfo(p.Ref.Bucket, &p.Shown)
+	p.May.Delete = h.policy.allows(ctx, current.query("DeleteObject"))
+	if len(p.Versions) > 0 {
+		p.May.DeleteVersions = h.policy.allows(ctx, objectRef{p.Ref.Name, p.Shown.ID}.queryOn("DeleteObject", info))
+		p.May.Restore = h.policy.allows(ctx, restoreQuery(p.Ref.Name, &p.Shown))
+	}
+	tagging := p.Ref.queryOn("PutObjectTagging", info)
+	tagging.Tags = tagging.Object.Tags
+	p.May.Tag = h.policy.allows(ctx, tagging) || tagging.Tags != "" && h.policy.allows(ctx, p.Ref.queryOn("DeleteObjectTagging", info))
+}
+
+// addLock adds the parts of the version's lock that the viewer may read, and the controls for the legal hold.
+func (h *objectHandlers) addLock(ctx context.Context, p *objectPage) {
+	forRetention, retentionErr := h.policy.grant(ctx, p.Ref.queryOn("GetObjectRetention", p.Info))
+	forHold, holdErr := h.policy.grant(ctx, p.Ref.queryOn("GetObjectLegalHold", p.Info))
+	p.LockErr = retentionErr
+	if s := cmp.Or(forRetention, forHold); s != nil {
+		p.Lock, p.LockErr = s.ObjectLock(ctx, p.Ref.Name, p.Ref.Version)
+	}
+	p.ShowsRetention, p.ShowsHold = retentionErr == nil && p.LockErr == nil, holdErr == nil && p.LockErr == nil
+	p.May.PlaceHold = (!p.ShowsHold || !p.Lock.LegalHold) && h.policy.offersHold(ctx, p.Ref, true)
+	p.May.LiftHold = (!p.ShowsHold || p.Lock.LegalHold) && h.policy.offersHold(ctx, p.Ref, false)
 }
 
 // loadVersions loads one page of the versions that are older than after, or the newest versions if after is empty.
@@ -198,7 +226,7 @@ func (h *objectHandlers) shareObject(w http.ResponseWriter, r *http.Request) err
 	if page.Ref.Version != "" {
 		o.VersionID = page.Shown.ID // S3 knows a null version only by the ID null.
 	}
-	share := h.session.Share
+	share := h.policy.own.Share
 	if visit := visitOf(r.Context()); visit != nil {
 		share = visit.Share // A link that is tied to the view's certificate would outlive the person's access.
 	}

@@ -11,15 +11,14 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/iam"
 )
 
 // folderHandlers serves the folders of the object browser.
 type folderHandlers struct {
-	ui      *renderer
-	viewer  *viewer
-	policy  *policy
-	client  *client.Client
-	session *client.Session
+	ui     *renderer
+	policy *policy
 }
 
 func (h *folderHandlers) route(rt *router) {
@@ -83,13 +82,14 @@ func folderCrumbs(bucket, prefix string) []folderCrumb {
 // folderPage is the data of the page of a folder.
 type folderPage struct {
 	folderQuery
-	Settings client.Bucket
-	Title    string
-	Crumbs   []folderCrumb
-	Entries  []folderEntry
-	Denied   error // Denied is set if the credential may not list the bucket. It may still be allowed to upload.
-	Missing  bool  // Missing reports that the bucket does not exist.
-	Writable bool
+	Settings                         client.Bucket
+	Title                            string
+	Crumbs                           []folderCrumb
+	Entries                          []folderEntry
+	Denied                           error         // Denied is set if the viewer may not list the folder. The viewer may still be allowed to upload.
+	Shortcuts                        []folderEntry // Shortcuts leads from a denied folder to the places that the person may open.
+	Missing                          bool          // Missing reports that the bucket does not exist.
+	Writable, MayDelete, HasVersions bool
 
 	FirstURL, NextURL  string
 	OpenURL, ToggleURL string // ToggleURL shows or hides the deleted objects.
@@ -100,23 +100,14 @@ func (h *folderHandlers) showFolder(w http.ResponseWriter, r *http.Request) erro
 	if err != nil {
 		return err
 	}
-	if err := h.viewer.checkVisible(q.Bucket); err != nil {
+	page := folderPage{folderQuery: q, Crumbs: folderCrumbs(q.Bucket, q.Prefix), Settings: client.Bucket{Name: q.Bucket}}
+	next, err := h.loadFolder(r.Context(), &page)
+	if err != nil {
 		return err
 	}
-	page := folderPage{folderQuery: q, Crumbs: folderCrumbs(q.Bucket, q.Prefix)}
-	var next string
-	switch page.Entries, next, err = h.listFolder(r.Context(), q); {
-	case foci.KindOf(err) == foci.Denied:
-		page.Denied = err
-		recordRefusal(r, err)
-	case err != nil:
-		return err
-	case len(page.Entries) == 0:
-		exists, err := h.session.BucketExists(r.Context(), q.Bucket)
-		page.Missing = err == nil && !exists
+	if len(page.Shortcuts) == 0 {
+		recordRefusal(r, page.Denied)
 	}
-	page.Settings = h.client.Bucket(q.Bucket) // The listing has refreshed an outdated layout.
-	page.Writable = h.viewer.mayChangeObjects(&page.Settings)
 	last := len(page.Crumbs) - 1
 	page.Title, page.Crumbs = page.Crumbs[last].Name, page.Crumbs[:last]
 	page.addLinks(next)
@@ -126,17 +117,76 @@ func (h *folderHandlers) showFolder(w http.ResponseWriter, r *http.Request) erro
 	return h.ui.render(w, r, view{Title: q.Bucket + "/" + q.Prefix, Nav: "buckets", Template: "objects-folder", Data: &page})
 }
 
-// listFolder is like [folderQuery.list], but checks the bucket's policy.
-func (h *folderHandlers) listFolder(ctx context.Context, q folderQuery) (entries []folderEntry, next string, err error) {
-	call := "ListObjects"
-	if q.Deleted {
-		call = "ListObjectVersions"
+// loadFolder adds the entries and the controls to a page. It returns the value of After for the next page. If the viewer may
+// neither list nor upload, the page does not show whether the bucket exists.
+func (h *folderHandlers) loadFolder(ctx context.Context, p *folderPage) (next string, err error) {
+	hints, err := h.policy.hints(ctx, p.Bucket)
+	if err != nil {
+		return "", err
 	}
-	if err := h.policy.authorizeListing(ctx, call, q.Bucket, q.Prefix+q.Filter); err != nil {
-		return nil, "", err
+	versions := listing("ListObjectVersions", p.Bucket, p.Prefix+p.Filter, "/")
+	q := versions
+	if !p.Deleted {
+		q.Operation = "ListObjectsV2"
 	}
-	return q.list(ctx, h.session)
+	s, err := h.policy.grant(ctx, q)
+	if err == nil {
+		p.Entries, next, err = p.list(ctx, s)
+	}
+	switch {
+	case foci.KindOf(err) == foci.Denied:
+		p.Denied, p.Shortcuts = err, h.shortcuts(ctx, p.folderQuery, hints)
+	case err != nil:
+		return "", err
+	case len(p.Entries) == 0:
+		exists, err := s.BucketExists(ctx, p.Bucket)
+		p.Missing = err == nil && !exists
+	}
+	writer := h.policy.grantInFolder(ctx, "PutObject", p.Bucket, p.Prefix, hints.Names)
+	if s = cmp.Or(s, writer); s == nil {
+		return next, nil
+	}
+	p.Settings = s.Client().Bucket(p.Bucket) // The listing has refreshed an outdated layout.
+	p.HasVersions = p.Settings.Versioning != client.VersioningOff && h.policy.allows(ctx, versions)
+	h.policy.redact(ctx, &p.Settings)
+	p.Writable = writer != nil && !p.Settings.FileSystem
+	p.MayDelete = !p.Settings.FileSystem && slices.ContainsFunc(p.Entries, func(e folderEntry) bool {
+		if e.Folder {
+			return h.policy.grantInFolder(ctx, "DeleteObject", p.Bucket, e.Key, hints.Names) != nil
+		}
+		return h.policy.allows(ctx, access.Query{Operation: "DeleteObject", Bucket: p.Bucket, Key: e.Key})
+	})
+	return next, nil
 }
+
+// shortcuts returns the places that a person may open instead of a denied folder: the object with the name that the
+// person has typed, and the hinted folders in which the person may list or upload.
+func (h *folderHandlers) shortcuts(ctx context.Context, q folderQuery, hints iam.Hints) (all []folderEntry) {
+	typed := objectRef{Name: foci.Name{Bucket: q.Bucket, Key: q.Prefix + q.Filter}}
+	if q.Filter != "" && typed.Validate() == nil {
+		if _, _, err := h.policy.statVersion(ctx, typed); err == nil {
+			all = append(all, folderEntry{Name: typed.Key, URL: typed.URL("object")})
+		}
+	}
+	for _, prefix := range slices.Sorted(slices.Values(hints.Prefixes)) {
+		if prefix == typed.Key && !q.Deleted {
+			continue
+		}
+		if h.policy.allows(ctx, listing("ListObjectsV2", q.Bucket, prefix, "/")) ||
+			strings.HasSuffix(prefix, "/") && h.policy.grantInFolder(ctx, "PutObject", q.Bucket, prefix, hints.Names) != nil {
+			all = append(all, folderEntry{Name: prefix, Folder: true, URL: folderQuery{Bucket: q.Bucket, Prefix: prefix}.URL()})
+		}
+	}
+	return all
+}
+
+// ActionURL returns the address of an action on the page's folder, such as "archive".
+func (p *folderPage) ActionURL(action string) string {
+	return folderQuery{Bucket: p.Bucket, Prefix: p.Prefix}.urlOf("/buckets/" + action)
+}
+
+// Self returns the page's own folder as an entry.
+func (p *folderPage) Self() folderEntry { return folderEntry{Key: p.Prefix, Folder: true} }
 
 // foldersFirst moves the folders before the objects. It suits only a listing that has one page, because
 // pages follow the order of the keys.

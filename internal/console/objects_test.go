@@ -38,6 +38,8 @@ func TestObjectBrowser(t *testing.T) {
 		{"versions", testObjectVersions},
 		{"many versions", testManyObjectVersions},
 		{"delete", testDeleteObject},
+		{"selection", testSelection},
+		{"tags and holds", testTagsAndHolds},
 		{"share", testShareObject},
 		{"change during confirmation", testChangeDuringConfirmation},
 		{"suspended versioning", testSuspendedVersioning},

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -20,10 +19,7 @@ import (
 // sends the file as its body. Unless the user has agreed to replace an object, the put is conditional, so
 // an object that appears between the two requests is not overwritten.
 type uploadHandlers struct {
-	viewer  *viewer
-	policy  *policy
-	client  *client.Client
-	session *client.Session
+	policy *policy
 }
 
 func (h *uploadHandlers) route(rt *router) {
@@ -86,23 +82,29 @@ func (h *uploadHandlers) previewUpload(r *http.Request) (uploadReply, error) {
 	if err != nil {
 		return ready, err
 	}
-	if err := cmp.Or(h.policy.authorize(r.Context(), Access{Call: "PutObject", Name: n}), h.viewer.checkWriteRight(n.Bucket)); err != nil {
+	ctx, ref := r.Context(), objectRef{Name: n}
+	s, err := h.policy.grant(ctx, ref.query("PutObject"))
+	if err != nil {
 		return ready, err
 	}
-	if err := h.session.CheckWritable(r.Context(), n.Bucket); err != nil || replace {
+	if err := s.CheckWritable(ctx, n.Bucket); err != nil || replace {
 		return ready, err
 	}
-	effect, err := overwriteOf(r.Context(), h.client, h.session, n)
-	if err = cmp.Or(h.policy.checkReadable(r.Context(), objectRef{Name: n}), err); foci.KindOf(err) == foci.Denied {
+	effect, err := h.policy.overwriteOf(ctx, s, n)
+	if foci.KindOf(err) == foci.Denied {
 		return uploadReply{uploadExists, "Your credential cannot check whether an object of this name exists. The upload would replace such an object."}, nil
 	} else if err != nil {
 		return ready, err
 	}
-	switch current, err := h.session.StatVersion(r.Context(), n, ""); {
+	switch current, err := s.StatVersion(ctx, n, ""); {
 	case err != nil && foci.KindOf(err) != foci.NotFound:
 		return ready, err
 	case err == nil && !current.DeleteMarker:
-		return uploadReply{uploadExists, fmt.Sprintf("An object of this name exists (%s). %s", summarize(&current), effect.consequence("The bucket keeps it as an earlier version."))}, nil
+		details := "" // In S3, a conditional put reveals the object's existence to every writer, but nothing else.
+		if h.policy.checkReadable(ctx, ref) == nil {
+			details = " (" + summarize(&current) + ")"
+		}
+		return uploadReply{uploadExists, fmt.Sprintf("An object of this name exists%s. %s", details, effect.consequence("The bucket keeps it as an earlier version."))}, nil
 	case effect.loses():
 		return uploadReply{uploadExists, "A deleted object of this name has earlier versions. " + effect.consequence("")}, nil
 	}
@@ -134,14 +136,16 @@ func (h *uploadHandlers) putUpload(r *http.Request) (client.Result, error) {
 	if r.ContentLength < 0 {
 		return client.Result{}, invalidf("the request has no Content-Length")
 	}
-	if err := h.policy.authorize(r.Context(), Access{Call: "PutObject", Name: n}); err != nil {
+	q := objectRef{Name: n}.query("PutObject")
+	s, err := h.policy.grant(r.Context(), q)
+	if err != nil {
 		return client.Result{}, err
 	}
 	o := client.PutOptions{IfAbsent: !replace}
 	if t := mediatype.ForName(n.Key); t != "" {
 		o.Meta = (&objmeta.Attributes{ContentType: t}).Encode
 	}
-	res, err := h.session.Put(r.Context(), n, r.Body, r.ContentLength, o)
+	res, err := s.Put(r.Context(), n, h.policy.whileAllowed(r.Context(), q, r.Body), r.ContentLength, o)
 	if err == nil {
 		recordObjectChange(r, n, "Uploaded "+formatSize(res.Size)+".")
 	}

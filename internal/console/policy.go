@@ -3,142 +3,179 @@ package console
 import (
 	"cmp"
 	"context"
+	"io"
 	"net/url"
 	"strconv"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
-// policy checks bucket policies. The nodes enforce rights, but know nothing of these policies. A person who has
-// logged in has the same identity as in S3, so each page checks the policy for the equivalent S3 operation.
+// policy gives handlers their access to objects. A handler describes its work as an S3 request, and gets a session only
+// if that request is allowed:
+//
+//   - For a person, the [Visit] decides as the S3 gateway does, and returns a session that can reach all ordinary buckets.
+//   - For a credential, the session is the console's own, and the nodes enforce the credential's rights.
+//
+// The handlers of objects have no other session. Use a session only for the request for which it was granted, and for the
+// reads that the gateway would make for that request.
 type policy struct {
-	viewer  *viewer
-	session *client.Session
+	viewer *viewer
+	own    *client.Session
 }
 
-// Access is an S3 operation that a bucket policy can deny.
-type Access struct {
-	Call    string    // Call is the name of the operation, such as GetObject.
-	Name    foci.Name // Name has no key if the operation applies to the bucket.
-	Version client.VersionID
-	Query   url.Values          // Query holds the parameters of a listing.
-	Object  *objmeta.Attributes // Object describes the existing object. If it is nil, there is none.
-	Tags    string              // Tags holds the encoded tags of a new object.
-}
-
-// authorize fails with Denied if the bucket is hidden, or if its policy denies the access.
-func (p *policy) authorize(ctx context.Context, a Access) error {
-	v := visitOf(ctx)
-	if err := p.viewer.checkVisible(a.Name.Bucket); err != nil || v == nil {
-		return err
+// grant returns the session for a request, or fails with Denied.
+func (p *policy) grant(ctx context.Context, q access.Query) (*client.Session, error) {
+	if v := visitOf(ctx); v != nil {
+		return v.Authorize(ctx, q)
 	}
-	return v.Authorize(ctx, &a)
-}
-
-// authorizeBucket authorizes an operation that applies to a bucket.
-func (p *policy) authorizeBucket(ctx context.Context, call, bucket string) error {
-	return p.authorize(ctx, Access{Call: call, Name: foci.Name{Bucket: bucket}})
-}
-
-// authorizeListing authorizes a listing of the objects or versions below a prefix.
-func (p *policy) authorizeListing(ctx context.Context, call, bucket, prefix string) error {
-	query := url.Values{"prefix": {prefix}, "delimiter": {"/"}, "max-keys": {strconv.Itoa(folderPageSize)}}
-	return p.authorize(ctx, Access{Call: call, Name: foci.Name{Bucket: bucket}, Query: query})
-}
-
-// authorizeOn authorizes an operation on the version that ref selects and info describes. If the version could not
-// be read, info is zero.
-func (p *policy) authorizeOn(ctx context.Context, call string, ref objectRef, info *client.Info) error {
-	a := Access{Call: call, Name: ref.Name, Object: objmeta.Of(info)}
-	if ref.Version != "" {
-		a.Version = cmp.Or(info.VersionID, ref.Version) // S3 knows a null version only by the ID null.
+	// This check spares the user a confirmation or an upload that the nodes would refuse.
+	if access.RightFor(q.Operation) == rights.Write && !p.viewer.rights.Allows(rights.Write, q.Bucket) {
+		return nil, foci.Errorf(foci.Denied, "your credential may not write to bucket %s", q.Bucket)
 	}
-	return p.authorize(ctx, a)
+	return p.own, nil
 }
 
-// statVersion describes a version, and fails unless the policy allows GetObject and the given operations on it. A denial takes
-// precedence over other errors, so that it does not reveal whether the version exists.
-func (p *policy) statVersion(ctx context.Context, ref objectRef, further ...string) (client.ObjectVersion, error) {
-	if err := p.viewer.checkVisible(ref.Bucket); err != nil {
-		return client.ObjectVersion{}, err
-	}
-	v, err := p.session.StatVersion(ctx, ref.Name, ref.Version)
-	info := objmeta.VersionInfo(ref.Bucket, &v)
-	for _, call := range append([]string{"GetObject"}, further...) {
-		if denied := p.authorizeOn(ctx, call, ref, &info); denied != nil {
-			return client.ObjectVersion{}, denied
+// check fails unless all requests are allowed.
+func (p *policy) check(ctx context.Context, all ...access.Query) error {
+	for i := range all {
+		if _, err := p.grant(ctx, all[i]); err != nil {
+			return err
 		}
 	}
-	return v, err
+	return nil
 }
 
-// checkReadable fails unless a person may read a version, whether or not the version exists.
+// allows reports whether a page may show a detail or offer a control. It reports false if there is no decision.
+func (p *policy) allows(ctx context.Context, all ...access.Query) bool {
+	return p.check(ctx, all...) == nil
+}
+
+// onBucket describes an operation on a bucket. A listing that is described in this way covers the whole bucket.
+func onBucket(operation, bucket string) access.Query {
+	return access.Query{Operation: operation, Bucket: bucket}
+}
+
+// listing describes the request for one page of the objects or versions below a prefix. The delimiter may be empty.
+func listing(operation, bucket, prefix, delimiter string) access.Query {
+	parameters := url.Values{"prefix": {prefix}, "max-keys": {strconv.Itoa(folderPageSize)}}
+	if delimiter != "" {
+		parameters.Set("delimiter", delimiter)
+	}
+	return access.Query{Operation: operation, Bucket: bucket, Listing: parameters}
+}
+
+// versionsOf describes the listing of an object's versions.
+func versionsOf(n foci.Name) access.Query { return listing("ListObjectVersions", n.Bucket, n.Key, "/") }
+
+// query describes an operation on the version that o selects.
+func (o objectRef) query(operation string) access.Query {
+	return access.Query{Operation: operation, Bucket: o.Bucket, Key: o.Key, Version: string(o.Version)}
+}
+
+// queryOn is like [objectRef.query] for a version that has been read. A decision can depend on the version's tags and ACL,
+// so a handler repeats its check with this query before it sends or changes anything.
+func (o objectRef) queryOn(operation string, info client.Info) access.Query {
+	q := o.query(operation)
+	q.Object = objmeta.Of(&info)
+	if o.Version != "" {
+		q.Version = string(cmp.Or(info.VersionID, o.Version)) // S3 knows a null version only by the ID null.
+	}
+	return q
+}
+
+// hideAbsence replaces the NotFound error of a read of the current version with a denial, unless the viewer may list the key.
+func (p *policy) hideAbsence(ctx context.Context, ref objectRef, err error) error {
+	if foci.KindOf(err) != foci.NotFound || ref.Version != "" {
+		return err
+	}
+	return cmp.Or(p.checkAbsence(ctx, ref.Name), err)
+}
+
+// checkAbsence fails unless the viewer may learn that a key does not exist; see [access.Checker.MayLearnOfAbsence].
+func (p *policy) checkAbsence(ctx context.Context, n foci.Name) error {
+	return p.check(ctx, access.Query{Operation: "ListObjects", Bucket: n.Bucket, Listing: url.Values{"prefix": {n.Key}}})
+}
+
+// statVersion describes a version that the viewer may read, and returns the session of that read. The version may be a
+// delete marker.
+func (p *policy) statVersion(ctx context.Context, ref objectRef) (*client.Session, client.ObjectVersion, error) {
+	s, err := p.grant(ctx, ref.query("GetObject"))
+	if err != nil {
+		return nil, client.ObjectVersion{}, err
+	}
+	v, err := s.StatVersion(ctx, ref.Name, ref.Version)
+	switch {
+	case err != nil:
+		err = p.hideAbsence(ctx, ref, err)
+	case !v.DeleteMarker:
+		err = p.check(ctx, ref.queryOn("GetObject", objmeta.VersionInfo(ref.Bucket, &v)))
+	case ref.Version == "" && !p.allows(ctx, versionsOf(ref.Name)):
+		err = p.checkAbsence(ctx, ref.Name)
+	}
+	if err != nil {
+		return nil, client.ObjectVersion{}, err
+	}
+	return s, v, nil
+}
+
+// checkReadable fails unless a person may read a version, or may learn that the version does not exist.
 func (p *policy) checkReadable(ctx context.Context, ref objectRef) error {
 	if !p.viewer.personal {
 		return nil
 	}
-	if _, err := p.statVersion(ctx, ref); foci.KindOf(err) != foci.NotFound {
+	if _, _, err := p.statVersion(ctx, ref); foci.KindOf(err) != foci.NotFound {
 		return err
 	}
 	return nil
 }
 
-// open opens a version that the policy allows the person to read.
-func (p *policy) open(ctx context.Context, session *client.Session, ref objectRef) (*client.Object, error) {
-	if err := p.viewer.checkVisible(ref.Bucket); err != nil {
+// open opens a version that the viewer may read. It fails for an SSE-C object, unless the options allow such objects.
+func (p *policy) open(ctx context.Context, ref objectRef, o client.SessionOptions) (*client.Object, error) {
+	s, err := p.grant(ctx, ref.query("GetObject"))
+	if err != nil {
 		return nil, err
 	}
-	obj, err := session.Open(ctx, ref.Name, client.OpenOptions{VersionID: ref.Version})
+	obj, err := s.With(o).Open(ctx, ref.Name, client.OpenOptions{VersionID: ref.Version})
 	if err != nil {
-		return nil, cmp.Or(p.checkReadable(ctx, ref), err)
+		return nil, p.hideAbsence(ctx, ref, err)
 	}
-	info := obj.Info()
-	if err := p.authorizeOn(ctx, "GetObject", ref, &info); err != nil {
+	if err := p.check(ctx, ref.queryOn("GetObject", obj.Info())); err != nil {
 		_ = obj.Close() // The denial is the error to report.
 		return nil, err
 	}
 	return obj, nil
 }
 
-// authorizeRestore authorizes a copy of a version onto its own key. The copy keeps the version's tags and ACL.
-func (p *policy) authorizeRestore(ctx context.Context, n foci.Name, v *client.ObjectVersion) error {
-	old := objmeta.Decode(v.Meta)
-	for call, needed := range map[string]bool{"PutObject": true, "PutObjectTagging": old.Tags != "", "PutObjectAcl": old.ACL != ""} {
-		if !needed {
-			continue
-		}
-		if err := p.authorize(ctx, Access{Call: call, Name: n, Tags: old.Tags}); err != nil {
-			return err
-		}
-	}
-	return nil
-}
+// recheckInterval is the time after which a running transfer is authorized again.
+const recheckInterval = time.Second
 
-// authorizeUndelete authorizes the deletion of an object's current delete marker.
-func (p *policy) authorizeUndelete(ctx context.Context, ref objectRef) error {
+// whileAllowed returns a reader that fails soon after the person has lost the permission for a request.
+func (p *policy) whileAllowed(ctx context.Context, q access.Query, r io.Reader) io.Reader {
 	if !p.viewer.personal {
-		return nil
+		return r
 	}
-	marker, err := p.statVersion(ctx, ref)
-	if err != nil {
-		return err
-	}
-	return p.authorize(ctx, Access{Call: "DeleteObject", Name: ref.Name, Version: marker.ID})
+	return &recheckedReader{r: r, check: func() error { return p.check(ctx, q) }, checked: time.Now()}
 }
 
-// authorizeSettings authorizes a change of a bucket's settings.
-func (p *policy) authorizeSettings(ctx context.Context, bucket string, change *client.BucketSettings) error {
-	for call, needed := range map[string]bool{
-		"PutBucketVersioning": change.Versioning != "", "PutBucketEncryption": change.Encryption != nil, "PutObjectLockConfiguration": change.ObjectLock != nil,
-	} {
-		if !needed {
-			continue
+type recheckedReader struct {
+	r       io.Reader
+	check   func() error
+	checked time.Time
+}
+
+// Read checks the permission after it has read, because a read can wait for a long time.
+func (c *recheckedReader) Read(b []byte) (int, error) {
+	n, err := c.r.Read(b)
+	if time.Since(c.checked) >= recheckInterval {
+		if err := c.check(); err != nil {
+			return 0, err
 		}
-		if err := p.authorizeBucket(ctx, call, bucket); err != nil {
-			return err
-		}
+		c.checked = time.Now()
 	}
-	return nil
+	return n, err
 }

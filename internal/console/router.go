@@ -77,18 +77,26 @@ func (rt *router) page(path string, h handler) {
 // has the CSRF token.
 func (rt *router) action(path string, h handler) {
 	rt.mux.HandleFunc("POST "+path, rt.limited(actionTimeout, func(w http.ResponseWriter, r *http.Request) error {
-		r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
-		if err := r.ParseForm(); err != nil {
-			if _, large := errors.AsType[*http.MaxBytesError](err); large {
-				return foci.Errorf(foci.TooLarge, "the form is larger than %s", formatSize(maxFormBytes))
-			}
-			return invalidf("the form cannot be read: %v", err)
-		}
-		if !rt.guard.hasCSRFToken(r, r.PostForm.Get(csrfField)) {
-			return errCSRF
+		if err := rt.readForm(w, r); err != nil {
+			return err
 		}
 		return h(w, r)
 	}))
+}
+
+// readForm parses the form of a POST request, and fails unless the form has the CSRF token.
+func (rt *router) readForm(w http.ResponseWriter, r *http.Request) error {
+	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
+	if err := r.ParseForm(); err != nil {
+		if _, large := errors.AsType[*http.MaxBytesError](err); large {
+			return foci.Errorf(foci.TooLarge, "the form is larger than %s", formatSize(maxFormBytes))
+		}
+		return invalidf("the form cannot be read: %v", err)
+	}
+	if !rt.guard.hasCSRFToken(r, r.PostForm.Get(csrfField)) {
+		return errCSRF
+	}
+	return nil
 }
 
 // limited limits the time of a handler, and renders its error as a page.
@@ -109,13 +117,30 @@ func (rt *router) limited(timeout time.Duration, h handler) http.HandlerFunc {
 // as a page if the browser is navigating. If the response has already begun, the connection is
 // aborted, so that a partial download does not look complete.
 func (rt *router) stream(pattern string, h handler) {
-	rt.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+	rt.mux.HandleFunc(pattern, rt.streamed(func(w http.ResponseWriter, r *http.Request) error {
+		if !IsSafe(r) && !rt.guard.hasCSRFToken(r, "") {
+			return errCSRF
+		}
+		return h(w, r)
+	}))
+}
+
+// download is like [router.stream] for a form that is sent with POST, and whose response is a file.
+func (rt *router) download(path string, h handler) {
+	rt.mux.HandleFunc("POST "+path, rt.streamed(func(w http.ResponseWriter, r *http.Request) error {
+		if err := rt.readForm(w, r); err != nil {
+			return err
+		}
+		return h(w, r)
+	}))
+}
+
+// streamed applies the limits of a transfer to a handler, and reports its error as [router.stream] describes.
+func (rt *router) streamed(h handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
 		sw := newStreamWriter(w)
 		r.Body = &streamBody{ReadCloser: r.Body, control: sw.control}
-		err := errCSRF
-		if IsSafe(r) || rt.guard.hasCSRFToken(r, "") {
-			err = h(sw, r)
-		}
+		err := h(sw, r)
 		if err == nil {
 			sw.extend() // The end of the response has not been sent yet.
 			return
@@ -131,7 +156,7 @@ func (rt *router) stream(pattern string, h handler) {
 			return
 		}
 		http.Error(sw, err.Error(), describe(err).Status)
-	})
+	}
 }
 
 // fragment registers a live fragment, which is rendered with the template of the same name. The

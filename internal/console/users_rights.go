@@ -8,23 +8,23 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
-// access is "r", "w", "rw", or "" for no access.
-type access string
+// rightsAccess is "r", "w", "rw", or "" for no access.
+type rightsAccess string
 
-var accessLabels = map[access]string{"": "No access", "r": "Read", "w": "Write", "rw": "Read and write"}
+var accessLabels = map[rightsAccess]string{"": "No access", "r": "Read", "w": "Write", "rw": "Read and write"}
 
 // Label returns the name of the access for display.
-func (a access) Label() string { return accessLabels[a] }
+func (a rightsAccess) Label() string { return accessLabels[a] }
 
 // bucketAccess is the access to one bucket.
 type bucketAccess struct {
 	Bucket string
-	Access access
+	Access rightsAccess
 }
 
 // rightsForm holds a user's rights as the fields of a form.
 type rightsForm struct {
-	All     access
+	All     rightsAccess
 	Buckets []bucketAccess
 	Admin   bool // Admin makes the user an administrator of the consoles that nodes serve.
 }
@@ -35,9 +35,9 @@ func rightsFormOf(r rights.Rights) (f rightsForm) {
 		case !ok:
 			f.Admin = part == "admin"
 		case bucket == "*":
-			f.All = access(ops)
+			f.All = rightsAccess(ops)
 		default:
-			f.Buckets = append(f.Buckets, bucketAccess{bucket, access(ops)})
+			f.Buckets = append(f.Buckets, bucketAccess{bucket, rightsAccess(ops)})
 		}
 	}
 	return f
@@ -45,11 +45,11 @@ func rightsFormOf(r rights.Rights) (f rightsForm) {
 
 // readRightsForm reads the submitted fields, without validating them. It skips rows without a bucket.
 func readRightsForm(form url.Values) rightsForm {
-	f := rightsForm{All: access(form.Get("all")), Admin: form.Has("admin")}
+	f := rightsForm{All: rightsAccess(form.Get("all")), Admin: form.Has("admin")}
 	for i, bucket := range form["bucket"] {
 		b := bucketAccess{Bucket: strings.TrimSpace(bucket)}
 		if i < len(form["access"]) {
-			b.Access = access(form["access"][i])
+			b.Access = rightsAccess(form["access"][i])
 		}
 		if b.Bucket != "" {
 			f.Buckets = append(f.Buckets, b)

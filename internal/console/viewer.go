@@ -2,7 +2,6 @@ package console
 
 import (
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
@@ -21,37 +20,10 @@ func (v *viewer) isAdmin() bool { return v.rights.Allows(rights.Admin, "") }
 // and the nodes send some of them to every client.
 func (v *viewer) restricted() bool { return v.personal && !v.isAdmin() }
 
-// hides reports whether the console must not reveal anything about a bucket, including its existence.
-func (v *viewer) hides(bucket string) bool {
-	return v.restricted() && !v.rights.Allows(rights.Read, bucket) && !v.rights.Allows(rights.Write, bucket)
-}
-
-// checkVisible fails if the console hides a bucket.
-func (v *viewer) checkVisible(bucket string) error {
-	if v.hides(bucket) {
-		return foci.Errorf(foci.Denied, "you have no rights on a bucket of this name")
-	}
-	return nil
-}
-
 // mayObserve returns an error if the nodes would refuse to report other clients' activity.
 func (v *viewer) mayObserve(what string) error {
 	if v.rights.Allows(rights.Read, "") {
 		return nil
 	}
 	return foci.Errorf(foci.Denied, "showing %s needs the right to read all buckets, because the page reveals other clients' activity", what)
-}
-
-// checkWriteRight fails if the credential may not write to a bucket. The nodes enforce the right, but
-// this check spares the user a confirmation or an upload that is bound to fail.
-func (v *viewer) checkWriteRight(bucket string) error {
-	if !v.rights.Allows(rights.Write, bucket) {
-		return foci.Errorf(foci.Denied, "your credential may not write to bucket %s", bucket)
-	}
-	return nil
-}
-
-// mayChangeObjects reports whether to offer the controls that change the objects of a bucket.
-func (v *viewer) mayChangeObjects(b *client.Bucket) bool {
-	return v.rights.Allows(rights.Write, b.Name) && !b.FileSystem
 }

@@ -8,21 +8,30 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/iam"
 )
 
 // Person describes the person whom a [View] serves.
 type Person struct {
 	Name   string        // Name is the person's name, for display.
-	Rights rights.Rights // Rights are the rights of the view's client.
+	Rights rights.Rights // Rights are the person's rights, without the grants and denials of policies.
 	CSRF   string        // CSRF is the CSRF token of the person's session.
 }
 
-// Visit is one request of a person who has logged in. It does the work that a [View] cannot do with the
-// person's own rights. Package portal implements it.
+// Visit is one request of a person who has logged in. It does the work that a [View] cannot do with its
+// own client. Package portal implements it.
 type Visit interface {
-	// Authorize fails with Denied if the bucket's policy denies the access to the person.
-	Authorize(ctx context.Context, a *Access) error
+	// Authorize fails with Denied unless S3 would allow a request to the person. Otherwise it returns the session for that
+	// request. The session can read and write all ordinary buckets, but lacks the admin right.
+	Authorize(ctx context.Context, q access.Query) (*client.Session, error)
+	// Hints returns the prefixes and names that the person's policies and a bucket's policy mention.
+	Hints(ctx context.Context, bucket string) (iam.Hints, error)
+	// LiftHold lifts the legal hold of the version id, if S3 would allow that for the version that q describes.
+	LiftHold(ctx context.Context, q access.Query, id client.VersionID) error
+	// Buckets returns the person's access to the settings of buckets.
+	Buckets() Buckets
 	// Share returns a link that stops working when the person loses access.
 	Share(ctx context.Context, n foci.Name, o client.ShareOptions) (client.ShareLink, error)
 
@@ -61,8 +70,8 @@ func visitOf(ctx context.Context) Visit {
 // other views.
 type View struct{ site *site }
 
-// NewView returns a console for a client that has the person's rights. The caller closes the client after
-// closing the view.
+// NewView returns a console for a person. The client needs no rights, unless the person is an administrator. The caller
+// closes the client after closing the view.
 func NewView(c *client.Client, p Person) (*View, error) {
 	s, err := newSite(c, &viewer{principal: p.Name, rights: p.Rights, personal: true}, &guard{csrf: p.CSRF})
 	return &View{s}, err

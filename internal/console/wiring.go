@@ -45,8 +45,8 @@ func (s *site) wire() {
 // addPages lists the sections in the order of the sidebar, each with its handlers.
 func (s *site) addPages() {
 	add, ui, viewer, client, session, monitor := s.router.addSection, s.ui, s.viewer, s.client, s.session, s.monitor
-	policy := &policy{viewer: viewer, session: session}
-	editor := &bucketEditor{ui: ui, viewer: viewer, client: client, session: session}
+	policy := &policy{viewer: viewer, own: session}
+	editor := &bucketEditor{ui: ui, viewer: viewer, policy: policy, client: client}
 
 	add(overviewSection, &overviewHandlers{ui: ui, viewer: viewer, monitor: monitor})
 	add(meshSection, &meshHandlers{ui: ui, viewer: viewer, client: client, monitor: monitor})
@@ -56,15 +56,15 @@ func (s *site) addPages() {
 		&layoutHandlers{ui: ui, client: client},
 	)
 	add(bucketSection,
-		&bucketListHandlers{ui: ui, viewer: viewer, client: client, session: session},
-		&newBucketHandlers{ui: ui, viewer: viewer, editor: editor, client: client},
+		&bucketListHandlers{ui: ui, viewer: viewer, policy: policy},
+		&newBucketHandlers{ui: ui, viewer: viewer, policy: policy, editor: editor, client: client},
 		&bucketSettingsHandlers{ui: ui, policy: policy, editor: editor, client: client},
-		&lifecycleHandlers{ui: ui, viewer: viewer, policy: policy, editor: editor, session: session},
-		&folderHandlers{ui: ui, viewer: viewer, policy: policy, client: client, session: session},
-		&objectHandlers{ui: ui, viewer: viewer, policy: policy, client: client, session: session},
-		&objectChangeHandlers{ui: ui, viewer: viewer, policy: policy, client: client, session: session},
-		&contentHandlers{policy: policy, session: session},
-		&uploadHandlers{viewer: viewer, policy: policy, client: client, session: session},
+		&lifecycleHandlers{ui: ui, viewer: viewer, policy: policy, editor: editor},
+		&folderHandlers{ui: ui, policy: policy},
+		&objectHandlers{ui: ui, policy: policy},
+		&objectChangeHandlers{ui: ui, viewer: viewer, policy: policy},
+		&contentHandlers{policy: policy},
+		&uploadHandlers{policy: policy},
 	)
 	add(fileSystemSection, &fileSystemHandlers{ui: ui, viewer: viewer, policy: policy, client: client, monitor: monitor})
 	add(jobSection, &jobHandlers{ui: ui, viewer: viewer, session: session, monitor: monitor})

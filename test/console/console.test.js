@@ -9,3 +9,4 @@ import "./tests/pages.js";
 import "./tests/mesh.js";
 import "./tests/live.js";
 import "./tests/team.js";
+import "./tests/folders.js";

@@ -37,6 +37,7 @@ import (
 
 func TestMain(m *testing.M) {
 	testmain.Parallel()
+	setRapidChecks()
 	m.Run()
 }
 
@@ -401,6 +402,11 @@ func TestPortal(t *testing.T) {
 		{"RoleLimits", testRoleLimits},
 		{"KeyOfAdministrator", testKeyOfAdministrator},
 		{"Audit", testAudit},
+	}))
+	t.Run("policies", onSite(1, []siteTest{
+		{"PrivateFolder", testPrivateFolder},
+		{"ViewSessions", testViewSessions},
+		{"TeamBuckets", testTeamBuckets},
 	}))
 }
 

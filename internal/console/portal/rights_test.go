@@ -26,13 +26,13 @@ import (
 var (
 	clusterPages = []string{
 		"/mesh", "/transactions", "/transactions/trace?id=1", "/nodes", "/nodes/node", "/nodes/repair", "/nodes/events", "/nodes/change",
-		"/jobs", "/users", "/users/new", "/users/user?name=ida", "/buckets/new",
+		"/jobs", "/users", "/users/new", "/users/user?name=ida",
 	}
 	clusterFragments = []string{
 		"health-badge", "overview-live", "mesh-tiles", "transactions-pending", "nodes-live", "node-live", "nodes-repair-live", "nodes-events-live", "job-list",
 	}
-	bucketPages = []string{"browse", "object", "download", "image", "upload", "settings", "lifecycle"}
-	bucketForms = []string{"delete", "delete-version", "restore", "undelete", "share", "settings", "remove", "lifecycle/add"}
+	bucketPages = []string{"browse", "object", "download", "image", "upload", "settings", "lifecycle", "archive"}
+	bucketForms = []string{"delete", "delete-version", "restore", "undelete", "share", "settings", "remove", "lifecycle/add", "tags", "delete-selection"}
 )
 
 func (s *site) versioned(t *testing.T, bucket string) {
@@ -75,7 +75,7 @@ func testIsolation(t *testing.T, s *site) {
 			all += b.get("/buckets/" + page + query).Body
 		}
 		for _, form := range bucketForms {
-			all += b.post("/buckets/"+form+query, "confirmed", "yes", "expires", "1h").Body
+			all += b.post("/buckets/"+form+query, "confirmed", "yes", "expires", "1h", "key", "a").Body
 		}
 		all += b.do("POST", "/buckets/upload"+query, strings.NewReader("a"), "X-CSRF-Token", b.csrf).Body
 		return strings.ReplaceAll(all, bucket, "BUCKET")
@@ -87,8 +87,7 @@ func testIsolation(t *testing.T, s *site) {
 	b.do("GET", "/buckets/settings", strings.NewReader(multipart), "Content-Type", "multipart/form-data; boundary=x").want(http.StatusBadRequest)
 	b.get("/buckets/download?bucket=foci.s3&key=user/ida").want(http.StatusBadRequest)
 
-	// The console does not check this upload's right itself, so the refusal comes from the nodes.
-	reader.do("POST", "/buckets/upload?bucket=ida-bucket&name=b", strings.NewReader("b"), "X-CSRF-Token", reader.csrf).want(http.StatusOK, "Not stored", "client/reader lacks the right")
+	reader.do("POST", "/buckets/upload?bucket=ida-bucket&name=b", strings.NewReader("b"), "X-CSRF-Token", reader.csrf).want(http.StatusOK, "Not stored", "Access Denied")
 }
 
 const denyPolicy = `{"Version":"2012-10-17","Statement":[
@@ -115,7 +114,7 @@ func testBucketPolicy(t *testing.T, s *site) {
 	s.addUser(t, "paul", "*=rw,admin")
 	s.addUser(t, "petra", "guarded=r")
 	b := s.browser(t).login("paul")
-	const denied, object = "the policy of bucket guarded denies", "?bucket=guarded&key="
+	const denied, object = "explicit deny", "?bucket=guarded&key="
 
 	s.browser(t).login("petra").get("/buckets/download"+object+"private/plan").want(http.StatusOK, "the-content")
 	for _, page := range []string{"object", "download", "image"} {
@@ -141,7 +140,7 @@ func testBucketPolicy(t *testing.T, s *site) {
 	upload("sealed").want(http.StatusOK, "Not stored", denied)
 	upload("private/new").want(http.StatusOK, "Not stored", denied)
 	upload("open").want(http.StatusOK, "Uploaded")
-	b.get("/buckets/upload?bucket=guarded&name=tagged").want(http.StatusOK, "cannot check whether")
+	b.get("/buckets/upload?bucket=guarded&name=tagged").want(http.StatusOK, "An object of this name exists. ")
 	b.get("/buckets/download"+object+"open", "X-Forwarded-For", "198.51.100.7").want(http.StatusForbidden, denied)
 	b.post("/buckets/delete"+object+"open", "confirmed", "yes").want(http.StatusSeeOther)
 	s.awaitAudit(t, `"event":"denied"`, `"principal":"client/paul"`, `"key":"private/plan"`)
@@ -208,15 +207,24 @@ func testAdministrator(t *testing.T, s *site) {
 	b.loginWith("ada", secret)
 }
 
-// testKeyOfAdministrator checks that a login with a named key cannot change a bucket, even if the key's user can.
+// testKeyOfAdministrator checks that a login with a named key cannot weaken a bucket, even if the key's user can.
 func testKeyOfAdministrator(t *testing.T, s *site) {
 	s.versioned(t, "keyed-bucket")
 	s.addUser(t, "kira", "*=rw,admin")
 	key := must(s.users.AddKey(t.Context(), "kira", account.KeySpec{Name: "backup", Expires: s.now().Add(time.Hour)}, account.NewSecret()))
 	b := s.browser(t).loginWith(key.AccessKey, key.SecretKey)
-	for _, form := range []string{"new", "settings", "remove", "lifecycle/add", "lifecycle/remove"} {
-		b.post("/buckets/"+form+"?bucket=keyed-bucket", "versioning", "suspended", "confirmed", "yes").want(http.StatusForbidden, "needs the admin right")
+	const refusal = "An access key with its own rights or an expiry cannot"
+	for _, form := range []string{"remove", "lifecycle/add"} {
+		b.post("/buckets/"+form+"?bucket=keyed-bucket", "expire", "1", "confirmed", "yes").want(http.StatusForbidden, refusal)
 	}
+	const settings = "/buckets/settings?bucket=keyed-bucket"
+	save := func(pairs ...string) response {
+		was := b.get(settings).find(`name="was" value="([^"]*)"`)
+		return b.post(settings, append([]string{"was", was, "unit", "d", "versioning", "enabled", "confirmed", "yes"}, pairs...)...)
+	}
+	save("versioning", "suspended").want(http.StatusOK, refusal)
+	save("lock", "on", "mode", "governance", "period", "2", "typed", "keyed-bucket").want(http.StatusSeeOther)
+	save("lock", "on", "mode", "governance", "period", "1").want(http.StatusOK, refusal)
 }
 
 func testShareLink(t *testing.T, s *site) {

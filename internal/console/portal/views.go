@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -12,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
@@ -35,10 +37,11 @@ var (
 	errViewClosed      = foci.Errorf(foci.Busy, "the session has changed, or the node is stopping; try again")
 )
 
-// view is the console of one session, with its client.
+// view is the console of one session, with its two connections to the cluster.
 type view struct {
 	session *session
-	client  *account.Client // client has the rights in the view's certificate.
+	client  *account.Client               // client has the rights for which the view was built.
+	checked atomic.Pointer[checkedClient] // checked is the result of the latest repeated check, or nil.
 
 	dropped  context.Context // dropped ends when the view leaves the pool.
 	drop     context.CancelFunc
@@ -47,12 +50,29 @@ type view struct {
 
 	ready   chan struct{} // ready is closed after console or err has been set.
 	console *console.View
+	own     *client.Session // own has the rights that [ownRights] returns.
+	data    *client.Session // data can read and write all ordinary buckets. Only [visit.Authorize] hands it out.
 	err     error
 
 	// The pool's mutex guards these fields.
 	users    int // users counts the running requests.
 	requests int // requests counts the running requests other than live updates.
 	used     time.Time
+}
+
+// checkedClient holds the person's rights and policies, as a check has found them.
+type checkedClient struct {
+	client *account.Client
+	began  time.Time
+}
+
+// ownRights returns the rights of the client that a view can use without a check. A policy can deny any access to objects, so
+// no right on a bucket is unconditional. An administrator could remove that policy, and keeps all rights.
+func ownRights(c *account.Client) rights.Rights {
+	if c.Rights.Allows(rights.Admin, "") {
+		return c.Rights
+	}
+	return rights.Rights{}
 }
 
 // views is the pool of views. The zero value is ready to use.
@@ -82,6 +102,7 @@ func (v *visit) useView(w http.ResponseWriter) error {
 	ctx, cancel := context.WithCancel(v.r.Context())
 	defer cancel()
 	defer context.AfterFunc(view.canceled, cancel)()
+	v.view, v.entered = view, time.Now()
 	view.console.Serve(w, v.r.WithContext(ctx), v)
 	return nil
 }
@@ -197,10 +218,16 @@ func (p *views) wait() {
 // runView connects a view, and closes the view when it is no longer needed or allowed.
 func (s *Server) runView(v *view) {
 	defer v.cancel()
-	p, err := s.connect(v.dropped, v.client)
+	own, err := s.connect(v.dropped, v.client, ownRights(v.client))
+	var data *peer.Peer
 	if err == nil {
-		defer p.Close()
-		v.console, err = console.NewView(client.Hosted(p), console.Person{Name: displayName(v.client.Identity), Rights: v.client.Rights, CSRF: v.session.CSRF})
+		defer own.Close()
+		data, err = s.connect(v.dropped, v.client, rights.Data())
+	}
+	if err == nil {
+		defer data.Close()
+		v.own, v.data = client.Hosted(own).Session(client.SessionOptions{}), client.Hosted(data).Session(client.SessionOptions{})
+		v.console, err = console.NewView(v.own.Client(), console.Person{Name: displayName(v.client.Identity), Rights: v.client.Rights, CSRF: v.session.CSRF})
 	}
 	if v.err = err; err != nil {
 		s.views.removeIf(v, always)
@@ -248,7 +275,11 @@ func (s *Server) recheck(v *view, deadline time.Time) error {
 	defer cancel()
 	result := make(chan error, 1)
 	go func() {
+		began := time.Now()
 		c, err := s.resolve(ctx, v.session)
+		if err == nil && ctx.Err() == nil {
+			v.checked.Store(&checkedClient{c, began})
+		}
 		if err == nil && !v.fits(c) {
 			err = foci.Errorf(foci.Denied, "the rights have changed")
 		}
@@ -262,9 +293,9 @@ func (s *Server) recheck(v *view, deadline time.Time) error {
 	}
 }
 
-// connect connects to the cluster with a certificate that has exactly the client's name and rights.
-func (s *Server) connect(ctx context.Context, c *account.Client) (*peer.Peer, error) {
-	creds, err := s.issuer.Delegate(c.Identity.Owner(), c.Rights)
+// connect connects to the cluster with a certificate that has the client's name and the given rights.
+func (s *Server) connect(ctx context.Context, c *account.Client, allowed rights.Rights) (*peer.Peer, error) {
+	creds, err := s.issuer.Delegate(c.Identity.Owner(), allowed)
 	if err != nil {
 		return nil, err
 	}

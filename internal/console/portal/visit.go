@@ -12,12 +12,8 @@ import (
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/protocol/rights"
-	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/account"
-	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
-	"github.com/foci-store/foci/internal/s3/s3err"
-	"github.com/foci-store/foci/internal/s3/s3op"
 )
 
 // visit is one request. Once it has a session and a client, it implements [console.Visit].
@@ -29,6 +25,8 @@ type visit struct {
 
 	session *session        // session is nil unless the request has an authentic cookie.
 	client  *account.Client // client is nil until the person's rights are known.
+	view    *view           // view is nil until the request has a view.
+	entered time.Time       // entered is when the request got its view.
 
 	recorded error // recorded is the last denial that was written to the audit log, or nil.
 }
@@ -58,8 +56,15 @@ func displayName(id account.Identity) string {
 	return name
 }
 
-// Client implements [console.Visit].
-func (v *visit) Client() *account.Client { return v.client }
+// Client implements [console.Visit]. During a long request, it returns the result of the view's latest check.
+func (v *visit) Client() *account.Client {
+	if v.view != nil {
+		if c := v.view.checked.Load(); c != nil && c.began.After(v.entered) {
+			return c.client
+		}
+	}
+	return v.client
+}
 
 // result returns the audit line of a completed change.
 func (v *visit) result(action string, n foci.Name, description string) audit.Entry {
@@ -94,40 +99,6 @@ func (v *visit) recordDenial(n foci.Name, why error) {
 	e := v.entry("console.request")
 	e.Bucket, e.Key, e.Reason, e.Detail = n.Bucket, n.Key, why.Error(), map[string]string{"path": v.r.URL.Path}
 	v.cfg.Audit.Denied(e)
-}
-
-// Authorize implements [console.Visit]. It asks the gateway's checker about an S3 request that is equivalent to the
-// access. That request has the browser's address, but none of the headers by which an S3 client could satisfy a policy.
-func (v *visit) Authorize(ctx context.Context, a *console.Access) error {
-	r := v.from
-	r.HTTP = r.HTTP.WithContext(ctx)
-	r.HTTP.Header = http.Header{}
-	for _, name := range []string{"User-Agent", "Referer"} {
-		if value := v.r.Header.Get(name); value != "" {
-			r.HTTP.Header.Set(name, value)
-		}
-	}
-	if a.Tags != "" {
-		r.HTTP.Header.Set(request.TaggingHeader, a.Tags)
-	}
-	r.Client, r.Bucket, r.Key, r.Query, r.Op = v.client, a.Name.Bucket, a.Name.Key, a.Query, &s3op.Operation{Name: a.Call}
-	if a.Call == "PutObjectTagging" {
-		r.Op.Name = "PutObject" // The tags are in the header of a put, and not in a body that is still to come.
-	}
-	checker := access.NewChecker(&r, v.catalog, nil)
-	err := checker.NotDeniedOn(a.Call, string(a.Version), a.Name, cmp.Or(a.Object, new(objmeta.Attributes)))
-	if err == nil && len(v.client.KeyPolicies) > 0 { // The view's client has the rights of the key's owner.
-		err = checker.May(access.RightFor(a.Call), a.Call, string(a.Version), a.Name.Bucket, a.Name.Key)
-	}
-	if !errors.Is(err, s3err.AccessDenied) {
-		return err
-	}
-	err = foci.Errorf(foci.Denied, "the policy of bucket %s denies you the operation %s", a.Name.Bucket, a.Call)
-	if len(v.client.Policies)+len(v.client.KeyPolicies) > 0 {
-		err = foci.Errorf(foci.Denied, "a policy denies you the operation %s in bucket %s", a.Call, a.Name.Bucket)
-	}
-	v.recordDenial(a.Name, err)
-	return err
 }
 
 const (

@@ -17,6 +17,8 @@ type condition struct {
 	restricts bool
 	// variables lists the variables in the values of an identity policy's condition.
 	variables []token
+	// prefixes holds the values of a condition on s3:prefix, for [Hints].
+	prefixes []pattern
 }
 
 // holds evaluates the condition for an Allow or a Deny. If the request lacks the key, the condition is true
@@ -120,6 +122,7 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 			want = strings.TrimPrefix(want, "/") // The slash is optional in the header too.
 		}
 		c.restricts = c.restricts && c.isRestriction(want)
+		c.keepPrefix(want, p.variables)
 		compile := op.compile
 		if c.key == kmsKeyID {
 			compile = op.compileKeyID

@@ -5,20 +5,7 @@ import { randomBytes } from "node:crypto";
 import { mkdir, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { browserTest, cluster, download, stored } from "../fixture.js";
-
-/**
- * Drops files and folders on a page. The events come from the browser, as in a drag from the desktop.
- *
- * @param {import("playwright-core").Page} page
- * @param {string[]} files
- */
-async function drop(page, files) {
-  const session = await page.context().newCDPSession(page);
-  for (const type of /** @type {const} */ (["dragEnter", "dragOver", "drop"])) {
-    const data = { items: [], files, dragOperationsMask: 1 };
-    await session.send("Input.dispatchDragEvent", { type, x: 700, y: 300, data });
-  }
-}
+import { drop } from "../pages.js";
 
 /**
  * Chooses one file in the file picker.

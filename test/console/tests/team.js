@@ -7,8 +7,7 @@ import { after } from "node:test";
 import { overflow } from "../browser.js";
 import { browserTest, cluster, download, stored } from "../fixture.js";
 import { Glewlwyd, glewlwydMissing } from "../glewlwyd.js";
-
-/** @typedef {import("playwright-core").Page} Page */
+import { crawl, recordUpdates } from "../pages.js";
 
 const provider = new Glewlwyd();
 after(() => provider.stop());
@@ -34,42 +33,6 @@ async function setUp() {
     await cluster.run(["put", `${team}-data/${team}-plan.txt`], `the plan of the ${team}`);
   }
   return origin;
-}
-
-/**
- * Records every live update that the pages of a browser profile receive, whether or not a page shows the update.
- *
- * @param {Page} page
- */
-async function recordUpdates(page) {
-  /** @type {string[]} */
-  const updates = [];
-  const session = await page.context().newCDPSession(page);
-  session.on("Network.eventSourceMessageReceived", (event) => updates.push(event.data));
-  await session.send("Network.enable");
-  return updates;
-}
-
-/**
- * Makes the browser load the given pages and all pages that they link to, and returns their HTML. The server renders
- * every page completely, so the browser need not display it.
- *
- * @param {Page} page
- * @param {string[]} paths
- */
-function crawl(page, paths) {
-  return page.evaluate(async (first) => {
-    const found = new Set(first);
-    let all = "";
-    for (const path of found) {
-      const html = await (await fetch(path)).text();
-      all += html;
-      for (const link of new DOMParser().parseFromString(html, "text/html").querySelectorAll("a[href^='/']")) {
-        found.add(link.getAttribute("href") ?? "");
-      }
-    }
-    return all;
-  }, paths);
 }
 
 browserTest(

@@ -1,0 +1,91 @@
+package console
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/s3/lifecycle"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+)
+
+// Buckets manages buckets and their settings. The nodes require the admin right for this work, whereas S3 allows a part of
+// it to other users. Each method fails with Denied unless the viewer may do what the arguments ask for.
+type Buckets interface {
+	// Authorize fails with Denied if the viewer may not call an S3 operation on a bucket. It lets a page refuse early.
+	Authorize(ctx context.Context, operation, name string) error
+	// Stat describes a bucket, which may still be in creation. It fails with NotFound if the bucket does not exist.
+	Stat(ctx context.Context, name string) (client.Bucket, error)
+	// Create creates a bucket. Only an administrator may choose more than the name.
+	Create(ctx context.Context, name string, c *bucketadmin.Creation) error
+	// Remove removes an empty bucket.
+	Remove(ctx context.Context, name string, o client.BucketOptions) error
+	// Check fails if Set would be denied, or if the nodes lack the master key. It changes nothing.
+	Check(ctx context.Context, name string, s client.BucketSettings) error
+	// Set changes the settings of a bucket.
+	Set(ctx context.Context, name string, s client.BucketSettings) error
+
+	// Lifecycle reads the lifecycle rules of a bucket.
+	Lifecycle(ctx context.Context, name string) (*bucketadmin.Lifecycle, error)
+	// SaveLifecycle stores the rules that Lifecycle has returned for the same bucket; see [bucketadmin.Lifecycle.Save].
+	SaveLifecycle(ctx context.Context, name string, l *bucketadmin.Lifecycle) error
+	// Preview reports what the rules would delete at the given time.
+	Preview(ctx context.Context, name string, rules []s3xml.LifecycleRule, at time.Time, report func(lifecycle.Deletion) error) error
+}
+
+// NativeBuckets implements [Buckets] with the rights of a session.
+type NativeBuckets struct{ Session *client.Session }
+
+// Authorize implements [Buckets]. It leaves the decision to the nodes.
+func (NativeBuckets) Authorize(context.Context, string, string) error { return nil }
+
+// Stat implements [Buckets].
+func (n NativeBuckets) Stat(ctx context.Context, name string) (client.Bucket, error) {
+	if b := n.Session.Client().Bucket(name); b.Creating {
+		return b, nil
+	}
+	return n.Session.StatBucket(ctx, name)
+}
+
+// Create implements [Buckets].
+func (n NativeBuckets) Create(ctx context.Context, name string, c *bucketadmin.Creation) error {
+	return bucketadmin.Create(ctx, n.Session.Client(), name, c)
+}
+
+// Remove implements [Buckets].
+func (n NativeBuckets) Remove(ctx context.Context, name string, o client.BucketOptions) error {
+	return bucketadmin.Remove(ctx, n.Session.Client(), name, o)
+}
+
+// Check implements [Buckets].
+func (n NativeBuckets) Check(ctx context.Context, _ string, s client.BucketSettings) error {
+	if s.Encryption == nil {
+		return nil
+	}
+	return n.Session.Client().CheckEncryption(ctx, *s.Encryption)
+}
+
+// Set implements [Buckets].
+func (n NativeBuckets) Set(ctx context.Context, name string, s client.BucketSettings) error {
+	return n.Session.Client().SetBucket(ctx, name, s)
+}
+
+// Lifecycle implements [Buckets].
+func (n NativeBuckets) Lifecycle(ctx context.Context, name string) (*bucketadmin.Lifecycle, error) {
+	return bucketadmin.ReadLifecycle(ctx, n.Session, name)
+}
+
+// SaveLifecycle implements [Buckets].
+func (n NativeBuckets) SaveLifecycle(ctx context.Context, _ string, l *bucketadmin.Lifecycle) error {
+	return l.Save(ctx, n.Session)
+}
+
+// Preview implements [Buckets].
+func (n NativeBuckets) Preview(ctx context.Context, name string, rules []s3xml.LifecycleRule, at time.Time, report func(lifecycle.Deletion) error) error {
+	if err := bucketadmin.RequireMigrated(ctx, n.Session, name); err != nil {
+		return err
+	}
+	run := lifecycle.Bucket{Name: name, Session: n.Session, Now: at}
+	return run.Preview(ctx, rules, report)
+}

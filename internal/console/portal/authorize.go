@@ -1,0 +1,110 @@
+package portal
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"net/http"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+func (s *Server) authorizer() access.Authorizer {
+	return access.Authorizer{Catalog: s.catalog, Now: s.cfg.Now}
+}
+
+// decide fails with Denied unless S3 would allow a request to the person. The request gets the browser's address and scheme,
+// but none of the headers by which an S3 client could satisfy a policy.
+func (v *visit) decide(ctx context.Context, q access.Query) error {
+	header := http.Header{}
+	maps.Copy(header, q.Header)
+	for _, name := range []string{"User-Agent", "Referer"} {
+		if value := v.r.Header.Get(name); value != "" {
+			header.Set(name, value)
+		}
+	}
+	q.Header, q.Origin, q.TLS = header, v.from.Origin, v.from.HTTP.TLS
+	return v.authorizer().Authorize(ctx, v.Client(), q)
+}
+
+// Authorize implements [console.Visit]. No other function hands out the view's data session.
+func (v *visit) Authorize(ctx context.Context, q access.Query) (*client.Session, error) {
+	if err := v.nameVersion(ctx, &q); err != nil {
+		return nil, err
+	}
+	if err := v.decide(ctx, q); err != nil {
+		return nil, err
+	}
+	if q.Key != "" && access.RightFor(q.Operation) == rights.Write {
+		if err := v.prepareWrite(ctx, &q); err != nil {
+			return nil, err
+		}
+	}
+	return v.view.data, nil
+}
+
+// nameVersion gives a query the version ID that S3 uses. The console's links name a null version by its exact ID, which
+// must not escape a condition on s3:VersionId or on the version's tags.
+func (v *visit) nameVersion(ctx context.Context, q *access.Query) error {
+	if q.Version == "" || q.Object != nil {
+		return nil
+	}
+	found, err := v.view.data.StatVersion(ctx, foci.Name{Bucket: q.Bucket, Key: q.Key}, client.VersionID(q.Version))
+	switch {
+	case err == nil:
+		q.Version, q.Object = string(found.ID), objmeta.Decode(found.Meta)
+	case foci.KindOf(err) != foci.NotFound:
+		return err
+	}
+	return nil
+}
+
+// prepareWrite does what the gateway does before it changes an object. An upload creates a missing bucket, so such an upload
+// also needs the permission for CreateBucket.
+func (v *visit) prepareWrite(ctx context.Context, q *access.Query) error {
+	if q.Operation == "PutObject" {
+		err := v.catalog.RequireBucket(ctx, q.Bucket)
+		if errors.Is(err, s3err.NoSuchBucket) {
+			err = v.decide(ctx, access.Query{Operation: "CreateBucket", Bucket: q.Bucket})
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return v.catalog.RequireMigrated(ctx, catalog.Scope{Bucket: q.Bucket, Key: q.Key})
+}
+
+// Hints implements [console.Visit].
+func (v *visit) Hints(ctx context.Context, bucket string) (iam.Hints, error) {
+	return v.authorizer().Hints(ctx, v.Client(), bucket)
+}
+
+// refuseRestricted returns the denial of a change that S3 refuses to a restricted key.
+func refuseRestricted(change string) error {
+	return foci.Errorf(foci.Denied, "%s", s3err.Of(access.RestrictedKeyError(change)).Msg)
+}
+
+// LiftHold implements [console.Visit]. The nodes require the admin right, so LiftHold uses the node's session.
+func (v *visit) LiftHold(ctx context.Context, q access.Query, id client.VersionID) error {
+	q.Operation, q.Header = "PutObjectLegalHold", http.Header{}
+	objmeta.ShowHold(q.Header, client.ObjectLock{HoldReleased: true})
+	if err := v.decide(ctx, q); err != nil {
+		return err
+	}
+	if v.Client().Restricted() {
+		return refuseRestricted("lift a legal hold")
+	}
+	n := foci.Name{Bucket: q.Bucket, Key: q.Key}
+	err := v.users.Session.SetLegalHold(ctx, n, id, false)
+	if err == nil || foci.KindOf(err) == foci.OutcomeUnknown {
+		v.cfg.Audit.Change(v.result("console.change", n, "Lifted the legal hold of version "+string(id)+"."), err)
+	}
+	return err
+}

@@ -1,0 +1,214 @@
+package portal
+
+import (
+	"context"
+	"reflect"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/console"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/s3/lifecycle"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+)
+
+// personBuckets implements [console.Buckets] for a person. Each method authorizes the equivalent S3 operations first.
+//
+// An administrator acts with the view's own client, and needs no grant, so only a Deny can refuse an operation. For everyone
+// else, the node acts, as its S3 gateway would. Settings that S3 does not have are refused to those people.
+type personBuckets struct {
+	visit  *visit
+	admin  bool
+	native console.NativeBuckets
+}
+
+// Buckets implements [console.Visit].
+func (v *visit) Buckets() console.Buckets {
+	if v.view.client.Rights.Allows(rights.Admin, "") {
+		return &personBuckets{visit: v, admin: true, native: console.NativeBuckets{Session: v.view.own}}
+	}
+	return &personBuckets{visit: v, native: console.NativeBuckets{Session: v.users.Session}}
+}
+
+// Authorize implements [console.Buckets].
+func (b *personBuckets) Authorize(ctx context.Context, operation, name string) error {
+	return b.visit.decide(ctx, access.Query{Operation: operation, Bucket: name, Implied: b.admin})
+}
+
+func (b *personBuckets) authorizeAll(ctx context.Context, name string, operations ...string) error {
+	for _, operation := range operations {
+		if err := b.Authorize(ctx, operation, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// revealingOperations lists the operations of the settings pages whose responses show that a bucket exists.
+var revealingOperations = []string{
+	"HeadBucket", "GetBucketVersioning", "GetBucketEncryption", "GetObjectLockConfiguration", "GetBucketLifecycleConfiguration", "DeleteBucket",
+}
+
+// checkKnown fails unless the person may know whether a bucket exists.
+func (b *personBuckets) checkKnown(ctx context.Context, name string) error {
+	if b.admin || access.Visible(b.visit.Client(), name) {
+		return nil
+	}
+	for _, operation := range revealingOperations {
+		if err := b.Authorize(ctx, operation, name); foci.KindOf(err) != foci.Denied {
+			return err
+		}
+	}
+	return foci.Errorf(foci.Denied, "you have no rights on a bucket of this name")
+}
+
+// Stat implements [console.Buckets]. The result is at least as new as the layout of the view's own client.
+func (b *personBuckets) Stat(ctx context.Context, name string) (client.Bucket, error) {
+	if err := b.checkKnown(ctx, name); err != nil {
+		return client.Bucket{}, err
+	}
+	p, seen := peer.Of(b.native.Session.Client()), peer.Of(b.visit.view.own.Client()).Layout()
+	if err := p.AwaitLayout(ctx, seen.Epoch, p.Now()+b.visit.cfg.Timeout); err != nil {
+		return client.Bucket{}, err
+	}
+	return b.native.Stat(ctx, name)
+}
+
+// Create implements [console.Buckets]. Without the admin right, the bucket is the same as one from CreateBucket.
+func (b *personBuckets) Create(ctx context.Context, name string, c *bucketadmin.Creation) error {
+	if b.admin {
+		return b.native.Create(ctx, name, c)
+	}
+	if !reflect.DeepEqual(c, &bucketadmin.Creation{BucketOptions: client.BucketOptions{Why: c.Why}}) {
+		return foci.Errorf(foci.Denied, "choosing the placement or the settings of a new bucket needs the admin right")
+	}
+	if err := b.Authorize(ctx, "CreateBucket", name); err != nil {
+		return err
+	}
+	s := b.native.Session
+	marker, err := s.RegisterBucket(ctx, name)
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return foci.Errorf(foci.PreconditionFailed, "bucket %s already exists; choose another name", name)
+	}
+	if err != nil {
+		return err
+	}
+	b.visit.catalog.ForgetBucket(name)
+	tried, err := bucketadmin.ApplyDefaultErasure(ctx, s.Client(), name, c.Why)
+	if err == nil {
+		return nil
+	}
+	// Undo the creation, so that the person can try again. The first error is the one to report.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), b.visit.cfg.Timeout)
+	defer cancel()
+	if tried && s.Client().HasBucket(name) {
+		_ = s.Client().RemoveBucket(ctx, name, client.BucketOptions{Why: c.Why})
+	}
+	_ = b.visit.catalog.RemoveRecord(ctx, name, marker)
+	return err
+}
+
+// Remove implements [console.Buckets].
+func (b *personBuckets) Remove(ctx context.Context, name string, o client.BucketOptions) error {
+	if err := b.Authorize(ctx, "DeleteBucket", name); err != nil {
+		return err
+	}
+	defer b.visit.catalog.ForgetBucket(name)
+	return b.native.Remove(ctx, name, client.BucketOptions{DryRun: o.DryRun, Why: o.Why})
+}
+
+// Check implements [console.Buckets].
+func (b *personBuckets) Check(ctx context.Context, name string, s client.BucketSettings) error {
+	if !b.admin && s != (client.BucketSettings{Versioning: s.Versioning, ObjectLock: s.ObjectLock, Encryption: s.Encryption, Why: s.Why}) {
+		return foci.Errorf(foci.Denied, "changing a quota needs the admin right")
+	}
+	var operations []string
+	if s.Versioning != client.VersioningOff {
+		operations = append(operations, "PutBucketVersioning")
+	}
+	if s.ObjectLock != nil {
+		operations = append(operations, "PutObjectLockConfiguration")
+	}
+	if s.Encryption != nil && s.Encryption.IsZero() {
+		operations = append(operations, "DeleteBucketEncryption")
+	} else if s.Encryption != nil {
+		operations = append(operations, "PutBucketEncryption")
+	}
+	if err := b.authorizeAll(ctx, name, operations...); err != nil {
+		return err
+	}
+	if s.Versioning == client.VersioningSuspended && b.visit.Client().Restricted() {
+		return refuseRestricted("suspend versioning")
+	}
+	return b.native.Check(ctx, name, s)
+}
+
+// Set implements [console.Buckets].
+func (b *personBuckets) Set(ctx context.Context, name string, s client.BucketSettings) error {
+	if err := b.Check(ctx, name, s); err != nil {
+		return err
+	}
+	if b.visit.Client().Restricted() {
+		return b.addProtection(ctx, name, s)
+	}
+	return b.native.Set(ctx, name, s)
+}
+
+// addProtection changes the settings for a restricted key, which may add a default but cannot replace one.
+func (b *personBuckets) addProtection(ctx context.Context, name string, s client.BucketSettings) error {
+	present, err := b.native.Stat(ctx, name)
+	if err != nil {
+		return err
+	}
+	replaces := refuseRestricted("change or remove a bucket's default retention or default encryption")
+	if old := present.ObjectLock; s.ObjectLock != nil && old != nil && old.Mode != "" && *old != *s.ObjectLock ||
+		s.Encryption != nil && !present.Encryption.IsZero() && present.Encryption != *s.Encryption {
+		return replaces
+	}
+	if s.Versioning != client.VersioningOff {
+		err = b.native.Set(ctx, name, client.BucketSettings{Versioning: s.Versioning, Why: s.Why})
+	}
+	added := true // The catalog repeats the check atomically.
+	if err == nil && s.ObjectLock != nil {
+		added, err = b.visit.catalog.AddLock(ctx, name, "PutObjectLockConfiguration", *s.ObjectLock)
+	}
+	if err == nil && added && s.Encryption != nil {
+		added, err = b.visit.catalog.AddDefaultEncryption(ctx, name, "PutBucketEncryption", s.Encryption.Key)
+	}
+	if err == nil && !added {
+		return replaces
+	}
+	return err
+}
+
+// Lifecycle implements [console.Buckets].
+func (b *personBuckets) Lifecycle(ctx context.Context, name string) (*bucketadmin.Lifecycle, error) {
+	if err := b.Authorize(ctx, "GetBucketLifecycleConfiguration", name); err != nil {
+		return nil, err
+	}
+	return b.native.Lifecycle(ctx, name)
+}
+
+// SaveLifecycle implements [console.Buckets].
+func (b *personBuckets) SaveLifecycle(ctx context.Context, name string, l *bucketadmin.Lifecycle) error {
+	operation := "PutBucketLifecycleConfiguration"
+	if len(l.Rules) == 0 {
+		operation = "DeleteBucketLifecycle"
+	}
+	if err := b.Authorize(ctx, operation, name); err != nil {
+		return err
+	}
+	return b.native.SaveLifecycle(ctx, name, l)
+}
+
+// Preview implements [console.Buckets]. A preview names the versions and uploads of the whole bucket.
+func (b *personBuckets) Preview(ctx context.Context, name string, rules []s3xml.LifecycleRule, at time.Time, report func(lifecycle.Deletion) error) error {
+	if err := b.authorizeAll(ctx, name, "ListObjectVersions", "ListMultipartUploads"); err != nil {
+		return err
+	}
+	return b.native.Preview(ctx, name, rules, at, report)
+}
