@@ -14,5 +14,6 @@ func Commands(a *command.App) []*cobra.Command {
 		upCommand(a), downCommand(a), initCommand(a), serveCommand(a), containerCommand(a), podCommand(a), contextCommand(a), consoleCommand(a),
 		nodesCommand(a), usageCommand(a), nodeCommand(a), backendCommand(a), layoutCommand(a), healingCommand(a), maintenanceCommand(a),
 		backupCommand(a), backupsCommand(a), restoreCommand(a), upgradeCommand(a), scrubCommand(a), repairCommand(a), compactCommand(a), gcCommand(a),
+		applyCommand(a), exportCommand(a),
 	}
 }

@@ -28,16 +28,21 @@ type Bucket struct {
 
 const why = "a declared bucket" // why is the reason in the layout's history.
 
-func (b *Bucket) check() error {
-	if rights.IsReserved(b.Name) {
-		return foci.Errorf(foci.Invalid, "bucket %q: the name is reserved for the cluster's own use; choose another name", foci.Clip(b.Name))
+// CheckBucketName fails with Invalid unless a declaration can name the bucket.
+func CheckBucketName(name string) error {
+	if rights.IsReserved(name) {
+		return foci.Errorf(foci.Invalid, "bucket %q: the name is reserved for the cluster's own use; choose another name", foci.Clip(name))
 	}
+	return foci.ValidateBucket(name)
+}
+
+func (b *Bucket) check() error {
 	if b.ErasureMinSize != 0 {
 		if err := erasure.CheckMinSize(int64(b.ErasureMinSize)); err != nil {
 			return fmt.Errorf("bucket %q: %w", foci.Clip(b.Name), err)
 		}
 	}
-	return foci.ValidateBucket(b.Name)
+	return CheckBucketName(b.Name)
 }
 
 // bucket creates a declared bucket, and applies the changes to its declaration.
@@ -98,16 +103,26 @@ func (a applier) changeBucket(ctx context.Context, b *Bucket, last Bucket) error
 	return err
 }
 
-// createBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists.
-func (a applier) createBucket(ctx context.Context, name string) error {
-	switch _, err := a.session.RegisterBucket(ctx, name); {
+// CreateBucket creates a bucket as the S3 call CreateBucket does, unless the bucket exists. If created is true, an
+// error means that the bucket may lack the default erasure code. reason is recorded in the layout's history.
+func CreateBucket(ctx context.Context, s *client.Session, name, reason string) (created bool, err error) {
+	switch _, err := s.RegisterBucket(ctx, name); {
 	case foci.KindOf(err) == foci.PreconditionFailed:
-		return nil
+		return false, nil
 	case err != nil:
+		return false, err
+	}
+	_, err = bucketadmin.ApplyDefaultErasure(ctx, s.Client(), name, reason)
+	return true, err
+}
+
+func (a applier) createBucket(ctx context.Context, name string) error {
+	created, err := CreateBucket(ctx, a.session, name, why)
+	if !created {
 		return err
 	}
 	a.log.Info("created a declared bucket", "bucket", name)
-	if _, err := bucketadmin.ApplyDefaultErasure(ctx, a.session.Client(), name, why); err != nil {
+	if err != nil {
 		a.log.Warn("the new bucket may lack the default erasure code; set the code with foci bucket set --erasure", "bucket", name, "err", err)
 	}
 	return nil

@@ -105,6 +105,18 @@ func TestUsers(t *testing.T) {
 	f.wantRights("app", "missing")
 }
 
+func TestUserKeepsPoliciesAndDisabledState(t *testing.T) {
+	t.Parallel()
+	f, ctx := start(t), t.Context()
+	f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=r", Secret: "first-secret"}})
+	f.must(f.users.Change(ctx, "app", func(a *account.Access) { a.Policies, a.Disabled = []string{"backup"}, true }))
+	f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=rw", Secret: "second-secret"}})
+	u, err := f.users.Find(ctx, "app")
+	if f.must(err); u.Rights != "docs=rw" || len(u.Policies) != 1 || !u.Disabled {
+		t.Errorf("the user has the rights %q and the policies %q, and disabled is %t", u.Rights, u.Policies, u.Disabled)
+	}
+}
+
 func TestRoot(t *testing.T) {
 	t.Parallel()
 	f, ctx := start(t), t.Context()

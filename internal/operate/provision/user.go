@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/sealing"
@@ -48,6 +49,11 @@ type rootRecord struct {
 
 func (a applier) users() table.Table[userRecord] {
 	return declared[userRecord](a.session, reserved.Users)
+}
+
+// UserNames returns the names of the users that a container or a pod has ever declared.
+func UserNames(ctx context.Context, s *client.Session) ([]string, error) {
+	return table.Collect(ctx, applier{session: s}.users(), func(_ context.Context, name string) (string, error) { return name, nil })
 }
 
 func secretPurpose(name string) string { return "foci provisioned secret " + name }

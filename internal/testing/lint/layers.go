@@ -117,6 +117,7 @@ var layers = []layer{
 	{"internal/operate/provision", 19},
 	{"internal/operate/checkup", 19},
 	{"internal/operate/alerts", 21},
+	{"internal/operate/declare", 22},
 	{"internal/operate", 17},
 	{"internal/console/meshview", 18},
 	{"internal/console/txnview", 18},

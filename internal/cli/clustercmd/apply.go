@@ -1,0 +1,239 @@
+package clustercmd
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/operate/declare"
+)
+
+const applyHelp = `Make the cluster match a declaration in YAML, which lists buckets, users, policies, roles, providers,
+destinations, mirrors, backup schedules and alerts. foci export prints the present state in this format.
+
+The command validates the whole declaration, prints the differences, and then applies them. Omitted
+settings stay unchanged, and no bucket is ever removed. Secrets come from the files or environment
+variables that the declaration names. If the command is interrupted, run it again.
+
+A change that removes a setting, expires data or cannot be undone needs --accept-risks. On a terminal,
+the command asks before any change. Elsewhere, risks and pruned resources also need --yes.
+
+This command needs an administrator credential.
+
+  # Show the differences, and change nothing
+  foci apply -f cluster.yaml --dry-run
+  # Apply a declaration
+  foci apply -f cluster.yaml
+  # In a script, also remove the users and jobs that the file does not list
+  foci apply -f cluster.yaml --prune --yes`
+
+// applyRequest holds the flags of foci apply.
+type applyRequest struct {
+	file        string
+	dryRun, yes bool
+	options     declare.Options
+}
+
+func applyCommand(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	var q applyRequest
+	c := &cobra.Command{
+		Use: "apply -f FILE", Short: "Make buckets, users and jobs match a declaration", Long: applyHelp,
+		Args: command.UsageArgs(cobra.NoArgs),
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		if q.file == "" {
+			return command.Usagef("give the declaration with -f FILE; see foci apply --help")
+		}
+		text, err := a.ReadText(q.file, declare.MaxSize)
+		if err != nil {
+			return command.Usage(err)
+		}
+		d, err := declare.Parse(text)
+		if err != nil {
+			return q.blameFile(err)
+		}
+		q.options.Dir, q.options.Timeout, q.options.Getenv = filepath.Dir(q.file), r.Timeout, os.Getenv
+		if a.Env != nil {
+			q.options.Getenv = func(name string) string { return a.Env[name] }
+		}
+		q.options.Notify = func(message string) { a.Message("%s", command.EscapeText(message)) }
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return q.run(ctx, a, cl, d) })
+	}
+	f := c.Flags()
+	f.StringVarP(&q.file, "file", "f", "", "file with the declaration, or - for standard input")
+	f.BoolVar(&q.dryRun, "dry-run", false, "show the differences, and change nothing")
+	f.BoolVar(&q.options.Prune, "prune", false, "remove the resources that a section of the declaration does not list, except buckets")
+	f.BoolVar(&q.options.AcceptRisks, "accept-risks", false, "permit changes that remove a setting, expire data or cannot be undone")
+	f.BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
+	r.Add(a, c)
+	return c
+}
+
+// blameFile turns an error in the declaration into a usage error that names the file.
+func (q *applyRequest) blameFile(err error) error {
+	if foci.KindOf(err) != foci.Invalid {
+		return err
+	}
+	if q.file == "-" {
+		return command.Usage(err)
+	}
+	return command.Usage(fmt.Errorf("%s: %w", q.file, err))
+}
+
+func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Client, d *declare.Declaration) error {
+	plan, err := declare.NewPlan(ctx, cl, d, q.options)
+	if err != nil {
+		return q.blameFile(err)
+	}
+	for _, e := range plan.Edits {
+		if err := a.Print(e, func() error { return printLines(a, editLines(&e)) }); err != nil {
+			return err
+		}
+	}
+	count, outcome := command.Plural(len(plan.Edits), "resource"), "no changes: the cluster matches the declaration"
+	switch {
+	case len(plan.Edits) == 0:
+	case q.dryRun && plan.Check() != nil:
+		outcome = count + " would change; the risks need --accept-risks"
+	case q.dryRun:
+		outcome = count + " would change"
+	default:
+		if plan, err = q.confirm(ctx, a, cl, d, plan); err != nil {
+			return err
+		}
+		if err := plan.Apply(ctx); err != nil {
+			return err
+		}
+		outcome = count + " changed"
+	}
+	if a.JSON {
+		return nil
+	}
+	return a.Line("%s", outcome)
+}
+
+// confirm returns the plan to apply. After a prompt, it plans again, because the cluster may have changed meanwhile.
+func (q *applyRequest) confirm(ctx context.Context, a *command.App, cl *client.Client, d *declare.Declaration, plan *declare.Plan) (*declare.Plan, error) {
+	dangerous := slices.ContainsFunc(plan.Edits, func(e declare.Edit) bool { return e.Action == declare.Remove || len(e.Risks) > 0 })
+	switch err := plan.Check(); {
+	case err != nil:
+		return nil, command.Usage(err)
+	case q.yes, !a.Interactive() && !dangerous:
+		return plan, nil
+	case !a.Interactive():
+		return nil, command.Usagef("nothing was changed, because the changes have risks or remove resources; pass --yes to confirm")
+	}
+	if err := a.Confirm(ctx, command.Plural(len(plan.Edits), "resource")+" will change"); err != nil {
+		return nil, err
+	}
+	again, err := declare.NewPlan(ctx, cl, d, q.options)
+	if err == nil && !reflect.DeepEqual(again.Edits, plan.Edits) {
+		err = &foci.Error{Kind: foci.Conflict, Msg: "nothing was changed, because the diff became outdated during the prompt", Fix: "run the command again"}
+	}
+	return again, err
+}
+
+func printLines(a *command.App, lines []string) error {
+	for _, line := range lines {
+		if err := a.Line("%s", line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// editLines formats an edit. Every line of a value has a prefix, so a value cannot pose as another edit.
+func editLines(e *declare.Edit) []string {
+	sign := map[string]string{declare.Create: "+", declare.Change: "~", declare.Remove: "-"}[e.Action]
+	lines := []string{sign + " " + e.Kind + " " + command.Printable(e.Name)}
+	for _, d := range e.Differences {
+		switch {
+		case strings.HasSuffix(d.From, "\n") || strings.HasSuffix(d.To, "\n"):
+			lines = append(append(lines, "    "+d.Setting+":"), changedLines(d.From, d.To)...)
+		case e.Action == declare.Create:
+			lines = append(lines, "    "+d.Setting+": "+d.To)
+		default:
+			lines = append(lines, "    "+d.Setting+": "+d.From+" -> "+d.To)
+		}
+	}
+	for _, text := range e.Warnings {
+		lines = append(lines, "    warning: "+text)
+	}
+	for _, text := range e.Risks {
+		lines = append(lines, "    risk: "+text)
+	}
+	return lines
+}
+
+// changedLines compares two values of a [declare.Difference], and omits the equal lines at their start and their end.
+func changedLines(from, to string) (lines []string) {
+	split := func(text string) []string {
+		parts := strings.Split(text, "\n")
+		return parts[:len(parts)-1] // An empty setting has no final newline, and therefore no lines.
+	}
+	old, next := split(from), split(to)
+	for len(old) > 0 && len(next) > 0 && old[0] == next[0] {
+		old, next = old[1:], next[1:]
+	}
+	for len(old) > 0 && len(next) > 0 && old[len(old)-1] == next[len(next)-1] {
+		old, next = old[:len(old)-1], next[:len(next)-1]
+	}
+	for _, line := range old {
+		lines = append(lines, "      - "+line)
+	}
+	for _, line := range next {
+		lines = append(lines, "      + "+line)
+	}
+	return lines
+}
+
+func exportCommand(a *command.App) *cobra.Command {
+	r := command.Remote{TimeoutPerOperation: true}
+	c := &cobra.Command{
+		Use: "export", Short: "Print buckets, users and jobs as a declaration",
+		Long: `Print the cluster's settings in the format of foci apply. A secret appears as a reference to a file in the
+folder secrets. The declaration has no objects, file systems, named keys, credentials, master keys or
+layout. Messages on standard error name the settings that the format cannot express.
+
+This command needs an administrator credential.
+
+  # Save the present state
+  foci export >cluster.yaml`,
+		Args: command.UsageArgs(cobra.NoArgs),
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			s, err := declare.Export(ctx, cl)
+			if err != nil {
+				return err
+			}
+			for _, note := range s.Notes {
+				a.Message("%s", command.EscapeText(note))
+			}
+			if a.JSON {
+				v, err := s.Value()
+				if err != nil {
+					return err
+				}
+				return a.Print(v, nil)
+			}
+			text, err := s.YAML()
+			if err != nil {
+				return err
+			}
+			return printLines(a, strings.Split(strings.TrimSuffix(text, "\n"), "\n"))
+		})
+	}
+	r.Add(a, c)
+	return c
+}

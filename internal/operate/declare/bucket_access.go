@@ -1,0 +1,157 @@
+package declare
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+)
+
+// publicBlock has the fields of [iam.PublicAccessBlock].
+type publicBlock struct {
+	BlockPublicAcls       bool `yaml:"block_public_acls"`
+	IgnorePublicAcls      bool `yaml:"ignore_public_acls"`
+	BlockPublicPolicy     bool `yaml:"block_public_policy"`
+	RestrictPublicBuckets bool `yaml:"restrict_public_buckets"`
+}
+
+// grant has the fields of [iam.Grant].
+type grant struct {
+	Grantee    string `yaml:"grantee"`
+	Permission string `yaml:"permission"`
+}
+
+func aclOf(grants []grant) (acl iam.ACL) {
+	for _, g := range grants {
+		acl = append(acl, iam.Grant(g))
+	}
+	return acl
+}
+
+// readAccess reads the settings on which access decisions depend.
+func (c *cluster) readAccess(ctx context.Context, name string, b *bucket) error {
+	settings := c.catalog()
+	text, errText := settings.Read(ctx, name, catalog.Policy)
+	block, errBlock := settings.PublicAccessBlock(ctx, name)
+	ownership, errOwnership := settings.Ownership(ctx, name)
+	stored, errACL := settings.Setting(ctx, name, catalog.ACL)
+	if err := cmp.Or(errText, errBlock, errOwnership, errACL); err != nil {
+		return err
+	}
+	b.Policy, b.PublicAccessBlock, b.Ownership = storedPolicy(text), publicBlock(block), cmp.Or(ownership, none)
+	acl, _ := stored.(iam.ACL)
+	for _, g := range acl {
+		b.ACL = append(b.ACL, grant(g))
+	}
+	if b.Policy == "" {
+		return nil
+	}
+	policy, err := settings.Policy(ctx, name)
+	if b.degradedPolicy = policy.Degraded(); b.degradedPolicy {
+		c.note("the policy of bucket %s has elements that are not in force; another cluster would refuse or activate them", name)
+	}
+	return err
+}
+
+func (b *bucketChange) planPolicy(context.Context) error {
+	old, next := b.old.Policy, b.next.Policy
+	switch {
+	case old == next:
+		return nil
+	case next == "":
+		b.risk("the setting policy is removed")
+	default:
+		parsed, err := iam.ParsePolicy(b.name, []byte(next))
+		if err != nil {
+			return b.p.failInDocument(b.entry, "policy", locate(next, err))
+		}
+		if err := b.checkPublic("policy", parsed.Public(), b.next.PublicAccessBlock.BlockPublicPolicy, "block_public_policy"); err != nil {
+			return err
+		}
+	}
+	meet := closedBucket(b.name)
+	if old != meet && !b.old.degradedPolicy {
+		meet = meetOfDocuments(old, next, "", meet)
+	}
+	changeAccess(b.p, b.entry, "bucket policy", old, meet, next, func(ctx context.Context, _, to document) error {
+		if to == "" {
+			return b.p.catalog().Remove(ctx, b.name, catalog.Policy)
+		}
+		return b.p.catalog().Store(ctx, b.name, catalog.Policy, iam.TrimPolicy([]byte(to)))
+	})
+	return nil
+}
+
+// checkPublic applies a flag of the public access block to a new policy or ACL. In S3, a bucket can get the flag after it
+// has become public, so a declaration may state both.
+func (b *bucketChange) checkPublic(setting string, public, blocked bool, flag string) error {
+	switch {
+	case !public:
+	case !blocked:
+		b.warn("the setting %s grants access to everybody", setting)
+	case child(child(b.node, "public_access_block"), flag) == nil:
+		return b.refuse(setting, "the setting grants access to everybody, and the bucket has %s: name the users, or change public_access_block", flag)
+	default:
+		b.risk("the setting %s grants access to everybody, although the bucket has %s", setting, flag)
+	}
+	return nil
+}
+
+// planACL plans the ACL, the ownership that enables it, and the public access block.
+func (b *bucketChange) planACL(context.Context) error {
+	old, next := &b.old, &b.next
+	if err := b.checkACL(); err != nil {
+		return err
+	}
+	x, y := old.PublicAccessBlock, next.PublicAccessBlock
+	block := publicBlock{
+		x.BlockPublicAcls || y.BlockPublicAcls, x.IgnorePublicAcls || y.IgnorePublicAcls,
+		x.BlockPublicPolicy || y.BlockPublicPolicy, x.RestrictPublicBuckets || y.RestrictPublicBuckets,
+	}
+	if block != y {
+		b.risk("a flag of the public access block is removed")
+	}
+	changeAccess(b.p, b.entry, "public access block", x, block, y, func(ctx context.Context, _, to publicBlock) error {
+		return b.p.catalog().StoreXML(ctx, b.name, catalog.PublicAccessBlock, &s3xml.PublicAccessBlock{PublicAccessBlock: iam.PublicAccessBlock(to)})
+	})
+	changeAccess(b.p, b.entry, "ACL", old.ACL, common(old.ACL, next.ACL), next.ACL, func(ctx context.Context, _, to []grant) error {
+		return b.p.catalog().StoreACL(ctx, b.name, aclOf(to))
+	})
+	ownership := old.Ownership
+	if next.Ownership == s3xml.Enforced {
+		ownership = s3xml.Enforced
+	}
+	changeAccess(b.p, b.entry, "ownership", old.Ownership, ownership, next.Ownership, func(ctx context.Context, _, to string) error {
+		if to == none {
+			return b.p.catalog().Store(ctx, b.name, catalog.Ownership, nil)
+		}
+		setting := new(s3xml.Ownership)
+		setting.Rule.ObjectOwnership = to
+		return b.p.catalog().StoreXML(ctx, b.name, catalog.Ownership, setting)
+	})
+	return nil
+}
+
+func (b *bucketChange) checkACL() error {
+	next, acl := &b.next, aclOf(b.next.ACL)
+	switch o := next.Ownership; {
+	case o == b.old.Ownership && equal(b.old.ACL, next.ACL):
+		return nil
+	case o != s3xml.Enforced && o != s3xml.Preferred && o != s3xml.Writer && o != none:
+		return b.refuse("ownership", "want %s", strings.Join([]string{s3xml.Enforced, s3xml.Preferred, s3xml.Writer, none}, ", "))
+	case o == s3xml.Enforced && len(acl) > 0:
+		return b.refuse("acl", "the ownership %s disables ACLs: write acl: [], or ownership: %s", s3xml.Enforced, s3xml.Preferred)
+	}
+	for _, g := range acl {
+		if !iam.ValidPermission(g.Permission) || g.Grantee == "" || g.Grantee == iam.OwnerID {
+			return b.refuse("acl", "a grant needs a grantee other than the owner, and the permission READ, WRITE, READ_ACP, WRITE_ACP or FULL_CONTROL")
+		}
+	}
+	if _, err := b.marshal(catalog.ACL, s3xml.NewACL(s3xml.ClusterOwner, acl)); err != nil {
+		return b.fail("acl", err)
+	}
+	return b.checkPublic("acl", aclOf(without(next.ACL, b.old.ACL)).Public(), next.PublicAccessBlock.BlockPublicAcls, "block_public_acls")
+}

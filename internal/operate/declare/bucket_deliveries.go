@@ -1,0 +1,175 @@
+package declare
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/s3/accesslog"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/notification"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+)
+
+type logging struct {
+	TargetBucket string              `yaml:"target_bucket"`
+	TargetPrefix string              `yaml:"target_prefix"`
+	KeyFormat    accesslog.KeyFormat `yaml:"key_format"`
+	User         string              `yaml:"user"` // User names the user with whose rights the logs are delivered.
+}
+
+// eventRule is a notification rule.
+type eventRule struct {
+	ID          string   `yaml:"id"`
+	Destination string   `yaml:"destination"`
+	Events      []string `yaml:"events"`
+	Prefix      string   `yaml:"prefix,omitempty"`
+	Suffix      string   `yaml:"suffix,omitempty"`
+}
+
+// readDeliveries reads the logging and the notification rules.
+func (c *cluster) readDeliveries(ctx context.Context, name string, b *bucket) error {
+	l, err := accesslog.Get(ctx, c.session, name)
+	if l != nil {
+		b.Logging = &logging{l.TargetBucket, l.TargetPrefix, l.KeyFormat, l.Owner}
+	}
+	if err != nil || !slices.ContainsFunc(c.jobs, func(j job.Job) bool { return j.Kind == job.Notification && j.Bucket == name }) {
+		return err
+	}
+	rules, err := notification.Store{Session: c.session}.Rules(ctx, name)
+	for _, r := range rules {
+		b.Notifications = append(b.Notifications, eventRule{r.ID, r.Destination(), r.Events, r.Prefix, r.Suffix})
+	}
+	return err
+}
+
+func (b *bucketChange) planLogging(ctx context.Context) error {
+	l, same := b.next.Logging, equal(b.old.Logging, b.next.Logging)
+	switch {
+	case same && (l == nil || !b.has("logging")):
+		return nil
+	case l == nil:
+		return b.planDocument(starting, "logging", catalog.Logging, true, nil)
+	}
+	setting := accesslog.Setting{TargetBucket: l.TargetBucket, TargetPrefix: l.TargetPrefix, KeyFormat: l.KeyFormat}
+	problem := setting.Validate(b.name)
+	if problem == nil {
+		problem = b.p.next.checkLogger(b.name, l)
+	}
+	switch {
+	case same && problem != nil:
+		b.p.options.Notify(fmt.Sprintf("the access logs of bucket %s cannot be delivered: %v", b.name, problem))
+		return nil
+	case problem != nil:
+		return b.fail("logging", problem)
+	case same: // The setting ends if its user or its target is removed, even if the name returns.
+		err := accesslog.Verify(ctx, b.p.session, b.name)
+		if kind := foci.KindOf(err); kind != foci.Denied && kind != foci.Invalid {
+			return err
+		}
+		b.Differences = append(b.Differences, Difference{"logging", "(not delivering)", "(set again)"})
+	}
+	b.add(starting, func(ctx context.Context) error { return accesslog.Set(ctx, b.p.session, b.name, setting, l.User) })
+	return nil
+}
+
+// checkLogger fails unless the state lets the user of a logging setting list the bucket and write to the target.
+// [accesslog.Set] makes the binding decision, but can examine only the stored records.
+func (s *state) checkLogger(name string, l *logging) error {
+	if _, exists := s.Buckets[l.TargetBucket]; !exists {
+		return invalid("%s is not a bucket of objects", l.TargetBucket)
+	}
+	if !s.allows(l.User, rights.Read, "s3:ListBucket", name, "") {
+		return invalid("user %s may not list the bucket, whose keys the logs reveal: change the user's rights or policies", l.User)
+	}
+	if !s.allows(l.User, rights.Write, "s3:PutObject", l.TargetBucket, "/"+l.TargetPrefix+sampleLogKey(name, l.KeyFormat)) {
+		return invalid("user %s may not write to the target prefix: change the user's rights or policies", l.User)
+	}
+	return nil
+}
+
+// sampleLogKey returns the start of a log object's key, after the target prefix.
+func sampleLogKey(bucket string, format accesslog.KeyFormat) string {
+	if format == accesslog.ByEventTime || format == accesslog.ByDeliveryTime {
+		return iam.AccountID + "/us-east-1/" + bucket + time.Now().UTC().Format("/2006/01/02/2006-01-02")
+	}
+	return time.Now().UTC().Format(time.DateOnly)
+}
+
+// allows reports whether a user may perform an action on a bucket, or on a path in it that starts with a slash.
+func (s *state) allows(userName string, op rights.Op, action, bucketName, path string) bool {
+	u, exists := s.Users[userName]
+	b, now := s.Buckets[bucketName], time.Now().UTC()
+	values := map[string]string{
+		"aws:username": userName, iam.UserID: userName, "aws:securetransport": "true", iam.TLSVersion: "1.3",
+		"aws:currenttime": now.Format(time.RFC3339), "aws:epochtime": strconv.FormatInt(now.Unix(), 10),
+	}
+	r := &iam.Request{Principal: userName, Action: action, Resource: bucketName + path, RestrictPublic: b.PublicAccessBlock.RestrictPublicBuckets}
+	r.Value = func(key string) (string, bool) {
+		value, ok := values[key]
+		return value, ok
+	}
+	r.Values = func(key string) ([]string, bool) {
+		if value, ok := values[key]; ok {
+			return []string{value}, false
+		}
+		return nil, false
+	}
+	byIdentity, _ := s.compiled(u.Policies...).Decide(r)
+	byBucket := iam.NoMatch
+	if b.Policy != "" {
+		byBucket = iam.LoadPolicy(bucketName, []byte(b.Policy), iam.Dialect).Decide(r)
+	}
+	acl := aclOf(b.ACL)
+	if b.PublicAccessBlock.IgnorePublicAcls {
+		acl = acl.WithoutPublic()
+	}
+	if !exists || u.Disabled || byIdentity == iam.Denied || byBucket == iam.Denied {
+		return false
+	}
+	return u.stored().Rights.Allows(op, bucketName) || byIdentity == iam.Allowed || byBucket == iam.Allowed || b.Ownership != s3xml.Enforced && acl.Allows(r)
+}
+
+func (b *bucketChange) planNotifications(context.Context) error {
+	old, next := b.old.Notifications, b.next.Notifications
+	if equal(old, next) {
+		return nil
+	}
+	var rules []notification.Rule
+	for _, r := range next {
+		if r.ID == "" {
+			return b.refuse("notifications", "every rule needs an id")
+		}
+		j := job.Job{Name: job.RuleName(b.name, r.ID), Kind: job.Notification, Bucket: b.name, Prefix: r.Prefix, Destination: r.Destination}
+		for _, err := range []error{j.Validate(), b.p.requireDestination(r.Destination, destination.Webhook, destination.NATS)} {
+			if err != nil {
+				return b.fail("notifications", err)
+			}
+		}
+		arn := notification.ARN(r.Destination, string(b.p.next.Destinations[r.Destination].Kind))
+		rules = append(rules, notification.Rule{ID: r.ID, ARN: arn, Events: r.Events, Prefix: r.Prefix, Suffix: r.Suffix})
+	}
+	for _, r := range old {
+		if !slices.ContainsFunc(next, func(o eventRule) bool { return o.ID == r.ID && o.Prefix == r.Prefix }) {
+			b.risk("notification rule %q is removed or restarted, and loses its undelivered events", r.ID)
+		}
+	}
+	b.add(starting, func(ctx context.Context) error {
+		return notification.Store{Session: b.p.session}.Edit(ctx, b.name, job.Owner{}, func(present []notification.Rule) ([]notification.Rule, error) {
+			for i, r := range rules { // A rule keeps its spelling of the ARN, so that an unchanged rule keeps its owner.
+				if k := slices.IndexFunc(present, func(o notification.Rule) bool { return o.ID == r.ID && o.Destination() == r.Destination() }); k >= 0 {
+					rules[i].ARN = present[k].ARN
+				}
+			}
+			return rules, nil
+		})
+	})
+	return b.fail("notifications", notification.Check(rules))
+}

@@ -1,0 +1,259 @@
+package declare
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/throttle"
+)
+
+func (b *bucketChange) set(s client.BucketSettings) action {
+	s.Why = why
+	return func(ctx context.Context) error { return b.p.cl.SetBucket(ctx, b.name, s) }
+}
+
+// planPlacement plans the creation of a bucket, or the changes to its groups, its erasure code and its history.
+func (b *bucketChange) planPlacement(ctx context.Context) error {
+	code, err := layout.ParseErasure(b.next.Erasure)
+	switch {
+	case err != nil:
+		return b.fail("erasure", err)
+	case b.has("erasure") && code == nil:
+		return b.refuse("erasure", "want a code such as 4+2, or off")
+	case b.has("groups") && (len(b.next.Groups) == 0 || b.next.Groups[0] == 0):
+		return b.refuse("groups", "want group numbers such as [1, 2, 3]; foci layout show lists the groups")
+	case b.has("erasure_min_size") && (b.next.Erasure == off || b.next.ErasureMinSize == 0):
+		return b.refuse("erasure_min_size", "want a size from 16KiB to 256KiB, and an erasure code")
+	}
+	if code != nil && b.next.Erasure != b.old.Erasure && layout.RiskOf(*code) != "" {
+		b.risk("%s", layout.RiskOf(*code))
+	}
+	var groups []foci.Group
+	if b.has("groups") {
+		for _, g := range b.next.Groups {
+			groups = append(groups, foci.Group(g))
+		}
+	}
+	if err := b.checkHistory(); err != nil {
+		return err
+	}
+	moves := false
+	if b.isNew() {
+		err = b.planCreation(ctx, groups)
+	} else if err = b.planHistory(ctx); err == nil {
+		moves, err = b.planMove(ctx, groups)
+	}
+	if accept := b.next.AcceptLowRedundancy; accept != b.old.AcceptLowRedundancy || accept && moves && b.has("accept_low_redundancy") {
+		if moves { // A change of groups ends the acceptance.
+			b.add(moving, b.p.awaitMove)
+		}
+		b.add(moving, b.set(client.BucketSettings{LowRedundancyAccepted: &accept}))
+	}
+	return err
+}
+
+func (b *bucketChange) planCreation(ctx context.Context, groups []foci.Group) error {
+	cl, c := b.p.cl, &bucketadmin.Creation{}
+	c.BucketOptions = client.BucketOptions{
+		Groups: groups, Erasure: b.next.Erasure, ErasureMinSize: int64(b.next.ErasureMinSize), AcceptLowerRedundancy: true, Why: why,
+	}
+	if h := b.next.History; h != nil {
+		c.Retention = &client.Retention{Versions: h.Versions, Age: time.Duration(h.Age)}
+	}
+	// A bucket without a placement of its own is created as in S3, and needs no entry in the layout.
+	replicated := cl.DefaultErasure() == nil && cl.Bucket(b.name).Erasure == nil
+	plain := groups == nil && c.Retention == nil && c.ErasureMinSize == 0 && (c.Erasure == "" || c.Erasure == off && replicated)
+	b.add(preparing, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, b.p.options.Timeout)
+		defer cancel()
+		if !plain {
+			return bucketadmin.Create(ctx, cl, b.name, c)
+		}
+		_, err := provision.CreateBucket(ctx, b.p.session, b.name, why)
+		return err
+	})
+	if plain {
+		return nil
+	}
+	trial := *c
+	trial.DryRun = true
+	return b.fail("", bucketadmin.Create(ctx, cl, b.name, &trial))
+}
+
+func (b *bucketChange) checkHistory() error {
+	h, n := b.next.History, child(b.node, "history")
+	switch {
+	case equal(b.old.History, h):
+		return nil
+	case h == nil:
+		return b.refuse("history", "a bucket cannot return to the nodes' setting: declare versions and age")
+	case b.old.History == nil && (child(n, "versions") == nil || child(n, "age") == nil):
+		return b.refuse("history", "the bucket has no history setting yet: declare both versions and age")
+	}
+	return b.fail("history", bucketadmin.CheckRetention(client.Retention{Versions: h.Versions, Age: time.Duration(h.Age)}))
+}
+
+func (b *bucketChange) planHistory(ctx context.Context) error {
+	if equal(b.old.History, b.next.History) {
+		return nil
+	}
+	h := client.HistoryChange{Versions: &b.next.History.Versions, Age: new(time.Duration(b.next.History.Age)), DryRun: true, Why: why}
+	plan, err := b.p.cl.SetBucketHistory(ctx, b.name, h)
+	if err != nil {
+		return b.fail("history", err)
+	}
+	when := preparing
+	if plan.Deletes {
+		when = concluding
+		b.risk("the shorter history permanently deletes replaced and removed content")
+	}
+	h.DryRun, h.AcceptDeletion = false, plan.Deletes
+	b.add(when, func(ctx context.Context) error {
+		_, err := b.p.cl.SetBucketHistory(ctx, b.name, h)
+		return err
+	})
+	return nil
+}
+
+// planMove plans a change of groups or a conversion, and reports whether there is one.
+func (b *bucketChange) planMove(ctx context.Context, groups []foci.Group) (bool, error) {
+	converts := b.old.Erasure != b.next.Erasure || b.old.ErasureMinSize != b.next.ErasureMinSize
+	if !converts && slices.Equal(b.old.Groups, b.next.Groups) {
+		return false, nil
+	}
+	send := func(ctx context.Context, o client.GroupOptions) (*client.GroupPlan, error) {
+		o.Why = why
+		if !converts {
+			return b.p.cl.ChangeGroups(ctx, b.name, groups, o)
+		}
+		if b.has("erasure_min_size") {
+			o.ErasureMinSize = int64(b.next.ErasureMinSize)
+		}
+		return b.p.cl.SetErasure(ctx, b.name, b.next.Erasure, groups, o)
+	}
+	plan, err := send(ctx, client.GroupOptions{DryRun: true})
+	switch {
+	case err != nil:
+		return false, b.fail("", err)
+	case !plan.Fits:
+		return false, b.refuse("", "the data does not fit on the groups that would receive it: free some space, or add backends")
+	case plan.LowersRedundancy:
+		b.risk("the new groups or the new code lower the bucket's redundancy")
+	}
+	b.warn("the data moves in the background; follow the move with foci layout groups --wait")
+	b.add(moving, b.p.awaitMove)
+	b.add(moving, func(ctx context.Context) (err error) {
+		b.p.move, err = send(ctx, client.GroupOptions{AcceptLowerRedundancy: plan.LowersRedundancy})
+		return err
+	})
+	return true, nil
+}
+
+// awaitMove waits for the move that the plan has started, because a cluster runs one move at a time.
+func (p *Plan) awaitMove(ctx context.Context) error {
+	if p.move == nil {
+		return nil
+	}
+	p.options.Notify("waiting until the data of bucket " + p.move.Bucket + " has moved")
+	return p.cl.WaitForGroups(ctx, p.move, nil)
+}
+
+func (b *bucketChange) planVersioning(ctx context.Context) error {
+	from, to := b.old.Versioning, b.next.Versioning
+	switch {
+	case to != off && to != enabled && to != suspended:
+		return b.refuse("versioning", "want off, enabled or suspended")
+	case to == off && from != off:
+		return b.refuse("versioning", "versioning cannot be turned off again: write suspended")
+	case b.old.ObjectLock && !b.next.ObjectLock:
+		return b.refuse("object_lock", "object lock cannot be turned off")
+	case b.next.ObjectLock && to != enabled:
+		return b.refuse("versioning", "object lock needs versioning: write enabled")
+	case from == off && to != off:
+		b.risk("versioning cannot be turned off again")
+	case from == enabled && to == suspended:
+		b.risk("without versioning, writes and deletions destroy the versions that they replace")
+	}
+	switch {
+	case b.next.ObjectLock && !b.old.ObjectLock:
+		b.risk("object lock cannot be turned off again")
+		b.add(preparing, b.set(client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &client.BucketLock{}}))
+		p := peer.Of(b.p.cl)
+		return b.fail("object_lock", p.CheckBucketChange(ctx, p.Layout(), &layout.BucketChange{Name: b.name, ObjectLock: &record.BucketLock{}}))
+	case from != to && to == enabled:
+		b.add(preparing, b.set(client.BucketSettings{Versioning: client.VersioningEnabled}))
+	case from != to: // The old lifecycle rules must not run without versioning.
+		b.add(concluding, b.set(client.BucketSettings{Versioning: client.VersioningSuspended}))
+	}
+	return nil
+}
+
+func (b *bucketChange) planRetention(context.Context) error {
+	if b.old.DefaultRetention == b.next.DefaultRetention {
+		return nil
+	}
+	lock, err := bucketadmin.ParseRetention(b.next.DefaultRetention)
+	switch {
+	case err != nil:
+		return b.fail("default_retention", err)
+	case !b.next.ObjectLock:
+		return b.fail("default_retention", bucketadmin.ErrNoLock)
+	case lock.Mode == client.Compliance:
+		b.risk("nobody can delete new versions before their compliance retention ends")
+	case b.old.DefaultRetention != bucketadmin.NoRetention:
+		b.risk("new versions lose the default retention %s", b.old.DefaultRetention)
+	}
+	b.add(protectionPhase(lock.Mode != ""), b.set(client.BucketSettings{ObjectLock: lock}))
+	return nil
+}
+
+// protectionPhase makes a protection begin before new writers get access, and end after the former writers have lost access.
+func protectionPhase(protects bool) phase {
+	if protects {
+		return preparing
+	}
+	return concluding
+}
+
+func (b *bucketChange) planEncryption(ctx context.Context) error {
+	if block := b.next.BlockCustomerKeys; block != b.old.BlockCustomerKeys {
+		b.add(protectionPhase(block), func(ctx context.Context) error {
+			c := b.p.catalog()
+			stored, err := c.Setting(ctx, b.name, catalog.Encryption)
+			if err != nil {
+				return err
+			}
+			rule, _ := stored.(s3xml.EncryptionRule)
+			if rule.Blocked = nil; block {
+				rule.Blocked = &s3xml.BlockedEncryption{EncryptionType: []string{"SSE-C"}}
+			}
+			return c.StoreXML(ctx, b.name, catalog.Encryption, &s3xml.Encryption{Rule: rule})
+		})
+	}
+	if b.old.Encryption == b.next.Encryption {
+		return nil
+	}
+	e := client.Encryption{Key: b.next.Encryption}
+	if e.IsZero() {
+		b.risk("new objects are stored unencrypted")
+	}
+	b.add(protectionPhase(!e.IsZero()), b.set(client.BucketSettings{Encryption: &e}))
+	return b.fail("encryption", b.p.cl.CheckEncryption(ctx, e))
+}
+
+func (b *bucketChange) planQuota(context.Context) error {
+	if q := b.next.Quota; q != b.old.Quota {
+		b.add(preparing, b.set(client.BucketSettings{Quota: &client.Quota{Bytes: int64(q.Bytes), Objects: q.Objects}}))
+	}
+	return b.p.planLimit(b.entry, throttle.Bucket, b.old.Limit, b.next.Limit)
+}

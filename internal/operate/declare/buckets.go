@@ -1,0 +1,223 @@
+package declare
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/throttle"
+)
+
+// bucket is a bucket of objects.
+type bucket struct {
+	Groups              []int32  `yaml:"groups,omitempty"`
+	Erasure             string   `yaml:"erasure"`
+	ErasureMinSize      size     `yaml:"erasure_min_size,omitempty"`
+	AcceptLowRedundancy bool     `yaml:"accept_low_redundancy,omitempty"`
+	History             *history `yaml:"history,omitempty"` // History is nil if the nodes' setting applies.
+	Versioning          string   `yaml:"versioning"`
+	ObjectLock          bool     `yaml:"object_lock"`
+	DefaultRetention    string   `yaml:"default_retention"`
+	Encryption          string   `yaml:"encryption"`
+	BlockCustomerKeys   bool     `yaml:"block_customer_keys"`
+	Quota               quota    `yaml:"quota"`
+	Limit               limit    `yaml:"limit"`
+
+	Policy            document    `yaml:"policy"`
+	PublicAccessBlock publicBlock `yaml:"public_access_block"`
+	Ownership         string      `yaml:"ownership"`
+	ACL               []grant     `yaml:"acl"`
+
+	Tags          map[string]string `yaml:"tags"`
+	CORS          []corsRule        `yaml:"cors"`
+	Lifecycle     []lifecycleRule   `yaml:"lifecycle"`
+	Website       *website          `yaml:"website"`
+	Logging       *logging          `yaml:"logging"`
+	Notifications []eventRule       `yaml:"notifications"`
+
+	creating       bool // creating reports whether the bucket is not usable yet.
+	degradedPolicy bool // degradedPolicy reports whether the gateways cannot enforce the policy as it is written.
+}
+
+type history struct {
+	Versions int      `yaml:"versions"`
+	Age      duration `yaml:"age"`
+}
+
+type quota struct {
+	Bytes   size  `yaml:"bytes"`
+	Objects int64 `yaml:"objects"`
+}
+
+// The values of the setting versioning.
+const (
+	off       = "off"
+	enabled   = string(client.VersioningEnabled)
+	suspended = string(client.VersioningSuspended)
+)
+
+// buckets implements kind. It is no remover.
+type buckets struct{}
+
+func (c *cluster) catalog() *catalog.Catalog { return catalog.New(c.session, time.Now) }
+
+func (k buckets) read(ctx context.Context, c *cluster) (map[string]bucket, error) {
+	var listed []client.Bucket
+	for b, err := range c.session.Buckets(ctx) {
+		switch {
+		case err != nil:
+			return nil, err
+		case b.Unknown != "":
+			return nil, foci.Errorf(foci.NoQuorum, "bucket %s: %s", b.Name, b.Unknown)
+		case rights.IsReserved(b.Name):
+		case b.FileSystem:
+			c.fileSystems[b.Name] = true
+			c.note("the declaration lacks the file system %s", b.Name)
+		default:
+			listed = append(listed, b)
+		}
+	}
+	if d := c.cl.DefaultErasure(); d != nil {
+		c.note("the declaration lacks the cluster's default erasure code %s", d.Code)
+	}
+	found := make([]bucket, len(listed))
+	reads, ctx := errgroup.WithContext(ctx)
+	reads.SetLimit(16)
+	for i := range listed {
+		reads.Go(func() error {
+			name := listed[i].Name
+			found[i] = k.fromLayout(c, &listed[i])
+			for _, read := range []func(context.Context, string, *bucket) error{c.readAccess, c.readDocuments, c.readLifecycle, c.readDeliveries} {
+				if err := read(ctx, name, &found[i]); err != nil {
+					return fmt.Errorf("bucket %s: %w", name, err)
+				}
+			}
+			return nil
+		})
+	}
+	if err := reads.Wait(); err != nil {
+		return nil, err
+	}
+	all := map[string]bucket{}
+	for i := range listed {
+		all[listed[i].Name] = found[i]
+	}
+	return all, nil
+}
+
+// fromLayout returns the settings that the layout holds. A running change of groups counts as finished.
+func (k buckets) fromLayout(c *cluster, stored *client.Bucket) bucket {
+	b, l := k.blank(), peer.Of(c.cl).Layout()
+	target := l.TargetOf(stored.Name)
+	b.Erasure, b.creating = target.Erasure(), stored.Creating
+	if stored.Creating {
+		target.Groups = stored.Groups
+		if stored.Erasure != nil {
+			b.Erasure = stored.Erasure.Code
+		}
+	}
+	if b.Erasure != off && stored.Erasure != nil {
+		b.ErasureMinSize = size(stored.Erasure.MinSize)
+	}
+	if b.Groups = groupNumbers(target.Groups); c.printing && b.Erasure == off && slices.Equal(b.Groups, groupNumbers(l.TargetOf("").Groups)) {
+		b.Groups = nil
+	}
+	if r := stored.Retention; r != nil {
+		b.History = &history{r.Versions, duration(r.Age)}
+	}
+	if stored.ObjectLock != nil {
+		b.ObjectLock, b.DefaultRetention = true, bucketadmin.RetentionText(stored.ObjectLock)
+	}
+	if q := stored.Quota; q != nil {
+		b.Quota = quota{size(q.Bytes), q.Objects}
+	}
+	b.Versioning, b.Encryption, b.AcceptLowRedundancy = cmp.Or(string(stored.Versioning), off), stored.Encryption.Key, stored.LowRedundancyAccepted
+	b.Limit = c.limits[throttle.Subject{Kind: throttle.Bucket, Name: stored.Name}]
+	return b
+}
+
+func groupNumbers(groups []foci.Group) (numbers []int32) {
+	for _, g := range groups {
+		numbers = append(numbers, int32(g))
+	}
+	slices.Sort(numbers)
+	return numbers
+}
+
+func (buckets) blank() bucket {
+	return bucket{Versioning: off, DefaultRetention: bucketadmin.NoRetention, Ownership: s3xml.Enforced}
+}
+
+func (buckets) normalize(e *entry, old bucket, next *bucket) {
+	next.Groups = slices.Sorted(slices.Values(next.Groups))
+	if code, _ := layout.ParseErasure(next.Erasure); code != nil {
+		next.Erasure = layout.Placement{Code: *code}.Erasure()
+	}
+	if next.Erasure == off && !e.has("erasure_min_size") {
+		next.ErasureMinSize = 0
+	}
+	if next.ObjectLock && !e.has("versioning") {
+		next.Versioning = enabled
+	}
+	next.Policy = declaredPolicy(old.Policy, next.Policy)
+	next.Notifications = slices.SortedFunc(slices.Values(next.Notifications), func(a, b eventRule) int { return strings.Compare(a.ID, b.ID) })
+}
+
+func (buckets) references(_ string, b bucket) (all []reference) {
+	if l := b.Logging; l != nil {
+		all = append(all, reference{"logging", id{aBucket, l.TargetBucket}}, reference{"logging", id{aUser, l.User}})
+	}
+	for _, r := range b.Notifications {
+		all = append(all, referencesTo(aDestination, "notifications", r.Destination)...)
+	}
+	return all
+}
+
+// bucketChange plans the changes to one bucket.
+type bucketChange struct {
+	*entry
+	p         *Plan
+	old, next bucket
+}
+
+func (b *bucketChange) add(when phase, run action) { b.p.add(when, b.entry, run) }
+
+func (buckets) plan(ctx context.Context, p *Plan, e *entry, old, next bucket) error {
+	if err := provision.CheckBucketName(e.name); err != nil {
+		return e.fail("", err)
+	}
+	if p.fileSystems[e.name] {
+		return e.refuse("", "the bucket holds a file system, which cannot be declared: use foci fs")
+	}
+	if old.creating { // An interrupted run has begun the creation.
+		ctx, cancel := context.WithTimeout(ctx, p.options.Timeout)
+		defer cancel()
+		if err := p.cl.AwaitBucket(ctx, e.name); err != nil {
+			return e.fail("", err)
+		}
+	}
+	b := &bucketChange{e, p, old, next}
+	for _, plan := range []action{
+		b.planPlacement, b.planVersioning, b.planRetention, b.planEncryption, b.planQuota, b.planPolicy, b.planACL,
+		b.planTags, b.planCORS, b.planLifecycle, b.planWebsite, b.planLogging, b.planNotifications,
+	} {
+		if err := plan(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,17 @@
+// Package declare compares a cluster with a declaration in YAML, applies the difference, and prints a cluster's
+// state in the same format. It implements foci apply and foci export.
+//
+// [NewPlan] works in four steps, and writes nothing:
+//
+//  1. It reads the present state of every kind of resource.
+//  2. It decodes each declared resource onto a copy of its present state, so omitted settings stay unchanged.
+//  3. It checks the references between the resources of the resulting state.
+//  4. It lets each kind validate its changes and add its steps to the plan.
+//
+// [Plan.Apply] runs the steps in the order of their phases; see phases.go. A step changes only declared settings, so
+// a second run completes an interrupted run.
+//
+// To add a kind of resource, implement the interface kind, and add the kind to state and to sections.
+//
+// The package has no goroutines that outlive a call. cluster.mu is never held with another lock.
+package declare

@@ -1,0 +1,188 @@
+package declare
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/iam"
+)
+
+// barrier names a policy that denies everything. It is the meet of a holder that gains or loses a policy with both an
+// Allow and a Deny, and exists only during a run.
+const barrier = "foci-apply-in-progress"
+
+const (
+	denyEverything document = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"s3:*","Resource":"*"}}`
+	// allowNothing names a reserved bucket, because a policy needs a statement.
+	allowNothing document = `{"Version":"2012-10-17","Statement":{"Effect":"Allow","Action":"s3:GetObject","Resource":"arn:aws:s3:::foci.none/none"}}`
+)
+
+// closedBucket returns a bucket policy that denies everything.
+func closedBucket(name string) document {
+	const start = `{"Version":"2012-10-17","Statement":{"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":["arn:aws:s3:::`
+	return document(start + name + `","arn:aws:s3:::` + name + `/*"]}}`)
+}
+
+func compact(text []byte) string {
+	var out bytes.Buffer
+	if json.Compact(&out, text) != nil {
+		return string(text)
+	}
+	return out.String()
+}
+
+// statements holds the statements of a policy as compact JSON.
+type statements struct {
+	version        string
+	allows, denies []string
+}
+
+// splitPolicy parses a valid policy. The empty document has no statements.
+func splitPolicy(text document) (s statements, ok bool) {
+	if text == "" {
+		return s, true
+	}
+	var p struct {
+		Version   string
+		Statement json.RawMessage
+	}
+	if json.Unmarshal([]byte(text), &p) != nil {
+		return s, false
+	}
+	var list []json.RawMessage
+	if json.Unmarshal(p.Statement, &list) != nil {
+		list = []json.RawMessage{p.Statement}
+	}
+	for _, raw := range list {
+		var one struct{ Effect string }
+		if json.Unmarshal(raw, &one) == nil && one.Effect == "Allow" {
+			s.allows = append(s.allows, compact(raw))
+		} else {
+			s.denies = append(s.denies, compact(raw))
+		}
+	}
+	s.version = cmp.Or(p.Version, "2008-10-17")
+	return s, true
+}
+
+// meetOfDocuments returns a policy with the Allow statements that both policies have, and the Deny statements of either.
+// It returns open if no statement remains, and closed if the statements cannot be combined.
+func meetOfDocuments(old, next, open, closed document) document {
+	a, okOld := splitPolicy(old)
+	b, okNext := splitPolicy(next)
+	switch {
+	case !okOld || !okNext || old != "" && next != "" && a.version != b.version: // The version decides what a variable means.
+		return closed
+	case len(without(b.allows, a.allows))+len(without(a.denies, b.denies)) == 0:
+		return next
+	case len(without(a.allows, b.allows))+len(without(b.denies, a.denies)) == 0:
+		return old
+	}
+	var list []json.RawMessage
+	for _, s := range slices.Concat(common(a.allows, b.allows), a.denies, without(b.denies, a.denies)) {
+		list = append(list, json.RawMessage(s))
+	}
+	if len(list) == 0 {
+		return open
+	}
+	text, err := json.Marshal(map[string]any{"Version": cmp.Or(a.version, b.version), "Statement": list})
+	if err != nil || len(text) > iam.MaxPolicy {
+		return closed
+	}
+	return document(text)
+}
+
+// meetOfRights returns the rights that two valid texts share.
+func meetOfRights(old, next string) string {
+	a, _ := rights.Parse(old)
+	b, _ := rights.Parse(next)
+	switch both := a.Intersect(b); {
+	case a.Covers(b):
+		return next
+	case b.Covers(a):
+		return old
+	case len(both.Named()) <= rights.MaxBuckets:
+		return both.String()
+	}
+	return ""
+}
+
+// compiled returns the named policies of a state. A missing policy denies everything.
+func (s *state) compiled(names ...string) (all iam.Attachments) {
+	for _, name := range names {
+		a := iam.Attached{Name: name}
+		text, builtIn := iam.BuiltIn(name)
+		if !builtIn {
+			text = string(s.Policies[name].Document)
+		}
+		if text != "" {
+			a.Policy = iam.LoadIdentityPolicy([]byte(text), iam.SupportedActions())
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+// meetOfAttachments returns a list of policies that grants no more than either list.
+func (p *Plan) meetOfAttachments(old, next []string) []string {
+	meet := common(old, next)
+	for _, name := range slices.Concat(without(old, next), without(next, old)) {
+		var texts iam.Attachments
+		for _, s := range []*state{&p.old, &p.next} {
+			if _, exists := s.Policies[name]; exists || s == &p.old && slices.Contains(old, name) || isBuiltIn(name) {
+				texts = append(texts, s.compiled(name)...)
+			}
+		}
+		switch {
+		case !texts.HasDeny():
+		case texts.HasAllow() || len(meet) == account.MaxAttached:
+			return []string{barrier}
+		default:
+			meet = append(meet, name)
+		}
+	}
+	return sorted(meet)
+}
+
+// prepareBarrier stores the barrier if it is among the given policies.
+func (p *Plan) prepareBarrier(ctx context.Context, names []string) error {
+	if !slices.Contains(names, barrier) {
+		return nil
+	}
+	_, err := account.Policies{Session: p.session}.Add(ctx, barrier, []byte(denyEverything))
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return nil
+	}
+	return err
+}
+
+// planBarrierRemoval removes the barrier that this run may create, or that an interrupted run has left.
+func (p *Plan) planBarrierRemoval() {
+	e := &entry{id: id{aPolicy, barrier}, Edit: Edit{Action: Remove}}
+	_, left := p.old.Policies[barrier]
+	if p.byID[e.id] != nil || !left && len(p.steps) == 0 {
+		return
+	}
+	for _, references := range p.graph {
+		if slices.ContainsFunc(references, func(r reference) bool { return r.to == e.id }) {
+			return
+		}
+	}
+	if left {
+		e.Action = Change
+		e.Differences = []Difference{{"state", "left by an interrupted run", "removed"}}
+		p.addEntry(e)
+	}
+	p.add(concluding, e, func(ctx context.Context) error {
+		if err := (account.Policies{Session: p.session}).Remove(ctx, barrier); foci.KindOf(err) != foci.NotFound {
+			return err
+		}
+		return nil
+	})
+}

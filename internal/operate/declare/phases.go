@@ -1,0 +1,104 @@
+package declare
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+// An access decision combines several records, which cannot change atomically. A plan therefore takes each record
+// through its meet: a value that allows only what both the old and the new value allow, and denies what either denies.
+//
+//  1. While records move from their old values to their meets, the cluster grants no more than the old state.
+//  2. While records move from their meets to their new values, the cluster grants no more than the new state.
+//  3. Gateways cache the records, so the plan pauses between these phases.
+//
+// Most changes only narrow or only widen, and need one write. A mixed change does both, so its meet briefly takes away
+// access that both states grant. If no request depends on two mixed changes, they skip their meets: each is one write
+// between the two phases.
+
+// phase orders the steps of a plan.
+type phase int
+
+const (
+	preparing  phase = iota // preparing creates and protects resources, and grants nothing.
+	narrowing               // narrowing takes access away, and stops jobs.
+	switching               // switching makes mixed changes with one write each.
+	widening                // widening grants access.
+	starting                // starting sets up everything that needs the new access, such as jobs.
+	expiring                // expiring sets lifecycle rules, when versioning and mirrors are in place.
+	concluding              // concluding weakens protection, and removes resources that have become unused.
+	moving                  // moving starts changes of groups, which keep the layout busy.
+)
+
+type action func(context.Context) error
+
+// step is one action of a plan.
+type step struct {
+	phase   phase
+	subject string
+	run     action
+}
+
+func (p *Plan) add(when phase, e *entry, run action) {
+	p.steps = append(p.steps, step{when, e.id.String(), run})
+}
+
+// mixedChange is a change to a record that both narrows and widens access.
+type mixedChange struct {
+	entry *entry
+	// class is equal for records of which a request depends on at most one, such as users.
+	class string
+	// direct skips the meet. narrow and widen are nil if the record has no meet.
+	direct, narrow, widen action
+}
+
+// changeAccess plans the change of a record on which access decisions depend.
+func changeAccess[T any](p *Plan, e *entry, class string, old, meet, next T, set func(ctx context.Context, from, to T) error) {
+	write := func(from, to T) action { return func(ctx context.Context) error { return set(ctx, from, to) } }
+	switch {
+	case equal(old, next):
+	case equal(meet, next):
+		p.add(narrowing, e, write(old, next))
+	case equal(meet, old):
+		p.add(widening, e, write(old, next))
+	default:
+		p.mixed = append(p.mixed, mixedChange{e, class, write(old, next), write(old, meet), write(meet, next)})
+	}
+}
+
+// schedule puts the steps in their final order.
+func (p *Plan) schedule() {
+	removals := slices.DeleteFunc(slices.Clone(p.steps), func(s step) bool { return s.phase != switching })
+	p.steps = slices.DeleteFunc(p.steps, func(s step) bool { return s.phase == switching })
+	interact := slices.ContainsFunc(p.mixed, func(m mixedChange) bool { return m.class != p.mixed[0].class || len(removals) > 0 })
+	for _, m := range p.mixed {
+		if !interact || m.narrow == nil {
+			p.add(switching, m.entry, m.direct)
+			continue
+		}
+		p.add(narrowing, m.entry, m.narrow)
+		p.add(widening, m.entry, m.widen)
+	}
+	p.steps = append(p.steps, removals...)
+	p.planBarrierRemoval()
+	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.phase, b.phase) })
+	for i := len(p.steps) - 1; i > 0; i-- {
+		if before, after := p.steps[i-1].phase, p.steps[i].phase; before >= narrowing && before < after && after <= widening {
+			p.steps = slices.Insert(p.steps, i, step{before, "waiting for the gateways", awaitGateways})
+		}
+	}
+}
+
+// awaitGateways waits until no gateway has cached an earlier record. A session is computed from cached records, and is
+// cached itself.
+func awaitGateways(ctx context.Context) error {
+	if !wait.For(ctx, 2*account.CacheTTL) {
+		return foci.Errorf(foci.Canceled, "%w", context.Cause(ctx))
+	}
+	return nil
+}

@@ -1,0 +1,229 @@
+package declare
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+// why is the reason in the layout's history.
+const why = "foci apply"
+
+// Options configures a plan.
+type Options struct {
+	// Prune removes the resources that a section of the declaration does not list. It never removes a bucket.
+	Prune bool
+	// AcceptRisks permits the edits that have [Edit.Risks].
+	AcceptRisks bool
+	// Dir is the directory at which the relative paths of secrets start.
+	Dir    string
+	Getenv func(name string) string
+	// Timeout limits the creation of one bucket.
+	Timeout time.Duration
+	// Notify receives the messages for the administrator that belong to no edit.
+	Notify func(message string)
+}
+
+// The values of [Edit.Action].
+const (
+	Create = "create"
+	Change = "change"
+	Remove = "remove"
+)
+
+// Edit describes the change to one resource. It holds no secret. Its JSON form is the output of the command line.
+type Edit struct {
+	Action      string       `json:"action"`
+	Kind        string       `json:"kind"`
+	Name        string       `json:"name"`
+	Differences []Difference `json:"differences,omitempty"`
+	// Risks lists the ways in which the edit removes a setting, expires data or cannot be undone.
+	Risks    []string `json:"risks,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Difference is a setting that changes. A document, and a list with one line for each rule, ends with a newline.
+type Difference struct {
+	Setting string `json:"setting"`
+	From    string `json:"from"`
+	To      string `json:"to"`
+}
+
+// Plan holds the validated changes that make a cluster match a declaration.
+type Plan struct {
+	// Edits is empty if the cluster already matches the declaration.
+	Edits []Edit
+
+	*cluster
+	declaration *Declaration
+	options     Options
+	next        state
+	graph       graph // graph describes next.
+	entries     []*entry
+	byID        map[id]*entry
+	protected   map[id]bool // protected has the resources that are never pruned.
+	steps       []step
+	mixed       []mixedChange
+	digests     digests
+	move        *client.GroupPlan // move is the latest change of groups that the plan has started.
+}
+
+// NewPlan compares a cluster with a declaration, validates the changes and reads their secrets. It writes nothing.
+// It needs an administrator's client and feature level 4.
+func NewPlan(ctx context.Context, cl *client.Client, d *Declaration, o Options) (*Plan, error) {
+	c, err := readCluster(ctx, cl, false)
+	if err != nil {
+		return nil, err
+	}
+	if !peer.Of(cl).Layout().Allows(feature.Autonomy) {
+		return nil, feature.Autonomy.Refuse("applying a declaration")
+	}
+	p := &Plan{cluster: c, declaration: d, options: o, byID: map[id]*entry{}, protected: map[id]bool{}}
+	if err := p.protectProvisioned(ctx); err != nil {
+		return nil, err
+	}
+	for _, s := range sections {
+		if err := s.merge(p); err != nil {
+			return nil, err
+		}
+	}
+	p.graph = graphOf(&p.next)
+	for _, check := range []action{p.checkReferences, p.checkKeyPolicies, p.checkJobs} {
+		if err := check(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, e := range p.entries {
+		if err := e.plan(ctx); err != nil {
+			return nil, err
+		}
+	}
+	p.schedule()
+	for _, e := range p.entries {
+		if e.changed() || e.Action == Remove {
+			e.Kind, e.Edit.Name = e.noun, e.name
+			p.Edits = append(p.Edits, e.Edit)
+		}
+	}
+	return p, nil
+}
+
+func (p *Plan) addEntry(e *entry) {
+	p.entries, p.byID[e.id] = append(p.entries, e), e
+}
+
+// addRemoval prunes a resource that the section at node does not list.
+func (p *Plan) addRemoval(i id, node *yaml.Node, r remover) {
+	e := &entry{id: i, key: node, Edit: Edit{Action: Remove}}
+	e.plan = func(context.Context) error {
+		when, run := r.remove(p, i.name)
+		p.add(when, e, run)
+		return nil
+	}
+	p.addEntry(e)
+}
+
+// protectProvisioned keeps a prune from removing the users of a container or of the Helm chart, which would stay removed.
+func (p *Plan) protectProvisioned(ctx context.Context) error {
+	listed := child(p.declaration.root, "users")
+	if !p.options.Prune || listed == nil {
+		return nil
+	}
+	names, err := provision.UserNames(ctx, p.session)
+	for _, name := range names {
+		if _, exists := p.old.Users[name]; exists && child(listed, name) == nil {
+			p.protected[id{aUser, name}] = true
+			p.options.Notify(fmt.Sprintf("user %s is not pruned, because a container or the Helm chart has declared it; use foci user rm", name))
+		}
+	}
+	return err
+}
+
+// checkReferences fails if a resource would need a missing resource, unless that reference is already broken.
+func (p *Plan) checkReferences(context.Context) error {
+	before := graphOf(&p.old)
+	for _, from := range p.graph.sortedIDs() {
+		for _, r := range p.graph[from] {
+			switch {
+			case p.graph.has(r.to), r.to.noun == aBucket && p.fileSystems[r.to.name]:
+			case before.has(r.to):
+				return p.byID[r.to].refuse("", "cannot be pruned, because %v needs it: declare it, or change %[1]v", from)
+			case !slices.Contains(before[from], r):
+				return p.byID[from].refuse(r.setting, "there is no %s %q: declare it, or correct the name", r.to.noun, foci.Clip(r.to.name))
+			}
+		}
+	}
+	return nil
+}
+
+// checkJobs fails if two jobs would have the same name, or if there would be too many jobs.
+func (p *Plan) checkJobs(context.Context) error {
+	owners := map[string]bool{}
+	for _, j := range p.jobs {
+		if j.Kind != job.Notification {
+			owners[j.Name] = true
+		}
+	}
+	for _, action := range []string{Remove, Create} {
+		for _, e := range p.entries {
+			switch name := jobName(e.id); {
+			case name == "" || e.Action != action:
+			case action == Remove:
+				delete(owners, name)
+			case owners[name]:
+				return e.refuse("", "another job is named %s: choose another name", name)
+			default:
+				owners[name] = true
+			}
+		}
+	}
+	count := len(owners)
+	for _, b := range p.next.Buckets {
+		count += len(b.Notifications)
+	}
+	if count > job.MaxJobs {
+		return invalid("the cluster would have %d jobs and notification rules: want at most %d", count, job.MaxJobs)
+	}
+	return nil
+}
+
+// Check fails with PreconditionFailed if the plan has risks that its options do not accept.
+func (p *Plan) Check() error {
+	var risky []string
+	for _, e := range p.Edits {
+		if len(e.Risks) > 0 {
+			risky = append(risky, e.Kind+" "+e.Name)
+		}
+	}
+	if len(risky) == 0 || p.options.AcceptRisks {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.PreconditionFailed, Msg: "nothing was changed, because the changes to " + foci.Clip(strings.Join(risky, ", ")) + " have risks",
+		Fix: "read the risks in the diff, and pass --accept-risks",
+	}
+}
+
+// Apply makes the changes, and stops at the first error. A new plan then completes the work.
+func (p *Plan) Apply(ctx context.Context) error {
+	if err := p.Check(); err != nil {
+		return err
+	}
+	for _, s := range p.steps {
+		if err := s.run(ctx); err != nil {
+			return fmt.Errorf("%s: %w; earlier changes stay in effect, so remove the cause and apply the declaration again", s.subject, err)
+		}
+	}
+	return nil
+}

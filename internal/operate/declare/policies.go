@@ -1,0 +1,190 @@
+package declare
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/iam"
+)
+
+// policy is an identity policy.
+type policy struct {
+	Document document `yaml:"document"`
+}
+
+// policies implements kind.
+type policies struct{}
+
+func isBuiltIn(name string) bool {
+	_, builtIn := iam.BuiltIn(name)
+	return builtIn
+}
+
+// storedPolicy returns a stored policy in the form that is printed. JSON permits tabs only as white space, and YAML
+// would escape them.
+func storedPolicy(text []byte) document {
+	clean := strings.TrimSpace(string(iam.CleanText(text)))
+	if spaced := strings.ReplaceAll(clean, "\t", "  "); len(spaced) <= iam.MaxPolicy {
+		clean = spaced
+	}
+	return document(clean)
+}
+
+// declaredPolicy returns old if the declared policy differs from it only in white space.
+func declaredPolicy(old, next document) document {
+	if compact([]byte(old)) == compact([]byte(next)) {
+		return old
+	}
+	return document(strings.TrimRight(string(next), " \t\r\n"))
+}
+
+func (policies) read(ctx context.Context, c *cluster) (map[string]policy, error) {
+	stored, err := account.Policies{Session: c.session}.All(ctx)
+	all := map[string]policy{}
+	for _, p := range stored {
+		if p.Damaged {
+			c.note("policy %s is damaged, so its document is empty", p.Name)
+		}
+		if !p.BuiltIn {
+			all[p.Name] = policy{storedPolicy([]byte(p.Text))}
+		}
+	}
+	return all, err
+}
+
+func (policies) blank() policy { return policy{} }
+
+func (policies) normalize(_ *entry, old policy, next *policy) {
+	next.Document = declaredPolicy(old.Document, next.Document)
+}
+
+func (policies) references(string, policy) []reference { return nil }
+
+func (policies) plan(_ context.Context, p *Plan, e *entry, old, next policy) error {
+	if !e.changed() {
+		return nil
+	}
+	if next.Document == "" {
+		return e.refuse("document", "a policy needs a document")
+	}
+	warnings, err := account.CheckPolicy(e.name, []byte(next.Document))
+	if problem, ok := errors.AsType[iam.Problem](err); ok {
+		return p.failInDocument(e, "document", problem)
+	}
+	if err != nil {
+		return e.fail("", err)
+	}
+	for _, w := range warnings {
+		e.warn("%v", p.failInDocument(e, "document", w))
+	}
+	p.warnAboutClaims(e, next.Document)
+	store := account.Policies{Session: p.session}
+	if e.isNew() {
+		first := next.Document
+		if p.old.isAttached(e.name) { // The missing policy denies everything to its holders, and must do so until widening.
+			first = denyEverything
+		}
+		p.add(preparing, e, func(ctx context.Context) error {
+			_, err := store.Add(ctx, e.name, []byte(first))
+			return err
+		})
+		old.Document = first
+	}
+	meet := old.Document
+	if old.Document != "" && old.Document != denyEverything {
+		meet = meetOfDocuments(old.Document, next.Document, allowNothing, denyEverything)
+	}
+	changeAccess(p, e, e.id.String(), old.Document, meet, next.Document, func(ctx context.Context, _, to document) error {
+		_, err := store.Set(ctx, e.name, []byte(to))
+		return err
+	})
+	return nil
+}
+
+func (policies) remove(p *Plan, name string) (phase, action) {
+	return concluding, func(ctx context.Context) error { return account.Policies{Session: p.session}.Remove(ctx, name) }
+}
+
+// isAttached reports whether a user or a role has the named policy.
+func (s *state) isAttached(name string) bool {
+	for _, u := range s.Users {
+		if slices.Contains(u.Policies, name) {
+			return true
+		}
+	}
+	for _, r := range s.Roles {
+		if slices.Contains(r.Policies, name) {
+			return true
+		}
+	}
+	return false
+}
+
+// checkKeyPolicies fails if a named key has a policy that would be pruned.
+func (p *Plan) checkKeyPolicies(ctx context.Context) error {
+	if !slices.ContainsFunc(p.entries, func(e *entry) bool { return e.noun == aPolicy && e.Action == Remove }) {
+		return nil
+	}
+	keys, err := account.Users{Session: p.session}.AllKeys(ctx)
+	for _, k := range keys {
+		if owner := p.byID[id{aUser, k.User}]; owner != nil && owner.Action == Remove {
+			continue
+		}
+		for _, name := range k.Policies {
+			if e := p.byID[id{aPolicy, name}]; e != nil && e.Action == Remove {
+				return e.refuse("", "cannot be pruned, because key %s of %s has it: declare the policy, or remove the key", k.Name, k.User)
+			}
+		}
+	}
+	return err
+}
+
+func (p *Plan) warnAboutClaims(e *entry, text document) {
+	claims := iam.LoadIdentityPolicy([]byte(text), nil).Claims()
+	for _, provider := range p.next.Providers {
+		for _, named := range provider.PolicyClaims {
+			claims = slices.DeleteFunc(claims, func(claim string) bool { return strings.EqualFold(claim, named) })
+		}
+	}
+	for _, claim := range claims {
+		e.warn("no provider lists the claim %q in policy_claims, so it matches no Allow and every Deny", claim)
+	}
+}
+
+// failInDocument is like [entry.fail] for a position within a policy.
+func (p *Plan) failInDocument(e *entry, setting string, problem iam.Problem) error {
+	n := child(e.node, setting)
+	lines := strings.Split(n.Value, "\n")
+	inFile := n.Line + problem.Line
+	if n.Style&yaml.LiteralStyle == 0 || problem.Line > len(lines) || inFile > len(p.declaration.lines) {
+		return e.refuse(setting, "within the policy, %v", problem)
+	}
+	indent := len(p.declaration.lines[inFile-1]) - len(lines[problem.Line-1])
+	return at(&yaml.Node{Line: inFile, Column: indent + problem.Column}, invalid("%v: %s", e.id, problem.Msg))
+}
+
+var quotedText = regexp.MustCompile(`"(?:[^"\\]|\\.)+"`)
+
+// locate finds the position of an error in a bucket policy. S3 reports no position, but quotes the offending text.
+func locate(text document, err error) iam.Problem {
+	msg := withoutFault(err).Error()
+	offset := 0
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage))); ok {
+		offset, msg = max(int(syntax.Offset)-1, 0), fmt.Sprintf("the policy is not valid JSON: %v", syntax)
+	} else if quoted, err := strconv.Unquote(quotedText.FindString(msg)); err == nil {
+		offset = max(strings.Index(string(text), `"`+quoted+`"`), 0)
+	}
+	before := string(text[:offset])
+	last := before[strings.LastIndexByte(before, '\n')+1:]
+	return iam.Problem{Line: strings.Count(before, "\n") + 1, Column: utf8.RuneCountInString(last) + 1, Msg: msg}
+}

@@ -1,0 +1,135 @@
+package declare
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/throttle"
+)
+
+// role is a role for users and OpenID people.
+type role struct {
+	Rights         string   `yaml:"rights"`
+	Policies       []string `yaml:"policies"`
+	Users          []string `yaml:"users"`
+	MaxDuration    duration `yaml:"max_duration"`
+	MaxKeyDuration duration `yaml:"max_key_duration"`
+	Limit          limit    `yaml:"limit"`
+}
+
+func roleOf(r *account.Role) role {
+	return role{Rights: r.Rights, Policies: r.Policies, Users: r.Users, MaxDuration: duration(r.MaxDuration), MaxKeyDuration: duration(r.MaxKeyDuration)}
+}
+
+func (r role) copyTo(to *account.Role) {
+	to.Rights, to.Policies, to.Users = r.Rights, r.Policies, r.Users
+	to.MaxDuration, to.MaxKeyDuration = time.Duration(r.MaxDuration), time.Duration(r.MaxKeyDuration)
+}
+
+// roles implements kind.
+type roles struct{}
+
+func (roles) read(ctx context.Context, c *cluster) (map[string]role, error) {
+	stored, err := account.Roles{Session: c.session}.All(ctx)
+	all := map[string]role{}
+	for _, s := range stored {
+		r := roleOf(s)
+		r.Limit = c.limits[throttle.Subject{Kind: throttle.Role, Name: s.Name}]
+		all[s.Name] = r
+	}
+	return all, err
+}
+
+func (roles) blank() role { return role{MaxDuration: duration(account.DefaultRoleDuration)} }
+
+func (roles) normalize(_ *entry, _ role, next *role) {
+	next.Rights, next.Policies, next.Users = normalRights(next.Rights), sorted(next.Policies), sorted(next.Users)
+	next.MaxDuration -= next.MaxDuration % duration(time.Second)
+	next.MaxKeyDuration -= next.MaxKeyDuration % duration(time.Second)
+}
+
+func (roles) references(_ string, r role) []reference {
+	return slices.Concat(referencesTo(aPolicy, "policies", r.Policies...), referencesTo(aUser, "users", r.Users...))
+}
+
+func (roles) check(p *Plan, e *entry, next role) error {
+	r := account.Role{Name: e.name}
+	next.copyTo(&r)
+	switch {
+	case r.MaxDuration < account.MinDuration || r.MaxDuration > account.MaxRoleDuration:
+		return e.refuse("max_duration", "want a duration from 15 minutes to 90 days")
+	case len(r.Users) > account.MaxRoleUsers:
+		return e.refuse("users", "a role can name at most %d users: add a second role", account.MaxRoleUsers)
+	}
+	return cmp.Or(
+		e.fail("", account.CheckRoleName(e.name)),
+		e.fail("max_key_duration", account.Roles{Session: p.session}.CheckKeyDuration(&r)),
+		p.planGrants(e, "", next.Rights, next.Policies),
+	)
+}
+
+func (k roles) plan(_ context.Context, p *Plan, e *entry, old, next role) error {
+	if !e.changed() {
+		return nil
+	}
+	if err := cmp.Or(k.check(p, e, next), p.planLimit(e, throttle.Role, old.Limit, next.Limit)); err != nil {
+		return err
+	}
+	store := account.Roles{Session: p.session}
+	old.Limit, next.Limit = limit{}, limit{}
+	if e.isNew() { // A provider's rule needs the role before the role's users exist.
+		old = next
+		old.Users = nil
+		if p.old.hasRuleFor(e.name) { // People get the role at once, so it must grant nothing yet.
+			old.Rights, old.Policies = "", p.meetOfAttachments(nil, next.Policies)
+		}
+		p.add(preparing, e, func(ctx context.Context) error {
+			r := account.Role{Name: e.name}
+			old.copyTo(&r)
+			if err := p.prepareBarrier(ctx, r.Policies); err != nil {
+				return err
+			}
+			return store.Add(ctx, r)
+		})
+	}
+	changeAccess(p, e, e.id.String(), old, k.meet(p, old, next), next, func(ctx context.Context, from, to role) error {
+		if err := p.prepareBarrier(ctx, to.Policies); err != nil {
+			return err
+		}
+		return store.Update(ctx, e.name, func(r *account.Role) error {
+			withChanges(roleOf(r), from, to).copyTo(r)
+			return nil
+		})
+	})
+	return nil
+}
+
+func (roles) meet(p *Plan, old, next role) role {
+	m := role{
+		Rights: meetOfRights(old.Rights, next.Rights), Policies: p.meetOfAttachments(old.Policies, next.Policies),
+		Users: common(old.Users, next.Users), MaxDuration: min(old.MaxDuration, next.MaxDuration),
+	}
+	m.MaxKeyDuration = min(cmp.Or(old.MaxKeyDuration, old.MaxDuration), cmp.Or(next.MaxKeyDuration, next.MaxDuration))
+	if m.MaxKeyDuration == m.MaxDuration && min(old.MaxKeyDuration, next.MaxKeyDuration) == 0 {
+		m.MaxKeyDuration = 0 // Zero follows MaxDuration.
+	}
+	return m
+}
+
+// remove follows the changes of providers, because a role's Deny must last as long as a rule gives the role to people.
+func (roles) remove(p *Plan, name string) (phase, action) {
+	return switching, func(ctx context.Context) error { return account.Roles{Session: p.session}.Remove(ctx, name) }
+}
+
+// hasRuleFor reports whether a provider's rule names a role.
+func (s *state) hasRuleFor(name string) bool {
+	for _, p := range s.Providers {
+		if slices.ContainsFunc(p.Rules, func(r rule) bool { return r.Role == name }) {
+			return true
+		}
+	}
+	return false
+}

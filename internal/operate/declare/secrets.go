@@ -1,0 +1,194 @@
+package declare
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/files"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/remote/sealing"
+	"github.com/foci-store/foci/internal/remote/table"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// secretRef says where a secret is.
+type secretRef struct {
+	File string `yaml:"file,omitempty"`
+	Env  string `yaml:"env,omitempty"`
+	// KeepIfMissing keeps the stored secret if the file or the variable does not exist.
+	KeepIfMissing bool `yaml:"keep_if_missing,omitempty"`
+}
+
+// printedRef returns the reference that stands for a stored secret in the printed state.
+func (c *cluster) printedRef(stored bool, file string) *secretRef {
+	if !c.printing || !stored {
+		return nil
+	}
+	return &secretRef{File: "secrets/" + file, KeepIfMissing: true}
+}
+
+var errNoSecret = errors.New("the secret is missing")
+
+func (p *Plan) resolve(r *secretRef) (string, error) {
+	if (r.File == "") == (r.Env == "") {
+		return "", invalid("want either file or env")
+	}
+	if r.Env != "" {
+		text := strings.TrimSpace(p.options.Getenv(r.Env))
+		if text == "" {
+			return "", fmt.Errorf("%w: %w", errNoSecret, invalid("set the environment variable %s", foci.Clip(r.Env)))
+		}
+		return text, nil
+	}
+	path := r.File
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(p.options.Dir, path)
+	}
+	raw, err := files.ReadTextFile(files.OS(), path, 2*destination.MaxSecret)
+	switch text := strings.TrimSpace(string(raw)); {
+	case errors.Is(err, fs.ErrNotExist):
+		return "", fmt.Errorf("%w: %w", errNoSecret, invalid("create the file %s", path))
+	case err != nil:
+		return "", invalid("cannot read %s: %v", path, err)
+	case text == "":
+		return "", invalid("the file %s is empty", path)
+	default:
+		return text, nil
+	}
+}
+
+// secretSlot is a setting that holds a secret.
+type secretSlot struct {
+	*entry
+	setting string
+	// stamp tells the stored secret from later secrets in this slot. It is zero if there is no secret.
+	stamp time.Time
+}
+
+func (s secretSlot) key() string { return s.noun + "/" + s.name + "/" + s.setting }
+
+// newSecret returns the secret to store, or nil if the stored secret stays. The empty text removes the secret.
+func (p *Plan) newSecret(ctx context.Context, s secretSlot, r *secretRef) (*string, error) {
+	stored := !s.stamp.IsZero()
+	switch {
+	case !s.has(s.setting), r == nil && !stored:
+		return nil, nil
+	case r == nil:
+		s.Differences = append(s.Differences, Difference{s.setting, "(stored secret)", none})
+		s.risk("the setting %s is removed", s.setting)
+		return new(""), nil
+	}
+	text, err := p.resolve(r)
+	if errors.Is(err, errNoSecret) && r.KeepIfMissing && stored {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, s.fail(s.setting, err)
+	}
+	from := none
+	if stored {
+		if err := p.openDigests(ctx); err != nil {
+			return nil, err
+		}
+		if hmac.Equal(p.digests.stored.Sums[s.key()], p.digests.sum(s, text)) {
+			return nil, nil
+		}
+		from = "(stored secret)"
+	}
+	s.Differences = append(s.Differences, Difference{s.setting, from, "(declared secret)"})
+	return &text, nil
+}
+
+// An administrator cannot read the secrets of users and providers. To recognize an unchanged secret, the cluster keeps an
+// HMAC of each secret that a plan has stored. The HMAC's key is sealed, so a disk or a backup does not help to guess a
+// secret. A node opens the key as it opens the secret of a destination, under a name that no destination can have.
+const (
+	digestRecord  = "secret-digests"
+	digestKeyName = ".apply"
+)
+
+// digestSums is the stored form of the digests.
+type digestSums struct {
+	Key  sealing.Secret    `json:"key"`
+	Sums map[string][]byte `json:"sums"`
+}
+
+// digests holds the record and its opened key.
+type digests struct {
+	stored digestSums
+	key    []byte
+}
+
+func (d *digests) sum(s secretSlot, text string) []byte {
+	mac := hmac.New(sha256.New, d.key)
+	fmt.Fprintf(mac, "%q %d %q", s.key(), s.stamp.UnixNano(), text)
+	return mac.Sum(nil)
+}
+
+func (p *Plan) digestTable() table.Table[digestSums] {
+	t := table.New[digestSums](p.session, reserved.Bucket, reserved.Declared)
+	t.IgnoreDamage = true
+	return t
+}
+
+// openDigests reads the digests once. If their key is missing or lost, it starts with a new key and no digests.
+func (p *Plan) openDigests(ctx context.Context) error {
+	if p.digests.key != nil {
+		return nil
+	}
+	stored, _, err := p.digestTable().Get(ctx, digestRecord)
+	if err != nil {
+		return err
+	}
+	if len(stored.Key.Sealed) > 0 {
+		gateway, err := sealing.SealedKey(ctx, p.session, stored.Key)
+		if err != nil {
+			return err
+		}
+		q := &wire.OpenSecret{Destination: digestKeyName, Binding: digestRecord, GatewayKey: gateway[:min(len(gateway), wire.MaxGatewayCopies)], Sealed: stored.Key.Sealed}
+		key, err := peer.Of(p.cl).OpenSecret(ctx, q)
+		if kind := foci.KindOf(err); kind != foci.NotReady && kind != foci.Corrupt {
+			p.digests = digests{stored, key}
+			return err
+		}
+	}
+	p.digests = digests{key: []byte(rand.Text())}
+	return nil
+}
+
+// rememberSecret records the digest of a secret that has just been stored, and drops the digests of removed resources.
+func (p *Plan) rememberSecret(ctx context.Context, s secretSlot, text string) (err error) {
+	if err := p.openDigests(ctx); err != nil {
+		return err
+	}
+	d := &p.digests
+	if len(d.stored.Key.Sealed) == 0 {
+		if d.stored.Key, err = sealing.Seal(ctx, p.session, auth.DestinationPurpose(digestKeyName, digestRecord), d.key); err != nil {
+			return err
+		}
+	}
+	return p.digestTable().Update(ctx, digestRecord, func(r *digestSums, _ foci.Version) (table.Action, error) {
+		if !hmac.Equal(r.Key.Sealed, d.stored.Key.Sealed) || r.Sums == nil {
+			*r = digestSums{d.stored.Key, map[string][]byte{}}
+		}
+		maps.DeleteFunc(r.Sums, func(key string, _ []byte) bool {
+			parts := strings.Split(key, "/")
+			return len(parts) != 3 || !p.graph.has(id{parts[0], parts[1]})
+		})
+		r.Sums[s.key()] = d.sum(s, text)
+		return table.Put, nil
+	})
+}

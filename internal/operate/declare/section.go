@@ -1,0 +1,140 @@
+package declare
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// section hides the type of a kind's resources from the planner.
+type section interface {
+	// load reads the resources into c.old.
+	load(ctx context.Context, c *cluster) error
+	// merge stores the declared state in p.next, and adds the entries to p.
+	merge(p *Plan) error
+	addTo(g graph, s *state)
+}
+
+// sectionOf implements section.
+type sectionOf[T any] struct {
+	key, noun string
+	kind      kind[T]
+	in        func(*state) *map[string]T
+}
+
+func (s sectionOf[T]) load(ctx context.Context, c *cluster) (err error) {
+	if *s.in(&c.old), err = s.kind.read(ctx, c); err != nil {
+		return fmt.Errorf("reading the %s: %w", s.key, err)
+	}
+	return nil
+}
+
+func (s sectionOf[T]) addTo(g graph, st *state) {
+	for name, v := range *s.in(st) {
+		g[id{s.noun, name}] = s.kind.references(name, v)
+	}
+}
+
+func (s sectionOf[T]) merge(p *Plan) error {
+	present, all := *s.in(&p.old), map[string]T{}
+	maps.Copy(all, present)
+	*s.in(&p.next) = all
+	listed := child(p.declaration.root, s.key)
+	if listed == nil {
+		return nil
+	}
+	err := eachPair(listed, func(key, value *yaml.Node) error {
+		e := &entry{id: id{s.noun, key.Value}, key: key, node: value}
+		old, exists := present[e.name]
+		if e.Action = Change; !exists {
+			old, e.Action = s.kind.blank(), Create
+		}
+		next := old
+		if !isNull(value) {
+			if err := decode(value, reflect.ValueOf(&next).Elem()); err != nil {
+				return err
+			}
+		}
+		s.kind.normalize(e, old, &next)
+		all[e.name] = next
+		e.Differences = differences("", reflect.ValueOf(old), reflect.ValueOf(next))
+		e.plan = func(ctx context.Context) error { return s.kind.plan(ctx, p, e, old, next) }
+		p.addEntry(e)
+		return nil
+	})
+	if r, ok := s.kind.(remover); ok && p.options.Prune {
+		for _, name := range slices.Sorted(maps.Keys(present)) {
+			if i := (id{s.noun, name}); p.byID[i] == nil && !p.protected[i] {
+				delete(all, name)
+				p.addRemoval(i, listed, r)
+			}
+		}
+	}
+	return err
+}
+
+// entry is a resource that is declared or pruned.
+type entry struct {
+	id
+	Edit
+	key, node *yaml.Node // key and node locate the resource in the declaration.
+	plan      action     // plan validates the resource and adds its steps.
+}
+
+func (e *entry) isNew() bool { return e.Action == Create }
+
+// changed reports whether the resource is new, or has a setting that changes. Other resources are not validated, so
+// a cluster always accepts its own printed state.
+func (e *entry) changed() bool { return e.isNew() || len(e.Differences) > 0 }
+
+// has reports whether the declaration has a setting.
+func (e *entry) has(setting string) bool { return child(e.node, setting) != nil }
+
+// fail adds the name and the position of a setting to an error. The empty setting stands for the resource.
+func (e *entry) fail(setting string, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = withoutFault(err)
+	if n := child(e.node, setting); n != nil {
+		return at(n, fmt.Errorf("%s %s: %s: %w", e.noun, foci.Clip(e.name), setting, err))
+	}
+	return at(e.key, fmt.Errorf("%s %s: %w", e.noun, foci.Clip(e.name), err))
+}
+
+// refuse is like fail for a new error of the kind Invalid.
+func (e *entry) refuse(setting, format string, args ...any) error {
+	return e.fail(setting, invalid(format, args...))
+}
+
+// risk records a consequence that needs [Options.AcceptRisks].
+func (e *entry) risk(format string, args ...any) {
+	e.Risks = append(e.Risks, fmt.Sprintf(format, args...))
+}
+
+func (e *entry) warn(format string, args ...any) {
+	e.Warnings = append(e.Warnings, fmt.Sprintf(format, args...))
+}
+
+// withoutFault turns the refusal of an S3 document into an error of the kind Invalid.
+func withoutFault(err error) error {
+	f, ok := err.(*s3err.Fault)
+	if !ok {
+		return err
+	}
+	why := f.Msg
+	if f.Err != nil {
+		why = f.Err.Error()
+	}
+	for _, d := range f.Details {
+		why += fmt.Sprintf(": %q", d.Value)
+	}
+	return invalid("%s", why)
+}

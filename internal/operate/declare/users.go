@@ -1,0 +1,189 @@
+package declare
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/throttle"
+)
+
+// user is an S3 user.
+type user struct {
+	Secret   *secretRef `yaml:"secret,omitempty"`
+	Rights   string     `yaml:"rights"`
+	Policies []string   `yaml:"policies"`
+	Disabled bool       `yaml:"disabled"`
+	Limit    limit      `yaml:"limit"`
+
+	secretMade time.Time
+}
+
+// limit is the rate limit of a user, a role or a bucket.
+type limit struct {
+	Requests int64 `yaml:"requests_per_second"`
+	Bytes    size  `yaml:"bytes_per_second"`
+}
+
+func (p *Plan) planLimit(e *entry, kind throttle.Kind, old, next limit) error {
+	if old == next {
+		return nil
+	}
+	store, subject := throttle.Store{Session: p.session}, throttle.Subject{Kind: kind, Name: e.name}
+	l := throttle.Limit{Requests: next.Requests, Bytes: int64(next.Bytes)}
+	p.add(starting, e, func(ctx context.Context) error { return store.Set(ctx, subject, l) })
+	return e.fail("limit", store.Check(subject, l))
+}
+
+// users implements kind.
+type users struct{}
+
+func (users) read(ctx context.Context, c *cluster) (map[string]user, error) {
+	all, store := map[string]user{}, account.Users{Session: c.session}
+	for u, err := range store.All(ctx) {
+		if err != nil {
+			return nil, err
+		}
+		if len(u.Secrets) > 1 {
+			c.note("user %s also has a previous secret, which the declaration lacks", u.Name)
+		}
+		all[u.Name] = user{
+			Secret: c.printedRef(true, "user-"+u.Name), Rights: u.Rights, Policies: u.Policies, Disabled: u.Disabled,
+			Limit: c.limits[throttle.Subject{Kind: throttle.User, Name: u.Name}], secretMade: u.Secrets[0].Made,
+		}
+	}
+	if !c.printing {
+		return all, nil
+	}
+	keys, err := store.AllKeys(ctx)
+	if len(keys) > 0 {
+		c.note("the declaration lacks %s; list them with foci access-key ls", display.Plural(len(keys), "named key"))
+	}
+	return all, err
+}
+
+func (users) blank() user { return user{} }
+
+// normalRights returns valid rights in the form in which they are stored.
+func normalRights(text string) string {
+	if r, err := rights.Parse(text); err == nil {
+		return r.String()
+	}
+	return text
+}
+
+func (users) normalize(_ *entry, _ user, next *user) {
+	next.Rights, next.Policies = normalRights(next.Rights), sorted(next.Policies)
+}
+
+func (users) references(_ string, u user) []reference {
+	return referencesTo(aPolicy, "policies", u.Policies...)
+}
+
+// planGrants validates the rights and policies of a user or a role. userName is empty for a role.
+func (p *Plan) planGrants(e *entry, userName, rightsText string, policies []string) error {
+	if _, err := rights.Parse(rightsText); err != nil {
+		return e.fail("rights", err)
+	}
+	if len(policies) > account.MaxAttached {
+		return e.refuse("policies", "at most %d policies can be attached: combine some of them", account.MaxAttached)
+	}
+	if e.changed() && len(policies) > 0 {
+		p.add(concluding, e, func(ctx context.Context) error {
+			warnings, err := account.Policies{Session: p.session}.Warnings(ctx, userName, rightsText, policies)
+			for _, w := range warnings {
+				p.options.Notify(fmt.Sprintf("%v: %s", e.id, w))
+			}
+			return err
+		})
+	}
+	return nil
+}
+
+func (k users) plan(ctx context.Context, p *Plan, e *entry, old, next user) error {
+	if err := cmp.Or(e.fail("", account.CheckName(e.name)), p.planGrants(e, e.name, next.Rights, next.Policies)); err != nil {
+		return err
+	}
+	if next.Secret == nil && (e.isNew() || e.has("secret")) {
+		return e.refuse("secret", "a user needs a secret, such as secret: {env: NAME} or secret: {file: PATH}")
+	}
+	secret, err := p.newSecret(ctx, secretSlot{e, "secret", old.secretMade}, next.Secret)
+	if err == nil && secret != nil {
+		err = e.fail("secret", account.CheckSecret(*secret))
+	}
+	switch {
+	case err != nil:
+	case e.isNew():
+		err = k.create(ctx, p, e, next, *secret)
+	default:
+		k.change(p, e, old, next, secret)
+	}
+	return cmp.Or(err, p.planLimit(e, throttle.User, old.Limit, next.Limit))
+}
+
+// access returns only the settings that [account.Access] holds.
+func (u user) access() user {
+	return user{Rights: u.Rights, Policies: u.Policies, Disabled: u.Disabled}
+}
+
+func (u user) stored() account.Access {
+	r, _ := rights.Parse(u.Rights) // The plan has validated the rights.
+	return account.Access{Rights: r, Policies: u.Policies, Disabled: u.Disabled}
+}
+
+func (k users) create(ctx context.Context, p *Plan, e *entry, u user, secret string) error {
+	store := account.Users{Session: p.session}
+	inherited, err := store.LeftoverGrants(ctx, e.name)
+	for _, grant := range inherited {
+		e.warn("the user inherits the access of a removed user from %s", grant)
+	}
+	p.add(widening, e, func(ctx context.Context) error {
+		if err := store.Create(ctx, e.name, u.stored(), secret); err != nil {
+			return err
+		}
+		return k.remember(ctx, p, e, secret)
+	})
+	return err
+}
+
+func (k users) change(p *Plan, e *entry, old, next user, secret *string) {
+	store := account.Users{Session: p.session}
+	meet := user{
+		Rights: meetOfRights(old.Rights, next.Rights), Policies: p.meetOfAttachments(old.Policies, next.Policies),
+		Disabled: old.Disabled || next.Disabled,
+	}
+	changeAccess(p, e, aUser, old.access(), meet, next.access(), func(ctx context.Context, from, to user) error {
+		if err := p.prepareBarrier(ctx, to.Policies); err != nil {
+			return err
+		}
+		return store.Change(ctx, e.name, func(a *account.Access) {
+			*a = withChanges(user{Rights: a.Rights.String(), Policies: a.Policies, Disabled: a.Disabled}, from, to).stored()
+		})
+	})
+	if secret == nil {
+		return
+	}
+	e.risk("the user's present secrets, sessions and logins stop working")
+	p.add(narrowing, e, func(ctx context.Context) error {
+		if err := store.Renew(ctx, e.name, *secret, true); err != nil {
+			return err
+		}
+		return k.remember(ctx, p, e, *secret)
+	})
+}
+
+func (users) remember(ctx context.Context, p *Plan, e *entry, secret string) error {
+	u, err := account.Users{Session: p.session}.Find(ctx, e.name)
+	if err != nil {
+		return err
+	}
+	return p.rememberSecret(ctx, secretSlot{e, "secret", u.Secrets[0].Made}, secret)
+}
+
+func (users) remove(p *Plan, name string) (phase, action) {
+	return narrowing, func(ctx context.Context) error { return account.Users{Session: p.session}.Remove(ctx, name) }
+}
