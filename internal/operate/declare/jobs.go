@@ -115,6 +115,11 @@ func (k mirrors) check(p *Plan, e *entry, old, next mirroring, d *mirror.Definit
 			return e.refuse("", "mirror %s writes to the same bucket: choose another destination_bucket", name)
 		}
 	}
+	if i := slices.IndexFunc(p.jobs, func(j job.Job) bool { return j.Name == e.name }); i >= 0 && !e.isNew() {
+		if err := mirror.CheckPrefixChange(&p.jobs[i], next.Prefix); err != nil {
+			return e.fail("prefix", err)
+		}
+	}
 	j := job.Job{Name: e.name, Kind: job.Mirror, Bucket: d.Bucket, Destination: d.Destination, Interval: d.Interval}
 	fileSystem := p.fileSystems[next.Bucket]
 	if fileSystem {

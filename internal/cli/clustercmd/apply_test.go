@@ -1,0 +1,82 @@
+package clustercmd_test
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/clitest"
+)
+
+// declared writes a declaration into dir, and returns the command that applies it.
+func declared(t *testing.T, dir, text string, flags ...string) []string {
+	path := filepath.Join(dir, "cluster.yaml")
+	clitest.WriteFile(t, path, []byte(text))
+	return append([]string{"apply", "-f", path}, flags...)
+}
+
+func TestExportAppliesToAnEmptyCluster(t *testing.T) {
+	t.Parallel()
+	o, dir := startOffsite(t), t.TempDir()
+	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	t.Cleanup(hook.Close)
+	o.must(os.Mkdir(filepath.Join(dir, "secrets"), 0o700))
+	for _, name := range []string{"user-ann", "user-logger", "client-secret-corp", "destination-hook"} {
+		clitest.WriteFile(t, filepath.Join(dir, "secrets", name), []byte("hunter2-and-more-text\r\n"))
+	}
+	clitest.WriteFile(t, filepath.Join(dir, "secrets", "destination-offsite"), clitest.ReadFile(t, o.secret))
+	clitest.Setenv(t, "ANN", "hunter2-and-more-text")
+	text := string(clitest.ReadFile(t, "../../operate/declare/testdata/everything.yaml"))
+	text = strings.NewReplacer("STORE", o.URL, "HOOK", hook.URL).Replace(text)
+	for i := range 2 {
+		clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.MasterKeys = keyring.Generate("default") })
+		diff, _ := clitest.MustRun(t, declared(t, dir, text, "--accept-risks", "--yes")...)
+		clitest.WantOutput(t, true, "^no changes", declared(t, dir, text)...)
+		printed, _ := clitest.MustRun(t, "export")
+		if strings.Contains(diff+printed, "hunter2") || strings.Contains(diff+printed, "\u202e") {
+			t.Fatalf("the output has a secret or a control character:\n%s%s", diff, printed)
+		}
+		if i == 1 && printed != text {
+			t.Fatalf("the second cluster prints\n%s\nwant\n%s", printed, text)
+		}
+		text = printed
+	}
+	clitest.WantOutput(t, true, `"disabled":true`, "export", "--json")
+	clitest.WantOutput(t, true, "8 resources changed", declared(t, dir,
+		"{policies: {}, roles: {}, providers: {}, mirrors: {}, backups: {}, alerts: {}, users: {logger: }, buckets: {docs: {acl: []}}}", "--prune", "--yes")...)
+}
+
+func TestApplyChanges(t *testing.T) {
+	t.Parallel()
+	clitest.StartNodes(t, 1, nil)
+	dir := t.TempDir()
+	apply := func(succeeds bool, pattern, text string, flags ...string) {
+		t.Helper()
+		clitest.WantOutput(t, succeeds, pattern, declared(t, dir, text, flags...)...)
+	}
+	clitest.Setenv(t, "ANN", "first-secret")
+	const mixed = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:*","Resource":"*"},{"Effect":"Deny","Action":"s3:PutObject","Resource":"*"}]}`
+	const base = "policies: {p: {document: '" + mixed + "'}}\nusers: {ann: {secret: {env: ANN}, rights: aaa=r}}\nroles: {r: {rights: aaa=r}}\n"
+	empty, _ := clitest.MustRun(t, "export")
+	apply(false, `line 4, column \d+: alerts x: there is no destination`, base+"alerts: {x: }")
+	apply(false, `line 7, column 10: bucket aaa: .*Statment`, base+"buckets:\n  aaa:\n    policy: |\n        {\"Statment\": 1, \"Statement\": []}")
+	apply(false, "may not list", base+"buckets: {bbb: {logging: {target_bucket: bbb, user: ann}}}")
+	apply(false, "--accept-risks", base+"buckets: {aaa: {versioning: enabled}}", "--yes")
+	apply(true, "3 resources would change", base, "--dry-run")
+	if now, _ := clitest.MustRun(t, "export"); now != empty {
+		t.Fatalf("refused declarations have changed the cluster:\n%s", now)
+	}
+	apply(true, "3 resources changed", base)
+	apply(true, `^~ user ann\n    policies: \[\] -> \[p\]\n~ role r\n    rights: aaa=r -> bbb=r\n`, "users: {ann: {policies: [p]}}\nroles: {r: {rights: bbb=r}}")
+	apply(true, "^no changes", "policies: {p: }", "--prune")
+	apply(false, "cannot be pruned, because user ann", "policies: {}", "--prune", "--yes")
+	apply(false, "pass --yes", "roles: {}", "--prune")
+	clitest.Setenv(t, "ANN", "second-secret")
+	apply(true, "risk: the user's present secrets", "users: {ann: {secret: {env: ANN}}}", "--accept-risks", "--yes")
+	apply(true, "^no changes", "users: {ann: {secret: {env: ANN}, rights: aaa=r, policies: [p]}}")
+}
