@@ -38,7 +38,8 @@ browserTest("two people use private folders in one bucket, and neither sees the 
     await writeFile(join(local, "day", "notes.txt"), `the notes of ${name}`);
     await cluster.run(["put", `private/${name}/${name}.txt`], "kept");
 
-    const { page } = await open(`${origin}/buckets`);
+    const visit = await open(`${origin}/buckets`);
+    const { page } = visit;
     const updates = await recordUpdates(page);
     await page.getByLabel("Access key").fill(key.access_key);
     await page.getByLabel("Secret key").fill(key.secret_key);
@@ -48,10 +49,10 @@ browserTest("two people use private folders in one bucket, and neither sees the 
     await page.waitForURL(/prefix=/);
     await drop(page, [local]);
     await page.locator("li.upload[data-state=done]").nth(1).waitFor();
-    people.push({ name, other, page, updates });
+    people.push({ name, other, visit, page, updates });
   }
 
-  for (const { name, other, page, updates } of people) {
+  for (const { name, other, visit, page, updates } of people) {
     const folder = page.url();
     await page.goto(`${origin}/buckets`);
     const figures = await page.locator("#buckets tr", { hasText: "private" }).innerText();
@@ -84,6 +85,7 @@ browserTest("two people use private folders in one bucket, and neither sees the 
     await page.getByRole("button", { name: "Delete selected" }).click();
     await page.getByRole("dialog").getByRole("button", { name: "Delete" }).click();
     await page.getByText("Deleted 2 objects.").waitFor();
+    visit.excuse(/status of 403.*archive\?bucket=private&key=/); // The probe for the whole bucket was refused.
     await assert.rejects(stored(`private/${name}/${name}-trip/plan.txt`), { code: 3 });
     assert.equal(await stored(`private/${name}/${name}.txt`), "kept");
   }
