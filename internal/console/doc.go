@@ -33,6 +33,7 @@
 //	              newBucketHandlers        none
 //	              bucketSettingsHandlers   none
 //	              lifecycleHandlers        none
+//	              permissionHandlers       none
 //	              folderHandlers           none
 //	              objectHandlers           none
 //	              objectChangeHandlers     none
@@ -41,6 +42,10 @@
 //	File systems  fileSystemHandlers       the source of the file systems, and its sessions
 //	Jobs          jobHandlers              the source of the jobs, which the overview also reads
 //	Users         userHandlers             new secret keys, until a page has shown them
+//	              identityPolicyHandlers   none
+//	              roleHandlers             none
+//	              providerHandlers         none
+//	              explainHandlers          none
 //	Access keys   keyHandlers              none
 //
 // The console renders all HTML and SVG with html/template. To add a page:

@@ -38,6 +38,12 @@ func (t *templateSet) funcs() template.FuncMap {
 		"placement":          topology.PlacementName,
 		"room":               topology.RoomText,
 
+		"join":          strings.Join,
+		"bucketTabs":    bucketTabs,
+		"userTabs":      userTabs,
+		"policyListing": policyListing,
+		"errorText":     t.viewer.errorText,
+
 		"personal":   func() bool { return t.viewer.personal },
 		"restricted": t.viewer.restricted,
 		"canAdmin":   t.viewer.isAdmin,

@@ -1,19 +1,25 @@
 package console
 
 import (
+	"cmp"
+	"context"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/iam"
 )
 
 var keySection = section{Name: "keys", Title: "Access keys", Path: "/keys", audience: people}
 
 // keyHandlers serves the page on which a person manages their own named keys. The request's [Visit] stores the keys.
 type keyHandlers struct {
-	ui *renderer
+	ui       *renderer
+	viewer   *viewer
+	policies account.Policies
 }
 
 func (h *keyHandlers) route(rt *router) {
@@ -35,6 +41,18 @@ type keyRow struct {
 	Expired bool
 }
 
+// OwnPolicies returns the key's policies for an ordinary user, who may not learn the names of stored policies. Such a
+// name is replaced with "".
+func (k keyRow) OwnPolicies() []string {
+	names := slices.Clone(k.Policies)
+	for i, name := range names {
+		if _, builtIn := iam.BuiltIn(name); !builtIn {
+			names[i] = ""
+		}
+	}
+	return names
+}
+
 func newKeyTable(keys []account.Key, removeURL string) keyTable {
 	t := keyTable{RemoveURL: removeURL}
 	for _, k := range keys {
@@ -50,7 +68,8 @@ func newKeyTable(keys []account.Key, removeURL string) keyTable {
 // keyForm holds the fields of the form that creates a key.
 type keyForm struct {
 	Name, Expires string
-	Narrow        bool // Narrow reports whether the key gets only Rights.
+	Policy        string // Policy names an identity policy that narrows the key, or is empty.
+	Narrow        bool   // Narrow reports whether the key gets only Rights.
 	Rights        rightsForm
 	Err           error // Err is the reason why the submitted form was refused, or nil.
 }
@@ -58,6 +77,9 @@ type keyForm struct {
 // spec validates the form.
 func (f *keyForm) spec(now time.Time) (account.KeySpec, error) {
 	k := account.KeySpec{Name: f.Name}
+	if f.Policy != "" {
+		k.Policies = []string{f.Policy}
+	}
 	if f.Expires != "" {
 		d, err := display.ParseDuration(f.Expires)
 		if err != nil || d <= 0 {
@@ -77,12 +99,53 @@ func (f *keyForm) spec(now time.Time) (account.KeySpec, error) {
 	return k, nil
 }
 
+// offeredPolicies returns the policies by which the viewer may narrow a key. Only administrators may learn which
+// policies are stored, so other people get the built-in policies.
+func (h *keyHandlers) offeredPolicies(ctx context.Context) (names []string, err error) {
+	switch {
+	case !account.RecordsEndedAccess(h.policies.Session): // The cluster's feature level has no policies.
+		return nil, nil
+	case !h.viewer.isAdmin():
+		return iam.BuiltInNames(), nil
+	}
+	all, err := h.policies.All(ctx)
+	for _, p := range all {
+		names = append(names, p.Name)
+	}
+	return names, err
+}
+
+// checkOffered fails unless the viewer may narrow a key by a policy. The error does not reveal whether the policy exists.
+func (h *keyHandlers) checkOffered(ctx context.Context, policy string) error {
+	offered, err := h.offeredPolicies(ctx)
+	if err == nil && !slices.Contains(offered, policy) {
+		return invalidf("the policy is not available for your keys; choose a policy from the list")
+	}
+	return err
+}
+
+// keyUse holds what the page of a new key shows beside the key pair.
+type keyUse struct {
+	Endpoint string    // Endpoint is empty if the console knows no S3 gateway.
+	Expires  time.Time // Expires is zero for a key that does not expire.
+	Done     string    // Done is the path of the next page.
+}
+
+// s3Endpoint returns the URL of an S3 gateway, or "".
+func s3Endpoint(r *http.Request, v *viewer) string {
+	if visit := visitOf(r.Context()); visit != nil {
+		return visit.S3Endpoint()
+	}
+	return v.s3
+}
+
 func (h *keyHandlers) renderKeys(w http.ResponseWriter, r *http.Request, f keyForm) error {
 	visit := visitOf(r.Context())
 	page := struct {
-		Client *account.Client
-		Keys   keyTable
-		Form   keyForm
+		Client   *account.Client
+		Keys     keyTable
+		Form     keyForm
+		Policies []string
 	}{Client: visit.Client(), Form: f}
 	if page.Client.MayManageKeys() {
 		keys, err := visit.Keys(r.Context())
@@ -90,33 +153,40 @@ func (h *keyHandlers) renderKeys(w http.ResponseWriter, r *http.Request, f keyFo
 			return err
 		}
 		page.Keys = newKeyTable(keys, "/keys/remove")
+		if page.Policies, err = h.offeredPolicies(r.Context()); err != nil {
+			return err
+		}
 	}
-	v := view{Title: "Access keys", Nav: "keys", Template: "keys", Data: page}
-	if f.Err != nil {
-		v.Status = describe(f.Err).Status
-	}
-	return h.ui.render(w, r, v)
+	return h.ui.renderForm(w, r, view{Title: "Access keys", Nav: "keys", Template: "keys", Data: page}, f.Err)
 }
 
 // addOwnKey shows the new key in its response, because another node may serve the browser's next request. A form
 // that is sent twice fails, because the key's name is then taken.
 func (h *keyHandlers) addOwnKey(w http.ResponseWriter, r *http.Request) error {
 	form := r.PostForm
-	f := keyForm{Name: form.Get("name"), Expires: strings.TrimSpace(form.Get("expires")), Narrow: form.Get("scope") == "some", Rights: readRightsForm(form)}
+	f := keyForm{
+		Name: form.Get("name"), Expires: strings.TrimSpace(form.Get("expires")), Policy: form.Get("policy"),
+		Narrow: form.Get("scope") == "some", Rights: readRightsForm(form),
+	}
+	visit := visitOf(r.Context())
 	var pair account.Pair
 	k, err := f.spec(time.Now())
+	if err == nil && f.Policy != "" {
+		err = h.checkOffered(r.Context(), f.Policy)
+	}
 	if err == nil {
-		pair, err = visitOf(r.Context()).AddKey(r.Context(), k)
+		pair, err = visit.AddKey(r.Context(), k)
 	}
 	if f.Err = err; err != nil {
-		recordRefusal(r, err)
 		return h.renderKeys(w, r, f)
 	}
 	recordChange(r, "Created the access key "+pair.AccessKey+".")
+	use := keyUse{Endpoint: visit.S3Endpoint(), Expires: cmp.Or(k.Expires, visit.Client().KeyLimit()), Done: "/keys"}
 	return h.ui.render(w, r, view{Title: "Secret key", Nav: "keys", Template: "keys-new", Data: struct {
 		account.Pair
-		Name, Done string
-	}{pair, f.Name, "/keys"}})
+		keyUse
+		Name string
+	}{pair, use, f.Name}})
 }
 
 // keyRemoval returns the confirmation for the removal of a named key.

@@ -19,6 +19,7 @@ import (
 // sends the file as its body. Unless the user has agreed to replace an object, the put is conditional, so
 // an object that appears between the two requests is not overwritten.
 type uploadHandlers struct {
+	viewer *viewer
 	policy *policy
 }
 
@@ -47,11 +48,11 @@ func (u uploadReply) send(w http.ResponseWriter) error {
 	return json.NewEncoder(w).Encode(u)
 }
 
-func failedUpload(err error) uploadReply {
+func (h *uploadHandlers) failedUpload(err error) uploadReply {
 	if foci.KindOf(err) == foci.OutcomeUnknown {
-		return uploadReply{uploadFailed, "The file may or may not be stored: " + err.Error()}
+		return uploadReply{uploadFailed, "The file may or may not be stored: " + h.viewer.errorText(err)}
 	}
-	return uploadReply{uploadFailed, "Not stored: " + err.Error()}
+	return uploadReply{uploadFailed, "Not stored: " + h.viewer.errorText(err)}
 }
 
 // parseUpload returns the object to write, and whether the user has agreed to replace it.
@@ -71,7 +72,7 @@ func (h *uploadHandlers) checkUpload(w http.ResponseWriter, r *http.Request) err
 	reply, err := h.previewUpload(r)
 	if err != nil {
 		recordRefusal(r, err)
-		reply = failedUpload(err)
+		reply = h.failedUpload(err)
 	}
 	return reply.send(w)
 }
@@ -123,7 +124,7 @@ func (h *uploadHandlers) uploadObject(w http.ResponseWriter, r *http.Request) er
 	if _, exists := errors.AsType[foci.Found](err); exists && foci.KindOf(err) == foci.PreconditionFailed {
 		return uploadReply{uploadExists, "An object of this name was created during the upload."}.send(w)
 	}
-	return failedUpload(err).send(w)
+	return h.failedUpload(err).send(w)
 }
 
 // putUpload streams the request's body into the cluster. Put holds a few chunks in memory, and stores

@@ -19,11 +19,12 @@ type problem struct {
 // describe calls the package-level function [describe], and adapts the title and the hint to the viewer.
 func (v *viewer) describe(err error) problem {
 	p := describe(err)
+	p.Text = v.errorText(err)
 	if v.personal && foci.KindOf(err) == foci.Denied && p.Hint != "" {
 		p.Title, p.Hint = "Your rights do not allow this", "Ask an administrator if you need access."
 	}
 	if v.restricted() && p.Hint == hintOverview {
-		p.Hint = "Try again later."
+		p.Title, p.Hint = "The service is not available", "Try again later."
 	}
 	return p
 }

@@ -77,7 +77,7 @@ func (ui *renderer) renderError(w http.ResponseWriter, r *http.Request, err erro
 		p.Status = http.StatusOK
 	}
 	if ui.render(w, r, view{Title: p.Title, Nav: ui.nav.sectionOf(r), Template: "error", Data: p, Status: p.Status}) != nil {
-		http.Error(w, err.Error(), p.Status)
+		http.Error(w, p.Text, p.Status)
 	}
 }
 

@@ -59,6 +59,7 @@ func (rt *router) withhold(s section) {
 	rt.page(s.Path, explain)
 	if s.nested {
 		rt.page(s.Path+"/", explain)
+		rt.action(s.Path+"/", explain)
 	}
 }
 
@@ -155,7 +156,7 @@ func (rt *router) streamed(h handler) http.HandlerFunc {
 			rt.ui.renderError(sw, r, err)
 			return
 		}
-		http.Error(sw, err.Error(), describe(err).Status)
+		http.Error(sw, rt.viewer.errorText(err), describe(err).Status)
 	}
 }
 

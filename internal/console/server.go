@@ -36,6 +36,8 @@ type Config struct {
 	// Rights are the rights of the client's credential. The console uses them only to hide controls
 	// that would fail; the nodes enforce them.
 	Rights rights.Rights
+	// S3 is the URL of an S3 gateway, which the console shows beside a new key. It may be empty.
+	S3 string
 	// Listen is the host:port to listen at. Port 0 selects a free port.
 	Listen string
 	// Certificate enables TLS. It is required unless Listen is a loopback address.
@@ -59,7 +61,7 @@ func Start(cfg Config) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &viewer{context: cfg.Context, principal: cfg.Principal, rights: cfg.Rights}
+	v := &viewer{context: cfg.Context, principal: cfg.Principal, rights: cfg.Rights, s3: cfg.S3}
 	site, err := newSite(cfg.Client, v, newGuard(cfg.Certificate))
 	if err != nil {
 		return nil, errors.Join(err, l.Close())

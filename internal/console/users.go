@@ -18,9 +18,10 @@ var userSection = section{Name: "users", Title: "Users", Path: "/users", nested:
 
 // userHandlers serves the pages that manage S3 users.
 type userHandlers struct {
-	ui     *renderer
-	viewer *viewer
-	users  account.Users
+	ui       *renderer
+	viewer   *viewer
+	users    account.Users
+	policies account.Policies
 
 	keys newKeys
 }
@@ -32,6 +33,9 @@ func (h *userHandlers) route(rt *router) {
 	rt.page("/users/key", rt.adminOnly("Managing users", h.showKey))
 	rt.action("/users/new", rt.adminOnly("Adding a user", h.add))
 	rt.action("/users/rights", rt.adminOnly("Changing rights", h.setRights))
+	rt.action("/users/attach", rt.adminOnly("Changing a user's policies", h.setPolicies))
+	rt.action("/users/disable", rt.adminOnly("Disabling a user", h.setDisabled(true)))
+	rt.action("/users/enable", rt.adminOnly("Enabling a user", h.setDisabled(false)))
 	rt.action("/users/rotate", rt.adminOnly("Rotating a key", h.rotate))
 	rt.action("/users/remove", rt.adminOnly("Removing a user", h.remove))
 	rt.action("/users/remove-key", rt.adminOnly("Removing a key", h.removeKey))
@@ -39,15 +43,18 @@ func (h *userHandlers) route(rt *router) {
 
 // userRow describes a user, without the secrets.
 type userRow struct {
-	Name    string
-	Version foci.Version
-	Rights  rightsForm
-	Keys    []time.Time // Keys holds the creation times of the valid secrets, newest first.
+	Name         string
+	Version      foci.Version
+	Rights       rightsForm
+	Policies     []string
+	Disabled     bool
+	storedRights string
+	Keys         []time.Time // Keys holds the creation times of the valid secrets, newest first.
 }
 
 func newUserRow(u *account.User) (userRow, error) {
 	allowed, err := rights.Parse(u.Rights)
-	row := userRow{Name: u.Name, Version: u.Version, Rights: rightsFormOf(allowed)}
+	row := userRow{Name: u.Name, Version: u.Version, Rights: rightsFormOf(allowed), Policies: u.Policies, Disabled: u.Disabled, storedRights: u.Rights}
 	for _, secret := range u.Secrets {
 		row.Keys = append(row.Keys, secret.Made)
 	}
@@ -79,26 +86,27 @@ func (h *userHandlers) list(w http.ResponseWriter, r *http.Request) error {
 // userForm is the data of the pages that add and edit a user.
 type userForm struct {
 	userRow
-	Named keyTable // Named lists the user's named keys.
-	Err   error    // Err is the reason why the submitted form was refused, or nil.
+	Choices  []policyChoice
+	Warnings []string
+	Named    keyTable // Named lists the user's named keys.
+	Err      error    // Err is the reason why the submitted form was refused, or nil.
 }
 
-func (h *userHandlers) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) error {
-	v := view{Title: title, Nav: "users", Template: template, Data: f}
-	if f.Err != nil {
-		v.Status = describe(f.Err).Status
+func (h *userHandlers) renderForm(w http.ResponseWriter, r *http.Request, title, template string, f userForm) (err error) {
+	if f.Choices, err = policyChoices(r.Context(), h.policies, f.Policies); err != nil {
+		return err
 	}
-	return h.ui.render(w, r, v)
+	return h.ui.renderForm(w, r, view{Title: title, Nav: "users", Template: template, Data: f}, f.Err)
 }
 
 func (h *userHandlers) showNew(w http.ResponseWriter, r *http.Request) error {
-	return h.renderForm(w, r, "Add a user", "user-new", userForm{userRow: userRow{Rights: rightsFormOf(rights.Data())}})
+	return h.renderForm(w, r, "Add a user", "user-new", userForm{userRow: userRow{Rights: rightsForm{All: defaultAccess}}})
 }
 
 func (h *userHandlers) add(w http.ResponseWriter, r *http.Request) error {
-	f := userForm{userRow: userRow{Name: r.PostForm.Get("name"), Rights: readRightsForm(r.PostForm)}}
+	f := userForm{userRow: userRow{Name: r.PostForm.Get("name"), Rights: readRightsForm(r.PostForm), Policies: r.PostForm["policy"]}}
 	key := newKey{Pair: account.Pair{AccessKey: f.Name, SecretKey: account.NewSecret()}, Added: true}
-	allowed, err := f.Rights.parse()
+	allowed, err := f.Rights.withDefault(len(f.Policies) > 0).parse()
 	if err == nil {
 		err = auth.CheckName(f.Name)
 	}
@@ -106,7 +114,10 @@ func (h *userHandlers) add(w http.ResponseWriter, r *http.Request) error {
 		key.Inherited, err = h.users.LeftoverGrants(r.Context(), f.Name)
 	}
 	if err == nil {
-		err = h.users.Add(r.Context(), f.Name, allowed, key.SecretKey)
+		key.Warnings, err = accessWarnings(r.Context(), h.policies, f.Name, allowed.String(), f.Policies)
+	}
+	if err == nil {
+		err = h.users.Create(r.Context(), f.Name, account.Access{Rights: allowed, Policies: f.Policies}, key.SecretKey)
 	}
 	if f.Err = err; err != nil {
 		return h.renderForm(w, r, "Add a user", "user-new", f)
@@ -127,8 +138,8 @@ func (h *userHandlers) revealKey(w http.ResponseWriter, r *http.Request, key new
 func (h *userHandlers) renderKey(w http.ResponseWriter, r *http.Request, key newKey) error {
 	return h.ui.render(w, r, view{Title: "Secret key", Nav: "users", Template: "user-key", Data: struct {
 		newKey
-		Done string
-	}{key, "/users"}})
+		keyUse
+	}{key, keyUse{Endpoint: s3Endpoint(r, h.viewer), Done: "/users"}}})
 }
 
 // find reads the user that the request names.
@@ -168,7 +179,13 @@ func (h *userHandlers) renderUser(w http.ResponseWriter, r *http.Request, row us
 	if err != nil {
 		return err
 	}
-	return h.renderForm(w, r, "User "+row.Name, "user", userForm{row, newKeyTable(keys, link("/users/remove-key", "name", row.Name)), refused})
+	f := userForm{userRow: row, Named: newKeyTable(keys, link("/users/remove-key", "name", row.Name)), Err: refused}
+	if refused == nil {
+		if f.Warnings, err = accessWarnings(r.Context(), h.policies, row.Name, row.storedRights, row.Policies); err != nil {
+			return err
+		}
+	}
+	return h.renderForm(w, r, "User "+row.Name, "user", f)
 }
 
 func (h *userHandlers) setRights(w http.ResponseWriter, r *http.Request) error {
@@ -259,6 +276,7 @@ type newKey struct {
 	account.Pair
 	Added     bool     // Added reports whether the user is new.
 	Revoked   bool     // Revoked reports whether the user's other keys were revoked.
+	Warnings  []string // Warnings lists the problems of a new user's rights and policies.
 	Inherited []string // Inherited lists the grants that a new user inherits from a removed user.
 }
 

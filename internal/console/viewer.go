@@ -9,6 +9,7 @@ import (
 type viewer struct {
 	context, principal string // context and principal are names for display. They may be empty.
 	rights             rights.Rights
+	s3                 string // s3 is [Config.S3].
 	// personal reports whether the console is the [View] of a person. Each of its requests then has a [Visit].
 	personal bool
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/iam"
 )
 
@@ -56,6 +57,11 @@ type Visit interface {
 	Keys(ctx context.Context) ([]account.Key, error)
 	AddKey(ctx context.Context, k account.KeySpec) (account.Pair, error)
 	RemoveKey(ctx context.Context, name string) error
+	// S3Endpoint returns the URL of the node's S3 gateway, or "" if the node has none.
+	S3Endpoint() string
+
+	// BucketPermissions gives the person the access to a bucket's policy and public access block that S3 gives.
+	BucketPermissions(bucket string) bucketadmin.Permissions
 }
 
 type visitKey struct{}

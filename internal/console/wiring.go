@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
@@ -60,16 +61,25 @@ func (s *site) addPages() {
 		&newBucketHandlers{ui: ui, viewer: viewer, policy: policy, editor: editor, client: client},
 		&bucketSettingsHandlers{ui: ui, policy: policy, editor: editor, client: client},
 		&lifecycleHandlers{ui: ui, viewer: viewer, policy: policy, editor: editor},
+		&permissionHandlers{ui: ui, viewer: viewer, session: session},
 		&folderHandlers{ui: ui, policy: policy},
 		&objectHandlers{ui: ui, policy: policy},
 		&objectChangeHandlers{ui: ui, viewer: viewer, policy: policy},
 		&contentHandlers{policy: policy},
-		&uploadHandlers{policy: policy},
+		&uploadHandlers{viewer: viewer, policy: policy},
 	)
 	add(fileSystemSection, &fileSystemHandlers{ui: ui, viewer: viewer, policy: policy, client: client, monitor: monitor})
 	add(jobSection, &jobHandlers{ui: ui, viewer: viewer, session: session, monitor: monitor})
-	add(userSection, &userHandlers{ui: ui, viewer: viewer, users: account.Users{Session: session}})
-	add(keySection, &keyHandlers{ui: ui})
+	users, roles, policies := account.Users{Session: session}, account.Roles{Session: session}, account.Policies{Session: session}
+	providers := openid.Store{Session: session}
+	add(userSection,
+		&userHandlers{ui: ui, viewer: viewer, users: users, policies: policies},
+		&identityPolicyHandlers{ui: ui, policies: policies},
+		&roleHandlers{ui: ui, roles: roles, policies: policies, providers: providers},
+		&providerHandlers{ui: ui, providers: providers, users: users, roles: roles},
+		&explainHandlers{ui: ui, session: session},
+	)
+	add(keySection, &keyHandlers{ui: ui, viewer: viewer, policies: policies})
 }
 
 // close ends the live updates and the polling.

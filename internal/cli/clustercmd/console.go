@@ -168,7 +168,11 @@ func (c *localConsole) start(ctx context.Context, l *localcluster.Spec, e localc
 	if c.client, err = client.Dial(ctx, target); err != nil {
 		return "", err
 	}
-	if c.server, err = startConsole(console.Config{Client: c.client, Context: e.Context, Listen: c.listen}, target.Credential, true); err != nil {
+	cfg := console.Config{Client: c.client, Context: e.Context, Listen: c.listen}
+	if len(e.Nodes) > 0 && e.Nodes[0].S3 != "" { // Only the first node serves S3.
+		cfg.S3 = "http://" + e.Nodes[0].S3
+	}
+	if c.server, err = startConsole(cfg, target.Credential, true); err != nil {
 		return "", err
 	}
 	return c.server.URL(), nil

@@ -76,11 +76,12 @@ func (v *visit) serveView(w http.ResponseWriter) {
 	}
 	if err != nil {
 		v.cfg.Log.Debug("cannot check a console session", "err", err)
-		v.unavailable(w, "The console cannot check your session, because too few nodes respond. An administrator can examine the cluster with foci doctor or foci console.")
+		v.unavailable(w, "The console cannot check your session, because too few nodes respond. Try again later, or ask an administrator.")
 		return
 	}
 	if err := v.useView(w); err != nil {
-		v.unavailable(w, "The console cannot serve the request: "+err.Error())
+		v.cfg.Log.Debug("cannot open a console view", "err", err)
+		v.unavailable(w, "The console cannot serve the request: "+console.ErrorForUser(err))
 	}
 }
 

@@ -25,6 +25,7 @@ type Policy struct {
 	BuiltIn bool
 	// Damaged reports whether the record cannot be read. Text is then empty, and the policy denies everything.
 	Damaged bool
+	Version foci.Version // Version is the version of the record that was read. It is zero for a built-in policy.
 
 	actions []string
 }
@@ -97,13 +98,13 @@ func (s Policies) Get(ctx context.Context, name string) (*Policy, error) {
 	record, version, err := s.table().Get(ctx, name)
 	switch {
 	case foci.KindOf(err) == foci.Corrupt:
-		return &Policy{Name: name, Damaged: true}, nil
+		return &Policy{Name: name, Damaged: true, Version: version}, nil
 	case err != nil:
 		return nil, err
 	case version.IsZero():
 		return nil, errNoPolicy(name)
 	}
-	return &Policy{Name: name, Text: record.Text, actions: record.Actions}, nil
+	return &Policy{Name: name, Text: record.Text, Version: version, actions: record.Actions}, nil
 }
 
 // All returns the built-in policies and then the stored policies, each in the order of their names.
@@ -118,15 +119,20 @@ func (s Policies) All(ctx context.Context) (all []*Policy, err error) {
 
 // Add stores a new policy, and returns its warnings. It fails with PreconditionFailed if the name is taken.
 func (s Policies) Add(ctx context.Context, name string, text []byte) ([]iam.Problem, error) {
-	return s.store(ctx, name, text, false)
+	return s.store(ctx, name, text, false, nil)
 }
 
 // Set replaces the text of a policy, and returns its warnings. It fails with NotFound if the policy does not exist.
 func (s Policies) Set(ctx context.Context, name string, text []byte) ([]iam.Problem, error) {
-	return s.store(ctx, name, text, true)
+	return s.store(ctx, name, text, true, nil)
 }
 
-func (s Policies) store(ctx context.Context, name string, text []byte, replace bool) ([]iam.Problem, error) {
+// SetIf is like [Policies.Set], but fails with PreconditionFailed unless the policy has the given version.
+func (s Policies) SetIf(ctx context.Context, name string, text []byte, was foci.Version) ([]iam.Problem, error) {
+	return s.store(ctx, name, text, true, &was)
+}
+
+func (s Policies) store(ctx context.Context, name string, text []byte, replace bool, was *foci.Version) ([]iam.Problem, error) {
 	warnings, err := CheckPolicy(name, text)
 	if err != nil {
 		return nil, err
@@ -142,6 +148,8 @@ func (s Policies) store(ctx context.Context, name string, text []byte, replace b
 			return table.Keep, errNoPolicy(name)
 		case !replace && !version.IsZero():
 			return table.Keep, policyError(name, foci.PreconditionFailed, "the policy already exists", "change it with foci policy set")
+		case was != nil && *was != version:
+			return table.Keep, policyError(name, foci.PreconditionFailed, "the policy was changed by another request", "read the policy, and try again")
 		}
 		*record = policyRecord{string(iam.CleanText(text)), iam.SupportedActions()}
 		return table.Put, nil

@@ -13,14 +13,7 @@ import (
 // PutPolicy handles PutBucketPolicy.
 func (h Settings) PutPolicy() error {
 	return h.putSetting(catalog.Policy, func(parsed any) error {
-		if !parsed.(*iam.Policy).Public() {
-			return nil
-		}
-		block, err := h.Catalog.PublicAccessBlock(h.Req.Context(), h.Req.Bucket)
-		if err == nil && block.BlockPublicPolicy {
-			return s3err.AccessDenied.With("The policy is public, and the bucket's public access block sets BlockPublicPolicy. Name the users in Principal, or change that setting.")
-		}
-		return err
+		return h.Catalog.CheckPublicPolicy(h.Req.Context(), h.Req.Bucket, parsed.(*iam.Policy))
 	})
 }
 

@@ -87,6 +87,18 @@ func (c *Catalog) CheckPublicACL(ctx context.Context, bucket string, acl iam.ACL
 	return err
 }
 
+// CheckPublicPolicy fails if the policy is public and the bucket blocks public policies.
+func (c *Catalog) CheckPublicPolicy(ctx context.Context, bucket string, policy *iam.Policy) error {
+	if !policy.Public() {
+		return nil
+	}
+	block, err := c.PublicAccessBlock(ctx, bucket)
+	if err == nil && block.BlockPublicPolicy {
+		return s3err.AccessDenied.With("The policy is public, and the bucket's public access block sets BlockPublicPolicy. Name the users in Principal, or change that setting.")
+	}
+	return err
+}
+
 // StoreACL stores a bucket's ACL.
 func (c *Catalog) StoreACL(ctx context.Context, bucket string, acl iam.ACL) error {
 	return c.StoreXML(ctx, bucket, ACL, s3xml.NewACL(s3xml.ClusterOwner, iam.WithoutOwner(acl)))

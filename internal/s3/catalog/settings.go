@@ -116,6 +116,17 @@ func (c *Catalog) Remove(ctx context.Context, bucket string, d *Document) error 
 	return err
 }
 
+// RemoveIf is like [Catalog.Remove], but fails with PreconditionFailed unless the setting has the given version. It does
+// nothing if the version is zero.
+func (c *Catalog) RemoveIf(ctx context.Context, bucket string, d *Document, v foci.Version) error {
+	if v.IsZero() {
+		return nil
+	}
+	defer c.settings.Forget(d.Prefix + bucket)
+	_, err := c.session.RemoveIf(ctx, d.record(bucket), client.Condition{IfVersion: v})
+	return err
+}
+
 // Rules returns a bucket's cached lifecycle rules.
 func (c *Catalog) Rules(ctx context.Context, bucket string) ([]s3xml.LifecycleRule, error) {
 	v, err := c.Setting(ctx, bucket, Lifecycle)

@@ -32,3 +32,34 @@ browserTest("a user can be added, given a new key and removed", async (open) => 
   await page.waitForURL(/\/users$/);
   assert.doesNotMatch(await listed(), /grace/);
 });
+
+browserTest("a policy can be corrected, attached and explained", async (open) => {
+  const statement = { Effect: "Allow", Action: "s3:GetObject", Resource: "arn:aws:s3:::photos/*" };
+  const text = JSON.stringify({ Version: "2012-10-17", Statement: [statement] }, null, 2);
+  const misspelled = text.replace("Action", "Actoin");
+  const visit = await open();
+  const { page } = visit;
+  const editor = page.getByLabel("Policy in JSON");
+  await visit.goto("/users/policies/new");
+  await page.getByLabel("Name", { exact: true }).fill("viewers");
+  await editor.fill(misspelled);
+  await page.getByRole("button", { name: "Add policy" }).click();
+  await page.getByText("line 6, column 7").waitFor();
+  assert.equal(await editor.inputValue(), misspelled);
+  visit.excuse(/status of 400/);
+  await editor.fill(text);
+  await page.getByRole("button", { name: "Add policy" }).click();
+  await page.getByText("Added the policy viewers.").waitFor();
+
+  await visit.goto("/users/new");
+  await page.getByLabel("Name", { exact: true }).fill("hedy");
+  await page.getByLabel("viewers").check();
+  await page.getByRole("button", { name: "Add user" }).click();
+  assert.match(await page.locator("#s3-endpoint").innerText(), /^http:\/\/127\.0\.0\.1:\d+$/);
+
+  await visit.goto("/users/explain", { user: "hedy" });
+  await page.getByLabel("Action", { exact: true }).fill("s3:GetObject");
+  await page.getByLabel("Bucket and key").fill("photos/a.jpg");
+  await page.getByRole("button", { name: "Explain" }).click();
+  assert.match(await page.locator("#decision").innerText(), /Allowed.*policy viewers of user hedy/s);
+});

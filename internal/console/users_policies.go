@@ -1,0 +1,195 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/iam"
+)
+
+// identityPolicyHandlers serves the pages that manage identity policies.
+type identityPolicyHandlers struct {
+	ui       *renderer
+	policies account.Policies
+}
+
+func (h *identityPolicyHandlers) route(rt *router) {
+	const activity = "Managing policies"
+	rt.page("/users/policies", rt.adminOnly(activity, h.list))
+	rt.page("/users/policies/new", rt.adminOnly(activity, h.showNew))
+	rt.page("/users/policy", rt.adminOnly(activity, func(w http.ResponseWriter, r *http.Request) error { return h.render(w, r, nil) }))
+	rt.action("/users/policies/new", rt.adminOnly(activity, h.add))
+	rt.action("/users/policy", rt.adminOnly(activity, h.save))
+	rt.action("/users/policy/remove", rt.adminOnly(activity, h.remove))
+}
+
+// identityPolicy describes a policy for a page.
+type identityPolicy struct {
+	*account.Policy
+	Holders  []string
+	Warnings []iam.Problem
+}
+
+func describePolicy(p *account.Policy, holders map[string][]string) identityPolicy {
+	_, warnings, _ := iam.ParseIdentityPolicy([]byte(p.Text)) // Only a damaged policy fails, and the page marks it.
+	return identityPolicy{p, holders[p.Name], warnings}
+}
+
+func (h *identityPolicyHandlers) list(w http.ResponseWriter, r *http.Request) error {
+	all, err := h.policies.All(r.Context())
+	if err != nil {
+		return err
+	}
+	holders, err := h.policies.Holders(r.Context())
+	if err != nil {
+		return err
+	}
+	var rows []identityPolicy
+	for _, p := range all {
+		rows = append(rows, describePolicy(p, holders))
+	}
+	return h.ui.render(w, r, view{Title: "Policies", Nav: "users", Template: "policies", Data: rows})
+}
+
+// examplePolicy is the initial text of a new policy.
+const examplePolicy = `{
+  "Version": "2012-10-17",
+  "Statement": [
+    {
+      "Effect": "Allow",
+      "Action": ["s3:ListBucket", "s3:GetObject"],
+      "Resource": ["arn:aws:s3:::example", "arn:aws:s3:::example/*"]
+    }
+  ]
+}
+`
+
+func (h *identityPolicyHandlers) renderNew(w http.ResponseWriter, r *http.Request, name string, e policyEditor) error {
+	return h.ui.renderForm(w, r, view{Title: "Add a policy", Nav: "users", Template: "policy-new", Data: struct {
+		Name   string
+		Editor policyEditor
+	}{name, e}}, e.Err)
+}
+
+func (h *identityPolicyHandlers) showNew(w http.ResponseWriter, r *http.Request) error {
+	e := policyEditor{Text: examplePolicy}
+	if name := r.FormValue("copy"); name != "" {
+		p, err := h.policies.Get(r.Context(), name)
+		if err != nil {
+			return err
+		}
+		e.Text = p.Text
+	}
+	return h.renderNew(w, r, "", e)
+}
+
+func policyURL(name string) string { return link("/users/policy", "name", name) }
+
+func (h *identityPolicyHandlers) add(w http.ResponseWriter, r *http.Request) error {
+	name, text := r.PostForm.Get("name"), sentText(r.PostForm, "text")
+	if _, err := h.policies.Add(r.Context(), name, []byte(text)); err != nil {
+		return h.renderNew(w, r, name, policyEditor{Text: text, Err: err})
+	}
+	return h.ui.redirect(w, r, policyURL(name), "Added the policy "+name+".")
+}
+
+// render sends the page of a policy, with the warnings about the stored text. The error of a refused form may be nil.
+func (h *identityPolicyHandlers) render(w http.ResponseWriter, r *http.Request, refused error) error {
+	p, err := h.policies.Get(r.Context(), r.FormValue("name"))
+	if foci.KindOf(err) == foci.NotFound && refused != nil { // The user can add the removed policy again.
+		return h.renderNew(w, r, r.FormValue("name"), policyEditor{Text: sentText(r.PostForm, "text"), Err: err})
+	}
+	if err != nil {
+		return err
+	}
+	holders, err := h.policies.Holders(r.Context())
+	if err != nil {
+		return err
+	}
+	e := policyEditor{Text: p.Text, Version: versionField(p.Version)}
+	if refused != nil {
+		e.keep(r.PostForm, refused)
+	}
+	return h.ui.renderForm(w, r, view{Title: "Policy " + p.Name, Nav: "users", Template: "policy", Data: struct {
+		identityPolicy
+		Editor policyEditor
+	}{describePolicy(p, holders), e}}, refused)
+}
+
+func (h *identityPolicyHandlers) save(w http.ResponseWriter, r *http.Request) error {
+	name := r.FormValue("name")
+	was, err := sentVersion(r.PostForm)
+	if err == nil {
+		_, err = h.policies.SetIf(r.Context(), name, []byte(sentText(r.PostForm, "text")), was)
+	}
+	if err != nil {
+		return h.render(w, r, err)
+	}
+	return h.ui.redirect(w, r, policyURL(name), "Saved the policy "+name+". The change applies within two seconds.")
+}
+
+func (h *identityPolicyHandlers) remove(w http.ResponseWriter, r *http.Request) error {
+	was, err := sentVersion(r.PostForm)
+	if err != nil {
+		return err
+	}
+	p, err := h.policies.Get(r.Context(), r.FormValue("name"))
+	if err != nil {
+		return err
+	}
+	if p.Version != was {
+		return errChanged("the policy", remedyReopen)
+	}
+	c := confirmation{Title: "Remove the policy " + p.Name + "?", Text: "The policy's text cannot be restored.", Button: "Remove policy", Cancel: policyURL(p.Name)}
+	if ok, err := h.ui.confirmed(w, r, c); !ok {
+		return err
+	}
+	if err := h.policies.Remove(r.Context(), p.Name); err != nil {
+		return err
+	}
+	return h.ui.redirect(w, r, "/users/policies", "Removed the policy "+p.Name+".")
+}
+
+// policyChoice is a checkbox that attaches a policy.
+type policyChoice struct {
+	Name    string
+	Checked bool
+	Missing bool // Missing reports whether the policy does not exist, and therefore denies everything.
+}
+
+// policyChoices returns a checkbox for each policy. A selected policy gets a checkbox even if it does not exist.
+// Otherwise, saving the form would detach that policy and lift its restriction.
+func policyChoices(ctx context.Context, policies account.Policies, selected []string) ([]policyChoice, error) {
+	all, err := policies.All(ctx)
+	var choices []policyChoice
+	for _, p := range all {
+		choices = append(choices, policyChoice{Name: p.Name, Checked: slices.Contains(selected, p.Name)})
+	}
+	for _, name := range selected {
+		if !slices.ContainsFunc(choices, func(c policyChoice) bool { return c.Name == name }) {
+			choices = append(choices, policyChoice{Name: name, Checked: true, Missing: true})
+		}
+	}
+	return choices, err
+}
+
+// accessWarnings is like [account.Policies.Warnings], but omits the flags of commands.
+func accessWarnings(ctx context.Context, policies account.Policies, user, rights string, names []string) ([]string, error) {
+	warnings, err := policies.Warnings(ctx, user, rights, names)
+	for i := range warnings {
+		warnings[i] = strings.TrimSuffix(warnings[i], ` with --rights ""`)
+	}
+	return warnings, err
+}
+
+// listNames lists names for a notice.
+func listNames(names []string) string {
+	if len(names) == 0 {
+		return "none"
+	}
+	return strings.Join(names, ", ")
+}

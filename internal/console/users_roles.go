@@ -1,0 +1,226 @@
+package console
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/account"
+)
+
+// roleHandlers serves the pages that manage roles.
+type roleHandlers struct {
+	ui        *renderer
+	roles     account.Roles
+	policies  account.Policies
+	providers openid.Store
+}
+
+func (h *roleHandlers) route(rt *router) {
+	const activity = "Managing roles"
+	rt.page("/users/roles", rt.adminOnly(activity, h.list))
+	rt.page("/users/roles/new", rt.adminOnly(activity, h.showNew))
+	rt.page("/users/role", rt.adminOnly(activity, h.show))
+	rt.action("/users/roles/new", rt.adminOnly(activity, h.add))
+	rt.action("/users/role", rt.adminOnly(activity, h.save))
+	rt.action("/users/role/remove", rt.adminOnly(activity, h.remove))
+}
+
+// roleForm holds a role as the fields of a form.
+type roleForm struct {
+	Name                        string
+	Version                     string // Version is the [roleState] that the user has seen. It is empty for a new role.
+	Rights                      rightsForm
+	Policies                    []string
+	MaxDuration, MaxKeyDuration string
+	Users                       string
+}
+
+// roleState returns a string that changes whenever a role's settings change.
+func roleState(r *account.Role) string {
+	settings := fmt.Appendf(nil, "%q %q %q %q %d %d", r.ID, r.Rights, r.Policies, r.Users, r.MaxDuration, r.MaxKeyDuration)
+	return fmt.Sprintf("%x", sha256.Sum256(settings))
+}
+
+func roleFormOf(r *account.Role) (roleForm, error) {
+	allowed, err := rights.Parse(r.Rights)
+	return roleForm{
+		Name: r.Name, Version: roleState(r), Rights: rightsFormOf(allowed), Policies: r.Policies,
+		MaxDuration: exactDuration(r.MaxDuration), MaxKeyDuration: exactDuration(r.MaxKeyDuration), Users: strings.Join(r.Users, ", "),
+	}, err
+}
+
+func readRoleForm(r *http.Request) roleForm {
+	form := r.PostForm
+	return roleForm{
+		Name: r.FormValue("name"), Version: form.Get("version"), Rights: readRightsForm(form), Policies: form["policy"], Users: form.Get("users"),
+		MaxDuration: strings.TrimSpace(form.Get("max-duration")), MaxKeyDuration: strings.TrimSpace(form.Get("max-key-duration")),
+	}
+}
+
+// apply validates the fields, and copies them to a role.
+func (f *roleForm) apply(r *account.Role) error {
+	allowed, err := f.Rights.parse()
+	if err != nil {
+		return err
+	}
+	r.Rights, r.Policies, r.Users = allowed.String(), f.Policies, splitNames(f.Users)
+	r.MaxDuration, err = display.ParseDuration(f.MaxDuration)
+	if err != nil || r.MaxDuration <= 0 {
+		return invalidf("maximum duration %.80q: want a duration from 15m to 90d", f.MaxDuration)
+	}
+	r.MaxKeyDuration = 0
+	if f.MaxKeyDuration != "" {
+		r.MaxKeyDuration, err = display.ParseDuration(f.MaxKeyDuration)
+	}
+	return err
+}
+
+func (h *roleHandlers) list(w http.ResponseWriter, r *http.Request) error {
+	all, err := h.roles.All(r.Context())
+	if err != nil {
+		return err
+	}
+	rows := make([]roleForm, len(all))
+	for i, role := range all {
+		if rows[i], err = roleFormOf(role); err != nil {
+			return err
+		}
+	}
+	return h.ui.render(w, r, view{Title: "Roles", Nav: "users", Template: "roles", Data: rows})
+}
+
+// rolePage is the data of the pages that add and edit a role.
+type rolePage struct {
+	roleForm
+	New      bool
+	Choices  []policyChoice
+	Warnings []string
+	Rules    []roleRule
+	Err      error // Err is the reason why the submitted form was refused, or nil.
+}
+
+// roleRule is a provider's rule that gives a role.
+type roleRule struct {
+	Provider string
+	openid.Rule
+}
+
+func (h *roleHandlers) render(w http.ResponseWriter, r *http.Request, page *rolePage) (err error) {
+	if page.Choices, err = policyChoices(r.Context(), h.policies, page.Policies); err != nil {
+		return err
+	}
+	v := view{Title: "Add a role", Nav: "users", Template: "role", Data: page}
+	if page.New {
+		return h.ui.renderForm(w, r, v, page.Err)
+	}
+	providers, err := h.providers.All(r.Context())
+	if err != nil {
+		return err
+	}
+	for _, p := range providers {
+		for _, rule := range p.Rules {
+			if rule.Role == page.Name {
+				page.Rules = append(page.Rules, roleRule{p.Name, rule})
+			}
+		}
+	}
+	v.Title = "Role " + page.Name
+	return h.ui.renderForm(w, r, v, page.Err)
+}
+
+func (h *roleHandlers) showNew(w http.ResponseWriter, r *http.Request) error {
+	return h.render(w, r, &rolePage{New: true, roleForm: roleForm{MaxDuration: exactDuration(account.DefaultRoleDuration)}})
+}
+
+// find returns the role that a request names. It uses the listing, which like [account.Roles.Update] omits the users
+// who have lost their membership.
+func (h *roleHandlers) find(r *http.Request) (*account.Role, error) {
+	all, err := h.roles.All(r.Context())
+	if err != nil {
+		return nil, err
+	}
+	for _, role := range all {
+		if role.Name == r.FormValue("name") {
+			return role, nil
+		}
+	}
+	return nil, foci.Errorf(foci.NotFound, "there is no role named %q", foci.Clip(r.FormValue("name")))
+}
+
+func (h *roleHandlers) show(w http.ResponseWriter, r *http.Request) error {
+	role, err := h.find(r)
+	if err != nil {
+		return err
+	}
+	var page rolePage
+	if page.roleForm, err = roleFormOf(role); err != nil {
+		return err
+	}
+	if page.Warnings, err = accessWarnings(r.Context(), h.policies, "", role.Rights, role.Policies); err != nil {
+		return err
+	}
+	return h.render(w, r, &page)
+}
+
+func roleURL(name string) string { return link("/users/role", "name", name) }
+
+func (h *roleHandlers) add(w http.ResponseWriter, r *http.Request) error {
+	f := readRoleForm(r)
+	role := account.Role{Name: f.Name}
+	err := f.apply(&role)
+	if err == nil {
+		err = h.roles.Add(r.Context(), role)
+	}
+	if err != nil {
+		return h.render(w, r, &rolePage{roleForm: f, New: true, Err: err})
+	}
+	return h.ui.redirect(w, r, roleURL(f.Name), "Added the role "+f.Name+".")
+}
+
+func (h *roleHandlers) save(w http.ResponseWriter, r *http.Request) error {
+	f := readRoleForm(r)
+	var raised bool
+	err := h.roles.Update(r.Context(), f.Name, func(role *account.Role) error {
+		if roleState(role) != f.Version {
+			return errChanged("the role", remedyReopen)
+		}
+		before := role.MaxDuration
+		err := f.apply(role)
+		raised = role.MaxDuration > before
+		return err
+	})
+	if err != nil {
+		return h.render(w, r, &rolePage{roleForm: f, Err: err})
+	}
+	notice := "Saved the role " + f.Name + "."
+	if raised && !account.RecordsEndedAccess(h.roles.Session) {
+		notice += " The cluster's upgrade is not finalized, so the longer duration has ended the role's sessions."
+	}
+	return h.ui.redirect(w, r, roleURL(f.Name), notice)
+}
+
+func (h *roleHandlers) remove(w http.ResponseWriter, r *http.Request) error {
+	role, err := h.find(r)
+	if err != nil {
+		return err
+	}
+	if roleState(role) != r.PostForm.Get("version") {
+		return errChanged("the role", remedyReopen)
+	}
+	if ok, err := h.ui.confirmed(w, r, confirmation{
+		Title: "Remove the role " + role.Name + "?", Button: "Remove role", Cancel: roleURL(role.Name),
+		Text: "Sessions, logins and keys lose the role within two seconds. The providers keep their rules, which apply to a new role of the same name.",
+	}); !ok {
+		return err
+	}
+	if err := h.roles.Remove(r.Context(), role.Name); err != nil {
+		return err
+	}
+	return h.ui.redirect(w, r, "/users/roles", "Removed the role "+role.Name+".")
+}
