@@ -76,15 +76,18 @@ func (s *bucketSetting) differs(a, b url.Values) bool {
 type bucketForm struct {
 	url.Values
 	// Errors holds the reasons why the form was refused, by field name. The empty name is for the form as a whole.
-	Errors map[string]string
+	Errors map[string]error
 }
 
 func newBucketForm(v url.Values) *bucketForm {
-	return &bucketForm{Values: v, Errors: map[string]string{}}
+	return &bucketForm{Values: v, Errors: map[string]error{}}
 }
 
 // bucketField is a field of a form, for a template.
-type bucketField struct{ Name, Label, Placeholder, Value, Error string }
+type bucketField struct {
+	Name, Label, Placeholder, Value string
+	Error                           error
+}
 
 // Field returns a field by name. The optional texts are its label and its placeholder.
 func (f *bucketForm) Field(name string, texts ...string) bucketField {
@@ -95,7 +98,7 @@ func (f *bucketForm) Field(name string, texts ...string) bucketField {
 // refuse records why a field is invalid, unless err is nil.
 func (f *bucketForm) refuse(field string, err error) {
 	if err != nil {
-		f.Errors[field] = cmp.Or(f.Errors[field], err.Error())
+		f.Errors[field] = cmp.Or(f.Errors[field], err)
 	}
 }
 
