@@ -14,6 +14,7 @@ func TestParseRefuses(t *testing.T) {
 	for text, want := range map[string]string{
 		"\ufeffusers:\r\n  ann:\r\n    right: a=r\r\n": `line 3, column 5: the element "right" is unknown`,
 		"users: {ann: {secret: hunter2-secret}}":       "column 23: want a mapping",
+		"users:\n\tann: {}":                            "line 2 is indented with a tab",
 		"users:\n":                                     "the value is missing",
 		"users: {a: , a: }":                            "already appears",
 		"users: &a {}\nroles: *a":                      "aliases are not supported",

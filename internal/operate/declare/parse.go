@@ -62,7 +62,7 @@ func onlyDocument(text []byte) (root *yaml.Node, err error) {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil:
-			return nil, invalid("%s; check the indentation, and put quotes around a value that starts with *", strings.TrimPrefix(err.Error(), "yaml: "))
+			return nil, invalid("%s; %s", strings.TrimPrefix(err.Error(), "yaml: "), syntaxHint(string(text)))
 		case len(next.Content) == 0 || isNull(next.Content[0]):
 		case root != nil:
 			return nil, at(next.Content[0], invalid("a second YAML document begins here: merge the documents"))
@@ -70,6 +70,21 @@ func onlyDocument(text []byte) (root *yaml.Node, err error) {
 			root = next.Content[0]
 		}
 	}
+}
+
+// syntaxHint names the likely cause of a syntax error.
+func syntaxHint(text string) string {
+	for i, line := range strings.Split(text, "\n") {
+		switch {
+		case strings.HasPrefix(line, "\t"):
+			return fmt.Sprintf("line %d is indented with a tab: use spaces", i+1)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Sprintf("line %d has a no-break space: use an ordinary space", i+1)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Sprintf("line %d is a Markdown fence: remove it", i+1)
+		}
+	}
+	return "check the indentation, and put quotes around a value that starts with *"
 }
 
 func invalid(format string, args ...any) error { return foci.Errorf(foci.Invalid, format, args...) }
