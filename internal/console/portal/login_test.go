@@ -194,8 +194,9 @@ func testProvider(t *testing.T, s *site) {
 
 	const policy = `{"Statement":{"Effect":"Deny","Principal":{"AWS":"arn:aws:iam::000000000000:role/sales"},"Action":"s3:*","Resource":"arn:aws:s3:::design-files/*"}}`
 	check(t, catalog.New(s.admin, time.Now).Store(t.Context(), "design-files", catalog.Policy, []byte(policy)))
+	s.expireCaches()
 	ann.get("/buckets/download?bucket=design-files&key=a").want(http.StatusOK)
-	both.get("/buckets/download?bucket=design-files&key=a").want(http.StatusForbidden, "the policy of bucket")
+	both.get("/buckets/download?bucket=design-files&key=a").want(http.StatusForbidden, "explicit deny")
 
 	// A key that has lost a role must not escape the role's Deny by logging in.
 	created = s.browser(t).loginAt(p, "corp", "cy", "design", "sales").post("/keys", "name", "old").want(http.StatusOK)
@@ -203,7 +204,7 @@ func testProvider(t *testing.T, s *site) {
 	s.expireCaches()
 	aged := s.browser(t).loginWith(created.find(`id="access-key">([^<]+)`), created.find(`id="secret-key"[^>]*>([^<]+)`))
 	aged.get("/buckets").want(http.StatusOK, "design-files").wantNot("sales-files")
-	aged.get("/buckets/download?bucket=design-files&key=a").want(http.StatusForbidden, "the policy of bucket")
+	aged.get("/buckets/download?bucket=design-files&key=a").want(http.StatusForbidden, "explicit deny")
 
 	p.SetDown(true)
 	s.expireCaches()
