@@ -31,6 +31,8 @@ export class Cluster {
   #binary = "";
   /** @type {ChildProcess[]} */
   #children = [];
+  /** @type {Promise<string> | undefined} */
+  #portal;
 
   /** Builds foci, unless $FOCI_BINARY names a binary, and starts three nodes. */
   async start() {
@@ -80,8 +82,13 @@ export class Cluster {
     return { link, child };
   }
 
-  /** Starts a member that stores nothing and serves the console to people who log in. Returns the console's port. */
-  async serveConsole() {
+  /** Returns the port of the console at which people log in. The first call starts a member that serves it. */
+  serveConsole() {
+    this.#portal ??= this.#startPortal();
+    return this.#portal;
+  }
+
+  async #startPortal() {
     const layout = JSON.parse(await readFile(join(this.nodes[0]?.dir ?? "", "layout.json"), "utf8"));
     const seed = layout.nodes[0].addrs[0].replace(/:\d+-\d+$/, ""); // A seed has no route table.
     const child = this.#spawn(
