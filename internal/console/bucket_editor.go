@@ -24,7 +24,7 @@ type bucketEditor struct {
 	client *client.Client
 }
 
-// action refuses a credential without the admin right at once, instead of after a confirmation. For a person,
+// action wraps h so that a credential without the admin right is refused before any confirmation. For a person,
 // [Buckets] decides.
 func (e *bucketEditor) action(h handler) handler {
 	return func(w http.ResponseWriter, r *http.Request) error {

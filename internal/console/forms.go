@@ -103,7 +103,7 @@ type policyEditor struct {
 }
 
 // keep replaces the stored text with the text of a refused form. Only a form that shows a conflict gets the new
-// version, so that a change cannot be replaced unseen.
+// version, so that the user cannot overwrite a change without seeing it.
 func (e *policyEditor) keep(form url.Values, refused error) {
 	e.Stored, e.Text, e.Err = e.Text, sentText(form, "text"), refused
 	e.Conflict = foci.KindOf(refused) == foci.PreconditionFailed

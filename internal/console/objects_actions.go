@@ -65,7 +65,7 @@ type overwrite struct {
 	// Lost is the version that is deleted permanently, or zero. Unless versioning is enabled, each write
 	// replaces the version with the ID null, even if that version is not current.
 	Lost client.ObjectVersion
-	// Hidden reports that the viewer may not list the versions, so that no text may describe Lost.
+	// Hidden reports that the viewer may not list the versions. The page must then not describe Lost.
 	Hidden bool
 }
 

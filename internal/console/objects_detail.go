@@ -163,7 +163,7 @@ func (h *objectHandlers) loadObjectPage(r *http.Request) (*objectPage, error) {
 	return p, nil
 }
 
-// addControls decides which changes to offer. The shown version stands for all versions, and each action has its own check.
+// addControls decides which changes to offer. It checks only the shown version, because each action is authorized again when it runs.
 func (h *objectHandlers) addControls(ctx context.Context, p *objectPage) {
 	current, info := p.Ref.Current(), objmeta.VersionInfo(p.Ref.Bucket, &p.Shown)
 	p.May.Delete = h.policy.allows(ctx, current.query("DeleteObject"))

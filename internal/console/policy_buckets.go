@@ -36,7 +36,7 @@ func (p *policy) lists(ctx context.Context, bucket string) bool {
 }
 
 // grantUsage returns the session that reads a bucket's usage, or nil. The figures describe everybody's objects, so a person
-// needs the permission for each of the listings on the whole bucket.
+// must be allowed to call each of the given listing operations on the whole bucket.
 func (p *policy) grantUsage(ctx context.Context, bucket string, listings ...string) (s *client.Session) {
 	if has := p.viewer.rights; !p.viewer.personal && !has.Allows(rights.Read, bucket) && !has.Allows(rights.Write, bucket) {
 		return nil

@@ -79,7 +79,7 @@ type providerPage struct {
 	Seen                            string // Seen is the value of the field "version".
 	HasClientSecret, HasBearerToken bool
 	Roles                           []string
-	SharedAudiences                 []string // SharedAudiences lists the audiences that other applications' tokens have too.
+	SharedAudiences                 []string // SharedAudiences lists the audiences that also appear in other applications' tokens.
 
 	Err error // Err is the reason why the submitted form was refused, or nil.
 	// SecretsDropped reports whether the refused form had a secret, which the user must enter again.

@@ -13,7 +13,7 @@ type rightsAccess string
 
 var accessLabels = map[rightsAccess]string{"": "No access", "r": "Read", "w": "Write", "rw": "Read and write"}
 
-// defaultAccess stands for the access of a new user to all buckets, until the user's policies are known.
+// defaultAccess is a placeholder for a new user's access to all buckets. It is resolved once the user's policies are known.
 const defaultAccess rightsAccess = "default"
 
 // withDefault resolves [defaultAccess]. A user who is created with a policy gets no default rights.

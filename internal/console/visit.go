@@ -60,7 +60,7 @@ type Visit interface {
 	// S3Endpoint returns the URL of the node's S3 gateway, or "" if the node has none.
 	S3Endpoint() string
 
-	// BucketPermissions gives the person the access to a bucket's policy and public access block that S3 gives.
+	// BucketPermissions gives the person the same access to a bucket's policy and public access block as S3 does.
 	BucketPermissions(bucket string) bucketadmin.Permissions
 }
 

@@ -1,5 +1,5 @@
 // Package sitehost defines the host names of static websites. The S3 gateway, the console and the validation of
-// settings share these rules, so that no name belongs to a site and also to one of them. The package has no state
+// settings share these rules, so that a site never has a host name of the gateway or the console. The package has no state
 // and no goroutines.
 package sitehost
 

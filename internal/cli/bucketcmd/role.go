@@ -63,7 +63,7 @@ func (f *roleFlags) check(c *cobra.Command) error {
 	return command.Usage(err)
 }
 
-// apply copies the flags that were given to a role.
+// apply copies the values of the specified flags to a role.
 func (f *roleFlags) apply(c *cobra.Command, role *account.Role) {
 	changed := c.Flags().Changed
 	if changed("policy") {

@@ -50,8 +50,8 @@ func (v *visit) Authorize(ctx context.Context, q access.Query) (*client.Session,
 	return v.view.data, nil
 }
 
-// nameVersion gives a query the version ID that S3 uses. The console's links name a null version by its exact ID, which
-// must not escape a condition on s3:VersionId or on the version's tags.
+// nameVersion gives a query the version ID that S3 uses. The console's links name a null version by its exact ID, and
+// such a link must not bypass a condition on s3:VersionId or on the version's tags.
 func (v *visit) nameVersion(ctx context.Context, q *access.Query) error {
 	if q.Version == "" || q.Object != nil {
 		return nil

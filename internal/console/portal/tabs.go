@@ -13,7 +13,7 @@ import (
 )
 
 // The tabs of a browser share their cookies, so a login in one tab overwrites the cookies of a login in another tab.
-// Neither request need see the other's cookie. Each login therefore also sets cookies with names of its own:
+// Each request may be sent before the other login's cookie is set. Each login therefore also sets cookies with unique names:
 //
 //  1. A pending login at a provider has a cookie that is named after the login's state.
 //  2. A session has a cookie that is named after its CSRF token. The browser uses only the newest session, but that

@@ -60,14 +60,14 @@ type view struct {
 	used     time.Time
 }
 
-// checkedClient holds the person's rights and policies, as a check has found them.
+// checkedClient holds the person's rights and policies at the time of a check.
 type checkedClient struct {
 	client *account.Client
 	began  time.Time
 }
 
 // ownRights returns the rights of the client that a view can use without a check. A policy can deny any access to objects, so
-// no right on a bucket is unconditional. An administrator could remove that policy, and keeps all rights.
+// no right on a bucket is unconditional. An administrator keeps all rights, because an administrator could remove that policy.
 func ownRights(c *account.Client) rights.Rights {
 	if c.Rights.Allows(rights.Admin, "") {
 		return c.Rights

@@ -62,8 +62,8 @@ func (a Admin) CheckRestrictions(spec *Spec, fileSystem bool) error {
 // CheckPrefixChange fails if an existing mirror cannot get the given prefix. It sends no request.
 //
 // After a restore, or after the bucket was created again, the destination can hold the only copies of lost writes. A failback
-// and the check of [Admin.Resume] cover only the prefix of their time. Once the mirror has started again, nothing tells the
-// remaining copies from outdated copies, so the prefix must not gain keys.
+// and the check of [Admin.Resume] cover only the prefix that is set when they run. Once the mirror has started again, the
+// remaining copies cannot be distinguished from outdated copies, so the prefix must not be widened.
 func CheckPrefixChange(j *job.Job, prefix string) error {
 	spec, err := SpecOf(j)
 	if err != nil || strings.HasPrefix(prefix, spec.Prefix) || j.Start.Number <= 1 || j.Restored {
@@ -85,8 +85,8 @@ func requireSamePrefix(began, present *job.Job) error {
 	return nil
 }
 
-// forgetOtherKeys drops the facts and permissions that were established for the former prefix, if the new prefix has
-// additional keys. A failback would otherwise take those keys for deleted, and the mirror could overwrite their data.
+// forgetOtherKeys drops the progress and permissions that were recorded for the former prefix, if the new prefix covers
+// additional keys. A failback would otherwise treat those keys as deleted, and the mirror could overwrite their data.
 func forgetOtherKeys(j *job.Job, spec *Spec, former string) {
 	if !strings.HasPrefix(spec.Prefix, former) {
 		j.Arrived, j.Failback.Complete, spec.Overwrite = time.Time{}, false, time.Time{}

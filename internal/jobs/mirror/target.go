@@ -55,7 +55,7 @@ type Target interface {
 	// It runs before the first Keys, Sync or Verify, and again when its result is a few seconds old.
 	// While Check fails, the mirror waits and blames no key.
 	Check(ctx context.Context) error
-	// Keys yields, in byte order, each key after the given key that has [Spec.Prefix], and a version or a delete
+	// Keys yields, in byte order, the keys after the given key that start with [Spec.Prefix] and have a version or a delete
 	// marker. An incomplete listing ends with an error.
 	Keys(ctx context.Context, after string) iter.Seq2[Listed, error]
 	// Has reports whether a key has a version or a delete marker. It sends one request.

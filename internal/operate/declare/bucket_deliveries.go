@@ -69,7 +69,7 @@ func (b *bucketChange) planLogging(ctx context.Context) error {
 		return nil
 	case problem != nil:
 		return b.fail("logging", problem)
-	case same: // The setting ends if its user or its target is removed, even if the name returns.
+	case same: // Removing the user or the target invalidates the setting, even if the name is reused.
 		err := accesslog.Verify(ctx, b.p.session, b.name)
 		if kind := foci.KindOf(err); kind != foci.Denied && kind != foci.Invalid {
 			return err
@@ -81,7 +81,7 @@ func (b *bucketChange) planLogging(ctx context.Context) error {
 }
 
 // checkLogger fails unless the state lets the user of a logging setting list the bucket and write to the target.
-// [accesslog.Set] makes the binding decision, but can examine only the stored records.
+// [accesslog.Set] makes the final decision, but can examine only the stored records.
 func (s *state) checkLogger(name string, l *logging) error {
 	if _, exists := s.Buckets[l.TargetBucket]; !exists {
 		return invalid("%s is not a bucket of objects", l.TargetBucket)

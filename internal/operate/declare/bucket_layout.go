@@ -54,7 +54,7 @@ func (b *bucketChange) planPlacement(ctx context.Context) error {
 		moves, err = b.planMove(ctx, groups)
 	}
 	if accept := b.next.AcceptLowRedundancy; accept != b.old.AcceptLowRedundancy || accept && moves && b.has("accept_low_redundancy") {
-		if moves { // A change of groups ends the acceptance.
+		if moves { // A change of groups resets the acceptance of low redundancy.
 			b.add(moving, b.p.awaitMove)
 		}
 		b.add(moving, b.set(client.BucketSettings{LowRedundancyAccepted: &accept}))

@@ -70,7 +70,7 @@ const (
 	suspended = string(client.VersioningSuspended)
 )
 
-// buckets implements kind. It is no remover.
+// buckets implements kind. It does not implement remover, so buckets are never pruned.
 type buckets struct{}
 
 func (c *cluster) catalog() *catalog.Catalog { return catalog.New(c.session, time.Now) }

@@ -31,7 +31,7 @@ func endpointOf(d *destination.Destination) endpoint {
 		Kind: d.Kind, Address: d.Address, Region: d.Region, Addressing: d.Addressing, Subject: d.Subject, Cluster: d.Cluster,
 		ListedOnly: d.Stay, CA: document(d.CA), Users: sorted(d.Users), Buckets: sorted(d.Buckets), stamp: d.SecretSet(),
 	}
-	if d.Kind == destination.Foci && !v.stamp.IsZero() { // The cluster renews the credential, and the declared one must not replace it.
+	if d.Kind == destination.Foci && !v.stamp.IsZero() { // The cluster renews the credential, and the declared credential must not replace the renewed one.
 		v.stamp = d.Created
 	}
 	return v

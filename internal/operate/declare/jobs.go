@@ -17,7 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-// jobName returns the name of a resource's job, or "" if the resource is no job.
+// jobName returns the name of a resource's job, or "" if the resource is not a job.
 func jobName(i id) string {
 	switch i.noun {
 	case "mirror", "backup":
@@ -28,7 +28,7 @@ func jobName(i id) string {
 	return ""
 }
 
-// noteJobs adds a note for each fact about the jobs that the format lacks.
+// noteJobs adds a note for each detail of the jobs that a declaration cannot express.
 func (c *cluster) noteJobs() {
 	for _, j := range c.jobs {
 		if j.Kind.Traits() == (job.Traits{}) {
@@ -203,7 +203,7 @@ func (b backup) copyTo(s *backupplan.Spec, interval *time.Duration) {
 	*interval = time.Duration(b.Interval)
 }
 
-// keepsLess reports whether b lets backups expire that old keeps.
+// keepsLess reports whether b expires any backups that the schedule old keeps.
 func (b backup) keepsLess(old backup) bool {
 	before := schedule.Retention(old.Keep).Counts()
 	for i, count := range schedule.Retention(b.Keep).Counts() {

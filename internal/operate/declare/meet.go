@@ -13,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/s3/iam"
 )
 
-// barrier names a policy that denies everything. It is the meet of a holder that gains or loses a policy with both an
-// Allow and a Deny, and exists only during a run.
+// barrier names a policy that denies everything and exists only during a run. It serves as the meet (see phases.go) when
+// a user or a role gains or loses a policy that has both an Allow and a Deny.
 const barrier = "foci-apply-in-progress"
 
 const (

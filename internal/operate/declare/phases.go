@@ -51,7 +51,7 @@ func (p *Plan) add(when phase, e *entry, run action) {
 // mixedChange is a change to a record that both narrows and widens access.
 type mixedChange struct {
 	entry *entry
-	// class is equal for records of which a request depends on at most one, such as users.
+	// class groups records, such as users, so that a request depends on at most one record of each class.
 	class string
 	// direct skips the meet. narrow and widen are nil if the record has no meet.
 	direct, narrow, widen action
@@ -94,8 +94,8 @@ func (p *Plan) schedule() {
 	}
 }
 
-// awaitGateways waits until no gateway has cached an earlier record. A session is computed from cached records, and is
-// cached itself.
+// awaitGateways waits until the earlier records have expired from all gateways' caches. It waits for two cache lifetimes,
+// because a session is computed from cached records and is then cached too.
 func awaitGateways(ctx context.Context) error {
 	if !wait.For(ctx, 2*account.CacheTTL) {
 		return foci.Errorf(foci.Canceled, "%w", context.Cause(ctx))

@@ -31,7 +31,7 @@ type Options struct {
 	Getenv func(name string) string
 	// Timeout limits the creation of one bucket.
 	Timeout time.Duration
-	// Notify receives the messages for the administrator that belong to no edit.
+	// Notify receives the messages for the administrator that are not about a specific edit.
 	Notify func(message string)
 }
 
@@ -53,7 +53,7 @@ type Edit struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// Difference is a setting that changes. A document, and a list with one line for each rule, ends with a newline.
+// Difference is a setting that changes. A value ends with a newline if it is a document or a list with one rule per line.
 type Difference struct {
 	Setting string `json:"setting"`
 	From    string `json:"from"`

@@ -91,7 +91,7 @@ func (policies) plan(_ context.Context, p *Plan, e *entry, old, next policy) err
 	store := account.Policies{Session: p.session}
 	if e.isNew() {
 		first := next.Document
-		if p.old.isAttached(e.name) { // The missing policy denies everything to its holders, and must do so until widening.
+		if p.old.isAttached(e.name) { // A missing policy denies everything to its holders, and that denial must last until the widening phase.
 			first = denyEverything
 		}
 		p.add(preparing, e, func(ctx context.Context) error {

@@ -119,7 +119,7 @@ func (roles) meet(p *Plan, old, next role) role {
 	return m
 }
 
-// remove follows the changes of providers, because a role's Deny must last as long as a rule gives the role to people.
+// remove runs after the changes to providers, because a role's Deny must last as long as a rule gives the role to people.
 func (roles) remove(p *Plan, name string) (phase, action) {
 	return switching, func(ctx context.Context) error { return account.Roles{Session: p.session}.Remove(ctx, name) }
 }

@@ -74,7 +74,7 @@ func (p *Plan) resolve(r *secretRef) (string, error) {
 type secretSlot struct {
 	*entry
 	setting string
-	// stamp tells the stored secret from later secrets in this slot. It is zero if there is no secret.
+	// stamp distinguishes the stored secret from later secrets in this slot. It is zero if there is no secret.
 	stamp time.Time
 }
 

@@ -179,7 +179,7 @@ func shown(v reflect.Value) string {
 }
 
 // withChanges returns a struct like present, with the fields that differ between from and to. A step therefore keeps
-// what another administrator has meanwhile changed in the other fields.
+// another administrator's concurrent changes to the other fields.
 func withChanges[T any](present, from, to T) T {
 	before, after := fieldsOf(reflect.ValueOf(from)), fieldsOf(reflect.ValueOf(to))
 	for i, f := range fieldsOf(reflect.ValueOf(&present).Elem()) {

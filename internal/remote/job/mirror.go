@@ -19,8 +19,8 @@ func (j *Job) keyPrefix() string {
 	return spec.Prefix
 }
 
-// sameCopies reports whether two settings of one mirror call for the same copies. The bandwidth does not matter, and
-// neither does the name of the ID's field, which depends on the bandwidth.
+// sameCopies reports whether two versions of a mirror's settings produce the same copies. It ignores the bandwidth, and
+// the name of the ID's field, which depends on the bandwidth.
 func sameCopies(a, b json.RawMessage) bool {
 	var x, y map[string]any
 	if json.Unmarshal(a, &x) != nil || json.Unmarshal(b, &y) != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// checkInternalURL adds to the checks that all addresses have passed.
+// checkInternalURL makes the checks that are specific to the internal address, after the checks common to all addresses.
 func (p *Provider) checkInternalURL() error {
 	issuer, internal, ok := p.internalRoute()
 	switch {

@@ -12,7 +12,7 @@ import (
 	"strings"
 )
 
-// maxShown limits the shown claims of one token, in bytes of JSON. The 200 group IDs that Entra can send fit.
+// maxShown limits the shown claims of one token, in bytes of JSON. It leaves room for the 200 group IDs that Entra can send.
 const maxShown = 12 << 10
 
 var (
@@ -120,7 +120,7 @@ func (p *Provider) refuse(c claims, err error) error { return &claimsError{err, 
 // Refuse attaches the person's claims to an error; see [RefusedClaims].
 func (p *Person) Refuse(err error) error { return &claimsError{err, p.Claims} }
 
-// RefusedClaims returns the claims of the token that an error has refused, in the form of [Person.Claims]. It returns
+// RefusedClaims returns the refused token's claims from an error, in the form of [Person.Claims]. It returns
 // nil unless the token's signature was verified. Show the claims only to administrators.
 func RefusedClaims(err error) []string {
 	if refusal, ok := errors.AsType[*claimsError](err); ok {

@@ -82,7 +82,7 @@ func (a Authorizer) decide(ctx context.Context, client *account.Client, query Qu
 	return all[0], nil, nil
 }
 
-// decideFinally decides an access that no handler will confirm.
+// decideFinally makes a final decision, for an access that no handler will check again after reading the object.
 func (c *Checker) decideFinally(q *access) error {
 	if q.name.Bucket == "" {
 		q.why = cause{source: ByGateway}
@@ -112,7 +112,7 @@ func (a Authorizer) checker(ctx context.Context, client *account.Client, q *Quer
 	return &Checker{req: r, catalog: a.Catalog, newTags: &q.Tags, lockFields: sent.Header}
 }
 
-// call returns the operation as which the gateway decides the query.
+// call returns the name of the operation that the gateway authorizes for the query.
 func (q *Query) call() string {
 	switch q.Operation {
 	case "DeleteObjects":

@@ -17,7 +17,7 @@ type Source string
 const (
 	ByDefault        Source = "default"         // ByDefault means that no rule has matched.
 	ByGateway        Source = "gateway"         // ByGateway is a fixed rule, such as that for reserved buckets.
-	ByAccount        Source = "account"         // ByAccount means that the client has no access at all, as a disabled user.
+	ByAccount        Source = "account"         // ByAccount means that the client, such as a disabled user, has no access at all.
 	ByRights         Source = "rights"          // ByRights is a right of the user or the role.
 	ByIdentityPolicy Source = "identity-policy" // ByIdentityPolicy is a policy of a user, a role or a key.
 	ByBucketPolicy   Source = "bucket-policy"

@@ -43,8 +43,8 @@ func (c *Checker) checkKeyPolicies(q *access, r *iam.Request) error {
 	return c.denial(q, r, "because no policy of the access key allows the action")
 }
 
-// evaluate fails if identity policies deny an access, and otherwise reports whether they allow it. has holds the rights
-// that add to the policies.
+// evaluate fails if identity policies deny an access, and otherwise reports whether they allow it. The parameter has holds
+// the rights that the client has in addition to the policies.
 func (c *Checker) evaluate(q *access, r *iam.Request, policies iam.Attachments, has rights.Rights) (bool, error) {
 	const explicit = "with an explicit deny in an identity-based policy"
 	d, match := policies.Decide(r)
@@ -83,8 +83,8 @@ func (c *Checker) evaluate(q *access, r *iam.Request, policies iam.Attachments, 
 
 var dataCalls = []string{"ListObjects", "GetObject", "PutObject", "DeleteObject"}
 
-// passedOn maps each operation that lets other clients or the cluster act, to the operations that they can then perform.
-// An identity policy does not bind those others. A client may therefore call such an operation only if its identity
+// passedOn maps each operation that delegates access to other clients or to the cluster, to the delegated operations.
+// An identity policy does not restrict those delegates. A client may therefore call such an operation only if its identity
 // policies let it perform all the listed operations itself, on the whole bucket or on the one object.
 var passedOn = map[string][]string{
 	"PutBucketPolicy": dataCalls, "DeleteBucketPolicy": dataCalls, "PutBucketAcl": dataCalls,
@@ -95,7 +95,7 @@ var passedOn = map[string][]string{
 	"PutObjectAcl":                    {"GetObject"},
 }
 
-// exposed returns the requests that no Deny may match if an access passes on the given operations.
+// exposed returns the requests that an access delegates through the given operations. No Deny may match these requests.
 func (q *access) exposed(calls []string) (all []iam.Target) {
 	if q.call == "PutBucketPolicy" { // A bucket policy can grant any action in an existing bucket.
 		for _, action := range iam.SupportedActions() {

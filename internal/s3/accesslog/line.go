@@ -30,7 +30,7 @@ type event struct {
 	began time.Time
 
 	bucket, key, version string
-	// operation is set if the event is a part of its request. The line then has no URI and no sizes.
+	// operation is set if the event is only one part of a request. The line then has no URI and no sizes.
 	operation string
 	site      bool // site reports whether the request was for a website.
 	status    int

@@ -25,7 +25,7 @@ import (
 
 const (
 	defaultInterval = time.Minute
-	// closeTimeout limits how long Close delivers lines, and closeLookupTimeout how long it reads settings. Most
+	// closeTimeout limits how long Close delivers lines, and closeLookupTimeout limits how long it reads settings. Most
 	// buckets have no logging, so a lookup must not hold up a node that has lost its quorum.
 	closeTimeout       = 10 * time.Second
 	closeLookupTimeout = 3 * time.Second

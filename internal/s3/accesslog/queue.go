@@ -13,11 +13,11 @@ import (
 
 const (
 	maxObject = foci.MaxPayload // maxObject limits a log object, in bytes.
-	// maxQueued limits the bytes of all queues, and maxQueue those of one bucket, so that a stuck target cannot displace
+	// maxQueued limits the bytes of all queues, and maxQueue limits the bytes of one queue, so that a stuck target cannot displace
 	// the lines of other buckets.
 	maxQueued = 64 << 20
 	maxQueue  = 16 << 20
-	// batchCost is charged for each batch, for its record and its queue's goroutine.
+	// batchCost is charged for each batch, to cover the batch's record and its queue's goroutine.
 	batchCost = 8 << 10
 
 	maxDeliveries  = 16
@@ -148,7 +148,7 @@ func (l *Logger) deliverOldest(q *queue) bool {
 	return len(q.batches) > 0
 }
 
-// deliver stores a sealed batch, and repeats the attempts that may succeed later.
+// deliver stores a sealed batch, and retries after errors that may be temporary.
 func (l *Logger) deliver(b *batch) error {
 	for attempt := 0; ; attempt++ {
 		err := l.inSlot(func(ctx context.Context) error { return l.storage.deliver(ctx, b) })
@@ -165,7 +165,7 @@ func (l *Logger) deliver(b *batch) error {
 }
 
 // watchTarget withdraws an object that was written while its bucket was being removed, because any object makes its bucket
-// exist. The first check finds a removal that has ended, and the second a removal that was still running.
+// exist. The first check detects a finished removal, and the second check detects a removal that was still running.
 func (l *Logger) watchTarget(r *record, n foci.Name, sum [md5.Size]byte) {
 	var err error
 	for _, delay := range [...]time.Duration{0, removalTime} {

@@ -76,9 +76,9 @@ func dayOf(t time.Time) time.Time { return t.UTC().Truncate(24 * time.Hour) }
 type record struct {
 	Setting
 	Owner job.Owner `json:"owner"`
-	// OwnerOrigin tells the owner from a later user of the same name; see [account.Users.Origin].
+	// OwnerOrigin distinguishes the owner from a later user of the same name; see [account.Users.Origin].
 	OwnerOrigin string `json:"owner_origin,omitempty"`
-	// TargetMarker tells the target from a later bucket of the same name; see [catalog.Catalog.Marker].
+	// TargetMarker distinguishes the target from a later bucket of the same name; see [catalog.Catalog.Marker].
 	TargetMarker string `json:"target_marker"`
 
 	text string // text is the record's content. Equal texts mean equal records.
@@ -97,7 +97,7 @@ func parseRecord(bucket string, text []byte) (*record, error) {
 	return r, nil
 }
 
-// refusal is an error that a repeated attempt would get too.
+// refusal is a permanent error, which a retry would also return.
 type refusal struct {
 	cause Cause
 	err   error

@@ -76,7 +76,7 @@ func Remove(ctx context.Context, s *client.Session, bucket string) error {
 	return catalog.New(s, time.Now).Remove(ctx, bucket, catalog.Logging)
 }
 
-// recordOf returns the record for a setting that no S3 request has made. Policies see its owner as a client with TLS and
+// recordOf returns the record for a setting that is not made through S3. Policies see its owner as a client with TLS and
 // without an address.
 func recordOf(ctx context.Context, s *client.Session, setting Setting, user string) (*record, error) {
 	origin, err := account.Users{Session: s}.Origin(ctx, account.Identity{User: user})

@@ -60,7 +60,7 @@ func (c *Client) addInactiveRole(g RoleGrant, role *Role) {
 	}
 }
 
-// claimsFrom returns those of a login's claims that the provider still names as variables.
+// claimsFrom filters a login's claims, and keeps the claims that the provider still names as variables.
 func claimsFrom(p *openid.Provider, login map[string]string) (claims map[string]string) {
 	for _, name := range p.PolicyClaims {
 		name = strings.ToLower(name)
@@ -108,7 +108,7 @@ type cachedPolicy struct {
 	compiled *iam.Policy // compiled is nil if the policy is missing or damaged.
 }
 
-// policy looks up a policy. Many clients share a policy, so policy always uses the cache.
+// policy looks up a policy by name. It always uses the cache, because many clients share a policy.
 func (r resolver) policy(ctx context.Context, name string) (cachedPolicy, error) {
 	return r.records.policies.Find(ctx, name, r.now, func(ctx context.Context) (cachedPolicy, error) {
 		p, err := Policies{r.users.Session}.Get(ctx, name)

@@ -38,7 +38,7 @@ func (s Roles) dropFormerUsers(ctx context.Context, r *Role) error {
 	return nil
 }
 
-// userOrigins returns the origins to store for the successor r of the role old. It fails with NotFound if a newly listed
+// userOrigins returns the origins to store when the role r replaces the role old. It fails with NotFound if a newly listed
 // user does not exist.
 func (s Roles) userOrigins(ctx context.Context, r, old *Role) (map[string]string, error) {
 	origins, needed := map[string]string{}, len(r.Policies) > 0

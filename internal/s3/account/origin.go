@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// origin returns a value that tells this user from every other user who has had, or will have, the same name. It is the
+// origin returns a value that distinguishes this user from all earlier and later users of the same name. It is the
 // fingerprint of the user's oldest known secret. The user must have a secret.
 func (user *User) origin() string {
 	if user.Origin != "" {

@@ -35,12 +35,12 @@ func (s *Subject) Check() error {
 
 var errNotListed = errors.New("the user may not assume the role")
 
-// HasNoAccess reports whether an error of [Users.Describe] refuses the subject, and not the caller.
+// HasNoAccess reports whether an error of [Users.Describe] means that the subject, rather than the caller, is denied access.
 func HasNoAccess(err error) bool {
 	return errors.Is(err, ErrRevoked) || errors.Is(err, ErrExpired) || errors.Is(err, errNotListed)
 }
 
-// Describe returns the client that a subject would be at present, without secrets. It authenticates nobody, so use the
+// Describe returns a subject's present client, without secrets. It authenticates nobody, so use the
 // client only to explain decisions. Describe fails with NotFound if the user, the key or a role does not exist, and with
 // Denied if the subject has no access at all; see [HasNoAccess].
 func (u Users) Describe(ctx context.Context, s Subject) (*Client, error) {

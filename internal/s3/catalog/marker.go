@@ -4,7 +4,7 @@ import (
 	"context"
 )
 
-// Marker returns a text that tells a bucket from other buckets of the same name, or "" if the bucket has no marker.
+// Marker returns a text that distinguishes a bucket from other buckets of the same name, or "" if the bucket has no marker.
 func (c *Catalog) Marker(ctx context.Context, bucket string) (string, error) {
 	v, err := c.markerVersion(ctx, bucket)
 	if err != nil || v.IsZero() {

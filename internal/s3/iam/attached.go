@@ -91,7 +91,7 @@ func (all Attachments) has(deny bool) bool {
 type Target struct {
 	Action   string
 	Resource string // Resource is BUCKET or BUCKET/KEY.
-	// AllObjects reports whether the target has all objects of the bucket Resource instead of the bucket itself.
+	// AllObjects reports whether the target is all objects in the bucket that Resource names, rather than the bucket itself.
 	AllObjects bool
 }
 

@@ -28,7 +28,7 @@ func CleanText(text []byte) []byte {
 }
 
 // ParseIdentityPolicy validates an identity policy before it is stored. Its error is a [Problem]. The warnings name the
-// actions and resources that an Allow lists in vain. Store the text together with [SupportedActions].
+// actions and resources that have no effect in an Allow. Store the text together with [SupportedActions].
 func ParseIdentityPolicy(text []byte) (policy *Policy, warnings []Problem, err error) {
 	p := parser{session: true, identity: true, text: CleanText(text)}
 	if err := p.checkSyntax(); err != nil {

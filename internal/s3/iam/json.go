@@ -13,7 +13,7 @@ import (
 type member struct {
 	name   string
 	values []json.RawMessage
-	at     []byte // at is the text from the last occurrence of the name on.
+	at     []byte // at is the rest of the text, starting at the last occurrence of the name.
 }
 
 // object holds the members of a JSON object, in the order in which they appear in the text. Names that

@@ -67,7 +67,7 @@ func invalid(message, value string) error {
 type parser struct {
 	bucket    string
 	basic     bool // basic reports whether the policy was stored without [Dialect].
-	session   bool // session reports whether the policy has no principal and no bucket, as a session policy has.
+	session   bool // session reports whether the policy, like a session policy, has no principal and no bucket.
 	identity  bool // identity reports whether the text is an identity policy. It implies session.
 	variables variableMode
 	err       error

@@ -24,7 +24,7 @@ type Rule struct {
 type Account struct {
 	// Kind and Name describe the owner of the limit in messages, as in "user" and "alice".
 	Kind, Name string
-	// Holder separates the requesters that each have an allowance of their own under one limit.
+	// Holder identifies the requester if a limit gives each requester a separate allowance.
 	Holder string
 }
 
@@ -102,7 +102,7 @@ func (r *Rates) Admit(ctx context.Context, rules []Rule) (*Pass, error) {
 // minSweep is the number of idle allowances that are not worth a sweep.
 const minSweep = 1024
 
-// sweep drops the allowances that equal a new allowance, whenever their number has doubled.
+// sweep drops the allowances that are back in their initial state. It runs whenever the number of allowances has doubled.
 func (r *Rates) sweep(now time.Time) {
 	if len(r.allowances) < max(r.sweepAt, minSweep) {
 		return

@@ -27,7 +27,7 @@ const (
 	burst   = time.Second
 	maxDebt = 15 * time.Second
 
-	// pacedMemory is the size of the pool of paced transfers. An account gets no more than the pool still has free, so
+	// pacedMemory is the size of the pool of paced transfers. An account may hold no more memory than remains free in the pool, so
 	// one account takes at most half.
 	pacedMemory = 512 << 20
 	maxPortion  = 64 << 10

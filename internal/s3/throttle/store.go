@@ -195,7 +195,7 @@ func (s Store) All(ctx context.Context) (all []Entry, err error) {
 				return nil, fmt.Errorf("listing the limits: %w", err)
 			}
 			e := Entry{Subject: Subject{kind, strings.TrimPrefix(item.Key, prefix)}}
-			if e.Subject.Validate() != nil { // The records of roles lie among those of users.
+			if e.Subject.Validate() != nil { // The records of roles share the key prefix of the records of users.
 				continue
 			}
 			if err = s.require(ctx, e.Subject); err == nil {

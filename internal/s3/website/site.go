@@ -119,7 +119,7 @@ func (s *Site) Serve() error {
 	if isFolder || !isUnavailable(err) {
 		return err
 	}
-	// A private object and a missing object both lead here, so the redirect does not reveal which of them the key is.
+	// Private and missing objects both reach this point, so the redirect does not reveal whether the object exists.
 	switch indexErr := s.stat(s.path + "/" + s.config.IndexSuffix); {
 	case indexErr == nil:
 		s.redirect(http.StatusFound, localPath(escapeKey(s.path)+"/")+s.query())
@@ -191,7 +191,7 @@ func (s *Site) send(key string, status int) error {
 	return err
 }
 
-// clearObjectHeaders removes the response headers in which a lookup has described its object.
+// clearObjectHeaders removes the response headers that a lookup has set to describe its object.
 func (s *Site) clearObjectHeaders() {
 	for _, name := range [...]string{"X-Amz-Version-Id", "X-Amz-Delete-Marker", "Content-Range"} {
 		s.Req.W.Header().Del(name)
