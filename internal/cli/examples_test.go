@@ -34,6 +34,9 @@ func TestShownCommands(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, m := range shownCommand.FindAllStringSubmatch(string(text), -1) {
+			if strings.Contains(m[1], " +0000] ") {
+				continue // A line of an access log starts with the bucket's owner, which is foci.
+			}
 			words := strings.Fields(m[1])
 			if wrong := missing(root, words); wrong != "" {
 				t.Errorf("%s shows foci %s: there is no %s", page, m[1], wrong)
