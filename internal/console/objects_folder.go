@@ -105,7 +105,10 @@ func (h *folderHandlers) showFolder(w http.ResponseWriter, r *http.Request) erro
 	if err != nil {
 		return err
 	}
-	if len(page.Shortcuts) == 0 {
+	if page.Denied != nil && len(page.Shortcuts) == 0 {
+		if !page.Writable && !h.policy.lists(r.Context(), q.Bucket) {
+			return page.Denied // The page would have only links that are denied too.
+		}
 		recordRefusal(r, page.Denied)
 	}
 	last := len(page.Crumbs) - 1
