@@ -98,13 +98,38 @@ func (p *policy) hideAbsence(ctx context.Context, ref objectRef, err error) erro
 
 // checkAbsence fails unless the viewer may learn that a key does not exist; see [access.Checker.MayLearnOfAbsence].
 func (p *policy) checkAbsence(ctx context.Context, n foci.Name) error {
-	return p.check(ctx, access.Query{Operation: "ListObjects", Bucket: n.Bucket, Listing: url.Values{"prefix": {n.Key}}})
+	_, err := p.grantAbsence(ctx, n)
+	return err
+}
+
+func (p *policy) grantAbsence(ctx context.Context, n foci.Name) (*client.Session, error) {
+	read := objectRef{Name: n}.queryOn("GetObject", client.Info{})
+	read.Implied = true
+	if err := p.check(ctx, read); err != nil {
+		return nil, err
+	}
+	return p.grant(ctx, access.Query{Operation: "ListObjects", Bucket: n.Bucket, Listing: url.Values{"prefix": {n.Key}}})
+}
+
+// grantRead returns the session for reading a version. As in S3, a refused read fails with NotFound if the key is missing
+// and the viewer may learn that.
+func (p *policy) grantRead(ctx context.Context, ref objectRef) (*client.Session, error) {
+	s, denial := p.grant(ctx, ref.query("GetObject"))
+	if foci.KindOf(denial) != foci.Denied || ref.Version != "" {
+		return s, denial
+	}
+	if lister, err := p.grantAbsence(ctx, ref.Name); err == nil {
+		if _, err := lister.Stat(ctx, ref.Name); foci.KindOf(err) == foci.NotFound {
+			return nil, foci.Errorf(foci.NotFound, "%s does not exist", ref.label())
+		}
+	}
+	return nil, denial
 }
 
 // statVersion describes a version that the viewer may read, and returns the session of that read. The version may be a
 // delete marker.
 func (p *policy) statVersion(ctx context.Context, ref objectRef) (*client.Session, client.ObjectVersion, error) {
-	s, err := p.grant(ctx, ref.query("GetObject"))
+	s, err := p.grantRead(ctx, ref)
 	if err != nil {
 		return nil, client.ObjectVersion{}, err
 	}
@@ -136,7 +161,7 @@ func (p *policy) checkReadable(ctx context.Context, ref objectRef) error {
 
 // open opens a version that the viewer may read. It fails for an SSE-C object, unless the options allow such objects.
 func (p *policy) open(ctx context.Context, ref objectRef, o client.SessionOptions) (*client.Object, error) {
-	s, err := p.grant(ctx, ref.query("GetObject"))
+	s, err := p.grantRead(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
