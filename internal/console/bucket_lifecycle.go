@@ -115,10 +115,10 @@ func (h *lifecycleHandlers) previewRules(ctx context.Context, bucket string, rul
 }
 
 // nextRun summarizes the preview of a new rule.
-func (p *rulePreview) nextRun() string {
+func (p *rulePreview) nextRun(v *viewer) string {
 	switch {
 	case p.Err != nil:
-		return "The effect of the next run is not known: " + p.Err.Error()
+		return "The effect of the next run is not known: " + v.errorText(p.Err)
 	case p.Count == 0 && p.Partial:
 		return "The bucket could not be checked completely, so the effect of the next run is not known."
 	case p.Count == 0:
@@ -226,7 +226,7 @@ func (h *lifecycleHandlers) addRule(w http.ResponseWriter, r *http.Request) erro
 		Text: "The rule applies to " + row.Scope + ", including the existing ones. It runs about once a day, and its deletions cannot be undone.",
 	}
 	if r.PostForm.Get("confirmed") == "" {
-		c.Items = append(c.Items, h.previewRules(r.Context(), b.Name, l.Rules[last:], time.Now()).nextRun())
+		c.Items = append(c.Items, h.previewRules(r.Context(), b.Name, l.Rules[last:], time.Now()).nextRun(h.viewer))
 	}
 	if ok, err := h.ui.confirmedFor(w, r, string(b.Versioning), c); !ok { // Versioning decides whether an expiry is permanent.
 		return err

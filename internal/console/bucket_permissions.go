@@ -136,6 +136,9 @@ func (h *permissionHandlers) removePolicy(w http.ResponseWriter, r *http.Request
 	if err := cmp.Or(p.Check(r.Context(), "DeleteBucketPolicy"), err); err != nil {
 		return err
 	}
+	if was != nil && was.IsZero() { // Nothing would be removed, so the audit log must not record a removal.
+		return invalidf("the form names no policy to remove; reload the page and try again")
+	}
 	page := link("/buckets/policy", "bucket", bucket)
 	if ok, err := h.ui.confirmed(w, r, confirmation{
 		Title: "Remove the policy of " + bucket + "?", Button: "Remove policy", Cancel: page,

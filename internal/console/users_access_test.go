@@ -251,6 +251,16 @@ func TestErrorForUser(t *testing.T) {
 	}
 }
 
+func TestFailedPreviewHidesNodes(t *testing.T) {
+	t.Parallel()
+	p := rulePreview{Err: foci.Errorf(foci.NoQuorum, "node rack7 is down")}
+	for _, v := range []*viewer{{}, {personal: true}} {
+		if text := p.nextRun(v); strings.Contains(text, "rack7") == v.restricted() {
+			t.Errorf("a viewer with restricted=%t gets %q", v.restricted(), text)
+		}
+	}
+}
+
 // FuzzPolicyEditor checks that the editor accepts the bucket policies that S3 accepts, and can locate every error.
 func FuzzPolicyEditor(f *testing.F) {
 	for _, text := range []string{"", "[]", "{\n", "\ufeff{\r\n\"é\": 1}", "{\xff", homePolicy, strings.Repeat(" ", iam.MaxPolicy+1)} {

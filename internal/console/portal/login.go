@@ -83,7 +83,7 @@ func (v *visit) renderLogin(w http.ResponseWriter, status int, page console.Logi
 }
 
 // clusterDown replaces the errors of the cluster, which name nodes and records, for people who have not logged in.
-const clusterDown = "The console cannot read the cluster's accounts at the moment. Try again later, or ask an administrator to run foci doctor or foci console."
+const clusterDown = "The console cannot read the cluster's accounts at the moment. Try again later, or ask an administrator."
 
 // refuseLogin records a failed login, and shows the login page again.
 func (v *visit) refuseLogin(w http.ResponseWriter, next string, e audit.Entry, err error) {

@@ -62,6 +62,7 @@ func testPolicyPage(t *testing.T, s *site) {
 	conflict := b.post(policy, "version", none, "text", readPolicy("web", "ann")).want(http.StatusConflict, readPolicy("web", "ann"), `"Principal":"*"`)
 	b.post(policy, "version", conflict.find(versionPattern), "text", readPolicy("web", "ann")).wantRedirect(policy)
 	b.post(remove, "version", stale, "confirmed", "yes").want(http.StatusConflict)
+	b.post(remove, "version", none, "confirmed", "yes").want(http.StatusBadRequest, "no policy to remove")
 	if got := s.storedPolicy(t, "web"); got != readPolicy("web", "ann") {
 		t.Errorf("the stored policy is %s", got)
 	}
