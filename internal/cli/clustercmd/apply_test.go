@@ -1,6 +1,7 @@
 package clustercmd_test
 
 import (
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -8,9 +9,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // declared writes a declaration into dir, and returns the command that applies it.
@@ -47,8 +52,80 @@ func TestExportAppliesToAnEmptyCluster(t *testing.T) {
 		text = printed
 	}
 	clitest.WantOutput(t, true, `"disabled":true`, "export", "--json")
+	changeEverything(t, dir, hook.URL)
 	clitest.WantOutput(t, true, "8 resources changed", declared(t, dir,
 		"{policies: {}, roles: {}, providers: {}, mirrors: {}, backups: {}, alerts: {}, users: {logger: }, buckets: {docs: {acl: []}}}", "--prune", "--yes")...)
+}
+
+// changeEverything changes each kind of resource in a cluster that has the state of everything.yaml.
+func changeEverything(t *testing.T, dir, hook string) {
+	clitest.Setenv(t, "OTHER", "another-long-secret")
+	before, _ := clitest.MustRun(t, "export")
+	for text, want := range map[string]string{
+		`backups: {b: {repository: "dest://offsite/missing"}}`:                   "nothing was changed: .*backup b",
+		"providers: {corp: {blocked: []}}":                                       "risk: a block is removed",
+		"providers: {corp: {blocked: [mallory, trudy]}}":                         "risk: a newly blocked person",
+		"mirrors: {m: {bucket: logs, destination: offsite}}\n" + wrongKeyPair(t): "nothing was changed: .*mirror m",
+	} {
+		clitest.WantOutput(t, false, want, declared(t, dir, text+"\nroles: {early: }")...)
+	}
+	if after, _ := clitest.MustRun(t, "export"); after != before {
+		t.Fatalf("refused declarations have changed the cluster:\n%s", after)
+	}
+	text := strings.ReplaceAll(string(clitest.ReadFile(t, "../../operate/declare/testdata/changes.yaml")), "HOOK", hook)
+	clitest.WantOutput(t, true, "12 resources changed", declared(t, dir, text, "--accept-risks", "--yes")...)
+	clitest.WantOutput(t, true, "^no changes", declared(t, dir, text)...)
+	clitest.WantOutput(t, true, `(?s)requests_per_second: 50\n.*bytes: 10GiB\n.*index: index.html\n.*bytes_per_second: 1MiB\n.*last: 3\n`, "export")
+}
+
+// wrongKeyPair returns a section that gives the destination offsite a key pair that its store refuses.
+func wrongKeyPair(t *testing.T) string {
+	clitest.Setenv(t, "WRONG", "nobody\nwrong-secret-key")
+	return "destinations: {offsite: {secret: {env: WRONG}}}"
+}
+
+func TestApplyErasureAndMirrorToACluster(t *testing.T) {
+	t.Parallel()
+	c, dir := clitest.StartNodes(t, 3, nil), t.TempDir()
+	object := filepath.Join(dir, "object")
+	clitest.WriteFile(t, object, []byte("other data"))
+	clitest.MustRun(t, "put", "taken/key", object)
+	mirror := "destinations: {far: {kind: foci, address: '" + c.Addrs[0] + "'}}\nmirrors: {m: {bucket: plain, destination: far, destination_bucket: "
+	clitest.WantOutput(t, false, "nothing was changed: .*holds other data", declared(t, dir, mirror+"taken}}\nbuckets: {plain: }")...)
+	for _, text := range []string{
+		mirror + "copy}}\nbuckets: {plain: , coded: {erasure: 2+1, erasure_min_size: 64KiB}}",
+		"buckets: {plain: {erasure: 2+1}}",
+	} {
+		clitest.WantOutput(t, false, "--accept-risks", declared(t, dir, text)...)
+		clitest.MustRun(t, declared(t, dir, text, "--accept-risks", "--yes")...)
+		clitest.WantOutput(t, true, "^no changes", declared(t, dir, text)...)
+	}
+}
+
+func TestApplyRepairsAnInterruptedRun(t *testing.T) {
+	t.Parallel()
+	key, dir := auth.Key{1}, t.TempDir()
+	cl := client.Hosted(startKeyed(t, key).Nodes[0].Peer())
+	t.Cleanup(func() { _ = cl.Close() })
+	d := provision.Declaration{Users: []provision.User{{Name: "chart", Rights: "*=rw", Secret: "the-chart-secret"}}}
+	if err := provision.Apply(t.Context(), cl, auth.FixedKeys(key), &d, slog.New(slog.DiscardHandler)); err != nil {
+		t.Fatal(err)
+	}
+	clitest.WantOutput(t, true, "(?s)^no changes.*user chart is not pruned", declared(t, dir, "users: {}", "--prune", "--yes")...)
+
+	const barrier = "foci-apply-in-progress"
+	path := filepath.Join(dir, "policy.json")
+	clitest.WriteFile(t, path, []byte(`{"Version":"2012-10-17","Statement":{"Effect":"Deny","Action":"s3:*","Resource":"*"}}`))
+	clitest.MustRun(t, "policy", "add", barrier, path)
+	err := account.Users{Session: cl.Session(client.SessionOptions{})}.Change(t.Context(), "chart", func(a *account.Access) { a.Policies = []string{barrier} })
+	if err != nil {
+		t.Fatal(err)
+	}
+	clitest.WantOutput(t, true, "user chart is denied everything", declared(t, dir, "users: {chart: }")...)
+	clitest.MustRun(t, declared(t, dir, "users: {chart: {policies: [read-only]}}")...)
+	if printed, _ := clitest.MustRun(t, "export"); strings.Contains(printed, barrier) {
+		t.Fatalf("the barrier is left:\n%s", printed)
+	}
 }
 
 func TestApplyChanges(t *testing.T) {

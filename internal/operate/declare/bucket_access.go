@@ -3,6 +3,7 @@ package declare
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -64,9 +65,12 @@ func (b *bucketChange) planPolicy(context.Context) error {
 	case next == "":
 		b.risk("the setting policy is removed")
 	default:
-		parsed, err := iam.ParsePolicy(b.name, []byte(next))
+		parsed, err := iam.CheckBucketPolicy(b.name, []byte(next))
+		if problem, ok := errors.AsType[iam.Problem](err); ok {
+			return b.p.failInDocument(b.entry, "policy", problem)
+		}
 		if err != nil {
-			return b.p.failInDocument(b.entry, "policy", locate(next, err))
+			return b.fail("policy", err)
 		}
 		if err := b.checkPublic("policy", parsed.Public(), b.next.PublicAccessBlock.BlockPublicPolicy, "block_public_policy"); err != nil {
 			return err

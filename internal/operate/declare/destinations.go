@@ -90,10 +90,14 @@ func (k destinations) plan(ctx context.Context, p *Plan, e *entry, old, next end
 	if err != nil || !e.changed() {
 		return err
 	}
-	if text != nil && *text != "" {
-		if _, err := destination.ParseSecret(next.Kind, []byte(*text)); err != nil {
-			return e.fail("secret", err)
+	if text != nil {
+		var secret destination.Secret
+		if *text != "" {
+			if secret, err = destination.ParseSecret(next.Kind, []byte(*text)); err != nil {
+				return e.fail("secret", err)
+			}
 		}
+		p.destinationSecrets[e.name] = secret
 	}
 	meet := old
 	meet.Users, meet.Buckets = common(old.Users, next.Users), common(old.Buckets, next.Buckets)
@@ -106,11 +110,8 @@ func (k destinations) plan(ctx context.Context, p *Plan, e *entry, old, next end
 
 // store creates or changes a destination. text is the result of [Plan.newSecret].
 func (destinations) store(ctx context.Context, p *Plan, e *entry, from, to endpoint, text *string) (err error) {
-	store, secret := destination.NewStore(p.session), new(destination.Secret)
+	store, secret := destination.NewStore(p.session), new(p.destinationSecrets[e.name])
 	hasSecret := text != nil && *text != ""
-	if hasSecret {
-		*secret, _ = destination.ParseSecret(to.Kind, []byte(*text)) // The plan has validated the secret.
-	}
 	if e.isNew() {
 		d := destination.Destination{Name: e.name}
 		to.copyTo(&d)

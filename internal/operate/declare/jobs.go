@@ -122,15 +122,16 @@ func (k mirrors) check(p *Plan, e *entry, old, next mirroring, d *mirror.Definit
 	}
 	j := job.Job{Name: e.name, Kind: job.Mirror, Bucket: d.Bucket, Destination: d.Destination, Interval: d.Interval}
 	fileSystem := p.fileSystems[next.Bucket]
+	kinds := []destination.Kind{destination.S3, destination.Foci}
 	if fileSystem {
-		j.Kind = job.FileSystemMirror
+		j.Kind, kinds = job.FileSystemMirror, []destination.Kind{destination.Foci}
 		if e.isNew() {
 			j.Interval = cmp.Or(j.Interval, mirror.DefaultInterval)
 		}
 	}
 	return cmp.Or(
 		e.fail("", cmp.Or(j.Validate(), k.admin(p).CheckRestrictions(&d.Spec, fileSystem))),
-		e.fail("destination", p.requireDestination(next.Destination, destination.S3, destination.Foci)),
+		e.fail("destination", p.requireDestination(next.Destination, kinds...)),
 	)
 }
 
@@ -142,6 +143,9 @@ func (k mirrors) plan(_ context.Context, p *Plan, e *entry, old, next mirroring)
 	next.copyTo(&d.Spec, &d.Interval)
 	if err := k.check(p, e, old, next, &d); err != nil {
 		return err
+	}
+	if e.isNew() {
+		p.addProbe(e, next.Destination, func(ctx context.Context, to *destination.Opened) error { return probeMirror(ctx, to, next) })
 	}
 	if next.Delete && (!old.Delete || !strings.HasPrefix(next.Prefix, old.Prefix)) {
 		e.risk("the mirror permanently deletes the copies of deleted objects")
@@ -265,6 +269,9 @@ func (schedules) plan(_ context.Context, p *Plan, e *entry, old, next backup) er
 		return e.refuse("repository", "the repository cannot change: declare a schedule with another name")
 	case !e.isNew() && next.keepsLess(old):
 		e.risk("backups expire that the present schedule keeps")
+	}
+	if e.isNew() {
+		p.addProbe(e, at.Destination, func(ctx context.Context, to *destination.Opened) error { return probeRepository(ctx, to, at) })
 	}
 	var spec backupplan.Spec
 	j := job.Job{Name: e.name, Kind: job.Backup, Destination: at.Destination}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -169,10 +170,15 @@ func (p *Plan) planBarrierRemoval() {
 	if p.byID[e.id] != nil || !left && len(p.steps) == 0 {
 		return
 	}
-	for _, references := range p.graph {
-		if slices.ContainsFunc(references, func(r reference) bool { return r.to == e.id }) {
-			return
+	held := false
+	for _, holder := range p.graph.sortedIDs() {
+		if slices.ContainsFunc(p.graph[holder], func(r reference) bool { return r.to == e.id }) {
+			held = true
+			p.options.Notify(fmt.Sprintf("%v is denied everything, because an interrupted run has left the policy %s: declare its policies", holder, barrier))
 		}
+	}
+	if held {
+		return
 	}
 	if left {
 		e.Action = Change

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -73,10 +74,13 @@ type Plan struct {
 	entries     []*entry
 	byID        map[id]*entry
 	protected   map[id]bool // protected has the resources that are never pruned.
+	probes      []action    // probes run before the first step, and change nothing.
 	steps       []step
 	mixed       []mixedChange
 	digests     digests
 	move        *client.GroupPlan // move is the latest change of groups that the plan has started.
+
+	destinationSecrets map[string]destination.Secret // destinationSecrets has the secrets that the plan stores.
 }
 
 // NewPlan compares a cluster with a declaration, validates the changes and reads their secrets. It writes nothing.
@@ -90,6 +94,7 @@ func NewPlan(ctx context.Context, cl *client.Client, d *Declaration, o Options) 
 		return nil, feature.Autonomy.Refuse("applying a declaration")
 	}
 	p := &Plan{cluster: c, declaration: d, options: o, byID: map[id]*entry{}, protected: map[id]bool{}}
+	p.destinationSecrets = map[string]destination.Secret{}
 	if err := p.protectProvisioned(ctx); err != nil {
 		return nil, err
 	}
@@ -219,6 +224,11 @@ func (p *Plan) Check() error {
 func (p *Plan) Apply(ctx context.Context) error {
 	if err := p.Check(); err != nil {
 		return err
+	}
+	for _, probe := range p.probes {
+		if err := probe(ctx); err != nil {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
 	}
 	for _, s := range p.steps {
 		if err := s.run(ctx); err != nil {

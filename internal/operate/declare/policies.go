@@ -2,14 +2,9 @@ package declare
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"go.yaml.in/yaml/v3"
 
@@ -171,20 +166,4 @@ func (p *Plan) failInDocument(e *entry, setting string, problem iam.Problem) err
 	}
 	indent := len(p.declaration.lines[inFile-1]) - len(lines[problem.Line-1])
 	return at(&yaml.Node{Line: inFile, Column: indent + problem.Column}, invalid("%v: %s", e.id, problem.Msg))
-}
-
-var quotedText = regexp.MustCompile(`"(?:[^"\\]|\\.)+"`)
-
-// locate finds the position of an error in a bucket policy. S3 reports no position, but quotes the offending text.
-func locate(text document, err error) iam.Problem {
-	msg := withoutFault(err).Error()
-	offset := 0
-	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal([]byte(text), new(json.RawMessage))); ok {
-		offset, msg = max(int(syntax.Offset)-1, 0), fmt.Sprintf("the policy is not valid JSON: %v", syntax)
-	} else if quoted, err := strconv.Unquote(quotedText.FindString(msg)); err == nil {
-		offset = max(strings.Index(string(text), `"`+quoted+`"`), 0)
-	}
-	before := string(text[:offset])
-	last := before[strings.LastIndexByte(before, '\n')+1:]
-	return iam.Problem{Line: strings.Count(before, "\n") + 1, Column: utf8.RuneCountInString(last) + 1, Msg: msg}
 }

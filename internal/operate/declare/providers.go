@@ -130,6 +130,12 @@ func (k providers) plan(ctx context.Context, p *Plan, e *entry, old, next provid
 	if len(without(old.Rules, next.Rules)) > 0 {
 		e.risk("a rule is removed, which ends the sessions and keys that depend on it")
 	}
+	if !e.isNew() && len(without(next.Blocked, old.Blocked)) > 0 {
+		e.risk("a newly blocked person loses all sessions and keys for good")
+	}
+	if len(without(old.Blocked, next.Blocked)) > 0 {
+		e.risk("a block is removed, so that person can log in again")
+	}
 	write := func(ctx context.Context) error {
 		if err := k.store(ctx, p, e, old, next, openid.Secrets{ClientSecret: secrets["client_secret"], BearerToken: secrets["bearer_token"]}); err != nil {
 			return err
