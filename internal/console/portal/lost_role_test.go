@@ -33,7 +33,7 @@ func TestLostRoleEndsWithItsLoginBelowLevel4(t *testing.T) {
 	s.ahead.Add(int64(time.Hour))
 	earlier.wantNoSession()
 	s.browser(t).tryLogin(access, secret).want(http.StatusUnauthorized)
-	long.want(http.StatusBadRequest, "cannot outlive this login", "foci upgrade finalize")
+	long.want(http.StatusBadRequest, "cannot outlive this login").wantNot("foci upgrade finalize")
 	form.want(http.StatusOK, "This login ends at")
 	if seconds := link.find(`X-Amz-Expires=(\d+)`); must(time.ParseDuration(seconds+"s")) > time.Hour {
 		t.Errorf("the link lasts %s seconds, which is longer than its login", seconds)
