@@ -3,9 +3,12 @@ package console
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,23 +43,35 @@ func (h *objectChangeHandlers) eachKey(ctx context.Context, sel *selection, e se
 
 // deletionPlan describes the first objects of a selection.
 type deletionPlan struct {
-	allowed, denied int
-	partial         bool // partial reports that the selection has more objects.
-	versioning      client.Versioning
+	allowed    map[string]bool // allowed holds the keys that the viewer may delete.
+	denied     int
+	partial    bool // partial reports that the selection has more objects.
+	versioning client.Versioning
 }
+
+// state returns a string that changes with the versioning, and with the keys of a selection that was counted completely.
+func (p *deletionPlan) state() string {
+	if p.partial {
+		return string(p.versioning) + "/partial"
+	}
+	return fmt.Sprintf("%s/%x", p.versioning, sha256.Sum256(fmt.Appendf(nil, "%q", slices.Sorted(maps.Keys(p.allowed)))))
+}
+
+// covers reports whether the user's confirmation applies to a key.
+func (p *deletionPlan) covers(key string) bool { return p.partial || p.allowed[key] }
 
 // planDeletion fails if the selection has no object that the viewer may delete.
 func (h *objectChangeHandlers) planDeletion(ctx context.Context, sel *selection) (*deletionPlan, error) {
-	plan := new(deletionPlan)
+	plan := &deletionPlan{allowed: map[string]bool{}}
 	var session *client.Session
 	var denial error
 	count := func(ref objectRef) error {
-		if plan.allowed > 0 && plan.allowed+plan.denied >= maxCounted {
+		if len(plan.allowed) > 0 && len(plan.allowed)+plan.denied >= maxCounted {
 			return errCounted
 		}
 		switch s, err := h.policy.grant(ctx, ref.query("DeleteObject")); {
 		case err == nil:
-			plan.allowed, session = plan.allowed+1, s
+			plan.allowed[ref.Key], session = true, s
 		case foci.KindOf(err) == foci.Denied:
 			plan.denied, denial = plan.denied+1, err
 		default:
@@ -85,7 +100,7 @@ func (h *objectChangeHandlers) planDeletion(ctx context.Context, sel *selection)
 }
 
 func (p *deletionPlan) confirmation(sel *selection, cancel string) confirmation {
-	amount, where := display.Plural(p.allowed, "object"), sel.ref(sel.prefix)
+	amount, where := display.Plural(len(p.allowed), "object"), sel.ref(sel.prefix)
 	if p.partial {
 		amount = "at least " + amount
 	}
@@ -127,10 +142,10 @@ func (h *objectChangeHandlers) confirmAndDelete(w http.ResponseWriter, r *http.R
 	if err != nil {
 		return err
 	}
-	if ok, err := h.ui.confirmedFor(w, r, string(plan.versioning), plan.confirmation(sel, page)); !ok {
+	if ok, err := h.ui.confirmedFor(w, r, plan.state(), plan.confirmation(sel, page)); !ok {
 		return err
 	}
-	d.versioning = plan.versioning
+	d.plan = plan
 	d.running.SetLimit(deletesAtOnce)
 	for _, e := range sel.entries {
 		before := d.deleted
@@ -155,10 +170,10 @@ func (h *objectChangeHandlers) confirmAndDelete(w http.ResponseWriter, r *http.R
 
 // deletion deletes objects concurrently. It skips the objects that the viewer may not delete, and stops at any other error.
 type deletion struct {
-	policy     *policy
-	deadline   time.Time
-	versioning client.Versioning // versioning is the state that the user has confirmed.
-	running    errgroup.Group
+	policy   *policy
+	deadline time.Time
+	plan     *deletionPlan // plan is the plan that the user has confirmed.
+	running  errgroup.Group
 
 	denied int
 	denial error // denial names the first denied object.
@@ -186,6 +201,8 @@ func (d *deletion) start(ctx context.Context, ref objectRef) error {
 		return nil
 	case err != nil:
 		return err
+	case !d.plan.covers(ref.Key): // The object was created after the confirmation.
+		return nil
 	}
 	d.running.Go(func() error {
 		err := d.remove(ctx, s, ref.Name)
@@ -202,11 +219,11 @@ func (d *deletion) start(ctx context.Context, ref objectRef) error {
 
 // remove deletes the current version. As in S3, a key that is missing from an unversioned bucket gets no tombstone.
 func (d *deletion) remove(ctx context.Context, s *client.Session, n foci.Name) (err error) {
-	if d.versioning == client.VersioningOff {
+	if d.plan.versioning == client.VersioningOff {
 		_, err = s.With(sealed).Stat(ctx, n)
 	}
 	switch {
-	case s.Client().Bucket(n.Bucket).Versioning != d.versioning:
+	case s.Client().Bucket(n.Bucket).Versioning != d.plan.versioning:
 		return errNewSettings
 	case foci.KindOf(err) == foci.NotFound:
 		return nil
