@@ -2,6 +2,7 @@ package portal
 
 import (
 	"context"
+	"errors"
 	"reflect"
 	"time"
 
@@ -118,7 +119,12 @@ func (b *personBuckets) Remove(ctx context.Context, name string, o client.Bucket
 		return err
 	}
 	defer b.visit.catalog.ForgetBucket(name)
-	return b.native.Remove(ctx, name, client.BucketOptions{DryRun: o.DryRun, Why: o.Why})
+	err := b.native.Remove(ctx, name, client.BucketOptions{DryRun: o.DryRun, Why: o.Why})
+	if !b.admin && foci.KindOf(err) == foci.Invalid && !errors.Is(err, foci.ErrFileSystem) {
+		// The client's error names some of the bucket's keys, which the person may not be allowed to list.
+		return foci.Errorf(foci.Invalid, "bucket %s is not empty; delete its objects and their versions first", name)
+	}
+	return err
 }
 
 // Check implements [console.Buckets].

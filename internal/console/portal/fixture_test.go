@@ -406,6 +406,7 @@ func TestPortal(t *testing.T) {
 	t.Run("policies", onSite(1, []siteTest{
 		{"PrivateFolder", testPrivateFolder},
 		{"ViewSessions", testViewSessions},
+		{"RemovalHidesKeys", testRemovalHidesKeys},
 		{"TeamBuckets", testTeamBuckets},
 	}))
 }

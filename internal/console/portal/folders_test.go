@@ -38,8 +38,11 @@ func testPrivateFolder(t *testing.T, s *site) {
 	b.get("/buckets/archive?bucket=home&prefix=fay/").want(http.StatusForbidden, "would lack home/fay/b/sealed")
 	b.get("/buckets/archive?bucket=home").want(http.StatusForbidden).wantNot("plan")
 	b.post("/buckets/delete-selection?bucket=home", "folder", "other/", "confirmed", "yes").want(http.StatusForbidden).wantNot("plan")
-	b.post("/buckets/delete-selection?bucket=home", "folder", "fay/").want(http.StatusOK, "Delete 3 objects?", "1 object that you may not")
-	b.post("/buckets/delete-selection?bucket=home", "folder", "fay/", "confirmed", "yes").want(http.StatusForbidden, "Deleted 3 objects", "fay/b/sealed")
+	const deletion, stateField = "/buckets/delete-selection?bucket=home", `name="state" value="([^"]*)"`
+	state := b.post(deletion, "folder", "fay/").want(http.StatusOK, "Delete 3 objects?", "1 object that you may not").find(stateField)
+	s.put(t, "home", "fay/late", "The first confirmation does not cover this object.")
+	state = b.post(deletion, "folder", "fay/", "state", state, "confirmed", "yes").want(http.StatusOK, "Nothing was done", "Delete 4 objects?").find(stateField)
+	b.post(deletion, "folder", "fay/", "state", state, "confirmed", "yes").want(http.StatusForbidden, "Deleted 4 objects", "fay/b/sealed")
 	if left := must(s.admin.ListPage(t.Context(), "home", client.ListOptions{})).Items; len(left) != 2 {
 		t.Errorf("the bucket has %v", left)
 	}
@@ -72,6 +75,12 @@ func testViewSessions(t *testing.T, s *site) {
 			t.Errorf("got %v, want a denial", err)
 		}
 	}
+}
+
+func testRemovalHidesKeys(t *testing.T, s *site) {
+	s.addUserWithPolicy(t, "remy", `{"Statement":{"Effect":"Allow","Action":"s3:DeleteBucket","Resource":"arn:aws:s3:::occupied"}}`)
+	s.put(t, "occupied", "merger-plan", "x")
+	s.browser(t).login("remy").post("/buckets/remove?bucket=occupied").wantNot("merger-plan").want(http.StatusOK, "is not empty")
 }
 
 func testTeamBuckets(t *testing.T, s *site) {
