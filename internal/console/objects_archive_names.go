@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 // nameEntries names the entries of a ZIP file by their keys below prefix. The names are safe to extract on Linux, macOS and
 // Windows: no name leaves the target directory, and no file replaces another file or a directory, even if the file system
-// ignores case. A key that is already safe takes precedence over a key that had to be changed.
+// ignores case or Unicode normalization. A key that is already safe takes precedence over a key that had to be changed.
 func nameEntries(entries []archiveEntry, prefix string) {
 	folded := make([]string, len(entries))
 	for i := range entries {
@@ -21,7 +23,7 @@ func nameEntries(entries []archiveEntry, prefix string) {
 		} else {
 			e.name = safePath(e.key[len(prefix):])
 		}
-		folded[i] = strings.ToLower(e.name)
+		folded[i] = foldName(e.name)
 	}
 	slices.Sort(folded)
 	isDirectory := func(name string) bool {
@@ -30,7 +32,7 @@ func nameEntries(entries []archiveEntry, prefix string) {
 	}
 	taken := map[string]bool{}
 	take := func(name string) bool {
-		name = strings.ToLower(name)
+		name = foldName(name)
 		free := !taken[name] && !isDirectory(name)
 		taken[name] = true
 		return free
@@ -44,13 +46,16 @@ func nameEntries(entries []archiveEntry, prefix string) {
 	copies := map[string]int{}
 	for _, e := range others {
 		extension := path.Ext(e.name)
-		stem, id := strings.TrimSuffix(e.name, extension), strings.ToLower(e.name)
+		stem, id := strings.TrimSuffix(e.name, extension), foldName(e.name)
 		for !take(e.name) {
 			copies[id]++
 			e.name = fmt.Sprintf("%s (%d)%s", stem, copies[id]+1, extension)
 		}
 	}
 }
+
+// foldName returns the same text for all names that some file system treats as equal.
+func foldName(name string) string { return strings.ToLower(norm.NFD.String(name)) }
 
 // deviceName matches the file names that Windows reserves.
 var deviceName = regexp.MustCompile(`(?i)^(con|prn|aux|nul|com\d|lpt\d) *(\.|$)`)

@@ -71,9 +71,17 @@ func testTagsAndHolds(t *testing.T, _ *testCluster, f *fixture) {
 	f.confirm(t, version.URL("delete-version"), nil).want(t, http.StatusSeeOther)
 }
 
+func TestEntryNamesDifferOnMacOS(t *testing.T) {
+	entries := []archiveEntry{{key: "\u00e9"}, {key: "e\u0301"}}
+	nameEntries(entries, "")
+	if want := "e\u0301 (2)"; entries[1].name != want {
+		t.Errorf("the second name is %q, want %q", entries[1].name, want)
+	}
+}
+
 // FuzzEntryNames takes keys that are separated by commas.
 func FuzzEntryNames(f *testing.F) {
-	for _, keys := range []string{"a,a/b,A,a (2)", "../x,/x,./x,a//b,..", `c:\x,c__x,nul.txt,x.,x `, "\xff,\xfe,d/"} {
+	for _, keys := range []string{"a,a/b,A,a (2)", "../x,/x,./x,a//b,..", `c:\x,c__x,nul.txt,x.,x `, "\xff,\xfe,d/", "\u00e9,e\u0301"} {
 		f.Add(keys)
 	}
 	f.Fuzz(func(t *testing.T, keys string) {
@@ -84,7 +92,7 @@ func FuzzEntryNames(f *testing.F) {
 		nameEntries(entries, "")
 		for i, e := range entries {
 			conflicts := func(other archiveEntry) bool {
-				a, b := strings.ToLower(e.name)+"/", strings.ToLower(other.name)+"/"
+				a, b := foldName(e.name)+"/", foldName(other.name)+"/"
 				return strings.HasPrefix(a, b) || strings.HasPrefix(b, a)
 			}
 			if !fs.ValidPath(e.name) || strings.ContainsAny(e.name, `\:`) || deviceName.MatchString(path.Base(e.name)) || slices.ContainsFunc(entries[:i], conflicts) {

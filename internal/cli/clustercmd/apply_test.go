@@ -69,6 +69,7 @@ func changeEverything(t *testing.T, dir, hook string) {
 	} {
 		clitest.WantOutput(t, false, want, declared(t, dir, text+"\nroles: {early: }")...)
 	}
+	clitest.WantOutput(t, false, "risk: people's keys get a shorter lifetime", declared(t, dir, "roles: {staff: {max_key_duration: 15m}}")...)
 	if after, _ := clitest.MustRun(t, "export"); after != before {
 		t.Fatalf("refused declarations have changed the cluster:\n%s", after)
 	}

@@ -29,6 +29,9 @@ func (r role) copyTo(to *account.Role) {
 	to.MaxDuration, to.MaxKeyDuration = time.Duration(r.MaxDuration), time.Duration(r.MaxKeyDuration)
 }
 
+// keyDuration returns the longest lifetime of people's named keys.
+func (r role) keyDuration() duration { return cmp.Or(r.MaxKeyDuration, r.MaxDuration) }
+
 // roles implements kind.
 type roles struct{}
 
@@ -78,6 +81,9 @@ func (k roles) plan(_ context.Context, p *Plan, e *entry, old, next role) error 
 	if err := cmp.Or(k.check(p, e, next), p.planLimit(e, throttle.Role, old.Limit, next.Limit)); err != nil {
 		return err
 	}
+	if !e.isNew() && next.keyDuration() < old.keyDuration() {
+		e.risk("people's keys get a shorter lifetime, which ends their older keys for good")
+	}
 	store := account.Roles{Session: p.session}
 	old.Limit, next.Limit = limit{}, limit{}
 	if e.isNew() { // A provider's rule needs the role before the role's users exist.
@@ -112,7 +118,7 @@ func (roles) meet(p *Plan, old, next role) role {
 		Rights: meetOfRights(old.Rights, next.Rights), Policies: p.meetOfAttachments(old.Policies, next.Policies),
 		Users: common(old.Users, next.Users), MaxDuration: min(old.MaxDuration, next.MaxDuration),
 	}
-	m.MaxKeyDuration = min(cmp.Or(old.MaxKeyDuration, old.MaxDuration), cmp.Or(next.MaxKeyDuration, next.MaxDuration))
+	m.MaxKeyDuration = min(old.keyDuration(), next.keyDuration())
 	if m.MaxKeyDuration == m.MaxDuration && min(old.MaxKeyDuration, next.MaxKeyDuration) == 0 {
 		m.MaxKeyDuration = 0 // Zero follows MaxDuration.
 	}
