@@ -55,12 +55,17 @@ refused with its line and column. An Allow of an unsupported action gets a warni
 		Args: checkedArgs(cobra.ExactArgs(2), account.CheckPolicyName, func(path string) error { return command.CheckLocalPath("FILE", path) }),
 	}
 	if replace {
-		store, c.Use, c.Short = account.Policies.Set, "set NAME FILE", "Replace the text of a policy"
-		c.Long = `Replace a policy with the text in FILE, or in standard input if FILE is -. The change applies within two
+		store = account.Policies.Set
+		c = &cobra.Command{
+			Use:   "set NAME FILE",
+			Short: "Replace the text of a policy",
+			Long: `Replace a policy with the text in FILE, or in standard input if FILE is -. The change applies within two
 seconds, also to existing keys, temporary credentials and logins.
 
   # Replace a policy
-  foci policy set teams teams.json`
+  foci policy set teams teams.json`,
+			Args: c.Args,
+		}
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		text, err := a.ReadText(args[1], 4*iam.MaxPolicy) // The file may have CRLF, and the parser checks the size.

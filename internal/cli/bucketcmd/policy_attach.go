@@ -73,14 +73,18 @@ func policyAttach(a *command.App, attach bool) *cobra.Command {
 		Args: policyArg,
 	}
 	if attach {
-		c.Use, c.Short = "attach NAME", "Give a policy to a user or a role"
-		c.Long = `Give a policy to the user or the role that a flag names. The change applies within two seconds. Existing
+		c = &cobra.Command{
+			Use:   "attach NAME",
+			Short: "Give a policy to a user or a role",
+			Long: `Give a policy to the user or the role that a flag names. The change applies within two seconds. Existing
 rights still apply, and the command warns if they are wider than the policies.
 
   # Give a policy to a user
   foci policy attach teams --user ann
   # Give a policy to a role
-  foci policy attach private-folder --role staff`
+  foci policy attach private-folder --role staff`,
+			Args: c.Args,
+		}
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		if c.Flags().Changed("user") == c.Flags().Changed("role") || user+role == "" {

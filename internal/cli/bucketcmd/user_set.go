@@ -84,13 +84,17 @@ and share links that have not expired. If they may have been stolen, first run f
 		Args: userArg,
 	}
 	if disable {
-		c.Use, c.Short = "disable NAME", "Suspend all access of a user"
-		c.Long = `Disable a user. The user's secret keys, named keys, temporary credentials, console logins and their share
+		c = &cobra.Command{
+			Use:   "disable NAME",
+			Short: "Suspend all access of a user",
+			Long: `Disable a user. The user's secret keys, named keys, temporary credentials, console logins and their share
 links are rejected within two seconds, and the user's notification rules pause. The user keeps all
 settings and keys.
 
   # Disable the user alice
-  foci user disable alice`
+  foci user disable alice`,
+			Args: c.Args,
+		}
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.Session(c.Context(), a, func(s *client.Session) error {

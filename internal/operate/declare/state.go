@@ -195,7 +195,7 @@ func (s *Snapshot) YAML() (string, error) {
 }
 
 // Value returns the declaration as maps and lists, for JSON.
-func (s *Snapshot) Value() (v any, err error) {
+func (s *Snapshot) Value() (v map[string]any, err error) {
 	err = s.root.Decode(&v)
 	return v, err
 }
