@@ -55,7 +55,7 @@ browserTest("every linked page fits a phone, names its controls and logs no erro
     const links = await page.locator("a[href]").evaluateAll((all) => all.map((a) => a.getAttribute("href") ?? ""));
     for (const link of links.map((href) => new URL(href, address).href)) {
       assert.ok(link.startsWith(visit.base), `${address} links to ${link}, outside the console`);
-      if (!found.has(kind(link)) && !link.includes("/download?")) found.set(kind(link), link);
+      if (!found.has(kind(link)) && !/\/(download|archive)\?/.test(link)) found.set(kind(link), link);
     }
   }
   assert.deepEqual(problems, []);
