@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -36,7 +37,12 @@ func (a Admin) Resume(ctx context.Context, name string, overwrite bool) (notes [
 	if err != nil {
 		return nil, err
 	}
-	return notes, jobs.Resume(ctx, name)
+	return notes, jobs.ResumeIf(ctx, name, func(present *job.Job) error {
+		if j.Kind != job.Mirror || bytes.Equal(j.Spec, present.Spec) {
+			return nil
+		}
+		return requireSamePrefix(&j, present) // The checks above cover only the keys below the earlier prefix.
+	})
 }
 
 func errNoOverwrite(name string) error {
@@ -86,12 +92,8 @@ func (a Admin) refuseNewerData(ctx context.Context, j job.Job) error {
 			Msg: fmt.Sprintf("the destination has changes that bucket %s lacks, for example in the key %q, and the mirror could destroy them", j.Bucket, foci.Clip(first.Key)),
 			Fix: fmt.Sprintf("fetch them with foci mirror failback %s, and then resume the mirror; %s", j.Name, discard),
 		}
-	case err == nil: // The comparison can take hours.
-		present, err := a.jobs().Get(ctx, j.Name)
-		if err != nil {
-			return err
-		}
-		return requireSamePrefix(&j, &present)
+	case err == nil:
+		return nil
 	}
 	return &foci.Error{Kind: foci.KindOf(err), Where: where, Msg: "cannot check whether the destination has newer data", Err: err, Fix: "fix the cause and try again; " + discard}
 }

@@ -304,6 +304,11 @@ func (s Store) Pause(ctx context.Context, name string) error {
 //
 // Resume does not look at the destination. To resume a mirror for an administrator, use package mirror.
 func (s Store) Resume(ctx context.Context, name string) error {
+	return s.ResumeIf(ctx, name, func(*Job) error { return nil })
+}
+
+// ResumeIf is like [Store.Resume], but changes nothing if check fails for the definition that the change would replace.
+func (s Store) ResumeIf(ctx context.Context, name string, check func(*Job) error) error {
 	old, err := s.Get(ctx, name)
 	if err != nil {
 		return err
@@ -324,6 +329,9 @@ func (s Store) Resume(ctx context.Context, name string) error {
 		}
 	}
 	_, err = s.Update(ctx, name, func(j *Job) error {
+		if err := check(j); err != nil {
+			return err
+		}
 		if d != nil && j.Destination == d.Name {
 			j.DestinationCreated = d.Created
 		}

@@ -124,6 +124,12 @@ func testDefinitions(t *testing.T, s job.Store) {
 	if made.Start.Cursor == "" || moved.Start.Cursor != made.Start.Cursor || moved.CompareAsked.IsZero() {
 		t.Errorf("the job %+v became %+v", made, moved)
 	}
+	check(s.Pause(ctx, "photos"))
+	err = s.ResumeIf(ctx, "photos", func(*job.Job) error { return foci.Errorf(foci.Conflict, "no") })
+	wantKind(t, "a refused resume", err, foci.Conflict)
+	if !must(s.Get(ctx, "photos")).Paused {
+		t.Error("the refused resume has changed the job")
+	}
 	must(s.Remove(ctx, "photos"))
 	wantKind(t, "a removed job", s.Pause(ctx, "photos"), foci.NotFound)
 }
