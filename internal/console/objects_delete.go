@@ -81,7 +81,8 @@ func (h *objectChangeHandlers) planDeletion(ctx context.Context, sel *selection)
 	}
 	for _, e := range sel.entries {
 		err := h.eachKey(ctx, sel, e, count)
-		if plan.partial = errors.Is(err, errCounted); plan.partial {
+		plan.partial = errors.Is(err, errCounted)
+		if plan.partial {
 			break
 		}
 		if err != nil {

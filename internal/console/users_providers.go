@@ -50,7 +50,8 @@ func applyProviderForm(form url.Values, p *openid.Provider) {
 	p.Audiences, p.Hosts = nonEmptyLines(field("audiences")), nonEmptyLines(field("hosts"))
 	p.Scopes, p.PolicyClaims = splitNames(field("scopes")), splitNames(field("policy-claims"))
 	p.UserInfo, p.AllowHTTP = form.Has("user-info"), form.Has("allow-http")
-	if p.CA = sentText(form, "ca"); field("ca") == "" {
+	p.CA = sentText(form, "ca")
+	if field("ca") == "" {
 		p.CA = ""
 	}
 }

@@ -93,8 +93,8 @@ seconds, also to existing keys, temporary credentials and logins.
 
 // warnAboutClaims warns about each claim in a stored policy that no provider names.
 func warnAboutClaims(ctx context.Context, a *command.App, s *client.Session, text []byte) {
-	claims := iam.LoadIdentityPolicy(text, nil).Claims()
-	if len(claims) == 0 {
+	policy := iam.LoadIdentityPolicy(text, nil)
+	if len(policy.Claims()) == 0 {
 		return
 	}
 	providers, err := openid.Store{Session: s}.All(ctx)
@@ -102,12 +102,11 @@ func warnAboutClaims(ctx context.Context, a *command.App, s *client.Session, tex
 		a.Message("the policy was stored, but its claims were not checked: %v", err)
 		return
 	}
+	var named []string
 	for _, p := range providers {
-		for _, named := range p.PolicyClaims {
-			claims = slices.DeleteFunc(claims, func(claim string) bool { return strings.EqualFold(claim, named) })
-		}
+		named = append(named, p.PolicyClaims...)
 	}
-	for _, claim := range claims {
+	for _, claim := range policy.ClaimsExcept(named) {
 		a.Message("no provider names the claim %q, so it matches no Allow and every Deny; name it with foci provider set NAME --policy-claim CLAIM", claim)
 	}
 }

@@ -51,7 +51,8 @@ func (c *cluster) readAccess(ctx context.Context, name string, b *bucket) error 
 		return nil
 	}
 	policy, err := settings.Policy(ctx, name)
-	if b.degradedPolicy = policy.Degraded(); b.degradedPolicy {
+	b.degradedPolicy = policy.Degraded()
+	if b.degradedPolicy {
 		c.note("the policy of bucket %s has elements that are not in force; another cluster would refuse or activate them", name)
 	}
 	return err

@@ -209,7 +209,7 @@ func (b *bucketChange) planRetention(context.Context) error {
 	case !b.next.ObjectLock:
 		return b.fail("default_retention", bucketadmin.ErrNoLock)
 	case lock.Mode == client.Compliance:
-		b.risk("nobody can delete new versions before their compliance retention ends")
+		b.risk("new versions cannot be deleted before their compliance retention ends")
 	case b.old.DefaultRetention != bucketadmin.NoRetention:
 		b.risk("new versions lose the default retention %s", b.old.DefaultRetention)
 	}
@@ -234,7 +234,8 @@ func (b *bucketChange) planEncryption(ctx context.Context) error {
 				return err
 			}
 			rule, _ := stored.(s3xml.EncryptionRule)
-			if rule.Blocked = nil; block {
+			rule.Blocked = nil
+			if block {
 				rule.Blocked = &s3xml.BlockedEncryption{EncryptionType: []string{"SSE-C"}}
 			}
 			return c.StoreXML(ctx, b.name, catalog.Encryption, &s3xml.Encryption{Rule: rule})

@@ -133,7 +133,8 @@ func (k buckets) fromLayout(c *cluster, stored *client.Bucket) bucket {
 	if b.Erasure != off && stored.Erasure != nil {
 		b.ErasureMinSize = size(stored.Erasure.MinSize)
 	}
-	if b.Groups = groupNumbers(target.Groups); c.printing && b.Erasure == off && slices.Equal(b.Groups, groupNumbers(l.TargetOf("").Groups)) {
+	b.Groups = groupNumbers(target.Groups)
+	if c.printing && b.Erasure == off && slices.Equal(b.Groups, groupNumbers(l.TargetOf("").Groups)) {
 		b.Groups = nil
 	}
 	if r := stored.Retention; r != nil {

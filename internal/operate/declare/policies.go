@@ -145,13 +145,11 @@ func (p *Plan) checkKeyPolicies(ctx context.Context) error {
 }
 
 func (p *Plan) warnAboutClaims(e *entry, text document) {
-	claims := iam.LoadIdentityPolicy([]byte(text), nil).Claims()
+	var named []string
 	for _, provider := range p.next.Providers {
-		for _, named := range provider.PolicyClaims {
-			claims = slices.DeleteFunc(claims, func(claim string) bool { return strings.EqualFold(claim, named) })
-		}
+		named = append(named, provider.PolicyClaims...)
 	}
-	for _, claim := range claims {
+	for _, claim := range iam.LoadIdentityPolicy([]byte(text), nil).ClaimsExcept(named) {
 		e.warn("no provider lists the claim %q in policy_claims, so it matches no Allow and every Deny", claim)
 	}
 }

@@ -53,7 +53,8 @@ func (s sectionOf[T]) merge(p *Plan) error {
 	err := eachPair(listed, func(key, value *yaml.Node) error {
 		e := &entry{id: id{s.noun, key.Value}, key: key, node: value}
 		old, exists := present[e.name]
-		if e.Action = Change; !exists {
+		e.Action = Change
+		if !exists {
 			old, e.Action = s.kind.blank(), Create
 		}
 		next := old

@@ -6,7 +6,7 @@ import "slices"
 // to a cluster with feature level 4. The stored form of a provider with such a setting therefore has a guard:
 //
 //  1. No token meets the guard, because the claim iss of a verified token is a URL. A rule for an email domain includes
-//     the guard, so 0.5.0 gives the role to nobody. The rule keeps its ID, so 0.5.0 accepts the sessions that it has granted.
+//     the guard, so 0.5.0 never grants the role. The rule keeps its ID, so 0.5.0 accepts the sessions that it has granted.
 //  2. Release 0.5.0 validates a provider before each write, and refuses a * at the start of a value. Its commands
 //     therefore cannot rewrite the record, which would drop the fields that they do not know.
 var guard = Match{Claim: "iss", Value: "* (this provider needs Foci 0.6.0)"}

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -30,7 +30,19 @@ func (c *Checker) Conditions() map[string]string {
 // MayStillList fails with AccessDenied unless a client could list a whole bucket at present, in a request with the
 // given [Checker.Conditions].
 func MayStillList(ctx context.Context, buckets *catalog.Catalog, client *account.Client, conditions map[string]string, bucket string) error {
-	r := &request.Request{HTTP: new(http.Request).WithContext(ctx), Now: time.Now, Bucket: bucket, Op: &s3op.Operation{Name: "ListObjects"}, Client: client}
+	return mayStill(ctx, buckets, client, conditions, "ListObjects", foci.Name{Bucket: bucket})
+}
+
+// MayStillPut is like [MayStillList] for a PutObject request without optional headers.
+func MayStillPut(ctx context.Context, buckets *catalog.Catalog, client *account.Client, conditions map[string]string, n foci.Name) error {
+	return mayStill(ctx, buckets, client, conditions, "PutObject", n)
+}
+
+func mayStill(ctx context.Context, buckets *catalog.Catalog, client *account.Client, conditions map[string]string, call string, n foci.Name) error {
+	r := &request.Request{
+		HTTP: new(http.Request).WithContext(ctx), Now: time.Now,
+		Bucket: n.Bucket, Key: n.Key, Op: &s3op.Operation{Name: call}, Client: client,
+	}
 	c := Checker{req: r, catalog: buckets, earlier: conditions}
-	return c.May(rights.Read, r.Op.Name, "", bucket, "")
+	return c.May(RightFor(call), call, "", n.Bucket, n.Key)
 }

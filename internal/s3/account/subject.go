@@ -40,7 +40,7 @@ func HasNoAccess(err error) bool {
 	return errors.Is(err, ErrRevoked) || errors.Is(err, ErrExpired) || errors.Is(err, errNotListed)
 }
 
-// Describe returns a subject's present client, without secrets. It authenticates nobody, so use the
+// Describe returns a subject's present client, without secrets. It checks no credentials, so use the
 // client only to explain decisions. Describe fails with NotFound if the user, the key or a role does not exist, and with
 // Denied if the subject has no access at all; see [HasNoAccess].
 func (u Users) Describe(ctx context.Context, s Subject) (*Client, error) {

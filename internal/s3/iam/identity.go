@@ -124,7 +124,7 @@ func isClaim(key string) bool {
 func namesClient(key string) bool { return key == "aws:username" || key == UserID || isClaim(key) }
 
 // isSegment reports whether a value can be the name of one folder. With an empty value or a slash, a pattern could
-// match the folder of somebody else.
+// match another user's folder.
 func isSegment(value string) bool { return value != "" && !strings.Contains(value, "/") }
 
 // variablesIn returns the variables in a valid value of a condition.
@@ -156,6 +156,13 @@ func (p pattern) withWildcards() pattern {
 		}
 	}
 	return p
+}
+
+// ClaimsExcept is like [Policy.Claims], but omits the given names in any letter case.
+func (p *Policy) ClaimsExcept(names []string) []string {
+	return slices.DeleteFunc(p.Claims(), func(claim string) bool {
+		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(claim, name) })
+	})
 }
 
 // Claims returns the sorted names of the claims that the policy uses, in lower case.

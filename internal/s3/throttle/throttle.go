@@ -3,7 +3,7 @@
 //
 // A server that serves content takes these steps for each request:
 //
-//  1. Authenticate and authorize the request, so that a refused request costs nobody's allowance.
+//  1. Authenticate and authorize the request, so that a refused request is not charged to any allowance.
 //  2. Call [Throttle.Admit].
 //  3. To transfer content, call [limit.Pass.Await], and then [limit.Pass.Reader] or [limit.Pass.Writer].
 //  4. Call [limit.Pass.Done].
