@@ -20,7 +20,7 @@ const hurry = "[repair]\nrate = \"1GiB\"\n"
 func TestGrowAndShrink(t *testing.T) {
 	// Not beside others: it takes all of the processor, and some of them measure times.
 	l := New(t)
-	l.callPause = 0 // The transfers must have enough data to last until the faults.
+	l.pace(0) // The transfers must have enough data to last until the faults.
 	c, cl, load, lines, registers := l.busy()
 
 	added, removed := []string{"d"}, []string{"a"}
@@ -63,15 +63,26 @@ func noneFailed(t *testing.T, load *Load, lines *Lines) {
 	}
 }
 
+// A transfer yields to clients, and every fault interrupts it, so an unpaced load can add data as fast as the
+// transfer copies it. The load therefore slows to slowCallPause once a change has lasted for unpacedFor.
+const (
+	unpacedFor    = 8 * time.Second
+	slowCallPause = 200 * time.Millisecond
+)
+
 // change changes the layout, and kills nodes or cuts them off, one at a time, until nothing
 // moves any more.
 func (c *Cluster) change(cl *client.Client, command ...string) {
 	c.lab.t.Helper()
 	began, blows := time.Now(), 0
+	defer c.lab.pace(0)
 	if _, err := c.CLI(c.hosts[0], command...); err != nil {
 		c.lab.t.Fatal(err)
 	}
 	for moving := true; moving; blows++ {
+		if time.Since(began) > unpacedFor {
+			c.lab.pace(slowCallPause)
+		}
 		h := c.hosts[rand.IntN(len(c.hosts))]
 		if blows%3 == 1 {
 			h.LinkDown()

@@ -19,8 +19,8 @@ type Lab struct {
 	dir   string // directory for the hosts' files
 	lan   *Network
 	hosts []*Host
-	// callPause follows each call of a [Load] and of [Lines].
-	callPause time.Duration
+	// callPause is the time.Duration that follows each call of a [Load] and of [Lines].
+	callPause atomic.Int64
 }
 
 // shortCallPause limits the loads of short scenarios to a few hundred calls a second. Without a pause, each load
@@ -36,12 +36,18 @@ func New(t testing.TB) *Lab {
 	}
 	l := &Lab{t: t, dir: t.TempDir()}
 	if !Full() {
-		l.callPause = shortCallPause
+		l.pace(shortCallPause)
 	}
 	l.lan = l.Network()
 	t.Cleanup(l.close)
 	return l
 }
+
+// pace sets the pause after each call of the loads, including those that are running.
+func (l *Lab) pace(pause time.Duration) { l.callPause.Store(int64(pause)) }
+
+// pauseCaller pauses between two calls of a load. It is safe for concurrent use.
+func (l *Lab) pauseCaller() { time.Sleep(time.Duration(l.callPause.Load())) }
 
 func (l *Lab) close() {
 	for _, h := range l.hosts {

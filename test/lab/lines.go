@@ -44,7 +44,7 @@ func (l *Lab) Lines(cl *client.Client, bucket string, timeout time.Duration) *Li
 		d.callers.Go(func() {
 			for i := 0; ctx.Err() == nil; i++ {
 				d.add(ctx, fmt.Sprintf("object-%d", (caller+i)%lineObjects), fmt.Sprintf("caller-%d-line-%d", caller, i))
-				time.Sleep(l.callPause)
+				l.pauseCaller()
 			}
 		})
 	}

@@ -46,7 +46,7 @@ func (l *Lab) Load(cl *client.Client, bucket string, timeout time.Duration) *Loa
 		d.callers.Go(func() {
 			for ctx.Err() == nil {
 				d.put(ctx)
-				time.Sleep(l.callPause)
+				l.pauseCaller()
 			}
 		})
 	}
