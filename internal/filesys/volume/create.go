@@ -200,24 +200,30 @@ func leftovers(ctx context.Context, s *client.Session, bucket string, objects []
 // Superblock reads the superblock of a file system. It fails with [ErrNotFileSystem] for an ordinary
 // or missing bucket, and with [ErrNotFormatted] for a file system's bucket that has no superblock.
 func Superblock(ctx context.Context, c *client.Client, bucket string) (fsformat.Superblock, error) {
+	super, _, err := readSuperblock(ctx, c, bucket)
+	return super, err
+}
+
+// readSuperblock is like [Superblock], and also returns the version of the superblock's object.
+func readSuperblock(ctx context.Context, c *client.Client, bucket string) (super fsformat.Superblock, version foci.Version, err error) {
 	// The read comes first, because it updates the client's layout if the bucket is new.
-	data, _, err := getObject(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, upTo(MaxRecord))
+	data, version, err := getObject(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, upTo(MaxRecord))
 	kind := foci.KindOf(err)
 	switch {
 	case err != nil && kind != foci.NotFound && kind != foci.Corrupt:
-		return fsformat.Superblock{}, err
+		return super, version, err
 	case !isFileSystem(c, bucket):
-		return fsformat.Superblock{}, bucketError(foci.NotFound, bucket, ErrNotFileSystem, "list the file systems with foci fs ls, or create one with foci fs create")
+		return super, version, bucketError(foci.NotFound, bucket, ErrNotFileSystem, "list the file systems with foci fs ls, or create one with foci fs create")
 	case kind == foci.NotFound:
-		return fsformat.Superblock{}, bucketError(foci.NotFound, bucket, ErrNotFormatted, "repeat foci fs create or foci fs rm")
+		return super, version, bucketError(foci.NotFound, bucket, ErrNotFormatted, "repeat foci fs create or foci fs rm")
 	case err != nil:
-		return fsformat.Superblock{}, err
+		return super, version, err
 	}
-	super, err := fsformat.DecodeSuperblock(data)
+	super, err = fsformat.DecodeSuperblock(data)
 	if err != nil {
-		return fsformat.Superblock{}, &foci.Error{Kind: foci.KindOf(err), Where: "bucket " + bucket, Msg: "the superblock of the file system cannot be read", Err: err}
+		return super, version, &foci.Error{Kind: foci.KindOf(err), Where: "bucket " + bucket, Msg: "the superblock of the file system cannot be read", Err: err}
 	}
-	return super, nil
+	return super, version, nil
 }
 
 func bucketError(kind foci.Kind, bucket string, cause error, fix string) error {

@@ -35,7 +35,7 @@ func newOrderFixture(t *testing.T, cfg testcluster.Config) *orderFixture {
 	f.must(err)
 	t.Cleanup(func() { f.must(c.Close()) })
 	f.must(Create(t.Context(), c, "home", CreateOptions{}))
-	f.store = newStore(c, "home", slog.New(slog.DiscardHandler))
+	f.store = newStore(c, "home", foci.Version{}, slog.New(slog.DiscardHandler))
 	return f
 }
 

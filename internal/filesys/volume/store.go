@@ -2,6 +2,7 @@ package volume
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -31,8 +32,9 @@ const (
 
 // store performs requests on a file system's bucket.
 type store struct {
-	bucket string
-	log    *slog.Logger
+	bucket      string
+	incarnation foci.Version // See [Volume.Incarnation].
+	log         *slog.Logger
 	// data, accepted and metadata are views of one session, with the three write priorities.
 	data, accepted, metadata *client.Session
 	fetches                  chan struct{} // fetches is a semaphore. The machine limits its own requests.
@@ -43,10 +45,11 @@ type store struct {
 	warned             atomic.Pointer[time.Time] // warned is when a failure was last logged.
 }
 
-func newStore(c *client.Client, bucket string, log *slog.Logger) *store {
+func newStore(c *client.Client, bucket string, incarnation foci.Version, log *slog.Logger) *store {
+	log = cmp.Or(log, slog.New(slog.DiscardHandler)).With("bucket", bucket)
 	s := session(c)
 	return &store{
-		bucket: bucket, log: log, metadata: s,
+		bucket: bucket, incarnation: incarnation, log: log, metadata: s,
 		data:     s.With(client.SessionOptions{FileSystem: client.FileSystemData}),
 		accepted: s.With(client.SessionOptions{FileSystem: client.FileSystemAccepted}),
 		fetches:  make(chan struct{}, maxFetches),

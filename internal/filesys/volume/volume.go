@@ -91,7 +91,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	if err := CheckSubdir(o.Subdir); err != nil {
 		return nil, err
 	}
-	super, err := Superblock(ctx, c, bucket)
+	super, incarnation, err := readSuperblock(ctx, c, bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -103,7 +103,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 		return nil, err
 	}
 	o.ReadOnly = o.ReadOnly || snapshot != 0
-	v := start(c, bucket, super, snapshot, o)
+	v := start(newStore(c, bucket, incarnation, o.Logger), IsFenced(c, bucket), super, snapshot, o)
 	if err := v.Do(ctx, (*mount.Call).Ready); err != nil {
 		v.stop(ErrClosed)
 		v.goroutines.Wait()
@@ -137,19 +137,18 @@ func openError(bucket string, err, last error) error {
 	return e
 }
 
-// start builds a volume with its own store and block cache.
-func start(c *client.Client, bucket string, super fsformat.Superblock, snapshot fsformat.Generation, o Options) *Volume {
+// start builds a volume with its own block cache.
+func start(s *store, fenced bool, super fsformat.Superblock, snapshot fsformat.Generation, o Options) *Volume {
 	host, _ := os.Hostname() // The name is only shown to administrators.
-	log := cmp.Or(o.Logger, slog.New(slog.DiscardHandler)).With("bucket", bucket)
 	var pageCache int64
 	if o.Limited {
 		pageCache, o.CacheBytes = limitedCache, fsformat.MaxBlockSize
 	}
-	return launch(newStore(c, bucket, log), newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes)), mount.Config{
+	return launch(s, newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes)), mount.Config{
 		Super: super, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
 		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
-		Limited: o.Limited, Patient: o.Patient, Fenced: IsFenced(c, bucket), CacheBytes: pageCache,
+		Limited: o.Limited, Patient: o.Patient, Fenced: fenced, CacheBytes: pageCache,
 	})
 }
 
@@ -172,6 +171,11 @@ func (v *Volume) ReadOnly() bool { return v.readOnly }
 
 // Superblock returns the file system's superblock.
 func (v *Volume) Superblock() fsformat.Superblock { return v.super }
+
+// Incarnation returns the version that the superblock's object had when the volume was opened. A restore keeps the
+// superblock's content and lets block names and inode numbers recur, but it stores the superblock under a new version.
+// A block name or an inode number is therefore unique within one incarnation. An upgrade to format 2 also starts a new one.
+func (v *Volume) Incarnation() foci.Version { return v.store.incarnation }
 
 // Close stores all changes, ends the session and stops the volume's goroutines. If ctx ends first,
 // the volume stops as if it had crashed: the changes that were not stored are lost, and Close says
