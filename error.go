@@ -83,7 +83,7 @@ var ErrQuotaExceeded = errors.New("the bucket's quota is exceeded")
 var ErrNoSpace = errors.New("the disk of a replica is full")
 
 // ErrFileSystem is the cause of an error if an operation was refused because the bucket holds a
-// file system, whose objects only a mount may change. Test for it with [errors.Is].
+// file system, which only a mount may change, or is an export of one. Test for it with [errors.Is].
 var ErrFileSystem = errors.New("the bucket holds a file system")
 
 // ErrLocked is the cause of an error if object lock forbids an operation, for example the deletion of

@@ -37,6 +37,8 @@ type Bucket struct {
 	ObjectLock *BucketLock `json:"object_lock,omitempty"`
 	// FileSystem reports that the bucket holds a file system; see [BucketOptions].
 	FileSystem bool `json:"file_system,omitempty"`
+	// Export is nil unless the bucket shows the files of a file system; see [Client.AddExport].
+	Export *Export `json:"export,omitempty"`
 	// LowRedundancyAccepted reports that foci doctor accepts that the bucket depends on one node; see [BucketSettings].
 	LowRedundancyAccepted bool `json:"low_redundancy_accepted,omitempty"`
 	// Migrating reports that versions which release 0.3.0 stored are still being imported.

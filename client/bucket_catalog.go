@@ -35,7 +35,10 @@ func (s *Session) BucketExists(ctx context.Context, name string) (bool, error) {
 		return err == nil, err
 	}
 	found, err := s.hasContent(ctx, name)
-	return found || s.client.HasBucket(name), err // the reads may have fetched a newer layout
+	if s.client.HasBucket(name) { // The reads may have fetched a newer layout.
+		return true, nil
+	}
+	return found, err
 }
 
 // StatBucket describes an existing bucket, or fails with NotFound. Unlike [Client.Bucket], it reads

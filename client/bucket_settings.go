@@ -139,6 +139,9 @@ func (b *Bucket) addSettings(entry *layout.Bucket) {
 	}
 	b.Encryption = Encryption{Key: entry.Encryption}
 	b.FileSystem = entry.FileSystem || entry.Creating != nil && entry.Creating.FileSystem
+	if e := entry.DefinedExport(); e != nil {
+		b.Export = new(Export(*e))
+	}
 	if q := Quota(entry.Quota); q != (Quota{}) {
 		b.Quota = &q
 	}

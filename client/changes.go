@@ -143,7 +143,7 @@ func (f *ChangeFeed) open(ctx context.Context, cursor ChangeCursor) error {
 			return err
 		}
 	}
-	return nil
+	return f.session.client.layout.Load().RefuseExport(f.filter.Bucket) // The rounds have refreshed an outdated layout.
 }
 
 func (f *ChangeFeed) annotate(err error) error {

@@ -24,19 +24,28 @@ const (
 	FileSystemMetadata FileSystemAccess = 3
 )
 
-// CheckWritable fails with the cause foci.ErrFileSystem if the bucket holds a file system that the
+// CheckWritable fails with the cause foci.ErrFileSystem if the bucket is an export, or holds a file system that the
 // session may not change. It lets a program stop before it starts many writes that would all fail.
 // It sends no request for an ordinary bucket, so it may miss a file system that was just created.
 // The writes themselves are always checked.
 func (s *Session) CheckWritable(ctx context.Context, bucket string) error {
-	if s.opts.FileSystem != 0 || !s.client.layout.Load().Buckets[bucket].FileSystem {
+	if s.refuseWrites(bucket) == nil {
 		return nil
 	}
-	// The file system may have been removed. Any request to the bucket's replicas refreshes the layout.
-	if _, err := s.collectUsage(ctx, []string{bucket}); err != nil || !s.client.layout.Load().Buckets[bucket].FileSystem {
+	// The bucket may have been removed. Any request to the bucket's replicas refreshes the layout.
+	if _, err := s.collectUsage(ctx, []string{bucket}); err != nil {
 		return err
 	}
-	return wire.FileSystemError(bucket)
+	return s.refuseWrites(bucket)
+}
+
+// refuseWrites fails if the client's layout forbids the session to change the bucket's objects.
+func (s *Session) refuseWrites(bucket string) error {
+	l := s.client.layout.Load()
+	if s.opts.FileSystem == 0 && l.Buckets[bucket].FileSystem {
+		return wire.FileSystemError(bucket)
+	}
+	return l.RefuseExport(bucket)
 }
 
 // checkNewFileSystem fails if a bucket has objects, or if a node does not support file systems. The

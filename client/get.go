@@ -296,6 +296,9 @@ func (s *Session) queryResult(ctx context.Context, n foci.Name, m *quorum.Read) 
 	if err = orCanceled(ctx, err); err != nil {
 		return quorum.Found{}, err
 	}
+	if err := s.client.layout.Load().RefuseExport(n.Bucket); err != nil { // The query has refreshed an outdated layout.
+		return quorum.Found{}, err
+	}
 	if !found.ReplicaState.Exists() {
 		return found, errNoObject
 	}

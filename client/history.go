@@ -80,6 +80,9 @@ func (s *Session) history(ctx context.Context, n foci.Name, yield func(HistoryEn
 	var voids object.Voids
 	var horizon foci.Version
 	first, err := s.logPage(ctx, n, foci.Version{})
+	if err == nil {
+		err = s.client.layout.Load().RefuseExport(n.Bucket)
+	}
 	for page := first; err == nil; page, err = s.logPage(ctx, n, page.Next) {
 		if horizon.Less(page.Since) {
 			horizon = page.Since

@@ -238,6 +238,9 @@ func (l *lister) page(q *wire.List) error {
 	deadline := l.s.deadline(l.ctx)
 	for {
 		newEpoch, err := l.ask(q, deadline)
+		if newEpoch == 0 && err == nil { // The responses have confirmed the layout.
+			return l.s.client.layout.Load().RefuseExport(l.bucket)
+		}
 		if newEpoch == 0 {
 			return orCanceled(l.ctx, err)
 		}

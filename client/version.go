@@ -133,6 +133,9 @@ func (s *Session) isVersioned(n foci.Name) bool {
 func (s *Session) current(ctx context.Context, n foci.Name) (versioning.Current, error) {
 	for range maxTries {
 		c, _, err := runVersioning(ctx, s, n, s.opts.Read, func(cfg quorum.Config) *versioning.Machine[versioning.Current] { return versioning.NewCurrent(cfg, n) })
+		if err == nil {
+			err = s.client.layout.Load().RefuseExport(n.Bucket)
+		}
 		if err != nil || c.State.BaseOp.IsVersioned() || !c.State.Exists() {
 			return c, err
 		}

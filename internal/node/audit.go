@@ -45,6 +45,10 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 		entry.Action = "key.rotate"
 	case q.SetBucket != nil:
 		entry.Action, entry.Bucket = "bucket.set", q.SetBucket.Name
+	case q.Bucket != nil && q.Bucket.Remove && q.Bucket.IsExport:
+		entry.Action, entry.Bucket = "export.remove", q.Bucket.Name
+	case q.Bucket != nil && q.Bucket.Export != nil && !q.Bucket.Remove:
+		entry.Action, entry.Bucket = "export.add", q.Bucket.Name
 	case q.Bucket != nil && q.Bucket.Remove:
 		entry.Action, entry.Bucket = "bucket.remove", q.Bucket.Name
 	case q.Bucket != nil:

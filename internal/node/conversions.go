@@ -14,6 +14,12 @@ import (
 
 // createBucket returns the layout in which the requested bucket is created.
 func createBucket(l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, error) {
+	if b.Export != nil {
+		if !reflect.DeepEqual(*b, status.BucketRequest{Name: b.Name, Export: b.Export}) {
+			return nil, foci.Errorf(foci.Invalid, "an export cannot have groups or other settings of a bucket")
+		}
+		return l.EditBuckets().CreateExport(b.Name, *b.Export)
+	}
 	code, err := layout.ParseErasure(b.Erasure)
 	if err != nil {
 		return nil, err

@@ -175,7 +175,7 @@ func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
 		return
 	}
 	if err == nil {
-		err = checkListed(in, reply.Keys)
+		err = cmp.Or(checkListed(in, reply.Keys), checkOldExportUse(in, rs.layout.Load(), m.Bucket))
 	}
 	if err != nil {
 		in.Fail(err)

@@ -168,7 +168,7 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 		return ls.rotateKey(ctx, q, commit)
 	case q.SetBucket != nil:
 		return ls.setBucket(ctx, q, commit)
-	case b != nil && b.Remove && ls.isLocked(b.Name):
+	case b != nil && b.Remove && !b.IsExport && ls.isLocked(b.Name):
 		return ls.removeLockedBucket(ctx, q, commit)
 	case b != nil && b.FileSystem && !b.Remove:
 		return ls.createFileSystem(ctx, q, commit)
@@ -241,6 +241,11 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 		return nil, err
 	}
 	switch b := q.Bucket; {
+	case b != nil && b.Remove && b.IsExport:
+		if err := l.CheckExportRemoval(b.Name); err != nil {
+			return nil, err
+		}
+		return l.EditBuckets().RemoveBucket(b.Name)
 	case b != nil && b.Remove && l.IsLocked(b.Name):
 		return nil, errBucketChanged
 	case b != nil && b.Remove:

@@ -91,13 +91,17 @@ func checkFileSystemFormat(in *mesh.Incoming, l *layout.Snapshot, bucket string)
 	}
 }
 
-// refusesOldMount applies checkFileSystemFormat to a request for one object, and reports whether it has failed the request.
+// refusesOldMount applies checkFileSystemFormat and checkOldExportUse to a request for one object, and reports whether it
+// has failed the request.
 func (e *env) refusesOldMount(in *mesh.Incoming, s *wire.Scope, id foci.ID) bool {
-	if !predatesFormat2(in) {
+	if !predatesExports(in) {
 		return false
 	}
-	bucket, _ := s.Within(id) // Every release with mounts sends the object's name.
-	err := checkFileSystemFormat(in, e.layout.Load(), bucket)
+	err := checkOldExportUse(in, e.layout.Load(), s.UnverifiedBucket())
+	if err == nil && predatesFormat2(in) {
+		bucket, _ := s.Within(id) // Every release with mounts sends the object's name.
+		err = checkFileSystemFormat(in, e.layout.Load(), bucket)
+	}
 	if err != nil {
 		in.Fail(err)
 	}

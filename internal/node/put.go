@@ -34,7 +34,9 @@ func (rs *replicaService) put(in *mesh.Incoming, m *wire.Store) {
 	if b == nil {
 		return
 	}
-	if err := cmp.Or(rs.checkPlacement(m), checkForm(in, rs.layout.Load(), m), checkFileSystemFormat(in, rs.layout.Load(), m.Record.Name.Bucket)); err != nil {
+	misplaced := rs.checkPlacement(m)
+	l := rs.layout.Load() // Load the layout second, because the creation of an export may just have ended.
+	if err := cmp.Or(misplaced, checkExportWrite(in, l, m), checkForm(in, l, m), checkFileSystemFormat(in, l, m.Record.Name.Bucket)); err != nil {
 		in.Fail(err)
 		return
 	}

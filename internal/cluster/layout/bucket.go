@@ -52,6 +52,9 @@ type Bucket struct {
 	// LowRedundancyAccepted reports that an administrator knows that the bucket depends on one node. A change of the
 	// bucket's groups clears the field.
 	LowRedundancyAccepted bool `json:"low_redundancy_accepted,omitempty"`
+
+	// Export is nil unless the bucket shows the files of a file system.
+	Export *Export `json:"export,omitempty"`
 }
 
 // Creating holds the pending settings of a bucket that is being created.
@@ -65,6 +68,8 @@ type Creating struct {
 	Erasure record.Code `json:"erasure,omitzero"` // Erasure is zero for a replicated bucket.
 	// ErasureMinSize is the pending value of [erasure.Scheme.MinSize].
 	ErasureMinSize uint32 `json:"erasure_min_size,omitempty"`
+
+	Export *Export `json:"export,omitempty"`
 }
 
 // isCoded reports whether a bucket is being created with an erasure code. The receiver may be nil.

@@ -96,7 +96,7 @@ func (b *Bucket) hasSettings() bool {
 
 func (b *Bucket) clearSettings() {
 	b.Versioning, b.Migrating, b.Quota, b.FileSystem = record.VersioningOff, false, Quota{}, false
-	b.FileSystemFormat, b.LowRedundancyAccepted = 0, false
+	b.FileSystemFormat, b.LowRedundancyAccepted, b.Export = 0, false, nil
 	b.clearProtection()
 }
 

@@ -116,6 +116,10 @@ func (bs Buckets) retentions() (all map[string]compaction.Retention) {
 // holds a file system. Any request may cancel a creation.
 func (bs Buckets) CheckRemoval(name string, fileSystem bool) error {
 	switch b, known := bs[name]; {
+	case b.Export != nil:
+		return wire.ExportError(name)
+	case b.FileSystem && fileSystem:
+		return bs.CheckUnexported(name)
 	case b.FileSystem == fileSystem || b.Creating != nil:
 		return nil
 	case b.FileSystem:

@@ -29,6 +29,8 @@ type fileBucket struct {
 	Erasure *fileErasure `json:"erasure"`
 
 	LowRedundancyAccepted bool `json:"low_redundancy_accepted"`
+
+	Export *Export `json:"export"`
 }
 
 type fileErasure struct {
@@ -62,6 +64,8 @@ type fileCreating struct {
 
 	Erasure        record.Code `json:"erasure"`
 	ErasureMinSize uint32      `json:"erasure_min_size"`
+
+	Export *Export `json:"export"`
 }
 
 func (f *fileBucket) bucket() Bucket {
@@ -72,11 +76,13 @@ func (f *fileBucket) bucket() Bucket {
 	b.PastRetention = f.PastRetention
 	b.Encryption = f.Encryption
 	b.LowRedundancyAccepted = f.LowRedundancyAccepted
+	b.Export = f.Export
 	if e := f.Erasure; e != nil {
 		b.Erasure = &Erasure{Scheme: erasure.Scheme{Code: e.Code, Groups: e.Groups, State: e.State, Keep: e.Keep, MinSize: e.MinSize}, Since: e.Since, Done: e.Done}
 	}
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem, Erasure: c.Erasure, ErasureMinSize: c.ErasureMinSize}
+		b.Creating.Export = c.Export
 	}
 	return b
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // SetBucket returns a layout in which a bucket has new settings. A bucket that the layout does not
@@ -27,6 +28,8 @@ func (ed BucketEditor) SetBucket(c *BucketChange) (*Layout, error) {
 		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another bucket")
 	case old.Creating != nil:
 		return nil, refuse(foci.Invalid, where, "the bucket is still being created", "try again when foci bucket stat shows the bucket as ready")
+	case old.Export != nil && *c != BucketChange{Name: c.Name, LowRedundancyAccepted: c.LowRedundancyAccepted}:
+		return nil, wire.ExportError(c.Name)
 	case old.FileSystem && c.Versioning != record.VersioningOff:
 		return nil, ErrFileSystemVersioning(c.Name)
 	case (!known || old.Removed) && c.Migrating != nil && !*c.Migrating:

@@ -16,6 +16,8 @@ type BucketEditor struct {
 	base *Layout
 	// isCoded reports that [BucketEditor.Create] gives the new bucket an erasure code.
 	isCoded bool
+	// export is the definition that [BucketEditor.CreateExport] gives the new bucket.
+	export *Export
 }
 
 // EditBuckets returns the [BucketEditor] whose edits start from l.
@@ -80,6 +82,8 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 		return nil, refuse(foci.Invalid, where, "names with this prefix are reserved for the cluster's own use", "use another name")
 	case existing.Creating != nil:
 		return nil, refuse(foci.Busy, where, "the bucket is already being created", "run foci bucket stat to see what the creation is waiting for, or foci bucket rm to cancel the creation")
+	case existing.Export != nil:
+		return nil, refuse(foci.Invalid, where, "the bucket already exists, as an export of file system "+existing.Export.FileSystem, "use another name, or first remove the export with foci fs export rm")
 	case known && !existing.Removed:
 		return nil, refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(existing.Groups), "use another name, or first remove the bucket with foci bucket rm")
 	case !known && len(next.Buckets) >= MaxBuckets:
@@ -100,12 +104,12 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 	}
 	groups = slices.Sorted(slices.Values(groups))
 	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, PastRetention: existing.PastRetention, Since: existing.Since, Erasure: existing.Erasure}
-	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) || leavesChange {
+	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) || leavesChange || ed.export != nil {
 		if len(next.CreatingBuckets()) >= MaxCreating {
 			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they have been created")
 		}
 		b.Removed = existing.Removed
-		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r}
+		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r, Export: ed.export}
 		next.switchWholeRing()
 	}
 	next.setBucket(name, b)
@@ -149,7 +153,7 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 	case c == nil:
 		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket is not being created", "foci bucket ls lists the buckets")
 	case empty:
-		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch, FileSystem: c.FileSystem}
+		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch, FileSystem: c.FileSystem, Export: c.Export}
 		if p := (Placement{c.Erasure, c.Groups}); p.IsCoded() {
 			scheme, err := ed.base.newScheme(p)
 			if err != nil {
@@ -176,7 +180,7 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
 	next := newDraft(ed.base)
 	b, known := next.Buckets[name]
-	if b.Versioning != record.VersioningOff || b.FileSystem || b.Encryption != "" {
+	if b.Versioning != record.VersioningOff || b.FileSystem || b.Encryption != "" || b.Export != nil {
 		next.switchWholeRing() // clients plan their writes by these settings
 	}
 	b.clearSettings()

@@ -32,7 +32,7 @@ func (ed ErasureEditor) WithMinSize(size int64) ErasureEditor {
 //
 // A bucket that is expanding its shards can return to the code and groups that it had.
 func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent []foci.Group) (*Layout, error) {
-	if err := ed.checkCodable(bucket); err != nil {
+	if err := cmp.Or(ed.base.RefuseExport(bucket), ed.checkCodable(bucket)); err != nil {
 		return nil, err
 	}
 	if err := ed.base.CheckMinSize(bucket, ed.minSize, Placement{Code: c}, ed.base.Buckets[bucket].FileSystem); err != nil {

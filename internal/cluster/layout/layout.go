@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -145,7 +146,7 @@ func (l *Layout) CheckRetentionChange(name string) error {
 	case l.Buckets[name].FileSystem:
 		return refuse(foci.Invalid, "bucket "+name, "a file system keeps no history, so it has no retention", "use snapshots instead")
 	}
-	return foci.ValidateBucket(name)
+	return cmp.Or(foci.ValidateBucket(name), l.RefuseExport(name))
 }
 
 // checkNewGroups returns the reason why a change of groups cannot begin.
@@ -161,6 +162,8 @@ func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) erro
 		return feature.Recovery.Refuse("changing groups")
 	case rights.IsReserved(bucket):
 		return refuse(foci.Invalid, where, "the cluster's own buckets cannot move separately", "change the default groups with foci layout groups")
+	case l.Buckets[bucket].Export != nil:
+		return l.RefuseExport(bucket)
 	case l.Regroup != nil:
 		return l.Regroup.refusal(where)
 	case l.Buckets[bucket].Creating != nil, bucket == "" && len(l.CreatingBuckets()) > 0:

@@ -42,6 +42,7 @@ var reductions = [feature.Newest + 1]struct {
 		l.hideStaying()
 		l.hideHealing()
 		l.editBuckets((*Bucket).clearMinSize)
+		l.editBuckets((*Bucket).clearExport)
 		l.editBuckets(func(b *Bucket) { b.LowRedundancyAccepted = false })
 	}},
 }

@@ -112,6 +112,10 @@ type BucketRequest struct {
 	AcceptLower bool   `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
 	// ErasureMinSize is the size above which the code applies to objects, or 0 for the default. It needs feature level 4.
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
+	// Export creates the bucket as an export, and excludes all other settings. It needs feature level 4.
+	Export *layout.Export `json:"export,omitempty"`
+	// IsExport says in a removal whether the bucket is an export.
+	IsExport bool `json:"is_export,omitempty"`
 }
 
 // Recover asks a node to start a new lineage from its current layout. See [layout.KeeperEditor.Recover].

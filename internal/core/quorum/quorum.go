@@ -80,6 +80,7 @@ type Plan struct {
 	Versioning record.Versioning // Versioning is the bucket's versioning state in this epoch.
 	Migrating  bool              // Migrating reports that versions of release 0.3.0 are still being imported.
 	FileSystem bool              // FileSystem reports that the bucket holds a file system.
+	Export     bool              // Export reports that the bucket is an export of a file system.
 	Locked     bool              // Locked reports that the bucket has object lock.
 	Stepping   bool              // Stepping reports that a change of groups has passed its first copy, so Groups may omit a replica.
 	Merging    bool              // Merging reports that replicas may be merging records after a group has joined or left.
@@ -202,6 +203,9 @@ func (c *Config) AddSalt(rec *record.Record) {
 func (c *Config) CheckAccess(n foci.Name) error {
 	if c.Plan.FileSystem && c.Access == wire.AccessObject && !rights.IsReserved(n.Bucket) { // reference records use the plan of their upload's bucket
 		return wire.FileSystemError(n.Bucket)
+	}
+	if c.Plan.Export && !rights.IsReserved(n.Bucket) {
+		return wire.ExportError(n.Bucket)
 	}
 	if c.LockOptions.Lock != (record.Lock{}) && !c.Plan.Locked {
 		return wire.NoObjectLockError(n.Bucket)

@@ -21,3 +21,12 @@ func FileSystemError(bucket string) error {
 		Fix: "use foci mount " + bucket + " DIR to change its files, or foci fs rm " + bucket + " to remove it",
 	}
 }
+
+// ExportError returns the error for an attempt to use an export as a bucket of objects.
+func ExportError(bucket string) error {
+	return &foci.Error{
+		Kind: foci.Invalid, Err: foci.Cause(foci.ErrFileSystem),
+		Msg: "bucket " + foci.Clip(bucket) + " is a read-only export of a file system, and stores no objects",
+		Fix: "read it through S3 or the console, or mount the file system; foci fs export lists and removes exports",
+	}
+}
