@@ -90,7 +90,7 @@ func (c *Call) Alone() bool {
 // CurrentNames makes the call's lookups see every change of names that completed before Begin. Unlike Fresh, it
 // accepts cached attributes, and also the cached names that the name lease or the tree lease covers.
 func (c *Call) CurrentNames() {
-	c.namesSince = c.start
+	c.namesSince = c.currentSince()
 	if c.Alone() {
 		c.namesSince = min(c.start, c.m.nameLease.aloneSince)
 	}
@@ -99,7 +99,10 @@ func (c *Call) CurrentNames() {
 // namedAttr describes an inode that was found or created under a name in the given directory page.
 func (c *Call) namedAttr(n *node, dir *page) Attr {
 	m, a := c.m, c.attr(n)
-	a.Valid = min(a.Valid, m.cache.timeLeft(dir))
+	a.Valid = min(a.Valid, c.timeLeft(dir))
+	if m.cfg.opensFromCache() {
+		a.NameValid = a.Valid
+	}
 	if m.now < m.nameLease.aloneUntil && (dir.held() || dir.validAt >= m.nameLease.aloneSince) {
 		a.NameValid = min(m.nameLease.aloneUntil-m.now, a.Valid)
 	}

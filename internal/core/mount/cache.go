@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"time"
 
+	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -197,7 +198,7 @@ func (pc *pageCache) pageOf(ino Ino) fsformat.PageID {
 
 // timeLeft returns how much longer the content of a page is within the attribute timeout.
 func (pc *pageCache) timeLeft(p *page) time.Duration {
-	if p.held() || p.validAt == never {
+	if p.held() || p.validAt == never || pc.cfg.MaxStale > 0 && mutant.On(mutant.KernelRestartsStaleness) {
 		return pc.cfg.AttrTimeout
 	}
 	return max(p.validAt+pc.cfg.AttrTimeout-pc.now, 0)

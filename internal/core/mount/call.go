@@ -79,7 +79,8 @@ func (m *Machine) Begin() *Call {
 	}
 }
 
-// Fresh makes the call see every operation that completed before Begin, regardless of the attribute timeout.
+// Fresh makes the call see every operation that completed before Begin, regardless of the attribute timeout
+// and of [Config.MaxStale].
 func (c *Call) Fresh() { c.since = max(c.since, c.start) }
 
 // End ends the call, whether or not it has completed.
@@ -179,6 +180,7 @@ func (c *Call) enter() {
 	if !m.session.ready {
 		c.wait()
 	}
+	c.awaitAccess()
 }
 
 func (c *Call) enterWritable() {

@@ -2,6 +2,7 @@ package mount
 
 import (
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -13,6 +14,7 @@ type catalogView struct {
 
 	current  fsformat.Catalog // The slices of current are never modified, so callers may keep them.
 	revision revision
+	readAt   time.Duration // readAt is when the last successful read was sent.
 }
 
 // format2 reports whether the mount may use the features of format 2. An upgrade changes the result from false to
@@ -30,6 +32,7 @@ func (v *catalogView) read(t *task) bool {
 	expected := v.exists()
 	obj := t.getChanged(fsformat.CatalogKey, v.revision)
 	if obj.unchanged || obj.missing() && !expected {
+		v.readAt = max(v.readAt, obj.asked)
 		return true
 	}
 	catalog, err := fsformat.DecodeCatalog(obj.data)
@@ -38,6 +41,7 @@ func (v *catalogView) read(t *task) bool {
 		return false
 	}
 	v.adopt(catalog, obj.revision)
+	v.readAt = max(v.readAt, obj.asked)
 	return true
 }
 

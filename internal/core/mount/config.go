@@ -5,12 +5,16 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 // Config describes a mount.
 type Config struct {
 	Super fsformat.Superblock
+	// SuperVersion is the version of the object that Super comes from. If it is zero, the mount takes the first version
+	// that it reads.
+	SuperVersion foci.Version
 	// ReadOnly makes the mount write nothing, so that it has no session and needs only the right to read.
 	ReadOnly bool
 	// Snapshot, if not 0, makes the mount show that snapshot. It implies ReadOnly.
@@ -21,6 +25,9 @@ type Config struct {
 	PID        uint32
 	// AttrTimeout is how old the result of a lookup or a stat may be. Zero disables caching.
 	AttrTimeout time.Duration
+	// MaxStale, if not 0, is how old any result may be, including that of an open. It implies ReadOnly, and replaces
+	// AttrTimeout.
+	MaxStale time.Duration
 	// SyncClose makes the close of a changed file wait for the flush even if there is enough space.
 	SyncClose bool
 	// Limited bounds the memory and the CPU time of a short session that only maintains snapshots. If the stored
@@ -46,7 +53,8 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.ReadOnly = c.ReadOnly || c.Snapshot != 0
+	c.ReadOnly = c.ReadOnly || c.opensFromCache()
+	c.AttrTimeout = cmp.Or(c.MaxStale, c.AttrTimeout)
 	c.FlushInterval = cmp.Or(c.FlushInterval, 100*time.Millisecond)
 	c.CheckpointInterval = cmp.Or(c.CheckpointInterval, 10*time.Second)
 	c.MinHold = cmp.Or(c.MinHold, 20*time.Millisecond)

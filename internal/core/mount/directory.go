@@ -97,7 +97,8 @@ func (c *Call) setEntry(dir *node, at place, e fsformat.Entry) {
 }
 
 // Lookup finds a name in a directory. A name that is not found is always checked against the store, because
-// a lookup is the first step of an open, which must see files that other mounts have just created.
+// a lookup is the first step of an open, which must see files that other mounts have just created. Only
+// [Config.MaxStale] relaxes that rule.
 func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 	defer c.finish(&err)
 	c.enter()
@@ -110,10 +111,10 @@ func (c *Call) Lookup(dir Ino, name string) (a Attr, err error) {
 		at := c.locate(dir, name, func(id fsformat.PageID) *page { return c.read(id, max(c.since, namesSince)) })
 		fresh := at.page.held() || at.page.validAt >= c.start
 		if !at.exists() {
-			if fresh {
+			if fresh || at.page.validAt >= c.currentSince() {
 				return Attr{}, ENOENT
 			}
-			c.Fresh()
+			c.Current()
 			continue
 		}
 		n := nodeIn(c.pageOf(at.Ino, c.readRecent), at.Ino)

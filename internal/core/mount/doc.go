@@ -35,6 +35,7 @@
 //	journal       the open batch of changes, and the numbers of the committed slots
 //	stall         the reason and the time of a full store's refusal to accept writes
 //	session       the session's ID, its stored object and its heartbeat
+//	incarnation * the last proof that the file system has not been removed or restored
 //	space *       the estimate of the store's free and pending space, and the copies saved beyond it
 //	trash         the flag that wakes the janitor early; it also stores lists of garbage
 //	retrier       whether the store denies access; it repeats failed requests
@@ -50,7 +51,7 @@
 //	openFiles *   the open files, their locks, and the reports of lost changes
 //	originals     the recently closed files whose deletion must stay in order
 //	allocator     the next page and inode numbers
-//	follower      a read-only mount's copies of other sessions' journals
+//	follower      a read-only mount's copies of other sessions' journals, and its proof of access
 //	loader        the tasks that read pages and take leases, and the counts of expired pages
 //	nameLease     the right to trust cached names while the session is alone
 //	treeLease     the right to trust the cached names of directories

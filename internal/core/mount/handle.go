@@ -41,7 +41,7 @@ type openFiles struct {
 // openFile is the state that the handles of one inode share.
 type openFile struct {
 	handles   int
-	openedAt  time.Duration // openedAt is when the last Open began.
+	openedAt  time.Duration // openedAt is the time up to which the last Open has seen all changes.
 	changedIn uint64        // changedIn is the slot of the last change.
 	lookups   int           // lookups counts the names that were found in the directory since the last Open.
 	locks     []fsformat.Lock
@@ -145,7 +145,7 @@ func (fs *openFiles) takeIncomplete(ino Ino) Errno {
 	return errno
 }
 
-// newHandle opens a file for a call that began at the given time.
+// newHandle opens a file for a call that has seen all changes before the given time.
 func (fs *openFiles) newHandle(ino Ino, began time.Duration) *Handle {
 	f := fs.open[ino]
 	if f == nil {
@@ -191,15 +191,15 @@ type Link struct {
 
 // Open opens a file or a directory. It sees every change that completed before the call began. path holds the
 // steps by which the caller found the inode. If a step is out of date, Open fails with ESTALE, and a new
-// lookup finds the current inode.
+// lookup finds the current inode. Open and CheckPath allow the staleness of [Config.MaxStale].
 func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
 	c.enter()
-	c.Fresh()
+	c.Current()
 	c.prefetch(c.m.cache.pageOf(ino), c.since)
 	c.checkPath(path)
 	n := c.readNode(ino)
-	h = c.m.files.newHandle(ino, c.start)
+	h = c.m.files.newHandle(ino, c.currentSince())
 	if !c.m.stall.active() && !c.m.cfg.ReadOnly && !ino.IsDir() { // No copy can be written during a stall.
 		h.file.original = true
 	}
@@ -210,7 +210,7 @@ func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 func (c *Call) CheckPath(path []Link) (err error) {
 	defer c.finish(&err)
 	c.enter()
-	c.Fresh()
+	c.Current()
 	c.checkPath(path)
 	return nil
 }

@@ -5,11 +5,14 @@ import "github.com/foci-store/foci/internal/protocol/fsformat"
 // startSession opens a new session and starts its tasks. If previous is not 0, it first recovers that session.
 func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 	if previous != 0 {
+		m.incarnation.confirm(t, m.tick())
 		// A block that is still on its way would arrive after the sweep and leak.
 		t.until(func() bool { return len(m.abandonedWrites) == 0 })
 		m.recovery.recoverOwn(t, previous)
 	}
 	m.session.open(t)
+	m.incarnation.confirm(t, m.tick()) // The new session must be in the file system of the previous session.
+	m.incarnation.adopt()
 	m.nameLease.join()
 	m.spawn(m.treeLease.run)
 	// The session object exists before this read. A freeze that the read misses therefore waits for this session.
@@ -35,6 +38,7 @@ func (m *Machine) endSession(t *task) {
 	m.checkpoints.storeAll(t)
 	t.until(func() bool { return m.checkpoints.trimming == 0 && !m.freezer.running })
 	m.tally.deposit(t)
+	m.incarnation.disown()
 	m.session.close()
 }
 
@@ -44,15 +48,10 @@ func (m *Machine) restart() {
 	event := Event{Kind: SessionLost, Session: m.session.id, Err: m.files.loseSession()}
 	m.emit(event)
 	m.stats.SessionsLost++
-	record, ending := m.session.record, m.session.ending
+	m.incarnation.interrupt()
 	m.resetSessionParts(m.session.restarts + 1)
 	m.resumeAfterLoss()
-	m.spawn(func(t *task) {
-		if !ending {
-			m.recovery.confirmFileSystem(t, event.Session, record)
-		}
-		m.startSession(t, event.Session)
-	})
+	m.spawn(func(t *task) { m.startSession(t, event.Session) })
 }
 
 // Ready waits until the session is open.

@@ -31,10 +31,11 @@ type Machine struct {
 	env
 
 	// These parts keep their state when the mount loses a session.
-	catalog catalogView
-	space   space
-	peers   peerTable
-	files   openFiles
+	catalog     catalogView
+	incarnation incarnation
+	space       space
+	peers       peerTable
+	files       openFiles
 
 	// The remaining parts start again with each session.
 	session session
@@ -80,6 +81,7 @@ func New(cfg Config) *Machine {
 	m.resetSessionParts(0)
 	if m.cfg.ReadOnly {
 		m.session.markReady()
+		m.spawn(m.follower.proveAccess)
 		m.spawn(m.follower.run)
 	} else {
 		m.spawn(func(t *task) { m.startSession(t, 0) })

@@ -30,7 +30,7 @@ type Attr struct {
 	Stamp uint64
 	Valid time.Duration // Valid is how much longer the result may be cached.
 	// NameValid applies to the name that the call has found or created. The name is certain to refer to the inode
-	// for this long, unless this mount changes the name.
+	// for this long, unless this mount changes the name. [Config.MaxStale] weakens that certainty.
 	NameValid time.Duration
 }
 
@@ -127,7 +127,7 @@ func (c *Call) attr(n *node) Attr {
 	}
 	return Attr{
 		Ino: n.ino, Mode: n.Mode, Nlink: n.Nlink, UID: n.UID, GID: n.GID, Rdev: n.Rdev, Size: n.Size, Used: n.Used,
-		Atime: n.Atime, Mtime: n.Mtime, Ctime: n.Ctime, Parent: n.Parent, Stamp: stamp, Valid: c.m.cache.timeLeft(n.page),
+		Atime: n.Atime, Mtime: n.Mtime, Ctime: n.Ctime, Parent: n.Parent, Stamp: stamp, Valid: c.timeLeft(n.page),
 		ACL: n.encodedACL(fsformat.AccessACL),
 	}
 }

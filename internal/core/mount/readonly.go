@@ -11,12 +11,14 @@ import (
 // follower reads pages for a read-only mount, and follows the journals of the sessions that lease those pages.
 type follower struct {
 	*env
-	cache   *pageCache
-	catalog *catalogView
-	peers   *peerTable
-	pages   *pageStore
+	incarnation *incarnation
+	cache       *pageCache
+	catalog     *catalogView
+	peers       *peerTable
+	pages       *pageStore
 
-	tails map[fsformat.SessionID]*tail
+	tails       map[fsformat.SessionID]*tail
+	accessUntil time.Duration // accessUntil is when the last proof of access expires; see stale.go.
 }
 
 // tail is a read-only mount's copy of the slots that another session has not checkpointed yet.
@@ -26,17 +28,11 @@ type tail struct {
 	refreshing bool
 }
 
-// run does the periodic work of a read-only mount. The file system can be removed under such a mount,
-// and a new file system would reuse the numbers of the cached pages and blocks. A journal must be dropped once its
-// session has ended, even if no call reads one of its pages again.
+// run refreshes the journals. A journal must be dropped once its session has ended, even if no call reads one of its
+// pages again.
 func (f *follower) run(t *task) {
 	for {
 		t.sleep(f.cfg.Super.TTL)
-		obj := t.get(fsformat.SuperKey)
-		if super, err := fsformat.DecodeSuperblock(obj.data); obj.missing() || err == nil && super.ID != f.cfg.Super.ID {
-			t.failRemoved()
-		}
-		f.catalog.confirmSnapshot(t)
 		for _, id := range slices.Sorted(maps.Keys(f.tails)) {
 			f.refreshTail(t, f.peers.get(id), f.now-f.cfg.Super.TTL)
 		}

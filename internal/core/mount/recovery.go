@@ -320,14 +320,3 @@ func (rc *recoverer) cleanSessions(t *task, check func(*task, *peer)) {
 		return true
 	})
 }
-
-// confirmFileSystem stops the mount if its file system was removed while the mount was paused or cut off.
-// Only such a removal deletes the object of a lost session. The object must also describe this mount, because
-// a new or restored file system may have given the same ID to another mount.
-func (rc *recoverer) confirmFileSystem(t *task, id fsformat.SessionID, own fsformat.Session) {
-	obj := t.get(id.Key())
-	s, err := fsformat.DecodeSession(obj.data)
-	if obj.missing() || err == nil && (s.Started != own.Started || s.PID != own.PID || s.Host != own.Host) {
-		t.failRemoved()
-	}
-}

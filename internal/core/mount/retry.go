@@ -9,9 +9,10 @@ import (
 // retrier repeats the requests of tasks, and records what their failures say about the store.
 type retrier struct {
 	*env
-	stall   *stall
-	session *session
-	space   *space
+	stall       *stall
+	session     *session
+	incarnation *incarnation
+	space       *space
 
 	// denied is set once the store has denied a request for a whole TTL. Calls then fail instead of waiting.
 	denied bool
@@ -28,6 +29,7 @@ func (c *Config) backoff(failures int) time.Duration {
 func (rt *retrier) do(t *task, r Request) (Response, time.Duration) {
 	refused, deniedSince, fullSince := false, never, never
 	for failures := 0; ; failures++ {
+		rt.incarnation.beforeRequest(t, &r)
 		asked := rt.now
 		response := t.send(r)
 		if response.Status != Denied && deniedSince != never {
@@ -58,6 +60,7 @@ func (rt *retrier) do(t *task, r Request) (Response, time.Duration) {
 				if r.Kind == Put && r.Priority == Normal {
 					rt.space.noteBlockStored()
 				}
+				rt.incarnation.afterResponse(t, &r, &response)
 				return response, asked
 			}
 		}

@@ -63,12 +63,25 @@ func (c *Call) TakeSnapshot() (s fsformat.Snapshot, err error) {
 	return m.freezer.taken, m.freezer.errno.asError()
 }
 
-// RemoveSnapshot removes a snapshot if it exists. Call [Call.FreeSnapshots] afterwards to free its space at once.
-func (c *Call) RemoveSnapshot(g fsformat.Generation) error {
-	return c.editCatalog(func(catalog *fsformat.Catalog) Errno {
-		catalog.Snapshots = slices.DeleteFunc(catalog.Snapshots, func(s fsformat.Snapshot) bool { return s.Generation == g })
-		return 0
+// RemoveSnapshot removes the snapshots that exist. Call [Call.FreeSnapshots] afterwards to free their space at once.
+func (c *Call) RemoveSnapshot(generations ...fsformat.Generation) (err error) {
+	defer c.finish(&err)
+	c.enterWritable()
+	c.runJob(func(t *task) {
+		named := false
+		c.jobErrno = c.m.catalog.edit(t, func(catalog *fsformat.Catalog) Errno {
+			catalog.Snapshots = slices.DeleteFunc(catalog.Snapshots, func(s fsformat.Snapshot) bool {
+				removed := slices.Contains(generations, s.Generation)
+				named = named || removed && s.Name != ""
+				return removed
+			})
+			return 0
+		})
+		if named {
+			t.sleep(c.m.cfg.catalogLeaseTime() * 5 / 4) // Clocks run at different rates.
+		}
 	})
+	return c.jobErrno.asError()
 }
 
 // tidyCatalog reads the catalog, and removes the temporary snapshots of ended sessions.

@@ -30,7 +30,7 @@ func (h *host) takeCensus(meanwhile func()) {
 func TestInodeCountSurvivesUnmountsAndCrashes(t *testing.T) {
 	w := crowdedWorld(t, true)
 	a, b, reader := w.mount(), w.mount(), w.mountWith(Config{ReadOnly: true})
-	pages := reader.watchTraffic(fsformat.PagePrefix)
+	pages := reader.watchTraffic(inodePages)
 	reader.expectInodes("after an unmount", crowdFiles+1)
 	a.mkdir(a.mkdir(fsformat.Root, "d"), "e")
 	b.must(unlinking("0000"))
@@ -45,7 +45,7 @@ func TestInodeCountSurvivesUnmountsAndCrashes(t *testing.T) {
 	b.hold = func(r Request) bool { return r.Kind == Remove && r.Key == b.session.id.Key() }
 	check(t, "unmount", b.try(time.Second, (*Call).Shutdown), ErrWait)
 	reader.expectInodes("during an unmount", crowdFiles+3)
-	check(t, "requests for pages", pages.requests, 0)
+	check(t, "requests for inode pages", pages.requests, 0)
 
 	reader.hold = func(Request) bool { return true }
 	reader.expectInodes("during an outage", crowdFiles+3)

@@ -12,7 +12,8 @@ import (
 // initLastingParts creates the parts that keep their state when the mount loses a session.
 func (m *Machine) initLastingParts() {
 	e := &m.env
-	m.catalog = catalogView{env: e}
+	m.catalog = catalogView{env: e, readAt: longAgo}
+	m.incarnation = incarnation{env: e, session: &m.session, super: m.cfg.SuperVersion, witnessAt: longAgo, checkedAt: longAgo}
 	m.space = space{
 		env: e, stall: &m.stall, trash: &m.trash,
 		available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo, reportedAt: never,
@@ -30,7 +31,7 @@ func (m *Machine) resetSessionParts(restarts uint64) {
 	e := &m.env
 	m.session = session{env: e, catalog: &m.catalog, stall: &m.stall, restarts: restarts, beatSent: longAgo}
 	m.stall = stall{env: e, journal: &m.journal}
-	m.retrier = retrier{env: e, stall: &m.stall, session: &m.session, space: &m.space}
+	m.retrier = retrier{env: e, stall: &m.stall, session: &m.session, incarnation: &m.incarnation, space: &m.space}
 	m.resetPageParts()
 	m.resetChangeParts()
 	m.resetCleanupParts()
@@ -50,7 +51,7 @@ func (m *Machine) resetPageParts() {
 	}
 	m.follower = follower{
 		env: e, cache: &m.cache, catalog: &m.catalog, peers: &m.peers, pages: &m.pages,
-		tails: map[fsformat.SessionID]*tail{},
+		incarnation: &m.incarnation, tails: map[fsformat.SessionID]*tail{}, accessUntil: longAgo,
 	}
 	m.allocator = allocator{
 		env: e, cache: &m.cache, catalog: &m.catalog, journal: &m.journal, session: &m.session, space: &m.space,

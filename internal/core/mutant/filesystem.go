@@ -64,4 +64,7 @@ const (
 	FreeBlockOfSnapshot Name = "free-block-of-snapshot"
 	// FreePageOfSnapshot deletes a page that a snapshot contains.
 	FreePageOfSnapshot Name = "free-page-of-snapshot"
+
+	// KernelRestartsStaleness lets the kernel cache a result for the whole bound on staleness, however old the result is.
+	KernelRestartsStaleness Name = "kernel-restarts-staleness"
 )

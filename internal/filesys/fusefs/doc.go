@@ -11,6 +11,9 @@
 // a system call has used. Without the lease, each name of each path is looked up and revalidated. Only the lookups
 // of a stat or a similar query may use the volume's cache.
 //
+// A mount of a snapshot and a mount with a bound on staleness need no name lease. The volume says how long the kernel
+// may cache their names.
+//
 // Two requests check their path afterwards. A stat does so before it reports a missing name. An open does so
 // while the kernel caches names, because mounts of release 0.4.0 do not wait for the name lease.
 //

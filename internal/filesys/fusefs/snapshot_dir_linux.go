@@ -64,6 +64,9 @@ func (r *request) lookupSnapshotsDir(out *fuse.EntryOut) error {
 		return cmp.Or[error](err, mount.ENOENT)
 	}
 	out.NodeId = snapshotsDirID
+	if r.fs.volume.Root() == fsformat.Root { // In a subdirectory, another mount may create a file with the name.
+		out.SetEntryTimeout(time.Second)
+	}
 	out.SetAttrTimeout(r.fs.describeSnapshotsDir(&out.Attr))
 	return nil
 }
@@ -84,21 +87,20 @@ func (r *request) atSnapshotsDir() bool { return uint64(r.ino) == snapshotsDirID
 // lookupSnapshot finds the mount's root directory in a named snapshot. The kernel may not cache the name, so that
 // every path sees the current list of snapshots.
 func (s *snapshotFS) lookupSnapshot(r *request, name string, out *fuse.EntryOut) error {
-	var found *fsformat.Snapshot
-	err := r.do(func(c *mount.Call) error {
-		catalog, err := c.Catalog()
-		found = catalog.Named(name)
+	var snapshot fsformat.Generation
+	err := r.do(func(c *mount.Call) (err error) {
+		snapshot, err = c.NamedSnapshot(name)
 		return err
 	})
-	if found == nil {
-		return cmp.Or[error](err, mount.ENOENT)
+	if err != nil {
+		return err
 	}
-	err = r.doIn(found.Generation, func(c *mount.Call) error {
+	err = r.doIn(snapshot, func(c *mount.Call) error {
 		a, err := c.GetAttr(s.live.volume.Root())
 		if err != nil {
 			return err
 		}
-		return s.entry(found.Generation, &a, out)
+		return s.entry(snapshot, &a, out)
 	})
 	out.SetEntryTimeout(0)
 	if errors.Is(err, mount.ESTALE) {

@@ -184,7 +184,7 @@ func TestOpenFilesOutliveTheirViews(t *testing.T) {
 func TestStoredFileNamedSnapshotsKeepsWorking(t *testing.T) {
 	t.Parallel()
 	m := newCluster(t).mount()
-	wantListing(t, m.snapshot(t, "s"))
+	m.snapshot(t, "s")
 	must(t, m.volume.Do(t.Context(), func(c *mount.Call) error {
 		_, err := c.Create(fsformat.Root, ".snapshots", mount.NewNode{Mode: fsformat.ModeRegular | 0o644})
 		return err

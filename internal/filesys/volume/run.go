@@ -197,7 +197,7 @@ func (v *Volume) wakeCalls() {
 // perform carries out one request and delivers its response.
 func (v *Volume) perform(r *mount.Request) {
 	v.pace(r)
-	response := v.store.perform(v.ctx, r, v.checkSize)
+	response := v.vouchForView(r, v.store.perform(v.ctx, r, v.checkSize))
 	if response.Status == mount.NoSpace || response.Status == mount.OverQuota {
 		v.space.request()
 	}

@@ -58,15 +58,16 @@ func (v *Volume) RemoveSnapshots(ctx context.Context, names ...string) error {
 	if catalog.Generation == 0 {
 		return FormatError(v.store.bucket)
 	}
+	var generations []fsformat.Generation
 	for _, name := range names {
-		if catalog.Named(name) == nil {
+		s := catalog.Named(name)
+		if s == nil {
 			return v.snapshotError(name, mount.ENOENT)
 		}
+		generations = append(generations, s.Generation)
 	}
-	for _, name := range names {
-		if err := v.Do(ctx, func(c *mount.Call) error { return c.RemoveSnapshot(catalog.Named(name).Generation) }); err != nil {
-			return v.snapshotError(name, err)
-		}
+	if err := v.Do(ctx, func(c *mount.Call) error { return c.RemoveSnapshot(generations...) }); err != nil {
+		return v.snapshotError("", err)
 	}
 	if err := v.Do(ctx, (*mount.Call).FreeSnapshots); err != nil {
 		return fmt.Errorf("the snapshots are removed, and the nodes will free the rest of their space: %w", err)

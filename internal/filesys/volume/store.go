@@ -35,6 +35,7 @@ type store struct {
 	bucket      string
 	incarnation foci.Version // See [Volume.Incarnation].
 	log         *slog.Logger
+	owner       *Volume // owner is the volume that Open has returned. Its views share the store.
 	// data, accepted and metadata are views of one session, with the three write priorities.
 	data, accepted, metadata *client.Session
 	fetches                  chan struct{} // fetches is a semaphore. The machine limits its own requests.
@@ -185,6 +186,11 @@ func (s *store) fetch(ctx context.Context, block fsformat.BlockID, start, end in
 		return nil, status
 	}
 	s.fetched.Add(uint64(len(data.B)))
+	// A restored file system may have another block of the same name, which no cache may get.
+	if status := s.owner.vouch(ctx, r.Version); status != mount.OK {
+		data.Free()
+		return nil, status
+	}
 	return data, mount.OK
 }
 

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -22,6 +23,9 @@ const (
 	DefaultCacheBytes  = 256 << 20
 )
 
+// MaxStaleLimit is the largest Options.MaxStale.
+const MaxStaleLimit = 365 * 24 * time.Hour
+
 // Options configure a Volume. The zero value of each field selects its default.
 type Options struct {
 	// ReadOnly makes every change fail with EROFS. A read-only volume writes nothing to the bucket.
@@ -33,6 +37,9 @@ type Options struct {
 	// AttrTimeout is how long attributes and directory entries are used without revalidation. A
 	// negative value disables this caching.
 	AttrTimeout time.Duration
+	// MaxStale is how old any result may be, so that opening a cached file needs no request. It requires ReadOnly, and
+	// replaces AttrTimeout.
+	MaxStale time.Duration
 	// CacheBytes limits the block cache.
 	CacheBytes int64
 	// MaxDirty is how many written bytes may wait to be stored before writers block.
@@ -63,6 +70,7 @@ type Volume struct {
 	blocks   *blockCache
 	space    *spacePoller
 	views    viewPool
+	vouched  atomic.Bool // vouched reports that a view has passed vouchForView.
 	scope
 
 	// ctx ends when the volume stops. Its cause is the error that calls return from then on.
@@ -88,6 +96,9 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	if o.CacheBytes < 0 || o.MaxDirty < 0 {
 		return nil, foci.Errorf(foci.Invalid, "cache size %d, dirty limit %d: want more than 0, or 0 for the default", o.CacheBytes, o.MaxDirty)
 	}
+	if o.MaxStale < 0 || o.MaxStale > MaxStaleLimit || o.MaxStale > 0 && !o.ReadOnly {
+		return nil, foci.Errorf(foci.Invalid, "maximum staleness %v: want up to %v for a read-only file system, and otherwise 0", o.MaxStale, MaxStaleLimit)
+	}
 	if err := CheckSubdir(o.Subdir); err != nil {
 		return nil, err
 	}
@@ -108,6 +119,16 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 		v.stop(ErrClosed)
 		v.goroutines.Wait()
 		return nil, openError(bucket, err, v.store.lastError())
+	}
+	if !o.ReadOnly {
+		// From here on, the session's object proves that the file system has not been replaced.
+		if _, now, err := readSuperblock(ctx, c, bucket); err != nil || now != incarnation {
+			_ = v.Close(ctx) // The session has no changes, and expires if it cannot be ended.
+			if err != nil {
+				return nil, err
+			}
+			return Open(ctx, c, bucket, o)
+		}
 	}
 	if err := v.findRoot(ctx, o.Subdir); err != nil {
 		_ = v.Close(ctx) // The session has no changes, and expires if it cannot be ended.
@@ -145,7 +166,7 @@ func start(s *store, fenced bool, super fsformat.Superblock, snapshot fsformat.G
 		pageCache, o.CacheBytes = limitedCache, fsformat.MaxBlockSize
 	}
 	return launch(s, newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes)), mount.Config{
-		Super: super, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
+		Super: super, SuperVersion: s.incarnation, MaxStale: o.MaxStale, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
 		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
 		Limited: o.Limited, Patient: o.Patient, Fenced: fenced, CacheBytes: pageCache,
@@ -160,6 +181,9 @@ func launch(s *store, blocks *blockCache, cfg mount.Config) *Volume {
 		work:  make(chan struct{}, 1), timer: time.NewTimer(0), machine: mount.New(cfg),
 	}
 	v.ctx, v.stop = context.WithCancelCause(context.Background())
+	if s.owner == nil {
+		s.owner = v
+	}
 	v.space = newSpacePoller(v)
 	v.goroutines.Go(v.loop)
 	v.goroutines.Go(v.space.loop)
@@ -174,7 +198,8 @@ func (v *Volume) Superblock() fsformat.Superblock { return v.super }
 
 // Incarnation returns the version that the superblock's object had when the volume was opened. A restore keeps the
 // superblock's content and lets block names and inode numbers recur, but it stores the superblock under a new version.
-// A block name or an inode number is therefore unique within one incarnation. An upgrade to format 2 also starts a new one.
+// A block name or an inode number is therefore unique within one incarnation. The version can also change without
+// a restore, as in an upgrade to format 2. An open volume then continues, but it stops with ESTALE after a restore.
 func (v *Volume) Incarnation() foci.Version { return v.store.incarnation }
 
 // Close stores all changes, ends the session and stops the volume's goroutines. If ctx ends first,

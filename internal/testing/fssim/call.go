@@ -32,6 +32,8 @@ type call struct {
 
 	handle    *handle       // handle is the open file that the call uses, if any.
 	fresh     bool          // fresh reports that the call must see everything that completed before it began.
+	strict    bool          // strict reports that the call has used Fresh, which also overrides MaxStale.
+	cachedFor time.Duration // cachedFor is how long a kernel may use the result.
 	journaled bool          // journaled reports that the call always adds to the journal if it succeeds.
 	onlyLocks bool          // onlyLocks reports that the call changes only locks, which need not be durable.
 	unlinks   item          // unlinks is the name that the call unlinks, if any.
@@ -82,6 +84,7 @@ func (c *call) begin() {
 	c.trace("%v begins, fresh: %v", c, c.fresh)
 	h.setTime()
 	c.Call = h.machine.Begin()
+	c.strict = c.fresh
 	if c.fresh {
 		c.Fresh()
 	}

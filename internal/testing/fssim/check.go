@@ -120,12 +120,20 @@ func (c *call) saw(err error, result func(*fsmodel.FS) error, items ...item) err
 	return c.sawSince(c.window(items[0]), err, result, items)
 }
 
+// staleness returns how old the call's result may be. A bound on staleness includes the time in the kernel's cache.
+func (c *call) staleness() time.Duration {
+	switch h := c.host; {
+	case h.MaxStale > 0 && !c.strict:
+		return max(h.MaxStale-c.cachedFor, 0) + h.unnoticed
+	case !c.fresh:
+		return h.AttrTimeout + h.unnoticed
+	}
+	return 0
+}
+
 // window returns the index of the oldest state in which the call may see an item.
 func (c *call) window(it item) int {
-	since := c.begun
-	if !c.fresh {
-		since -= c.host.AttrTimeout + c.host.unnoticed
-	}
+	since := c.begun - c.staleness()
 	switch {
 	case c.host.ReadOnly:
 		return c.history.committedAt(since)
@@ -207,6 +215,7 @@ func (s *sim) graceOver(ago time.Duration) bool {
 
 // sawAttr checks the attributes that a call has returned.
 func (c *call) sawAttr(err error, i ino, got mount.Attr) error {
+	c.cachedFor = got.Valid
 	if err == nil && c.tracing() {
 		c.trace("%v sees %+v, the model has %+v", c, modelAttr(got), c.history.current().Inode(fsmodel.Ino(i)))
 	}

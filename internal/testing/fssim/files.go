@@ -272,10 +272,7 @@ func (c *call) fetch(pieces []mount.Piece, buf []byte, off int64) bool {
 			continue
 		}
 		it := item{ino: c.handle.ino}
-		age := c.Now - c.begun
-		if !c.fresh {
-			age += c.host.AttrTimeout + c.host.unnoticed
-		}
+		age := c.Now - c.begun + c.staleness()
 		if c.worker.patient || !c.zombie() && !c.graceOver(age) && !c.mayBeGone(it.ino) {
 			c.fail("%v needs block %s, which does not exist", c, p.Block.Key())
 		}

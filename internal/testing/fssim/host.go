@@ -71,6 +71,9 @@ func (s *sim) startHost(config mount.Config) *host {
 	}
 	h.Nonce, h.Host = s.Rand.Uint64(), h.String()
 	h.SyncClose = h.Nonce%4 == 0
+	if h.ReadOnly && h.Snapshot == 0 && h.Nonce%3 != 0 {
+		h.MaxStale = h.AttrTimeout
+	}
 	h.reordered = h.ReadOnly && s.history.overtaken()
 	h.machine = mount.New(h.Config)
 	s.hosts = append(s.hosts, h)

@@ -60,6 +60,8 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.FreePageOfSnapshot:       {7, changedSnapshot},
 
 	mutant.ChangesAfterEarlyAcknowledgment: {97, changedSnapshot},
+
+	mutant.KernelRestartsStaleness: {1, wrongResult},
 }
 
 // searchSeeds is the number of seeds within which each mutant must be caught.

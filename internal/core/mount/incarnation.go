@@ -1,0 +1,152 @@
+package mount
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// incarnation stops the mount when its file system has been removed, even if a restore has brought it back. A restored
+// file system has the same superblock, and its page numbers and block names recur with other content.
+//
+// A removal deletes the superblock first and then all other objects. A restore needs an empty bucket. A check that
+// finds the mount's file system therefore vouches for every response that arrived before the check began.
+//
+//  1. A writable mount needs no check while its leases are valid, because a removal waits until all sessions have
+//     been silent for a TTL. Otherwise the mount checks that its session object exists, which no backup contains.
+//  2. A read-only mount checks the version of the superblock's object; see hasSuperblock.
+//  3. A mount uses an object only after a check, or if the object was written well before the last check.
+//  4. A writable mount without valid leases checks before each write. Its deletions would damage a restored file system.
+type incarnation struct {
+	*env
+	session *session
+
+	// own is the last session object that the mount has stored, and ownID is 0 if the mount has none.
+	ownID fsformat.SessionID
+	own   fsformat.Session
+
+	super foci.Version // super is the version of the superblock's object at the last check.
+	// witness is the version that the rename page had at witnessAt.
+	witness   foci.Version
+	witnessAt time.Duration
+
+	checking  bool
+	checkedAt time.Duration // checkedAt is when the last successful check began.
+	// horizon is a wall-clock time. An object with an earlier version was written before the last check.
+	horizon int64
+}
+
+// maxClockError is how far the clock of a restore may be behind the clock of a read-only mount. The nodes allow
+// half as much among each other.
+const maxClockError = 2 * time.Minute
+
+// adopt makes the current session's object the subject of the checks.
+func (in *incarnation) adopt() { in.ownID, in.own = in.session.id, in.session.record }
+
+// disown ends the checks of a mount that is about to remove its session object.
+func (in *incarnation) disown() { in.ownID = 0 }
+
+// interrupt forgets a check whose task has been stopped.
+func (in *incarnation) interrupt() { in.checking = false }
+
+// isCertain reports whether an object that has just been read belongs to the mount's file system without a check.
+// The version of a missing object is zero.
+func (in *incarnation) isCertain(v foci.Version) bool {
+	if in.cfg.ReadOnly {
+		return !v.IsZero() && v.Time < in.horizon
+	}
+	return in.ownID == 0 || in.session.leasesValid()
+}
+
+// beforeRequest applies rule 4.
+func (in *incarnation) beforeRequest(t *task, r *Request) {
+	writes := r.Kind == Put || r.Kind == Swap || r.Kind == Remove
+	if writes && !in.isCertain(foci.Version{}) && r.Key != in.ownID.Key() {
+		in.confirm(t, in.now-in.cfg.pollInterval())
+	}
+}
+
+// afterResponse applies rule 3. Sessions and journals need no check, because the mount reads or writes a page before
+// they have any effect.
+func (in *incarnation) afterResponse(t *task, r *Request, response *Response) {
+	switch {
+	case r.Kind != Get || response.Unchanged || in.isCertain(response.Version):
+	case r.Key == fsformat.SuperKey || in.cfg.ReadOnly && r.Key == renamePage.Key():
+	case strings.HasPrefix(r.Key, fsformat.SessionPrefix) || strings.HasPrefix(r.Key, fsformat.JournalPrefix):
+	default:
+		in.confirm(t, in.tick())
+	}
+}
+
+// confirm returns once a check that began at the given time or later has succeeded. Concurrent tasks share a check.
+func (in *incarnation) confirm(t *task, since time.Duration) {
+	t.until(func() bool { return !in.checking || in.checkedAt >= since })
+	if in.checkedAt >= since || !in.cfg.ReadOnly && in.ownID == 0 {
+		return
+	}
+	in.checking = true
+	began := in.tick()
+	if in.cfg.ReadOnly && !in.hasSuperblock(t) || !in.cfg.ReadOnly && !in.hasSession(t) {
+		t.failRemoved()
+	}
+	in.checking, in.checkedAt = false, began
+}
+
+// hasSession reports whether the mount's session object exists. Only a removal of the file system deletes the object
+// of a lost session. The object must also describe this mount, because another file system may reuse the ID.
+func (in *incarnation) hasSession(t *task) bool {
+	own := in.own
+	obj := t.get(in.ownID.Key())
+	s, err := fsformat.DecodeSession(obj.data)
+	replaced := err == nil && (s.Started != own.Started || s.PID != own.PID || s.Host != own.Host)
+	return in.ownID == 0 || !obj.missing() && !replaced
+}
+
+// hasSuperblock reports whether the bucket still holds the mount's file system.
+//
+// A restore gives the superblock a new version. So does an upgrade to format 2, and so does the store when it confirms
+// a compare-and-set. Only a restore gives all other objects new versions too.
+func (in *incarnation) hasSuperblock(t *task) bool {
+	horizon := in.wall - int64(maxClockError)
+	witness, witnessAt := in.witness, in.witnessAt
+	if witnessAt <= in.now-in.cfg.Super.TTL/2 {
+		witnessAt = in.now
+		witness = t.get(renamePage.Key()).version
+	}
+	obj := t.get(fsformat.SuperKey)
+	super, err := fsformat.DecodeSuperblock(obj.data)
+	switch {
+	case obj.missing() || err == nil && super.ID != in.cfg.Super.ID:
+		return false
+	case err != nil:
+		return true // The mount has its own copy, so damage must not make the files unreadable.
+	case obj.version != in.super && !in.super.IsZero() && !in.hasOldObject(t):
+		return false
+	}
+	in.super, in.witness, in.witnessAt, in.horizon = obj.version, witness, witnessAt, horizon
+	return true
+}
+
+// hasOldObject reports whether the bucket has an object from before the last check. The rename page rarely changes,
+// and its version needs no clock. If the page has changed, a listing finds the oldest blocks.
+func (in *incarnation) hasOldObject(t *task) bool {
+	if !in.witness.IsZero() && t.get(renamePage.Key()).version == in.witness {
+		return true
+	}
+	listing, _ := t.do(Request{Kind: List, Limit: listLimit})
+	return slices.ContainsFunc(listing.Versions, in.isCertain)
+}
+
+// Vouch fails with ESTALE unless an object that the caller has read belongs to the mount's file system. The argument
+// is the object's version, or zero. Begin the call after the read.
+func (c *Call) Vouch(v foci.Version) (err error) {
+	defer c.finish(&err)
+	c.enter()
+	if in := &c.m.incarnation; !in.isCertain(v) {
+		c.runJob(func(t *task) { in.confirm(t, c.start) })
+	}
+	return nil
+}
