@@ -15,6 +15,7 @@
 // are its dependencies, and wiring.go supplies them.
 //
 // S3 objects are ordinary Foci objects, so S3 clients and native clients see each other's data.
+// The objects of an export are the files of a file system, which package fsexport reads.
 // State that only S3 needs, such as bucket settings and open uploads, is stored in the reserved
 // bucket foci.s3, so any gateway can serve any request.
 //

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -88,6 +89,7 @@ type Server struct {
 	s       *client.Session
 	budget  *limit.Budget
 	catalog *catalog.Catalog
+	exports *fsexport.Pool
 	uploads upload.Store
 	cleaner *upload.Cleaner
 
@@ -117,6 +119,10 @@ func New(cfg Config) *Server {
 	}
 	s.running, s.stop = context.WithCancel(context.Background())
 	s.catalog, s.uploads = catalog.New(s.s, cfg.Now), upload.Store{Session: s.s}
+	if s.s != nil {
+		s.exports = fsexport.NewPool(s.s.Client(), cfg.Log)
+		s.catalog.ReadExportsWith(s.exports)
+	}
 	s.throttle = throttle.Throttle{Catalog: s.catalog, Rates: limit.NewRates(cfg.Now, cfg.Throttled)}
 	s.cleaner = upload.NewCleaner(s.running, cfg.Log)
 	return s
@@ -172,6 +178,9 @@ func (s *Server) Close() error {
 	s.accessLog.Close()
 	s.tasks.Wait()
 	s.cleaner.Wait()
+	if s.exports != nil {
+		s.exports.Close()
+	}
 	return err
 }
 

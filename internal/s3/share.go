@@ -117,7 +117,7 @@ func (c *call) checkShared(version string) (warnings []string, err error) {
 		return nil, &foci.Error{Kind: kind, Msg: c.req.Name().String() + " cannot be shared: " + why, Fix: fix}
 	}
 	if c.server.s.Client().Bucket(c.req.Bucket).FileSystem {
-		return refuse(foci.Invalid, "the bucket holds the internal objects of a file system", "copy the file from a mount to an ordinary bucket, and share the copy")
+		return refuse(foci.Invalid, "the bucket holds the internal objects of a file system", "export the file system with foci fs export add, and share the file in the export")
 	}
 	info, err := c.server.catalog.LookUp(c.req.Context(), c.req.Name(), version)
 	var fault *s3err.Fault

@@ -58,7 +58,19 @@ func upTo(limit int64) sizeCheck {
 type budget struct {
 	mu         sync.Mutex
 	rate       rate.Limiter
+	factor     int64 // factor is [Options.RateFactor].
 	largeBytes int64
+}
+
+func (b *budget) setFactor(factor int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.factor = factor
+}
+
+// charge counts an amount against a rate, and returns how far the volume is ahead of its rates. b.mu must be held.
+func (b *budget) charge(amount, perSecond int64) time.Duration {
+	return b.rate.Charge(time.Now(), rate.Cost(amount, perSecond*max(b.factor, 1)))
 }
 
 // pace delays a request of a limited volume that is ahead of its rates. Heartbeats are never delayed.
@@ -67,7 +79,7 @@ func (v *Volume) pace(r *mount.Request) {
 		return
 	}
 	v.budget.mu.Lock()
-	debt := v.budget.rate.Charge(time.Now(), rate.Cost(1, requestsPerSecond))
+	debt := v.budget.charge(1, requestsPerSecond)
 	v.budget.mu.Unlock()
 	if debt > burst {
 		_ = v.sleep(v.ctx, debt-burst) // If the volume stops, the request fails too.
@@ -90,7 +102,7 @@ func (v *Volume) checkSize(n foci.Name, size int64) error {
 		v.giveUp(fmt.Sprintf("%s has %d bytes, which is too large", n, size))
 		return context.Canceled
 	}
-	b.rate.Charge(time.Now(), rate.Cost(size, bytesPerSecond))
+	b.charge(size, bytesPerSecond)
 	return nil
 }
 

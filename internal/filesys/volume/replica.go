@@ -37,7 +37,11 @@ func snapshotToShow(ctx context.Context, c *client.Client, bucket string, super 
 	if err := RefuseReplica(ctx, c, bucket); !o.ReadOnly || !errors.Is(err, ErrReplica) {
 		return 0, err
 	}
-	data, _, err := ReadObject(ctx, c, bucket, fsformat.CatalogKey, maxObject)
+	limit := int64(maxObject)
+	if o.Limited {
+		limit = MaxLimitedObject
+	}
+	data, _, err := ReadObject(ctx, c, bucket, fsformat.CatalogKey, limit)
 	var catalog fsformat.Catalog
 	if err == nil {
 		catalog, err = fsformat.DecodeCatalog(data)

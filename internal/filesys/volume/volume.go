@@ -49,6 +49,8 @@ type Options struct {
 	// Limited protects a node from the bucket's writers, who control every object. It bounds the volume's memory, CPU
 	// time and request rate. The volume stops if the objects exceed a limit, or if they make the machine panic.
 	Limited bool
+	// RateFactor multiplies the request rates of a limited volume. The default is 1.
+	RateFactor int64
 	// Patient is as in [mount.Config]. Set it unless the volume serves the file operations of programs.
 	Patient bool
 	// Path is the mount point, which administrators see in the list of sessions. A command or a node gives its purpose
@@ -115,6 +117,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	}
 	o.ReadOnly = o.ReadOnly || snapshot != 0
 	v := start(newStore(c, bucket, incarnation, o.Logger), IsFenced(c, bucket), super, snapshot, o)
+	v.budget.setFactor(o.RateFactor)
 	if err := v.Do(ctx, (*mount.Call).Ready); err != nil {
 		v.stop(ErrClosed)
 		v.goroutines.Wait()

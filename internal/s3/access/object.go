@@ -75,6 +75,9 @@ func (c *Checker) objectOf(q *access) *objmeta.Attributes {
 		return q.object
 	}
 	q.object, q.provisional = new(objmeta.Attributes), true
+	if c.catalog.IsExport(q.name.Bucket) { // Files have neither.
+		return q.object
+	}
 	switch info, err := c.catalog.LookUp(c.req.Context(), q.name, q.version); {
 	case err == nil:
 		q.object = objmeta.Of(&info)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
 )
 
@@ -26,6 +27,8 @@ type Catalog struct {
 	buckets  *ttlcache.Map[struct{}] // buckets caches the buckets that are known to exist.
 	seen     *ttlcache.Map[string]   // seen caches one recently seen key per bucket.
 	settings *ttlcache.Map[any]      // settings caches parsed bucket settings.
+
+	exports *fsexport.Pool // exports is nil unless the catalog reads exports.
 
 	// masterKeys has the names of the master keys that are known to exist.
 	masterKeys sync.Map

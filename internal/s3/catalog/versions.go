@@ -36,8 +36,19 @@ func (c *Catalog) SelectVersion(ctx context.Context, n foci.Name, text string) (
 	return id, c.RequireMigrated(ctx, Scope{Bucket: n.Bucket, Key: n.Key})
 }
 
-// LookUp describes a version of an object. An empty text selects the current version.
-func (c *Catalog) LookUp(ctx context.Context, n foci.Name, text string) (client.Info, error) {
+// LookUp describes a version of an object, or a file of an export. An empty text selects the current version.
+func (c *Catalog) LookUp(ctx context.Context, n foci.Name, text string) (info client.Info, err error) {
+	err = c.Route(n.Bucket, func() (err error) {
+		info, err = c.lookUpStored(ctx, n, text)
+		return err
+	}, func(e client.Export) (err error) {
+		_, info, err = c.FindFile(ctx, e, n, text)
+		return err
+	})
+	return info, err
+}
+
+func (c *Catalog) lookUpStored(ctx context.Context, n foci.Name, text string) (client.Info, error) {
 	id, err := c.SelectVersion(ctx, n, text)
 	if err != nil {
 		return client.Info{}, err

@@ -62,8 +62,8 @@ func (f *Finder) Stat(id string) (client.Info, *objmeta.Attributes, error) {
 	return info, a, nil
 }
 
-// Describe returns the description of an open object as S3 clients see it. a is the object's attributes.
-func Describe(o *client.Object, a *objmeta.Attributes) client.Info {
+// describe returns the description of an open object as S3 clients see it. a is the object's attributes.
+func describe(o *client.Object, a *objmeta.Attributes) client.Info {
 	info := o.Info()
 	if a.Customer != nil {
 		info.Size = *a.Size

@@ -56,10 +56,13 @@ func (h Reads) Get() error {
 		return err
 	}
 	defer ticket.Release()
-	if want != nil || id != "" || h.SSE.Customer != nil {
+	if want != nil || id != "" || h.SSE.Customer != nil || h.Catalog.IsExport(h.Req.Bucket) {
 		return h.getRange(want, id, ticket)
 	}
 	r, err := h.Session.Get(h.Req.Context(), h.Req.Name(), client.GetOptions{})
+	if err != nil && h.Catalog.IsExport(h.Req.Bucket) { // The read has updated the layout.
+		return h.getRange(nil, "", ticket)
+	}
 	if err != nil {
 		return h.Finder.Missing("", err)
 	}
@@ -86,14 +89,14 @@ func (h Reads) Get() error {
 	return nil
 }
 
-// getRange handles a GetObject for a range, for a specific version or with a customer key.
+// getRange handles a GetObject for a range, for a specific version, with a customer key or in an export.
 func (h Reads) getRange(want *objmeta.Range, id string, ticket *limit.Ticket) error {
-	o, a, err := h.Finder.Open(h.Req.Name(), id)
+	o, err := h.Finder.Find(h.Req.Name(), id)
 	if err != nil {
 		return h.Finder.Missing(id, err)
 	}
 	defer o.Close()
-	info := lookup.Describe(o, a)
+	info, a := o.Info, o.Attributes
 	ticket.Shrink(info.Size)
 	h.Finder.ShowVersion(info.VersionID)
 	if !h.wantsChecksum() {
@@ -106,7 +109,7 @@ func (h Reads) getRange(want *objmeta.Range, id string, ticket *limit.Ticket) er
 	if err := h.checkRead(&info, a); err != nil {
 		return err
 	}
-	content, err := sse.Decrypt(o, a, key)
+	content, err := o.Decrypt(key)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
@@ -84,7 +85,7 @@ func (h Lists) list(out *s3xml.Listing, after string, owners bool, encode func(s
 	if limit == 0 {
 		return "", nil
 	}
-	page, err := h.Session.ListPage(h.Req.Context(), h.Req.Bucket, client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: limit, Meta: true})
+	page, err := h.page(prefix, delimiter, after, limit)
 	if err != nil {
 		return "", err
 	}
@@ -105,6 +106,19 @@ func (h Lists) list(out *s3xml.Listing, after string, owners bool, encode func(s
 	out.Contents = contents.Bytes()
 	out.IsTruncated = page.Next != ""
 	return page.Next, nil
+}
+
+// page reads a page of objects, or of the files of an export.
+func (h Lists) page(prefix, delimiter, after string, limit int) (page client.Page, err error) {
+	ctx := h.Req.Context()
+	err = h.Catalog.Route(h.Req.Bucket, func() (err error) {
+		page, err = h.Session.ListPage(ctx, h.Req.Bucket, client.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: limit, Meta: true})
+		return err
+	}, func(e client.Export) (err error) {
+		page, err = h.Catalog.ListFiles(ctx, e, fsexport.ListOptions{Prefix: prefix, Delimiter: delimiter, After: after, Limit: limit})
+		return err
+	})
+	return page, err
 }
 
 // listed describes an object or version in the form that S3 listings use.

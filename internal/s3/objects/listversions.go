@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
@@ -47,11 +48,43 @@ func (h Lists) Versions() error {
 		Delimiter: encode(o.Delimiter), EncodingType: q.Get("encoding-type"),
 	}
 	if limit > 0 {
-		if err := h.fillVersions(out, o, encode); err != nil {
+		empty := *out // Route may discard an attempt.
+		err := h.Catalog.Route(h.Req.Bucket, func() error {
+			*out = empty
+			return h.fillVersions(out, o, encode)
+		}, func(e client.Export) error {
+			*out = empty
+			return h.fillFiles(out, e, o, encode)
+		})
+		if err != nil {
 			return err
 		}
 	}
 	return h.Req.SendXML(http.StatusOK, out)
+}
+
+// fillFiles is like fillVersions for an export, in which each file has only the null version.
+func (h Lists) fillFiles(out *s3xml.Versions, e client.Export, o client.ListVersionsOptions, encode func(string) string) error {
+	page, err := h.Catalog.ListFiles(h.Req.Context(), e, fsexport.ListOptions{Prefix: o.Prefix, Delimiter: o.Delimiter, After: o.AfterKey, Limit: out.MaxKeys})
+	if err != nil {
+		return err
+	}
+	for i := range page.Items {
+		item := &page.Items[i]
+		if item.Prefix {
+			out.CommonPrefixes = append(out.CommonPrefixes, s3xml.Prefix{Prefix: encode(item.Key)})
+			continue
+		}
+		info := objmeta.ItemInfo(h.Req.Bucket, item)
+		out.Entries = append(out.Entries, s3xml.VersionEntry{Version: &s3xml.Version{
+			VersionID: string(client.NullVersion), IsLatest: true, Object: listed(&info, true, encode),
+		}})
+		if item.Key == page.Next {
+			out.NextVersionIDMarker = string(client.NullVersion)
+		}
+	}
+	out.IsTruncated, out.NextKeyMarker = page.Next != "", encode(page.Next)
+	return nil
 }
 
 // fillVersions adds up to out.MaxKeys versions, delete markers and common prefixes to out.

@@ -41,6 +41,7 @@ type Source struct {
 	// encryption is like Info.Encryption, but accounts for encrypted appends.
 	encryption client.Encryption
 
+	found  *lookup.Object
 	ticket *limit.Ticket
 	pass   *limit.Pass
 }
@@ -64,8 +65,9 @@ func (s *Source) ReadRange(at, length int64) (io.ReadCloser, error) {
 
 // Close closes the object and releases the memory that was reserved for the copy.
 func (s *Source) Close() error {
-	defer s.ticket.Release()
-	return s.Object.Close()
+	s.found.Close()
+	s.ticket.Release()
+	return nil
 }
 
 // Open admits a copy and opens the object that x-amz-copy-source names. The size is unknown
@@ -106,29 +108,29 @@ func (src *Sources) openSource() (*Source, error) {
 	if owner := src.Req.HTTP.Header.Get("X-Amz-Source-Expected-Bucket-Owner"); owner != "" && !iam.IsOwner(owner) {
 		return nil, s3err.AccessDenied
 	}
-	o, a, err := src.Finder.Open(n, id)
+	o, err := src.Finder.Find(n, id)
 	if err != nil {
 		if _, marker := lookup.DeleteMarkerIn(err); marker && id != "" {
 			return nil, s3err.InvalidRequest.With("The source of a copy request may not specifically refer to a delete marker by version id.")
 		}
 		return nil, src.Finder.HideAbsence(n, src.Finder.NotFound(n, id, err))
 	}
-	s := &Source{Info: lookup.Describe(o, a), Attributes: a, Version: id}
+	s := &Source{Info: o.Info, Attributes: o.Attributes, Version: id, found: o}
 	if id != "" || s.Info.VersionID != client.NullVersion {
 		src.Req.W.Header().Set("X-Amz-Copy-Source-Version-Id", string(s.Info.VersionID))
 	}
-	key, err := sse.CheckCustomerKey(src.SSE.Source, &s.Info, a)
+	key, err := sse.CheckCustomerKey(src.SSE.Source, &s.Info, s.Attributes)
 	if err == nil {
 		err = objmeta.CheckConditions(src.Req.HTTP.Header, request.CopySourceHeader+"-", &s.Info, s.Attributes)
 	}
 	if err == nil {
-		s.encryption, err = o.ContentEncryption(src.Req.Context())
+		s.encryption, err = o.ContentEncryption()
 	}
 	if err == nil {
-		s.Readable, err = sse.Decrypt(o, a, key)
+		s.Readable, err = o.Decrypt(key)
 	}
 	if err != nil {
-		_ = o.Close() // never fails
+		o.Close()
 		return nil, err
 	}
 	return s, nil
@@ -144,7 +146,7 @@ func (src *Sources) ChooseEncryption(a *objmeta.Attributes, from *Source) {
 
 // CanShare reports whether the object that the request writes may share the chunks of a source.
 func (src *Sources) CanShare(from *Source) bool {
-	return from.Info.Name.Bucket == src.Req.Bucket && from.Plain == nil && from.Info.Encryption == src.SSE.Mark
+	return from.Object != nil && from.Info.Name.Bucket == src.Req.Bucket && from.Plain == nil && from.Info.Encryption == src.SSE.Mark
 }
 
 // ChangesEncryption reports whether a copy asks for encryption or changes the encryption of its source.

@@ -41,6 +41,9 @@ func CheckCustomerKey(customer *ssec.CustomerKey, info *client.Info, a *objmeta.
 // Readable is an open object whose content can be read as plaintext.
 type Readable struct {
 	*client.Object
+	// ReadFile is set for a file of an export. Object is then nil.
+	ReadFile func(at, length int64) (io.ReadCloser, error)
+
 	Plain *ssec.Object // Plain is nil unless the object uses SSE-C.
 }
 
@@ -57,6 +60,9 @@ func Decrypt(o *client.Object, a *objmeta.Attributes, key *ssec.ObjectKey) (r Re
 
 // ReadRange returns a reader for a range of the plaintext. The range must lie within the object.
 func (r Readable) ReadRange(at, length int64) (io.ReadCloser, error) {
+	if r.ReadFile != nil {
+		return r.ReadFile(at, length)
+	}
 	if r.Plain != nil {
 		return r.Plain.Range(at, length)
 	}

@@ -1,0 +1,77 @@
+package fsexport
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+// Info describes a file.
+type Info struct {
+	Key  string
+	Size int64
+	// Written has the file's modification time, limited to the years 1970 to 2262. Its nonce changes whenever the content
+	// does, so Written can stand for [client.Info.Written], from which the gateway derives the ETag.
+	Written foci.Version
+	// Touched reports that the inode has changed since the modification time. A program may have set that time, so equal
+	// times do not imply equal content.
+	Touched bool
+}
+
+func (e *export) infoOf(key string, n *node) Info {
+	const lastSecond = math.MaxInt64/int64(time.Second) - 1
+	modified := time.Unix(min(max(n.mtime.Sec, 0), lastSecond), int64(n.mtime.Nsec))
+	// Inode numbers and stamps recur after a restore, which starts a new incarnation.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %d %d", e.fs.volume.Incarnation().Bytes(), n.ino, n.stamp, n.size))
+	written := foci.Version{Time: modified.UnixNano(), Nonce: binary.BigEndian.Uint64(sum[:])}
+	return Info{Key: key, Size: n.size, Written: written, Touched: n.mtime != n.ctime}
+}
+
+// File is one version of a file. It holds no resources, and is safe for concurrent use.
+type File struct {
+	Info
+	pool        *Pool
+	fileSystem  string
+	incarnation foci.Version
+	version     version
+	stripeSize  int64
+}
+
+// Stat finds the file that has a key.
+func (p *Pool) Stat(ctx context.Context, spec client.Export, key string) (*File, error) {
+	names, ok := splitKey(key)
+	if !ok || foci.ValidateKey(key) != nil {
+		return nil, errNoFile
+	}
+	var f *File
+	err := p.use(ctx, spec.FileSystem, func(fs *fileSystem) error {
+		e := &export{spec, fs}
+		at, err := e.root(ctx)
+		if err == nil {
+			at, err = e.resolve(ctx, at, names...)
+		}
+		switch {
+		case err != nil:
+			return err
+		case !at.last().isFile():
+			return errNoFile
+		case !at.last().readable:
+			return errDenied
+		}
+		f = &File{
+			Info: e.infoOf(key, at.last()), pool: p, fileSystem: spec.FileSystem, version: at.last().version,
+			incarnation: fs.volume.Incarnation(), stripeSize: int64(fs.volume.Superblock().StripeSize),
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
