@@ -37,11 +37,16 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
 	m.ObjectModel, m.Protection, m.DataKeys = l.Allows(feature.ObjectModel), l.Allows(feature.Protection), l.DataKeys
 	m.Groups, m.Settings = map[string][]foci.Group{}, map[string]archive.BucketSettings{}
+	m.Exports = map[string]archive.Export{}
 	for name, b := range l.Buckets {
 		if b.FileSystem && m.FileSystem(name) == nil { // A restore would create an ordinary bucket for the settings.
 			continue
 		}
 		if len(selected) > 0 && !slices.Contains(selected, name) {
+			continue
+		}
+		if e := b.DefinedExport(); e != nil {
+			m.Exports[name] = archive.Export(*e)
 			continue
 		}
 		m.Groups[name] = b.Groups

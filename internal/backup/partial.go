@@ -38,9 +38,10 @@ type PartReport struct {
 	Bucket string `json:"bucket"` // Bucket is the bucket that received the objects.
 	// FileSystem reports that the bucket is a file system. Restored then counts its blocks and pages.
 	FileSystem bool  `json:"file_system,omitempty"`
-	Restored   int64 `json:"restored"`  // Restored counts the objects that got content or versions.
-	Unchanged  int64 `json:"unchanged"` // Unchanged counts the objects that needed nothing.
-	Conflicts  int64 `json:"conflicts"` // Conflicts counts the objects that keep other content. Failures lists them.
+	Export     bool  `json:"export,omitempty"` // Export reports that the bucket is an export, which has no objects.
+	Restored   int64 `json:"restored"`         // Restored counts the objects that got content or versions.
+	Unchanged  int64 `json:"unchanged"`        // Unchanged counts the objects that needed nothing.
+	Conflicts  int64 `json:"conflicts"`        // Conflicts counts the objects that keep other content. Failures lists them.
 	Bytes      int64 `json:"bytes"`
 
 	Warnings []string `json:"warnings,omitempty"`
@@ -54,7 +55,7 @@ const (
 	largeContent = 1 << 20
 )
 
-// RestorePart restores a bucket, a prefix, an object or a file system into a running cluster, with ordinary writes. It
+// RestorePart restores a bucket, a prefix, an object, a file system or an export into a running cluster, with ordinary writes. It
 // deletes nothing, and replaces no content unless q.Overwrite is set. It can be repeated, and then stores only what is missing.
 //
 // If an object has other content, is damaged in the backup or is refused by the cluster, RestorePart restores the rest and
@@ -69,8 +70,12 @@ func RestorePart(ctx context.Context, c *client.Client, from Source, q Request, 
 	p.reloadMasterKeys(ctx)
 	r := PartReport{Backup: from.report().Backup, Bucket: q.ToBucket, FileSystem: p.m.FileSystem(q.Bucket) != nil}
 	run := p.restoreObjects
-	if r.FileSystem {
+	_, r.Export = p.m.Exports[q.Bucket]
+	switch {
+	case r.FileSystem:
 		run = p.restoreFileSystem
+	case r.Export:
+		run = p.restoreExport
 	}
 	if err := run(ctx); err != nil {
 		return PartReport{}, orCanceled(ctx, err)

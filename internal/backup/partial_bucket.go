@@ -63,6 +63,8 @@ func (p *partial) prepareBucket(ctx context.Context) (err error) {
 		p.adopted, err = true, p.createBucket(ctx)
 	case p.client.Bucket(p.ToBucket).FileSystem:
 		err = &foci.Error{Kind: foci.Invalid, Where: "bucket " + p.ToBucket, Msg: "it holds a file system, so it cannot receive objects", Fix: "choose another bucket with --as"}
+	case p.client.Bucket(p.ToBucket).Export != nil:
+		err = &foci.Error{Kind: foci.Invalid, Where: "bucket " + p.ToBucket, Msg: "it is an export of a file system, so it cannot receive objects", Fix: "choose another bucket with --as"}
 	case p.isWholeBucket():
 		p.adopted, err = p.isEmpty(ctx)
 	}

@@ -116,6 +116,9 @@ func (r *restoring) finish(ctx context.Context) error {
 	if err := r.writeSuperblocks(ctx); err != nil {
 		return err
 	}
+	if err := r.restoreExports(ctx); err != nil {
+		return orCanceled(ctx, err)
+	}
 	if err := r.restoreJobs(ctx); err != nil {
 		return err
 	}
@@ -160,6 +163,9 @@ func newRestoring(c *client.Client, from Source, o Options) *restoring {
 func (r *restoring) begin(ctx context.Context, s *client.Session) (err error) {
 	if err := volume.CheckFormat2(r.client); err != nil && r.m.HasFormat2() {
 		return fmt.Errorf("the backup cannot be restored: %w", err)
+	}
+	if err := r.checkExportLevel(); err != nil {
+		return err
 	}
 	if r.done, err = readProgress(ctx, s); err != nil {
 		return err

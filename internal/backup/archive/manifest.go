@@ -57,6 +57,8 @@ type Description struct {
 	Settings    map[string]BucketSettings `json:"settings,omitempty"` // settings of the buckets that have any
 	// FileSystems lists the file systems, sorted by bucket. Total and Files do not include them.
 	FileSystems []FileSystem `json:"file_systems,omitempty"`
+	// Exports holds the definitions of the exports by name. Groups and Settings do not include them.
+	Exports map[string]Export `json:"exports,omitempty"`
 
 	// Protection reports that the cluster uses encryption or object lock.
 	Protection bool `json:"protection,omitempty"`
@@ -167,7 +169,7 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 			m.Format = catalogFormat
 		}
 	}
-	if len(m.Omissions) > 0 || m.hasMinSizes() {
+	if len(m.Omissions) > 0 || m.hasMinSizes() || len(m.Exports) > 0 {
 		m.Format = omissionFormat
 	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })

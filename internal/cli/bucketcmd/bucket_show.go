@@ -26,7 +26,8 @@ func bucketList(a *command.App) *cobra.Command {
 		Long: `List the buckets that have objects or were created, also by an S3 client. OBJECTS and SIZE describe
 the current objects. They come from counters, and are "-" if you have no right to the bucket or its
 nodes do not respond. foci bucket stat also shows older versions and unfinished uploads. KIND is
-"file system" for a bucket that foci fs create made, and otherwise "objects".
+"file system" for a bucket that foci fs create made, "export" for one that foci fs export add made,
+and otherwise "objects".
 
 ENCRYPTION names the master key that encrypts new objects by default. LOCK is the state of object
 lock: off, enabled, or the default retention.
@@ -62,9 +63,11 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 			return err
 		}
 		info := bucketInfo{Bucket: b}
-		if u, known := usages[b.Name]; known {
+		switch u, known := usages[b.Name]; {
+		case b.Export != nil: // Counting the files would read the whole tree.
+		case known:
 			info.Usage = &u
-		} else if usageErr == nil {
+		case usageErr == nil:
 			info.Usage = omittedUsage(ctx, s, &b)
 		}
 		if a.JSON {
@@ -133,10 +136,18 @@ func bucketState(b *client.Bucket) string {
 }
 
 func kindText(b *client.Bucket) string {
-	if b.FileSystem {
+	switch {
+	case b.FileSystem:
 		return "file system"
+	case b.Export != nil:
+		return "export"
 	}
 	return "objects"
+}
+
+// ExportText describes the definition of an export.
+func ExportText(e *client.Export) string {
+	return fmt.Sprintf("%s:%s as user %d and group %d", e.FileSystem, command.Printable(e.Directory), e.UID, e.GID)
 }
 
 func versioningText(b *client.Bucket) string { return cmp.Or(string(b.Versioning), "off") }
@@ -187,6 +198,11 @@ that S3 needs. Backends on the same file system count as one disk.
 
 func statBucket(ctx context.Context, a *command.App, s *client.Session, name string) error {
 	b, err := s.StatBucket(ctx, name)
+	if err == nil && b.Export != nil {
+		return a.Print(bucketInfo{Bucket: b}, func() error {
+			return a.Columns([][]string{{"bucket", b.Name}, {"state", bucketState(&b)}, {"kind", kindText(&b)}, {"shows", ExportText(b.Export)}})
+		})
+	}
 	var u client.Usage
 	if err == nil && !b.Creating {
 		u, err = s.Usage(ctx, name)

@@ -124,6 +124,9 @@ func restorePart(a *command.App, c *cobra.Command, f *backupFlags, name string, 
 	}
 	return cmp.Or(err, a.Print(r, func() error {
 		size, took := settings.Size(r.Bytes), command.FormatAge(time.Since(began))
+		if r.Export {
+			return a.Line("restored export %s from backup %s", r.Bucket, r.Backup)
+		}
 		if r.FileSystem {
 			return a.Line("restored file system %s from backup %s: %v in %s", r.Bucket, r.Backup, size, took)
 		}

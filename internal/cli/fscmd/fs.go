@@ -34,7 +34,7 @@ stored in a bucket of the same name, which only its mounts may change.
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsTrace(a), fsUpgrade(a), fsPromote(a), fsSnapshot(a), fsRemove(a))
+	c.AddCommand(fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsTrace(a), fsUpgrade(a), fsPromote(a), fsSnapshot(a), fsExport(a), fsRemove(a))
 	return c
 }
 
@@ -135,8 +135,8 @@ func fileSystemArg(r *command.Remote, do func(ctx context.Context, cl *client.Cl
 const fsRemoveHelp = `Delete a file system with all its files, and remove its bucket. The command asks for confirmation. If
 it is interrupted, the file system cannot be mounted, and you must run the command again.
 
-The command refuses a file system that is mounted, or that a backup or a check is reading. If a mount
-has died, the command first waits for one lease TTL. It cannot detect read-only mounts.
+The command refuses a file system that is mounted or exported, or that a backup or a check is reading.
+If a mount has died, the command first waits for one lease TTL. It cannot detect read-only mounts.
 
 This command needs an administrator credential.
 

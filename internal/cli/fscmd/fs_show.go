@@ -77,9 +77,9 @@ func fsStat(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stat NAME",
 		Short: "Print a file system's settings, size and mounts",
-		Long: `Print a file system's settings, size, quota, trash and snapshots, and list its mounts. The size includes
-the metadata, the trash and the snapshots. Mounts empty the trash, so an unmounted file system can keep
-its trash until you run foci fs check --reclaim.
+		Long: `Print a file system's settings, size, quota, trash, snapshots and exports, and list its mounts. The size
+includes the metadata, the trash and the snapshots. Mounts empty the trash, so an unmounted file system
+can keep its trash until you run foci fs check --reclaim.
 A deleted file appears in the trash after its mount's next checkpoint.
 
 A mount is "expired" if it has sent no heartbeat for one lease TTL. The next mount or check recovers
@@ -135,7 +135,7 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 		{"free", size(s.Free)},
 		{"trash", trashText(&s.Trash)},
 		{"active mounts", strconv.Itoa(s.ActiveMounts())},
-	}, snapshotRows(s.Snapshots)))
+	}, snapshotRows(s.Snapshots), exportRows(s.Exports)))
 	if err != nil || len(s.Mounts) == 0 {
 		return err
 	}
@@ -157,6 +157,13 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 		return err
 	}
 	return a.Table("SESSION HOST PATH PID STATE ~RENEWED ~STARTED", rows)
+}
+
+func exportRows(all []fsadmin.Export) (rows [][]string) {
+	for i := range all {
+		rows = append(rows, []string{"export", all[i].Name + ": " + bucketcmd.ExportText(&all[i].Export)})
+	}
+	return rows
 }
 
 func fileSystemState(s *fsadmin.Status) string {

@@ -74,9 +74,21 @@ func TestGoldenHealing(t *testing.T) {
 	}
 }
 
+// TestGoldenExports uses level4-exports.json, which is level4.json with an export, and one that is being created.
+func TestGoldenExports(t *testing.T) {
+	l := must(t)(Parse(golden(t, "level4-exports")))
+	if got := encoded(t, l); got != string(golden(t, "level4-exports")) {
+		t.Errorf("the encoding differs from level4-exports.json:\n%s", got)
+	}
+	reduced := l.ForProtocol(feature.Recovery.Info().Protocol)
+	if got := encoded(t, reduced); bytes.Contains([]byte(got), []byte(`"export"`)) || reduced.sum() != l.sum() {
+		t.Errorf("the reduced layout has an export, or another checksum:\n%s", got)
+	}
+}
+
 func TestGoldenLayoutUsesEveryField(t *testing.T) {
 	used := make(map[string]bool)
-	for _, name := range []string{"level3", "level4", "level4-healing"} {
+	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports"} {
 		var l Layout
 		if err := json.Unmarshal(golden(t, name), &l); err != nil {
 			t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -31,7 +32,8 @@ const parallelRemoves = 64
 
 // Remove deletes a file system with all its files, and removes its bucket. It returns the state before
 // the removal. It requires administrator rights, and fails with Busy while the file system has a
-// writable mount. After a mount has died, Remove waits for one lease TTL.
+// writable mount. After a mount has died, Remove waits for one lease TTL. It fails with Invalid while the file system
+// has an export.
 //
 // The superblock is deleted first, so the file system cannot be mounted after an interruption. An
 // interrupted call can be repeated.
@@ -41,6 +43,9 @@ func Remove(ctx context.Context, c *client.Client, bucket string, o RemoveOption
 		return s, err
 	}
 	if err := requireAdmin(ctx, c, "remove"); err != nil {
+		return s, err
+	}
+	if err := peer.Of(c).Layout().CheckUnexported(bucket); err != nil {
 		return s, err
 	}
 	if err := anyMount.requireSilence(ctx, c, &s); err != nil {
@@ -76,6 +81,9 @@ func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	}
 	data, _, err := fscopy.Get(ctx, session(c), n)
 	if err != nil && s.State == Ready {
+		return err
+	}
+	if err := peer.Of(c).Layout().CheckUnexported(s.Name); err != nil { // An export may have been added during the confirmation.
 		return err
 	}
 	if _, err := session(c).Remove(ctx, n); err != nil {

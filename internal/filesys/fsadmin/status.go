@@ -48,6 +48,8 @@ type Summary struct {
 
 	// Mounts lists the sessions that have not ended. A read-only mount has no session.
 	Mounts []Mount `json:"mounts"`
+	// Exports lists the buckets that show the file system's files.
+	Exports []Export `json:"exports,omitempty"`
 }
 
 // Mount describes a session. The mount chooses Host and Path, so they may hold any bytes.
@@ -129,6 +131,7 @@ func Summarize(ctx context.Context, c *client.Client, bucket string) (Summary, e
 		return s, err
 	}
 	s.Objects, s.Bytes, s.Estimated = u.Objects, u.TotalBytes(), u.Estimated
+	s.Exports = exportsOf(c, bucket)
 	s.Mounts, err = mounts(ctx, c, bucket, s.ttl())
 	return s, err
 }

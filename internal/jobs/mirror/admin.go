@@ -40,6 +40,9 @@ func (a Admin) Add(ctx context.Context, d Definition) (j job.Job, notes []string
 	if err != nil {
 		return j, nil, err
 	}
+	if e := bucket.Export; e != nil {
+		return j, nil, withFix(foci.Errorf(foci.Invalid, "bucket %s is an export, which has no objects to mirror", d.Bucket), "mirror the file system "+e.FileSystem)
+	}
 	if err := a.CheckRestrictions(&d.Spec, bucket.FileSystem); err != nil {
 		return j, nil, err
 	}

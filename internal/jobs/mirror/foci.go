@@ -103,6 +103,8 @@ func (t *fociTarget) Check(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
+	case has.Export != nil:
+		return withFix(foci.Errorf(foci.Conflict, "the destination bucket %s is a read-only export of a file system", has.Name), "choose another bucket")
 	case has.FileSystem:
 		return withFix(foci.Errorf(foci.Conflict, "the destination bucket %s holds a file system", has.Name), "choose another bucket")
 	}

@@ -83,7 +83,7 @@ func (b *bucketChange) planLogging(ctx context.Context) error {
 // checkLogger fails unless the state lets the user of a logging setting list the bucket and write to the target.
 // [accesslog.Set] makes the final decision, but can examine only the stored records.
 func (s *state) checkLogger(name string, l *logging) error {
-	if _, exists := s.Buckets[l.TargetBucket]; !exists {
+	if target, exists := s.Buckets[l.TargetBucket]; !exists || target.Export != nil {
 		return invalid("%s is not a bucket of objects", l.TargetBucket)
 	}
 	if !s.allows(l.User, rights.Read, "s3:ListBucket", name, "") {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -22,8 +23,10 @@ import (
 	"github.com/foci-store/foci/internal/s3/throttle"
 )
 
-// bucket is a bucket of objects.
+// bucket is a bucket of objects, or an export.
 type bucket struct {
+	Export *export `yaml:"export,omitempty"`
+
 	Groups              []int32  `yaml:"groups,omitempty"`
 	Erasure             string   `yaml:"erasure"`
 	ErasureMinSize      size     `yaml:"erasure_min_size,omitempty"`
@@ -137,6 +140,9 @@ func (k buckets) fromLayout(c *cluster, stored *client.Bucket) bucket {
 	if c.printing && b.Erasure == off && slices.Equal(b.Groups, groupNumbers(l.TargetOf("").Groups)) {
 		b.Groups = nil
 	}
+	if e := stored.Export; e != nil {
+		b.Export = &export{e.FileSystem, e.Directory, int64(e.UID), int64(e.GID)}
+	}
 	if r := stored.Retention; r != nil {
 		b.History = &history{r.Versions, duration(r.Age)}
 	}
@@ -173,6 +179,9 @@ func (buckets) normalize(e *entry, old bucket, next *bucket) {
 	}
 	if next.ObjectLock && !e.has("versioning") {
 		next.Versioning = enabled
+	}
+	if x := next.Export; x != nil && (x.Directory != "" || child(child(e.node, "export"), "directory") == nil) {
+		x.Directory = path.Join("/", x.Directory)
 	}
 	next.Policy = declaredPolicy(old.Policy, next.Policy)
 	next.Notifications = slices.SortedFunc(slices.Values(next.Notifications), func(a, b eventRule) int { return strings.Compare(a.ID, b.ID) })
@@ -212,8 +221,12 @@ func (buckets) plan(ctx context.Context, p *Plan, e *entry, old, next bucket) er
 		}
 	}
 	b := &bucketChange{e, p, old, next}
+	place := b.planPlacement
+	if old.Export != nil || next.Export != nil {
+		place = b.planExport
+	}
 	for _, plan := range []action{
-		b.planPlacement, b.planVersioning, b.planRetention, b.planEncryption, b.planQuota, b.planPolicy, b.planACL,
+		place, b.planVersioning, b.planRetention, b.planEncryption, b.planQuota, b.planPolicy, b.planACL,
 		b.planTags, b.planCORS, b.planLifecycle, b.planWebsite, b.planLogging, b.planNotifications,
 	} {
 		if err := plan(ctx); err != nil {

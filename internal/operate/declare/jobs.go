@@ -107,6 +107,9 @@ func (k mirrors) check(p *Plan, e *entry, old, next mirroring, d *mirror.Definit
 	if !e.isNew() && (old.Bucket != next.Bucket || old.Destination != next.Destination || old.ToBucket != next.ToBucket || old.Adopt != next.Adopt) {
 		return e.refuse("", "bucket, destination, destination_bucket and adopt cannot change: declare a mirror with another name")
 	}
+	if x := p.next.Buckets[next.Bucket].Export; x != nil {
+		return e.refuse("bucket", "an export has no objects to mirror: mirror the file system %s", x.FileSystem)
+	}
 	if next.ToBucket == "" || strings.ContainsAny(next.ToBucket, ":/") {
 		return e.refuse("destination_bucket", "want the name of a bucket")
 	}

@@ -145,6 +145,8 @@ func (c cluster) check(ctx context.Context, bucket string, r *record) error {
 		return badTarget(r.TargetBucket, "there is no such bucket", "create the bucket first")
 	case err != nil:
 		return err
+	case target.Export != nil:
+		return badTarget(r.TargetBucket, "the bucket is a read-only export of a file system", "choose a bucket of objects")
 	case target.FileSystem:
 		return badTarget(r.TargetBucket, "the bucket holds a file system", "choose a bucket of objects")
 	}

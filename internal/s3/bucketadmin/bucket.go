@@ -86,7 +86,7 @@ func Remove(ctx context.Context, cl *client.Client, name string, o client.Bucket
 // HistoryText describes a bucket's history retention.
 func HistoryText(b *client.Bucket) string {
 	switch {
-	case b.FileSystem:
+	case b.FileSystem || b.Export != nil:
 		return "none"
 	case b.Retention == nil:
 		return "default"

@@ -144,6 +144,9 @@ func (s Store) admit(ctx context.Context, j *job.Job, r *Rule) error {
 	if err != nil {
 		return err
 	}
+	if b.Export != nil {
+		return invalid("choose a bucket of objects", "the bucket %s is an export, and changes of files cause no events", j.Bucket)
+	}
 	if b.FileSystem {
 		return invalid("choose a bucket of objects", "the bucket %s holds a file system, whose objects are pages and blocks instead of files", j.Bucket)
 	}

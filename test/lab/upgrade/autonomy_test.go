@@ -22,6 +22,7 @@ var createSmallShards = strings.Fields("bucket create album --erasure 2+1 --eras
 func (c *cluster) refusesAutonomy(current string, u user) {
 	c.refuses(current, unfinalized, acceptLowRedundancy...)
 	c.refuses(current, unfinalized, createSmallShards...)
+	c.refuses(current, unfinalized, "fs", "export", "add", "videos", trafficFiles, "--uid", "0", "--gid", "0")
 	c.refuses(current, unfinalized, "healing", "on")
 	c.refuses(current, unfinalized, "maintenance", "start", "--for", "1h")
 	c.refuses(current, unfinalized, c.startWebhook()...)

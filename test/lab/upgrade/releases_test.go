@@ -76,6 +76,7 @@ func scenarios(newest features) []scenario {
 		{"staying buckets", only(recovery), all, followsStayingBuckets},
 		{"erasure coding", only(protection), all, refusesCodedBuckets},
 		{"small shards", only(recovery), all, readsSmallShards},
+		{"exports", only(recovery), all, refusesExports},
 		{"format 2", only(protection), all, upgradesFileSystems},
 		{"format 2 with mounts", only(protection), all, fencesMounts},
 		{"encryption and object lock", only(fileSystems), all, usesProtection},

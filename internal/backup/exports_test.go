@@ -1,0 +1,54 @@
+package backup
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+)
+
+func TestExportsAreRestored(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, 1, 1)
+	ctx := t.Context()
+	must(t, volume.Create(ctx, c, home, volume.CreateOptions{}))
+	must(t, c.AddExport(ctx, "videos", home, 1000, 100, client.ExportOptions{Directory: "videos"}))
+	put(t, c.Session(client.SessionOptions{}), reserved.Name(reserved.Policy, "videos"), []byte("policy"))
+	want, _ := c.Export("videos")
+	requireExport := func(what string, c *client.Client) {
+		t.Helper()
+		policy := stateOf(t, c.Session(client.SessionOptions{}), reserved.Bucket).content[reserved.Policy+"videos"]
+		if got, _ := c.Export("videos"); got != want || policy != "policy" {
+			t.Errorf("%s: export %+v with policy %q, want %+v", what, got, policy, want)
+		}
+	}
+	sources, videos := bothKinds(t, c), Request{Selection: Selection{Bucket: "videos"}}
+	for kind, from := range sources {
+		_, restored := start(t, 1, 1)
+		check[Report](t)(RestoreFrom(ctx, restored, from, Options{}))
+		requireExport(kind, restored)
+	}
+
+	// Without its file system, the export must not come back as an empty bucket.
+	store := repo.Directory(t.TempDir())
+	saveTo(t, c, store, Plan{Buckets: []string{"videos"}})
+	_, other := start(t, 1, 1)
+	r := check[Report](t)(RestoreFrom(ctx, other, open(t, store, ""), Options{}))
+	if exists := check[bool](t)(other.Session(client.SessionOptions{}).BucketExists(ctx, "videos")); exists || !strings.Contains(strings.Join(r.Warnings, "\n"), "export videos is not restored") {
+		t.Errorf("the bucket exists: %t; warnings %q", exists, r.Warnings)
+	}
+	must(t, volume.Create(ctx, other, home, volume.CreateOptions{}))
+	if _, err := RestorePart(ctx, other, sources["repo"], videos, Options{}); foci.KindOf(err) != foci.Invalid || other.HasBucket("videos") {
+		t.Errorf("a restore onto another file system with the same name returned %v", err)
+	}
+
+	must(t, c.RemoveExport(ctx, "videos", client.BucketOptions{}))
+	for kind, from := range sources { // The second run finds the export in place.
+		restorePart(t, c, from, videos, 0, 0)
+		requireExport("only the export, "+kind, c)
+	}
+}
