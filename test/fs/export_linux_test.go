@@ -17,9 +17,8 @@ import (
 func TestExportMatchesMount(t *testing.T) {
 	t.Parallel()
 	need(t, "rclone")
-	c := newCluster(t, "")
-	c.addKey()
-	m := c.start().mount()
+	c := startWithSpareGroups(t, 1)
+	m := c.mount()
 	many := 1100 // The directory has several pages, and so does its listing.
 	if os.Getenv("FOCI_FULL") != "" {
 		many = 100_000

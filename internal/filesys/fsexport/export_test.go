@@ -207,8 +207,12 @@ func acl(named fsformat.ACLEntry, group, mask, other uint16) []byte {
 
 func TestPermissions(t *testing.T) {
 	r := newRig(t)
-	user := func(perm uint16) fsformat.ACLEntry { return fsformat.ACLEntry{Tag: fsformat.ACLUser, ID: reader, Perm: perm} }
-	group := func(perm uint16) fsformat.ACLEntry { return fsformat.ACLEntry{Tag: fsformat.ACLGroup, ID: readers, Perm: perm} }
+	user := func(perm uint16) fsformat.ACLEntry {
+		return fsformat.ACLEntry{Tag: fsformat.ACLUser, ID: reader, Perm: perm}
+	}
+	group := func(perm uint16) fsformat.ACLEntry {
+		return fsformat.ACLEntry{Tag: fsformat.ACLGroup, ID: readers, Perm: perm}
+	}
 	var listed []string
 	for _, c := range []struct {
 		key      string

@@ -37,7 +37,7 @@ func (e *export) infoOf(key string, n *node) Info {
 type File struct {
 	Info
 	pool        *Pool
-	fileSystem  string
+	spec        client.Export
 	incarnation foci.Version
 	version     version
 	stripeSize  int64
@@ -45,27 +45,15 @@ type File struct {
 
 // Stat finds the file that has a key.
 func (p *Pool) Stat(ctx context.Context, spec client.Export, key string) (*File, error) {
-	names, ok := splitKey(key)
-	if !ok || foci.ValidateKey(key) != nil {
-		return nil, errNoFile
-	}
 	var f *File
 	err := p.use(ctx, spec.FileSystem, func(fs *fileSystem) error {
 		e := &export{spec, fs}
-		at, err := e.root(ctx)
-		if err == nil {
-			at, err = e.resolve(ctx, at, names...)
-		}
-		switch {
-		case err != nil:
+		n, err := e.find(ctx, key)
+		if err != nil {
 			return err
-		case !at.last().isFile():
-			return errNoFile
-		case !at.last().readable:
-			return errDenied
 		}
 		f = &File{
-			Info: e.infoOf(key, at.last()), pool: p, fileSystem: spec.FileSystem, version: at.last().version,
+			Info: e.infoOf(key, n), pool: p, spec: spec, version: n.version,
 			incarnation: fs.volume.Incarnation(), stripeSize: int64(fs.volume.Superblock().StripeSize),
 		}
 		return nil
@@ -74,4 +62,24 @@ func (p *Pool) Stat(ctx context.Context, spec client.Export, key string) (*File,
 		return nil, err
 	}
 	return f, nil
+}
+
+func (e *export) find(ctx context.Context, key string) (*node, error) {
+	names, ok := splitKey(key)
+	if !ok || foci.ValidateKey(key) != nil {
+		return nil, errNoFile
+	}
+	at, err := e.root(ctx)
+	if err == nil {
+		at, err = e.resolve(ctx, at, names...)
+	}
+	switch {
+	case err != nil:
+		return nil, err
+	case !at.last().isFile():
+		return nil, errNoFile
+	case !at.last().readable:
+		return nil, errDenied
+	}
+	return at.last(), nil
 }

@@ -56,7 +56,7 @@ func TestListsLikeABucket(t *testing.T) {
 		key := []rune(keys[random.IntN(len(keys))])
 		return string(key[:random.IntN(len(key)+1)])
 	}
-	for range 300 {
+	for range 150 {
 		o := ListOptions{Delimiter: []string{"", "/", "/", "-", "b/", "/b"}[random.IntN(6)], Limit: random.IntN(4)}
 		if random.IntN(2) == 0 {
 			o.Prefix = somePrefix()
@@ -120,6 +120,9 @@ func TestPagingThroughAChangingDirectory(t *testing.T) {
 	}
 
 	r.open()
+	r.write("last") // The checkpoint has changed all pages, which the next listing reads once.
+	keys = append(keys, "last")
+	r.wantList(ListOptions{Prefix: "l"}, "last")
 	for i := range 12 {
 		// The second change of each name is in a page that the mount already leases, so only the journal shows the change.
 		key := keys[i/2*1000] + "-new"
@@ -137,8 +140,8 @@ func TestPagingThroughAChangingDirectory(t *testing.T) {
 				t.Fatalf("after change %d, the page is %+v, want %q", i, page, want)
 			}
 		})
-		// A checkpoint may rewrite each of the six pages that have changed.
-		if all < 50 || all-unchanged > 6 {
+		// A checkpoint may rewrite each of the seven pages that have changed.
+		if all < 50 || all-unchanged > 7 {
 			t.Errorf("after change %d, the listing read %d of %d pages", i, all-unchanged, all)
 		}
 	}

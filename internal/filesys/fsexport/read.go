@@ -81,7 +81,7 @@ func (r *Reader) startWindow() {
 	r.next, r.windows = offset+length, append(r.windows, w)
 	go func() {
 		defer close(w.done)
-		w.err = f.pool.use(r.ctx, f.fileSystem, func(fs *fileSystem) error { return f.readAt(r.ctx, fs, w.buffer.B, offset) })
+		w.err = f.pool.use(r.ctx, f.spec.FileSystem, func(fs *fileSystem) error { return f.readAt(r.ctx, fs, w.buffer.B, offset) })
 		w.unread = w.buffer.B
 	}()
 }
@@ -134,6 +134,17 @@ func (f *File) readAt(ctx context.Context, fs *fileSystem, p []byte, offset int6
 	}
 	for attempt := 1; ; attempt++ {
 		pieces, deleted, err := f.plan(ctx, fs, p, offset)
+		if isGone(err) {
+			// The volume may be newer than the File. If the inode exists only in a journal, a volume learns of that journal
+			// from the directories on the file's path.
+			if _, err := (&export{f.spec, fs}).find(ctx, f.Key); err != nil && err != errNoFile && err != errDenied {
+				return err
+			}
+			pieces, deleted, err = f.plan(ctx, fs, p, offset)
+		}
+		if isGone(err) {
+			return errChanged
+		}
 		if err != nil {
 			return err
 		}
@@ -165,10 +176,7 @@ func (f *File) plan(ctx context.Context, fs *fileSystem, p []byte, offset int64)
 		_, pieces, err = c.Read(h, offset, p)
 		return err
 	})
-	switch {
-	case isGone(err):
-		return nil, false, errChanged
-	case len(pieces) > maxPieces:
+	if len(pieces) > maxPieces {
 		return nil, false, unavailable("the file has too many extents", "replace the file with a copy")
 	}
 	return pieces, deleted, err
