@@ -105,7 +105,7 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 			return err
 		}
 	} else if !known { // For a known bucket, the node gives a more precise error.
-		if err := c.requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
+		if err := c.Session(SessionOptions{}).requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
 			return err
 		}
 	}
@@ -164,7 +164,7 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 			return nil
 		default:
 			const why = "was not created"
-			err := c.requireEmpty(ctx, name, true, why, "use another name, or try again a day after its objects were removed, when their tombstones have expired")
+			err := c.Session(SessionOptions{}).requireEmpty(ctx, name, true, why, "use another name, or try again a day after its objects were removed, when their tombstones have expired")
 			return cmp.Or(err, error(&foci.Error{Kind: foci.Invalid, Where: "bucket " + name, Msg: why + ": an object was written to the bucket during the creation, or the creation was canceled", Fix: "try again"}))
 		}
 		until := c.peer.Now() + layoutAttemptTimeout
@@ -184,7 +184,8 @@ const layoutAttemptTimeout = 5 * time.Second
 
 // RemoveBucket removes an empty bucket that this package or an S3 client created, or cancels a
 // creation that is in progress. It requires administrator rights and uses only the options DryRun,
-// Why and FileSystem. It fails with Invalid if the bucket has objects, versions or delete markers.
+// Why and FileSystem. It fails with Invalid if the bucket has objects, versions or delete markers, and with Busy
+// while an S3 access log is being delivered to the bucket.
 //
 // RemoveBucket also removes the bucket's S3 settings, such as its policy, and aborts its open
 // multipart uploads, whose parts the nodes free by age. It clears the versioning state and the quota. If the bucket had S3 settings,
@@ -201,7 +202,7 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	if c.layout.Load().Buckets[name].Creating != nil {
 		return c.changeBucket(ctx, q, &o)
 	}
-	err := c.requireEmpty(ctx, name, false, "cannot be removed", "remove its objects first")
+	err := c.Session(SessionOptions{}).requireEmpty(ctx, name, false, "cannot be removed", "remove its objects first")
 	if err = cmp.Or(c.layout.Load().CheckRemoval(name, o.FileSystem), err); err != nil { // The listing has refreshed an outdated layout.
 		return err
 	}
@@ -218,7 +219,11 @@ func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions)
 	if records.marker.IsZero() && !records.hasSettings() && !records.hasUploads() {
 		return c.changeBucket(ctx, q, &o)
 	}
-	return c.removeS3Bucket(ctx, q, &o, records)
+	remove := func(ctx context.Context) error { return c.removeS3Bucket(ctx, q, &o, records) }
+	if o.DryRun {
+		return remove(ctx)
+	}
+	return c.withoutDeliveries(ctx, name, remove)
 }
 
 // removeS3Bucket removes an empty bucket that has S3 records. The bucket need not be listed in the
@@ -257,9 +262,9 @@ func (c *Client) removeS3Bucket(ctx context.Context, q *status.BucketRequest, o 
 
 // requireEmpty returns nil if the bucket is empty, and otherwise an error that names some of its
 // keys. If countTombstones is true, the tombstones of removed objects count as keys.
-func (c *Client) requireEmpty(ctx context.Context, name string, countTombstones bool, msg, fix string) error {
+func (s *Session) requireEmpty(ctx context.Context, name string, countTombstones bool, msg, fix string) error {
 	const shown = 3
-	page, err := c.Session(SessionOptions{}).ListPage(ctx, name, ListOptions{Limit: shown, Removed: countTombstones})
+	page, err := s.ListPage(ctx, name, ListOptions{Limit: shown, Removed: countTombstones})
 	if err != nil || len(page.Items) == 0 {
 		return err
 	}

@@ -52,7 +52,7 @@ func (s *Session) refuseWrites(bucket string) error {
 // client must check the nodes itself, because an older node would create an ordinary bucket.
 func (c *Client) checkNewFileSystem(ctx context.Context, name string) error {
 	if c.layout.Load().Buckets[name].Creating == nil { // A listing would wait for the creation.
-		if err := c.requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
+		if err := c.Session(SessionOptions{}).requireEmpty(ctx, name, false, "already exists", "use another name"); err != nil {
 			return err
 		}
 	}

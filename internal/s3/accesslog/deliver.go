@@ -5,12 +5,15 @@ import (
 	"context"
 	"crypto/md5"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/migrate"
@@ -30,10 +33,7 @@ func (c cluster) deliver(ctx context.Context, b *batch) error {
 	if err := c.authorize(ctx, b.bucket, b.record, b.name); err != nil {
 		return err
 	}
-	if err := c.requireTarget(ctx, b.record); err != nil {
-		return err
-	}
-	err := c.put(ctx, b)
+	err := c.putClaimed(ctx, b)
 	switch {
 	case err == nil:
 		return nil
@@ -43,6 +43,41 @@ func (c cluster) deliver(ctx context.Context, b *batch) error {
 		return &refusal{Quota, err}
 	}
 	return err
+}
+
+// putClaimed stores a batch while its target cannot be removed. [reserved.DeliveryClaims] describes the protocol.
+func (c cluster) putClaimed(ctx context.Context, b *batch) error {
+	ctx, cancel := context.WithTimeout(ctx, reserved.ClaimTime)
+	defer cancel()
+	claim := reserved.Name(reserved.DeliveryClaims, fmt.Sprintf("%s/%x", b.name.Bucket, md5.Sum([]byte(b.name.Key))))
+	_, err := c.session.Put(ctx, claim, strings.NewReader(""), 0, client.PutOptions{})
+	if err == nil {
+		err = c.refuseRemoval(ctx, b.name.Bucket)
+	}
+	if err == nil {
+		err = c.requireTarget(ctx, b.record)
+	}
+	if err == nil {
+		err = c.put(ctx, b)
+		b.inDoubt = err != nil && (b.inDoubt || foci.KindOf(err) == foci.OutcomeUnknown)
+	}
+	if !b.inDoubt {
+		_, _ = c.session.Remove(ctx, claim) // If this fails, the claim expires.
+	}
+	return err
+}
+
+// refuseRemoval fails with Busy while a bucket is being removed.
+func (c cluster) refuseRemoval(ctx context.Context, bucket string) error {
+	for claim, err := range c.session.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.RemovalClaims + bucket + "/"}) {
+		if err != nil {
+			return err
+		}
+		if time.Since(claim.Modified) < reserved.ClaimLifetime {
+			return foci.Errorf(foci.Busy, "the target bucket %s is being removed, or its removal was interrupted less than 15 minutes ago", bucket)
+		}
+	}
+	return nil
 }
 
 // put stores a batch as PutObject with If-None-Match would. The client and the replicas apply the target's versioning,

@@ -56,7 +56,7 @@ func TestDeliveryNeitherRepeatsNorReplacesNorRecreates(t *testing.T) {
 	must(nil, c.deliver(ctx, second))
 	wantObjects(2)
 
-	// A removal that has found the bucket empty ends after the deliveries.
+	// A removal by release 0.5.0 that has found the bucket empty ends after the deliveries.
 	must(s.Remove(ctx, marker))
 	must(nil, c.withdraw(ctx, r, first.name, md5.Sum(first.text)))
 	must(nil, c.withdraw(ctx, r, second.name, md5.Sum(second.text)))

@@ -41,6 +41,8 @@ type batch struct {
 	sealed bool
 
 	name foci.Name // name is zero until the first attempt of the delivery.
+	// inDoubt reports that a put with an unknown outcome may still take effect.
+	inDoubt bool
 }
 
 // queue holds the batches of a bucket, oldest first. A queue exists only while it has a batch, and has one goroutine.
@@ -165,7 +167,8 @@ func (l *Logger) deliver(b *batch) error {
 }
 
 // watchTarget withdraws an object that was written while its bucket was being removed, because any object makes its bucket
-// exist. The first check detects a finished removal, and the second check detects a removal that was still running.
+// exist. Only a program of release 0.5.0 can cause that, because it ignores a delivery's claim. The first check detects a
+// finished removal, and the second check detects a removal that was still running.
 func (l *Logger) watchTarget(r *record, n foci.Name, sum [md5.Size]byte) {
 	var err error
 	for _, delay := range [...]time.Duration{0, removalTime} {

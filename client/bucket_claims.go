@@ -1,0 +1,67 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+)
+
+// withoutDeliveries calls remove while no access log can arrive in an empty bucket. [reserved.RemovalClaims] describes the
+// protocol.
+func (c *Client) withoutDeliveries(ctx context.Context, bucket string, remove func(context.Context) error) error {
+	if !c.layout.Load().Allows(feature.Autonomy) {
+		return remove(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, reserved.ClaimTime)
+	defer cancel()
+	s := c.Session(SessionOptions{})
+	claim := reserved.Name(reserved.RemovalClaims, bucket+"/"+rand.Text())
+	_, err := s.Put(ctx, claim, strings.NewReader(""), 0, PutOptions{})
+	if err != nil {
+		return err
+	}
+	if err = c.requireNoDelivery(ctx, bucket); err == nil {
+		err = remove(ctx)
+	}
+	if err == nil || foci.KindOf(err) != foci.OutcomeUnknown {
+		_, _ = s.Remove(ctx, claim) // If this fails, the claim expires.
+	}
+	return err
+}
+
+// requireNoDelivery fails if an access log is being delivered to a bucket, or has arrived since the bucket was found empty.
+func (c *Client) requireNoDelivery(ctx context.Context, bucket string) error {
+	s := c.Session(SessionOptions{})
+	var expired []Item
+	for claim, err := range s.List(ctx, reserved.Bucket, ListOptions{Prefix: reserved.DeliveryClaims + bucket + "/"}) {
+		if err != nil {
+			return err
+		}
+		if time.Since(claim.Modified) < reserved.ClaimLifetime {
+			return &foci.Error{
+				Kind: foci.Busy, Where: "bucket " + bucket, Msg: "cannot be removed: an access log is being delivered to the bucket",
+				Fix: "turn that logging off and try again; an interrupted delivery blocks the removal for up to 15 minutes",
+			}
+		}
+		expired = append(expired, claim)
+	}
+	lister := s
+	if len(expired) > 0 { // An interrupted delivery may have reached only one replica, from which a repair would spread the log.
+		lister = c.Session(SessionOptions{Read: foci.All})
+	}
+	if err := lister.requireEmpty(ctx, bucket, false, "cannot be removed", "remove its objects first"); err != nil {
+		return err
+	}
+	if err := c.requireNoVersions(ctx, bucket); err != nil {
+		return err
+	}
+	for _, claim := range expired { // A claim that stays only makes the next removal ask all replicas too.
+		_, _ = s.RemoveIf(ctx, foci.Name{Bucket: reserved.Bucket, Key: claim.Key}, Condition{IfVersion: claim.Version})
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package accesslog
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+
+	stored "github.com/foci-store/foci/internal/protocol/record"
+)
+
+// steppedContext calls a function whenever an operation consults the context, which happens before each request.
+type steppedContext struct {
+	context.Context
+	step func()
+}
+
+func (c steppedContext) Value(key any) any {
+	c.step()
+	return c.Context.Value(key)
+}
+
+// interleave runs inner at the given step of outer, and reports whether outer has that many steps.
+func interleave(ctx context.Context, step int64, outer, inner func(context.Context)) (reached bool) {
+	var steps atomic.Int64
+	var once sync.Once
+	outer(steppedContext{ctx, func() {
+		if steps.Add(1) >= step {
+			once.Do(func() {
+				inner(ctx)
+				reached = true
+			})
+		}
+	}})
+	once.Do(func() {})
+	return reached
+}
+
+type claimRig struct {
+	*testing.T
+	nodes *testcluster.Cluster
+	cluster
+}
+
+func newClaimRig(t *testing.T, groups int) claimRig {
+	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := claimRig{t, nodes, cluster{session: client.Hosted(nodes.Nodes[0].Peer()).Session(client.SessionOptions{})}}
+	t.Cleanup(func() { r.must(nil, nodes.Close()) })
+	r.must(r.session.RegisterBucket(t.Context(), "source"))
+	return r
+}
+
+func (r claimRig) must(_ any, err error) {
+	r.Helper()
+	if err != nil {
+		r.Fatal(err)
+	}
+}
+
+// newBatch creates a target, and returns a batch for it.
+func (r claimRig) newBatch(target string) *batch {
+	r.must(r.session.RegisterBucket(r.Context(), target))
+	setting := &record{Setting: Setting{TargetBucket: target}, Owner: job.Owner{Name: "ann", Rights: rights.Data().String()}}
+	r.must(nil, r.write(r.Context(), "source", setting))
+	return &batch{bucket: "source", record: setting, text: []byte("line\n")}
+}
+
+func (r claimRig) remove(ctx context.Context, bucket string) error {
+	return r.session.Client().RemoveBucket(ctx, bucket, client.BucketOptions{})
+}
+
+func TestDeliveryAndRemovalExcludeEachOther(t *testing.T) {
+	t.Parallel()
+	r := newClaimRig(t, 1)
+	for _, paused := range []string{"delivery", "removal"} {
+		refusals := 0
+		for step, reached := int64(1), true; reached; step++ {
+			target := fmt.Sprintf("%s-%d", paused, step)
+			b := r.newBatch(target)
+			var delivered, removed error
+			outer := func(ctx context.Context) { delivered = r.deliver(ctx, b) }
+			inner := func(ctx context.Context) { removed = r.remove(ctx, target) }
+			if paused == "removal" {
+				outer, inner = inner, outer
+			}
+			if reached = interleave(t.Context(), step, outer, inner); !reached {
+				break
+			}
+			if (delivered == nil) == (removed == nil) {
+				t.Fatalf("with the %s paused at step %d, the delivery gives %v and the removal gives %v", paused, step, delivered, removed)
+			}
+			if foci.KindOf(delivered) == foci.Busy || foci.KindOf(removed) == foci.Busy {
+				refusals++
+			}
+			if exists, err := r.session.BucketExists(t.Context(), target); err != nil || exists != (delivered == nil) {
+				t.Fatalf("%s: the delivery gives %v, but the target's existence is %v, %v", target, delivered, exists, err)
+			}
+		}
+		if refusals == 0 {
+			t.Errorf("no step of the %s has met a claim", paused)
+		}
+	}
+	for _, prefix := range []string{reserved.DeliveryClaims, reserved.RemovalClaims} {
+		for claim, err := range r.session.List(t.Context(), reserved.Bucket, client.ListOptions{Prefix: prefix}) {
+			t.Errorf("the claim %s remains: %v", claim.Key, err)
+		}
+	}
+}
+
+func TestClaimsOfCrashedProcessesExpire(t *testing.T) {
+	t.Parallel()
+	r, ctx := newClaimRig(t, 3), t.Context()
+	plant := func(prefix, bucket string, age time.Duration) {
+		v := foci.Version{Time: time.Now().Add(-age).UnixNano(), Nonce: 1}
+		r.must(nil, r.nodes.StoreAt(ctx, reserved.Name(prefix, bucket+"/crashed"), stored.OpPut, v, ""))
+	}
+	wantKind := func(err error, want foci.Kind) {
+		t.Helper()
+		if err == nil || foci.KindOf(err) != want {
+			t.Errorf("got %v, want %v", err, want)
+		}
+	}
+	b := r.newBatch("recent")
+	plant(reserved.DeliveryClaims, "recent", reserved.ClaimTime)
+	wantKind(r.remove(ctx, "recent"), foci.Busy)
+	plant(reserved.RemovalClaims, "recent", reserved.ClaimTime)
+	wantKind(r.deliver(ctx, b), foci.Busy)
+
+	b = r.newBatch("kept")
+	plant(reserved.RemovalClaims, "kept", reserved.ClaimLifetime)
+	r.must(nil, r.deliver(ctx, b))
+
+	for _, target := range []string{"empty", "doubtful"} {
+		r.newBatch(target)
+		plant(reserved.DeliveryClaims, target, reserved.ClaimLifetime)
+	}
+	r.must(nil, r.remove(ctx, "empty"))
+	r.must(nil, r.nodes.Stop(2)) // This node could hold the log.
+	brief, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	if err := r.remove(brief, "doubtful"); err == nil {
+		t.Error("a target with an interrupted delivery was removed without one of its replicas")
+	}
+}
