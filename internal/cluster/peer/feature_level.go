@@ -112,3 +112,17 @@ func (p *Peer) checkNodes(ctx context.Context, l *layout.Snapshot, level feature
 	}
 	return nil
 }
+
+// Allows reports whether the process has a layout, and that layout has at least the given feature level.
+func (p *Peer) Allows(level feature.Level) bool {
+	l := p.Layout()
+	return l != nil && l.Allows(level)
+}
+
+// Require returns the error that refuses an action, unless [Peer.Allows] reports true for the level.
+func (p *Peer) Require(level feature.Level, action string) error {
+	if !p.Allows(level) {
+		return level.Refuse(action)
+	}
+	return nil
+}

@@ -84,13 +84,10 @@ func recordOf(ctx context.Context, s *client.Session, setting Setting, user stri
 	return &record{Setting: setting, Owner: job.Owner{Name: user, Conditions: conditions}, OwnerOrigin: origin}, err
 }
 
-// allowed reports whether the cluster's feature level allows the records.
-func allowed(s *client.Session) bool {
-	l := peer.Of(s.Client()).Layout()
-	return l != nil && l.Allows(feature.Autonomy)
+// requireLevel fails unless the cluster's feature level allows the records.
+func requireLevel(s *client.Session) error {
+	return peer.Of(s.Client()).Require(feature.Autonomy, "access logging")
 }
-
-func errLevel() error { return feature.Autonomy.Refuse("access logging") }
 
 // cluster implements [storage]. It caches nothing, so each decision uses the present records.
 type cluster struct {
@@ -100,7 +97,7 @@ type cluster struct {
 
 func (c cluster) catalog() *catalog.Catalog { return catalog.New(c.session, time.Now) }
 
-func (c cluster) enabled() bool { return allowed(c.session) }
+func (c cluster) enabled() bool { return peer.Of(c.session.Client()).Allows(feature.Autonomy) }
 
 func (c cluster) read(ctx context.Context, bucket string) (*record, error) {
 	text, err := c.catalog().Read(ctx, bucket, catalog.Logging)
@@ -133,8 +130,8 @@ func (c cluster) check(ctx context.Context, bucket string, r *record) error {
 	if _, err := c.session.StatBucket(ctx, bucket); err != nil {
 		return err
 	}
-	if !c.enabled() {
-		return errLevel()
+	if err := requireLevel(c.session); err != nil {
+		return err
 	}
 	// Authorize first, so that a user cannot learn which buckets exist.
 	if err := c.authorize(ctx, bucket, r, r.sampleName(bucket)); err != nil {

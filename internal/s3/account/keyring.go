@@ -156,8 +156,7 @@ func requireLevel(s *client.Session, action string) error {
 // RecordsEndedAccess reports whether the cluster has feature level 4, at which it stores lost roles, former durations
 // and ended blocks.
 func RecordsEndedAccess(s *client.Session) bool {
-	l := peer.Of(s.Client()).Layout()
-	return l != nil && l.Allows(feature.Autonomy)
+	return peer.Of(s.Client()).Allows(feature.Autonomy)
 }
 
 // narrowToKey applies the limits of the key c.Identity.KeyID to the rights of its owner. The user is nil for a person.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/table"
@@ -227,8 +228,5 @@ func (s Policies) checkAttached(ctx context.Context, names, attached []string) (
 
 // requireRestrictions fails unless the cluster's feature level allows policies and disabled users.
 func requireRestrictions(s *client.Session, action string) error {
-	if !RecordsEndedAccess(s) {
-		return feature.Autonomy.Refuse(action)
-	}
-	return nil
+	return peer.Of(s.Client()).Require(feature.Autonomy, action)
 }

@@ -26,8 +26,5 @@ func (c *Catalog) Website(ctx context.Context, bucket string) (*s3xml.Website, e
 
 // RequireWebsites fails unless the cluster's feature level allows website configurations.
 func (c *Catalog) RequireWebsites() error {
-	if l := peer.Of(c.session.Client()).Layout(); l == nil || !l.Allows(feature.Autonomy) {
-		return feature.Autonomy.Refuse("a website configuration")
-	}
-	return nil
+	return peer.Of(c.session.Client()).Require(feature.Autonomy, "a website configuration")
 }

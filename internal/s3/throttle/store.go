@@ -124,8 +124,8 @@ func (s Store) Check(of Subject, l Limit) error {
 		return err
 	}
 	c := s.Session.Client()
-	if layout := peer.Of(c).Layout(); layout == nil || !layout.Allows(feature.Autonomy) {
-		return feature.Autonomy.Refuse("a rate limit")
+	if err := peer.Of(c).Require(feature.Autonomy, "a rate limit"); err != nil {
+		return err
 	}
 	if of.Kind == Bucket && c.Bucket(of.Name).FileSystem {
 		return &foci.Error{Kind: foci.Invalid, Where: of.String(), Msg: "the bucket holds a file system, and limits do not apply to mounts"}
