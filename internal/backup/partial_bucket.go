@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/catalog"
 )
 
 // s3Settings lists the settings that a bucket gets back under its old name. The restrictions precede the grants.
@@ -141,15 +142,7 @@ func (p *partial) restoreSetting(ctx context.Context, prefix string) error {
 		return nil
 	}
 	if prefix == reserved.Website || prefix == reserved.Limits || prefix == reserved.Logging {
-		if !p.peer.Layout().Allows(feature.Autonomy) {
-			p.warn("bucket %s does not get its setting %s, which needs feature level %d", p.ToBucket, strings.TrimSuffix(prefix, "/"), feature.Autonomy)
-			return nil
-		}
-		// Gateways ignore the setting unless the bucket has a marker, which a new coded bucket lacks.
-		_, err := p.session.Put(ctx, reserved.Name(reserved.Marker, p.ToBucket), strings.NewReader(""), 0, client.PutOptions{IfAbsent: true})
-		if err != nil && foci.KindOf(err) != foci.PreconditionFailed {
-			return err
-		}
+		return p.restoreBound(ctx, prefix, content)
 	}
 	o := client.PutOptions{IfAbsent: true, Meta: client.Meta(content.meta)}
 	_, err = p.session.Put(ctx, reserved.Name(prefix, p.ToBucket), bytes.NewReader(content.data), int64(len(content.data)), o)
@@ -159,8 +152,46 @@ func (p *partial) restoreSetting(ctx context.Context, prefix string) error {
 	return err
 }
 
+// restoreBound restores a setting that names its bucket's marker; see [catalog.Bound]. The restored bucket has another marker.
+func (p *partial) restoreBound(ctx context.Context, prefix string, content setting) error {
+	marker, found, err := p.readSetting(ctx, reserved.Marker)
+	if !found || string(content.meta) != marker.written.String() { // An earlier bucket has left the setting behind.
+		return err
+	}
+	if !p.peer.Allows(feature.Autonomy) {
+		p.warn("bucket %s does not get its setting %s, which needs feature level %d", p.ToBucket, strings.TrimSuffix(prefix, "/"), feature.Autonomy)
+		return nil
+	}
+	buckets, d := catalog.New(p.session, time.Now), catalog.Bound(catalog.Document{Prefix: prefix})
+	version, err := buckets.Version(ctx, p.ToBucket, d)
+	if err != nil {
+		return err
+	}
+	if own, err := buckets.Read(ctx, p.ToBucket, d); err != nil || own != nil {
+		return err
+	}
+	err = buckets.StoreIf(ctx, p.ToBucket, d, content.data, version)
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return nil
+	}
+	return err
+}
+
 // setting is a record of the S3 gateway.
-type setting struct{ meta, data []byte }
+type setting struct {
+	meta, data []byte
+	written    foci.Version // written is the version of the put, even if a later record has confirmed that put.
+}
+
+// writtenVersion returns the version of the put that a base record holds or confirms.
+func writtenVersion(base *record.Record) foci.Version {
+	if base.Op.IsBallot() {
+		if l, err := record.LineageOf(base.Meta); err == nil && !l.Of.Newest.IsZero() {
+			return l.Of.Newest
+		}
+	}
+	return base.Version
+}
 
 // readSetting reads one of the selected bucket's records from the backup.
 func (p *partial) readSetting(ctx context.Context, prefix string) (s setting, found bool, err error) {
@@ -174,7 +205,11 @@ func (p *partial) readSetting(ctx context.Context, prefix string) (s setting, fo
 			if err != nil || len(h.plain.records) == 0 {
 				return err
 			}
-			s.meta = h.plain.meta
+			base, err := o.Read(ctx, h.plain.records[0])
+			if err != nil {
+				return err
+			}
+			s.meta, s.written = h.plain.meta, writtenVersion(base)
 			s.data, err = io.ReadAll(&contentReader{ctx: ctx, object: o, pending: h.plain.records})
 			found = err == nil
 			return err

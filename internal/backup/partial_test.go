@@ -55,8 +55,6 @@ func TestRestorePartOfUnversionedBucket(t *testing.T) {
 	put(t, s.With(client.SessionOptions{Encryption: client.Encryption{Customer: true}}), key("customer"), []byte("ciphertext"))
 	check[client.Result](t)(s.Put(ctx, key("public"), strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta([]byte(`{"s3_acl":"READ=all"}`))}))
 	put(t, s, reserved.Name(reserved.Policy, "books"), []byte("policy"))
-	put(t, s, reserved.Name(reserved.Logging, "books"), []byte("logging"))
-	put(t, s, reserved.Name(reserved.Website, "books"), []byte("website"))
 	check[foci.Version](t)(s.RegisterBucket(ctx, "empty"))
 	want, sources := stateOf(t, s, "books").content, bothKinds(t, c)
 	for kind, from := range sources {
@@ -105,7 +103,7 @@ func TestRestorePartOfUnversionedBucket(t *testing.T) {
 func restoreElsewhere(t *testing.T, from Source) {
 	_, other := start(t, 1, 1)
 	restorePart(t, other, from, Request{Selection: Selection{Bucket: "books", Key: "log"}}, 1, 0)
-	if got := stateOf(t, other.Session(client.SessionOptions{}), reserved.Bucket).content; got[reserved.Policy+"books"] != "policy" || got[reserved.Logging+"books"] != "logging" || got[reserved.Website+"books"] != "website" {
+	if got := stateOf(t, other.Session(client.SessionOptions{}), reserved.Bucket).content; got[reserved.Policy+"books"] != "policy" {
 		t.Errorf("a bucket that is restored under its name has the settings %q", got)
 	}
 	_, keyless := startWithKeys(t, nil)

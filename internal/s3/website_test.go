@@ -9,7 +9,9 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -245,8 +247,21 @@ func TestWebsiteConfiguration(t *testing.T) {
 		s.want(s.do("GET", path, ""), 404, "NoSuchWebsiteConfiguration")
 		s.want(s.visit("GET", "/"), 404, "NoSuchWebsiteConfiguration")
 	}
-	s.plant(reserved.Website+s.name, websiteXML(siteIndex)) // A restored record does not name the new marker.
-	s.want(s.do("GET", path, ""), 200, siteIndex)
+}
+
+func TestLeftoverWebsiteFromAFastClockIsIgnored(t *testing.T) {
+	t.Parallel()
+	s := newTestSite(t, "site-skewed", siteIndex)
+	marker := reserved.Name(reserved.Marker, s.name)
+	removed, err := s.s.s.Remove(t.Context(), marker) // Release 0.5.0 leaves the website behind.
+	s.check(err)
+	old, err := s.s.s.Stat(t.Context(), reserved.Name(reserved.Website, s.name))
+	s.check(err)
+	s.check(cluster.StoreAt(t.Context(), marker, record.OpPut, removed.Next(), ""))
+	text := websiteXML(siteIndex) // The record gets a later timestamp than the new marker, and still names the old marker.
+	_, err = s.s.s.Put(t.Context(), reserved.Name(reserved.Website, s.name), strings.NewReader(text), int64(len(text)), client.PutOptions{Meta: client.Meta(old.Meta)})
+	s.check(err)
+	s.want(s.do("GET", "/site-skewed?website", ""), 404, "NoSuchWebsiteConfiguration")
 }
 
 func TestWebsiteNeedsFeatureLevel(t *testing.T) {

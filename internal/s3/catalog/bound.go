@@ -24,13 +24,9 @@ func (c *Catalog) markerVersion(ctx context.Context, bucket string) (foci.Versio
 	return o.Newest, nil
 }
 
-// isLeftover reports whether the record of a bound setting belongs to a removed bucket. Such a record names another
-// marker, and is older than the present marker. Neither test suffices alone: a restored bucket has a new marker, and
-// clock skew can make a bucket's own record seem older than its marker.
+// isLeftover reports whether the record of a bound setting belongs to a removed bucket, because it does not name the
+// present marker. A restore that gives a bucket a new marker must therefore store the bucket's settings again.
 func (c *Catalog) isLeftover(ctx context.Context, bucket string, record *client.Info) (bool, error) {
-	marker, err := c.markerVersion(ctx, bucket)
-	if err != nil {
-		return false, err
-	}
-	return marker.IsZero() || string(record.Meta) != marker.String() && record.Version.Time < marker.Time, nil
+	marker, err := c.Marker(ctx, bucket)
+	return marker == "" || string(record.Meta) != marker, err
 }
