@@ -33,6 +33,7 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 	}
 	if l.Allows(feature.Autonomy) {
 		m.Omissions = c.omissions
+		m.RestrictedUsers = len(selected) == 0 && mayHaveRestrictedUsers(ctx, s)
 	}
 	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
 	m.ObjectModel, m.Protection, m.DataKeys = l.Allows(feature.ObjectModel), l.Allows(feature.Protection), l.DataKeys

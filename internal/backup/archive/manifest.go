@@ -70,6 +70,10 @@ type Description struct {
 
 	// Omissions lists the data that the backup lacks. It is recorded from feature level 4 on.
 	Omissions []Omission `json:"omissions,omitempty"`
+
+	// RestrictedUsers reports that a user is disabled or has a policy. Release 0.5.0 would drop those restrictions from a user
+	// that the new cluster has declared, so such a backup has a format that 0.5.0 refuses.
+	RestrictedUsers bool `json:"restricted_users,omitempty"`
 }
 
 // Manifest lists the files of a whole backup.
@@ -169,7 +173,7 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 			m.Format = catalogFormat
 		}
 	}
-	if len(m.Omissions) > 0 || m.hasMinSizes() || len(m.Exports) > 0 {
+	if len(m.Omissions) > 0 || m.hasMinSizes() || len(m.Exports) > 0 || m.RestrictedUsers {
 		m.Format = omissionFormat
 	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })

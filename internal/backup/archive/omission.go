@@ -1,6 +1,7 @@
 package archive
 
-// omissionFormat is the format of a manifest that lists omissions, exports or minimum sizes for erasure coding. Earlier releases refuse it.
+// omissionFormat is the format of a manifest that lists omissions, exports, minimum sizes for erasure coding or restricted users.
+// Earlier releases refuse it.
 const omissionFormat = 6
 
 // Omission describes data of the cluster that a backup lacks.

@@ -16,7 +16,10 @@ import (
 )
 
 const (
-	format      = 1
+	format = 1
+	// restrictedFormat is the format of a manifest with [archive.Description.RestrictedUsers].
+	restrictedFormat = 2
+
 	maxManifest = 256 << 20
 
 	idPattern = `[0-9]{8}T[0-9]{6}Z-[0-9a-f]{8}`
@@ -143,7 +146,11 @@ func (m *Manifest) encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b, err = json.Marshal(envelope{format, b, checksum(b)}); len(b) >= maxManifest {
+	e := envelope{format, b, checksum(b)}
+	if m.RestrictedUsers {
+		e.Format = restrictedFormat
+	}
+	if b, err = json.Marshal(e); len(b) >= maxManifest {
 		return nil, foci.Errorf(foci.TooLarge, "the manifest has %d bytes, which is too large", len(b))
 	}
 	return append(b, '\n'), err
@@ -154,7 +161,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	switch err := json.Unmarshal(b, &e); {
 	case err != nil:
 		return nil, corrupt("%w", err)
-	case e.Format > format:
+	case e.Format > restrictedFormat:
 		return nil, &foci.Error{Kind: foci.Invalid, Msg: "the repository has a backup from a later version of foci", Fix: "use that version"}
 	case checksum(e.Manifest) != e.SHA256:
 		return nil, corrupt("the manifest's checksum does not match its content")

@@ -37,7 +37,7 @@ func (u Users) AdoptRecord(ctx context.Context, name string, content []byte) err
 		return nil
 	}
 	if err := requireRestrictions(u.Session, "restoring the restrictions of user "+name); err != nil {
-		if former.Disabled || len(former.Policies) > 0 {
+		if former.HasRestrictions() {
 			return err
 		}
 		return nil

@@ -29,8 +29,11 @@ type userRecord struct {
 }
 
 func recordOf(user *User) userRecord {
-	return userRecord{storedName(user.Name, user.Disabled || len(user.Policies) > 0), *user}
+	return userRecord{storedName(user.Name, user.HasRestrictions()), *user}
 }
+
+// HasRestrictions reports whether the user is disabled or has a policy.
+func (u *User) HasRestrictions() bool { return u.Disabled || len(u.Policies) > 0 }
 
 // keyPolicies starts the rights of a key with policies, as in "policy:a+b" or "policy:a,photos=r".
 const keyPolicies = "policy:"
