@@ -2,11 +2,9 @@ package console
 
 import (
 	"errors"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/iam"
@@ -74,22 +72,6 @@ func nonEmptyLines(text string) (all []string) {
 
 // splitNames splits a list of names that are separated by commas or spaces.
 func splitNames(text string) []string { return strings.Fields(strings.ReplaceAll(text, ",", " ")) }
-
-// exactDuration formats a duration in the largest unit that needs no rounding. It returns "" for zero.
-func exactDuration(d time.Duration) string {
-	const day = 24 * time.Hour
-	switch {
-	case d == 0:
-		return ""
-	case d%day == 0:
-		return fmt.Sprintf("%dd", d/day)
-	case d%time.Hour == 0:
-		return fmt.Sprintf("%dh", d/time.Hour)
-	case d%time.Minute == 0:
-		return fmt.Sprintf("%dm", d/time.Minute)
-	}
-	return d.String()
-}
 
 // policyEditor is the state of a form that edits the text of a policy.
 type policyEditor struct {

@@ -49,10 +49,14 @@ func roleState(r *account.Role) string {
 
 func roleFormOf(r *account.Role) (roleForm, error) {
 	allowed, err := rights.Parse(r.Rights)
-	return roleForm{
+	f := roleForm{
 		Name: r.Name, Version: roleState(r), Rights: rightsFormOf(allowed), Policies: r.Policies,
-		MaxDuration: exactDuration(r.MaxDuration), MaxKeyDuration: exactDuration(r.MaxKeyDuration), Users: strings.Join(r.Users, ", "),
-	}, err
+		MaxDuration: account.FormatDuration(r.MaxDuration), Users: strings.Join(r.Users, ", "),
+	}
+	if r.MaxKeyDuration != 0 {
+		f.MaxKeyDuration = account.FormatDuration(r.MaxKeyDuration)
+	}
+	return f, err
 }
 
 func readRoleForm(r *http.Request) roleForm {
@@ -135,7 +139,7 @@ func (h *roleHandlers) render(w http.ResponseWriter, r *http.Request, page *role
 }
 
 func (h *roleHandlers) showNew(w http.ResponseWriter, r *http.Request) error {
-	return h.render(w, r, &rolePage{New: true, roleForm: roleForm{MaxDuration: exactDuration(account.DefaultRoleDuration)}})
+	return h.render(w, r, &rolePage{New: true, roleForm: roleForm{MaxDuration: account.FormatDuration(account.DefaultRoleDuration)}})
 }
 
 // find returns the role that a request names. It uses the listing, which like [account.Roles.Update] omits the users

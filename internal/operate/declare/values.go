@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/s3/account"
 )
 
 // document is a text that people write on several lines, such as a policy or a certificate.
@@ -49,15 +50,7 @@ func (d *duration) UnmarshalText(text []byte) error {
 
 // MarshalText implements [encoding.TextMarshaler].
 func (d duration) MarshalText() ([]byte, error) {
-	for _, u := range []struct {
-		name   string
-		length time.Duration
-	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"m", time.Minute}} {
-		if d > 0 && time.Duration(d)%u.length == 0 {
-			return fmt.Appendf(nil, "%d%s", time.Duration(d)/u.length, u.name), nil
-		}
-	}
-	return []byte(time.Duration(d).String()), nil
+	return []byte(account.FormatDuration(time.Duration(d))), nil
 }
 
 // encode is the inverse of decode.

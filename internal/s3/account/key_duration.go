@@ -9,6 +9,21 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
+// FormatDuration formats a duration for a person to edit, in the largest unit that needs no rounding, such as 90d or 36h.
+func FormatDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d <= 0:
+	case d%day == 0:
+		return fmt.Sprintf("%dd", d/day)
+	case d%time.Hour == 0:
+		return fmt.Sprintf("%dh", d/time.Hour)
+	case d%time.Minute == 0:
+		return fmt.Sprintf("%dm", d/time.Minute)
+	}
+	return d.String()
+}
+
 // durations holds the two maximum durations of a role or of a grant. The zero value stands for a withdrawn grant.
 type durations struct {
 	session time.Duration // session limits sessions and logins.
