@@ -3,7 +3,6 @@ package console
 import (
 	"context"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"strings"
 	"time"
@@ -13,7 +12,6 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
-	"github.com/foci-store/foci/internal/s3/request"
 )
 
 // explainHandlers serves the page that shows whether a request is allowed, and which rule decides the request.
@@ -47,7 +45,7 @@ func (h *explainHandlers) show(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *explainHandlers) explain(ctx context.Context, page *explainPage) error {
-	subject, q, err := readExplainForm(page.Form)
+	subject, q, err := readExplainForm(page.Form).Parse()
 	if err != nil {
 		return err
 	}
@@ -75,43 +73,16 @@ func (h *explainHandlers) explain(ctx context.Context, page *explainPage) error 
 	return nil
 }
 
-// readExplainForm returns the client and the request that a form describes.
-func readExplainForm(form url.Values) (s account.Subject, q access.Query, err error) {
+// readExplainForm returns the question of a form.
+func readExplainForm(form url.Values) *access.Question {
 	field := func(name string) string { return strings.TrimSpace(form.Get(name)) }
-	s = account.Subject{User: field("user"), Key: field("key-name"), Roles: splitNames(field("roles"))}
-	if s.Claims, err = parsePairs("claim", field("claims")); err != nil {
-		return s, q, err
+	q := &access.Question{
+		User: field("user"), KeyName: field("key-name"), Roles: splitNames(field("roles")), Claims: nonEmptyLines(field("claims")),
+		Action: field("operation"), Resource: form.Get("resource"), Version: field("version-id"), Tags: nonEmptyLines(field("tags")),
+		Address: field("source-ip"), PlainHTTP: form.Has("plain-http"),
 	}
-	bucket, key, _ := strings.Cut(strings.TrimPrefix(form.Get("resource"), "arn:aws:s3:::"), "/")
-	if q, err = access.NewQuery(field("operation"), bucket, key, field("version-id")); err != nil {
-		return s, q, err
+	if !form.Has("recursive") {
+		q.Delimiter = "/"
 	}
-	if form.Has("recursive") {
-		q.Listing.Del("delimiter")
-	}
-	addr, err := netip.ParseAddr(field("source-ip"))
-	if err != nil && field("source-ip") != "" {
-		return s, q, invalidf("address %.80q: want an IP address, such as 10.0.0.7", field("source-ip"))
-	}
-	q.Origin = request.OriginAt(addr, !form.Has("plain-http"))
-	tags, err := parsePairs("tag", field("tags"))
-	encoded := url.Values{}
-	for name, value := range tags {
-		encoded.Set(name, value)
-	}
-	q.Tags = encoded.Encode()
-	return s, q, err
-}
-
-// parsePairs parses lines of the form NAME=VALUE.
-func parsePairs(what, text string) (map[string]string, error) {
-	all := map[string]string{}
-	for _, line := range nonEmptyLines(text) {
-		name, value, ok := strings.Cut(line, "=")
-		if _, repeated := all[name]; !ok || repeated {
-			return nil, invalidf("%s %.80q: want one line of the form NAME=VALUE for each name", what, line)
-		}
-		all[name] = value
-	}
-	return all, nil
+	return q
 }

@@ -174,9 +174,9 @@ func RightFor(operation string) rights.Op {
 	return rights.Write
 }
 
-// NewQuery returns the query for a name that a person has entered, in any letter case. The name is an operation such as
-// ListObjectsV2, or an action such as s3:ListBucket. For a listing, key is the prefix. NewQuery fails with Invalid.
-func NewQuery(name, bucket, key, version string) (Query, error) {
+// newQuery returns the query for a name that a person has entered, in any letter case. The name is an operation such as
+// ListObjectsV2, or an action such as s3:ListBucket. For a listing, key is the prefix. newQuery fails with Invalid.
+func newQuery(name, bucket, key, version string) (Query, error) {
 	q := Query{Operation: name, Bucket: bucket, Key: key, Version: version}
 	bare := strings.TrimPrefix(strings.ToLower(name), "s3:")
 	for _, o := range append(slices.Clone(s3op.All), s3op.Operation{Name: bypass}) {
@@ -193,7 +193,7 @@ func NewQuery(name, bucket, key, version string) (Query, error) {
 		}
 	}
 	if strings.HasPrefix(iam.Action(q.Operation, false), "s3:ListBucket") {
-		q.Key, q.Listing = "", url.Values{"prefix": {key}, "delimiter": {"/"}}
+		q.Key, q.Listing = "", url.Values{"prefix": {key}}
 	}
 	return q, q.check()
 }
