@@ -25,6 +25,10 @@ type logging struct {
 	User         string              `yaml:"user"` // User names the user with whose rights the logs are delivered.
 }
 
+func (l *logging) setting() *accesslog.Setting {
+	return &accesslog.Setting{TargetBucket: l.TargetBucket, TargetPrefix: l.TargetPrefix, KeyFormat: l.KeyFormat}
+}
+
 // eventRule is a notification rule.
 type eventRule struct {
 	ID          string   `yaml:"id"`
@@ -58,7 +62,7 @@ func (b *bucketChange) planLogging(ctx context.Context) error {
 	case l == nil:
 		return b.planDocument(starting, "logging", catalog.Logging, true, nil)
 	}
-	setting := accesslog.Setting{TargetBucket: l.TargetBucket, TargetPrefix: l.TargetPrefix, KeyFormat: l.KeyFormat}
+	setting := *l.setting()
 	problem := setting.Validate(b.name)
 	if problem == nil {
 		problem = b.p.next.checkLogger(b.name, l)
@@ -89,18 +93,10 @@ func (s *state) checkLogger(name string, l *logging) error {
 	if !s.allows(l.User, rights.Read, "s3:ListBucket", name, "") {
 		return invalid("user %s may not list the bucket, whose keys the logs reveal: change the user's rights or policies", l.User)
 	}
-	if !s.allows(l.User, rights.Write, "s3:PutObject", l.TargetBucket, "/"+l.TargetPrefix+sampleLogKey(name, l.KeyFormat)) {
+	if !s.allows(l.User, rights.Write, "s3:PutObject", l.TargetBucket, "/"+l.setting().SampleName(name).Key) {
 		return invalid("user %s may not write to the target prefix: change the user's rights or policies", l.User)
 	}
 	return nil
-}
-
-// sampleLogKey returns the start of a log object's key, after the target prefix.
-func sampleLogKey(bucket string, format accesslog.KeyFormat) string {
-	if format == accesslog.ByEventTime || format == accesslog.ByDeliveryTime {
-		return iam.AccountID + "/us-east-1/" + bucket + time.Now().UTC().Format("/2006/01/02/2006-01-02")
-	}
-	return time.Now().UTC().Format(time.DateOnly)
 }
 
 // allows reports whether a user may perform an action on a bucket, or on a path in it that starts with a slash.

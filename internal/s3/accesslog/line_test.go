@@ -110,7 +110,7 @@ func FuzzRecord(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := json.Marshal(r.Setting); err != nil || r.Owner.Name == "" || r.sampleName("source").Validate() != nil {
+		if _, err := json.Marshal(r.Setting); err != nil || r.Owner.Name == "" || r.SampleName("source").Validate() != nil {
 			t.Errorf("%+v is accepted", r)
 		}
 	})

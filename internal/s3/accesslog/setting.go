@@ -43,7 +43,7 @@ func (s *Setting) Validate(bucket string) error {
 	case strings.ContainsFunc(s.TargetPrefix, unicode.IsControl):
 		return foci.Errorf(foci.Invalid, "the target prefix %q has a control character; remove it", foci.Clip(s.TargetPrefix))
 	}
-	if err := foci.ValidateKey(s.sampleName(bucket).Key); err != nil {
+	if err := foci.ValidateKey(s.SampleName(bucket).Key); err != nil {
 		return foci.Errorf(foci.Invalid, "the target prefix gives invalid keys, so shorten or correct it: %w", err)
 	}
 	return nil
@@ -63,8 +63,8 @@ func (s *Setting) newName(bucket string, day, now time.Time) foci.Name {
 	return foci.Name{Bucket: s.TargetBucket, Key: fmt.Sprintf("%s%s-%X", key, at.Format("2006-01-02-15-04-05"), unique)}
 }
 
-// sampleName returns a name that a log object could get at present.
-func (s *Setting) sampleName(bucket string) foci.Name {
+// SampleName returns a name that a log object could get at present.
+func (s *Setting) SampleName(bucket string) foci.Name {
 	now := time.Now()
 	return s.newName(bucket, dayOf(now), now)
 }

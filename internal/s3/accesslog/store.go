@@ -45,7 +45,7 @@ func Verify(ctx context.Context, s *client.Session, bucket string) error {
 	if r == nil {
 		return err
 	}
-	if err := c.authorize(ctx, bucket, r, r.sampleName(bucket)); err != nil {
+	if err := c.authorize(ctx, bucket, r, r.SampleName(bucket)); err != nil {
 		return err
 	}
 	return c.requireTarget(ctx, r)
@@ -134,7 +134,7 @@ func (c cluster) check(ctx context.Context, bucket string, r *record) error {
 		return err
 	}
 	// Authorize first, so that a user cannot learn which buckets exist.
-	if err := c.authorize(ctx, bucket, r, r.sampleName(bucket)); err != nil {
+	if err := c.authorize(ctx, bucket, r, r.SampleName(bucket)); err != nil {
 		return err
 	}
 	switch target, err := c.session.StatBucket(ctx, r.TargetBucket); {
