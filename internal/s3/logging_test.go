@@ -220,8 +220,6 @@ func TestLogsFollowTheRightsOfTheirOwner(t *testing.T) {
 		t.Errorf("Verify gives %v", err)
 	}
 	setting := accesslog.Setting{TargetBucket: target, TargetPrefix: "in/"}
-	d.check(accesslog.Check(ctx, d.s.s, source, setting, name))
-	d.wantOutcome(source, "denied")
 	d.check(accesslog.Set(ctx, d.s.s, source, setting, name))
 	d.wantOutcome(source, "delivered")
 

@@ -3,7 +3,6 @@ package s3
 import (
 	"net/http"
 	"net/url"
-	"reflect"
 	"strings"
 	"testing"
 	"time"
@@ -218,9 +217,6 @@ func TestWebsiteConfiguration(t *testing.T) {
 	s.want(s.do("PUT", path, websiteXML(siteIndex+"<Other/>")), 400, "MalformedXML")
 	s.want(s.do("GET", path, ""), 200, siteDocuments)
 	want := &s3xml.Website{IndexSuffix: "index.html", ErrorKey: "error.html"}
-	if got, err := bucketadmin.ReadWebsite(t.Context(), s.s.s, s.name); err != nil || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %+v, %v", got, err)
-	}
 	for _, suffix := range []string{"", "a/b", "a\x01"} {
 		if err := bucketadmin.CheckWebsite(s.s.s, &s3xml.Website{IndexSuffix: suffix}); foci.KindOf(err) != foci.Invalid {
 			t.Errorf("the suffix %q: got %v", suffix, err)
@@ -231,7 +227,6 @@ func TestWebsiteConfiguration(t *testing.T) {
 	}
 	for _, remove := range []func(){
 		func() { s.want(s.do("DELETE", path, ""), 204, "") },
-		func() { s.check(bucketadmin.RemoveWebsite(t.Context(), s.s.s, s.name)) },
 		func() {
 			s.want(s.do("DELETE", "/site-config", ""), 204, "")
 			s.bucket(s.name)

@@ -1,7 +1,7 @@
 // Package accesslog writes the requests to a bucket, in the format of AWS's server access logs, to objects in another
 // bucket.
 //
-// [Get], [Check], [Set] and [Remove] manage a bucket's setting, and [Handlers] does so for S3 clients. Each gateway has
+// [Get], [Verify], [Set] and [Remove] manage a bucket's setting, and [Handlers] does so for S3 clients. Each gateway has
 // one [Logger], through which a line passes in three steps:
 //
 //  1. [Logger.Record] looks the bucket's setting up in a cache. After a miss, the line is held while a goroutine reads

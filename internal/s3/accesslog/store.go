@@ -51,37 +51,23 @@ func Verify(ctx context.Context, s *client.Session, bucket string) error {
 	return c.requireTarget(ctx, r)
 }
 
-// Check returns the error with which [Set] would refuse a setting, and writes nothing.
-func Check(ctx context.Context, s *client.Session, bucket string, setting Setting, user string) error {
-	r, err := recordOf(ctx, s, setting, user)
-	if err != nil {
-		return err
-	}
-	return cluster{session: s}.check(ctx, bucket, r)
-}
-
 // Set turns on or replaces a bucket's logging, with a stored user as the owner. It fails with NotFound if the bucket or the
 // user does not exist, with Denied unless the user may list the bucket and write to the target prefix, and with Invalid for an
 // unusable setting or target. Gateways follow the change within a second.
 func Set(ctx context.Context, s *client.Session, bucket string, setting Setting, user string) error {
-	r, err := recordOf(ctx, s, setting, user)
+	origin, err := account.Users{Session: s}.Origin(ctx, account.Identity{User: user})
 	if err != nil {
 		return err
 	}
+	// Policies see the owner as a client with TLS and without an address.
+	conditions := map[string]string{"aws:securetransport": "true", iam.TLSVersion: "1.3"}
+	r := &record{Setting: setting, Owner: job.Owner{Name: user, Conditions: conditions}, OwnerOrigin: origin}
 	return cluster{session: s}.write(ctx, bucket, r)
 }
 
 // Remove turns a bucket's logging off. It succeeds if logging is already off.
 func Remove(ctx context.Context, s *client.Session, bucket string) error {
 	return catalog.New(s, time.Now).Remove(ctx, bucket, catalog.Logging)
-}
-
-// recordOf returns the record for a setting that is not made through S3. Policies see its owner as a client with TLS and
-// without an address.
-func recordOf(ctx context.Context, s *client.Session, setting Setting, user string) (*record, error) {
-	origin, err := account.Users{Session: s}.Origin(ctx, account.Identity{User: user})
-	conditions := map[string]string{"aws:securetransport": "true", iam.TLSVersion: "1.3"}
-	return &record{Setting: setting, Owner: job.Owner{Name: user, Conditions: conditions}, OwnerOrigin: origin}, err
 }
 
 // requireLevel fails unless the cluster's feature level allows the records.

@@ -14,12 +14,6 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
 
-// ReadWebsite returns a bucket's website configuration, or nil if it has none. Like [SetWebsite] and
-// [RemoveWebsite], it requires administrator rights.
-func ReadWebsite(ctx context.Context, s *client.Session, bucket string) (*s3xml.Website, error) {
-	return catalog.New(s, time.Now).Website(ctx, bucket)
-}
-
 // CheckWebsite fails with Invalid if [SetWebsite] would refuse the configuration, or if the cluster's feature level is
 // too low. It writes nothing, and needs no bucket.
 func CheckWebsite(s *client.Session, w *s3xml.Website) error {
@@ -27,7 +21,7 @@ func CheckWebsite(s *client.Session, w *s3xml.Website) error {
 	return err
 }
 
-// SetWebsite replaces a bucket's website configuration. It fails with NotFound if the bucket does not exist.
+// SetWebsite replaces a bucket's website configuration. It requires administrator rights, and fails with NotFound if the bucket does not exist.
 func SetWebsite(ctx context.Context, s *client.Session, bucket string, w *s3xml.Website) error {
 	if _, err := s.StatBucket(ctx, bucket); err != nil {
 		return err
@@ -37,11 +31,6 @@ func SetWebsite(ctx context.Context, s *client.Session, bucket string, w *s3xml.
 		return err
 	}
 	return catalog.New(s, time.Now).Store(ctx, bucket, catalog.Website, text)
-}
-
-// RemoveWebsite removes a bucket's website configuration, if it has one.
-func RemoveWebsite(ctx context.Context, s *client.Session, bucket string) error {
-	return catalog.New(s, time.Now).Remove(ctx, bucket, catalog.Website)
 }
 
 // encodeWebsite returns the record of a configuration that passes the checks of PutBucketWebsite.
