@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
@@ -142,23 +141,8 @@ func (h *roleHandlers) showNew(w http.ResponseWriter, r *http.Request) error {
 	return h.render(w, r, &rolePage{New: true, roleForm: roleForm{MaxDuration: account.FormatDuration(account.DefaultRoleDuration)}})
 }
 
-// find returns the role that a request names. It uses the listing, which like [account.Roles.Update] omits the users
-// who have lost their membership.
-func (h *roleHandlers) find(r *http.Request) (*account.Role, error) {
-	all, err := h.roles.All(r.Context())
-	if err != nil {
-		return nil, err
-	}
-	for _, role := range all {
-		if role.Name == r.FormValue("name") {
-			return role, nil
-		}
-	}
-	return nil, foci.Errorf(foci.NotFound, "there is no role named %q", foci.Clip(r.FormValue("name")))
-}
-
 func (h *roleHandlers) show(w http.ResponseWriter, r *http.Request) error {
-	role, err := h.find(r)
+	role, err := h.roles.Inspect(r.Context(), r.FormValue("name"))
 	if err != nil {
 		return err
 	}
@@ -210,7 +194,7 @@ func (h *roleHandlers) save(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *roleHandlers) remove(w http.ResponseWriter, r *http.Request) error {
-	role, err := h.find(r)
+	role, err := h.roles.Inspect(r.Context(), r.FormValue("name"))
 	if err != nil {
 		return err
 	}

@@ -107,15 +107,18 @@ func (s Roles) Get(ctx context.Context, name string) (*Role, error) {
 	return record.role(name, version)
 }
 
-// All returns the roles in the order of their names.
+// Inspect is like [Roles.Get], but omits the users who have lost their membership, as [Roles.Update] does.
+func (s Roles) Inspect(ctx context.Context, name string) (*Role, error) {
+	r, err := s.Get(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return r, s.dropFormerUsers(ctx, r)
+}
+
+// All returns the roles in the order of their names, each as [Roles.Inspect] returns it.
 func (s Roles) All(ctx context.Context) ([]*Role, error) {
-	return table.Collect(ctx, s.table(), func(ctx context.Context, name string) (*Role, error) {
-		r, err := s.Get(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		return r, s.dropFormerUsers(ctx, r)
-	})
+	return table.Collect(ctx, s.table(), s.Inspect)
 }
 
 // Add creates a role. It fails with PreconditionFailed if the name is taken, and with NotFound if one of the role's
