@@ -61,7 +61,7 @@ func (e *bucketEditor) current(r *http.Request) (*client.Bucket, error) {
 
 // usage returns the usage of a bucket, or nil if the usage cannot be read.
 func (e *bucketEditor) usage(ctx context.Context, b *client.Bucket) *client.Usage {
-	if b.Creating {
+	if b.Creating || b.Export != nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
@@ -79,7 +79,7 @@ func (e *bucketEditor) usage(ctx context.Context, b *client.Bucket) *client.Usag
 
 // redundancy returns the redundancy of a bucket, or nil if the redundancy cannot be read.
 func (e *bucketEditor) redundancy(ctx context.Context, b *client.Bucket) *client.Redundancy {
-	if b.Creating || e.viewer.restricted() {
+	if b.Creating || b.Export != nil || e.viewer.restricted() {
 		return nil
 	}
 	r, err := impatient(e.client).Redundancy(ctx, b.Name)

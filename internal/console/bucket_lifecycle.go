@@ -137,6 +137,8 @@ func (h *lifecycleHandlers) currentRules(r *http.Request) (*client.Bucket, *buck
 	switch {
 	case err != nil:
 		return nil, nil, err
+	case b.Export != nil:
+		return nil, nil, invalidf("bucket %s is a read-only export, so it cannot have lifecycle rules", b.Name)
 	case b.FileSystem:
 		return nil, nil, invalidf("bucket %s holds a file system, so it cannot have lifecycle rules", b.Name)
 	case !h.viewer.isAdmin() && !h.viewer.personal:

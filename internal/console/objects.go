@@ -91,7 +91,7 @@ func (h *bucketListHandlers) listBuckets(ctx context.Context, s *client.Session,
 		b := &page.Buckets[i]
 		eg.Go(func() error {
 			h.policy.redact(ctx, &b.Bucket)
-			b.Counted = h.policy.grantUsage(ctx, b.Name, "ListObjectsV2") != nil
+			b.Counted = b.Export == nil && h.policy.grantUsage(ctx, b.Name, "ListObjectsV2") != nil
 			return nil
 		})
 	}

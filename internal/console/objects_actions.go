@@ -137,6 +137,10 @@ func (h *objectChangeHandlers) deleteObject(w http.ResponseWriter, r *http.Reque
 		return err
 	}
 	defer obj.Close()
+	stored, isObject := obj.(*client.Object)
+	if !isObject {
+		return invalidf("bucket %s is a read-only export; delete the file on a mount", ref.Bucket)
+	}
 	info := obj.Info()
 	if q := r.URL.Query(); q.Has("content") && q.Get("content") != contentTag(info.Written, info.Size) {
 		return &foci.Error{
@@ -152,7 +156,7 @@ func (h *objectChangeHandlers) deleteObject(w http.ResponseWriter, r *http.Reque
 	if ok, err := h.ui.confirmedFor(w, r, effect.state(), confirmation{Title: "Delete this object?", Text: text, Button: "Delete", Cancel: ref.URL("object")}); !ok {
 		return err
 	}
-	if _, err := obj.RemoveIfUnchanged(r.Context()); err != nil {
+	if _, err := stored.RemoveIfUnchanged(r.Context()); err != nil {
 		return err
 	}
 	return h.finishChange(w, r, ref, ref.folderURL(), "Deleted "+ref.label()+".")

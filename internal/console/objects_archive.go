@@ -103,9 +103,9 @@ func (h *contentHandlers) addEntry(ctx context.Context, archive *zip.Writer, ref
 	if err != nil || info.Size == 0 {
 		return err
 	}
-	content := obj.Range(0, info.Size)
-	defer content.Close()
-	_, err = io.CopyBuffer(out, h.policy.whileAllowed(ctx, ref.queryOn("GetObject", info), content), buffer)
+	body := obj.Range(0, info.Size)
+	defer body.Close()
+	_, err = io.CopyBuffer(out, h.policy.whileAllowed(ctx, ref.queryOn("GetObject", info), body), buffer)
 	return err
 }
 

@@ -65,7 +65,7 @@ type objectPreview struct {
 	Err       error
 }
 
-func previewObject(obj *client.Object) objectPreview {
+func previewObject(obj content) objectPreview {
 	info := obj.Info()
 	if info.Encryption.Customer {
 		return objectPreview{Reason: "The object is encrypted with a customer's key (SSE-C). Only an S3 client that has the key can read it."}
@@ -78,9 +78,14 @@ func previewObject(obj *client.Object) objectPreview {
 }
 
 // readHead returns the first n bytes of an object, or all bytes of a shorter object.
-func readHead(obj *client.Object, n int64) ([]byte, error) {
+func readHead(obj content, n int64) ([]byte, error) {
 	head := make([]byte, min(n, obj.Info().Size))
-	_, err := obj.ReadAt(head, 0)
+	if len(head) == 0 {
+		return head, nil
+	}
+	r := obj.Range(0, int64(len(head)))
+	defer r.Close()
+	_, err := io.ReadFull(r, head)
 	return head, err
 }
 
@@ -105,7 +110,7 @@ func previewOf(head []byte, size int64) objectPreview {
 }
 
 // openContent opens the version that a request selects. It fails for an SSE-C object.
-func (h *contentHandlers) openContent(r *http.Request) (objectRef, *client.Object, error) {
+func (h *contentHandlers) openContent(r *http.Request) (objectRef, content, error) {
 	ref, err := parseObjectRef(r)
 	if err != nil {
 		return ref, nil, err
@@ -158,7 +163,7 @@ func (h *contentHandlers) serveImage(w http.ResponseWriter, r *http.Request) err
 
 // sendContent sends an object, or the one range that the request asks for. If a read fails after the
 // first byte, the caller must abort the response.
-func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, ref objectRef, obj *client.Object) error {
+func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, ref objectRef, obj content) error {
 	header, info := w.Header(), obj.Info()
 	etag := objmeta.Quoted(contentTag(info.Written, info.Size))
 	header.Set("Content-Security-Policy", storedContentPolicy)
@@ -189,9 +194,9 @@ func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, re
 		w.WriteHeader(status)
 		return nil
 	}
-	content := obj.Range(from, length)
-	defer content.Close()
-	buffered := bufio.NewReader(h.policy.whileAllowed(r.Context(), ref.queryOn("GetObject", info), content))
+	body := obj.Range(from, length)
+	defer body.Close()
+	buffered := bufio.NewReader(h.policy.whileAllowed(r.Context(), ref.queryOn("GetObject", info), body))
 	if _, err := buffered.Peek(1); err != nil { // Until the header is sent, an error can still be explained.
 		return err
 	}

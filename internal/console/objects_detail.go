@@ -137,7 +137,7 @@ func (h *objectHandlers) loadObjectPage(r *http.Request) (*objectPage, error) {
 			p.VersionsErr = p.loadVersions(ctx, s, client.VersionID(r.URL.Query().Get("after")))
 		}
 	}
-	if !p.Settings.FileSystem {
+	if !isReadOnly(&p.Settings) {
 		h.addControls(ctx, p)
 	}
 	if p.Shown.DeleteMarker {

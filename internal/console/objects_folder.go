@@ -134,7 +134,7 @@ func (h *folderHandlers) loadFolder(ctx context.Context, p *folderPage) (next st
 	}
 	s, err := h.policy.grant(ctx, q)
 	if err == nil {
-		p.Entries, next, err = p.list(ctx, s)
+		p.Entries, next, err = p.list(ctx, h.policy, s)
 	}
 	switch {
 	case foci.KindOf(err) == foci.Denied:
@@ -152,8 +152,8 @@ func (h *folderHandlers) loadFolder(ctx context.Context, p *folderPage) (next st
 	p.Settings = s.Client().Bucket(p.Bucket) // The listing has refreshed an outdated layout.
 	p.HasVersions = p.Settings.Versioning != client.VersioningOff && h.policy.allows(ctx, versions)
 	h.policy.redact(ctx, &p.Settings)
-	p.Writable = writer != nil && !p.Settings.FileSystem
-	p.MayDelete = !p.Settings.FileSystem && slices.ContainsFunc(p.Entries, func(e folderEntry) bool {
+	p.Writable = writer != nil && !isReadOnly(&p.Settings)
+	p.MayDelete = !isReadOnly(&p.Settings) && slices.ContainsFunc(p.Entries, func(e folderEntry) bool {
 		if e.Folder {
 			return h.policy.grantInFolder(ctx, "DeleteObject", p.Bucket, e.Key, hints.Names) != nil
 		}
@@ -161,6 +161,9 @@ func (h *folderHandlers) loadFolder(ctx context.Context, p *folderPage) (next st
 	})
 	return next, nil
 }
+
+// isReadOnly reports whether nobody may change a bucket's objects in the console.
+func isReadOnly(b *client.Bucket) bool { return b.FileSystem || b.Export != nil }
 
 // shortcuts returns the places that a person may open instead of a denied folder: the object with the name that the
 // person has typed, and the hinted folders in which the person may list or upload.

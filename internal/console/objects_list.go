@@ -36,12 +36,13 @@ type folderEntry struct {
 
 // list returns one page of the folder, and the value of After for the next page if there is one. Its
 // cost does not depend on the size of the bucket, because it neither counts keys nor enters subfolders.
-func (q folderQuery) list(ctx context.Context, s *client.Session) (entries []folderEntry, next string, err error) {
-	list := q.listCurrent
+func (q folderQuery) list(ctx context.Context, p *policy, s *client.Session) (entries []folderEntry, next string, err error) {
 	if q.Deleted {
-		list = q.listWithDeleted
+		entries, err = q.listWithDeleted(ctx, s, folderPageSize+1)
+	} else {
+		entries, next, err = q.listCurrent(ctx, p, s)
 	}
-	if entries, err = list(ctx, s, folderPageSize+1); err != nil {
+	if err != nil {
 		return nil, "", err
 	}
 	if len(entries) > folderPageSize {
@@ -64,15 +65,12 @@ func (q folderQuery) label(e *folderEntry) {
 	}
 }
 
-func (q folderQuery) listCurrent(ctx context.Context, s *client.Session, limit int) (entries []folderEntry, err error) {
-	o := client.ListOptions{Prefix: q.Prefix + q.Filter, Delimiter: "/", After: q.After, Limit: limit}
-	for item, err := range s.List(ctx, q.Bucket, o) {
-		if err != nil {
-			return nil, err
-		}
-		entries = append(entries, folderEntry{Key: item.Key, Folder: item.Prefix, Size: item.Size, Modified: item.Modified})
+func (q folderQuery) listCurrent(ctx context.Context, p *policy, s *client.Session) (entries []folderEntry, next string, err error) {
+	page, err := p.listPage(ctx, s, q.Bucket, client.ListOptions{Prefix: q.Prefix + q.Filter, Delimiter: "/", After: q.After, Limit: folderPageSize})
+	for _, item := range page.Items {
+		entries = append(entries, folderEntry{Key: item.Key, Folder: item.Prefix, Size: item.Size, Modified: time.Unix(0, item.Written.Time)})
 	}
-	return entries, nil
+	return entries, page.Next, err
 }
 
 // listWithDeleted lists the current version of each key, even if it is a delete marker. Each round

@@ -90,7 +90,7 @@ func (p *policy) walk(ctx context.Context, bucket string, o client.ListOptions, 
 		if err != nil {
 			return foci.Errorf(foci.KindOf(err), "cannot list the folder %q: %w", o.Prefix, err)
 		}
-		page, err := s.ListPage(ctx, bucket, o)
+		page, err := p.listPage(ctx, s, bucket, o)
 		if err != nil {
 			return err
 		}

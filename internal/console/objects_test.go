@@ -50,6 +50,7 @@ func TestObjectBrowser(t *testing.T) {
 		{"ranges", testDownloadRanges},
 		{"failed download", testFailedDownload},
 		{"stored scripts", testStoredScripts},
+		{"export", testExport},
 		{"encryption and appends", testSpecialObjects},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, c, f) })

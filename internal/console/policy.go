@@ -24,8 +24,9 @@ import (
 // The handlers of objects have no other session. Use a session only for the request for which it was granted, and for the
 // reads that the gateway would make for that request.
 type policy struct {
-	viewer *viewer
-	own    *client.Session
+	viewer  *viewer
+	own     *client.Session
+	exports Exports // exports reads with the rights of own.
 }
 
 // grant returns the session for a request, or fails with Denied.
@@ -133,7 +134,7 @@ func (p *policy) statVersion(ctx context.Context, ref objectRef) (*client.Sessio
 	if err != nil {
 		return nil, client.ObjectVersion{}, err
 	}
-	v, err := s.StatVersion(ctx, ref.Name, ref.Version)
+	v, err := p.findVersion(ctx, s, ref)
 	switch {
 	case err != nil:
 		err = p.hideAbsence(ctx, ref, err)
@@ -160,12 +161,12 @@ func (p *policy) checkReadable(ctx context.Context, ref objectRef) error {
 }
 
 // open opens a version that the viewer may read. It fails for an SSE-C object, unless the options allow such objects.
-func (p *policy) open(ctx context.Context, ref objectRef, o client.SessionOptions) (*client.Object, error) {
+func (p *policy) open(ctx context.Context, ref objectRef, o client.SessionOptions) (content, error) {
 	s, err := p.grantRead(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
-	obj, err := s.With(o).Open(ctx, ref.Name, client.OpenOptions{VersionID: ref.Version})
+	obj, err := p.openContent(ctx, s.With(o), ref)
 	if err != nil {
 		return nil, p.hideAbsence(ctx, ref, err)
 	}

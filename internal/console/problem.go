@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/filesys/fsexport"
 )
 
 // problem is an error, described for the user.
@@ -38,6 +39,10 @@ func describe(err error) problem {
 		p.Status, p.Title = http.StatusForbidden, "The request was refused"
 	case errors.Is(err, foci.ErrLocked), errors.Is(err, foci.ErrFileSystem):
 		p.Status, p.Icon, p.Title = http.StatusForbidden, "lock", "This data is protected"
+	case errors.Is(err, fsexport.ErrChanged):
+		p.Status, p.Icon, p.Title = http.StatusConflict, "warn", "The file has just changed"
+	case errors.Is(err, fsexport.ErrUnavailable):
+		p.Status, p.Title = http.StatusServiceUnavailable, "The export is not available"
 	case kind == foci.Denied:
 		p.Status, p.Icon, p.Title = http.StatusForbidden, "lock", "Your credential does not allow this"
 		p.Hint = "The console has the rights of its credential. To use another one, run foci console --credential FILE."

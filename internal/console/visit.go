@@ -33,6 +33,8 @@ type Visit interface {
 	LiftHold(ctx context.Context, q access.Query, id client.VersionID) error
 	// Buckets returns the person's access to the settings of buckets.
 	Buckets() Buckets
+	// Exports returns the reader for the files of exports. Use it only for a request that Authorize has allowed.
+	Exports() Exports
 	// Share returns a link that stops working when the person loses access.
 	Share(ctx context.Context, n foci.Name, o client.ShareOptions) (client.ShareLink, error)
 

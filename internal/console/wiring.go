@@ -2,10 +2,13 @@ package console
 
 import (
 	"net/http"
+	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/catalog"
 )
 
 // site holds the parts of one console, for a [Server] or a [View]. Handlers never see the site: addPages gives
@@ -13,6 +16,7 @@ import (
 type site struct {
 	client    *client.Client
 	session   *client.Session
+	files     *fsexport.Pool // files opens a file system only when a credential browses its export.
 	viewer    *viewer
 	guard     *guard
 	monitor   *monitor
@@ -28,6 +32,7 @@ func newSite(c *client.Client, v *viewer, g *guard) (*site, error) {
 		return nil, err
 	}
 	s := &site{client: c, session: c.Session(client.SessionOptions{}), viewer: v, guard: g, monitor: newMonitor(c), templates: templates}
+	s.files = fsexport.NewPool(c, nil)
 	s.wire()
 	return s, nil
 }
@@ -46,7 +51,9 @@ func (s *site) wire() {
 // addPages lists the sections in the order of the sidebar, each with its handlers.
 func (s *site) addPages() {
 	add, ui, viewer, client, session, monitor := s.router.addSection, s.ui, s.viewer, s.client, s.session, s.monitor
-	policy := &policy{viewer: viewer, own: session}
+	exports := catalog.New(session, time.Now)
+	exports.ReadExportsWith(s.files)
+	policy := &policy{viewer: viewer, own: session, exports: exports}
 	editor := &bucketEditor{ui: ui, viewer: viewer, policy: policy, client: client}
 
 	add(overviewSection, &overviewHandlers{ui: ui, viewer: viewer, monitor: monitor})
@@ -82,5 +89,8 @@ func (s *site) addPages() {
 	add(keySection, &keyHandlers{ui: ui, viewer: viewer, policies: policies})
 }
 
-// close ends the live updates and the polling.
-func (s *site) close() { s.monitor.close() }
+// close ends the live updates and the polling, and closes the exported file systems.
+func (s *site) close() {
+	s.monitor.close()
+	s.files.Close()
+}

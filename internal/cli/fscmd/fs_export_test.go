@@ -86,6 +86,11 @@ func TestExportCommands(t *testing.T) {
 		want(false, "export of (a )?file system", command)
 	}
 	clitest.ReadFile(t, kept)
+	upload, err := s.Upload(foci.Name{Bucket: "videos", Key: "a"})
+	require(t, err)
+	if _, err := upload.PutPart(t.Context(), 1, strings.NewReader("part"), 4); !errors.Is(err, foci.ErrFileSystem) { // Only the nodes check chunks.
+		t.Errorf("a part of an upload: %v", err)
+	}
 	if _, err := s.Changes(t.Context(), "videos", client.ChangeOptions{}); !errors.Is(err, foci.ErrFileSystem) {
 		t.Errorf("the change feed of an export: %v", err)
 	}

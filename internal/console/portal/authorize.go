@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -80,6 +81,9 @@ func (v *visit) prepareWrite(ctx context.Context, q *access.Query) error {
 	}
 	return v.catalog.RequireMigrated(ctx, catalog.Scope{Bucket: q.Bucket, Key: q.Key})
 }
+
+// Exports implements [console.Visit].
+func (v *visit) Exports() console.Exports { return v.catalog }
 
 // Hints implements [console.Visit].
 func (v *visit) Hints(ctx context.Context, bucket string) (iam.Hints, error) {

@@ -405,6 +405,7 @@ func TestPortal(t *testing.T) {
 	}))
 	t.Run("policies", onSite(1, []siteTest{
 		{"PrivateFolder", testPrivateFolder},
+		{"Export", testExport},
 		{"ViewSessions", testViewSessions},
 		{"RemovalHidesKeys", testRemovalHidesKeys},
 		{"TeamBuckets", testTeamBuckets},

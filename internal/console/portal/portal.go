@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console"
+	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -72,6 +73,7 @@ type Server struct {
 	users     account.Users
 	directory *account.Directory
 	catalog   *catalog.Catalog
+	files     *fsexport.Pool // All views share files, so that its memory does not grow with the number of people.
 	logouts   *logouts
 	views     views
 	failures  *limiter // failures limits the failed logins of a source.
@@ -109,6 +111,8 @@ func Start(cfg Config) (*Server, error) {
 		users: account.Users{Session: session}, catalog: catalog.New(session, cfg.Now), logouts: newLogouts(cfg.Peer, session),
 		failures: newLimiter(failureBurst, failureInterval), logins: newLimiter(loginBurst, loginInterval), newKeys: newLimiter(keyBurst, keyInterval),
 	}
+	s.files = fsexport.NewPool(session.Client(), cfg.Log)
+	s.catalog.ReadExportsWith(s.files)
 	s.directory = account.NewDirectory(own.Keys(), s.users)
 	s.directory.Log = cfg.Log
 	s.running, s.stop = context.WithCancel(context.Background())
@@ -135,6 +139,7 @@ func (s *Server) Close() {
 		_ = s.http.Close() // Closing the connections cancels the remaining requests.
 	}
 	s.views.wait()
+	s.files.Close()
 	s.tasks.Wait()
 	s.logouts.close(s.cfg.Log)
 }
