@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -88,11 +89,15 @@ func TestExportCommands(t *testing.T) {
 	clitest.ReadFile(t, kept)
 	upload, err := s.Upload(foci.Name{Bucket: "videos", Key: "a"})
 	require(t, err)
-	if _, err := upload.PutPart(t.Context(), 1, strings.NewReader("part"), 4); !errors.Is(err, foci.ErrFileSystem) { // Only the nodes check chunks.
+	if _, err := upload.Part(t.Context(), 1, strings.NewReader("part"), 4); !errors.Is(err, foci.ErrFileSystem) { // Only the nodes check chunks.
 		t.Errorf("a part of an upload: %v", err)
 	}
 	if _, err := s.Changes(t.Context(), "videos", client.ChangeOptions{}); !errors.Is(err, foci.ErrFileSystem) {
 		t.Errorf("the change feed of an export: %v", err)
+	}
+	_, _, err = mirror.Admin{Client: s.Client()}.Add(t.Context(), mirror.Definition{Name: "copy", Bucket: "videos", Destination: "offsite"})
+	if err == nil || !strings.Contains(err.Error(), "mirror the file system home") {
+		t.Errorf("a mirror of an export: %v", err)
 	}
 	want(false, "exported as videos", "fs rm home --yes")
 	want(true, "state +ready", "fs stat home")
