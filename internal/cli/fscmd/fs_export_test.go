@@ -75,6 +75,22 @@ func TestExportCommands(t *testing.T) {
 	want(true, `videos .* - +- +none +export`, "bucket ls")
 	want(true, `"directory":"/videos"`, "bucket stat videos --json")
 
+	requireRefusals(t, s)
+	want(false, "exported as videos", "fs rm home --yes")
+	want(true, "state +ready", "fs stat home")
+
+	setPolicy()
+	want(true, "export videos removed", "fs export rm videos")
+	requireNoPolicy("of a removed export")
+	want(false, "no such bucket", "bucket stat videos")
+	_, err = s.Put(t.Context(), foci.Name{Bucket: "videos", Key: "a"}, strings.NewReader("x"), 1, client.PutOptions{})
+	require(t, err)
+	want(false, "already exists", addVideos)
+	want(true, "removed", "fs rm home --yes")
+}
+
+// requireRefusals checks that nothing takes the export videos for an empty bucket.
+func requireRefusals(t *testing.T, s *client.Session) {
 	dir := t.TempDir()
 	kept := filepath.Join(dir, "kept")
 	clitest.WriteFile(t, kept, []byte("kept"))
@@ -84,7 +100,7 @@ func TestExportCommands(t *testing.T) {
 		"bucket set videos --versioning enabled", "bucket set videos --quota-bytes 1GiB", "bucket set videos --object-lock --yes",
 		"bucket create videos", "bucket rm videos", "fs create videos", "fs rm videos --yes",
 	} {
-		want(false, "export of (a )?file system", command)
+		clitest.WantOutput(t, false, "export of (a )?file system", strings.Fields(command)...)
 	}
 	clitest.ReadFile(t, kept)
 	upload, err := s.Upload(foci.Name{Bucket: "videos", Key: "a"})
@@ -99,16 +115,6 @@ func TestExportCommands(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "mirror the file system home") {
 		t.Errorf("a mirror of an export: %v", err)
 	}
-	want(false, "exported as videos", "fs rm home --yes")
-	want(true, "state +ready", "fs stat home")
-
-	setPolicy()
-	want(true, "export videos removed", "fs export rm videos")
-	requireNoPolicy("of a removed export")
-	want(false, "no such bucket", "bucket stat videos")
-	want(true, "", "put videos/a "+kept)
-	want(false, "already exists", addVideos)
-	want(true, "removed", "fs rm home --yes")
 }
 
 // Either the put or the export must fail, or the export would hide an acknowledged write.
