@@ -93,13 +93,18 @@ func Format(s fsformat.Superblock, mode, uid, gid uint32) []Object {
 	root := fsformat.Page{ID: fsformat.Root.Page()}
 	root.Set(fsformat.Root.RowKey(fsformat.InodeRow), inode.Encode())
 	rename := fsformat.Page{ID: renamePage}
-	// Session IDs start at a random number. A mount of an earlier file system in the same bucket may still be sending
-	// blocks, and must not overwrite the blocks of a new session that has the same ID.
-	counter := fsformat.Counter{Last: fsformat.SessionID(binary.LittleEndian.Uint32(s.ID[:])) & (fsformat.MaxSession / 4)}
+	counter := fsformat.Counter{Last: SessionBase(s)}
 	objects := []Object{{fsformat.CounterKey, counter.Encode()}, {rename.ID.Key(), rename.Encode()}, {root.ID.Key(), root.Encode()}}
 	if s.Format2 {
 		catalog, tally := fsformat.Catalog{Generation: 1}, fsformat.Tally{Counted: true, Initial: 1}
 		objects = append(objects, Object{fsformat.CatalogKey, catalog.Encode()}, Object{fsformat.TallyKey, tally.Encode()})
 	}
 	return append(objects, Object{fsformat.SuperKey, s.Encode()})
+}
+
+// SessionBase returns the random number after which the session IDs of a new file system start. A mount of an earlier
+// file system in the same bucket may still be sending blocks, and must not overwrite the blocks of a new session that
+// has the same ID.
+func SessionBase(s fsformat.Superblock) fsformat.SessionID {
+	return fsformat.SessionID(binary.LittleEndian.Uint32(s.ID[:])) & (fsformat.MaxSession / 4)
 }

@@ -89,6 +89,9 @@ func (s Syscall) IsStat() bool { return slices.Contains(statCalls, s.number) }
 // IsQuery reports whether the call only describes a file, and neither opens nor changes the file.
 func (s Syscall) IsQuery() bool { return s.IsStat() || slices.Contains(queryCalls, s.number) }
 
+// OpensHandle reports whether the call is open_by_handle_at.
+func (s Syscall) OpensHandle() bool { return s.number == unix.SYS_OPEN_BY_HANDLE_AT }
+
 // HasWriteFlag reports whether the call is a pwritev2 to the given inode with a flag such as RWF_APPEND. The
 // inode matters because the thread of an asynchronous write may have begun another call.
 func (s Syscall) HasWriteFlag(ino, flag uint64) bool {

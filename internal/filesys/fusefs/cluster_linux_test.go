@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -101,6 +102,8 @@ type mounted struct {
 	dir    string
 	volume *volume.Volume
 
+	staleLookups atomic.Int64 // staleLookups counts the lookups that have failed with ESTALE.
+
 	mu       sync.Mutex
 	requests map[string]int
 }
@@ -122,10 +125,13 @@ func (c *cluster) mountWith(o volume.Options, kernelOptions ...string) *mounted 
 	m := &mounted{dir: publicDir(t), volume: v, requests: map[string]int{}}
 	server, err := fusefs.Mount(v, m.dir, fusefs.Options{
 		Name: bucket, AllowOther: true, Extra: kernelOptions, Logger: o.Logger, Debug: o.Logger != nil,
-		Observe: func(op string, _ time.Duration, _ syscall.Errno) {
+		Observe: func(op string, _ time.Duration, errno syscall.Errno) {
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			m.requests[op]++
+			if op == "lookup" && errno == syscall.ESTALE {
+				m.staleLookups.Add(1)
+			}
 		},
 	})
 	if errors.Is(err, syscall.EPERM) {

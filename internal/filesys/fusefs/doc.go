@@ -33,6 +33,11 @@
 // The directory .snapshots and the nodes below it have node IDs with the highest bit set. A router passes their
 // requests to snapshotFS, which reads through [volume.Volume.View].
 //
+// # File handles
+//
+// NFS servers open files by handles, which outlast the kernel's caches and the mount. byhandle_linux.go explains how the
+// kernel resolves them, and confine_linux.go how a mount of a subdirectory keeps them inside that directory.
+//
 // # Goroutines and locks
 //
 // go-fuse runs each request on a goroutine of its own. A request that has been interrupted starts a

@@ -57,6 +57,8 @@ type fileSystem struct {
 	handles handleTable
 	retries retryTable
 	probes  probeTable
+	hints   hintTable
+	seed    uint64 // seed is the result of generationSeed.
 
 	capabilities  uint64      // capabilities holds the FUSE capabilities that the kernel offers.
 	upgradeHinted atomic.Bool // upgradeHinted reports that the mount has logged how to enable ACLs.
@@ -72,6 +74,7 @@ func Mount(v *volume.Volume, dir string, o Options) (*Mounted, error) {
 	fs := &fileSystem{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(),
 		volume:        v, readOnly: o.ReadOnly, logger: o.Logger, calls: o.Calls, observe: o.Observe, nodes: newNodeTable(),
+		hints: hintTable{searching: make(chan struct{}, 1)}, seed: generationSeed(v),
 	}
 	var err error
 	if fs.dir, err = filepath.Abs(dir); err != nil {
@@ -113,8 +116,10 @@ func mountOptions(o Options) *fuse.MountOptions {
 		EnableAcl:         true, // A file system of format 1 can get ACLs while it is mounted.
 		DirectMountStrict: os.Geteuid() == 0, DirectMountFlags: unix.MS_NOSUID | unix.MS_NODEV,
 		// With KILLPRIV_V2, the kernel does not ask for security.capability before every write. With DONT_MASK,
-		// the kernel leaves the umask to the mount, which ignores it below a default ACL.
-		ExtraCapabilities: fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP | fuse.CAP_DONT_MASK | fuse.CAP_SETXATTR_EXT,
+		// the kernel leaves the umask to the mount, which ignores it below a default ACL. With EXPORT_SUPPORT, the
+		// kernel looks up the handles of inodes that it has not cached.
+		ExtraCapabilities: fuse.CAP_HANDLE_KILLPRIV_V2 | fuse.CAP_DIRECT_IO_ALLOW_MMAP | fuse.CAP_DONT_MASK | fuse.CAP_SETXATTR_EXT |
+			fuse.CAP_EXPORT_SUPPORT,
 		// AUTO_INVAL_DATA would drop a file's pages after each of this mount's own writes. The kernel still
 		// drops them when another mount changes the size, so a growing file never shows zeros at its old end.
 		DisabledCapabilities: fuse.CAP_AUTO_INVAL_DATA | fuse.CAP_PASSTHROUGH,

@@ -10,10 +10,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// entry gives the kernel a reference to an inode.
+// entry gives the kernel a reference to an inode. The link is zero if the kernel has used a handle.
 func (fs *fileSystem) entry(l link, a *mount.Attr, out *fuse.EntryOut) {
 	fs.nodes.found(l, a)
-	out.NodeId = uint64(a.Ino)
+	out.NodeId, out.Generation = uint64(a.Ino), fs.generation(0, a.Ino)
 	out.SetEntryTimeout(a.NameValid)
 	out.SetAttrTimeout(fs.nodes.sending(a))
 	fs.fillAttr(&out.Attr, a)
@@ -22,6 +22,9 @@ func (fs *fileSystem) entry(l link, a *mount.Attr, out *fuse.EntryOut) {
 func (fs *fileSystem) Lookup(cancel <-chan struct{}, in *fuse.InHeader, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("lookup", cancel, in)
 	r.trace.SetName(name)
+	if isDot(name) {
+		return r.end(r.lookupDot(name, out))
+	}
 	if ino, ok := fs.probes.find(name); ok {
 		return r.end(r.probe(ino, out))
 	}
@@ -75,7 +78,11 @@ func (r *request) noteStaleLink(c *mount.Call, path []mount.Link, err error) {
 	}
 }
 
-func (fs *fileSystem) Forget(ino, count uint64) { fs.nodes.forget(mount.Ino(ino), count) }
+func (fs *fileSystem) Forget(id, count uint64) {
+	ino := mount.Ino(id)
+	fs.hints.add(ino, fs.nodes.nameOf(ino)) // An NFS client may still have the file's handle.
+	fs.nodes.forget(ino, count)
+}
 
 func (fs *fileSystem) Mknod(cancel <-chan struct{}, in *fuse.MknodIn, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("mknod", cancel, &in.InHeader)
@@ -120,6 +127,9 @@ func (fs *fileSystem) Readlink(cancel <-chan struct{}, in *fuse.InHeader) ([]byt
 func (fs *fileSystem) Link(cancel <-chan struct{}, in *fuse.LinkIn, name string, out *fuse.EntryOut) fuse.Status {
 	r := fs.begin("link", cancel, &in.InHeader)
 	r.trace.SetName(name)
+	if err := r.admit(mount.Ino(in.Oldnodeid)); err != nil {
+		return r.end(err)
+	}
 	return r.end(r.do(func(c *mount.Call) error {
 		a, err := c.Link(mount.Ino(in.Oldnodeid), r.ino, name)
 		if err == nil {
@@ -170,6 +180,9 @@ func (fs *fileSystem) Rename(cancel <-chan struct{}, in *fuse.RenameIn, oldName,
 		return r.end(mount.EINVAL)
 	}
 	from, to, flags := link{r.ino, oldName}, link{fs.inoOf(in.Newdir), newName}, mount.RenameFlags(in.Flags)
+	if err := r.admit(to.dir); err != nil {
+		return r.end(err)
+	}
 	if err := r.protectSnapshotsDir(from, to); err != nil {
 		return r.end(err)
 	}

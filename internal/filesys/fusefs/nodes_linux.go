@@ -75,7 +75,7 @@ func newNodeTable() *nodeTable {
 
 func (t *nodeTable) now() instant { return instant(time.Since(t.start) / tick) }
 
-// found records that the kernel is about to receive an inode under a name.
+// found records that the kernel is about to receive an inode under a name, or without one if l is zero.
 func (t *nodeTable) found(l link, a *mount.Attr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -84,6 +84,10 @@ func (t *nodeTable) found(l link, a *mount.Attr) {
 	if n == nil {
 		n = &node{pages: unknownPages, attrs: fingerprint(a), sized: fold(a.Stamp)}
 		t.nodes[a.Ino] = n
+	}
+	n.lookups++
+	if l.dir == 0 {
+		return
 	}
 	if n.link != l {
 		if a.Ino.IsDir() {
@@ -94,7 +98,6 @@ func (t *nodeTable) found(l link, a *mount.Attr) {
 		}
 		n.link = link{l.dir, strings.Clone(l.name)} // The name may be part of a much larger page.
 	}
-	n.lookups++
 	if a.NameValid > 0 {
 		t.cachedUntil = max(t.cachedUntil, time.Since(t.start)+a.NameValid+time.Duration(aliasGrace)*tick)
 	}

@@ -24,6 +24,7 @@ type request struct {
 	trace  *calltrace.Call
 	// interruptible reports that any signal ends the request, and not only a signal that ends the process.
 	interruptible bool
+	admitted      bool // admitted reports that the check of ino by admit has begun, or is not needed.
 }
 
 func (fs *fileSystem) begin(op string, cancel <-chan struct{}, h *fuse.InHeader) request {
@@ -48,8 +49,15 @@ func (r *request) end(err error) fuse.Status {
 	return fuse.Status(errno)
 }
 
-// do attempts f until it no longer has to wait, or until the request is interrupted.
+// do attempts f until it no longer has to wait, or until the request is interrupted. The first call fails with ESTALE if
+// the request's inode has left the mounted subdirectory.
 func (r *request) do(f func(c *mount.Call) error) error {
+	if !r.admitted {
+		r.admitted = true
+		if err := r.admit(r.ino); err != nil {
+			return err
+		}
+	}
 	return r.wait(func(cancel <-chan struct{}) error { return r.attempt(cancel, f) })
 }
 

@@ -101,6 +101,9 @@ func (fs *router) Lseek(cancel <-chan struct{}, in *fuse.LseekIn, out *fuse.Lsee
 }
 
 func (fs *router) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	if searchesRoot(in) {
+		return fs.listSnapshotsDir(in, listing{DirEntryList: out})
+	}
 	if !inSnapshots(in.NodeId) {
 		return fs.fileSystem.ReadDir(cancel, in, out)
 	}
@@ -109,6 +112,9 @@ func (fs *router) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.Dir
 }
 
 func (fs *router) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
+	if searchesRoot(in) {
+		return fs.listSnapshotsDir(in, listing{DirEntryList: out, plus: true})
+	}
 	if !inSnapshots(in.NodeId) {
 		return fs.fileSystem.ReadDirPlus(cancel, in, out)
 	}

@@ -143,10 +143,11 @@ func (fs *fileSystem) probeSize(ino mount.Ino, size int64) bool {
 
 // probe responds to the lookup that probeSize has caused.
 func (r *request) probe(ino mount.Ino, out *fuse.EntryOut) error {
-	r.ino = ino
+	r.ino, r.admitted = ino, true
 	a, err := r.getAttr()
 	if err == nil {
 		r.fs.nodes.update(ino, func(n *node) { n.lookups++; out.NodeId = uint64(ino) })
+		out.Generation = r.fs.generation(0, ino)
 		out.SetAttrTimeout(r.fs.nodes.sending(&a))
 		r.fs.fillAttr(&out.Attr, &a)
 	}

@@ -63,7 +63,7 @@ func (r *request) lookupSnapshotsDir(out *fuse.EntryOut) error {
 	if supports, err := r.supportsSnapshots(); !supports || err != nil {
 		return cmp.Or[error](err, mount.ENOENT)
 	}
-	out.NodeId = snapshotsDirID
+	out.NodeId, out.Generation = snapshotsDirID, r.fs.generation(0, mount.Ino(snapshotsDirID))
 	if r.fs.volume.Root() == fsformat.Root { // In a subdirectory, another mount may create a file with the name.
 		out.SetEntryTimeout(time.Second)
 	}

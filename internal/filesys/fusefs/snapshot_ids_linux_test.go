@@ -29,3 +29,31 @@ func TestSnapshotIDsRoundTrip(t *testing.T) {
 		t.Errorf("a numbering with two bits gave %v", got)
 	}
 }
+
+// NFS clients keep handles across restarts and upgrades of the mount, so these numbers must never change.
+func TestHandlesKeepTheirEncoding(t *testing.T) {
+	ids := snapshotIDs{base: 1000}
+	ino := fsformat.PageID{Kind: fsformat.InodePage, Num: fsformat.PageNumber(1005, 9)}.Ino(3)
+	const want = 1<<63 | 2<<58 | 3<<53 | 0b1001_01_1<<7 | 6
+	if id, err := ids.id(snapshotNode{3, ino}); id != want {
+		t.Errorf("got the ID %x, %v; want %x", id, err, uint64(want))
+	}
+	if got := (&fileSystem{seed: 1}).generation(3, ino); got != 0xaae6c81 {
+		t.Errorf("got the generation %x", got)
+	}
+}
+
+// FuzzSnapshotIDs checks that no inode has two IDs, and that a new mount understands every packed ID.
+func FuzzSnapshotIDs(f *testing.F) {
+	for _, id := range []uint64{firstPackedID, firstPackedID | 1<<53 - 1, firstPackedID | 25<<53, 1<<63 | 17<<58 | 17<<53 | 1<<52, math.MaxUint64} {
+		f.Add(id)
+	}
+	f.Fuzz(func(t *testing.T, id uint64) {
+		before, after := snapshotIDs{base: 1000}, snapshotIDs{base: 1000}
+		if n, err := after.node(id); err == nil {
+			if got, _ := before.id(n); got != id || n.snapshot == 0 {
+				t.Errorf("the ID %x gives %v, which has the ID %x", id, n, got)
+			}
+		}
+	})
+}

@@ -23,7 +23,7 @@ type snapshotFS struct {
 }
 
 func newSnapshotFS(live *fileSystem, options []string) *snapshotFS {
-	s := &snapshotFS{live: live}
+	s := &snapshotFS{live: live, ids: snapshotIDs{base: mount.SessionBase(live.volume.Superblock())}}
 	for _, option := range options {
 		s.devices = option == "dev" || s.devices && option != "nodev"
 	}
@@ -62,7 +62,7 @@ func (s *snapshotFS) describe(snapshot fsformat.Generation, a *mount.Attr, out *
 // entry gives the kernel an inode in a snapshot.
 func (s *snapshotFS) entry(snapshot fsformat.Generation, a *mount.Attr, out *fuse.EntryOut) error {
 	err := s.describe(snapshot, a, &out.Attr)
-	out.NodeId = out.Ino
+	out.NodeId, out.Generation = out.Ino, s.live.generation(snapshot, a.Ino)
 	out.SetEntryTimeout(a.Valid)
 	out.SetAttrTimeout(a.Valid)
 	return err
@@ -70,6 +70,9 @@ func (s *snapshotFS) entry(snapshot fsformat.Generation, a *mount.Attr, out *fus
 
 func (s *snapshotFS) lookup(r *request, name string, out *fuse.EntryOut) error {
 	r.trace.SetName(name)
+	if isDot(name) {
+		return s.lookupDot(r, name, out)
+	}
 	if r.atSnapshotsDir() {
 		return s.lookupSnapshot(r, name, out)
 	}

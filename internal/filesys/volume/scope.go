@@ -29,6 +29,9 @@ func (v *Volume) Root() mount.Ino { return v.root }
 // IsSnapshot reports whether the volume shows a snapshot.
 func (v *Volume) IsSnapshot() bool { return v.snapshot != 0 }
 
+// Snapshot returns the generation of the snapshot that the volume shows, or 0.
+func (v *Volume) Snapshot() fsformat.Generation { return v.snapshot }
+
 // CheckSubdir validates the syntax of Options.Subdir. Both "" and "." stand for the file system's root.
 func CheckSubdir(path string) error {
 	for _, name := range subdirNames(path) {
