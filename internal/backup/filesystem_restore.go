@@ -194,7 +194,7 @@ func (r *restoring) writeSuperblocks(ctx context.Context) error {
 			}
 			continue
 		}
-		err := r.put(ctx, foci.Name{Bucket: s.Bucket, Key: fsformat.SuperKey}, s.Superblock, client.PutOptions{IfAbsent: true})
+		err := r.put(ctx, foci.Name{Bucket: s.Bucket, Key: fsformat.SuperKey}, s.Superblock, client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin(r.client)})
 		if err != nil {
 			return err
 		}

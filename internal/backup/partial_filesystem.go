@@ -50,7 +50,8 @@ func (p *partial) restoreFileSystem(ctx context.Context) error {
 	if err := p.skipSessions(ctx); err != nil {
 		return err
 	}
-	if err := p.put(ctx, foci.Name{Bucket: p.ToBucket, Key: fsformat.SuperKey}, saved.Superblock, client.PutOptions{}); err != nil {
+	o := client.PutOptions{Meta: volume.NewOrigin(p.client)}
+	if err := p.put(ctx, foci.Name{Bucket: p.ToBucket, Key: fsformat.SuperKey}, saved.Superblock, o); err != nil {
 		return err
 	}
 	_, err := p.session.Remove(ctx, progress)

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -83,6 +84,10 @@ func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	if err != nil && s.State == Ready {
 		return err
 	}
+	var o client.PutOptions
+	if info, err := session(c).Stat(ctx, n); err == nil {
+		o.Meta = client.Meta(volume.KeepOrigin(c, &info))
+	}
 	if err := peer.Of(c).Layout().CheckUnexported(s.Name); err != nil { // An export may have been added during the confirmation.
 		return err
 	}
@@ -93,7 +98,7 @@ func removeSuperblock(ctx context.Context, c *client.Client, s *Summary) error {
 	if refusal == nil || s.State != Ready {
 		return refusal
 	}
-	if _, err := session(c).Put(context.WithoutCancel(ctx), n, bytes.NewReader(data), int64(len(data)), client.PutOptions{}); err != nil {
+	if _, err := session(c).Put(context.WithoutCancel(ctx), n, bytes.NewReader(data), int64(len(data)), o); err != nil {
 		return fmt.Errorf("%w\nthe superblock was removed and could not be put back, so the file system cannot be mounted again: %w", refusal, err)
 	}
 	return refusal

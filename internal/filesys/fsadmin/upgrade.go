@@ -1,6 +1,7 @@
 package fsadmin
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -35,7 +36,7 @@ func (o UpgradeOptions) freezing() fscopy.Options {
 //  1. Fence the bucket. An older mount that is paused or has just started is then treated like a crashed mount.
 //  2. Freeze the file system, which recovers those mounts, and store the catalog. The other mounts read the catalog
 //     before they resume.
-//  3. Record the format in the superblock.
+//  3. Record the format and the origin in the superblock.
 //  4. Count the inodes, unless their number is known.
 func Upgrade(ctx context.Context, c *client.Client, bucket string, o UpgradeOptions) (upgraded bool, err error) {
 	super, err := volume.Superblock(ctx, c, bucket)
@@ -46,6 +47,9 @@ func Upgrade(ctx context.Context, c *client.Client, bucket string, o UpgradeOpti
 		return false, err
 	}
 	if super.Format2 && volume.IsFenced(c, bucket) {
+		if err := recordOrigin(ctx, c, bucket, super); err != nil {
+			return false, err
+		}
 		return false, countInodes(ctx, c, bucket, o)
 	}
 	s := Summary{Name: bucket, TTL: super.TTL}
@@ -79,12 +83,22 @@ func countInodes(ctx context.Context, c *client.Client, bucket string, o Upgrade
 	return nil
 }
 
+// recordOrigin stores the origin of a file system of format 2 that has none; see [volume.Volume.Origin].
+func recordOrigin(ctx context.Context, c *client.Client, bucket string, super fsformat.Superblock) error {
+	info, err := session(c).Stat(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey})
+	if err != nil || bytes.Equal(info.Meta, volume.KeepOrigin(c, &info)) {
+		return err
+	}
+	return upgradeSuperblock(ctx, c, bucket, super)
+}
+
 func upgradeSuperblock(ctx context.Context, c *client.Client, bucket string, super fsformat.Superblock) error {
 	super.Format2 = true
-	_, err := session(c).Update(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, client.UpdateOptions{}, func(old []byte, _ *client.Info) ([]byte, error) {
+	_, err := session(c).Update(ctx, foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, client.UpdateOptions{}, func(old []byte, info *client.Info) ([]byte, error) {
 		if stored, err := fsformat.DecodeSuperblock(old); err != nil || stored.ID != super.ID {
 			return nil, foci.Errorf(foci.NotFound, "file system %s was removed or replaced", bucket)
 		}
+		info.Meta = volume.KeepOrigin(c, info)
 		return super.Encode(), nil
 	})
 	return err

@@ -109,7 +109,7 @@ func (k *cloner) run(ctx context.Context) error {
 	super.Created, super.TTL, super.Grace = time.Now().UnixNano(), cmp.Or(k.options.TTL, volume.DefaultTTL), cmp.Or(k.options.Grace, volume.DefaultGrace)
 	data := super.Encode()
 	_, err = k.client.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}).
-		Put(ctx, k.name(fsformat.SuperKey), bytes.NewReader(data), int64(len(data)), client.PutOptions{IfAbsent: true})
+		Put(ctx, k.name(fsformat.SuperKey), bytes.NewReader(data), int64(len(data)), client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin(k.client)})
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -37,7 +38,8 @@ func (r *Replica) apply(ctx context.Context, c *commit, report func(string)) err
 		return r.put(ctx, r.meta, key, list.Data, client.PutOptions{})
 	})
 	if err == nil {
-		err = r.create(ctx, fsformat.SuperKey, c.Super)
+		o := client.PutOptions{IfAbsent: true, Meta: volume.NewOrigin(r.client)}
+		err = unless(foci.PreconditionFailed, r.put(ctx, r.meta, fsformat.SuperKey, c.Super, o))
 	}
 	if err == nil {
 		next := fsformat.Catalog{Generation: g + 1, Edits: catalog.Edits + 1, Snapshots: kept(append(catalog.Snapshots, c.Snapshot), c.RecentOnly)}

@@ -27,8 +27,7 @@ import (
 // snapshots, and the generation keeps the handles of those files apart. A change of this function invalidates the
 // handles of all NFS clients.
 func generationSeed(v *volume.Volume) uint64 {
-	version := v.Incarnation()
-	sum := sha256.Sum256(fmt.Appendf(nil, "%d %d %d %d", version.Time, version.Nonce, v.Root(), v.Snapshot()))
+	sum := sha256.Sum256(fmt.Appendf(nil, "%s %d %d", v.Origin(), v.Root(), v.Snapshot()))
 	return binary.BigEndian.Uint64(sum[:])
 }
 

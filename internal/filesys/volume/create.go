@@ -101,8 +101,11 @@ func format(ctx context.Context, c *client.Client, bucket string, objects []moun
 	for _, object := range objects {
 		// The conditions keep a concurrent Create from overwriting a file system that is already in use.
 		known := versions[object.Key]
-		_, err := s.Put(ctx, foci.Name{Bucket: bucket, Key: object.Key}, bytes.NewReader(object.Data), int64(len(object.Data)),
-			client.PutOptions{IfAbsent: known.IsZero(), IfVersion: known})
+		options := client.PutOptions{IfAbsent: known.IsZero(), IfVersion: known}
+		if object.Key == fsformat.SuperKey {
+			options.Meta = NewOrigin(c)
+		}
+		_, err := s.Put(ctx, foci.Name{Bucket: bucket, Key: object.Key}, bytes.NewReader(object.Data), int64(len(object.Data)), options)
 		if err != nil {
 			return err
 		}
@@ -204,26 +207,26 @@ func Superblock(ctx context.Context, c *client.Client, bucket string) (fsformat.
 	return super, err
 }
 
-// readSuperblock is like [Superblock], and also returns the version of the superblock's object.
-func readSuperblock(ctx context.Context, c *client.Client, bucket string) (super fsformat.Superblock, version foci.Version, err error) {
+// readSuperblock is like [Superblock], and also describes the superblock's object.
+func readSuperblock(ctx context.Context, c *client.Client, bucket string) (super fsformat.Superblock, info client.Info, err error) {
 	// The read comes first, because it updates the client's layout if the bucket is new.
-	data, version, err := getObject(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, upTo(MaxRecord))
+	data, info, err := getWithInfo(ctx, session(c), foci.Name{Bucket: bucket, Key: fsformat.SuperKey}, upTo(MaxRecord))
 	kind := foci.KindOf(err)
 	switch {
 	case err != nil && kind != foci.NotFound && kind != foci.Corrupt:
-		return super, version, err
+		return super, info, err
 	case !isFileSystem(c, bucket):
-		return super, version, bucketError(foci.NotFound, bucket, ErrNotFileSystem, "list the file systems with foci fs ls, or create one with foci fs create")
+		return super, info, bucketError(foci.NotFound, bucket, ErrNotFileSystem, "list the file systems with foci fs ls, or create one with foci fs create")
 	case kind == foci.NotFound:
-		return super, version, bucketError(foci.NotFound, bucket, ErrNotFormatted, "repeat foci fs create or foci fs rm")
+		return super, info, bucketError(foci.NotFound, bucket, ErrNotFormatted, "repeat foci fs create or foci fs rm")
 	case err != nil:
-		return super, version, err
+		return super, info, err
 	}
 	super, err = fsformat.DecodeSuperblock(data)
 	if err != nil {
-		return super, version, &foci.Error{Kind: foci.KindOf(err), Where: "bucket " + bucket, Msg: "the superblock of the file system cannot be read", Err: err}
+		return super, info, &foci.Error{Kind: foci.KindOf(err), Where: "bucket " + bucket, Msg: "the superblock of the file system cannot be read", Err: err}
 	}
-	return super, version, nil
+	return super, info, nil
 }
 
 func bucketError(kind foci.Kind, bucket string, cause error, fix string) error {

@@ -108,16 +108,21 @@ func (s *store) get(ctx context.Context, r *mount.Request, check sizeCheck) (mou
 
 // getObject reads a whole object.
 func getObject(ctx context.Context, s *client.Session, n foci.Name, check sizeCheck) ([]byte, foci.Version, error) {
+	data, info, err := getWithInfo(ctx, s, n, check)
+	return data, info.Version, err
+}
+
+func getWithInfo(ctx context.Context, s *client.Session, n foci.Name, check sizeCheck) ([]byte, client.Info, error) {
 	r, err := s.Get(ctx, n, client.GetOptions{})
 	if err != nil {
-		return nil, foci.Version{}, err
+		return nil, client.Info{}, err
 	}
 	defer r.Close()
 	if err := check(n, r.Size); err != nil {
-		return nil, r.Version, err
+		return nil, r.Info, err
 	}
 	data := make([]byte, r.Size)
-	return data, r.Version, readFull(r, data)
+	return data, r.Info, readFull(r, data)
 }
 
 // readFull fills p from an object that was found. The object may have been replaced since, which

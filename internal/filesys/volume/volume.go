@@ -63,6 +63,7 @@ type Options struct {
 // Volume is an open file system. It is safe for concurrent use.
 type Volume struct {
 	super    fsformat.Superblock
+	origin   string
 	readOnly bool
 	limited  bool
 	budget   budget
@@ -104,7 +105,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	if err := CheckSubdir(o.Subdir); err != nil {
 		return nil, err
 	}
-	super, incarnation, err := readSuperblock(ctx, c, bucket)
+	super, info, err := readSuperblock(ctx, c, bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +117,8 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 		return nil, err
 	}
 	o.ReadOnly = o.ReadOnly || snapshot != 0
-	v := start(newStore(c, bucket, incarnation, o.Logger), IsFenced(c, bucket), super, snapshot, o)
+	v := start(newStore(c, bucket, info.Version, o.Logger), IsFenced(c, bucket), super, snapshot, o)
+	v.origin = string(originOf(&info))
 	v.budget.setFactor(o.RateFactor)
 	if err := v.Do(ctx, (*mount.Call).Ready); err != nil {
 		v.stop(ErrClosed)
@@ -125,7 +127,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	}
 	if !o.ReadOnly {
 		// From here on, the session's object proves that the file system has not been replaced.
-		if _, now, err := readSuperblock(ctx, c, bucket); err != nil || now != incarnation {
+		if _, now, err := readSuperblock(ctx, c, bucket); err != nil || now.Version != info.Version {
 			_ = v.Close(ctx) // The session has no changes, and expires if it cannot be ended.
 			if err != nil {
 				return nil, err

@@ -1,0 +1,43 @@
+package volume
+
+import (
+	"bytes"
+	"crypto/rand"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// originPrefix starts the metadata of a superblock's object that records an origin.
+const originPrefix = "origin "
+
+// Origin identifies an incarnation for as long as the incarnation lasts. [Volume.Incarnation] does not, because the
+// cluster can store the superblock again under a new version, as after the replacement of a disk.
+//
+// The origin is the metadata of the superblock's object, which no backup, clone or mirror copies. If that object has no
+// such metadata, its version serves as the origin. Equal origins therefore always mean the same incarnation.
+func (v *Volume) Origin() string { return v.origin }
+
+func originOf(super *client.Info) []byte {
+	if bytes.HasPrefix(super.Meta, []byte(originPrefix)) {
+		return super.Meta
+	}
+	return []byte(originPrefix + super.Version.String())
+}
+
+// NewOrigin returns [client.PutOptions.Meta] for the superblock of a new, cloned, mirrored or restored file system.
+func NewOrigin(c *client.Client) func() ([]byte, error) {
+	return client.Meta(storable(c, []byte(originPrefix+rand.Text())))
+}
+
+// KeepOrigin returns the metadata with which a new version of a superblock keeps its origin.
+func KeepOrigin(c *client.Client, super *client.Info) []byte { return storable(c, originOf(super)) }
+
+// storable returns nil unless the cluster's feature level allows origins.
+func storable(c *client.Client, origin []byte) []byte {
+	if !peer.Of(c).Layout().Allows(feature.Autonomy) {
+		return nil
+	}
+	return origin
+}
