@@ -39,6 +39,24 @@ need_postgres() {
   return $status
 }
 
+# need_file_servers installs NFS-Ganesha, rpcbind, Samba and their clients. It copies the servers out of their packages, as
+# need_server does. The packages that it installs contain no service.
+need_file_servers() {
+  command -v apt-get >/dev/null || return 0
+  need smbclient=smbclient smbpasswd=samba-common-bin nfs-ls=libnfs-utils || return 1
+  ! { ganesha.nfsd -v && smbd --version && command -v rpcbind; } >/dev/null 2>&1 || return 0
+  local at libraries status=0 servers=(nfs-ganesha nfs-ganesha-vfs rpcbind samba)
+  apt-get -qq update || return 1
+  mapfile -t libraries < <(apt-get -s install --no-install-recommends "${servers[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
+  apt_install samba-vfs-modules netbase "${libraries[@]}" || return 1
+  at=$(mktemp -d)
+  (cd "$at" && apt-get -qq -o APT::Sandbox::User=root download "${servers[@]}" && printf '%s\n' ./*.deb | xargs -I{} dpkg-deb -x {} . &&
+    cp -a --parents usr/lib/ganesha usr/lib/*/ganesha / &&
+    find . -type f -path '*bin/*' \( -name ganesha.nfsd -o -name rpcbind -o -name smbd \) -exec install -t /usr/local/bin {} +) >/dev/null || status=1
+  rm -rf "$at"
+  return $status
+}
+
 # need_conda PROGRAM=PACKAGE… copies each missing program out of its conda-forge package, if micromamba
 # is available. The programs must not depend on other files of their packages.
 need_conda() {
@@ -95,7 +113,7 @@ tools() {
     mkfs.ext4=e2fsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
     stress-ng=stress-ng rsync=rsync setfacl=acl sqlite3=sqlite3 npm=npm || return 1
   /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
-  need_server nginx && need_server nats-server && need_postgres && release_tools || return 1
+  need_server nginx && need_server nats-server && need_postgres && need_file_servers && release_tools || return 1
   # TestDifferential needs exactly this release of MinIO.
   need_conda minio=minio-server=2025.01.20.14.49.07 mc=minio-client=2025.08.13.08.35.41 \
     actionlint=actionlint=1.7.12 shellcheck=shellcheck=0.11.0 docker-compose=docker-compose=5.5.1 || return 1

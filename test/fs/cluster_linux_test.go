@@ -96,6 +96,8 @@ type mount struct {
 	c     *cluster
 	log   *os.File
 	flags []string
+	// source is the file system and its subdirectory, which the next start mounts.
+	source string
 }
 
 // mount mounts the file system in a new directory until the test ends.
@@ -104,7 +106,7 @@ func (c *cluster) mount(flags ...string) *mount {
 	t.Helper()
 	dir, err := os.MkdirTemp(c.dir, "mnt")
 	must(t, err)
-	m := &mount{c: c, flags: flags}
+	m := &mount{c: c, flags: flags, source: "home"}
 	m.log, err = os.Create(dir + ".log")
 	must(t, err)
 	t.Cleanup(func() {
@@ -123,7 +125,7 @@ func (c *cluster) mount(flags ...string) *mount {
 func (m *mount) start(dir string) {
 	t := m.c.t
 	t.Helper()
-	cmd := m.c.command(append([]string{"mount", "home", dir}, m.flags...)...)
+	cmd := m.c.command(append([]string{"mount", m.source, dir}, m.flags...)...)
 	cmd.Stdout, cmd.Stderr = m.log, m.log
 	mounted, err := process.Mount(cmd, dir, patience)
 	must(t, err)

@@ -1,0 +1,220 @@
+package fs
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// hostAddress is the address of a fileServer, in the clients' network of the guide.
+const hostAddress = "10.0.0.1"
+
+// fileServer is a host that follows the guide to NFS and SMB. Its programs share a network namespace that has only a
+// loopback device. They see the mount at /mnt/home, and their own /run, /var, /etc/samba and /etc/passwd.
+type fileServer struct {
+	t       *testing.T
+	m       *mount
+	dir     string
+	network string // network is the path of the network namespace.
+}
+
+func newFileServer(t *testing.T, m *mount) *fileServer {
+	s := &fileServer{t: t, m: m, dir: t.TempDir()}
+	for _, dir := range []string{"run/samba", "run/rpcbind", "var/lib/nfs/ganesha", "var/lib/samba/private", "var/log/samba", "var/cache/samba", "var/tmp", "mnt/home", "samba"} {
+		must(t, os.MkdirAll(s.path(dir), 0o755))
+	}
+	must(t, os.Symlink("/run", s.path("var/run")))
+	must(t, os.WriteFile(s.path("samba/ganesha.conf"), guideBlock(t, "NFS_CORE_PARAM {"), 0o644))
+	must(t, os.WriteFile(s.path("samba/smb.conf"), guideBlock(t, "[global]"), 0o644))
+
+	users := "root:x:0:0::/:\nnobody:x:65534:65534::/:\n_rpc:x:111:65534::/run/rpcbind:\n"
+	must(t, os.WriteFile(s.path("passwd"), []byte(users), 0o644))
+
+	holder := exec.Command("cat")
+	holder.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWPID}
+	input, err := holder.StdinPipe()
+	must(t, err)
+	if err := holder.Start(); err != nil {
+		t.Skipf("needs the right to create namespaces: %v", err)
+	}
+	t.Cleanup(func() {
+		_ = input.Close()
+		must(t, holder.Wait())
+	})
+	s.network = fmt.Sprintf("/proc/%d/ns/net", holder.Process.Pid)
+	s.run("sh", "-ec", "ip link set lo up; ip address add "+hostAddress+"/24 dev lo")
+	return s
+}
+
+// guideBlock returns the code block of the guide that starts with a line.
+func guideBlock(t *testing.T, first string) []byte {
+	guide, err := os.ReadFile("../../docs/guides/nfs-smb.md")
+	must(t, err)
+	_, rest, found := strings.Cut(string(guide), "\n"+first+"\n")
+	if !found {
+		t.Fatalf("the guide has no block that starts with %s", first)
+	}
+	rest, _, _ = strings.Cut(rest, "```")
+	return []byte(first + "\n" + rest)
+}
+
+func (s *fileServer) path(name string) string { return filepath.Join(s.dir, name) }
+
+// enterHost prepares a new mount namespace, and runs its arguments. It detaches the namespace's copies of all other
+// FUSE mounts, because a copy would keep the process of an unmounted file system running.
+const enterHost = `
+mount -c --bind "$0" mnt/home
+mount -c --rbind mnt /mnt
+mount -c --bind samba /etc/samba
+mount -c --bind passwd /etc/passwd
+mount -c --bind run /run
+mount -c --bind var /var
+findmnt -rn -o FSTYPE,TARGET | while read -r type target; do
+  case $type:$target in fuse*:/mnt/home) ;; fuse*) umount -icl "$target" 2>/dev/null || true ;; esac
+done
+exec "$@"`
+
+// command returns a command that runs on the host. Its children end with it, because it has its own PID namespace.
+func (s *fileServer) command(args ...string) *exec.Cmd {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
+	s.t.Cleanup(cancel)
+	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--net=" + s.network, "sh", "-ec", enterHost, s.m.Dir}, args...)...)
+	cmd.Dir = s.dir
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Setsid: true}
+	return cmd
+}
+
+func (s *fileServer) run(args ...string) string {
+	s.t.Helper()
+	out, err := output(s.command(args...))
+	must(s.t, err)
+	return out
+}
+
+// serve starts a server, and returns when ready holds for its output. The result kills the server.
+func (s *fileServer) serve(ready func(log string) bool, args ...string) (kill func()) {
+	t := s.t
+	t.Helper()
+	log, err := os.CreateTemp(s.dir, "log")
+	must(t, err)
+	defer log.Close()
+	said := func() string {
+		text, _ := os.ReadFile(log.Name()) // An unreadable log counts as empty.
+		return string(text)
+	}
+	cmd := s.command(args...)
+	cmd.Stdout, cmd.Stderr = log, log
+	must(t, cmd.Start())
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		_ = cmd.Wait() // The result is in ProcessState.
+	}()
+	kill = func() {
+		_ = cmd.Process.Kill() // The server may have ended already.
+		<-ended
+	}
+	t.Cleanup(func() {
+		if kill(); t.Failed() {
+			t.Logf("output of %s:\n%s", args[0], tail(said(), 8<<10))
+		}
+	})
+	testwait.True(t, patience, args[0]+" to start", func() bool {
+		select {
+		case <-ended:
+			t.Fatalf("%v has ended: %v", args, cmd.ProcessState)
+		default:
+		}
+		return ready(said())
+	})
+	return kill
+}
+
+// listens returns a condition for serve that holds once a TCP port is open.
+func (s *fileServer) listens(port int) func(string) bool {
+	return func(string) bool {
+		sockets, err := os.ReadFile(filepath.Join(s.network, "../../net/tcp"))
+		return err == nil && strings.Contains(string(sockets), fmt.Sprintf(":%04X 00000000:0000 0A", port))
+	}
+}
+
+func (s *fileServer) startGanesha() (kill func()) {
+	s.t.Helper()
+	return s.serve(func(log string) bool {
+		return strings.Contains(log, "NOT IN GRACE") && strings.Contains(log, "NFS SERVER INITIALIZED")
+	},
+		"ganesha.nfsd", "-F", "-L", "STDERR", "-f", "/etc/samba/ganesha.conf", "-p", "/run/ganesha.pid")
+}
+
+// dropCaches makes the kernel drop the unused names and inodes of the mount. A remount does so even if it is refused.
+func (s *fileServer) dropCaches() {
+	_ = syscall.Mount("", s.m.Dir, "", syscall.MS_REMOUNT|syscall.MS_NOSUID|syscall.MS_NODEV|syscall.MS_NOATIME, "")
+}
+
+// nfsClient is a running testdata/nfsclient.py.
+type nfsClient struct {
+	t       *testing.T
+	input   io.Writer
+	output  *bufio.Reader
+	scratch string
+}
+
+func (s *fileServer) nfsClient(version string) *nfsClient {
+	t := s.t
+	// The client needs only the network, and must not keep a copy of the mount.
+	cmd := exec.Command("nsenter", "--net="+s.network, "python3", "testdata/nfsclient.py", version, hostAddress, "/mnt/home", fmt.Sprint(nobody))
+	cmd.Stderr = os.Stderr
+	input, err := cmd.StdinPipe()
+	must(t, err)
+	out, err := cmd.StdoutPipe()
+	must(t, err)
+	must(t, cmd.Start())
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill()
+		_ = cmd.Wait() // The error reports the signal.
+	})
+	return &nfsClient{t, input, bufio.NewReader(out), s.path("scratch" + version)}
+}
+
+// try runs a command, and returns the client's response.
+func (c *nfsClient) try(command ...string) string {
+	c.t.Helper()
+	_, err := fmt.Fprintln(c.input, strings.Join(command, "\t"))
+	must(c.t, err)
+	return testwait.Return(c.t, 2*patience, "the NFS client", func() string {
+		line, _ := c.output.ReadString('\n') // An empty line is a failure too.
+		return strings.TrimSuffix(line, "\n")
+	})
+}
+
+func (c *nfsClient) do(command ...string) string {
+	c.t.Helper()
+	result, ok := strings.CutPrefix(c.try(command...), "ok ")
+	if !ok {
+		c.t.Fatalf("NFS %q: %s", command, result)
+	}
+	return result
+}
+
+// write stores and commits the content of an open file.
+func (c *nfsClient) write(path string, data []byte) {
+	c.t.Helper()
+	must(c.t, os.WriteFile(c.scratch, data, 0o644))
+	c.do("write", path, c.scratch)
+}
+
+// expect checks the content of an open file.
+func (c *nfsClient) expect(path string, want []byte) {
+	c.t.Helper()
+	c.do("read", path, c.scratch)
+	expectFile(c.t, c.scratch, path, want)
+}
