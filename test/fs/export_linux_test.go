@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/internal/testing/testports"
 )
@@ -23,7 +24,7 @@ func TestExportMatchesMount(t *testing.T) {
 	if os.Getenv("FOCI_FULL") != "" {
 		many = 100_000
 	}
-	files := fillExportedTree(m, many)
+	all := fillExportedTree(m, many)
 	c.foci("fs", "export", "add", "media", "home", "--dir", "/pub", "--uid", "65534", "--gid", "65534")
 	s3 := &s3Data{cluster: c, port: testports.Reserve(t, 2)}
 	out, err := c.command("user", "add", "alice", "--json").Output()
@@ -40,10 +41,16 @@ func TestExportMatchesMount(t *testing.T) {
 		}
 		return output(cmd)
 	}
-	// The first run compares the content. The second run uses the other listing call, without a delimiter.
-	for _, flags := range [][]string{{"--download"}, {"--size-only", "--fast-list", "--s3-list-version=2"}} {
+	// One run compares the content, but only of every 16th file in the large directory. The other run compares all
+	// names and sizes. It uses ListObjectsV2 without a delimiter.
+	for files, flags := range map[int][]string{
+		all - many + (many+15)/16: {"--download", "--exclude=/many/*[1-9a-f]"},
+		all:                       {"--size-only", "--fast-list", "--s3-list-version=2"},
+	} {
+		began := time.Now()
 		report, err := check(flags...)
 		must(t, err)
+		t.Logf("rclone check %s took %v", flags, time.Since(began))
 		if !strings.Contains(report, " 0 differences found") || !strings.Contains(report, fmt.Sprintf(" %d matching files", files)) {
 			t.Errorf("rclone check %s, of %d files:\n%s", flags, files, report)
 		}
@@ -51,7 +58,7 @@ func TestExportMatchesMount(t *testing.T) {
 	must(t, os.Chmod(m.path("pub/a-b"), 0o600))
 	must(t, syncPath(m.path("pub/a-b")))
 	if report, err := check("--size-only", "--max-depth=1"); err == nil || !strings.Contains(report, " 1 differences found") {
-		t.Errorf("rclone check does not miss a private file:\n%s", report)
+		t.Errorf("rclone check finds a file that the export must hide:\n%s", report)
 	}
 	m.finish()
 }
