@@ -13,7 +13,8 @@ var folderOrder = [][]string{
 	{"internal/cluster"},
 	{"client", "internal/node"},
 	{"internal/remote"},
-	{"internal/filesys", "internal/s3"},
+	{"internal/filesys"},
+	{"internal/s3"},
 	// Two subfolders count as folders of their own, and their parents cannot import them. Package focifs
 	// is the public API of internal/filesys, and package metrics serves both nodes and mounts.
 	{"internal/backup", "client/focifs", "internal/node/metrics"},
