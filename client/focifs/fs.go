@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
@@ -90,6 +91,13 @@ type Options struct {
 	AttrTimeout time.Duration
 	// CacheBytes limits the cache of file content. The default is 256 MiB.
 	CacheBytes int64
+	// DiskCache is a local directory that keeps the content that is read, also across restarts. It needs Linux. The
+	// programs and mounts of one user may share the directory. The default is no disk cache.
+	DiskCache string
+	// DiskCacheBytes limits the space of DiskCache. The default is 10 GiB.
+	DiskCacheBytes int64
+	// DiskCacheEncrypted lets DiskCache keep encrypted content, as plaintext.
+	DiskCacheEncrypted bool
 	// MaxDirty is how many written bytes may wait to be stored before writers block. The default is
 	// 64 MiB.
 	MaxDirty int64
@@ -126,14 +134,30 @@ var (
 // Open opens the file system in a bucket. The context limits only this call. Close the FS before
 // the client.
 func Open(ctx context.Context, c *client.Client, name string, o Options) (*FS, error) {
-	v, err := volume.Open(ctx, c, name, volume.Options{
-		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty,
-		SyncClose: o.SyncClose, Snapshot: o.Snapshot, Subdir: o.Subdir, Logger: o.Logger,
-	})
+	cache, err := o.openDiskCache()
 	if err != nil {
 		return nil, err
 	}
+	v, err := volume.Open(ctx, c, name, volume.Options{
+		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty,
+		SyncClose: o.SyncClose, Snapshot: o.Snapshot, Subdir: o.Subdir, Logger: o.Logger, DiskCache: cache,
+	})
+	if err != nil {
+		cache.Close()
+		return nil, err
+	}
 	return &FS{&mounted{volume: v, owner: o.Owner.orProcess()}, context.Background()}, nil
+}
+
+// openDiskCache returns nil if the options select no disk cache.
+func (o *Options) openDiskCache() (*diskcache.Cache, error) {
+	switch {
+	case o.DiskCache != "":
+		return diskcache.Open(diskcache.Options{Dir: o.DiskCache, Size: o.DiskCacheBytes, Encrypted: o.DiskCacheEncrypted, Logger: o.Logger})
+	case o.DiskCacheBytes != 0 || o.DiskCacheEncrypted:
+		return nil, foci.Errorf(foci.Invalid, "the options DiskCacheBytes and DiskCacheEncrypted need DiskCache")
+	}
+	return nil, nil
 }
 
 // WithContext returns a view of the same file system whose operations fail when ctx ends. Files that
@@ -149,7 +173,10 @@ func (f *FS) Sync() error {
 // Close stores all changes, releases all locks and closes all files. If the view's context ends
 // first, Close returns an error, and the changes since the last sync may be lost. If the disks have no
 // space for a file that was closed successfully, Close waits for space.
-func (f *FS) Close() error { return f.volume.Close(f.ctx) }
+func (f *FS) Close() error {
+	defer f.volume.DiskCache().Close()
+	return f.volume.Close(f.ctx)
+}
 
 // Space is the capacity of a file system, in bytes.
 type Space struct {

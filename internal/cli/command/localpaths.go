@@ -12,7 +12,7 @@ import (
 
 // pathFlags are the flags whose value is the path of a file or directory.
 var pathFlags = []string{
-	"bearer-token", "ca", "ca-key", "client-secret", "config", "confirm", "credential", "cursor", "dir", "file", "hidden-keys", "key", "log",
+	"bearer-token", "ca", "ca-key", "client-secret", "config", "confirm", "credential", "cursor", "dir", "disk-cache", "file", "hidden-keys", "key", "log",
 	"master-key-file", "metrics-token", "nodes", "out", "secret", "tls-cert", "tls-key",
 }
 

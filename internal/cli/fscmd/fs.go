@@ -34,7 +34,7 @@ stored in a bucket of the same name, which only its mounts may change.
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsTrace(a), fsUpgrade(a), fsPromote(a), fsSnapshot(a), fsExport(a), fsRemove(a))
+	c.AddCommand(fsCreate(a), fsList(a), fsStat(a), fsCheck(a), fsTrace(a), fsWarm(a), fsUpgrade(a), fsPromote(a), fsSnapshot(a), fsExport(a), fsRemove(a))
 	return c
 }
 

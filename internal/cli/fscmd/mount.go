@@ -24,6 +24,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/mounting"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node/metrics"
 )
@@ -39,6 +40,7 @@ type mountFlags struct {
 	remote              command.Remote
 	cfg                 mounting.Config
 	cacheSize, maxDirty settings.Size
+	diskCacheSize       settings.Size
 	token, log          string
 	background          bool
 	spawned             bool // spawned reports that this process is the child of foci mount --background.
@@ -55,6 +57,8 @@ read-only, and its keys appear as paths. Mounting needs Linux with FUSE.
   foci mount home/ann /mnt/ann
   # Mount a snapshot, which is read-only
   foci mount home /mnt/monday --snapshot monday
+  # Keep up to 200 GiB of the content that is read on a local disk
+  foci mount data /mnt/data --disk-cache /var/cache/foci --disk-cache-size 200GiB
   # Browse the objects of a bucket
   foci mount photos /mnt/photos
 
@@ -68,7 +72,8 @@ In /etc/fstab, use the type foci:
 
 The options there are ro, allow_other, nosuid, nodev, noexec and foci_context, and these flags with
 underscores: attr_timeout, cache_size, max_dirty, sync_close, snapshot, metrics, metrics_token, log,
-remote, cluster, credential, tables, sniff, timeout, stall, resends and forward.`
+remote, cluster, credential, tables, sniff, timeout, stall, resends, forward, disk_cache,
+disk_cache_size and disk_cache_encrypted.`
 
 func mountCommand(a *command.App) *cobra.Command {
 	m := &mountFlags{remote: command.Remote{TimeoutPerOperation: true}, cacheSize: volume.DefaultCacheBytes}
@@ -94,6 +99,7 @@ func mountCommand(a *command.App) *cobra.Command {
 	f.BoolVar(&m.background, "background", false, "keep running in the background, and return when the mount is ready")
 	command.DurationVar(f, &m.cfg.AttrTimeout, "attr-timeout", volume.DefaultAttrTimeout, "how long names and attributes are cached; 0 disables this cache")
 	f.Var(&m.cacheSize, "cache-size", "memory for cached file content and read-ahead")
+	m.addDiskCacheFlags(f)
 	f.BoolVar(&m.cfg.SyncClose, "sync-close", false, "make closing a changed file wait until the changes are durable")
 	f.Var(&m.maxDirty, "max-dirty", "written data that may wait in memory before writers block (default 64MiB)")
 	f.Lookup("max-dirty").DefValue = "0" // This keeps pflag from printing a second default.
@@ -105,6 +111,28 @@ func mountCommand(a *command.App) *cobra.Command {
 	f.Lookup("spawned").Hidden = true
 	m.remote.Add(a, c)
 	return c
+}
+
+func (m *mountFlags) addDiskCacheFlags(f *pflag.FlagSet) {
+	m.diskCacheSize = diskcache.DefaultSize
+	f.StringVar(&m.cfg.DiskCache.Dir, "disk-cache", "", "local directory that keeps the content that is read, also across restarts (default: no disk cache)")
+	f.Var(&m.diskCacheSize, "disk-cache-size", "disk space for --disk-cache, including the content of other mounts that share the directory")
+	f.BoolVar(&m.cfg.DiskCache.Encrypted, "disk-cache-encrypted", false, "also keep encrypted content in --disk-cache, as plaintext")
+}
+
+// checkDiskCache validates the flags of the disk cache, and completes m.cfg.
+func (m *mountFlags) checkDiskCache(f *pflag.FlagSet) error {
+	o := &m.cfg.DiskCache
+	o.Size = int64(m.diskCacheSize)
+	switch {
+	case o.Dir == "" && f.Changed("disk-cache"):
+		return command.Usagef("--disk-cache is empty: want a local directory")
+	case o.Dir == "" && (f.Changed("disk-cache-size") || o.Encrypted):
+		return command.Usagef("--disk-cache-size and --disk-cache-encrypted need --disk-cache")
+	case o.Size < diskcache.MinSize:
+		return command.Usagef("--disk-cache-size %v: want at least %v", m.diskCacheSize, settings.Size(diskcache.MinSize))
+	}
+	return nil
 }
 
 // check validates the arguments and the mount point, and completes m.cfg.
@@ -142,6 +170,9 @@ func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 	}
 	if err := errors.Join(command.CheckLocalPath("DIR", dir), command.CheckLocalPath("--log", m.log)); err != nil {
 		return command.Usage(err)
+	}
+	if err := m.checkDiskCache(f); err != nil {
+		return err
 	}
 	if cfg.Metrics != "" {
 		if err := metrics.CheckAddr(cfg.Metrics, m.token != ""); err != nil {

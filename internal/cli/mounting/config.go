@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node/metrics"
 )
@@ -23,10 +24,11 @@ type Config struct {
 	// AttrTimeout is how long attributes and names are cached. Zero disables this caching.
 	AttrTimeout time.Duration
 	CacheBytes  int64
-	MaxDirty    int64    // MaxDirty is zero for the default.
-	SyncClose   bool     // SyncClose makes every close of a changed file wait for the flush.
-	Kernel      []string // Kernel lists options from [KernelOptions]. A later option overrides an earlier one.
-	Metrics     string   // Metrics is the address for metrics, or empty.
+	DiskCache   diskcache.Options // DiskCache has an empty Dir if the mount has no disk cache.
+	MaxDirty    int64             // MaxDirty is zero for the default.
+	SyncClose   bool              // SyncClose makes every close of a changed file wait for the flush.
+	Kernel      []string          // Kernel lists options from [KernelOptions]. A later option overrides an earlier one.
+	Metrics     string            // Metrics is the address for metrics, or empty.
 	Token       *metrics.Token
 	Logger      *slog.Logger
 }
@@ -58,6 +60,15 @@ type Ready struct {
 	ReadOnly   bool   `json:"read_only"`
 	Metrics    string `json:"metrics,omitempty"` // Metrics is the address that serves metrics.
 	Log        string `json:"log,omitempty"`     // Log is the path of the log file.
+}
+
+// Warmed is the result of [Warm].
+type Warmed struct {
+	Files          int   `json:"files"`
+	FetchedBytes   int64 `json:"fetched_bytes"`
+	PresentBytes   int64 `json:"present_bytes"`   // PresentBytes were already in the cache.
+	EncryptedBytes int64 `json:"encrypted_bytes"` // EncryptedBytes were left out.
+	Unreadable     int   `json:"unreadable"`      // Unreadable counts the files and directories that could not be read.
 }
 
 // UnmountOptions choose what [Unmount] does if programs still use the mount. By default it fails.

@@ -18,6 +18,7 @@ var valueOptions = map[string]string{
 	"foci_context": "context", "remote": "remote", "cluster": "cluster", "credential": "credential", "tables": "tables",
 	"sniff": "sniff", "timeout": "timeout", "stall": "stall", "resends": "resends", "forward": "forward",
 	"attr_timeout": "attr-timeout", "cache_size": "cache-size", "max_dirty": "max-dirty",
+	"disk_cache": "disk-cache", "disk_cache_size": "disk-cache-size",
 	"metrics": "metrics", "metrics_token": "metrics-token", "log": "log", "snapshot": "snapshot",
 }
 
@@ -89,6 +90,8 @@ func (r *Request) add(option string, sloppy bool) error {
 		r.Flags = append(r.Flags, "--read-only=false")
 	case option == "sync_close":
 		r.Flags = append(r.Flags, "--sync-close")
+	case option == "disk_cache_encrypted":
+		r.Flags = append(r.Flags, "--disk-cache-encrypted")
 	case option == "allow_other":
 		r.Flags = append(r.Flags, "--allow-other")
 	case slices.Contains(KernelOptions, option):

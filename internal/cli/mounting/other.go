@@ -45,6 +45,9 @@ func Trace(context.Context, string, time.Duration, func(), func(*calltrace.Recor
 	return errUnsupported
 }
 
+// Warm fails on this system.
+func Warm(context.Context, []string, func(error)) (Warmed, error) { return Warmed{}, errUnsupported }
+
 // RunGuard fails on this system.
 func RunGuard() error { return errUnsupported }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/filesys/bucketfs"
 	"github.com/foci-store/foci/internal/filesys/calltrace"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/filesys/fusefs"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node/metrics"
@@ -41,9 +42,10 @@ type Mount struct {
 	calls   calltrace.Tracker
 	metrics *metrics.Server // metrics is nil if no metrics are served.
 
-	fileSystem *fusefs.Mounted // fileSystem is nil for an ordinary bucket.
-	guard      *guard          // guard is nil if it could not be started.
-	forced     chan os.Signal  // forced receives forceSignal.
+	fileSystem *fusefs.Mounted  // fileSystem is nil for an ordinary bucket.
+	guard      *guard           // guard is nil if it could not be started.
+	diskCache  *diskcache.Cache // diskCache may be nil.
+	forced     chan os.Signal   // forced receives forceSignal.
 
 	operations   latency.Keyed[operation]
 	writes       atomic.Uint64 // writes counts the kernel's write requests.
@@ -60,10 +62,18 @@ type operation struct {
 // caller must then call [Mount.Run].
 func Start(ctx context.Context, c *client.Client, cfg Config) (*Mount, error) {
 	m := &Mount{cfg: cfg, client: c, ended: make(chan struct{}), forced: make(chan os.Signal, 1)}
+	if err := m.openDiskCache(); err != nil {
+		return nil, err
+	}
 	if os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(baseMemory + cfg.CacheBytes + cfg.MaxDirty)
+		limit := baseMemory + cfg.CacheBytes + cfg.MaxDirty
+		if m.diskCache != nil {
+			limit += diskcache.MaxQueued
+		}
+		debug.SetMemoryLimit(limit)
 	}
 	if err := m.open(ctx); err != nil {
+		m.diskCache.Close()
 		return nil, err
 	}
 	if err := m.serve(); err != nil {
@@ -75,6 +85,7 @@ func Start(ctx context.Context, c *client.Client, cfg Config) (*Mount, error) {
 			defer cancel()
 			_ = m.volume.Close(ctx) // The session has no changes, and expires if it cannot be ended.
 		}
+		m.diskCache.Close()
 		return nil, err
 	}
 	return m, nil
@@ -88,7 +99,7 @@ func (m *Mount) open(ctx context.Context) (err error) {
 	cfg := &m.cfg
 	m.volume, err = volume.Open(ctx, m.client, cfg.Bucket, volume.Options{
 		ReadOnly: cfg.ReadOnly, AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, MaxDirty: cfg.MaxDirty,
-		SyncClose: cfg.SyncClose, Snapshot: cfg.Snapshot, Subdir: cfg.Subdir, Path: cfg.Dir, Logger: cfg.Logger,
+		SyncClose: cfg.SyncClose, Snapshot: cfg.Snapshot, Subdir: cfg.Subdir, Path: cfg.Dir, Logger: cfg.Logger, DiskCache: m.diskCache,
 	})
 	if !errors.Is(err, volume.ErrNotFileSystem) {
 		return err
@@ -171,7 +182,7 @@ func (m *Mount) mount() (*fuse.Server, error) {
 	}
 	b, err := bucketfs.Mount(m.client.Session(client.SessionOptions{}), cfg.Bucket, cfg.Dir, bucketfs.Options{
 		AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
-		Calls: &m.calls, BeforeServing: m.guardMount,
+		Calls: &m.calls, BeforeServing: m.guardMount, DiskCache: m.diskCache,
 	})
 	if err != nil {
 		return nil, err
@@ -225,6 +236,9 @@ func (m *Mount) snapshot() metrics.MountSnapshot {
 	}
 	if m.volume != nil {
 		s.FileSystem = new(m.volume.Stats())
+	}
+	if m.diskCache != nil {
+		s.DiskCache = new(m.diskCache.Stats())
 	}
 	if b := m.bucket.Load(); b != nil {
 		s.Bucket = new(metrics.BucketMountStats(b.Stats()))

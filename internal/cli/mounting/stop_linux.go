@@ -45,6 +45,7 @@ func (m *Mount) Run(ctx context.Context, signals <-chan os.Signal) error {
 	if m.volume != nil {
 		err = errors.Join(m.flush(patience), err)
 	}
+	m.diskCache.Close()
 	if m.metrics != nil {
 		_ = m.metrics.Close() // A scrape that is cut off loses no data.
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/calltrace"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
 )
 
 // Options configure a mount. The zero value selects the defaults.
@@ -25,6 +26,8 @@ type Options struct {
 	AttrTimeout time.Duration
 	// CacheBytes limits the memory for read-ahead of all open files. Zero means DefaultCacheBytes.
 	CacheBytes int64
+	// DiskCache, if not nil, keeps the content that is read.
+	DiskCache *diskcache.Cache
 	// MaxInodes is the number of inodes above which the kernel is asked to forget the oldest. Zero means
 	// 100,000.
 	MaxInodes  int
@@ -94,6 +97,7 @@ type fileSystem struct {
 	usage                              atomic.Pointer[client.Usage] // usage is the last known usage of the bucket.
 	unavailable                        atomic.Bool                  // unavailable reports that a wait for the cluster has been logged.
 	cached, readBytes, hidden, retries atomic.Int64
+	warnedOfEncryption                 sync.Once
 }
 
 // Mount mounts a bucket at dir and returns when the mount serves requests.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
@@ -15,7 +16,11 @@ import (
 func (fs *fileSystem) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	return fs.serve("open", cancel, in.Pid, func(ctx context.Context) error {
 		e := fs.inodes.get(in.NodeId)
-		f, err := fs.openVersion(ctx, e, client.OpenOptions{})
+		var err error
+		f := fs.openCached(ctx, e)
+		if f == nil {
+			f, err = fs.openVersion(ctx, e, client.OpenOptions{})
+		}
 		// The kernel repeats an open only once after ESTALE. The lookup before the repetition began during
 		// the same system call, so its version is recent enough even if the object has changed again.
 		if repeated := fs.reopens.note(in.Pid, e.key, err == syscall.ESTALE); repeated {
@@ -44,8 +49,10 @@ func (fs *fileSystem) openVersion(ctx context.Context, e *entry, o client.OpenOp
 	f := &file{fs: fs, size: e.size}
 	f.ctx, f.cancel = context.WithCancel(fs.ctx) // The object must outlive the request.
 	detach := context.AfterFunc(ctx, f.cancel)
+	var object *client.Object
+	asked := time.Now()
 	err := fs.retry(ctx, func() (err error) {
-		f.object, err = fs.session.Open(f.ctx, foci.Name{Bucket: fs.bucket, Key: e.key}, o)
+		object, err = fs.session.Open(f.ctx, foci.Name{Bucket: fs.bucket, Key: e.key}, o)
 		return err
 	})
 	switch kind := foci.KindOf(err); {
@@ -53,13 +60,15 @@ func (fs *fileSystem) openVersion(ctx context.Context, e *entry, o client.OpenOp
 		err = syscall.EINTR
 	case kind == foci.NotFound, kind == foci.Gone:
 		err = syscall.ESTALE
-	case err == nil && (f.object.Info().Written != e.written || f.object.Info().Size != e.size):
+	case err == nil && (object.Info().Written != e.written || object.Info().Size != e.size):
 		err = syscall.ESTALE
 	}
 	if err != nil {
 		f.cancel()
 		return nil, err
 	}
+	f.object.Store(object)
+	f.useDisk(object.Info(), asked)
 	return f, nil
 }
 

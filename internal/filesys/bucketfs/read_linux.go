@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 
@@ -23,7 +24,9 @@ const (
 // file holds only the blocks that it has read ahead.
 type file struct {
 	fs     *fileSystem
-	object *client.Object
+	entry  entry
+	object atomic.Pointer[client.Object] // object is nil while the disk cache has served every read.
+	disk   *diskState                    // disk is nil if the mount has no disk cache.
 	size   int64
 	ctx    context.Context // ctx ends when the file is closed.
 	cancel context.CancelFunc
@@ -65,7 +68,7 @@ func (f *file) read(ctx context.Context, p []byte, off int64) error {
 		part := p[:min(int64(len(p)), blockSize-off%blockSize)]
 		if b != nil && b.await(ctx) {
 			copy(part, b.data[off%blockSize:])
-		} else if err := f.fetch(ctx, part, off); err != nil {
+		} else if err := f.load(ctx, part, off); err != nil {
 			return err
 		}
 		p, off = p[len(part):], off+int64(len(part))
@@ -125,7 +128,7 @@ func (f *file) start(i int64) bool {
 	f.blocks[i] = b
 	go func() {
 		b.data = make([]byte, size)
-		b.err = f.fetch(ctx, b.data, i*blockSize)
+		b.err = f.load(ctx, b.data, i*blockSize)
 		close(b.done)
 		<-ctx.Done()
 		f.fs.cached.Add(-size)
@@ -136,8 +139,12 @@ func (f *file) start(i int64) bool {
 
 // fetch fills p from the cluster.
 func (f *file) fetch(ctx context.Context, p []byte, off int64) error {
-	err := f.fs.retry(ctx, func() error {
-		r := f.object.Range(off, int64(len(p)))
+	object, err := f.opened(ctx)
+	if err != nil {
+		return err
+	}
+	err = f.fs.retry(ctx, func() error {
+		r := object.Range(off, int64(len(p)))
 		defer r.Close()
 		defer context.AfterFunc(ctx, func() { _ = r.Close() })()
 		_, err := io.ReadFull(r, p)

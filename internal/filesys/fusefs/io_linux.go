@@ -119,7 +119,3 @@ func seek(c *mount.Call, h *mount.Handle, in *fuse.LseekIn, out *fuse.LseekOut) 
 	out.Offset = uint64(off)
 	return err
 }
-
-func (fs *fileSystem) Ioctl(<-chan struct{}, *fuse.IoctlIn, []byte, *fuse.IoctlOut, []byte) fuse.Status {
-	return fuse.Status(syscall.ENOTTY)
-}

@@ -36,6 +36,8 @@ type span struct {
 	status mount.Status
 	data   []byte
 	buffer *buffer.Buffer // buffer holds data. It is nil if data is shared with the machine.
+	// fromDisk reports that data comes from the disk cache, whose copy may end before the block does.
+	fromDisk bool
 
 	// cached and cost are guarded by the cache's mutex. cost is zero until the span has its data.
 	cached bool

@@ -6,7 +6,8 @@
 // of the machine, and a [Reader] reads the content of an open file.
 //
 // A Volume owns the machine, a bounded cache of blocks, and an estimate of the free space. [Volume.View]
-// lends out further volumes, which show snapshots and share the cache of blocks.
+// lends out further volumes, which show snapshots and share the cache of blocks. An optional disk cache lies between
+// that cache and the cluster.
 //
 // # Goroutines
 //

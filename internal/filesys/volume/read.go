@@ -41,22 +41,29 @@ func (r *Reader) ReadAt(ctx context.Context, p []byte, off int64) (n int, err er
 }
 
 // read reads up to maxRead bytes.
+func (r *Reader) read(ctx context.Context, p []byte, off int64) (int, error) {
+	return r.withPlan(ctx, p, off, true, func(plan *readPlan) (*span, error) { return r.fill(ctx, p, off, plan) })
+}
+
+// withPlan plans a read and calls use, until use returns no failed span. If ahead is set, the first plan includes read-ahead.
 //
 // A block may be missing because another mount has replaced it since the file's extents were cached.
-// read then repeats the read with fresh extents. If those still name the block, the data is lost.
-func (r *Reader) read(ctx context.Context, p []byte, off int64) (int, error) {
+// withPlan then repeats the read with fresh extents. If those still name the block, the data is lost.
+func (r *Reader) withPlan(ctx context.Context, p []byte, off int64, ahead bool, use func(*readPlan) (failed *span, err error)) (int, error) {
 	var missing []fsformat.BlockID
-	for first, pause := true, readBackoff.First; ; first = false {
+	for first, pause := ahead, readBackoff.First; ; first = false {
 		plan, err := r.plan(ctx, p, off, first, missing)
 		if err != nil {
 			return 0, err
 		}
-		failed, err := r.fill(ctx, p, off, &plan)
+		failed, err := use(&plan)
 		switch {
 		case err != nil:
 			return 0, err
 		case failed == nil:
 			return plan.n, nil
+		case failed.fromDisk: // The next attempt needs more than the disk has, and so asks the cluster.
+			r.v.blocks.remove(failed.block)
 		case failed.status == mount.NotFound:
 			missing = append(missing, failed.block)
 		case failed.status == mount.Denied:
@@ -153,7 +160,7 @@ func (r *Reader) fill(ctx context.Context, p []byte, off int64, plan *readPlan) 
 		for start := piece.BlockOff; len(to) > 0; {
 			s, isNew := v.blocks.acquire(piece.Block, start, start+len(to))
 			if isNew {
-				v.fetch(s)
+				v.fetch(s, start+len(to))
 			}
 			n := min(len(to), s.end-start)
 			parts = append(parts, part{s, start - s.start, to[:n]})
@@ -166,10 +173,11 @@ func (r *Reader) fill(ctx context.Context, p []byte, off int64, plan *readPlan) 
 		if err := await(ctx, s.done); err != nil {
 			return nil, err
 		}
-		if s.status != mount.OK {
+		short := len(s.data) < part.from+len(part.to)
+		if s.status != mount.OK || short && s.fromDisk {
 			return s, nil
 		}
-		if len(s.data) < part.from+len(part.to) {
+		if short {
 			v.log.Error("a block is shorter than its file says; run foci fs check", "key", s.block.Key(), "size", s.start+len(s.data))
 			v.blocks.remove(s.block)
 			return nil, mount.EIO
@@ -179,14 +187,14 @@ func (r *Reader) fill(ctx context.Context, p []byte, off int64, plan *readPlan) 
 	return nil, nil
 }
 
-// fetch starts to fetch a new span. The fetch continues if its reader is interrupted, because other
-// readers may wait for the same span.
-func (v *Volume) fetch(s *span) {
+// fetch starts to fetch a new span for a reader that needs the block up to an offset. The fetch continues if its
+// reader is interrupted, because other readers may wait for the same span.
+func (v *Volume) fetch(s *span, need int) {
 	started := false
 	v.update(func(*mount.Machine) { // Under the lock, no goroutine starts after Close has begun to wait.
 		started = true
 		v.goroutines.Go(func() {
-			data, status := v.store.fetch(v.ctx, s.block, s.start, s.end)
+			data, status := v.store.load(v.ctx, s, need)
 			v.blocks.complete(s, data, status)
 		})
 	})

@@ -93,7 +93,7 @@ func (r *Reader) readAhead(plan *readPlan) {
 				return
 			}
 			if isNew {
-				v.fetch(s)
+				v.fetch(s, end)
 			}
 			start = s.end
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -42,6 +43,8 @@ type Options struct {
 	MaxStale time.Duration
 	// CacheBytes limits the block cache.
 	CacheBytes int64
+	// DiskCache, if not nil, also keeps the blocks that are read. Close it after the volume.
+	DiskCache *diskcache.Cache
 	// MaxDirty is how many written bytes may wait to be stored before writers block.
 	MaxDirty int64
 	// SyncClose makes the close of a changed file wait until the changes are durable.
@@ -105,6 +108,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	if err := CheckSubdir(o.Subdir); err != nil {
 		return nil, err
 	}
+	asked := time.Now()
 	super, info, err := readSuperblock(ctx, c, bucket)
 	if err != nil {
 		return nil, err
@@ -117,7 +121,9 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 		return nil, err
 	}
 	o.ReadOnly = o.ReadOnly || snapshot != 0
-	v := start(newStore(c, bucket, info.Version, o.Logger), IsFenced(c, bucket), super, snapshot, o)
+	s := newStore(c, bucket, info.Version, o.Logger)
+	s.useDisk(o.DiskCache, &super, asked)
+	v := start(s, IsFenced(c, bucket), super, snapshot, o)
 	v.origin = string(originOf(&info))
 	v.budget.setFactor(o.RateFactor)
 	if err := v.Do(ctx, (*mount.Call).Ready); err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/foci-store/foci/internal/base/latency"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
@@ -18,6 +19,7 @@ type MountSnapshot struct {
 	Operations map[MountOperation]latency.Counts
 	FileSystem *volume.Stats     // FileSystem is nil for an ordinary bucket.
 	Bucket     *BucketMountStats // Bucket is nil for a file system.
+	DiskCache  *diskcache.Stats  // DiskCache is nil if the mount has no disk cache.
 }
 
 // MountOperation identifies the kernel's requests by operation and result.
@@ -72,6 +74,23 @@ var fileSystemMetrics = []struct {
 	{counter("mount_stripes_defragmented_total", "Fragmented parts of files that were rewritten."), func(s *volume.Stats) float64 { return float64(s.Mount.StripesDefragmented) }},
 }
 
+// diskCacheMetrics lists the metrics of a mount with a disk cache.
+var diskCacheMetrics = []struct {
+	*metric
+	value func(*diskcache.Stats) int64
+}{
+	{gauge("mount_disk_cache_bytes", "Disk space of the cached content when this mount last wrote to the cache."), func(s *diskcache.Stats) int64 { return s.UsedBytes }},
+	{gauge("mount_disk_cache_limit_bytes", "The value of --disk-cache-size."), func(s *diskcache.Stats) int64 { return s.LimitBytes }},
+	{counter("mount_disk_cache_hits_total", "Ranges that were read from the disk cache."), func(s *diskcache.Stats) int64 { return s.Hits }},
+	{counter("mount_disk_cache_misses_total", "Ranges that the disk cache did not deliver."), func(s *diskcache.Stats) int64 { return s.Misses }},
+	{counter("mount_disk_cache_read_bytes_total", "Bytes that were read from the disk cache."), func(s *diskcache.Stats) int64 { return s.HitBytes }},
+	{counter("mount_disk_cache_written_bytes_total", "Bytes that were added to the disk cache."), func(s *diskcache.Stats) int64 { return s.WrittenBytes }},
+	{counter("mount_disk_cache_dropped_bytes_total", "Bytes that were not added, because the disk was slow, full or failing."), func(s *diskcache.Stats) int64 { return s.DroppedBytes }},
+	{counter("mount_disk_cache_evicted_bytes_total", "Disk space that this mount freed to stay within the limit."), func(s *diskcache.Stats) int64 { return s.EvictedBytes }},
+	{counter("mount_disk_cache_errors_total", "Damaged entries that were found, and failed operations on the disk."), func(s *diskcache.Stats) int64 { return s.Errors }},
+	{counter("mount_disk_cache_timeouts_total", "Reads that used the cluster because the disk took more than a second."), func(s *diskcache.Stats) int64 { return s.Timeouts }},
+}
+
 // ServeMount is like [Serve] for a mount. It calls snapshot for each scrape, and serves no probes.
 func ServeMount(addr string, token *Token, snapshot func() MountSnapshot, log *slog.Logger) (*Server, error) {
 	return serve(addr, token, mountCollector(snapshot), log)
@@ -93,6 +112,11 @@ func (snapshot mountCollector) Collect(out chan<- prometheus.Metric) {
 	mountInfo.emit(out, 1, s.Name, strings.ToValidUTF8(s.Dir, "?"), strconv.FormatBool(s.ReadOnly)) // A label must be UTF-8.
 	for op, took := range s.Operations {
 		mountOperations.emitCounts(out, &took, op.Name, op.Result)
+	}
+	if s.DiskCache != nil {
+		for _, m := range diskCacheMetrics {
+			m.emit(out, float64(m.value(s.DiskCache)))
+		}
 	}
 	if b := s.Bucket; b != nil {
 		mountCache.emit(out, float64(b.CacheBytes))

@@ -94,6 +94,7 @@ var layers = []layer{
 
 	{"internal/remote", 17},
 
+	{"internal/filesys/diskcache", 16},
 	{"internal/filesys/volume", 17},
 	{"internal/filesys/calltrace", 17},
 	{"internal/filesys/fusecall", 17},

@@ -1,0 +1,33 @@
+package fusefs
+
+import (
+	"github.com/hanwen/go-fuse/v2/fuse"
+
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
+	"github.com/foci-store/foci/internal/filesys/volume"
+)
+
+// Ioctl serves [diskcache.WarmCommand]. A caller needs a file that is open for reading, and so could cause the same
+// requests by reading the file.
+func (fs *router) Ioctl(cancel <-chan struct{}, in *fuse.IoctlIn, request []byte, _ *fuse.IoctlOut, response []byte) fuse.Status {
+	r := fs.begin("ioctl", cancel, &in.InHeader)
+	return r.end(fs.volume.DiskCache().ServeWarm(in.Cmd, request, response, func(w *diskcache.Warming) error {
+		if in.Flags&fuse.IOCTL_DIR != 0 {
+			return mount.EISDIR
+		}
+		initial := *w
+		warm := func(cancel <-chan struct{}, reader *volume.Reader) error {
+			*w = initial // The wait may repeat this function.
+			return reader.Warm(&readContext{fuse.Context{Cancel: cancel}, r.trace}, w)
+		}
+		if inSnapshots(in.NodeId) {
+			return fs.snapshots.withFile(&r, in.Fh, func(cancel <-chan struct{}, f *viewFile) error { return warm(cancel, f.reader) })
+		}
+		h := fs.handles.get(in.Fh)
+		if !h.reads {
+			return mount.EBADF
+		}
+		return r.wait(func(cancel <-chan struct{}) error { return warm(cancel, h.reader) })
+	}))
+}

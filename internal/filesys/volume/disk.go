@@ -1,0 +1,142 @@
+package volume
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/buffer"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+)
+
+// diskTier keeps the blocks of a file system in a disk cache. The zero value caches nothing.
+type diskTier struct {
+	cache *diskcache.Cache
+	id    string // id is the ID in the superblock.
+	// permit has the current incarnation. A volume can outlive its incarnation, and the cache must then follow the
+	// cluster, which gives other content for the same block names.
+	permit *diskcache.Permit[foci.Version]
+	warned sync.Once
+}
+
+// useDisk makes the store use a disk cache. The request for the superblock began at the given time.
+func (s *store) useDisk(cache *diskcache.Cache, super *fsformat.Superblock, asked time.Time) {
+	s.disk.cache, s.disk.id = cache, string(super.ID[:])
+	s.disk.permit = diskcache.NewPermit(s.incarnation, asked, func(ctx context.Context) (foci.Version, error) {
+		info, err := s.metadata.Stat(ctx, s.name(fsformat.SuperKey))
+		s.finish(ctx, &mount.Request{Kind: mount.Get, Key: fsformat.SuperKey}, err)
+		return info.Version, err
+	})
+}
+
+// mayCache reports whether a block may be on the disk. All blocks of a bucket with a default encryption count as
+// encrypted, including the blocks that are older than the default.
+func (s *store) mayCache(encrypted bool) bool {
+	if s.disk.cache == nil {
+		return false
+	}
+	if s.disk.cache.Admits(encrypted || !s.metadata.Client().Bucket(s.bucket).Encryption.IsZero()) {
+		return true
+	}
+	s.disk.warned.Do(func() { s.log.Warn(diskcache.EncryptedWarning) })
+	return false
+}
+
+// diskKey returns the key of a block. It fails unless the cluster has recently allowed a read of the file system.
+func (s *store) diskKey(ctx context.Context, block fsformat.BlockID) (diskcache.Key, error) {
+	incarnation, err := s.disk.permit.Get(ctx)
+	return diskcache.NewKey("block", s.disk.id, s.bucket, incarnation.String(), block.Key()), err
+}
+
+// load returns the content of a new span from the disk cache or from the cluster. Content from the disk reaches at
+// least the offset need.
+func (s *store) load(ctx context.Context, sp *span, need int) (*buffer.Buffer, mount.Status) {
+	var key diskcache.Key
+	useDisk := s.mayCache(false)
+	if useDisk {
+		var err error
+		key, err = s.diskKey(ctx, sp.block)
+		useDisk = err == nil
+	}
+	if useDisk {
+		if data := s.disk.cache.Get(key, sp.start, min(need, sp.end), min(sp.end, fsformat.MaxBlockSize)); data != nil {
+			sp.fromDisk = true
+			return data, mount.OK
+		}
+	}
+	data, encrypted, status := s.fetch(ctx, sp.block, sp.start, sp.end)
+	if status == mount.OK && useDisk && s.mayCache(encrypted) {
+		s.disk.cache.Put(key, sp.start, data.B)
+	}
+	return data, status
+}
+
+// DiskCache returns Options.DiskCache.
+func (v *Volume) DiskCache() *diskcache.Cache { return v.store.disk.cache }
+
+// Warm copies the blocks for a range of the file into the disk cache, which the volume must have. It waits and fails
+// as [Reader.ReadAt] does. Content that is still in a journal, or is a part of the metadata, has no blocks.
+func (r *Reader) Warm(ctx context.Context, w *diskcache.Warming) error {
+	scratch := buffer.New(diskcache.WarmStep)
+	defer scratch.Free()
+	request := *w
+	_, err := r.withPlan(ctx, scratch.B, w.Offset, false, func(plan *readPlan) (*span, error) {
+		*w = request
+		for _, piece := range mergePieces(plan.pieces) {
+			if status := r.v.store.warm(ctx, w, piece); status != mount.OK {
+				return &span{block: piece.Block, status: status}, ctx.Err()
+			}
+		}
+		return nil, nil
+	})
+	return err
+}
+
+// mergePieces returns one piece for each block, which covers all pieces of that block.
+func mergePieces(pieces []mount.Piece) (merged []mount.Piece) {
+	positions := map[fsformat.BlockID]int{}
+	for _, p := range pieces {
+		i, found := positions[p.Block]
+		if !found {
+			positions[p.Block], merged = len(merged), append(merged, p)
+			continue
+		}
+		m := &merged[i]
+		start, end := min(m.BlockOff, p.BlockOff), max(m.BlockOff+m.Len, p.BlockOff+p.Len)
+		m.BlockOff, m.Len = start, end-start
+	}
+	return merged
+}
+
+// warm copies a piece into the disk cache, unless the cache has the piece.
+func (s *store) warm(ctx context.Context, w *diskcache.Warming, piece mount.Piece) mount.Status {
+	if !s.mayCache(false) {
+		w.Encrypted += int64(piece.Len)
+		return mount.OK
+	}
+	key, err := s.diskKey(ctx, piece.Block)
+	if err != nil {
+		return statusOf(&mount.Request{Kind: mount.Get}, err)
+	}
+	need := piece.BlockOff + piece.Len
+	start, end := diskcache.Align(piece.BlockOff, need)
+	if s.disk.cache.Probe(w, key, start, need) {
+		return mount.OK
+	}
+	data, encrypted, status := s.fetch(ctx, piece.Block, start, end)
+	defer data.Free()
+	switch {
+	case status != mount.OK:
+		return status
+	case start+len(data.B) < need:
+		return mount.Damaged
+	case s.mayCache(encrypted):
+		s.disk.cache.Fill(ctx, w, key, start, data.B)
+	default:
+		w.Encrypted += int64(piece.Len)
+	}
+	return mount.OK
+}
