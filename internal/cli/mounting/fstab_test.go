@@ -20,6 +20,7 @@ func TestParseMountHelper(t *testing.T) {
 		{args: "home /mnt -o sync,remote=a:1", err: "sync is not supported"},
 		{args: "home /mnt -o noatime=0,remote=a:1", err: "noatime=0 is not supported"},
 		{args: "home /mnt -o sync_close,remote=a:1", flags: "--sync-close --remote=a:1"},
+		{args: "home /mnt -o disk_cache=/c,disk_cache_size=1GiB,disk_cache_encrypted,remote=a:1", flags: "--disk-cache=/c --disk-cache-size=1GiB --disk-cache-encrypted --remote=a:1"},
 		{args: "home /mnt -o allow_other=0,remote=a:1", err: "allow_other=0 is not supported"},
 		{args: "home /mnt -s -o remount,ro", err: "cannot be changed"},
 		{args: "home /mnt -s -o context=prod", err: "foci_context=NAME"},

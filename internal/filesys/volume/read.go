@@ -51,19 +51,22 @@ func (r *Reader) read(ctx context.Context, p []byte, off int64) (int, error) {
 // withPlan then repeats the read with fresh extents. If those still name the block, the data is lost.
 func (r *Reader) withPlan(ctx context.Context, p []byte, off int64, ahead bool, use func(*readPlan) (failed *span, err error)) (int, error) {
 	var missing []fsformat.BlockID
+	shortOnDisk := false
 	for first, pause := ahead, readBackoff.First; ; first = false {
 		plan, err := r.plan(ctx, p, off, first, missing)
 		if err != nil {
 			return 0, err
 		}
+		plan.shortOnDisk = shortOnDisk
 		failed, err := use(&plan)
 		switch {
 		case err != nil:
 			return 0, err
 		case failed == nil:
 			return plan.n, nil
-		case failed.fromDisk: // The next attempt needs more than the disk has, and so asks the cluster.
+		case failed.fromDisk:
 			r.v.blocks.remove(failed.block)
+			shortOnDisk = true
 		case failed.status == mount.NotFound:
 			missing = append(missing, failed.block)
 		case failed.status == mount.Denied:
@@ -86,6 +89,9 @@ type readPlan struct {
 	pieces []mount.Piece // pieces must be fetched to complete the read.
 	ahead  []mount.Piece // ahead should be fetched for later reads.
 	behind []mount.Piece // behind will probably not be read again.
+	// shortOnDisk reports that the disk cache had too little of a block in an earlier attempt. The read then accepts only
+	// complete spans from the disk, because several pieces may share a span.
+	shortOnDisk bool
 }
 
 // plan reads the holes and the unstored data into p, and finds the blocks that hold the rest. The
@@ -159,7 +165,9 @@ func (r *Reader) fill(ctx context.Context, p []byte, off int64, plan *readPlan) 
 		to := p[piece.FileOff-off:][:piece.Len]
 		for start := piece.BlockOff; len(to) > 0; {
 			s, isNew := v.blocks.acquire(piece.Block, start, start+len(to))
-			if isNew {
+			if isNew && plan.shortOnDisk {
+				v.fetch(s, s.end)
+			} else if isNew {
 				v.fetch(s, start+len(to))
 			}
 			n := min(len(to), s.end-start)

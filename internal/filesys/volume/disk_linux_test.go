@@ -1,0 +1,135 @@
+package volume_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
+	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+func newDiskCache(t *testing.T, encrypted bool) *diskcache.Cache {
+	cache, err := diskcache.Open(diskcache.Options{Dir: t.TempDir(), Encrypted: encrypted, Patience: time.Minute})
+	must(t, err)
+	t.Cleanup(cache.Close)
+	return cache
+}
+
+// storeFile writes a file and stores all its blocks.
+func storeFile(t *testing.T, c *client.Client, name string, size int) []byte {
+	v := open(t, c, volume.Options{})
+	content := writeFile(t, v, name, size)
+	must(t, v.Close(t.Context()))
+	return content
+}
+
+// fetchedToRead reads a file through a new volume, and returns how many bytes came from the cluster.
+func fetchedToRead(t *testing.T, c *client.Client, cache *diskcache.Cache, name string, content []byte) int {
+	t.Helper()
+	v := open(t, c, volume.Options{ReadOnly: true, DiskCache: cache})
+	wantRead(t, v.NewReader(openFile(t, v, name)), content, 0, len(content))
+	must(t, errors.Join(v.Close(t.Context()), cache.Flush(t.Context())))
+	return int(v.Stats().BytesFetched)
+}
+
+// onlyBlock returns the name of the file system's only block.
+func onlyBlock(t *testing.T, s *client.Session) foci.Name {
+	page, err := s.ListPage(t.Context(), "home", client.ListOptions{Prefix: fsformat.BlockPrefix})
+	if must(t, err); len(page.Items) != 1 {
+		t.Fatalf("the file system has %d blocks", len(page.Items))
+	}
+	return foci.Name{Bucket: "home", Key: page.Items[0].Key}
+}
+
+func put(t *testing.T, s *client.Session, n foci.Name, data []byte, o client.PutOptions) {
+	_, err := s.Put(t.Context(), n, bytes.NewReader(data), int64(len(data)), o)
+	must(t, err)
+}
+
+func TestDiskCacheFollowsTheIncarnation(t *testing.T) {
+	t.Parallel()
+	c, cache := newCluster(t, 1)(), newDiskCache(t, false)
+	content := storeFile(t, c, "file", 300_000)
+	if first, second := fetchedToRead(t, c, cache, "file", content), fetchedToRead(t, c, cache, "file", content); first != len(content) || second != 0 {
+		t.Fatalf("the passes fetched %d and %d bytes", first, second)
+	}
+	running := open(t, c, volume.Options{ReadOnly: true, DiskCache: cache, CacheBytes: 1})
+	reader := running.NewReader(openFile(t, running, "file"))
+
+	// After a restore, the same superblock has a new version, and the block's name belongs to other content.
+	s, super := c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}), running.Superblock()
+	content = bytes.Repeat([]byte("new"), len(content)/3)
+	put(t, s, onlyBlock(t, s), content, client.PutOptions{})
+	put(t, s, foci.Name{Bucket: "home", Key: fsformat.SuperKey}, super.Encode(), client.PutOptions{})
+	fetchedToRead(t, c, cache, "file", content)
+	testwait.True(t, time.Minute, "the running volume to stop using the old content", func() bool {
+		got := make([]byte, len(content))
+		_, err := reader.ReadAt(t.Context(), got, 0)
+		return err != nil || bytes.Equal(got, content)
+	})
+}
+
+// TestDiskCacheHasAShorterCopy reads two pieces of one block. The cached copy has only the first piece.
+func TestDiskCacheHasAShorterCopy(t *testing.T) {
+	t.Parallel()
+	c, cache := newCluster(t, 1)(), newDiskCache(t, false)
+	content := make([]byte, 30_000)
+	v := open(t, c, volume.Options{})
+	h := openFile(t, v, "file")
+	for _, off := range []int{0, 25_000} {
+		part := content[off:][:5000]
+		copy(part, bytes.Repeat([]byte(fmt.Sprint(off)), len(part)))
+		must(t, v.Do(t.Context(), func(c *mount.Call) error { _, err := c.Write(h, int64(off), part); return err }))
+	}
+	must(t, v.Close(t.Context()))
+	s := c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
+	block := onlyBlock(t, s)
+	r, err := s.Get(t.Context(), block, client.GetOptions{})
+	must(t, err)
+	whole, err := io.ReadAll(r)
+	must(t, errors.Join(err, r.Close()))
+
+	put(t, s, block, whole[:6000], client.PutOptions{})
+	fetchedToRead(t, c, cache, "file", content[:100])
+	put(t, s, block, whole, client.PutOptions{})
+	if first, second := fetchedToRead(t, c, cache, "file", content), fetchedToRead(t, c, cache, "file", content); first != len(whole) || second != 0 {
+		t.Errorf("the passes fetched %d and %d bytes of a block with %d", first, second, len(whole))
+	}
+}
+
+func TestDiskCacheTakesEncryptedContentOnlyOnRequest(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)()
+	encrypt := func(e client.Encryption) {
+		must(t, c.SetBucket(t.Context(), "home", client.BucketSettings{Encryption: &e}))
+	}
+	check := func(name string, content []byte) {
+		t.Helper()
+		for _, requested := range []bool{false, true} {
+			cache := newDiskCache(t, requested)
+			fetchedToRead(t, c, cache, name, content)
+			v, w := open(t, c, volume.Options{ReadOnly: true, DiskCache: cache}), diskcache.Warming{}
+			must(t, v.NewReader(openFile(t, v, name)).Warm(t.Context(), &w))
+			files, err := os.ReadDir(cache.Dir()) // An empty cache has only its usage file.
+			if must(t, err); len(files) > 1 != requested || w.Encrypted > 0 == requested || w.Present > 0 != requested {
+				t.Errorf("%s, requested %v: the cache has %v, and warming gives %+v", name, requested, files, w)
+			}
+		}
+	}
+	older := storeFile(t, c, "older", 200_000)
+	encrypt(client.Encryption{Key: client.DefaultKey})
+	check("older", older)
+	newer := storeFile(t, c, "newer", 200_001)
+	encrypt(client.Encryption{})
+	check("newer", newer)
+}
