@@ -18,7 +18,7 @@ import (
 // diskState is what an open file needs to use the disk cache.
 type diskState struct {
 	info   client.Info
-	permit *diskcache.Permit[struct{}] // permit confirms that the mount may still read the object.
+	permit *diskcache.Permit // permit confirms that the mount may still read the object.
 	// content is the whole object if it fits in one slot. An object that is opened in the cluster holds as much, so
 	// such a file stays readable in both cases after its version has been reclaimed.
 	content []byte
@@ -33,11 +33,12 @@ func (f *file) useDisk(info client.Info, asked time.Time) {
 	if f.fs.opts.DiskCache == nil {
 		return
 	}
-	f.disk = &diskState{info: info, permit: diskcache.NewPermit(struct{}{}, asked, func(ctx context.Context) (none struct{}, err error) {
-		if _, err = f.fs.session.Stat(ctx, info.Name); foci.KindOf(err) == foci.NotFound {
-			return none, nil // An open file outlives its name.
+	f.disk = &diskState{info: info, permit: diskcache.NewPermit(asked, func(ctx context.Context) error {
+		_, err := f.fs.session.Stat(ctx, info.Name)
+		if foci.KindOf(err) == foci.NotFound {
+			return nil // An open file outlives its name.
 		}
-		return none, err
+		return err
 	})}
 }
 
@@ -147,10 +148,7 @@ func (f *file) load(ctx context.Context, p []byte, off int64) error {
 		copy(p, f.disk.content[off:])
 		return nil
 	}
-	if !f.mayRead() {
-		return f.fetch(ctx, p, off)
-	}
-	if _, err := f.disk.permit.Get(ctx); err != nil {
+	if !f.mayRead() || f.disk.permit.Check(ctx) != nil {
 		return f.fetch(ctx, p, off)
 	}
 	cache := f.fs.opts.DiskCache

@@ -76,9 +76,9 @@ func TestPermitExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests, denied := 0, errors.New("denied")
 		var refusal error
-		p := NewPermit(0, time.Now(), func(context.Context) (int, error) {
+		p := NewPermit(time.Now(), func(context.Context) error {
 			requests++
-			return requests, refusal
+			return refusal
 		})
 		for i, step := range []struct {
 			after    time.Duration
@@ -87,8 +87,8 @@ func TestPermitExpires(t *testing.T) {
 		}{{permitLifetime - 1, nil, 0}, {1, nil, 1}, {permitLifetime - 1, nil, 1}, {1, denied, 2}, {0, denied, 3}, {0, nil, 4}} {
 			time.Sleep(step.after)
 			refusal = step.refusal
-			if got, err := p.Get(t.Context()); got != step.requests || requests != step.requests || err != step.refusal {
-				t.Fatalf("step %d: got %d, %v after %d requests", i, got, err, requests)
+			if err := p.Check(t.Context()); requests != step.requests || err != step.refusal {
+				t.Fatalf("step %d: %v after %d requests", i, err, requests)
 			}
 		}
 	})

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/diskcache"
@@ -16,19 +15,21 @@ import (
 type diskTier struct {
 	cache *diskcache.Cache
 	id    string // id is the ID in the superblock.
-	// permit has the current incarnation. A volume can outlive its incarnation, and the cache must then follow the
-	// cluster, which gives other content for the same block names.
-	permit *diskcache.Permit[foci.Version]
+	// permit is nil for a volume that opens files without a request. The machine confirms the rights of such a volume.
+	permit *diskcache.Permit
 	warned sync.Once
 }
 
-// useDisk makes the store use a disk cache. The request for the superblock began at the given time.
-func (s *store) useDisk(cache *diskcache.Cache, super *fsformat.Superblock, asked time.Time) {
-	s.disk.cache, s.disk.id = cache, string(super.ID[:])
-	s.disk.permit = diskcache.NewPermit(s.incarnation, asked, func(ctx context.Context) (foci.Version, error) {
-		info, err := s.metadata.Stat(ctx, s.name(fsformat.SuperKey))
+// useDisk makes the store use the disk cache of the options. The request for the superblock began at the given time.
+func (s *store) useDisk(o *Options, super *fsformat.Superblock, asked time.Time) {
+	s.disk.cache, s.disk.id = o.DiskCache, string(super.ID[:])
+	if o.Snapshot != "" || o.MaxStale > 0 {
+		return
+	}
+	s.disk.permit = diskcache.NewPermit(asked, func(ctx context.Context) error {
+		_, err := s.metadata.Stat(ctx, s.name(fsformat.SuperKey))
 		s.finish(ctx, &mount.Request{Kind: mount.Get, Key: fsformat.SuperKey}, err)
-		return info.Version, err
+		return err
 	})
 }
 
@@ -45,23 +46,18 @@ func (s *store) mayCache(encrypted bool) bool {
 	return false
 }
 
-// diskKey returns the key of a block. It fails unless the cluster has recently allowed a read of the file system.
-func (s *store) diskKey(ctx context.Context, block fsformat.BlockID) (diskcache.Key, error) {
-	incarnation, err := s.disk.permit.Get(ctx)
-	return diskcache.NewKey("block", s.disk.id, s.bucket, incarnation.String(), block.Key()), err
+// diskKey returns the key of a block. A volume never uses the pages or blocks of another incarnation.
+func (s *store) diskKey(block fsformat.BlockID) diskcache.Key {
+	return diskcache.NewKey("block", s.disk.id, s.bucket, s.incarnation.String(), block.Key())
 }
 
 // load returns the content of a new span from the disk cache or from the cluster. Content from the disk reaches at
 // least the offset need.
 func (s *store) load(ctx context.Context, sp *span, need int) (*buffer.Buffer, mount.Status) {
 	var key diskcache.Key
-	useDisk := s.mayCache(false)
+	useDisk := s.mayCache(false) && (s.disk.permit == nil || s.disk.permit.Check(ctx) == nil)
 	if useDisk {
-		var err error
-		key, err = s.diskKey(ctx, sp.block)
-		useDisk = err == nil
-	}
-	if useDisk {
+		key = s.diskKey(sp.block)
 		if data := s.disk.cache.Get(key, sp.start, min(need, sp.end), min(sp.end, fsformat.MaxBlockSize)); data != nil {
 			sp.fromDisk = true
 			return data, mount.OK
@@ -117,11 +113,7 @@ func (s *store) warm(ctx context.Context, w *diskcache.Warming, piece mount.Piec
 		w.Encrypted += int64(piece.Len)
 		return mount.OK
 	}
-	key, err := s.diskKey(ctx, piece.Block)
-	if err != nil {
-		return statusOf(&mount.Request{Kind: mount.Get}, err)
-	}
-	need := piece.BlockOff + piece.Len
+	key, need := s.diskKey(piece.Block), piece.BlockOff+piece.Len
 	start, end := diskcache.Align(piece.BlockOff, need)
 	if s.disk.cache.Probe(w, key, start, need) {
 		return mount.OK

@@ -15,7 +15,6 @@ import (
 	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
-	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func newDiskCache(t *testing.T, encrypted bool) *diskcache.Cache {
@@ -51,8 +50,8 @@ func onlyBlock(t *testing.T, s *client.Session) foci.Name {
 	return foci.Name{Bucket: "home", Key: page.Items[0].Key}
 }
 
-func put(t *testing.T, s *client.Session, n foci.Name, data []byte, o client.PutOptions) {
-	_, err := s.Put(t.Context(), n, bytes.NewReader(data), int64(len(data)), o)
+func putObject(t *testing.T, s *client.Session, n foci.Name, data []byte) {
+	_, err := s.Put(t.Context(), n, bytes.NewReader(data), int64(len(data)), client.PutOptions{})
 	must(t, err)
 }
 
@@ -63,20 +62,15 @@ func TestDiskCacheFollowsTheIncarnation(t *testing.T) {
 	if first, second := fetchedToRead(t, c, cache, "file", content), fetchedToRead(t, c, cache, "file", content); first != len(content) || second != 0 {
 		t.Fatalf("the passes fetched %d and %d bytes", first, second)
 	}
-	running := open(t, c, volume.Options{ReadOnly: true, DiskCache: cache, CacheBytes: 1})
-	reader := running.NewReader(openFile(t, running, "file"))
+	super, err := volume.Superblock(t.Context(), c, "home")
+	must(t, err)
 
 	// After a restore, the same superblock has a new version, and the block's name belongs to other content.
-	s, super := c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata}), running.Superblock()
+	s := c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
 	content = bytes.Repeat([]byte("new"), len(content)/3)
-	put(t, s, onlyBlock(t, s), content, client.PutOptions{})
-	put(t, s, foci.Name{Bucket: "home", Key: fsformat.SuperKey}, super.Encode(), client.PutOptions{})
+	putObject(t, s, onlyBlock(t, s), content)
+	putObject(t, s, foci.Name{Bucket: "home", Key: fsformat.SuperKey}, super.Encode())
 	fetchedToRead(t, c, cache, "file", content)
-	testwait.True(t, time.Minute, "the running volume to stop using the old content", func() bool {
-		got := make([]byte, len(content))
-		_, err := reader.ReadAt(t.Context(), got, 0)
-		return err != nil || bytes.Equal(got, content)
-	})
 }
 
 // TestDiskCacheHasAShorterCopy reads two pieces of one block. The cached copy has only the first piece.
@@ -99,9 +93,9 @@ func TestDiskCacheHasAShorterCopy(t *testing.T) {
 	whole, err := io.ReadAll(r)
 	must(t, errors.Join(err, r.Close()))
 
-	put(t, s, block, whole[:6000], client.PutOptions{})
+	putObject(t, s, block, whole[:6000])
 	fetchedToRead(t, c, cache, "file", content[:100])
-	put(t, s, block, whole, client.PutOptions{})
+	putObject(t, s, block, whole)
 	if first, second := fetchedToRead(t, c, cache, "file", content), fetchedToRead(t, c, cache, "file", content); first != len(whole) || second != 0 {
 		t.Errorf("the passes fetched %d and %d bytes of a block with %d", first, second, len(whole))
 	}

@@ -122,7 +122,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	}
 	o.ReadOnly = o.ReadOnly || snapshot != 0
 	s := newStore(c, bucket, info.Version, o.Logger)
-	s.useDisk(o.DiskCache, &super, asked)
+	s.useDisk(&o, &super, asked)
 	v := start(s, IsFenced(c, bucket), super, snapshot, o)
 	v.origin = string(originOf(&info))
 	v.budget.setFactor(o.RateFactor)
