@@ -31,19 +31,19 @@ var caughtBy = map[mutant.Name]struct {
 	mutant.ReplayWithoutLease:      {68, wrongResult},
 	mutant.ReplayWithoutApplied:    {752, wrongResult},
 	mutant.TakeoverWithoutSeal:     {443, lostAfterSync},
-	mutant.SealBelowGuess:          {64, `may replace a seal`},
+	mutant.SealBelowGuess:          {71, `may replace a seal`},
 	mutant.SealFromStart:           {26, wrongResult},
 	mutant.SweepCheckpointedBlocks: {26, missingData},
 	mutant.RmdirWithoutLease:       {1241, `rmdir .* succeeded, but the model gives: ENOTEMPTY`},
-	mutant.ParentBeforeChild:       {44, brokenTree},
+	mutant.ParentBeforeChild:       {166, brokenTree},
 	mutant.MoveWithoutRenameLease:  {1098, `rename .* succeeded, but the model gives: EINVAL`},
 	mutant.RemoveDuringNameLease:   {34, `changed a name that .* trusts`},
-	mutant.RemoveDuringTreeLease:   {30, wrongResult},
+	mutant.RemoveDuringTreeLease:   {66, wrongResult},
 	mutant.TreeLeaseCoversOldPages: {61, wrongResult},
 	mutant.MovedRowWithoutJournal:  {1428, brokenTree},
 	mutant.ReleaseBeforeFlush:      {4, wrongResult},
 	mutant.UnknownSlotFailed:       {420, missingData},
-	mutant.FreeBeforeCommit:        {691, missingData},
+	mutant.FreeBeforeCommit:        {737, missingData},
 
 	mutant.PageBeforeCarriedBlocks:  {3, missingData},
 	mutant.DropCarriedBeforeCommit:  {49, missingData},
@@ -53,15 +53,15 @@ var caughtBy = map[mutant.Name]struct {
 
 	mutant.SnapshotWithoutHeartbeat: {770, changedSnapshot},
 	mutant.ResumeWithoutCatalog:     {3, changedSnapshot},
-	mutant.CheckpointWithoutSaving:  {3, changedSnapshot},
-	mutant.ReplayWithoutSaving:      {133, changedSnapshot},
-	mutant.SnapshotReadsLivePage:    {4, changedSnapshot},
-	mutant.FreeBlockOfSnapshot:      {7, changedSnapshot},
+	mutant.CheckpointWithoutSaving:  {7, changedSnapshot},
+	mutant.ReplayWithoutSaving:      {142, changedSnapshot},
+	mutant.SnapshotReadsLivePage:    {7, changedSnapshot},
+	mutant.FreeBlockOfSnapshot:      {10, changedSnapshot},
 	mutant.FreePageOfSnapshot:       {7, changedSnapshot},
 
-	mutant.ChangesAfterEarlyAcknowledgment: {97, changedSnapshot},
+	mutant.ChangesAfterEarlyAcknowledgment: {667, changedSnapshot},
 
-	mutant.KernelRestartsStaleness: {1, wrongResult},
+	mutant.KernelRestartsStaleness: {2, wrongResult},
 }
 
 // searchSeeds is the number of seeds within which each mutant must be caught.
