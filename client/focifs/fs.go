@@ -89,6 +89,9 @@ type Options struct {
 	// AttrTimeout is how long cached attributes and names are used. The default is 1 s, and
 	// [client.Off] disables this cache.
 	AttrTimeout time.Duration
+	// MaxStale is how old any result may be, so that opening a cached file needs no request. It requires
+	// ReadOnly, and excludes AttrTimeout and Snapshot. By default, each open sees the current file.
+	MaxStale time.Duration
 	// CacheBytes limits the cache of file content. The default is 256 MiB.
 	CacheBytes int64
 	// DiskCache is a local directory that keeps the content that is read, also across restarts. It needs Linux. The
@@ -134,12 +137,15 @@ var (
 // Open opens the file system in a bucket. The context limits only this call. Close the FS before
 // the client.
 func Open(ctx context.Context, c *client.Client, name string, o Options) (*FS, error) {
+	if o.MaxStale != 0 && (o.AttrTimeout != 0 || o.Snapshot != "") {
+		return nil, foci.Errorf(foci.Invalid, "the option MaxStale excludes AttrTimeout and Snapshot")
+	}
 	cache, err := o.openDiskCache()
 	if err != nil {
 		return nil, err
 	}
 	v, err := volume.Open(ctx, c, name, volume.Options{
-		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty,
+		ReadOnly: o.ReadOnly, AttrTimeout: o.AttrTimeout, MaxStale: o.MaxStale, CacheBytes: o.CacheBytes, MaxDirty: o.MaxDirty,
 		SyncClose: o.SyncClose, Snapshot: o.Snapshot, Subdir: o.Subdir, Logger: o.Logger, DiskCache: cache,
 	})
 	if err != nil {

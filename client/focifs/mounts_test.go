@@ -164,3 +164,18 @@ func TestReadOnlyCredential(t *testing.T) {
 	_, err = focifs.Open(t.Context(), x.dial(authtest.File(t, ca, "stranger", "other=rw")), bucket, focifs.Options{ReadOnly: true})
 	wantError(t, "opening without any right", err, foci.Denied)
 }
+
+func TestMaxStale(t *testing.T) {
+	t.Parallel()
+	for _, format := range []int{1, 2} {
+		x := newFixture(t, focifs.CreateOptions{Format: format})
+		writer := x.open(focifs.Options{SyncClose: true})
+		must(t, writer.WriteFile("file", []byte("old"), 0o644))
+		stale, current := x.open(focifs.Options{ReadOnly: true, MaxStale: time.Hour}), x.open(focifs.Options{ReadOnly: true})
+		wantContent(t, stale, "file", []byte("old"))
+		wantContent(t, current, "file", []byte("old"))
+		must(t, writer.WriteFile("file", []byte("new"), 0o644))
+		wantContent(t, stale, "file", []byte("old"))
+		wantContent(t, current, "file", []byte("new"))
+	}
+}

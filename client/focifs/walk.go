@@ -106,7 +106,8 @@ type freshness uint8
 const (
 	cached       freshness = iota // names and attributes may be as old as the attribute timeout
 	currentNames                  // names are current, which costs no request if there is no other mount
-	fresh                         // names and attributes are current
+	current                       // names and attributes are current, within Options.MaxStale
+	fresh                         // like current, but regardless of Options.MaxStale
 )
 
 // resolve resolves paths and then runs an operation on the results.
@@ -156,7 +157,11 @@ func (r *resolution) step(c *mount.Call) error {
 			return mount.ErrWait
 		}
 		r.guessed = true
-		if c.CurrentNames(); r.want == fresh {
+		c.CurrentNames()
+		switch r.want {
+		case current:
+			c.Current()
+		case fresh:
 			c.Fresh()
 		}
 		for _, w := range r.walks {

@@ -10,6 +10,7 @@ import (
 	"github.com/container-storage-interface/spec/lib/go/csi"
 
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
 // The bounds of the options cache_size and max_dirty, which are those of foci mount.
@@ -98,6 +99,12 @@ func (o *mountOptions) set(option string) error {
 			return errors.New("want a duration such as 5s, or 0")
 		}
 		o.values["attr-timeout"] = timeout.String()
+	case hasValue && name == "max_stale":
+		bound, err := display.ParseDuration(value)
+		if err != nil || bound <= 0 || bound > volume.MaxStaleLimit {
+			return errors.New("want a duration above 0 and up to 365d, such as 5m")
+		}
+		o.values["max-stale"] = bound.String()
 	case hasValue && (name == "cache_size" || name == "max_dirty"):
 		var size display.Size
 		if err := size.Set(value); err != nil || size < minMountMemory || size > maxMountMemory {
@@ -105,7 +112,7 @@ func (o *mountOptions) set(option string) error {
 		}
 		o.values[strings.ReplaceAll(name, "_", "-")] = fmt.Sprint(int64(size))
 	default:
-		return errors.New("the driver supports ro, noexec, sync_close, attr_timeout=DURATION, cache_size=SIZE and max_dirty=SIZE")
+		return errors.New("the driver supports ro, noexec, sync_close, attr_timeout=DURATION, max_stale=DURATION, cache_size=SIZE and max_dirty=SIZE")
 	}
 	return nil
 }
@@ -116,12 +123,24 @@ func (o *mountOptions) processFlags() (flags []string) {
 		flags = append(flags, "--read-only")
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.values)) {
-		// One class can serve writable and read-only claims, so a read-only mount drops the options for writes.
-		if !o.readOnly || name != "sync-close" && name != "max-dirty" {
+		if o.applies(name) {
 			flags = append(flags, "--"+name+"="+o.values[name])
 		}
 	}
 	return flags
+}
+
+// applies reports whether a flag suits the mount. One class can serve writable and read-only claims.
+func (o *mountOptions) applies(flag string) bool {
+	switch flag {
+	case "sync-close", "max-dirty":
+		return !o.readOnly
+	case "max-stale":
+		return o.readOnly
+	case "attr-timeout":
+		return !o.readOnly || o.values["max-stale"] == ""
+	}
+	return true
 }
 
 // checkVolumeContext accepts only the attributes that Kubernetes adds. The driver defines none.

@@ -59,6 +59,8 @@ read-only, and its keys appear as paths. Mounting needs Linux with FUSE.
   foci mount home /mnt/monday --snapshot monday
   # Keep up to 200 GiB of the content that is read on a local disk
   foci mount data /mnt/data --disk-cache /var/cache/foci --disk-cache-size 200GiB
+  # Read a data set without a request for each open, and see changes within 5 minutes
+  foci mount data /mnt/data --read-only --max-stale 5m
   # Browse the objects of a bucket
   foci mount photos /mnt/photos
 
@@ -71,9 +73,9 @@ In /etc/fstab, use the type foci:
   home /mnt/home foci _netdev,foci_context=prod,allow_other,nosuid,nodev 0 0
 
 The options there are ro, allow_other, nosuid, nodev, noexec and foci_context, and these flags with
-underscores: attr_timeout, cache_size, max_dirty, sync_close, snapshot, metrics, metrics_token, log,
-remote, cluster, credential, tables, sniff, timeout, stall, resends, forward, disk_cache,
-disk_cache_size and disk_cache_encrypted.`
+underscores: attr_timeout, max_stale, cache_size, max_dirty, sync_close, snapshot, metrics,
+metrics_token, log, remote, cluster, credential, tables, sniff, timeout, stall, resends, forward,
+disk_cache, disk_cache_size and disk_cache_encrypted.`
 
 func mountCommand(a *command.App) *cobra.Command {
 	m := &mountFlags{remote: command.Remote{TimeoutPerOperation: true}, cacheSize: volume.DefaultCacheBytes}
@@ -98,6 +100,7 @@ func mountCommand(a *command.App) *cobra.Command {
 	f.BoolVar(&m.cfg.AllowOther, "allow-other", false, "let other users access the mount, as far as the permissions of each file allow")
 	f.BoolVar(&m.background, "background", false, "keep running in the background, and return when the mount is ready")
 	command.DurationVar(f, &m.cfg.AttrTimeout, "attr-timeout", volume.DefaultAttrTimeout, "how long names and attributes are cached; 0 disables this cache")
+	command.DurationVar(f, &m.cfg.MaxStale, "max-stale", 0, "let a read-only mount show files that are this old, so that opening a cached file needs no request")
 	f.Var(&m.cacheSize, "cache-size", "memory for cached file content and read-ahead")
 	m.addDiskCacheFlags(f)
 	f.BoolVar(&m.cfg.SyncClose, "sync-close", false, "make closing a changed file wait until the changes are durable")
@@ -135,6 +138,21 @@ func (m *mountFlags) checkDiskCache(f *pflag.FlagSet) error {
 	return nil
 }
 
+func (m *mountFlags) checkMaxStale(f *pflag.FlagSet) error {
+	switch cfg := &m.cfg; {
+	case cfg.MaxStale == 0:
+	case cfg.MaxStale < 0 || cfg.MaxStale > volume.MaxStaleLimit:
+		return command.Usagef("--max-stale %v: want 0 to 365d", cfg.MaxStale)
+	case cfg.Snapshot != "":
+		return command.Usagef("--max-stale does not apply to a snapshot, which never changes; leave the flag out")
+	case !cfg.ReadOnly:
+		return command.Usagef("--max-stale needs --read-only")
+	case f.Changed("attr-timeout"):
+		return command.Usagef("--max-stale replaces --attr-timeout; leave one of the flags out")
+	}
+	return nil
+}
+
 // check validates the arguments and the mount point, and completes m.cfg.
 func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 	cfg := &m.cfg
@@ -167,6 +185,9 @@ func (m *mountFlags) check(f *pflag.FlagSet, name, dir string) (err error) {
 		return command.Usagef("--options %.80q: want %s", cfg.Kernel[unknown], strings.Join(mounting.KernelOptions, ", "))
 	case m.token != "" && cfg.Metrics == "":
 		return command.Usagef("--metrics-token needs --metrics")
+	}
+	if err := m.checkMaxStale(f); err != nil {
+		return err
 	}
 	if err := errors.Join(command.CheckLocalPath("DIR", dir), command.CheckLocalPath("--log", m.log)); err != nil {
 		return command.Usage(err)

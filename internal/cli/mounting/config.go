@@ -23,6 +23,7 @@ type Config struct {
 	AllowOther bool
 	// AttrTimeout is how long attributes and names are cached. Zero disables this caching.
 	AttrTimeout time.Duration
+	MaxStale    time.Duration // MaxStale, if not 0, is how old any result may be. It requires ReadOnly, and replaces AttrTimeout.
 	CacheBytes  int64
 	DiskCache   diskcache.Options // DiskCache has an empty Dir if the mount has no disk cache.
 	MaxDirty    int64             // MaxDirty is zero for the default.

@@ -17,7 +17,7 @@ import (
 var valueOptions = map[string]string{
 	"foci_context": "context", "remote": "remote", "cluster": "cluster", "credential": "credential", "tables": "tables",
 	"sniff": "sniff", "timeout": "timeout", "stall": "stall", "resends": "resends", "forward": "forward",
-	"attr_timeout": "attr-timeout", "cache_size": "cache-size", "max_dirty": "max-dirty",
+	"attr_timeout": "attr-timeout", "cache_size": "cache-size", "max_dirty": "max-dirty", "max_stale": "max-stale",
 	"disk_cache": "disk-cache", "disk_cache_size": "disk-cache-size",
 	"metrics": "metrics", "metrics_token": "metrics-token", "log": "log", "snapshot": "snapshot",
 }

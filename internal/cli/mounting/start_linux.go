@@ -98,7 +98,7 @@ func (m *Mount) attrTimeout() time.Duration { return cmp.Or(m.cfg.AttrTimeout, -
 func (m *Mount) open(ctx context.Context) (err error) {
 	cfg := &m.cfg
 	m.volume, err = volume.Open(ctx, m.client, cfg.Bucket, volume.Options{
-		ReadOnly: cfg.ReadOnly, AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, MaxDirty: cfg.MaxDirty,
+		ReadOnly: cfg.ReadOnly, AttrTimeout: m.attrTimeout(), MaxStale: cfg.MaxStale, CacheBytes: cfg.CacheBytes, MaxDirty: cfg.MaxDirty,
 		SyncClose: cfg.SyncClose, Snapshot: cfg.Snapshot, Subdir: cfg.Subdir, Path: cfg.Dir, Logger: cfg.Logger, DiskCache: m.diskCache,
 	})
 	if !errors.Is(err, volume.ErrNotFileSystem) {
@@ -181,7 +181,7 @@ func (m *Mount) mount() (*fuse.Server, error) {
 		return f.Server, nil
 	}
 	b, err := bucketfs.Mount(m.client.Session(client.SessionOptions{}), cfg.Bucket, cfg.Dir, bucketfs.Options{
-		AttrTimeout: m.attrTimeout(), CacheBytes: cfg.CacheBytes, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
+		AttrTimeout: m.attrTimeout(), MaxStale: cfg.MaxStale, CacheBytes: cfg.CacheBytes, AllowOther: cfg.AllowOther, Extra: cfg.Kernel, Logger: cfg.Logger, Observe: m.observe,
 		Calls: &m.calls, BeforeServing: m.guardMount, DiskCache: m.diskCache,
 	})
 	if err != nil {

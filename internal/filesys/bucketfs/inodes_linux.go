@@ -35,8 +35,9 @@ func (e *entry) name() string { return path.Base(e.key) }
 type inode struct {
 	entry
 	id, parent uint64
-	lookups    uint64 // lookups is the kernel's reference count.
-	used       uint64 // used is the table's clock at the last lookup.
+	lookups    uint64    // lookups is the kernel's reference count.
+	used       uint64    // used is the table's clock at the last lookup.
+	opened     *lastOpen // opened is nil unless the mount has Options.MaxStale.
 }
 
 // inodeTable holds the inodes that the kernel knows. The kernel forgets inodes only when the machine

@@ -24,6 +24,9 @@ type Options struct {
 	// AttrTimeout is how long the kernel may cache the result of a lookup. Zero means one second, and a
 	// negative value disables caching.
 	AttrTimeout time.Duration
+	// MaxStale, if not 0, is how long ago the version that an open returns may have been replaced. It replaces
+	// AttrTimeout.
+	MaxStale time.Duration
 	// CacheBytes limits the memory for read-ahead of all open files. Zero means DefaultCacheBytes.
 	CacheBytes int64
 	// DiskCache, if not nil, keeps the content that is read.
@@ -92,6 +95,7 @@ type fileSystem struct {
 	files   handles[*file]
 	dirs    handles[*directory]
 	reopens reopens
+	permit  *diskcache.Permit   // permit ends the opens of openRecent when the mount has lost its rights.
 	memory  *semaphore.Weighted // memory limits the bytes that are read ahead.
 
 	usage                              atomic.Pointer[client.Usage] // usage is the last known usage of the bucket.
@@ -131,7 +135,7 @@ func Mount(s *client.Session, bucket, dir string, o Options) (*Mounted, error) {
 }
 
 func newFileSystem(s *client.Session, bucket string, o Options) *fileSystem {
-	o.AttrTimeout = max(cmp.Or(o.AttrTimeout, time.Second), 0)
+	o.AttrTimeout = max(cmp.Or(o.MaxStale, o.AttrTimeout, time.Second), 0)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	fs := &fileSystem{
 		RawFileSystem: fuse.NewDefaultRawFileSystem(), session: s, bucket: bucket, opts: o,
@@ -139,6 +143,7 @@ func newFileSystem(s *client.Session, bucket string, o Options) *fileSystem {
 		memory: semaphore.NewWeighted(cmp.Or(o.CacheBytes, DefaultCacheBytes)),
 	}
 	fs.ctx, fs.stop = context.WithCancel(context.Background())
+	fs.permit = diskcache.NewPermit(time.Time{}, fs.checkAccess)
 	fs.inodes.init(cmp.Or(o.MaxInodes, defaultMaxInodes))
 	fs.usage.Store(new(client.Usage))
 	return fs

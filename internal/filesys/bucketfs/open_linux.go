@@ -16,11 +16,7 @@ import (
 func (fs *fileSystem) Open(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse.OpenOut) fuse.Status {
 	return fs.serve("open", cancel, in.Pid, func(ctx context.Context) error {
 		e := fs.inodes.get(in.NodeId)
-		var err error
-		f := fs.openCached(ctx, e)
-		if f == nil {
-			f, err = fs.openVersion(ctx, e, client.OpenOptions{})
-		}
+		f, err := fs.openCurrent(ctx, in.NodeId, e)
 		// The kernel repeats an open only once after ESTALE. The lookup before the repetition began during
 		// the same system call, so its version is recent enough even if the object has changed again.
 		if repeated := fs.reopens.note(in.Pid, e.key, err == syscall.ESTALE); repeated {

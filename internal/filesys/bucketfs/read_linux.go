@@ -53,6 +53,7 @@ func (fs *fileSystem) Read(cancel <-chan struct{}, in *fuse.ReadIn, buf []byte) 
 	f, off := fs.files.get(in.Fh), int64(in.Offset)
 	buf = buf[:min(int64(len(buf)), int64(in.Size), max(f.size-off, 0))]
 	if status := fs.serve("read", cancel, in.Pid, func(ctx context.Context) error { return f.read(ctx, buf, off) }); !status.Ok() {
+		fs.inodes.setLastOpen(in.NodeId, nil) // The version may be gone, so the next open must find the current version.
 		return nil, status
 	}
 	return fuse.ReadResultData(buf), fuse.OK

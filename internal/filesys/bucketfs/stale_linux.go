@@ -1,0 +1,66 @@
+package bucketfs
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+)
+
+// lastOpen is what the last open of an inode has learned from the cluster.
+type lastOpen struct {
+	info  client.Info
+	asked time.Time // asked is when that open began. The inode was the object's current version at that time or later.
+}
+
+func (t *inodeTable) lastOpen(id uint64) *lastOpen {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.byID[id].opened
+}
+
+func (t *inodeTable) setLastOpen(id uint64, o *lastOpen) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.byID[id].opened = o
+}
+
+// checkAccess fails unless the mount may read the bucket. Rights apply to whole buckets, so any key will do.
+func (fs *fileSystem) checkAccess(ctx context.Context) error {
+	_, err := fs.session.Stat(ctx, foci.Name{Bucket: fs.bucket, Key: "access"})
+	if foci.KindOf(err) == foci.NotFound {
+		return nil
+	}
+	return err
+}
+
+// openRecent opens an inode without a request of its own, if an open within Options.MaxStale has found the inode
+// current. Otherwise it returns nil. The file opens the object when a read misses the caches.
+func (fs *fileSystem) openRecent(ctx context.Context, id uint64, e *entry) *file {
+	last := fs.inodes.lastOpen(id)
+	if last == nil || time.Since(last.asked) >= fs.opts.MaxStale || fs.permit.Check(ctx) != nil {
+		return nil
+	}
+	f := &file{fs: fs, size: e.size, entry: entry{e.identity, last.info.Version, last.info.VersionID}}
+	f.ctx, f.cancel = context.WithCancel(fs.ctx)
+	f.useDisk(last.info, time.Now())
+	return f
+}
+
+// openCurrent opens an inode if it is the current version of its object, within Options.MaxStale.
+func (fs *fileSystem) openCurrent(ctx context.Context, id uint64, e *entry) (f *file, err error) {
+	if f = fs.openRecent(ctx, id, e); f != nil {
+		return f, nil
+	}
+	last := lastOpen{asked: time.Now()}
+	if f = fs.openCached(ctx, e); f != nil {
+		last.info = f.disk.info
+	} else if f, err = fs.openVersion(ctx, e, client.OpenOptions{}); err == nil {
+		last.info = f.object.Load().Info()
+	}
+	if err == nil && fs.opts.MaxStale > 0 {
+		fs.inodes.setLastOpen(id, &last)
+	}
+	return f, err
+}
