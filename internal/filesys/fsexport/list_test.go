@@ -123,15 +123,17 @@ func TestPagingThroughAChangingDirectory(t *testing.T) {
 	r.write("last") // The checkpoint has changed all pages, which the next listing reads once.
 	keys = append(keys, "last")
 	r.wantList(ListOptions{Prefix: "l"}, "last")
+	var added []string
 	for i := range 12 {
-		// The second change of each name is in a page that the mount already leases, so only the journal shows the change.
+		// Each name is created twice. The second time, the mount already leases its page, so only the journal shows the change.
 		key := keys[i/2*1000] + "-new"
 		want := []string{key, keys[i/2*1000+1]}
+		r.write(key)
 		if i%2 == 0 {
-			r.write(key)
-		} else {
 			r.must(errors.Join(r.mount.Remove("pub/"+key), r.mount.Sync()))
 			want = want[1:]
+		} else {
+			added = append(added, key)
 		}
 		unchanged, all := r.unchangedLeaves(func() {
 			page, err := r.pool.List(t.Context(), r.export, ListOptions{After: keys[i/2*1000], Limit: len(want)})
@@ -145,7 +147,7 @@ func TestPagingThroughAChangingDirectory(t *testing.T) {
 			t.Errorf("after change %d, the listing read %d of %d pages", i, all-unchanged, all)
 		}
 	}
-	r.wantList(ListOptions{}, keys...)
+	r.wantList(ListOptions{}, slices.Sorted(slices.Values(append(keys, added...)))...)
 }
 
 // A file that is replaced between the reads of its directory and of its inode exists all the time.
