@@ -272,10 +272,18 @@ func TestVersionFollowsTheContent(t *testing.T) {
 	r.must(r.mount.Rename("pub/next", "pub/file"))
 	wantNew("a rename")
 	r.must(errors.Join(r.mount.Chmod("pub/file", 0o444), r.mount.Close()))
+	// The cluster can store the superblock again, as after the replacement of a disk.
+	super := foci.Name{Bucket: "home", Key: fsformat.SuperKey}
+	info, err := r.objects().Stat(t.Context(), super)
+	r.must(err)
+	data, _, err := volume.ReadObject(t.Context(), r.client, "home", super.Key, volume.MaxRecord)
+	r.must(err)
+	_, err = r.objects().Put(t.Context(), super, bytes.NewReader(data), info.Size, client.PutOptions{Meta: client.Meta(info.Meta)})
+	r.must(err)
 	r.pool = NewPool(r.client, nil)
 	defer r.pool.Close()
 	if !seen[r.stat("file").Written] {
-		t.Error("the version depends on the pool, the mode or the mount")
+		t.Error("the version depends on the pool, the mode, the mount or the superblock's version")
 	}
 }
 

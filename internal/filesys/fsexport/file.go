@@ -27,8 +27,8 @@ type Info struct {
 func (e *export) infoOf(key string, n *node) Info {
 	const lastSecond = math.MaxInt64/int64(time.Second) - 1
 	modified := time.Unix(min(max(n.mtime.Sec, 0), lastSecond), int64(n.mtime.Nsec))
-	// Inode numbers and stamps recur after a restore, which starts a new incarnation.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%x %d %d %d", e.fs.volume.Incarnation().Bytes(), n.ino, n.stamp, n.size))
+	// Inode numbers and stamps recur after a restore, which gives the file system a new origin.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %d %d", e.fs.volume.Origin(), n.ino, n.stamp, n.size))
 	written := foci.Version{Time: modified.UnixNano(), Nonce: binary.BigEndian.Uint64(sum[:])}
 	return Info{Key: key, Size: n.size, Written: written, Touched: n.mtime != n.ctime}
 }
@@ -36,11 +36,11 @@ func (e *export) infoOf(key string, n *node) Info {
 // File is one version of a file. It holds no resources, and is safe for concurrent use.
 type File struct {
 	Info
-	pool        *Pool
-	spec        client.Export
-	incarnation foci.Version
-	version     version
-	stripeSize  int64
+	pool       *Pool
+	spec       client.Export
+	origin     string
+	version    version
+	stripeSize int64
 }
 
 // Stat finds the file that has a key.
@@ -54,7 +54,7 @@ func (p *Pool) Stat(ctx context.Context, spec client.Export, key string) (*File,
 		}
 		f = &File{
 			Info: e.infoOf(key, n), pool: p, spec: spec, version: n.version,
-			incarnation: fs.volume.Incarnation(), stripeSize: int64(fs.volume.Superblock().StripeSize),
+			origin: fs.volume.Origin(), stripeSize: int64(fs.volume.Superblock().StripeSize),
 		}
 		return nil
 	})

@@ -129,7 +129,7 @@ func (r *Reader) Close() error {
 // readAt fills p from one stripe. A mount may move the stripe's data to another block without changing the file, so
 // readAt reads the extents again if a block is missing.
 func (f *File) readAt(ctx context.Context, fs *fileSystem, p []byte, offset int64) error {
-	if fs.volume.Incarnation() != f.incarnation {
+	if fs.volume.Origin() != f.origin {
 		return errChanged
 	}
 	for attempt := 1; ; attempt++ {
