@@ -19,6 +19,8 @@ func TestParseMountHelper(t *testing.T) {
 		{args: "home /mnt -s -o sync,remote=a:1", flags: "--remote=a:1"},
 		{args: "home /mnt -o sync,remote=a:1", err: "sync is not supported"},
 		{args: "home /mnt -o noatime=0,remote=a:1", err: "noatime=0 is not supported"},
+		{args: "home /mnt -o ro,max_stale=5m,remote=a:1", flags: "--read-only --max-stale=5m --remote=a:1"},
+		{args: "home /mnt -o ro,max_stale,remote=a:1", err: "needs a value"},
 		{args: "home /mnt -o sync_close,remote=a:1", flags: "--sync-close --remote=a:1"},
 		{args: "home /mnt -o disk_cache=/c,disk_cache_size=1GiB,disk_cache_encrypted,remote=a:1", flags: "--disk-cache=/c --disk-cache-size=1GiB --disk-cache-encrypted --remote=a:1"},
 		{args: "home /mnt -o allow_other=0,remote=a:1", err: "allow_other=0 is not supported"},

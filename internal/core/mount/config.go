@@ -15,6 +15,8 @@ type Config struct {
 	// SuperVersion is the version of the object that Super comes from. If it is zero, the mount takes the first version
 	// that it reads.
 	SuperVersion foci.Version
+	// Origin is the [Origin.Name] of that object, if known.
+	Origin string
 	// ReadOnly makes the mount write nothing, so that it has no session and needs only the right to read.
 	ReadOnly bool
 	// Snapshot, if not 0, makes the mount show that snapshot. It implies ReadOnly.

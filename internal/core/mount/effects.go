@@ -103,6 +103,7 @@ type Response struct {
 	Data      []byte
 	Version   foci.Version
 	Unchanged bool
+	Origin    Origin         // Origin is set only for the superblock. A store may leave it out.
 	Keys      []string       // Keys are sorted. Fewer than Request.Limit keys mean that the listing is complete.
 	Versions  []foci.Version // Versions has the version of each of the Keys.
 }

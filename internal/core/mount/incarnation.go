@@ -17,7 +17,7 @@ import (
 //
 //  1. A writable mount needs no check while its leases are valid, because a removal waits until all sessions have
 //     been silent for a TTL. Otherwise the mount checks that its session object exists, which no backup contains.
-//  2. A read-only mount checks the version of the superblock's object; see hasSuperblock.
+//  2. A read-only mount checks the origin or the version of the superblock's object; see hasSuperblock.
 //  3. A mount uses an object only after a check, or if the object was written well before the last check.
 //  4. A writable mount without valid leases checks before each write. Its deletions would damage a restored file system.
 type incarnation struct {
@@ -28,7 +28,9 @@ type incarnation struct {
 	ownID fsformat.SessionID
 	own   fsformat.Session
 
-	super foci.Version // super is the version of the superblock's object at the last check.
+	// origin and super are the origin's name and the version that the superblock's object had at the last check.
+	origin string
+	super  foci.Version
 	// witness is the version that the rename page had at witnessAt.
 	witness   foci.Version
 	witnessAt time.Duration
@@ -37,6 +39,14 @@ type incarnation struct {
 	checkedAt time.Duration // checkedAt is when the last successful check began.
 	// horizon is a wall-clock time. An object with an earlier version was written before the last check.
 	horizon int64
+}
+
+// Origin names one incarnation of a file system. The zero value stands for an unknown origin.
+type Origin struct {
+	Name string // Name is equal only within one incarnation.
+	// Random reports that Name was chosen when the incarnation began. Any other name stands for a version of the
+	// superblock, of which an incarnation can have several.
+	Random bool
 }
 
 // maxClockError is how far the clock of a restore may be behind the clock of a read-only mount. The nodes allow
@@ -107,8 +117,9 @@ func (in *incarnation) hasSession(t *task) bool {
 
 // hasSuperblock reports whether the bucket still holds the mount's file system.
 //
-// A restore gives the superblock a new version. So does an upgrade to format 2, and so does the store when it confirms
-// a compare-and-set. Only a restore gives all other objects new versions too.
+// The origin decides if it is unchanged or random. Otherwise the versions decide. A restore gives the superblock a new
+// version, but so do an upgrade, an aborted removal and the confirmation of a compare-and-set. Only a restore gives all
+// other objects new versions too.
 func (in *incarnation) hasSuperblock(t *task) bool {
 	horizon := in.wall - int64(maxClockError)
 	witness, witnessAt := in.witness, in.witnessAt
@@ -116,18 +127,37 @@ func (in *incarnation) hasSuperblock(t *task) bool {
 		witnessAt = in.now
 		witness = t.get(renamePage.Key()).version
 	}
-	obj := t.get(fsformat.SuperKey)
-	super, err := fsformat.DecodeSuperblock(obj.data)
+	r := in.readSuperblock(t)
+	super, err := fsformat.DecodeSuperblock(r.Data)
 	switch {
-	case obj.missing() || err == nil && super.ID != in.cfg.Super.ID:
+	case r.Status == NotFound || err == nil && super.ID != in.cfg.Super.ID:
 		return false
 	case err != nil:
 		return true // The mount has its own copy, so damage must not make the files unreadable.
-	case obj.version != in.super && !in.super.IsZero() && !in.hasOldObject(t):
+	case in.origin != "" && r.Origin.Name == in.origin:
+	case in.origin != "" && r.Origin.Random:
+		return false
+	case r.Version != in.super && !in.super.IsZero() && !in.hasOldObject(t):
 		return false
 	}
-	in.super, in.witness, in.witnessAt, in.horizon = obj.version, witness, witnessAt, horizon
+	in.origin, in.super = r.Origin.Name, r.Version
+	in.witness, in.witnessAt, in.horizon = witness, witnessAt, horizon
 	return true
+}
+
+// readSuperblock waits for a missing superblock, because a removal puts the superblock back if a mount has started
+// meanwhile. The wait ends after two TTLs, or once the removal has reached the rename page.
+func (in *incarnation) readSuperblock(t *task) Response {
+	for waited := time.Duration(0); ; waited += in.cfg.pollInterval() {
+		r, _ := t.do(Request{Kind: Get, Key: fsformat.SuperKey})
+		if r.Status != NotFound || waited >= 2*in.cfg.Super.TTL {
+			return r
+		}
+		if page := t.get(renamePage.Key()); page.missing() {
+			return r
+		}
+		t.sleep(in.cfg.pollInterval())
+	}
 }
 
 // hasOldObject reports whether the bucket has an object from before the last check. The rename page rarely changes,

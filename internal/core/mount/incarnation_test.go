@@ -88,6 +88,79 @@ func TestNewVersionOfTheSuperblockStopsNoMount(t *testing.T) {
 	}
 }
 
+// All objects get new versions, so only the origin tells a restore from the work of the nodes.
+func TestOriginOverridesTheVersions(t *testing.T) {
+	for _, origin := range []Origin{{"first", true}, {"a version", false}} {
+		w := newWorld(t)
+		w.origin = origin
+		w.store("f", oneBlock)
+		reader := w.mountWith(Config{ReadOnly: true, Origin: origin.Name})
+		reader.expect("f", oneBlock, nil)
+		w.restore(w.backUp())
+		w.run(2 * w.super.TTL)
+		reader.expect("f", oneBlock, nil)
+
+		w.origin = Origin{"second", true} // The unchanged versions do not outweigh the new origin.
+		w.run(2 * w.super.TTL)
+		reader.expect("f", "", ESTALE)
+	}
+}
+
+func TestAbortedRemovalStopsNoMount(t *testing.T) {
+	w := newWorld(t)
+	w.store("f", oneBlock)
+	writer := w.mount()
+	readers := []*host{w.mountWith(Config{ReadOnly: true}), w.mountWith(Config{MaxStale: time.Hour})}
+	w.run(w.super.TTL / 2)
+	w.put(fsformat.SuperKey, nil)
+	w.run(3 * w.super.TTL / 2)
+	w.put(fsformat.SuperKey, w.super.Encode())
+	w.run(w.super.TTL)
+	for _, h := range append(readers, writer) {
+		h.expect("f", oneBlock, nil)
+	}
+
+	w.put(fsformat.SuperKey, nil) // This removal is interrupted, and never puts the superblock back.
+	w.run(4 * w.super.TTL)
+	for _, h := range readers {
+		h.expect("f", "", ESTALE)
+	}
+}
+
+func TestHealthyWritableMountMakesNoChecks(t *testing.T) {
+	w := newWorld(t)
+	w.store("f", oneBlock)
+	h := w.mount()
+	h.hold = func(r Request) bool {
+		if r.Kind == Get && (r.Key == fsformat.SuperKey || r.Key == h.session.id.Key()) {
+			t.Errorf("the mount reads %s", r.Key)
+		}
+		return false
+	}
+	h.expect("f", oneBlock, nil)
+	h.must(syncing(h.create("g", oneBlock)))
+	h.must(unlinking("f"))
+	h.must(func(c *Call) error { return c.Vouch(foci.Version{}) })
+	w.run(3 * w.super.TTL)
+}
+
+// The mount is cut off for longer than its leases last, but no other mount ends its session.
+func TestWritableMountKeepsItsChangesAfterAnOutage(t *testing.T) {
+	w := newWorld(t)
+	h := w.mount()
+	f := h.create("f", oneBlock)
+	h.refuse = func(Request) Status { return Unavailable }
+	w.run(5 * w.super.TTL)
+	for _, key := range w.keys("") { // The nodes confirm every object.
+		w.put(key, w.objects[key].data)
+	}
+	w.put(fsformat.SuperKey, nil) // A removal is about to be aborted.
+	h.refuse = nil
+	h.must(syncing(f))
+	w.put(fsformat.SuperKey, w.super.Encode())
+	w.mount().expect("f", oneBlock, nil)
+}
+
 func TestRestoreBeforeTheFirstCheckStopsTheMount(t *testing.T) {
 	w := newWorld(t)
 	version := w.objects[fsformat.SuperKey].version

@@ -13,7 +13,9 @@ import (
 func (m *Machine) initLastingParts() {
 	e := &m.env
 	m.catalog = catalogView{env: e, readAt: longAgo}
-	m.incarnation = incarnation{env: e, session: &m.session, super: m.cfg.SuperVersion, witnessAt: longAgo, checkedAt: longAgo}
+	m.incarnation = incarnation{
+		env: e, session: &m.session, origin: m.cfg.Origin, super: m.cfg.SuperVersion, witnessAt: longAgo, checkedAt: longAgo,
+	}
 	m.space = space{
 		env: e, stall: &m.stall, trash: &m.trash,
 		available: math.MaxInt64, errno: ENOSPC, refusedAt: longAgo, reportedAt: never,

@@ -20,6 +20,7 @@ type world struct {
 	objects map[string]stored
 	clock   int64 // clock is the time of the newest version.
 	hosts   []*host
+	origin  Origin // origin belongs to the superblock.
 }
 
 type stored struct {
@@ -97,6 +98,8 @@ func (w *world) serve(r timedRequest) (Response, bool) {
 		return listing, true
 	case r.Kind == Get && o.data == nil:
 		return Response{Status: NotFound}, true
+	case r.Kind == Get && r.Key == fsformat.SuperKey:
+		return Response{Data: o.data, Version: o.version, Origin: w.origin}, true
 	case r.Kind == Get:
 		return Response{Data: o.data, Version: o.version, Unchanged: r.Version == o.version}, true
 	case r.Version != current && (r.Kind == Swap || !r.Version.IsZero()):

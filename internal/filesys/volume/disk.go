@@ -49,7 +49,7 @@ func (s *store) mayCache(encrypted bool) bool {
 // diskKey returns the key of a block. The origin changes with a restore, and a volume never uses the pages or
 // blocks of another incarnation.
 func (s *store) diskKey(block fsformat.BlockID) diskcache.Key {
-	return diskcache.NewKey("block", s.disk.id, s.bucket, s.owner.origin, block.Key())
+	return diskcache.NewKey("block", s.disk.id, s.bucket, s.origin, block.Key())
 }
 
 // load returns the content of a new span from the disk cache or from the cluster. Content from the disk reaches at

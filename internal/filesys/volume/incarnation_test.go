@@ -53,3 +53,29 @@ func TestVolumeStopsAfterARestore(t *testing.T) {
 		t.Errorf("opening a snapshot of the restored file system: %v", err)
 	}
 }
+
+func TestOriginTellsARestoreFromNewVersions(t *testing.T) {
+	t.Parallel()
+	c, ctx := newCluster(t, 1)(), t.Context()
+	s := c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
+	reader := open(t, c, volume.Options{ReadOnly: true})
+	check := func() error { return reader.Do(ctx, func(c *mount.Call) error { return c.Vouch(foci.Version{}) }) }
+	must(t, check())
+	page, err := s.ListPage(ctx, "home", client.ListOptions{})
+	must(t, err)
+	for _, item := range page.Items { // This has the effect of a confirmation by the nodes.
+		_, err := s.Update(ctx, foci.Name{Bucket: "home", Key: item.Key}, client.UpdateOptions{},
+			func(old []byte, _ *client.Info) ([]byte, error) { return old, nil })
+		must(t, err)
+	}
+	must(t, check())
+
+	super := reader.Superblock()
+	data := super.Encode()
+	_, err = s.Put(ctx, foci.Name{Bucket: "home", Key: fsformat.SuperKey}, bytes.NewReader(data), int64(len(data)),
+		client.PutOptions{Meta: volume.NewOrigin(c)})
+	must(t, err)
+	if err := check(); !errors.Is(err, mount.ESTALE) {
+		t.Errorf("after a new origin: %v", err)
+	}
+}

@@ -6,18 +6,23 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
-// originPrefix starts the metadata of a superblock's object that records an origin.
-const originPrefix = "origin "
+const (
+	// originPrefix starts the metadata of a superblock's object that records an origin.
+	originPrefix = "origin "
+	// randomPrefix starts the origins of [NewOrigin].
+	randomPrefix = originPrefix + "random "
+)
 
 // Origin identifies an incarnation for as long as the incarnation lasts. [Volume.Incarnation] does not, because the
 // cluster can store the superblock again under a new version, as after the replacement of a disk.
 //
 // The origin is the metadata of the superblock's object, which no backup, clone or mirror copies. If that object has no
 // such metadata, its version serves as the origin. Equal origins therefore always mean the same incarnation.
-func (v *Volume) Origin() string { return v.origin }
+func (v *Volume) Origin() string { return v.store.origin }
 
 func originOf(super *client.Info) []byte {
 	if bytes.HasPrefix(super.Meta, []byte(originPrefix)) {
@@ -26,9 +31,14 @@ func originOf(super *client.Info) []byte {
 	return []byte(originPrefix + super.Version.String())
 }
 
+// machineOrigin returns the origin of a superblock's object in the form that the machine compares.
+func machineOrigin(super *client.Info) mount.Origin {
+	return mount.Origin{Name: string(originOf(super)), Random: bytes.HasPrefix(super.Meta, []byte(randomPrefix))}
+}
+
 // NewOrigin returns [client.PutOptions.Meta] for the superblock of a new, cloned, mirrored or restored file system.
 func NewOrigin(c *client.Client) func() ([]byte, error) {
-	return client.Meta(storable(c, []byte(originPrefix+rand.Text())))
+	return client.Meta(storable(c, []byte(randomPrefix+rand.Text())))
 }
 
 // KeepOrigin returns the metadata with which a new version of a superblock keeps its origin.

@@ -34,6 +34,7 @@ const (
 type store struct {
 	bucket      string
 	incarnation foci.Version // See [Volume.Incarnation].
+	origin      string       // See [Volume.Origin].
 	log         *slog.Logger
 	owner       *Volume // owner is the volume that Open has returned. Its views share the store.
 	// data, accepted and metadata are views of one session, with the three write priorities.
@@ -103,8 +104,12 @@ func (s *store) get(ctx context.Context, r *mount.Request, check sizeCheck) (mou
 			return mount.Response{Version: info.Version, Unchanged: true}, err
 		}
 	}
-	data, version, err := getObject(ctx, s.metadata, s.name(r.Key), check)
-	return mount.Response{Data: data, Version: version}, err
+	data, info, err := getWithInfo(ctx, s.metadata, s.name(r.Key), check)
+	response := mount.Response{Data: data, Version: info.Version}
+	if r.Key == fsformat.SuperKey {
+		response.Origin = machineOrigin(&info)
+	}
+	return response, err
 }
 
 // getObject reads a whole object.

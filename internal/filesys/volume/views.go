@@ -64,7 +64,7 @@ func (p *viewPool) acquire(v *Volume, snapshot fsformat.Generation) (w *view, er
 		return nil, mount.ESTALE // A new view would read the pages of the bucket's next file system.
 	} else {
 		w = &view{Volume: launch(v.store, v.blocks, mount.Config{
-			Super: v.super, ReadOnly: true, Snapshot: snapshot, Nonce: rand.Uint64(), AttrTimeout: DefaultAttrTimeout,
+			Super: v.super, Origin: v.store.origin, ReadOnly: true, Snapshot: snapshot, Nonce: rand.Uint64(), AttrTimeout: DefaultAttrTimeout,
 		})}
 		w.root = v.root
 	}

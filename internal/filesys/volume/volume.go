@@ -66,7 +66,6 @@ type Options struct {
 // Volume is an open file system. It is safe for concurrent use.
 type Volume struct {
 	super    fsformat.Superblock
-	origin   string
 	readOnly bool
 	limited  bool
 	budget   budget
@@ -122,9 +121,9 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	}
 	o.ReadOnly = o.ReadOnly || snapshot != 0
 	s := newStore(c, bucket, info.Version, o.Logger)
+	s.origin = string(originOf(&info))
 	s.useDisk(&o, &super, asked)
 	v := start(s, IsFenced(c, bucket), super, snapshot, o)
-	v.origin = string(originOf(&info))
 	v.budget.setFactor(o.RateFactor)
 	if err := v.Do(ctx, (*mount.Call).Ready); err != nil {
 		v.stop(ErrClosed)
@@ -133,7 +132,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	}
 	if !o.ReadOnly {
 		// From here on, the session's object proves that the file system has not been replaced.
-		if _, now, err := readSuperblock(ctx, c, bucket); err != nil || now.Version != info.Version {
+		if _, now, err := readSuperblock(ctx, c, bucket); err != nil || string(originOf(&now)) != s.origin {
 			_ = v.Close(ctx) // The session has no changes, and expires if it cannot be ended.
 			if err != nil {
 				return nil, err
@@ -177,7 +176,8 @@ func start(s *store, fenced bool, super fsformat.Superblock, snapshot fsformat.G
 		pageCache, o.CacheBytes = limitedCache, fsformat.MaxBlockSize
 	}
 	return launch(s, newBlockCache(cmp.Or(o.CacheBytes, DefaultCacheBytes)), mount.Config{
-		Super: super, SuperVersion: s.incarnation, MaxStale: o.MaxStale, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
+		Super: super, SuperVersion: s.incarnation, Origin: s.origin,
+		MaxStale: o.MaxStale, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
 		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
 		Limited: o.Limited, Patient: o.Patient, Fenced: fenced, CacheBytes: pageCache,
