@@ -90,7 +90,7 @@ func (t subtree) resolve(ino mount.Ino, name string) (mount.Ino, error) {
 		return 0, cmp.Or[error](err, mount.ESTALE)
 	}
 	if t.r.fs.volume.Root() != fsformat.Root {
-		err = t.require(a.Ino)
+		err = t.require(&a)
 	}
 	return a.Ino, err
 }

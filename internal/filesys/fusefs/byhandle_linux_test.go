@@ -207,3 +207,40 @@ func TestForeignHandlesAreStale(t *testing.T) {
 		whole.wantStale(t, fmt.Sprintf("the node ID %x", id), unix.NewFileHandle(h.Type(), append(raw, h.Bytes()[8:]...)))
 	}
 }
+
+// Most programs use no handles, and must not pay for a search of the tree.
+func TestHardLinksNeedNoSearch(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.mount().writeFiles(t, "a/b/file")
+	sub := c.mountWith(volume.Options{Subdir: "a", AttrTimeout: time.Hour})
+	file := open(t, sub.path("b/file"), unix.O_PATH)
+	must(t, os.Link(sub.path("b/file"), sub.path("lock")))
+	must(t, os.Remove(sub.path("lock")))
+	// Like a cached name, the descriptor leads to the file without a lookup.
+	wantContent(t, fmt.Sprint("/proc/self/fd/", file.Fd()), "a/b/file")
+	if n := sub.ended("search"); n != 0 {
+		t.Errorf("the removal of a hard link caused %d searches", n)
+	}
+}
+
+func TestFailedSearchIsNotRepeated(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	whole := c.mount()
+	whole.writeFiles(t, "a/moved")
+	for i := range 300 {
+		must(t, unix.Mknod(whole.path(fmt.Sprint("a/", i)), unix.S_IFREG, 0))
+	}
+	h := handleOf(t, c.mountWith(volume.Options{Subdir: "a"}).path("moved"))
+	must(t, os.Rename(whole.path("a/moved"), whole.path("moved")))
+	sub := c.mountWith(volume.Options{Subdir: "a"})
+	for range 3 {
+		sub.wantStale(t, "a file outside", h)
+	}
+	if n := sub.ended("search"); n != 1 {
+		t.Errorf("one stale handle caused %d searches", n)
+	}
+	must(t, os.Rename(whole.path("moved"), whole.path("a/back")))
+	sub.wantHandle(t, h, "a/moved")
+}

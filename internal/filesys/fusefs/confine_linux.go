@@ -57,7 +57,7 @@ func (r *request) admit(ino mount.Ino) error {
 	case err != nil:
 		return err
 	case a.Nlink > 0:
-		return t.require(ino)
+		return t.require(&a)
 	case opening && !ino.IsDir():
 		return mount.ESTALE
 	}
@@ -79,18 +79,26 @@ func (t *nodeTable) isOpen(ino mount.Ino) bool {
 	return t.files[ino] != nil
 }
 
-// justFound reports whether the kernel has received a name of the inode within foundGrace.
+// justFound reports whether the kernel may have had a cached name of the inode within foundGrace. The removal of the
+// last name that the kernel has found does not matter, because the kernel may have cached other hard links.
 func (t *nodeTable) justFound(ino mount.Ino) (found bool) {
 	t.update(ino, func(n *node) {
+		longest := instant(max(t.cachedUntil-time.Since(t.start), 0)/tick) + 2*foundGrace
 		// The difference is unsigned, so an expiry in the distant past never looks recent.
-		found = n.dir != 0 && n.expires+foundGrace-t.now() <= 3*foundGrace
+		found = n.expires != 0 && n.expires+foundGrace-t.now() <= longest
 	})
 	return found
 }
 
-// nameOf returns the name under which the kernel last found an inode, if any.
+// nameOf returns the name under which the kernel last found an inode. If that name was removed, nameOf returns an
+// earlier name, if it knows one.
 func (t *nodeTable) nameOf(ino mount.Ino) (l link) {
-	t.update(ino, func(n *node) { l = n.link })
+	t.update(ino, func(n *node) {
+		l = n.link
+		if earlier := t.aliases[ino]; l.dir == 0 && len(earlier) > 0 {
+			l = earlier[len(earlier)-1].link
+		}
+	})
 	return l
 }
 
@@ -127,10 +135,10 @@ func (t subtree) getAttr(ino mount.Ino) (a mount.Attr, err error) {
 }
 
 // require fails with ESTALE unless an inode is in the subtree. It may have to search the whole subtree.
-func (t subtree) require(ino mount.Ino) error {
-	inside, err := t.contains(ino)
-	if err == nil && !inside && !ino.IsDir() {
-		inside, err = t.search(ino)
+func (t subtree) require(a *mount.Attr) error {
+	inside, err := t.contains(a.Ino)
+	if err == nil && !inside && !a.Ino.IsDir() {
+		inside, err = t.search(a)
 	}
 	if err == nil && !inside {
 		return mount.ESTALE

@@ -16,6 +16,8 @@ const (
 	aliasGrace = instant(250 * time.Millisecond / tick)
 	// maxAliases limits the additional names that are remembered for one inode.
 	maxAliases = 8
+	// minSweep is the number of inodes that must gain aliases between two removals of the expired aliases.
+	minSweep = 1024
 	// maxPath limits the names that one open revalidates.
 	maxPath = 1024
 )
@@ -68,7 +70,7 @@ type nodeTable struct {
 
 func newNodeTable() *nodeTable {
 	return &nodeTable{
-		start: time.Now(), acls: map[mount.Ino]sentACL{},
+		start: time.Now(), sweepAt: minSweep, acls: map[mount.Ino]sentACL{},
 		nodes: map[mount.Ino]*node{}, aliases: map[mount.Ino][]alias{}, files: map[mount.Ino]*openFile{},
 	}
 }
@@ -183,7 +185,7 @@ func (t *nodeTable) appendLinks(path []mount.Link, ino mount.Ino) []mount.Link {
 	return path
 }
 
-// demote turns a node's name into an alias.
+// demote turns a node's name into an alias. An expired alias stays until the next sweep, because it can save a search.
 func (t *nodeTable) demote(ino mount.Ino, n *node) {
 	l := n.link
 	n.link = link{}
@@ -191,9 +193,6 @@ func (t *nodeTable) demote(ino mount.Ino, n *node) {
 		return
 	}
 	now, expires := t.now(), n.expires+aliasGrace
-	if !now.before(expires) {
-		return
-	}
 	list := append(t.aliases[ino], alias{l, expires})
 	t.aliases[ino] = slices.Delete(list, 0, max(0, len(list)-maxAliases))
 	if len(t.aliases) < t.sweepAt {
@@ -204,7 +203,7 @@ func (t *nodeTable) demote(ino mount.Ino, n *node) {
 			delete(t.aliases, ino)
 		}
 	}
-	t.sweepAt = 2*len(t.aliases) + 1024
+	t.sweepAt = 2*len(t.aliases) + minSweep
 }
 
 func (t *nodeTable) removeAlias(ino mount.Ino, l link) {

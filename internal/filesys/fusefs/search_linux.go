@@ -1,12 +1,16 @@
 package fusefs
 
 import (
+	"cmp"
 	"errors"
+	"maps"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
 const (
@@ -14,15 +18,28 @@ const (
 	maxHints = 1 << 20
 	// minSearch is the number of entries that a search reads even if it finds its file earlier.
 	minSearch = 4096
+
+	// NFS clients retry stale handles. A failed search that has read minMissEntries is therefore not repeated for
+	// missFactor times its duration, and at least for minMissTime.
+	minMissEntries = 256
+	missFactor     = 20
+	minMissTime    = 2 * time.Minute
 )
+
+// miss is a file that a search has not found. A rename or a new link changes the ctime, and so allows another search.
+type miss struct {
+	snapshotNode
+	ctime fsformat.Timestamp
+}
 
 // hintTable remembers where files of a mounted subdirectory were last seen. A hint may be outdated or come from
 // another snapshot, so it must be validated. The table stays empty until the first search.
 type hintTable struct {
 	searching chan struct{} // searching holds a value during a search.
 
-	mu    sync.Mutex
-	names map[mount.Ino]link
+	mu     sync.Mutex
+	names  map[mount.Ino]link
+	misses map[miss]time.Time // misses holds the times from which failed searches may be repeated.
 }
 
 func (t *hintTable) get(ino mount.Ino) link {
@@ -57,50 +74,86 @@ func (t *hintTable) beginSearch(cancel <-chan struct{}) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.names == nil {
-		t.names = map[mount.Ino]link{}
+		t.names, t.misses = map[mount.Ino]link{}, map[miss]time.Time{}
 	}
 	return nil
 }
 
 func (t *hintTable) endSearch() { <-t.searching }
 
+// missed reports whether a recent search has failed to find a file.
+func (t *hintTable) missed(m miss) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Now().Before(t.misses[m])
+}
+
+// addMiss records a failed search.
+func (t *hintTable) addMiss(m miss, took time.Duration) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Now()
+	maps.DeleteFunc(t.misses, func(_ miss, until time.Time) bool { return now.After(until) })
+	t.misses[m] = now.Add(max(minMissTime, missFactor*took))
+}
+
 // search reports whether a file has a name in the subtree. The first pass may use cached pages. The second pass uses
 // current pages, and also finds a file that was moved behind the first pass.
-func (t subtree) search(ino mount.Ino) (bool, error) {
-	hints := &t.r.fs.hints
+func (t subtree) search(a *mount.Attr) (inside bool, err error) {
+	hints, m := &t.r.fs.hints, miss{snapshotNode{t.snapshot, a.Ino}, a.Ctime}
+	if hints.missed(m) {
+		return false, nil
+	}
 	if err := t.r.wait(hints.beginSearch); err != nil {
 		return false, err
 	}
 	defer hints.endSearch()
-	cached := t
+	if inside, err = t.contains(a.Ino); inside || err != nil || hints.missed(m) {
+		return inside, err
+	}
+	start := time.Now()
+	if observe := t.r.fs.observe; observe != nil {
+		defer func() { observe("search", time.Since(start), volume.Errno(err)) }()
+	}
+	cached, read := t, 0
 	cached.fresh = false
 	for _, pass := range []subtree{cached, t} {
-		if inside, err := t.contains(ino); inside || err != nil {
-			return inside, err
-		}
-		if err := pass.collectHints(ino); err != nil {
+		if read, err = pass.collectHints(a.Ino); err != nil {
 			return false, err
 		}
+		if inside, err = t.contains(a.Ino); inside || err != nil {
+			return inside, err
+		}
 	}
-	return t.contains(ino)
+	if read >= minMissEntries {
+		hints.addMiss(m, time.Since(start))
+	}
+	return false, nil
 }
 
 // collectHints lists the subtree until it has found a file. It then reads as many entries again, so that the searches
-// for all files of the subtree take linear time together.
-func (t subtree) collectHints(file mount.Ino) error {
+// for all files of the subtree take linear time together. It returns the number of entries that it has read.
+func (t subtree) collectHints(file mount.Ino) (read int, err error) {
 	fs := t.r.fs
 	queue, queued := []mount.Ino{fs.volume.Root()}, map[mount.Ino]bool{}
+	// Most renames stay in their directory, so the search starts in the file's last directory.
+	last := cmp.Or(fs.nodes.nameOf(file), fs.hints.get(file)).dir
+	if inside, _ := t.containsLink(link{dir: last}, last); inside && last != queue[0] { // An error recurs below.
+		queue, queued[last] = []mount.Ino{last, queue[0]}, true
+	}
 	var after uint64
 	var found link
-	for read, limit := 0, 0; len(queue) > 0 && (limit == 0 || read < limit); {
+	for limit := 0; len(queue) > 0 && (limit == 0 || read < limit); {
 		entries, err := t.readDir(queue[0], after)
 		if err != nil {
-			return err
+			return read, err
 		}
 		for _, e := range entries {
 			read++
 			after = e.Offset
 			switch l := (link{queue[0], e.Name}); {
+			case e.Ino == file && l.dir == last:
+				found, limit = l, read
 			case e.Ino == file:
 				found, limit = l, max(2*read, minSearch)
 			case !e.Ino.IsDir():
@@ -114,7 +167,7 @@ func (t subtree) collectHints(file mount.Ino) error {
 		}
 	}
 	fs.hints.add(file, found) // This hint comes last, so that no other hint evicts it.
-	return nil
+	return read, nil
 }
 
 // readDir returns the next entries of a directory, and starts to load its subdirectories. A removed or damaged
