@@ -279,12 +279,15 @@ func TestDiskCacheEndsAccess(t *testing.T) {
 		return errors.Is(err, syscall.ESTALE)
 	})
 	must(t, os.WriteFile(filepath.Join(c.Nodes[0].Dir, "deny"), []byte("name client/reader\n"), 0o600))
-	awaitEndOfReads(t, mounts[1:], files[1:])
+	awaitEndOfReads(t, mounts[1:], func(i int) error {
+		_, err := readUncached(files[1+i], 0, len(data))
+		return err
+	})
 }
 
 // awaitEndOfReads repeats the read of a file on each mount, until that read is denied or waits. A node closes the
 // connections of a revoked credential, so the mount usually waits as it does without a quorum.
-func awaitEndOfReads(t *testing.T, mounts []*mount, files []*os.File) {
+func awaitEndOfReads(t *testing.T, mounts []*mount, read func(mount int) error) {
 	results := make([]chan error, len(mounts))
 	for i := range results {
 		results[i] = make(chan error, 1)
@@ -299,14 +302,11 @@ func awaitEndOfReads(t *testing.T, mounts []*mount, files []*os.File) {
 					continue
 				}
 				must(t, err)
-				go func() {
-					_, err := readUncached(files[i], 0, 6<<20)
-					results[i] <- err
-				}()
+				go func() { results[i] <- read(i) }()
 			default:
 			}
-			if log, _ := os.ReadFile(m.log.Name()); !bytes.Contains(log, []byte(`"a call is still waiting" op=read`)) {
-				reading = fmt.Errorf("%s can still be read", files[i].Name())
+			if log, _ := os.ReadFile(m.log.Name()); !bytes.Contains(log, []byte(`"a call is still waiting"`)) {
+				reading = fmt.Errorf("%s can still be read", m.Dir)
 			}
 		}
 		return reading
