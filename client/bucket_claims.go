@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"strings"
 	"time"
 
@@ -22,7 +23,7 @@ func (c *Client) withoutDeliveries(ctx context.Context, bucket string, remove fu
 	s := c.Session(SessionOptions{})
 	claim := reserved.Name(reserved.RemovalClaims, bucket+"/"+rand.Text())
 	_, err := s.Put(ctx, claim, strings.NewReader(""), 0, PutOptions{})
-	if err != nil {
+	if err != nil && !errors.Is(err, foci.ErrNoSpace) { // A full disk refuses the claim, but must not prevent a deletion.
 		return err
 	}
 	if err = c.requireNoDelivery(ctx, bucket); err == nil {

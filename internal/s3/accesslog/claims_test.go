@@ -2,17 +2,23 @@ package accesslog
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
 
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 
 	stored "github.com/foci-store/foci/internal/protocol/record"
@@ -49,14 +55,31 @@ type claimRig struct {
 	*testing.T
 	nodes *testcluster.Cluster
 	cluster
+	full *atomic.Bool // full makes all disks full.
+}
+
+// fillableDisk has only a part of its reserve left while full is set.
+type fillableDisk struct {
+	vfs.FS
+	full *atomic.Bool
+}
+
+func (d fillableDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
+	u := pebblevfs.DiskUsage{AvailBytes: 1 << 39, TotalBytes: 1 << 40}
+	if d.full.Load() {
+		u.AvailBytes = 48 << 20
+	}
+	return u, nil
 }
 
 func newClaimRig(t *testing.T, groups int) claimRig {
-	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups})
+	full := new(atomic.Bool)
+	change := func(_ int, cfg *node.Config) { cfg.FS = fillableDisk{cfg.FS, full} }
+	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups, Change: change})
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := claimRig{t, nodes, cluster{session: client.Hosted(nodes.Nodes[0].Peer()).Session(client.SessionOptions{})}}
+	r := claimRig{t, nodes, cluster{session: client.Hosted(nodes.Nodes[0].Peer()).Session(client.SessionOptions{})}, full}
 	t.Cleanup(func() { r.must(nil, nodes.Close()) })
 	r.must(r.session.RegisterBucket(t.Context(), "source"))
 	return r
@@ -119,6 +142,36 @@ func TestDeliveryAndRemovalExcludeEachOther(t *testing.T) {
 	}
 }
 
+func TestFullDiskAllowsRemoval(t *testing.T) {
+	t.Parallel()
+	r, ctx := newClaimRig(t, 1), t.Context()
+	b := r.newBatch("target")
+	r.full.Store(true)
+	if err := r.deliver(ctx, b); !errors.Is(err, foci.ErrNoSpace) {
+		t.Fatalf("a delivery to a full disk returned %v", err)
+	}
+	r.must(nil, r.remove(ctx, "target"))
+}
+
+func TestClaimStaysWhilePutIsInDoubt(t *testing.T) {
+	t.Parallel()
+	r, ctx := newClaimRig(t, 1), t.Context()
+	b := r.newBatch("target")
+	b.inDoubt = true
+	other := reserved.Name(reserved.RemovalClaims, "target/other")
+	r.must(r.session.Put(ctx, other, strings.NewReader(""), 0, client.PutOptions{}))
+	if err := r.deliver(ctx, b); foci.KindOf(err) != foci.Busy {
+		t.Fatalf("a retry during a removal returned %v", err)
+	}
+	r.must(r.session.Remove(ctx, other))
+	if err := r.remove(ctx, "target"); foci.KindOf(err) != foci.Busy {
+		t.Fatalf("a removal after the failed retry returned %v", err)
+	}
+	r.must(nil, r.deliver(ctx, b))
+	r.must(r.session.Remove(ctx, b.name))
+	r.must(nil, r.remove(ctx, "target"))
+}
+
 func TestClaimsOfCrashedProcessesExpire(t *testing.T) {
 	t.Parallel()
 	r, ctx := newClaimRig(t, 3), t.Context()
@@ -147,7 +200,9 @@ func TestClaimsOfCrashedProcessesExpire(t *testing.T) {
 		plant(reserved.DeliveryClaims, target, reserved.ClaimLifetime)
 	}
 	r.must(nil, r.remove(ctx, "empty"))
+	r.newBatch("unclaimed")
 	r.must(nil, r.nodes.Stop(2)) // This node could hold the log.
+	r.must(nil, r.remove(ctx, "unclaimed"))
 	brief, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	if err := r.remove(brief, "doubtful"); err == nil {
