@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -98,7 +99,8 @@ func (p *partial) restoreExport(ctx context.Context) error {
 	if err == nil && p.failures.total() == 0 {
 		err = p.defineExport(ctx, p.ToBucket, e)
 	}
-	if !p.client.HasBucket(p.ToBucket) {
+	// After an unknown outcome, the export may still appear, and must then have its policy.
+	if !p.client.HasBucket(p.ToBucket) && !errors.Is(err, foci.OutcomeUnknown) {
 		p.warn("export %s is not restored", p.ToBucket)
 		_ = p.client.RemoveBucket(ctx, p.ToBucket, client.BucketOptions{Why: restoreReason}) // If this fails, an empty bucket remains.
 	}

@@ -17,7 +17,7 @@ import (
 
 const (
 	format = 1
-	// restrictedFormat is the format of a manifest with [archive.Description.RestrictedUsers].
+	// restrictedFormat is the format of a manifest with restricted users or exports, which release 0.5.0 would restore wrongly.
 	restrictedFormat = 2
 
 	maxManifest = 256 << 20
@@ -147,7 +147,7 @@ func (m *Manifest) encode() ([]byte, error) {
 		return nil, err
 	}
 	e := envelope{format, b, checksum(b)}
-	if m.RestrictedUsers {
+	if m.RestrictedUsers || len(m.Exports) > 0 {
 		e.Format = restrictedFormat
 	}
 	if b, err = json.Marshal(e); len(b) >= maxManifest {
