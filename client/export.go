@@ -135,6 +135,12 @@ func (c *Client) RemoveExport(ctx context.Context, name string, o BucketOptions)
 		return err
 	}
 	if err := c.layout.Load().CheckExportRemoval(name); err != nil { // The reads have refreshed an outdated layout.
+		if records.hasSettings() && !c.HasBucket(name) { // The settings may grant access to a bucket that accepts writes.
+			return &foci.Error{
+				Kind: foci.NotFound, Where: "export " + name, Msg: "there is no such export, but the name has S3 settings, such as a policy",
+				Fix: "if the removal of the export was interrupted, finish it with foci bucket rm " + name,
+			}
+		}
 		return err
 	}
 	err = c.removeS3Bucket(ctx, &status.BucketRequest{Name: name, Remove: true, IsExport: true}, &o, records)

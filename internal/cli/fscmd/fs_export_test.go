@@ -13,6 +13,10 @@ import (
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/jobs/mirror"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/s3/accesslog"
+	"github.com/foci-store/foci/internal/s3/bucketadmin"
+	"github.com/foci-store/foci/internal/s3/notification"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
@@ -76,6 +80,7 @@ func TestExportCommands(t *testing.T) {
 	want(true, `"directory":"/videos"`, "bucket stat videos --json")
 
 	requireRefusals(t, s)
+	requireRefusedSettings(t, s)
 	want(false, "exported as videos", "fs rm home --yes")
 	want(true, "state +ready", "fs stat home")
 
@@ -83,6 +88,8 @@ func TestExportCommands(t *testing.T) {
 	want(true, "export videos removed", "fs export rm videos")
 	requireNoPolicy("of a removed export")
 	want(false, "no such bucket", "bucket stat videos")
+	setPolicy() // An interrupted removal can leave the policy.
+	want(false, "finish it with foci bucket rm videos", "fs export rm videos")
 	_, err = s.Put(t.Context(), foci.Name{Bucket: "videos", Key: "a"}, strings.NewReader("x"), 1, client.PutOptions{})
 	require(t, err)
 	want(false, "already exists", addVideos)
@@ -114,6 +121,27 @@ func requireRefusals(t *testing.T, s *client.Session) {
 	_, _, err = mirror.Admin{Client: s.Client()}.Add(t.Context(), mirror.Definition{Name: "copy", Bucket: "videos", Destination: "offsite"})
 	if err == nil || !strings.Contains(err.Error(), "mirror the file system home") {
 		t.Errorf("a mirror of an export: %v", err)
+	}
+}
+
+// requireRefusedSettings checks that the export videos accepts no setting that needs objects.
+func requireRefusedSettings(t *testing.T, s *client.Session) {
+	ctx := t.Context()
+	rules, err := bucketadmin.ReadLifecycle(ctx, s, "videos")
+	require(t, err)
+	require(t, rules.Add(&bucketadmin.Rule{ID: "old", ExpireDays: 1}))
+	notify := func([]notification.Rule) ([]notification.Rule, error) {
+		return []notification.Rule{{ID: "new", ARN: notification.ARN("hook", "webhook"), Events: []string{notification.AllCreated}}}, nil
+	}
+	clitest.MustRun(t, "user", "add", "logger", "--rights", "*=rw")
+	for what, err := range map[string]error{
+		"a lifecycle rule": rules.Save(ctx, s),
+		"a notification":   notification.Store{Session: s}.Edit(ctx, "videos", job.Owner{}, notify),
+		"a log's target":   accesslog.Set(ctx, s, "empty", accesslog.Setting{TargetBucket: "videos"}, "logger"),
+	} {
+		if err == nil || !strings.Contains(err.Error(), "export") {
+			t.Errorf("%s: %v", what, err)
+		}
 	}
 }
 
