@@ -75,6 +75,9 @@ var table = [Newest + 1]Info{
 	// The cluster may hold backup schedules, and a backup's manifest may name its schedule.
 	// An index may have detail rows, which serve listings and garbage collection.
 	// A bucket in the layout may be an export of a file system, and a backup may hold such a bucket.
+	// The object of a file system's superblock may have metadata that names its origin.
+	// The reserved bucket may hold the claims of log deliveries and bucket removals.
+	// A backup with exports or restricted users has manifest format 6, or format 2 in a repository.
 	Autonomy: {"0.6.0", 8, "failback of mirrors, placeholders for damaged records, changes of the default groups beside coded buckets, accepted low redundancy, spreading groups over machines, redundant backup manifests, marks of changed tags, Authorization headers for webhooks, records of ended access, listings from the index, segment summaries, rebuilds in log order, indexes on an SSD, erasure coding of small objects, automatic healing, scheduled backups, alerts, resumable lifecycle runs, identity policies, disabled users, limits, prefixes of mirrors, access logs, static websites, exports of file systems and further settings of single sign-on"},
 }
 
