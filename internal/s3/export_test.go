@@ -161,7 +161,9 @@ func TestExportAccess(t *testing.T) {
 	const policy = `{"Statement":[{"Effect":"Allow","Principal":"*","Action":"s3:GetObject","Resource":["arn:aws:s3:::media/a/*","arn:aws:s3:::media/private"]}]}`
 	d.want(d.do("PUT", "/media?policy", policy), 204, "")
 	d.want(anonymous("/media/a/index.html"), 200, "welcome")
-	for _, target := range []string{"/media/video.mp4", "/media/a/../video.mp4", "/media/a/nothing", "/media/private", "/media"} {
+	// A writer of the public directory cannot publish other files through links.
+	d.must(errors.Join(d.mount.Symlink("../video.mp4", "a/link"), d.mount.Symlink("..", "a/up"), d.mount.Sync()))
+	for _, target := range []string{"/media/a/link", "/media/a/up/video.mp4", "/media/video.mp4", "/media/a/../video.mp4", "/media/a/nothing", "/media/private", "/media"} {
 		d.want(anonymous(target), 403, "AccessDenied")
 	}
 	d.configure(siteIndex)

@@ -33,7 +33,7 @@ func TestExportMatchesMount(t *testing.T) {
 	s3.startGateway()
 
 	check := func(flags ...string) (string, error) {
-		cmd := exec.CommandContext(t.Context(), "rclone", append([]string{"check", "--copy-links", m.path("pub"), "foci:media"}, flags...)...)
+		cmd := exec.CommandContext(t.Context(), "rclone", append([]string{"check", m.path("pub"), "foci:media"}, flags...)...)
 		cmd.Env = []string{
 			"AWS_EC2_METADATA_DISABLED=true", "HOME=" + c.dir, "RCLONE_CONFIG_FOCI_TYPE=s3", "RCLONE_CONFIG_FOCI_PROVIDER=Other",
 			"RCLONE_CONFIG_FOCI_ENDPOINT=" + s3.url(""), "RCLONE_CONFIG_FOCI_LIST_URL_ENCODE=true",
@@ -63,7 +63,7 @@ func TestExportMatchesMount(t *testing.T) {
 	m.finish()
 }
 
-// fillExportedTree creates the directory pub, and returns the number of paths that lead to its regular files.
+// fillExportedTree creates the directory pub, and returns the number of names of its regular files.
 func fillExportedTree(m *mount, many int) (files int) {
 	t := m.c.t
 	names := []string{
@@ -92,10 +92,11 @@ func fillExportedTree(m *mount, many int) (files int) {
 	must(t, sparse.Truncate(21<<20))
 	must(t, sparse.Close())
 	must(t, os.Link(m.path("pub/a/b"), m.path("pub/hard")))
+	// rclone skips symbolic links by default, so it reports a difference if the export shows one.
 	must(t, os.Symlink("../a.b", m.path("pub/a/soft")))
 	must(t, os.Symlink("deep/1", m.path("pub/shortcut")))
 	must(t, os.Mkdir(m.path("pub/empty"), 0o755))
 	must(t, syscall.Mkfifo(m.path("pub/fifo"), 0o644))
 	must(t, syncPath(m.path("pub")))
-	return len(names) + 4
+	return len(names) + 2
 }

@@ -9,9 +9,9 @@
 // # Keys
 //
 // A key is the path of a regular file below the export's directory, which the export's user may read. A path has no key if
-// it is not a valid key of a bucket, or if one of its names is .snapshots. A symbolic link stands for its target if the
-// target is a relative path that never leaves the export's directory. Every call resolves the path of that directory again,
-// and follows no link in it. The user has no supplementary groups, and the user 0 may read everything.
+// it is not a valid key of a bucket, or if one of its names is .snapshots or a symbolic link. A link would let the writers of
+// one directory publish the files of another, which a policy for a prefix protects. Every call resolves the path of the
+// export's directory again. The user has no supplementary groups, and the user 0 may read everything.
 //
 // # Errors
 //

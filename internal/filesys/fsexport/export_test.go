@@ -154,22 +154,21 @@ func TestKeysAndLinks(t *testing.T) {
 	r.write("d/file", "top", ".snapshots/old", "d/.snapshots")
 	r.must(r.mount.WriteFile("secret", []byte("secret"), 0o644))
 	for link, target := range map[string]string{
-		"near": "d/file", "d/up": "../top", "dir": "./d//", "chain": "dir/up", "d/cycle": "..",
-		"out": "../secret", "d/out": "../../secret", "back": "../pub/top", "absolute": "/top", "parent": "..", "via": "dir/../../secret",
-		"snap": ".snapshots/old", "loop": "loop", "dangling": "nothing", "slash": "top/",
+		"near": "d/file", "d/up": "../top", "dir": "d", "d/cycle": "..", "out": "../secret", "absolute": "/top", "parent": "..", "snap": ".snapshots/old",
 	} {
 		r.must(r.mount.Symlink(target, "pub/"+link))
 	}
-	want := map[string]string{"near": "d/file", "d/up": "top", "dir/file": "d/file", "chain": "top", "d/cycle/top": "top"}
+	want := map[string]string{"d/file": "d/file", "top": "top"}
 	for _, key := range []string{
-		"out", "d/out", "back", "absolute", "parent/secret", "via", "snap", "loop", "dangling", "slash", ".snapshots/old", "d/.snapshots",
+		"near", "d/up", "dir", "dir/file", "d/cycle/top", "out", "absolute", "parent/secret", "snap", ".snapshots/old", "d/.snapshots",
 		"../secret", "d/../top", "./top", "/top", "d//file", "top/", "d", "d/", "", "top/x", "a\x00", strings.Repeat("n", 256),
 	} {
 		want[key] = missing
 	}
 	r.wantGets(want)
-	r.wantList(ListOptions{}, "chain", "d/file", "d/up", "dir/file", "dir/up", "near", "top")
-	for _, prefix := range []string{"../", "parent/", ".snapshots/", "d/../", "d//", "/", "d/cycle/", "top/"} {
+	r.wantList(ListOptions{}, "d/file", "top")
+	r.wantList(ListOptions{Delimiter: "/"}, "d/", "top")
+	for _, prefix := range []string{"../", "parent/", ".snapshots/", "d/../", "d//", "/", "d/cycle/", "dir/", "top/"} {
 		r.wantList(ListOptions{Prefix: prefix})
 	}
 	// The export's own path follows no link, and a missing directory does not look empty.

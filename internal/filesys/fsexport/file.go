@@ -76,10 +76,10 @@ func (e *export) find(ctx context.Context, key string) (*node, error) {
 	switch {
 	case err != nil:
 		return nil, err
-	case !at.last().isFile():
+	case !at.isFile():
 		return nil, errNoFile
-	case !at.last().readable:
+	case !at.readable:
 		return nil, errDenied
 	}
-	return at.last(), nil
+	return &at, nil
 }

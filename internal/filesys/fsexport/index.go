@@ -46,12 +46,11 @@ type index struct {
 	bytes   int
 }
 
-// entry is a name in an index. A symbolic link has two entries, because its target decides where it sorts.
+// entry is a name in an index.
 type entry struct {
-	key    string // key is the name, followed by a slash for a directory.
-	ino    mount.Ino
-	leaf   *leaf
-	isLink bool
+	key  string // key is the name, followed by a slash for a directory.
+	ino  mount.Ino
+	leaf *leaf
 }
 
 func (e *entry) isDir() bool  { return strings.HasSuffix(e.key, "/") }
@@ -248,15 +247,15 @@ func (b *builder) addLeaf(id fsformat.PageID, names []mount.DirEntry) {
 		if n.Name == snapshotsName || !utf8.ValidString(n.Name) {
 			continue
 		}
-		isLink := n.Mode == fsformat.ModeSymlink
-		if n.Mode == fsformat.ModeRegular || isLink {
-			x.entries = append(x.entries, entry{strings.Clone(n.Name), n.Ino, l, isLink}) // The name points into the page.
-			l.bytes += entryCost + len(n.Name)
+		switch n.Mode {
+		case fsformat.ModeRegular:
+			x.entries = append(x.entries, entry{strings.Clone(n.Name), n.Ino, l}) // The name points into the page.
+		case fsformat.ModeDir:
+			x.entries = append(x.entries, entry{n.Name + "/", n.Ino, l})
+		default:
+			continue
 		}
-		if n.Mode == fsformat.ModeDir || isLink {
-			x.entries = append(x.entries, entry{n.Name + "/", n.Ino, l, isLink})
-			l.bytes += entryCost + len(n.Name)
-		}
+		l.bytes += entryCost + len(n.Name)
 	}
 	x.leaves[id] = l
 	x.bytes += l.bytes

@@ -51,9 +51,8 @@ type Page struct {
 	Next string
 }
 
-// List returns files in the order of their keys. It leaves out the files that the user may not read, the directories that
-// the user may not list, and the links to a directory that is being listed. List fails with Denied if it needs the names in
-// the export's own directory and may not read them.
+// List returns files in the order of their keys. It leaves out the files that the user may not read, and the directories that
+// the user may not list. List fails with Denied if it needs the names in the export's own directory and may not read them.
 func (p *Pool) List(ctx context.Context, spec client.Export, o ListOptions) (Page, error) {
 	if o.Limit <= 0 || o.Limit > MaxItems {
 		o.Limit = MaxItems
@@ -82,8 +81,6 @@ type lister struct {
 	page     Page
 	position string // position is the key up to which the walk is complete.
 	work     int
-	// open lists the directories whose keys are prefixes of the current key. A link to one of them would be a cycle.
-	open []mount.Ino
 }
 
 func (l *lister) run(ctx context.Context) error {
@@ -95,13 +92,13 @@ func (l *lister) run(ctx context.Context) error {
 		return err
 	}
 	base := l.Prefix[:strings.LastIndexByte(l.Prefix, '/')+1]
-	if !at.last().searchable || base == "" && !at.last().readable {
+	if !at.searchable || base == "" && !at.readable {
 		return errDenied
 	}
 	if base != "" {
 		at, err = l.descend(ctx, at, base)
 	}
-	if err == nil && at.last().isListable() {
+	if err == nil && at.isListable() {
 		err = l.walk(ctx, at, base)
 	}
 	if err == errPageFull || err == errNoFile || err == errDenied {
@@ -111,21 +108,12 @@ func (l *lister) run(ctx context.Context) error {
 }
 
 // descend finds the directory whose keys start with base.
-func (l *lister) descend(ctx context.Context, at path, base string) (_ path, err error) {
+func (l *lister) descend(ctx context.Context, at node, base string) (node, error) {
 	names, ok := splitKey(strings.TrimSuffix(base, "/"))
 	if !ok || foci.ValidateKey(base) != nil {
-		return path{}, errNoFile
+		return node{}, errNoFile
 	}
-	for _, name := range names {
-		l.open = append(l.open, at.last().ino)
-		if at, err = l.resolve(ctx, at, name); err != nil {
-			return path{}, err
-		}
-		if slices.Contains(l.open, at.last().ino) {
-			return path{}, errNoFile
-		}
-	}
-	return at, nil
+	return l.resolve(ctx, at, names...)
 }
 
 // commonPrefix returns a key up to the first delimiter after the prefix, or "" if there is no such delimiter.
@@ -139,11 +127,9 @@ func (l *lister) commonPrefix(key string) string {
 }
 
 // walk lists a directory whose keys start with base.
-func (l *lister) walk(ctx context.Context, dir path, base string) error {
-	l.open = append(l.open, dir.last().ino)
-	defer func() { l.open = l.open[:len(l.open)-1] }()
+func (l *lister) walk(ctx context.Context, dir node, base string) error {
 	for last := ""; ; {
-		batch, err := l.nextBatch(ctx, dir.last(), base, last)
+		batch, err := l.nextBatch(ctx, &dir, base, last)
 		if isGone(err) {
 			return nil
 		}
@@ -189,22 +175,19 @@ func (l *lister) nextBatch(ctx context.Context, dir *node, base, last string) ([
 			break
 		}
 		batch = append(batch, e)
-		if common := l.commonPrefix(key); e.isDir() && common != key || !e.isDir() && common != "" || e.isLink {
+		if common := l.commonPrefix(key); e.isDir() && common != key || !e.isDir() && common != "" {
 			break
 		}
 	}
 	return batch, nil
 }
 
-// readNodes reads the inodes of entries, with one request for each of their pages. The node of a link or of a deleted inode
-// is zero.
+// readNodes reads the inodes of entries, with one request for each of their pages. The node of a deleted inode is zero.
 func (l *lister) readNodes(ctx context.Context, batch []entry) ([]node, error) {
 	nodes := make([]node, len(batch))
-	var todo []int
-	for i := range batch {
-		if !batch[i].isLink {
-			todo = append(todo, i)
-		}
+	todo := make([]int, len(batch))
+	for i := range todo {
+		todo[i] = i
 	}
 	slices.SortFunc(todo, func(a, b int) int { return cmp.Compare(batch[a].ino, batch[b].ino) })
 	for len(todo) > 0 {
@@ -239,7 +222,7 @@ func (l *lister) readNodes(ctx context.Context, batch []entry) ([]node, error) {
 }
 
 // visit adds the items of one entry. n is the entry's result from readNodes.
-func (l *lister) visit(ctx context.Context, dir path, key string, e *entry, n node) (err error) {
+func (l *lister) visit(ctx context.Context, dir node, key string, e *entry, n node) (err error) {
 	if l.isPassed(key) {
 		return nil
 	}
@@ -252,25 +235,24 @@ func (l *lister) visit(ctx context.Context, dir path, key string, e *entry, n no
 		l.pass(key)
 		return nil
 	}
-	at := dir.child(n)
-	if n.fileType == 0 { // The entry is a link, or another file may have taken its name.
-		at, err = l.resolve(ctx, dir, e.name())
-		l.work += visitCost * max(at.names-dir.names, 1)
+	if n.fileType == 0 { // Another file may have taken the name.
+		n, err = l.resolve(ctx, dir, e.name())
+		l.work += visitCost
 	}
 	switch {
 	case err == errNoFile || err == errDenied:
 	case err != nil:
 		return err
-	case e.isDir() && at.last().isListable() && !slices.Contains(l.open, at.last().ino):
-		return l.visitDir(ctx, at, key)
-	case !e.isDir() && at.last().isFile() && at.last().readable:
-		return l.add(key, at.last())
+	case e.isDir() && n.isListable():
+		return l.visitDir(ctx, n, key)
+	case !e.isDir() && n.isFile() && n.readable:
+		return l.add(key, &n)
 	}
 	l.pass(key)
 	return nil
 }
 
-func (l *lister) visitDir(ctx context.Context, dir path, key string) error {
+func (l *lister) visitDir(ctx context.Context, dir node, key string) error {
 	// If the page starts within the directory, only a later file can justify the directory's common prefix.
 	if l.commonPrefix(key) != "" && key > l.After {
 		return l.add(key, nil)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
@@ -158,7 +159,7 @@ func TestListingFindsAReplacedFile(t *testing.T) {
 		l := &lister{export: export{r.export, fs}, ListOptions: ListOptions{Limit: 1}, dirs: r.pool.dirs}
 		dir, err := l.root(t.Context())
 		r.must(err)
-		batch, err := l.nextBatch(t.Context(), dir.last(), "", "")
+		batch, err := l.nextBatch(t.Context(), &dir, "", "")
 		r.must(errors.Join(err, r.mount.Rename("pub/replacement", "pub/file"), r.mount.Sync()))
 		nodes, err := l.readNodes(t.Context(), batch)
 		r.must(errors.Join(err, l.visit(t.Context(), dir, "file", &batch[0], nodes[0])))
@@ -173,12 +174,58 @@ func TestCostlyNamesEndAPageEarly(t *testing.T) {
 	r := newRig(t)
 	r.write("a", "z")
 	for i := range 8 {
-		r.must(r.mount.Symlink(strings.Repeat("./", 1000)+"nothing", fmt.Sprint("pub/link", i)))
+		r.must(r.mount.MkdirAll(fmt.Sprint("pub/empty/", i), 0o755))
 	}
 	r.must(r.mount.Sync())
-	for _, delimiter := range []string{"", "/"} {
-		if keys, pages := r.list(ListOptions{Delimiter: delimiter}); !slices.Equal(keys, []string{"a", "z"}) || pages < 2 {
-			t.Errorf("the listing has %q in %d pages", keys, pages)
-		}
+	var keys []string
+	pages := 0
+	for after := ""; pages == 0 || after != ""; pages++ {
+		r.must(r.pool.use(t.Context(), "home", func(fs *fileSystem) error {
+			o := ListOptions{After: after, Limit: MaxItems}
+			l := &lister{export: export{r.export, fs}, ListOptions: o, dirs: r.pool.dirs, position: after, work: maxWork - 2*visitCost}
+			err := l.run(t.Context())
+			for _, item := range l.page.Items {
+				keys = append(keys, item.Key)
+			}
+			after = l.page.Next
+			return err
+		}))
 	}
+	if !slices.Equal(keys, []string{"a", "z"}) || pages < 3 {
+		t.Errorf("the listing has %q in %d pages", keys, pages)
+	}
+}
+
+// Two mounts take the pages of a directory from each other, and their sessions begin and end between the listings.
+func TestListingFollowsSeveralWriters(t *testing.T) {
+	r := newRig(t)
+	var keys []string
+	for i := range 1200 {
+		keys = append(keys, fmt.Sprintf("%04d", i))
+	}
+	r.write(keys...)
+	mounts := []*focifs.FS{r.mount, nil}
+	r.open()
+	mounts[1] = r.mount
+	random := rand.New(rand.NewPCG(3, 4))
+	for i := range 60 {
+		writer := random.IntN(2)
+		r.mount = mounts[writer]
+		// The few names recur, so that a mount often holds the lease of the page already.
+		key := fmt.Sprint("x", random.IntN(4))
+		if at, found := slices.BinarySearch(keys, key); found {
+			r.must(errors.Join(r.mount.Remove("pub/"+key), r.mount.Sync()))
+			keys = slices.Delete(keys, at, at+1)
+		} else {
+			r.write(key)
+			keys = slices.Insert(keys, at, key)
+		}
+		if i%15 == 14 {
+			r.must(r.mount.Close())
+			r.open()
+			mounts[writer] = r.mount
+		}
+		r.wantList(ListOptions{Prefix: "x"}, keys[1200:]...)
+	}
+	r.wantList(ListOptions{}, keys...)
 }

@@ -38,7 +38,6 @@ func (e *export) nodeOf(a *mount.Attr) node {
 
 func (n *node) isFile() bool { return n.fileType == fsformat.ModeRegular }
 func (n *node) isDir() bool  { return n.fileType == fsformat.ModeDir }
-func (n *node) isLink() bool { return n.fileType == fsformat.ModeSymlink }
 
 // isListable reports whether the user may read a directory's names and the attributes of its files.
 func (n *node) isListable() bool { return n.isDir() && n.readable && n.searchable }

@@ -65,9 +65,9 @@ func TestPermissionsOfFiles(t *testing.T) {
 func TestPermissionsOfDirectories(t *testing.T) {
 	r := newRig(t)
 	r.write("top", "search/file", "search/open/file", "read/file", "closed/open/file")
-	r.must(errors.Join(r.mount.Chmod("pub/search", 0o711), r.mount.Chmod("pub/read", 0o744), r.mount.Symlink("closed/open/file", "pub/link")))
+	r.must(errors.Join(r.mount.Chmod("pub/search", 0o711), r.mount.Chmod("pub/read", 0o744)))
 	r.must(r.mount.SetXattr("pub/closed", fsformat.AccessACL, acl(user(0), 5, 5, 5)))
-	r.wantGets(map[string]string{"search/file": "search/file", "read/file": denied, "closed/open/file": denied, "closed/nothing": denied, "link": denied})
+	r.wantGets(map[string]string{"search/file": "search/file", "read/file": denied, "closed/open/file": denied, "closed/nothing": denied})
 	r.wantList(ListOptions{}, "top")
 	r.wantList(ListOptions{Delimiter: "/"}, "top")
 	r.wantList(ListOptions{Prefix: "search/"})
@@ -84,5 +84,5 @@ func TestPermissionsOfDirectories(t *testing.T) {
 		r.must(r.mount.Chmod(dir, 0o755))
 	}
 	r.export.UID = 0
-	r.wantGets(map[string]string{"read/file": "read/file", "link": "closed/open/file"})
+	r.wantGets(map[string]string{"read/file": "read/file", "closed/open/file": "closed/open/file"})
 }
