@@ -1,12 +1,15 @@
 package backup
 
 import (
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/backup/repo"
+	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
@@ -54,5 +57,37 @@ func TestExportsAreRestored(t *testing.T) {
 	for kind, from := range sources { // The second run finds the export in place.
 		restorePart(t, c, from, videos, 0, 0)
 		requireExport("only the export, "+kind, c)
+	}
+}
+
+// A restored file system reuses inode numbers and their counters, so its files need new ETags.
+func TestRestoredExportHasNewETags(t *testing.T) {
+	t.Parallel()
+	_, c := start(t, 1, 1)
+	ctx, content := t.Context(), strings.Repeat("frame", 50_000)
+	must(t, volume.Create(ctx, c, home, volume.CreateOptions{}))
+	m := check[*focifs.FS](t)(focifs.Open(ctx, c, home, focifs.Options{}))
+	must(t, m.WriteFile("video", []byte(content), 0o644))
+	must(t, m.Close())
+	must(t, c.AddExport(ctx, "videos", home, 0, 0, client.ExportOptions{}))
+	dir := t.TempDir()
+	check[Report](t)(Save(ctx, c, dir, Options{}))
+	_, restored := start(t, 1, 1)
+	check[Report](t)(RestoreFrom(ctx, restored, check[Source](t)(OpenDirectory(dir, Options{})), Options{}))
+	var versions []foci.Version
+	for _, c := range []*client.Client{c, restored} {
+		pool := fsexport.NewPool(c, nil)
+		defer pool.Close()
+		e, _ := c.Export("videos")
+		f := check[*fsexport.File](t)(pool.Stat(ctx, e, "video"))
+		r := check[*fsexport.Reader](t)(f.Range(ctx, 0, f.Size))
+		defer r.Close()
+		if got := check[[]byte](t)(io.ReadAll(r)); string(got) != content {
+			t.Errorf("the file has %d bytes that differ", len(got))
+		}
+		versions = append(versions, f.Written)
+	}
+	if versions[0].Time != versions[1].Time || versions[0].Nonce == versions[1].Nonce {
+		t.Errorf("want equal times with different nonces: %v", versions)
 	}
 }

@@ -203,3 +203,25 @@ func TestExportIsOnlyTheSourceOfCopies(t *testing.T) {
 	}
 	d.want(d.do("PUT", "/media/a-b?legal-hold", "<LegalHold><Status>ON</Status></LegalHold>"), 400, "")
 }
+
+// A gateway outside the nodes learns of a new definition only from the responses to its own reads.
+func TestExportChangesBehindAGateway(t *testing.T) {
+	d := newExportDoor(t)
+	c, err := client.Dial(t.Context(), client.Config{Remotes: d.cluster.Addrs, Logger: testcluster.Logger()})
+	d.must(err)
+	t.Cleanup(func() { d.must(c.Close()) })
+	remote := newDoorOn(t, d.cluster, func(cfg *Config) { cfg.Session = c.Session(client.SessionOptions{}) })
+	admin := d.s.s.Client()
+	for name, r := range map[string]struct{ target, want string }{
+		"get": {"/video.mp4", "0123456789"}, "list": {"?list-type=2", "video.mp4"}, "versions": {"?versions", "video.mp4"},
+	} {
+		d.must(admin.AddExport(t.Context(), name, "home", 0, 0, client.ExportOptions{}))
+		remote.want(remote.do("GET", "/"+name+r.target, ""), 200, r.want)
+	}
+	remote.want(remote.do("GET", "/get/private", ""), 200, "secret")
+	d.must(admin.RemoveExport(t.Context(), "get", client.BucketOptions{}))
+	d.must(admin.AddExport(t.Context(), "get", "home", 54321, 54321, client.ExportOptions{}))
+	remote.want(remote.do("GET", "/get/private", ""), 403, "AccessDenied")
+	d.must(admin.RemoveExport(t.Context(), "get", client.BucketOptions{}))
+	remote.want(remote.do("GET", "/get/video.mp4", ""), 404, "")
+}

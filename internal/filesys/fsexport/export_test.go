@@ -27,23 +27,30 @@ const owner, reader, readers = 1000, 33, 44
 // rig is a cluster with the file system home, a mount of it, and an export of its directory pub.
 type rig struct {
 	*testing.T
+	nodes  *testcluster.Cluster
 	client *client.Client
 	mount  *focifs.FS
 	pool   *Pool
 	export client.Export
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T) *rig { return newRigOn(t, 1, "") }
+
+// newRigOn returns a rig with one group for each node. The erasure code may be empty.
+func newRigOn(t *testing.T, count int, erasure string) *rig {
 	t.Parallel()
 	r := &rig{T: t}
-	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
+	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(count), Groups: count})
 	r.must(err)
+	r.nodes = nodes
 	t.Cleanup(func() { r.must(nodes.Close()) })
 	r.client, err = client.Dial(t.Context(), client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
 	r.must(err)
 	t.Cleanup(func() { r.must(r.client.Close()) })
 	// With this TTL, a stalled test machine does not end the mount's session.
-	r.must(focifs.Create(t.Context(), r.client, "home", focifs.CreateOptions{LeaseTTL: time.Minute, Owner: &focifs.Owner{UID: owner, GID: owner}}))
+	r.must(focifs.Create(t.Context(), r.client, "home", focifs.CreateOptions{
+		LeaseTTL: time.Minute, Owner: &focifs.Owner{UID: owner, GID: owner}, Erasure: erasure, AcceptLowerRedundancy: erasure != "",
+	}))
 	r.open()
 	r.must(r.mount.Mkdir("pub", 0o755))
 	r.pool, r.export = NewPool(r.client, nil), r.exportOf("home")
