@@ -10,12 +10,14 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -170,6 +172,47 @@ func TestDiskCacheChecker(t *testing.T) {
 		m.expect(fmt.Sprint(i), want)
 	}
 	m.finish()
+}
+
+// TestDiskCacheAfterGoingBack returns twice to an earlier state of a file system. Each time, the same steps then store
+// other content in blocks with the same names.
+func TestDiskCacheAfterGoingBack(t *testing.T) {
+	t.Parallel()
+	c, cache := startWithSpareGroups(t, 1), t.TempDir()
+	node, image, backup := c.Nodes[0], filepath.Join(t.TempDir(), "image"), filepath.Join(t.TempDir(), "backup")
+	write := func(name string, data []byte) {
+		m := c.mount()
+		must(t, os.WriteFile(m.path(name), data, 0o644))
+		must(t, os.Chtimes(m.path(name), time.Unix(1, 0), time.Unix(1, 0)))
+		must(t, m.Stop(patience))
+	}
+	old := content(0, 100_000)
+	diverge := func(seed int) {
+		data := content(seed, 300_000)
+		write("new", data)
+		m := c.mountCached(cache, "--read-only")
+		m.expect("new", data)
+		m.expect("old", old)
+		c.warm(m.Dir)
+		must(t, m.Stop(patience))
+	}
+	copyDisk := func(from, to string) {
+		c.Kill()
+		must(t, os.RemoveAll(to))
+		_, err := output(exec.Command("cp", "-a", from, to))
+		must(t, errors.Join(err, node.Start(binary, patience)))
+	}
+	write("old", old)
+	c.foci("backup", backup)
+	copyDisk(node.Dir, image)
+	diverge(1)
+
+	copyDisk(image, node.Dir)
+	diverge(2)
+
+	c.foci("fs", "rm", "--yes", "home")
+	c.foci("restore", backup, "--bucket", "home")
+	diverge(3)
 }
 
 // warm runs foci fs warm, and returns the bytes that were fetched and those that the cache had.

@@ -3,6 +3,7 @@ package mount
 import (
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -11,6 +12,19 @@ type Piece struct {
 	Block         fsformat.BlockID
 	BlockOff, Len int
 	FileOff       int64
+	Referrer      Referrer
+}
+
+// Referrer identifies the metadata that refers to a block. Block names recur if all nodes are rolled back to earlier
+// images of their disks, but equal referrers always refer to equal bytes.
+type Referrer struct {
+	Ino    Ino
+	Stripe uint32
+	// Ctime changes with every write. Defragmentation keeps Ctime and the file's bytes, and changes Extents.
+	Ctime   fsformat.Timestamp
+	Extents string // Extents is the stripe's row.
+	// Map is the version of the stripe's map page, which may be newer than the inode. It is zero without such a page.
+	Map foci.Version
 }
 
 // readMap returns a map page that is at least as new as the inode that refers to it. Every change of a map
@@ -54,7 +68,7 @@ func (c *Call) Read(h *Handle, off int64, buf []byte) (count int, pieces []Piece
 		if !covers(s.extents, fsformat.Extent{Off: sp.from, Len: sp.to - sp.from}) {
 			c.confirmHole(n, s.page)
 		}
-		for _, p := range s.pieces(sp) {
+		for _, p := range s.pieces(n, sp) {
 			at := int(p.FileOff - off)
 			clear(buf[done:at])
 			done = at + p.Len
@@ -96,12 +110,19 @@ func (c *Call) confirmHole(n *node, mapPage *page) {
 }
 
 // pieces returns the parts of the stripe's extents within a span.
-func (s *stripe) pieces(sp span) []Piece {
+func (s *stripe) pieces(n *node, sp span) []Piece {
 	first, end := overlapping(s.extents, sp.from, sp.to)
+	if first == end {
+		return nil
+	}
+	referrer := Referrer{Ino: n.ino, Stripe: s.index, Ctime: n.Ctime, Extents: s.page.Get(s.key())}
+	if s.page != n.page {
+		referrer.Map = s.page.revision.version
+	}
 	pieces := make([]Piece, 0, end-first)
 	for _, e := range s.extents[first:end] {
 		e = clip(e, sp.from, sp.to)
-		pieces = append(pieces, Piece{Block: e.Block, BlockOff: e.BlockOff, Len: e.Len, FileOff: sp.base + int64(e.Off)})
+		pieces = append(pieces, Piece{Block: e.Block, BlockOff: e.BlockOff, Len: e.Len, FileOff: sp.base + int64(e.Off), Referrer: referrer})
 	}
 	return pieces
 }
@@ -123,7 +144,7 @@ func (c *Call) Locate(h *Handle, off, length int64) (pieces []Piece) {
 	}
 	for sp := range m.cfg.spans(off, off+min(length, n.Size-off)) {
 		s := c.findStripe(n, sp.index, cachedMap)
-		for _, p := range s.pieces(sp) {
+		for _, p := range s.pieces(n, sp) {
 			if m.uploads.blockInMemory(s.page, p.Block) == nil {
 				pieces = append(pieces, p)
 			}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -175,6 +176,21 @@ func (c *Cache) Get(key Key, start, need, end int) *buffer.Buffer {
 	c.stats.Hits++
 	c.stats.HitBytes += int64(len(data.B))
 	return data
+}
+
+// Label returns a small entry that describes other content, or nil. Unlike content, a label may be replaced with
+// [Cache.Put], and any label that was ever stored under the key may be returned. Only a miss is counted.
+func (c *Cache) Label(key Key) []byte {
+	if c.responsive() {
+		if data := c.read(&key, 0, SlotSize); data != nil {
+			defer data.Free()
+			return slices.Clone(data.B)
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.stats.Misses++
+	return nil
 }
 
 func isRange(start, end int) bool {

@@ -1,9 +1,10 @@
 // Package diskcache keeps immutable content in a local directory, so that mounts need not fetch it again.
 // It needs Linux.
 //
-// The caller names content by a [Key], which must never name other bytes. Each key has one sparse file, an entry,
-// that consists of slots at fixed offsets. A slot holds up to [SlotSize] bytes after a header with their length and
-// a checksum. The checksum also covers the key and the slot's position. These invariants follow:
+// The caller names content by a [Key], which must never name other bytes, unless it names a [Cache.Label].
+// Each key has one sparse file, an entry, that consists of slots at fixed offsets. A slot holds up to [SlotSize] bytes
+// after a header with their length and a checksum. The checksum also covers the key and the slot's position. These
+// invariants follow:
 //
 //  1. A slot that is torn, truncated, damaged or copied from elsewhere is a miss. Readers therefore take no lock, and
 //     writers need no fsync.

@@ -78,6 +78,14 @@ func (c *Cache) Fill(ctx context.Context, w *Warming, key Key, start int, data [
 	w.Space += spaceFor(len(data))
 }
 
+// KeepLabel counts the space of a label in w, and stores the label if it has changed.
+func (c *Cache) KeepLabel(ctx context.Context, w *Warming, key Key, label []byte, changed bool) {
+	w.Space += spaceFor(len(label))
+	if changed && c.Store(ctx, key, 0, label) != nil {
+		w.Failed += int64(len(label))
+	}
+}
+
 // spaceFor returns the disk space of a new entry with n bytes of content.
 func spaceFor(n int) int64 {
 	bytes := n + (n+SlotSize-1)/SlotSize*headerSize

@@ -46,27 +46,30 @@ func (s *store) mayCache(encrypted bool) bool {
 	return false
 }
 
-// diskKey returns the key of a block. The origin changes with a restore, and a volume never uses the pages or
-// blocks of another incarnation.
-func (s *store) diskKey(block fsformat.BlockID) diskcache.Key {
-	return diskcache.NewKey("block", s.disk.id, s.bucket, s.origin, block.Key())
-}
-
 // load returns the content of a new span from the disk cache or from the cluster. Content from the disk reaches at
 // least the offset need.
-func (s *store) load(ctx context.Context, sp *span, need int) (*buffer.Buffer, mount.Status) {
-	var key diskcache.Key
-	useDisk := s.mayCache(false) && (s.disk.permit == nil || s.disk.permit.Check(ctx) == nil)
-	if useDisk {
-		key = s.diskKey(sp.block)
-		if data := s.disk.cache.Get(key, sp.start, min(need, sp.end), min(sp.end, fsformat.MaxBlockSize)); data != nil {
+func (s *store) load(ctx context.Context, sp *span, referrer *mount.Referrer, need int) (*buffer.Buffer, mount.Status) {
+	if !s.mayCache(false) || s.disk.permit != nil && s.disk.permit.Check(ctx) != nil {
+		data, _, status := s.fetch(ctx, sp.block, sp.start, sp.end)
+		return data, status
+	}
+	cache := s.disk.cache
+	l := s.readLabel(sp.block, referrer)
+	defer func() {
+		if l.changed {
+			cache.Put(l.key, 0, l.encode())
+		}
+	}()
+	if s.validate(ctx, l) {
+		if data := cache.Get(l.contentKey(), sp.start, min(need, sp.end), min(sp.end, fsformat.MaxBlockSize)); data != nil {
 			sp.fromDisk = true
 			return data, mount.OK
 		}
 	}
-	data, encrypted, status := s.fetch(ctx, sp.block, sp.start, sp.end)
-	if status == mount.OK && useDisk && s.mayCache(encrypted) {
-		s.disk.cache.Put(key, sp.start, data.B)
+	data, info, status := s.fetch(ctx, sp.block, sp.start, sp.end)
+	if status == mount.OK && s.mayCache(!info.Encryption.IsZero()) {
+		l.record(info.Written)
+		cache.Put(l.contentKey(), sp.start, data.B)
 	}
 	return data, status
 }
@@ -114,20 +117,30 @@ func (s *store) warm(ctx context.Context, w *diskcache.Warming, piece mount.Piec
 		w.Encrypted += int64(piece.Len)
 		return mount.OK
 	}
-	key, need := s.diskKey(piece.Block), piece.BlockOff+piece.Len
+	l := s.readLabel(piece.Block, &piece.Referrer)
+	status := s.warmContent(ctx, w, piece, l)
+	if status == mount.OK && l.isValid() {
+		s.disk.cache.KeepLabel(ctx, w, l.key, l.encode(), l.changed)
+	}
+	return status
+}
+
+func (s *store) warmContent(ctx context.Context, w *diskcache.Warming, piece mount.Piece, l *label) mount.Status {
+	need := piece.BlockOff + piece.Len
 	start, end := diskcache.Align(piece.BlockOff, need)
-	if s.disk.cache.Probe(w, key, start, need) {
+	if s.validate(ctx, l) && s.disk.cache.Probe(w, l.contentKey(), start, need) {
 		return mount.OK
 	}
-	data, encrypted, status := s.fetch(ctx, piece.Block, start, end)
+	data, info, status := s.fetch(ctx, piece.Block, start, end)
 	defer data.Free()
 	switch {
 	case status != mount.OK:
 		return status
 	case start+len(data.B) < need:
 		return mount.Damaged
-	case s.mayCache(encrypted):
-		s.disk.cache.Fill(ctx, w, key, start, data.B)
+	case s.mayCache(!info.Encryption.IsZero()):
+		l.record(info.Written)
+		s.disk.cache.Fill(ctx, w, l.contentKey(), start, data.B)
 	default:
 		w.Encrypted += int64(piece.Len)
 	}

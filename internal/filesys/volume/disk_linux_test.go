@@ -73,6 +73,49 @@ func TestDiskCacheFollowsTheIncarnation(t *testing.T) {
 	fetchedToRead(t, c, cache, "file", content)
 }
 
+// TestDiskCacheRevalidatesAfterAChange counts the requests for a file with many blocks.
+func TestDiskCacheRevalidatesAfterAChange(t *testing.T) {
+	t.Parallel()
+	c, cache := newCluster(t, 1)(), newDiskCache(t, false)
+	const blocks = 100 // Most stripes are in a map page.
+	v := open(t, c, volume.Options{})
+	stripe, data := int64(v.Superblock().StripeSize), bytes.Repeat([]byte("data"), 1000)
+	write := func(from, to int64) {
+		h := openFile(t, v, "file")
+		for i := from; i < to; i++ {
+			must(t, v.Do(t.Context(), func(c *mount.Call) error { _, err := c.Write(h, i*stripe, data); return err }))
+		}
+		must(t, v.Close(t.Context()))
+	}
+	pass := func() (requests, fetched int) {
+		v := open(t, c, volume.Options{ReadOnly: true, MaxStale: time.Hour, DiskCache: cache})
+		r, got := v.NewReader(openFile(t, v, "file")), make([]byte, len(data))
+		before := v.Stats().Requests
+		for i := range int64(blocks) {
+			_, err := r.ReadAt(t.Context(), got, i*stripe)
+			if must(t, err); !bytes.Equal(got, data) {
+				t.Fatalf("stripe %d is wrong", i)
+			}
+		}
+		stats := v.Stats()
+		must(t, errors.Join(v.Close(t.Context()), cache.Flush(t.Context())))
+		return int(stats.Requests - before), int(stats.BytesFetched)
+	}
+	wantPass := func(what string, revalidates bool) {
+		t.Helper()
+		if requests, fetched := pass(); fetched != 0 || requests >= blocks != revalidates {
+			t.Errorf("%s: %d requests fetched %d bytes", what, requests, fetched)
+		}
+	}
+	write(0, blocks)
+	pass()
+	wantPass("the second pass", false)
+	v = open(t, c, volume.Options{})
+	write(blocks, blocks+1)
+	wantPass("the first pass after an append", true)
+	wantPass("the second pass after an append", false)
+}
+
 // TestDiskCacheHasAShorterCopy reads two pieces of one block. The cached copy has only the first piece.
 func TestDiskCacheHasAShorterCopy(t *testing.T) {
 	t.Parallel()

@@ -166,9 +166,9 @@ func (r *Reader) fill(ctx context.Context, p []byte, off int64, plan *readPlan) 
 		for start := piece.BlockOff; len(to) > 0; {
 			s, isNew := v.blocks.acquire(piece.Block, start, start+len(to))
 			if isNew && plan.shortOnDisk {
-				v.fetch(s, s.end)
+				v.fetch(s, piece.Referrer, s.end)
 			} else if isNew {
-				v.fetch(s, start+len(to))
+				v.fetch(s, piece.Referrer, start+len(to))
 			}
 			n := min(len(to), s.end-start)
 			parts = append(parts, part{s, start - s.start, to[:n]})
@@ -197,12 +197,12 @@ func (r *Reader) fill(ctx context.Context, p []byte, off int64, plan *readPlan) 
 
 // fetch starts to fetch a new span for a reader that needs the block up to an offset. The fetch continues if its
 // reader is interrupted, because other readers may wait for the same span.
-func (v *Volume) fetch(s *span, need int) {
+func (v *Volume) fetch(s *span, referrer mount.Referrer, need int) {
 	started := false
 	v.update(func(*mount.Machine) { // Under the lock, no goroutine starts after Close has begun to wait.
 		started = true
 		v.goroutines.Go(func() {
-			data, status := v.store.load(v.ctx, s, need)
+			data, status := v.store.load(v.ctx, s, &referrer, need)
 			v.blocks.complete(s, data, status)
 		})
 	})

@@ -93,7 +93,7 @@ func (r *Reader) readAhead(plan *readPlan) {
 				return
 			}
 			if isNew {
-				v.fetch(s, end)
+				v.fetch(s, piece.Referrer, end)
 			}
 			start = s.end
 		}

@@ -179,7 +179,7 @@ func (s *store) await(ctx context.Context, r *mount.Request) (foci.Version, erro
 }
 
 // fetch reads the bytes of a block from start to end, or to the end of the block if that comes first.
-func (s *store) fetch(ctx context.Context, block fsformat.BlockID, start, end int) (_ *buffer.Buffer, encrypted bool, _ mount.Status) {
+func (s *store) fetch(ctx context.Context, block fsformat.BlockID, start, end int) (*buffer.Buffer, *client.Info, mount.Status) {
 	s.fetches <- struct{}{}
 	defer func() { <-s.fetches }()
 	request := mount.Request{Kind: mount.Get, Key: block.Key()}
@@ -188,21 +188,21 @@ func (s *store) fetch(ctx context.Context, block fsformat.BlockID, start, end in
 		err = foci.Errorf(foci.Corrupt, "the block is shorter than its file says: %w", err)
 	}
 	if err != nil {
-		return nil, false, s.finish(ctx, &request, err)
+		return nil, nil, s.finish(ctx, &request, err)
 	}
 	defer r.Close()
 	data := buffer.Tight(int(min(r.Size, int64(end))) - start)
 	if status := s.finish(ctx, &request, readFull(r, data.B)); status != mount.OK {
 		data.Free()
-		return nil, false, status
+		return nil, nil, status
 	}
 	s.fetched.Add(uint64(len(data.B)))
 	// A restored file system may have another block of the same name, which no cache may get.
 	if status := s.owner.vouch(ctx, r.Version); status != mount.OK {
 		data.Free()
-		return nil, false, status
+		return nil, nil, status
 	}
-	return data, !r.Encryption.IsZero(), mount.OK
+	return data, &r.Info, mount.OK
 }
 
 // finish counts and logs the result of a request, and returns its status.
