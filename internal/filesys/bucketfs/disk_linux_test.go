@@ -3,9 +3,11 @@ package bucketfs
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -79,6 +81,51 @@ func TestDiskCacheServesOnlyTheOpenVersion(t *testing.T) {
 			}
 			f.check(os.RemoveAll(cache.Dir()))
 			f.fetchedToRead(file, want)
+		}
+	}
+}
+
+// TestDiskCacheMissAfterAChange changes an object and deletes the cache under two open files. The first file was opened
+// in the cluster, and the second from the cache. Both must keep their content, unless their version is deleted for good.
+func TestDiskCacheMissAfterAChange(t *testing.T) {
+	t.Parallel()
+	f, cache := mountCached(t, false)
+	for _, versioning := range []bool{false, true} {
+		if versioning {
+			f.check(f.client.SetBucket(t.Context(), bucket, client.BucketSettings{Versioning: client.VersioningEnabled}))
+		}
+		for _, changes := range []string{"append", "put", "append put", "remove", "delete-version", "put delete-version"} {
+			name, want := foci.Name{Bucket: bucket, Key: fmt.Sprint(changes, " ", versioning)}, noise(1, 300_000)
+			f.put(name.Key, want)
+			info, err := f.session.Stat(t.Context(), name)
+			f.check(err)
+			first := f.openUncached(name.Key)
+			f.fetchedToRead(first, want)
+			second := f.openUncached(name.Key)
+			for change := range strings.FieldsSeq(changes) {
+				switch {
+				case change == "append" && !versioning:
+					_, err = f.session.Append(t.Context(), name, strings.NewReader("more"), 4)
+				case change == "put":
+					f.put(name.Key, noise(2, len(want)))
+				case change == "remove":
+					_, err = f.session.Remove(t.Context(), name)
+				case change == "delete-version":
+					_, err = f.session.DeleteVersion(t.Context(), name, info.VersionID)
+				}
+				f.check(err)
+			}
+			for i, file := range []*os.File{first, second} {
+				f.check(errors.Join(cache.Flush(t.Context()), os.RemoveAll(cache.Dir())))
+				got := make([]byte, len(want))
+				_, err := file.ReadAt(got, 0)
+				if versioning && strings.HasSuffix(changes, "delete-version") && errors.Is(err, syscall.ESTALE) {
+					continue
+				}
+				if err != nil || !bytes.Equal(got, want) {
+					t.Errorf("%s: file %d has lost its content: %v", name.Key, i, err)
+				}
+			}
 		}
 	}
 }
