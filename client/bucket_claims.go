@@ -61,7 +61,7 @@ func (c *Client) requireNoDelivery(ctx context.Context, bucket string) error {
 	if err := c.requireNoVersions(ctx, bucket); err != nil {
 		return err
 	}
-	for _, claim := range expired { // A claim that stays only makes the next removal ask all replicas too.
+	for _, claim := range expired { // If a claim remains, the only cost is that the next removal also asks all replicas.
 		_, _ = s.RemoveIf(ctx, foci.Name{Bucket: reserved.Bucket, Key: claim.Key}, Condition{IfVersion: claim.Version})
 	}
 	return nil

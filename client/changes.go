@@ -143,7 +143,7 @@ func (f *ChangeFeed) open(ctx context.Context, cursor ChangeCursor) error {
 			return err
 		}
 	}
-	return f.session.client.layout.Load().RefuseExport(f.filter.Bucket) // The rounds have refreshed an outdated layout.
+	return f.session.client.layout.Load().RefuseExport(f.filter.Bucket) // The feed's requests have refreshed an outdated layout.
 }
 
 func (f *ChangeFeed) annotate(err error) error {

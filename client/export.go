@@ -33,7 +33,7 @@ type ExportOptions struct {
 	// Directory is the path of the exported directory in the file system. It defaults to the root.
 	// AddExport does not check that the directory exists.
 	Directory string
-	// FileSystemID defaults to the ID of the file system that has the name at present.
+	// FileSystemID defaults to the ID of the file system that currently has the given name.
 	FileSystemID string
 	// KeepSettings lets the export replace an empty bucket that the layout does not list, and keep that bucket's S3 settings.
 	KeepSettings bool

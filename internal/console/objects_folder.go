@@ -162,7 +162,7 @@ func (h *folderHandlers) loadFolder(ctx context.Context, p *folderPage) (next st
 	return next, nil
 }
 
-// isReadOnly reports whether nobody may change a bucket's objects in the console.
+// isReadOnly reports whether a bucket's objects are read-only for all users of the console.
 func isReadOnly(b *client.Bucket) bool { return b.FileSystem || b.Export != nil }
 
 // shortcuts returns the places that a person may open instead of a denied folder: the object with the name that the

@@ -73,7 +73,7 @@ func (h *explainHandlers) explain(ctx context.Context, page *explainPage) error 
 	return nil
 }
 
-// readExplainForm returns the question of a form.
+// readExplainForm returns the request that a form asks to explain.
 func readExplainForm(form url.Values) *access.Question {
 	field := func(name string) string { return strings.TrimSpace(form.Get(name)) }
 	q := &access.Question{

@@ -92,7 +92,7 @@ func TestExportReads(t *testing.T) {
 	}
 	d.want(d.do("HEAD", "/media", ""), 200, "")
 
-	// New content with the old size and time matches no validator of a range.
+	// If the content changes but keeps its size and time, no If-Range validator matches.
 	at, err := http.ParseTime(modified)
 	d.must(errors.Join(err, d.mount.WriteFile("video.mp4", []byte("abcdefghij"), 0o644), d.mount.Chtimes("video.mp4", at, at), d.mount.Sync()))
 	for _, validator := range []string{etag, modified} {

@@ -89,7 +89,8 @@ func exercise(t *testing.T, r *rand.Rand, path string, want []byte, steps int) [
 			must(t, f.Sync())
 		default:
 			got, err := readUncached(f, off, n)
-			if must(t, err); !bytes.Equal(got, want[min(off, len(want)):min(off+n, len(want))]) {
+			must(t, err)
+			if !bytes.Equal(got, want[min(off, len(want)):min(off+n, len(want))]) {
 				t.Fatalf("%s: the %d bytes at %d are wrong", path, len(got), off)
 			}
 		}

@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// hostAddress is the address of a fileServer, in the clients' network of the guide.
+// hostAddress is the address of a fileServer, in the network that the guide uses for clients.
 const hostAddress = "10.0.0.1"
 
 // fileServer is a host that follows the guide to NFS and SMB. Its programs share a network namespace that has only a
@@ -100,7 +100,7 @@ func (s *fileServer) run(args ...string) string {
 	return out
 }
 
-// serve starts a server, and returns when ready holds for its output. The result kills the server.
+// serve starts a server, and returns when ready holds for its output. The returned function kills the server.
 func (s *fileServer) serve(ready func(log string) bool, args ...string) (kill func()) {
 	t := s.t
 	t.Helper()
@@ -124,7 +124,8 @@ func (s *fileServer) serve(ready func(log string) bool, args ...string) (kill fu
 		<-ended
 	}
 	t.Cleanup(func() {
-		if kill(); t.Failed() {
+		kill()
+		if t.Failed() {
 			t.Logf("output of %s:\n%s", args[0], tail(said(), 8<<10))
 		}
 	})

@@ -52,7 +52,7 @@ type warming struct {
 	mu     sync.Mutex // guards the fields below
 	result Warmed
 	report func(error)
-	space  map[uint64]int64 // space has the disk space that the files take, by the device of their mount.
+	space  map[uint64]int64 // space maps the device of each mount to the disk space that its files take.
 }
 
 // Warm makes mounts copy files and directory trees into their disk caches. Below a path, it follows no symbolic link
@@ -136,7 +136,7 @@ func (w *warming) file(ctx context.Context, path string, device uint64) error {
 	}
 	defer f.Close()
 	info, err := f.Stat()
-	if err == nil && (!info.Mode().IsRegular() || deviceOf(info) != device) { // The command must not reach another driver.
+	if err == nil && (!info.Mode().IsRegular() || deviceOf(info) != device) { // The ioctl must not reach another driver.
 		return nil
 	}
 	if err == nil {

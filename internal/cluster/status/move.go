@@ -114,7 +114,7 @@ type BucketRequest struct {
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
 	// Export creates the bucket as an export, and excludes all other settings. It needs feature level 4.
 	Export *layout.Export `json:"export,omitempty"`
-	// IsExport says in a removal whether the bucket is an export.
+	// IsExport reports whether the bucket to remove is an export.
 	IsExport bool `json:"is_export,omitempty"`
 }
 

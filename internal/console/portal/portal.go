@@ -73,7 +73,7 @@ type Server struct {
 	users     account.Users
 	directory *account.Directory
 	catalog   *catalog.Catalog
-	files     *fsexport.Pool // All views share files, so that its memory does not grow with the number of people.
+	files     *fsexport.Pool // files is shared by all views, so its memory does not grow with the number of users.
 	logouts   *logouts
 	views     views
 	failures  *limiter // failures limits the failed logins of a source.

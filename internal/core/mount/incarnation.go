@@ -43,17 +43,17 @@ type incarnation struct {
 
 // Origin names one incarnation of a file system. The zero value stands for an unknown origin.
 type Origin struct {
-	Name string // Name is equal only within one incarnation.
+	Name string // Name differs between any two incarnations.
 	// Random reports that Name was chosen when the incarnation began. Any other name stands for a version of the
 	// superblock, of which an incarnation can have several.
 	Random bool
 }
 
 // maxClockError is how far the clock of a restore may be behind the clock of a read-only mount. The nodes allow
-// half as much among each other.
+// half as much skew between their own clocks.
 const maxClockError = 2 * time.Minute
 
-// adopt makes the current session's object the subject of the checks.
+// adopt makes later checks look for the current session's object.
 func (in *incarnation) adopt() { in.ownID, in.own = in.session.id, in.session.record }
 
 // disown ends the checks of a mount that is about to remove its session object.

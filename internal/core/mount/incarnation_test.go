@@ -57,7 +57,7 @@ func TestBlockOfAnotherIncarnationIsRefused(t *testing.T) {
 		w.run(20 * step)
 		check(t, "an old block, without a request", h.try(0, vouch), nil)
 		if !readOnly {
-			w.now += w.super.TTL // A removal waits for the mount's silence.
+			w.now += w.super.TTL // A removal waits until the mount has been silent for a TTL.
 		}
 		w.restore(backup)
 		check[error](t, "a restored block", h.do(vouch), ESTALE)
@@ -88,7 +88,7 @@ func TestNewVersionOfTheSuperblockStopsNoMount(t *testing.T) {
 	}
 }
 
-// All objects get new versions, so only the origin tells a restore from the work of the nodes.
+// All objects get new versions, so only the origin distinguishes a restore from a rewrite by the nodes.
 func TestOriginOverridesTheVersions(t *testing.T) {
 	for _, origin := range []Origin{{"first", true}, {"a version", false}} {
 		w := newWorld(t)

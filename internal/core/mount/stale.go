@@ -37,7 +37,7 @@ func (f *follower) proveAccess(t *task) {
 	}
 }
 
-// awaitAccess ends the attempt unless a proof of access has lasted until the call began.
+// awaitAccess ends the attempt unless a proof of access was still valid when the call began.
 func (c *Call) awaitAccess() {
 	if m := c.m; m.cfg.opensFromCache() && m.follower.accessUntil <= c.start {
 		c.wait()

@@ -30,7 +30,7 @@ type fileSystem struct {
 	client *client.Client
 	volume *volume.Volume
 	pages  *semaphore.Weighted // pages enforces maxHeldPages.
-	// versions has the versions of the objects whose change makes the volume out of date.
+	// versions holds object versions. The volume is out of date once any of these objects changes.
 	versions map[string]foci.Version
 }
 

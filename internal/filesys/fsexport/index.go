@@ -24,14 +24,14 @@ import (
 //  1. Every change of a directory changes the stamp of its inode. While the stamp stays the same, the index is current.
 //  2. Otherwise the pool gets the marks of all pages at once, and reads only the pages whose marks have changed.
 //
-// The stamp and the marks are read before the entries, so an index is at least as new as they say.
+// The stamp and the marks are read before the entries, so an index is at least as new as its stamp and marks.
 
 const (
-	// maxCachedBytes limits the memory of a pool's indexes, and maxIndexBytes that of one index.
+	// maxCachedBytes limits the memory of a pool's indexes, and maxIndexBytes limits the memory of one index.
 	maxCachedBytes, maxIndexBytes = 128 << 20, 96 << 20
 	// entryCost and pageCost estimate the memory of an entry besides its key, and of a page besides its entries.
 	entryCost, pageCost = 48, 512
-	// maxBuilds is how many directories of several pages a pool reads at a time, with parallelPages requests each.
+	// maxBuilds is how many multi-page directories a pool reads at a time, with parallelPages requests each.
 	maxBuilds, parallelPages = 2, 8
 	// marksTimeout limits the wait for the marks. They need more nodes than a read does, and are optional.
 	marksTimeout = 5 * time.Second

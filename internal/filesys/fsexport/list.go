@@ -264,7 +264,7 @@ func (l *lister) visitDir(ctx context.Context, dir node, key string) error {
 
 // pass records that the walk has found no item up to a key.
 func (l *lister) pass(key string) {
-	if l.commonPrefix(key) != key { // As the start of the next page, a common prefix would skip further keys.
+	if l.commonPrefix(key) != key { // If the next page started after a common prefix, the page would skip all keys with that prefix.
 		l.position = max(l.position, key)
 	}
 }

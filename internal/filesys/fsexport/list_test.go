@@ -85,7 +85,7 @@ func (r *rig) stats() (s volume.Stats) {
 	return s
 }
 
-// unchangedLeaves runs a function, and returns how many pages of the export's directory it has not read again.
+// unchangedLeaves runs a function, and returns how many pages of the export's directory were not read again.
 func (r *rig) unchangedLeaves(f func()) (unchanged, all int) {
 	largest := func() *index {
 		return slices.MaxFunc(r.pool.dirs.indexes.Values(), func(a, b *index) int { return a.bytes - b.bytes })

@@ -17,7 +17,7 @@ const (
 	maxOpen = 8
 	// maxIdle is how long an unused file system stays open.
 	maxIdle = time.Minute
-	// maxAttempts limits how often an operation starts again, because its file system was replaced or exceeded a limit.
+	// maxAttempts limits how often an operation is retried after its file system was replaced or exceeded a limit.
 	maxAttempts = 3
 )
 

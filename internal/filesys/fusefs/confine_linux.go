@@ -23,7 +23,7 @@ const (
 	// foundGrace is how long a file counts as part of the subtree after a lookup has found it there. A system call
 	// must not fail because another mount has replaced the name since that lookup.
 	foundGrace = instant(time.Second / tick)
-	// sleepPatience limits the wait for a caller to go to sleep, which reveals its system call.
+	// sleepPatience limits the wait for a calling thread to sleep. Only a sleeping thread shows its system call.
 	sleepPatience = 5 * time.Second
 )
 
@@ -61,7 +61,7 @@ func (r *request) admit(ino mount.Ino) error {
 	case opening && !ino.IsDir():
 		return mount.ESTALE
 	}
-	return nil // A removed inode has no place. It may be a FIFO or a device, which the kernel opens without a request.
+	return nil // A removed inode is in no directory. It may be a FIFO or a device, which the kernel opens without a request.
 }
 
 // workingDir returns the inode number of the caller's working directory, or 0 if that number is unknown.
@@ -105,7 +105,7 @@ func (t *nodeTable) nameOf(ino mount.Ino) (l link) {
 // maxDepth ends the search for an ancestor if outdated or damaged parents form a cycle.
 const maxDepth = 1 << 14
 
-// subtree finds out for a request whether inodes are below the mount's root.
+// subtree determines, during one request, whether inodes are below the mount's root.
 type subtree struct {
 	r        *request
 	snapshot fsformat.Generation // snapshot is 0 unless the inodes are below .snapshots.

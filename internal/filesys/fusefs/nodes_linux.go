@@ -16,7 +16,7 @@ const (
 	aliasGrace = instant(250 * time.Millisecond / tick)
 	// maxAliases limits the additional names that are remembered for one inode.
 	maxAliases = 8
-	// minSweep is the number of inodes that must gain aliases between two removals of the expired aliases.
+	// minSweep is the number of inodes that must gain aliases before the next sweep of expired aliases.
 	minSweep = 1024
 	// maxPath limits the names that one open revalidates.
 	maxPath = 1024

@@ -39,7 +39,7 @@ type hintTable struct {
 
 	mu     sync.Mutex
 	names  map[mount.Ino]link
-	misses map[miss]time.Time // misses holds the times from which failed searches may be repeated.
+	misses map[miss]time.Time // misses holds the earliest time at which each failed search may be repeated.
 }
 
 func (t *hintTable) get(ino mount.Ino) link {

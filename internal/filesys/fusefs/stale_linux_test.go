@@ -45,7 +45,7 @@ func TestCachedFilesOpenWithoutRequests(t *testing.T) {
 			return m.volume.Stats().Requests - before
 		}
 		pass()
-		// The periodic proofs of access may fall into the pass.
+		// The mount's periodic access checks may send requests during the pass.
 		if requests := pass(); requests > files/4 {
 			t.Errorf("%s: the second pass sent %d requests for %d files", name, requests, files)
 		}

@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/request"
 )
 
-// Question describes a request whose decision a person wants explained, in the words that the person has entered.
+// Question describes a request whose access decision is to be explained. Its fields hold unparsed user input.
 type Question struct {
 	// User, KeyName, Roles and Claims describe the client, as in [account.Subject]. Each claim has the form NAME=VALUE.
 	User, KeyName string

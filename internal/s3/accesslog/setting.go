@@ -63,7 +63,7 @@ func (s *Setting) newName(bucket string, day, now time.Time) foci.Name {
 	return foci.Name{Bucket: s.TargetBucket, Key: fmt.Sprintf("%s%s-%X", key, at.Format("2006-01-02-15-04-05"), unique)}
 }
 
-// SampleName returns a name that a log object could get at present.
+// SampleName returns an example name for a log object that is delivered at the current time.
 func (s *Setting) SampleName(bucket string) foci.Name {
 	now := time.Now()
 	return s.newName(bucket, dayOf(now), now)

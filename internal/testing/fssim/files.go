@@ -102,7 +102,7 @@ func (w *worker) openLink(l link, byPath bool) (h *handle) {
 			return err
 		}
 		c.fresh = w.host.unnoticed == 0 // The leases on names depend on the host's clock.
-		c.cachedFor = 0                 // The kernel caches no name because of an open.
+		c.cachedFor = 0                 // An open does not make the kernel cache a name.
 		for _, step := range path {
 			c.sawLink(step, true)
 		}
