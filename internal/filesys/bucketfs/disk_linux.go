@@ -19,7 +19,7 @@ import (
 type diskState struct {
 	info   client.Info
 	permit *diskcache.Permit // permit confirms that the mount may still read the object.
-	// content is the whole object if it fits in one slot. An object that is opened in the cluster holds as much, so
+	// content is the whole object if it fits in one slot. An open in the cluster also holds that much content, so
 	// such a file stays readable in both cases after its version has been reclaimed.
 	content []byte
 
@@ -69,7 +69,7 @@ func (f *file) mayRead() bool {
 	return f.disk != nil && !f.disk.info.Encryption.Customer && f.fs.mayCache(!f.disk.info.Encryption.IsZero())
 }
 
-// mayStore is like mayRead for adding content. It also considers encrypted appends to a plain object, which takes requests.
+// mayStore is like mayRead for adding content. It also sends requests to detect encrypted appends to a plain object.
 func (f *file) mayStore(ctx context.Context) (bool, error) {
 	d := f.disk
 	d.mu.Lock()
@@ -104,7 +104,8 @@ func (fs *fileSystem) openCached(ctx context.Context, e *entry) *file {
 		return nil
 	}
 	f := &file{fs: fs, size: e.size, entry: entry{e.identity, info.Version, info.VersionID}}
-	if f.useDisk(info, asked); !f.mayRead() {
+	f.useDisk(info, asked)
+	if !f.mayRead() {
 		return nil
 	}
 	key, _ := f.disk.key(0)

@@ -75,7 +75,8 @@ func TestDiskCacheServesOnlyTheOpenVersion(t *testing.T) {
 			if cache.Stats().Hits == hits {
 				t.Errorf("the open of %d bytes did not use the cache", size)
 			}
-			if f.put("key", noise(10, size)); remove {
+			f.put("key", noise(10, size))
+			if remove {
 				_, err := f.session.Remove(t.Context(), foci.Name{Bucket: bucket, Key: "key"})
 				f.check(err)
 			}
@@ -138,7 +139,8 @@ func TestDiskCacheTakesEncryptedObjectsOnlyOnRequest(t *testing.T) {
 		check := func(key string, want []byte) {
 			t.Helper()
 			before := cache.Stats().WrittenBytes
-			if f.fetchedToRead(f.openUncached(key), want); cache.Stats().WrittenBytes > before != requested {
+			f.fetchedToRead(f.openUncached(key), want)
+			if cache.Stats().WrittenBytes > before != requested {
 				t.Errorf("%s, requested %v: %+v", key, requested, cache.Stats())
 			}
 		}

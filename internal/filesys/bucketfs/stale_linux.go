@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/client"
 )
 
-// lastOpen is what the last open of an inode has learned from the cluster.
+// lastOpen holds the cluster's response to the last open of an inode.
 type lastOpen struct {
 	info  client.Info
 	asked time.Time // asked is when that open began. The inode was the object's current version at that time or later.

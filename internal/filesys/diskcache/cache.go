@@ -25,7 +25,7 @@ const (
 	defaultPatience = time.Second
 	// maxStrikes limits how long a slow disk is avoided, in units of Options.Patience.
 	maxStrikes = 30
-	// diskTimeout is how long Open, Store and Close wait for the disk, in the same unit.
+	// diskTimeout is how long Open, Store and Close wait for the disk, in units of Options.Patience.
 	diskTimeout = 30
 	// warnInterval is the minimum time between two log messages.
 	warnInterval = time.Minute
@@ -312,7 +312,8 @@ func (c *Cache) reserve(size int) int {
 func (c *Cache) settle(size int, written bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.queued -= size; written {
+	c.queued -= size
+	if written {
 		c.stats.WrittenBytes += int64(size)
 	} else {
 		c.stats.DroppedBytes += int64(size)
@@ -333,7 +334,8 @@ func (c *Cache) writeAll() {
 func (c *Cache) perform(w *write) {
 	used, evicted, err := c.disk.write(c.ctx, &w.key, w.start, w.data.B)
 	c.mu.Lock()
-	if c.stats.EvictedBytes += evicted; used >= 0 {
+	c.stats.EvictedBytes += evicted
+	if used >= 0 {
 		c.stats.UsedBytes = used
 	}
 	c.mu.Unlock()

@@ -108,7 +108,8 @@ func TestDamageIsAMissAndIsRepaired(t *testing.T) {
 			if has(t, c, keyOf(1), data, 0, len(data)) {
 				t.Error("the damaged entry is a hit")
 			}
-			if must(t, c.Store(t.Context(), keyOf(1), 0, data)); !has(t, c, keyOf(1), data, 0, len(data)) {
+			must(t, c.Store(t.Context(), keyOf(1), 0, data))
+			if !has(t, c, keyOf(1), data, 0, len(data)) {
 				t.Error("the entry is not repaired")
 			}
 		})
@@ -131,7 +132,8 @@ func TestSharedDirectoryStaysWithinTheLimit(t *testing.T) {
 			}
 		})
 	}
-	if writers.Wait(); spaceOf(t, dir) > MinSize || spaceOf(t, dir) < MinSize*3/4 {
+	writers.Wait()
+	if spaceOf(t, dir) > MinSize || spaceOf(t, dir) < MinSize*3/4 {
 		t.Errorf("the directory has %d bytes, and the limit is %d", spaceOf(t, dir), MinSize)
 	}
 }

@@ -127,7 +127,7 @@ func (l *ledger) evict(ctx context.Context, target int64) error {
 		if excess <= 0 || len(sample) == 0 {
 			break
 		}
-		// The sample gives up its share of the excess, and enough to pay for the listing.
+		// Delete the sample's share of the excess, but at least enough to justify the cost of the listing.
 		goal := max(sampled/evictionShare, int64(float64(excess)*float64(sampled)/float64(l.total())))
 		if err := l.deleteOldest(sample, goal); err != nil {
 			return err

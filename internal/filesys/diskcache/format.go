@@ -77,7 +77,7 @@ func newSlots(start int, data []byte) slots {
 // fileOffset returns the position in an entry of the slot for a content offset.
 func fileOffset(start int) int64 { return int64(start/SlotSize) * slotStride }
 
-// contentIn returns how much content a number of an entry's bytes can hold, if the bytes begin with a slot.
+// contentIn returns how much content fits in a part of an entry that has the given size and starts at a slot.
 func contentIn(bytes int64) int64 {
 	return max(bytes/slotStride*SlotSize+max(bytes%slotStride-headerSize, 0), 0)
 }
@@ -106,7 +106,8 @@ func (s *slots) verify(key *Key) (n int, damaged bool) {
 		if length > int64(min(len(s.data)-n, SlotSize)) || h != headerOf(key, s.start+n, s.data[n:][:length]) {
 			return n, h != header{}
 		}
-		if n += int(length); length < SlotSize {
+		n += int(length)
+		if length < SlotSize {
 			break
 		}
 	}

@@ -8,7 +8,7 @@ import (
 // permitLifetime is how long one response of the cluster allows a reader to use the cache.
 const permitLifetime = time.Second
 
-// Permit limits how long cached content can hide that a reader has lost its rights. It repeats a request that needs
+// Permit limits how long a reader that has lost its rights can use cached content. It repeats a request that needs
 // those rights. A Permit is safe for concurrent use.
 type Permit struct {
 	request func(context.Context) error

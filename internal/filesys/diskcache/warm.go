@@ -51,7 +51,7 @@ func (c *Cache) ServeWarm(command uint32, in, out []byte, warm func(*Warming) er
 	return err
 }
 
-// evictionShare is the inverse of the smallest fraction of the listed bytes that an eviction deletes.
+// An eviction deletes at least 1/evictionShare of the bytes that it has listed.
 const evictionShare = 20
 
 // Probe reports whether the cache has the content from start to the offset need. If so, it counts the content in w.

@@ -44,7 +44,8 @@ func fetchedToRead(t *testing.T, c *client.Client, cache *diskcache.Cache, name 
 // onlyBlock returns the name of the file system's only block.
 func onlyBlock(t *testing.T, s *client.Session) foci.Name {
 	page, err := s.ListPage(t.Context(), "home", client.ListOptions{Prefix: fsformat.BlockPrefix})
-	if must(t, err); len(page.Items) != 1 {
+	must(t, err)
+	if len(page.Items) != 1 {
 		t.Fatalf("the file system has %d blocks", len(page.Items))
 	}
 	return foci.Name{Bucket: "home", Key: page.Items[0].Key}
@@ -93,7 +94,8 @@ func TestDiskCacheRevalidatesAfterAChange(t *testing.T) {
 		before := v.Stats().Requests
 		for i := range int64(blocks) {
 			_, err := r.ReadAt(t.Context(), got, i*stripe)
-			if must(t, err); !bytes.Equal(got, data) {
+			must(t, err)
+			if !bytes.Equal(got, data) {
 				t.Fatalf("stripe %d is wrong", i)
 			}
 		}
@@ -158,7 +160,8 @@ func TestDiskCacheTakesEncryptedContentOnlyOnRequest(t *testing.T) {
 			v, w := open(t, c, volume.Options{ReadOnly: true, DiskCache: cache}), diskcache.Warming{}
 			must(t, v.NewReader(openFile(t, v, name)).Warm(t.Context(), &w))
 			files, err := os.ReadDir(cache.Dir()) // An empty cache has only its usage file.
-			if must(t, err); len(files) > 1 != requested || w.Encrypted > 0 == requested || w.Present > 0 != requested {
+			must(t, err)
+			if len(files) > 1 != requested || w.Encrypted > 0 == requested || w.Present > 0 != requested {
 				t.Errorf("%s, requested %v: the cache has %v, and warming gives %+v", name, requested, files, w)
 			}
 		}

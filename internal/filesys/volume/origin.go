@@ -17,7 +17,7 @@ const (
 	randomPrefix = originPrefix + "random "
 )
 
-// Origin identifies an incarnation for as long as the incarnation lasts. [Volume.Incarnation] does not, because the
+// Origin returns an identifier that is stable throughout an incarnation. [Volume.Incarnation] is not stable, because the
 // cluster can store the superblock again under a new version, as after the replacement of a disk.
 //
 // The origin is the metadata of the superblock's object, which no backup, clone or mirror copies. If that object has no

@@ -197,7 +197,7 @@ func (s *store) fetch(ctx context.Context, block fsformat.BlockID, start, end in
 		return nil, nil, status
 	}
 	s.fetched.Add(uint64(len(data.B)))
-	// A restored file system may have another block of the same name, which no cache may get.
+	// A restored file system may have another block of the same name, which must not be cached.
 	if status := s.owner.vouch(ctx, r.Version); status != mount.OK {
 		data.Free()
 		return nil, nil, status
