@@ -75,7 +75,7 @@ func (c *Checker) objectOf(q *access) *objmeta.Attributes {
 		return q.object
 	}
 	q.object, q.provisional = new(objmeta.Attributes), true
-	if c.catalog.IsExport(q.name.Bucket) { // Files have neither.
+	if c.catalog.IsExport(q.name.Bucket) { // The files of an export have no ACL and no tags.
 		return q.object
 	}
 	switch info, err := c.catalog.LookUp(c.req.Context(), q.name, q.version); {
