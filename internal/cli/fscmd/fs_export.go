@@ -50,8 +50,8 @@ func exportAdd(a *command.App) *cobra.Command {
 	c := &cobra.Command{Use: "add NAME FILESYSTEM", Short: "Export a file system as a read-only bucket", Long: exportAddHelp, Args: command.UsageArgs(cobra.ExactArgs(2))}
 	f := c.Flags()
 	dir := f.String("dir", "/", "path of the exported directory in the file system")
-	uid := f.Uint32("uid", 0, "number of the user whose permissions apply (required)")
-	gid := f.Uint32("gid", 0, "number of the group whose permissions apply (required)")
+	uid := f.Uint32("uid", 0, "numeric ID of the user whose permissions apply (required)")
+	gid := f.Uint32("gid", 0, "numeric ID of the group whose permissions apply (required)")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		name, err := bucketcmd.ParseName(args[0])
 		if err != nil {

@@ -14,7 +14,7 @@ that later reads need not fetch their content. The mount may show a file system,
 ordinary bucket. Content that the cache already has is verified, and is not fetched again.
 
 The command needs only the permission to read the files. It follows no symbolic links below a PATH.
-The exit status is not 0 if a file cannot be read, if encrypted content is left out, or if the files
+The exit status is nonzero if a file cannot be read, if encrypted content is left out, or if the files
 do not fit into the cache.
 
   # Cache a data set before a job reads it

@@ -57,7 +57,7 @@ read-only, and its keys appear as paths. Mounting needs Linux with FUSE.
   foci mount home/ann /mnt/ann
   # Mount a snapshot, which is read-only
   foci mount home /mnt/monday --snapshot monday
-  # Keep up to 200 GiB of the content that is read on a local disk
+  # Cache up to 200 GiB of content on a local disk
   foci mount data /mnt/data --disk-cache /var/cache/foci --disk-cache-size 200GiB
   # Read a data set without a request for each open, and see changes within 5 minutes
   foci mount data /mnt/data --read-only --max-stale 5m
@@ -100,7 +100,7 @@ func mountCommand(a *command.App) *cobra.Command {
 	f.BoolVar(&m.cfg.AllowOther, "allow-other", false, "let other users access the mount, as far as the permissions of each file allow")
 	f.BoolVar(&m.background, "background", false, "keep running in the background, and return when the mount is ready")
 	command.DurationVar(f, &m.cfg.AttrTimeout, "attr-timeout", volume.DefaultAttrTimeout, "how long names and attributes are cached; 0 disables this cache")
-	command.DurationVar(f, &m.cfg.MaxStale, "max-stale", 0, "let a read-only mount show files that are this old, so that opening a cached file needs no request")
+	command.DurationVar(f, &m.cfg.MaxStale, "max-stale", 0, "let a read-only mount miss changes for up to this long, so that opening a cached file needs no request")
 	f.Var(&m.cacheSize, "cache-size", "memory for cached file content and read-ahead")
 	m.addDiskCacheFlags(f)
 	f.BoolVar(&m.cfg.SyncClose, "sync-close", false, "make closing a changed file wait until the changes are durable")
