@@ -277,7 +277,10 @@ func TestVersionFollowsTheContent(t *testing.T) {
 	wantNew("a truncation")
 	r.must(r.mount.Rename("pub/next", "pub/file"))
 	wantNew("a rename")
-	r.must(errors.Join(r.mount.Chmod("pub/file", 0o444), r.mount.Close()))
+	// A change of the mode leaves the counters alone, as if they had recurred after a rollback of all disks.
+	r.must(r.mount.Chmod("pub/file", 0o444))
+	wantNew("a new change time")
+	r.must(r.mount.Close())
 	// The cluster can store the superblock again, as after the replacement of a disk.
 	super := foci.Name{Bucket: "home", Key: fsformat.SuperKey}
 	info, err := r.objects().Stat(t.Context(), super)
@@ -289,7 +292,7 @@ func TestVersionFollowsTheContent(t *testing.T) {
 	r.pool = NewPool(r.client, nil)
 	defer r.pool.Close()
 	if !seen[r.stat("file").Written] {
-		t.Error("the version depends on the pool, the mode, the mount or the superblock's version")
+		t.Error("the version depends on the pool, the mount or the superblock's version")
 	}
 }
 

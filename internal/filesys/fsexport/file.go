@@ -27,8 +27,9 @@ type Info struct {
 func (e *export) infoOf(key string, n *node) Info {
 	const lastSecond = math.MaxInt64/int64(time.Second) - 1
 	modified := time.Unix(min(max(n.mtime.Sec, 0), lastSecond), int64(n.mtime.Nsec))
-	// Inode numbers and stamps recur after a restore, which gives the file system a new origin.
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %d %d", e.fs.volume.Origin(), n.ino, n.stamp, n.size))
+	// Inode numbers and stamps recur after a restore, which gives the file system a new origin. They also recur under
+	// the same origin if all disks return to earlier images. The change time then differs, because no program can set it.
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %d %d %d %d", e.fs.volume.Origin(), n.ino, n.stamp, n.size, n.ctime))
 	written := foci.Version{Time: modified.UnixNano(), Nonce: binary.BigEndian.Uint64(sum[:])}
 	return Info{Key: key, Size: n.size, Written: written, Touched: n.mtime != n.ctime}
 }
