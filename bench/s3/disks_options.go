@@ -19,10 +19,12 @@ type objectSet struct {
 	count, kib int64
 }
 
-const allDiskSteps = "start,list,get,idle,rebuild,latency"
+const (
+	allDiskSteps       = "start,list,get,idle,rebuild,latency"
+	defaultDiskSystems = "foci,minio,garage"
+)
 
 func (o *diskOptions) addFlags() {
-	flag.StringVar(&o.systems, "systems", "foci,minio,garage", "with -disks: the systems to measure, out of foci, foci-4+2, minio, minio-4+2 and garage")
 	flag.StringVar(&o.steps, "steps", allDiskSteps, "with -disks: the steps to run after the puts")
 	flag.BoolVar(&o.ssd, "ssd", false, "with -disks: keep Foci's indexes and Garage's metadata in -dir instead of on the modelled disks")
 	flag.Int64Var(&o.small.count, "small-count", 1500, "with -disks: number of small objects")

@@ -9,6 +9,13 @@
 //	micromamba create -p ~/peers -c conda-forge minio-server garage seaweedfs
 //	PATH=$PATH:~/peers/bin go run . -time 3s -runs 5
 //
+// The table has two rows for each load: the rate, and the CPU time of all the system's processes per
+// operation, which excludes the client. A value in parentheses is the factor by which the first column
+// is better. The flags -rows and -systems choose a part of the table, and -baseline adds an earlier
+// build of Foci:
+//
+//	go run . -rows get-1k -systems foci-tls,garage -baseline ~/foci-0.5.0
+//
 // With -versions, the command instead measures the cost of versions and copies, in Foci and MinIO.
 // With -erasure, it measures six nodes with the erasure code 4+2, in the same two systems.
 // With -disks, it counts the seeks and flushes of Foci, MinIO and Garage on modelled hard disks, which needs root.

@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -27,15 +26,26 @@ func compareErasure(ctx context.Context, out io.Writer, o options) error {
 	if o.codedMiB < 5 || o.codedMiB > 1024 {
 		return fmt.Errorf("-coded is %d: it must be from 5 to 1024 MiB", o.codedMiB)
 	}
+	known := []string{"space", "range", "degraded"}
+	for _, size := range o.codedSizes() {
+		known = append(known, loadName("put", size), loadName("get", size))
+	}
+	if err := o.rows.validate("-rows", known); err != nil {
+		return err
+	}
 	dir, foci, err := o.prepare()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	systems := append([]system{
-		{"Foci 4+2", foci, startSixFoci("--groups", "1,2,3,4,5,6", "--erasure", "4+2")},
-		{"Foci, 3 replicas", foci, startSixFoci("--groups", "1,4,5")},
-	}, installed([]system{{"MinIO 4+2", "minio", startCodedMinIO}})...)
+	systems, err := o.chooseSystems([]system{
+		{"Foci-4+2", "", startSixFoci("--groups", "1,2,3,4,5,6", "--erasure", "4+2")},
+		{"Foci-replicas", "", startSixFoci("--groups", "1,4,5")},
+		{"MinIO-4+2", "minio", startCodedMinIO},
+	}, foci)
+	if err != nil {
+		return err
+	}
 	return measureInTurn(out, systems, o.runs, func(_ int, y system) ([]row, error) { return y.runErasure(ctx, dir, o) })
 }
 
@@ -56,60 +66,117 @@ func startCodedMinIO(s *server) error {
 	return s.spawnMinIO(codedNodes, codedNodes, "MINIO_STORAGE_CLASS_STANDARD=EC:2")
 }
 
-// runErasure starts a system and returns its column of the table. The last rows are measured after the second and third node
-// have been killed. In Foci, those nodes hold data shards, and none of the three replicas.
-func (y system) runErasure(ctx context.Context, dir string, o options) (rows []row, err error) {
+func (o options) codedSizes() []int { return []int{4 << 20, int(o.codedMiB) << 20} }
+
+// erasureRun is the measurement of one system with six nodes.
+type erasureRun struct {
+	*server
+	o    options
+	rows []row
+	sets []codedSet
+}
+
+// codedSet describes the stored objects of one size.
+type codedSet struct {
+	size    int
+	stored  int64
+	getRate float64 // getRate is the rate of gets with all nodes up.
+}
+
+// runErasure starts a system and returns its column of the table.
+func (y system) runErasure(ctx context.Context, dir string, o options) ([]row, error) {
 	s, err := y.open(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
 	defer s.stop()
-	add := func(name, format string, value float64) {
-		rows = append(rows, row{name: name, format: format, values: []float64{value}})
-	}
-	sizes := []int{4 << 20, int(o.codedMiB) << 20}
-	stored, allUp := make([]int64, len(sizes)), make([]float64, len(sizes))
-	for i, size := range sizes {
-		content := make([]byte, size)
-		_, _ = rand.Read(content)
-		var put float64
-		used, written, err := s.diskCost(func() (err error) {
-			stored[i], put, err = s.putLoad(ctx, content, 2<<30/int64(size), o.time)
-			return err
-		})
-		if err == nil {
-			allUp[i], err = s.getLoad(ctx, size, stored[i], o.time)
-		}
-		if err != nil {
-			return nil, s.explain(err)
-		}
-		of, total := fmt.Sprintf("%d MiB", size>>20), float64(stored[i])*float64(size)
-		add("put "+of+", per s", "%.1f", put)
-		add("get "+of+", per s", "%.1f", allUp[i])
-		add("bytes on disk per byte, "+of, "%.3f", float64(used)/total)
-		add("bytes written per byte, "+of, "%.3f", float64(written)/total)
-	}
-	read, err := s.rangeCost(ctx, sizes[0], stored[0])
-	if err != nil {
+	r := &erasureRun{server: s, o: o}
+	if err := r.measureAll(ctx); err != nil {
 		return nil, s.explain(err)
 	}
-	add("KiB read from disk for 64 KiB", "%.0f", read/1024)
-	for i, size := range sizes { // These gets fill the page cache again.
-		if _, _, err := load(patience, stored[i], func(n int64) error { return s.getObject(ctx, size, n) }); err != nil {
-			return nil, s.explain(err)
+	return r.rows, nil
+}
+
+func (r *erasureRun) add(name, format string, value float64) {
+	r.rows = append(r.rows, row{name: name, format: format, values: []float64{value}})
+}
+
+// measureAll measures the chosen rows.
+func (r *erasureRun) measureAll(ctx context.Context) error {
+	for _, size := range r.o.codedSizes() {
+		if !r.o.rows.includes(loadName("put", size), loadName("get", size), "space", "range", "degraded") {
+			continue
+		}
+		if err := r.measureSize(ctx, size); err != nil {
+			return err
 		}
 	}
-	if err := errors.Join(syscall.Kill(s.pids[1], syscall.SIGKILL), syscall.Kill(s.pids[2], syscall.SIGKILL)); err != nil {
-		return nil, err
-	}
-	for i, size := range sizes {
-		degraded, err := s.getLoad(ctx, size, stored[i], o.time)
+	if r.o.rows.includes("range") {
+		read, err := r.rangeCost(ctx, r.sets[0].size, r.sets[0].stored)
 		if err != nil {
-			return nil, s.explain(err)
+			return err
 		}
-		add(fmt.Sprintf("get %d MiB with two nodes down, ratio", size>>20), "%.2f", degraded/allUp[i])
+		r.add("KiB read from disk for 64 KiB", "%.0f", read/1024)
 	}
-	return rows, nil
+	if r.o.rows.includes("degraded") {
+		return r.measureDegraded(ctx)
+	}
+	return nil
+}
+
+// measureSize stores the objects of one size, and adds the chosen rows for their puts, gets and space.
+func (r *erasureRun) measureSize(ctx context.Context, size int) (err error) {
+	var puts, gets result
+	put := func() (err error) {
+		puts, err = r.measurePuts(ctx, size, 2<<30/int64(size), r.o.time)
+		return err
+	}
+	var used, written int64
+	if r.o.rows.includes("space") {
+		used, written, err = r.diskCost(put)
+	} else {
+		err = put()
+	}
+	if err == nil && r.o.rows.includes(loadName("get", size), "degraded") {
+		gets, err = r.measureGets(ctx, size, puts.calls, r.o.time)
+	}
+	if err != nil {
+		return err
+	}
+	r.sets = append(r.sets, codedSet{size: size, stored: puts.calls, getRate: gets.rate})
+	if r.o.rows.includes(loadName("put", size)) {
+		r.rows = append(r.rows, puts.rows("put", size)...)
+	}
+	if r.o.rows.includes(loadName("get", size)) {
+		r.rows = append(r.rows, gets.rows("get", size)...)
+	}
+	if r.o.rows.includes("space") {
+		total := float64(puts.calls) * float64(size)
+		r.add(fmt.Sprintf("bytes on disk per byte, %d MiB", size>>20), "%.3f", float64(used)/total)
+		r.add(fmt.Sprintf("bytes written per byte, %d MiB", size>>20), "%.3f", float64(written)/total)
+	}
+	return nil
+}
+
+// measureDegraded kills the second and third node, and measures the gets again. In Foci, those nodes
+// hold data shards, and none of the three replicas.
+func (r *erasureRun) measureDegraded(ctx context.Context) error {
+	for _, set := range r.sets { // These gets fill the page cache again.
+		if _, _, err := load(patience, set.stored, func(n int64) error { return r.getObject(ctx, set.size, n) }); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(syscall.Kill(r.pids[1], syscall.SIGKILL), syscall.Kill(r.pids[2], syscall.SIGKILL)); err != nil {
+		return err
+	}
+	for _, set := range r.sets {
+		_, rate, err := r.getLoad(ctx, set.size, set.stored, r.o.time)
+		if err != nil {
+			return err
+		}
+		r.add(fmt.Sprintf("get %d MiB with two nodes down, ratio", set.size>>20), "%.2f", rate/set.getRate)
+	}
+	return nil
 }
 
 // diskCost returns the growth of the system's files during some work, and the bytes that its processes wrote to disk.

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -19,6 +18,8 @@ import (
 const (
 	callers = 16
 	bucket  = "bench"
+
+	warmUpGets = 300 * time.Millisecond
 )
 
 // sizes lists the object sizes, each with the maximum number of objects to put.
@@ -70,13 +71,14 @@ func (d distinct) ReadAt(p []byte, off int64) (int, error) {
 	return n, err
 }
 
-// measure puts objects of one size and gets them. It returns both rates.
-func (s *server) measure(ctx context.Context, content []byte, maxCalls int64, d time.Duration) (put, get float64, err error) {
-	stored, put, err := s.putLoad(ctx, content, maxCalls, d)
+// warmUp puts and gets a few small objects.
+func (s *server) warmUp(ctx context.Context) error {
+	const size = 2 << 10
+	stored, _, err := s.putLoad(ctx, make([]byte, size), 200, time.Second)
 	if err == nil {
-		get, err = s.getLoad(ctx, len(content), stored, d)
+		_, _, err = s.getLoad(ctx, size, stored, warmUpGets)
 	}
-	return put, get, err
+	return err
 }
 
 func objectKey(size int, i int64) string { return fmt.Sprintf("%d/%d", size, i) }
@@ -93,10 +95,9 @@ func (s *server) putLoad(ctx context.Context, content []byte, maxCalls int64, d 
 	})
 }
 
-// getLoad gets the objects that putLoad has stored, and returns the rate.
-func (s *server) getLoad(ctx context.Context, size int, stored int64, d time.Duration) (float64, error) {
-	_, rate, err := load(d, 1<<40, func(i int64) error { return s.getObject(ctx, size, i%stored) })
-	return rate, err
+// getLoad gets the objects that putLoad has stored, and returns the number of gets and the rate.
+func (s *server) getLoad(ctx context.Context, size int, stored int64, d time.Duration) (int64, float64, error) {
+	return load(d, 1<<40, func(i int64) error { return s.getObject(ctx, size, i%stored) })
 }
 
 func (s *server) getObject(ctx context.Context, size int, i int64) error {
@@ -117,21 +118,33 @@ func (s *server) get(ctx context.Context, key string, want int, opts minio.GetOb
 	return nil
 }
 
-// run starts a system and returns its put rate and get rate for each size.
-func (y system) run(ctx context.Context, dir string, d time.Duration) (rates []float64, err error) {
+// run starts a system and returns its column of the table. Gets read the objects of the puts, so the
+// puts of a size also run if only its gets are chosen.
+func (y system) run(ctx context.Context, dir string, o options) (rows []row, err error) {
 	s, err := y.open(ctx, dir)
 	if err != nil {
 		return nil, err
 	}
 	defer s.stop()
 	for _, size := range sizes {
-		content := make([]byte, size.bytes)
-		_, _ = rand.Read(content)
-		put, get, err := s.measure(ctx, content, size.maxCalls, d)
+		putName, getName := loadName("put", size.bytes), loadName("get", size.bytes)
+		if !o.rows.includes(putName, getName) {
+			continue
+		}
+		puts, err := s.measurePuts(ctx, size.bytes, size.maxCalls, o.time)
 		if err != nil {
 			return nil, s.explain(err)
 		}
-		rates = append(rates, put, get)
+		if o.rows.includes(putName) {
+			rows = append(rows, puts.rows("put", size.bytes)...)
+		}
+		if o.rows.includes(getName) {
+			gets, err := s.measureGets(ctx, size.bytes, puts.calls, o.time)
+			if err != nil {
+				return nil, s.explain(err)
+			}
+			rows = append(rows, gets.rows("get", size.bytes)...)
+		}
 	}
-	return rates, nil
+	return rows, nil
 }

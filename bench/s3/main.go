@@ -1,14 +1,15 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"slices"
-	"text/tabwriter"
 	"time"
 
 	"github.com/foci-store/foci/test/process"
@@ -21,7 +22,8 @@ type options struct {
 	runs int
 	foci string
 
-	baseline string
+	baseline      string
+	rows, systems selection
 
 	codedMiB int64
 	versionOptions
@@ -45,13 +47,22 @@ func main() {
 	flag.Int64Var(&o.codedMiB, "coded", 64, "with -erasure: size of the larger objects in MiB")
 	disks := flag.Bool("disks", false, "measure Foci, MinIO and Garage on modelled hard disks; needs root")
 	slowDisk := flag.Bool("slow-disk", false, "measure Foci's gets with one slow disk and with saturated disks; needs root")
-	flag.StringVar(&o.baseline, "baseline", "", "with -slow-disk: another foci binary to measure first")
+	flag.StringVar(&o.baseline, "baseline", "", "an earlier foci binary to measure too; not with -versions or -disks")
+	flag.StringVar((*string)(&o.rows), "rows", "", "the rows to measure (default: all), out of put-1k, get-1k, put-64k, get-64k, put-4m and get-4m;\n"+
+		"with -erasure: put-4m, get-4m, put-64m, get-64m, space, range and degraded")
+	flag.StringVar((*string)(&o.systems), "systems", "", "the systems to measure (default: all), out of foci, foci-tls, minio, minio-single, garage and seaweedfs;\n"+
+		"with -erasure: foci-4+2, foci-replicas and minio-4+2;\n"+
+		"with -disks: foci, foci-4+2, minio, minio-4+2 and garage (default: "+defaultDiskSystems+")")
 	o.diskOptions.addFlags()
 	flag.Parse()
+	o.diskOptions.systems = cmp.Or(string(o.systems), defaultDiskSystems)
 	run := compare
 	switch {
 	case *versions && *erasure, *disks && (*versions || *erasure), *slowDisk && (*versions || *erasure || *disks):
 		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure, -disks and -slow-disk")
+		os.Exit(2)
+	case o.rows != "" && (*versions || *disks || *slowDisk), o.systems != "" && (*versions || *slowDisk), o.baseline != "" && (*versions || *disks):
+		fmt.Fprintln(os.Stderr, "this comparison does not support -rows, -systems or -baseline; see -help")
 		os.Exit(2)
 	case *versions:
 		run = compareVersions
@@ -68,10 +79,13 @@ func main() {
 	}
 }
 
-// compare measures the systems and prints the table. It alternates between the systems, so that
-// other activity on the machine affects them equally.
+// compare measures the puts and gets of the systems with three nodes, and prints the table.
 func compare(ctx context.Context, out io.Writer, o options) error {
-	if err := o.validate(); err != nil {
+	var loads []string
+	for _, size := range sizes {
+		loads = append(loads, loadName("put", size.bytes), loadName("get", size.bytes))
+	}
+	if err := errors.Join(o.validate(), o.rows.validate("-rows", loads)); err != nil {
 		return err
 	}
 	dir, foci, err := o.prepare()
@@ -79,19 +93,11 @@ func compare(ctx context.Context, out io.Writer, o options) error {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	systems := append([]system{{"Foci", foci, startFoci(false)}, {"Foci-TLS", foci, startFoci(true)}}, installed(others)...)
-	runs := make([][][]float64, len(systems))
-	for run := range o.runs {
-		for i, y := range systems {
-			rates, err := y.run(ctx, dir, o.time)
-			if err != nil {
-				return err
-			}
-			fmt.Fprintf(os.Stderr, "run %d of %d, %s: %.0f\n", run+1, o.runs, y.name, rates)
-			runs[i] = append(runs[i], rates)
-		}
+	systems, err := o.chooseSystems(append([]system{{"Foci", "", startFoci(false)}, {"Foci-TLS", "", startFoci(true)}}, others...), foci)
+	if err != nil {
+		return err
 	}
-	return table(out, systems, runs)
+	return measureInTurn(out, systems, o.runs, func(_ int, y system) ([]row, error) { return y.run(ctx, dir, o) })
 }
 
 func (o options) validate() error {
@@ -123,34 +129,4 @@ func installed(systems []system) []system {
 		}
 		return err != nil
 	})
-}
-
-// table prints each system's rates. The value in parentheses is the first system's rate divided by
-// that system's rate.
-func table(out io.Writer, systems []system, runs [][][]float64) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprint(w, "each second")
-	for _, y := range systems {
-		fmt.Fprint(w, "\t", y.name)
-	}
-	for row := range 2 * len(sizes) {
-		first := median(runs[0], row)
-		fmt.Fprintf(w, "\n%s %d KiB\t%.0f", [2]string{"put", "get"}[row%2], sizes[row/2].bytes>>10, first)
-		for _, other := range runs[1:] {
-			rate := median(other, row)
-			fmt.Fprintf(w, "\t%.0f (%.2f)", rate, first/rate)
-		}
-	}
-	fmt.Fprintln(w)
-	return w.Flush()
-}
-
-// median returns the median of one row over all runs.
-func median(runs [][]float64, row int) float64 {
-	var of []float64
-	for _, rates := range runs {
-		of = append(of, rates[row])
-	}
-	slices.Sort(of)
-	return (of[(len(of)-1)/2] + of[len(of)/2]) / 2
 }

@@ -46,6 +46,7 @@ type server struct {
 	port           int // first reserved port
 	access, secret string
 	pids           []int       // pids lists the processes of the nodes, in the order of their start.
+	supervisors    []int       // supervisors lists the other processes of the system, such as foci up.
 	running        []*exec.Cmd // running lists the processes that spawn has started since the last terminate.
 	undo           []func()
 }
@@ -88,7 +89,7 @@ func (s *server) begin(ctx context.Context) error {
 	}
 	return eventually(func() error {
 		made := s.MakeBucket(ctx, bucket, minio.MakeBucketOptions{}) // fails if an earlier attempt created the bucket
-		if _, _, err := s.measure(ctx, make([]byte, 2<<10), 200, time.Second); err != nil {
+		if err := s.warmUp(ctx); err != nil {
 			return errors.Join(made, err)
 		}
 		return nil

@@ -37,6 +37,7 @@ func startFoci(tls bool, flags ...string) func(*server) error {
 			return err
 		}
 		s.undo = append(s.undo, func() { _ = up.Stop(patience) }) // Stop kills the process after the timeout
+		s.supervisors = append(s.supervisors, up.PID())
 		for _, n := range up.Nodes {
 			s.pids = append(s.pids, n.PID)
 		}

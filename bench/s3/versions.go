@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
-	"text/tabwriter"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -39,13 +37,6 @@ func (o options) validateVersions() error {
 	return nil
 }
 
-// row is one line of the table for one system in one run.
-type row struct {
-	name, target string
-	format       string // format prints the values.
-	values       []float64
-}
-
 // compareVersions measures the cost of versions and copies in Foci and MinIO, and prints the table.
 func compareVersions(ctx context.Context, out io.Writer, o options) error {
 	if err := o.validateVersions(); err != nil {
@@ -64,25 +55,6 @@ func compareVersions(ctx context.Context, out io.Writer, o options) error {
 		}
 		return y.runVersions(ctx, dir, o)
 	})
-}
-
-// measureInTurn measures one system after the other, and prints the table of their rows.
-func measureInTurn(out io.Writer, systems []system, times int, measure func(int, system) ([]row, error)) error {
-	runs := make([][][]row, len(systems))
-	for run := range times {
-		for i, y := range systems {
-			fmt.Fprintf(os.Stderr, "run %d of %d, %s\n", run+1, times, y.name)
-			rows, err := measure(i, y)
-			if err != nil {
-				return err
-			}
-			for i, r := range rows {
-				fmt.Fprintf(os.Stderr, "  %s: %s\n", r.name, cell([][]row{rows}, i))
-			}
-			runs[i] = append(runs[i], rows)
-		}
-	}
-	return rowTable(out, systems, runs)
 }
 
 // runVersions starts a system and runs each workload in a new versioned bucket. The large object
@@ -107,35 +79,4 @@ func (y system) runVersions(ctx context.Context, dir string, o options) (all []r
 		all = append(all, rows...)
 	}
 	return all, nil
-}
-
-// rowTable prints one column for each system.
-func rowTable(out io.Writer, systems []system, runs [][][]row) error {
-	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	heading := []string{"work", "target"}
-	for _, y := range systems {
-		heading = append(heading, y.name)
-	}
-	fmt.Fprintln(w, strings.Join(heading, "\t"))
-	for i, r := range runs[0][0] {
-		line := []string{r.name, r.target}
-		for _, ofSystem := range runs {
-			line = append(line, cell(ofSystem, i))
-		}
-		fmt.Fprintln(w, strings.Join(line, "\t"))
-	}
-	return w.Flush()
-}
-
-// cell formats row i of one system. Each value is the median over the runs.
-func cell(runs [][]row, i int) string {
-	var values [][]float64
-	for _, rows := range runs {
-		values = append(values, rows[i].values)
-	}
-	var medians []any
-	for column := range values[0] {
-		medians = append(medians, median(values, column))
-	}
-	return fmt.Sprintf(runs[0][i].format, medians...)
 }

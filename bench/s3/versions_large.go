@@ -91,10 +91,10 @@ func (s *server) largeObject(ctx context.Context, versioned string, o options) (
 		name, grown := fmt.Sprintf("%s %d MiB", step.name, o.largeMiB), float64(after-before)/(1<<20)
 		if i == 0 {
 			put = took
-			rows = append(rows, row{name, "", "%.2f s, %+.0f MiB", []float64{took.Seconds(), grown}})
+			rows = append(rows, row{name: name, format: "%.2f s, %+.0f MiB", values: []float64{took.Seconds(), grown}})
 		} else {
 			percent := 100 * took.Seconds() / put.Seconds()
-			rows = append(rows, row{name, "< 1% of put, < 1 MiB", "%.2f%% (%.1f ms), %+.2f MiB", []float64{percent, 1000 * took.Seconds(), grown}})
+			rows = append(rows, row{name: name, target: "< 1% of put, < 1 MiB", format: "%.2f%% (%.1f ms), %+.2f MiB", values: []float64{percent, 1000 * took.Seconds(), grown}})
 		}
 		before = after
 	}

@@ -86,7 +86,7 @@ func (s *server) smallObjects(ctx context.Context, versioned string, o options) 
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", w.name, err)
 		}
-		rows = append(rows, row{w.name + " 1 KiB, versioned / unversioned", ">= 0.8", rateFormat, values})
+		rows = append(rows, row{name: w.name + " 1 KiB, versioned / unversioned", target: ">= 0.8", format: rateFormat, values: values})
 	}
 	return rows, nil
 }
@@ -112,8 +112,8 @@ func (s *server) longHistory(ctx context.Context, versioned string, o options) (
 		return nil, fmt.Errorf("get: %w", err)
 	}
 	return []row{
-		{"get with N older versions / with none", ">= 0.8", rateFormat, values},
-		{"N", fmt.Sprint(o.older), "%.0f (written at %.0f/s)", []float64{float64(older), fillRate}},
+		{name: "get with N older versions / with none", target: ">= 0.8", format: rateFormat, values: values},
+		{name: "N", target: fmt.Sprint(o.older), format: "%.0f (written at %.0f/s)", values: []float64{float64(older), fillRate}},
 	}, nil
 }
 
@@ -145,5 +145,5 @@ func (s *server) folderListing(ctx context.Context, versioned string, o options)
 		return nil, fmt.Errorf("list: %w", err)
 	}
 	name := fmt.Sprintf("list %d folders, versions / ListObjectsV2", o.folders)
-	return []row{{name, "<= 2", "%.2f (%.1f ms against %.1f ms)", values}}, nil
+	return []row{{name: name, target: "<= 2", format: "%.2f (%.1f ms against %.1f ms)", values: values}}, nil
 }
