@@ -62,6 +62,9 @@ func TestCanStopByPlace(t *testing.T) {
 	}})
 	c.check(err)
 	t.Cleanup(func() { c.check(c.Close()) })
+	// The flags skip a node that is not reachable yet. Each of these two commands waits for all other groups.
+	c.foci("node can-stop n2 --wait")
+	c.foci("node can-stop n3 --wait")
 	c.prints("node can-stop --machine db1-5f3a09c2 --wait", "n1, n4 can be stopped now")
 	c.prints("node can-stop --machine db1 --wait", "n1, n4 can be stopped now")
 	c.prints("node can-stop --zone east --wait", "n3 can be stopped now")
