@@ -1,17 +1,17 @@
 package checksum
 
 import (
-	"crypto/md5"
 	"encoding/base64"
 	"hash"
 	"io"
+
+	"github.com/foci-store/foci/internal/s3/md5batch"
 )
 
 // Digest reads content and computes its MD5, which is the ETag of an object, and optionally one other
 // checksum.
 type Digest struct {
-	from io.Reader
-	md5  hash.Hash
+	from *md5batch.Reader
 	kind Algorithm
 	sum  hash.Hash // sum computes the requested checksum. It is nil if none was requested.
 	kept hash.Hash // kept computes the Default checksum. It is nil unless Keep has enabled it.
@@ -20,7 +20,7 @@ type Digest struct {
 
 // NewDigest returns a Digest that reads from r. If kind is "", it computes only the MD5.
 func NewDigest(r io.Reader, kind Algorithm) *Digest {
-	d := &Digest{from: r, md5: md5.New(), kind: kind}
+	d := &Digest{from: md5batch.NewReader(r), kind: kind}
 	if kind != "" {
 		d.sum = kind.New()
 	}
@@ -57,7 +57,6 @@ func (d *Digest) Stored() (kind Algorithm, sum string) {
 // Read implements io.Reader.
 func (d *Digest) Read(p []byte) (int, error) {
 	n, err := d.from.Read(p)
-	d.md5.Write(p[:n])
 	if d.sum != nil {
 		d.sum.Write(p[:n])
 	}
@@ -69,7 +68,7 @@ func (d *Digest) Read(p []byte) (int, error) {
 }
 
 // MD5 returns the MD5 of the bytes read so far.
-func (d *Digest) MD5() []byte { return d.md5.Sum(nil) }
+func (d *Digest) MD5() []byte { return d.from.Sum() }
 
 // MD5Is reports whether text equals the base64-encoded MD5 of the bytes read so far.
 func (d *Digest) MD5Is(text string) bool {

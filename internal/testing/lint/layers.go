@@ -101,7 +101,8 @@ var layers = []layer{
 	{"internal/filesys", 18},
 
 	{"internal/s3/s3err", 1},
-	{"internal/s3/checksum", 1},
+	{"internal/s3/md5batch", 2},
+	{"internal/s3/checksum", 3},
 	{"internal/s3/ttlcache", 1},
 	{"internal/s3/ssec", 3},
 	{"internal/s3/limit", 5},
