@@ -15,5 +15,10 @@
 //
 //	go run . -systems foci -rows list,snapshots,pause,memory
 //
+// A second table shows the CPU time that the servers and the mounts use during the rows create, fsync, sqlite and
+// shared. To compare two builds of Foci, add the other build as a column:
+//
+//	go run . -systems foci -earlier /path/to/foci -runs 5
+//
 // The command is a separate module, like the other comparisons.
 package main

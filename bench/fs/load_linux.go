@@ -47,7 +47,7 @@ var workloads = []workload{
 	{name: "write", title: "large write and fsync, MB/s", run: writeLarge, onObjects: putLarge, target: 0.8, against: objects.name},
 	{name: "read", title: "large read after a remount, MB/s", run: readLarge, onObjects: getLarge, target: 0.8, against: objects.name},
 	{name: "sqlite", title: "SQLite transactions per s", run: commitRows, target: 1.5, against: "moosefs-fsync"},
-	{name: "shared", title: "two mounts create in one directory, per s", run: createShared, target: 200},
+	{name: "shared", title: "two mounts create in one directory, per s", run: createShared, target: 1.5, against: "moosefs"},
 	{name: "list", title: "`ls -l` of 100,000 files, against stat in creation order", run: listLarge, lowerIsBetter: true, target: 2},
 	{name: "snapshots", title: "create, write and unlink with 24 snapshots, against none", run: churnWithSnapshots, onlyFoci: true, target: 0.8},
 	{name: "pause", title: "pause for a snapshot of one million files, ms", run: pauseForSnapshot, onlyFoci: true, lowerIsBetter: true, target: 1000},
@@ -100,8 +100,20 @@ func (s *server) createTree(tree string, n int, sync bool) (float64, error) {
 	})
 }
 
-func createFiles(s *server) (float64, error)  { return s.createTree("small", smallFiles, false) }
-func createSynced(s *server) (float64, error) { return s.createTree("synced", syncedFiles, true) }
+func (s *server) meterTree(row, tree string, n int, sync bool) (float64, error) {
+	return s.metered(row, s.scaled(n), func() error {
+		_, err := s.createTree(tree, n, sync)
+		return err
+	})
+}
+
+func createFiles(s *server) (float64, error) {
+	return s.meterTree("create", "small", smallFiles, false)
+}
+
+func createSynced(s *server) (float64, error) {
+	return s.meterTree("fsync", "synced", syncedFiles, true)
+}
 
 // statFiles looks up each file by name, without listing its directory first.
 func statFiles(s *server) (float64, error) {
@@ -158,12 +170,13 @@ func commitRows(s *server) (float64, error) {
 	cmd := s.command("sqlite3", "-bail", s.path("mnt/bench.db"))
 	cmd.Stdin = strings.NewReader("PRAGMA synchronous = FULL; CREATE TABLE t (id INTEGER PRIMARY KEY, body BLOB);\n" +
 		strings.Repeat("INSERT INTO t (body) VALUES (randomblob(100));\n", n) + "SELECT count(*) FROM t;\n")
-	began := time.Now()
-	out, err := output(cmd)
-	if err == nil && out != fmt.Sprint(n) {
-		err = fmt.Errorf("the table has %s rows, want %d", out, n)
-	}
-	return float64(n) / time.Since(began).Seconds(), err
+	return s.metered("sqlite", n, func() error {
+		out, err := output(cmd)
+		if err == nil && out != fmt.Sprint(n) {
+			err = fmt.Errorf("the table has %s rows, want %d", out, n)
+		}
+		return err
+	})
 }
 
 // createShared returns the combined rate of two mounts that create files in the same directory.
@@ -175,15 +188,16 @@ func createShared(s *server) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	n, began, errs := s.scaled(sharedFiles), time.Now(), make(chan error)
-	for _, mount := range []string{"mnt", "second"} {
-		go func() {
-			_, err := s.rate(n, func(i int) error { return writeFile(s.path("%s/shared/%[1]s-%d", mount, i), kibibyte, false) })
-			errs <- err
-		}()
-	}
-	err = errors.Join(<-errs, <-errs)
-	rate := float64(2*n) / time.Since(began).Seconds()
+	n, errs := s.scaled(sharedFiles), make(chan error)
+	rate, err := s.metered("shared", 2*n, func() error {
+		for _, mount := range []string{"mnt", "second"} {
+			go func() {
+				_, err := s.rate(n, func(i int) error { return writeFile(s.path("%s/shared/%[1]s-%d", mount, i), kibibyte, false) })
+				errs <- err
+			}()
+		}
+		return errors.Join(<-errs, <-errs)
+	}, second.PID())
 	if err := errors.Join(err, second.Unmount(patience), s.remount()); err != nil {
 		return 0, err
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"os/exec"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -34,7 +35,11 @@ func TestCompare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	lines := strings.Split(out, "\n")
+	rates, cpu, _ := strings.Cut(out, "\n\n")
+	if !regexp.MustCompile(`\| sqlite \| [1-9]\d* \+ [1-9]\d* \|`).MatchString(cpu) {
+		t.Errorf("no CPU times for Foci:\n%s", out)
+	}
+	lines := strings.Split(rates, "\n")
 	if len(lines) != 2+len(workloads) {
 		t.Fatalf("want a heading and %d rows:\n%s", len(workloads), out)
 	}
@@ -62,8 +67,8 @@ func TestTable(t *testing.T) {
 		"| create 1 KiB files, per s | 1000 | 500 (2.00) |  | 4 × MooseFS: not met |\n" +
 		"| `git clone` of Foci, s | 2.00 | 7.00 (3.50) |  | 3 × MooseFS: met |\n" +
 		"| large write and fsync, MB/s | 90 |  | 100 (0.90) | 0.8 × `foci put` or `get`: met |\n" +
-		"| two mounts create in one directory, per s | 199 |  |  | 200: not met |\n"
-	if got := r.table([]system{systems[0], systems[2]}, rows); got != want {
+		"| two mounts create in one directory, per s | 199 |  |  | 1.5 × MooseFS |\n"
+	if got := r.table([]system{systems[0], systems[3]}, rows); got != want {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }

@@ -41,12 +41,14 @@ type server struct {
 	log     *os.File
 	mounted *process.Mounted
 	done    map[string]float64 // figures of the workloads that have run
+	cpu     map[string]cpuTime // CPU time per operation of the workloads that measure it
+	servers []int              // process IDs of the storage servers
 	undo    []func()
 }
 
 // measure starts the system in a new directory, runs the workloads and adds their figures to r.
 func (y system) measure(ctx context.Context, o options, rows []workload, r results) (err error) {
-	s := &server{system: y, options: o, ctx: ctx, done: map[string]float64{}}
+	s := &server{system: y, options: o, ctx: ctx, done: map[string]float64{}, cpu: map[string]cpuTime{}}
 	defer func() {
 		if err != nil {
 			log, _ := os.ReadFile(s.path("log")) // the log may not exist
@@ -61,7 +63,7 @@ func (y system) measure(ctx context.Context, o options, rows []workload, r resul
 	}
 	record := func(w workload, column system, figure float64) {
 		fmt.Fprintf(os.Stderr, "%s: %s: %.2f\n", column.title, w.title, figure)
-		r[cell{w.name, column.name}] = append(r[cell{w.name, column.name}], figure)
+		r.add(w.name, column.name, figure)
 	}
 	for _, w := range rows {
 		if w.onlyFoci && !y.hasObjects {
@@ -71,7 +73,11 @@ func (y system) measure(ctx context.Context, o options, rows []workload, r resul
 		if err != nil {
 			return err
 		}
-		if record(w, y, figure); w.onObjects != nil && y.hasObjects {
+		record(w, y, figure)
+		if t, ok := s.cpu[w.name]; ok {
+			r.addCPU(w.name, y.name, t)
+		}
+		if w.onObjects != nil && y.hasObjects {
 			if figure, err = s.once(w.name+" object", w.onObjects); err != nil {
 				return err
 			}
@@ -155,6 +161,7 @@ func (s *server) spawn(program string, args ...string) error {
 	if err := cmd.Start(); err != nil {
 		return err
 	}
+	s.servers = append(s.servers, cmd.Process.Pid)
 	s.undo = append(s.undo, func() {
 		_ = cmd.Process.Kill() // the process may have exited already
 		_ = cmd.Wait()

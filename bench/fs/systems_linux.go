@@ -22,6 +22,7 @@ var moosePrograms = []string{"mfsmaster", "mfschunkserver", "mfsmount", "mfssetg
 var systems = []system{
 	{name: "foci", title: "Foci", start: startFoci(false), mounter: mountFoci, hasObjects: true},
 	{name: "foci-tls", title: "Foci with TLS", start: startFoci(true), mounter: mountFoci},
+	{name: "earlier", title: "earlier Foci", start: startEarlier, mounter: mountFoci},
 	{name: "moosefs", title: "MooseFS", programs: moosePrograms, start: startMoose(0), mounter: mountMoose},
 	{name: "moosefs-fsync", title: "MooseFS with fsync", programs: moosePrograms, start: startMoose(1), mounter: mountMoose},
 	{name: "loopback", title: "limit", start: startLoopback, mounter: mountLoopback},
@@ -44,9 +45,18 @@ func startFoci(tls bool) func(*server) error {
 			return err
 		}
 		s.undo = append(s.undo, func() { _ = up.Stop(patience) }) // Stop kills the process after the timeout
+		for _, node := range up.Nodes {
+			s.servers = append(s.servers, node.PID)
+		}
 		_, err = output(s.command(s.foci, "fs", "create", "bench"))
 		return err
 	}
+}
+
+// startEarlier starts the binary that -earlier names. The mounts then use that binary too.
+func startEarlier(s *server) error {
+	s.foci = s.earlier
+	return startFoci(false)(s)
 }
 
 func mountFoci(s *server, dir string) *exec.Cmd { return s.command(s.foci, "mount", "bench", dir) }

@@ -15,6 +15,10 @@ type cell struct{ row, column string }
 // results holds the figures of all runs.
 type results map[cell][]float64
 
+func (r results) add(row, column string, figure float64) {
+	r[cell{row, column}] = append(r[cell{row, column}], figure)
+}
+
 // median returns the median of a cell over all runs, or zero if the cell was not measured.
 func (r results) median(row, column string) float64 {
 	of := slices.Sorted(slices.Values(r[cell{row, column}]))
