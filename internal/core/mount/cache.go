@@ -78,6 +78,8 @@ type page struct {
 	recalled, promised bool          // promised reports that the recall came from a mount that wants the lease.
 	yieldUntil         time.Duration // yieldUntil is how long that mount has to take the released lease.
 	contendedUntil     time.Duration // contendedUntil is how long the last recall counts as recent.
+	releasedTenure     uint64        // releasedTenure is the Tenure of the mount's last lease.
+	turn               turn          // turn is used only in the first page of a directory.
 	emptying           bool          // emptying reports that the lease is part of a [bulkRemoval].
 
 	// These fields serve the [journal] and the parts that store its changes.

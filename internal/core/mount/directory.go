@@ -94,6 +94,7 @@ func (c *Call) setEntry(dir *node, at place, e fsformat.Entry) {
 	}
 	c.m.journal.setRow(at.page, at.key, value)
 	c.modify(dir)
+	c.continueTurn(dir.page)
 }
 
 // Lookup finds a name in a directory. A name that is not found is always checked against the store, because

@@ -43,7 +43,7 @@
 //	pageStore     no state; it reads stored pages and saves their copies for snapshots
 //	recoverer     no state; it replays the journals of dead sessions
 //	freezeView    the mount's copy of the freeze object
-//	leaseTable    the leases on pages, the recalls received, and the time of the next release
+//	leaseTable    the leases on pages, the recalls received, the turns, and the time of the next release
 //	recaller      the recalls to send
 //	defragmenter  the stripes that need a rewrite
 //	uploader      the blocks of file data that are not stored yet

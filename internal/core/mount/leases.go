@@ -30,7 +30,7 @@ type leaseTable struct {
 func (lt *leaseTable) begin(p *page) {
 	lt.cache.keepLeased(p)
 	p.lease, p.heldSince, p.usedAt, p.wantLease = leaseHeld, lt.now, lt.now, false
-	p.changedIn, p.committedIn, p.emptying = 0, 0, false
+	p.changedIn, p.committedIn, p.emptying, p.turn = 0, 0, false, turn{}
 	lt.pages = append(lt.pages, p)
 	lt.requestReview(lt.now + lt.cfg.IdleRelease)
 }
@@ -39,6 +39,7 @@ func (lt *leaseTable) begin(p *page) {
 func (lt *leaseTable) beginRelease(pages []*page) {
 	for _, p := range pages {
 		p.lease, p.validAt = leaseReleasing, min(lt.now, lt.session.leaseEnd())
+		p.releasedTenure = p.Tenure
 	}
 	lt.pages = slices.DeleteFunc(lt.pages, func(p *page) bool { return p.lease == leaseReleasing })
 }
@@ -84,9 +85,10 @@ const maxReleases = 256
 // call has pinned.
 func (lt *leaseTable) closeDue() (unpinned []*page) {
 	lt.reviewWanted = false
+	lt.endTurns()
 	var optional []*page
 	for _, p := range lt.pages {
-		switch due := p.heldSince + lt.cfg.MinHold; {
+		switch due := lt.holdUntil(p); {
 		case lt.stall.holds(p):
 			p.lease = leaseHeld
 		case p.lease == leaseClosing || p.recalled && due <= lt.now:
@@ -143,7 +145,7 @@ func (lt *leaseTable) lastUse(p *page) time.Duration {
 // giveUp schedules the release of a lease.
 func (lt *leaseTable) giveUp(p *page) {
 	p.recalled = true
-	lt.requestReview(p.heldSince + lt.cfg.MinHold)
+	lt.requestReview(lt.holdUntil(p))
 }
 
 // watchRecalls reads the mount's own recall list whenever the list changes.

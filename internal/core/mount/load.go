@@ -115,9 +115,11 @@ func (l *loader) acquire(t *task, p *page) {
 		ID: p.ID, Holder: l.session.id, Tenure: p.Tenure + 1, Applied: l.journal.written,
 		Rows: p.Rows, History: p.History,
 	}
+	asked := l.now
 	if rev, ok := t.swap(p.ID.Key(), p.revision, leased.Encode()); ok {
 		p.Page, p.revision = leased, rev
 		l.leases.begin(p)
+		l.leases.beginTurn(p, l.now-asked)
 		l.allocator.separateFiles(p)
 		l.leases.matchRecalls()
 	}
