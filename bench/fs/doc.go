@@ -1,7 +1,7 @@
 // Command fs compares a Foci file system with MooseFS and with the best speed that FUSE allows, using the
 // same single-threaded workloads. Foci and MooseFS each run three storage servers on this machine and keep
 // three copies. MooseFS is measured twice, because by default its servers do not flush the disk on fsync.
-// The baseline for FUSE is go-fuse's loopback file system on the local disk, with passthrough off. The
+// The limit for FUSE is go-fuse's loopback file system on the local disk, with passthrough off. The
 // large transfers are also measured with foci put and foci get. One system runs at a time, and every run
 // uses new directories.
 //
@@ -18,7 +18,7 @@
 // A second table shows the CPU time that the servers and the mounts use during the rows create, fsync, sqlite and
 // shared. To compare two builds of Foci, add the other build as a column:
 //
-//	go run . -systems foci -earlier /path/to/foci -runs 5
+//	go run . -systems foci -baseline /path/to/foci -runs 5
 //
 // The command is a separate module, like the other comparisons.
 package main

@@ -27,7 +27,7 @@ const (
 // options are the flags of the command.
 type options struct {
 	dir, foci     string
-	earlier       string
+	baseline      string
 	systems, rows string
 	runs          int
 	scale         float64
@@ -41,7 +41,7 @@ func main() {
 	flag.Float64Var(&o.scale, "scale", 1, "factor for the number of files, transactions and bytes")
 	flag.StringVar(&o.dir, "dir", "", "where the systems keep their data; it must be on a disk, not in memory (default: a temporary directory)")
 	flag.StringVar(&o.foci, "foci", "", "the foci binary to measure (default: build it from this checkout)")
-	flag.StringVar(&o.earlier, "earlier", "", "another foci binary, which is measured as a further column")
+	flag.StringVar(&o.baseline, "baseline", "", "another foci binary, which is measured as a further column")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
@@ -100,10 +100,10 @@ func (o options) selected() ([]system, []workload, error) {
 	if o.runs < 1 || !(o.scale > 0) || flag.NArg() > 0 {
 		return nil, nil, errors.New("-runs must be at least 1, -scale must be positive, and the command takes no arguments")
 	}
-	if o.earlier != "" {
-		o.systems += ",earlier"
-	} else if slices.Contains(strings.Split(o.systems, ","), "earlier") {
-		return nil, nil, errors.New("-systems: earlier needs a binary; name one with -earlier")
+	if o.baseline != "" {
+		o.systems += ",baseline"
+	} else if slices.Contains(strings.Split(o.systems, ","), "baseline") {
+		return nil, nil, errors.New("-systems: baseline needs a binary; name one with -baseline")
 	}
 	chosen, err := pick("-systems", o.systems, systems, func(y system) string { return y.name })
 	if err != nil {

@@ -22,7 +22,7 @@ var moosePrograms = []string{"mfsmaster", "mfschunkserver", "mfsmount", "mfssetg
 var systems = []system{
 	{name: "foci", title: "Foci", start: startFoci(false), mounter: mountFoci, hasObjects: true},
 	{name: "foci-tls", title: "Foci with TLS", start: startFoci(true), mounter: mountFoci},
-	{name: "earlier", title: "earlier Foci", start: startEarlier, mounter: mountFoci},
+	{name: "baseline", title: "earlier Foci", start: startBaseline, mounter: mountFoci},
 	{name: "moosefs", title: "MooseFS", programs: moosePrograms, start: startMoose(0), mounter: mountMoose},
 	{name: "moosefs-fsync", title: "MooseFS with fsync", programs: moosePrograms, start: startMoose(1), mounter: mountMoose},
 	{name: "loopback", title: "limit", start: startLoopback, mounter: mountLoopback},
@@ -53,9 +53,9 @@ func startFoci(tls bool) func(*server) error {
 	}
 }
 
-// startEarlier starts the binary that -earlier names. The mounts then use that binary too.
-func startEarlier(s *server) error {
-	s.foci = s.earlier
+// startBaseline starts the binary that -baseline names. The mounts then use that binary too.
+func startBaseline(s *server) error {
+	s.foci = s.baseline
 	return startFoci(false)(s)
 }
 
