@@ -30,6 +30,7 @@ func (c *call) authenticate() (err error) {
 	if c.req.Claim, err = c.parseClaim(); err != nil {
 		return err
 	}
+	c.preload()
 	if c.req.Claim == nil {
 		return c.anonymous()
 	}

@@ -33,6 +33,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("X-Amz-Request-Id", c.req.ID)
 	w.Header().Set("Server", "Foci")
 	err := c.serve()
+	c.preloads.Wait()
 	c.req.Audit(err)
 	if err != nil && c.isSTS {
 		sts.Fail(&c.req, err)
@@ -101,6 +102,7 @@ func (c *call) serveAPI() error {
 		c.req.Refused = true
 		return err
 	}
+	c.noteVisitor()
 	if err := c.throttleUnlessDeferred(); err != nil {
 		return err
 	}

@@ -56,6 +56,8 @@ type Config struct {
 	TrustedProxies []netip.Prefix
 	// DisableSignatureV2 makes the server refuse signature version 2.
 	DisableSignatureV2 bool
+	// KeepWarm is how long after a request the server keeps refreshing the cached records that the request needed.
+	KeepWarm time.Duration
 
 	Session *client.Session
 	Ready   func() bool // Ready reports whether the session's client has a layout.
@@ -93,6 +95,7 @@ type Server struct {
 	uploads upload.Store
 	cleaner *upload.Cleaner
 
+	visitors  visitors
 	throttle  throttle.Throttle
 	accessLog *accesslog.Logger // accessLog is nil unless the server listens.
 
@@ -152,6 +155,9 @@ func Serve(cfg Config) (*Server, error) {
 		s.every(expireEvery, "cannot apply S3 lifecycle rules or clean up abandoned uploads; will retry", s.expire)
 	})
 	s.tasks.Go(s.tidySettingsOnce)
+	if cfg.KeepWarm > 0 {
+		s.tasks.Go(s.keepWarm)
+	}
 	s.accessLog = accesslog.New(accesslog.Config{Session: s.s, Denied: cfg.Denied, Log: s.cfg.Log, Counters: cfg.AccessLogs, Interval: cfg.logInterval})
 	go func() {
 		defer close(s.ended)

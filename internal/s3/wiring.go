@@ -1,6 +1,8 @@
 package s3
 
 import (
+	"sync"
+
 	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/buckets"
@@ -29,6 +31,8 @@ type call struct {
 	sources objwrite.Sources
 	site    *website.Site // site is nil unless the request is for a website.
 	isSTS   bool          // isSTS reports whether the request is an STS call, whose errors have another format.
+
+	preloads sync.WaitGroup // preloads has the goroutines that [call.preload] has started.
 }
 
 func (s *Server) newCall(r request.Request) *call {

@@ -54,6 +54,7 @@ foci.toml; every setting is optional:
   key = "s3.key"
   trusted_proxies = ["10.0.0.5"]  # addresses or networks whose X-Forwarded-For and -Proto count; default: none
   disable_signature_v2 = false    # true: accept only signature version 4
+  keep_warm = "1h"                # for distant sites: refresh cached users and settings this long after a request; default: 0s
 
   [console]                   # serve the web console to people who log in; needs key
   listen = ":9001"            # default: off; plain HTTP is served only to browsers that open localhost

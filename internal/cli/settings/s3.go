@@ -39,6 +39,10 @@ type S3 struct {
 
 	// DisableSignatureV2 makes the gateway refuse signature version 2.
 	DisableSignatureV2 bool `toml:"disable_signature_v2,omitempty"`
+
+	// KeepWarm is how long after a request the gateway keeps reading the user and the bucket's settings in the background,
+	// so that the next request does not wait for them. Zero disables these reads.
+	KeepWarm Duration `toml:"keep_warm,omitempty"`
 }
 
 // Proxies returns TrustedProxies as networks.
@@ -75,6 +79,8 @@ func (s *S3) check(allowPublic bool) error {
 		return foci.Errorf(foci.Invalid, "s3.listen %.80q: want IP:port, like 127.0.0.1:9000, or :port", s.Listen)
 	case (s.Cert == "") != (s.Key == ""):
 		return foci.Errorf(foci.Invalid, "[s3] needs both cert and key, or neither")
+	case s.KeepWarm < 0:
+		return foci.Errorf(foci.Invalid, "s3.keep_warm is negative: want a duration like \"1h\", or \"0s\" for no background reads")
 	case !allowPublic && !netip.MustParseAddr(hostOr(host, "0.0.0.0")).Unmap().IsLoopback():
 		return foci.Errorf(foci.Denied, "s3.listen %s can be reached from other machines, and there is no cluster key to authenticate clients: set key, or set insecure to allow anyone access", s.Listen)
 	}

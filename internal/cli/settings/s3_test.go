@@ -18,3 +18,10 @@ func TestTrustedProxies(t *testing.T) {
 		}
 	}
 }
+
+func TestKeepWarmMustNotBeNegative(t *testing.T) {
+	s := S3{Listen: "127.0.0.1:9000", KeepWarm: -1}
+	if err := s.check(true); err == nil || !strings.Contains(err.Error(), "s3.keep_warm") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -26,19 +26,8 @@ const maxMigrationWait = 20 * time.Second
 // yet, or takes too long. The gateway calls it before every write, and before every read of a specific
 // version or of a list of versions. It sends no request for a bucket that has been migrated.
 func (c *Catalog) RequireMigrated(ctx context.Context, scope Scope) error {
-	b := c.session.Client().Bucket(scope.Bucket)
-	pending := b.Migrating
-	if !pending && b.Versioning == client.VersioningOff {
-		v, err := c.settings.Find(ctx, "unmigrated/"+scope.Bucket, c.now(), func(ctx context.Context) (any, error) {
-			return oldversions.Store{Session: c.session}.Pending(ctx, scope.Bucket)
-		})
-		if err != nil {
-			return err
-		}
-		pending, _ = v.(bool)
-	}
-	if !pending {
-		return nil
+	if pending, err := c.needsMigration(ctx, scope.Bucket); err != nil || !pending {
+		return err
 	}
 	if err := c.migrate(ctx, scope); err != nil {
 		fault := s3err.ServiceUnavailable
@@ -48,6 +37,18 @@ func (c *Catalog) RequireMigrated(ctx context.Context, scope Scope) error {
 		return fault.With("The versions of bucket %s were stored by an earlier release and have not been migrated yet: %v. Send the request again later.", scope.Bucket, err)
 	}
 	return nil
+}
+
+// needsMigration reports whether a bucket may still have versions in the format of an earlier release.
+func (c *Catalog) needsMigration(ctx context.Context, bucket string) (bool, error) {
+	if b := c.session.Client().Bucket(bucket); b.Migrating || b.Versioning != client.VersioningOff {
+		return b.Migrating, nil
+	}
+	v, err := c.settings.Find(ctx, "unmigrated/"+bucket, c.now(), func(ctx context.Context) (any, error) {
+		return oldversions.Store{Session: c.session}.Pending(ctx, bucket)
+	})
+	pending, _ := v.(bool)
+	return pending, err
 }
 
 // RequireBucketMigrated calls [Catalog.RequireMigrated] for all keys of a bucket.

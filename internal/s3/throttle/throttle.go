@@ -12,6 +12,7 @@ package throttle
 import (
 	"context"
 	"strings"
+	"sync"
 
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -70,4 +71,19 @@ func (t Throttle) AdmitCopy(ctx context.Context, c *account.Client, bucket, sour
 		return nil, failed
 	}
 	return t.Rates.Admit(ctx, rules)
+}
+
+// Preload starts goroutines in wg that cache the limits which [Throttle.Admit] needs for a client and a bucket.
+// They ignore errors.
+func (t Throttle) Preload(ctx context.Context, wg *sync.WaitGroup, id *account.Identity, bucket string) {
+	load := func(kind Kind, name string) {
+		wg.Go(func() { _, _ = t.Catalog.Setting(ctx, name, documents[kind]) })
+	}
+	if id.Derived == "" && id.User != "" {
+		load(User, id.User)
+	}
+	for _, role := range id.Roles {
+		load(Role, role.Name)
+	}
+	load(Bucket, bucket)
 }

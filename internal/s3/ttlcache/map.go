@@ -32,12 +32,30 @@ func New[V any](generationSize int, ttl time.Duration) *Map[V] {
 	return &Map[V]{generationSize: generationSize, ttl: ttl, current: map[string]entry[V]{}}
 }
 
+type refreshingKey struct{}
+
+// Refreshing returns a context with which [Map.Find] also reloads an entry that is older than a quarter of its time to
+// live. Other callers get the old entry until it is replaced or expires.
+func Refreshing(ctx context.Context) context.Context {
+	return context.WithValue(ctx, refreshingKey{}, true)
+}
+
 // Find returns the value of a key. On a miss it calls the load callback, once for all concurrent
 // callers, and caches the result unless the callback fails or Forget is called meanwhile.
 func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, load func(context.Context) (V, error)) (V, error) {
-	if v, known := m.Get(key, now); known {
-		return v, nil
+	if e, known := m.get(key, now); known && (now.Sub(e.at) <= m.ttl/4 || ctx.Value(refreshingKey{}) == nil) {
+		return e.value, nil
 	}
+	for {
+		// The result of another caller's slow load may have expired before this call began.
+		if e, err := m.load(ctx, key, now, load); err != nil || now.Sub(e.at) <= m.ttl {
+			return e.value, err
+		}
+	}
+}
+
+// load calls the callback, or waits for a running call. The entry's time is the start of that call.
+func (m *Map[V]) load(ctx context.Context, key string, now time.Time, load func(context.Context) (V, error)) (entry[V], error) {
 	found, err, _ := m.loads.Do(key, func() (any, error) {
 		m.mu.Lock()
 		forgotten := m.forgotten
@@ -49,14 +67,18 @@ func (m *Map[V]) Find(ctx context.Context, key string, now time.Time, load func(
 		if err == nil && m.forgotten == forgotten {
 			m.set(key, v, now)
 		}
-		return v, err
+		return entry[V]{v, now}, err
 	})
-	v, _ := found.(V) // The assertion fails if V is an interface and the value is nil.
-	return v, err
+	return found.(entry[V]), err
 }
 
 // Get returns the cached value of a key, if there is one.
 func (m *Map[V]) Get(key string, now time.Time) (V, bool) {
+	e, known := m.get(key, now)
+	return e.value, known
+}
+
+func (m *Map[V]) get(key string, now time.Time) (entry[V], bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	e, ok := m.current[key]
@@ -64,10 +86,9 @@ func (m *Map[V]) Get(key string, now time.Time) (V, bool) {
 		e, ok = m.previous[key]
 	}
 	if !ok || now.Sub(e.at) > m.ttl {
-		var none V
-		return none, false
+		return entry[V]{}, false
 	}
-	return e.value, true
+	return e, true
 }
 
 // Set caches the value of a key.
