@@ -20,6 +20,7 @@
 // With -erasure, it measures six nodes with the erasure code 4+2, in the same two systems.
 // With -disks, it counts the seeks and flushes of Foci, MinIO and Garage on modelled hard disks, which needs root.
 // With -slow-disk, it measures Foci's gets on such disks while one disk is slow, and while all disks are saturated.
+// With -sites, it measures Foci and Garage on three sites with round trips of 50 ms, which needs root.
 // docs/reference/performance.md describes the workloads.
 //
 // The command is a separate module, so that Foci does not depend on an S3 client.

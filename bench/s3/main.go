@@ -26,6 +26,7 @@ type options struct {
 	rows, systems selection
 
 	codedMiB int64
+	siteMiB  int64
 	versionOptions
 	diskOptions diskOptions
 }
@@ -47,21 +48,25 @@ func main() {
 	flag.Int64Var(&o.codedMiB, "coded", 64, "with -erasure: size of the larger objects in MiB")
 	disks := flag.Bool("disks", false, "measure Foci, MinIO and Garage on modelled hard disks; needs root")
 	slowDisk := flag.Bool("slow-disk", false, "measure Foci's gets with one slow disk and with saturated disks; needs root")
+	sites := flag.Bool("sites", false, "measure Foci and Garage on three sites with round trips of 50 ms; needs root")
+	flag.Int64Var(&o.siteMiB, "site-mib", 128, "with -sites: size of the large objects in MiB")
 	flag.StringVar(&o.baseline, "baseline", "", "an earlier foci binary to measure too; not with -versions or -disks")
 	flag.StringVar((*string)(&o.rows), "rows", "", "the rows to measure (default: all), out of put-1k, get-1k, put-64k, get-64k, put-4m and get-4m;\n"+
 		"with -erasure: put-4m, get-4m, put-64m, get-64m, space, range and degraded")
 	flag.StringVar((*string)(&o.systems), "systems", "", "the systems to measure (default: all), out of foci, foci-tls, minio, minio-single, garage and seaweedfs;\n"+
 		"with -erasure: foci-4+2, foci-replicas and minio-4+2;\n"+
+		"with -sites: foci and garage;\n"+
 		"with -disks: foci, foci-4+2, minio, minio-4+2 and garage (default: "+defaultDiskSystems+")")
 	o.diskOptions.addFlags()
 	flag.Parse()
 	o.diskOptions.systems = cmp.Or(string(o.systems), defaultDiskSystems)
 	run := compare
 	switch {
-	case *versions && *erasure, *disks && (*versions || *erasure), *slowDisk && (*versions || *erasure || *disks):
-		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure, -disks and -slow-disk")
+	case *versions && *erasure, *disks && (*versions || *erasure), *slowDisk && (*versions || *erasure || *disks),
+		*sites && (*versions || *erasure || *disks || *slowDisk):
+		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure, -disks, -slow-disk and -sites")
 		os.Exit(2)
-	case o.rows != "" && (*versions || *disks || *slowDisk), o.systems != "" && (*versions || *slowDisk), o.baseline != "" && (*versions || *disks):
+	case o.rows != "" && (*versions || *disks || *slowDisk || *sites), o.systems != "" && (*versions || *slowDisk), o.baseline != "" && (*versions || *disks):
 		fmt.Fprintln(os.Stderr, "this comparison does not support -rows, -systems or -baseline; see -help")
 		os.Exit(2)
 	case *versions:
@@ -72,6 +77,8 @@ func main() {
 		run = compareOnDisks
 	case *slowDisk:
 		run = measureSlowDisk
+	case *sites:
+		run = compareSites
 	}
 	if err := run(context.Background(), os.Stdout, o); err != nil {
 		fmt.Fprintln(os.Stderr, err)
