@@ -44,6 +44,8 @@ type content struct {
 	prefetched []pendingPart
 	current    part
 	err        error
+	// readAhead limits the length of prefetched. It is zero until the first chunk is fetched.
+	readAhead int
 
 	reading sync.Mutex // reading is held while a part is read.
 }
@@ -150,7 +152,7 @@ func (c *content) await() error {
 // plan asks the [paging.Reader] what to fetch next, and starts those fetches until the read-ahead
 // queue is full. Fetching a page of the log blocks, so plan does that only when the queue is empty.
 func (c *content) plan() error {
-	for len(c.prefetched) < c.s.client.readAhead {
+	for len(c.prefetched) < cmp.Or(c.readAhead, c.s.client.readAhead) {
 		step, err := c.pages.Next()
 		switch {
 		case err != nil:
@@ -159,6 +161,9 @@ func (c *content) plan() error {
 			c.buffers.Hold()
 			c.prefetched = append(c.prefetched, fetched(part{b: step.Data, buffers: c.buffers}))
 		case step.Do == paging.FetchChunk:
+			if c.readAhead == 0 {
+				c.readAhead = c.s.client.readAheadFor(c.name)
+			}
 			c.prefetched = append(c.prefetched, c.s.fetchChunk(c.ctx, c.name, step.Chunk))
 		case step.Do == paging.End, len(c.prefetched) > 0:
 			return nil
