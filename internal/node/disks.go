@@ -103,19 +103,6 @@ func (h channelHolder) Release(why error) {
 	h.in.CloseChannel(foci.Errorf(foci.Closed, "the channel was closed because one of its requests is waiting for a hung disk: %v", why))
 }
 
-// asyncIfLocal returns a handler that serves this process's own requests on a new goroutine. A hung
-// disk would otherwise block the caller, such as an S3 request, before the caller asks the other
-// replicas.
-func asyncIfLocal[M any](handler func(*mesh.Incoming, M)) func(*mesh.Incoming, M) {
-	return func(in *mesh.Incoming, m M) {
-		if in.IsLocal() {
-			go handler(in, m)
-			return
-		}
-		handler(in, m)
-	}
-}
-
 // streamedContent is content that the writer of a channel reads from the disk.
 type streamedContent struct {
 	*store.Content
