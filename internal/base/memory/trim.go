@@ -1,10 +1,11 @@
-// Package memory returns memory to the operating system after a burst of load.
+// Package memory paces the garbage collector of a node, and returns memory to the
+// operating system after a burst of load.
 //
 // A burst of large requests leaves garbage on the heap. The Go runtime collects
 // when the heap has doubled, which can take minutes on an idle node, and it
 // keeps the freed pages. [Trim] therefore forces a collection and releases the
-// pages once the node is idle. The package has no goroutines or locks of its
-// own.
+// pages once the node is idle. [KeepHeadroom] makes a busy node with a small heap
+// collect less often. The package has no goroutines or locks of its own.
 package memory
 
 import (

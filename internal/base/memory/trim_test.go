@@ -7,7 +7,6 @@ import (
 
 // TestWhenMemoryIsGivenBack tells when a node collects, look by look.
 func TestWhenMemoryIsGivenBack(t *testing.T) {
-	const mib = 1 << 20
 	type look struct {
 		allocates, holds uint64 // MiB
 		due              bool
