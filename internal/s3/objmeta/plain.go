@@ -12,7 +12,7 @@ import (
 //
 //	{"content_type":"text/plain","size":3,"md5":"rL0Y20zC+Fzt72VPzMSk2A==","checksum":"CRC32","sum":"jHNlIQ=="}
 //
-// Every get and every item of a listing decodes metadata, and package json takes several times as long.
+// Every get and every item of a listing decodes metadata, and package json takes more than twice as long.
 // decodePlain returns nil for other fields, another order, spaces or escapes. Any other result equals
 // the result of package json (FuzzDecodePlain).
 func decodePlain(meta []byte) *Attributes {
