@@ -5,7 +5,7 @@
 // when the heap has doubled, which can take minutes on an idle node, and it
 // keeps the freed pages. [Trim] therefore forces a collection and releases the
 // pages once the node is idle. [KeepHeadroom] makes a busy node with a small heap
-// collect less often. The package has no goroutines or locks of its own.
+// collect less often. [Manage] runs each on a goroutine. The package has no locks.
 package memory
 
 import (
@@ -66,6 +66,12 @@ func read() sample {
 		allocated: s[0].Value.Uint64(),
 		held:      s[1].Value.Uint64() + s[2].Value.Uint64() + s[3].Value.Uint64(),
 	}
+}
+
+// Manage runs [Trim] and [KeepHeadroom] on two new goroutines, until ctx is done.
+func Manage(ctx context.Context, log *slog.Logger) {
+	go Trim(ctx, log)
+	go KeepHeadroom(ctx)
 }
 
 // Trim returns memory to the operating system after each burst of load, until ctx is done.

@@ -179,8 +179,7 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 			cancel()
 		}()
 	}
-	go memory.Trim(ctx, log)
-	go memory.KeepHeadroom(ctx)
+	memory.Manage(ctx, log)
 	go s.reload(ctx, hups, c, n, &f, log, levels)
 	// The liveness check calls into the mesh, so a deadlock there trips systemd's watchdog. The
 	// check leaves out the disks, because a node with one hung disk still serves from the others.
