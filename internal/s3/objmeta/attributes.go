@@ -104,9 +104,6 @@ func Of(info *client.Info) *Attributes {
 
 // Decode is like [Of], but does not check whether the Content fields are stale.
 func Decode(meta []byte) *Attributes {
-	if a := decodePlain(meta); a != nil {
-		return a
-	}
 	a := new(Attributes)
 	if len(meta) == 0 || json.Unmarshal(meta, a) != nil {
 		return new(Attributes)
