@@ -19,6 +19,7 @@ func visitedDoor(t *testing.T, bucket string, keepWarm time.Duration) (*door, fu
 		c.Now = func() time.Time { return start.Add(time.Duration(passed.Load())) }
 	})
 	d.bucket(bucket)
+	d.want(d.do("DELETE", "/"+bucket+"?policy", ""), 204, "") // With -count, an earlier run has left a policy.
 	d.want(d.do("PUT", "/"+bucket+"/k", "content"), 200, "")
 	return d, func(by time.Duration) { passed.Add(int64(by)) }
 }
