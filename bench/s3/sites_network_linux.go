@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -95,18 +96,55 @@ func wireWithNetem(a, b int) error {
 }
 
 func wireWithFilter(a, b int) error {
-	for _, program := range []string{"dpipe", "vde_plug", "wirefilter"} {
+	for _, program := range []string{"vde_plug", "wirefilter"} {
 		if _, err := exec.LookPath(program); err != nil {
 			return fmt.Errorf("the kernel has no netem, so install the packages vde-wirefilter and vdeplug: %w", err)
 		}
 	}
-	line := fmt.Sprintf("vde_plug tap://%s = wirefilter -d %d = vde_plug tap://%s", linkEnd(a, b), siteDelay.Milliseconds(), linkEnd(b, a))
-	if err := exec.Command("dpipe", strings.Fields(line)...).Start(); err != nil {
+	fromA, toA, errA := startPlug(linkEnd(a, b))
+	fromB, toB, errB := startPlug(linkEnd(b, a))
+	if err := errors.Join(errA, errB); err != nil {
+		return err
+	}
+	filter := exec.Command("wirefilter", "-d", fmt.Sprint(siteDelay.Milliseconds()))
+	filter.Stdin, filter.Stdout, filter.ExtraFiles = fromA, toA, []*os.File{fromB, toB}
+	filter.Env = append(os.Environ(), "ALTERNATE_STDIN=3", "ALTERNATE_STDOUT=4") // These files lead to the second plug.
+	if err := filter.Start(); err != nil {
 		return err
 	}
 	return eventually(func() error {
 		return errors.Join(runAt(0, "ip link show %s", linkEnd(a, b)), runAt(0, "ip link show %s", linkEnd(b, a)))
 	})
+}
+
+// startPlug creates an interface, and returns the pipes that carry its packets.
+func startPlug(name string) (from, to *os.File, _ error) {
+	from, stdout, errFrom := os.Pipe()
+	filtered, to, errTo := os.Pipe()
+	plug := exec.Command("vde_plug", "tap://"+name)
+	plug.Stdout = stdout
+	stdin, errIn := plug.StdinPipe()
+	if err := errors.Join(errFrom, errTo, errIn); err != nil {
+		return nil, nil, err
+	}
+	// The plug and the filter deadlock if each waits to write to the other. The queue holds more than TCP has in flight.
+	queue := make(chan []byte, 1<<18)
+	go func() {
+		defer close(queue)
+		for buf := make([]byte, 64<<10); ; {
+			n, err := filtered.Read(buf)
+			if err != nil {
+				return
+			}
+			queue <- bytes.Clone(buf[:n])
+		}
+	}()
+	go func() {
+		for b := range queue {
+			_, _ = stdin.Write(b) // If the plug has died, the link drops its packets.
+		}
+	}()
+	return from, to, plug.Start()
 }
 
 // plugIn moves one end of a link to its site, and routes the other site's address through the link.
