@@ -17,12 +17,12 @@ import (
 //  1. When a visitor returns, all expired records are read concurrently.
 //  2. With Config.KeepWarm, the records are read again before they expire.
 //
-// Neither way decides anything or extends the life of a record. The request still makes every lookup itself.
+// Both mechanisms only fill caches, and never extend a record's lifetime. The request still makes every lookup itself.
 
 const (
 	// maxVisitors limits the memory and the background reads for visitors.
 	maxVisitors = 128
-	// refreshEvery leaves a read half of the cache time to replace an entry.
+	// refreshEvery is half the cache time, so a refresh can finish before the entry expires.
 	refreshEvery = reserved.CacheTime / 2
 )
 

@@ -27,7 +27,7 @@ type turn struct {
 const (
 	// turnPauses is the longest turn, in pauses.
 	turnPauses = 5
-	// pauseSwaps is a pause in multiples of the time that taking the lease took, so that slow networks get longer turns.
+	// pauseSwaps is the length of a pause, in multiples of the lease write's latency. Slow networks thus get longer turns.
 	pauseSwaps = 4
 	// maxPauseHolds is the longest pause in multiples of Config.MinHold, which is also the shortest pause.
 	maxPauseHolds = 5
@@ -98,7 +98,7 @@ func (lt *leaseTable) endTurns() {
 }
 
 // noteTurnChange counts a change of a directory, and reports whether the mount should now lease all leaves. The
-// threshold spares a mount that makes only occasional changes.
+// threshold keeps occasional writers from leasing all leaves.
 func (lt *leaseTable) noteTurnChange(first *page) bool {
 	if lt.turnOf(first) == nil {
 		return false
