@@ -16,6 +16,7 @@
 package md5batch
 
 import (
+	"bytes"
 	"crypto/md5"
 	"encoding"
 	"encoding/binary"
@@ -51,11 +52,16 @@ type savedHash interface {
 	encoding.BinaryUnmarshaler
 }
 
+func newHash() savedHash { return md5.New().(savedHash) }
+
 // NewReader returns a Reader that reads from r.
-func NewReader(r io.Reader) *Reader { return &Reader{from: r, md5: md5.New().(savedHash)} }
+func NewReader(r io.Reader) *Reader { return &Reader{from: r, md5: newHash()} }
 
 // Sum returns the MD5 of the bytes read so far.
 func (r *Reader) Sum() []byte { return r.md5.Sum(nil) }
+
+// canBatch reports whether batches work with this CPU and this release of Go.
+var canBatch = sync.OnceValue(func() bool { return hasLanes && batchIsCorrect(newHash) })
 
 // longReads counts the calls of [Reader.Read] in progress that have a long buffer.
 var longReads atomic.Int32
@@ -64,7 +70,7 @@ var longReads atomic.Int32
 // so that the members of a batch have equal lengths.
 func (r *Reader) Read(p []byte) (n int, err error) {
 	shared := false
-	if hasLanes && len(p) >= minBatched {
+	if len(p) >= minBatched && canBatch() {
 		shared = longReads.Add(1) > 1
 		defer longReads.Add(-1)
 	}
@@ -162,6 +168,32 @@ const (
 	lengthAt  = wordsAt + md5.Size + md5.BlockSize
 	savedSize = lengthAt + 8
 )
+
+// batchIsCorrect reports whether a sample batch gives the sums of crypto/md5. A release build checks no
+// invariants, so a change of the saved state would otherwise cause wrong sums.
+func batchIsCorrect(newHash func() savedHash) bool {
+	if b, err := newHash().AppendBinary(nil); err != nil || len(b) != savedSize {
+		return false
+	}
+	sample := make([]byte, 4*md5.BlockSize)
+	for i := range sample {
+		sample[i] = byte(i)
+	}
+	var members []*member
+	for lane := range lanes {
+		m := &member{md5: newHash(), rest: sample[lane+md5.BlockSize:]}
+		m.md5.Write(sample[lane:][:md5.BlockSize])
+		members = append(members, m)
+	}
+	hashTogether(members)
+	for lane, m := range members {
+		m.md5.Write(m.rest)
+		if want := md5.Sum(sample[lane:]); !bytes.Equal(m.md5.Sum(nil), want[:]) {
+			return false
+		}
+	}
+	return true
+}
 
 // hashTogether hashes as many blocks of each member as the shortest member has. It does nothing for a single
 // member, for which crypto/md5 is faster.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"testing/iotest"
@@ -47,6 +48,43 @@ func TestLanesMatchCryptoMD5(t *testing.T) {
 		for lane, m := range members {
 			m.md5.Write(m.rest)
 			checkSum(t, m.md5.Sum(nil), contents[lane])
+		}
+	}
+}
+
+// reformatted is an MD5 hash that saves its state in another format.
+type reformatted struct {
+	savedHash
+	encode, decode func([]byte) []byte
+}
+
+func (h reformatted) AppendBinary(b []byte) ([]byte, error) {
+	state, err := h.savedHash.AppendBinary(nil)
+	return append(b, h.encode(state)...), err
+}
+
+func (h reformatted) UnmarshalBinary(b []byte) error {
+	return h.savedHash.UnmarshalBinary(h.decode(slices.Clone(b)))
+}
+
+// TestUnknownSavedStateDisablesBatches checks the protection against a release of Go that changes the saved state.
+func TestUnknownSavedStateDisablesBatches(t *testing.T) {
+	if !hasLanes {
+		t.Skip("this CPU has no vector code")
+	}
+	if !canBatch() {
+		t.Error("batches are disabled with this release of Go")
+	}
+	reverseWords := func(b []byte) []byte {
+		slices.Reverse(b[wordsAt:][:md5.Size])
+		return b
+	}
+	for name, format := range map[string]struct{ encode, decode func([]byte) []byte }{
+		"another byte order": {reverseWords, reverseWords},
+		"another length":     {func(b []byte) []byte { return append(b, 0) }, func(b []byte) []byte { return b[:len(b)-1] }},
+	} {
+		if batchIsCorrect(func() savedHash { return reformatted{newHash(), format.encode, format.decode} }) {
+			t.Errorf("a saved state with %s was accepted", name)
 		}
 	}
 }
