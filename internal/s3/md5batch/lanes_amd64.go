@@ -7,6 +7,8 @@ import "golang.org/x/sys/cpu"
 var hasLanes = cpu.X86.HasAVX2
 
 // sines is the table T of RFC 1321.
+//
+//lint:ignore U1000 The assembly code reads the table.
 var sines = [64]uint32{
 	0xd76aa478, 0xe8c7b756, 0x242070db, 0xc1bdceee, 0xf57c0faf, 0x4787c62a, 0xa8304613, 0xfd469501,
 	0x698098d8, 0x8b44f7af, 0xffff5bb1, 0x895cd7be, 0x6b901122, 0xfd987193, 0xa679438e, 0x49b40821,
