@@ -20,8 +20,8 @@ import (
 
 // checkExportLevel fails if the backup has exports, and the cluster cannot have any.
 func (r *restoring) checkExportLevel() error {
-	if len(r.m.Exports) > 0 && !r.peer.Layout().Allows(feature.Autonomy) {
-		return feature.Autonomy.Refuse("restoring the export of a file system")
+	if len(r.m.Exports) > 0 {
+		return r.peer.Require(feature.Autonomy, "restoring the export of a file system")
 	}
 	return nil
 }

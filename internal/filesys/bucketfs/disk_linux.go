@@ -33,13 +33,7 @@ func (f *file) useDisk(info client.Info, asked time.Time) {
 	if f.fs.opts.DiskCache == nil {
 		return
 	}
-	f.disk = &diskState{info: info, permit: diskcache.NewPermit(asked, func(ctx context.Context) error {
-		_, err := f.fs.session.Stat(ctx, info.Name)
-		if foci.KindOf(err) == foci.NotFound {
-			return nil // An open file outlives its name.
-		}
-		return err
-	})}
+	f.disk = &diskState{info: info, permit: f.fs.newPermit(asked, info.Name.Key)}
 }
 
 // key returns the key of the entry that has the byte at an offset, and the byte's position in that entry.

@@ -143,7 +143,7 @@ func newFileSystem(s *client.Session, bucket string, o Options) *fileSystem {
 		memory: semaphore.NewWeighted(cmp.Or(o.CacheBytes, DefaultCacheBytes)),
 	}
 	fs.ctx, fs.stop = context.WithCancel(context.Background())
-	fs.permit = diskcache.NewPermit(time.Time{}, fs.checkAccess)
+	fs.permit = fs.newPermit(time.Time{}, "access") // Rights apply to whole buckets, so any key will do.
 	fs.inodes.init(cmp.Or(o.MaxInodes, defaultMaxInodes))
 	fs.usage.Store(new(client.Usage))
 	return fs

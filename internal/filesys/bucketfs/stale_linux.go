@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/filesys/diskcache"
 )
 
 // lastOpen holds the cluster's response to the last open of an inode.
@@ -26,13 +27,16 @@ func (t *inodeTable) setLastOpen(id uint64, o *lastOpen) {
 	t.byID[id].opened = o
 }
 
-// checkAccess fails unless the mount may read the bucket. Rights apply to whole buckets, so any key will do.
-func (fs *fileSystem) checkAccess(ctx context.Context) error {
-	_, err := fs.session.Stat(ctx, foci.Name{Bucket: fs.bucket, Key: "access"})
-	if foci.KindOf(err) == foci.NotFound {
-		return nil
-	}
-	return err
+// newPermit returns a permit that fails unless the mount may read a key. The key need not exist, because an open file
+// outlives its name.
+func (fs *fileSystem) newPermit(asked time.Time, key string) *diskcache.Permit {
+	return diskcache.NewPermit(asked, func(ctx context.Context) error {
+		_, err := fs.session.Stat(ctx, foci.Name{Bucket: fs.bucket, Key: key})
+		if foci.KindOf(err) == foci.NotFound {
+			return nil
+		}
+		return err
+	})
 }
 
 // openRecent opens an inode without a request of its own, if an open within Options.MaxStale has found the inode

@@ -101,7 +101,7 @@ type write struct {
 	key    Key
 	start  int
 	data   *buffer.Buffer
-	result chan error // result is nil if nobody waits.
+	result chan error // result is nil for a background write.
 }
 
 // Open opens or creates a cache. It fails if the directory is unsafe or not permitted. A full, read-only or failing

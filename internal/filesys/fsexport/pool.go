@@ -31,7 +31,7 @@ type Pool struct {
 	mu      sync.Mutex // guards the fields below
 	slots   []*slot    // slots is sorted by the start of the last use.
 	closed  bool
-	changed chan struct{} // changed is closed when a slot has been opened or released. It is nil if nobody waits.
+	changed chan struct{} // changed is closed when a slot has been opened or released. It is nil if no operation is waiting.
 	timer   *time.Timer   // timer closes idle file systems. It is nil while there are no slots.
 }
 

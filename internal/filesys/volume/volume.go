@@ -123,7 +123,7 @@ func Open(ctx context.Context, c *client.Client, bucket string, o Options) (*Vol
 	s := newStore(c, bucket, info.Version, o.Logger)
 	s.origin = string(originOf(&info))
 	s.useDisk(&o, &super, asked)
-	v := start(s, IsFenced(c, bucket), super, snapshot, o)
+	v := start(s, super, snapshot, o)
 	v.budget.setFactor(o.RateFactor)
 	if err := v.Do(ctx, (*mount.Call).Ready); err != nil {
 		v.stop(ErrClosed)
@@ -169,7 +169,7 @@ func openError(bucket string, err, last error) error {
 }
 
 // start builds a volume with its own block cache.
-func start(s *store, fenced bool, super fsformat.Superblock, snapshot fsformat.Generation, o Options) *Volume {
+func start(s *store, super fsformat.Superblock, snapshot fsformat.Generation, o Options) *Volume {
 	host, _ := os.Hostname() // The name is only shown to administrators.
 	var pageCache int64
 	if o.Limited {
@@ -180,7 +180,7 @@ func start(s *store, fenced bool, super fsformat.Superblock, snapshot fsformat.G
 		MaxStale: o.MaxStale, ReadOnly: o.ReadOnly, Snapshot: snapshot, Nonce: rand.Uint64(),
 		Host: host, Path: o.Path, PID: uint32(os.Getpid()),
 		AttrTimeout: max(cmp.Or(o.AttrTimeout, DefaultAttrTimeout), 0), MaxDirty: o.MaxDirty, SyncClose: o.SyncClose,
-		Limited: o.Limited, Patient: o.Patient, Fenced: fenced, CacheBytes: pageCache,
+		Limited: o.Limited, Patient: o.Patient, Fenced: IsFenced(s.metadata.Client(), s.bucket), CacheBytes: pageCache,
 	})
 }
 
