@@ -1,9 +1,12 @@
-// Package backup saves the content of a cluster and restores it. docs/operations/backup.md describes what a
+// Package backup saves the content of a cluster and restores it. docs/reference/backups.md describes what a
 // backup contains.
 //
 // [Save] writes one full backup to a directory, in the format of package archive. [SaveTo] adds an incremental backup to
 // a repository, in the format of package repo. Both kinds are a [Source]. [RestoreFrom] copies a source's records into
 // a new cluster, and [RestorePart] writes some of its objects to a running cluster as any client would.
+//
+// The package is a client of the cluster. Package s3repo keeps a repository in an S3 store, and package
+// jobs/backups runs the schedules.
 //
 // # How a range is read
 //
@@ -36,8 +39,8 @@
 // # File systems
 //
 // The objects of a file system must be saved as of one moment, so the scan of the token ranges skips
-// them. After the scan, Save takes a snapshot of each file system (see package snapshot), and writes
-// the snapshot's metadata and blocks to separate files. Restore stores these objects with ordinary
+// them. After the scan, Save and SaveTo copy each file system's metadata with package fscopy, and store
+// the metadata and the blocks apart from the other objects. A restore stores these objects with ordinary
 // puts. It stores the superblock last, so that a partly restored file system cannot be mounted.
 //
 // # Encryption
@@ -49,14 +52,22 @@
 //
 // # Damage
 //
-// A restore first verifies the backup. It streams the intact units, and reads each damaged unit object by object, so that
-// it can leave out the unusable records; see [salvage]. [VerifySource] marks the damaged files of a repository, and SaveTo
-// treats a marked file like a missing one.
+// RestoreFrom first verifies the backup. It streams each intact [unit], and reads each damaged unit object by object,
+// so that it can leave out the unusable records; see [salvage]. RestorePart verifies each record as it reads the record.
+// [VerifySource] marks the damaged files of a repository, and SaveTo treats a marked file like a missing file.
 //
-// # Goroutines
+// # Goroutines and locks
 //
-// Save and Restore work on several ranges or files in parallel, and return when all goroutines have
-// ended. Each range or file has its own goroutine, which starts further goroutines to read chunks
-// or store records. Locks guard only the lists of finished and damaged files, the file that receives a
-// file system's blocks, and the progress of a restore. SaveTo has one more goroutine, which stores its draft periodically.
+// A backup, a restore and a verification work on several token ranges or units in parallel, and return when all
+// goroutines have ended. Each range or unit has its own goroutine, which may start further goroutines to read chunks
+// or store records. SaveTo has one more goroutine, which stores its draft periodically.
+//
+// None of these mutexes is held with another:
+//
+//   - saving.mu guards the list of finished files.
+//   - findings.mu guards the damage that a verification has found.
+//   - failures.mu guards the items that could not be saved or restored.
+//   - progress.mu guards the progress of a restore, and is held while the progress is written to the cluster.
+//
+// Local mutexes serialize the callbacks that write a file system's blocks and a bucket's object locks to the backup.
 package backup
