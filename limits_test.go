@@ -71,7 +71,7 @@ func writeJobLimits(t *testing.T, b *strings.Builder) {
 		{"secret of a destination", fmt.Sprintf("%d KiB", destination("MaxSecret")>>10)},
 		{"CA certificates of a destination", fmt.Sprintf("%d KiB", destination("MaxCA")>>10)},
 		{"users and buckets that a destination allows", fmt.Sprintf("%d of each", destination("MaxAllowed"))},
-		{"[jobs](../operations/jobs.md) of a cluster (mirrors and notification rules)", fmt.Sprint(constantIn(t, "internal/remote/job", "MaxJobs"))},
+		{"[jobs](../operations/jobs.md) of a cluster", fmt.Sprint(constantIn(t, "internal/remote/job", "MaxJobs"))},
 		{"notification rules of a bucket", fmt.Sprint(constantIn(t, "internal/s3/notification", "MaxRules"))},
 		{"failing keys that a job records", fmt.Sprintf("%d MiB, which is about 10000 keys", constantIn(t, "internal/jobs/runner", "maxRecordBytes")>>20)},
 		{"versions of one key in an import", fmt.Sprint(constantIn(t, "internal/jobs/importer", "maxVersions"))},
@@ -79,7 +79,7 @@ func writeJobLimits(t *testing.T, b *strings.Builder) {
 	} {
 		fmt.Fprintf(b, "| %s | %s |\n", row[0], row[1])
 	}
-	b.WriteString("\nA key with too many versions is listed as failed, and the other keys continue. [Jobs](../operations/jobs.md#limits) describes what happens when too many keys fail.\n")
+	b.WriteString("\nA key with too many versions is listed as failed, and the other keys continue. [Jobs](jobs.md#limits) describes what happens when too many keys fail.\n")
 }
 
 // writeIdentityLimits writes the section on named keys, roles and OpenID providers.
@@ -106,7 +106,7 @@ func writeIdentityLimits(t *testing.T, b *strings.Builder) {
 	} {
 		fmt.Fprintf(b, "| %s | %s |\n", row[0], row[1])
 	}
-	b.WriteString("\nSee also the limits of [STS calls](../guides/temporary-credentials.md#sts-reference) and of [a node's console](../guides/team-console.md#limits).\n")
+	b.WriteString("\nSee also the limits of [STS calls](../guides/temporary-credentials.md#sts-reference) and of [a node's console](team-console.md#limits).\n")
 }
 
 // writeDeploymentLimits writes the section on containers and the Helm chart.

@@ -243,7 +243,7 @@ In Prometheus that is ` + "`authorization: {credentials_file: metrics.token}`" +
 is not yours, listen on loopback behind a proxy with TLS.
 
 The same address serves probes, which need no token. ` + "`/healthz`" + ` returns 200 while the process runs. ` + "`/readyz`" + ` returns 200 while the node is
-[ready](../operations/monitoring.md#readiness), and otherwise 503 with a short reason. ` + "`foci nodes`" + ` shows the full reason.
+[ready](../operations/monitoring.md#readiness), and otherwise 503 with a short reason. ` + "`foci node ls`" + ` shows the full reason.
 
 A peer's label is its name in the layout, or its id. Series of channels are of those that this node has opened; incoming channels
 are summed by class, table and role, because transport clients come and go by the thousand. At most 4,096 channels have series of
