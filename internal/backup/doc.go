@@ -48,7 +48,7 @@
 // Replicas decrypt the records that they serve. Save encrypts each such record again before it writes the
 // record to a file, with a random key for that file. A node wraps the file's key with a data key, and the
 // manifest holds the wrapped data keys. Restore asks a node of the new cluster to unwrap the file's key, and
-// stores the records with their marks. Neither function ever has a data key or a master key.
+// stores the records marked as encrypted. Neither function ever has a data key or a master key.
 //
 // # Damage
 //
@@ -66,7 +66,7 @@
 //
 //   - saving.mu guards the list of finished files.
 //   - findings.mu guards the damage that a verification has found.
-//   - failures.mu guards the items that could not be saved or restored.
+//   - failures.mu guards the items that could not be saved or restored, and the warnings.
 //   - progress.mu guards the progress of a restore, and is held while the progress is written to the cluster.
 //
 // Local mutexes serialize the callbacks that write a file system's blocks and a bucket's object locks to the backup.

@@ -41,21 +41,23 @@
 //   - the maintenance of the layout's members, the placement of keepers, and the reservations of disks.
 //
 // Close cancels these goroutines and waits for them through env.tasks. Each backend is opened on a goroutine
-// of its own, which Close abandons if the disk hangs.
+// of its own, which Close abandons if the disk hangs. Only a refill request opens a backend on the request's goroutine.
 //
-// Remote put, have, query and await requests run on the goroutine that reads the channel and block only on
-// disk I/O; the channel is closed if that disk hangs. Work that waits for other nodes, such as the check of an
-// object lock, continues on another goroutine. The same requests from this process get their own goroutines
-// (see [asyncIfLocal]), and so does each slow request.
+// Remote put, have, query, await and object lock requests run on the goroutine that reads the channel and
+// block only on disk I/O; the channel is closed if that disk hangs. The same requests from this process get their
+// own goroutines (see [asyncIfLocal]), and so does each slow request. Work that waits for other nodes, such as the
+// check of an object lock, continues on another goroutine.
 //
 // # Lock order
 //
 // Each field named turn is a channel of capacity 1 that serves as a lock.
 //
-//   - diskState.turn before backendSet.joining before backendSet.mu.
-//   - layoutService.turn before backendSet.joining, and before keyFile.turn.
+//   - diskState.turn or layoutService.turn before the adoption lock of package membership (lockorder.Adoption).
+//   - The adoption lock before backendSet.joining before backendSet.mu.
+//   - backendSet.mu before diskState.mu, and before the locks of the rollback detector and of a diskwatch.Disk.
+//   - layoutService.turn before keyFile.turn.
 //   - evidenceFinder.mu before slots.mu.
-//   - slowRequests.mu before the lock of a diskwatch.Disk.
+//   - slowRequests.mu before the locks of a diskwatch.Disk and of a pace.Device.
 //
 // No lock is acquired while diskState.mu, quotaGuard.mu, ownerResponses.mu, hintBudget.mu or round.mu is held.
 // No mutex is held while a response is sent.
