@@ -60,13 +60,20 @@ func (l *Spec) claim(checkPorts func() error) error {
 	return checkPorts()
 }
 
+// claimEmpty marks the directory of a new cluster. The directory may already hold the two key files, so that the
+// new cluster can restore a backup of another cluster.
 func (l *Spec) claimEmpty(checkPorts func() error, refuse func(string, ...any) error) error {
 	entries, err := os.ReadDir(l.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return refuse("%v", err)
 	}
-	if len(entries) > 0 {
-		return refuse("is not empty, and does not hold a cluster that foci up created")
+	for _, e := range entries {
+		switch name := e.Name(); {
+		case name == credential.KeyFile && !l.Key:
+			return refuse("holds a cluster key, which --insecure would ignore")
+		case name != credential.KeyFile && name != credential.MasterKeyFile:
+			return refuse("is not empty, and does not hold a cluster that foci up created")
+		}
 	}
 	if err := checkPorts(); err != nil {
 		return err
