@@ -5,7 +5,7 @@ import "net/http"
 // Authentication errors. Codes and messages match those of S3, because some clients compare them.
 var (
 	AccessForbidden       = of("AccessForbidden", http.StatusForbidden, "CORSResponse: This CORS request is not allowed. This is usually because the evalution of Origin, request method / Access-Control-Request-Method or Access-Control-Request-Headers are not whitelisted by the resource's CORS spec.")
-	QuotaExceeded         = of("QuotaExceeded", http.StatusForbidden, "The bucket's quota is exceeded.")
+	QuotaExceeded         = of("QuotaExceeded", http.StatusForbidden, "The bucket's quota is exceeded. Delete objects, old versions or unfinished uploads, or ask an administrator to raise the quota.")
 	AccessDenied          = of("AccessDenied", http.StatusForbidden, "Access Denied.")
 	AuthorizationWrong    = of("AuthorizationHeaderMalformed", http.StatusBadRequest, "The authorization header is malformed")
 	AuthorizationQuery    = of("AuthorizationQueryParametersError", http.StatusBadRequest, "The signature's query parameters are invalid")

@@ -21,7 +21,7 @@ func Of(err error) *Fault {
 	case errors.Is(err, foci.ErrLocked):
 		return Locked.Because(err)
 	case isOverQuota(err):
-		return QuotaExceeded.With("%s", err.Error())
+		return QuotaExceeded.Because(err)
 	case IsFull(err) && foci.KindOf(err) == foci.OutcomeUnknown:
 		return InsufficientStorage.With("%s A node with free space may have stored the change.", InsufficientStorage.Msg).Because(err)
 	case IsFull(err):

@@ -39,6 +39,13 @@ func TestQuotaRefusalWhileAGroupIsDown(t *testing.T) {
 	}
 }
 
+func TestQuotaRefusalNamesNoNode(t *testing.T) {
+	over := &foci.Error{Kind: foci.TooLarge, Where: "node n1", Err: foci.ErrQuotaExceeded}
+	if got := Of(over); got.Code != QuotaExceeded.Code || strings.Contains(got.Msg, "n1") {
+		t.Errorf("got %s with the message %q", got.Code, got.Msg)
+	}
+}
+
 func TestQuotaRefusalOfAStoredWrite(t *testing.T) {
 	over := foci.Replica{Err: foci.ErrQuotaExceeded}
 	err := &foci.Error{Kind: foci.OutcomeUnknown, Err: foci.Replicas{over, over, {}}}
