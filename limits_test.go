@@ -106,7 +106,7 @@ func writeIdentityLimits(t *testing.T, b *strings.Builder) {
 	} {
 		fmt.Fprintf(b, "| %s | %s |\n", row[0], row[1])
 	}
-	b.WriteString("\nSee also the limits of [STS calls](../guides/temporary-credentials.md#sts-reference) and of [a node's console](team-console.md#limits).\n")
+	b.WriteString("\nSee also the limits of [STS calls](sts.md#requests) and of [a node's console](team-console.md#limits).\n")
 }
 
 // writeDeploymentLimits writes the section on containers and the Helm chart.

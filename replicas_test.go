@@ -18,10 +18,10 @@ func TestReplicas(t *testing.T) {
 		{Group: 3, Node: node, Err: long},
 		{Group: 4, Err: Errorf(NoRoute, "nobody owns it")},
 	}
-	err := error(&Error{Kind: NoQuorum, Op: "get", Where: "b/k", Msg: "1 of 4 groups answered", Fix: "see foci nodes", Err: r})
+	err := error(&Error{Kind: NoQuorum, Op: "get", Where: "b/k", Msg: "1 of 4 groups answered", Fix: "see foci node ls", Err: r})
 	lines := strings.Split(err.Error(), "\n")
 	want := []string{
-		"get b/k: 1 of 4 groups answered (see foci nodes):",
+		"get b/k: 1 of 4 groups answered (see foci node ls):",
 		"group 2, node n2 (01020304): no; channel",
 		"group 3, node 01020304: üü",
 		"group 4: nobody owns it",
@@ -34,8 +34,8 @@ func TestReplicas(t *testing.T) {
 			t.Errorf("line %d: %.200q, want %q", i, l, want[i])
 		}
 	}
-	one := &Error{Kind: NoQuorum, Msg: "1 of 2 groups answered", Fix: "see foci nodes", Err: r[:2]}
-	if got := one.Error(); got != "1 of 2 groups answered (see foci nodes): group 2, node n2 (01020304): no; channel" {
+	one := &Error{Kind: NoQuorum, Msg: "1 of 2 groups answered", Fix: "see foci node ls", Err: r[:2]}
+	if got := one.Error(); got != "1 of 2 groups answered (see foci node ls): group 2, node n2 (01020304): no; channel" {
 		t.Error(got)
 	}
 	var found Replicas

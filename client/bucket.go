@@ -173,7 +173,7 @@ func (c *Client) AwaitBucket(ctx context.Context, name string) error {
 			return &foci.Error{
 				Kind: foci.KindOf(err), Where: "bucket " + name, Err: err,
 				Msg: "is still being created: too few groups have confirmed that they hold no objects of the bucket",
-				Fix: "run foci nodes to see which nodes are down, or cancel the creation with foci bucket rm",
+				Fix: "run foci node ls to see which nodes are down, or cancel the creation with foci bucket rm",
 			}
 		}
 	}

@@ -31,7 +31,7 @@ type Config struct {
 	// nodes. By default the client dials every node.
 	Stay bool
 	// Credential is the path of a client key or certificate bundle made by foci init or foci
-	// credential. If it is empty, the client is unauthenticated, which nodes may accept on
+	// client-credential. If it is empty, the client is unauthenticated, which nodes may accept on
 	// loopback.
 	Credential string
 	// Stall is how long to wait for a response before resending a request. It must be at least 1 ms

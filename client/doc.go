@@ -61,7 +61,7 @@
 //
 // [Client.Nodes], [Client.NodeStates], [Client.Mesh], [Client.Txns], [Client.Routes] and
 // [Client.Trace] report the state of processes and the steps of operations. They return the data
-// that the commands foci nodes, mesh, txns, route and trace print.
+// that the commands foci node ls, mesh, txns, route and trace print.
 //
 // # Implementation
 //

@@ -237,6 +237,6 @@ func noQuorumError(got, need int, what string, groups foci.Replicas) error {
 	slices.SortFunc(groups, func(a, b foci.Replica) int { return cmp.Compare(a.Group, b.Group) })
 	return &foci.Error{
 		Kind: foci.NoQuorum, Msg: fmt.Sprintf("%d of %d groups returned their %s, %d are needed", got, len(groups), what, need),
-		Fix: "run foci nodes to see which nodes are down", Err: groups,
+		Fix: "run foci node ls to see which nodes are down", Err: groups,
 	}
 }

@@ -8,7 +8,7 @@ if [ "$1" = configure ]; then
     # Do not restart automatically. The operator restarts one node at a time, while the others are
     # up.
     if systemctl is-active --quiet foci; then
-      echo "foci: restart this node when foci nodes shows all others up: systemctl restart foci"
+      echo "foci: restart this node when foci node ls shows all others up: systemctl restart foci"
     fi
   fi
 fi

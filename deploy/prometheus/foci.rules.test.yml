@@ -56,7 +56,7 @@ tests:
         alertname: FociNotVoting
         exp_alerts:
           - exp_labels: {severity: page, instance: c}
-            exp_annotations: {summary: "c is out of quorum for reads and writes. Its clock may be wrong: run foci nodes."}
+            exp_annotations: {summary: "c is out of quorum for reads and writes. Its clock may be wrong: run foci node ls."}
   - name: only a change of groups that stays stuck raises an alert
     interval: 1m
     input_series:

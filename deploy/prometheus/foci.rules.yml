@@ -21,7 +21,7 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} is out of quorum for reads and writes. Its clock may be wrong: run foci nodes."
+          summary: "{{ $labels.instance }} is out of quorum for reads and writes. Its clock may be wrong: run foci node ls."
       - alert: FociClockOff
         expr: abs(foci_node_clock_off_seconds) > 1
         for: 10m
@@ -39,7 +39,7 @@ groups:
         for: 5m
         labels: {severity: page}
         annotations:
-          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} is not ready to serve requests. Run foci nodes to see why."
+          summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} is not ready to serve requests. Run foci node ls to see why."
       - alert: FociBackendReadOnly
         expr: foci_backend_read_only == 1
         for: 1m

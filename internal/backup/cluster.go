@@ -55,7 +55,7 @@ func (c *cluster) retry(ctx context.Context, describe func() string, f func(atte
 		case time.Since(began) > c.patience:
 			return &foci.Error{
 				Kind: foci.KindOf(err), Where: describe(), Err: err, Msg: "the request kept failing for " + c.patience.String(),
-				Fix: "run foci nodes to see which nodes are down, then run the command again: it resumes where it stopped",
+				Fix: "run foci node ls to see which nodes are down, then run the command again: it resumes where it stopped",
 			}
 		}
 		if epoch := peer.StaleEpoch(err); epoch > 0 {

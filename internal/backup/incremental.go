@@ -288,7 +288,7 @@ func (b *updating) edit(ctx context.Context, retire bool, find func(*repo.Manife
 		missing, err = e.Retire(ctx)
 	}
 	if missing > 0 && err == nil {
-		b.warn("files of an earlier backup are missing or damaged, so their content was saved again: check the other backups with foci backup --verify")
+		b.warn("files of an earlier backup are missing or damaged, so their content was saved again: check the other backups with foci backups verify")
 	}
 	return &partEditor{e, b, find}, err
 }

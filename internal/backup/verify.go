@@ -82,9 +82,9 @@ func VerifySource(ctx context.Context, from Source, o Options) (Report, error) {
 		case err != nil && found.count == 0:
 			r.Warnings = append(r.Warnings, "the marks of damaged files cannot be updated: "+err.Error())
 		case err != nil:
-			errs = append(errs, fmt.Errorf("the damaged files cannot be marked, so later backups would share them; run foci backup --full: %w", err))
+			errs = append(errs, fmt.Errorf("the damaged files cannot be marked, so later backups would share them; run foci backups create --full: %w", err))
 		case len(found.files) > 0:
-			errs = append(errs, errors.New("the damaged files are marked: run foci backup, which stores their content again if the cluster still has it"))
+			errs = append(errs, errors.New("the damaged files are marked: run foci backups create, which stores their content again if the cluster still has it"))
 		}
 	}
 	return r, errors.Join(errs...)

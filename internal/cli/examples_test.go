@@ -17,7 +17,8 @@ import (
 // shownCommand is a command line in a document: in a code span, at the beginning of a line, or after a pipe.
 var shownCommand = regexp.MustCompile("(?m)(?:^ *(?:\\./)?|`|[|$&] )foci ([^`\\n|&;<>#(]*)")
 
-// TestShownCommands: every command that a document or a help text shows exists, with its flags.
+// TestShownCommands: every command that a document or a help text shows exists, with its flags, and is
+// shown under its visible name.
 func TestShownCommands(t *testing.T) {
 	pages, err := filepath.Glob("../../docs/[^a]*/*.md")
 	if err != nil || len(pages) < 20 {
@@ -65,9 +66,13 @@ func missing(c *cobra.Command, words []string) string {
 			if c.Flags().ShorthandLookup(name[1:]) == nil && c.InheritedFlags().ShorthandLookup(name[1:]) == nil && name != "-h" {
 				return "flag " + name
 			}
+		case c.Name() == "help" && name != "all":
+			return missing(c.Root(), words[1:])
 		case !named && c.HasSubCommands():
 			sub, _, err := c.Find([]string{name})
 			switch {
+			case err == nil && sub != c && (sub.Hidden || sub.Name() != name):
+				return "visible command " + name
 			case err == nil && sub != c:
 				c = sub
 			case slices.Contains(c.ValidArgs, name): // of foci bench

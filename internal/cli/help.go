@@ -35,21 +35,37 @@ func splitFlags(c *cobra.Command) (own, connection *pflag.FlagSet) {
 }
 
 // setUpHelp makes the help of all commands fit the terminal and list connection flags separately.
+// It also makes foci --help print the overview, and adds foci help all.
 func setUpHelp(a *command.App, root *cobra.Command) {
-	help := root.HelpFunc()
-	root.SetHelpFunc(func(c *cobra.Command, args []string) {
-		width := min(cmp.Or(a.Width(), command.HelpWidth), command.HelpWidth)
-		c.Long = command.Reflow(c.Long, width)
-		c.SetUsageTemplate(usageTemplate(c, width))
-		help(c, args)
+	width := func() int { return min(cmp.Or(a.Width(), command.HelpWidth), command.HelpWidth) }
+	cobraHelp := root.HelpFunc()
+	fullHelp := func(c *cobra.Command) {
+		c.Long = command.Reflow(c.Long, width())
+		c.SetUsageTemplate(usageTemplate(c, width()))
+		cobraHelp(c, nil)
+	}
+	root.SetHelpFunc(func(c *cobra.Command, _ []string) {
+		if c == root {
+			c.Print(overview(root, width()))
+		} else {
+			fullHelp(c)
+		}
 	})
 	root.InitDefaultHelpCmd()
 	if help, _, err := root.Find([]string{"help"}); err == nil {
 		help.Args = knownCommand
+		help.AddCommand(&cobra.Command{
+			Use: "all", Short: "List every command", Args: command.UsageArgs(cobra.NoArgs),
+			Run: func(*cobra.Command, []string) {
+				root.InitDefaultHelpFlag()
+				fullHelp(root)
+			},
+		})
 	}
 }
 
-// usageTemplate returns cobra's usage template with the flag sections of c filled in.
+// usageTemplate returns cobra's usage template with the flag sections of c filled in. The template
+// omits aliases, so that the help shows one name for each command.
 func usageTemplate(c *cobra.Command, width int) string {
 	own, connection := splitFlags(c)
 	flags := own.FlagUsagesWrapped(width)
@@ -57,6 +73,7 @@ func usageTemplate(c *cobra.Command, width int) string {
 		flags += "\nConnection Flags:\n" + connection.FlagUsagesWrapped(width)
 	}
 	return strings.NewReplacer(
+		"gt (len .Aliases) 0", "false",
 		".LocalFlags.FlagUsages", fmt.Sprintf("%q", flags),
 		".InheritedFlags.FlagUsages", fmt.Sprintf("%q", c.InheritedFlags().FlagUsagesWrapped(width)),
 	).Replace(c.UsageTemplate())
@@ -65,7 +82,7 @@ func usageTemplate(c *cobra.Command, width int) string {
 // knownCommand makes foci help fail if its argument is not a command.
 func knownCommand(help *cobra.Command, args []string) error {
 	if c, _, err := help.Root().Find(args); len(args) > 0 && (err != nil || c == help.Root()) {
-		return command.Usagef("unknown command %q%s; see foci help", args[0], command.Suggestion(help.Root(), args[0]))
+		return command.Usagef("unknown command %q%s; see foci help all", args[0], command.Suggestion(help.Root(), args[0]))
 	}
 	return nil
 }

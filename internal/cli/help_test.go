@@ -21,8 +21,40 @@ func helpSection(help, heading string) string {
 	return section
 }
 
+func TestOverviewIsShort(t *testing.T) {
+	clitest.Setenv(t, "COLUMNS", "80")
+	for _, args := range [][]string{{"--help"}, {"help"}, {"--json"}} {
+		help, _ := clitest.MustRun(t, args...)
+		if lines := strings.Count(help, "\n"); lines > 50 {
+			t.Errorf("foci %s prints %d lines, want at most 50", args[0], lines)
+		}
+		for _, want := range []string{"S3", "mount", "console", "foci help all"} {
+			if !strings.Contains(help, want) {
+				t.Errorf("foci %s does not mention %s:\n%s", args[0], want, help)
+			}
+		}
+		if strings.Contains(help, " \n") {
+			t.Errorf("foci %s lists a command without a summary:\n%s", args[0], help)
+		}
+	}
+}
+
+func TestHelpHidesFormerNames(t *testing.T) {
+	former := regexp.MustCompile(`(?m)^Aliases:|^  (backup|credential|key|nodes)  +[A-Z]|foci\s+(help\s+)?(backup|credential|key|nodes|user\s+key)\b`)
+	for _, c := range cli.Documented(cli.NewRoot(&command.App{})) {
+		topic := strings.Fields(c.CommandPath())[1:]
+		if len(topic) == 0 {
+			topic = []string{"all"}
+		}
+		help, _ := clitest.MustRun(t, append([]string{"help"}, topic...)...)
+		if shown := former.FindString(help); shown != "" {
+			t.Errorf("the help of %s shows %q", c.CommandPath(), shown)
+		}
+	}
+}
+
 func TestHelpGroupsCommands(t *testing.T) {
-	help, _ := clitest.MustRun(t, "help")
+	help, _ := clitest.MustRun(t, "help", "all")
 	listed := map[string][]string{}
 	for _, heading := range []string{"Objects:", "Buckets and users:", "Cluster:", "Diagnostics:", "Additional Commands:"} {
 		for line := range strings.Lines(helpSection(help, heading)) {

@@ -53,21 +53,9 @@ func Run(ctx context.Context, a *command.App, args []string) int {
 // NewRoot builds the foci command with all its subcommands.
 func NewRoot(a *command.App) *cobra.Command {
 	root := &cobra.Command{
-		Use:   "foci",
-		Short: "A masterless, append-only object store for machines with more than one network",
-		Long: `Foci stores objects named bucket/key on a cluster without a master. Every write is
-a transaction: either a quorum of replicas stores it, or it returns an error.
-
-  # Run a three-node cluster on this machine
-  foci up
-  # Store an object
-  echo hello | foci put docs/hello.txt
-  # Read it back
-  foci get docs/hello.txt
-
-The exit status is 0 on success, 1 on failure, 2 for incorrect usage, 3 if the object was not found,
-and 4 if the outcome is unknown. SIGINT and SIGTERM stop a command within a second, with status 130
-and 143. Tables are fitted to the width of the terminal, or to $COLUMNS.`,
+		Use:               "foci",
+		Short:             "A masterless, append-only object store for machines with more than one network",
+		Long:              introduction + "\n\n" + conventions,
 		Args:              command.UsageArgs(cobra.NoArgs),
 		RunE:              func(c *cobra.Command, _ []string) error { return c.Help() },
 		PersistentPreRunE: command.CheckPathFlags,
@@ -94,7 +82,7 @@ and 143. Tables are fitted to the width of the terminal, or to $COLUMNS.`,
 	return root
 }
 
-// commandGroups lists the commands under their headings in foci help. The help sorts each group
+// commandGroups lists the commands under their headings in foci help all. The help sorts each group
 // by name.
 var commandGroups = []struct {
 	title    string

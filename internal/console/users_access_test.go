@@ -235,7 +235,7 @@ func TestErrorForUser(t *testing.T) {
 		return foci.Replicas{{Group: 2, Node: foci.NodeID{1}, Name: "rack7", Err: err}}
 	}
 	for want, err := range map[string]error{
-		"the storage is not available at the moment": &foci.Error{Kind: foci.NoQuorum, Msg: "1 of 3 groups", Fix: "run foci nodes", Err: replicas(errors.New("down"))},
+		"the storage is not available at the moment": &foci.Error{Kind: foci.NoQuorum, Msg: "1 of 3 groups", Fix: "run foci node ls", Err: replicas(errors.New("down"))},
 		"the storage did not confirm the change":     &foci.Error{Kind: foci.OutcomeUnknown, Err: replicas(errors.New("down"))},
 		"the bucket's quota is exceeded":             &foci.Error{Kind: foci.TooLarge, Err: replicas(foci.ErrQuotaExceeded)},
 		"bucket a: there is no such bucket":          &foci.Error{Kind: foci.NotFound, Where: "bucket a", Msg: "there is no such bucket", Fix: "run foci bucket ls to list the buckets"},

@@ -44,7 +44,7 @@ func ReadMasterKeys(path string) (*keyring.Masters, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Where: path, Msg: "the master key file does not exist",
-			Fix: "copy the file from another node; if no node has a master key file, create it with foci key create",
+			Fix: "copy the file from another node; if no node has a master key file, create it with foci master-key create",
 		}
 	}
 	if err != nil {

@@ -191,7 +191,7 @@ func (ls *layoutService) checkOwnKey(name string) error {
 	}
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "master key " + foci.Clip(name), Msg: "node " + ls.nameOf(ls.self) + " has no master key of this name",
-		Fix: "use a name that foci key ls lists for every node, or create the key with foci key create",
+		Fix: "use a name that foci master-key ls lists for every node, or create the key with foci master-key create",
 	}
 }
 

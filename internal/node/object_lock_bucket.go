@@ -112,7 +112,7 @@ func (ls *layoutService) requireNoVersions(ctx context.Context, name string) err
 	}
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "bucket " + name, Msg: "cannot be removed: the bucket has object lock, and too few groups confirm that it has no versions",
-		Fix: "delete all versions, and run foci nodes to see which nodes are down",
+		Fix: "delete all versions, and run foci node ls to see which nodes are down",
 	}
 }
 

@@ -38,7 +38,7 @@ func (s *Server) SignLink(ctx context.Context, q *wire.SignLink, owner auth.Refe
 	case !notAfter.IsZero() && now.Add(expiry).After(notAfter):
 		return sharelink.Reply{}, &foci.Error{
 			Kind: foci.Invalid, Msg: "the link would outlive your credential, which expires at " + notAfter.UTC().Format(time.RFC3339),
-			Fix: "choose a shorter time, or create a new credential with foci credential",
+			Fix: "choose a shorter time, or create a new credential with foci client-credential",
 		}
 	}
 	reply := sharelink.Reply{Serves: true, Public: q.Endpoint != "" || s.cfg.PublicURL != ""}

@@ -108,7 +108,7 @@ func startWith(dir, settings string) (*cluster, error) {
 	masterKeys := filepath.Join(dir, "master.key")
 	for _, name := range []string{"default", namedKey} {
 		if out, err := exec.Command(binary, "key", "create", name, "--master-key-file", masterKeys).CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("foci key create %s: %w\n%s", name, err, out)
+			return nil, fmt.Errorf("foci master-key create %s: %w\n%s", name, err, out)
 		}
 	}
 	port, release, err := testports.Find(2 * nodes)

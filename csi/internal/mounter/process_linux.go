@@ -61,7 +61,7 @@ func (s *Service) start(dir string, m *Mount) error {
 		if failure := p.stop(); failure != nil {
 			return failure
 		}
-		return &foci.Error{Kind: foci.Unreachable, Where: dir, Msg: "the mount did not become ready", Err: err, Fix: "run foci nodes to see which nodes are down"}
+		return &foci.Error{Kind: foci.Unreachable, Where: dir, Msg: "the mount did not become ready", Err: err, Fix: "run foci node ls to see which nodes are down"}
 	}
 	slog.Info("mounted", "source", m.Source, "dir", dir, "pid", ready.PID, "read_only", ready.ReadOnly)
 	return nil

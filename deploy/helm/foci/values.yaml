@@ -1,4 +1,4 @@
-# docs/operations/kubernetes.md explains these values.
+# docs/reference/helm-chart.md describes how the chart works.
 
 # The image that deploy/Containerfile builds, in your registry. It must be of the same release as the chart.
 image: foci:latest
@@ -35,7 +35,7 @@ storage: 100Gi
 storageClass: ""
 
 # An extra volume in each pod for the indexes of its disks, usually on an SSD. Leave storage empty for no volume.
-# Kubernetes cannot change the volumes of a StatefulSet, so read docs/operations/kubernetes.md before you add or
+# Kubernetes cannot change the volumes of a StatefulSet, so read docs/reference/helm-chart.md before you add or
 # remove this volume in an installed release.
 index:
   storage: ""

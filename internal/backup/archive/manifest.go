@@ -229,7 +229,7 @@ func readManifestFile(fsys vfs.FS, dir, name string) (*Manifest, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &foci.Error{
 			Kind: foci.NotFound, Where: dir, Msg: "there is no " + name + ": the directory is not a complete backup",
-			Fix: "if foci backup was interrupted there, run it again with the same directory",
+			Fix: "if foci backups create was interrupted there, run it again with the same directory",
 		}
 	}
 	if err != nil {

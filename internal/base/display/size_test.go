@@ -29,7 +29,7 @@ func TestByteSize(t *testing.T) {
 	}
 }
 
-// TestSizesAreShort: a disk of a terabyte has room in the table of foci nodes.
+// TestSizesAreShort: a disk of a terabyte has room in the table of foci node ls.
 func TestSizesAreShort(t *testing.T) {
 	for b := Size(1); b < 9999<<40; b += b/7 + 1 {
 		if s := b.String(); len(s) > 7 {

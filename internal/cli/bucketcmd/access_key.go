@@ -32,7 +32,7 @@ These commands need an administrator credential. Users can manage their own keys
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(accessKeyAdd(a), accessKeyList(a), accessKeyRemove(a))
+	c.AddCommand(accessKeyAdd(a), accessKeyList(a), accessKeyRemove(a), accessKeyDerive(a))
 	return c
 }
 

@@ -22,7 +22,7 @@ cannot be turned off again.
 A quota counts current objects, older versions and unfinished uploads. A limit of 0 removes that
 limit. Deletes work even if a bucket is over its quota.
 
-With --encrypt, the nodes encrypt every later write. Stored objects do not change. See foci help key.
+With --encrypt, the nodes encrypt every later write. Stored objects do not change. See foci help master-key.
 
 With --object-lock, versions can be protected from deletion; see foci retention. Object lock enables
 versioning, and neither can be turned off again. --default-retention protects every version that is

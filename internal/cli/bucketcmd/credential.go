@@ -20,57 +20,128 @@ import (
 func credentialCommand(a *command.App) *cobra.Command {
 	var f credentialFlags
 	c := &cobra.Command{
-		Use:   "credential NAME",
-		Short: "Create a credential for a client or node",
-		Long: `Create a credential for the client NAME. A credential is a certificate, signed with the cluster key
-or by the certificate authority (CA) from foci init --tls. Nodes accept it without further
-configuration, but a client credential cannot join the cluster as a member. It is valid for 90 days.
-The commands and the Go client renew the file while they are connected.
+		Use:   "client-credential NAME",
+		Short: "Create a credential file for the CLI, a mount or a Go program",
+		Long: `Create the file that --credential takes. S3 clients need a key pair instead; see foci user.
+
+A credential is a certificate, signed with the cluster key or by the certificate authority (CA) from
+foci init --tls. Nodes accept it without further configuration, but a client cannot join the cluster
+as a member. It is valid for 90 days. The commands and the Go client renew the file while they are
+connected.
 
 --rights is a comma-separated list. *=OPS applies to all buckets and BUCKET=OPS to one bucket, where
 OPS is r, w or rw. The right admin allows cluster administration.
 
   # Sign a credential with the cluster key
-  foci credential backup --key cluster.key --out backup.credential
+  foci client-credential app --key cluster.key --out app.credential
   # Sign a credential with the CA
-  foci credential backup --ca ca.pem --ca-key ca.key --out backup.credential
+  foci client-credential app --ca ca.pem --ca-key ca.key --out app.credential
   # Limit a client to two buckets
-  foci credential reader --key cluster.key --rights "photos=r,music=rw" --out reader.credential
-
-With --s3, the command prints an S3 key pair for NAME. The key pair does not expire. To revoke it,
-add client/NAME to the nodes' deny files, or replace the cluster key.
-
-  # Print an S3 key pair
-  foci credential alice --key cluster.key --s3
-  # Print an S3 key pair that can only read one bucket
-  foci credential reader --key cluster.key --s3 --rights photos=r
-
-With --node ID, the command writes a node's certificate and private key to NAME.pem and NAME.key in
-the directory --out. The layout and foci nodes show node IDs. A member that is not in the layout
-(foci serve --role client) takes its ID from its certificate, so use --node new to generate an ID
-for it.
-
-  # Create the certificate of node d
-  foci credential d --node 5f0c… --ca ca.pem --ca-key ca.key --out home`,
+  foci client-credential app --key cluster.key --rights "photos=r,music=rw" --out app.credential`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 		RunE: func(_ *cobra.Command, args []string) error { return f.run(a, args[0]) },
 	}
+	f.addClientFlags(c)
+	f.addCAFlags(c)
+	c.Flags().StringVarP(&f.out, "out", "o", "", "output file, which must not exist (default: standard output)")
+	return c
+}
+
+func accessKeyDerive(a *command.App) *cobra.Command {
+	var f credentialFlags
+	c := &cobra.Command{
+		Use:   "derive NAME --key FILE",
+		Short: "Compute a key pair from the cluster key, without a running cluster",
+		Long: `Print an S3 key pair that belongs to no user. The cluster does not store or list the pair, and the
+pair does not expire. If the cluster is running, prefer foci user add.
+
+To revoke the pair, add the line "name client/NAME" to the nodes' deny files, or replace the cluster
+key. The pair is also rejected once its name has been given to a user.
+
+  # Print a key pair that can only read one bucket
+  foci access-key derive reader --key cluster.key --rights photos=r`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if f.key == "" {
+				return command.Usagef("--key is missing: give the file with the cluster key")
+			}
+			return f.forS3(a, args[0])
+		},
+	}
+	f.addClientFlags(c)
+	return c
+}
+
+// NodeCertificateCommand builds foci node certificate.
+func NodeCertificateCommand(a *command.App) *cobra.Command {
+	var f credentialFlags
+	c := &cobra.Command{
+		Use:   "certificate NAME --id ID --ca FILE --ca-key FILE",
+		Short: "Create the certificate of a node, in a cluster with its own CA",
+		Long: `Write a node's certificate and private key to NAME.pem and NAME.key. Only a cluster from
+foci init --tls needs this command. Other nodes sign their own certificates with the cluster key.
+
+foci node ls --json shows the ID of each node. A node that is not in the layout takes its ID from its
+certificate, so use --id new for such a node.
+
+  # Create the certificate of a new node d in keys/
+  foci node certificate d --id new --ca ca.pem --ca-key ca.key --out keys`,
+		Args: command.UsageArgs(cobra.ExactArgs(1)),
+		RunE: func(_ *cobra.Command, args []string) error {
+			if f.node == "" || f.ca == "" || f.caKey == "" {
+				return command.Usagef("a node's certificate needs --id, --ca and --ca-key")
+			}
+			return f.forNode(a, args[0])
+		},
+	}
+	f.addCAFlags(c)
+	c.Flags().StringVar(&f.node, "id", "", `ID of the node; "new" generates an ID`)
+	c.Flags().StringVarP(&f.out, "out", "o", "", "output directory (default: the current directory)")
+	return c
+}
+
+// formerCredentialCommand builds a released command whose flags select one of the three commands above.
+func formerCredentialCommand(a *command.App) *cobra.Command {
+	var f credentialFlags
+	c := &cobra.Command{
+		Use:   "credential NAME",
+		Short: "Deprecated: use foci client-credential, foci node certificate or foci access-key derive",
+		Long: `foci credential is the former name of these three commands, and keeps working.
+
+  # Create a credential file
+  foci client-credential app --key cluster.key --out app.credential
+  # Create the certificate of a node
+  foci node certificate d --id new --ca ca.pem --ca-key ca.key
+  # Compute an S3 key pair from the cluster key
+  foci access-key derive app --key cluster.key`,
+		Hidden: true,
+		Args:   command.UsageArgs(cobra.ExactArgs(1)),
+		RunE:   func(_ *cobra.Command, args []string) error { return f.run(a, args[0]) },
+	}
+	f.addClientFlags(c)
+	f.addCAFlags(c)
 	s := c.Flags()
-	s.StringVar(&f.key, "key", "", "file with the cluster key")
-	s.StringVar(&f.ca, "ca", "", "file with the CA certificate")
-	s.StringVar(&f.caKey, "ca-key", "", "file with the CA private key")
-	s.StringVar(&f.rights, "rights", rights.Data().String(), "rights of the client")
-	s.StringVar(&f.node, "node", "", "create a certificate for the node with this ID; \"new\" generates an ID")
-	s.StringVarP(&f.out, "out", "o", "", "output file, which must not exist (default: standard output); with --node, the output directory (default: the current directory)")
+	s.StringVar(&f.node, "node", "", `create a certificate for the node with this ID; "new" generates an ID`)
+	s.StringVarP(&f.out, "out", "o", "", "output file, or with --node the output directory")
 	s.BoolVar(&f.s3, "s3", false, "print the key pair of an S3 client")
 	return c
 }
 
-// credentialFlags are the flags of credential.
+// credentialFlags are the flags of the commands that use the cluster key or the CA.
 type credentialFlags struct {
 	key, ca, caKey, node, rights, out string
 
 	s3 bool
+}
+
+func (f *credentialFlags) addClientFlags(c *cobra.Command) {
+	c.Flags().StringVar(&f.key, "key", "", "file with the cluster key")
+	c.Flags().StringVar(&f.rights, "rights", rights.Data().String(), "rights of the client")
+}
+
+func (f *credentialFlags) addCAFlags(c *cobra.Command) {
+	c.Flags().StringVar(&f.ca, "ca", "", "file with the CA certificate")
+	c.Flags().StringVar(&f.caKey, "ca-key", "", "file with the CA private key")
 }
 
 func (f *credentialFlags) run(a *command.App, name string) error {
@@ -160,7 +231,7 @@ func (f *credentialFlags) forNode(a *command.App, name string) error {
 	return PrintCreatedFiles(a, dir, files)
 }
 
-// id returns the node ID from --node, or generates an ID for "new".
+// id returns the node ID from the flags, or generates an ID for "new".
 func (f *credentialFlags) id() (id foci.NodeID, err error) {
 	if f.node == newNode {
 		u, err := foci.NewUUID(rand.Reader)
@@ -169,7 +240,7 @@ func (f *credentialFlags) id() (id foci.NodeID, err error) {
 	return id, id.UnmarshalText([]byte(f.node))
 }
 
-// newNode is the value of --node that generates an ID.
+// newNode is the value of --id that generates an ID.
 const newNode = "new"
 
 // authority returns the signing authority: the cluster key, or a separate authority.

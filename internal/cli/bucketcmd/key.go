@@ -23,8 +23,9 @@ import (
 
 func keyCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
-		Use:   "key",
-		Short: "Create, list and rotate the master keys for encryption at rest",
+		Use:     "master-key",
+		Aliases: []string{"key"},
+		Short:   "Create, list and rotate the master keys for encryption at rest",
 		Long: `Every storage node reads the same master keys from a file outside its data directories
 (master_key_file under [encryption] in foci.toml). foci up and foci init create that file with the
 key "default". The names of further keys are the key IDs for SSE-KMS.
@@ -32,9 +33,9 @@ key "default". The names of further keys are the key IDs for SSE-KMS.
 Keep a copy of the file in a safe place. Encrypted objects and their backups cannot be read without it.
 
   # Create the file for an existing cluster, then copy it to every node
-  foci key create --master-key-file /etc/foci/master.key
+  foci master-key create --master-key-file /etc/foci/master.key
   # Show which nodes have which keys
-  foci key ls
+  foci master-key ls
   # Encrypt all new objects of a bucket
   foci bucket set photos --encrypt`,
 		Args: command.UsageArgs(cobra.NoArgs),
@@ -62,11 +63,11 @@ to "default". The command never removes a key, prints no secret, and does not co
 Run the command once, and copy the file to every node. The nodes reload the file when it changes.
 
   # Create a file with the key "default"
-  foci key create --master-key-file /etc/foci/master.key
+  foci master-key create --master-key-file /etc/foci/master.key
   # Add a key that S3 clients can name as an SSE-KMS key ID
-  foci key create payroll --master-key-file /etc/foci/master.key
+  foci master-key create payroll --master-key-file /etc/foci/master.key
   # Add a new generation of "default", as the first step of a rotation
-  foci key create --next --master-key-file /etc/foci/master.key`,
+  foci master-key create --next --master-key-file /etc/foci/master.key`,
 		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
 	}
 	path := c.Flags().String("master-key-file", "", "the master key file to create or extend")
@@ -84,7 +85,7 @@ Run the command once, and copy the file to every node. The nodes reload the file
 			return err
 		}
 		if *next {
-			a.Message("copy the file to every node, then run: foci key rotate %s", name)
+			a.Message("copy the file to every node, then run: foci master-key rotate %s", name)
 		} else {
 			a.Message("copy the file to every node, and keep a copy in a safe place: encrypted data cannot be read without it")
 		}
@@ -157,11 +158,11 @@ func keyList(a *command.App) *cobra.Command {
 
   in use   stored data needs this generation, so every node must have it
   unused   nothing has been encrypted under this name yet
-  next     this generation takes over with foci key rotate
+  next     this generation takes over with foci master-key rotate
   old      only backups from before a rotation may need this generation
 
   # Check that every node has a new key
-  foci key ls`,
+  foci master-key ls`,
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return listKeys(ctx, a, cl) })
@@ -189,7 +190,7 @@ func listKeys(ctx context.Context, a *command.App, cl *client.Client) error {
 	}
 	switch {
 	case len(keys) == 0:
-		a.Message("no node has a master key; see foci help key")
+		a.Message("no node has a master key; see foci help master-key")
 	case len(keys[0].Unknown) > 0:
 		a.Message("these nodes did not report their keys, because they are down or run an older release: %s", names(keys[0].Unknown))
 	}
@@ -213,9 +214,9 @@ Afterwards you can delete the old generation from the file. Keep a copy of it fo
 backups from before the rotation. This command needs an administrator credential.
 
   # Add a new generation to the file, and copy the file to every node
-  foci key create --next --master-key-file /etc/foci/master.key
+  foci master-key create --next --master-key-file /etc/foci/master.key
   # Switch to the new generation
-  foci key rotate`,
+  foci master-key rotate`,
 		Args: command.UsageArgs(cobra.MaximumNArgs(1)),
 		RunE: func(c *cobra.Command, args []string) error {
 			name, err := keyName(args)
@@ -245,7 +246,7 @@ func rotateKey(ctx context.Context, a *command.App, cl *client.Client, name stri
 	}{now, changed}
 	return a.Print(result, func() error {
 		if !changed {
-			a.Message("to rotate the key, first add a generation with foci key create --next, and copy the file to every node")
+			a.Message("to rotate the key, first add a generation with foci master-key create --next, and copy the file to every node")
 			return a.Line("master key %s already uses its newest generation, with fingerprint %s", name, now.Fingerprint)
 		}
 		return a.Line("master key %s rotated to fingerprint %s", name, now.Fingerprint)

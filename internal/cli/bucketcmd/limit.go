@@ -15,7 +15,7 @@ import (
 func limitCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "limit",
-		Short: "Limit the S3 requests and bytes per second of a user, a role or a bucket",
+		Short: "Limit the S3 traffic of a user, a role or a bucket",
 		Long: `Manage rate limits. Each S3 gateway applies the limits separately. It slows transfers down, and answers
 excess requests with SlowDown. Limits do not apply to native clients, mounts or the console.
 

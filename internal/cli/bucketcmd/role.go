@@ -87,7 +87,7 @@ func roleAdd(a *command.App) *cobra.Command {
 	var r command.Remote
 	var flags roleFlags
 	c := &cobra.Command{
-		Use:   "add NAME --rights RIGHTS",
+		Use:   "add NAME",
 		Short: "Add a role",
 		Long: `Add a role. --max-duration limits its temporary credentials. For people from an OpenID provider, it
 also limits console logins, and named keys unless --max-key-duration is set. The longer duration is the

@@ -26,13 +26,12 @@ created.
 These commands need an administrator credential, such as the admin.credential that foci up writes to
 its --dir.
 
-foci credential --s3 is an alternative that derives a key pair from the cluster key and stores
-nothing. A derived key pair is rejected once its name has been given to a user.
+To give an application its own key pair with fewer rights, see foci access-key.
 
   # Add a user
   foci user add alice --credential admin.credential
   # Rotate the user's secret key
-  foci user key alice`,
+  foci user rotate-secret alice`,
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
@@ -148,17 +147,18 @@ func userKey(a *command.App) *cobra.Command {
 	var secret secretFlag
 	only := false
 	c := &cobra.Command{
-		Use:   "key NAME",
-		Short: "Rotate a user's secret key",
+		Use:     "rotate-secret NAME",
+		Aliases: []string{"key"},
+		Short:   "Rotate a user's secret key",
 		Long: `Give a user a new secret key, and print the key pair. The previous key stays valid until the next
 rotation, so you can update your programs one at a time. With --only, the previous key and the user's
 temporary credentials and console logins stop working within two seconds. The user's named keys stay
 valid; see foci access-key.
 
   # Rotate the key, and keep the previous key valid
-  foci user key alice
+  foci user rotate-secret alice
   # Rotate the key, and revoke the previous key
-  foci user key alice --only`,
+  foci user rotate-secret alice --only`,
 		Args: userArg,
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {

@@ -26,7 +26,7 @@ import (
 // maxBackupParallel bounds --parallel, because each range or file in progress needs buffers.
 const maxBackupParallel = 64
 
-// backupFlags are the flags of backup and restore.
+// backupFlags are the flags of the commands that write or read a backup.
 type backupFlags struct {
 	command.Remote
 	parallel int
@@ -43,7 +43,7 @@ destination has defined. There are two kinds of locations:
 
 - A repository holds many backups. Each backup after the first stores only the changes, and each
   can be restored by itself. An S3 location is always a repository. A new directory becomes one
-  with --incremental or --bucket. Use foci backups to list and remove the backups.
+  with --incremental or --bucket. Use foci backups ls to list the backups.
 - Any other directory holds one backup of the whole cluster, which is complete once the directory
   contains manifest.json.
 
@@ -55,67 +55,131 @@ restore needs it.
 
 If the command is interrupted, run it again: it keeps the saved data and fetches the rest.
 
-With --verify, the command reads a whole backup and reports its damage. In a repository, it also marks
-the damaged files, so that the next backup stores their content again.
-
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 See docs/operations/backup.md for details.
 
   # Create one full backup
-  foci backup /mnt/backup/2026-07-01
+  foci backups create /mnt/backup/2026-07-01
   # Add a backup to a local repository
-  foci backup --incremental /mnt/backup/repo
+  foci backups create --incremental /mnt/backup/repo
   # Add a backup of two buckets to a repository in an S3 store
-  foci backup --bucket photos --bucket home dest://offsite/backups/foci
-  # Verify a local backup, which needs no cluster
-  foci backup --verify /mnt/backup/2026-07-01`
+  foci backups create --bucket photos --bucket home dest://offsite/backups/foci`
 
-func backupCommand(a *command.App) *cobra.Command {
-	f := backupFlags{Remote: command.Remote{TimeoutPerOperation: true}}
-	var verify, incremental bool
-	var plan backup.Plan
+func backupsCreateCommand(a *command.App) *cobra.Command {
+	var f createFlags
 	c := &cobra.Command{
-		Use: "backup LOCATION", Short: "Back up the cluster or some buckets to a directory or an S3 store", Long: backupHelp, Args: locationArg,
-		RunE: func(c *cobra.Command, args []string) error {
-			needsRepository := incremental || plan.Full || len(plan.Buckets) > 0
-			switch {
-			case verify && needsRepository:
-				return command.Usagef("--verify checks a whole backup, so it cannot be combined with --incremental, --full or --bucket")
-			case verify:
-				return runBackup(a, c, &f, "verified", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
-					err = withLocation(ctx, &f.Remote, args[0], false, o.Patience, func(ctx context.Context, _ *client.Client, l location) error {
-						from, err := l.open(ctx, f.id)
-						if err == nil {
-							r, err = backup.VerifySource(ctx, from, o)
-						}
-						return err
-					})
-					return r, err
-				})
-			case f.id != "":
-				return command.Usagef("--backup selects the backup for --verify; a new backup gets its ID from the time")
-			}
-			return runBackup(a, c, &f, "saved", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
-				err = withLocation(ctx, &f.Remote, args[0], true, o.Patience, func(ctx context.Context, cl *client.Client, l location) (err error) {
-					r, err = l.save(ctx, cl, needsRepository, plan, o)
-					return err
-				})
-				return r, err
-			})
-		},
+		Use: "create LOCATION", Short: "Back up the cluster or some buckets to a directory or an S3 store", Long: backupHelp, Args: locationArg,
+		RunE: func(c *cobra.Command, args []string) error { return f.create(a, c, args[0]) },
 	}
-	c.Flags().BoolVar(&verify, "verify", false, "verify the backup in LOCATION instead of creating one")
-	c.Flags().BoolVar(&incremental, "incremental", false, "make a new directory a repository, in which later backups store only the changes")
-	c.Flags().BoolVar(&plan.Full, "full", false, "add a backup to a repository that shares no file with earlier backups")
-	c.Flags().StringSliceVar(&plan.Buckets, "bucket", nil, "back up only this bucket or file system; may be repeated")
 	f.add(a, c)
 	return c
 }
 
+func backupsVerifyCommand(a *command.App) *cobra.Command {
+	var f backupFlags
+	c := &cobra.Command{
+		Use: "verify LOCATION", Short: "Read a whole backup and report its damage", Args: locationArg,
+		Long: `Read a whole backup and report its damage. In a repository, the command also marks the damaged files,
+so that the next backup stores their content again.
+
+  # Verify a local backup, which needs no cluster
+  foci backups verify /mnt/backup/2026-07-01
+  # Verify the newest backup in an S3 store, which needs an administrator credential
+  foci backups verify dest://offsite/backups/foci`,
+		RunE: func(c *cobra.Command, args []string) error { return f.verify(a, c, args[0]) },
+	}
+	f.add(a, c)
+	f.addID(c)
+	return c
+}
+
+// formerBackupCommand builds the released command that creates and verifies backups. It cannot have
+// subcommands, because any word, even "ls", is a valid LOCATION.
+func formerBackupCommand(a *command.App) *cobra.Command {
+	var f createFlags
+	var verify bool
+	c := &cobra.Command{
+		Use: "backup LOCATION", Short: "Deprecated: use foci backups create or foci backups verify", Hidden: true,
+		Long: `foci backup is the former name of foci backups create, and keeps working. See foci help backups.
+
+  # Create one full backup
+  foci backups create /mnt/backup/2026-07-01
+  # Verify that backup
+  foci backups verify /mnt/backup/2026-07-01`,
+		Args: func(c *cobra.Command, args []string) error {
+			if len(args) != 1 {
+				return command.Usagef("%s; want foci backup LOCATION (did you mean foci backups?)", command.Plural(len(args), "argument"))
+			}
+			return checkLocation(args[0])
+		},
+		RunE: func(c *cobra.Command, args []string) error {
+			switch {
+			case verify && f.needsRepository():
+				return command.Usagef("--verify checks a whole backup, so it cannot be combined with --incremental, --full or --bucket")
+			case verify:
+				return f.verify(a, c, args[0])
+			case f.id != "":
+				return command.Usagef("--backup selects the backup for --verify; a new backup gets its ID from the time")
+			}
+			return f.create(a, c, args[0])
+		},
+	}
+	c.Flags().BoolVar(&verify, "verify", false, "verify the backup in LOCATION instead of creating one")
+	f.add(a, c)
+	f.addID(c)
+	return c
+}
+
+// createFlags are the flags of foci backups create.
+type createFlags struct {
+	backupFlags
+	incremental bool
+	plan        backup.Plan
+}
+
+func (f *createFlags) add(a *command.App, c *cobra.Command) {
+	c.Flags().BoolVar(&f.incremental, "incremental", false, "make a new directory a repository, in which later backups store only the changes")
+	c.Flags().BoolVar(&f.plan.Full, "full", false, "add a backup to a repository that shares no file with earlier backups")
+	c.Flags().StringSliceVar(&f.plan.Buckets, "bucket", nil, "back up only this bucket or file system; may be repeated")
+	f.backupFlags.add(a, c)
+}
+
+func (f *createFlags) needsRepository() bool {
+	return f.incremental || f.plan.Full || len(f.plan.Buckets) > 0
+}
+
+func (f *createFlags) create(a *command.App, c *cobra.Command, name string) error {
+	return runBackup(a, c, &f.backupFlags, "saved", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
+		err = withLocation(ctx, &f.Remote, name, true, o.Patience, func(ctx context.Context, cl *client.Client, l location) (err error) {
+			r, err = l.save(ctx, cl, f.needsRepository(), f.plan, o)
+			return err
+		})
+		return r, err
+	})
+}
+
+func (f *backupFlags) verify(a *command.App, c *cobra.Command, name string) error {
+	return runBackup(a, c, f, "verified", func(ctx context.Context, o backup.Options) (r backup.Report, err error) {
+		err = withLocation(ctx, &f.Remote, name, false, o.Patience, func(ctx context.Context, _ *client.Client, l location) error {
+			from, err := l.open(ctx, f.id)
+			if err == nil {
+				r, err = backup.VerifySource(ctx, from, o)
+			}
+			return err
+		})
+		return r, err
+	})
+}
+
 func (f *backupFlags) add(a *command.App, c *cobra.Command) {
 	c.Flags().IntVar(&f.parallel, "parallel", 4, "number of files to process concurrently; each uses up to 40 MiB of memory, or 200 MiB in a repository")
-	c.Flags().StringVar(&f.id, "backup", "", "`ID` of the backup to read from a repository (default the newest)")
+	f.TimeoutPerOperation = true
 	f.Remote.Add(a, c)
+}
+
+// addID adds the flag of the commands that read a backup.
+func (f *backupFlags) addID(c *cobra.Command) {
+	c.Flags().StringVar(&f.id, "backup", "", "`ID` of the backup to read from a repository (default the newest)")
 }
 
 // options validates the flags and converts them.
@@ -226,7 +290,7 @@ func (l location) requireRepository() error {
 	if l.dir == "" {
 		return nil
 	}
-	return &foci.Error{Kind: foci.NotFound, Where: l.dir, Msg: "the directory is not a repository of backups", Fix: "check the path; foci backup --incremental creates a repository"}
+	return &foci.Error{Kind: foci.NotFound, Where: l.dir, Msg: "the directory is not a repository of backups", Fix: "check the path; foci backups create --incremental creates a repository"}
 }
 
 // runBackup runs a backup, verification or restore with a progress display, and prints a summary. The

@@ -21,18 +21,21 @@ import (
 
 func backupsCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
-		Use: "backups", Short: "Schedule backups, and list and remove the backups of a repository",
-		Long: `A repository is a directory or an S3 location to which foci backup or a schedule adds backups. A local
+		Use: "backups", Short: "Schedule, create, verify, list and remove backups",
+		Long: `A repository is a directory or an S3 location to which foci backups create or a schedule adds backups. A local
 repository needs no cluster. For dest://DESTINATION/BUCKET[/PREFIX], the cluster supplies the destination.
+To read a backup back into a cluster, use foci restore.
 
   # Let the cluster back itself up once a day
   foci backups schedule add daily dest://offsite/backups/foci
+  # Add a backup to a local repository now
+  foci backups create --incremental /mnt/backup/repo
   # List the backups
   foci backups ls /mnt/backup/repo`,
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(backupsListCommand(a), backupsRemoveCommand(a), scheduleCommand(a))
+	c.AddCommand(backupsCreateCommand(a), backupsVerifyCommand(a), backupsListCommand(a), backupsRemoveCommand(a), scheduleCommand(a))
 	return c
 }
 

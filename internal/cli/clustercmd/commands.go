@@ -1,4 +1,4 @@
-// Package clustercmd implements the commands under "Cluster" in foci help. They run nodes and
+// Package clustercmd implements the commands under "Cluster" in foci help all. They run nodes and
 // the console, change the layout, make backups and start maintenance tasks.
 package clustercmd
 
@@ -12,8 +12,8 @@ import (
 func Commands(a *command.App) []*cobra.Command {
 	return []*cobra.Command{
 		upCommand(a), downCommand(a), initCommand(a), serveCommand(a), containerCommand(a), podCommand(a), contextCommand(a), consoleCommand(a),
-		nodesCommand(a), usageCommand(a), nodeCommand(a), backendCommand(a), layoutCommand(a), healingCommand(a), maintenanceCommand(a),
-		backupCommand(a), backupsCommand(a), restoreCommand(a), upgradeCommand(a), scrubCommand(a), repairCommand(a), compactCommand(a), gcCommand(a),
-		applyCommand(a), exportCommand(a),
+		usageCommand(a), nodeCommand(a), backendCommand(a), layoutCommand(a), healingCommand(a), maintenanceCommand(a),
+		backupsCommand(a), restoreCommand(a), upgradeCommand(a), scrubCommand(a), repairCommand(a), compactCommand(a), gcCommand(a),
+		applyCommand(a), exportCommand(a), formerNodesCommand(a), formerBackupCommand(a),
 	}
 }

@@ -124,7 +124,7 @@ func runGC(ctx context.Context, a *command.App, c *client.Client, s *gcFlags) er
 			Fix: "run foci gc again when the retention of that data has passed, delete more objects, or add a disk; after an upgrade, run foci upgrade finalize first",
 		}
 	}
-	return &foci.Error{Kind: foci.NotReady, Msg: "some space could not be freed", Fix: "resolve the listed problems, check with foci nodes that all nodes are up, and run foci gc again"}
+	return &foci.Error{Kind: foci.NotReady, Msg: "some space could not be freed", Fix: "resolve the listed problems, check with foci node ls that all nodes are up, and run foci gc again"}
 }
 
 // Compaction leaves this much garbage in the open segment and in each sealed segment, even on a full disk.

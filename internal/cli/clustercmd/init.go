@@ -59,7 +59,7 @@ the layout and writes no files.
   # Start each node, after copying layout.json and cluster.key to /srv/foci and master.key to /etc/foci
   foci serve --cluster home --name a --dir /srv/foci --key /srv/foci/cluster.key --master-key-file /etc/foci/master.key
 
-Use foci credential to create more credentials. A local cluster does not need this command, because
+Use foci client-credential to create more credentials. A local cluster does not need this command, because
 foci up creates its own key and credentials.`,
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(*cobra.Command, []string) error { return i.run(a) },

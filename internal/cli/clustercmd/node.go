@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
@@ -14,10 +15,12 @@ import (
 func nodeCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "node",
-		Short: "Add, drain and remove nodes, and check whether they can stop",
+		Short: "List, add, drain and remove nodes",
 		Long: `A node joins the cluster when you start it with foci serve --seed. It stores no objects until you
 add it to the layout with foci node add.
 
+  # Show the state of each node
+  foci node ls
   # Add a running node, with a backend in group 1
   foci node add 10.0.0.20 --name d --group 1
   # Move all objects off node d
@@ -29,7 +32,7 @@ add it to the layout with foci node add.
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(nodeAdd(a), nodeDrain(a), nodeRemove(a), nodeCanStop(a))
+	c.AddCommand(nodeList(a), nodeAdd(a), nodeDrain(a), nodeRemove(a), nodeCanStop(a), bucketcmd.NodeCertificateCommand(a))
 	return c
 }
 

@@ -173,7 +173,7 @@ func chooseByPlace(chosen map[foci.NodeID]bool, nodes []client.NodeStatus, kind 
 			}
 		}
 		if !found {
-			return &foci.Error{Kind: foci.NotFound, Where: kind + " " + foci.Clip(place), Msg: "no running node reports this " + kind, Fix: "run foci nodes to see the " + kind + " of each node"}
+			return &foci.Error{Kind: foci.NotFound, Where: kind + " " + foci.Clip(place), Msg: "no running node reports this " + kind, Fix: "run foci node ls to see the " + kind + " of each node"}
 		}
 	}
 	return nil

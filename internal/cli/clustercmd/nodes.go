@@ -17,9 +17,20 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
-func nodesCommand(a *command.App) *cobra.Command {
+// formerNodesCommand builds foci node ls under its released name.
+func formerNodesCommand(a *command.App) *cobra.Command {
+	c := nodeList(a)
+	c.Use, c.Hidden = "nodes", true
+	c.Long = `foci nodes is the former name of foci node ls, and keeps working.
+
+  # Show the state of each node
+  foci node ls`
+	return c
+}
+
+func nodeList(a *command.App) *cobra.Command {
 	return a.QueryCommand(&cobra.Command{
-		Use:   "nodes",
+		Use:   "ls",
 		Short: "List the nodes with their roles, groups and health",
 		Long: `List the nodes with their roles, groups, addresses and state. For a node that does not respond, the
 state says why and for how long. A node in the state filling is taking over objects from other
@@ -39,9 +50,9 @@ gateways, and nodes that have not been added yet. The exit status is 1 if a node
 not respond.
 
   # Print a table
-  foci nodes
+  foci node ls
   # Print one JSON object per node
-  foci nodes --json`,
+  foci node ls --json`,
 	}, func(ctx context.Context, c *client.Client) error { return showNodes(ctx, a, c) })
 }
 

@@ -60,7 +60,7 @@ responds.
 
 Use this command only if the lost keepers will not return with their directories, because any change
 that only they knew about is discarded. If a lost keeper returns anyway and knows of no such change,
-it adopts the new layout. Otherwise it stays out of quorum, and foci nodes reports it as not voting.
+it adopts the new layout. Otherwise it stays out of quorum, and foci node ls reports it as not voting.
 
 If the nodes disagree about the layout, the command lists them. Use --from to choose which node's
 layout to keep.

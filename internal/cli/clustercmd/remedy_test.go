@@ -55,11 +55,11 @@ var remedyTests = []remedyTest{
 
 // remediesTestedElsewhere maps advice that needs another kind of cluster to the test that runs its command.
 var remediesTestedElsewhere = map[string]func(*testing.T){
-	"issue a new secret with foci user key":  TestRestoreWithAnotherClusterKey,
-	"create groups with foci backend add":    TestGrowAsAdvised,
-	"\"foci backend remove":                  TestFreeAndRemoveGroup,
-	"end the change with foci layout groups": TestStuckChange,
-	"is deliberate, run foci bucket set":     TestAcceptLowRedundancyAsAdvised,
+	"issue a new secret with foci user rotate-secret": TestRestoreWithAnotherClusterKey,
+	"create groups with foci backend add":             TestGrowAsAdvised,
+	"\"foci backend remove":                           TestFreeAndRemoveGroup,
+	"end the change with foci layout groups":          TestStuckChange,
+	"is deliberate, run foci bucket set":              TestAcceptLowRedundancyAsAdvised,
 
 	"store the secret again with foci destination set": TestRestoredJobsAsAdvised,
 	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,

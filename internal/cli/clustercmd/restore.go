@@ -18,7 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/destination"
 )
 
-const restoreHelp = `Restore a backup from LOCATION, which is as in foci backup. From a repository, the command takes the
+const restoreHelp = `Restore a backup from LOCATION, which is as in foci backups create. From a repository, the command takes the
 newest backup unless --backup names another one.
 
 Without --bucket, the whole backup is loaded into a newly created cluster. Every object is restored
@@ -26,7 +26,7 @@ byte for byte, with its versions, appends and metadata. The new cluster may have
 groups than the original. The command refuses a cluster that contains or has ever contained an object,
 except for its destinations and the users that a container or a Helm release has declared. Nothing else
 may write to the cluster during the restore. The whole backup is verified first, and nothing is stored
-if the nodes lack a master key that the backup needs. Mirrors and notification rules come back paused.
+if the nodes lack a master key that the backup needs. Jobs, such as mirrors, come back paused.
 
 With --bucket, one bucket, prefix, object or file system is restored into a running cluster. The command
 deletes nothing. If an object has other content than in the backup, the command keeps that content and
@@ -47,7 +47,7 @@ This command needs an administrator credential, such as the admin.credential tha
   foci restore /mnt/backup/repo --bucket home --as home-restored`
 
 func restoreCommand(a *command.App) *cobra.Command {
-	f := backupFlags{Remote: command.Remote{TimeoutPerOperation: true}}
+	var f backupFlags
 	var q backup.Request
 	var as string
 	c := &cobra.Command{
@@ -81,6 +81,7 @@ func restoreCommand(a *command.App) *cobra.Command {
 	c.Flags().BoolVar(&q.Overwrite, "overwrite", false, "replace objects that have other content than in the backup")
 	c.Flags().BoolVar(&q.NoLocks, "no-locks", false, "restore without object lock, retention and legal holds")
 	f.add(a, c)
+	f.addID(c)
 	return c
 }
 
@@ -147,7 +148,7 @@ func lockoutWarnings(ctx context.Context, a *command.App, cl *client.Client) (wa
 	const needKey = " need the cluster key of the old cluster: unless cluster.key has that key, add it as the second line, or "
 	nodes, _ := cl.Nodes(ctx) // Without the nodes' keys, there is nothing to compare.
 	if names := bucketcmd.LockedOutUsers(ctx, a, cl, nodes); len(names) > 0 {
-		warnings = append(warnings, "the secrets of "+command.Plural(len(names), "S3 user")+needKey+"issue new secrets with foci user key NAME --only; foci doctor lists the users")
+		warnings = append(warnings, "the secrets of "+command.Plural(len(names), "S3 user")+needKey+"issue new secrets with foci user rotate-secret NAME --only; foci doctor lists the users")
 	}
 	names, _ := destination.NewStore(cl.Session(client.SessionOptions{})).LockedOut(ctx, nodes) // The restore is complete, and foci doctor repeats the check.
 	if len(names) > 0 {

@@ -40,7 +40,10 @@ context with administrator rights for your later commands. A directory that was 
 key, by --insecure or by an older version, stays without one.
 
 If --dir has no master.key, the command creates that file, outside the directories of the nodes. The
-nodes use it for encryption at rest; see foci help key.
+nodes use it for encryption at rest; see foci help master-key.
+
+To try a restore, copy the cluster.key and master.key of the original cluster into an empty --dir
+before the first run.
 
 If a node dies, the command reports it, but restarts it only with --respawn. To restart the node
 yourself, run foci serve --config DIR/NODE/foci.toml. Ctrl-C shuts the nodes down gracefully within

@@ -121,7 +121,7 @@ var otherNames = map[string][]string{
 	"get":    {"cat", "download", "read"},
 	"ls":     {"dir", "list"},
 	"mv":     {"move", "rename"},
-	"nodes":  {"members"},
+	"node":   {"members"},
 	"put":    {"upload", "write"},
 	"rm":     {"del", "delete", "remove"},
 	"serve":  {"run", "server"},

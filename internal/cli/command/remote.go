@@ -73,7 +73,7 @@ func (r *Remote) Add(a *App, c *cobra.Command) {
 	}) // Registration fails only for an unknown flag.
 	f.StringVar(&r.tables, "tables", "", "route tables in order of preference: 2,0 fails over from table 2 to table 0, and 0+1,2 spreads large transfers over 0 and 1 (default: the context's tables, or the tables in which the contacted nodes respond, in their order)")
 	f.StringVar(&r.cluster, "cluster", "", "expected cluster name; nodes of other clusters reject the connection (default: $FOCI_CLUSTER, or the context's cluster)")
-	f.StringVar(&r.credential, "credential", "", "credential file of this client, from foci init or foci credential (default: $FOCI_CREDENTIAL, or the context's credential)")
+	f.StringVar(&r.credential, "credential", "", "credential file of this client, from foci init or foci client-credential (default: $FOCI_CREDENTIAL, or the context's credential)")
 	f.BoolVar(&r.sniff, "sniff", true, "discover and connect to all nodes; with --sniff=false, connect only to the --remote nodes, which relay to the others")
 	timeout := "time limit for the whole command, including reading its input; the default applies to each operation instead"
 	if r.TimeoutPerOperation {

@@ -39,7 +39,7 @@ func (a *App) ExplainStalls(ctx context.Context, c *client.Client, progress func
 			if line := a.progressLine.Load(); line != nil { // The display would overwrite any other output.
 				out = line
 			}
-			WriteMessage(out, "no progress while these nodes do not respond: %s; %s (start the nodes, or run foci nodes for details)", strings.Join(down, ", "), needs)
+			WriteMessage(out, "no progress while these nodes do not respond: %s; %s (start the nodes, or run foci node ls for details)", strings.Join(down, ", "), needs)
 		})
 	})
 	return func() {

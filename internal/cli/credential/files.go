@@ -76,7 +76,7 @@ func ForCluster(l *layout.Layout, tls bool, now time.Time) ([]File, error) {
 	}
 	files = append(append(files, clients...),
 		File{caFile, `every node: ca = "ca.pem" under [tls] in foci.toml`, ca.Cert(), 0o644},
-		File{caKeyFile, "at least one node: issuing_key = \"ca.key\" under [tls], to renew certificates, which expire after 90 days; foci credential also needs this key", secret, 0o600},
+		File{caKeyFile, "at least one node: issuing_key = \"ca.key\" under [tls], to renew certificates, which expire after 90 days; new credentials are also signed with this key", secret, 0o600},
 	)
 	for i := range l.Nodes {
 		n := &l.Nodes[i]

@@ -1,4 +1,4 @@
-// Package diagcmd implements the commands under "Diagnostics" in foci help. They inspect and
+// Package diagcmd implements the commands under "Diagnostics" in foci help all. They inspect and
 // measure a running cluster. Packages checkup, doctor and bench do the analysis and the measurements.
 package diagcmd
 

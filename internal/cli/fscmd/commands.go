@@ -1,4 +1,4 @@
-// Package fscmd implements the commands under "File systems" in foci help. They create,
+// Package fscmd implements the commands under "File systems" in foci help all. They create,
 // check and mount file systems. Package mounting manages the process that serves a mount.
 package fscmd
 

@@ -18,8 +18,8 @@ Mounts of this release keep running, and pause their changes briefly. The comman
 older release has mounted the file system, and names that mount. It cannot detect read-only mounts. A
 read-only mount of an older release fails with "permission denied" after the upgrade.
 
-For a file system that already has format 2, the command only records a missing origin, which keeps NFS
-handles and disk caches valid when a disk is replaced.
+For a file system that already has format 2, the command only adds a missing count of inodes and a missing
+origin. The origin keeps NFS handles and disk caches valid when a disk is replaced.
 
 This command needs an administrator credential, and a cluster whose upgrade is finalized. If the
 command is interrupted, run it again.

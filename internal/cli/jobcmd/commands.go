@@ -1,4 +1,4 @@
-// Package jobcmd implements the commands under "Imports, mirrors and events" in foci help. They define
+// Package jobcmd implements the commands under "Imports, mirrors and events" in foci help all. They define
 // outside destinations, import buckets, and manage the jobs that the cluster runs.
 package jobcmd
 

@@ -143,7 +143,7 @@ func destinationRemove(a *command.App) *cobra.Command {
 		Use:   "rm NAME",
 		Short: "Remove a destination",
 		Long: `Remove a destination and its secret. The data at the destination stays. The command fails while a
-mirror or a notification rule uses the destination.
+job, such as a mirror or a backup schedule, uses the destination.
 
   # Remove the destination old
   foci destination rm old`,

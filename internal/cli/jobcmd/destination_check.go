@@ -29,7 +29,7 @@ func destinationCheck(a *command.App) *cobra.Command {
 store or a Foci cluster, the command only reads, and also lists BUCKET if you name one. A
 webhook or a NATS subject receives a test event.
 
-The connection comes from this machine. Mirrors and notification rules connect from the nodes.
+The connection comes from this machine. Jobs, such as mirrors, connect from the nodes.
 To see their errors, use foci jobs.
 
   # Test a destination

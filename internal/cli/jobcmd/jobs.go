@@ -19,7 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
-const jobsHelp = `Show and control the jobs that the cluster runs: mirrors and notification rules. Without a subcommand,
+const jobsHelp = `Show and control the jobs that the cluster runs, such as mirrors and backup schedules. Without a subcommand,
 list all jobs. A notification rule has the name BUCKET/ID. All subcommands need an administrator's
 credential.
 

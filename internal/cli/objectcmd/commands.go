@@ -1,4 +1,4 @@
-// Package objectcmd implements the commands under "Objects" in foci help. They read, write,
+// Package objectcmd implements the commands under "Objects" in foci help all. They read, write,
 // list, copy and delete objects. Package transfer does the work of cp, mv and sync.
 package objectcmd
 

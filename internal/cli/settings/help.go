@@ -45,7 +45,7 @@ foci.toml; every setting is optional:
   pprof = false               # true: serve /debug/pprof/ at the metrics address; requires the token
   traces = "http://127.0.0.1:4318"  # OpenTelemetry collector (OTLP over HTTP) for S3 calls with a sampled traceparent
 
-  [s3]                        # serve S3 clients; create their keys with foci credential --s3
+  [s3]                        # serve S3 clients; create their keys with foci user add
   listen = "127.0.0.1:9000"   # or :9000 for all addresses; default: off
   domain = "s3.example.org"   # photos.s3.example.org names the bucket photos; default: path-style requests only
   website_domain = "sites.example.net"   # docs.sites.example.net is the website of the bucket docs; default: no websites
@@ -69,7 +69,7 @@ foci.toml; every setting is optional:
   deny = "deny"               # denied certificates and names; reloaded when it changes
   certificate_lifetime = "90d"  # of the certificates that this node signs or renews, also for clients; 30s to 90d
 
-  [encryption]                # encryption at rest; see foci help key
+  [encryption]                # encryption at rest; see foci help master-key
   master_key_file = "/etc/foci/master.key"  # the same keys on every node; must be outside dir and the backends
 
   [tls]                       # use certificates from a separate CA instead of the key; reloaded when they change

@@ -13,7 +13,7 @@ import (
 // S3 is the [s3] section of the configuration file.
 type S3 struct {
 	// Listen is the IP:port of the S3 gateway, or :port for all addresses. Empty disables the
-	// gateway. Create keys for S3 clients with foci credential --s3.
+	// gateway. Create keys for S3 clients with foci user add.
 	Listen string `toml:"listen,omitempty"`
 
 	// Domain enables virtual-hosted-style requests to BUCKET.DOMAIN. If it is empty, only

@@ -214,7 +214,7 @@ func noCounters(cause error) error {
 		return cause
 	}
 	return &foci.Error{
-		Kind: foci.NoQuorum, Msg: "no backend reported its counters", Fix: "run foci nodes to see which nodes are down or not upgraded",
+		Kind: foci.NoQuorum, Msg: "no backend reported its counters", Fix: "run foci node ls to see which nodes are down or not upgraded",
 		Err: cmp.Or(cause, error(foci.Errorf(foci.Busy, "all backends are receiving token ranges"))),
 	}
 }

@@ -69,7 +69,7 @@ func Measure(ctx context.Context, l *layout.Snapshot, bucket string, call Call) 
 		}
 	}
 	if len(reports) == 0 {
-		return Space{}, &foci.Error{Kind: foci.NoQuorum, Msg: "no backend reported its free space", Fix: "run foci nodes to see which nodes are down or not upgraded", Err: failure}
+		return Space{}, &foci.Error{Kind: foci.NoQuorum, Msg: "no backend reported its free space", Fix: "run foci node ls to see which nodes are down or not upgraded", Err: failure}
 	}
 	if failure != nil {
 		reports = withoutShrinking(reports)

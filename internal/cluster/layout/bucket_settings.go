@@ -104,6 +104,6 @@ func (b *Bucket) clearSettings() {
 func ErrFileSystemVersioning(name string) error {
 	return &foci.Error{
 		Kind: foci.Invalid, Where: "bucket " + foci.Clip(name), Err: foci.Cause(foci.ErrFileSystem),
-		Msg: "the bucket holds a file system, whose objects cannot have versions", Fix: "use foci backup to keep earlier states, and foci mount to reach the files",
+		Msg: "the bucket holds a file system, whose objects cannot have versions", Fix: "use foci backups create to keep earlier states, and foci mount to reach the files",
 	}
 }

@@ -178,7 +178,7 @@ func errNotInEffect(bucket, why string, cause error) error {
 	return &foci.Error{
 		Kind: foci.OutcomeUnknown, Where: "bucket " + bucket, Err: cause,
 		Msg: "the settings were changed, but may not apply to all writes yet: " + why,
-		Fix: "run foci nodes to see which nodes are down, then repeat the change",
+		Fix: "run foci node ls to see which nodes are down, then repeat the change",
 	}
 }
 

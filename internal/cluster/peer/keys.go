@@ -129,7 +129,7 @@ func AgreedKey(reports []KeyReport, name string) (keyring.Master, error) {
 	e := &foci.Error{Kind: foci.Invalid, Where: "master key " + name, Fix: copyFile}
 	switch {
 	case len(lacking) > 0 && len(holders) == 0:
-		e.Msg, e.Fix = "no node has a master key of this name", "use a name that foci key ls lists, or create the key with foci key create"
+		e.Msg, e.Fix = "no node has a master key of this name", "use a name that foci master-key ls lists, or create the key with foci master-key create"
 	case len(lacking) > 0:
 		e.Msg = "every node needs the key, but these nodes lack it: " + nameList(lacking)
 	case len(newest) > 1:

@@ -142,7 +142,7 @@ func isFinal(err error) bool {
 // Woken implements [quorum.Steps].
 func (s *spread) Woken(now time.Duration, expired bool) {
 	if expired {
-		s.Finish(s.Explain(foci.OutcomeUnknown, "no node has stored the chunk before the deadline", "run foci nodes to see which nodes are down"))
+		s.Finish(s.Explain(foci.OutcomeUnknown, "no node has stored the chunk before the deadline", "run foci node ls to see which nodes are down"))
 		return
 	}
 	s.askNext(now)

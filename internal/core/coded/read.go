@@ -345,6 +345,6 @@ func (r *Read) end() {
 		r.Finish(foci.Errorf(foci.NotFound, "no group has a copy of the record, and only %d have a shard", have))
 	default:
 		r.Finish(r.Explain(foci.NoQuorum, fmt.Sprintf("no full copy of the record is available, and only %d of the %d required shards are available", have, need),
-			"run foci nodes to see which nodes are down, and foci bucket check to list the affected objects"))
+			"run foci node ls to see which nodes are down, and foci bucket check to list the affected objects"))
 	}
 }

@@ -101,5 +101,5 @@ func (w *shardWrite) Answered(now time.Duration, _ wire.Aimed, a *quorum.Answer)
 // Woken implements [quorum.Steps].
 func (w *shardWrite) Woken(_ time.Duration, expired bool) {
 	w.expired = expired
-	w.Finish(w.Explain(foci.OutcomeUnknown, "not every group has acknowledged its shard", "run foci nodes to see which nodes are down"))
+	w.Finish(w.Explain(foci.OutcomeUnknown, "not every group has acknowledged its shard", "run foci node ls to see which nodes are down"))
 }

@@ -186,7 +186,7 @@ func (r *Round) Woken(now time.Duration, expired bool) {
 }
 
 func (r *Round) noQuorum() error {
-	return r.Explain(foci.NoQuorum, "too few groups are available to report changes", "run foci nodes to see which nodes are down")
+	return r.Explain(foci.NoQuorum, "too few groups are available to report changes", "run foci node ls to see which nodes are down")
 }
 
 // start sets the first cursor, if a quorum of groups has responded.

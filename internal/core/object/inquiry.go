@@ -52,7 +52,7 @@ func (q *Inquiry) Result(now int64) (held int64, err error) {
 		return q.held, nil
 	case q.unreachable > 0 && !mutant.On(mutant.SilenceIsNo):
 		return 0, &foci.Error{
-			Kind: foci.Busy, RetryAfter: resendDelay, Fix: "synchronize the clocks; run foci nodes to see which nodes are down",
+			Kind: foci.Busy, RetryAfter: resendDelay, Fix: "synchronize the clocks; run foci node ls to see which nodes are down",
 			Msg: "the version is " + ahead.String() + " ahead of this replica's clock, and some owners of the object could not be asked whether they hold a version that high",
 		}
 	default:

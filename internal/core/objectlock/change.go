@@ -20,7 +20,7 @@ var (
 	}
 	errChanged   = foci.Errorf(foci.PreconditionFailed, "another request has changed the version's lock")
 	errHoldRight = lockedError("lifting a legal hold requires the admin right", "use the credential of an administrator")
-	errDegraded  = &foci.Error{Kind: foci.NoQuorum, Msg: needsAll, Fix: "run foci nodes to see which nodes are down"}
+	errDegraded  = &foci.Error{Kind: foci.NoQuorum, Msg: needsAll, Fix: "run foci node ls to see which nodes are down"}
 	errStepping  = &foci.Error{
 		Kind: foci.Busy, Msg: needsAll + ", and the bucket's groups are changing", Fix: "wait with foci layout groups --wait", RetryAfter: 100 * time.Millisecond,
 	}

@@ -80,7 +80,7 @@ func (y *Any) Answer(now time.Duration, request RequestID, a Answer) Out {
 	case y.lack == len(y.cfg.Plan.Groups):
 		y.finish(foci.Errorf(foci.NotFound, "no group has the requested record"))
 	default:
-		y.finish(y.explain(foci.NoQuorum, "no group could serve the requested record", "run foci nodes to see which nodes are down"))
+		y.finish(y.explain(foci.NoQuorum, "no group could serve the requested record", "run foci node ls to see which nodes are down"))
 	}
 	return y.output()
 }
@@ -101,7 +101,7 @@ func (y *Any) Wake(now time.Duration) Out {
 	switch {
 	case y.done:
 	case y.expired(now):
-		y.finish(y.explain(foci.NoQuorum, "no group could serve the requested record before the deadline", "run foci nodes to see which nodes are down"))
+		y.finish(y.explain(foci.NoQuorum, "no group could serve the requested record before the deadline", "run foci node ls to see which nodes are down"))
 	default:
 		y.groups.hedge(&y.op, now)
 	}

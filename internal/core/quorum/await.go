@@ -67,7 +67,7 @@ func (w *Await) Answer(_ time.Duration, request RequestID, a Answer) Out {
 		if w.asked < len(w.cfg.Plan.Groups) {
 			w.askNext()
 		} else {
-			w.finish(w.explain(foci.NoQuorum, "too few groups are available to report changes", "run foci nodes to see which nodes are down"))
+			w.finish(w.explain(foci.NoQuorum, "too few groups are available to report changes", "run foci node ls to see which nodes are down"))
 		}
 	}
 	return w.output()

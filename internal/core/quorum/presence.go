@@ -69,7 +69,7 @@ func (p *Presence) decide(now time.Duration) {
 }
 
 func (p *Presence) undecided() error {
-	return p.explain(foci.NoQuorum, "the groups that responded do not have the chunk", "run foci nodes to see which nodes are down")
+	return p.explain(foci.NoQuorum, "the groups that responded do not have the chunk", "run foci node ls to see which nodes are down")
 }
 
 // Wake must be called at the time in Out.Wake.

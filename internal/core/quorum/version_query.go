@@ -183,5 +183,5 @@ func (q *versionQuery) clocks() []int64 {
 }
 
 func (o *op) noQuorum(got int) error {
-	return o.explain(foci.NoQuorum, quorumText(got, o.cfg.needs(), len(o.cfg.Plan.Groups)), "run foci nodes to see which nodes are down")
+	return o.explain(foci.NoQuorum, quorumText(got, o.cfg.needs(), len(o.cfg.Plan.Groups)), "run foci node ls to see which nodes are down")
 }

@@ -38,7 +38,7 @@ var (
 
 // ErrDegraded is the error, or the cause of the error, of an insertion that needs a group that is down.
 var ErrDegraded error = &foci.Error{
-	Kind: foci.NoQuorum, Msg: "storing this version needs every group, and a group is down", Fix: "run foci nodes to see which nodes are down",
+	Kind: foci.NoQuorum, Msg: "storing this version needs every group, and a group is down", Fix: "run foci node ls to see which nodes are down",
 }
 
 type insertion struct {

@@ -122,7 +122,7 @@ func (f *freezer) callWithin(ctx context.Context, limit time.Duration, step stri
 		return foci.Errorf(foci.Canceled, "canceled: %w", context.Cause(ctx))
 	case limited.Err() != nil:
 		e.Kind, e.Msg, e.Err = foci.Busy, e.Msg+" within "+limit.String(), nil
-		e.Fix = "run foci fs stat " + f.bucket + " to look for another backup or check, and foci nodes to see which nodes are down"
+		e.Fix = "run foci fs stat " + f.bucket + " to look for another backup or check, and foci node ls to see which nodes are down"
 	case errors.Is(err, mount.ESTALE):
 		e.Kind, e.Msg, e.Err = foci.Busy, "the freeze expired, because this process could not renew its lease for "+f.Super.TTL.String(), nil
 		e.Fix = "run the command again"

@@ -39,7 +39,7 @@ func (s *Copy) spend(bytes int) error {
 		s.options.Progress()
 	}
 	if s.memory += int64(bytes); s.options.Limited && s.memory > limitedMemory {
-		return &foci.Error{Kind: foci.TooLarge, Where: "file system " + s.bucket, Msg: "has too many pages and blocks for a node to copy", Fix: "back it up with foci backup instead"}
+		return &foci.Error{Kind: foci.TooLarge, Where: "file system " + s.bucket, Msg: "has too many pages and blocks for a node to copy", Fix: "back it up with foci backups create instead"}
 	}
 	return nil
 }

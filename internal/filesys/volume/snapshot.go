@@ -113,7 +113,7 @@ func (v *Volume) snapshotError(name string, err error) error {
 		e.Kind, e.Msg, e.Fix = foci.Corrupt, "the list of snapshots, a session or a journal is damaged", "run foci fs check "+bucket
 	case context.DeadlineExceeded:
 		e.Kind, e.Msg = foci.OutcomeUnknown, "timed out while changing the snapshots"
-		e.Fix = "run foci fs snapshot ls " + bucket + " to see the result, and foci nodes to see which nodes are down"
+		e.Fix = "run foci fs snapshot ls " + bucket + " to see the result, and foci node ls to see which nodes are down"
 	default:
 		return err
 	}

@@ -91,7 +91,7 @@ func connect(ctx context.Context, c *client.Client, all *destination.Store, j *j
 	}
 	if j.Kind == job.FileSystemMirror {
 		err := foci.Errorf(foci.Invalid, "bucket %s holds a file system, which only another Foci cluster can mount", j.Bucket)
-		return nil, withFix(err, "mirror it to a destination of the kind foci, or back it up with foci backup")
+		return nil, withFix(err, "mirror it to a destination of the kind foci, or back it up with foci backups create")
 	}
 	store, err := s3store.New(d, o)
 	if err != nil {

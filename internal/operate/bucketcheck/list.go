@@ -112,7 +112,7 @@ func (l *lister) fill(ctx context.Context) error {
 			return nil
 		}
 	}
-	return &foci.Error{Kind: foci.NoQuorum, Msg: "no backend of bucket " + l.bucket + " lists its keys", Fix: "run foci nodes to see which nodes are down", Err: cause}
+	return &foci.Error{Kind: foci.NoQuorum, Msg: "no backend of bucket " + l.bucket + " lists its keys", Fix: "run foci node ls to see which nodes are down", Err: cause}
 }
 
 // page fetches pages until the cursor has a key or has ended.

@@ -17,7 +17,7 @@ func LockedOut(users []string) (found []Finding) {
 	for _, name := range users {
 		found = append(found, Finding{
 			ClusterKey, "user " + name, "the S3 secret is encrypted with a cluster key that the nodes do not have",
-			"add the old key as the second line of cluster.key; if that key is lost, issue a new secret with foci user key " + name + " --only",
+			"add the old key as the second line of cluster.key; if that key is lost, issue a new secret with foci user rotate-secret " + name + " --only",
 		})
 	}
 	return found

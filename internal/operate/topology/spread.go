@@ -64,7 +64,7 @@ func CheckSpreadable(l *layout.Snapshot, nodes []client.NodeStatus) error {
 		switch state := NodeState(n); {
 		case len(l.BackendsOf(n.ID)) == 0:
 		case state != "up":
-			return &foci.Error{Kind: foci.PreconditionFailed, Where: "node " + n.Name, Msg: "the state is " + state + ", but every node must be up before nodes change their groups", Fix: "run foci doctor, and repeat the command when foci nodes shows all nodes as up"}
+			return &foci.Error{Kind: foci.PreconditionFailed, Where: "node " + n.Name, Msg: "the state is " + state + ", but every node must be up before nodes change their groups", Fix: "run foci doctor, and repeat the command when foci node ls shows all nodes as up"}
 		case n.Node.Machine == "":
 			return &foci.Error{Kind: foci.PreconditionFailed, Where: "node " + n.Name, Msg: "the node does not report its machine", Fix: "upgrade all nodes, and repeat the command"}
 		}

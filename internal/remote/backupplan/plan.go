@@ -21,7 +21,7 @@ import (
 const (
 	// VerifyPeriod is the time in which a schedule verifies its whole repository, unless Spec.VerifyRuns is set.
 	VerifyPeriod = 30 * 24 * time.Hour
-	// DefaultParallel is lower than the default of foci backup, because the node needs its memory for serving.
+	// DefaultParallel is lower than the default of foci backups create, because the node needs its memory for serving.
 	DefaultParallel = 2
 	MaxParallel     = 64
 	// MaxKept limits the sum of a retention's counts, because a run holds all manifests in memory.

@@ -55,7 +55,7 @@ func SecretHelp(k Kind) string {
 	case S3:
 		return "the access key and the secret key on two lines, and optionally a session token on a third, or AWS's CSV file of one key"
 	case Foci:
-		return "a credential that foci credential created for the other cluster"
+		return "a credential that foci client-credential created for the other cluster"
 	case Webhook:
 		return fmt.Sprintf("one line with a signing key of at least %d characters, and optionally a line such as \"Authorization: Bearer TOKEN\"", minSigningKey)
 	}

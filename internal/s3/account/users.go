@@ -94,7 +94,7 @@ func (u Users) Create(ctx context.Context, name string, a Access, secret string)
 		return err
 	}
 	if old != nil && len(old.Secrets) > 0 {
-		return &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + name, Msg: "the user already exists", Fix: "run foci user key " + name + " to give the user a new secret key"}
+		return &foci.Error{Kind: foci.PreconditionFailed, Where: "user " + name, Msg: "the user already exists", Fix: "run foci user rotate-secret " + name + " to give the user a new secret key"}
 	}
 	sealed, err := u.seal(ctx, purpose(name), secret)
 	if err != nil {

@@ -140,7 +140,7 @@ func untrustedError(err error, leaf *x509.Certificate, now time.Time) error {
 func expired(leaf *x509.Certificate) error {
 	return &foci.Error{
 		Kind: foci.Denied, Msg: "the certificate expired at " + leaf.NotAfter.UTC().Format(time.RFC3339),
-		Fix: "create a new certificate with foci credential; if the old one should still be valid, check the clock",
+		Fix: "create a new certificate with foci client-credential or foci node certificate; if the old one should still be valid, check the clock",
 	}
 }
 

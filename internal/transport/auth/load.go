@@ -56,7 +56,7 @@ func LoadCredential(fsys files.FS, path string, log *slog.Logger) (*Credentials,
 	case bytes.Contains(text, []byte(oldClientPrefix)):
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Where: path, Msg: "the file is a protocol 1 client key, which protocol 2 does not accept",
-			Fix: "create a new credential with foci credential NAME --key cluster.key",
+			Fix: "create a new credential with foci client-credential NAME --key cluster.key",
 		}
 	case !bytes.Contains(text, []byte(keyPrefix)):
 		return nil, withPath(path, foci.Errorf(foci.Invalid, "this is not a client credential: it contains neither PEM certificates nor a cluster key"))
@@ -111,7 +111,7 @@ func checkMode(f fs.File, path string) error {
 }
 
 func unreadable(path string, err error) error {
-	return &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: withoutPath(err), Fix: "specify a file that foci init or foci credential created"}
+	return &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: withoutPath(err), Fix: "specify a file that foci init or foci client-credential created"}
 }
 
 // withoutPath returns the cause of a file system error, for a message that names the path itself.

@@ -104,7 +104,7 @@ func (e *Endpoint) parseHello(contents []byte) (hello Hello, protocol uint16, er
 	return hello, protocol, nil
 }
 
-const upgradeOlder = "upgrade the older side to a build that speaks protocol 2; see docs/operations/upgrade.md"
+const upgradeOlder = "upgrade the older side to a build that speaks protocol 2; see docs/reference/upgrade-notes.md"
 
 // checkHello validates a hello. With TLS, the certName argument is the name in the peer's certificate.
 func (e *Endpoint) checkHello(h *Hello, certName auth.Name) error {
@@ -140,7 +140,7 @@ func (e *Endpoint) wrongStep(theirs uint8) error {
 		err.Msg, err.Fix = "this side uses TLS, but "+node+" has neither key nor certificate", "set key or [tls] in that node's foci.toml, or connect without a credential"
 	case theirs == auth.StepKey:
 		err.Msg = "this side uses the key authentication of protocol 1 without TLS, which " + node + " does not accept"
-		err.Fix = "upgrade this side and create a new credential for it; for this upgrade, a cluster with a key must be stopped and restarted as a whole (docs/operations/upgrade.md)"
+		err.Fix = "upgrade this side and create a new credential for it; for this upgrade, a cluster with a key must be stopped and restarted as a whole (docs/reference/upgrade-notes.md)"
 	default:
 		err.Msg = node + " requires TLS and a certificate"
 		err.Fix = "clients: --credential FILE or FOCI_CREDENTIAL; nodes: key or [tls] in foci.toml"

@@ -36,7 +36,7 @@ func (e *Endpoint) dialTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, erro
 	case errors.As(err, &plain) && string(plain.RecordHeader[:4]) == "FOC1":
 		err = &foci.Error{
 			Kind: foci.Denied, Msg: "the node does not use TLS: it has neither key nor certificate, or it has a key and speaks protocol 1",
-			Fix: "set key or [tls] in that node's foci.toml, or connect without a credential; for the upgrade from protocol 1 see docs/operations/upgrade.md",
+			Fix: "set key or [tls] in that node's foci.toml, or connect without a credential; for the upgrade from protocol 1 see docs/reference/upgrade-notes.md",
 		}
 	case errors.As(err, &alert):
 		err = foci.Errorf(foci.Denied, "TLS: %w", err)

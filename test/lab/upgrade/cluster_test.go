@@ -120,7 +120,7 @@ func (c *cluster) rebuildIndexes(binary string) {
 	c.start(binary)
 }
 
-// issueCredential replaces a credential of protocol 1, as docs/operations/upgrade.md describes.
+// issueCredential replaces a credential of protocol 1, as docs/reference/upgrade-notes.md describes.
 func (c *cluster) issueCredential(binary string) {
 	c.credential = filepath.Join(c.keys, "new.credential")
 	c.run(binary, nil, "credential", "admin", "--key", filepath.Join(c.keys, "cluster.key"), "--rights", "admin,*=rw", "--out", c.credential)
