@@ -51,5 +51,6 @@ var Rules = []Rule{
 	{"promises have tests", PromisesHaveTests},
 	{"public types", PublicAPI},
 	{"light clients", LightClients},
+	{"links in the docs", DocLinks},
 	{"words", Words},
 }

@@ -180,3 +180,19 @@ func write(t *testing.T, dir, name, text string) {
 		t.Fatal(err)
 	}
 }
+
+func TestDocLinks(t *testing.T) {
+	const guides = "docs/guides/"
+	m := unpack(t, "clean.txtar", func(dir string) {
+		write(t, dir, "a.md", "# The `foci.toml` file\n```sh\n# Comment\n[code](none.md)\n```\n"+
+			"[self](#the-focitoml-file) [folder](docs) [URL](https://example.com) `[span](none.md)`\n")
+		write(t, dir, "docs/b.md", "[good](../a.md#the-focitoml-file)\n[no heading](../a.md#comment)\n[no file](a.md)\n")
+		write(t, dir, "c.sh", "# See "+Promises+" and "+guides+"gone.md.\n")
+	})
+	wants := []string{"docs/b.md:2: refers to a.md#comment", "docs/b.md:3: refers to docs/a.md", "c.sh:1: refers to " + guides + "gone.md"}
+	found := DocLinks(m)
+	wantFindings(t, found, wants)
+	if len(found) != len(wants) {
+		t.Errorf("got %v, want only %q", found, wants)
+	}
+}
