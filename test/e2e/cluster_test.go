@@ -61,6 +61,7 @@ type cluster struct {
 	env  []string // env holds additional environment variables for run.
 
 	cmd    *exec.Cmd
+	ready  process.Event // ready is the event that foci up printed at its last start.
 	events chan process.Event
 	ended  chan struct{}
 	stderr *safeBuffer
@@ -132,6 +133,7 @@ func (c *cluster) start() error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.ready = ready
 	c.pids = map[string]int{}
 	for _, n := range ready.Nodes {
 		c.pids[n.Name] = n.PID

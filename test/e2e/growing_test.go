@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -72,7 +71,7 @@ func (g *growingGuide) s3(machine int) string {
 
 // follow runs the commands in a part of the guide and compares their output.
 func (g *growingGuide) follow(text string) {
-	for _, step := range tutorialSteps(text) {
+	for _, step := range guideSteps(text) {
 		if strings.HasPrefix(step.command, "foci serve ") {
 			node, err := process.Start(readerShell(g.dir, g.home, "exec "+step.command+" --json"), g.t.Output(), patience)
 			must(g.t, err)
@@ -82,8 +81,7 @@ func (g *growingGuide) follow(text string) {
 		}
 		got := g.run(step.command)
 		g.t.Logf("$ %s\n%s", step.command, got)
-		pattern := strings.ReplaceAll(regexp.QuoteMeta(step.output), "…\n", "(?s:.*)")
-		if !regexp.MustCompile("^" + pattern + "$").Match(got) {
+		if !step.matches(got) {
 			g.t.Errorf("the guide shows:\n%s", step.output)
 		}
 	}

@@ -17,6 +17,9 @@ type Event struct {
 	Node  string `json:"node"`
 	PID   int    `json:"pid"`
 	Nodes []Node `json:"nodes"` // set in the ready event of foci up
+
+	Console string          `json:"console"` // Console is the console's link, in a ready event.
+	S3      json.RawMessage `json:"s3"`      // S3 is an object with a key pair for foci up, and an address for foci serve.
 }
 
 // Node is a node process that foci up started.
