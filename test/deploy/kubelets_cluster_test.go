@@ -39,7 +39,7 @@ const corefile = `cluster.local:53 {
 
 // withKubernetes runs a scenario on a new cluster of three machines that have the given images.
 func withKubernetes(t *testing.T, images []image, scenario func(*kubernetes), apiServerFlags ...string) {
-	top := enclose(t, append(images, pauseImage))
+	top := encloseKubelets(t, append(images, pauseImage))
 	if top == "" {
 		return
 	}

@@ -58,12 +58,8 @@ func (m *machine) addVolume(name string) {
 
 func (m *machine) powerOn() {
 	t := m.k.t
-	run(t, "ip", "netns", "add", m.name)
-	run(t, "ip", "link", "add", m.name, "type", "veth", "peer", "name", "eth0", "address", fmt.Sprint("02:00:00:00:00:1", m.n), "netns", m.name)
-	run(t, "ip", "link", "set", m.name, "master", "br0", "up")
-	m.group = newCgroup(t, m.name)
-	cmd := m.group.command("nsenter", "--net=/run/netns/"+m.name, "unshare", "--mount", "--pid", "--uts", "--ipc", "--cgroup", "--fork", "--kill-child",
-		"testdata/kubelets/machine.sh", fmt.Sprint(m.n), m.disk)
+	cmd, group := hostCommand(t, m.name, fmt.Sprint("02:00:00:00:00:1", m.n), "testdata/kubelets/machine.sh", fmt.Sprint(m.n), m.disk)
+	m.group = group
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+m.k.file("kubeconfig"), "IMAGES="+filepath.Join(m.k.top, "images"), "GOGC=400")
 	var err error
 	m.init, err = launch(cmd, m.disk+".log")
@@ -127,9 +123,7 @@ func (m *machine) routeServices() {
 
 // shell runs a script as root on the machine, outside any pod.
 func (m *machine) shell(script string) (string, error) {
-	pid := m.init.cmd.Process.Pid
-	first := strings.TrimSpace(read(m.k.t, fmt.Sprintf("/proc/%d/task/%[1]d/children", pid)))
-	out, err := exec.Command("nsenter", "--target", first, "--mount", "--pid", "--net", "--uts", "sh", "-ec", script).CombinedOutput()
+	out, err := exec.Command("nsenter", "--target", m.init.child(m.k.t), "--mount", "--pid", "--net", "--uts", "sh", "-ec", script).CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%s on %s: %w: %s", script, m.name, err, out)
 	}

@@ -90,6 +90,15 @@ func (p *logged) stop(t *testing.T) {
 	p.wait(t, true)
 }
 
+// child returns the PID of the process's only child.
+func (p *logged) child(t *testing.T) string {
+	children, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%[1]d/children", p.cmd.Process.Pid))
+	if err != nil {
+		t.Fatalf("%v; the process has printed:\n%s", err, p.output())
+	}
+	return strings.TrimSpace(string(children))
+}
+
 func (p *logged) output() string {
 	text, _ := os.ReadFile(p.log) // The file exists since the process has started.
 	return string(text)

@@ -1,0 +1,161 @@
+package deploy
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/foci-store/foci/internal/base/release"
+	"github.com/foci-store/foci/test/process"
+)
+
+// workstationIP is the address of the test in the network of the production guide.
+const workstationIP = "10.0.0.1"
+
+// TestProductionGuide runs the shell blocks of the production guide against three machines with systemd. It then
+// replaces a disk and stops a node, to check that the resulting cluster heals, serves and sends alerts.
+func TestProductionGuide(t *testing.T) {
+	needSystem(t)
+	t.Parallel()
+	top := enclose(t, func(dir string) (visible, env []string) {
+		visible = programDirs(t, "/lib/systemd/systemd", "apt-get", "openssl", "aws", "minio")
+		run(t, "env", "DPKG_DEB_COMPRESSOR_LEVEL=1", "../../deploy/deb/build.sh", release.Version, filepath.Join(dir, "foci.deb"), binary)
+		return visible, nil
+	})
+	if top == "" {
+		return
+	}
+	w := &workstation{t: t, dir: top}
+	run(t, "ip", "address", "add", workstationIP+"/24", "dev", "br0")
+	for i, name := range []string{"a", "b", "c"} {
+		w.boot(name, fmt.Sprint("10.0.0.", 17+i))
+	}
+
+	var chat webhook
+	page := strings.NewReplacer("https://s3.example.com", w.startOffsite(), "https://chat.example.com", w.serve(&chat)).
+		Replace(read(t, "../../docs/getting-started/production.md"))
+	out := w.mustShell(shellBlocks(page) + "export -p >environment\n")
+	if got := strings.Count(out, "\nhello\n"); got != 2 {
+		t.Errorf("the guide has read hello.txt %d times, want once through S3 and once after the restore", got)
+	}
+	check(t, contains(out, "the failure of 1 disk, 1 node or 1 machine"))
+	check(t, contains(out, "healing is on"))
+	check(t, chat.received(`"type":"test"`))
+
+	w.mustShell(`ssh root@10.0.0.18 'cd /var/lib/foci && umount -l disk2 && mount -t tmpfs -o mode=755,size=4g blank disk2 && chown foci: disk2'`)
+	until(t, "healing has filled the blank disk", func() error {
+		_, err := w.shell(`foci healing | grep 'node b has an empty disk' && foci status && foci node can-stop a`)
+		return err
+	})
+
+	w.mustShell(`foci alerts rm chat; foci alerts add chat --interval 1s; ssh root@10.0.0.17 'systemctl stop foci'`)
+	out = w.mustShell(`source ./environment; aws --endpoint-url https://10.0.0.18:9000 s3 cp s3://photos/hello.txt -`)
+	check(t, contains(out, "hello\n"))
+	until(t, "the webhook is told about node a", func() error { return chat.received("silent node: a") })
+}
+
+// shellBlocks joins the sh blocks of a page into one script.
+func shellBlocks(page string) string {
+	var script strings.Builder
+	for _, block := range strings.Split(page, "```sh\n")[1:] {
+		block, _, _ = strings.Cut(block, "```")
+		script.WriteString(block)
+	}
+	return script.String()
+}
+
+// workstation runs an operator's commands in the enclosure.
+type workstation struct {
+	t   *testing.T
+	dir string
+}
+
+// shell runs a script until its first failure. The script can use ssh and scp.
+func (w *workstation) shell(script string) (string, error) {
+	ssh, err := filepath.Abs("testdata/production/ssh.sh")
+	check(w.t, err)
+	cmd := exec.Command("bash", "-eu", "-o", "pipefail", "-c", script)
+	cmd.Dir = w.dir
+	cmd.Env = append(os.Environ(), "HOME="+w.dir, "MACHINES="+w.dir, "BASH_ENV="+ssh, "AWS_EC2_METADATA_DISABLED=true",
+		"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
+	out, err := cmd.CombinedOutput()
+	if err != nil {
+		err = fmt.Errorf("%w:\n%s", err, out)
+	}
+	return string(out), err
+}
+
+func (w *workstation) mustShell(script string) string {
+	w.t.Helper()
+	out, err := w.shell(script)
+	check(w.t, err)
+	w.t.Log(out)
+	return out
+}
+
+// boot starts a machine, and waits until its systemd accepts commands.
+func (w *workstation) boot(name, ip string) {
+	t := w.t
+	cmd, _ := hostCommand(t, "host-"+name, "02:00:00:00:00:1"+name, "testdata/production/machine.sh", name, ip, t.TempDir())
+	p := startLogged(t, cmd, filepath.Join(w.dir, name+".log"))
+	until(t, "machine "+name+" has booted", func() error {
+		write(t, filepath.Join(w.dir, "root@"+ip), p.child(t))
+		if _, err := w.shell("ssh root@" + ip + " 'systemctl is-system-running'"); err != nil {
+			return fmt.Errorf("%w\n%s", err, p.output())
+		}
+		return nil
+	})
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Log(w.shell("ssh root@" + ip + " 'hostname; tail -n 40 /run/services.log'"))
+		}
+	})
+}
+
+// serve returns a URL at which the machines reach a handler.
+func (w *workstation) serve(h http.Handler) string {
+	l, err := net.Listen("tcp", workstationIP+":0")
+	check(w.t, err)
+	s := &httptest.Server{Listener: l, Config: &http.Server{Handler: h}}
+	s.Start()
+	w.t.Cleanup(s.Close)
+	return s.URL
+}
+
+// startOffsite starts MinIO, creates the bucket and the key file that the guide asks for, and returns the store's URL.
+func (w *workstation) startOffsite() string {
+	m := process.StartMinIO(w.t)
+	write(w.t, filepath.Join(w.dir, "keys/offsite.keys"), m.Secret())
+	w.mustShell(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s aws --endpoint-url %s s3 mb s3://backups", m.AccessKey, m.SecretKey, m.URL))
+	return w.serve(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: m.Addr}))
+}
+
+// webhook records the bodies of its requests.
+type webhook struct {
+	mu     sync.Mutex
+	bodies strings.Builder
+}
+
+func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if _, err := io.Copy(&h.bodies, r.Body); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+	}
+}
+
+func (h *webhook) received(text string) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return contains(h.bodies.String(), text)
+}

@@ -1,0 +1,35 @@
+#!/bin/bash
+# machine.sh NAME IP DIR is the first process of a machine in the enclosure. The machine's root is a writable overlay of
+# the enclosure's root, and is kept in memory below DIR. The script mounts two empty disks and boots systemd.
+set -euo pipefail
+# shellcheck source=../kubelets/kernel.sh
+source "$(dirname "$0")/../kubelets/kernel.sh"
+name=$1 ip=$2 dir=$3 root=$3/root
+
+mount -t tmpfs tmpfs "$dir"
+mkdir "$dir"/{upper,scratch,root}
+mount -t overlay -o "lowerdir=/,upperdir=$dir/upper,workdir=$dir/scratch" overlay "$root"
+mount --rbind /dev "$root/dev"
+mount_kernel "$root"
+cd "$root"
+# The empty directories keep systemd from starting the host's services, and keep apt from indexing the host's files.
+for empty in run tmp root {etc,lib,usr/local/lib}/systemd/system{,-generators} var/lib/{apt/lists,man-db} {etc,var/lib}/foci var/lib/foci/disk{1,2}; do
+  mkdir -p "$empty"
+  mount -t tmpfs -o mode=755,size=4g tmpfs "$empty"
+done
+for target in sysinit basic multi-user; do echo '[Unit]' >"lib/systemd/system/$target.target"; done
+mkdir etc/systemd/system/service.d
+printf '[Service]\nStandardOutput=append:/run/services.log\nStandardError=inherit\n' >etc/systemd/system/service.d/log.conf
+# Foci ignores the host name in a container, and would take all three machines for one.
+rm -f .dockerenv
+echo "$name" >etc/hostname
+
+mkdir run/old
+pivot_root . run/old
+umount --lazy /run/old
+mount --make-rshared / # Services see later mounts, as they do on a real machine.
+
+ip link set lo up
+ip address add "$ip/24" dev eth0
+ip link set eth0 up
+exec env -i container=test /lib/systemd/systemd --unit=multi-user.target
