@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"io"
@@ -114,7 +115,7 @@ func kernelSettings(t *testing.T) map[string]string {
 	return settings
 }
 
-// cgroup lists the directories of one cgroup, one in each hierarchy of cgroup v1.
+// cgroup lists the directories of one cgroup, one in each mounted hierarchy.
 type cgroup []string
 
 // newCgroup creates a child of the cgroup that the test is in.
@@ -122,10 +123,11 @@ func newCgroup(t *testing.T, name string) (group cgroup) {
 	t.Cleanup(func() { group.remove(t) })
 	for line := range strings.Lines(read(t, "/proc/self/cgroup")) {
 		parts := strings.SplitN(strings.TrimSpace(line), ":", 3)
-		if parts[0] == "0" { // This is the hierarchy of cgroup v2.
+		hierarchy := filepath.Join("/sys/fs/cgroup", cmp.Or(strings.TrimPrefix(parts[1], "name="), "unified"))
+		if _, err := os.Stat(hierarchy); err != nil && parts[0] == "0" { // The hierarchy of cgroup v2 is optional.
 			continue
 		}
-		parent := filepath.Join("/sys/fs/cgroup", strings.TrimPrefix(parts[1], "name="), parts[2])
+		parent := filepath.Join(hierarchy, parts[2])
 		dir := filepath.Join(parent, name)
 		check(t, os.Mkdir(dir, 0o755))
 		group = append(group, dir)

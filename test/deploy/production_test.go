@@ -28,6 +28,9 @@ func TestProductionGuide(t *testing.T) {
 	needSystem(t)
 	t.Parallel()
 	top := enclose(t, func(dir string) (visible, env []string) {
+		if _, err := os.Stat("/sys/fs/cgroup/unified/cgroup.procs"); err != nil {
+			t.Skip("confining systemd needs cgroup v2 beside cgroup v1")
+		}
 		visible = programDirs(t, "/lib/systemd/systemd", "apt-get", "openssl", "aws", "minio")
 		run(t, "env", "DPKG_DEB_COMPRESSOR_LEVEL=1", "../../deploy/deb/build.sh", release.Version, filepath.Join(dir, "foci.deb"), binary)
 		return visible, nil
@@ -36,6 +39,8 @@ func TestProductionGuide(t *testing.T) {
 		return
 	}
 	w := &workstation{t: t, dir: top}
+	// systemd also uses cgroup v2. With this mount, each machine gets its own cgroup there.
+	run(t, "mount", "--mkdir", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup/unified")
 	run(t, "ip", "address", "add", workstationIP+"/24", "dev", "br0")
 	for i, name := range []string{"a", "b", "c"} {
 		w.boot(name, fmt.Sprint("10.0.0.", 17+i))

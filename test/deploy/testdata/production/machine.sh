@@ -20,7 +20,7 @@ done
 for target in sysinit basic multi-user; do echo '[Unit]' >"lib/systemd/system/$target.target"; done
 mkdir etc/systemd/system/service.d
 printf '[Service]\nStandardOutput=append:/run/services.log\nStandardError=inherit\n' >etc/systemd/system/service.d/log.conf
-# Foci ignores the host name in a container, and would take all three machines for one.
+# Foci ignores the host name in a container, and would treat the three machines as one machine.
 rm -f .dockerenv
 echo "$name" >etc/hostname
 
