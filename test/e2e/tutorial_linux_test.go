@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,7 +55,8 @@ func TestTutorial(t *testing.T) {
 			err = c.serve("n2")
 		default:
 			cmd := readerShell(dir, home, step.command)
-			cmd.Env = append(cmd.Env, "AWS_ENDPOINT_URL="+s3["endpoint"], "AWS_DEFAULT_REGION=us-east-1",
+			cmd.Env = slices.DeleteFunc(cmd.Env, func(v string) bool { return strings.HasPrefix(v, "AWS_") })
+			cmd.Env = append(cmd.Env, "AWS_CONFIG_FILE="+os.DevNull, "AWS_ENDPOINT_URL="+s3["endpoint"], "AWS_DEFAULT_REGION=us-east-1",
 				"AWS_ACCESS_KEY_ID="+s3["access_key"], "AWS_SECRET_ACCESS_KEY="+s3["secret_key"], "AWS_EC2_METADATA_DISABLED=true")
 			got, err = cmd.CombinedOutput()
 		}
