@@ -109,7 +109,7 @@ func Parse(text []byte) (*Masters, error) {
 		}
 	}
 	if len(m.list) == 0 {
-		return nil, &foci.Error{Kind: foci.Invalid, Msg: "the master key file holds no key", Fix: "copy the file from another node, or create the first key with foci key create"}
+		return nil, &foci.Error{Kind: foci.Invalid, Msg: "the master key file holds no key", Fix: "copy the file from another node, or create the first key with foci master-key create"}
 	}
 	return m, nil
 }
@@ -222,7 +222,7 @@ func (m *Masters) find(want Master) (Key, error) {
 	if other, ok := Newest(m.List(), want.Name); ok {
 		msg += fmt.Sprintf("; its key of that name is a different key, with fingerprint %v", other)
 	}
-	return Key{}, missing(msg, "add the key to the node's master key file; foci key ls shows which nodes have the key")
+	return Key{}, missing(msg, "add the key to the node's master key file; foci master-key ls shows which nodes have the key")
 }
 
 // missing returns the error for a missing key. The kind is NotReady, because other replicas may have the

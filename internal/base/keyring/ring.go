@@ -82,7 +82,7 @@ func (r *Ring) SetMasters(m *Masters) error {
 		if old.byID[d.ID].err == nil && next.byID[d.ID].err != nil {
 			return &foci.Error{
 				Kind: foci.Invalid, Msg: fmt.Sprintf("the master key file lacks key %q with fingerprint %v, which the stored data needs", d.Name, d.Master),
-				Fix: "put the key back before the node restarts; remove an old generation only after foci key rotate has succeeded",
+				Fix: "put the key back before the node restarts; remove an old generation only after foci master-key rotate has succeeded",
 			}
 		}
 	}
@@ -97,7 +97,7 @@ func (r *Ring) Masters() *Masters { return r.load().masters }
 func (r *Ring) Current(name string) (ID, Key, error) {
 	e := r.load().current[name]
 	if e == nil {
-		return ID{}, Key{}, missing(fmt.Sprintf("the node's layout has no data key for master key %q", foci.Clip(name)), "try again; foci key ls lists the keys")
+		return ID{}, Key{}, missing(fmt.Sprintf("the node's layout has no data key for master key %q", foci.Clip(name)), "try again; foci master-key ls lists the keys")
 	}
 	return e.id, e.key, e.err
 }

@@ -79,7 +79,7 @@ func NodeCertificateCommand(a *command.App) *cobra.Command {
 		Use:   "certificate NAME --id ID --ca FILE --ca-key FILE",
 		Short: "Create the certificate of a node, in a cluster with its own CA",
 		Long: `Write a node's certificate and private key to NAME.pem and NAME.key. Only a cluster from
-foci init --tls needs this command. Other nodes sign their own certificates with the cluster key.
+foci init --tls needs this command. In other clusters, the nodes sign their own certificates.
 
 foci node ls --json shows the ID of each node. A node that is not in the layout takes its ID from its
 certificate, so use --id new for such a node.
@@ -106,7 +106,7 @@ func formerCredentialCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "credential NAME",
 		Short: "Deprecated: use foci client-credential, foci node certificate or foci access-key derive",
-		Long: `foci credential is the former name of these three commands, and keeps working.
+		Long: `foci credential is the former name of the three commands below, and keeps working.
 
   # Create a credential file
   foci client-credential app --key cluster.key --out app.credential

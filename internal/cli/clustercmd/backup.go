@@ -139,7 +139,7 @@ type createFlags struct {
 
 func (f *createFlags) add(a *command.App, c *cobra.Command) {
 	c.Flags().BoolVar(&f.incremental, "incremental", false, "make a new directory a repository, in which later backups store only the changes")
-	c.Flags().BoolVar(&f.plan.Full, "full", false, "add a backup to a repository that shares no file with earlier backups")
+	c.Flags().BoolVar(&f.plan.Full, "full", false, "store all content again, and share no file with earlier backups")
 	c.Flags().StringSliceVar(&f.plan.Buckets, "bucket", nil, "back up only this bucket or file system; may be repeated")
 	f.backupFlags.add(a, c)
 }
@@ -327,8 +327,12 @@ func runBackup(a *command.App, c *cobra.Command, f *backupFlags, verb string, do
 		if r.Kept > 0 {
 			kept = fmt.Sprintf(" (%d kept from an earlier run)", r.Kept)
 		}
-		return a.Line("%s %d objects, %d of them removed, with %d versions: %v in %d files%s, in %s",
+		err := a.Line("%s %d objects, %d of them removed, with %d versions: %v in %d files%s, in %s",
 			verb, r.Objects, r.Objects-r.Live, r.Records, settings.Size(r.Size), r.Files, kept, command.FormatAge(time.Since(began)))
+		if err != nil || r.Objects == r.Live {
+			return err
+		}
+		return a.Line("the counts include Foci's own records; the removed objects were deleted before the backup")
 	})
 	return cmp.Or(err, printErr)
 }

@@ -24,7 +24,7 @@ func backupsCommand(a *command.App) *cobra.Command {
 		Use: "backups", Short: "Schedule, create, verify, list and remove backups",
 		Long: `A repository is a directory or an S3 location to which foci backups create or a schedule adds backups. A local
 repository needs no cluster. For dest://DESTINATION/BUCKET[/PREFIX], the cluster supplies the destination.
-To read a backup back into a cluster, use foci restore.
+To restore a backup, use foci restore.
 
   # Let the cluster back itself up once a day
   foci backups schedule add daily dest://offsite/backups/foci
@@ -67,7 +67,8 @@ func backupsListCommand(a *command.App) *cobra.Command {
 	remote := command.Remote{TimeoutPerOperation: true}
 	c := &cobra.Command{
 		Use: "ls LOCATION", Aliases: []string{"list"}, Short: "List the backups of a repository", Args: locationArg,
-		Long: `List the backups, oldest first. SIZE is the size of all files that a backup needs, and ADDED is the
+		Long: `List the backups, oldest first. OBJECTS includes Foci's own records, such as users.
+SIZE is the size of all files that a backup needs, and ADDED is the
 size of the files that it stored itself. An unfinished backup is running or was interrupted. An
 incomplete backup has left something out, such as a mirrored file system. A damaged backup has a
 damaged manifest, or needs a file in which a verification has found damage.

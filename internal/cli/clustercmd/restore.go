@@ -18,7 +18,8 @@ import (
 	"github.com/foci-store/foci/internal/remote/destination"
 )
 
-const restoreHelp = `Restore a backup from LOCATION, which is as in foci backups create. From a repository, the command takes the
+const restoreHelp = `Restore a backup from LOCATION, which has the same forms as in foci backups create.
+From a repository, the command takes the
 newest backup unless --backup names another one.
 
 Without --bucket, the whole backup is loaded into a newly created cluster. Every object is restored

@@ -104,6 +104,8 @@ func UsageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 			return nil
 		case strings.Contains(err.Error(), "arg(s)") || !c.HasSubCommands() && strings.HasPrefix(err.Error(), "unknown command"): // wrong number of arguments
 			return Usagef("%s; want %s; see %s --help", Plural(len(args), "argument"), strings.TrimSuffix(c.UseLine(), " [flags]"), c.CommandPath())
+		case c.HasSubCommands() && !c.HasParent():
+			return Usagef("%w%s; see foci help all", err, Suggestion(c, args[0]))
 		case c.HasSubCommands():
 			return Usagef("%w%s; see %s --help", err, Suggestion(c, args[0]), c.CommandPath())
 		}
@@ -114,19 +116,23 @@ func UsageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
 // otherNames maps each command to the names that other tools use for it. They are offered as
 // suggestions and are not aliases.
 var otherNames = map[string][]string{
-	"bucket": {"buckets", "mb", "rb"},
-	"cp":     {"copy"},
-	"down":   {"stop"},
-	"events": {"log", "logs"},
-	"get":    {"cat", "download", "read"},
-	"ls":     {"dir", "list"},
-	"mv":     {"move", "rename"},
-	"node":   {"members"},
-	"put":    {"upload", "write"},
-	"rm":     {"del", "delete", "remove"},
-	"serve":  {"run", "server"},
-	"stat":   {"head", "info"},
-	"up":     {"start"},
+	"access-key":        {"keys"},
+	"bucket":            {"buckets", "mb", "rb"},
+	"client-credential": {"cred", "credentials"},
+	"cp":                {"copy"},
+	"down":              {"stop"},
+	"events":            {"log", "logs"},
+	"get":               {"cat", "download", "read"},
+	"ls":                {"dir", "list"},
+	"master-key":        {"keys"},
+	"mv":                {"move", "rename"},
+	"node":              {"members"},
+	"put":               {"upload", "write"},
+	"rm":                {"del", "delete", "remove"},
+	"rotate-secret":     {"keys", "passwd"},
+	"serve":             {"run", "server"},
+	"stat":              {"head", "info"},
+	"up":                {"start"},
 }
 
 // Suggestion returns a "did you mean" hint for an unknown subcommand of c, or "" if nothing is similar.
