@@ -6,9 +6,11 @@ ssh() { nsenter --target "$(cat "$MACHINES/$1")" --all env -i PATH=/usr/sbin:/us
 
 # scp FILE… root@IP:DIR copies files with their modes.
 scp() {
-  local target=${!#} file
+  local target=${!#} file receive
   local dir=${target#*:}
   for file in "${@:1:$#-1}"; do
-    ssh "${target%%:*}" "install -m $(stat -c %a "$file") /dev/fd/0 ${dir:-.}/${file##*/}" <"$file" || return
+    receive="install -m $(stat -c %a "$file") /dev/fd/0 ${dir:-.}/${file##*/}"
+    # shellcheck disable=SC2029 # The command is built on this side.
+    ssh "${target%%:*}" "$receive" <"$file" || return
   done
 }
