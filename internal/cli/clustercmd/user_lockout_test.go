@@ -104,7 +104,7 @@ func TestRestoreWithAnotherClusterKey(t *testing.T) {
 	if _, errs := clitest.MustRun(t, "restore", dir); !strings.Contains(errs, "2 S3 users need the cluster key") {
 		t.Errorf("the restore says %q", errs)
 	}
-	remedy := regexp.MustCompile(`foci (user key alice.*)`).FindStringSubmatch(awaitKeyFindings(t, 2))
+	remedy := regexp.MustCompile(`foci (user rotate-secret alice.*)`).FindStringSubmatch(awaitKeyFindings(t, 2))
 	clitest.MustRun(t, "user", "add", "carol")
 	clitest.MustRun(t, strings.Fields(remedy[1])...)
 	awaitKeyFindings(t, 1)
