@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -339,13 +340,16 @@ type deviation struct {
 	reason string
 }
 
-var patterns = map[string]*regexp.Regexp{}
+// patterns caches the compiled form of each pattern. Parallel tests share the cache.
+var patterns sync.Map
 
 func contains(pattern, text string) bool {
-	if patterns[pattern] == nil {
-		patterns[pattern] = regexp.MustCompile("(?s)" + pattern)
+	compiled, ok := patterns.Load(pattern)
+	if !ok {
+		compiled = regexp.MustCompile("(?s)" + pattern)
+		patterns.Store(pattern, compiled)
 	}
-	return patterns[pattern].MatchString(text)
+	return compiled.(*regexp.Regexp).MatchString(text)
 }
 
 func matches(pattern, text string) bool { return contains("^(?:"+pattern+")$", text) }
