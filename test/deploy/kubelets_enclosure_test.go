@@ -11,10 +11,11 @@ import (
 func encloseKubelets(t *testing.T, images []image) string {
 	return enclose(t, func(dir string) (visible, env []string) {
 		cni := filepath.Join(needKubelets(t), "usr/lib/cni")
+		visible = append(programDirs(t, kubeletPrograms...), cni)
 		for _, im := range images {
 			im.write(t, filepath.Join(dir, "images"))
 		}
-		return append(programDirs(t, kubeletPrograms...), cni), []string{"CNI_PATH=" + cni}
+		return visible, []string{"CNI_PATH=" + cni}
 	})
 }
 
@@ -37,8 +38,6 @@ func needKubelets(t *testing.T) string {
 	for _, dir := range []string{"bin", "usr/bin", "usr/sbin"} {
 		t.Setenv("PATH", filepath.Join(runtime, dir)+":"+os.Getenv("PATH"))
 	}
-	for _, program := range append(kubeletPrograms, filepath.Join(runtime, "usr/lib/cni/bridge")) {
-		need(t, program)
-	}
+	need(t, filepath.Join(runtime, "usr/lib/cni/bridge"))
 	return runtime
 }

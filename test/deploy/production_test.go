@@ -49,7 +49,7 @@ func TestProductionGuide(t *testing.T) {
 	var chat webhook
 	page := strings.NewReplacer("https://s3.example.com", w.startOffsite(), "https://chat.example.com", w.serve(&chat)).
 		Replace(read(t, "../../docs/getting-started/production.md"))
-	out := w.mustShell(shellBlocks(page) + "export -p >environment\n")
+	out := w.mustShell(strings.Join(process.CodeBlocks(page, "sh"), "") + "export -p >environment\n")
 	if got := strings.Count(out, "\nhello\n"); got != 2 {
 		t.Errorf("the guide has read hello.txt %d times, want once through S3 and once after the restore", got)
 	}
@@ -67,16 +67,6 @@ func TestProductionGuide(t *testing.T) {
 	out = w.mustShell(`source ./environment; aws --endpoint-url https://10.0.0.18:9000 s3 cp s3://photos/hello.txt -`)
 	check(t, contains(out, "hello\n"))
 	until(t, "the webhook is told about node a", func() error { return chat.received("silent node: a") })
-}
-
-// shellBlocks joins the sh blocks of a page into one script.
-func shellBlocks(page string) string {
-	var script strings.Builder
-	for _, block := range strings.Split(page, "```sh\n")[1:] {
-		block, _, _ = strings.Cut(block, "```")
-		script.WriteString(block)
-	}
-	return script.String()
 }
 
 // workstation runs an operator's commands in the enclosure.

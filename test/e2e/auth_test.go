@@ -105,7 +105,7 @@ func joins(t *testing.T, c *cluster, made string, tls bool) {
 	if tls {
 		out, errs, status := c.run(nil, "credential", "j", "--node", "new", "--ca", filepath.Join(made, "ca.pem"), "--ca-key", filepath.Join(made, "ca.key"), "--out", dir)
 		if status != 0 {
-			t.Fatalf("foci client-credential: %s%s", out, errs)
+			t.Fatalf("foci credential: %s%s", out, errs)
 		}
 		text += fmt.Sprintf("[tls]\ncert = \"j.pem\"\nkey = \"j.key\"\nca = %q\n", filepath.Join(made, "ca.pem"))
 	}

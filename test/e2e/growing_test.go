@@ -23,8 +23,7 @@ func TestGrowingGuide(t *testing.T) {
 	const a, b, c, d = 0, 1, 2, 3
 	g := &growingGuide{t: t, dir: t.TempDir(), home: t.TempDir(), port: testports.Reserve(t, 2*guideMachines)}
 	grow, replace, _ := strings.Cut(g.page(), "## Replace a lost machine")
-	_, nodes, _ := strings.Cut(grow, "```toml\n")
-	nodes, _, _ = strings.Cut(nodes, "```")
+	nodes := process.CodeBlocks(grow, "toml")[0]
 	must(t, os.WriteFile(filepath.Join(g.dir, "nodes.toml"), []byte(nodes), 0o600))
 
 	g.follow(grow)

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/foci-store/foci/test/process"
 )
 
 // guideStep is one command of a guide and the output shown below it.
@@ -29,8 +31,7 @@ func readerShell(dir, home, command string) *exec.Cmd {
 // guideSteps returns the commands in the console blocks of page.
 func guideSteps(page string) []guideStep {
 	var steps []guideStep
-	for _, block := range strings.Split(page, "```console\n")[1:] {
-		block, _, _ = strings.Cut(block, "```")
+	for _, block := range process.CodeBlocks(page, "console") {
 		for line := range strings.Lines(block) {
 			if command, ok := strings.CutPrefix(line, "$ "); ok {
 				steps = append(steps, guideStep{command: strings.TrimSpace(command)})

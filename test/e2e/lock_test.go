@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/testing/testwait"
+	"github.com/foci-store/foci/test/process"
 )
 
 // holder is foci lock with a command that prints its fence and waits.
@@ -115,8 +116,8 @@ func TestNightlyJob(t *testing.T) {
 	page, err := os.ReadFile("../../docs/guides/locks.md")
 	must(t, err)
 	var job string
-	for block := range strings.SplitSeq(string(page), "```sh\n") {
-		if block, _, _ = strings.Cut(block, "```"); strings.Contains(block, "./report.sh") {
+	for _, block := range process.CodeBlocks(string(page), "sh") {
+		if strings.Contains(block, "./report.sh") {
 			job = block
 		}
 	}

@@ -101,7 +101,7 @@ func (c *target) credential(t *testing.T, name string) string {
 		t.Fatalf("foci up has made no cluster key in %s", c.dir)
 	}
 	if out, err := c.command(c.binary, "credential", name, "--key", key[0], "--out", file).CombinedOutput(); err != nil {
-		t.Fatalf("foci client-credential: %v\n%s", err, out)
+		t.Fatalf("foci credential: %v\n%s", err, out)
 	}
 	return file
 }
