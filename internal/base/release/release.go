@@ -5,7 +5,7 @@ package release
 import "strings"
 
 // Version is the version of this source tree. deploy/release.sh reads this line.
-const Version = "0.6.0"
+const Version = "0.7.0"
 
 // Release is an earlier release.
 type Release struct {
@@ -22,6 +22,7 @@ var Earlier = []Release{
 	{"0.3.1", "725c9d01ad1d3e46f7b7c27fe1ff04748ac43736"},
 	{"0.4.0", "a5f9a8e051ad526eeb29f160bcb2deb86766a794"},
 	{"0.5.0", "774b26c094204dd7ab36f51b0d4d79c894415357"},
+	{"0.6.0", "72c3ba985fe4eef7f73da56a3fe387dad2706372"},
 }
 
 // Since returns the rows of Earlier from the given version on, or nil if the version has no row.

@@ -30,9 +30,10 @@ const (
 	Protection
 	Recovery
 	Autonomy
+	Assurance
 
 	// Newest is the level of a new cluster, and of a cluster whose upgrade is finalized.
-	Newest = Autonomy
+	Newest = Assurance
 	// MaxAutomatic is the highest level that the use of a feature may set. Only an operator sets higher levels.
 	MaxAutomatic = Protection
 )
@@ -79,6 +80,8 @@ var table = [Newest + 1]Info{
 	// The reserved bucket may hold the claims of log deliveries and bucket removals.
 	// A backup with exports or restricted users has manifest format 6, or format 2 in a repository.
 	Autonomy: {"0.6.0", 8, "failback of mirrors, placeholders for damaged records, changes of the default groups beside coded buckets, accepted low redundancy, spreading groups over machines, redundant backup manifests, marks of changed tags, Authorization headers for webhooks, records of ended access, listings from the index, segment summaries, rebuilds in log order, indexes on an SSD, erasure coding of small objects, automatic healing, scheduled backups, alerts, resumable lifecycle runs, identity policies, disabled users, limits, prefixes of mirrors, access logs, static websites, exports of file systems and further settings of single sign-on"},
+
+	Assurance: {"0.7.0", 9, "the formats of 0.7.0"},
 }
 
 // Info describes the level, which must not be above [Newest].

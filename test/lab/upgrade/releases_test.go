@@ -18,6 +18,7 @@ var featuresOf = map[string]features{
 	"0.3.1": fileSystems,
 	"0.4.0": protection,
 	"0.5.0": recovery,
+	"0.6.0": autonomy,
 }
 
 // features names what a release supports. Each value includes the earlier ones.
@@ -30,6 +31,7 @@ const (
 	fileSystems                 // protocol 4, versioning, quotas, shared copies, file systems
 	protection                  // protocol 6, encryption, object lock, forwarding
 	recovery                    // protocol 7, erasure coding, snapshots, mirrors, incremental backups, roles, named keys
+	autonomy                    // protocol 8, healing, backup schedules, alerts, identity policies, websites, exports
 
 	// everything stands for the features of this tree's build, which include those of all releases.
 	everything features = math.MaxInt
