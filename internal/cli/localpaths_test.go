@@ -22,7 +22,7 @@ func TestUnknownSchemeIsRefused(t *testing.T) {
 		"sync foci://docs/dir URL", "sync URL foci://docs/dir", "mv docs/dir/a URL", "mv URL docs/b",
 		"get URL", "get docs/dir/a -o URL", "put URL", "put docs/b URL", "append docs/b URL",
 		"rm URL", "rm -r --yes URL", "ls URL", "du URL", "stat URL", "history URL",
-		"backup URL", "backup --verify URL", "restore URL", "man URL",
+		"apply -f URL -f b", "backup URL", "backup --verify URL", "restore URL", "man URL",
 		"init --nodes URL", "init --nodes - --out URL", "credential bob --key URL", "user add bob --secret URL",
 	} {
 		for _, url := range []string{"s3://docs/copy", "GS://docs/copy", "file:///docs/copy"} {

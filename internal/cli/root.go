@@ -47,6 +47,11 @@ func start(a *command.App, args []string) int {
 func Run(ctx context.Context, a *command.App, args []string) int {
 	root := NewRoot(a)
 	root.SetArgs(args)
+	checkFlags := root.PersistentPreRunE
+	root.PersistentPreRunE = func(c *cobra.Command, operands []string) error {
+		a.WarnOfRepeatedFlags(c, args)
+		return checkFlags(c, operands)
+	}
 	return a.Execute(ctx, root)
 }
 

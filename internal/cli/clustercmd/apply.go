@@ -2,9 +2,7 @@ package clustercmd
 
 import (
 	"context"
-	"fmt"
 	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -24,8 +22,12 @@ The command validates the whole declaration, prints the differences, and then ap
 settings stay unchanged, and no bucket is ever removed. Secrets come from the files or environment
 variables that the declaration names. If the command is interrupted, run it again.
 
-A change that removes a setting, expires data or cannot be undone needs --accept-risks. On a terminal,
-the command asks before any change. Elsewhere, risks and pruned resources also need --yes.
+The declaration is the union of all files that -f names, and each resource must be in only one file.
+A directory stands for the .yaml, .yml and .json files directly in it.
+
+A change that removes a setting, expires data, enables a disabled user or cannot be undone needs
+--accept-risks. On a terminal, the command asks before any change. Elsewhere, risks and pruned
+resources also need --yes.
 
 This command needs an administrator credential.
 
@@ -33,14 +35,19 @@ This command needs an administrator credential.
   foci apply -f cluster.yaml --dry-run
   # Apply a declaration
   foci apply -f cluster.yaml
-  # In a script, also remove the users and jobs that the file does not list
-  foci apply -f cluster.yaml --prune --yes`
+  # In a script, also remove the users and jobs that no file lists
+  foci apply -f cluster.yaml -f teams/ --prune --yes
+  # Exit with status 5 if the cluster has drifted from the declaration
+  foci apply -f cluster.yaml --check`
+
+// statusDrift is the exit status of foci apply --check if the cluster differs from the declaration.
+const statusDrift = 5
 
 // applyRequest holds the flags of foci apply.
 type applyRequest struct {
-	file        string
-	dryRun, yes bool
-	options     declare.Options
+	paths              []string
+	dryRun, check, yes bool
+	options            declare.Options
 }
 
 func applyCommand(a *command.App) *cobra.Command {
@@ -51,18 +58,12 @@ func applyCommand(a *command.App) *cobra.Command {
 		Args: command.UsageArgs(cobra.NoArgs),
 	}
 	c.RunE = func(c *cobra.Command, _ []string) error {
-		if q.file == "" {
-			return command.Usagef("give the declaration with -f FILE; see foci apply --help")
-		}
-		text, err := a.ReadText(q.file, declare.MaxSize)
+		d, err := readDeclaration(a, q.paths, q.options.Prune)
 		if err != nil {
 			return command.Usage(err)
 		}
-		d, err := declare.Parse(text)
-		if err != nil {
-			return q.blameFile(err)
-		}
-		q.options.Dir, q.options.Timeout, q.options.Getenv = filepath.Dir(q.file), r.Timeout, os.Getenv
+		q.dryRun = q.dryRun || q.check
+		q.options.Timeout, q.options.Getenv = r.Timeout, os.Getenv
 		if a.Env != nil {
 			q.options.Getenv = func(name string) string { return a.Env[name] }
 		}
@@ -70,30 +71,23 @@ func applyCommand(a *command.App) *cobra.Command {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return q.run(ctx, a, cl, d) })
 	}
 	f := c.Flags()
-	f.StringVarP(&q.file, "file", "f", "", "file with the declaration, or - for standard input")
+	f.StringArrayVarP(&q.paths, "file", "f", nil, "file or directory with the declaration, or - for standard input; repeatable")
 	f.BoolVar(&q.dryRun, "dry-run", false, "show the differences, and change nothing")
+	f.BoolVar(&q.check, "check", false, "like --dry-run, but exit with status 5 if there are differences")
 	f.BoolVar(&q.options.Prune, "prune", false, "remove the resources that a section of the declaration does not list, except buckets")
-	f.BoolVar(&q.options.AcceptRisks, "accept-risks", false, "permit changes that remove a setting, expire data or cannot be undone")
+	f.BoolVar(&q.options.AcceptRisks, "accept-risks", false, "permit changes that remove a setting, expire data, enable a disabled user or cannot be undone")
 	f.BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
 	r.Add(a, c)
 	return c
 }
 
-// blameFile turns an error in the declaration into a usage error that names the file.
-func (q *applyRequest) blameFile(err error) error {
-	if foci.KindOf(err) != foci.Invalid {
-		return err
-	}
-	if q.file == "-" {
-		return command.Usage(err)
-	}
-	return command.Usage(fmt.Errorf("%s: %w", q.file, err))
-}
-
 func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Client, d *declare.Declaration) error {
 	plan, err := declare.NewPlan(ctx, cl, d, q.options)
+	if foci.KindOf(err) == foci.Invalid {
+		return command.Usage(err)
+	}
 	if err != nil {
-		return q.blameFile(err)
+		return err
 	}
 	for _, e := range plan.Edits {
 		if err := a.Print(e, func() error { return printLines(a, editLines(&e)) }); err != nil {
@@ -116,10 +110,15 @@ func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Clien
 		}
 		outcome = count + " changed"
 	}
-	if a.JSON {
-		return nil
+	if !a.JSON {
+		if err := a.Line("%s", outcome); err != nil {
+			return err
+		}
 	}
-	return a.Line("%s", outcome)
+	if q.check && len(plan.Edits) > 0 {
+		return command.Exit(statusDrift)
+	}
+	return nil
 }
 
 // confirm returns the plan to apply. After a prompt, it plans again, because the cluster may have changed meanwhile.

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -157,4 +158,69 @@ func TestApplyChanges(t *testing.T) {
 	clitest.Setenv(t, "ANN", "second-secret")
 	apply(true, "risk: the user's present secrets", "users: {ann: {secret: {env: ANN}}}", "--accept-risks", "--yes")
 	apply(true, "^no changes", "users: {ann: {secret: {env: ANN}, rights: aaa=r, policies: [p]}}")
+}
+
+// writeTeams writes the declarations of two teams into separate directories, each with its own secret.
+func writeTeams(t *testing.T) (write func(name, text string) string, red, blue string) {
+	root := t.TempDir()
+	write = func(name, text string) string {
+		path := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+			t.Fatal(err)
+		}
+		clitest.WriteFile(t, path, []byte(text))
+		return path
+	}
+	write("red/secrets/red.json", "the-secret-of-red")
+	write("blue/key", "the-secret-of-blue")
+	red = write("red/users.yaml", "users: {red: {secret: {file: secrets/red.json}}}")
+	blue = write("blue/users.YML", "roles: {both: {users: [red, blue]}}\nusers: {blue: {secret: {file: key}}}")
+	return write, red, blue
+}
+
+func TestApplyUsesEveryFile(t *testing.T) {
+	t.Parallel()
+	clitest.StartNodes(t, 1, nil)
+	write, red, blue := writeTeams(t)
+	redDir, blueDir := filepath.Dir(red), filepath.Dir(blue)
+	clitest.WantOutput(t, true, "3 resources changed", "apply", "-f", red, "-f", blue)
+	clitest.WantOutput(t, true, "^no changes.*\n$", "apply", "-f", red, "-f", blue, "--prune", "--yes")
+
+	write("red/.#users.yaml", "an editor's lock")
+	write("red/README.md", "notes")
+	write("red/more.json", `{"buckets": {"reds": {}}}`)
+	clitest.WantOutput(t, true, `^\+ bucket reds\n(.*\n)*1 resource changed\n$`, "apply", "-f", blueDir, "-f", redDir, "-f", red, "--prune", "--yes")
+
+	clash := write("clash.yaml", "\nusers: {red: {rights: '*=rw'}}")
+	clitest.WantOutput(t, false, `clash.yaml: line 2, column 9: users: "red" is also declared in .*users.yaml, line 1`, "apply", "-f", red, "-f", clash)
+	wrong := write("wrong.yaml", "roles: {r: {users: [nobody]}}")
+	clitest.WantOutput(t, false, `^foci: \S*wrong.yaml: line 1, column 20: role r`, "apply", "-f", wrong, "-f", red)
+	clitest.WantOutput(t, false, "has no .yaml", "apply", "-f", red, "-f", t.TempDir(), "--prune", "--yes")
+	clitest.WantOutput(t, false, "give the declaration", "apply", "-f", "", "-f", red, "--prune", "--yes")
+
+	nested := filepath.Dir(write("red/a/b/roles.yaml", "roles: {}"))
+	clitest.WantOutput(t, true, "warning: .*roles.yaml is in a subdirectory", "apply", "-f", redDir)
+	clitest.WantOutput(t, false, "--prune could remove", "apply", "-f", redDir, "-f", blue, "--prune", "--yes")
+	clitest.WantOutput(t, true, "^no changes.*\n$", "apply", "-f", redDir, "-f", nested, "-f", blue, "--prune", "--yes")
+}
+
+func TestApplyReportsDriftAndKeepsAUserDisabled(t *testing.T) {
+	t.Parallel()
+	clitest.StartNodes(t, 1, nil)
+	clitest.Setenv(t, "ANN", "first-secret")
+	apply := declared(t, t.TempDir(), "users: {ann: {secret: {env: ANN}, disabled: false}}")
+	want := func(status int, flags ...string) {
+		t.Helper()
+		if got, out, errs := clitest.Run(t, slices.Concat(apply, flags)...); got != status {
+			t.Fatalf("%v: status %d, want %d:\n%s%s", flags, got, status, out, errs)
+		}
+	}
+	want(0)
+	clitest.MustRun(t, "user", "disable", "ann")
+	want(2, "--yes")
+	want(0, "--dry-run")
+	want(5, "--check", "--accept-risks", "--yes")
+	want(5, "--check", "--json")
+	want(0, "--accept-risks", "--yes")
+	want(0, "--check")
 }

@@ -20,8 +20,15 @@ var pathFlags = []string{
 func CheckPathFlags(c *cobra.Command, _ []string) (err error) {
 	c.Flags().Visit(func(f *pflag.Flag) {
 		isObjectKey := (c.Name() == "route" || c.Name() == "restore") && f.Name == "key"
-		if slices.Contains(pathFlags, f.Name) && !isObjectKey {
-			err = cmp.Or(err, CheckLocalPath("--"+f.Name, f.Value.String()))
+		if !slices.Contains(pathFlags, f.Name) || isObjectKey {
+			return
+		}
+		paths := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			paths = list.GetSlice()
+		}
+		for _, path := range paths {
+			err = cmp.Or(err, CheckLocalPath("--"+f.Name, path))
 		}
 	})
 	return err

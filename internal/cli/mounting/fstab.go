@@ -65,7 +65,8 @@ func ParseMountHelper(args []string, privileged bool) (r Request, err error) {
 		}
 	}
 	if slices.ContainsFunc(r.Flags, func(f string) bool { return strings.HasPrefix(f, "--snapshot=") }) {
-		r.Flags = append(r.Flags, "--read-only") // mount(8) adds rw to every line that lacks ro.
+		r.Flags = slices.DeleteFunc(r.Flags, func(f string) bool { return f == "--read-only=false" }) // mount(8) adds rw to every line that lacks ro.
+		r.Flags = append(r.Flags, "--read-only")
 	}
 	if !slices.ContainsFunc(r.Flags, func(f string) bool { return strings.HasPrefix(f, "--context=") || strings.HasPrefix(f, "--remote=") }) {
 		return r, &foci.Error{

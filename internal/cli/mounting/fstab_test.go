@@ -30,7 +30,7 @@ func TestParseMountHelper(t *testing.T) {
 		{args: "home /mnt -o foci_context", err: "needs a value"},
 		{args: `home /mnt -o tables="2,0`, err: "closing quote"},
 		{args: "home /mnt -N 1", err: "-N"},
-		{args: "home /mnt -o rw,snapshot=monday,remote=a:1", flags: "--read-only=false --snapshot=monday --remote=a:1 --read-only"},
+		{args: "home /mnt -o rw,snapshot=monday,remote=a:1", flags: "--snapshot=monday --remote=a:1 --read-only"},
 		{args: "home/../other /mnt -o remote=a:1", err: "want a path such as a/b"},
 		{args: "home", err: "NAME DIR"},
 		{args: "Home /mnt -o remote=a:1", err: "only a-z"},

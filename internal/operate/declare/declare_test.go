@@ -23,7 +23,7 @@ func TestParseRefuses(t *testing.T) {
 		"# gr\xf6\xdfe":                                "line 1: the text is not UTF-8",
 		strings.Repeat(" ", MaxSize+1):                 "larger than",
 	} {
-		_, err := Parse([]byte(text))
+		err := new(Declaration).Add("cluster.yaml", ".", []byte(text))
 		if foci.KindOf(err) != foci.Invalid || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%.50q: got %v, want %q", text, err, want)
 		}
@@ -77,7 +77,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(sample)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		read := func(text []byte) (s state, err error) {
-			d, err := Parse(text)
+			d, err := parse(text)
 			if err == nil {
 				err = decode(d.root, reflect.ValueOf(&s).Elem())
 			}

@@ -18,20 +18,14 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 )
 
-// MaxSize limits a declaration, in bytes.
+// MaxSize limits one file of a declaration, in bytes.
 const MaxSize = 4 << 20
 
 // none is the value of an optional mapping that is absent, as in "website: none".
 const none = "none"
 
-// Declaration is a parsed file whose elements all have known names and the right types.
-type Declaration struct {
-	root  *yaml.Node
-	lines []string
-}
-
-// Parse parses a declaration without contacting a cluster. It fails with Invalid.
-func Parse(raw []byte) (*Declaration, error) {
+// parse parses the text of one file.
+func parse(raw []byte) (*file, error) {
 	if len(raw) > MaxSize {
 		return nil, invalid("the declaration is larger than %d MiB: split it into several files", MaxSize>>20)
 	}
@@ -39,7 +33,7 @@ func Parse(raw []byte) (*Declaration, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &Declaration{lines: strings.Split(string(text), "\n")}
+	d := &file{lines: strings.Split(string(text), "\n")}
 	if i := slices.IndexFunc(d.lines, func(line string) bool { return !utf8.ValidString(line) }); i >= 0 {
 		return nil, invalid("line %d: the text is not UTF-8: save the file with that encoding", i+1)
 	}

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
@@ -27,8 +25,7 @@ type Options struct {
 	Prune bool
 	// AcceptRisks permits the edits that have [Edit.Risks].
 	AcceptRisks bool
-	// Dir is the directory at which the relative paths of secrets start.
-	Dir    string
+	// Getenv returns the environment variables that hold secrets.
 	Getenv func(name string) string
 	// Timeout limits the creation of one bucket.
 	Timeout time.Duration
@@ -49,7 +46,7 @@ type Edit struct {
 	Kind        string       `json:"kind"`
 	Name        string       `json:"name"`
 	Differences []Difference `json:"differences,omitempty"`
-	// Risks lists the ways in which the edit removes a setting, expires data or cannot be undone.
+	// Risks lists the ways in which the edit removes a setting, expires data, lifts a block or cannot be undone.
 	Risks    []string `json:"risks,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
 }
@@ -128,9 +125,9 @@ func (p *Plan) addEntry(e *entry) {
 	p.entries, p.byID[e.id] = append(p.entries, e), e
 }
 
-// addRemoval prunes a resource that the section at node does not list.
-func (p *Plan) addRemoval(i id, node *yaml.Node, r remover) {
-	e := &entry{id: i, key: node, Edit: Edit{Action: Remove}}
+// addRemoval prunes a resource that no file lists. Errors point to the section in the given file.
+func (p *Plan) addRemoval(i id, f *file, section string, r remover) {
+	e := &entry{id: i, file: f, key: child(f.root, section), Edit: Edit{Action: Remove}}
 	e.plan = func(context.Context) error {
 		when, run := r.remove(p, i.name)
 		p.add(when, e, run)
@@ -141,13 +138,12 @@ func (p *Plan) addRemoval(i id, node *yaml.Node, r remover) {
 
 // protectProvisioned keeps a prune from removing the users of a container or of the Helm chart, which would stay removed.
 func (p *Plan) protectProvisioned(ctx context.Context) error {
-	listed := child(p.declaration.root, "users")
-	if !p.options.Prune || listed == nil {
+	if !p.options.Prune || len(p.declaration.filesWith("users")) == 0 {
 		return nil
 	}
 	names, err := provision.UserNames(ctx, p.session)
 	for _, name := range names {
-		if _, exists := p.old.Users[name]; exists && child(listed, name) == nil {
+		if _, exists := p.old.Users[name]; exists && !p.declaration.lists("users", name) {
 			p.protected[id{aUser, name}] = true
 			p.options.Notify(fmt.Sprintf("user %s is not pruned, because a container or the Helm chart has declared it; use foci user rm", name))
 		}

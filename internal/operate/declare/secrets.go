@@ -42,7 +42,8 @@ func (c *cluster) printedRef(stored bool, file string) *secretRef {
 
 var errNoSecret = errors.New("the secret is missing")
 
-func (p *Plan) resolve(r *secretRef) (string, error) {
+// resolve reads a secret. A relative path starts at dir.
+func (p *Plan) resolve(r *secretRef, dir string) (string, error) {
 	if (r.File == "") == (r.Env == "") {
 		return "", invalid("want either file or env")
 	}
@@ -55,7 +56,7 @@ func (p *Plan) resolve(r *secretRef) (string, error) {
 	}
 	path := r.File
 	if !filepath.IsAbs(path) {
-		path = filepath.Join(p.options.Dir, path)
+		path = filepath.Join(dir, path)
 	}
 	raw, err := files.ReadTextFile(files.OS(), path, 2*destination.MaxSecret)
 	switch text := strings.TrimSpace(string(raw)); {
@@ -91,7 +92,7 @@ func (p *Plan) newSecret(ctx context.Context, s secretSlot, r *secretRef) (*stri
 		s.risk("the setting %s is removed", s.setting)
 		return new(""), nil
 	}
-	text, err := p.resolve(r)
+	text, err := p.resolve(r, s.file.dir)
 	if errors.Is(err, errNoSecret) && r.KeepIfMissing && stored {
 		return nil, nil
 	}

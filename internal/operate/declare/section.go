@@ -46,46 +46,53 @@ func (s sectionOf[T]) merge(p *Plan) error {
 	present, all := *s.in(&p.old), map[string]T{}
 	maps.Copy(all, present)
 	*s.in(&p.next) = all
-	listed := child(p.declaration.root, s.key)
-	if listed == nil {
-		return nil
+	files := p.declaration.filesWith(s.key)
+	for _, f := range files {
+		err := eachPair(child(f.root, s.key), func(key, value *yaml.Node) error {
+			return s.mergeResource(p, &entry{id: id{s.noun, key.Value}, file: f, key: key, node: value})
+		})
+		if err != nil {
+			return err
+		}
 	}
-	err := eachPair(listed, func(key, value *yaml.Node) error {
-		e := &entry{id: id{s.noun, key.Value}, key: key, node: value}
-		old, exists := present[e.name]
-		e.Action = Change
-		if !exists {
-			old, e.Action = s.kind.blank(), Create
-		}
-		next := old
-		if !isNull(value) {
-			if err := decode(value, reflect.ValueOf(&next).Elem()); err != nil {
-				return err
-			}
-		}
-		s.kind.normalize(e, old, &next)
-		all[e.name] = next
-		e.Differences = differences("", reflect.ValueOf(old), reflect.ValueOf(next))
-		e.plan = func(ctx context.Context) error { return s.kind.plan(ctx, p, e, old, next) }
-		p.addEntry(e)
-		return nil
-	})
-	if r, ok := s.kind.(remover); ok && p.options.Prune {
+	if r, ok := s.kind.(remover); ok && p.options.Prune && len(files) > 0 {
 		for _, name := range slices.Sorted(maps.Keys(present)) {
 			if i := (id{s.noun, name}); p.byID[i] == nil && !p.protected[i] {
 				delete(all, name)
-				p.addRemoval(i, listed, r)
+				p.addRemoval(i, files[0], s.key, r)
 			}
 		}
 	}
-	return err
+	return nil
+}
+
+// mergeResource decodes a declared resource onto its present state, stores the result in p.next, and adds the entry to p.
+func (s sectionOf[T]) mergeResource(p *Plan, e *entry) error {
+	old, exists := (*s.in(&p.old))[e.name]
+	e.Action = Change
+	if !exists {
+		old, e.Action = s.kind.blank(), Create
+	}
+	next := old
+	if !isNull(e.node) {
+		if err := decode(e.node, reflect.ValueOf(&next).Elem()); err != nil {
+			return fmt.Errorf("%s: %w", e.file.name, err)
+		}
+	}
+	s.kind.normalize(e, old, &next)
+	(*s.in(&p.next))[e.name] = next
+	e.Differences = differences("", reflect.ValueOf(old), reflect.ValueOf(next))
+	e.plan = func(ctx context.Context) error { return s.kind.plan(ctx, p, e, old, next) }
+	p.addEntry(e)
+	return nil
 }
 
 // entry is a resource that is declared or pruned.
 type entry struct {
 	id
 	Edit
-	key, node *yaml.Node // key and node locate the resource in the declaration.
+	file      *file
+	key, node *yaml.Node // key and node locate the resource in the file.
 	plan      action     // plan validates the resource and adds its steps.
 }
 
@@ -105,9 +112,9 @@ func (e *entry) fail(setting string, err error) error {
 	}
 	err = withoutFault(err)
 	if n := child(e.node, setting); n != nil {
-		return at(n, fmt.Errorf("%s %s: %s: %w", e.noun, foci.Clip(e.name), setting, err))
+		return e.file.at(n, fmt.Errorf("%s %s: %s: %w", e.noun, foci.Clip(e.name), setting, err))
 	}
-	return at(e.key, fmt.Errorf("%s %s: %w", e.noun, foci.Clip(e.name), err))
+	return e.file.at(e.key, fmt.Errorf("%s %s: %w", e.noun, foci.Clip(e.name), err))
 }
 
 // refuse is like fail for a new error of the kind Invalid.

@@ -151,6 +151,9 @@ func (k users) create(ctx context.Context, p *Plan, e *entry, u user, secret str
 }
 
 func (k users) change(p *Plan, e *entry, old, next user, secret *string) {
+	if old.Disabled && !next.Disabled {
+		e.risk("the disabled user is enabled, so the user's keys work again")
+	}
 	store := account.Users{Session: p.session}
 	meet := user{
 		Rights: meetOfRights(old.Rights, next.Rights), Policies: p.meetOfAttachments(old.Policies, next.Policies),
