@@ -200,6 +200,9 @@ type LayoutChange struct {
 	// no other group to copy from. It may also finish even if most groups have lost their data; this
 	// applies to a refill that is already running, too.
 	AcceptLoss bool
+	// Merge makes a Refill keep the records of an outdated directory, which a finished refill has replaced. Use it only if
+	// that directory has the only copy of some data, because a write that failed before the replacement can then take effect.
+	Merge bool
 
 	// LostNodes removes nodes that will never return, and accepts the loss of writes that only those nodes
 	// held. The other backends of their groups take over immediately, even if most groups are affected or
@@ -297,6 +300,8 @@ func (c *Client) explainChangeError(ch *LayoutChange, err error) error {
 		return foci.Errorf(foci.Invalid, "the layout change is empty, or the node runs an older release that does not support conditional changes; upgrade all nodes, or use the foci node and foci backend commands")
 	case len(ch.LostNodes) > 0 && isEmptyChange(err):
 		return foci.Errorf(foci.Invalid, "a node runs an older release that cannot remove lost nodes; upgrade the remaining nodes first")
+	case ch.Merge && isEmptyChange(err):
+		return foci.Errorf(foci.Invalid, "the backend's node runs an older release that cannot merge on request; upgrade that node first")
 	case b != nil && (kind == foci.NoRoute || kind == foci.Unreachable) && !c.peer.Paths().IsUp(b.Node):
 		return &foci.Error{
 			Kind: kind, Where: "backend " + b.ID.Short(), Msg: "a refill runs on the backend's node, and node " + nameIn(l, b.Node) + " does not respond",
@@ -338,6 +343,12 @@ func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
 		return nil, foci.Errorf(foci.Invalid, "LostNodes cannot be combined with other changes")
 	}
 	q := &status.ChangeRequest{LostNodes: ch.LostNodes, Cancel: ch.Cancel, GiveUp: ch.GiveUp, Refill: ch.Refill, AcceptLoss: ch.AcceptLoss, Why: cmp.Or(ch.Why, "a client in Go")}
+	if ch.Merge {
+		if ch.Refill.IsZero() {
+			return nil, foci.Errorf(foci.Invalid, "Merge needs Refill")
+		}
+		q.Refill, q.Merge = foci.BackendID{}, ch.Refill
+	}
 	q.Remove, q.RemoveNodes, q.Weights, q.Redraw = ch.Remove, ch.RemoveNodes, ch.Weights, ch.Redraw
 	for _, n := range ch.AddNodes {
 		added := layout.Node{ID: n.ID, Name: n.Name}

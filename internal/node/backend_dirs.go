@@ -300,10 +300,6 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 	if err := disk.MakeDir(); err != nil {
 		return servedBackend{}, notWritable(dir, "the directory cannot be created", err)
 	}
-	origin := datadir.Origin{Birth: o.birth}
-	if s.Allows(feature.Autonomy) {
-		origin.Epoch = s.Epoch
-	}
 	place, isIndexPending := bs.indexPlace(o)
 	b, err := store.Open(store.Options{
 		FS: disk.FS(), Dir: dir, Cluster: bs.cfg.Cluster, ID: lb.ID, Now: bs.cfg.Now, Logger: event.Of(bs.log, event.Disk),
@@ -315,7 +311,7 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
 		Index: place, Cancel: bs.running.Done(), Progress: o.noteProgress,
-		Origin: origin, WrongBytes: bs.stateOf(o.id).noteDamage,
+		Origin: datadir.Origin{Birth: o.birth, Epoch: s.CreationEpoch()}, WrongBytes: bs.stateOf(o.id).noteDamage,
 	})
 	if err != nil {
 		return servedBackend{}, err
@@ -323,6 +319,10 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 	cache := new(statsCache)
 	cache.latest.Store(new(b.Stats()))
 	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}
+	served.label = b.Directory().Label().Generation()
+	if served.label.Birth == lb.Birth { // The layout has accepted the directory, so the directory awaits no claim.
+		served.label.IsNew = false
+	}
 	bs.findMounts(&served)
 	return served, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/node/identity"
@@ -69,6 +70,7 @@ type refusedBackend struct {
 	mountID    string
 	free       uint64
 	birth      foci.Birth // birth is the disk generation that the node offers for an empty directory.
+	isOutdated bool       // isOutdated reports that another directory has finished a refill in place of this directory.
 	isSetAside bool       // isSetAside reports that an operator's command has emptied the directory since the last look.
 }
 
@@ -90,6 +92,7 @@ type servedBackend struct {
 	dir   string
 	disk  *diskwatch.Disk
 	cache *statsCache
+	label diskgen.Label // label describes the directory as it was before the open; see [servedBackend.isOutdated].
 
 	isIndexPending bool         // isIndexPending reports that the feature level was too low for the index's configured place.
 	isChecking     *atomic.Bool // isChecking is true while the index's device is being tested.

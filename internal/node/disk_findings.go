@@ -23,12 +23,7 @@ func (bs *backendSet) siteOf(id foci.BackendID, dir string, s *layout.Snapshot, 
 	}
 	site := diskwatch.Site{
 		Backend: id, IsKnown: holder == id, IsVacant: s.IsVacant(id), IsStart: isStart,
-		Recorded: disk.Mount, ObsoleteBefore: disk.ObsoleteBefore,
-	}
-	// During a refill, the former directory may have the only copy of some data. At a start, the operator has chosen the
-	// directory. In both cases, rollback detection merges the directory with the other groups.
-	if lb, m := s.Backend(id), s.MoveTo(id); lb != nil && (s.VacancyOf(id) != nil && len(lb.Points) == 0 || !isStart && !isRefill(m)) {
-		site.Birth = lb.Birth
+		Recorded: disk.Mount, ObsoleteBefore: disk.ObsoleteBefore, Succession: successionOf(s, id, disk),
 	}
 	for stored, other := range bs.id.Backends {
 		if other == id || disk.Mount.Point == "" || bs.id.Disks[other].Mount.Point != disk.Mount.Point {
@@ -63,6 +58,7 @@ func (bs *backendSet) discardIfUnneeded(disk *diskwatch.Disk, dir string, v *dis
 // refusalOf returns the refusal that stands for a finding. The refusal of an empty directory has a new disk generation.
 func refusalOf(id foci.BackendID, dir string, v *diskwatch.View, f diskhealth.Finding) refusedBackend {
 	r := refusedBackend{dir: dir, finding: f, emptied: f.IsEmpty(), mountID: v.MountID, free: v.Free}
+	r.isOutdated = f == diskhealth.Unusable && v.Content == diskhealth.Superseded
 	why := &foci.Error{Kind: foci.NotReady, Where: dir}
 	refill := "foci backend refill " + id.Short()
 	const reopens = "; the node then opens the backend by itself"
@@ -122,6 +118,9 @@ func explainContent(id foci.BackendID, v *diskwatch.View, why *foci.Error) (stat
 	case diskhealth.Obsolete, diskhealth.Superseded:
 		why.Kind, why.Msg = foci.Corrupt, "the directory holds outdated data of backend "+id.String()+", which another disk has replaced"
 		why.Fix = "mount the newer disk; if that disk is lost, " + refill + " sets the outdated files aside"
+		if v.Content == diskhealth.Superseded {
+			why.Fix += "; add --merge only if this disk has the only copy of some data"
+		}
 	case diskhealth.OtherBackend:
 		why.Msg = fmt.Sprintf("the directory holds backend %s, not %s", v.Holder.Short(), id.Short())
 		why.Fix = "mount each backend's disk at its own directory again: nothing was changed on this disk"

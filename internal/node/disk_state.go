@@ -148,8 +148,10 @@ func markVacant(d *identity.Disk, e foci.Epoch) {
 	}
 }
 
-// recordDisks records which backends the newest layout lists, and the mount points of the served backends and of their
-// indexes. It touches none of their disks. If it fails, the next layout change or start tries again. The caller holds mu.
+// recordDisks records which backends the newest layout lists, which served directories are complete, and the mount points
+// of those directories and of their indexes.
+//
+// It touches none of their disks. If it fails, the next layout change or start tries again. The caller holds mu.
 func (bs *backendSet) recordDisks() {
 	_ = bs.updateDisks(func(disks map[foci.BackendID]identity.Disk) {
 		for _, lb := range bs.newest.BackendsOf(bs.self) {
@@ -163,6 +165,7 @@ func (bs *backendSet) recordDisks() {
 			if b.IndexDir() != "" {
 				d.IndexMount = b.indexMount
 			}
+			markComplete(&d, bs.newest, b)
 			disks[id] = d
 		}
 	})

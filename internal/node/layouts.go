@@ -178,7 +178,7 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 			return nil, err
 		}
 		defer leave()
-	case !q.Refill.IsZero():
+	case !q.Refill.IsZero(), !q.Merge.IsZero():
 		return ls.refill(ctx, q, commit)
 	}
 	return ls.changeMembersOrBucket(ctx, q, commit)
@@ -353,7 +353,7 @@ func (ls *layoutService) maintainMembers(ctx context.Context) {
 
 // reclaim proposes, in the background, that a backend's current directory replace its lost
 // directory. It retries until the layout accepts; the backend is then refilled from the other
-// groups.
+// groups. If the directory turns out to be outdated, reclaim closes the backend instead.
 func (ls *layoutService) reclaim(id foci.BackendID) {
 	ls.tasks.Go(func() {
 		for attempt := 0; ; attempt++ {
@@ -364,9 +364,14 @@ func (ls *layoutService) reclaim(id foci.BackendID) {
 					return nil, errStarting
 				case lb == nil || lb.Birth == b.Directory().Birth():
 					return nil, errClaimed
+				case b.isOutdated(l):
+					return nil, errOutdated
 				}
 				return l.EditMoves().Claim(id, b.Directory().Birth(), false)
 			})
+			if errors.Is(err, errOutdated) {
+				err = ls.backends.closeOutdated(b)
+			}
 			if err == nil || errors.Is(err, errClaimed) || ls.running.Err() != nil {
 				return
 			}
@@ -379,5 +384,7 @@ func (ls *layoutService) reclaim(id foci.BackendID) {
 }
 
 var errStarting error = &foci.Error{Kind: foci.Busy, Msg: "this node is starting", RetryAfter: 20 * time.Millisecond}
+
+var errOutdated = errors.New("another directory has replaced the directory")
 
 var errClaimed = errors.New("the layout already names the directory, or does not contain the backend")

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -19,6 +20,7 @@ var errNoNewRefill = errors.New("the backend needs no further refill")
 
 // refill serves a request to refill one of this node's backends.
 func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	q.Refill = cmp.Or(q.Refill, q.Merge)
 	id, s := q.Refill, ls.backends.stateOf(q.Refill)
 	select {
 	case s.turn <- struct{}{}:
@@ -29,8 +31,11 @@ func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, co
 	// The operator may have replaced the disk since the last periodic check.
 	ls.backends.checkDisk(ctx, id)
 	ls.backends.awaitReopening(ctx, id)
-	done, err := ls.changeMembersOrBucket(ctx, q, commit)
-	if err == nil && commit {
+	var done *status.Change
+	var err error
+	if !q.Merge.IsZero() {
+		done, err = ls.merge(ctx, q, commit)
+	} else if done, err = ls.changeMembersOrBucket(ctx, q, commit); err == nil && commit {
 		ls.backends.checkRefused(ctx, id) // A vacant backend is created only after the commit.
 	}
 	if !errors.Is(err, errNoNewRefill) {

@@ -275,7 +275,7 @@ foci node remove --accept-loss.
 }
 
 func backendRefill(a *command.App) *cobra.Command {
-	accept := false
+	var accept, merge bool
 	c := changeBackend(a, &cobra.Command{
 		Use:   "refill ID",
 		Short: "Rebuild a backend from the other groups after its disk was replaced or damaged",
@@ -289,6 +289,11 @@ waits for that refill, or succeeds at once if the refill has finished.
 If damaged files keep the backend from serving, the node first moves the directory's content into a
 subdirectory named damaged-TIME. Delete that subdirectory when the refill has finished, unless you
 passed --accept-loss.
+
+Once a refill has finished, the old disk is outdated, and the node refuses it. If you mount the old
+disk and run this command, the node sets its files aside in the same way. If the old disk has the
+only copy of some data, pass --merge to keep its records. A write that failed before the disk was
+replaced can then take effect, and can replace content that clients have read.
 
 If a bucket is stored only in this group, its objects on this backend are lost. Pass --accept-loss
 to restart the backend without them.
@@ -304,13 +309,17 @@ although too few shards remain to rebuild some objects of a bucket with erasure 
   foci backend refill 3f1c --yes --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
-		q.Refill, q.AcceptLoss = b.ID, accept
+		q.Refill, q.AcceptLoss, q.Merge = b.ID, accept, merge
 		q.Warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
+		if merge {
+			q.Warning += ", and lets the failed writes on the outdated disk take effect"
+		}
 		if accept {
 			q.Warning += ", and accepts the loss of objects that no other group has, or that have too few shards"
 		}
 		return nil
 	})
 	c.Flags().BoolVar(&accept, "accept-loss", false, "accept the loss of objects that no other group has")
+	c.Flags().BoolVar(&merge, "merge", false, "keep the records of an outdated disk that a finished refill has replaced")
 	return c
 }

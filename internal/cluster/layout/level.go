@@ -51,6 +51,15 @@ func (s *StoredLevel) Level() feature.Level {
 // Allows reports whether the formats of the given level may be written.
 func (s *StoredLevel) Allows(level feature.Level) bool { return s.Level() >= level }
 
+// CreationEpoch returns the epoch to record in a directory that gets a disk generation under this layout. It is zero below
+// feature level 4.
+func (l *Layout) CreationEpoch() foci.Epoch {
+	if !l.Allows(feature.Autonomy) {
+		return 0
+	}
+	return l.Epoch
+}
+
 func (s *StoredLevel) raise(level feature.Level) { *s = s.at(max(s.Level(), level)) }
 
 // newScheme returns the scheme of a bucket that has a code from its start.

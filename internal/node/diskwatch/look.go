@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/mounts"
+	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -25,8 +26,8 @@ type Site struct {
 	Recorded                               diskhealth.Mount
 	// ObsoleteBefore is an epoch. A directory that was created before that epoch is obsolete.
 	ObsoleteBefore foci.Epoch
-	// Birth, if not zero, is the disk generation that has superseded all others.
-	Birth foci.Birth
+	// Succession decides whether another directory has superseded this directory.
+	Succession diskgen.Succession
 	// Siblings are the absolute directories of the other backends that had the same mount point.
 	Siblings []string
 }
@@ -84,7 +85,7 @@ func (d *Disk) readContent(site *Site, v *View) diskhealth.Content {
 		return diskhealth.Discarded
 	case label.Created < site.ObsoleteBefore:
 		return diskhealth.Obsolete
-	case !site.Birth.IsZero() && label.Birth != site.Birth && !label.IsNew:
+	case site.Succession.Outdates(label.Generation()):
 		return diskhealth.Superseded
 	}
 	return diskhealth.OwnData

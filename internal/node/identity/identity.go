@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -54,6 +55,8 @@ type Disk struct {
 	Recoveries uint64 `json:"recoveries,omitempty"`
 	// Offered is the last disk generation that the node offered and the layout accepted.
 	Offered foci.Birth `json:"offered,omitzero"`
+	// Complete names the last directory that a refill or a move has completed. It needs feature level 5.
+	Complete diskgen.Complete `json:"complete,omitzero"`
 }
 
 // Load reads a node's identity; found is false at its first start.

@@ -95,14 +95,19 @@ func (d *Dir) ClearNew() error {
 }
 
 // Rebirth durably assigns a new disk generation and marks the directory as new. Use it when the
-// directory does not hold the data that the backend had.
-func (d *Dir) Rebirth() error {
-	return d.updateIdentity(func(id *identity) (err error) {
-		id.New = true
-		id.Birth, err = foci.NewUUID(rand.Reader)
-		return err
-	})
+// directory does not hold the data that the backend had. The argument has the meaning of [Origin.Epoch].
+func (d *Dir) Rebirth(e foci.Epoch) error {
+	return d.updateIdentity(func(id *identity) error { return id.renew(e) })
 }
+
+func (id *identity) renew(e foci.Epoch) (err error) {
+	id.New, id.Created = true, max(id.Created, e)
+	id.Birth, err = foci.NewUUID(rand.Reader)
+	return err
+}
+
+// Label returns the directory's present label.
+func (d *Dir) Label() Label { return d.identity.Load().label() }
 
 // updateIdentity applies change to the identity and rewrites backend.json.
 func (d *Dir) updateIdentity(change func(*identity) error) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -29,16 +30,49 @@ type Origin struct {
 
 // ReadLabel reads the identity of a directory. It fails with Corrupt if the identity file has invalid content.
 func ReadLabel(fs vfs.FS, dir string) (Label, error) {
+	id, err := readIdentity(fs, dir)
+	return id.label(), err
+}
+
+func (id identity) label() Label {
+	return Label{Backend: id.Backend, Birth: id.Birth, IsNew: id.New, Created: id.Created, IsDiscarded: id.Discarded}
+}
+
+// Generation returns the part of the label that package diskgen needs.
+func (l Label) Generation() diskgen.Label {
+	return diskgen.Label{Birth: l.Birth, Created: l.Created, IsNew: l.IsNew}
+}
+
+// Renew is like [Dir.Rebirth] for a closed backend.
+func Renew(fs vfs.FS, dir string, backend foci.BackendID, e foci.Epoch) error {
+	lock, err := fs.Lock(fs.PathJoin(dir, lockFile))
+	if err != nil {
+		return err
+	}
+	id, err := readIdentity(fs, dir)
+	if err == nil && (id.Backend != backend || id.Discarded) {
+		err = foci.Errorf(foci.Denied, "%s does not hold the data of backend %v", dir, backend)
+	}
+	if err == nil {
+		err = id.renew(e)
+	}
+	if err == nil {
+		err = id.write(fs, fs.PathJoin(dir, IdentityFile))
+	}
+	return errors.Join(err, lock.Close())
+}
+
+func readIdentity(fs vfs.FS, dir string) (identity, error) {
 	path := fs.PathJoin(dir, IdentityFile)
 	b, err := vfs.ReadFile(fs, path, maxIdentityBytes)
 	if err != nil {
-		return Label{}, err
+		return identity{}, err
 	}
 	var id identity
 	if err := json.Unmarshal(b, &id); err != nil || id.Backend.IsZero() {
-		return Label{}, &foci.Error{Kind: foci.Corrupt, Where: path, Msg: "not a valid backend identity file", Err: err}
+		return identity{}, &foci.Error{Kind: foci.Corrupt, Where: path, Msg: "not a valid backend identity file", Err: err}
 	}
-	return Label{Backend: id.Backend, Birth: id.Birth, IsNew: id.New, Created: id.Created, IsDiscarded: id.Discarded}, nil
+	return id, nil
 }
 
 // Discard deletes the data of a closed backend, and keeps all other files. It needs feature level 4.

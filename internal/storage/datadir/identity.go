@@ -54,7 +54,7 @@ type identity struct {
 	Shards bool `json:"shards,omitempty"`
 	// Placeholders reports that the log may hold placeholders for damaged records. It is never cleared.
 	Placeholders bool `json:"placeholders,omitempty"`
-	// Created is [Origin.Epoch].
+	// Created is [Origin.Epoch], or the epoch of the last [Dir.Rebirth].
 	Created foci.Epoch `json:"created,omitempty"`
 	// Discarded reports that the directory's data must not be used; see [Discard].
 	Discarded bool `json:"discarded,omitempty"`

@@ -48,7 +48,7 @@ func TestBirth(t *testing.T) {
 	if b = reopen(b); b.Directory().Birth() != first || b.Directory().IsNew() {
 		t.Errorf("settled it has birth %v, is new: %v", b.Directory().Birth(), b.Directory().IsNew())
 	}
-	if err := b.Directory().Rebirth(); err != nil {
+	if err := b.Directory().Rebirth(0); err != nil {
 		t.Fatal(err)
 	}
 	second := b.Directory().Birth()
@@ -115,7 +115,7 @@ func TestIdentityOnAFullDisk(t *testing.T) {
 	b = open(t, testOptions(fails))
 	before := b.Directory().Birth()
 	wantKind(t, b.Directory().ClearNew(), foci.ReadOnly)
-	wantKind(t, b.Directory().Rebirth(), foci.ReadOnly)
+	wantKind(t, b.Directory().Rebirth(0), foci.ReadOnly)
 	if b.Directory().Birth() != before || !b.Directory().IsNew() {
 		t.Errorf("it has birth %v, had %v, is new: %v", b.Directory().Birth(), before, b.Directory().IsNew())
 	}

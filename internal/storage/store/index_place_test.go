@@ -311,7 +311,7 @@ func TestClosedBackendWritesNoFile(t *testing.T) {
 	b := open(t, testOptions(vfs.NewCrashable()))
 	closeIt(t, b)
 	promised := b.Promises().Distrust(foci.ID{1}, foci.Version{Time: storetest.Now}, true)
-	if reborn := b.Directory().Rebirth(); !errors.Is(promised, foci.Closed) || !errors.Is(reborn, foci.Closed) {
+	if reborn := b.Directory().Rebirth(0); !errors.Is(promised, foci.Closed) || !errors.Is(reborn, foci.Closed) {
 		t.Errorf("the changes return %v and %v", promised, reborn)
 	}
 }
