@@ -19,7 +19,7 @@ var acceptLowRedundancy = strings.Fields("bucket set sealed --accept-low-redunda
 var createSmallShards = strings.Fields("bucket create album --erasure 2+1 --erasure-min-size 16KiB --yes")
 
 // refusesAutonomy checks that a cluster below level 4 stores none of that level's fields.
-func (c *cluster) refusesAutonomy(current string, u user) {
+func (c *cluster) refusesAutonomy(old release, current string, u user) {
 	c.refuses(current, unfinalized, acceptLowRedundancy...)
 	c.refuses(current, unfinalized, createSmallShards...)
 	c.refuses(current, unfinalized, "fs", "export", "add", "videos", trafficFiles, "--uid", "0", "--gid", "0")
@@ -38,7 +38,9 @@ func (c *cluster) usesAutonomy(current string, u user) {
 	}
 	c.run(current, nil, c.startWebhook()...)
 	c.run(current, nil, "destination", "check", "hook")
-	c.turnsHealingOn(current)
+	if old.has < autonomy {
+		c.turnsHealingOn(current)
+	}
 	if !c.marksNewTags(u) {
 		c.t.Error("new tags are not marked after the upgrade is finalized")
 	}

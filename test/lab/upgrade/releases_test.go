@@ -64,6 +64,7 @@ func scenarios(newest features) []scenario {
 	all, none := since(objects), span{everything, objects}
 	return []scenario{
 		{"level 3", since(recovery), all, keepsRecoveryData},
+		{"level 4", since(autonomy), all, keepsAutonomyData},
 		{"rolling", since(protection), all, rollsBackAndFinalizes},
 		// Later releases change groups themselves, so their clients see the same layouts as this tree's clients.
 		{"groups", since(protection), only(protection), followsGroupChanges},

@@ -78,7 +78,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	w.compareObjects(restored)
 	w.compareFiles(restored.mount(old.binary, trafficFiles))
 
-	c.usesAutonomy(current, d.gateway.alice)
+	c.usesAutonomy(old, current, d.gateway.alice)
 	c.returnsAfterFinalizing(old, pending)
 }
 
