@@ -22,40 +22,24 @@ import (
 // workstationIP is the address of the test in the network of the production guide.
 const workstationIP = "10.0.0.1"
 
+const productionGuide = "docs/getting-started/production.md"
+
 // TestProductionGuide runs the shell blocks of the production guide against three machines with systemd. It then
 // replaces a disk and stops a node, to check that the resulting cluster heals, serves and sends alerts.
 func TestProductionGuide(t *testing.T) {
 	needSystem(t)
 	t.Parallel()
-	top := enclose(t, func(dir string) (visible, env []string) {
-		if _, err := os.Stat("/sys/fs/cgroup/unified/cgroup.procs"); err != nil {
-			t.Skip("confining systemd needs cgroup v2 beside cgroup v1")
-		}
-		visible = programDirs(t, "/lib/systemd/systemd", "apt-get", "openssl", "aws", "minio")
-		run(t, "env", "DPKG_DEB_COMPRESSOR_LEVEL=1", "../../deploy/deb/build.sh", release.Version, filepath.Join(dir, "foci.deb"), binary)
-		return visible, nil
-	})
-	if top == "" {
+	w := startWorkstation(t, func(dir string) { buildPackage(t, "../..", release.Version, binary, filepath.Join(dir, "foci.deb")) })
+	if w == nil {
 		return
 	}
-	w := &workstation{t: t, dir: top}
-	// systemd also uses cgroup v2. With this mount, each machine gets its own cgroup there.
-	run(t, "mount", "--mkdir", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup/unified")
-	run(t, "ip", "address", "add", workstationIP+"/24", "dev", "br0")
-	for i, name := range []string{"a", "b", "c"} {
-		w.boot(name, fmt.Sprint("10.0.0.", 17+i))
-	}
-
-	var chat webhook
-	page := strings.NewReplacer("https://s3.example.com", w.startOffsite(), "https://chat.example.com", w.serve(&chat)).
-		Replace(read(t, "../../docs/getting-started/production.md"))
-	out := w.mustShell(strings.Join(process.CodeBlocks(page, "sh"), "") + "export -p >environment\n")
+	out := w.setUp(read(t, "../../"+productionGuide))
 	if got := strings.Count(out, "\nhello\n"); got != 2 {
 		t.Errorf("the guide has read hello.txt %d times, want once through S3 and once after the restore", got)
 	}
 	check(t, contains(out, "the failure of 1 disk, 1 node or 1 machine"))
 	check(t, contains(out, "healing is on"))
-	check(t, chat.received(`"type":"test"`))
+	check(t, w.chat.received(`"type":"test"`))
 
 	w.mustShell(`ssh root@10.0.0.18 'cd /var/lib/foci && umount -l disk2 && mount -t tmpfs -o mode=755,size=4g blank disk2 && chown foci: disk2'`)
 	until(t, "healing has filled the blank disk", func() error {
@@ -66,13 +50,50 @@ func TestProductionGuide(t *testing.T) {
 	w.mustShell(`foci alerts rm chat; foci alerts add chat --interval 1s; ssh root@10.0.0.17 'systemctl stop foci'`)
 	out = w.mustShell(`source ./environment; aws --endpoint-url https://10.0.0.18:9000 s3 cp s3://photos/hello.txt -`)
 	check(t, contains(out, "hello\n"))
-	until(t, "the webhook is told about node a", func() error { return chat.received("silent node: a") })
+	until(t, "the webhook is told about node a", func() error { return w.chat.received("silent node: a") })
+}
+
+// startWorkstation boots the three machines of the production guide. The function prepare puts the packages into the
+// workstation's directory. Outside the enclosure, startWorkstation runs the test inside the enclosure and returns nil.
+func startWorkstation(t *testing.T, prepare func(dir string)) *workstation {
+	top := enclose(t, func(dir string) (visible, env []string) {
+		if _, err := os.Stat("/sys/fs/cgroup/unified/cgroup.procs"); err != nil {
+			t.Skip("confining systemd needs cgroup v2 beside cgroup v1")
+		}
+		visible = programDirs(t, "/lib/systemd/systemd", "apt-get", "openssl", "aws", "minio")
+		prepare(dir)
+		return visible, nil
+	})
+	if top == "" {
+		return nil
+	}
+	w := &workstation{t: t, dir: top, foci: binary}
+	// systemd also uses cgroup v2. With this mount, each machine gets its own cgroup there.
+	run(t, "mount", "--mkdir", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup/unified")
+	run(t, "ip", "address", "add", workstationIP+"/24", "dev", "br0")
+	for i, name := range []string{"a", "b", "c"} {
+		w.boot(name, fmt.Sprint("10.0.0.", 17+i))
+	}
+	return w
+}
+
+// buildPackage builds the Debian package of a source tree around that tree's binary.
+func buildPackage(t *testing.T, tree, version, binary, out string) {
+	run(t, "env", "DPKG_DEB_COMPRESSOR_LEVEL=1", filepath.Join(tree, "deploy/deb/build.sh"), version, out, binary)
+}
+
+// setUp runs the shell blocks of the production guide, and saves their variables in the file environment.
+func (w *workstation) setUp(page string) string {
+	page = strings.NewReplacer("https://s3.example.com", w.startOffsite(), "https://chat.example.com", w.serve(&w.chat)).Replace(page)
+	return w.mustShell(strings.Join(process.CodeBlocks(page, "sh"), "") + "export -p >environment\n")
 }
 
 // workstation runs an operator's commands in the enclosure.
 type workstation struct {
-	t   *testing.T
-	dir string
+	t    *testing.T
+	dir  string
+	foci string // foci is the path of the installed command.
+	chat webhook
 }
 
 // shell runs a script until its first failure. The script can use ssh and scp.
@@ -82,7 +103,7 @@ func (w *workstation) shell(script string) (string, error) {
 	cmd := exec.Command("bash", "-eu", "-o", "pipefail", "-c", script)
 	cmd.Dir = w.dir
 	cmd.Env = append(os.Environ(), "HOME="+w.dir, "MACHINES="+w.dir, "BASH_ENV="+ssh, "AWS_EC2_METADATA_DISABLED=true",
-		"PATH="+filepath.Dir(binary)+":"+os.Getenv("PATH"))
+		"PATH="+filepath.Dir(w.foci)+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	if err != nil {
 		err = fmt.Errorf("%w:\n%s", err, out)

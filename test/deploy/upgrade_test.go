@@ -1,0 +1,73 @@
+package deploy
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/base/release"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/test/process"
+)
+
+// TestUpgradeGuide sets up the last release as its own production guide says. It then runs the shell blocks of the upgrade
+// page: it upgrades the nodes, goes back, upgrades again and finalizes.
+func TestUpgradeGuide(t *testing.T) {
+	needSystem(t)
+	t.Parallel()
+	old := release.Earlier[len(release.Earlier)-1]
+	w := startWorkstation(t, func(dir string) {
+		work := t.TempDir()
+		built, skipReason, err := process.BuildAt(old.Commit, work)
+		check(t, err)
+		if skipReason != "" {
+			t.Skip(skipReason)
+		}
+		tree := filepath.Join(work, "src") // BuildAt has extracted the commit there.
+		buildPackage(t, tree, old.Version, built, filepath.Join(dir, "foci.deb"))
+		buildPackage(t, "../..", release.Version, binary, filepath.Join(dir, "foci-new.deb"))
+		write(t, filepath.Join(dir, "old/production.md"), read(t, filepath.Join(tree, productionGuide)))
+		check(t, os.Rename(built, filepath.Join(dir, "old/foci")))
+	})
+	if w == nil {
+		return
+	}
+	blocks := process.CodeBlocks(read(t, "../../docs/operations/upgrade.md"), "sh")
+	if len(blocks) != 4 {
+		t.Fatalf("the upgrade page has %d shell blocks, and the test knows four", len(blocks))
+	}
+	prepare, upgrade, finalize, goBack := blocks[0], blocks[1], blocks[2], blocks[3]
+
+	w.foci = filepath.Join(w.dir, "old/foci")
+	w.setUp(read(t, filepath.Join(w.dir, "old/production.md")))
+	w.mustShell(prepare)
+
+	w.foci = binary
+	w.mustShell(upgrade + "declare -f install_on >functions\n")
+	w.wantRelease(release.Version)
+	w.mustShell("source ./functions\n" + goBack)
+	w.wantRelease(old.Version)
+	w.mustShell(upgrade)
+	w.wantRelease(release.Version)
+
+	check(t, contains(w.mustShell(finalize), "all nodes are ready"))
+	check(t, contains(w.mustShell("foci upgrade status --json"), fmt.Sprintf(`"current":{"level":%d,`, feature.Newest)))
+	w.wantRelease(release.Version)
+}
+
+// wantRelease checks that every node runs the release, and that the cluster accepts a write and keeps the guide's object.
+func (w *workstation) wantRelease(version string) {
+	w.t.Helper()
+	for _, ip := range []string{"10.0.0.17", "10.0.0.18", "10.0.0.19"} {
+		running := w.mustShell("ssh root@" + ip + ` '/proc/$(systemctl show --value --property MainPID foci)/exe version'`)
+		if !strings.HasPrefix(running, "foci "+version) {
+			w.t.Fatalf("the node at %s runs %q, want release %s", ip, running, version)
+		}
+	}
+	out := w.mustShell(`source ./environment
+aws --endpoint-url https://10.0.0.17:9000 s3 cp s3://photos/hello.txt s3://photos/copy.txt
+aws --endpoint-url https://10.0.0.19:9000 s3 cp s3://photos/copy.txt -`)
+	check(w.t, contains(out, "hello\n"))
+}
