@@ -72,6 +72,7 @@ func applyCommand(a *command.App) *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringArrayVarP(&q.paths, "file", "f", nil, "file or directory with the declaration, or - for standard input; repeatable")
+	f.Lookup("file").DefValue = "" // The released flag has this default, and pflag would report "[]".
 	f.BoolVar(&q.dryRun, "dry-run", false, "show the differences, and change nothing")
 	f.BoolVar(&q.check, "check", false, "like --dry-run, but exit with status 5 if there are differences")
 	f.BoolVar(&q.options.Prune, "prune", false, "remove the resources that a section of the declaration does not list, except buckets")
