@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"net/url"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -239,7 +238,7 @@ func (h *objectChangeHandlers) restoreVersion(w http.ResponseWriter, r *http.Req
 func restoreQuery(n foci.Name, v *client.ObjectVersion) access.Query {
 	q := objectRef{Name: n}.query("CopyObject")
 	q.Tags, q.Header = objmeta.Decode(v.Meta).Tags, http.Header{}
-	q.Header.Set(request.CopySourceHeader, url.PathEscape(n.Bucket+"/"+n.Key)+"?versionId="+string(v.ID))
+	q.Header.Set(request.CopySourceHeader, request.FormatSource(n, string(v.ID)))
 	return q
 }
 

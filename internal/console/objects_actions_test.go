@@ -7,7 +7,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
 // ask requests the confirmation of an action, and returns the form that a browser would send to confirm it.
@@ -84,4 +86,12 @@ func testSuspendedVersioning(t *testing.T, c *testCluster, f *fixture) {
 
 	f.confirm(t, kept.URL("restore"), nil).want(t, http.StatusSeeOther)
 	f.wantObject(t, o, "kept")
+}
+
+func TestRestoreShowsPoliciesTheExactSource(t *testing.T) {
+	n := foci.Name{Bucket: "notes", Key: "c++ notes"}
+	q := restoreQuery(n, &client.ObjectVersion{ID: client.NullVersion})
+	if got, _, err := request.ParseSource(q.Header.Get(request.CopySourceHeader)); got != n || err != nil {
+		t.Errorf("the source is %v, want %v: %v", got, n, err)
+	}
 }

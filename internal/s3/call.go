@@ -60,7 +60,7 @@ func (c *call) serve() error {
 	return c.serveAPI()
 }
 
-// serveAPI routes, authenticates and authorizes the request, and then runs its handler.
+// serveAPI routes and authenticates the request, and then serves its operation.
 func (c *call) serveAPI() error {
 	query, err := url.ParseQuery(c.req.HTTP.URL.RawQuery)
 	if err != nil || !strings.HasPrefix(c.req.HTTP.URL.Path, "/") {
@@ -94,10 +94,16 @@ func (c *call) serveAPI() error {
 		c.req.Refused = true
 		return err
 	}
+	return c.serveOperation()
+}
+
+// serveOperation authorizes an authenticated request, and then runs its handler.
+func (c *call) serveOperation() error {
 	h, ok := handlers[c.req.Op.Name]
 	if !ok {
 		h = handler{rights.Write, (*call).notImplemented}
 	}
+	sourceErr := c.sources.Resolve() // Only an authorized client gets this error.
 	if err := c.authorize(h.right); err != nil {
 		c.req.Refused = true
 		return err
@@ -109,7 +115,7 @@ func (c *call) serveAPI() error {
 	if err := c.refuseFileSystem(); err != nil {
 		return err
 	}
-	if err := c.checkFields(); err != nil {
+	if err := cmp.Or(c.checkFields(), sourceErr); err != nil {
 		return err
 	}
 	return c.run(h)

@@ -2,7 +2,6 @@ package request
 
 import (
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 
@@ -27,29 +26,6 @@ const (
 // IsEncryptionHeader reports whether a header, whose name is in canonical form, concerns encryption.
 func IsEncryptionHeader(name string) bool {
 	return strings.HasPrefix(name, SSEHeader) || strings.HasPrefix(name, CopySourceHeader+"-Server-Side-Encryption")
-}
-
-// ParseSource parses the URL-encoded BUCKET/KEY[?versionId=ID], with an optional leading slash. An
-// escaped question mark is part of the key.
-func ParseSource(text string) (n foci.Name, id string, err error) {
-	wrong := func(what string) error {
-		return s3err.Argument("x-amz-copy-source", text, "Invalid copy source %s", what)
-	}
-	path, id, _ := strings.Cut(text, "?versionId=")
-	if path, err = url.PathUnescape(path); err == nil {
-		id, err = url.QueryUnescape(id)
-	}
-	if err != nil {
-		return n, "", wrong("encoding")
-	}
-	n.Bucket, n.Key, _ = strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	switch {
-	case foci.ValidateBucket(n.Bucket) != nil:
-		return n, "", wrong("bucket name")
-	case foci.ValidateKey(n.Key) != nil:
-		return n, "", wrong("object key")
-	}
-	return n, id, nil
 }
 
 // StorageClasses lists the storage classes that Foci stores as labels.
