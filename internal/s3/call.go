@@ -30,8 +30,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	c := s.newCall(request.New(w, r, cmp.Or(s.cfg.stallTimeout, limit.StallTimeout)))
 	began := time.Now()
 	defer c.endPass()
-	w.Header().Set("X-Amz-Request-Id", c.req.ID)
-	w.Header().Set("Server", "Foci")
+	c.req.W.Header().Set("X-Amz-Request-Id", c.req.ID)
+	c.req.W.Header().Set("Server", "Foci")
 	err := c.serve()
 	c.preloads.Wait()
 	c.req.Audit(err)
@@ -42,8 +42,11 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	} else if err != nil {
 		c.req.Fail(err)
 	}
+	if c.req.W.Status == 0 {
+		c.req.W.WriteHeader(http.StatusOK) // The implicit response of package http would lack the handler's headers.
+	}
 	if s.cfg.Answered != nil {
-		s.cfg.Answered(r.Context(), c.req.Operation(), cmp.Or(c.req.W.Status, http.StatusOK), began)
+		s.cfg.Answered(r.Context(), c.req.Operation(), c.req.W.Status, began)
 	}
 	c.logAccess(began, err)
 	c.req.W.Finish()

@@ -101,7 +101,7 @@ func (f *fixture) request(method, query, body string) (Handlers, *httptest.Respo
 func (f *fixture) uploadPart(number int, content string) s3xml.Part {
 	h, w := f.request("PUT", fmt.Sprint(f.query, "&partNumber=", number), content)
 	f.check(h.UploadPart())
-	return s3xml.Part{PartNumber: number, ETag: w.Header().Get("ETag")}
+	return s3xml.Part{PartNumber: number, ETag: w.Header()["ETag"][0]}
 }
 
 func (f *fixture) complete(p s3xml.Part) {

@@ -79,7 +79,7 @@ func New(w http.ResponseWriter, sent *http.Request, stall time.Duration) Request
 	// refusal.
 	r := Request{HTTP: sent.WithContext(sent.Context()), Sent: sent, ID: strings.ToUpper(hex.EncodeToString(id[:]))}
 	r.Body = limit.NewBody(w, sent, stall)
-	r.HTTP.Body, r.W = r.Body, limit.NewWriter(w, sent, r.Body)
+	r.HTTP.Body, r.W = r.Body, limit.NewWriter(&spellingWriter{w, http.Header{}}, sent, r.Body)
 	return r
 }
 
