@@ -70,6 +70,9 @@ func (c *call) serveAPI() error {
 		return s3err.InvalidURI
 	}
 	c.req.Query = query
+	if isControlCall(c.req.HTTP) {
+		return c.refuseControl()
+	}
 	level := c.locate()
 	if c.isSTS = level == s3op.Service && sts.IsCall(c.req.HTTP, query); c.isSTS {
 		return c.serveSTS()

@@ -30,3 +30,17 @@ func TestAnnotationCallsLeaveTheObjectAlone(t *testing.T) {
 	}
 	d.holds("/annotated/a", "content")
 }
+
+func TestControlCallsLetClientsFallBack(t *testing.T) {
+	t.Parallel()
+	d := newDoor(t)
+	const path = "/v20180820/tags/arn%3Aaws%3As3%3A%3A%3Aphotos"
+	d.bucket("v20180820")
+	d.want(d.do("PUT", path, "an ordinary object"), 200, "")
+	for _, method := range []string{"GET", "POST", "DELETE"} {
+		for _, account := range []string{"000000000000", ""} {
+			d.want(d.do(method, path, "", "X-Amz-Account-Id: "+account), 405, "<ErrorResponse><Error><Code>MethodNotAllowed</Code>")
+		}
+	}
+	d.want(d.do("GET", path, ""), 200, "an ordinary object")
+}

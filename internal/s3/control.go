@@ -1,0 +1,33 @@
+package s3
+
+import (
+	"encoding/xml"
+	"net/http"
+	"strings"
+
+	"github.com/foci-store/foci/internal/s3/s3err"
+)
+
+// errControl refuses every call of the S3 Control API. Terraform's AWS provider tries that API first for a bucket's
+// tags. It falls back to the calls of S3 after MethodNotAllowed, but not after NotImplemented.
+var errControl = s3err.MethodNotAllowed.With("The S3 Control API is not supported. For a bucket's tags, use GetBucketTagging and PutBucketTagging.")
+
+// isControlCall reports whether a request is for the S3 Control API. The header, which may be empty, distinguishes such
+// a request from a request for a bucket that is named like the API's version.
+func isControlCall(r *http.Request) bool {
+	return strings.HasPrefix(r.URL.Path, "/v20180820/") && r.Header["X-Amz-Account-Id"] != nil
+}
+
+// controlError is an error response of S3 Control, whose clients cannot parse the errors of S3.
+type controlError struct {
+	XMLName   xml.Name `xml:"ErrorResponse"`
+	Code      string   `xml:"Error>Code"`
+	Message   string   `xml:"Error>Message"`
+	RequestID string   `xml:"RequestId"`
+}
+
+// refuseControl responds to a call of S3 Control.
+func (c *call) refuseControl() error {
+	f := c.req.NoteFailure(errControl)
+	return c.req.SendXML(f.Status, &controlError{Code: f.Code, Message: f.Msg, RequestID: c.req.ID})
+}
