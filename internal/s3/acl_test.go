@@ -200,3 +200,16 @@ func TestPrivateACLIsAcceptedWhileACLsAreDisabled(t *testing.T) {
 	d.want(d.do("PUT", "/acl-disabled?acl", "", "X-Amz-Acl: public-read"), 200, "")
 	d.want(d.unsigned(key), 403, "AccessDenied")
 }
+
+func TestRefusedACLNamesTheSetting(t *testing.T) {
+	t.Parallel()
+	d := newDoor(t)
+	const key, public = "/acl-remedy/a", "X-Amz-Acl: public-read"
+	d.bucket("acl-remedy")
+	d.want(d.do("PUT", key, "x"), 200, "")
+	d.expect(400, "put-bucket-ownership-controls.</Message>", map[string]answer{
+		"put": d.do("PUT", key, "x", public), "upload": d.do("POST", key+"?uploads", "", public), "acl": d.do("PUT", key+"?acl", "", public),
+		"copy": d.do("PUT", key+"2", "", public, "X-Amz-Copy-Source: "+key),
+	})
+	d.want(d.do("PUT", "/acl-remedy?acl", "", public), 400, "put-bucket-ownership-controls.</Reason>")
+}

@@ -42,7 +42,7 @@ func (c *Checker) NewObjectACL() (string, error) {
 	if acl = iam.WithoutOwner(acl); invalid == nil && len(acl) == 0 {
 		return iam.Private, nil // It is stored even while ACLs are disabled, because they can be enabled later.
 	}
-	if err := c.catalog.RequireACLs(c.req.Context(), c.req.Bucket); err != nil {
+	if err := c.catalog.RequireObjectACLs(c.req.Context(), c.req.Bucket); err != nil {
 		return "", err
 	}
 	if invalid != nil {

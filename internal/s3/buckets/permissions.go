@@ -69,7 +69,7 @@ func (h Settings) PutACL() error {
 	if err := h.Catalog.RequireBucket(h.Req.Context(), h.Req.Bucket); err != nil {
 		return err
 	}
-	if err := h.Catalog.RequireACLs(h.Req.Context(), h.Req.Bucket); err != nil {
+	if err := h.Catalog.RequireBucketACL(h.Req.Context(), h.Req.Bucket); err != nil {
 		return err
 	}
 	acl, err := h.Req.ReceiveACL(iam.Canned)

@@ -66,11 +66,25 @@ func (c *Catalog) inForce(ctx context.Context, bucket string, acl iam.ACL) (iam.
 	return acl, nil
 }
 
-// RequireACLs fails if the bucket's ownership setting disables ACLs.
-func (c *Catalog) RequireACLs(ctx context.Context, bucket string) error {
+const aclRemedy = "The bucket's object ownership is BucketOwnerEnforced. Send no ACL and grant access with a bucket policy, " +
+	"or set the ownership to BucketOwnerPreferred with aws s3api put-bucket-ownership-controls."
+
+// RequireObjectACLs fails if the bucket's ownership setting disables ACLs. The remedy is a part of the message, because
+// applications log nothing else when an upload fails.
+func (c *Catalog) RequireObjectACLs(ctx context.Context, bucket string) error {
+	return c.requireACLs(ctx, bucket, s3err.ACLNotSupported.With("%s %s", s3err.ACLNotSupported.Msg, aclRemedy))
+}
+
+// RequireBucketACL is like [Catalog.RequireObjectACLs] for the bucket's own ACL. Its error has the message of AWS, which
+// the versitygw suite compares, and gives the remedy in a detail.
+func (c *Catalog) RequireBucketACL(ctx context.Context, bucket string) error {
+	return c.requireACLs(ctx, bucket, s3err.ACLNotSupported.About("Reason", aclRemedy))
+}
+
+func (c *Catalog) requireACLs(ctx context.Context, bucket string, refusal error) error {
 	owns, err := c.Ownership(ctx, bucket)
 	if err == nil && owns == s3xml.Enforced {
-		return s3err.ACLNotSupported
+		return refusal
 	}
 	return err
 }

@@ -94,7 +94,7 @@ func (h Metadata) PutACL() error {
 	}
 	acl, err := h.Req.ReceiveACL(iam.CannedForObject)
 	if err == nil && len(acl) > 0 {
-		err = h.Catalog.RequireACLs(h.Req.Context(), h.Req.Bucket)
+		err = h.Catalog.RequireObjectACLs(h.Req.Context(), h.Req.Bucket)
 	}
 	if err == nil {
 		err = h.Catalog.CheckPublicACL(h.Req.Context(), h.Req.Bucket, acl)
