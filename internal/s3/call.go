@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/base/sharelink"
-	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/request"
@@ -57,7 +56,7 @@ func (c *call) serve() error {
 	if err := c.req.FindOrigin(c.server.cfg.TrustedProxies); err != nil {
 		return err
 	}
-	if bucket, ok := sitehost.Bucket(c.req.HTTP.Host, c.server.cfg.WebsiteDomain); ok {
+	if bucket, ok := c.server.cfg.sites().Bucket(c.req.HTTP.Host); ok {
 		return c.serveSite(bucket)
 	}
 	return c.serveAPI()

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/accesslog"
@@ -46,6 +47,8 @@ type Config struct {
 
 	// WebsiteDomain, if set, enables websites at BUCKET.WebsiteDomain. It must not overlap Domain.
 	WebsiteDomain string
+	// WebsiteHosts maps further host names, in lower case, to the buckets whose websites they show.
+	WebsiteHosts map[string]string
 
 	// PublicURL is the address in share links. If it is empty, links use the listen address.
 	PublicURL string
@@ -83,6 +86,10 @@ type Config struct {
 	stallTimeout  time.Duration // stallTimeout replaces limit.StallTimeout unless it is 0.
 	logInterval   time.Duration // logInterval replaces the default interval of access logs unless it is 0.
 	budget        *limit.Budget // budget replaces the default budget unless it is nil.
+}
+
+func (c *Config) sites() sitehost.Sites {
+	return sitehost.Sites{Domain: c.WebsiteDomain, Hosts: c.WebsiteHosts}
 }
 
 // Server handles S3 clients.

@@ -12,7 +12,6 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/sharelink"
-	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/objmeta"
@@ -82,7 +81,7 @@ func (s *Server) linkEndpoint(requested string) (*url.URL, error) {
 	if err != nil {
 		return nil, err
 	}
-	if sitehost.Within(u.Host, s.cfg.WebsiteDomain) {
+	if s.cfg.sites().Contains(u.Host) {
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Msg: "the host " + u.Host + " belongs to the websites, which ignore signatures",
 			Fix: "use the address of the S3 gateway",

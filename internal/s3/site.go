@@ -6,7 +6,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/website"
 )
 
-// serveSite serves a request whose host lies in the domain of websites. Such a request never reaches S3 or STS.
+// serveSite serves a request whose host belongs to the websites. Such a request never reaches S3 or STS.
 func (c *call) serveSite(bucket string) error {
 	c.site = &website.Site{Req: &c.req, Catalog: c.server.catalog, Access: &c.access, Finder: &c.finder, Reads: objectReads(c)}
 	if err := c.site.Begin(bucket); err != nil {

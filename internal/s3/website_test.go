@@ -126,7 +126,7 @@ func TestWebsiteShowsOnlyPublicObjects(t *testing.T) {
 	s.want(s.send(signed), 403, "<li>Code: AccessDenied</li>")
 
 	s.putPolicy(s.name, strings.Replace(allowPublicRead, "ARN/*", "ARN/open/*", 1))
-	hidden("/", "/secret", "/moved", "/open/missing")
+	hidden("/", "/secret", "/moved", "/missing")
 	s.wantRedirect("/open", 302, "/open/")
 	s.want(s.visit("GET", "/open/", "Authorization: nonsense"), 200, "page open/index.html")
 	const block = "<PublicAccessBlockConfiguration><RestrictPublicBuckets>true</RestrictPublicBuckets></PublicAccessBlockConfiguration>"
@@ -143,6 +143,35 @@ func TestWebsiteShowsOnlyPublicObjects(t *testing.T) {
 	s.want(s.do("PUT", "/"+s.name+"?ownershipControls", acls), 200, "")
 	s.upload("error.html", "X-Amz-Acl: public-read")
 	s.want(s.visit("GET", "/secret"), 403, "page error.html")
+}
+
+func TestWebsiteReportsMissingPagesWithoutListing(t *testing.T) {
+	t.Parallel()
+	const rule = "<RoutingRules><RoutingRule><Condition><KeyPrefixEquals>app/</KeyPrefixEquals><HttpErrorCodeReturnedEquals>404</HttpErrorCodeReturnedEquals>" +
+		"</Condition><Redirect><ReplaceKeyWith>app.html</ReplaceKeyWith></Redirect></RoutingRule></RoutingRules>"
+	s := newTestSite(t, "site-missing", siteIndex+rule, "error.html", "private/a")
+	s.putPolicy(s.name, allowPublicRead, `{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"ARN/private/*"}`)
+	s.want(s.visit("GET", "/typo"), 404, "NoSuchKey")
+	s.want(s.visit("HEAD", "/folder/"), 404, "")
+	s.wantRedirect("/app/orders", 301, "/app.html")
+	s.want(s.unsigned("/site-missing/typo"), 403, "AccessDenied")
+	s.want(s.visit("GET", "/private/a"), 403, "")
+	s.want(s.visit("GET", "/private/missing"), 403, "")
+
+	s.want(s.do("PUT", "/site-missing?versioning", versioningXML("Enabled")), 200, "")
+	s.want(s.do("DELETE", "/site-missing/deleted", ""), 204, "")
+	if a := s.want(s.visit("GET", "/deleted"), 404, ""); a.header.Get("X-Amz-Delete-Marker")+a.header.Get("X-Amz-Version-Id") != "" {
+		t.Errorf("the response reveals a deleted page: %v", a.header)
+	}
+	s.configure(siteDocuments)
+	s.want(s.visit("GET", "/typo"), 404, "page error.html")
+
+	// If tags make pages private, 404 for a missing page would reveal which private pages exist.
+	s.putPolicy(s.name, allowPublicRead,
+		`{"Effect":"Deny","Principal":"*","Action":"s3:GetObject","Resource":"ARN/*","Condition":{"StringEquals":{"s3:ExistingObjectTag/draft":"yes"}}}`)
+	s.upload("draft", "X-Amz-Tagging: draft=yes")
+	s.want(s.visit("GET", "/draft"), 403, "page error.html")
+	s.want(s.visit("GET", "/typo"), 403, "page error.html")
 }
 
 func TestWebsiteHostServesNothingElse(t *testing.T) {
@@ -171,6 +200,24 @@ func TestWebsiteHostServesNothingElse(t *testing.T) {
 	}
 	s.want(s.do("DELETE", "/site-only/index.html", ""), 204, "")
 	s.want(s.visit("GET", "/"), 404, "NoSuchKey")
+}
+
+func TestWebsiteWithItsOwnHost(t *testing.T) {
+	t.Parallel()
+	s := newTestSite(t, "site-own", siteIndex, "index.html")
+	s.putPolicy(s.name, allowPublicRead)
+	d := newDoorWith(t, func(c *Config) { c.WebsiteHosts = map[string]string{"www.example.org": s.name} })
+	visit := func(method, host string) answer {
+		r := d.request(method, "/", "")
+		r.Host = host
+		return d.send(r)
+	}
+	d.want(visit("GET", "www.example.org"), 200, "page index.html")
+	d.want(visit("GET", "WWW.example.org.:9000"), 200, "page index.html")
+	d.want(visit("POST", "www.example.org"), 405, "<li>Code: MethodNotAllowed</li>")
+	for _, host := range []string{"example.org", "site-own.www.example.org", s.name} {
+		d.want(visit("GET", host), 403, "<Code>AccessDenied</Code>")
+	}
 }
 
 func TestWebsiteRedirects(t *testing.T) {

@@ -57,6 +57,8 @@ s3:
   domain: ""
   # Domain for static websites, such as sites.example.net for docs.sites.example.net. It must not overlap the names of S3 and the console.
   websiteDomain: ""
+  # Further host names of websites, each with its bucket, such as {www.example.com: docs}.
+  websiteHosts: {}
   # Address in share links. The default is that of the Ingress.
   publicURL: ""
   # Addresses or networks of the ingress controller.

@@ -14,9 +14,31 @@ func Name(host string) string {
 	return strings.TrimRight(strings.ToLower(name), ".")
 }
 
-// Bucket reports whether a host is the given domain or lies below it, and returns the labels before the domain. The
-// labels need not form a valid bucket name. An empty domain contains no host.
-func Bucket(host, domain string) (bucket string, within bool) {
+// Sites holds all host names of websites. The zero value has none.
+type Sites struct {
+	// Domain, if set, gives each bucket the name BUCKET.Domain.
+	Domain string
+	// Hosts maps further canonical names to buckets. It takes precedence over Domain.
+	Hosts map[string]string
+}
+
+// Bucket reports whether a host belongs to the websites, and returns the site's bucket, whose name may be invalid.
+func (s Sites) Bucket(host string) (bucket string, ok bool) {
+	if bucket, ok := s.Hosts[Name(host)]; ok {
+		return bucket, true
+	}
+	return cutDomain(host, s.Domain)
+}
+
+// Contains reports whether a host belongs to the websites.
+func (s Sites) Contains(host string) bool {
+	_, ok := s.Bucket(host)
+	return ok
+}
+
+// cutDomain reports whether a host is the given domain or lies below it, and returns the labels before the domain. An
+// empty domain contains no host.
+func cutDomain(host, domain string) (labels string, within bool) {
 	if domain == "" {
 		return "", false
 	}
@@ -24,20 +46,20 @@ func Bucket(host, domain string) (bucket string, within bool) {
 	if name == domain {
 		return "", true
 	}
-	if bucket, ok := strings.CutSuffix(name, "."+domain); ok {
-		return bucket, true
+	if labels, ok := strings.CutSuffix(name, "."+domain); ok {
+		return labels, true
 	}
 	return "", false
 }
 
 // Within reports whether a host is the given domain or lies below it.
 func Within(host, domain string) bool {
-	_, within := Bucket(host, domain)
+	_, within := cutDomain(host, domain)
 	return within
 }
 
 var domainPattern = regexp.MustCompile(`^([a-z0-9]([a-z0-9-]*[a-z0-9])?\.)+[a-z]([a-z0-9-]*[a-z0-9])?$`)
 
-// IsDomain reports whether text can be the domain of websites. The domain needs two labels, and its last label starts
+// IsDomain reports whether text can be the domain of websites, or the host of one site. The domain needs two labels, and its last label starts
 // with a letter, so it contains neither localhost nor an IP address.
 func IsDomain(text string) bool { return domainPattern.MatchString(text) }

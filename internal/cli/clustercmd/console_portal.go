@@ -22,7 +22,7 @@ func (f *listeners) serveConsole(c *settings.Node, s3Addr string, n *node.Node, 
 		return nil
 	}
 	cfg := portal.Config{
-		Listen: c.Console.Listen, Lifetime: c.Console.Lifetime(), WebsiteDomain: c.S3.WebsiteDomain,
+		Listen: c.Console.Listen, Lifetime: c.Console.Lifetime(), Sites: c.S3.Sites(),
 		Peer: n.Peer(), Auth: creds, Denied: n.Denied, Audit: n.Audit(), Log: event.Of(log, event.S3),
 	}
 	if cfg.TrustedProxies, err = c.Console.Proxies(); err != nil {

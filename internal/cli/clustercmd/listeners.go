@@ -179,8 +179,8 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	session := own.Session(client.SessionOptions{})
 	cfg := s3.Config{
 		TrustedProxies: proxies, DisableSignatureV2: c.S3.DisableSignatureV2, PublicURL: c.S3.PublicURL, Revoked: n.Revoked,
-		KeepWarm: time.Duration(c.S3.KeepWarm),
-		Listen:   c.S3.Listen, Domain: c.S3.Domain, WebsiteDomain: c.S3.WebsiteDomain, Log: event.Of(log, event.S3), Audit: n.Audit(),
+		KeepWarm: time.Duration(c.S3.KeepWarm), WebsiteHosts: c.S3.WebsiteHosts,
+		Listen: c.S3.Listen, Domain: c.S3.Domain, WebsiteDomain: c.S3.WebsiteDomain, Log: event.Of(log, event.S3), Audit: n.Audit(),
 		Session: session, Ready: func() bool { return n.Peer().Layout() != nil }, AccessLogs: &n.accessLogs,
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}

@@ -49,6 +49,7 @@ foci.toml; every setting is optional:
   listen = "127.0.0.1:9000"   # or :9000 for all addresses; default: off
   domain = "s3.example.org"   # photos.s3.example.org names the bucket photos; default: path-style requests only
   website_domain = "sites.example.net"   # docs.sites.example.net is the website of the bucket docs; default: no websites
+  website_hosts = {"www.example.com" = "docs"}  # further host names of websites, each with its bucket; default: none
   public_url = "https://s3.example.org"  # address in the links of foci share; default: the listen address
   cert = "s3.pem"             # certificate for HTTPS; default: plain HTTP
   key = "s3.key"

@@ -21,8 +21,12 @@ type S3 struct {
 	Domain string `toml:"domain,omitempty"`
 
 	// WebsiteDomain enables static websites at BUCKET.WEBSITE-DOMAIN. The gateway and the console serve nothing else
-	// in this domain. It is the only setting of the section that is valid without Listen, for a node with a console.
+	// in this domain. It is valid without Listen, for a node with a console.
 	WebsiteDomain string `toml:"website_domain,omitempty"`
+
+	// WebsiteHosts gives websites their own host names. It maps each name to a bucket. The gateway and the console serve
+	// nothing else under these names. Like WebsiteDomain, it is valid without Listen.
+	WebsiteHosts map[string]string `toml:"website_hosts,omitempty"`
 
 	// PublicURL is the address that foci share puts in links, such as https://s3.example.org. If it is
 	// empty, links use the listen address.
@@ -71,7 +75,7 @@ func parseProxies(section string, list []string) ([]netip.Prefix, error) {
 // which it is when the configuration has a cluster key or sets insecure.
 func (s *S3) check(allowPublic bool) error {
 	switch host, port, err := net.SplitHostPort(s.Listen); {
-	case s.Listen == "" && !reflect.DeepEqual(*s, S3{WebsiteDomain: s.WebsiteDomain}):
+	case s.Listen == "" && !reflect.DeepEqual(*s, S3{WebsiteDomain: s.WebsiteDomain, WebsiteHosts: s.WebsiteHosts}):
 		return foci.Errorf(foci.Invalid, "[s3] has no listen address: set listen to IP:port, like 127.0.0.1:9000")
 	case s.Listen == "":
 		return nil

@@ -153,10 +153,12 @@ func testTransport(t *testing.T, s *site) {
 	b.tryLogin("tara", secretOf("tara")).want(http.StatusForbidden)
 
 	anyHost := s.start(t, 0, func(c *Config) {
-		c.Certificate, c.WebsiteDomain = func() *tls.Certificate { return &cert }, "sites.example"
+		c.Certificate = func() *tls.Certificate { return &cert }
+		c.Sites.Domain, c.Sites.Hosts = "sites.example", map[string]string{"www.example": "docs"}
 	})
 	s.browser(t).direct(anyHost, "https://other.example").get("/login").want(http.StatusOK)
 	s.browser(t).direct(anyHost, "https://docs.sites.example:9001").get("/login").want(http.StatusMisdirectedRequest, "websites")
+	s.browser(t).direct(anyHost, "https://www.example:9001").get("/login").want(http.StatusMisdirectedRequest, "websites")
 }
 
 // beginLogin returns the provider's address to which the browser is sent.

@@ -4,7 +4,6 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/s3/request"
 )
@@ -25,7 +24,7 @@ func (s *Server) admit(w http.ResponseWriter, r *http.Request) *visit {
 	}
 	v.origin = v.from.BaseURL()
 	switch host := console.HostName(r.Host); {
-	case sitehost.Within(r.Host, s.cfg.WebsiteDomain): // A site on another port would receive the console's cookies.
+	case s.cfg.Sites.Contains(r.Host): // A site on another port would receive the console's cookies.
 		v.refuse(w, http.StatusMisdirectedRequest, "This host name belongs to the websites. Open the console under its own name.")
 	case !v.from.Secure() && !console.IsLoopback(host):
 		v.requireHTTPS(w)

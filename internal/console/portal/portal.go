@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
@@ -42,8 +43,8 @@ type Config struct {
 	Certificate func() *tls.Certificate
 	// PublicURL is the origin that people open. If it is nil, every host name is accepted over HTTPS.
 	PublicURL *url.URL
-	// WebsiteDomain is the domain of static websites, or "". The portal refuses its host names.
-	WebsiteDomain string
+	// Sites holds the host names of static websites, which the portal refuses.
+	Sites sitehost.Sites
 	// TrustedProxies lists the peers whose X-Forwarded-For and X-Forwarded-Proto headers count.
 	TrustedProxies []netip.Prefix
 	// Lifetime is the time from a login to the end of its session.

@@ -2,6 +2,7 @@ package access
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -61,6 +62,11 @@ func (c *Checker) Confirm(n foci.Name, a *objmeta.Attributes) error {
 		}
 	}
 	return nil
+}
+
+// DependsOnObject reports whether an object's ACL or tags have had a part in allowing an access to the object.
+func (c *Checker) DependsOnObject(n foci.Name) bool {
+	return slices.ContainsFunc(c.provisional, func(q *access) bool { return q.name == n })
 }
 
 // MayOnNewObject authorizes an operation that a write performs on the object that it creates. The ACL

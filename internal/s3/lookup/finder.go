@@ -22,6 +22,9 @@ type Finder struct {
 	Session *client.Session
 	Catalog *catalog.Catalog
 	Access  *access.Checker
+
+	// Website reports whether the request is for a website; see [Finder.HideAbsence].
+	Website bool
 }
 
 // Open opens a version of an object. An empty text selects the current version.
@@ -116,7 +119,8 @@ func (f *Finder) Missing(id string, err error) error {
 	if f.ReadsObject() {
 		fault = f.HideAbsence(f.Req.Name(), fault)
 	}
-	if marker, ok := DeleteMarkerIn(err); ok && !errors.Is(fault, s3err.AccessDenied) {
+	// A website's visitor may learn that a page is missing, but not that the page has existed.
+	if marker, ok := DeleteMarkerIn(err); ok && !f.Website && !errors.Is(fault, s3err.AccessDenied) {
 		h := f.Req.W.Header()
 		h.Set("X-Amz-Delete-Marker", "true")
 		h.Set("X-Amz-Version-Id", string(marker.ID))

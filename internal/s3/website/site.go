@@ -57,6 +57,7 @@ var (
 
 // Begin turns the request into an anonymous read in the given bucket, or into a CORS preflight request.
 func (s *Site) Begin(bucket string) error {
+	s.Finder.Website = true
 	r := s.Req
 	r.Client, r.Query, r.HTTP.Header = new(account.Client), url.Values{}, http.Header{}
 	for _, names := range [...][]string{clientHeaders, readHeaders} {
@@ -193,7 +194,7 @@ func (s *Site) send(key string, status int) error {
 
 // clearObjectHeaders removes the response headers that a lookup has set to describe its object.
 func (s *Site) clearObjectHeaders() {
-	for _, name := range [...]string{"X-Amz-Version-Id", "X-Amz-Delete-Marker", "Content-Range"} {
+	for _, name := range [...]string{"X-Amz-Version-Id", "Content-Range"} {
 		s.Req.W.Header().Del(name)
 	}
 }

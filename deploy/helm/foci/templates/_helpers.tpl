@@ -61,6 +61,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- end -}}
 {{- with $e.domain }}{{ $_ := set $table "domain" . }}{{ end -}}
 {{- with $e.websiteDomain }}{{ $_ := set $table "website_domain" . }}{{ end -}}
+{{- with $e.websiteHosts }}{{ $_ := set $table "website_hosts" . }}{{ end -}}
 {{- with $e.trustedProxies }}{{ $_ := set $table "trusted_proxies" . }}{{ end -}}
 {{- toJson $table -}}
 {{- end -}}

@@ -21,6 +21,7 @@ spec:
 {{- $hosts := list $e.ingress.host }}
 {{- with $e.domain }}{{ $hosts = append $hosts (printf "*.%s" .) }}{{ end }}
 {{- with $e.websiteDomain }}{{ $hosts = append $hosts (printf "*.%s" .) }}{{ end }}
+{{- range $host, $_ := $e.websiteHosts }}{{ $hosts = append $hosts $host }}{{ end }}
 ---
 apiVersion: networking.k8s.io/v1
 kind: Ingress

@@ -12,6 +12,7 @@ storageClass: fast
 s3:
   tlsSecret: s3-internal
   domain: s3.example.org
+  websiteHosts: {www.example.com: docs}
   trustedProxies: [10.0.0.0/8]
   service: {type: LoadBalancer, annotations: {example.org/internal: "true"}}
   ingress: {enabled: true, host: s3.example.org, className: nginx, tlsSecret: s3-public, annotations: {example.org/body-size: "0"}}
