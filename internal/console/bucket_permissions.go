@@ -86,7 +86,8 @@ type bucketPolicyPage struct {
 	Bucket                        *client.Bucket
 	Editor                        policyEditor
 	MayRead, MayChange, MayRemove bool
-	Public                        bool // Public reports whether the stored policy is known to be public.
+	Public                        bool          // Public reports whether the stored policy is known to be public.
+	Warnings                      []iam.Problem // Warnings describes the stored policy.
 }
 
 // renderPolicy sends the page of a bucket's policy. The error of a refused form may be nil.
@@ -98,6 +99,9 @@ func (h *permissionHandlers) renderPolicy(w http.ResponseWriter, r *http.Request
 	page.MayRead = parts.allowed(err)
 	if page.MayRead {
 		page.Editor = policyEditor{Text: text, Version: versionField(version)}
+	}
+	if page.MayRead && text != "" {
+		page.Warnings = iam.BucketPolicyWarnings(page.Bucket.Name, []byte(text))
 	}
 	page.MayChange = parts.allowed(p.Check(ctx, "PutBucketPolicy"))
 	page.MayRemove = parts.allowed(p.Check(ctx, "DeleteBucketPolicy")) && page.Editor.Version != versionMissing

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/mediatype"
+	"github.com/foci-store/foci/internal/s3/access"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 )
 
@@ -68,6 +69,15 @@ func parseUpload(r *http.Request) (n foci.Name, replace bool, err error) {
 	return n, q.Get("replace") == "1", n.Validate()
 }
 
+// uploadQuery describes an upload as an S3 request. An upload that must not replace an object is a conditional put.
+func uploadQuery(n foci.Name, replace bool) access.Query {
+	q := objectRef{Name: n}.query("PutObject")
+	if !replace {
+		q.Header = http.Header{"If-None-Match": {"*"}}
+	}
+	return q
+}
+
 func (h *uploadHandlers) checkUpload(w http.ResponseWriter, r *http.Request) error {
 	reply, err := h.previewUpload(r)
 	if err != nil {
@@ -84,7 +94,7 @@ func (h *uploadHandlers) previewUpload(r *http.Request) (uploadReply, error) {
 		return ready, err
 	}
 	ctx, ref := r.Context(), objectRef{Name: n}
-	s, err := h.policy.grant(ctx, ref.query("PutObject"))
+	s, err := h.policy.grant(ctx, uploadQuery(n, replace))
 	if err != nil {
 		return ready, err
 	}
@@ -137,7 +147,7 @@ func (h *uploadHandlers) putUpload(r *http.Request) (client.Result, error) {
 	if r.ContentLength < 0 {
 		return client.Result{}, invalidf("the request has no Content-Length")
 	}
-	q := objectRef{Name: n}.query("PutObject")
+	q := uploadQuery(n, replace)
 	s, err := h.policy.grant(r.Context(), q)
 	if err != nil {
 		return client.Result{}, err

@@ -21,7 +21,7 @@ import (
 
 const homePolicy = `{"Version": "2012-10-17", "Statement": [
 {"Sid": "Own", "Effect": "Allow", "Action": ["s3:GetObject", "admin:*"], "Resource": "arn:aws:s3:::home/${aws:username}/*"},
-{"Sid": "Locked", "Effect": "Deny", "Action": "s3:GetObject", "Resource": "arn:aws:s3:::home/*/locked"}]}`
+{"Sid": "Locked", "Effect": "Deny", "Action": "s3:GetObject*", "Resource": "arn:aws:s3:::home/*/locked"}]}`
 
 // formOf returns a form with the given pairs of name and value.
 func formOf(pairs ...string) url.Values {
@@ -68,6 +68,10 @@ func TestAccessPages(t *testing.T) {
 		f.post(t, page, form).want(t, http.StatusSeeOther)
 		f.get(t, "/buckets/public?bucket=site").want(t, http.StatusOK, `data-status="public"`)
 		f.get(t, "/users/explain?user=ann&operation=GetObject&resource=site/a").want(t, http.StatusOK, "Allowed", "the policy of bucket site", "<mark>")
+		f.get(t, page).wantNot(t, "Warning:")
+		denial := strings.Replace(text, "Allow", "Deny", 1)
+		f.post(t, page, formOf("version", versionUnread, "text", denial)).want(t, http.StatusSeeOther)
+		f.get(t, page).want(t, http.StatusOK, "line 1, column 14", "add s3:GetObjectVersion")
 		f.post(t, "/buckets/policy?bucket=absent", form).want(t, http.StatusNotFound)
 		f.post(t, "/buckets/policy?bucket="+reserved.Bucket, form).want(t, http.StatusBadRequest)
 	})

@@ -47,6 +47,7 @@ func (c *call) postObject() error {
 	if err := p.Verify(c.req.Client.Secrets); err != nil {
 		return err
 	}
+	c.req.FormClaim = p.Claim
 	if err := c.admit(); err != nil {
 		return err
 	}

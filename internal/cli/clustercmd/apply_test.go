@@ -146,6 +146,9 @@ func TestApplyChanges(t *testing.T) {
 	apply(false, `line 7, column 10: bucket aaa: .*Statment`, base+"buckets:\n  aaa:\n    policy: |\n        {\"Statment\": 1, \"Statement\": []}")
 	apply(false, "may not list", base+"buckets: {bbb: {logging: {target_bucket: bbb, user: ann}}}")
 	apply(false, "--accept-risks", base+"buckets: {aaa: {versioning: enabled}}", "--yes")
+	const gap = `{"Statement": {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::aaa/*"`
+	apply(true, "add s3:DeleteObjectVersion", "policies: {p: {document: '"+gap+"}}'}}", "--dry-run")
+	apply(true, "add s3:DeleteObjectVersion", "buckets: {aaa: {policy: '"+gap+`, "Principal": "*"}}'}}`, "--dry-run")
 	apply(true, "3 resources would change", base, "--dry-run")
 	if now, _ := clitest.MustRun(t, "export"); now != empty {
 		t.Fatalf("refused declarations have changed the cluster:\n%s", now)

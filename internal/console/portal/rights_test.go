@@ -96,6 +96,7 @@ const denyPolicy = `{"Version":"2012-10-17","Statement":[
 {"Effect":"Deny","Principal":"*","Action":["s3:GetObject","s3:GetObjectVersion"],"Resource":"arn:aws:s3:::guarded/*","Condition":{"StringEquals":{"s3:ExistingObjectTag/class":"secret"}}},
 {"Effect":"Deny","Principal":"*","Action":["s3:DeleteObject","s3:DeleteObjectVersion","s3:GetObjectTagging"],"Resource":"arn:aws:s3:::guarded/kept*"},
 {"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::guarded/sealed","Condition":{"Null":{"s3:x-amz-server-side-encryption":"true"}}},
+{"Effect":"Deny","Principal":"*","Action":"s3:PutObject","Resource":"arn:aws:s3:::guarded/once","Condition":{"Null":{"s3:if-none-match":"true"}}},
 {"Effect":"Deny","Principal":"*","Action":["s3:DeleteBucket","s3:PutBucketVersioning","s3:PutLifecycleConfiguration"],"Resource":"arn:aws:s3:::guarded"},
 {"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::guarded/*","Condition":{"Bool":{"aws:SecureTransport":"false"}}},
 {"Effect":"Deny","Principal":"*","Action":"s3:*","Resource":"arn:aws:s3:::guarded/*","Condition":{"NotIpAddress":{"aws:SourceIp":"192.0.0.0/16"}}}]}`
@@ -139,6 +140,8 @@ func testBucketPolicy(t *testing.T, s *site) {
 	}
 	upload("sealed").want(http.StatusOK, "Not stored", denied)
 	upload("private/new").want(http.StatusOK, "Not stored", denied)
+	upload("once").want(http.StatusOK, "Not stored", denied)
+	b.do("POST", "/buckets/upload?bucket=guarded&name=once", strings.NewReader("new"), "X-CSRF-Token", b.csrf).want(http.StatusOK, "Uploaded")
 	upload("open").want(http.StatusOK, "Uploaded")
 	b.get("/buckets/upload?bucket=guarded&name=tagged").want(http.StatusOK, "An object of this name exists. ")
 	b.get("/buckets/download"+object+"open", "X-Forwarded-For", "198.51.100.7").want(http.StatusForbidden, denied)

@@ -112,6 +112,9 @@ func (b *bucket) copyPolicy(ctx context.Context, block []byte, blockKnown bool) 
 		for _, grant := range p.named {
 			b.reportf(Note, "the policy's %s; the grant applies to Foci's users and roles of the same names", grant)
 		}
+		for _, warning := range iam.BucketPolicyWarnings(b.to, p.text) {
+			b.reportf(Note, "the policy: %v", warning)
+		}
 	}
 	for _, why := range p.omitted {
 		b.reportf(Omitted, "the policy's %s", why)

@@ -73,6 +73,9 @@ func (b *bucketChange) planPolicy(context.Context) error {
 		if err != nil {
 			return b.fail("policy", err)
 		}
+		if err := b.p.review(b.entry, "policy", parsed, iam.BucketPolicyWarnings(b.name, []byte(next))); err != nil {
+			return err
+		}
 		if err := b.checkPublic("policy", parsed.Public(), b.next.PublicAccessBlock.BlockPublicPolicy, "block_public_policy"); err != nil {
 			return err
 		}

@@ -105,6 +105,7 @@ func (s *state) allows(userName string, op rights.Op, action, bucketName, path s
 	b, now := s.Buckets[bucketName], time.Now().UTC()
 	values := map[string]string{
 		"aws:username": userName, iam.UserID: userName, "aws:securetransport": "true", iam.TLSVersion: "1.3",
+		iam.AuthType: iam.AuthHeader, iam.SignatureAge: "0", iam.IfNoneMatch: "*", iam.CreatesObject: "true",
 		"aws:currenttime": now.Format(time.RFC3339), "aws:epochtime": strconv.FormatInt(now.Unix(), 10),
 	}
 	r := &iam.Request{Principal: userName, Action: action, Resource: bucketName + path, RestrictPublic: b.PublicAccessBlock.RestrictPublicBuckets}

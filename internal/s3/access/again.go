@@ -33,7 +33,7 @@ func MayStillList(ctx context.Context, buckets *catalog.Catalog, client *account
 	return mayStill(ctx, buckets, client, conditions, "ListObjects", foci.Name{Bucket: bucket})
 }
 
-// MayStillPut is like [MayStillList] for a PutObject request without optional headers.
+// MayStillPut is like [MayStillList] for a PutObject request whose only optional header is If-None-Match.
 func MayStillPut(ctx context.Context, buckets *catalog.Catalog, client *account.Client, conditions map[string]string, n foci.Name) error {
 	return mayStill(ctx, buckets, client, conditions, "PutObject", n)
 }
@@ -43,6 +43,7 @@ func mayStill(ctx context.Context, buckets *catalog.Catalog, client *account.Cli
 		HTTP: new(http.Request).WithContext(ctx), Now: time.Now,
 		Bucket: n.Bucket, Key: n.Key, Op: &s3op.Operation{Name: call}, Client: client,
 	}
+	r.HTTP.Header = http.Header{"If-None-Match": {"*"}}
 	c := Checker{req: r, catalog: buckets, earlier: conditions}
 	return c.May(RightFor(call), call, "", n.Bucket, n.Key)
 }

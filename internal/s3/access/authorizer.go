@@ -109,7 +109,7 @@ func (a Authorizer) checker(ctx context.Context, client *account.Client, q *Quer
 		r.Op.Header = request.CopySourceHeader
 	}
 	maps.Copy(r.Query, q.Listing)
-	return &Checker{req: r, catalog: a.Catalog, newTags: &q.Tags, lockFields: sent.Header}
+	return &Checker{req: r, catalog: a.Catalog, newTags: &q.Tags, lockFields: sent.Header, location: new(string), queried: q.Operation}
 }
 
 // call returns the name of the operation that the gateway authorizes for the query.

@@ -4,8 +4,8 @@
 // Some facts are unknown when a request arrives, so authorization has up to four steps:
 //
 //  1. The gateway calls [Checker.Authorize] before the handler runs.
-//  2. A handler that learns tags or a lock from the body or from the source of a copy calls
-//     [Checker.AuthorizeTags] or [Checker.AuthorizeLock].
+//  2. A handler that learns tags, a lock or a region from the body or from the source of a copy calls
+//     [Checker.AuthorizeTags], [Checker.AuthorizeLock] or [Checker.AuthorizeLocation].
 //  3. A handler that accesses another object, or has a side effect, calls [Checker.May],
 //     [Checker.MayOnNewObject] or [Checker.NotDeniedOn].
 //  4. A handler that has read an object calls [Checker.Confirm] before it sends or changes anything. Package
@@ -41,7 +41,11 @@ type Checker struct {
 	// newTags holds the encoded tags of a copy or of PutObjectTagging, once they are known.
 	newTags *string
 	// lockFields holds the body of PutObjectRetention or PutObjectLegalHold as headers, once it is read.
-	lockFields  http.Header
+	lockFields http.Header
+	// location holds the region in the body of CreateBucket, once it is read.
+	location *string
+	// queried is the operation of a [Query], which req may replace with another operation. Otherwise it is empty.
+	queried     string
 	uploadEnded bool
 	// earlier holds the [Checker.Conditions] of an earlier request that is authorized again. Otherwise it is nil.
 	earlier map[string]string

@@ -63,12 +63,18 @@ func (c *Checker) value(q *access, key string) (string, bool) {
 	return one(c.req.Query[strings.TrimPrefix(key, "s3:")]) // prefix, delimiter, max-keys
 }
 
+// ownKeys lists the extended keys that describe the request itself, even if the request continues an upload.
+var ownKeys = []string{iam.TLSVersion, iam.CopySource, iam.AuthType, iam.SignatureAge, iam.IfNoneMatch, iam.CreatesObject}
+
 // extendedValues implements [iam.Request.Values].
 func (c *Checker) extendedValues(q *access, key string) (values []string, pending bool) {
 	if tag, ok := strings.CutPrefix(key, iam.ExistingTag); ok {
 		return tagValues(c.objectOf(q).Tags, tag), false
 	}
-	if key != iam.TLSVersion && key != iam.CopySource && c.completesEndedUpload(q) {
+	if key == iam.Location && c.location == nil {
+		return nil, true
+	}
+	if !slices.Contains(ownKeys, key) && c.completesEndedUpload(q) {
 		return nil, true // The other keys describe the request that created the upload.
 	}
 	if tag, ok := strings.CutPrefix(key, iam.RequestTag); ok {
@@ -97,6 +103,18 @@ func (c *Checker) extendedValue(q *access, key string) string {
 		return c.earlier[key]
 	case key == iam.TLSVersion:
 		return c.tlsVersion()
+	case key == iam.AuthType:
+		return c.authType()
+	case key == iam.SignatureAge:
+		return c.signatureAge()
+	case key == iam.Location:
+		return *c.location
+	case key == iam.CreatesObject:
+		return strconv.FormatBool(c.createsObject())
+	case key == iam.IfNoneMatch && c.req.Op.Name == "PostObject":
+		return "" // A form cannot be conditional.
+	case key == iam.IfNoneMatch:
+		return c.req.HTTP.Header.Get(name)
 	case key == iam.CopySource:
 		// The source is decoded, so that a client cannot evade a Deny by escaping a character.
 		n, _, err := request.ParseSource(c.req.HTTP.Header.Get(request.CopySourceHeader))
@@ -160,6 +178,20 @@ func (c *Checker) AuthorizeTags(tags string) error {
 		}
 	}
 	return c.Authorize(rights.Write)
+}
+
+// AuthorizeLocation repeats the authorization of CreateBucket with the region in the request's body, which may be "".
+func (c *Checker) AuthorizeLocation(region string) error {
+	c.location = &region
+	err := c.Authorize(rights.Write)
+	c.req.Refused = err != nil
+	return err
+}
+
+// createsObject reports whether a request for s3:PutObject writes an object. The earlier requests of a multipart upload do not.
+func (c *Checker) createsObject() bool {
+	name := cmp.Or(c.queried, c.req.Op.Name)
+	return name != "CreateMultipartUpload" && name != "UploadPart" && name != "UploadPartCopy"
 }
 
 // writeHeader returns a header that describes the written object. The parts and the completion of a

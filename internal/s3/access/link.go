@@ -24,6 +24,9 @@ func (c *Checker) PolicyDeniesLink(version string, a *objmeta.Attributes) (bool,
 		if tag, ok := strings.CutPrefix(key, iam.ExistingTag); ok {
 			return tagValues(a.Tags, tag), false
 		}
+		if key == iam.AuthType {
+			return []string{iam.AuthQuery}, false
+		}
 		return nil, true // The other keys describe the recipient's request.
 	}
 	return policy.Decide(r) == iam.Denied, nil

@@ -141,6 +141,9 @@ func (s Policies) store(ctx context.Context, name string, text []byte, replace b
 	if err := requireRestrictions(s.Session, "an identity policy"); err != nil {
 		return nil, err
 	}
+	if err := iam.LoadIdentityPolicy(text, nil).CheckLevel(peer.Of(s.Session.Client()).Allows); err != nil {
+		return nil, err
+	}
 	records := s.table()
 	records.IgnoreDamage = true
 	return warnings, records.Update(ctx, name, func(record *policyRecord, version foci.Version) (table.Action, error) {

@@ -29,12 +29,15 @@ func (h Handlers) Create() error {
 	if err != nil {
 		return err
 	}
-	list, err := h.readCreateBucket()
+	body, err := h.readCreateBucket()
 	if err != nil {
 		return err
 	}
+	if err := h.Access.AuthorizeLocation(body.Region); err != nil {
+		return err
+	}
 	tags := url.Values{}
-	for _, t := range list {
+	for _, t := range body.Tags {
 		tags.Add(t.Key, t.Value)
 	}
 	if err := catalog.CheckBucketTags(tags); err != nil {
@@ -130,20 +133,20 @@ func (h Handlers) answerCreated() error {
 	return nil
 }
 
-// readCreateBucket reads and verifies the body of CreateBucket, and returns the bucket's tags.
-func (h Handlers) readCreateBucket() ([]s3xml.Tag, error) {
+// readCreateBucket reads and verifies the body of CreateBucket.
+func (h Handlers) readCreateBucket() (s3xml.NewBucket, error) {
 	if h.Req.HTTP.ContentLength <= 0 { // This call does not require a Content-Length.
 		return s3xml.ReadCreateBucket(h.Req.Claim.Body(h.Req.HTTP.Body))
 	}
 	in, err := h.Req.Content("")
 	if err != nil {
-		return nil, err
+		return s3xml.NewBucket{}, err
 	}
-	tags, err := s3xml.ReadCreateBucket(in)
+	body, err := s3xml.ReadCreateBucket(in)
 	if err != nil {
-		return nil, err
+		return body, err
 	}
-	return tags, in.Drain()
+	return body, in.Drain()
 }
 
 // storeSettings stores the settings of a new bucket.

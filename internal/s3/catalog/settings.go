@@ -8,6 +8,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 )
@@ -77,6 +79,11 @@ func (c *Catalog) StoreIf(ctx context.Context, bucket string, d *Document, text 
 }
 
 func (c *Catalog) store(ctx context.Context, bucket string, d *Document, text []byte, o client.PutOptions) error {
+	if d == Policy {
+		if err := iam.LoadPolicy(bucket, text, d.dialect).CheckLevel(peer.Of(c.session.Client()).Allows); err != nil {
+			return err
+		}
+	}
 	if err := c.pinBucket(ctx, bucket); err != nil {
 		return err
 	}

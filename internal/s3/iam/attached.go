@@ -86,8 +86,9 @@ func (all Attachments) has(deny bool) bool {
 
 // Target is a set of future requests of one client: one action, on one resource or on all objects of a bucket.
 //
-// The methods that take a Target also take a request, from which they use only the client's name and claims, and the use
-// of TLS if the request knows it. Any other condition may be true for some of the future requests and false for others.
+// The methods that take a Target also take a request, from which they use only the client's name and claims, and
+// the way in which the client connects and signs, if the request knows that. Any other condition may be true for some of
+// the future requests and false for others.
 type Target struct {
 	Action   string
 	Resource string // Resource is BUCKET or BUCKET/KEY.
@@ -152,14 +153,9 @@ func (all Attachments) find(r *Request, t Target, deny, every bool) (Match, bool
 // conditionsHold evaluates the conditions that are the same for all requests of a [Target], and assumes the given result
 // for the others.
 func (s *statement) conditionsHold(r *Request, assumed bool) bool {
-	const secure = "aws:securetransport"
 	for i := range s.conditions {
 		c, holds := &s.conditions[i], assumed
-		known := namesClient(c.key)
-		if c.key == secure || c.key == TLSVersion {
-			_, known = r.Value(secure)
-		}
-		if known {
+		if r.describesClient(c.key) {
 			holds = c.holds(r, s.deny)
 		}
 		if !holds {
@@ -167,6 +163,22 @@ func (s *statement) conditionsHold(r *Request, assumed bool) bool {
 		}
 	}
 	return true
+}
+
+// describesClient reports whether the request has the value that a key would have if the client sent any other request
+// in its place.
+func (r *Request) describesClient(key string) bool {
+	switch key {
+	case viaService:
+		return true
+	case sourceIP:
+		_, known := r.Value(sourceIP)
+		return known
+	case secureTransport, TLSVersion, AuthType, SignatureAge:
+		_, connected := r.Value(secureTransport)
+		return connected
+	}
+	return namesClient(key)
 }
 
 // reach reports whether the statement's resources may match some of the target's resources, and whether they

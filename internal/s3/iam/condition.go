@@ -1,7 +1,9 @@
 package iam
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -10,7 +12,9 @@ import (
 // A condition compares one key of a request with a list of values.
 type condition struct {
 	operator
-	key string // in lower case
+	key     string // in lower case
+	keyName string // keyName is the key as the policy spells it.
+	text    string // text is the same for two conditions with the same operator, key and values.
 	// tests has one test for each value. The condition matches if any test passes.
 	tests []test
 	// restricts reports whether the condition limits a statement to known users or networks.
@@ -30,6 +34,13 @@ func (c *condition) holds(r *Request, deny bool) bool {
 		return deny
 	case pending:
 		return !deny
+	}
+	return c.holdsFor(r, values, deny)
+}
+
+// holdsFor is like holds for the given values of the key. It uses the request only to resolve variables.
+func (c *condition) holdsFor(r *Request, values []string, deny bool) bool {
+	switch {
 	case c.null:
 		values = []string{strconv.FormatBool(len(values) == 0)}
 	case len(values) == 0:
@@ -93,7 +104,7 @@ func parseBlock(block member) (operator, object, error) {
 }
 
 func (p *parser) condition(op operator, m member, actions []string) (condition, error) {
-	c := condition{operator: op, key: strings.ToLower(m.name)}
+	c := condition{operator: op, key: strings.ToLower(m.name), keyName: m.name}
 	if p.basic && (!isVariable(c.key) || c.key == UserID) {
 		return c, malformed("The condition %s on %.100s was not supported when the policy was stored", op.name, m.name)
 	}
@@ -101,12 +112,17 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 	if err := c.checkKey(m, actions, p.identity); err != nil {
 		return c, err
 	}
+	if info, _ := describeKey(c.key); info.recent {
+		p.recent = cmp.Or(p.recent, "the condition key "+m.name)
+	}
 	values := elements(m.values[0])
 	if len(values) == 0 {
 		return c, malformed("The condition %s on %s has no value", op.name, m.name)
 	}
+	var wanted []string
 	for _, text := range values {
 		want, isString := stringOf(text) // a number or a boolean means the same as its text
+		wanted = append(wanted, want)
 		if !isString && (isNull(text) || text[0] == '{' || text[0] == '[') {
 			return c, malformed("The value %.100s of %s must be a string, a number or a boolean", want, m.name)
 		}
@@ -136,6 +152,8 @@ func (p *parser) condition(op operator, m member, actions []string) (condition, 
 			c.variables = append(c.variables, variablesIn(want, p.variables)...)
 		}
 	}
+	slices.Sort(wanted)
+	c.text = fmt.Sprintf("%s %s %q", op.name, c.key, wanted)
 	return c, nil
 }
 

@@ -4,5 +4,6 @@
 //
 // [ParsePolicy] validates a policy before it is stored, and refuses every element that it
 // cannot enforce. [LoadPolicy] reads a stored policy and fails closed on such elements.
+// [ParseIdentityPolicy] and [BucketPolicyWarnings] also warn about valid statements that do less than they seem to.
 // The package has no state.
 package iam

@@ -11,7 +11,7 @@ import (
 	"unicode/utf8"
 )
 
-// Problem is an error or a warning in the text of an identity policy.
+// Problem is an error or a warning in the text of a policy.
 type Problem struct {
 	Line, Column int // Line and Column count from 1. A column is one character.
 	Msg          string
@@ -28,9 +28,9 @@ func CleanText(text []byte) []byte {
 }
 
 // ParseIdentityPolicy validates an identity policy before it is stored. Its error is a [Problem]. The warnings name the
-// actions and resources that have no effect in an Allow. Store the text together with [SupportedActions].
+// parts that have no effect, and each Deny that misses versions. Store the text together with [SupportedActions].
 func ParseIdentityPolicy(text []byte) (policy *Policy, warnings []Problem, err error) {
-	p := parser{session: true, identity: true, text: CleanText(text)}
+	p := parser{session: true, identity: true, warns: true, text: CleanText(text)}
 	if err := p.checkSyntax(); err != nil {
 		return nil, nil, err
 	}
@@ -38,7 +38,7 @@ func ParseIdentityPolicy(text []byte) (policy *Policy, warnings []Problem, err e
 	if p.err != nil {
 		return nil, nil, p.problem(p.errAt, withDetails(p.err))
 	}
-	return policy, p.warnings, nil
+	return policy, p.finishWarnings(policy), nil
 }
 
 // LoadIdentityPolicy parses a stored identity policy. Like [LoadPolicy], it fails closed instead of returning an error.
@@ -60,13 +60,6 @@ func LoadIdentityPolicy(text []byte, actions []string) *Policy {
 func (p *parser) problem(at []byte, msg string) Problem {
 	line, column := position(p.text, at)
 	return Problem{line, column, msg}
-}
-
-// warn records a warning about an action or a resource of the current statement.
-func (p *parser) warn(listed, format string) {
-	if p.identity {
-		p.warnings = append(p.warnings, p.problem(p.listed[listed], fmt.Sprintf(format, listed)))
-	}
 }
 
 // checkSyntax fails unless the text is JSON in UTF-8 within the size limit.
@@ -93,8 +86,13 @@ func (p *parser) warnIfUnsupported(action string) bool {
 	if !anyAction.MatchString(name) || slices.ContainsFunc(foldedActions, glob(name).match) {
 		return false
 	}
-	p.warn(action, "the action %.100q is not supported, so it grants nothing, and a later release will not activate it")
+	p.warn(p.listed[action], "the action %.100q is not supported, so it grants nothing, and a later release will not activate it", action)
 	return true
+}
+
+// areAdminActions reports whether all the actions belong to MinIO's admin API, whose statements have no Resource.
+func areAdminActions(actions []string) bool {
+	return !slices.ContainsFunc(actions, func(action string) bool { return !strings.HasPrefix(strings.ToLower(action), "admin:") })
 }
 
 // unknownIdentityAction returns the error for an action that S3 lacks, or nil if the statement is safe anyway.

@@ -28,8 +28,8 @@ func TestIdentityPolicyErrorsHaveAPosition(t *testing.T) {
  "Version": "2012-10-17",
  "Statement": [{
   "Sid": "é", "Effect": "Deny",
-  "Action": ["s3:GetObject", "s3:PutObject"],
-  "Resource": "arn:aws:s3:::a/${jwt:name}",
+  "Action": ["s3:GetObjec*", "s3:PutObject"],
+  "Resource": "arn:aws:s3:::abc/${jwt:name}",
   "Condition": {"Bool": {"aws:SecureTransport": false}}
  }]
 }`
@@ -48,7 +48,7 @@ func TestIdentityPolicyErrorsHaveAPosition(t *testing.T) {
 		{"SecureTransport", "PrincipalTag/a", "line 7, column 26: The condition key"},
 		{`"Deny",`, `"Deny"`, "line 5, column 3: The policy is not valid JSON"},
 		{"é", "\xe9", "line 4, column 11: The policy is not in UTF-8"},
-		{`"Action": ["s3:GetObject", "s3:PutObject"],`, "", "line 3, column 16: Policy has invalid action"},
+		{`"Action": ["s3:GetObjec*", "s3:PutObject"],`, "", "line 3, column 16: Policy has invalid action"},
 	} {
 		bad := strings.Replace(good, c.old, c.text, 1)
 		for _, text := range []string{bad, "\ufeff" + strings.ReplaceAll(bad, "\n", "\r\n")} {

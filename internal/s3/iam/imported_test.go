@@ -49,3 +49,36 @@ func TestPoliciesFromMinIOAndAWS(t *testing.T) {
 		})
 	}
 }
+
+// RustFS prints every list of a statement, and MinIO's statements about its admin API have no Resource.
+func TestPoliciesExportedByOtherStores(t *testing.T) {
+	all := attach(t,
+		`"Sid":"","Effect":"Allow","Action":["s3:GetObject"],"NotAction":[],"Resource":["ARNphotos/*"],"NotResource":[],"Condition":{}`,
+		`"Effect":"Deny","Action":[],"NotAction":["s3:List*"],"Resource":null,"NotResource":["ARNphotos/open/*"]`,
+		`"Effect":"Deny","Action":["admin:CreateUser"]`,
+		`"Effect":"Deny","Action":["admin:CreateUser"],"NotAction":[],"Resource":[],"NotResource":[]`)
+	for r, want := range map[*Request]Decision{get("anna", "open/a"): Allowed, get("anna", "a"): Denied, listing: NoMatch} {
+		if got, _ := all.Decide(r); got != want {
+			t.Errorf("%s on %s: decision %d, want %d", r.Action, r.Resource, got, want)
+		}
+	}
+	for _, unclear := range []string{
+		`"Effect":"Allow","Action":[],"NotAction":[],"Resource":"*"`,
+		`"Effect":"Allow","Action":"s3:*","Resource":[],"NotResource":[]`,
+		`"Effect":"Allow","Action":"s3:*","NotResource":[]`,
+		`"Effect":"Deny","Action":["admin:CreateUser","s3:PutObject"]`,
+		`"Effect":"Deny","NotAction":"admin:CreateUser"`,
+		`"Effect":"Deny","Action":"admin:CreateServiceAccount"`,
+	} {
+		if _, _, err := ParseIdentityPolicy(identityText(unclear)); err == nil {
+			t.Errorf("%s is accepted", unclear)
+		}
+	}
+	text := extra(`"NotAction":[],"NotResource":[]`).apply("Allow")
+	if p, err := ParsePolicy(bucket, text); err != nil || p.Decide(listing) != Allowed {
+		t.Errorf("%s: %v", text, err)
+	}
+	if LoadPolicy(bucket, text, "").Decide(listing) != NoMatch {
+		t.Error("an Allow that was stored in the basic dialect has become active")
+	}
+}

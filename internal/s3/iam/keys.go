@@ -27,13 +27,21 @@ type keyInfo struct {
 	actions []string
 	// set reports whether a request can have several values.
 	set bool
+	// values lists the possible values of the key, in which "" stands for a request without the key. Nil means any value.
+	values []string
+	// recent reports whether storing a policy with the key needs feature level 5; see [Policy.CheckLevel].
+	recent bool
 }
 
 func (k keyInfo) definedFor(action string) bool {
 	return k.actions == nil || slices.ContainsFunc(k.actions, func(a string) bool { return strings.EqualFold(a, action) })
 }
 
-const sourceIP = "aws:sourceip"
+const (
+	sourceIP        = "aws:sourceip"
+	secureTransport = "aws:securetransport"
+	viaService      = "aws:viaawsservice"
+)
 
 // UserID is the condition key for the name of a user, or for the person who has assumed a role.
 const UserID = "aws:userid"
@@ -43,18 +51,18 @@ var listActions = []string{"s3:ListBucket", "s3:ListBucketVersions"}
 // keys are the condition keys of the basic dialect and [UserID], in lower case. Each has at most one value in a
 // request and can also be used as a policy variable.
 var keys = map[string]keyInfo{
-	sourceIP:              {types: addressType},
-	"aws:securetransport": {types: boolType},
-	"aws:currenttime":     {types: dateType},
-	"aws:epochtime":       {types: dateType | numberType},
-	"aws:useragent":       {},
-	"aws:referer":         {},
-	"aws:username":        {},
-	UserID:                {},
-	"s3:prefix":           {actions: listActions},
-	"s3:delimiter":        {actions: listActions},
-	"s3:max-keys":         {actions: listActions, types: numberType},
-	"s3:x-amz-acl":        {actions: aclActions},
+	sourceIP:          {types: addressType},
+	secureTransport:   {types: boolType, values: []string{"true", "false"}},
+	"aws:currenttime": {types: dateType},
+	"aws:epochtime":   {types: dateType | numberType},
+	"aws:useragent":   {},
+	"aws:referer":     {},
+	"aws:username":    {},
+	UserID:            {},
+	"s3:prefix":       {actions: listActions},
+	"s3:delimiter":    {actions: listActions},
+	"s3:max-keys":     {actions: listActions, types: numberType},
+	"s3:x-amz-acl":    {actions: aclActions},
 	"s3:versionid": {actions: []string{
 		"s3:GetObjectVersion", "s3:DeleteObjectVersion", "s3:GetObjectVersionAttributes", "s3:GetObjectVersionAcl", "s3:PutObjectVersionAcl",
 		"s3:GetObjectVersionTagging", "s3:PutObjectVersionTagging", "s3:DeleteObjectVersionTagging",
@@ -70,6 +78,18 @@ const (
 	CopySource     = "s3:x-amz-copy-source"
 	TLSVersion     = "s3:tlsversion"
 	RetentionDays  = "s3:object-lock-remaining-retention-days"
+	AuthType       = "s3:authtype"
+	SignatureAge   = "s3:signatureage"
+	IfNoneMatch    = "s3:if-none-match"
+	CreatesObject  = "s3:objectcreationoperation"
+	Location       = "s3:locationconstraint"
+)
+
+// The values of [AuthType].
+const (
+	AuthHeader = "REST-HEADER"
+	AuthQuery  = "REST-QUERY-STRING"
+	AuthForm   = "POST"
 )
 
 var (
@@ -110,6 +130,13 @@ var extendedKeys = map[string]keyInfo{
 	"s3:object-lock-mode":              {actions: retainActions},
 	"s3:object-lock-retain-until-date": {actions: retainActions, types: dateType},
 	"s3:object-lock-legal-hold":        {actions: []string{"s3:PutObject", "s3:PutObjectLegalHold"}},
+
+	viaService:    {recent: true, types: boolType, values: []string{"false"}},
+	AuthType:      {recent: true, values: []string{"", AuthHeader, AuthQuery, AuthForm}},
+	SignatureAge:  {recent: true, types: numberType},
+	IfNoneMatch:   {recent: true, actions: putActions, values: []string{"", "*"}},
+	CreatesObject: {recent: true, actions: putActions, types: boolType, values: []string{"true", "false"}},
+	Location:      {recent: true, actions: []string{"s3:CreateBucket"}},
 }
 
 func isVariable(key string) bool {
@@ -134,7 +161,7 @@ func describeKey(key string) (keyInfo, bool) {
 var unsupportedKeys = strings.Fields(`
 	aws:assumedroot aws:called aws:chatbot aws:ec2 aws:federated aws:multifactor aws:principal aws:request aws:resource
 	aws:source aws:tagkeys aws:token aws:via aws:vpc
-	s3:access s3:authtype s3:buckettag s3:dataaccesspoint s3:existing s3:if- s3:inventory s3:job s3:location s3:object
+	s3:access s3:buckettag s3:dataaccesspoint s3:existing s3:if- s3:inventory s3:job s3:object
 	s3:request s3:resource s3:signature s3:tls s3:x-amz-`)
 
 // unknownKey returns the error for a key that is not supported. If AWS also refuses the key, the error

@@ -45,6 +45,9 @@ func LoadPolicy(bucket string, text []byte, dialect string) *Policy {
 // Dialect names the policy language that [ParsePolicy] accepts. Store it with each policy. It adds
 // NotPrincipal, NotAction, NotResource, the set operators, roles, [UserID] and extendedKeys to the basic dialect,
 // whose name is empty.
+//
+// An element that earlier releases refuse to store needs no new dialect, because no stored policy of this dialect can
+// contain the element by accident. See [Policy.CheckLevel] for such elements.
 const Dialect = "2"
 
 // TrimPolicy removes a byte order mark and white space from the start of a policy.
@@ -71,7 +74,9 @@ type parser struct {
 	identity  bool // identity reports whether the text is an identity policy. It implies session.
 	variables variableMode
 	err       error
+	warns     bool // warns reports whether the parser collects warnings.
 	warnings  []Problem
+	recent    string // recent becomes the policy's field of that name.
 
 	// The following fields locate errors and warnings. Each of their values is a slice of text.
 	text    []byte
@@ -133,11 +138,12 @@ func (p *parser) policy(text []byte) *Policy {
 			// list.
 			if s, ok := p.statement(text); ok && (s.deny || i == len(lists)-1) {
 				s.Number = j + 1
-				s.Line, _ = position(p.text, text)
+				s.Line, s.column = position(p.text, text)
 				policy.statements = append(policy.statements, s)
 			}
 		}
 	}
+	policy.recent = p.recent
 	return policy
 }
 
@@ -198,18 +204,10 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 	ok = p.checkMembers(o, p.elementNames()...)
 	p.checkLabel(o, "Sid")
 	s := statement{deny: p.denies(o.get("Effect")), strict: p.identity, Statement: Statement{Sid: sidOf(o)}}
-	element := func(name string) (values []json.RawMessage, not bool) {
-		values, negated := o.get(name), o.get("Not"+name)
-		switch {
-		case p.basic || negated == nil:
-			return values, false
-		case values != nil:
-			ok = !p.failed(malformed("A statement cannot have both %s and Not%s: remove one", name, name))
-			return nil, false
-		case name == "Principal" && !s.deny:
-			ok = !p.failed(malformed("NotPrincipal cannot be used in an Allow: list the users in Principal"))
-		}
-		return negated, true
+	element := func(name string) ([]json.RawMessage, bool) {
+		values, not, err := p.element(o, name, s.deny)
+		ok = !p.failed(err) && ok
+		return values, not
 	}
 	var principals, actions, resources []json.RawMessage
 	principals, s.notPrincipal = element("Principal")
@@ -226,9 +224,13 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 			return s, false
 		}
 	}
+	if p.identity && !s.notAction && !s.notResource && len(covered) == 0 && areAdminActions(listed) {
+		covered = []string{"*"}
+	}
 	s.resources = p.resources(covered, s.deny != s.notResource)
+	fitting := covered
 	if s.notAction || s.notResource {
-		covered = []string{"*"} // The listed actions need not fit the listed resources.
+		fitting = []string{"*"} // The listed actions need not fit the listed resources.
 	}
 	named := listed
 	if s.notAction || p.session {
@@ -236,8 +238,37 @@ func (p *parser) statement(text json.RawMessage) (statement, bool) {
 	}
 	var complete bool
 	s.conditions, complete = p.conditions(o.get("Condition"), named)
-	s.actions = p.actions(&s, listed, covered)
+	s.actions = p.actions(&s, listed, fitting)
+	if p.warns && p.err == nil {
+		p.warnIfIdle(&s, listed, covered)
+	}
 	return s, s.deny || ok && complete
+}
+
+// element returns the values of Principal, Action or Resource, or else of its negated form.
+func (p *parser) element(o object, name string, deny bool) (values []json.RawMessage, not bool, err error) {
+	values, negated := o.get(name), o.get("Not"+name)
+	switch {
+	case p.basic || negated == nil:
+		return values, false, nil
+	case values == nil && name == "Principal" && !deny:
+		return negated, true, malformed("NotPrincipal cannot be used in an Allow: list the users in Principal")
+	case values == nil:
+		return negated, true, nil
+	case name == "Principal" || !isEmpty(values) && !isEmpty(negated):
+		return nil, false, malformed("A statement cannot have both %s and Not%s: remove one", name, name)
+	}
+	// Other stores print both forms, and leave the unused form empty.
+	p.recent = cmp.Or(p.recent, "both "+name+" and Not"+name)
+	if isEmpty(negated) {
+		return values, false, nil
+	}
+	return negated, true, nil
+}
+
+// isEmpty reports whether the value of an element is null or an empty list.
+func isEmpty(values []json.RawMessage) bool {
+	return len(values) == 1 && (isNull(values[0]) || len(elements(values[0])) == 0)
 }
 
 func sidOf(o object) string {

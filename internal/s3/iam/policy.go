@@ -3,6 +3,8 @@ package iam
 import (
 	"slices"
 	"strings"
+
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Policy is a parsed bucket policy, session policy or identity policy.
@@ -11,6 +13,8 @@ type Policy struct {
 	degraded   bool
 	// inactive holds the actions, in lower case, that an identity policy cannot allow because they are newer than the policy.
 	inactive map[string]bool
+	// recent describes the first element that release 0.6.0 does not understand, or is empty.
+	recent string
 }
 
 // Statement identifies a statement in the text of its policy. The zero value stands for no statement.
@@ -22,6 +26,7 @@ type Statement struct {
 
 type statement struct {
 	Statement
+	column     int  // column is the position of the statement in its line.
 	strict     bool // strict reports whether the statement belongs to an identity policy.
 	deny       bool
 	principals []string  // user names, role names after RolePrefix, or everybody
@@ -75,6 +80,9 @@ func (r *Request) values(key string) (values []string, pending bool) {
 			return []string{value}, false
 		}
 		return nil, false
+	}
+	if key == viaService { // No AWS service makes requests to Foci on behalf of a client.
+		return []string{"false"}, false
 	}
 	if info, _ := describeKey(key); !info.definedFor(r.Action) {
 		return nil, false
@@ -182,6 +190,15 @@ func (s *statement) coversPrincipal(r *Request) bool {
 // Grants reports whether an Allow statement names the user as a principal.
 func (p *Policy) Grants(user string) bool {
 	return slices.ContainsFunc(p.statements, func(s statement) bool { return !s.deny && slices.Contains(s.principals, user) })
+}
+
+// CheckLevel fails with Invalid unless the cluster's feature level allows storing the policy. Release 0.6.0 fails closed on the
+// elements that it does not understand, so a rollback to that release could lock out the users of such a policy.
+func (p *Policy) CheckLevel(allows func(feature.Level) bool) error {
+	if p.recent != "" && !allows(feature.Assurance) {
+		return feature.Assurance.Refuse("a policy with " + p.recent)
+	}
+	return nil
 }
 
 // Degraded reports whether [LoadPolicy] had to narrow an Allow, widen a Deny or skip an

@@ -287,7 +287,10 @@ func FuzzLoadPolicy(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte, user, key string) {
 		r, loaded := get(user, key), LoadPolicy(bucket, text, Dialect)
 		parsed, err := ParsePolicy(bucket, text)
+		warnings := BucketPolicyWarnings(bucket, text)
 		switch {
+		case err != nil && len(warnings) != 1:
+			t.Fatalf("the refused policy has the warnings %v", warnings)
 		case err != nil && !errors.Is(err, s3err.MalformedPolicy):
 			t.Fatalf("the error is %v", err)
 		case len(text) <= MaxPolicy && loaded.Degraded() != (err != nil):

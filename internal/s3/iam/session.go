@@ -124,7 +124,7 @@ func (p *parser) dropUnknown(s *statement, actions, resources []string) (_, _ []
 		resources = slices.DeleteFunc(resources, func(resource string) bool {
 			foreign := isForeignResource(resource)
 			if foreign {
-				p.warn(resource, "the resource %.200q does not belong to S3, so it grants nothing")
+				p.warn(p.listed[resource], "the resource %.200q does not belong to S3, so it grants nothing", resource)
 			}
 			return foreign
 		})

@@ -41,6 +41,7 @@ type Request struct {
 	Bucket, Key string // Bucket and Key are empty if the request names none.
 	Op          *s3op.Operation
 	Claim       *sigv4.Claim
+	FormClaim   *sigv4.Claim // FormClaim is the signature of a form upload, which has no Claim.
 	Client      *account.Client
 
 	// AccessKey is the access key that the request claims, for the audit log. It is empty for an unknown permanent key,

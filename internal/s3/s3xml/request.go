@@ -84,14 +84,19 @@ func ReadComplete(r io.Reader, limit int) ([]Part, error) {
 	return parts, err
 }
 
-// ReadCreateBucket reads the body of CreateBucket, which may be empty, and returns the bucket's
-// tags. It accepts any region.
-func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
+// NewBucket is the body of CreateBucket.
+type NewBucket struct {
+	Region string // Region is the LocationConstraint, which only policies use.
+	Tags   []Tag
+}
+
+// ReadCreateBucket reads the body of CreateBucket, which may be empty. It accepts any region.
+func ReadCreateBucket(r io.Reader) (b NewBucket, err error) {
 	err = read(r, "CreateBucketConfiguration", func(x *xml.Decoder, e *xml.StartElement) error {
 		switch e.Name.Local {
 		case "Tags":
 		case "LocationConstraint":
-			return x.Skip()
+			return x.DecodeElement(&b.Region, e)
 		case "Location", "Bucket":
 			return refuseDirectoryBucket(x, e)
 		default:
@@ -99,13 +104,13 @@ func ReadCreateBucket(r io.Reader) (tags []Tag, err error) {
 		}
 		var set struct{ Tag []Tag }
 		err := x.DecodeElement(&set, e)
-		tags = append(tags, set.Tag...)
+		b.Tags = append(b.Tags, set.Tag...)
 		return err
 	})
 	if errors.Is(err, io.EOF) {
-		return nil, nil
+		return NewBucket{}, nil
 	}
-	return tags, err
+	return b, err
 }
 
 // refuseDirectoryBucket fails unless an element that describes a directory bucket is empty.

@@ -2,6 +2,7 @@ package sigv4
 
 import (
 	"cmp"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -134,6 +135,17 @@ func (c *Claim) checkTime(now time.Time, expires time.Duration) error {
 		return checkSkew(c.time, at, now)
 	}
 	return nil
+}
+
+// Age returns the time since the claim was signed. If the claim does not prove that time, Age returns the longest
+// duration, so that a limit on the age fails closed. Version 2 has no signing time in a URL or a form, and the date
+// of a form is not otherwise compared with the clock or with the date of the signing key.
+func (c *Claim) Age(now time.Time) time.Duration {
+	at, err := time.Parse(timestamp, c.time)
+	if err != nil || !strings.HasPrefix(c.time, c.date) || at.Sub(now) > maxSkew {
+		return math.MaxInt64
+	}
+	return max(0, now.Sub(at))
 }
 
 var errNoDate = s3err.AccessDenied.With("AWS authentication requires a valid Date or x-amz-date header.")

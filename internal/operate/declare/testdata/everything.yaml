@@ -3,7 +3,7 @@ policies:
     document: |
       {"Version": "2012-10-17", "Statement": [
         {"Effect": "Allow", "Action": "s3:*", "Resource": "arn:aws:s3:::docs/${aws:username}/*"},
-        {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": "*"}]}
+        {"Effect": "Deny", "Action": "s3:DeleteObject*", "Resource": "*"}]}
 users:
   ann: {secret: {env: ANN}, policies: [home], disabled: true, limit: {requests_per_second: 50}}
   logger: {secret: {file: secrets/user-logger}, rights: "logs=w,docs=r"}
