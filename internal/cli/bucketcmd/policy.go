@@ -34,7 +34,7 @@ These commands need an administrator credential.
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(policyStore(a, false), policyStore(a, true), policyList(a), policyShow(a), policyAttach(a, true), policyAttach(a, false), policyExplain(a), policyRemove(a))
+	c.AddCommand(policyStore(a, false), policyStore(a, true), policyList(a), policyShow(a), policyAttach(a, true), policyAttach(a, false), policyExplain(a), policyCheck(a), policyRemove(a))
 	return c
 }
 
@@ -48,7 +48,9 @@ func policyStore(a *command.App, replace bool) *cobra.Command {
 		Use:   "add NAME FILE",
 		Short: "Store a policy",
 		Long: `Store the policy in FILE, or in standard input if FILE is -. An element that Foci cannot enforce is
-refused with its line and column. An Allow of an unsupported action gets a warning, and grants nothing.
+refused with its line and column. These parts get a warning: an Allow of an unsupported action, an action
+or a resource that can match no request, and a Deny that misses versions. To protect objects, deny both
+s3:DeleteObject and s3:DeleteObjectVersion, or both s3:GetObject and s3:GetObjectVersion.
 
   # Store a policy
   foci policy add teams teams.json`,

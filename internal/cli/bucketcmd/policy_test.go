@@ -3,14 +3,17 @@ package bucketcmd_test
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
 func TestPolicyCommands(t *testing.T) {
 	t.Chdir(t.TempDir())
-	clitest.StartNodes(t, 1, func(int, *node.Config) {})
+	cluster := clitest.StartNodes(t, 1, func(int, *node.Config) {})
 	const text = `{"Version": "2012-10-17", "Statement": [
 	{"Effect": "Allow", "Action": ["admin:*"]},
 	{"Sid": "Own", "Effect": "Allow", "Action": "s3:*", "Resource": ["arn:aws:s3:::home/${aws:username}/*", "arn:aws:s3:::home/${jwt:name}/*"]},
@@ -59,4 +62,19 @@ func TestPolicyCommands(t *testing.T) {
 	} {
 		runLine(t, step.succeeds, step.line, step.pattern)
 	}
+	checkPolicies(t, cluster)
+}
+
+// checkPolicies needs a cluster without stored policies.
+func checkPolicies(t *testing.T, cluster *testcluster.Cluster) {
+	runLine(t, true, "policy check", "no warnings")
+	const gap = `{"Statement": {"Effect": "Deny", "Action": "s3:DeleteObject", "Resource": "arn:aws:s3:::data/*"`
+	clitest.WriteFile(t, "gap.json", []byte(gap+"}}"))
+	runLine(t, true, "policy add gap gap.json", "line 1, column 15: .*add s3:DeleteObjectVersion")
+	clitest.MustRun(t, "bucket", "create", "data")
+	if err := catalog.New(usersOf(cluster).Session, time.Now).Store(t.Context(), "data", catalog.Policy, []byte(gap+`, "Principal": "*"}}`)); err != nil {
+		t.Fatal(err)
+	}
+	runLine(t, false, "policy check", "policy gap: line 1, column 15: .*DeleteObjectVersion\nbucket data: line 1, column 15: ")
+	runLine(t, false, "policy check --json", `\{"kind":"bucket","name":"data","line":1,"column":15,"warning":"a request`)
 }

@@ -1,0 +1,98 @@
+package bucketcmd
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/iam"
+)
+
+// policyWarning is a line of foci policy check --json.
+type policyWarning struct {
+	Kind    string `json:"kind"` // Kind is "policy" for an identity policy, and "bucket" for the policy of a bucket.
+	Name    string `json:"name"`
+	Line    int    `json:"line"`
+	Column  int    `json:"column"`
+	Warning string `json:"warning"`
+}
+
+func policyCheck(a *command.App) *cobra.Command {
+	var r command.Remote
+	c := &cobra.Command{
+		Use:   "check",
+		Short: "Print the warnings about all stored policies",
+		Long: `Check every identity policy and every bucket policy for a Deny that misses versions, and for parts that
+can match no request. S3 has no way to return such a warning to a client that puts a bucket policy.
+The exit status is 1 if there is a warning.
+
+  # Check all policies
+  foci policy check`,
+		Args: command.UsageArgs(cobra.NoArgs),
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error {
+		return r.Session(c.Context(), a, func(s *client.Session) error {
+			all, err := policyWarnings(c.Context(), s)
+			if err != nil {
+				return err
+			}
+			if len(all) == 0 {
+				a.Message("no warnings")
+				return nil
+			}
+			for _, w := range all {
+				err := a.Print(w, func() error {
+					return a.Line("%s %s: line %d, column %d: %s", w.Kind, w.Name, w.Line, w.Column, w.Warning)
+				})
+				if err != nil {
+					return err
+				}
+			}
+			return command.Exit(command.StatusFailed)
+		})
+	}
+	r.Add(a, c)
+	return c
+}
+
+// policyWarnings returns the warnings about the identity policies, and then those about the bucket policies.
+func policyWarnings(ctx context.Context, s *client.Session) (all []policyWarning, err error) {
+	add := func(kind, name string, problems []iam.Problem) {
+		for _, p := range problems {
+			all = append(all, policyWarning{kind, name, p.Line, p.Column, p.Msg})
+		}
+	}
+	policies, err := account.Policies{Session: s}.All(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range policies {
+		_, warnings, err := iam.ParseIdentityPolicy([]byte(p.Text))
+		if err != nil {
+			warnings = []iam.Problem{{Line: 1, Column: 1, Msg: "the policy is damaged or has an unsupported element: store it again with foci policy set"}}
+		}
+		add("policy", p.Name, warnings)
+	}
+	buckets := catalog.New(s, time.Now)
+	for item, err := range s.List(ctx, reserved.Bucket, client.ListOptions{Prefix: reserved.Policy}) {
+		if err != nil {
+			return nil, err
+		}
+		bucket := strings.TrimPrefix(item.Key, reserved.Policy)
+		text, err := buckets.Read(ctx, bucket, catalog.Policy)
+		if err != nil {
+			return nil, err
+		}
+		if text != nil {
+			add("bucket", bucket, iam.BucketPolicyWarnings(bucket, text))
+		}
+	}
+	return all, nil
+}
