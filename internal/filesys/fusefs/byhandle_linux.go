@@ -21,6 +21,10 @@ import (
 //  3. For a directory, it looks up "..", searches the parent's listing for the inode number, and looks up that name.
 //     It repeats this step until it reaches a directory whose path it knows.
 //
+// Step 3 fails with ESTALE if another mount moves the directory between those requests, unless the kernel has learned
+// a path meanwhile. The mount therefore supplies a path itself before it responds to "." or "..". The kernel's own
+// search is needed only if the mount cannot look up the path, for example after a lazy unmount.
+//
 // Clients can make up handles, so step 1 trusts nothing about the node ID.
 
 // generationSeed identifies the files that a volume shows. Inode numbers recur after a restore, in a clone and in
@@ -52,16 +56,24 @@ func (r *request) lookupDot(name string, out *fuse.EntryOut) error {
 	}
 	r.admitted = true // resolve applies a stricter check.
 	ino, err := subtree{r: r}.resolve(r.ino, name)
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case ino == fs.volume.Root():
+	}
+	connected := r.ino.IsDir() && r.connect(r.ino)
+	// The kernel lists the parent even if it no longer needs a name. Unlike the real parent, the root cannot be removed
+	// before that listing.
+	if ino == fs.volume.Root() || connected && name == ".." {
 		return r.rootEntry(out)
 	}
+	return r.namelessEntry(ino, out)
+}
+
+// namelessEntry gives the kernel an inode without a name.
+func (r *request) namelessEntry(ino mount.Ino, out *fuse.EntryOut) error {
 	return r.do(func(c *mount.Call) error {
 		a, err := c.GetAttr(ino)
 		if err == nil {
-			fs.entry(link{}, &a, out)
+			r.fs.entry(link{}, &a, out)
 		}
 		return err
 	})

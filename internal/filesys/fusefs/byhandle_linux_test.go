@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"sync"
 	"testing"
 	"time"
 
@@ -121,6 +122,51 @@ func TestHandleShowsChangesOfAnotherMount(t *testing.T) {
 	must(t, os.Rename(a.path("a/b"), a.path("c")))
 	write(t, a.path("c/file"), "a longer content")
 	b.wantHandle(t, h, "a longer content")
+}
+
+// After each lookup, another mount moves the directory and removes the old parent, so no path stays valid for two steps.
+func TestHandleOfMovingDirectory(t *testing.T) {
+	t.Parallel()
+	a, b := twoMounts(t)
+	must(t, os.MkdirAll(b.path("0/dir"), 0o755))
+	h := handleOf(t, a.path("0/dir"))
+	var mu sync.Mutex
+	moves := 0
+	parent := func(n int) string { return b.path(fmt.Sprint(n)) }
+	move := func(op string) {
+		mu.Lock()
+		defer mu.Unlock()
+		if op != "lookup" {
+			return
+		}
+		from, to := parent(moves), parent(moves+1)
+		moves++
+		if err := errors.Join(os.Mkdir(to, 0o755), os.Rename(from+"/dir", to+"/dir"), os.Remove(from)); err != nil {
+			t.Error(err)
+		}
+	}
+	watcher, err := unix.InotifyInit1(unix.IN_CLOEXEC)
+	must(t, err)
+	defer unix.Close(watcher)
+	for _, state := range []string{"is not cached", "is cached without a name"} {
+		a.dropNames()
+		a.beforeResponse.Store(&move)
+		dir, err := a.openHandle(t, h, unix.O_PATH)
+		a.beforeResponse.Store(nil)
+		if err != nil {
+			t.Fatalf("the handle of a directory that %s: %v", state, err)
+		}
+		mu.Lock()
+		last := parent(moves)
+		mu.Unlock()
+		write(t, last+"/sibling", state)
+		path := fmt.Sprint("/proc/self/fd/", dir.Fd())
+		wantContent(t, path+"/../sibling", state)
+		must(t, os.Remove(last+"/sibling"))
+		_, err = unix.InotifyAddWatch(watcher, path, unix.IN_ATTRIB) // A watch keeps the inode, but not its name.
+		must(t, err)
+		must(t, dir.Close())
+	}
 }
 
 func TestHandlesStayInSubdirectory(t *testing.T) {

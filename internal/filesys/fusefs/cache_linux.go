@@ -123,6 +123,9 @@ func (t *nodeTable) sending(a *mount.Attr) time.Duration {
 		if n.size, n.access = a.Size, accessOf(a); t.pagesOutdated(a) || t.acls[a.Ino].changed {
 			valid = 0
 		}
+		if a.Ino.IsDir() && n.dir == 0 { // The kernel may have a wrong parent, which followMove corrects.
+			valid = 0
+		}
 	})
 	return valid
 }

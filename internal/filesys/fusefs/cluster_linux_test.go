@@ -103,6 +103,8 @@ type mounted struct {
 	volume *volume.Volume
 
 	staleLookups atomic.Int64 // staleLookups counts the lookups that have failed with ESTALE.
+	// beforeResponse, if set, runs before the mount responds to a request.
+	beforeResponse atomic.Pointer[func(op string)]
 
 	mu       sync.Mutex
 	requests map[string]int
@@ -126,6 +128,9 @@ func (c *cluster) mountWith(o volume.Options, kernelOptions ...string) *mounted 
 	server, err := fusefs.Mount(v, m.dir, fusefs.Options{
 		Name: bucket, AllowOther: true, Extra: kernelOptions, Logger: o.Logger, Debug: o.Logger != nil,
 		Observe: func(op string, _ time.Duration, errno syscall.Errno) {
+			if f := m.beforeResponse.Load(); f != nil {
+				(*f)(op)
+			}
 			m.mu.Lock()
 			defer m.mu.Unlock()
 			m.requests[op]++

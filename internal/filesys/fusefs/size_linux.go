@@ -20,7 +20,7 @@ const maxProbes = 4
 // in the kernel.
 var probePrefix = rand.Text()
 
-// probeTable counts the running calls of probeSize for each inode. The zero value is empty.
+// probeTable counts the running calls of probeSize and connect for each inode. The zero value is empty.
 type probeTable struct {
 	mu      sync.Mutex
 	running map[mount.Ino]int
@@ -141,9 +141,14 @@ func (fs *fileSystem) probeSize(ino mount.Ino, size int64) bool {
 	return true
 }
 
-// probe responds to the lookup that probeSize has caused.
+// probe responds to the lookup that probeSize or connect has caused.
 func (r *request) probe(ino mount.Ino, out *fuse.EntryOut) error {
 	r.ino, r.admitted = ino, true
+	if ino.IsDir() {
+		// The kernel keeps only one name for a directory, so the secret name replaces any other.
+		r.fs.nodes.update(ino, func(n *node) { n.link = link{} })
+		return r.namelessEntry(ino, out)
+	}
 	a, err := r.getAttr()
 	if err == nil {
 		r.fs.nodes.update(ino, func(n *node) { n.lookups++; out.NodeId = uint64(ino) })
