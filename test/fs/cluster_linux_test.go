@@ -102,11 +102,17 @@ type mount struct {
 
 // mount mounts the file system in a new directory until the test ends.
 func (c *cluster) mount(flags ...string) *mount {
+	c.t.Helper()
+	return c.mountSource("home", flags...)
+}
+
+// mountSource is like mount for any file system or subdirectory.
+func (c *cluster) mountSource(source string, flags ...string) *mount {
 	t := c.t
 	t.Helper()
 	dir, err := os.MkdirTemp(c.dir, "mnt")
 	must(t, err)
-	m := &mount{c: c, flags: flags, source: "home"}
+	m := &mount{c: c, flags: flags, source: source}
 	m.log, err = os.Create(dir + ".log")
 	must(t, err)
 	t.Cleanup(func() {

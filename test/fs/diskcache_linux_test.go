@@ -38,12 +38,13 @@ func (c *cluster) mountCached(dir string, flags ...string) *cachedMount {
 }
 
 // metric returns the value of a metric whose name starts with foci_mount_.
-func (m *cachedMount) metric(name string) float64 {
-	t := m.c.t
+func (m *cachedMount) metric(name string) float64 { return mountMetric(m.c.t, m.metrics, name) }
+
+func mountMetric(t *testing.T, addr, name string) float64 {
 	t.Helper()
 	var text []byte
 	testwait.Until(t, patience, "a scrape", func() error {
-		r, err := http.Get("http://" + m.metrics + "/metrics")
+		r, err := http.Get("http://" + addr + "/metrics")
 		if err == nil {
 			defer r.Body.Close()
 			text, err = io.ReadAll(r.Body)

@@ -19,19 +19,26 @@ import (
 const hostAddress = "10.0.0.1"
 
 // fileServer is a host that follows the guide to NFS and SMB. Its programs share a network namespace that has only a
-// loopback device. They see the mount at /mnt/home, and their own /run, /var, /etc/samba and /etc/passwd.
+// loopback device. They see the mounts at /mnt/home and /mnt/data, and their own /run, /var, /etc/samba and /etc/passwd.
 type fileServer struct {
 	t       *testing.T
 	m       *mount
+	data    string // data is the mount point of the second file system, or an empty directory.
 	dir     string
 	network string // network is the path of the network namespace.
 }
 
+func needFileServers(t *testing.T) {
+	t.Helper()
+	need(t, "ganesha.nfsd", "rpcbind", "nfs-ls", "smbd", "smbpasswd", "smbclient", "python3", "ip", "nsenter", "findmnt")
+}
+
 func newFileServer(t *testing.T, m *mount) *fileServer {
 	s := &fileServer{t: t, m: m, dir: t.TempDir()}
-	for _, dir := range []string{"run/samba", "run/rpcbind", "var/lib/nfs/ganesha", "var/lib/samba/private", "var/log/samba", "var/cache/samba", "var/tmp", "mnt/home", "samba"} {
+	for _, dir := range []string{"run/samba", "run/rpcbind", "var/lib/nfs/ganesha", "var/lib/samba/private", "var/log/samba", "var/cache/samba", "var/tmp", "mnt/home", "mnt/data", "samba"} {
 		must(t, os.MkdirAll(s.path(dir), 0o755))
 	}
+	s.data = s.path("mnt/data")
 	must(t, os.Symlink("/run", s.path("var/run")))
 	must(t, os.WriteFile(s.path("samba/ganesha.conf"), guideBlock(t, "NFS_CORE_PARAM {"), 0o644))
 	must(t, os.WriteFile(s.path("samba/smb.conf"), guideBlock(t, "[global]"), 0o644))
@@ -55,6 +62,13 @@ func newFileServer(t *testing.T, m *mount) *fileServer {
 	return s
 }
 
+// exportSecond adds the guide's second export to Ganesha's configuration.
+func (s *fileServer) exportSecond(m *mount) {
+	s.data = m.Dir
+	config := append(guideBlock(s.t, "NFS_CORE_PARAM {"), guideBlock(s.t, "# The second mount")...)
+	must(s.t, os.WriteFile(s.path("samba/ganesha.conf"), config, 0o644))
+}
+
 // guideBlock returns the code block of the guide that starts with a line.
 func guideBlock(t *testing.T, first string) []byte {
 	guide, err := os.ReadFile("../../docs/guides/nfs-smb.md")
@@ -73,13 +87,15 @@ func (s *fileServer) path(name string) string { return filepath.Join(s.dir, name
 // FUSE mounts, because a copy would keep the process of an unmounted file system running.
 const enterHost = `
 mount -c --bind "$0" mnt/home
+mount -c --bind "$1" mnt/data
+shift
 mount -c --rbind mnt /mnt
 mount -c --bind samba /etc/samba
 mount -c --bind passwd /etc/passwd
 mount -c --bind run /run
 mount -c --bind var /var
 findmnt -rn -o FSTYPE,TARGET | while read -r type target; do
-  case $type:$target in fuse*:/mnt/home) ;; fuse*) umount -icl "$target" 2>/dev/null || true ;; esac
+  case $type:$target in fuse*:/mnt/home | fuse*:/mnt/data) ;; fuse*) umount -icl "$target" 2>/dev/null || true ;; esac
 done
 exec "$@"`
 
@@ -87,7 +103,7 @@ exec "$@"`
 func (s *fileServer) command(args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*patience)
 	s.t.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--net=" + s.network, "sh", "-ec", enterHost, s.m.Dir}, args...)...)
+	cmd := exec.CommandContext(ctx, "nsenter", append([]string{"--net=" + s.network, "sh", "-ec", enterHost, s.m.Dir, s.data}, args...)...)
 	cmd.Dir = s.dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS, Setsid: true}
 	return cmd
@@ -148,12 +164,28 @@ func (s *fileServer) listens(port int) func(string) bool {
 	}
 }
 
+func (s *fileServer) startRPCBind() {
+	s.t.Helper()
+	s.serve(s.listens(111), "sh", "-c", "umount -icl /mnt/home /mnt/data && exec rpcbind -f")
+}
+
 func (s *fileServer) startGanesha() (kill func()) {
 	s.t.Helper()
 	return s.serve(func(log string) bool {
 		return strings.Contains(log, "NOT IN GRACE") && strings.Contains(log, "NFS SERVER INITIALIZED")
 	},
 		"ganesha.nfsd", "-F", "-L", "STDERR", "-f", "/etc/samba/ganesha.conf", "-p", "/run/ganesha.pid")
+}
+
+func (s *fileServer) startSamba() {
+	s.t.Helper()
+	s.run("sh", "-c", `printf 'secret\nsecret\n' | smbpasswd -s -a nobody`)
+	s.serve(s.listens(445), "smbd", "--foreground", "--no-process-group", "--debug-stdout")
+}
+
+// smb runs commands of smbclient as the user nobody.
+func (s *fileServer) smb(commands string) (string, error) {
+	return output(s.command("smbclient", "//"+hostAddress+"/home", "--user", "nobody%secret", "--timeout", "120", "--command", commands))
 }
 
 // dropCaches makes the kernel drop the unused names and inodes of the mount. A remount does so even if it is refused.
@@ -170,9 +202,14 @@ type nfsClient struct {
 }
 
 func (s *fileServer) nfsClient(version string) *nfsClient {
+	return s.nfsClientAs(version, "/mnt/home", nobody)
+}
+
+// nfsClientAs mounts an export as the user and the group with an ID.
+func (s *fileServer) nfsClientAs(version, export string, id int) *nfsClient {
 	t := s.t
 	// The client needs only the network, and must not keep a copy of the mount.
-	cmd := exec.Command("nsenter", "--net="+s.network, "python3", "testdata/nfsclient.py", version, hostAddress, "/mnt/home", fmt.Sprint(nobody))
+	cmd := exec.Command("nsenter", "--net="+s.network, "python3", "testdata/nfsclient.py", version, hostAddress, export, fmt.Sprint(id))
 	cmd.Stderr = os.Stderr
 	input, err := cmd.StdinPipe()
 	must(t, err)

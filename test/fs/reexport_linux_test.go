@@ -47,7 +47,7 @@ func expectFile(t *testing.T, local, what string, want []byte) {
 
 // TestReexport runs the servers of docs/guides/nfs-smb.md on a mount of a subdirectory, whose handles are the hardest to resolve.
 func TestReexport(t *testing.T) {
-	need(t, "ganesha.nfsd", "rpcbind", "nfs-ls", "smbd", "smbpasswd", "smbclient", "python3", "ip", "nsenter", "findmnt")
+	needFileServers(t)
 	c := startCluster(t)
 	m := c.mount("--allow-other")
 	must(t, os.Mkdir(m.path("shared"), 0o755))
@@ -89,7 +89,7 @@ func (c *nfsClient) expectNames(top string, tree map[string][]byte) {
 
 func shareByNFS(s *fileServer) {
 	t, m := s.t, s.m
-	s.serve(s.listens(111), "sh", "-c", "umount -icl /mnt/home && exec rpcbind -f")
+	s.startRPCBind()
 	killGanesha := s.startGanesha()
 	v3, tree := s.nfsClient("3"), sharedTree("/v3", 5<<20)
 	v3.createTree("/v3", tree)
@@ -143,11 +143,12 @@ func shareByNFS(s *fileServer) {
 
 func shareBySMB(s *fileServer) {
 	t, tree := s.t, sharedTree("smb", 5<<20)
-	s.run("sh", "-c", `printf 'secret\nsecret\n' | smbpasswd -s -a nobody`)
-	s.serve(s.listens(445), "smbd", "--foreground", "--no-process-group", "--debug-stdout")
+	s.startSamba()
 	smb := func(commands string) string {
 		t.Helper()
-		return s.run("smbclient", "//"+hostAddress+"/home", "--user", "nobody%secret", "--timeout", "120", "--command", commands)
+		out, err := s.smb(commands)
+		must(t, err)
+		return out
 	}
 	must(t, os.MkdirAll(s.path("up/smb/sub"), 0o755))
 	must(t, os.Mkdir(s.path("down"), 0o755))

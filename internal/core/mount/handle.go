@@ -193,9 +193,14 @@ type Link struct {
 // steps by which the caller found the inode. If a step is out of date, Open fails with ESTALE, and a new
 // lookup finds the current inode. Open and CheckPath allow the staleness of [Config.MaxStale].
 func (c *Call) Open(ino Ino, path []Link) (h *Handle, a Attr, err error) {
+	c.Current()
+	return c.OpenCached(ino, path)
+}
+
+// OpenCached is like Open, but accepts cached pages as GetAttr does. It is for a caller that needs only the attributes.
+func (c *Call) OpenCached(ino Ino, path []Link) (h *Handle, a Attr, err error) {
 	defer c.finish(&err)
 	c.enter()
-	c.Current()
 	c.prefetch(c.m.cache.pageOf(ino), c.since)
 	c.checkPath(path)
 	n := c.readNode(ino)

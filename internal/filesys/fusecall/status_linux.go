@@ -38,6 +38,15 @@ func (s Status) Field(name string) string {
 	return ""
 }
 
+// Program returns the name of the thread's process, or "" if that name is unknown. A thread can have another name.
+func (s Status) Program() string {
+	process := s.Field("Tgid")
+	if process == "" {
+		return ""
+	}
+	return readStatus(process).Field("Name")
+}
+
 func (s Status) signals(name string) uint64 {
 	set, _ := strconv.ParseUint(s.Field(name), 16, 64)
 	return set

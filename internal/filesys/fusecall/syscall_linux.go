@@ -89,6 +89,9 @@ func (s Syscall) IsStat() bool { return slices.Contains(statCalls, s.number) }
 // IsQuery reports whether the call only describes a file, and neither opens nor changes the file.
 func (s Syscall) IsQuery() bool { return s.IsStat() || slices.Contains(queryCalls, s.number) }
 
+// MakesHandle reports whether the call is name_to_handle_at.
+func (s Syscall) MakesHandle() bool { return s.number == unix.SYS_NAME_TO_HANDLE_AT }
+
 // OpensHandle reports whether the call is open_by_handle_at.
 func (s Syscall) OpensHandle() bool { return s.number == unix.SYS_OPEN_BY_HANDLE_AT }
 

@@ -52,6 +52,7 @@ func (fs *fileSystem) GetAttr(cancel <-chan struct{}, in *fuse.GetAttrIn, out *f
 	if err == nil {
 		r.revealChange(&a)
 		fs.sendAttr(&a, out)
+		r.reduceMode(&a, &out.Mode)
 	}
 	return r.end(err)
 }
@@ -198,6 +199,7 @@ func (r *request) dropSetID(c *mount.Call) (cleared uint32, err error) {
 
 func (fs *fileSystem) StatFs(cancel <-chan struct{}, in *fuse.InHeader, out *fuse.StatfsOut) fuse.Status {
 	r := fs.begin("statfs", cancel, in)
+	r.noticeGanesha()
 	// The kernel tells a FUSE server about an unmount only afterwards, and never about syncfs. The last
 	// request of umount(8) is statfs, so this is the only chance to make that command wait for the flush.
 	// umount ignores the result, so a loss is left for the next fsync or the end of the mount to report.

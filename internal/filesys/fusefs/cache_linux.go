@@ -114,7 +114,7 @@ func (t *nodeTable) pagesOutdated(a *mount.Attr) bool {
 // sending records that the kernel is about to receive attributes, and returns how long it may cache them. While
 // a file's pages are outdated, every stat must reach GetAttr, which drops them. The same holds for an ACL.
 func (t *nodeTable) sending(a *mount.Attr) time.Duration {
-	valid := a.Valid
+	valid := t.ganesha.attrTimeout(a)
 	t.update(a.Ino, func(n *node) {
 		if f := t.files[a.Ino]; f != nil && n.size != a.Size && n.sized != fold(a.Stamp) {
 			f.ends.add(n.size)

@@ -29,7 +29,10 @@ func (r *request) syscall(patience time.Duration) fusecall.Syscall {
 func (r *request) inStat() bool { return r.syscall(time.Millisecond).IsStat() }
 
 // inQuery reports whether the request is known to come from a call that only describes a file.
-func (r *request) inQuery() bool { return r.syscall(time.Millisecond).IsQuery() }
+func (r *request) inQuery() bool {
+	call := r.syscall(time.Millisecond)
+	return call.IsQuery() || call.MakesHandle() && r.listedDir() == r.ino
+}
 
 // MayRemove implements [mount.User].
 func (c caller) MayRemove(dirOwner, fileOwner uint32) bool {

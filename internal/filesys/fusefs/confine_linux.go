@@ -17,7 +17,7 @@ import (
 //
 //  1. An inode must be in the subtree. Like a permission check, this check may use cached pages.
 //  2. Programs keep the files and directories that they have open, their working directory, and everything below.
-//  3. open_by_handle_at gets no such exception, and uses current pages.
+//  3. open_by_handle_at gets no such exception, and uses current pages, unless it only describes an entry of a listing.
 
 const (
 	// foundGrace is how long a file counts as part of the subtree after a lookup has found it there. A system call
@@ -39,7 +39,7 @@ func (r *request) admit(ino mount.Ino) error {
 		return nil
 	}
 	t, opening := subtree{r: r}, r.op == opOpen || r.op == opOpenDir
-	if opening && r.syscall(sleepPatience).OpensHandle() {
+	if opening && !r.describes && r.syscall(sleepPatience).OpensHandle() {
 		_, err := t.resolve(ino, ".")
 		return err
 	}

@@ -17,6 +17,7 @@ const (
 
 func (fs *fileSystem) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
 	r := fs.begin("readdir", cancel, &in.InHeader)
+	fs.noteListing(in)
 	return r.end(r.do(func(c *mount.Call) error {
 		entries, err := list(c, r.ino, in.Offset, int(in.Size/entrySize))
 		for _, e := range entries {
@@ -30,6 +31,7 @@ func (fs *fileSystem) ReadDir(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse
 
 func (fs *fileSystem) ReadDirPlus(cancel <-chan struct{}, in *fuse.ReadIn, out *fuse.DirEntryList) fuse.Status {
 	r := fs.begin("readdirplus", cancel, &in.InHeader)
+	fs.noteListing(in)
 	prefetched := false
 	return r.end(r.do(func(c *mount.Call) error {
 		c.Alone() // A long listing must extend the name lease, or the kernel could not cache the entries.

@@ -37,6 +37,7 @@
 //
 // NFS servers open files by handles, which outlast the kernel's caches and the mount. byhandle_linux.go explains how the
 // kernel resolves them, and confine_linux.go how a mount of a subdirectory keeps them inside that directory.
+// NFS-Ganesha does not check ACLs, and ganesha_linux.go explains how the mount keeps it from granting too much.
 //
 // # Goroutines and locks
 //

@@ -56,7 +56,8 @@ type alias struct {
 
 // nodeTable tracks the inodes that the kernel knows.
 type nodeTable struct {
-	start time.Time
+	start   time.Time
+	ganesha ganeshaState
 
 	mu      sync.Mutex
 	nodes   map[mount.Ino]*node

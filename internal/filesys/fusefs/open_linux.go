@@ -35,6 +35,8 @@ type handle struct {
 
 	rest atomic.Pointer[appendRest] // rest is set between the requests of one append.
 
+	lister uint32 // lister is the thread that lists the directory, or 0. The handle table's mutex protects it.
+
 	// The node table's mutex protects the following fields.
 	owners   []uint64      // owners lists the lock owners that have taken byte-range locks and not closed the handle.
 	flocked  bool          // flocked reports that the handle has taken a flock lock.
@@ -46,13 +48,15 @@ type handleTable struct {
 	mu   sync.Mutex
 	last uint64
 	open map[uint64]*handle
+	// listings maps threads to the open directories that they list. It stays empty unless Ganesha uses the mount.
+	listings map[uint32]*handle
 }
 
 func (t *handleTable) add(h *handle) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.open == nil {
-		t.open = map[uint64]*handle{}
+		t.open, t.listings = map[uint64]*handle{}, map[uint32]*handle{}
 	}
 	t.last++
 	h.id = t.last
@@ -70,6 +74,9 @@ func (t *handleTable) remove(id uint64) *handle {
 	defer t.mu.Unlock()
 	h := t.open[id]
 	delete(t.open, id)
+	if h != nil && t.listings[h.lister] == h {
+		delete(t.listings, h.lister)
+	}
 	return h
 }
 
@@ -111,8 +118,9 @@ func (fs *fileSystem) OpenDir(cancel <-chan struct{}, in *fuse.OpenIn, out *fuse
 func (r *request) open(flags uint32, out *fuse.OpenOut) error {
 	fs := r.fs
 	state, retrying := fs.retries.take(r.caller.Pid)
+	r.describes = r.opensListedEntry(flags)
 	var path []mount.Link
-	if fs.nodes.cachesNames() && (!state.opening || state.ino != r.ino) {
+	if fs.nodes.cachesNames() && !r.describes && (!state.opening || state.ino != r.ino) {
 		path = fs.nodes.path(r.ino)
 	}
 	h, a, err := r.openInode(r.ino, path)
@@ -133,8 +141,12 @@ func (r *request) open(flags uint32, out *fuse.OpenOut) error {
 
 // openInode opens an inode if all names in path are current.
 func (r *request) openInode(ino mount.Ino, path []mount.Link) (h *mount.Handle, a mount.Attr, err error) {
+	open := (*mount.Call).Open
+	if r.describes {
+		open = (*mount.Call).OpenCached
+	}
 	err = r.do(func(c *mount.Call) (err error) {
-		h, a, err = c.Open(ino, path)
+		h, a, err = open(c, ino, path)
 		r.noteStaleLink(c, path, err)
 		return err
 	})

@@ -25,6 +25,7 @@ type request struct {
 	// interruptible reports that any signal ends the request, and not only a signal that ends the process.
 	interruptible bool
 	admitted      bool // admitted reports that the check of ino by admit has begun, or is not needed.
+	describes     bool // describes reports that the request is an open for which opensListedEntry is true.
 }
 
 func (fs *fileSystem) begin(op string, cancel <-chan struct{}, h *fuse.InHeader) request {

@@ -64,7 +64,7 @@ func (s *snapshotFS) entry(snapshot fsformat.Generation, a *mount.Attr, out *fus
 	err := s.describe(snapshot, a, &out.Attr)
 	out.NodeId, out.Generation = out.Ino, s.live.generation(snapshot, a.Ino)
 	out.SetEntryTimeout(a.Valid)
-	out.SetAttrTimeout(a.Valid)
+	out.SetAttrTimeout(s.live.nodes.ganesha.attrTimeout(a))
 	return err
 }
 
@@ -90,14 +90,16 @@ func (s *snapshotFS) getAttr(r *request, out *fuse.AttrOut) error {
 		out.SetTimeout(s.live.describeSnapshotsDir(&out.Attr))
 		return nil
 	}
-	return s.do(r, func(c *mount.Call, n snapshotNode) error {
-		a, err := c.GetAttr(n.ino)
-		if err != nil {
+	var a mount.Attr
+	err := s.do(r, func(c *mount.Call, n snapshotNode) (err error) {
+		if a, err = c.GetAttr(n.ino); err != nil {
 			return err
 		}
-		out.SetTimeout(a.Valid)
+		out.SetTimeout(s.live.nodes.ganesha.attrTimeout(&a))
 		return s.describe(n.snapshot, &a, &out.Attr)
 	})
+	r.reduceMode(&a, &out.Mode)
+	return err
 }
 
 func (s *snapshotFS) readlink(r *request) (target string, err error) {

@@ -116,6 +116,25 @@ func (a ACL) Mode() uint32 {
 	return uint32(owner.Perm<<6 | group.Perm<<3 | other.Perm)
 }
 
+// SafeMode returns the nine permission bits that grant nobody more than a valid ACL does, for a program that checks
+// only the mode. uid and gid are the inode's owners. The ACL must not be empty.
+func (a ACL) SafeMode(uid, gid uint32) uint32 {
+	owner, mask, others := a.modeEntries()
+	group, other := mask.Perm, others.Perm
+	for _, e := range a {
+		switch {
+		case e.Tag == ACLOwningGroup:
+			group &= e.Perm
+		case e.Tag == ACLUser && e.ID != uid: // The user may or may not be in the owning group.
+			group &= e.Perm
+			other &= e.Perm & mask.Perm
+		case e.Tag == ACLGroup && e.ID != gid: // The entry takes nothing from a member of the owning group.
+			other &= e.Perm & mask.Perm
+		}
+	}
+	return uint32(owner.Perm<<6 | group<<3 | other)
+}
+
 // SetMode changes a valid ACL as chmod does. The ACL must not be empty.
 func (a ACL) SetMode(mode uint32) {
 	owner, group, other := a.modeEntries()

@@ -48,6 +48,30 @@ func TestParseACL(t *testing.T) {
 	}
 }
 
+func TestSafeMode(t *testing.T) {
+	const uid, gid, another = 1, 2, 3
+	for name, c := range map[string]struct {
+		named              ACLEntry
+		group, mask, other uint16
+		want               uint32
+	}{
+		"a user with more rights":      {ACLEntry{ACLUser, 6, another}, 0, 6, 0, 0o600},
+		"a user with fewer rights":     {ACLEntry{ACLUser, 4, another}, 6, 6, 6, 0o644},
+		"a group with more rights":     {ACLEntry{ACLGroup, 7, another}, 5, 7, 1, 0o651},
+		"a group with fewer rights":    {ACLEntry{ACLGroup, 0, another}, 6, 6, 4, 0o660},
+		"a mask that limits a user":    {ACLEntry{ACLUser, 6, another}, 6, 4, 6, 0o644},
+		"a mask that limits a group":   {ACLEntry{ACLGroup, 6, another}, 6, 4, 6, 0o644},
+		"an entry of the owner":        {ACLEntry{ACLUser, 0, uid}, 4, 4, 4, 0o644},
+		"an entry of the owning group": {ACLEntry{ACLGroup, 0, gid}, 4, 4, 4, 0o644},
+	} {
+		acl := ACL{{ACLOwner, 6, 0}, c.named, {ACLOwningGroup, c.group, 0}, {ACLMask, c.mask, 0}, {ACLOther, c.other, 0}}
+		slices.SortFunc(acl, func(a, b ACLEntry) int { return int(a.Tag) - int(b.Tag) })
+		if got := acl.SafeMode(uid, gid); got != c.want {
+			t.Errorf("%s: got %o, want %o", name, got, c.want)
+		}
+	}
+}
+
 func FuzzParseACL(f *testing.F) {
 	f.Add(aclOfTags(ACLOwner, ACLUser, ACLOwningGroup, ACLGroup, ACLMask, ACLOther), uint32(0o2640))
 	f.Fuzz(func(t *testing.T, value string, mode uint32) {

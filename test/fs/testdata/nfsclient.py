@@ -5,6 +5,7 @@ Each output line is "ok RESULT" or "error REASON".
 """
 import ctypes as c
 import ctypes.util
+import fcntl
 import os
 import sys
 
@@ -19,6 +20,10 @@ files = {}
 
 class Entry(c.Structure):
     _fields_ = [("next", c.c_void_p), ("name", c.c_char_p)]
+
+
+class Lock(c.Structure):
+    _fields_ = [("type", c.c_int), ("whence", c.c_int), ("pid", c.c_uint32), ("start", c.c_uint64), ("length", c.c_uint64)]
 
 
 lib.nfs_readdir.restype = c.POINTER(Entry)
@@ -49,11 +54,23 @@ def do_create(path):
 
 def do_open(path, mode):
     files[path] = c.c_void_p()
-    call("open", path, {"r": os.O_RDONLY, "rw": os.O_RDWR}[mode], c.byref(files[path]))
+    flags = {"r": os.O_RDONLY, "rw": os.O_RDWR, "new": os.O_RDWR | os.O_CREAT}[mode]
+    call("open2", path, flags, 0o644, c.byref(files[path]))
 
 
 def do_stat(path):
-    call("fstat64", files[path], c.create_string_buffer(1024))
+    """Returns the size of an open file."""
+    stat = (c.c_uint64 * 128)()
+    call("fstat64", files[path], stat)
+    return stat[7]
+
+
+def do_append(path, line):
+    """Appends a line under a lock. libnfs 4 can take only one lock for each client."""
+    call("fcntl", files[path], 0, c.byref(Lock(fcntl.F_WRLCK, os.SEEK_SET, 1, 0, 1 << 40)))
+    transfer("pwrite", path, do_stat(path), line.encode() + b"\n")
+    call("fsync", files[path])
+    call("fcntl", files[path], 0, c.byref(Lock(fcntl.F_UNLCK, os.SEEK_SET, 1, 0, 1 << 40)))
 
 
 def do_close(path):
@@ -89,6 +106,7 @@ def do_list(path):
 call("set_version", int(version))
 lib.nfs_set_uid(nfs, int(uid))
 lib.nfs_set_gid(nfs, int(uid))
+lib.nfs4_set_client_name(nfs, os.urandom(8).hex().encode())
 lib.nfs_set_dircache(nfs, 0)
 lib.nfs_set_timeout(nfs, 120_000)
 lib.nfs_set_autoreconnect(nfs, -1)
