@@ -19,7 +19,7 @@ var acceptLowRedundancy = strings.Fields("bucket set sealed --accept-low-redunda
 var createSmallShards = strings.Fields("bucket create album --erasure 2+1 --erasure-min-size 16KiB --yes")
 
 // refusesAutonomy checks that a cluster below level 4 stores none of that level's fields.
-func (c *cluster) refusesAutonomy(old release, current string, u user) {
+func (c *cluster) refusesAutonomy(current string, u user) {
 	c.refuses(current, unfinalized, acceptLowRedundancy...)
 	c.refuses(current, unfinalized, createSmallShards...)
 	c.refuses(current, unfinalized, "fs", "export", "add", "videos", trafficFiles, "--uid", "0", "--gid", "0")
@@ -32,7 +32,7 @@ func (c *cluster) refusesAutonomy(old release, current string, u user) {
 }
 
 // usesAutonomy checks the features of [cluster.refusesAutonomy] in a finalized cluster that has run acceptLowRedundancy.
-func (c *cluster) usesAutonomy(current string, u user) {
+func (c *cluster) usesAutonomy(old release, current string, u user) {
 	if got := c.run(current, nil, "bucket", "stat", "sealed", "--json"); !bytes.Contains(got, []byte(`"low_redundancy_accepted":true`)) {
 		c.t.Errorf("the bucket has lost its accepted low redundancy: %s", got)
 	}
