@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -32,7 +33,6 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		}
 	}
 	if l.Allows(feature.Autonomy) {
-		m.Omissions = c.omissions
 		m.RestrictedUsers = len(selected) == 0 && mayHaveRestrictedUsers(ctx, s)
 	}
 	m.Cluster, m.Epoch, m.Ended = l.Cluster, l.Epoch, time.Now().UTC()
@@ -65,6 +65,10 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 // pausedJobs returns the value of [archive.Description.Jobs].
 func (c *cluster) pausedJobs(ctx context.Context, s *client.Session, began time.Time) ([]byte, error) {
 	text, _, err := fscopy.Get(ctx, s, job.Definitions)
+	if volume.IsDamaged(err) {
+		c.losses.add(job.Definitions, foci.Version{})
+		return nil, nil
+	}
 	if err != nil {
 		return nil, ignoreNotFound(err)
 	}

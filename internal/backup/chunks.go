@@ -18,7 +18,7 @@ const chunkWindow = 4
 var errFreed error = &foci.Error{Kind: foci.NotFound, Msg: "the chunk has been freed"}
 
 // write writes an object record, preceded by any chunks that it references and the sink does
-// not have yet. It fails with NotFound if no group has one of the chunks.
+// not have yet. It fails with NotFound if no group has one of the chunks, and with errLost if a chunk is lost.
 func (s *saver) write(ctx context.Context, r *record.Record) error {
 	if r.Manifest {
 		head, err := record.DecodeHead(r.Payload)
@@ -49,7 +49,9 @@ func (s *saver) chunks(ctx context.Context, n foci.Name, m *record.Manifest) err
 		eg, groupCtx := errgroup.WithContext(ctx)
 		for i := range got {
 			eg.Go(func() error {
-				return s.retry(groupCtx, func() string { return fmt.Sprintf("chunk %d of %v", wanted[i], n) }, func(int) (err error) {
+				index := uint32(wanted[i])
+				stored := storedRecord{n.Bucket, wire.ChunkScope(n.Bucket, m.Upload, index), foci.ChunkID(n.Bucket, m.Upload, index), m.Version}
+				return s.retryUnlessLost(groupCtx, func() string { return fmt.Sprintf("chunk %d of %v", index, n) }, stored, func(int) (err error) {
 					got[i], err = s.chunk(groupCtx, n, m, wanted[i])
 					return err
 				})

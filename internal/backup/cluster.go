@@ -31,6 +31,7 @@ type cluster struct {
 	peer          *peer.Peer
 	patience      time.Duration
 	failures      failures
+	losses        losses
 	omissions     []archive.Omission // omissions lists the data that a new backup lacks.
 	extendTimeout bool               // progress restarts the timeout of a record with a large payload
 }
@@ -80,7 +81,7 @@ func retryable(err error) bool {
 	case foci.Internal, foci.Invalid, foci.NotFound, foci.TooLarge, foci.Conflict, foci.ClockAhead, foci.BelowWatermark, foci.Denied, foci.Closed:
 		return false
 	}
-	return !errors.Is(err, foci.Denied)
+	return !errors.Is(err, foci.Denied) && !errors.Is(err, errLost)
 }
 
 // run runs an operation until it completes or ctx is done.

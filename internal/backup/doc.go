@@ -52,6 +52,8 @@
 //
 // # Damage
 //
+// A backup continues without a record that no replica can serve; lost.go lists the rules.
+//
 // RestoreFrom first verifies the backup. It streams each intact [unit], and reads each damaged unit object by object,
 // so that it can leave out the unusable records; see [salvage]. RestorePart verifies each record as it reads the record.
 // [VerifySource] marks the damaged files of a repository, and SaveTo treats a marked file like a missing file.
@@ -67,6 +69,7 @@
 //   - saving.mu guards the list of finished files.
 //   - findings.mu guards the damage that a verification has found.
 //   - failures.mu guards the items that could not be saved or restored, and the warnings.
+//   - losses.mu guards the lost records.
 //   - progress.mu guards the progress of a restore, and is held while the progress is written to the cluster.
 //
 // Local mutexes serialize the callbacks that write a file system's blocks and a bucket's object locks to the backup.

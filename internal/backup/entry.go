@@ -23,6 +23,8 @@ type entryWriter struct {
 	records []addedRecord
 	erased  []record.Erasure
 	state   record.ReplicaState
+	// incomplete reports that the object lacks a lost record.
+	incomplete bool
 }
 
 // addedRecord is a record of the current object.
@@ -57,6 +59,8 @@ func (w *entryWriter) prepare(r *record.Record, _ record.Head) error {
 	w.name = r.Name
 	return nil
 }
+
+func (w *entryWriter) markIncomplete() { w.incomplete = true }
 
 func chunkTag(bucket string, upload foci.UploadID, index int) repo.Key {
 	return repo.KeyOf(foci.ChunkID(bucket, upload, uint32(index)))
@@ -114,6 +118,9 @@ func (w *entryWriter) add(ctx context.Context, r *record.Record) (err error) {
 // finish returns the object's entry.
 func (w *entryWriter) finish(key repo.Key, sum record.Sum) repo.Entry {
 	e := repo.Entry{Key: key, Sum: sum, Kind: repo.Skipped}
+	if w.incomplete {
+		e.Sum = unknownSum
+	}
 	if len(w.records) == 0 {
 		return e
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // FileSystemReport summarizes the backup of one file system.
@@ -107,7 +108,8 @@ func (c *cluster) readBlocks(ctx context.Context, bucket string, blocks []fsform
 		eg.Go(func() error {
 			n := foci.Name{Bucket: bucket, Key: id.Key()}
 			var block fscopy.Object
-			err := c.retry(copying, n.String, func(int) (err error) {
+			stored := storedRecord{bucket: bucket, scope: wire.ObjectScope(n), id: foci.ObjectID(n)}
+			err := c.retryUnlessLost(copying, n.String, stored, func(int) (err error) {
 				block, err = fscopy.GetObject(copying, session, n)
 				return err
 			})
@@ -119,6 +121,9 @@ func (c *cluster) readBlocks(ctx context.Context, bucket string, blocks []fsform
 				failed = add(block)
 			case foci.KindOf(err) == foci.NotFound:
 				missing++
+			case errors.Is(err, errLost):
+				missing++
+				c.losses.add(n, foci.Version{})
 			default:
 				failed = err
 			}

@@ -232,15 +232,18 @@ func (b *updating) saveAll(ctx context.Context) error {
 			m.DataKeys = append(slices.Clip(m.DataKeys), k)
 		}
 	}
+	b.draft.Update(func(now *repo.Manifest) { now.Description = m.Description })
+	// A version that was written during the first scan may have its lock record in a part that was read earlier.
+	if len(lockedBuckets(&m.Description)) > 0 {
+		if err := b.scan(ctx, true); err != nil {
+			return err
+		}
+	}
 	b.draft.Update(func(now *repo.Manifest) {
-		now.Description = m.Description
+		b.listOmissions(&now.Description)
 		now.SetOmissions(b.omissions)
 	})
-	if len(lockedBuckets(&m.Description)) == 0 {
-		return nil
-	}
-	// A version that was written during the first scan may have its lock record in a part that was read earlier.
-	return b.scan(ctx, true)
+	return nil
 }
 
 // scan brings all parts of the ring up to date, or only their lock records.

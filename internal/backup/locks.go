@@ -14,7 +14,9 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 )
 
 // A backup does not copy lock records, for two reasons. Only storage nodes may write them, and a range
@@ -86,6 +88,10 @@ func (b *saving) readLock(ctx context.Context, s *client.Session, n foci.Name, i
 	var lock client.ObjectLock
 	err := b.retry(ctx, n.String, func(int) (err error) {
 		lock, err = s.ObjectLock(ctx, n, client.VersionID(id.String()))
+		if volume.IsDamaged(err) {
+			b.losses.add(foci.Name{Bucket: rights.LocksOf(n.Bucket), Key: n.Key}, id)
+			return nil
+		}
 		return ignoreNotFound(err)
 	})
 	if err != nil || lock == (client.ObjectLock{}) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -30,6 +31,10 @@ func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 		all, err = logsOf(ids, m, body)
 	}
 	r.observe(o.all[0].Group, err)
+	if kind := foci.KindOf(err); kind == foci.Corrupt || kind == foci.NoQuorum {
+		// The owner cannot read or decode the first object. That object is then read record by record, from any group.
+		return []log{{id: ids[0]}}, nil
+	}
 	for i := 1; i < len(o.all) && err == nil; i++ {
 		err = r.compare(ctx, o.target(i), all)
 		r.observe(o.all[i].Group, err)
@@ -68,11 +73,11 @@ func logsOf(ids []foci.ID, m *wire.Pulled, body []byte) ([]log, error) {
 // compare marks a log as incomplete if another owner has records that the log lacks.
 func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 	for len(all) > 0 {
-		q := wire.Pull{Target: at, Part: wire.PullOutline}
+		var ids []foci.ID
 		for i := range all {
-			q.IDs = append(q.IDs, all[i].id)
+			ids = append(ids, all[i].id)
 		}
-		m, _, err := ask[wire.Pulled](ctx, r, &q)
+		m, err := r.outlines(ctx, at, foci.Version{}, ids)
 		if err != nil {
 			return err
 		}
@@ -86,6 +91,19 @@ func (r *reader) compare(ctx context.Context, at wire.Target, all []log) error {
 		all = all[len(m.Logs):]
 	}
 	return nil
+}
+
+// outlines reads the logs of a prefix of ids from one owner, without payloads. If the first object has a record whose
+// head is damaged, the owner describes that record from its index.
+func (r *reader) outlines(ctx context.Context, at wire.Target, from foci.Version, ids []foci.ID) (*wire.Pulled, error) {
+	q := wire.Pull{Target: at, From: from, IDs: ids, Part: wire.PullOutline}
+	m, _, err := ask[wire.Pulled](ctx, r, &q)
+	if foci.KindOf(err) != foci.Corrupt || !r.peer.Layout().Allows(feature.Autonomy) {
+		return m, err
+	}
+	q.IDs, q.Placeholders, q.For = ids[:1], true, at.Group // Placeholders need a group, which does not affect an outline.
+	m, _, err = ask[wire.Pulled](ctx, r, &q)
+	return m, err
 }
 
 // outlineOf returns the entries of an object's log. The result is empty for a chunk.

@@ -26,6 +26,7 @@ type outline struct {
 // outlineEntry is a record and the groups that have it.
 type outlineEntry struct {
 	record.Entry
+	meta   []byte
 	groups []foci.Group
 }
 
@@ -74,6 +75,8 @@ type pass struct {
 	expiry
 	// listings counts the parts of the log that were listed.
 	listings int
+	// misses counts the listings since the last progress in which the next record was not found.
+	misses int
 	// versioned reports that the object's base was a versioned record when the pass started.
 	versioned bool
 }
@@ -106,7 +109,7 @@ func (s *saver) list(ctx context.Context, p *pass) (outline, error) {
 
 // pass writes the records of one pass.
 func (s *saver) pass(ctx context.Context, p *pass) error {
-	for lost := 0; ; {
+	for {
 		var o outline
 		err := s.read(ctx, p.String, func() (err error) {
 			o, err = s.list(ctx, p)
@@ -122,16 +125,14 @@ func (s *saver) pass(ctx context.Context, p *pass) error {
 		p.noteExpired(&o)
 		next, err := s.records(ctx, p, &o)
 		if !next.IsZero() {
-			p.from, lost = next, 0
+			p.from = next
 		}
 		switch {
 		case foci.KindOf(err) == foci.NotFound && err != nil:
-			if lost++; lost > maxRelistings {
-				return &foci.Error{Kind: foci.Corrupt, Where: o.name.String(), Msg: "a version of the object is listed but cannot be read from any replica", Err: err, Fix: "check foci scrub, or delete the version with foci rm --version"}
-			}
+			p.misses++
 			select { // the object may be in the middle of being removed
 			case <-ctx.Done():
-			case <-time.After(time.Duration(lost) * retryBackoff.First):
+			case <-time.After(time.Duration(p.misses) * retryBackoff.First):
 			}
 		case err != nil:
 			return err
@@ -173,7 +174,7 @@ func (s *saver) stableOutline(ctx context.Context, id foci.ID, from foci.Version
 		o := s.owners(id.Prefix())
 		logs := make([]*wire.FetchReply, len(o.all))
 		for i := range o.all {
-			m, _, err := ask[wire.Pulled](ctx, s.reader, &wire.Pull{Target: o.target(i), From: from, IDs: []foci.ID{id}, Part: wire.PullOutline})
+			m, err := s.outlines(ctx, o.target(i), from, []foci.ID{id})
 			if err == nil && len(m.Logs) != 1 {
 				err = foci.Errorf(foci.Protocol, "received %d logs for one object", len(m.Logs))
 			}
@@ -184,6 +185,9 @@ func (s *saver) stableOutline(ctx context.Context, id foci.ID, from foci.Version
 			logs[i] = &m.Logs[0]
 		}
 		u := mergeLogs(&o, logs)
+		if len(u.entries) > 0 && u.name.Bucket == "" { // Each request continues the owner's search for the name.
+			return outline{}, foci.Errorf(foci.Corrupt, "the name of the object is unreadable")
+		}
 		if n := len(previous.entries); n > 0 {
 			u.truncateAfter(previous.entries[n-1].Version, previous.more)
 		}
@@ -234,7 +238,7 @@ func mergeLogs(o *owners, logs []*wire.FetchReply) (u outline) {
 		if len(entries) == 0 {
 			continue
 		}
-		u.name = l.Name
+		u.name = cmp.Or(l.Name, u.name)
 		if u.since.Less(l.Since) {
 			u.since = l.Since
 		}
@@ -242,7 +246,7 @@ func mergeLogs(o *owners, logs []*wire.FetchReply) (u outline) {
 			e := &entries[k].Entry
 			at, found := slices.BinarySearchFunc(u.entries, e.Version, func(a outlineEntry, v foci.Version) int { return a.Version.Compare(v) })
 			if !found {
-				u.entries = slices.Insert(u.entries, at, outlineEntry{Entry: *e})
+				u.entries = slices.Insert(u.entries, at, outlineEntry{Entry: *e, meta: entries[k].Meta})
 			}
 			u.entries[at].groups = append(u.entries[at].groups, o.all[i].Group)
 		}
@@ -259,67 +263,75 @@ func mergeLogs(o *owners, logs []*wire.FetchReply) (u outline) {
 // records writes the records of an outline. next is the version at which to continue, or zero
 // if nothing was written. It fails with NotFound if a record or one of its chunks is gone.
 func (s *saver) records(ctx context.Context, p *pass, o *outline) (next foci.Version, err error) {
-	for at := 0; at < len(o.entries); {
+	var got []record.Record // got holds the records that were read ahead.
+	for at := range o.entries {
 		e := &o.entries[at]
-		var got []record.Record
-		err := s.retry(ctx, func() string { return o.name.String() }, func(attempt int) (err error) {
-			got, err = s.readConsecutive(ctx, p.id, o, at, attempt)
-			return err
-		})
-		if errors.Is(err, errDropped) {
-			if err = s.skipIfReplaced(ctx, p, o.name, e.Version, err); err == nil {
-				next, at = e.Version.Next(), at+1
-			}
+		if len(got) == 0 {
+			stored := storedRecord{o.name.Bucket, wire.ObjectScope(o.name), p.id, e.Version}
+			err = s.retryUnlessLost(ctx, o.name.String, stored, func(attempt int) (err error) {
+				got, err = s.readConsecutive(ctx, p.id, o, at, attempt)
+				return err
+			})
+		}
+		if err == nil {
+			err, got = s.writeUnlessSkipped(ctx, p, &got[0]), got[1:]
+		}
+		if err != nil {
+			err = s.skipUnreadable(ctx, p, o.name, e, err)
 		}
 		if err != nil {
 			return next, err
 		}
-		for i := range got {
-			if err := s.writeUnlessFreed(ctx, p, &got[i]); err != nil {
-				return next, err
-			}
-			next = e.Version.Next()
-			if at++; at < len(o.entries) {
-				e = &o.entries[at]
-			}
-		}
+		next, p.misses = e.Version.Next(), 0
 	}
 	return next, nil
 }
 
-// writeUnlessFreed writes a record, or skips it if its content was replaced or deleted and its chunks
-// have been freed. Replicas list such a record until compaction drops it.
-func (s *saver) writeUnlessFreed(ctx context.Context, p *pass, r *record.Record) error {
+// writeUnlessSkipped writes a record, unless it has expired or is an append to a skipped record.
+func (s *saver) writeUnlessSkipped(ctx context.Context, p *pass, r *record.Record) error {
 	if s.skipping = s.skipping && !r.Op.IsBase(); s.skipping && r.Op == record.OpAppend || p.omits(*r) {
 		return nil
 	}
-	err := s.write(ctx, r)
-	if !errors.Is(err, errFreed) {
-		return err
-	}
-	return s.skipIfReplaced(ctx, p, r.Name, r.Version, err)
+	return s.write(ctx, r)
 }
 
-// skipIfReplaced makes the pass skip a record whose content is gone, and the appends that follow the record. It returns cause
-// if the record is part of the current content.
-func (s *saver) skipIfReplaced(ctx context.Context, p *pass, n foci.Name, v foci.Version, cause error) error {
+// skipUnreadable makes the pass skip a record and the appends that follow it, if the record is lost, or if it was replaced
+// and its content has been freed. Replicas list a freed record until compaction drops it. In any other case,
+// skipUnreadable returns cause.
+func (s *saver) skipUnreadable(ctx context.Context, p *pass, n foci.Name, e *outlineEntry, cause error) error {
+	isFreed := errors.Is(cause, errFreed) || errors.Is(cause, errDropped)
+	isLost := errors.Is(cause, errLost) || foci.KindOf(cause) == foci.NotFound && p.misses >= maxRelistings
+	if !isFreed && !isLost {
+		return cause
+	}
 	var now record.ReplicaState
-	if failed := s.read(ctx, p.String, func() (err error) {
+	err := s.read(ctx, p.String, func() (err error) {
 		now, err = s.current(ctx, p.id, n)
 		return err
-	}); failed != nil || !v.Less(now.Base) {
-		return cmp.Or(failed, cause)
+	})
+	switch {
+	case err != nil, isFreed && e.Version.Less(now.Base):
+	case isLost:
+		err = s.skipLost(ctx, p.id, n, e, &now)
+	default:
+		err = cause
 	}
-	s.skipping = true
-	p.listings++ // the record may have been current when it was listed, so look for the new content
-	return nil
+	if err == nil {
+		s.skipping = true
+		p.listings++ // the record may have been current when it was listed, so look for the new content
+	}
+	return err
 }
 
 // readConsecutive reads consecutive records of an outline, starting at the given index, from one group. It
-// returns as many as fit in one response.
+// returns as many as fit in one response. A repeated attempt reads only one record, and tries all groups of the bucket,
+// because the listed groups may have a damaged copy of that record or of a later one.
 func (s *saver) readConsecutive(ctx context.Context, id foci.ID, o *outline, at, attempt int) ([]record.Record, error) {
 	rest := o.entries[at:]
 	groups := rest[0].groups
+	if attempt > 0 {
+		rest, groups = rest[:1], s.peer.Layout().GroupsOf(o.name.Bucket)
+	}
 	groups = slices.Concat(groups[attempt%len(groups):], groups[:attempt%len(groups)])
 	f := wire.Fetch{ID: id, From: rest[0].Version, To: rest[min(len(rest), 64)-1].Version, Limit: 64, MaxBytes: foci.MaxPayload}
 	m, body, err := s.fetch(ctx, o.name.Bucket, wire.ObjectScope(o.name), f, groups)

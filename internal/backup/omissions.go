@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // omit notes that the backup lacks data of a file system, or other data if the bucket is empty. It returns the text of the
@@ -14,13 +15,22 @@ func (c *cluster) omit(fileSystem, format string, args ...any) string {
 	return o.Text
 }
 
+// listOmissions completes the omissions, and lists them in a description if the feature level allows that. Call it once,
+// after all objects have been read.
+func (c *cluster) listOmissions(m *archive.Description) {
+	c.omitLosses()
+	if c.peer.Layout().Allows(feature.Autonomy) {
+		m.Omissions = c.omissions
+	}
+}
+
 // omissionWarnings returns the warnings for a reader of an incomplete backup.
 func omissionWarnings(r *Report) (warnings []string) {
 	for _, text := range r.Omitted {
 		warnings = append(warnings, "the backup is incomplete: "+text)
 	}
 	if r.Incomplete && len(warnings) == 0 {
-		warnings = []string{"the backup is incomplete: it was created without some data, such as a file system"}
+		warnings = []string{"the backup is incomplete: it was created without some data, such as a file system or a lost object"}
 	}
 	return warnings
 }

@@ -77,6 +77,11 @@ func RestorePart(ctx context.Context, c *client.Client, from Source, q Request, 
 	case r.Export:
 		run = p.restoreExport
 	}
+	for _, o := range p.m.Omissions {
+		if q.describesLoss(o.Text) {
+			p.failures.add(errors.New(o.Text))
+		}
+	}
 	if err := run(ctx); err != nil {
 		return PartReport{}, orCanceled(ctx, err)
 	}
@@ -199,7 +204,7 @@ func (p *partial) notFound() error {
 		fix = "choose another backup: this one covers only " + strings.Join(buckets, ", ")
 	}
 	for _, o := range p.m.Omissions {
-		if o.FileSystem == p.Bucket {
+		if o.FileSystem == p.Bucket || p.describesLoss(o.Text) {
 			fix = "choose another backup: " + o.Text
 		}
 	}

@@ -38,7 +38,7 @@ const lockName = "LOCK"
 // If an earlier Save to dir was interrupted, Save verifies and keeps its finished files and
 // reads only the missing ranges. It refuses a directory that holds a complete backup.
 //
-// If a file system is too damaged to be read, Save completes the backup without that file system, and
+// If an object is lost, or a file system is too damaged to be read, Save completes the backup without it, and
 // returns [ErrIncomplete].
 func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report, error) {
 	o = o.defaults()
@@ -73,9 +73,11 @@ func Save(ctx context.Context, c *client.Client, dir string, o Options) (Report,
 	if err := b.saveLocks(ctx, &m); err != nil {
 		return Report{}, orCanceled(ctx, err)
 	}
+	b.listOmissions(&m.Description)
 	if err := m.Write(o.fs, dir); err != nil {
 		return Report{}, err
 	}
+	archive.RemoveMarks(o.fs, dir)
 	if b.peer.Layout().Allows(feature.Autonomy) {
 		if err := m.WriteCopy(o.fs, dir); err != nil {
 			b.warn("the backup has no second copy of its manifest: %v", err)
@@ -102,12 +104,12 @@ type saving struct {
 
 // resume verifies and keeps the files of an interrupted run.
 func (b *saving) resume(ctx context.Context) error {
+	if _, err := archive.ReadManifest(b.fs, b.dir); foci.KindOf(err) != foci.NotFound {
+		return &foci.Error{Kind: foci.Invalid, Where: b.dir, Msg: "the directory already contains a backup", Fix: "specify a new directory"}
+	}
 	names, err := archive.Clean(b.fs, b.dir)
 	if err != nil {
 		return err
-	}
-	if _, err := archive.ReadManifest(b.fs, b.dir); foci.KindOf(err) != foci.NotFound {
-		return &foci.Error{Kind: foci.Invalid, Where: b.dir, Msg: "the directory already contains a backup", Fix: "specify a new directory"}
 	}
 	b.began = time.Now()
 	l := b.peer.Layout()
@@ -271,6 +273,8 @@ func (s *fileSaver) prepare(r *record.Record, head record.Head) error {
 	}
 	return nil
 }
+
+func (s *fileSaver) markIncomplete() { s.file.MarkIncomplete() }
 
 func (s *fileSaver) hasChunk(_ string, upload foci.UploadID, index int) bool {
 	return index < s.file.Chunks(upload)

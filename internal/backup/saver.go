@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -19,6 +20,8 @@ type sink interface {
 	hasChunk(bucket string, upload foci.UploadID, index int) bool
 	// add stores a record or a chunk. A chunk may be added although its head never follows.
 	add(ctx context.Context, r *record.Record) error
+	// markIncomplete notes that the current object lacks a lost record, so that no later run takes the object as saved.
+	markIncomplete()
 }
 
 // saver reads objects and passes their records to a sink.
@@ -27,7 +30,7 @@ type saver struct {
 	out sink
 	// omits reports whether to leave out an object. It must be false for the empty name.
 	omits func(foci.Name) bool
-	// skipping is set after a head whose chunks were freed. The appends to that head are left out too.
+	// skipping is set after a record whose content was freed or lost. The appends to that record are left out too.
 	skipping bool
 }
 
@@ -61,7 +64,7 @@ func (s *saver) withoutOmitted(ctx context.Context, ids []foci.ID) (others []foc
 			if n := slices.IndexFunc(batch, func(id foci.ID) bool { return id.Prefix() > o.tokenRange.Last }); n > 0 {
 				batch = batch[:n]
 			}
-			m, _, err = ask[wire.Pulled](ctx, s.reader, &wire.Pull{Target: o.target(0), IDs: batch, Part: wire.PullOutline})
+			m, err = s.outlines(ctx, o.target(0), foci.Version{}, batch)
 			if err == nil && (len(m.Logs) == 0 || len(m.Logs) > len(batch)) {
 				err = foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(m.Logs), len(batch))
 			}
@@ -91,7 +94,7 @@ func (s *saver) log(ctx context.Context, l *log) error {
 	for i := range records {
 		r := &records[i]
 		err := s.write(ctx, r)
-		if foci.KindOf(err) == foci.NotFound && err != nil {
+		if foci.KindOf(err) == foci.NotFound || errors.Is(err, errLost) {
 			return s.object(ctx, l.id, r.Version)
 		}
 		if err != nil {

@@ -1,6 +1,7 @@
 package archive
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -8,8 +9,32 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// Clean removes the unfinished files in dir and returns the names of the finished files of
-// token ranges, sorted by range.
+// markSuffix follows the name of an incomplete file in the name of that file's mark, which is an empty file.
+const markSuffix = ".incomplete"
+
+// writeMark durably marks the named file. Call it before the file gets that name.
+func writeMark(fs vfs.FS, dir, name string) error {
+	f, err := vfs.CreatePrivate(fs, fs.PathJoin(dir, name+markSuffix))
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close(), vfs.SyncDir(fs, dir))
+}
+
+// RemoveMarks removes the marks of incomplete files from a backup that has its manifest. It ignores errors, because
+// the marks have no effect in such a backup.
+func RemoveMarks(fs vfs.FS, dir string) {
+	all, _ := fs.List(dir)
+	for _, name := range all {
+		marked, isMark := strings.CutSuffix(name, markSuffix)
+		if _, _, ok := parseName(marked); ok && isMark {
+			_ = fs.Remove(fs.PathJoin(dir, name))
+		}
+	}
+}
+
+// Clean removes the unfinished and the incomplete files in dir, which must not have a manifest. It returns the names of
+// the other files of token ranges, sorted by range.
 func Clean(fs vfs.FS, dir string) ([]string, error) {
 	all, err := fs.List(dir)
 	if err != nil {
@@ -18,12 +43,14 @@ func Clean(fs vfs.FS, dir string) ([]string, error) {
 	var names []string
 	for _, name := range all {
 		var first Point
-		if unfinished, ok := strings.CutSuffix(name, tmpSuffix); ok && (first.UnmarshalText([]byte(unfinished)) == nil || isFileSystemFile(unfinished)) {
+		base, isTemporary := strings.CutSuffix(name, tmpSuffix)
+		isUnfinished := isTemporary && (first.UnmarshalText([]byte(base)) == nil || isFileSystemFile(base))
+		_, _, isRange := parseName(name)
+		if isUnfinished || isRange && slices.Contains(all, name+markSuffix) {
 			if err := fs.Remove(fs.PathJoin(dir, name)); err != nil {
 				return nil, diskError(err)
 			}
-		}
-		if _, _, ok := parseName(name); ok {
+		} else if isRange {
 			names = append(names, name)
 		}
 	}

@@ -37,6 +37,8 @@ type Writer struct {
 	tally *tally
 	head  []byte
 	err   error
+	// incomplete reports that [Writer.MarkIncomplete] was called.
+	incomplete bool
 	sealer
 }
 
@@ -95,6 +97,10 @@ func (w *Writer) NeedsNewFile(r *record.Record, head record.Head) bool {
 	return w.tally.borrows(r, head) && r.ID.Prefix() != w.tally.object.Prefix()
 }
 
+// MarkIncomplete notes that the file lacks a record of its range. Only the manifest lists such omissions, so [Clean] removes
+// the file if the backup is interrupted.
+func (w *Writer) MarkIncomplete() { w.incomplete = true }
+
 // Size is the number of bytes so far.
 func (w *Writer) Size() int64 { return w.size }
 
@@ -105,6 +111,9 @@ func (w *Writer) Finish(last uint64) (File, error) {
 	c := &w.tally.counts
 	w.frame(frameEnd, nil, func(b []byte) []byte { return appendEnd(b, last, c) })
 	f := File{Name: fileName(w.tally.first, last), First: Point(w.tally.first), Last: Point(last), Size: w.size, Counts: *c}
+	if w.incomplete && w.err == nil {
+		w.err = writeMark(w.fs, w.dir, f.Name)
+	}
 	var err error
 	f.SHA256, err = w.commit(f.Name)
 	return f, err

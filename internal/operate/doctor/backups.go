@@ -24,7 +24,7 @@ func backupFindings(s *job.Status, now time.Time) (found []Finding) {
 		case state == backupplan.Damaged:
 			remedy = "check the store; see foci backups ls " + shellWord(r.Repository) + " for the damaged backups; later backups do not use the damaged files"
 		case state == backupplan.Incomplete:
-			remedy = "repair the file system that is named, or select only the other buckets; " + retry
+			remedy = "restore, overwrite or delete the object that is named, repair the file system that is named, or select only the other buckets; " + retry
 		case s.Health == job.Paused:
 			remedy = "continue with foci backups schedule resume " + name
 		case s.Node == "":
