@@ -86,11 +86,15 @@ func (h *fileSystemHandlers) grantCard(ctx context.Context, name string) (*clien
 		return nil, foci.Errorf(foci.Denied, "your credential may not read bucket %s", name)
 	}
 	for _, key := range []string{fsformat.SuperKey, fsformat.SessionPrefix} {
-		if err := h.policy.check(ctx, objectRef{Name: foci.Name{Bucket: name, Key: key}}.queryOn("GetObject", client.Info{})); err != nil {
+		read := objectRef{Name: foci.Name{Bucket: name, Key: key}}.queryOn("GetObject", client.Info{})
+		read.ForSummary = true
+		if err := h.policy.check(ctx, read); err != nil {
 			return nil, err
 		}
 	}
-	return h.policy.grant(ctx, onBucket("ListObjectsV2", name))
+	list := onBucket("ListObjectsV2", name)
+	list.ForSummary = true
+	return h.policy.grant(ctx, list)
 }
 
 // pollFileSystems describes the granted file systems. A file system that cannot be read does not hide the others.

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 )
@@ -31,4 +32,19 @@ func TestGrantsOfARemovedUserAreFound(t *testing.T) {
 	d.want(d.do("PUT", "/reuse-acl?acl", "", "X-Amz-Acl: private"), 200, "")
 	d.putPolicy("reuse-policy", strings.Replace(statement, "Allow", "Deny", 1))
 	wantLeft("")
+}
+
+func TestNewUserDoesNotTakeOverRules(t *testing.T) {
+	t.Parallel()
+	d, ctx := newDoor(t), t.Context()
+	d.bucket("reuse-rules")
+	d.addStream("reuse-rules", nil, []string{"reuse-rules"})
+	rule := queue("reuse-rules", "")
+	d.want(d.addUser("namesake", "*=rw").putNotifications("reuse-rules", rule), 200, "")
+	u := account.Users{Session: d.s.s}
+	d.check(u.Remove(ctx, "namesake"))
+	d.want(d.another().addUser("namesake", "*=rw").putNotifications("reuse-rules", rule), 200, "")
+	if _, err := u.PresentOwner(ctx, &d.ruleJobs("reuse-rules")[0].Owner); foci.KindOf(err) != foci.Denied {
+		t.Errorf("the rule's owner has access again: %v", err)
+	}
 }

@@ -22,6 +22,7 @@ func testExport(t *testing.T, s *site) {
 	check(t, c.AddExport(t.Context(), "exported", "export-files", 0, 0, client.ExportOptions{}))
 	s.addUserWithPolicy(t, "exa", exportPolicy)
 	s.addUser(t, "exb", "export-files=r")
+	s.addUser(t, "exc", "*=r")
 
 	b := s.browser(t).login("exa")
 	b.get("/buckets/browse?bucket=exported").want(http.StatusOK, "key=open").wantNot("upload-files", "Delete selected")
@@ -33,7 +34,11 @@ func testExport(t *testing.T, s *site) {
 	b.get("/buckets/settings?bucket=exported").want(http.StatusOK, "read-only export").wantNot("export-files")
 	b.post("/buckets/share?bucket=exported&key=open", "expires", "15m", "endpoint", "http://s3.example").want(http.StatusOK, "http://s3.example/exported/open")
 
+	const raw = "/buckets/download?bucket=export-files&key=super"
+	s.browser(t).login("exc").get(raw).want(http.StatusForbidden, "wildcards do not cover")
+
 	other := s.browser(t).login("exb")
+	other.get(raw).want(http.StatusOK)
 	other.get("/buckets/browse?bucket=exported").want(http.StatusOK, "Your rights do not allow this").wantNot("key=open")
 	other.get("/buckets/download?bucket=exported&key=open").want(http.StatusForbidden)
 }

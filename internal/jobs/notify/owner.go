@@ -51,6 +51,11 @@ func (o *ownerCheck) permit(ctx context.Context) error {
 	switch {
 	case err == nil:
 		o.allowedAt = began
+	case o.job.Owner.IsRemoved() && foci.KindOf(err) == foci.Denied:
+		return &foci.Error{
+			Kind: foci.Denied, Msg: fmt.Sprintf("the rule's owner %s was removed, and a new user of that name does not inherit the rule", o.job.Owner.Name),
+			Fix: "remove the rule and add it again, or take it over by adding the same rule with foci notify add",
+		}
 	case o.job.Owner.Key != "" && (errors.Is(err, account.ErrRevoked) || errors.Is(err, account.ErrExpired)):
 		return &foci.Error{
 			Kind: foci.Denied, Msg: fmt.Sprintf("the access key with which %s added the rule was removed or has expired, or the user is disabled", o.job.Owner.Name),
@@ -70,7 +75,7 @@ func (o *ownerCheck) check(ctx context.Context) error {
 	if err := o.denied(rights.Client(owner.Name)); err != nil {
 		return err
 	}
-	user, err := o.users.Present(ctx, owner.Name, owner.Rights, owner.Key, time.Now())
+	user, err := o.users.PresentOwner(ctx, owner)
 	if err != nil {
 		return err
 	}

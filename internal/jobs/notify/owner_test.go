@@ -79,6 +79,48 @@ func testOwner(r *rig) {
 	r.retry("the running rule to stop", func() error { return lacking(r.worker.NotifyGap(ctx, time.Now(), time.Now()), refusal) })
 }
 
+// testOwnersName replaces the owner of a rule by a new user of the same name.
+func testOwnersName(r *rig) {
+	t, ctx, users, jobs := r.t, r.t.Context(), account.Users{Session: r.s}, job.Store{Session: r.s}
+	check(t, destination.NewStore(r.s).Update(ctx, r.bucket, nil, func(d *destination.Destination) error {
+		d.Buckets = []string{r.bucket}
+		return nil
+	}))
+	add := func() { check(t, users.Add(ctx, "erin", rights.Data(), account.NewSecret())) }
+	setOwner := func(owner job.Owner) {
+		r.env.Job = must(jobs.Update(ctx, r.env.Job.Name, func(j *job.Job) error { j.Owner = owner; return nil }))(t)
+	}
+	wantEnded := func() {
+		t.Helper()
+		r.env.Job = must(jobs.Get(ctx, r.env.Job.Name))(t)
+		r.wantRefusal("the rule's owner erin")
+	}
+	add()
+	unbound := job.Owner{Name: "erin"} // Release 0.6.0 stores only the name.
+	bound := job.Owner{Name: "erin", Origin: must(users.Origin(ctx, account.Identity{User: "erin"}))(t)}
+	r.owner = bound
+	r.start(notification.Rule{})
+	check(t, users.Renew(ctx, "erin", account.NewSecret(), true))
+	r.open()
+
+	// Release 0.6.0 has removed the user, and has left the rule unchanged.
+	check(t, users.Remove(ctx, "erin"))
+	setOwner(unbound)
+	add()
+	wantEnded()
+
+	// Release 0.6.0 has removed and added the user.
+	setOwner(bound)
+	wantEnded()
+
+	// Release 0.6.0 may add the user, so the removal must end the rule.
+	setOwner(unbound)
+	check(t, users.Remove(ctx, "erin"))
+	if owner := must(jobs.Get(ctx, r.env.Job.Name))(t).Owner; !owner.IsRemoved() {
+		t.Errorf("the removal has left the owner %+v", owner)
+	}
+}
+
 func testOwnersKey(r *rig) {
 	t, ctx, users := r.t, r.t.Context(), account.Users{Session: r.s}
 	check(t, destination.NewStore(r.s).Update(ctx, r.bucket, nil, func(d *destination.Destination) error {

@@ -31,7 +31,7 @@ func TestEvents(t *testing.T) {
 		"gap": testGap, "permission": testPermission, "protected": testProtected, "compacted": testCompacted,
 		"compacted-in-a-pause": testCompactedInAPause, "takeover": testTakeover, "owner": testOwner, "redefined": testRedefined,
 		"owners-key": testOwnersKey, "tags-of-any-object": testTagsOfAnyObject, "tags-of-old-versions": testTagsOfOldVersions,
-		"unmarked-metadata": testUnmarkedMetadataOnNewContent, "large-metadata": testTagsOfLargeMetadata,
+		"owners-name": testOwnersName, "unmarked-metadata": testUnmarkedMetadataOnNewContent, "large-metadata": testTagsOfLargeMetadata,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -84,6 +84,8 @@ type Job struct {
 // Owner describes the S3 request that defined a job, so that the nodes can authorize the job again while it runs.
 type Owner struct {
 	Name string `json:"name"`
+	// Origin distinguishes the user from a later user of the same name. It needs feature level 5, and is empty for a derived pair.
+	Origin string `json:"origin,omitempty"`
 	// Rights is the text of the access key's rights. If the user has a record, the record's rights apply instead.
 	Rights string `json:"rights,omitempty"`
 	// Key is the ID of the named access key that signed the request, if any.
@@ -91,6 +93,12 @@ type Owner struct {
 	// Conditions holds the request's values for the condition keys of a bucket policy, such as the source address.
 	Conditions map[string]string `json:"conditions,omitempty"`
 }
+
+// removedKey is the [Owner.Key] of a removed user. No named key has this ID, so earlier releases also refuse such an owner.
+const removedKey = "removed"
+
+// IsRemoved reports whether [Store.EndOwner] has ended the owner's access for good.
+func (o *Owner) IsRemoved() bool { return o.Key == removedKey }
 
 // Bind ties a new job to its destination. If the job is already tied, Bind fails unless d is the same destination.
 // Removing a destination is not atomic with creating a job, so a job can outlive its destination.

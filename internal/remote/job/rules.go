@@ -99,6 +99,23 @@ func (s Store) continueRules(ctx context.Context, bucket string, old, wanted []J
 	return rules, nil
 }
 
+// EndOwner marks the owner of a user's jobs as removed, so that a later user of the same name cannot revive the jobs.
+// [Owner.Origin] alone is not enough, because release 0.6.0 neither stores nor keeps that field.
+func (s Store) EndOwner(ctx context.Context, user string) error {
+	isOwned := func(j Job) bool { return j.Owner.Name == user && !j.Owner.IsRemoved() }
+	if all, err := s.List(ctx); !slices.ContainsFunc(all, isOwned) {
+		return err
+	}
+	return s.edit(ctx, func(all []Job) ([]Job, error) {
+		for i := range all {
+			if isOwned(all[i]) {
+				all[i].Owner = Owner{Name: user, Key: removedKey}
+			}
+		}
+		return all, nil
+	})
+}
+
 // DropFailures gives up the undelivered events of the failing keys that match, and returns the dropped records. The job
 // must be a notification rule that is paused and has stopped, because a runner keeps the records in memory.
 func (s Store) DropFailures(ctx context.Context, name string, match func(key string) bool) (dropped []Failure, err error) {

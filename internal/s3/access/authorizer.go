@@ -36,8 +36,10 @@ type Query struct {
 	OnNewObject bool
 	// Implied reports whether the operation is a side effect, such as the copying of tags, which needs no Allow.
 	Implied bool
-	Tags    string     // Tags holds the encoded tags that the request gives to the object.
-	Listing url.Values // Listing holds the parameters prefix, delimiter and max-keys.
+	// ForSummary reports whether the client gets only a summary of a file system, which reveals no file. Wildcards then count.
+	ForSummary bool
+	Tags       string     // Tags holds the encoded tags that the request gives to the object.
+	Listing    url.Values // Listing holds the parameters prefix, delimiter and max-keys.
 	// Header holds the headers that policies can test, such as User-Agent. The headers x-amz-object-lock-* also stand for
 	// the body of PutObjectRetention and PutObjectLegalHold.
 	Header http.Header
@@ -127,6 +129,7 @@ func (q *Query) call() string {
 func (q *Query) accesses() []*access {
 	call, n := q.call(), foci.Name{Bucket: q.Bucket, Key: q.Key}
 	first := &access{right: RightFor(call), call: call, version: q.Version, name: n, object: q.Object, implied: q.Implied, onNewObject: q.OnNewObject}
+	first.forSummary = q.ForSummary
 	if q.OnNewObject {
 		first.object = new(objmeta.Attributes)
 	}

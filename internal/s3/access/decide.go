@@ -66,7 +66,8 @@ func (c *Checker) NotDeniedOn(call, version string, n foci.Name, a *objmeta.Attr
 //  2. The Deny statements of the identity policies.
 //  3. The scope of a named key or a session.
 //  4. The Deny statements of the bucket policy.
-//  5. The grants: the rights, the identity policies, the bucket policy and the ACLs.
+//  5. The grants: the rights, the identity policies, the bucket policy and the ACLs. In the bucket of a file system,
+//     wildcards do not count.
 func (c *Checker) decide(q *access) error {
 	call, bucket := q.call, q.name.Bucket
 	q.why = cause{source: ByGateway}
@@ -87,7 +88,11 @@ func (c *Checker) decide(q *access) error {
 	if err != nil {
 		return err
 	}
-	if q.implied || c.linkAllows(q) || c.req.Client.Rights.Allows(q.right, bucket) {
+	byRights := q.implied || c.linkAllows(q) || c.req.Client.Rights.Allows(q.right, bucket)
+	if (granted || byRights) && c.exposesFileSystem(q) && !c.isGrantedByName(q, r) {
+		return c.decideWithoutWildcards(q, r)
+	}
+	if byRights {
 		granted, q.why = true, cause{source: ByRights}
 		if strings.HasSuffix(call, "BucketPolicy") {
 			return nil // Otherwise a faulty policy could lock everyone out of correcting it.

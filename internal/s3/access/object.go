@@ -27,6 +27,8 @@ type access struct {
 	implied bool
 	// onNewObject reports whether the access sets an attribute of the object that the request creates.
 	onNewObject bool
+	// forSummary is the value of [Query.ForSummary].
+	forSummary bool
 
 	// object and upload are nil until the caller or the decision supplies them.
 	object *objmeta.Attributes
@@ -52,6 +54,11 @@ func (c *Checker) checkAccess(q *access) error {
 // Confirm repeats the provisional decisions about an object with the attributes that were read. Call it
 // before anything about the object is sent or changed.
 func (c *Checker) Confirm(n foci.Name, a *objmeta.Attributes) error {
+	if c.catalog.IsFileSystem(n.Bucket) { // The gateway may have learned of the file system only through the read.
+		if err := c.decide(&access{right: rights.Read, call: "GetObject", name: n, object: a}); err != nil {
+			return err
+		}
+	}
 	for _, q := range c.provisional {
 		if q.name != n {
 			continue

@@ -57,6 +57,10 @@ type Client struct {
 	// EndsWithLogin reports whether Expires is the end of a console login; see [Directory.ResolveLogin].
 	EndsWithLogin bool
 
+	// named lists the buckets that the rights of the user and the roles name. Rights can lack such a name next to a
+	// wildcard, and can have further names from a key's limit, which the user chooses.
+	named []string
+
 	inactiveRoles []RoleGrant // inactiveRoles lists the ended roles, and the roles that a session has not chosen.
 	// formerPolicies names the policies of the client's removed roles. Their Deny statements apply while the policies exist.
 	formerPolicies iam.Attachments
@@ -124,6 +128,12 @@ func (id Identity) Owner() string {
 func fingerprint[T string | []byte](value T) string {
 	sum := sha256.Sum256([]byte(value))
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
+}
+
+// HasNamedRight reports whether the client has a right in a bucket that an administrator has named in the rights of the
+// user or a role, as opposed to a right that only a wildcard gives.
+func (c *Client) HasNamedRight(op rights.Op, bucket string) bool {
+	return slices.Contains(c.named, bucket) && c.Rights.Allows(op, bucket)
 }
 
 // Principal returns the client's identity in the form that deny lists and certificates use. It names the user or

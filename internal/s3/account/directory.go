@@ -117,7 +117,7 @@ func (b *Directory) lookup(ctx context.Context, access string, now time.Time) (*
 	case err != nil:
 		return nil, err
 	case user == nil:
-		c := &Client{Name: name, Rights: r, Identity: Identity{User: name, Derived: access}}
+		c := &Client{Name: name, Rights: r, named: r.Named(), Identity: Identity{User: name, Derived: access}}
 		c.setSecrets(b.derived(access, now))
 		c.Identity.Secret = c.proofs[0].fingerprint
 		return c, nil

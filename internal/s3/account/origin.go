@@ -3,6 +3,11 @@ package account
 import (
 	"context"
 	"slices"
+	"time"
+
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/remote/job"
 )
 
 // origin returns a value that distinguishes this user from all earlier and later users of the same name. It is the
@@ -47,4 +52,22 @@ func (u Users) RequireOrigin(ctx context.Context, name, origin string) error {
 		return nil
 	}
 	return refuse(ErrRevoked, "the user was removed, and the name may belong to another user")
+}
+
+// PresentOwner is like [Users.Present] for the owner of a job. It also fails with Denied if the name belongs to a later user.
+func (u Users) PresentOwner(ctx context.Context, o *job.Owner) (*Client, error) {
+	c, err := u.Present(ctx, o.Name, o.Rights, o.Key, time.Now())
+	if err != nil || o.Origin == "" {
+		return c, err
+	}
+	return c, u.RequireOrigin(ctx, o.Name, o.Origin)
+}
+
+// OwnerOrigin returns the value of [job.Owner.Origin] for a client. Its errors are those of [Users.Origin].
+func (u Users) OwnerOrigin(ctx context.Context, c *Client) (string, error) {
+	origin, err := u.Origin(ctx, c.Identity) // The call also refuses the cached credentials of a removed user.
+	if !peer.Of(u.Client()).Allows(feature.Assurance) {
+		return "", err
+	}
+	return origin, err
 }

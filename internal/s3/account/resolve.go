@@ -147,6 +147,7 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 			return nil, refuse(ErrRevoked, "the derived key pair is not valid any more")
 		}
 		_, c.Rights, err = parse(id.Derived)
+		c.named = c.Rights.Named()
 		return nil, err
 	case user == nil || len(user.Secrets) == 0:
 		return nil, refuse(ErrRevoked, "the user was removed")
@@ -163,6 +164,7 @@ func (r resolver) resolveUser(ctx context.Context, c *Client) (*User, error) {
 		})
 	}
 	c.Rights, err = rights.Parse(user.Rights)
+	c.named = c.Rights.Named()
 	return user, err
 }
 
@@ -222,6 +224,7 @@ func (r resolver) applyRoles(ctx context.Context, c *Client, lifetime func(RoleG
 			return err
 		}
 		current, c.Rights = append(current, g), c.Rights.Union(more)
+		c.named = append(c.named, more.Named()...)
 		c.Policies = append(c.Policies, attachments("role "+g.Name, role.Policies, false)...)
 		c.firstEnd = earliest(c.firstEnd, end)
 		c.keyEnd = latest(c.keyEnd, since.Add(lasts.key))

@@ -30,7 +30,7 @@ func (b *Directory) userClient(ctx context.Context, user *User, now time.Time) (
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{Name: user.Name, Rights: r, Identity: Identity{User: user.Name, Secret: secrets[0].fingerprint}, stored: true}
+	c := &Client{Name: user.Name, Rights: r, named: r.Named(), Identity: Identity{User: user.Name, Secret: secrets[0].fingerprint}, stored: true}
 	c.setSecrets(secrets)
 	c.attachUser(user)
 	return c, resolver{Directory: b, now: now}.loadPolicies(ctx, c)

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/remote/table"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -100,11 +101,14 @@ func (u Users) Create(ctx context.Context, name string, a Access, secret string)
 	if err != nil {
 		return err
 	}
-	if old != nil { // Release 0.4.0 and an interrupted removal leave a removed user on the roles.
+	if old != nil { // Earlier releases and an interrupted removal leave roles, a limit and rules bound to the name.
 		if err := (Roles{u.Session}).DropUser(ctx, name); err != nil {
 			return err
 		}
 		if err := dropLimit(ctx, u.Session, reserved.UserLimits, name); err != nil {
+			return err
+		}
+		if err := (job.Store{Session: u.Session}).EndOwner(ctx, name); err != nil {
 			return err
 		}
 	}
@@ -177,7 +181,9 @@ func (u Users) Present(ctx context.Context, name, earlier, keyID string, now tim
 		earlier = user.Rights
 	}
 	c := &Client{Name: name, Identity: Identity{User: name, KeyID: keyID}}
-	if c.Rights, err = rights.Parse(earlier); err != nil || user == nil {
+	c.Rights, err = rights.Parse(earlier)
+	c.named = c.Rights.Named()
+	if err != nil || user == nil {
 		return c, err
 	}
 	if err := u.lister().restrict(ctx, c, user); err != nil {
@@ -186,7 +192,7 @@ func (u Users) Present(ctx context.Context, name, earlier, keyID string, now tim
 	return c, c.checkExpiry(now)
 }
 
-// Remove removes a user, and thereby ends its named keys and its sessions. It also takes the user off all roles.
+// Remove removes a user, and thereby ends its named keys, sessions and notification rules. It also takes the user off all roles.
 // The record stays, so that a derived pair with the same name does not become valid.
 func (u Users) Remove(ctx context.Context, name string) error {
 	user, version, err := u.existing(ctx, name)
@@ -198,6 +204,7 @@ func (u Users) Remove(ctx context.Context, name string) error {
 		return err
 	}
 	_ = dropLimit(ctx, u.Session, reserved.UserLimits, name) // Adding the user again removes a limit that is left.
+	_ = job.Store{Session: u.Session}.EndOwner(ctx, name)    // Adding the user again repeats this step.
 	if unreadable == nil && !ring.version.IsZero() {
 		ring.Keys = nil
 		_ = u.writeKeyring(ctx, name, ring) // The keys are invalid without the user's secrets, so this only frees space.

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/s3/access"
+	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/notification"
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3xml"
@@ -65,6 +66,15 @@ func (h Notifications) Put() error {
 		h.Store.MayRemove = h.requireOwnRule
 	}
 	user, mayOwn := h.owner()
+	if mayOwn && user.Name != "" {
+		user.Origin, err = account.Users{Session: h.Store.Session}.OwnerOrigin(req.Context(), req.Client)
+		if foci.KindOf(err) == foci.NotFound {
+			return s3err.AccessDenied.Because(err)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	err = h.Store.Edit(req.Context(), req.Bucket, user, func(old []notification.Rule) ([]notification.Rule, error) {
 		if !mayOwn && hasNewRule(old, rules) {
 			return nil, errTemporaryOwner

@@ -7,6 +7,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/mediatype"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -20,6 +21,12 @@ func (c *Catalog) ReadExportsWith(pool *fsexport.Pool) { c.exports = pool }
 func (c *Catalog) IsExport(bucket string) bool {
 	_, is := c.session.Client().Export(bucket)
 	return is
+}
+
+// IsFileSystem reports whether the layout lists a bucket as the bucket of a file system.
+func (c *Catalog) IsFileSystem(bucket string) bool {
+	l := peer.Of(c.session.Client()).Layout()
+	return l != nil && l.Buckets[bucket].FileSystem
 }
 
 // Route calls exported if the bucket is an export, and stored otherwise. Either call may update the layout. If the bucket

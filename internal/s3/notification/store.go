@@ -133,9 +133,11 @@ func (s Store) checkRemovals(oldJobs []job.Job, old, rules []Rule) error {
 }
 
 // takesOver reports whether a user who puts an unchanged rule replaces the rule's record of its owner. A named key
-// leaves the rules of its user's own secret alone, because they would otherwise pause when the key ends.
+// leaves the rules of its user's own secret alone, because they would otherwise pause when the key ends. A new user
+// leaves the rules of a removed namesake alone, because clients put back all rules whenever they add one.
 func takesOver(user, owner job.Owner) bool {
-	return user.Name == owner.Name && (user.Key == "" || owner.Key != "")
+	isSameUser := user.Name == owner.Name && !owner.IsRemoved() && (owner.Origin == "" || owner.Origin == user.Origin)
+	return isSameUser && (user.Key == "" || owner.Key != "")
 }
 
 // admit checks the bucket and the destination of a new rule.
