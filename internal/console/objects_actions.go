@@ -228,7 +228,12 @@ func (h *objectChangeHandlers) restoreVersion(w http.ResponseWriter, r *http.Req
 	if a := objmeta.Decode(v.Meta); h.viewer.personal && a.ACL != "" {
 		a.ACL, o.Meta = iam.Private, a.EncodeChanged // As in S3, a copy does not get the grants of its source.
 	}
-	if _, err := s.With(sealed).Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: exactID(&v), PutOptions: o}); err != nil {
+	t := h.policy.beginTransfer(r, "CopyObject", ref)
+	if err = t.admit(); err == nil {
+		_, err = s.With(sealed).Copy(r.Context(), ref.Name, ref.Name, client.CopyOptions{VersionID: exactID(&v), PutOptions: o})
+	}
+	t.end(err)
+	if err != nil {
 		return err
 	}
 	return h.finishChange(w, r, ref, page, fmt.Sprintf("Restored version %s.", v.ID))

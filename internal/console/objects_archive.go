@@ -45,11 +45,18 @@ func (h *contentHandlers) downloadSelection(w http.ResponseWriter, r *http.Reque
 
 // sendArchive sends all objects of a selection, or fails. It first lists and authorizes the objects, so that a page can
 // explain most failures. After a later failure, the router breaks the connection, and the file lacks its directory.
+//
+// The file is admitted as one transfer, so that a rate limit cannot break it later. The access log gets a line for each
+// object, or one line for the folder if the file is refused.
 func (h *contentHandlers) sendArchive(w http.ResponseWriter, r *http.Request, sel *selection) error {
 	plan := &archivePlan{policy: h.policy, selection: sel}
-	if err := plan.collect(r.Context()); err != nil {
+	t := h.policy.beginTransfer(r, "GetObject", sel.ref(sel.prefix))
+	paced, err := plan.admit(r.Context(), t, w)
+	if err != nil {
+		t.end(err)
 		return err
 	}
+	defer t.pass.Done(http.StatusOK)
 	nameEntries(plan.entries, sel.prefix)
 	w.Header().Set("Content-Type", "application/zip")
 	w.Header().Set("Content-Security-Policy", storedContentPolicy)
@@ -58,7 +65,7 @@ func (h *contentHandlers) sendArchive(w http.ResponseWriter, r *http.Request, se
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	archive := zip.NewWriter(w)
+	archive := zip.NewWriter(paced)
 	// Compressing would take the node's CPU time, and some readers refuse streamed entries of the method Store.
 	framer, err := flate.NewWriter(nil, flate.NoCompression)
 	if err != nil {
@@ -71,7 +78,12 @@ func (h *contentHandlers) sendArchive(w http.ResponseWriter, r *http.Request, se
 	buffer := make([]byte, 64<<10)
 	for i := range plan.entries {
 		e := &plan.entries[i]
-		if err := h.addEntry(r.Context(), archive, sel.ref(e.key), e, buffer); err != nil {
+		if i > 0 && !e.directory {
+			if err := t.pass.Next(); err != nil {
+				return err
+			}
+		}
+		if err := h.addEntry(r, archive, sel.ref(e.key), e, buffer); err != nil {
 			return notArchived(sel.ref(e.key), err)
 		}
 	}
@@ -82,18 +94,21 @@ func notArchived(ref objectRef, err error) error {
 	return foci.Errorf(foci.KindOf(err), "the ZIP file would lack %s: %w", ref.label(), err)
 }
 
-func (h *contentHandlers) addEntry(ctx context.Context, archive *zip.Writer, ref objectRef, e *archiveEntry, buffer []byte) error {
+func (h *contentHandlers) addEntry(r *http.Request, archive *zip.Writer, ref objectRef, e *archiveEntry, buffer []byte) (err error) {
 	header := &zip.FileHeader{Name: e.name, Method: zip.Deflate, Modified: time.Now()}
 	if e.directory {
 		_, err := archive.CreateHeader(header)
 		return err
 	}
+	ctx, t := r.Context(), h.policy.beginTransfer(r, "GetObject", ref)
+	defer func() { t.end(err) }()
 	obj, err := h.policy.open(ctx, ref, client.SessionOptions{})
 	if err != nil {
 		return err
 	}
 	defer obj.Close()
 	info := obj.Info()
+	t.result.Size = info.Size
 	header.Modified = objmeta.Of(&info).Modified(&info)
 	if !strings.HasSuffix(e.key, e.name) {
 		header.Comment = e.key
@@ -105,7 +120,7 @@ func (h *contentHandlers) addEntry(ctx context.Context, archive *zip.Writer, ref
 	}
 	body := obj.Range(0, info.Size)
 	defer body.Close()
-	_, err = io.CopyBuffer(out, h.policy.whileAllowed(ctx, ref.queryOn("GetObject", info), body), buffer)
+	t.result.Sent, err = io.CopyBuffer(out, h.policy.whileAllowed(ctx, ref.queryOn("GetObject", info), body), buffer)
 	return err
 }
 
@@ -123,6 +138,18 @@ type archivePlan struct {
 
 	entries  []archiveEntry
 	keyBytes int
+}
+
+// admit collects the entries and admits the transfer. It returns a writer that paces the file.
+func (p *archivePlan) admit(ctx context.Context, t *transfer, w io.Writer) (io.Writer, error) {
+	if err := p.collect(ctx); err != nil {
+		return nil, err
+	}
+	if err := t.admit(); err != nil {
+		return nil, err
+	}
+	paced, err := t.pass.Writer(w, -1, nil)
+	return paced, explainLimit(err)
 }
 
 func (p *archivePlan) collect(ctx context.Context) error {

@@ -65,16 +65,21 @@ type objectPreview struct {
 	Err       error
 }
 
-func previewObject(obj content) objectPreview {
+func previewObject(t *transfer, obj content) (objectPreview, error) {
 	info := obj.Info()
 	if info.Encryption.Customer {
-		return objectPreview{Reason: "The object is encrypted with a customer's key (SSE-C). Only an S3 client that has the key can read it."}
+		return objectPreview{Reason: "The object is encrypted with a customer's key (SSE-C). Only an S3 client that has the key can read it."}, nil
 	}
 	head, err := readHead(obj, maxPreviewText)
 	if err != nil {
-		return objectPreview{Err: err}
+		return objectPreview{}, err
 	}
-	return previewOf(head, info.Size)
+	preview := previewOf(head, info.Size)
+	text, err := t.pace(strings.NewReader(preview.Text), int64(len(preview.Text)))
+	if err == nil {
+		t.result.Sent, err = io.Copy(io.Discard, text)
+	}
+	return preview, err
 }
 
 // readHead returns the first n bytes of an object, or all bytes of a shorter object.
@@ -109,25 +114,16 @@ func previewOf(head []byte, size int64) objectPreview {
 	return objectPreview{Text: string(head), Truncated: truncated}
 }
 
-// openContent opens the version that a request selects. It fails for an SSE-C object.
-func (h *contentHandlers) openContent(r *http.Request) (objectRef, content, error) {
-	ref, err := parseObjectRef(r)
-	if err != nil {
-		return ref, nil, err
-	}
-	obj, err := h.policy.open(r.Context(), ref, client.SessionOptions{})
-	return ref, obj, err
-}
-
 func (h *contentHandlers) downloadObject(w http.ResponseWriter, r *http.Request) error {
-	ref, obj, err := h.openContent(r)
+	ref, err := parseObjectRef(r)
 	if err != nil {
 		return err
 	}
-	defer obj.Close()
-	w.Header().Set("Content-Type", "application/octet-stream")
-	w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": downloadName(obj.Info().Name.Key)}))
-	return h.sendContent(w, r, ref, obj)
+	return h.policy.read(r, ref, client.SessionOptions{}, func(t *transfer, obj content) error {
+		w.Header().Set("Content-Type", "application/octet-stream")
+		w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": downloadName(ref.Key)}))
+		return h.sendContent(w, r, t, ref, obj)
+	})
 }
 
 // downloadName returns the name under which the browser saves an object: the last part of the key, without
@@ -144,26 +140,31 @@ func downloadName(key string) string {
 }
 
 func (h *contentHandlers) serveImage(w http.ResponseWriter, r *http.Request) error {
-	ref, obj, err := h.openContent(r)
+	ref, err := parseObjectRef(r)
 	if err != nil {
 		return err
 	}
-	defer obj.Close()
-	head, err := readHead(obj, 512)
-	if err != nil {
-		return err
-	}
-	t := rasterType(head)
-	if t == "" {
-		return invalidf("the object is not a PNG, JPEG, GIF, WebP or AVIF image")
-	}
-	w.Header().Set("Content-Type", t)
-	return h.sendContent(w, r, ref, obj)
+	return h.policy.read(r, ref, client.SessionOptions{}, func(t *transfer, obj content) error {
+		head, err := readHead(obj, 512)
+		if err != nil {
+			return err
+		}
+		format := rasterType(head)
+		if format == "" {
+			return invalidf("the object is not a PNG, JPEG, GIF, WebP or AVIF image")
+		}
+		w.Header().Set("Content-Type", format)
+		return h.sendContent(w, r, t, ref, obj)
+	})
 }
 
 // sendContent sends an object, or the one range that the request asks for. If a read fails after the
 // first byte, the caller must abort the response.
-func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, ref objectRef, obj content) error {
+func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, t *transfer, ref objectRef, obj content) error {
+	respond := func(status int) {
+		t.result.Status = status
+		w.WriteHeader(status)
+	}
 	header, info := w.Header(), obj.Info()
 	etag := objmeta.Quoted(contentTag(info.Written, info.Size))
 	header.Set("Content-Security-Policy", storedContentPolicy)
@@ -173,7 +174,7 @@ func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, re
 	// A resumed download must not continue with different content. Clients send the expected tag in If-Match
 	// or If-Range.
 	if match := r.Header.Get("If-Match"); match != "" && match != "*" && !strings.Contains(match, etag) {
-		w.WriteHeader(http.StatusPreconditionFailed)
+		respond(http.StatusPreconditionFailed)
 		return nil
 	}
 	if resumed := r.Header.Get("If-Range"); resumed == "" || resumed == etag {
@@ -182,7 +183,7 @@ func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, re
 			from, length, err = wanted.Resolve(header, &info, nil)
 		}
 		if err != nil {
-			w.WriteHeader(http.StatusRequestedRangeNotSatisfiable)
+			respond(http.StatusRequestedRangeNotSatisfiable)
 			return nil
 		}
 		if header.Get("Content-Range") != "" {
@@ -191,16 +192,20 @@ func (h *contentHandlers) sendContent(w http.ResponseWriter, r *http.Request, re
 	}
 	header.Set("Content-Length", strconv.FormatInt(length, 10))
 	if r.Method == http.MethodHead || length == 0 {
-		w.WriteHeader(status)
+		respond(status)
 		return nil
 	}
 	body := obj.Range(from, length)
 	defer body.Close()
-	buffered := bufio.NewReader(h.policy.whileAllowed(r.Context(), ref.queryOn("GetObject", info), body))
+	paced, err := t.pace(body, length)
+	if err != nil {
+		return err
+	}
+	buffered := bufio.NewReader(h.policy.whileAllowed(r.Context(), ref.queryOn("GetObject", info), paced))
 	if _, err := buffered.Peek(1); err != nil { // Until the header is sent, an error can still be explained.
 		return err
 	}
-	w.WriteHeader(status)
-	_, err := io.Copy(w, buffered)
+	respond(status)
+	t.result.Sent, err = io.Copy(w, buffered)
 	return err
 }

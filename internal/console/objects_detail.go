@@ -147,11 +147,13 @@ func (h *objectHandlers) loadObjectPage(r *http.Request) (*objectPage, error) {
 	if p.Settings.ObjectLock != nil {
 		h.addLock(ctx, p)
 	}
-	if obj, err := h.policy.open(ctx, ref, sealed); err != nil {
-		p.Preview.Err = err
-	} else {
-		defer obj.Close()
-		p.Info, p.Preview = obj.Info(), previewObject(obj)
+	err = h.policy.read(r, ref, sealed, func(t *transfer, obj content) (err error) {
+		p.Info = obj.Info()
+		p.Preview, err = previewObject(t, obj)
+		return err
+	})
+	if err != nil {
+		p.Preview = objectPreview{Err: err}
 	}
 	p.ShowsTags = h.policy.allows(ctx, ref.queryOn("GetObjectTagging", p.Info))
 	p.Attributes = objmeta.Of(&p.Info)

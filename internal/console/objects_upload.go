@@ -139,7 +139,7 @@ func (h *uploadHandlers) uploadObject(w http.ResponseWriter, r *http.Request) er
 
 // putUpload streams the request's body into the cluster. Put holds a few chunks in memory, and stores
 // nothing unless it has read as many bytes as the request declares.
-func (h *uploadHandlers) putUpload(r *http.Request) (client.Result, error) {
+func (h *uploadHandlers) putUpload(r *http.Request) (res client.Result, err error) {
 	n, replace, err := parseUpload(r)
 	if err != nil {
 		return client.Result{}, err
@@ -147,17 +147,26 @@ func (h *uploadHandlers) putUpload(r *http.Request) (client.Result, error) {
 	if r.ContentLength < 0 {
 		return client.Result{}, invalidf("the request has no Content-Length")
 	}
-	q := uploadQuery(n, replace)
+	q, t := uploadQuery(n, replace), h.policy.beginTransfer(r, "PutObject", objectRef{Name: n})
+	defer func() { t.end(err) }()
 	s, err := h.policy.grant(r.Context(), q)
 	if err != nil {
 		return client.Result{}, err
 	}
-	o := client.PutOptions{IfAbsent: !replace}
-	if t := mediatype.ForName(n.Key); t != "" {
-		o.Meta = (&objmeta.Attributes{ContentType: t}).Encode
+	if err := t.admit(); err != nil {
+		return client.Result{}, err
 	}
-	res, err := s.Put(r.Context(), n, h.policy.whileAllowed(r.Context(), q, r.Body), r.ContentLength, o)
+	body, err := t.pace(r.Body, r.ContentLength)
+	if err != nil {
+		return client.Result{}, err
+	}
+	o := client.PutOptions{IfAbsent: !replace}
+	if contentType := mediatype.ForName(n.Key); contentType != "" {
+		o.Meta = (&objmeta.Attributes{ContentType: contentType}).Encode
+	}
+	res, err = s.Put(r.Context(), n, h.policy.whileAllowed(r.Context(), q, body), r.ContentLength, o)
 	if err == nil {
+		t.result.Size = res.Size
 		recordObjectChange(r, n, "Uploaded "+formatSize(res.Size)+".")
 	}
 	return res, err

@@ -27,6 +27,7 @@ type policy struct {
 	viewer  *viewer
 	own     *client.Session
 	exports Exports // exports reads with the rights of own.
+	meter   *Meter  // meter is nil unless the console has the credential of an administrator. A [Visit] has its own meter.
 }
 
 // grant returns the session for a request, or fails with Denied.
@@ -161,12 +162,18 @@ func (p *policy) checkReadable(ctx context.Context, ref objectRef) error {
 }
 
 // open opens a version that the viewer may read. It fails for an SSE-C object, unless the options allow such objects.
+// To send the content, use [policy.read].
 func (p *policy) open(ctx context.Context, ref objectRef, o client.SessionOptions) (content, error) {
 	s, err := p.grantRead(ctx, ref)
 	if err != nil {
 		return nil, err
 	}
-	obj, err := p.openContent(ctx, s.With(o), ref)
+	return p.openGranted(ctx, s.With(o), ref)
+}
+
+// openGranted is like [policy.open] with the session that [policy.grantRead] has returned.
+func (p *policy) openGranted(ctx context.Context, s *client.Session, ref objectRef) (content, error) {
+	obj, err := p.openContent(ctx, s, ref)
 	if err != nil {
 		return nil, p.hideAbsence(ctx, ref, err)
 	}

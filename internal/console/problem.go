@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
+	"github.com/foci-store/foci/internal/s3/limit"
 )
 
 // problem is an error, described for the user.
@@ -43,6 +44,9 @@ func describe(err error) problem {
 		p.Status, p.Icon, p.Title = http.StatusConflict, "warn", "The file has just changed"
 	case errors.Is(err, fsexport.ErrUnavailable):
 		p.Status, p.Title = http.StatusServiceUnavailable, "The export is not available"
+	case errors.Is(err, limit.ErrRateLimited):
+		p.Status, p.Icon, p.Title = http.StatusServiceUnavailable, "warn", "A rate limit was reached"
+		p.Hint = "Try again in a few seconds."
 	case kind == foci.Denied:
 		p.Status, p.Icon, p.Title = http.StatusForbidden, "lock", "Your credential does not allow this"
 		p.Hint = "The console has the rights of its credential. To use another one, run foci console --credential FILE."

@@ -139,6 +139,9 @@ func (s *Server) Close() error {
 	if s.http.Shutdown(ctx) != nil {
 		_ = s.http.Close() // Closing the connections cancels the remaining requests.
 	}
+	if s.site.meter != nil {
+		s.site.meter.Close()
+	}
 	if <-s.done; errors.Is(s.err, http.ErrServerClosed) {
 		return nil
 	}

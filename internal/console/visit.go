@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/s3/iam"
+	"github.com/foci-store/foci/internal/s3/request"
 )
 
 // Person describes the person whom a [View] serves.
@@ -35,6 +36,10 @@ type Visit interface {
 	Buckets() Buckets
 	// Exports returns the reader for the files of exports. Use it only for a request that Authorize has allowed.
 	Exports() Exports
+	// Meter returns the node's meter.
+	Meter() *Meter
+	// Connection returns a request whose fields HTTP, Sent and Origin describe how the browser has reached the node.
+	Connection() request.Request
 	// Share returns a link that stops working when the person loses access.
 	Share(ctx context.Context, n foci.Name, o client.ShareOptions) (client.ShareLink, error)
 

@@ -1,14 +1,17 @@
 package console
 
 import (
+	"log/slog"
 	"net/http"
 	"time"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/limit"
 )
 
 // site holds the parts of one console, for a [Server] or a [View]. Handlers never see the site: addPages gives
@@ -17,6 +20,7 @@ type site struct {
 	client    *client.Client
 	session   *client.Session
 	files     *fsexport.Pool // files opens a file system only when a credential browses its export.
+	meter     *Meter         // meter is nil in a view, and for a credential without the admin right.
 	viewer    *viewer
 	guard     *guard
 	monitor   *monitor
@@ -33,6 +37,9 @@ func newSite(c *client.Client, v *viewer, g *guard) (*site, error) {
 	}
 	s := &site{client: c, session: c.Session(client.SessionOptions{}), viewer: v, guard: g, monitor: newMonitor(c), templates: templates}
 	s.files = fsexport.NewPool(c, nil)
+	if !v.personal && v.isAdmin() {
+		s.meter = NewMeter(catalog.New(s.session, time.Now), limit.NewRates(time.Now, nil), accesslog.Config{Session: s.session, Log: slog.Default()})
+	}
 	s.wire()
 	return s, nil
 }
@@ -53,7 +60,7 @@ func (s *site) addPages() {
 	add, ui, viewer, client, session, monitor := s.router.addSection, s.ui, s.viewer, s.client, s.session, s.monitor
 	exports := catalog.New(session, time.Now)
 	exports.ReadExportsWith(s.files)
-	policy := &policy{viewer: viewer, own: session, exports: exports}
+	policy := &policy{viewer: viewer, own: session, exports: exports, meter: s.meter}
 	editor := &bucketEditor{ui: ui, viewer: viewer, policy: policy, client: client}
 
 	add(overviewSection, &overviewHandlers{ui: ui, viewer: viewer, monitor: monitor})

@@ -70,8 +70,8 @@ type Config struct {
 	Audit   *audit.Log       // Audit records administrative changes and denied requests. It may be nil.
 	Now     func() time.Time // nil: the system's clock
 
-	// Throttled, unless nil, is called for each request that a rate limit refuses; see [limit.NewRates].
-	Throttled func(kind, unit string)
+	// Rates holds the allowances, which the node's console shares. If Rates is nil, the server has its own allowances.
+	Rates *limit.Rates
 	// AccessLogs counts the lines of the buckets' access logs. It may be nil.
 	AccessLogs *accesslog.Counters
 
@@ -133,7 +133,7 @@ func New(cfg Config) *Server {
 		s.exports = fsexport.NewPool(s.s.Client(), cfg.Log)
 		s.catalog.ReadExportsWith(s.exports)
 	}
-	s.throttle = throttle.Throttle{Catalog: s.catalog, Rates: limit.NewRates(cfg.Now, cfg.Throttled)}
+	s.throttle = throttle.Throttle{Catalog: s.catalog, Rates: cmp.Or(cfg.Rates, limit.NewRates(cfg.Now, nil))}
 	s.cleaner = upload.NewCleaner(s.running, cfg.Log)
 	return s
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/throttle"
 )
 
@@ -24,7 +25,7 @@ func newThrottledDoor(t *testing.T) *throttledDoor {
 	d.door = newPrivateDoor(t, func(c *Config) {
 		c.Now = func() time.Time { return start.Add(time.Duration(d.elapsed.Load())) }
 		c.WebsiteDomain = "sites.test"
-		c.Throttled = func(_, _ string) { d.refusals.Add(1) }
+		c.Rates = limit.NewRates(c.Now, func(_, _ string) { d.refusals.Add(1) })
 	})
 	return d
 }

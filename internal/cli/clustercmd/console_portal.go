@@ -11,19 +11,19 @@ import (
 	"github.com/foci-store/foci/internal/base/sharelink"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/console/portal"
-	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // serveConsole starts the console at which people log in, if c configures it. The argument s3Addr is the
 // gateway's listen address, or "" if S3 is not served.
-func (f *listeners) serveConsole(c *settings.Node, s3Addr string, n *node.Node, creds *auth.Credentials, log *slog.Logger) (err error) {
+func (f *listeners) serveConsole(c *settings.Node, s3Addr string, n *instrumentedNode, creds *auth.Credentials, log *slog.Logger) (err error) {
 	if c.Console.Listen == "" {
 		return nil
 	}
 	cfg := portal.Config{
 		Listen: c.Console.Listen, Lifetime: c.Console.Lifetime(), Sites: c.S3.Sites(),
 		Peer: n.Peer(), Auth: creds, Denied: n.Denied, Audit: n.Audit(), Log: event.Of(log, event.S3),
+		Rates: n.rates, AccessLogs: &n.accessLogs,
 	}
 	if cfg.TrustedProxies, err = c.Console.Proxies(); err != nil {
 		return err

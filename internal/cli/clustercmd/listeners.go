@@ -24,6 +24,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/s3"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/migrate"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -83,6 +84,7 @@ func loadKeyPair(certFile, keyFile string) (tls.Certificate, error) {
 // metrics, the probes and the console open first. The console waits if it cannot know the gateway's port in advance.
 func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, creds *auth.Credentials, token *metrics.Token, log *slog.Logger, prepare func()) (f listeners, err error) {
 	n := &instrumentedNode{Node: served}
+	n.rates = limit.NewRates(time.Now, n.throttled.add)
 	if c.Metrics != "" {
 		var also []func(*http.ServeMux, *metrics.Token)
 		if c.Profiles {
@@ -94,7 +96,7 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 	}
 	if prepare != nil {
 		if s3Addr, known := plannedS3Addr(cmp.Or(c.S3.Listen, fallbackS3Addr)); known {
-			if err := f.serveConsole(c, s3Addr, served, creds, log); err != nil {
+			if err := f.serveConsole(c, s3Addr, n, creds, log); err != nil {
 				return f, errors.Join(err, f.Close())
 			}
 		}
@@ -104,7 +106,7 @@ func openListeners(c *settings.Node, fallbackS3Addr string, served *node.Node, c
 		return f, errors.Join(err, f.Close())
 	}
 	if err = f.openS3(c, fallbackS3Addr, n, log); err == nil && f.console == nil {
-		err = f.serveConsole(c, f.s3Addr(), served, creds, log)
+		err = f.serveConsole(c, f.s3Addr(), n, creds, log)
 	}
 	if err != nil {
 		return f, errors.Join(err, f.Close())
@@ -185,7 +187,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 		Clients: account.NewDirectory(keys, account.Users{Session: session}), Denied: n.Denied, Begin: n.begin, Answered: n.answered,
 	}
 	cfg.Clients.Log = cfg.Log
-	cfg.Throttled = n.throttled.add
+	cfg.Rates = n.rates
 	if c.S3.Cert != "" {
 		f.certificate = new(atomic.Pointer[tls.Certificate])
 		if err := f.reload(c); err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/s3/accesslog"
+	"github.com/foci-store/foci/internal/s3/limit"
 )
 
 // instrumentedNode wraps a node to record metrics for its S3 requests. If a collector is configured, it
@@ -22,11 +23,13 @@ type instrumentedNode struct {
 	*node.Node
 	calls  latency.Keyed[metrics.S3Call]
 	traces *otlp.Exporter // nil if no collector is configured
-	// accessLogs counts the lines of the gateway's access logs.
+	// accessLogs counts the lines of the access logs of the gateway and the console.
 	accessLogs accesslog.Counters
 	// listening is set once all listeners are open.
 	listening atomic.Bool
 	throttled throttleCounts
+	// rates holds the allowances that the gateway and the console share.
+	rates *limit.Rates
 }
 
 // Unready implements metrics.Source.

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/iam"
 	"github.com/foci-store/foci/internal/s3/objmeta"
+	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
@@ -84,6 +85,12 @@ func (v *visit) prepareWrite(ctx context.Context, q *access.Query) error {
 
 // Exports implements [console.Visit].
 func (v *visit) Exports() console.Exports { return v.catalog }
+
+// Meter implements [console.Visit].
+func (v *visit) Meter() *console.Meter { return v.meter }
+
+// Connection implements [console.Visit].
+func (v *visit) Connection() request.Request { return v.from }
 
 // Hints implements [console.Visit].
 func (v *visit) Hints(ctx context.Context, bucket string) (iam.Hints, error) {

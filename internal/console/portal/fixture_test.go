@@ -406,6 +406,8 @@ func TestPortal(t *testing.T) {
 	t.Run("policies", onSite(1, []siteTest{
 		{"PrivateFolder", testPrivateFolder},
 		{"Export", testExport},
+		{"AccessLog", testAccessLog},
+		{"RateLimits", testRateLimits},
 		{"ViewSessions", testViewSessions},
 		{"RemovalHidesKeys", testRemovalHidesKeys},
 		{"TeamBuckets", testTeamBuckets},

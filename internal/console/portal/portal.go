@@ -24,8 +24,10 @@ import (
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -61,6 +63,11 @@ type Config struct {
 	// Denied fails for a principal in the node's deny list.
 	Denied func(rights.Principal) error
 
+	// Rates holds the allowances, which the node's S3 gateway shares. If Rates is nil, the portal has its own allowances.
+	Rates *limit.Rates
+	// AccessLogs counts the lines of the buckets' access logs. It may be nil.
+	AccessLogs *accesslog.Counters
+
 	Audit *audit.Log       // Audit may be nil.
 	Log   *slog.Logger     // Log may be nil.
 	Now   func() time.Time // Now is the clock. The default is [time.Now].
@@ -75,6 +82,7 @@ type Server struct {
 	directory *account.Directory
 	catalog   *catalog.Catalog
 	files     *fsexport.Pool // files is shared by all views, so its memory does not grow with the number of users.
+	meter     *console.Meter
 	logouts   *logouts
 	views     views
 	failures  *limiter // failures limits the failed logins of a source.
@@ -114,6 +122,8 @@ func Start(cfg Config) (*Server, error) {
 	}
 	s.files = fsexport.NewPool(session.Client(), cfg.Log)
 	s.catalog.ReadExportsWith(s.files)
+	logs := accesslog.Config{Session: session, Denied: cfg.Denied, Log: cfg.Log, Counters: cfg.AccessLogs}
+	s.meter = console.NewMeter(s.catalog, cmp.Or(cfg.Rates, limit.NewRates(cfg.Now, nil)), logs)
 	s.directory = account.NewDirectory(own.Keys(), s.users)
 	s.directory.Log = cfg.Log
 	s.running, s.stop = context.WithCancel(context.Background())
@@ -140,6 +150,7 @@ func (s *Server) Close() {
 		_ = s.http.Close() // Closing the connections cancels the remaining requests.
 	}
 	s.views.wait()
+	s.meter.Close()
 	s.files.Close()
 	s.tasks.Wait()
 	s.logouts.close(s.cfg.Log)

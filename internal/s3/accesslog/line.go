@@ -35,6 +35,7 @@ type event struct {
 	site      bool // site reports whether the request was for a website.
 	status    int
 	fault     *s3err.Fault // fault is nil after a success.
+	transfer  *Transfer    // transfer is nil for a request of the gateway.
 }
 
 // appendTo appends the event's line, which has the 26 fields of AWS.
@@ -53,15 +54,10 @@ func (e *event) appendTo(b []byte) []byte {
 	b = appendKey(append(b, ' '), e.key)
 	b = e.appendURI(append(b, ' '))
 	b = appendNumber(b, int64(e.status))
-	code, sent, size := "", int64(-1), int64(-1)
+	code := ""
+	sent, size := e.sizes()
 	if e.fault != nil && e.fault.Status != http.StatusNotModified {
 		code = e.fault.Code
-	}
-	if e.operation == "" {
-		sent = cmp.Or(r.W.Sent, -1)
-	}
-	if e.operation == "" && e.status < http.StatusMultipleChoices {
-		size = objectSize(r)
 	}
 	b = appendNumber(appendNumber(appendWord(b, code), sent), size)
 	b = appendNumber(b, time.Since(e.began).Milliseconds())
@@ -72,6 +68,19 @@ func (e *event) appendTo(b []byte) []byte {
 	b = appendWord(append(b, '"'), redact(clip(e.version, maxWord), pathSecrets))
 	b = append(b, " -"...) // Responses have no host ID.
 	return append(appendConnection(b, r), " - -\n"...)
+}
+
+// sizes returns the bytes that were sent and the size of the object. An unknown number is -1.
+func (e *event) sizes() (sent, size int64) {
+	switch {
+	case e.transfer != nil:
+		return cmp.Or(e.transfer.Sent, -1), e.transfer.Size
+	case e.operation != "":
+		return -1, -1
+	case e.status >= http.StatusMultipleChoices:
+		return cmp.Or(e.req.W.Sent, -1), -1
+	}
+	return cmp.Or(e.req.W.Sent, -1), objectSize(e.req)
 }
 
 // appendConnection appends the signature version, the cipher suite, the authentication type, the host and the TLS version.

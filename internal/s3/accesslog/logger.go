@@ -154,6 +154,24 @@ func (l *Logger) Record(r *request.Request, site bool, began time.Time, err erro
 	}
 }
 
+// Transfer is the result of work that the console has done in place of an S3 request.
+type Transfer struct {
+	Began  time.Time
+	Status int
+	Sent   int64 // Sent counts the bytes of content that the browser was sent.
+	Size   int64 // Size is the size of the object, or -1.
+	Err    error
+}
+
+// RecordTransfer is like [Logger.Record] for the console. The request needs no response writer.
+func (l *Logger) RecordTransfer(r *request.Request, t *Transfer) {
+	e := event{req: r, began: t.Began, bucket: r.Bucket, key: r.Key, version: r.Query.Get("versionId"), status: t.Status, transfer: t}
+	if t.Err != nil {
+		e.fault = s3err.Of(t.Err)
+	}
+	l.add(&e, time.Now())
+}
+
 func (l *Logger) add(e *event, now time.Time) {
 	r, known := l.settings.Get(e.bucket, now)
 	if known && r == nil {

@@ -149,3 +149,20 @@ func (p *Pass) Done(status int) {
 		c.passes--
 	}
 }
+
+// Next charges a further request to a pass that stands for a series of requests, such as the objects of a ZIP file. A
+// refusal would break the series, so Next waits instead. It leaves half of the burst to the account's other requests.
+func (p *Pass) Next() error {
+	if p == nil {
+		return nil
+	}
+	var debt time.Duration
+	p.rates.mu.Lock()
+	now := p.rates.now()
+	p.chargeRequests(now, 1)
+	for _, c := range p.charges {
+		debt = max(debt, c.requests.Debt(now))
+	}
+	p.rates.mu.Unlock()
+	return p.pause(debt + burst/2)
+}

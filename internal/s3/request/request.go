@@ -73,15 +73,20 @@ type Deletion struct {
 
 // New wraps a received request and gives it an ID. Reading the body fails if the client stalls for the given time.
 func New(w http.ResponseWriter, sent *http.Request, stall time.Duration) Request {
-	var id [8]byte
-	_, _ = rand.Read(id[:]) // never fails
 	// Replace the Body only in a copy of the request. If package http does not see its own Body, it does
 	// not know that the client awaits 100 Continue, and it waits for the body before it sends a
 	// refusal.
-	r := Request{HTTP: sent.WithContext(sent.Context()), Sent: sent, ID: strings.ToUpper(hex.EncodeToString(id[:]))}
+	r := Request{HTTP: sent.WithContext(sent.Context()), Sent: sent, ID: NewID()}
 	r.Body = limit.NewBody(w, sent, stall)
 	r.HTTP.Body, r.W = r.Body, limit.NewWriter(&spellingWriter{w, http.Header{}}, sent, r.Body)
 	return r
+}
+
+// NewID returns a random request ID.
+func NewID() string {
+	var id [8]byte
+	_, _ = rand.Read(id[:]) // never fails
+	return strings.ToUpper(hex.EncodeToString(id[:]))
 }
 
 // Context returns the request's context.
