@@ -48,6 +48,9 @@ func (lt *leaseTable) beginRelease(pages []*page) {
 func (lt *leaseTable) end(p *page) {
 	if p.promised {
 		p.yieldUntil = lt.now + lt.cfg.MinHold
+		if p == lt.cache.firstPage(p) {
+			p.lastHolder = lt.session.id
+		}
 	}
 	p.lease, p.recalled, p.promised = noLease, false, false
 	lt.cache.allowEviction(p)
@@ -134,10 +137,8 @@ func (lt *leaseTable) lastUse(p *page) time.Duration {
 	if p.emptying {
 		return max(p.usedAt, min(lt.removedAt, p.heldSince+removalIdleTimes*lt.cfg.IdleRelease))
 	}
-	if p.ID.Kind == fsformat.DirectoryPage && p.ID.Depth > 0 {
-		if first := lt.cache.pages[p.ID.Ino(0).Page()]; first != nil && first.held() {
-			return max(p.usedAt, first.usedAt)
-		}
+	if first := lt.cache.firstPage(p); first != nil && first.held() {
+		return max(p.usedAt, first.usedAt)
 	}
 	return p.usedAt
 }

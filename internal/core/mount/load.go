@@ -66,12 +66,13 @@ func (l *loader) load(t *task, p *page) {
 			t.await(p.ID.Key(), p.revision.version, p.yieldUntil-l.now)
 			p.yieldUntil = 0
 		}
+		tickets := l.readTickets(p)
 		s = l.pages.fetch(t, p.ID, &s)
 		holder := l.peers.settle(&s)
 		if holder == nil {
 			if l.cache.install(p, s); s.state != pageLoaded {
 				p.wantLease = false
-			} else if p.wanted() && p.wantLease && p.shed == nil {
+			} else if p.wanted() && p.wantLease && p.shed == nil && !l.giveWay(t, p, tickets) {
 				l.acquire(t, p)
 			}
 			continue
@@ -100,7 +101,7 @@ func (l *loader) load(t *task, p *page) {
 			l.cache.install(p, unusable(p.ID, pageDamaged, l.now))
 			p.wantLease = false
 		default:
-			l.recalls.add(holder.id, fsformat.Recall{Page: p.ID, Tenure: s.Tenure, Write: p.wantLease})
+			l.recall(p, holder.id, s.Tenure)
 			t.await(p.ID.Key(), s.revision.version, min(l.cfg.backoff(polls)+2*l.cfg.MinHold, l.cfg.pollInterval()))
 			polls++
 		}

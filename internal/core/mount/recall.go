@@ -48,10 +48,15 @@ func (rc *recaller) sendQueue(t *task, holder fsformat.SessionID, q *recallQueue
 	list, _ := fsformat.DecodeRecalls(obj.data) // a list that cannot be decoded is replaced
 	n, added := min(len(q.waiting), maxRecalls), 0
 	for _, r := range q.waiting[:n] {
-		if !slices.Contains(list, r) {
-			list = append(slices.DeleteFunc(list, func(old fsformat.Recall) bool { return old.Page == r.Page && old.Tenure < r.Tenure }), r)
-			added++
+		if slices.Contains(list, r) {
+			continue
 		}
+		// The first recall of a lease drops the page's earlier recalls and tickets. Later recalls must keep the tickets.
+		if !slices.ContainsFunc(list, func(old fsformat.Recall) bool { return old.Page == r.Page && old.Tenure >= r.Tenure }) {
+			list = slices.DeleteFunc(list, func(old fsformat.Recall) bool { return old.Page == r.Page })
+		}
+		list = append(list, r)
+		added++
 	}
 	if added > 0 {
 		if _, ok := t.swap(holder.RecallKey(), obj.revision, fsformat.EncodeRecalls(list[max(len(list)-maxRecalls, 0):])); !ok {

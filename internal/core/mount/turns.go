@@ -17,7 +17,8 @@ import (
 //  3. A recall ends the turn after one pause without a change, or after turnPauses pauses in all. The mount then
 //     releases all pages of the directory together.
 //
-// Turns decide only when leases are taken and released, so no guarantee depends on them.
+// Turns decide only when leases are taken and released, so no guarantee depends on them. Their order is the subject of
+// tickets.go.
 type turn struct {
 	pause   time.Duration     // pause is 0 outside a turn.
 	leaves  []fsformat.PageID // leaves holds the directory's leaves as of the start of the turn.
@@ -59,10 +60,7 @@ func (pc *pageCache) appendLeaves(leaves []fsformat.PageID, id fsformat.PageID) 
 
 // turnOf returns the first page of p's directory if the mount has a turn in that directory, and otherwise nil.
 func (lt *leaseTable) turnOf(p *page) *page {
-	if p.ID.Kind != fsformat.DirectoryPage {
-		return nil
-	}
-	if first := lt.cache.pages[p.ID.Ino(0).Page()]; first != nil && first.lease == leaseHeld && first.turn.pause > 0 {
+	if first := lt.cache.firstPage(p); first != nil && first.lease == leaseHeld && first.turn.pause > 0 {
 		return first
 	}
 	return nil

@@ -109,6 +109,55 @@ func TestBusyMountsTakeTurns(t *testing.T) {
 	}
 }
 
+// TestNoMountMissesItsTurn doubles the latency of one mount, which would therefore lose every race for a lease.
+func TestNoMountMissesItsTurn(t *testing.T) {
+	for _, test := range []struct {
+		mounts      int
+		pageEntries uint32
+	}{{3, 100_000}, {3, 1024}, {5, 1024}} {
+		all, dir := newCreators(t, test.mounts, test.pageEntries)
+		delayed := map[uint64]bool{}
+		all[1].hold = func(r Request) bool {
+			delayed[r.ID] = !delayed[r.ID]
+			return delayed[r.ID]
+		}
+		for _, cr := range all {
+			cr.limit = 1 << 30
+		}
+		var turns []int // turns holds the index of the mount that had each turn.
+		for len(turns) < 8*test.mounts {
+			for i, cr := range all {
+				before := cr.steps / 2
+				if cr.work(dir); cr.steps/2 > before && (len(turns) == 0 || turns[len(turns)-1] != i) {
+					turns = append(turns, i)
+				}
+			}
+			all[0].w.run(step)
+		}
+		for rest := turns[2*test.mounts:]; len(rest) >= test.mounts; rest = rest[1:] {
+			if round := slices.Sorted(slices.Values(rest[:test.mounts])); len(slices.Compact(round)) < test.mounts {
+				t.Fatalf("%+v: the mounts took the turns %v", test, turns)
+			}
+		}
+	}
+}
+
+func TestMountThatStopsWaitingDelaysOthersOnce(t *testing.T) {
+	all, dir := newCreators(t, 3, 100_000)
+	createFiles(all[:2], dir, 500)
+	first := all[0]
+	first.limit = 10_000
+	for range 6 { // The third mount joins the queue, and has the highest priority.
+		first.work(dir)
+		first.w.run(step)
+	}
+	_ = all[2].try(8*step, func(c *Call) error { _, err := c.Create(dir, "x", NewNode{Mode: fsformat.ModeRegular}); return err })
+	all[2].paused = true
+	if took := createFiles(all[:2], dir, 1000); took > 2*first.cfg.longestTurn() {
+		t.Errorf("the other mounts took %v", took)
+	}
+}
+
 // countEntries lists a directory of the root that is named d.
 func (h *host) countEntries(dir Ino) (n int) {
 	h.must(func(c *Call) error { _, err := c.Lookup(fsformat.Root, "d"); return err })
