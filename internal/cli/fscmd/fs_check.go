@@ -21,7 +21,8 @@ damage. It does not repair damage. A crash never causes damage, so you need no c
 The command also counts leaked blocks, pages and inodes, which belong neither to a file nor to the
 trash. Leaks only waste space. With --reclaim, the command deletes them and empties the trash at once,
 so a deleted file becomes unreadable on other hosts that still have it open. Nothing is reclaimed from
-a damaged file system, and snapshots keep their data.
+a damaged file system, and snapshots keep their data. --reclaim also rewrites the sparse blocks, of
+which holes or overwrites have left at least a quarter unused, as far as space and snapshots allow.
 
 The file system may be in use. The command copies the metadata to memory and to a file in $TMPDIR. In
 format 1, the mounts cannot make changes during that copy. In format 2, they pause only briefly, and the
@@ -73,7 +74,7 @@ func fsCheck(a *command.App) *cobra.Command {
 			return e
 		}),
 	}
-	c.Flags().BoolVar(&o.Reclaim, "reclaim", false, "delete leaked data, and empty the trash without waiting for the grace period")
+	c.Flags().BoolVar(&o.Reclaim, "reclaim", false, "delete leaked data, free the space of holes, and empty the trash without waiting for the grace period")
 	c.Flags().BoolVar(&o.RecoverSilent, "recover-silent", false, "treat a mount as dead after one lease TTL of silence")
 	r.Add(a, c)
 	return c
@@ -126,6 +127,7 @@ func printCheck(a *command.App, r *fscheck.Report) error {
 		{"file system", r.Name},
 		{"directories", strconv.FormatInt(r.Directories, 10)},
 		{"files", fmt.Sprintf("%d (%v in %s)", r.Files, settings.Size(r.Bytes), command.Plural(int(r.Blocks), "block"))},
+		{"sparse", fmt.Sprintf("%s (%v unused)", command.Plural(int(r.SparseBlocks), "block"), settings.Size(r.UnusedBytes))},
 		{"snapshots", fmt.Sprintf("%d (%v in %s)", r.Snapshots, settings.Size(r.SnapshotBytes), command.Plural(int(r.SnapshotBlocks), "block"))},
 		{"trash", fmt.Sprintf("%s (%v)%s", command.Plural(int(r.TrashBlocks), "block"), settings.Size(r.TrashBytes), suffix)},
 		{"leaked", fmt.Sprintf("%s (%v), %s, %s%s", command.Plural(int(r.LeakedBlocks), "block"), settings.Size(r.LeakedBytes),

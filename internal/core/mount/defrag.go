@@ -34,10 +34,25 @@ type rewritePlan struct {
 	old []fsformat.Extent // old holds all extents of the blocks to replace.
 	// whole makes the new block cover the gaps between the old extents too, so that they become one extent.
 	whole bool
+	// frees reports that the rewrite frees more space than it takes. It may then exceed the quota for a moment, because
+	// holes could otherwise never make room in a full file system.
+	frees bool
 }
 
 // blockUsage holds the bytes of a block that extents refer to, and a lower bound of the block's size.
 type blockUsage struct{ live, size int }
+
+func usageOf(extents []fsformat.Extent) map[fsformat.BlockID]blockUsage {
+	blocks := map[fsformat.BlockID]blockUsage{}
+	for _, e := range extents {
+		u := blocks[e.Block]
+		blocks[e.Block] = blockUsage{u.live + e.Len, max(u.size, e.BlockOff+e.Len)}
+	}
+	return blocks
+}
+
+// planner makes the plan for a stripe with the given extents.
+type planner func([]fsformat.Extent) rewritePlan
 
 // planRewrite picks the cheapest remedy for a stripe that exceeds a limit. The plan is empty for any other stripe.
 //
@@ -48,13 +63,9 @@ type blockUsage struct{ live, size int }
 func (c *Config) planRewrite(extents []fsformat.Extent) rewritePlan {
 	limit := int(c.Super.MaxExtents)
 	if len(extents) == 0 || len(extents) > softExtentFactor*limit {
-		return rewritePlan{extents, true}
+		return rewritePlan{old: extents, whole: true}
 	}
-	blocks := map[fsformat.BlockID]blockUsage{}
-	for _, e := range extents {
-		u := blocks[e.Block]
-		blocks[e.Block] = blockUsage{u.live + e.Len, max(u.size, e.BlockOff+e.Len)}
-	}
+	blocks := usageOf(extents)
 	wasted, live := 0, make([]int, 0, len(blocks))
 	for _, u := range blocks {
 		wasted, live = wasted+u.size-u.live, append(live, u.live)
@@ -72,7 +83,7 @@ func (c *Config) planRewrite(extents []fsformat.Extent) rewritePlan {
 	}
 	old := slices.DeleteFunc(slices.Clone(extents), func(e fsformat.Extent) bool { return keep(blocks[e.Block]) })
 	if 5*extentBytes(old) > 2*length { // Copying the rest too costs little more, and leaves a single extent.
-		return rewritePlan{extents, true}
+		return rewritePlan{old: extents, whole: true}
 	}
 	return rewritePlan{old: old}
 }
@@ -126,7 +137,7 @@ func (d *defragmenter) run(t *task) {
 		slot := d.journal.lastSlot()
 		t.until(func() bool { return d.journal.committed >= slot })
 		delete(d.failures, ref)
-		if errno, failed := errors.AsType[Errno](d.rewrite(t, ref)); failed && errno != ESTALE {
+		if errno, failed := errors.AsType[Errno](d.rewrite(t, ref, d.cfg.planRewrite)); failed && errno != ESTALE {
 			d.failures[ref] = errno
 		}
 		delete(d.fragmented, ref)
@@ -134,11 +145,11 @@ func (d *defragmenter) run(t *task) {
 }
 
 // rewrite copies some extents of a stripe into one new block. Writes to the stripe continue meanwhile.
-func (d *defragmenter) rewrite(t *task, ref stripeRef) error {
+func (d *defragmenter) rewrite(t *task, ref stripeRef, makePlan planner) error {
 	var plan rewritePlan
 	carried := map[fsformat.BlockID][]byte{}
 	err := t.call(d.calls, func(c *Call) (err error) {
-		plan, err = c.beginRewrite(ref, carried)
+		plan, err = c.beginRewrite(ref, makePlan, carried)
 		return err
 	})
 	old := plan.old
@@ -170,12 +181,12 @@ func (d *defragmenter) rewrite(t *task, ref stripeRef) error {
 
 // beginRewrite plans the rewrite of a stripe, without the blocks that wait for their upload. It adds the content of
 // the plan's carried blocks to carried.
-func (c *Call) beginRewrite(ref stripeRef, carried map[fsformat.BlockID][]byte) (plan rewritePlan, err error) {
+func (c *Call) beginRewrite(ref stripeRef, makePlan planner, carried map[fsformat.BlockID][]byte) (plan rewritePlan, err error) {
 	defer c.finish(&err)
 	m := c.m
 	c.enterToChange()
 	s := c.findStripe(c.leaseNode(ref.ino), ref.index, c.leaseMap)
-	plan = m.cfg.planRewrite(s.extents)
+	plan = makePlan(s.extents)
 	for _, id := range blocksOf(plan.old) {
 		if b := m.uploads.unstored[id]; b != nil && b.carried {
 			m.uploads.sealBlock(b) // The copy would lack later writes to the block.
@@ -196,7 +207,7 @@ func (c *Call) installRewrite(ref stripeRef, plan rewritePlan, data []byte, unre
 	c.enterToChange()
 	n := c.leaseNode(ref.ino)
 	s := c.findStripe(n, ref.index, c.leaseMap)
-	if slices.ContainsFunc(old, func(e fsformat.Extent) bool { return !covers(s.extents, e) }) {
+	if plan.whole && slices.ContainsFunc(old, func(e fsformat.Extent) bool { return !covers(s.extents, e) }) {
 		return nil // the file has been truncated, or has a new hole
 	}
 	copied := setOf(blocksOf(old))
@@ -220,7 +231,9 @@ func (c *Call) installRewrite(ref stripeRef, plan rewritePlan, data []byte, unre
 		}
 		merged, _ = replaceRange(merged, e.Off, e.End(), e)
 	}
-	c.reserve(len(packed))
+	if !plan.frees || m.space.errno != EDQUOT || m.stall.active() {
+		c.reserve(len(packed))
+	}
 	b := m.uploads.startBlock(stripeID{ref, s.page.ID})
 	m.uploads.setBlockData(b, packed)
 	c.replaceExtents(n, &s, 0, fsformat.MaxBlockSize, false, merged...)

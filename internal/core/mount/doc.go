@@ -47,6 +47,7 @@
 //	recaller      the recalls to send
 //	defragmenter  the stripes that need a rewrite
 //	uploader      the blocks of file data that are not stored yet
+//	compactor     the stripes whose blocks have lost parts to holes
 //	checkpointer  the new pages and the slots that wait for a checkpoint
 //	openFiles *   the open files, their locks, and the reports of lost changes
 //	originals     the recently closed files whose deletion must stay in order

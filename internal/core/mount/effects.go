@@ -35,10 +35,12 @@ const (
 	// Await waits until an object has a version newer than Request.Version, or for the duration Wait. In
 	// both cases the response is OK and has the newest known version.
 	Await
+	// Stat returns the size of an object.
+	Stat
 )
 
 func (k RequestKind) String() string {
-	return [...]string{"get", "put", "swap", "remove", "list", "await"}[k]
+	return [...]string{"get", "put", "swap", "remove", "list", "await", "stat"}[k]
 }
 
 // Priority says which limits on space apply to a write.
@@ -103,6 +105,7 @@ type Response struct {
 	Data      []byte
 	Version   foci.Version
 	Unchanged bool
+	Size      int            // Size is set only for Stat.
 	Origin    Origin         // Origin is set only for the superblock. A store may leave it out.
 	Keys      []string       // Keys are sorted. Fewer than Request.Limit keys mean that the listing is complete.
 	Versions  []foci.Version // Versions has the version of each of the Keys.

@@ -67,8 +67,10 @@ func blocksOf(extents []fsformat.Extent) []fsformat.BlockID {
 	for i, e := range extents {
 		ids[i] = e.Block
 	}
-	slices.SortFunc(ids, func(a, b fsformat.BlockID) int {
-		return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Seq, b.Seq))
-	})
+	slices.SortFunc(ids, compareBlocks)
 	return slices.Compact(ids)
+}
+
+func compareBlocks(a, b fsformat.BlockID) int {
+	return cmp.Or(cmp.Compare(a.Session, b.Session), cmp.Compare(a.Seq, b.Seq))
 }

@@ -24,6 +24,7 @@ func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 	m.spawn(m.freezer.acknowledgeFreezes)
 	m.spawn(m.freezer.acknowledgeNotices)
 	m.spawn(m.defrag.run)
+	m.spawn(m.compactor.run)
 	m.spawn(m.janitor.run)
 	m.spawn(m.recovery.watchSessions)
 	m.session.markReady()
@@ -63,9 +64,13 @@ func (c *Call) Ready() (err error) {
 
 // Shutdown stores all changes and ends the session. Later calls fail with EBADF. Shutdown reports lost
 // changes that no Sync has reported. If the store is full, Shutdown gives up after one TTL, unless that would
-// lose a file whose close has succeeded.
+// lose a file whose close has succeeded. Shutdown first spends up to one TTL on freeing the space of recent holes.
 func (c *Call) Shutdown() error {
 	m := c.m
+	if deadline := c.start + m.cfg.Super.TTL; !m.closing && m.fatal == 0 && m.now < deadline && m.compactor.hurry() {
+		m.wakeCallsAt(deadline)
+		return ErrWait
+	}
 	if c.syncSlot == 0 {
 		c.syncSlot = m.journal.lastSlot() + 1
 	}

@@ -54,6 +54,7 @@ type Machine struct {
 	flusher     flusher
 	uploads     uploader
 	defrag      defragmenter
+	compactor   compactor
 	checkpoints checkpointer
 	originals   originals
 

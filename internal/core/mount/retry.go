@@ -53,7 +53,7 @@ func (rt *retrier) do(t *task, r Request) (Response, time.Duration) {
 			refused = true
 		case Unavailable:
 		default:
-			if response.Status != Damaged || r.Kind == Get {
+			if response.Status != Damaged || r.Kind == Get || r.Kind == Stat {
 				if refused {
 					rt.stall.setStuck(0)
 				}

@@ -115,7 +115,8 @@ func (c *Call) ensureMap(n *node, s *stripe) {
 	c.m.journal.setRow(n.page, key, fsformat.MapRef{Num: s.page.ID.Num}.Encode())
 }
 
-// replaceExtents replaces the range [from, to) of a stripe, and frees the blocks that become unused.
+// replaceExtents replaces the range [from, to) of a stripe, and frees the blocks that become unused. If there is
+// no replacement, it passes the blocks that become partly unused to the compactor.
 func (c *Call) replaceExtents(n *node, s *stripe, from, to int, due bool, with ...fsformat.Extent) {
 	m := c.m
 	before := extentBytes(s.extents)
@@ -125,6 +126,8 @@ func (c *Call) replaceExtents(n *node, s *stripe, from, to int, due bool, with .
 	for _, id := range blocksOf(affected) {
 		if !slices.ContainsFunc(s.extents, func(e fsformat.Extent) bool { return e.Block == id }) {
 			m.uploads.freeBlock(id, due)
+		} else if len(with) == 0 {
+			m.compactor.noteCut(s.stripeRef, id)
 		}
 	}
 	m.journal.setRow(s.page, s.key(), fsformat.EncodeExtents(s.extents))

@@ -78,6 +78,10 @@ func (m *Machine) resetChangeParts() {
 		env: e, cache: &m.cache, journal: &m.journal, calls: m,
 		fragmented: map[stripeRef]bool{}, failures: map[stripeRef]Errno{},
 	}
+	m.compactor = compactor{
+		env: e, catalog: &m.catalog, stall: &m.stall, space: &m.space, uploads: &m.uploads, defrag: &m.defrag,
+		queued: map[stripeRef]*cutStripe{},
+	}
 	m.checkpoints = checkpointer{
 		env: e, catalog: &m.catalog, journal: &m.journal, stall: &m.stall, session: &m.session, space: &m.space,
 		trash: &m.trash, pages: &m.pages, leases: &m.leases, uploads: &m.uploads,

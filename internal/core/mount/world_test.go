@@ -96,8 +96,10 @@ func (w *world) serve(r timedRequest) (Response, bool) {
 			listing.Versions = append(listing.Versions, w.objects[key].version)
 		}
 		return listing, true
-	case r.Kind == Get && o.data == nil:
+	case (r.Kind == Get || r.Kind == Stat) && o.data == nil:
 		return Response{Status: NotFound}, true
+	case r.Kind == Stat:
+		return Response{Size: len(o.data)}, true
 	case r.Kind == Get && r.Key == fsformat.SuperKey:
 		return Response{Data: o.data, Version: o.version, Origin: w.origin}, true
 	case r.Kind == Get:

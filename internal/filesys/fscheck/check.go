@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -18,8 +19,8 @@ import (
 
 // Options are the settings of [Check].
 type Options struct {
-	// Reclaim deletes the leaks and empties the trash, without regard to the grace period. It has no
-	// effect if the check finds damage, and never deletes an object that a snapshot may need.
+	// Reclaim deletes the leaks, rewrites the sparse blocks, and empties the trash without regard to the grace
+	// period. It has no effect if the check finds damage, and never deletes an object that a snapshot may need.
 	Reclaim bool
 	// Patience, RecoverSilent and Waiting are as in [fscopy.Options].
 	Patience      time.Duration
@@ -99,6 +100,7 @@ type checker struct {
 	leakedBlocks []fsformat.BlockID
 	leakedPages  []fsformat.PageID
 	leakedInodes []fsformat.Ino
+	sparse       []mount.SparseBlock
 	// unlistedBlocks may be in a snapshot, but are in neither the tree nor the trash.
 	unlistedBlocks []fsformat.BlockID
 }

@@ -220,3 +220,33 @@ func TestCheckRecoversASilentMountOnlyOnRequest(t *testing.T) {
 		t.Errorf("report %+v lacks the synced file", r)
 	}
 }
+
+// TestReclaimRewritesSparseBlocks cuts a block as an older mount does, or a mount that crashes before the rewrite.
+func TestReclaimRewritesSparseBlocks(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, time.Hour)
+	m := f.mount()
+	f.must(m.WriteFile("file", content, 0o644))
+	info, err := m.Stat("file")
+	f.must(err)
+	f.must(m.Close())
+	const kept = 3000
+	ino := fsformat.Ino(info.Sys().(*focifs.Stat).Ino)
+	f.inos["file"] = ino
+	e := f.extent("file")
+	e.Len = kept
+	f.setExtent("file", 0, e)
+	f.editInode("file", func(n *fsformat.Inode) { n.Size, n.Used = kept, kept })
+
+	if r := f.check(Options{Reclaim: true}); r.SparseBlocks != 1 || r.UnusedBytes != int64(len(content)-kept) || !r.Reclaimed {
+		t.Errorf("the check reports %+v", r)
+	}
+	if r := f.clean(); r.SparseBlocks != 0 || r.TrashBlocks != 0 || f.get(e.Block.Key()) != nil {
+		t.Errorf("the sparse block is still stored, and the second check reports %+v", r)
+	}
+	got, err := f.mount().ReadFile("file")
+	f.must(err)
+	if !slices.Equal(got, content[:kept]) {
+		t.Errorf("the file has %d wrong bytes", len(got))
+	}
+}

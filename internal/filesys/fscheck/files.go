@@ -11,12 +11,12 @@ type file struct {
 	kind    uint32 // kind holds the type bits of the mode.
 }
 
-// blockUse records that a stripe needs the first end bytes of a block.
+// blockUse records that a stripe needs length bytes of a block, which stop at the offset end.
 type blockUse struct {
-	block  fsformat.BlockID
-	ino    fsformat.Ino
-	stripe uint32
-	end    uint32
+	block       fsformat.BlockID
+	ino         fsformat.Ino
+	stripe      uint32
+	end, length uint32
 }
 
 // addFiles checks and records the inodes of an inode page.
@@ -161,7 +161,7 @@ func (c *checker) checkStripe(ino fsformat.Ino, n *fsformat.Inode, key string, r
 			c.problem(WrongSize, ino, key, "the size is %d, but an extent ends at byte %d", n.Size, end)
 		}
 		used += int64(e.Len)
-		c.uses = append(c.uses, blockUse{e.Block, ino, row.Index(), uint32(e.BlockOff + e.Len)})
+		c.uses = append(c.uses, blockUse{e.Block, ino, row.Index(), uint32(e.BlockOff + e.Len), uint32(e.Len)})
 		c.lastSession = max(c.lastSession, e.Block.Session)
 	}
 	return used

@@ -126,9 +126,10 @@ func (c *checker) willBeDeleted(id fsformat.BlockID) bool {
 // checkBlock checks the block of the first use, and returns the uses of the later blocks. size is the
 // size of the stored block, or -1 if the block is missing.
 func (c *checker) checkBlock(uses []blockUse, size int64) []blockUse {
-	first, end := uses[0], uses[0].end
+	first, end, live := uses[0], uses[0].end, 0
 	for previous := first; len(uses) > 0 && uses[0].block == first.block; previous, uses = uses[0], uses[1:] {
 		u := uses[0]
+		live += int(u.length)
 		if end = max(end, u.end); u.ino != previous.ino || u.stripe != previous.stripe {
 			c.problem(UsedTwice, u.ino, u.block.Key(), "stripe %d uses a block of stripe %d of inode %d", u.stripe, first.stripe, first.ino)
 		}
@@ -141,6 +142,9 @@ func (c *checker) checkBlock(uses []blockUse, size int64) []blockUse {
 		c.problem(BadExtent, first.ino, first.block.Key(), "stripe %d needs %d bytes of a block that has %d", first.stripe, end, size)
 	case c.willBeDeleted(first.block):
 		c.problem(UsedInTrash, first.ino, first.block.Key(), "a block of stripe %d is in the trash", first.stripe)
+	case mount.IsSparse(&c.snap.Super.Geometry, live, int(size)):
+		c.sparse = append(c.sparse, mount.SparseBlock{Ino: first.ino, Stripe: first.stripe, Block: first.block, Size: int(size)})
+		c.SparseBlocks, c.UnusedBytes = c.SparseBlocks+1, c.UnusedBytes+size-int64(live)
 	}
 	return uses
 }
@@ -148,8 +152,8 @@ func (c *checker) checkBlock(uses []blockUse, size int64) []blockUse {
 // parallelRemoves is how many leaked objects are removed at a time.
 const parallelRemoves = 64
 
-// reclaim deletes the leaks and empties the trash. The freeze may have ended, because nothing can refer
-// to a leaked object again.
+// reclaim deletes the leaks, rewrites the sparse blocks and empties the trash. The freeze may have ended, because
+// nothing can refer to a leaked object again.
 func (c *checker) reclaim() error {
 	eg, ctx := errgroup.WithContext(c.ctx)
 	eg.SetLimit(parallelRemoves)
@@ -177,6 +181,17 @@ func (c *checker) reclaim() error {
 	if err := c.trashLeaks(); err != nil {
 		return err
 	}
+	// On full disks, the copies of the sparse blocks need the space of the trash.
+	if err := c.emptyTrash(); err != nil || len(c.sparse) == 0 {
+		return err
+	}
+	if err := c.snap.Volume().Do(c.ctx, func(call *mount.Call) error { return call.Compact(c.sparse) }); err != nil {
+		return &foci.Error{Kind: foci.KindOf(err), Where: "file system " + c.Name, Msg: "the sparse blocks could not be rewritten", Err: err, Fix: "run the command again"}
+	}
+	return c.emptyTrash()
+}
+
+func (c *checker) emptyTrash() error {
 	if err := c.snap.Volume().Do(c.ctx, func(call *mount.Call) error { return call.Reclaim(true) }); err != nil {
 		return &foci.Error{Kind: foci.KindOf(err), Where: "file system " + c.Name, Msg: "the trash could not be emptied", Err: err, Fix: "run the command again"}
 	}

@@ -50,6 +50,11 @@ type Report struct {
 	Bytes       int64 `json:"bytes"`  // Bytes is the total size of those files.
 	Blocks      int64 `json:"blocks"` // Blocks counts the blocks of those files.
 
+	// SparseBlocks counts the blocks of which holes or overwrites have left a large part unused. UnusedBytes is the
+	// total size of those parts.
+	SparseBlocks int64 `json:"sparse_blocks"`
+	UnusedBytes  int64 `json:"unused_bytes"`
+
 	// TrashBlocks and TrashBytes describe the stored blocks that wait for their deletion.
 	TrashBlocks int64 `json:"trash_blocks"`
 	TrashBytes  int64 `json:"trash_bytes"`

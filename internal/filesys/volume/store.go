@@ -78,6 +78,10 @@ func (s *store) perform(ctx context.Context, r *mount.Request, check sizeCheck) 
 	switch r.Kind {
 	case mount.Get:
 		response, err = s.get(ctx, r, check)
+	case mount.Stat:
+		var info client.Info
+		info, err = s.metadata.Stat(ctx, s.name(r.Key))
+		response.Size = int(info.Size)
 	case mount.Put, mount.Swap:
 		response.Version, err = s.put(ctx, r)
 	case mount.Remove:
@@ -241,7 +245,7 @@ func statusOf(r *mount.Request, err error) mount.Status {
 	}
 	kind := foci.KindOf(err)
 	switch {
-	case kind == foci.NotFound && r.Kind == mount.Get:
+	case kind == foci.NotFound && (r.Kind == mount.Get || r.Kind == mount.Stat):
 		return mount.NotFound
 	case kind == foci.PreconditionFailed:
 		return mount.Conflict

@@ -92,10 +92,12 @@ func (st *store) perform(r *mount.Request) mount.Response {
 		return mount.Response{Status: mount.Conflict}
 	case r.Kind == mount.Await:
 		return mount.Response{Status: mount.OK, Version: o.version}
-	case r.Kind != mount.Get:
+	case r.Kind != mount.Get && r.Kind != mount.Stat:
 		return mount.Response{Status: mount.OK, Version: st.write(r.Key, r.Data, r.Kind != mount.Remove)}
 	case !o.exists:
 		return mount.Response{Status: mount.NotFound}
+	case r.Kind == mount.Stat:
+		return mount.Response{Status: mount.OK, Size: len(o.data)}
 	}
 	return mount.Response{Status: mount.OK, Version: current, Data: slices.Clone(o.data)}
 }
