@@ -279,6 +279,28 @@ func TestDiskCacheWarming(t *testing.T) {
 	}
 }
 
+// TestWarmingFailsOnASmallDisk uses a disk that is much smaller than the cache's size limit.
+func TestWarmingFailsOnASmallDisk(t *testing.T) {
+	t.Parallel()
+	c, disk := startCluster(t), t.TempDir()
+	must(t, syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=1m"))
+	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
+	writer := c.mount()
+	for dir, files := range map[string]struct{ count, size int }{"large": {10, 200_000}, "small": {800, 2000}, "few": {128, 2000}} {
+		must(t, os.Mkdir(writer.path(dir), 0o755))
+		for i := range files.count {
+			must(t, os.WriteFile(writer.path(fmt.Sprint(dir, "/", i)), content(1, files.size), 0o644))
+		}
+	}
+	must(t, writer.Stop(patience))
+	m := c.mountCached(disk, "--read-only")
+	c.wantWarmError(m.path("large"), "do not fit")
+	c.wantWarmError(m.path("small"), "do not fit")
+	if fetched, present := c.warm(m.path("few")); fetched+present != 128*2000 {
+		t.Errorf("warming fetched %d bytes and found %d", fetched, present)
+	}
+}
+
 // TestDiskCacheEndsAccess keeps cached files open, while their snapshot is removed and their credential is revoked.
 func TestDiskCacheEndsAccess(t *testing.T) {
 	t.Parallel()

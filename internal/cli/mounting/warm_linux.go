@@ -53,12 +53,13 @@ type warming struct {
 	result Warmed
 	report func(error)
 	space  map[uint64]int64 // space maps the device of each mount to the disk space that its files take.
+	shared map[int64]bool   // shared holds the IDs of the shared entries whose space has been counted.
 }
 
 // Warm makes mounts copy files and directory trees into their disk caches. Below a path, it follows no symbolic link
 // and enters no other mount. Warm passes each file that it cannot read to report, and continues.
 func Warm(ctx context.Context, paths []string, report func(error)) (Warmed, error) {
-	w := &warming{ranges: make(chan struct{}, warmWorkers), report: report, space: map[uint64]int64{}}
+	w := &warming{ranges: make(chan struct{}, warmWorkers), report: report, space: map[uint64]int64{}, shared: map[int64]bool{}}
 	var err error
 	for i := 0; i < len(paths) && err == nil; i++ {
 		err = w.tree(ctx, paths[i])
@@ -194,18 +195,27 @@ func (w *warming) step(path string, fd int, device uint64, r *diskcache.Warming)
 	w.result.PresentBytes += r.Present
 	w.result.EncryptedBytes += r.Encrypted
 	w.space[device] += r.Space
+	if r.SharedSpace > 0 && !w.shared[r.SharedID] {
+		w.shared[r.SharedID] = true
+		w.space[device] += r.SharedSpace
+	}
 	switch {
 	case r.Failed > 0:
 		return warmError(foci.Busy, path, "the mount cannot write to its disk cache", "see the mount's log for the cause, such as a full disk")
 	case w.space[device] > r.Capacity:
-		return warmError(foci.TooLarge, path, "the files do not fit into the disk cache", "warm fewer files, or mount with a larger --disk-cache-size")
+		return warmError(foci.TooLarge, path, fmt.Sprintf("the files do not fit into the disk cache, which has room for %d MiB", r.Capacity>>20),
+			"warm fewer files, free space on the cache's disk, or mount with a larger --disk-cache-size")
 	}
 	return nil
 }
 
 // requestWarming sends [diskcache.WarmCommand] for an open file of a mount.
 func requestWarming(fd int, r *diskcache.Warming) error {
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), diskcache.WarmCommand, uintptr(unsafe.Pointer(r))); errno != 0 {
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), diskcache.WarmCommand, uintptr(unsafe.Pointer(r)))
+	if errno == unix.ENOTTY { // The mount may have been started before an upgrade of the program.
+		_, _, errno = unix.Syscall(unix.SYS_IOCTL, uintptr(fd), diskcache.ShortWarmCommand, uintptr(unsafe.Pointer(r)))
+	}
+	if errno != 0 {
 		return errno
 	}
 	return nil

@@ -32,6 +32,7 @@ const (
 // fetched is the result of reading a page's object.
 type fetched struct {
 	fsformat.Page
+	key      string // key names the object that was read, which may be a saved copy. It is empty for a new page.
 	revision revision
 	state    pageState
 	// validAt says how recent the rows are. They include every change that any mount made to the page before

@@ -41,6 +41,8 @@ type Config struct {
 	// Fenced reports that the store refuses the mounts that know only format 1. A patient session does not wait for
 	// such a mount, because the mount cannot return.
 	Fenced bool
+	// LocalPages reports that the store keeps copies of inode pages on the mount's host, and serves [GetLocal].
+	LocalPages bool
 
 	// For each of the following fields, zero selects the default that ends the field's comment.
 

@@ -37,10 +37,13 @@ const (
 	Await
 	// Stat returns the size of an object.
 	Stat
+	// GetLocal returns the content that an object had at Request.Version, from a cache on the mount's host. It sends
+	// no request to the cluster, and responds with NotFound after a miss. See [Config.LocalPages].
+	GetLocal
 )
 
 func (k RequestKind) String() string {
-	return [...]string{"get", "put", "swap", "remove", "list", "await", "stat"}[k]
+	return [...]string{"get", "put", "swap", "remove", "list", "await", "stat", "get local"}[k]
 }
 
 // Priority says which limits on space apply to a write.

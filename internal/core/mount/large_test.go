@@ -227,3 +227,24 @@ func TestJanitorDoesNotDeleteAPageThatWasJustLeased(t *testing.T) {
 	check(t, "lost sessions", b.Stats().SessionsLost, 0)
 	check(t, "pages and blocks left", len(w.keys(inodePages))+len(w.keys(fsformat.BlockPrefix)), 0)
 }
+
+func TestShedContentComesFromLocalCopies(t *testing.T) {
+	w := crowdedWorld(t, true)
+	cfg := smallCache
+	cfg.Snapshot, cfg.LocalPages = w.keepSnapshot(), true
+	h := w.mountWith(cfg)
+	h.longListing()
+	gets, local := 0, 0
+	h.hold = func(r Request) bool {
+		if r.Kind == GetLocal {
+			local++
+		} else if strings.HasPrefix(r.Key, inodePages) {
+			gets++
+		}
+		return false
+	}
+	h.expectCrowd(h.listRoot())
+	if gets > 0 || local < crowdPages/2 {
+		t.Errorf("the mount read %d pages from the cluster and %d from its host", gets, local)
+	}
+}

@@ -34,6 +34,7 @@ func (l *loader) request(p *page, since time.Duration, lease bool) {
 	p.loading = true
 	l.spawn(func(t *task) {
 		l.revalidateInBulk(t, p)
+		l.restoreLocally(t, p)
 		for p.wanted() {
 			switch {
 			case l.cfg.Snapshot != 0:

@@ -41,7 +41,7 @@ func (ps *pageStore) decode(id fsformat.PageID, key string, obj object) fetched 
 		ps.reportDamage(key)
 		return unusable(id, pageDamaged, obj.asked)
 	}
-	return fetched{Page: content, revision: obj.revision, state: pageLoaded, validAt: obj.asked}
+	return fetched{Page: content, key: key, revision: obj.revision, state: pageLoaded, validAt: obj.asked}
 }
 
 func unusable(id fsformat.PageID, state pageState, at time.Duration) fetched {

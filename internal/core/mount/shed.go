@@ -1,11 +1,15 @@
 package mount
 
 import (
+	"cmp"
 	"container/list"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
@@ -125,6 +129,41 @@ func (c *Call) readFile(ino Ino) *node {
 		c.waitFor(p, slices.Contains(c.leases, p))
 	}
 	return n
+}
+
+// restoreLocally runs before the mount reads a page. If calls lack only the content that the page has shed, a local
+// copy of the same object makes that read unnecessary. The copy proves nothing about later changes, so validAt stays.
+func (l *loader) restoreLocally(t *task, p *page) {
+	if !l.cfg.LocalPages || !p.wantContent || p.wantLease || p.validAt < p.wantSince || !p.revision.exists() {
+		return
+	}
+	r := t.send(Request{Kind: GetLocal, Key: p.objectKey(), Version: p.revision.version})
+	if r.Status != OK || xxhash.Sum64(r.Data) != p.revision.sum {
+		return
+	}
+	if content, err := fsformat.DecodePage(p.ID, r.Data); err == nil {
+		complete := p.fetched
+		complete.Rows, complete.shed = content.Rows, nil
+		l.cache.install(p, complete)
+	}
+}
+
+func (s *fetched) objectKey() string { return cmp.Or(s.key, s.ID.Key()) }
+
+// InlinePage describes the stored page that holds the content of a small file.
+type InlinePage struct {
+	Key     string
+	Version foci.Version // Version is zero if the mount's rows come from a journal.
+	Len     int          // Len is the length of the file's content, or 0 if the file has no inline content.
+}
+
+// InlinePage returns the page from which the mount reads an open file's inline content.
+func (c *Call) InlinePage(h *Handle) (p InlinePage, err error) {
+	defer c.finish(&err)
+	c.enter()
+	c.useHandle(h)
+	n := c.readFile(h.ino)
+	return InlinePage{Key: n.page.objectKey(), Version: n.page.revision.version, Len: len(n.inline())}, nil
 }
 
 // useContent ends the attempt until a leased page is complete, unless the call ignores content.

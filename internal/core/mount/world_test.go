@@ -96,10 +96,12 @@ func (w *world) serve(r timedRequest) (Response, bool) {
 			listing.Versions = append(listing.Versions, w.objects[key].version)
 		}
 		return listing, true
-	case (r.Kind == Get || r.Kind == Stat) && o.data == nil:
+	case (r.Kind == Get || r.Kind == Stat) && o.data == nil, r.Kind == GetLocal && r.Version != current:
 		return Response{Status: NotFound}, true
 	case r.Kind == Stat:
 		return Response{Size: len(o.data)}, true
+	case r.Kind == GetLocal:
+		return Response{Data: o.data}, true
 	case r.Kind == Get && r.Key == fsformat.SuperKey:
 		return Response{Data: o.data, Version: o.version, Origin: w.origin}, true
 	case r.Kind == Get:

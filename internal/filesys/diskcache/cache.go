@@ -73,9 +73,16 @@ type disk interface {
 	// read returns the intact content from start on, up to end at most. The result is nil if there is no such content.
 	// Together with an error, read may return the content before the damage.
 	read(key *Key, start, end int) (*buffer.Buffer, error)
-	// write makes room for the data and stores it. Without data, write only enforces the size limit. The used
-	// space is negative if it is unknown.
-	write(ctx context.Context, key *Key, start int, data []byte) (used, evicted int64, err error)
+	// write makes room for the data and stores it. Without data, write only enforces the size limit.
+	write(ctx context.Context, key *Key, start int, data []byte) (occupancy, error)
+}
+
+// occupancy describes the disk after a write.
+type occupancy struct {
+	known   bool  // known reports that the write has got far enough to set the other fields.
+	used    int64 // used is the space of all entries.
+	room    int64 // room is how much space the size limit and the disk's other files leave for entries.
+	evicted int64
 }
 
 // Cache is a disk cache. It is safe for concurrent use, and several processes of one user may share its directory.
@@ -89,6 +96,7 @@ type Cache struct {
 
 	mu      sync.Mutex // guards the fields below
 	stats   Stats
+	room    int64     // room is the last known occupancy.room.
 	queued  int       // queued is the size of the data in writes.
 	overdue int       // overdue counts the abandoned reads that still wait for the disk.
 	strikes int       // strikes counts how often the disk has been slow since its last timely hit.
@@ -121,6 +129,7 @@ func open(d disk, o Options) (*Cache, error) {
 	o.Patience = cmp.Or(o.Patience, defaultPatience)
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	c := &Cache{opts: o, disk: d, writes: make(chan write, maxWrites), ended: make(chan struct{}), stats: Stats{LimitBytes: o.Size}}
+	c.room = usable(o.Size)
 	var path string
 	prepared := make(chan error, 1)
 	go func() {
@@ -332,11 +341,11 @@ func (c *Cache) writeAll() {
 }
 
 func (c *Cache) perform(w *write) {
-	used, evicted, err := c.disk.write(c.ctx, &w.key, w.start, w.data.B)
+	o, err := c.disk.write(c.ctx, &w.key, w.start, w.data.B)
 	c.mu.Lock()
-	c.stats.EvictedBytes += evicted
-	if used >= 0 {
-		c.stats.UsedBytes = used
+	c.stats.EvictedBytes += o.evicted
+	if o.known {
+		c.stats.UsedBytes, c.room = o.used, o.room
 	}
 	c.mu.Unlock()
 	c.settle(len(w.data.B), err == nil)

@@ -40,9 +40,9 @@ func (d *hungDisk) read(_ *Key, start, end int) (*buffer.Buffer, error) {
 	return buffer.New(end - start), nil
 }
 
-func (d *hungDisk) write(context.Context, *Key, int, []byte) (used, evicted int64, err error) {
+func (d *hungDisk) write(context.Context, *Key, int, []byte) (occupancy, error) {
 	<-d.released
-	return 0, 0, nil
+	return occupancy{}, nil
 }
 
 func TestHungDiskDelaysOnlyOneRead(t *testing.T) {

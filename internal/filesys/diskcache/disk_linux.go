@@ -162,22 +162,22 @@ func unlessMissing(err error) error {
 	return err
 }
 
-func (d *directory) write(ctx context.Context, key *Key, start int, data []byte) (used, evicted int64, err error) {
+func (d *directory) write(ctx context.Context, key *Key, start int, data []byte) (occupancy, error) {
 	s := newSlots(start, data)
 	s.seal(key)
 	root, err := d.create()
 	if err != nil {
-		return -1, 0, err
+		return occupancy{}, err
 	}
 	defer unix.Close(root)
 	lock, _, err := d.createFile(root, usageName)
 	if err != nil {
-		return -1, 0, err
+		return occupancy{}, err
 	}
 	defer unix.Close(lock)
 	l := ledger{root: root}
 	if err := l.load(ctx, lock); err != nil {
-		return -1, 0, err
+		return occupancy{}, err
 	}
 	if err = l.makeRoom(ctx, spaceFor(len(data)), d.room); err == nil && len(data) > 0 {
 		err = d.writeSlots(&l, key, &s)
@@ -186,7 +186,8 @@ func (d *directory) write(ctx context.Context, key *Key, start int, data []byte)
 		err = errors.Join(err, l.evict(ctx, l.total()-spaceFor(len(data))))
 	}
 	_, saveErr := unix.Pwrite(lock, l.encode(), 0)
-	return l.total(), l.evicted, errors.Join(err, saveErr)
+	o := occupancy{known: true, used: l.total(), room: min(d.room, l.diskRoom()), evicted: l.evicted}
+	return o, errors.Join(err, saveErr)
 }
 
 // writeSlots writes to an entry, and adds the entry's growth to the ledger.

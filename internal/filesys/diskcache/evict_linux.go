@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"math"
 	"os"
 	"slices"
 
@@ -94,19 +95,22 @@ func (l *ledger) makeRoom(ctx context.Context, need, limit int64) error {
 	if err := l.evict(ctx, limit-need); err != nil || need == 0 {
 		return err
 	}
+	room := l.diskRoom()
+	if room < need {
+		return errFull
+	}
+	return l.evict(ctx, room-need)
+}
+
+// diskRoom returns how much space the disk has for entries, including the existing ones.
+func (l *ledger) diskRoom() int64 {
 	var st unix.Statfs_t
 	if unix.Fstatfs(l.root, &st) != nil || st.Blocks == 0 {
-		return nil // The write shows whether there is space.
+		return math.MaxInt64 // A write shows whether there is space.
 	}
 	unit := int64(st.Bsize)
-	switch shortage := need + min(int64(st.Blocks)*unit/reserveShare, maxReserve) - int64(st.Bavail)*unit; {
-	case shortage <= 0:
-		return nil
-	case shortage > l.total():
-		return errFull
-	default:
-		return l.evict(ctx, l.total()-shortage)
-	}
+	reserve := min(int64(st.Blocks)*unit/reserveShare, maxReserve)
+	return max(l.total()+int64(st.Bavail)*unit-reserve, 0)
 }
 
 // evict deletes entries until the cache has at most target bytes. It lists only some shards at a time, so its cost

@@ -10,10 +10,12 @@ const (
 	// WarmCommand is the ioctl that makes a mount cache [WarmStep] bytes of an open file. Its argument is a [Warming]
 	// in the host's byte order. The number is _IOWR('F', 0xC1, Warming).
 	WarmCommand = 0xC000_46C1 | warmingSize<<16
+	// ShortWarmCommand is the form of [WarmCommand] that 0.6.0 sends and serves. Its argument ends after Capacity.
+	ShortWarmCommand = 0xC000_46C1 | shortWarmingSize<<16
 	// WarmStep is the length of the range, and the alignment of its offset.
 	WarmStep = MaxEntry
 
-	warmingSize = 7 * 8
+	warmingSize, shortWarmingSize = 9 * 8, 7 * 8
 	// diskBlock is the unit in which the cache expects a disk to allocate space.
 	diskBlock = 4096
 )
@@ -28,27 +30,61 @@ type Warming struct {
 	Encrypted, Failed int64
 	// Space estimates the disk space of the range. Capacity is how much space stays in use after an eviction.
 	Space, Capacity int64
+	// SharedSpace is the space of an entry that holds the range together with other files. SharedID identifies that
+	// entry, so that the caller can count the space once.
+	SharedSpace, SharedID int64
+}
+
+// AddPresent counts an entry with n bytes that the cache already had.
+func (w *Warming) AddPresent(n int) {
+	w.Present += int64(n)
+	w.Space += spaceFor(n)
+}
+
+// AddShare counts n bytes of a shared entry, given the result of warming that entry.
+func (w *Warming) AddShare(n int, key Key, entry *Warming) {
+	switch {
+	case entry.Failed > 0:
+		w.Failed += int64(n)
+	case entry.Fetched > 0:
+		w.Fetched += int64(n)
+	default:
+		w.Present += int64(n)
+	}
+	w.SharedSpace, w.SharedID = entry.Space, int64(binary.BigEndian.Uint64(key[:]))
 }
 
 // ServeWarm handles an ioctl of a mount whose cache may be nil. It calls warm for a valid request.
 func (c *Cache) ServeWarm(command uint32, in, out []byte, warm func(*Warming) error) error {
-	var w Warming
-	_, err := binary.Decode(in, binary.NativeEndian, &w)
 	switch {
-	case command != WarmCommand:
+	case command != WarmCommand && command != ShortWarmCommand:
 		return syscall.ENOTTY
 	case c == nil:
 		return syscall.ENODEV
-	case err != nil || len(out) < warmingSize || w.Offset < 0 || w.Offset%WarmStep != 0:
+	case len(in) < shortWarmingSize || len(out) < shortWarmingSize:
 		return syscall.EINVAL
 	}
-	room := usable(c.opts.Size)
-	w = Warming{Offset: w.Offset, Capacity: room - room/evictionShare}
+	w := Warming{Offset: int64(binary.NativeEndian.Uint64(in))}
+	if w.Offset < 0 || w.Offset%WarmStep != 0 {
+		return syscall.EINVAL
+	}
+	// The flush measures the disk, and stores the content that the open of the file has read. If the disk fails, the
+	// range is either present or counted as failed.
+	_ = c.Flush(c.ctx)
 	if err := warm(&w); err != nil {
 		return err
 	}
-	_, err = binary.Encode(out, binary.NativeEndian, &w)
+	w.Capacity = c.capacity()
+	result, err := binary.Append(nil, binary.NativeEndian, &w)
+	copy(out, result)
 	return err
+}
+
+// capacity returns how much space stays in use after an eviction, given the size limit and the disk's free space.
+func (c *Cache) capacity() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.room - c.room/evictionShare
 }
 
 // An eviction deletes at least 1/evictionShare of the bytes that it has listed.
@@ -62,8 +98,7 @@ func (c *Cache) Probe(w *Warming, key Key, start, need int) bool {
 		return false
 	}
 	defer data.Free()
-	w.Present += int64(len(data.B))
-	w.Space += spaceFor(len(data.B))
+	w.AddPresent(len(data.B))
 	return true
 }
 

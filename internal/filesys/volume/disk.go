@@ -11,7 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// diskTier keeps the blocks of a file system in a disk cache. The zero value caches nothing.
+// diskTier keeps the blocks and the small files of a file system in a disk cache. The zero value caches nothing.
 type diskTier struct {
 	cache *diskcache.Cache
 	id    string // id is the ID in the superblock.
@@ -77,8 +77,8 @@ func (s *store) load(ctx context.Context, sp *span, referrer *mount.Referrer, ne
 // DiskCache returns Options.DiskCache.
 func (v *Volume) DiskCache() *diskcache.Cache { return v.store.disk.cache }
 
-// Warm copies the blocks for a range of the file into the disk cache, which the volume must have. It waits and fails
-// as [Reader.ReadAt] does. Content that is still in a journal, or is a part of the metadata, has no blocks.
+// Warm copies a range of the file into the disk cache, which the volume must have. It waits and fails
+// as [Reader.ReadAt] does. It skips content that is still in a journal.
 func (r *Reader) Warm(ctx context.Context, w *diskcache.Warming) error {
 	scratch := buffer.New(diskcache.WarmStep)
 	defer scratch.Free()
@@ -90,9 +90,28 @@ func (r *Reader) Warm(ctx context.Context, w *diskcache.Warming) error {
 				return &span{block: piece.Block, status: status}, ctx.Err()
 			}
 		}
-		return nil, nil
+		if w.Offset > 0 {
+			return nil, nil
+		}
+		return r.warmInline(ctx, w)
 	})
 	return err
+}
+
+// warmInline copies the file's inline content into the disk cache. A failure is a span with the failure's status.
+func (r *Reader) warmInline(ctx context.Context, w *diskcache.Warming) (failed *span, err error) {
+	var page mount.InlinePage
+	err = r.v.Do(ctx, func(c *mount.Call) (err error) {
+		page, err = c.InlinePage(r.handle)
+		return err
+	})
+	if err != nil || page.Len == 0 {
+		return nil, err
+	}
+	if status := r.v.store.warmPage(ctx, w, page); status != mount.OK {
+		return &span{status: status}, ctx.Err()
+	}
+	return nil, nil
 }
 
 // mergePieces returns one piece for each block, which covers all pieces of that block.

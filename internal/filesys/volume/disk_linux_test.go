@@ -173,3 +173,64 @@ func TestDiskCacheTakesEncryptedContentOnlyOnRequest(t *testing.T) {
 	encrypt(client.Encryption{})
 	check("newer", newer)
 }
+
+// pageHits reads a small file through a new volume, and returns how many bytes came from the disk cache.
+func pageHits(t *testing.T, c *client.Client, o volume.Options, name string, content []byte) int {
+	t.Helper()
+	before := o.DiskCache.Stats().HitBytes
+	v := open(t, c, o)
+	wantRead(t, v.NewReader(openFile(t, v, name)), content, 0, 2*len(content))
+	must(t, errors.Join(v.Close(t.Context()), o.DiskCache.Flush(t.Context())))
+	return int(o.DiskCache.Stats().HitBytes - before)
+}
+
+func TestDiskCacheKeepsSmallFiles(t *testing.T) {
+	t.Parallel()
+	c, cache := newCluster(t, 1)(), newDiskCache(t, false)
+	old := storeFile(t, c, "file", 1000)
+	v := open(t, c, volume.Options{})
+	_, err := v.CreateSnapshot(t.Context(), "old")
+	must(t, errors.Join(err, v.Close(t.Context())))
+	live, snapshot := volume.Options{ReadOnly: true, DiskCache: cache}, volume.Options{Snapshot: "old", DiskCache: cache}
+	passes := func(what string, o volume.Options, content []byte) {
+		t.Helper()
+		pageHits(t, c, o, "file", content)
+		if hits := pageHits(t, c, o, "file", content); hits < len(content) {
+			t.Errorf("%s: the second pass read %d bytes from the disk", what, hits)
+		}
+	}
+	passes("the file", live, old)
+	changed := storeFile(t, c, "file", 1001)
+	passes("the changed file", live, changed)
+	passes("the saved page", snapshot, old)
+
+	encryption := client.Encryption{Key: client.DefaultKey}
+	must(t, c.SetBucket(t.Context(), "home", client.BucketSettings{Encryption: &encryption}))
+	written := cache.Stats().WrittenBytes
+	secret := storeFile(t, c, "file", 1002)
+	if hits := pageHits(t, c, live, "file", secret); hits != 0 || cache.Stats().WrittenBytes != written {
+		t.Errorf("the cache was used for an encrypted file: %+v", cache.Stats())
+	}
+}
+
+func TestWarmingCountsTheSharedPageOfSmallFiles(t *testing.T) {
+	t.Parallel()
+	c, cache := newCluster(t, 1)(), newDiskCache(t, false)
+	v := open(t, c, volume.Options{})
+	writeFile(t, v, "a", 2000)
+	content := writeFile(t, v, "b", 1999)
+	must(t, v.Close(t.Context()))
+	o := volume.Options{ReadOnly: true, DiskCache: cache}
+	v = open(t, c, o)
+	a, b := v.NewReader(openFile(t, v, "a")), v.NewReader(openFile(t, v, "b"))
+	must(t, errors.Join(cache.Flush(t.Context()), os.RemoveAll(cache.Dir())))
+
+	var first, second diskcache.Warming
+	must(t, errors.Join(a.Warm(t.Context(), &first), b.Warm(t.Context(), &second)))
+	if first.Fetched != 2000 || second.Present != 1999 || first.SharedID != second.SharedID || first.SharedSpace < 4000 {
+		t.Errorf("warming gives %+v and %+v", first, second)
+	}
+	if hits := pageHits(t, c, o, "b", content); hits < len(content) {
+		t.Errorf("after warming, %d bytes came from the disk", hits)
+	}
+}

@@ -78,6 +78,8 @@ func (s *store) perform(ctx context.Context, r *mount.Request, check sizeCheck) 
 	switch r.Kind {
 	case mount.Get:
 		response, err = s.get(ctx, r, check)
+	case mount.GetLocal:
+		return s.getLocal(r)
 	case mount.Stat:
 		var info client.Info
 		info, err = s.metadata.Stat(ctx, s.name(r.Key))
@@ -102,13 +104,22 @@ func (s *store) perform(ctx context.Context, r *mount.Request, check sizeCheck) 
 }
 
 func (s *store) get(ctx context.Context, r *mount.Request, check sizeCheck) (mount.Response, error) {
-	if !r.Version.IsZero() {
+	revalidates := !r.Version.IsZero()
+	if revalidates || s.mayHavePage(r.Key) {
 		info, err := s.metadata.Stat(ctx, s.name(r.Key))
 		if err != nil || info.Version == r.Version {
 			return mount.Response{Version: info.Version, Unchanged: true}, err
 		}
+		if !revalidates {
+			if page := s.cachedPage(r.Key, info.Version); page != nil {
+				return mount.Response{Data: page, Version: info.Version}, nil
+			}
+		}
 	}
 	data, info, err := getWithInfo(ctx, s.metadata, s.name(r.Key), check)
+	if err == nil && !revalidates { // The many versions of a busy page would evict other content.
+		s.keepPage(r.Key, &info, data)
+	}
 	response := mount.Response{Data: data, Version: info.Version}
 	if r.Key == fsformat.SuperKey {
 		response.Origin = machineOrigin(&info)

@@ -43,7 +43,7 @@ type Options struct {
 	MaxStale time.Duration
 	// CacheBytes limits the block cache.
 	CacheBytes int64
-	// DiskCache, if not nil, also keeps the blocks that are read. Close it after the volume.
+	// DiskCache, if not nil, also keeps the content that is read. Close it after the volume.
 	DiskCache *diskcache.Cache
 	// MaxDirty is how many written bytes may wait to be stored before writers block.
 	MaxDirty int64
@@ -186,6 +186,7 @@ func start(s *store, super fsformat.Superblock, snapshot fsformat.Generation, o 
 
 // launch builds a volume and starts its goroutines.
 func launch(s *store, blocks *blockCache, cfg mount.Config) *Volume {
+	cfg.LocalPages = s.disk.cache != nil
 	v := &Volume{
 		super: cfg.Super, readOnly: cfg.ReadOnly, limited: cfg.Limited, started: time.Now(), log: s.log, store: s, blocks: blocks,
 		scope: scope{snapshot: cfg.Snapshot, root: fsformat.Root},

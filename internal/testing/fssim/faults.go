@@ -34,7 +34,7 @@ func (s *sim) ambush(h *host, r *mount.Request) {
 		return
 	}
 	rate := s.faultRate
-	if r.Kind != mount.Get && strings.HasPrefix(r.Key, s.ambushPrefix) {
+	if r.Kind != mount.Get && r.Kind != mount.GetLocal && strings.HasPrefix(r.Key, s.ambushPrefix) {
 		rate *= 10
 	}
 	if session, _ := h.machine.Position(); s.history.hasPending(session) {

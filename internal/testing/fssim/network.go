@@ -118,6 +118,10 @@ func (s *sim) execute(r *request, unknown bool) mount.Response {
 	switch {
 	case r.Kind == mount.Get && resp.Status == mount.OK && resp.Version == r.Version && s.Chance(0.8):
 		resp.Unchanged, resp.Data = true, nil
+	case r.Kind == mount.GetLocal && resp.Status == mount.OK:
+		s.counts.LocalPages++
+	case r.Kind == mount.Stat:
+		s.counts.CutBlocks++
 	case conditional(&r.Request):
 		s.afterSwap(r, unknown)
 	}

@@ -227,6 +227,7 @@ type Counts struct {
 	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges                         int
 	SplitPages, MapPages, Defragmented, TrashLists, DeletedBlocks, Takeovers, Backups            int
 	CarriedBlocks, CarriedAppends, ReplayedBlocks, UploadedBlocks, Patches, OwnPages             int
+	CutBlocks, LocalPages                                                                        int
 	Snapshots, SnapshotsRead, SavedPages, HeldLists, Notices, Disturbances                       int
 }
 

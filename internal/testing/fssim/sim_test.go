@@ -62,7 +62,7 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds: %+v", budget(), total)
 	for field, n := range sum.Fields() {
 		enough := 200
-		if field.Name == "ZombieChanges" {
+		if field.Name == "ZombieChanges" || field.Name == "LocalPages" {
 			enough = 1000 // About one seed in 100 has any.
 		}
 		if n.Int() == 0 && budget() >= enough && !t.Failed() {

@@ -17,6 +17,8 @@ type object struct {
 	decided uint64 // decided is the serial number of the latest CAS that got a definite result.
 	order   slotOrder
 	waiters []func() // waiters run at the next change of the version.
+	// copies holds each version that has been read, like a disk cache that all hosts share.
+	copies map[foci.Version][]byte
 }
 
 // store is a linearizable object store without faults.
@@ -30,7 +32,7 @@ type store struct {
 func (st *store) object(key string) *object {
 	o := st.objects[key]
 	if o == nil {
-		o = &object{}
+		o = &object{copies: map[foci.Version][]byte{}}
 		st.objects[key] = o
 	}
 	return o
@@ -92,6 +94,10 @@ func (st *store) perform(r *mount.Request) mount.Response {
 		return mount.Response{Status: mount.Conflict}
 	case r.Kind == mount.Await:
 		return mount.Response{Status: mount.OK, Version: o.version}
+	case r.Kind == mount.GetLocal && o.copies[r.Version] != nil:
+		return mount.Response{Status: mount.OK, Data: slices.Clone(o.copies[r.Version])}
+	case r.Kind == mount.GetLocal:
+		return mount.Response{Status: mount.NotFound}
 	case r.Kind != mount.Get && r.Kind != mount.Stat:
 		return mount.Response{Status: mount.OK, Version: st.write(r.Key, r.Data, r.Kind != mount.Remove)}
 	case !o.exists:
@@ -99,5 +105,6 @@ func (st *store) perform(r *mount.Request) mount.Response {
 	case r.Kind == mount.Stat:
 		return mount.Response{Status: mount.OK, Size: len(o.data)}
 	}
+	o.copies[current] = o.data
 	return mount.Response{Status: mount.OK, Version: current, Data: slices.Clone(o.data)}
 }
