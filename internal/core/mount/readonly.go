@@ -43,13 +43,17 @@ func (f *follower) run(t *task) {
 // holder's committed slots to its own copy of the page.
 func (f *follower) load(t *task, p *page) {
 	since := p.wantSince
+	followed := slices.Collect(maps.Keys(f.tails))
 	s := f.pages.fetch(t, p.ID, &p.fetched)
 	var sessions []fsformat.SessionID
 	if holder := f.peers.settle(&s); holder != nil {
 		sessions = append(sessions, holder.id)
 	} else if s.state == pageMissing {
-		// The page may be so new that it exists only in another session's journal.
-		sessions = slices.Sorted(maps.Keys(f.tails))
+		// The page may be so new that it exists only in another session's journal. If the mount has dropped that
+		// journal during the read, only the second read below finds the page.
+		sessions = slices.AppendSeq(followed, maps.Keys(f.tails))
+		slices.Sort(sessions)
+		sessions = slices.Compact(sessions)
 	}
 	if len(sessions) == 0 {
 		f.cache.install(p, s)

@@ -179,3 +179,27 @@ func TestCloseDoesNotHideALossFromSync(t *testing.T) {
 	check(t, "fsync of the file", a.do(syncing(log)), error(EIO))
 	check(t, "second fsync", a.do(syncing(log)), nil)
 }
+
+// TestReadOnlyMountFindsAPageThatLeavesTheJournal delays the use of a read that found no page. The page's session ends
+// meanwhile, so the mount drops the journal that had the page.
+func TestReadOnlyMountFindsAPageThatLeavesTheJournal(t *testing.T) {
+	w := newWorld(t)
+	writer, reader := w.mount(), w.mountWith(Config{ReadOnly: true})
+	dir := writer.mkdir(fsformat.Root, "d")
+	writer.must(syncing(nil))
+	reader.must(func(c *Call) error { _, err := c.Lookup(fsformat.Root, "d"); return err })
+
+	reader.hold = func(r Request) bool { return r.Key == fsformat.SuperKey } // A missing object needs this check.
+	c := reader.Begin()
+	defer c.End()
+	c.Fresh()
+	_, err := c.GetAttr(dir)
+	check(t, "the first attempt", err, error(ErrWait))
+	w.run(10 * step)
+	writer.must((*Call).Shutdown)
+	w.run(2 * w.super.TTL)
+	reader.hold = nil
+	w.run(w.super.TTL)
+	_, err = c.GetAttr(dir)
+	check(t, "the last attempt", err, nil)
+}
