@@ -48,6 +48,8 @@ var remedyTests = []remedyTest{
 	{name: "damaged segment header and a new disk", fault: damageSegmentHeader, advice: replaceAdvice},
 	{name: "damaged identity file", fault: damageIdentityFile, advice: refillAdvice},
 	{name: "damaged record", fault: damageRecord, advice: []string{"other replicas with foci repair run"}},
+	{name: "emptied segment", fault: emptySealedSegment, advice: []string{"other replicas with foci repair run"}},
+	{name: "missing segment", fault: deleteSealedSegment, advice: refillAdvice},
 	{name: "failed disk", fault: failDisk, advice: replaceAdvice},
 	{name: "full disk", fault: fillDisk, advice: deleteAdvice},
 	{name: "full disk and a new disk", fault: fillDisk, advice: replaceAdvice},

@@ -15,8 +15,8 @@ func repairCommand(a *command.App) *cobra.Command {
 		Use:   "repair",
 		Short: "Compare replicas across groups and repair differences",
 		Long: `Each node regularly compares its objects with the other groups and repairs any differences. This
-recovers writes that a replica missed and for which no hint was kept. Repair also replaces the bad
-records that foci scrub finds with copies from another group.
+recovers writes that a replica missed and for which no hint was kept. Repair also replaces damaged
+records, and the records of a shortened or missing segment, with copies from another group.
 
 The comparison runs every minute, or as set by [repair] in foci.toml. Its cost depends on the number
 of differences, not on the number of objects.
@@ -68,7 +68,8 @@ func repairRun(a *command.App) *cobra.Command {
 		Short: "Compare and repair replicas on all nodes now",
 		Long: `Ask every node to compare its objects with the other groups now, and to repair the objects that
 still differ five seconds later. The repair continues after this command exits. With --wait, the
-command also waits until the nodes have rebuilt all missing shards, and fails if they cannot.
+command also waits until the nodes have rebuilt all missing shards. It fails if they cannot, or if
+damaged records remain.
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 

@@ -16,7 +16,7 @@ import (
 const rebuildPatience = 2 * time.Minute
 
 // checkShards fails if a backend lacks shards, which a comparison of replicas does not show. With --wait, it first waits
-// while the nodes rebuild the shards.
+// while the nodes rebuild the shards, and also fails if damaged records remain.
 func checkShards(ctx context.Context, a *command.App, c *client.Client, s *taskFlags) error {
 	for last, progress := int64(-1), time.Now(); ; {
 		one, cancel := context.WithTimeout(ctx, s.Timeout)
@@ -29,7 +29,10 @@ func checkShards(ctx context.Context, a *command.App, c *client.Client, s *taskF
 			last, progress = missing, time.Now()
 		}
 		if !s.wait || !canRebuild(nodes) || time.Since(progress) > rebuildPatience {
-			return reportShards(a, nodes)
+			if err := reportShards(a, nodes); err != nil || !s.wait {
+				return err
+			}
+			return reportDamage(a, nodes)
 		}
 		select {
 		case <-ctx.Done():
@@ -79,5 +82,29 @@ func reportShards(a *command.App, nodes []client.NodeStatus) (err error) {
 	return &foci.Error{
 		Kind: foci.NotReady, Msg: "shards are missing on " + display.Plural(lacking, "backend"),
 		Fix: "do not stop or replace another node or disk yet; see foci doctor",
+	}
+}
+
+// reportDamage prints a message for each served backend that has damaged records, and fails if there is such a backend.
+func reportDamage(a *command.App, nodes []client.NodeStatus) error {
+	damaged := 0
+	for i := range nodes {
+		n := &nodes[i]
+		if n.Node == nil {
+			continue
+		}
+		for j := range n.Node.Backends {
+			if b := &n.Node.Backends[j]; b.Damaged > 0 && b.NotReady == "" {
+				damaged++
+				a.Message("node %s, group %d: %s", n.Name, b.Group, display.Plural(int(b.Damaged), "damaged record"))
+			}
+		}
+	}
+	if damaged == 0 {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Corrupt, Msg: "damaged records remain on " + display.Plural(damaged, "backend"),
+		Fix: "list them with foci scrub --status; if no replica has an object intact, restore, overwrite or delete the object",
 	}
 }

@@ -42,6 +42,7 @@ type Chooser struct {
 
 	excluded map[uint64]string
 	skipped  map[uint64]skipped
+	damaged  map[uint64]bool // damaged holds the segments that are compacted however little garbage they have.
 }
 
 // skipped describes a segment that was examined and skipped. Either most of its garbage is
@@ -80,7 +81,7 @@ func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Se
 }
 
 func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
-	if !c.enough(s.garbage(), s.Bytes, space) || c.excluded[s.Number] != "" {
+	if !c.damaged[s.Number] && !c.enough(s.garbage(), s.Bytes, space) || c.excluded[s.Number] != "" {
 		return false
 	}
 	b, looked := c.skipped[s.Number]
@@ -109,7 +110,7 @@ func (c *Chooser) enough(garbage, bytes uint64, space Space) bool {
 // of bytes to copy, including history. The blockedBytes argument is how many of those bytes are
 // kept only because an older segment still exists.
 func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes uint64, space Space) bool {
-	worth := c.enough(s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space)
+	worth := c.damaged[s.Number] || c.enough(s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space)
 	if worth && space.fits(keepBytes) {
 		delete(c.skipped, s.Number)
 		return true
@@ -147,6 +148,16 @@ func (c *Chooser) Exclude(number uint64, why string) {
 // Include undoes [Chooser.Exclude].
 func (c *Chooser) Include(number uint64) { delete(c.excluded, number) }
 
+// MarkDamaged makes a segment eligible however little garbage it has. Call it once the segment's lost records have been repaired.
+func (c *Chooser) MarkDamaged(number uint64) {
+	if c.damaged == nil {
+		c.damaged = map[uint64]bool{}
+	}
+	c.damaged[number] = true
+	delete(c.excluded, number)
+	delete(c.skipped, number)
+}
+
 // Excluded returns the excluded segments, with the reason for each.
 func (c *Chooser) Excluded() map[uint64]string { return c.excluded }
 
@@ -159,5 +170,6 @@ func (c *Chooser) Reconsider() { c.excluded, c.skipped = nil, nil }
 func (c *Chooser) Removed(number uint64) {
 	delete(c.excluded, number)
 	delete(c.skipped, number)
+	delete(c.damaged, number)
 	maps.DeleteFunc(c.skipped, func(n uint64, b skipped) bool { return b.waits && n > number })
 }

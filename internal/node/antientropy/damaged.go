@@ -12,7 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// Damaged reports that a read has found a damaged record. The repair then starts at once, unless repairs run only on request.
+// Damaged reports that a backend has found damage. The repair then starts at once, unless repairs run only on request.
 // Damaged never blocks.
 func (c *Repairer) Damaged() {
 	if c.cfg.Every < 0 {
@@ -39,12 +39,42 @@ func (c *Repairer) replaceDamaged(ctx context.Context, rereads bool) {
 			}
 			hasRoom = c.resolveDamage(b, lb, &bad, rereads) || hasRoom
 		}
+		hasRoom = c.replaceUnnamed(ctx, b, lb) || hasRoom
 		if more && hasRoom {
 			if err := b.Integrity().RequestScrub(); err != nil {
 				c.cfg.Log.Warn("cannot start the scrub that would find the bad records that did not fit in the backend's list", "backend", lb.ID.Short(), "err", err)
 			}
 		}
 	})
+}
+
+// replaceUnnamed repairs the records in the damaged ranges that have no readable heads. It reports whether any record has left the
+// backend's list. A repair can reveal another range, so replaceUnnamed searches until no range is left.
+func (c *Repairer) replaceUnnamed(ctx context.Context, b *store.Backend, lb *layout.Backend) (unlisted bool) {
+	search := b.Integrity().NewSearch()
+	for search != nil && ctx.Err() == nil {
+		bad, err := c.nextDamaged(ctx, b, search)
+		switch {
+		case err != nil:
+			c.cfg.Log.Debug("the search for the records in a damaged range has stopped", "backend", lb.ID.Short(), "err", err)
+			return unlisted
+		case bad == nil:
+			search = b.Integrity().NewSearch()
+		default:
+			unlisted = c.resolveDamage(b, lb, bad, true) || unlisted
+		}
+	}
+	return unlisted
+}
+
+// nextDamaged is like [store.DamageSearch.Next], but fails instead of blocking if the disk hangs.
+func (c *Repairer) nextDamaged(ctx context.Context, b *store.Backend, search *store.DamageSearch) (*damage.Record, error) {
+	var bad *damage.Record
+	var searchErr error
+	if err := c.cfg.Host.OnDisk(b.ID(), func() { bad, searchErr = search.Next(ctx) }); err != nil {
+		return nil, err
+	}
+	return bad, searchErr
 }
 
 // resolveDamage repairs a damaged record, or dismisses the damage if it lies in deleted data that cannot be repaired. It reports

@@ -72,9 +72,10 @@ type compactor struct {
 	asyncRequests chan struct{}     // like runRequests, but the caller does not wait for the end
 	ended         chan struct{}
 
-	mu    sync.Mutex // guards stats and kept
-	stats Stats
-	kept  compaction.Kept
+	mu      sync.Mutex // guards the fields below
+	damaged []uint64   // damaged holds the segments from [Controls.ReplaceDamaged] that the chooser has yet to learn.
+	stats   Stats
+	kept    compaction.Kept
 }
 
 // Tuning values that are not configurable.
@@ -151,6 +152,7 @@ func (k *compactor) compactAll() error {
 		return err
 	}
 	k.includeRepaired()
+	k.markDamaged()
 	if err := k.resume(); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package compactor
 import (
 	"cmp"
 	"errors"
+	"io/fs"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -41,9 +42,6 @@ type gapRecords struct {
 	byOffset map[uint32]*gapRecord
 }
 
-// objectsPerScan is the number of objects that one step of an index scan reads.
-const objectsPerScan = 1024
-
 // walkGap calls fn with a substitute for the head of each record in a gap that has an index row.
 func (w *sweep) walkGap(g gap, fn func(*segment.Head, segment.Loc) error) error {
 	w.hasControl, w.epoch, w.watermark = true, true, true
@@ -71,7 +69,7 @@ func (w *sweep) loadGap(g gap) error {
 	for from, more := (foci.ID{}), true; more; {
 		err := w.throttleLookup()
 		if err == nil {
-			from, more, err = w.scanRows(from, func(id *foci.ID, p *index.Placed) {
+			from, more, err = w.k.reader.Index().ScanRows(from, func(id *foci.ID, p *index.Placed) {
 				if p.Loc.Segment == w.number && g.from <= p.Loc.Offset && p.Loc.Offset < g.to {
 					found = append(found, &gapRecord{Record: record.Record{ID: *id, Entry: p.Entry}, loc: p.Loc})
 				}
@@ -93,30 +91,6 @@ func (w *sweep) loadGap(g gap) error {
 	}
 	w.gaps.byGap[g] = found
 	return nil
-}
-
-// scanRows calls fn for the rows of up to objectsPerScan objects, starting at the given id. If more objects follow, next is
-// the id at which the scan continues.
-func (w *sweep) scanRows(from foci.ID, fn func(*foci.ID, *index.Placed)) (next foci.ID, more bool, err error) {
-	x, objects := w.k.reader.Index(), 0
-	last := foci.ID(slices.Repeat([]byte{0xff}, len(from)))
-	var failed error
-	err = x.Objects(from, last, func(id foci.ID, s *index.Summary) bool {
-		objects++
-		switch {
-		case objects > objectsPerScan:
-			next, more = id, true
-		case s.Total == 1:
-			fn(&id, &s.Placed)
-		default:
-			failed = x.Versions(&id, foci.Version{}, func(p index.Placed) bool {
-				fn(&id, &p)
-				return true
-			})
-		}
-		return failed == nil && !more
-	})
-	return next, more, errors.Join(err, failed)
 }
 
 // describe sets r.mustStay. If the record is history, describe also takes its name from another record of the object.
@@ -190,4 +164,38 @@ func (k *compactor) includeRepaired() {
 		k.chooser.Include(number)
 		return true
 	})
+}
+
+// markDamaged passes the segments from [Controls.ReplaceDamaged] to the chooser.
+func (k *compactor) markDamaged() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, number := range k.damaged {
+		k.chooser.MarkDamaged(number)
+	}
+	k.damaged = nil
+}
+
+// open opens a segment for a sweep. It returns no file and no error if the file is missing or too short for a header, so that the
+// sweep treats the whole segment as a gap. Any other file that cannot be opened stays, because it may hold another backend's data.
+// The caller must call release.
+func (k *compactor) open(number uint64) (file *segment.Reading, release func(), err error) {
+	file, err = k.reader.Files().Acquire(number)
+	if err == nil {
+		return file, file.Done, nil
+	}
+	size, sizeErr := k.reader.Files().Size(number)
+	isEmpty := errors.Is(sizeErr, fs.ErrNotExist) || sizeErr == nil && size < segment.HeaderSize
+	if isEmpty && reader.ShowsDamage(err) {
+		return nil, func() {}, nil
+	}
+	return nil, nil, err
+}
+
+// read reads and verifies a record of the sweep's segment.
+func (w *sweep) read(loc segment.Loc) (*segment.Head, error) {
+	if w.file == nil {
+		return nil, foci.Errorf(foci.Corrupt, "the file of segment %d is missing or empty", w.number)
+	}
+	return w.file.Read(loc)
 }

@@ -104,6 +104,9 @@ func (w *sweep) walk(fn func(*segment.Head, segment.Loc) error, skipped ...dispo
 		}
 		return fn(h, loc)
 	}
+	if w.file == nil {
+		return w.walkGap(gap{w.from, w.sealed}, visit)
+	}
 	if w.skipsDamage {
 		return w.file.WalkSealed(w.from, w.sealed, visit, func(_, _ uint32) error { return nil })
 	}

@@ -18,8 +18,8 @@ import (
 type sweep struct {
 	k            *compactor
 	number       uint64
-	from, sealed uint32 // The sweep covers the records between these offsets.
-	file         *segment.Reading
+	from, sealed uint32           // The sweep covers the records between these offsets.
+	file         *segment.Reading // file is nil if the file is missing or empty.
 	classifier   classifier
 	dispositions []disposition // what to do with each record, in log order; one byte each
 	// offsets holds the offset of each record in dispositions. Two walks may see different records if a read error comes and goes.
@@ -47,7 +47,7 @@ type sweep struct {
 // compact compacts a segment, unless most of its garbage is history that must be kept. After an
 // error, the segment may be shorter, but no needed record is lost.
 func (k *compactor) compact(s compaction.Segment) error {
-	file, err := k.reader.Files().Acquire(s.Number)
+	file, release, err := k.open(s.Number)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (k *compactor) compact(s compaction.Segment) error {
 	if err == nil {
 		err = w.copyAll()
 	}
-	file.Done()
+	release()
 	if errors.Is(err, errTooLittleGarbage) {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (k *compactor) newSweep(file *segment.Reading, number uint64, from, to uint
 // removal.
 func (w *sweep) finish() error {
 	if w.hasDrops {
-		file, err := w.k.reader.Files().Acquire(w.number)
+		file, release, err := w.k.open(w.number)
 		switch {
 		case errors.Is(err, segment.ErrRemoved): // the file is gone; only the manifest update is missing
 		case err != nil:
@@ -95,7 +95,7 @@ func (w *sweep) finish() error {
 		default:
 			w.file = file
 			err = w.drop()
-			file.Done()
+			release()
 			if err != nil {
 				return err
 			}
@@ -149,7 +149,7 @@ func (w *sweep) copy(h *segment.Head, loc segment.Loc) error {
 	if err != nil || !found || p.Loc != loc {
 		return err
 	}
-	complete, err := w.file.Read(loc)
+	complete, err := w.read(loc)
 	if reader.ShowsDamage(err) {
 		w.k.requestRepair(h, loc)
 		w.damageErr, err = cmp.Or(w.damageErr, err), nil

@@ -33,6 +33,11 @@ func (r *Record) holds(segment uint64, offset uint32) bool {
 	return r.Segment == segment && (r.Offset == 0 || r.Offset == offset || r.Offset < offset && offset < r.End)
 }
 
+// Overlaps reports whether the record or range shares a byte with the range [from, to) of a segment.
+func (r *Record) Overlaps(segment uint64, from, to uint32) bool {
+	return r.holds(segment, from) || r.Segment == segment && from < r.Offset && r.Offset < to
+}
+
 // List holds a backend's damaged records, sorted by location. The zero value is an empty list.
 type List struct {
 	mu      sync.Mutex // guards the fields below
@@ -52,7 +57,7 @@ func (l *List) Add(r Record) (added bool) {
 func (l *List) Report(r Record) (added bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.records) >= MaxListed && l.over > 0 && !slices.ContainsFunc(l.records, isDismissed) {
+	if l.over > 0 && l.isFull() {
 		return false
 	}
 	return l.add(r)
@@ -149,11 +154,34 @@ func (l *List) Repaired(segment uint64, offset uint32) {
 
 // ForgetNameless removes the damaged ranges that have no known transaction. Call it after all index
 // rows have been checked, because that check lists the transaction of every row that points into
-// such a range.
+// such a range. If the list has overflowed, the ranges stay, because they are the only trace of the unlisted records.
 func (l *List) ForgetNameless() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.records = slices.DeleteFunc(l.records, func(r Record) bool { return r.ID == foci.ID{} && r.Offset > 0 })
+	if l.over == 0 {
+		l.records = slices.DeleteFunc(l.records, func(r Record) bool { return r.ID == foci.ID{} && r.Offset > 0 })
+	}
+}
+
+// Searched removes the ranges without a known transaction that lie within the given range. Call it after every record in that
+// range has been listed or repaired.
+func (l *List) Searched(searched Record) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.records = slices.DeleteFunc(l.records, func(r Record) bool {
+		return r.ID == foci.ID{} && searched.holds(r.Segment, r.Offset) && (searched.Offset == 0 || r.End <= searched.End)
+	})
+}
+
+// IsFull reports whether the list would only count another record.
+func (l *List) IsFull() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.isFull()
+}
+
+func (l *List) isFull() bool {
+	return len(l.records) >= MaxListed && !slices.ContainsFunc(l.records, isDismissed)
 }
 
 // Has reports whether the given location is at or inside a listed record or range, even a dismissed one.

@@ -55,7 +55,7 @@ type Options struct {
 	// a response. It must not block.
 	Changed func(foci.ID, foci.Version)
 
-	// Damaged, if not nil, is called when a read has found a damaged record that was not known. It must not block.
+	// Damaged, if not nil, is called when the backend has found damage that needs a repair. It must not block.
 	Damaged func()
 	// WrongBytes, if not nil, is called whenever a read finds that the disk has changed a segment's bytes. It must not block.
 	WrongBytes func(segment uint64)

@@ -68,7 +68,8 @@ func (b *Backend) openParts() (err error) {
 	b.compaction = compactor.New(b.compactConfig())
 	b.backfill.wake = make(chan struct{}, 1)
 	b.summaries = summarizer.New(summarizer.Config{
-		Files: b.reader.Files(), Disk: b.disk, Damage: &b.integrity.bad, Device: b.device, Now: o.Now, Log: b.log, Closing: b.closing,
+		Files: b.reader.Files(), Disk: b.disk, Damage: &b.integrity.bad, Damaged: o.Damaged, Device: b.device,
+		Now: o.Now, Log: b.log, Closing: b.closing,
 		DistrustIndex: func() { b.reader.CurrentIndex().Distrust(b.indexOptions()) },
 		IsEnabled:     func() bool { return o.WritesSummaries && o.Allows(feature.Autonomy) },
 	})
@@ -91,6 +92,7 @@ func (b *Backend) connectServices() {
 	g := &b.integrity // b.integrity already holds the scrub rate, so its fields are set in place.
 	g.id, g.opts, g.codec, g.reader, g.health = b.id, o, b.codec, b.reader, b.health
 	g.queue, g.compaction, g.reads = b.queue, b.compaction, b.API
+	g.summaries, g.device = b.summaries, b.device
 }
 
 func (b *Backend) recoveryConfig() *recovery.Config {

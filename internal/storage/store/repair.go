@@ -10,13 +10,14 @@ import (
 	"github.com/foci-store/foci/internal/storage/changelog"
 	"github.com/foci-store/foci/internal/storage/commit"
 	"github.com/foci-store/foci/internal/storage/damage"
+	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
 // Repairable returns the damaged records whose id and version are known, which a repair requires.
-// more reports that the list overflowed; a scrub lists the remaining records once some have been
-// repaired.
+// [Integrity.NewSearch] finds the others. more reports that the list overflowed; a scrub lists the
+// remaining records once some have been repaired.
 func (g *Integrity) Repairable() (known []damage.Record, more bool) {
 	listed, over := g.bad.All()
 	known = listed[:0]
@@ -89,6 +90,9 @@ func (g *Integrity) Repair(bad *damage.Record, r *record.Record) error {
 			return err
 		}
 		g.reads.Forms().Notify(r)
+		if g.compaction.HasStarted() { // A file that has lost this record may have lost records that nobody has read.
+			g.summaries.CheckSize(g.compaction.Manifest(), from.Segment)
+		}
 	}
 	g.bad.Repaired(bad.Segment, bad.Offset)
 	return nil
@@ -138,6 +142,9 @@ func (g *Integrity) findDamaged(r *record.Record) (at segment.Loc, err error) {
 		return at, err
 	}
 	file, err := g.reader.Files().Acquire(p.Loc.Segment)
+	if reader.ShowsDamage(err) && p.Loc.Segment < g.reader.Visible().Segment() { // A copy in the open segment would be unreadable too.
+		return p.Loc, nil
+	}
 	if err != nil {
 		return at, err
 	}

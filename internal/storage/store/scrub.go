@@ -14,10 +14,12 @@ import (
 	"github.com/foci-store/foci/internal/storage/health"
 	"github.com/foci-store/foci/internal/storage/history"
 	"github.com/foci-store/foci/internal/storage/index"
+	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/reader"
 	"github.com/foci-store/foci/internal/storage/reads"
 	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/storage/segment"
+	"github.com/foci-store/foci/internal/storage/summarizer"
 	"github.com/foci-store/foci/internal/storage/sums"
 )
 
@@ -31,6 +33,8 @@ type Integrity struct {
 	queue      *commit.Queue
 	compaction *compactor.Controls
 	reads      *reads.API
+	summaries  *summarizer.Summarizer
+	device     *pace.Device
 
 	scrub     atomic.Pointer[scrubber.Scrubber] // nil until the backend accepts writes
 	scrubRate atomic.Int64                      // Options.ScrubRate, unless SetRates has changed it

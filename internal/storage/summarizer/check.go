@@ -28,7 +28,7 @@ func (s *Summarizer) check() {
 	}
 	s.eachSealed(func(number uint64) {
 		s.checkHeader(number)
-		s.checkSize(number)
+		s.CheckSize(s.manifest, number)
 	})
 	for delay := summaryCheckDelay; pace.Sleep(delay, s.opts.Closing); delay = summaryCheckEvery {
 		if s.opts.IsEnabled() {
@@ -62,22 +62,27 @@ func (s *Summarizer) checkHeader(number uint64) {
 		s.opts.Log.Error("a segment cannot be opened; restore the file, or restart the node and run foci backend refill", "err", err)
 		s.opts.Damage.Report(damage.Record{Segment: number, Seen: s.opts.Now()})
 		s.opts.DistrustIndex()
+		s.opts.Damaged()
 	}
 }
 
-// checkSize reports a segment that is shorter than its sealed length. Reads and the scrub find the affected records.
-func (s *Summarizer) checkSize(number uint64) {
+// CheckSize lists the missing end of a segment that is shorter than its sealed length, and asks for the repair. A missing file
+// counts as empty. CheckSize may be called before Start.
+func (s *Summarizer) CheckSize(m *segment.Manifest, number uint64) {
 	size, err := s.opts.Files.Size(number)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return // The scrub reports an unreadable file.
 	}
 	// Compaction changes the manifest before the file, so the entry is read after the size.
-	e, isListed := s.manifest.Entry(number)
+	e, isListed := m.Entry(number)
 	if !isListed || e.State != segment.Live || size >= int64(e.Sealed) {
 		return
 	}
-	s.opts.Log.Error("a segment is shorter than its recorded length; run foci scrub --wait and then foci repair run", "segment", number, "size", size, "recorded", e.Sealed)
-	s.opts.Damage.Report(damage.Record{Segment: number, Offset: uint32(size), End: e.Sealed, Seen: s.opts.Now()})
+	if s.opts.Damage.Report(damage.Record{Segment: number, Offset: uint32(size), End: e.Sealed, Seen: s.opts.Now()}) {
+		s.opts.Log.Error("a segment is shorter than its recorded length; repair copies the lost records from other groups: see foci doctor",
+			"segment", number, "size", size, "recorded", e.Sealed)
+	}
+	s.opts.Damaged()
 }
 
 // checkSummary makes the summarizer replace a summary that is missing or invalid.

@@ -19,6 +19,7 @@ type Config struct {
 	Files     *segment.Files
 	Disk      *space.Disk
 	Damage    *damage.List
+	Damaged   func() // Damaged asks for the repair of the records in Damage. It must not block.
 	Device    *pace.Device
 	IsEnabled func() bool // IsEnabled reports whether summaries may be written. It must not block.
 	// DistrustIndex makes the next start replay the whole log. That replay detects a segment that repair cannot replace.

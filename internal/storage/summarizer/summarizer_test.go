@@ -30,6 +30,7 @@ type scene struct {
 	*Summarizer
 	free      atomic.Uint64
 	distrusts atomic.Int32
+	repairs   atomic.Int32
 }
 
 func (s *scene) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
@@ -68,8 +69,8 @@ func newScene(t *testing.T) *scene {
 	closing := make(chan struct{})
 	s.Summarizer = New(Config{
 		Files: segment.NewFiles(s, dir, 0), Disk: space.New(s, dir, reserve, 1), Damage: new(damage.List), Device: pace.NewDevice(),
-		DistrustIndex: func() { s.distrusts.Add(1) },
-		IsEnabled:     func() bool { return true }, Now: func() int64 { return 1 }, Log: slog.New(slog.DiscardHandler), Closing: closing,
+		DistrustIndex: func() { s.distrusts.Add(1) }, Damaged: func() { s.repairs.Add(1) },
+		IsEnabled: func() bool { return true }, Now: func() int64 { return 1 }, Log: slog.New(slog.DiscardHandler), Closing: closing,
 	})
 	s.Start(m)
 	t.Cleanup(func() {
@@ -129,8 +130,8 @@ func TestChecksFindDamage(t *testing.T) {
 		must(t, vfs.WriteFile(s, path(1, "sum"), []byte("rot")))
 		must(t, s.Remove(path(3, "sum")))
 		time.Sleep(segmentCheckDelay)
-		if listed, _ := s.opts.Damage.All(); len(listed) != 1 || listed[0].Segment != 2 {
-			t.Errorf("the damage is %+v, want the end of segment 2", listed)
+		if listed, _ := s.opts.Damage.All(); len(listed) != 1 || listed[0].Segment != 2 || s.repairs.Load() != 1 {
+			t.Errorf("the damage is %+v after %d requests for repair, want the end of segment 2 and one request", listed, s.repairs.Load())
 		}
 		time.Sleep(summaryCheckDelay)
 		s.wantSummaries(t, sealed)
