@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -72,7 +73,7 @@ func applyCommand(a *command.App) *cobra.Command {
 	}
 	f := c.Flags()
 	f.StringArrayVarP(&q.paths, "file", "f", nil, "file or directory with the declaration, or - for standard input; repeatable")
-	f.Lookup("file").DefValue = "" // The released flag has this default, and pflag would report "[]".
+	clearListDefault(f.Lookup("file"))
 	f.BoolVar(&q.dryRun, "dry-run", false, "show the differences, and change nothing")
 	f.BoolVar(&q.check, "check", false, "like --dry-run, but exit with status 5 if there are differences")
 	f.BoolVar(&q.options.Prune, "prune", false, "remove the resources that a section of the declaration does not list, except buckets")
@@ -80,6 +81,16 @@ func applyCommand(a *command.App) *cobra.Command {
 	f.BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
 	r.Add(a, c)
 	return c
+}
+
+// clearListDefault gives a list flag the empty default that the flag had in earlier releases, where pflag would report "[]".
+// It also hides the value's concrete type, for which the help would print "(default )".
+func clearListDefault(f *pflag.Flag) {
+	type list interface {
+		pflag.Value
+		pflag.SliceValue
+	}
+	f.DefValue, f.Value = "", struct{ list }{f.Value.(list)}
 }
 
 func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Client, d *declare.Declaration) error {
