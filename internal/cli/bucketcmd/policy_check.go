@@ -2,6 +2,7 @@ package bucketcmd
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,13 +87,30 @@ func policyWarnings(ctx context.Context, s *client.Session) (all []policyWarning
 			return nil, err
 		}
 		bucket := strings.TrimPrefix(item.Key, reserved.Policy)
-		text, err := buckets.Read(ctx, bucket, catalog.Policy)
+		warnings, err := bucketPolicyWarnings(ctx, buckets, bucket)
 		if err != nil {
 			return nil, err
 		}
-		if text != nil {
-			add("bucket", bucket, iam.BucketPolicyWarnings(bucket, text))
-		}
+		add("bucket", bucket, warnings)
 	}
 	return all, nil
+}
+
+// bucketPolicyWarnings returns the warnings about a bucket's policy, if the bucket has a policy.
+func bucketPolicyWarnings(ctx context.Context, buckets *catalog.Catalog, bucket string) ([]iam.Problem, error) {
+	text, err := buckets.Read(ctx, bucket, catalog.Policy)
+	if err != nil || text == nil {
+		return nil, err
+	}
+	inForce, err := buckets.Policy(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	warnings := iam.BucketPolicyWarnings(bucket, text)
+	// A valid text can have elements that were unsupported when the text was stored. Those elements stay inactive.
+	if _, invalid := iam.ParsePolicy(bucket, text); invalid == nil && inForce.Degraded() {
+		const msg = "the policy may deny more or allow less than it says, because an earlier release has stored it: review the policy, and put it again"
+		warnings = slices.Insert(warnings, 0, iam.Problem{Line: 1, Column: 1, Msg: msg})
+	}
+	return warnings, nil
 }

@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -77,4 +80,12 @@ func checkPolicies(t *testing.T, cluster *testcluster.Cluster) {
 	}
 	runLine(t, false, "policy check", "policy gap: line 1, column 15: .*DeleteObjectVersion\nbucket data: line 1, column 15: ")
 	runLine(t, false, "policy check --json", `\{"kind":"bucket","name":"data","line":1,"column":15,"warning":"a request`)
+
+	// An early release has stored this policy without a dialect, so NotAction does not count.
+	const early = `{"Statement": {"Effect": "Allow", "Principal": "*", "NotAction": "s3:Put*", "Resource": "arn:aws:s3:::data/*"}}`
+	record := foci.Name{Bucket: reserved.Bucket, Key: reserved.Policy + "data"}
+	if _, err := usersOf(cluster).Session.Put(t.Context(), record, strings.NewReader(early), int64(len(early)), client.PutOptions{}); err != nil {
+		t.Fatal(err)
+	}
+	runLine(t, false, "policy check", "bucket data: line 1, column 1: .*an earlier release")
 }
