@@ -24,7 +24,7 @@ type Label struct {
 type Origin struct {
 	// Birth is the disk generation. Zero means a random generation, and makes Open refuse a discarded directory.
 	Birth foci.Birth
-	// Epoch is the layout's epoch at the creation. Set it only from feature level 4 on.
+	// Epoch is the layout's epoch at the open, which [Dir.MarkIncomplete] also records. Set it only from feature level 4 on.
 	Epoch foci.Epoch
 }
 

@@ -1,23 +1,17 @@
 package datadir
 
-import (
-	"crypto/rand"
-
-	"github.com/foci-store/foci"
-)
-
 // IsIncomplete reports whether the log has lost records that the backend may have acknowledged. Such a backend must stay out of
 // quorums until a refill has merged it with the other groups. [Dir.ClearNew] clears the flag.
 func (d *Dir) IsIncomplete() bool { return d.identity.Load().Incomplete }
 
 // MarkIncomplete is like [Dir.Rebirth], and also sets the flag that [Dir.IsIncomplete] reports. The new generation restarts a
 // running refill. MarkIncomplete needs feature level 4, and is only for the recovery of the directory.
-func (d *Dir) MarkIncomplete() (err error) {
+func (d *Dir) MarkIncomplete() error {
 	d.fileMu.Lock()
 	defer d.fileMu.Unlock()
 	id := *d.identity.Load()
-	id.New, id.Incomplete = true, true
-	id.Birth, err = foci.NewUUID(rand.Reader)
+	id.Incomplete = true
+	err := id.renew(d.opts.Origin.Epoch) // With its former epoch, the new generation would pass for a replaced directory.
 	if err == nil {
 		err = id.write(d.opts.FS, d.opts.FS.PathJoin(d.opts.Dir, IdentityFile))
 	}

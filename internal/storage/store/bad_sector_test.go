@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -178,6 +179,7 @@ func TestUnidentifiedRecordMarksTheDirectory(t *testing.T) {
 			before := b.Directory().Birth()
 			closeIt(t, b)
 			harm(t, s.disk, s.offset)
+			s.options.Origin.Epoch = 7
 			b = s.rebuild(t)
 			after := b.Directory().Birth()
 			closeIt(t, b)
@@ -185,6 +187,10 @@ func TestUnidentifiedRecordMarksTheDirectory(t *testing.T) {
 			defer closeIt(t, b)
 			if d := b.Directory(); !d.IsIncomplete() || !d.IsNew() || after == before || d.Birth() != after {
 				t.Errorf("incomplete %v, new %v; the generations are %v, %v and %v", d.IsIncomplete(), d.IsNew(), before, after, d.Birth())
+			}
+			unclaimed := diskgen.Succession{Epoch: 7, Birth: before, Complete: diskgen.Complete{Birth: before, Since: 5}}
+			if label := b.Directory().Label(); unclaimed.Outdates(label.Generation()) {
+				t.Errorf("a restart before the refill would refuse the directory as outdated: %+v", label)
 			}
 			noError(t, fetchContent(b, &s.current[0]))
 			if isStored(t, b, &s.current[1]) {

@@ -60,7 +60,7 @@ type Options struct {
 	// WrongBytes, if not nil, is called whenever a read finds that the disk has changed a segment's bytes. It must not block.
 	WrongBytes func(segment uint64)
 
-	// Origin applies if Open has to create the backend.
+	// Origin applies if Open has to create the backend, or to give it a new disk generation.
 	Origin datadir.Origin
 
 	// HoldHeads, if not nil, reports whether compaction must keep each expired head of a large object
