@@ -34,7 +34,10 @@ const (
 	// maxListedLosses limits the lost records that a manifest names.
 	maxListedLosses = 1000
 
-	lossPrefix = "object "
+	// lossPrefix begins an omission that names a lost record. unlistedFormat begins the omission that counts a bucket's
+	// lost records beyond maxListedLosses.
+	lossPrefix     = "object "
+	unlistedFormat = "bucket %s lacks "
 )
 
 // storedRecord locates a record or a chunk. The zero version selects the first record.
@@ -122,7 +125,7 @@ func deletionOf(id foci.ID, n foci.Name, lost *outlineEntry) *record.Record {
 // losses collects the lost records of a backup. It is safe for concurrent use.
 type losses struct {
 	mu    sync.Mutex
-	texts map[string]bool // guarded by mu
+	texts map[string]string // texts maps each description to its bucket. It is guarded by mu.
 }
 
 // add notes a lost record. The version is zero for an object that has only one record.
@@ -134,32 +137,35 @@ func (l *losses) add(n foci.Name, v foci.Version) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.texts == nil {
-		l.texts = map[string]bool{}
+		l.texts = map[string]string{}
 	}
-	l.texts[text] = true
+	l.texts[text] = n.Bucket
 }
 
 // omitLosses adds the lost records to the backup's omissions and failures. Call it once, after all objects have been read.
 func (c *cluster) omitLosses() {
-	texts := slices.Sorted(maps.Keys(c.losses.texts))
-	listed := min(len(texts), maxListedLosses)
-	for i, text := range texts {
-		if i < listed {
+	unlisted := map[string][]string{}
+	for i, text := range slices.Sorted(maps.Keys(c.losses.texts)) {
+		if i < maxListedLosses {
 			c.omit("", "%s", text)
+		} else {
+			bucket := c.losses.texts[text]
+			unlisted[bucket] = append(unlisted[bucket], text)
 		}
 		c.failures.add(errors.New(text))
 	}
-	if rest := texts[listed:]; len(rest) > 0 { // The hash lets retention distinguish two sets of the same size.
-		sum := sha256.Sum256([]byte(strings.Join(rest, "\n")))
-		c.omit("", "%d more versions are not in the backup, because no replica has an intact copy (list %x)", len(rest), sum[:8])
+	for _, bucket := range slices.Sorted(maps.Keys(unlisted)) {
+		rest := unlisted[bucket]
+		sum := sha256.Sum256([]byte(strings.Join(rest, "\n"))) // The hash lets retention distinguish two sets of the same size.
+		c.omit("", unlistedFormat+"%d unlisted versions, because no replica has an intact copy (list %x)", bucket, len(rest), sum[:8])
 	}
 }
 
-// describesLoss reports whether the text of an omission names a selected object.
+// describesLoss reports whether the text of an omission names a selected object, or counts objects that may be selected.
 func (s Selection) describesLoss(text string) bool {
 	key := s.Prefix
 	if s.Key != "" {
 		key = s.Key + " is not in the backup"
 	}
-	return strings.HasPrefix(text, lossPrefix+s.Bucket+"/"+key)
+	return strings.HasPrefix(text, lossPrefix+s.Bucket+"/"+key) || strings.HasPrefix(text, fmt.Sprintf(unlistedFormat, s.Bucket))
 }

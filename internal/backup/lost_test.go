@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -210,4 +211,43 @@ func TestCodedObjectIsLostWithTooFewShards(t *testing.T) {
 	flipStored(t, second, cluster.Dir(0), cluster.Dir(1), cluster.Dir(2))
 	r, err := Save(ctx, c, t.TempDir(), Options{})
 	wantLosses(t, "single", r.Failures, err, "books/coded")
+}
+
+func TestDeletingALostVersionCompletesTheBackup(t *testing.T) {
+	t.Parallel()
+	cluster, c := start(t, 1, 1)
+	ctx, s := t.Context(), c.Session(client.SessionOptions{})
+	must(t, c.CreateBucket(ctx, "films", client.BucketOptions{}))
+	must(t, c.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
+	put(t, s, film("a"), []byte(doomedContent))
+	lost := check[client.Info](t)(s.Stat(ctx, film("a"))).VersionID
+	put(t, s, film("a"), []byte("new"))
+	flipStored(t, doomed, cluster.Dir(0))
+	r, err := Save(ctx, c, t.TempDir(), Options{})
+	wantLosses(t, "single", r.Failures, err, "films/a")
+
+	check[client.ObjectVersion](t)(s.DeleteVersion(ctx, film("a"), lost))
+	dir := t.TempDir()
+	check[Report](t)(Save(ctx, c, dir, Options{}))
+	_, to := start(t, 1, 1)
+	check[Report](t)(Restore(ctx, to, dir, Options{}))
+	if got, want := versionsOf(t, to.Session(client.SessionOptions{}), "films"), versionsOf(t, s, "films"); !slices.Equal(got, want) {
+		t.Errorf("the restored versions are %q, want %q", got, want)
+	}
+}
+
+// The first bucket fills the list of losses, so the manifest does not name the lost object of the second bucket.
+func TestRestoreReportsUnlistedLosses(t *testing.T) {
+	t.Parallel()
+	var c cluster
+	for i := range maxListedLosses {
+		c.losses.add(key(strconv.Itoa(i)), foci.Version{})
+	}
+	c.losses.add(film("unlisted"), foci.Version{})
+	c.omitLosses()
+	for s, want := range map[Selection]bool{{Bucket: "films"}: true, {Bucket: "films", Key: "unlisted"}: true, {Bucket: "film"}: false} {
+		if got := slices.ContainsFunc(c.omissions, func(o archive.Omission) bool { return s.describesLoss(o.Text) }); got != want {
+			t.Errorf("a restore of %+v reports a loss: %v, want %v", s, got, want)
+		}
+	}
 }
