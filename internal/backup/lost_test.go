@@ -3,6 +3,7 @@ package backup
 import (
 	"bytes"
 	"errors"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -213,26 +214,56 @@ func TestCodedObjectIsLostWithTooFewShards(t *testing.T) {
 	wantLosses(t, "single", r.Failures, err, "books/coded")
 }
 
-func TestDeletingALostVersionCompletesTheBackup(t *testing.T) {
+// A restore does not replace a version that the cluster lists, so the lost version must be deleted first.
+func TestLostVersionIsRestoredAfterItsDeletion(t *testing.T) {
 	t.Parallel()
 	cluster, c := start(t, 1, 1)
-	ctx, s := t.Context(), c.Session(client.SessionOptions{})
+	ctx, s, earlier := t.Context(), c.Session(client.SessionOptions{}), t.TempDir()
 	must(t, c.CreateBucket(ctx, "films", client.BucketOptions{}))
 	must(t, c.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
+	put(t, s, film("a"), []byte("old"))
 	put(t, s, film("a"), []byte(doomedContent))
 	lost := check[client.Info](t)(s.Stat(ctx, film("a"))).VersionID
-	put(t, s, film("a"), []byte("new"))
+	check[Report](t)(Save(ctx, c, earlier, Options{}))
 	flipStored(t, doomed, cluster.Dir(0))
 	r, err := Save(ctx, c, t.TempDir(), Options{})
 	wantLosses(t, "single", r.Failures, err, "films/a")
 
+	source := check[Source](t)(OpenDirectory(earlier, Options{}))
 	check[client.ObjectVersion](t)(s.DeleteVersion(ctx, film("a"), lost))
-	dir := t.TempDir()
-	check[Report](t)(Save(ctx, c, dir, Options{}))
+	check[PartReport](t)(RestorePart(ctx, c, source, Request{Selection: Selection{Bucket: "films", Key: "a"}}, Options{}))
+	later := t.TempDir()
+	check[Report](t)(Save(ctx, c, later, Options{}))
 	_, to := start(t, 1, 1)
-	check[Report](t)(Restore(ctx, to, dir, Options{}))
-	if got, want := versionsOf(t, to.Session(client.SessionOptions{}), "films"), versionsOf(t, s, "films"); !slices.Equal(got, want) {
-		t.Errorf("the restored versions are %q, want %q", got, want)
+	check[Report](t)(Restore(ctx, to, later, Options{}))
+	if got := stateOf(t, to.Session(client.SessionOptions{}), "films").content["a"]; got != doomedContent {
+		t.Errorf("the later backup has the content %.20q", got)
+	}
+}
+
+func TestOverwriteReplacesLostContent(t *testing.T) {
+	t.Parallel()
+	cluster, c := start(t, 3, 3)
+	ctx, s, dir := t.Context(), c.Session(client.SessionOptions{Ack: foci.All}), t.TempDir()
+	must(t, c.CreateBucket(ctx, "films", client.BucketOptions{}))
+	must(t, c.SetBucket(ctx, "films", client.BucketSettings{Versioning: client.VersioningEnabled}))
+	names := []foci.Name{key("a"), key(doomed), film("a")} // The second object also loses its head.
+	for _, n := range names {
+		put(t, s, n, []byte(doomedContent))
+	}
+	check[Report](t)(Save(ctx, c, dir, Options{}))
+	flipStored(t, doomed, cluster.Dir(0), cluster.Dir(1), cluster.Dir(2))
+	source := check[Source](t)(OpenDirectory(dir, Options{}))
+	for _, n := range names {
+		r, err := RestorePart(ctx, c, source, Request{Selection: Selection{Bucket: n.Bucket, Key: n.Key}, Overwrite: true}, Options{})
+		if err != nil || r.Restored != 1 {
+			t.Fatalf("the restore of %v returned %+v, %v", n, r, err)
+		}
+		content := check[*client.Reader](t)(s.Get(ctx, n, client.GetOptions{}))
+		got, err := io.ReadAll(content)
+		if err := errors.Join(err, content.Close()); err != nil || string(got) != doomedContent {
+			t.Errorf("%v has the content %.20q, %v", n, got, err)
+		}
 	}
 }
 

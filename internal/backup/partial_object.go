@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 )
 
@@ -314,15 +315,19 @@ func (r *objectRestore) makeCurrent(ctx context.Context, v *savedVersion) error 
 // compare reports whether the target has current content, and whether that content and its metadata are those of v.
 func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, same bool, err error) {
 	info, err := r.session.Stat(ctx, r.name)
+	if volume.IsDamaged(err) {
+		return true, false, nil
+	}
 	if err != nil || info.Size != v.size || !bytes.Equal(info.Meta, v.meta) {
 		return err == nil, false, ignoreNotFound(err)
 	}
-	if info.VersionID == client.VersionID(v.ID.String()) && info.Written == v.Written {
+	// The same version has the same content, unless that content is damaged. Only Overwrite could replace it.
+	if !r.Overwrite && info.VersionID == client.VersionID(v.ID.String()) && info.Written == v.Written {
 		return true, true, nil
 	}
 	now, err := r.session.Get(ctx, r.name, client.GetOptions{})
 	if err != nil {
-		return foci.KindOf(err) == foci.Corrupt, false, ignoreDamage(ignoreNotFound(err))
+		return volume.IsDamaged(err), false, ignoreDamage(ignoreNotFound(err))
 	}
 	defer func() { _ = now.Close() }() // The object was only read.
 	if now.Version != info.Version {
@@ -337,7 +342,7 @@ func (r *objectRestore) compare(ctx context.Context, v *savedVersion) (exists, s
 
 // ignoreDamage lets content that the cluster cannot read count as other content, which Request.Overwrite replaces.
 func ignoreDamage(err error) error {
-	if foci.KindOf(err) == foci.Corrupt {
+	if volume.IsDamaged(err) {
 		return nil
 	}
 	return err
