@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -272,7 +271,7 @@ func TestRestoreReportsUnlistedLosses(t *testing.T) {
 	t.Parallel()
 	var c cluster
 	for i := range maxListedLosses {
-		c.losses.add(key(strconv.Itoa(i)), foci.Version{})
+		c.losses.add(key("%d", i), foci.Version{})
 	}
 	c.losses.add(film("unlisted"), foci.Version{})
 	c.omitLosses()
