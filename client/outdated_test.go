@@ -51,7 +51,7 @@ func (c *replacing) refill(change client.LayoutChange) foci.Birth {
 	c.t.Helper()
 	before := c.birth()
 	change.Refill = c.id
-	soon(c.t, "the refill has begun", func() bool { // The keepers may be electing a leader.
+	soon(c.t, "the refill has begun", func() bool { // The client may be reconnecting, or the keepers may be electing a leader.
 		if c.birth() == before {
 			if _, err := c.conn.ChangeLayout(c.t.Context(), &change); err != nil {
 				c.t.Log(err)
@@ -95,9 +95,9 @@ func TestOutdatedDiskNeedsACommand(t *testing.T) {
 	c.swap(old)
 	c.wantRefused(birth)
 	merge := client.LayoutChange{Refill: c.id, Merge: true, AcceptLoss: true}
-	if _, err := c.conn.PlanLayout(t.Context(), &merge); err != nil {
-		t.Fatal(err)
-	}
+	soon(t, "the merge is previewed", func() bool { // The client reconnects to the restarted node in the background.
+		return failed(c.conn.PlanLayout(t.Context(), &merge)) == nil
+	})
 	c.stop(2)
 	c.start(2)
 	c.wantRefused(birth)
