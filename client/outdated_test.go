@@ -2,6 +2,7 @@ package client_test
 
 import (
 	"errors"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +11,8 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // replacing is a cluster in which the disk of the third node is replaced.
@@ -109,7 +112,7 @@ func TestOutdatedDiskNeedsACommand(t *testing.T) {
 	}
 }
 
-// TestReplacedMachineStartsAgain gives the node its old directory too, so its layout does not show the replacement.
+// TestReplacedMachineStartsAgain also restores the node's own old directory, whose layout does not show the replacement.
 func TestReplacedMachineStartsAgain(t *testing.T) {
 	t.Parallel()
 	c := startReplacing(t)
@@ -131,6 +134,35 @@ func TestReplacedMachineStartsAgain(t *testing.T) {
 	if got := get(t, all, "shared", client.GetOptions{}); string(got) != "content" {
 		t.Errorf("got %q", got)
 	}
+}
+
+// TestReplacedMachineCrashesAfterItsRenewal reproduces a crash between two steps. The rollback detector has given the
+// directory a new generation, and the node has not yet seen the layout that outdates the directory.
+func TestReplacedMachineCrashesAfterItsRenewal(t *testing.T) {
+	t.Parallel()
+	c := startReplacing(t)
+	soon(t, "the directory has joined", func() bool {
+		label, err := datadir.ReadLabel(vfs.OS(), c.dir)
+		return err == nil && !label.IsNew
+	})
+	machine := c.copyOf(2)
+	c.swap("")
+	birth := c.refill(client.LayoutChange{})
+	c.settled()
+	c.stop(2)
+	c.putBack(2, machine)
+	dir, err := datadir.Open(datadir.Config{
+		FS: vfs.OS(), Dir: c.dir, Cluster: c.Layout.Cluster, Logger: slog.New(slog.DiscardHandler),
+		Origin: datadir.Origin{RecordsFormer: true}, WriteRefusal: func() error { return nil },
+	})
+	if err == nil {
+		err = dir.Rebirth(c.Layout.Epoch)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.start(2)
+	c.wantRefused(birth)
 }
 
 // TestOnlyThePredecessorReturnsDuringARefill replaces a disk twice. The second refill cannot finish, because a node is down.

@@ -311,7 +311,8 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
 		Index: place, Cancel: bs.running.Done(), Progress: o.noteProgress,
-		Origin: datadir.Origin{Birth: o.birth, Epoch: s.CreationEpoch()}, WrongBytes: bs.stateOf(o.id).noteDamage,
+		Origin:     datadir.Origin{Birth: o.birth, Epoch: s.CreationEpoch(), RecordsFormer: s.Allows(feature.Assurance)},
+		WrongBytes: bs.stateOf(o.id).noteDamage,
 	})
 	if err != nil {
 		return servedBackend{}, err
@@ -320,7 +321,7 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 	cache.latest.Store(new(b.Stats()))
 	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}
 	served.label = b.Directory().Label().Generation()
-	if served.label.Birth == lb.Birth { // The layout has accepted the directory, so the directory awaits no claim.
+	if served.label.Birth == lb.Birth { // The layout has accepted the directory, so no claim is pending.
 		served.label.IsNew = false
 	}
 	bs.findMounts(&served)

@@ -2,10 +2,11 @@ package diskgen
 
 import "github.com/foci-store/foci"
 
-// Label is the part of a directory's identity that places the directory among the other directories of its backend.
+// Label is the part of a directory's identity that shows whether it is older or newer than its backend's other directories.
 type Label struct {
 	Birth   foci.Birth
 	Created foci.Epoch // Created is the epoch at which the directory got its generation, or zero if that is unknown.
+	Former  foci.Birth // Former is the generation under which a new directory has served before, or zero.
 	IsNew   bool       // IsNew reports that no refill has completed the directory under its generation.
 }
 
@@ -15,7 +16,7 @@ type Complete struct {
 	Since foci.Epoch `json:"since"` // Since is the first epoch at which the node saw the directory serve in that way.
 }
 
-// Succession is what a node knows about the replacements of one backend's directory.
+// Succession holds a node's knowledge of the replacements of one backend's directory.
 type Succession struct {
 	Epoch       foci.Epoch // Epoch is the epoch of the node's layout.
 	Birth       foci.Birth // Birth is the generation that the layout names, or zero.
@@ -39,6 +40,8 @@ func (s Succession) Outdates(l Label) bool {
 	case l.Birth != s.Complete.Birth && l.Created < s.Complete.Since:
 		return true
 	}
-	// A new directory gets its generation before the layout can name that generation.
-	return !s.IsRefilling && !l.IsNew
+	// A directory gets its generation before the layout can name that generation. Such a directory is either empty, or
+	// continues the layout's directory. A replaced machine can also get a new generation before it learns of its replacement.
+	awaitsClaim := l.IsNew && (l.Former.IsZero() || l.Former == s.Birth)
+	return !s.IsRefilling && !awaitsClaim
 }

@@ -16,15 +16,17 @@ func TestOutdates(t *testing.T) {
 		label      Label
 		want       bool
 	}{
-		"a backend that was never replaced":      {Succession{Epoch: 10}, Label{Birth: first}, false},
-		"the layout's directory":                 {filled, Label{Birth: second, Created: 4}, false},
-		"the replaced directory":                 {filled, Label{Birth: first, Created: 1}, true},
-		"the same without the node's record":     {unrecorded, Label{Birth: first, Created: 1}, true},
-		"a directory replaced during its refill": {filled, Label{Birth: first, Created: 4, IsNew: true}, true},
-		"a directory that awaits its claim":      {filled, Label{Birth: fresh, Created: 6, IsNew: true}, false},
-		"a directory newer than the layout":      {unrecorded, Label{Birth: third, Created: 11}, false},
-		"the predecessor during a refill":        {refilling, Label{Birth: second, Created: 4}, false},
-		"an earlier directory during a refill":   {refilling, Label{Birth: first, Created: 1}, true},
+		"a backend that was never replaced":       {Succession{Epoch: 10}, Label{Birth: first}, false},
+		"the layout's directory":                  {filled, Label{Birth: second, Created: 4}, false},
+		"the replaced directory":                  {filled, Label{Birth: first, Created: 1}, true},
+		"the same without the node's record":      {unrecorded, Label{Birth: first, Created: 1}, true},
+		"a directory replaced during its refill":  {filled, Label{Birth: first, Created: 4, IsNew: true}, true},
+		"a directory that awaits its claim":       {filled, Label{Birth: fresh, Created: 6, IsNew: true}, false},
+		"the layout's directory after a rollback": {filled, Label{Birth: fresh, Former: second, Created: 9, IsNew: true}, false},
+		"a replaced machine's renewed directory":  {unrecorded, Label{Birth: fresh, Former: first, Created: 1, IsNew: true}, true},
+		"a directory newer than the layout":       {unrecorded, Label{Birth: third, Created: 11}, false},
+		"the predecessor during a refill":         {refilling, Label{Birth: second, Created: 4}, false},
+		"an earlier directory during a refill":    {refilling, Label{Birth: first, Created: 1}, true},
 	} {
 		if got := test.succession.Outdates(test.label); got != test.want {
 			t.Errorf("%s: Outdates returned %v, want %v", name, got, test.want)

@@ -89,7 +89,7 @@ func (d *Dir) IsNew() bool { return d.identity.Load().New }
 // ClearNew durably clears the flags that [Dir.IsNew] and [Dir.IsIncomplete] report.
 func (d *Dir) ClearNew() error {
 	return d.updateIdentity(func(id *identity) error {
-		id.New, id.Incomplete = false, false
+		id.New, id.Incomplete, id.Former = false, false, foci.Birth{}
 		return nil
 	})
 }
@@ -97,10 +97,14 @@ func (d *Dir) ClearNew() error {
 // Rebirth durably assigns a new disk generation and marks the directory as new. Use it when the
 // directory does not hold the data that the backend had. The argument has the meaning of [Origin.Epoch].
 func (d *Dir) Rebirth(e foci.Epoch) error {
-	return d.updateIdentity(func(id *identity) error { return id.renew(e) })
+	return d.updateIdentity(func(id *identity) error { return id.renew(e, d.opts.Origin.RecordsFormer) })
 }
 
-func (id *identity) renew(e foci.Epoch) (err error) {
+func (id *identity) renew(e foci.Epoch, recordsFormer bool) (err error) {
+	id.Former = foci.Birth{}
+	if recordsFormer && !id.New {
+		id.Former = id.Birth
+	}
 	id.New, id.Created = true, max(id.Created, e)
 	id.Birth, err = foci.NewUUID(rand.Reader)
 	return err

@@ -17,6 +17,7 @@ type Label struct {
 	Birth       foci.Birth
 	IsNew       bool       // IsNew is the result of [Dir.IsNew].
 	Created     foci.Epoch // Created is [Origin.Epoch].
+	Former      foci.Birth // Former is [diskgen.Label.Former]. It is recorded from feature level 5 on.
 	IsDiscarded bool       // IsDiscarded reports that [Discard] has marked the directory.
 }
 
@@ -26,6 +27,8 @@ type Origin struct {
 	Birth foci.Birth
 	// Epoch is the layout's epoch at the open, which [Dir.MarkIncomplete] also records. Set it only from feature level 4 on.
 	Epoch foci.Epoch
+	// RecordsFormer lets a change of the generation record [Label.Former]. Set it only from feature level 5 on.
+	RecordsFormer bool
 }
 
 // ReadLabel reads the identity of a directory. It fails with Corrupt if the identity file has invalid content.
@@ -35,15 +38,15 @@ func ReadLabel(fs vfs.FS, dir string) (Label, error) {
 }
 
 func (id identity) label() Label {
-	return Label{Backend: id.Backend, Birth: id.Birth, IsNew: id.New, Created: id.Created, IsDiscarded: id.Discarded}
+	return Label{Backend: id.Backend, Birth: id.Birth, IsNew: id.New, Created: id.Created, Former: id.Former, IsDiscarded: id.Discarded}
 }
 
 // Generation returns the part of the label that package diskgen needs.
 func (l Label) Generation() diskgen.Label {
-	return diskgen.Label{Birth: l.Birth, Created: l.Created, IsNew: l.IsNew}
+	return diskgen.Label{Birth: l.Birth, Former: l.Former, Created: l.Created, IsNew: l.IsNew}
 }
 
-// Renew is like [Dir.Rebirth] for a closed backend.
+// Renew is like [Dir.Rebirth] for a closed backend. It records no former generation, so the directory passes for a new one.
 func Renew(fs vfs.FS, dir string, backend foci.BackendID, e foci.Epoch) error {
 	lock, err := fs.Lock(fs.PathJoin(dir, lockFile))
 	if err != nil {
@@ -54,7 +57,7 @@ func Renew(fs vfs.FS, dir string, backend foci.BackendID, e foci.Epoch) error {
 		err = foci.Errorf(foci.Denied, "%s does not hold the data of backend %v", dir, backend)
 	}
 	if err == nil {
-		err = id.renew(e)
+		err = id.renew(e, false)
 	}
 	if err == nil {
 		err = id.write(fs, fs.PathJoin(dir, IdentityFile))

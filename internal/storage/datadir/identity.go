@@ -56,6 +56,8 @@ type identity struct {
 	Placeholders bool `json:"placeholders,omitempty"`
 	// Created is [Origin.Epoch], or the epoch of the last [Dir.Rebirth].
 	Created foci.Epoch `json:"created,omitempty"`
+	// Former is [Label.Former].
+	Former foci.Birth `json:"former,omitzero"`
 	// Discarded reports that the directory's data must not be used; see [Discard].
 	Discarded bool `json:"discarded,omitempty"`
 }

@@ -11,7 +11,7 @@ func (d *Dir) MarkIncomplete() error {
 	defer d.fileMu.Unlock()
 	id := *d.identity.Load()
 	id.Incomplete = true
-	err := id.renew(d.opts.Origin.Epoch) // With its former epoch, the new generation would pass for a replaced directory.
+	err := id.renew(d.opts.Origin.Epoch, d.opts.Origin.RecordsFormer) // With its former epoch, the new generation would pass for a replaced directory.
 	if err == nil {
 		err = id.write(d.opts.FS, d.opts.FS.PathJoin(d.opts.Dir, IdentityFile))
 	}
