@@ -101,7 +101,7 @@ func (r *reader) outlines(ctx context.Context, at wire.Target, from foci.Version
 	if foci.KindOf(err) != foci.Corrupt || !r.peer.Layout().Allows(feature.Autonomy) {
 		return m, err
 	}
-	q.IDs, q.Placeholders, q.For = ids[:1], true, at.Group // Placeholders need a group, which does not affect an outline.
+	q.IDs, q.Placeholders, q.For = ids[:1], true, at.Group // Placeholders requires For, which has no effect on an outline.
 	m, _, err = ask[wire.Pulled](ctx, r, &q)
 	return m, err
 }

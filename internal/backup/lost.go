@@ -21,15 +21,15 @@ import (
 //
 //  1. An outage is not a loss. While one replica does not respond, the backup retries and finally fails.
 //  2. Older content never takes the place of lost content. The backup stores a deletion in place of the lost record.
-//  3. The backup lists the object and the version as an omission, so it replaces no backup that has the record.
+//  3. The backup lists the object and the version as an omission, so that an earlier backup with the record is kept.
 //  4. The next backup, and a resumed backup, read the object again.
 
 // errLost reports a lost record.
 var errLost error = &foci.Error{Kind: foci.Corrupt, Msg: "no replica has an intact copy"}
 
 const (
-	// lossChecks is the number of consecutive checks that must show a loss. A replica also reports damage while it lacks
-	// file descriptors or memory.
+	// lossChecks is the number of consecutive checks that must show a loss. One check is not enough, because a replica also
+	// reports damage while it lacks file descriptors or memory.
 	lossChecks = 3
 	// maxListedLosses limits the lost records that a manifest names.
 	maxListedLosses = 1000
@@ -65,8 +65,8 @@ func (c *cluster) retryUnlessLost(ctx context.Context, describe func() string, r
 	})
 }
 
-// isLost asks each group for its stored form of a record. It reports whether all groups have responded, and have neither a
-// full copy nor enough shards.
+// isLost asks each group for its stored form of a record. It reports whether all groups have responded, and together
+// have neither a full copy nor enough shards.
 func (c *cluster) isLost(ctx context.Context, r storedRecord) bool {
 	groups := c.peer.Layout().GroupsOf(r.bucket)
 	f := wire.Fetch{ID: r.id, From: r.version, To: r.version, Limit: 1, MaxBytes: foci.MaxPayload, Mode: wire.FetchStored}
@@ -96,7 +96,7 @@ func (c *cluster) isLost(ctx context.Context, r storedRecord) bool {
 func (s *saver) skipLost(ctx context.Context, id foci.ID, n foci.Name, e *outlineEntry, now *record.ReplicaState) error {
 	isCurrent := !e.Version.Less(now.Base)
 	if !isCurrent && !now.BaseOp.IsVersioned() {
-		// Overwriting or deleting a lost object must make the backups complete again, although the history remains for a while.
+		// Only warn, so that overwriting or deleting a lost object makes backups complete before its history expires.
 		s.warn("the history of %v lacks the replaced version %v, because no replica has an intact copy", n, e.Version)
 		return nil
 	}

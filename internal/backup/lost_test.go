@@ -46,7 +46,7 @@ func flipStored(t *testing.T, text string, dirs ...string) {
 
 var doomedContent = string(random(100<<10, 1)) + doomed
 
-// startWithLosses starts a cluster in which each object has lost another part of its log.
+// startWithLosses starts a cluster in which each object has lost a different part of its log.
 func startWithLosses(t *testing.T) *client.Client {
 	t.Helper()
 	cluster, from := start(t, 1, 1)

@@ -75,7 +75,7 @@ type pass struct {
 	expiry
 	// listings counts the parts of the log that were listed.
 	listings int
-	// misses counts the listings since the last progress in which the next record was not found.
+	// misses counts the consecutive listings after which the next record was not found.
 	misses int
 	// versioned reports that the object's base was a versioned record when the pass started.
 	versioned bool
@@ -295,9 +295,9 @@ func (s *saver) writeUnlessSkipped(ctx context.Context, p *pass, r *record.Recor
 	return s.write(ctx, r)
 }
 
-// skipUnreadable makes the pass skip a record and the appends that follow it, if the record is lost, or if it was replaced
-// and its content has been freed. Replicas list a freed record until compaction drops it. In any other case,
-// skipUnreadable returns cause.
+// skipUnreadable makes the pass skip a record and the appends that follow it. The record must be lost, or must have been
+// replaced and had its content freed; otherwise skipUnreadable returns cause. Replicas list a freed record until
+// compaction drops it.
 func (s *saver) skipUnreadable(ctx context.Context, p *pass, n foci.Name, e *outlineEntry, cause error) error {
 	isFreed := errors.Is(cause, errFreed) || errors.Is(cause, errDropped)
 	isLost := errors.Is(cause, errLost) || foci.KindOf(cause) == foci.NotFound && p.misses >= maxRelistings

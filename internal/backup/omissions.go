@@ -15,8 +15,8 @@ func (c *cluster) omit(fileSystem, format string, args ...any) string {
 	return o.Text
 }
 
-// listOmissions completes the omissions, and lists them in a description if the feature level allows that. Call it once,
-// after all objects have been read.
+// listOmissions adds the lost records to the omissions, and copies the omissions to m if the feature level allows that.
+// Call it once, after all objects have been read.
 func (c *cluster) listOmissions(m *archive.Description) {
 	c.omitLosses()
 	if c.peer.Layout().Allows(feature.Autonomy) {

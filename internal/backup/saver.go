@@ -20,7 +20,7 @@ type sink interface {
 	hasChunk(bucket string, upload foci.UploadID, index int) bool
 	// add stores a record or a chunk. A chunk may be added although its head never follows.
 	add(ctx context.Context, r *record.Record) error
-	// markIncomplete notes that the current object lacks a lost record, so that no later run takes the object as saved.
+	// markIncomplete notes that the current object lacks a lost record, so that no later run treats the object as saved.
 	markIncomplete()
 }
 

@@ -87,7 +87,7 @@ type bucketPolicyPage struct {
 	Editor                        policyEditor
 	MayRead, MayChange, MayRemove bool
 	Public                        bool          // Public reports whether the stored policy is known to be public.
-	Warnings                      []iam.Problem // Warnings describes the stored policy.
+	Warnings                      []iam.Problem // Warnings holds the warnings about the stored policy.
 }
 
 // renderPolicy sends the page of a bucket's policy. The error of a refused form may be nil.

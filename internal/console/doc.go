@@ -16,7 +16,7 @@
 //   - renderer sends pages, errors, confirmations and redirects. It owns the notices that wait for the next page.
 //   - monitor owns the cached status of the cluster, the history for the charts, and all polling goroutines.
 //   - policy authorizes each access to objects and buckets, and returns the session for that access. It has no state.
-//   - [Meter] applies the rate limits to each transfer of content, and owns the waiting lines of the access logs.
+//   - [Meter] applies the rate limits to each transfer of content, and buffers the undelivered access log lines.
 //   - liveHandlers serves the streams of live updates, and counts the open streams.
 //
 // # Pages

@@ -47,7 +47,7 @@ type transfer struct {
 	result accesslog.Transfer
 }
 
-// beginTransfer starts the transfer that stands for an S3 operation on a version.
+// beginTransfer starts a transfer of an object version, which is limited and logged as the given S3 operation.
 func (p *policy) beginTransfer(r *http.Request, operation string, ref objectRef) *transfer {
 	t := &transfer{meter: p.meter, result: accesslog.Transfer{Began: time.Now(), Size: -1}}
 	if v := visitOf(r.Context()); v != nil {

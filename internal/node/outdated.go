@@ -43,8 +43,8 @@ func (b servedBackend) isOutdated(s *layout.Snapshot) bool {
 	return successionOf(s, b.ID(), identity.Disk{}).Outdates(b.label)
 }
 
-// closeOutdated closes a backend for which isOutdated is true. It first clears the flag that would let the directory
-// pass for a new one at the next look.
+// closeOutdated closes a backend for which isOutdated is true. It first clears the directory's "new" flag, because the
+// next check of the disk would otherwise accept the directory as new.
 func (bs *backendSet) closeOutdated(b servedBackend) error {
 	if err := b.Directory().ClearNew(); err != nil {
 		return err

@@ -82,7 +82,7 @@ func buildPackage(t *testing.T, tree, version, binary, out string) {
 	run(t, "env", "DPKG_DEB_COMPRESSOR_LEVEL=1", filepath.Join(tree, "deploy/deb/build.sh"), version, out, binary)
 }
 
-// setUp runs the shell blocks of the production guide, and saves their variables in the file environment.
+// setUp runs the shell blocks of the production guide, and saves their variables in a file named "environment".
 func (w *workstation) setUp(page string) string {
 	page = strings.NewReplacer("https://s3.example.com", w.startOffsite(), "https://chat.example.com", w.serve(&w.chat)).Replace(page)
 	return w.mustShell(strings.Join(process.CodeBlocks(page, "sh"), "") + "export -p >environment\n")

@@ -205,7 +205,7 @@ func (s *fileServer) nfsClient(version string) *nfsClient {
 	return s.nfsClientAs(version, "/mnt/home", nobody)
 }
 
-// nfsClientAs mounts an export as the user and the group with an ID.
+// nfsClientAs mounts an export with the given ID as both user ID and group ID.
 func (s *fileServer) nfsClientAs(version, export string, id int) *nfsClient {
 	t := s.t
 	// The client needs only the network, and must not keep a copy of the mount.

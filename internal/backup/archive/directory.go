@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// markSuffix follows the name of an incomplete file in the name of that file's mark, which is an empty file.
+// markSuffix forms the name of a mark. The empty file NAME+markSuffix marks the file NAME as incomplete.
 const markSuffix = ".incomplete"
 
 // writeMark durably marks the named file. Call it before the file gets that name.

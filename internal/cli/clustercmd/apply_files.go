@@ -59,7 +59,7 @@ func readDeclaration(a *command.App, paths []string, prunes bool) (*declare.Decl
 	return d, nil
 }
 
-// absolutePath returns the path itself if the working directory is unknown.
+// absolutePath makes a path absolute. It returns the path unchanged if the working directory is unknown.
 func absolutePath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		return abs
@@ -106,14 +106,14 @@ func declarationsBelow(dir string) (found []string) {
 	return found
 }
 
-// isDirectory follows symbolic links. Reading the path reports any error.
+// isDirectory reports whether a path leads to a directory. It ignores errors, because the later read reports them.
 func isDirectory(path string) bool {
 	info, err := os.Stat(path)
 	return err == nil && info.IsDir()
 }
 
-// isNoDeclaration matches the folder to which foci export refers for secrets, and hidden entries, such as editors' lock files and
-// the internal folders of a mounted ConfigMap.
+// isNoDeclaration reports whether to skip a directory entry. It matches "secrets", the folder that foci export uses for
+// secrets, and hidden entries, such as editors' lock files and the internal folders of a mounted ConfigMap.
 func isNoDeclaration(name string) bool { return name == "secrets" || strings.HasPrefix(name, ".") }
 
 func hasDeclarationExtension(path string) bool {

@@ -34,8 +34,8 @@ type ChangeRequest struct {
 	// a lost one. See [layout.MoveEditor.Claim].
 	Refill     foci.BackendID `json:"refill,omitzero"`
 	AcceptLoss bool           `json:"accept_loss,omitempty"` // accept losing data that no other group holds
-	// Merge is like Refill for a backend whose directory is outdated, and keeps the directory's records. It is not a flag
-	// beside Refill, because an older node would ignore the flag. An older node refuses this request as empty.
+	// Merge is like Refill for a backend whose directory is outdated, and keeps the directory's records. Merge replaces
+	// Refill instead of modifying it, so that an older node refuses the request as empty and starts no plain refill.
 	Merge foci.BackendID `json:"merge,omitzero"`
 
 	// LostNodes lists nodes that will never return; see [layout.MemberEditor.RemoveLostNodes]. An older node

@@ -70,7 +70,7 @@ type page struct {
 	wantSince time.Duration // wantSince is the validAt that calls are waiting for.
 	wantLease bool
 	blockedBy fsformat.SessionID // blockedBy is the session whose lease the load is waiting for, or 0.
-	// lastHolder is the session whose recall list may have tickets for this first page of a directory, or 0.
+	// lastHolder is the session whose recall list may have tickets for this page, or 0. Only a directory's first page has tickets.
 	lastHolder fsformat.SessionID
 
 	// These fields serve the [leaseTable].

@@ -12,7 +12,7 @@ import (
 // part out of it. The compactor copies the rest of such a block into a new one, and the old block becomes garbage.
 //
 //  1. A call that cuts blocks queues their stripe. The stripe waits briefly, because holes often come in series.
-//  2. The compactor asks the store for the sizes of those blocks. The extents do not show an unused end of a block.
+//  2. The compactor asks the store for the sizes of those blocks. The extents do not show whether a block's end is unused.
 //  3. The [defragmenter] rewrites the sparse blocks. That is an ordinary change of extents, so snapshots, recoveries
 //     and other mounts need no rules for it.
 //
@@ -90,8 +90,8 @@ func (cm *compactor) hurry() bool {
 	return (cm.working || len(cm.queue) > 0) && cm.hasRoom()
 }
 
-// measure asks the store for the unknown sizes of a stripe's blocks. A rewrite skips the blocks that wait for their
-// upload, so measure also waits for those.
+// measure asks the store for the unknown sizes of a stripe's blocks. A rewrite skips the blocks that are not uploaded
+// yet, so measure also waits for their uploads.
 func (cm *compactor) measure(t *task, s *cutStripe) {
 	inParallel(t, slices.SortedFunc(maps.Keys(s.sizes), compareBlocks), func(t *task, id fsformat.BlockID) {
 		if s.sizes[id] == 0 {
@@ -106,7 +106,7 @@ func (cm *compactor) measure(t *task, s *cutStripe) {
 // compact rewrites the sparse blocks of a stripe. sizes holds lower bounds for the sizes of some blocks.
 func (cm *compactor) compact(t *task, ref stripeRef, sizes map[fsformat.BlockID]int) {
 	t.until(func() bool { return !cm.uploads.tooDirty() || cm.stall.active() })
-	// A failure leaves the stripe as it was, and the file may have been deleted.
+	// The error is harmless, because a failure leaves the stripe unchanged. The file may simply have been deleted.
 	_ = cm.defrag.rewrite(t, ref, func(extents []fsformat.Extent) rewritePlan { return cm.plan(extents, sizes) })
 }
 

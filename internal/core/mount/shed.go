@@ -131,8 +131,9 @@ func (c *Call) readFile(ino Ino) *node {
 	return n
 }
 
-// restoreLocally runs before the mount reads a page. If calls lack only the content that the page has shed, a local
-// copy of the same object makes that read unnecessary. The copy proves nothing about later changes, so validAt stays.
+// restoreLocally restores a page's shed content from a local copy of the same version. If the waiting calls need only
+// that content, the mount then does not have to read the page from the cluster. The copy proves nothing about later
+// changes, so validAt does not advance.
 func (l *loader) restoreLocally(t *task, p *page) {
 	if !l.cfg.LocalPages || !p.wantContent || p.wantLease || p.validAt < p.wantSince || !p.revision.exists() {
 		return

@@ -17,8 +17,8 @@ import (
 //  3. A recall ends the turn after one pause without a change, or after turnPauses pauses in all. The mount then
 //     releases all pages of the directory together.
 //
-// Turns decide only when leases are taken and released, so no guarantee depends on them. Their order is the subject of
-// tickets.go.
+// Turns decide only when leases are taken and released, so no guarantee depends on them. See tickets.go for the order of
+// the turns.
 type turn struct {
 	pause   time.Duration     // pause is 0 outside a turn.
 	leaves  []fsformat.PageID // leaves holds the directory's leaves as of the start of the turn.

@@ -102,7 +102,7 @@ func (l *ledger) makeRoom(ctx context.Context, need, limit int64) error {
 	return l.evict(ctx, room-need)
 }
 
-// diskRoom returns how much space the disk has for entries, including the existing ones.
+// diskRoom returns how much space the disk has for entries, including the space of the existing entries.
 func (l *ledger) diskRoom() int64 {
 	var st unix.Statfs_t
 	if unix.Fstatfs(l.root, &st) != nil || st.Blocks == 0 {

@@ -68,8 +68,8 @@ func (c *Cache) ServeWarm(command uint32, in, out []byte, warm func(*Warming) er
 	if w.Offset < 0 || w.Offset%WarmStep != 0 {
 		return syscall.EINVAL
 	}
-	// The flush measures the disk, and stores the content that the open of the file has read. If the disk fails, the
-	// range is either present or counted as failed.
+	// The flush measures the disk's free space, and stores the content that was read when the file was opened. Its error is
+	// ignored, because warm then either finds the range in the cache or counts the range as failed.
 	_ = c.Flush(c.ctx)
 	if err := warm(&w); err != nil {
 		return err

@@ -11,7 +11,7 @@ type file struct {
 	kind    uint32 // kind holds the type bits of the mode.
 }
 
-// blockUse records that a stripe needs length bytes of a block, which stop at the offset end.
+// blockUse records that a stripe needs length bytes of a block. The needed bytes stop at the offset in the field end.
 type blockUse struct {
 	block       fsformat.BlockID
 	ino         fsformat.Ino

@@ -38,7 +38,7 @@ func (s Status) Field(name string) string {
 	return ""
 }
 
-// Program returns the name of the thread's process, or "" if that name is unknown. A thread can have another name.
+// Program returns the name of the thread's process, or "" if that name is unknown. The thread's own name can differ.
 func (s Status) Program() string {
 	process := s.Field("Tgid")
 	if process == "" {

@@ -60,8 +60,8 @@ func (r *request) lookupDot(name string, out *fuse.EntryOut) error {
 		return err
 	}
 	connected := r.ino.IsDir() && r.connect(r.ino)
-	// The kernel lists the parent even if it no longer needs a name. Unlike the real parent, the root cannot be removed
-	// before that listing.
+	// The kernel lists the result of ".." even if it already has the directory's path. In that case, return the root,
+	// because another mount could remove the real parent before that listing.
 	if ino == fs.volume.Root() || connected && name == ".." {
 		return r.rootEntry(out)
 	}

@@ -71,7 +71,7 @@ func (r *request) visit(dir mount.Ino, name string, want mount.Ino) error {
 }
 
 func lookUpPath(path string, want mount.Ino) error {
-	// Unlike a stat, an open uses current names.
+	// Use open instead of stat, because only an open sees all earlier renames.
 	fd, err := unix.Open(path, unix.O_PATH|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return err

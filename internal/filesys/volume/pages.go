@@ -71,7 +71,7 @@ func (s *store) cachedPage(key string, version foci.Version) []byte {
 	return nil
 }
 
-// getLocal serves [mount.GetLocal]. It needs no permit, because the machine could as well have kept the page in memory.
+// getLocal serves [mount.GetLocal]. It needs no permit, because the result equals a page that the machine has kept in memory.
 func (s *store) getLocal(r *mount.Request) mount.Response {
 	if s.mayCache(false) {
 		if page := s.cachedPage(r.Key, r.Version); page != nil {

@@ -97,7 +97,7 @@ type Owner struct {
 // removedKey is the [Owner.Key] of a removed user. No named key has this ID, so earlier releases also refuse such an owner.
 const removedKey = "removed"
 
-// IsRemoved reports whether [Store.EndOwner] has ended the owner's access for good.
+// IsRemoved reports whether [Store.EndOwner] has permanently ended the owner's access.
 func (o *Owner) IsRemoved() bool { return o.Key == removedKey }
 
 // Bind ties a new job to its destination. If the job is already tied, Bind fails unless d is the same destination.

@@ -36,7 +36,8 @@ type Query struct {
 	OnNewObject bool
 	// Implied reports whether the operation is a side effect, such as the copying of tags, which needs no Allow.
 	Implied bool
-	// ForSummary reports whether the client gets only a summary of a file system, which reveals no file. Wildcards then count.
+	// ForSummary reports whether the client gets only a summary of a file system, which reveals no file. A wildcard grant is
+	// then enough.
 	ForSummary bool
 	Tags       string     // Tags holds the encoded tags that the request gives to the object.
 	Listing    url.Values // Listing holds the parameters prefix, delimiter and max-keys.

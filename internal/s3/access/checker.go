@@ -44,7 +44,7 @@ type Checker struct {
 	lockFields http.Header
 	// location holds the region in the body of CreateBucket, once it is read.
 	location *string
-	// queried is the operation of a [Query], which req may replace with another operation. Otherwise it is empty.
+	// queried names the operation that a [Query] asks about, which can differ from req.Op. It is empty for a real request.
 	queried     string
 	uploadEnded bool
 	// earlier holds the [Checker.Conditions] of an earlier request that is authorized again. Otherwise it is nil.

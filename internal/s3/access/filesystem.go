@@ -21,7 +21,7 @@ func (c *Checker) exposesFileSystem(q *access) bool {
 	return q.name.Key != "" && q.right == rights.Read || strings.HasPrefix(q.call, "ListObject") || passedOn[q.call] != nil
 }
 
-// isGrantedByName reports whether an access that the client's rights or policies allow is also allowed without wildcards.
+// isGrantedByName reports whether the client's rights or policies still allow an access if wildcards are ignored.
 func (c *Checker) isGrantedByName(q *access, r *iam.Request) bool {
 	client := c.req.Client
 	if client.Rights.Allows(rights.Admin, "") || client.HasNamedRight(q.right, q.name.Bucket) {

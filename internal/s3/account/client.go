@@ -57,8 +57,9 @@ type Client struct {
 	// EndsWithLogin reports whether Expires is the end of a console login; see [Directory.ResolveLogin].
 	EndsWithLogin bool
 
-	// named lists the buckets that the rights of the user and the roles name. Rights can lack such a name next to a
-	// wildcard, and can have further names from a key's limit, which the user chooses.
+	// named lists the buckets that are explicitly named in the rights of the user and the roles. The field Rights cannot
+	// supply this list: it can omit a name that a wildcard covers, and can include names from a key's limit, which the user
+	// chooses.
 	named []string
 
 	inactiveRoles []RoleGrant // inactiveRoles lists the ended roles, and the roles that a session has not chosen.
@@ -130,8 +131,8 @@ func fingerprint[T string | []byte](value T) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 
-// HasNamedRight reports whether the client has a right in a bucket that an administrator has named in the rights of the
-// user or a role, as opposed to a right that only a wildcard gives.
+// HasNamedRight reports whether the client has a right in a bucket, and an administrator has named that bucket in the
+// rights of the user or a role. A wildcard alone is not enough.
 func (c *Client) HasNamedRight(op rights.Op, bucket string) bool {
 	return slices.Contains(c.named, bucket) && c.Rights.Allows(op, bucket)
 }

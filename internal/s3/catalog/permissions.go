@@ -75,8 +75,8 @@ func (c *Catalog) RequireObjectACLs(ctx context.Context, bucket string) error {
 	return c.requireACLs(ctx, bucket, s3err.ACLNotSupported.With("%s %s", s3err.ACLNotSupported.Msg, aclRemedy))
 }
 
-// RequireBucketACL is like [Catalog.RequireObjectACLs] for the bucket's own ACL. Its error has the message of AWS, which
-// the versitygw suite compares, and gives the remedy in a detail.
+// RequireBucketACL is like [Catalog.RequireObjectACLs] for the bucket's own ACL. Its error keeps AWS's message, because
+// the versitygw test suite compares that message. The remedy is in a separate element.
 func (c *Catalog) RequireBucketACL(ctx context.Context, bucket string) error {
 	return c.requireACLs(ctx, bucket, s3err.ACLNotSupported.About("Reason", aclRemedy))
 }

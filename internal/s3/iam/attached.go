@@ -86,9 +86,9 @@ func (all Attachments) has(deny bool) bool {
 
 // Target is a set of future requests of one client: one action, on one resource or on all objects of a bucket.
 //
-// The methods that take a Target also take a request, from which they use only the client's name and claims, and
-// the way in which the client connects and signs, if the request knows that. Any other condition may be true for some of
-// the future requests and false for others.
+// The methods that take a Target also take a request. They use only the client's name and claims and, if the request has
+// them, its address, TLS state and signature. Any other condition may be true for some of the future requests and false
+// for others.
 type Target struct {
 	Action   string
 	Resource string // Resource is BUCKET or BUCKET/KEY.
@@ -165,8 +165,8 @@ func (s *statement) conditionsHold(r *Request, assumed bool) bool {
 	return true
 }
 
-// describesClient reports whether the request has the value that a key would have if the client sent any other request
-// in its place.
+// describesClient reports whether a condition key describes the client or its connection, and r has the key's value. Any
+// other request that the client sent instead of r would have the same value.
 func (r *Request) describesClient(key string) bool {
 	switch key {
 	case viaService:

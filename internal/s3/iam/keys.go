@@ -27,7 +27,7 @@ type keyInfo struct {
 	actions []string
 	// set reports whether a request can have several values.
 	set bool
-	// values lists the possible values of the key, in which "" stands for a request without the key. Nil means any value.
+	// values lists the possible values of the key. The value "" stands for a request without the key. Nil means any value.
 	values []string
 	// recent reports whether storing a policy with the key needs feature level 5; see [Policy.CheckLevel].
 	recent bool

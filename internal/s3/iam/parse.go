@@ -76,7 +76,7 @@ type parser struct {
 	err       error
 	warns     bool // warns reports whether the parser collects warnings.
 	warnings  []Problem
-	recent    string // recent becomes the policy's field of that name.
+	recent    string // recent is copied to Policy.recent.
 
 	// The following fields locate errors and warnings. Each of their values is a slice of text.
 	text    []byte

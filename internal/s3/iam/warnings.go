@@ -44,8 +44,9 @@ func (p *parser) finishWarnings(policy *Policy) []Problem {
 	return p.warnings
 }
 
-// missedVersions returns the actions on versions that the policy leaves open although s denies their plain forms. The
-// version ID "null" names the object in a bucket without versioning, so such a Deny protects no object.
+// missedVersions returns the actions on versions, such as s3:GetObjectVersion, that the policy does not deny although s
+// denies the matching action on objects. The version ID "null" names the object in a bucket without versioning, so such
+// a Deny protects no object.
 func (p *parser) missedVersions(policy *Policy, s *statement) (missed []string) {
 	if !s.deny || !p.reaches(s, objectResource) {
 		return nil

@@ -37,13 +37,13 @@ func (src *Sources) setSource(n foci.Name, id string) {
 	src.Req.HTTP.Header.Set(request.CopySourceHeader, request.FormatSource(n, id))
 }
 
-// choose returns one of the two names, even if it fails.
+// choose selects the source of the copy. It returns one of the two names even together with an error.
 func (src *Sources) choose(spaced, literal foci.Name, id string) (foci.Name, error) {
 	// A client that may read neither key must not learn from its denial which key exists.
 	if allowed, err := src.mayReadAny(id, spaced, literal); !allowed {
 		return spaced, err
 	}
-	// A key counts even if the client may not read it. Otherwise a client that means this key would copy the other key.
+	// Consider even a key that the client may not read. Otherwise a request for that key would copy the other key.
 	hasSpaced, err := src.exists(spaced, id)
 	if err != nil {
 		return spaced, err

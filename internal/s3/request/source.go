@@ -34,7 +34,7 @@ func ParseSource(text string) (n foci.Name, id string, err error) {
 }
 
 // LiteralSource returns the source that a client means if it does not escape plus signs. It reports false if the text
-// has no plus sign, or if an escaped plus sign shows that the client is not of this kind.
+// has no plus sign, or if a %2B shows that the client does escape plus signs.
 func LiteralSource(text string) (foci.Name, bool) {
 	path, _, _ := strings.Cut(text, versionSeparator)
 	if !strings.Contains(path, "+") || strings.Contains(strings.ToUpper(path), "%2B") {

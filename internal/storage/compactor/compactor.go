@@ -73,7 +73,7 @@ type compactor struct {
 	ended         chan struct{}
 
 	mu      sync.Mutex // guards the fields below
-	damaged []uint64   // damaged holds the segments from [Controls.ReplaceDamaged] that the chooser has yet to learn.
+	damaged []uint64   // damaged holds the segments from [Controls.ReplaceDamaged] until they are passed to the chooser.
 	stats   Stats
 	kept    compaction.Kept
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/storage/pace"
 )
 
-// DamageSearch finds the records in the damaged ranges that have no readable heads, such as the missing end of a segment. Only the
-// index knows those records, and anti-entropy cannot miss them, because it compares indexes.
+// DamageSearch finds the records in the damaged ranges that have no readable heads, such as the missing end of a
+// segment. Only the index lists those records. Anti-entropy compares indexes, so it cannot notice that the records are
+// lost.
 //
 // A search scans the index once, and reads nothing from the log. It lists one record at a time, so that a caller who repairs each
 // record needs only one scan, however many records are lost. A range leaves the damage list only after all its records have been

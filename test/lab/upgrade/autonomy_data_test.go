@@ -82,7 +82,7 @@ func (d *autonomyData) extend(binary string) {
 	d.c.run(binary, nil, "backups", "schedule", "run", "daily")
 }
 
-// compare checks the settings and the data with the commands of the given build, and the rights with the running gateway.
+// compare checks the settings and the data with the given build's commands. It checks the rights through the running gateway.
 func (d *autonomyData) compare(c *cluster, binary string) {
 	if got := c.run(binary, nil, "export"); !bytes.Equal(got, d.declared) {
 		c.t.Errorf("the settings are\n%s\nwant\n%s", got, d.declared)

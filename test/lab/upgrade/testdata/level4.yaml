@@ -7,7 +7,7 @@ policies:
 users:
   ann: {secret: {file: secret}, policies: [home], limit: {requests_per_second: 5000}}
   bob: {secret: {file: secret}, rights: "album=r", disabled: true}
-  logger: {secret: {file: secret}, rights: "logs=w"}
+  logger: {secret: {file: secret}, rights: "logs=w,album=r"}
 destinations:
   offsite: {kind: s3, address: "STORE", region: us-east-1, secret: {file: offsite}}
 buckets:
