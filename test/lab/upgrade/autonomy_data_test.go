@@ -65,7 +65,7 @@ func startAutonomyData(t *testing.T, old release) *autonomyData {
 	for name, content := range map[string][]byte{"level4.yaml": declaration, "secret": []byte(declaredSecret), "offsite": d.offsiteKey} {
 		must(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}
-	c.run(old.binary, nil, "apply", "-f", filepath.Join(dir, "level4.yaml"), "--accept-risks")
+	c.run(old.binary, nil, "apply", "-f", filepath.Join(dir, "level4.yaml"), "--accept-risks", "--yes")
 	c.run(old.binary, []byte("private"), "put", "album/private")
 	c.run(old.binary, nil, "fs", "create", "home")
 	c.run(old.binary, nil, strings.Fields(fmt.Sprintf("fs export add files home --uid %d --gid %d", os.Getuid(), os.Getgid()))...)
