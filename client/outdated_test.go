@@ -65,6 +65,18 @@ func (c *replacing) refill(change client.LayoutChange) foci.Birth {
 	return c.birth()
 }
 
+// bringBackMachine replaces the disk, stops the node, and restores all its earlier files. It returns the new disk's generation.
+func (c *replacing) bringBackMachine() foci.Birth {
+	c.t.Helper()
+	machine := c.copyOf(2)
+	c.swap("")
+	birth := c.refill(client.LayoutChange{})
+	c.settled()
+	c.stop(2)
+	c.putBack(2, machine)
+	return birth
+}
+
 // wantRefused waits until the node refuses its disk, and checks that the layout still names the given generation.
 func (c *replacing) wantRefused(birth foci.Birth) {
 	c.t.Helper()
@@ -116,12 +128,7 @@ func TestOutdatedDiskNeedsACommand(t *testing.T) {
 func TestReplacedMachineStartsAgain(t *testing.T) {
 	t.Parallel()
 	c := startReplacing(t)
-	machine := c.copyOf(2)
-	c.swap("")
-	birth := c.refill(client.LayoutChange{})
-	c.settled()
-	c.stop(2)
-	c.putBack(2, machine)
+	birth := c.bringBackMachine()
 	c.start(2)
 	c.wantRefused(birth)
 
@@ -145,12 +152,7 @@ func TestReplacedMachineCrashesAfterItsRenewal(t *testing.T) {
 		label, err := datadir.ReadLabel(vfs.OS(), c.dir)
 		return err == nil && !label.IsNew
 	})
-	machine := c.copyOf(2)
-	c.swap("")
-	birth := c.refill(client.LayoutChange{})
-	c.settled()
-	c.stop(2)
-	c.putBack(2, machine)
+	birth := c.bringBackMachine()
 	dir, err := datadir.Open(datadir.Config{
 		FS: vfs.OS(), Dir: c.dir, Cluster: c.Layout.Cluster, Logger: slog.New(slog.DiscardHandler),
 		Origin: datadir.Origin{RecordsFormer: true}, WriteRefusal: func() error { return nil },

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
@@ -46,7 +45,7 @@ const statusDrift = 5
 
 // applyRequest holds the flags of foci apply.
 type applyRequest struct {
-	paths              []string
+	paths              pathList
 	dryRun, check, yes bool
 	options            declare.Options
 }
@@ -72,8 +71,7 @@ func applyCommand(a *command.App) *cobra.Command {
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error { return q.run(ctx, a, cl, d) })
 	}
 	f := c.Flags()
-	f.StringArrayVarP(&q.paths, "file", "f", nil, "file or directory with the declaration, or - for standard input; repeatable")
-	clearListDefault(f.Lookup("file"))
+	f.VarP(&q.paths, "file", "f", "file or directory with the declaration, or - for standard input; repeatable")
 	f.BoolVar(&q.dryRun, "dry-run", false, "show the differences, and change nothing")
 	f.BoolVar(&q.check, "check", false, "like --dry-run, but exit with status 5 if there are differences")
 	f.BoolVar(&q.options.Prune, "prune", false, "remove the resources that a section of the declaration does not list, except buckets")
@@ -81,16 +79,6 @@ func applyCommand(a *command.App) *cobra.Command {
 	f.BoolVar(&q.yes, "yes", false, "skip the confirmation prompt")
 	r.Add(a, c)
 	return c
-}
-
-// clearListDefault gives a list flag the empty default that the flag had in earlier releases, where pflag would report "[]".
-// It also hides the value's concrete type, for which the help would print "(default )".
-func clearListDefault(f *pflag.Flag) {
-	type list interface {
-		pflag.Value
-		pflag.SliceValue
-	}
-	f.DefValue, f.Value = "", struct{ list }{f.Value.(list)}
 }
 
 func (q *applyRequest) run(ctx context.Context, a *command.App, cl *client.Client, d *declare.Declaration) error {

@@ -12,6 +12,21 @@ import (
 	"github.com/foci-store/foci/internal/operate/declare"
 )
 
+// pathList is the value of the repeatable flag -f. It implements pflag.Value and pflag.SliceValue. The lists of pflag
+// would change the flag's released default from "" to "[]".
+type pathList []string
+
+func (l *pathList) Type() string          { return "path" }
+func (l *pathList) String() string        { return strings.Join(*l, ",") }
+func (l *pathList) GetSlice() []string    { return *l }
+func (l *pathList) Append(p string) error { return l.Set(p) }
+func (l *pathList) Set(p string) error    { return l.Replace(append(*l, p)) }
+
+func (l *pathList) Replace(paths []string) error {
+	*l = paths
+	return nil
+}
+
 // readDeclaration reads the files and directories that -f names. A file that is named twice is read once.
 //
 // Subdirectories are not read, because they may hold other clusters' files. A prune would remove the resources of such a file, so
