@@ -101,6 +101,7 @@ func (f *fixture) request(method, query, body string) (Handlers, *httptest.Respo
 func (f *fixture) uploadPart(number int, content string) s3xml.Part {
 	h, w := f.request("PUT", fmt.Sprint(f.query, "&partNumber=", number), content)
 	f.check(h.UploadPart())
+	//lint:ignore SA1008 The gateway sends the spelling of AWS, which is not canonical.
 	return s3xml.Part{PartNumber: number, ETag: w.Header()["ETag"][0]}
 }
 
