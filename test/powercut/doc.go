@@ -1,0 +1,54 @@
+// Package powercut cuts the power of a whole cluster below real ext4 and XFS, and checks that no acknowledged change is lost.
+//
+// Killing a process leaves its unsynced data in the kernel, and a simulated file system shows only the behavior that its
+// author expected. This test instead runs three real nodes on loop devices whose sectors it serves from memory through FUSE.
+// Each node has a system disk for its directory and a data disk for two backends.
+//
+// # Method
+//
+//  1. Record. Workers change the cluster during a scenario. One list records, in order, every write and flush of every
+//     disk, and the attempt and the acknowledgement of every change. An item is anything that a change gives a value: an
+//     object, a version, a multipart upload, a file, the feature level or an added backend.
+//  2. Cut. A cut is a position in the list, and applies to all disks at once. A disk keeps the writes before its last flush.
+//     Each later sector or page survives at random. A cut counts only if it changes the content of at least one sector.
+//  3. Check. The test mounts the resulting disks and starts the nodes, but runs no command that could repair anything.
+//     Each item must have its last acknowledged value or the value of a later attempt, and listings must agree. The cluster
+//     must then accept new writes, complete the interrupted uploads, and finish its moves. Every group must have the objects
+//     that it had before the scenario. Finally, a scrub and foci fs check must find no damage.
+//
+// One recording serves up to 25 cuts, because the list says which changes were acknowledged before any position.
+//
+// A control shows that the check can fail: if the disks ignore flushes, the comparison must find wrong items.
+//
+// # Scenarios
+//
+// Each scenario runs on both file systems. All scenarios except mount put, upload and delete objects in five buckets:
+// replicated, coded as 4+2, versioned, encrypted, and with a single replica.
+//
+//   - objects: the nodes collect garbage and compact their logs.
+//   - mount: programs replace, overwrite, append to and remove files with fsync, on a replicated file system and on a coded,
+//     encrypted file system. The cut also ends the mounts.
+//   - rebuild: healing refills a blank disk.
+//   - layout: half of a group moves to a new backend.
+//   - upgrade: finalizing raises the feature level from 3 to the newest level. All nodes run the current build.
+//   - recovery: the file systems and the nodes recover from a first cut, and a second cut interrupts them.
+//   - index: the indexes move to a third disk, and the nodes then compact their logs and shut down.
+//
+// # Running the test
+//
+// The test needs Linux, root, FUSE, loop devices, mkfs.ext4 and mkfs.xfs. FOCI_POWER_CUTS is the number of cuts for each
+// scenario on each file system:
+//
+//	FOCI_POWER_CUTS=25 go test -v -timeout 1h ./test/powercut
+//	FOCI_POWER_CUTS=2 go test -v -run 'TestPowerCuts/objects-xfs' ./test/powercut
+//
+// The test prints its seed. FOCI_POWER_SEED=N repeats the workloads and the random choices, but real processes never repeat
+// their timing, so the recordings differ. A failed cut therefore saves its disks and expected values in a temporary file.
+// FOCI_POWER_REPLAY=FILE checks exactly those disks again, for example with a corrected build. The replay uses the ports of
+// the original run, so that run must have ended.
+//
+// # Limits
+//
+// The disks write each sector of 512 bytes atomically, and never damage flushed data. The test does not cover other file
+// systems, mount options other than the defaults and noatime, or a cut of only some nodes.
+package powercut

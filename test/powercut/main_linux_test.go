@@ -1,0 +1,81 @@
+package powercut
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/test/process"
+)
+
+// binaryVariable passes the path of foci to the copy of the test that runs in the mount namespace.
+const binaryVariable = "FOCI_TEST_POWER_BINARY"
+
+// patience bounds every wait for something that must happen.
+const patience = 2 * time.Minute
+
+var (
+	binary     = os.Getenv(binaryVariable)
+	skipReason string
+)
+
+func TestMain(m *testing.M) {
+	process.Parallel(process.UsualParallel)
+	switch {
+	case binary != "":
+		process.DropInheritedMounts()
+		if err := holdNamespace(); err != nil {
+			exit(err)
+		}
+	case os.Getenv("FOCI_POWER_CUTS") == "" && os.Getenv("FOCI_POWER_REPLAY") == "":
+		skipReason = "this test takes minutes: set FOCI_POWER_CUTS to the number of cuts for each scenario and file system"
+	default:
+		err := process.RerunWithMounts(binaryVariable)
+		if !errors.Is(err, process.ErrNoMounts) {
+			exit(err)
+		}
+		skipReason = err.Error()
+	}
+	os.Exit(m.Run())
+}
+
+// exit ends the process with the result of the test in the mount namespace.
+func exit(err error) {
+	if err == nil {
+		os.Exit(0)
+	}
+	if _, hasReported := errors.AsType[*exec.ExitError](err); !hasReported {
+		fmt.Fprintln(os.Stderr, err)
+	}
+	os.Exit(1)
+}
+
+// holder is a process that exits just after this process. The variable keeps the pipe to the holder open.
+var holder = exec.Command("cat")
+
+// holdNamespace makes the mount namespace outlive this process. The last process of a namespace unmounts its file systems.
+// If this process did so after a panic, it would wait forever for the disks that it serves.
+func holdNamespace() error {
+	if _, err := holder.StdinPipe(); err != nil {
+		return err
+	}
+	return holder.Start()
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// execute runs a program, and adds the program's output to the error.
+func execute(program string, args ...string) error {
+	if out, err := exec.Command(program, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %v: %w\n%s", program, args, err, out)
+	}
+	return nil
+}
