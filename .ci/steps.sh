@@ -56,7 +56,7 @@ generated() {
 # The other tests of test/compat need no history, so they run with every go test.
 compatible() { FOCI_APIDIFF=1 go test -timeout 40m -run GoAPI ./test/compat; }
 
-# cross_compiled builds for the platforms in docs/getting-started/install.md on which no test runs. On Windows
+# cross_compiled builds for the platforms in docs/getting-started/install.md on which .ci/run runs no test. On Windows
 # only the public packages and the command are supported.
 cross_compiled() {
   build_for linux arm64 ./... &&

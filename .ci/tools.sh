@@ -28,6 +28,17 @@ need_server() {
   return $status
 }
 
+# need_qemu copies the emulator for arm64 out of its package. Installing the package would also register binfmt handlers.
+need_qemu() {
+  ! command -v qemu-aarch64-static >/dev/null && command -v apt-get >/dev/null || return 0
+  local at status=0
+  at=$(mktemp -d)
+  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download qemu-user-static && dpkg-deb -x ./*.deb . &&
+    install usr/bin/qemu-aarch64-static /usr/local/bin/) >/dev/null || status=1
+  rm -rf "$at"
+  return $status
+}
+
 # need_postgres installs PostgreSQL without the default database cluster, so that no server starts.
 need_postgres() {
   ! compgen -G '/usr/lib/postgresql/*/bin/initdb' >/dev/null && command -v apt-get >/dev/null || return 0

@@ -1,4 +1,4 @@
-# Runs the checks that every change must pass: one job for each step of .ci/run, and a scan for known
+# Runs the checks that every change must pass: one job for each step of .ci/run, the tests on arm64, and a scan for known
 # vulnerabilities. The scan is not part of .ci/run, because it needs an online database.
 name: ci
 on:
@@ -48,6 +48,19 @@ jobs:
         with:
           name: sbom
           path: dist/*.cdx.json
+
+  # The nightly part "arm64" uses an emulator, which does not reproduce the weaker memory ordering of real CPUs.
+  arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go test -timeout 30m ./...
 
   vulnerabilities:
     runs-on: ubuntu-latest
