@@ -49,6 +49,15 @@ func buildProgram(t *testing.T, binary, module string, sources []string) {
 	}
 }
 
+// buildCurrent returns the binary of this tree. The test program is beside the binary.
+func buildCurrent(t *testing.T) (binary string) {
+	t.Helper()
+	binary, err := process.Build(t.TempDir())
+	must(t, err)
+	buildProgram(t, binary, "../../..", sourcesFor(t, everything))
+	return binary
+}
+
 // buildCommit returns the binary of a commit. If sources are given, the test program is beside the binary. If the commit is
 // unavailable, buildCommit returns the reason instead.
 //

@@ -18,7 +18,7 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 	d := startRecoveryData(t, old)
 	c := d.c
 	d.extend(old.binary, "release")
-	d.awaitShards()
+	c.awaitShards()
 
 	d.roll(current, c.Nodes[:1]) // This node serves S3.
 	d.extend(current, "mixed")
@@ -156,12 +156,12 @@ func (d *recoveryData) awaitMirrors(binary string) {
 }
 
 // awaitShards waits until every backend holds only shards of the large objects.
-func (d *recoveryData) awaitShards() {
-	s, done := d.c.session()
+func (c *cluster) awaitShards() {
+	s, done := c.session()
 	defer done()
-	testwait.Until(d.c.t, patience, "the backends hold shards", func() error {
-		nodes, err := s.Client().Nodes(d.c.t.Context())
-		must(d.c.t, err)
+	testwait.Until(c.t, patience, "the backends hold shards", func() error {
+		nodes, err := s.Client().Nodes(c.t.Context())
+		must(c.t, err)
 		for _, n := range nodes {
 			if n.Node == nil {
 				return fmt.Errorf("node %s does not respond", n.Name)
@@ -177,7 +177,7 @@ func (d *recoveryData) awaitShards() {
 // roll restarts nodes with the given build. While a node is down, that build must decode the shards of all stages.
 func (d *recoveryData) roll(binary string, nodes []*process.Member) {
 	for _, n := range nodes {
-		d.awaitShards()
+		d.c.awaitShards()
 		must(d.c.t, n.Stop(patience))
 		d.c.hasMedia(binary, "media", d.stages)
 		must(d.c.t, n.Start(binary, patience))

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	releases "github.com/foci-store/foci/internal/base/release"
-	"github.com/foci-store/foci/test/process"
 )
 
 // featuresOf has the features of each release. Each build must open the data of all releases.
@@ -98,9 +97,7 @@ func TestReleases(t *testing.T) {
 	if os.Getenv("FOCI_RELEASES") == "" {
 		t.Skip("it builds every release from the git history; set FOCI_RELEASES=1 to run it")
 	}
-	current, err := process.Build(t.TempDir())
-	must(t, err)
-	buildProgram(t, current, "../../..", sourcesFor(t, everything))
+	current := buildCurrent(t)
 	built := make([]release, len(releases.Earlier))
 	for i, r := range releases.Earlier {
 		built[i] = buildRelease(t, r)
