@@ -23,7 +23,7 @@ need_server() {
   local at status=0
   at=$(mktemp -d)
   (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download "$1" && dpkg-deb -x "$1"_*.deb . &&
-    install "usr/sbin/$1" /usr/local/bin/) >/dev/null || status=1
+    install usr/*bin/"$1" /usr/local/bin/) >/dev/null || status=1
   rm -rf "$at"
   return $status
 }
@@ -90,6 +90,28 @@ glewlwyd_cache=${XDG_CACHE_HOME:-~/.cache}/foci-glewlwyd
 need_glewlwyd() {
   [ -z "${GLEWLWYD_ROOT:-}" ] && [ ! -x /usr/bin/glewlwyd ] && command -v apt-get >/dev/null || return 0
   [ -e "$glewlwyd_cache/complete" ] || { apt-get -qq update && test/console/fetch-glewlwyd.sh "$glewlwyd_cache"; }
+}
+
+apps_cache=${XDG_CACHE_HOME:-~/.cache}/foci-apps
+
+# need_apps installs the applications of the nightly part "apps". Those from conda-forge depend on other files of
+# their packages, so they stay in an environment in apps_cache.
+need_apps() {
+  local libraries servers=(docker-registry skopeo pgbackrest) server
+  local packages=(python=3.12 deltalake=1.5.0 pyarrow=25.0.0 opentofu=1.11.5 terraform-provider-aws=6.46.0 s5cmd=2.3.0)
+  if [ "$(cat "$apps_cache/complete" 2>/dev/null)" != "${packages[*]}" ]; then
+    rm -rf "$apps_cache"
+    micromamba create -q -y -p "$apps_cache" -c conda-forge "${packages[@]}" >/dev/null || return 1
+    echo "${packages[*]}" >"$apps_cache/complete"
+  fi
+  need samtools=samtools && need_postgres || return 1
+  ! type "${servers[@]}" >/dev/null 2>&1 && command -v apt-get >/dev/null || return 0
+  apt-get -qq update || return 1
+  mapfile -t libraries < <(apt-get -s install --no-install-recommends "${servers[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
+  apt_install "${libraries[@]}" || return 1
+  for server in "${servers[@]}"; do
+    need_server "$server" || return 1
+  done
 }
 
 runtime_cache=${XDG_CACHE_HOME:-~/.cache}/foci-runtime
