@@ -171,7 +171,7 @@ on_volumes() {
 in_container() {
   local at packages=(buildah runc busybox-static) libraries status=0
   apt-get -qq update || return 1
-  mapfile -t libraries < <(apt-get -s install --no-install-recommends "${packages[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
+  mapfile -t libraries < <(missing_libraries "${packages[@]}")
   at=$(mktemp -d)
   (cd "$at" && apt-get -qq -o APT::Sandbox::User=root download "${packages[@]}" "${libraries[@]}" &&
     printf '%s\n' ./*.deb | xargs -I {} dpkg-deb -x {} .) &&

@@ -16,28 +16,20 @@ apt_install() {
   (apt-get -qq update && DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends "$@") >/dev/null
 }
 
-# need_server NAME copies the binary NAME out of the Debian package of that name. Installing the package would also enable
-# and start a system service.
+# need_server NAME [PACKAGE] copies the binary NAME out of a Debian package, by default the package of that name. Installing
+# the package would also start a system service, or register binfmt handlers.
 need_server() {
   ! command -v "$1" >/dev/null && command -v apt-get >/dev/null || return 0
   local at status=0
   at=$(mktemp -d)
-  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download "$1" && dpkg-deb -x "$1"_*.deb . &&
+  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download "${2:-$1}" && dpkg-deb -x ./*.deb . &&
     install usr/*bin/"$1" /usr/local/bin/) >/dev/null || status=1
   rm -rf "$at"
   return $status
 }
 
-# need_qemu copies the emulator for arm64 out of its package. Installing the package would also register binfmt handlers.
-need_qemu() {
-  ! command -v qemu-aarch64-static >/dev/null && command -v apt-get >/dev/null || return 0
-  local at status=0
-  at=$(mktemp -d)
-  (cd "$at" && apt-get -qq update && apt-get -qq -o APT::Sandbox::User=root download qemu-user-static && dpkg-deb -x ./*.deb . &&
-    install usr/bin/qemu-aarch64-static /usr/local/bin/) >/dev/null || status=1
-  rm -rf "$at"
-  return $status
-}
+# missing_libraries PACKAGE… prints the libraries that installing the packages would add.
+missing_libraries() { apt-get -s install --no-install-recommends "$@" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }'; }
 
 # need_postgres installs PostgreSQL without the default database cluster, so that no server starts.
 need_postgres() {
@@ -58,7 +50,7 @@ need_file_servers() {
   ! { ganesha.nfsd -v && smbd --version && command -v rpcbind; } >/dev/null 2>&1 || return 0
   local at libraries status=0 servers=(nfs-ganesha nfs-ganesha-vfs rpcbind samba)
   apt-get -qq update || return 1
-  mapfile -t libraries < <(apt-get -s install --no-install-recommends "${servers[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
+  mapfile -t libraries < <(missing_libraries "${servers[@]}")
   apt_install samba-vfs-modules netbase "${libraries[@]}" || return 1
   at=$(mktemp -d)
   (cd "$at" && apt-get -qq -o APT::Sandbox::User=root download "${servers[@]}" && printf '%s\n' ./*.deb | xargs -I{} dpkg-deb -x {} . &&
@@ -107,7 +99,7 @@ need_apps() {
   need samtools=samtools && need_postgres || return 1
   ! type "${servers[@]}" >/dev/null 2>&1 && command -v apt-get >/dev/null || return 0
   apt-get -qq update || return 1
-  mapfile -t libraries < <(apt-get -s install --no-install-recommends "${servers[@]}" | awk '$1 == "Inst" && $2 ~ /^lib/ { print $2 }')
+  mapfile -t libraries < <(missing_libraries "${servers[@]}")
   apt_install "${libraries[@]}" || return 1
   for server in "${servers[@]}"; do
     need_server "$server" || return 1
