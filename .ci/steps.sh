@@ -16,12 +16,14 @@ export GOFLAGS="${GOFLAGS:-} -trimpath -gcflags=all=-dwarf=false -ldflags=-w -co
 # The long system suites are skipped without this.
 export FOCI_SYSTEM=1
 
-# unskipped COMMAND… runs a verbose go test, and also fails if a test is skipped.
+# unskipped COMMAND… runs a verbose go test. It also fails if a test is skipped, or if a package has run no test,
+# because go test reports success in both cases.
 unskipped() {
   local out status=0
   out=$(mktemp)
   "$@" | tee "$out" || status=1
-  ! grep -e '--- SKIP' "$out" || status=1
+  ! grep -e '--- SKIP' -e 'no tests to run' "$out" || status=1
+  grep -q -e '^--- PASS' -e '^--- FAIL' "$out" || { echo "no test has run" >&2; status=1; }
   rm -f "$out"
   return $status
 }
@@ -96,14 +98,9 @@ racing+='|OrderOfOneSession|TwoOperators|CrowdReturns|DiskFails|LostBackendIsFil
 racing+='|ChangesOfVersionsAndLocks|CredentialIsRenewed|RotationReaches|PutGetAppendRemove|TestListing$|TestCopy$|TestWait$|BadRecordsAreReplaced'
 racing+='|ConformanceOnDisk|SealInLogOrder|TestCompaction$|EncryptedForms|ShardsMove|HungDisk|HintsArePaced|TestForwarding$|TestPosix|AcrossMounts'
 
-# raced ci|all runs tests under the race detector. The detector needs cgo, so
-# raced prints a notice and succeeds if there is no C compiler. The build tags also enable the
+# raced ci|all runs tests under the race detector, which needs a C compiler. The build tags also enable the
 # invariant checks of the state machines and overwrite freed buffers.
 raced() {
-  if ! command -v "${CC:-gcc}" >/dev/null; then
-    echo "no C compiler: the race detector is skipped" >&2
-    return 0
-  fi
   # Skip tests that iterate over crash points, wait for seconds or measure memory. They also run without the
   # detector.
   local skip='Crash|EveryOperation|FullDisk|DiskErrorAtStart|ConformanceCompacting|LeftBehind|AskedComparison|ManyVersionsOfOneKey'
@@ -158,7 +155,10 @@ in_lab() { FOCI_LAB=$1 go test -parallel 4 -timeout "$2" ./test/lab; }
 on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/fs; }
 
 # soaked LENGTH TIMEOUT fails disks and nodes of a cluster that must heal by itself. LENGTH is "ci" or a duration.
-soaked() { FOCI_SOAK=$1 go test -v -timeout "$2" ./test/soak; }
+soaked() { FOCI_SOAK=$1 unskipped go test -v -timeout "$2" ./test/soak; }
+
+# power_cut CUTS TIMEOUT [FLAG…] cuts the power below ext4 and XFS. CUTS is the number of cuts for each scenario and file system.
+power_cut() { FOCI_POWER_CUTS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/powercut; }
 
 # on_volumes tests the CSI driver. On a machine that can mount, it also fails if a test is skipped.
 on_volumes() {
@@ -181,13 +181,8 @@ in_container() {
   return $status
 }
 
-# under_kubelets PATTERN TIMEOUT runs tests on a real Kubernetes cluster with three kubelets. It prints a notice
-# and succeeds if the machine lacks root or cgroup v1. Otherwise it also fails if a test is skipped.
+# under_kubelets PATTERN TIMEOUT runs tests on a real Kubernetes cluster with three kubelets, which needs root and cgroup v1.
 under_kubelets() {
-  if ! can_enclose; then
-    echo "no root or no cgroup v1: the tests with real kubelets are skipped" >&2
-    return 0
-  fi
   [ ! -e "$runtime_cache/complete" ] || export FOCI_RUNTIME=${FOCI_RUNTIME:-$runtime_cache}
   FOCI_KUBELETS=1 unskipped go test -v -timeout "$2" -run "$1" ./test/deploy
 }

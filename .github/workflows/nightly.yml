@@ -28,6 +28,8 @@ jobs:
       fail-fast: false
       matrix:
         part: ${{ fromJSON(needs.list.outputs.parts) }}
+        exclude:
+          - part: kubelets # Hosted runners lack cgroup v1.
     steps:
       - uses: actions/checkout@v4
         with:
