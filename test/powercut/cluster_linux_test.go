@@ -127,6 +127,7 @@ type cluster struct {
 func powerOn(t *testing.T, s *site, from state) *cluster {
 	c := &cluster{site: s, recorder: newRecorder(from), t: t, logs: t.TempDir()}
 	c.http.MaxIdleConnsPerHost = len(bucketFlags)
+	c.http.ExpectContinueTimeout = patience
 	c.devices = c.serve(t)
 	c.writeFiles()
 	t.Cleanup(c.powerOff)

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/xml"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"io"
@@ -64,12 +63,8 @@ type response struct {
 // retryPause is the time between two attempts of an S3 request.
 const retryPause = 50 * time.Millisecond
 
-// errNoResponse marks a connection that has failed before the response. The gateway may close a connection that is idle, or
-// whose request it has rejected before the end of the body.
-var errNoResponse = errors.New("no response")
-
-// call sends an S3 request. Like an SDK, it repeats the request after the status 503 or without a response. It returns an
-// error for any other status than success or, after a GET, 404.
+// call sends an S3 request. Like an SDK, it repeats the request after the status 503. It returns an error for any other
+// status than success or, after a GET, 404.
 func (c *cluster) call(ctx context.Context, method, target string, body []byte) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -82,7 +77,7 @@ func (c *cluster) call(ctx context.Context, method, target string, body []byte) 
 			err = fmt.Errorf("status %d: %s", r.status, r.body)
 		}
 		err = fmt.Errorf("%s %s: %w", method, target, err)
-		if r.status != http.StatusServiceUnavailable && !errors.Is(err, errNoResponse) {
+		if r.status != http.StatusServiceUnavailable {
 			return r, err
 		}
 		select {
@@ -99,9 +94,14 @@ func (c *cluster) callOnce(ctx context.Context, method, target string, body []by
 		return response{}, err
 	}
 	sigv4.Sign(request, c.User.AccessKey, c.User.SecretKey, "", time.Now())
+	if len(body) > 0 {
+		// An HTTP server that rejects a request closes the connection if much of the body is unread. Without this header, the
+		// client could then see a broken pipe instead of the status.
+		request.Header.Set("Expect", "100-continue")
+	}
 	r, err := c.http.RoundTrip(request)
 	if err != nil {
-		return response{}, fmt.Errorf("%w: %w", errNoResponse, err)
+		return response{}, err
 	}
 	defer r.Body.Close()
 	content, err := io.ReadAll(r.Body)
