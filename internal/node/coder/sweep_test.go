@@ -7,13 +7,12 @@ import (
 	"testing"
 	"time"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/diskcost"
 	"github.com/foci-store/foci/internal/testing/storetest"
 )
@@ -33,7 +32,7 @@ type conversionCost struct {
 
 // shrinkMany stores small objects, half of them with names that the index lacks, and shrinks them as a worker does.
 func shrinkMany(t *testing.T, objects, capacity int) (cost conversionCost) {
-	disk, log := diskcost.New(pebblevfs.NewMem()), slog.New(slog.DiscardHandler)
+	disk, log := diskcost.New(vfs.NewCrashable()), slog.New(slog.DiscardHandler)
 	b, err := store.Open(store.Options{FS: disk, Dir: "/b", Cluster: "test", Logger: log, NoCompaction: true})
 	if err != nil {
 		t.Fatal(err)

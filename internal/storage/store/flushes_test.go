@@ -5,8 +5,6 @@ import (
 	"sync/atomic"
 	"testing"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -23,7 +21,7 @@ func TestFlushesOfLargePuts(t *testing.T) {
 	const chunks, wantBatches = 8, 1 + 2 // The first batch keeps the disk busy.
 	var holdNextSync atomic.Bool
 	busy, free := make(chan struct{}), make(chan struct{})
-	disk := diskcost.New(pebblevfs.NewMem())
+	disk := diskcost.New(vfs.NewCrashable())
 	o := testOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
 		if onSegment(op) && op.Kind == errorfs.OpFileSyncData && holdNextSync.Swap(false) {
 			close(busy)

@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -36,7 +34,7 @@ func smallCodable(key string, at int64) record.Record {
 
 func TestSweepFollowsTheLogWithoutReadingIt(t *testing.T) {
 	t.Parallel()
-	disk := diskcost.New(pebblevfs.NewMem())
+	disk := diskcost.New(vfs.NewCrashable())
 	b := open(t, testOptions(disk))
 	defer closeIt(t, b)
 	var want []HeldRecord
