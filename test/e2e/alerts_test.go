@@ -103,6 +103,13 @@ func (h *chat) awaitDelivery() {
 	testwait.True(h.t, alertsPatience, "every failed message to arrive", func() bool { return h.undelivered() == 0 })
 }
 
+// failures counts the failed requests.
+func (h *chat) failures() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.tried)
+}
+
 // undelivered counts the failed requests whose ID the webhook has never accepted.
 func (h *chat) undelivered() (n int) {
 	h.mu.Lock()
@@ -133,8 +140,10 @@ func TestAlertsWithoutQuorum(t *testing.T) {
 		must(t, c.kill(node))
 	}
 	h.down.Store(true)
+	before := h.failures()
 	must(t, c.serve("n3"))
-	testwait.True(t, alertsPatience, "an attempt to deliver", func() bool { return h.undelivered() > 0 })
+	// The node's copy of the outbox can be outdated, so the attempt may repeat a message that the webhook has accepted.
+	testwait.True(t, alertsPatience, "an attempt to deliver", func() bool { return h.failures() > before })
 	h.down.Store(false)
 	h.await("is CRITICAL", "PROBLEM outage: ", "PROBLEM silent node: n1", "PROBLEM silent node: n2", "seen by node n3")
 	h.run(6, "CRITICAL", "status")
