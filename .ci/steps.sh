@@ -13,7 +13,7 @@ export CGO_ENABLED=${CGO_ENABLED:-0}
 # Compiling takes much of a run. -trimpath lets other commits and directories share the build cache.
 # No step needs debug information, so DWARF is off. -count=1 disables cached test results.
 export GOFLAGS="${GOFLAGS:-} -trimpath -gcflags=all=-dwarf=false -ldflags=-w -count=1"
-# The long system suites are skipped without this.
+# The slow tests and the system suites are skipped without this.
 export FOCI_SYSTEM=1
 
 # unskipped COMMAND… runs a verbose go test. It also fails if a test is skipped, or if a package has run no test,
@@ -55,7 +55,7 @@ generated() {
 }
 
 # compatible fails if the tree lacks a Go name of a release in internal/base/release. It needs the git history.
-# The other tests of test/compat need no history, so they run with every go test.
+# The other tests of test/compat need no history, so they run in the step "test".
 compatible() { FOCI_APIDIFF=1 go test -timeout 40m -run GoAPI ./test/compat; }
 
 # cross_compiled builds for the platforms in docs/getting-started/install.md on which .ci/run runs no test. On Windows
@@ -109,8 +109,7 @@ raced() {
     run=$racing
     # These tests have a lot of data, and take 10 s or more under the detector.
     skip+='|TestBucket|TestUpload|NothingGoesOnAfterClose|RandomFrames|FuzzAsking|ShortLives|DoubtsOutlive|OneRottenRecord|ManyIgnoredRecords'
-    skip+='|FullTreeGrows|CheckFindsDamage|TestRandomAccess'
-    local -x FOCI_SYSTEM= # The cluster tests that need FOCI_SYSTEM take minutes under the detector.
+    skip+='|FullTreeGrows|CheckFindsDamage|TestRandomAccess|TenThousandUnauthenticated'
   fi
   local test=(env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -timeout 40m -tags "invariants,poison" -skip "$skip")
   mapfile -t others < <(go list "${concurrent[@]}" | grep -vxFf <(go list "${large[@]}"))

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -51,6 +52,7 @@ func keepFor(age time.Duration, confirmed bool) client.HistoryChange {
 }
 
 func TestBucketHistoryShrinksAndGrows(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, nc *node.Config) { nc.HistoryAge = time.Hour })
 	s, ctx := c.dial(client.SessionOptions{}), t.Context()
@@ -174,6 +176,7 @@ func TestInterruptedBucketHistoryResumes(t *testing.T) {
 }
 
 func TestBucketHistoryDuringChangeOfGroups(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	rate := int64(1) // The copy cannot end at this rate.
 	c, ctx := newClusterWith(t, 3, 3, func(_ int, nc *node.Config) { nc.FillRate = rate }), t.Context()

@@ -16,12 +16,14 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestBucketIsCreatedDuringPuts: whether a bucket gets other groups or has an object before,
 // each put that was acknowledged is read, by its writer and by the client that created the
 // bucket. No put fails.
 func TestBucketIsCreatedDuringPuts(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	admin, writer := c.dialWith(client.Config{}), c.dialWith(client.Config{})
@@ -150,6 +152,7 @@ func readsAll(t *testing.T, s *client.Session, bucket string, n int) {
 // TestBucketsAreCompared: a node has forgotten objects of a bucket on its group and one other,
 // and of one on all. The nodes find and repair both, and nothing else.
 func TestBucketsAreCompared(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
 	conn := c.dialWith(client.Config{})
@@ -202,6 +205,7 @@ func TestBucketsMove(t *testing.T) {
 // TestBucketCreationWaits: while too few groups can say that they have nothing of a bucket, it is
 // being created. That can be given up, or ends when the nodes are back, for every client that asked for it.
 func TestBucketCreationWaits(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 5, 3)
 	conn := c.dialWith(client.Config{})
@@ -249,6 +253,7 @@ func TestBucketCreationWaits(t *testing.T) {
 // TestUploadBeforeItsBucket: an upload begins on the default groups, and then its bucket gets
 // another one. It cannot be completed, and its chunks are freed in all groups.
 func TestUploadBeforeItsBucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
 		cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes = 3*time.Second, time.Millisecond, 1<<20

@@ -22,6 +22,7 @@ import (
 // by another goroutine, and have their requests sent twice, all in the same reused
 // buffers. Each gets its own content. With the tag poison free buffers have another one.
 func TestReadersKeepTheirBytes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	sizes := []int{100, 20 << 10, 64 << 10, 300 << 10, 4 << 20, 9 << 20}

@@ -9,7 +9,6 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
-	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // patience limits an operation or a wait that must succeed. Only a failing test waits this long.
@@ -21,12 +20,6 @@ var briefly = client.SessionOptions{Timeout: 300 * time.Millisecond}
 // neverGivesUp is for an operation that must be refused at once. If the client waited or retried
 // instead, the operation would outlast patience.
 var neverGivesUp = client.SessionOptions{Timeout: time.Hour, Stall: time.Hour}
-
-// systemOnly skips a test that takes a lot of CPU time, unless FOCI_SYSTEM is set, as it is in CI.
-func systemOnly(t *testing.T) {
-	t.Helper()
-	testmain.SystemOnly(t, "takes a lot of CPU time")
-}
 
 // cluster is a few nodes of a test.
 type cluster struct {

@@ -71,6 +71,7 @@ func TestCopyOfFreedContentFails(t *testing.T) {
 
 // TestCopyRacesWithDeletion: a copy either fails or stays readable.
 func TestCopyRacesWithDeletion(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, nil)
 	c.s = c.conn.Session(client.SessionOptions{Timeout: patience})
@@ -105,6 +106,7 @@ func TestCopyRacesWithDeletion(t *testing.T) {
 
 // TestCopyOutlivesTheUploadAge: the sweep by age respects copies, and old content can be copied.
 func TestCopyOutlivesTheUploadAge(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	now, resume := pausedClock()
 	c := newCollected(t, func(cfg *node.Config) { cfg.UploadAge, cfg.Now = 3*time.Second, now })
@@ -124,6 +126,7 @@ func TestCopyOutlivesTheUploadAge(t *testing.T) {
 }
 
 func TestErasedVersionIsFreed(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, nil)
 	c.enableVersioning(name("").Bucket)
@@ -152,7 +155,7 @@ func TestErasedVersionIsFreed(t *testing.T) {
 // TestCopiesBeyondTheLimitAreStreamed: the reference record stays bounded, and all copies are readable.
 func TestCopiesBeyondTheLimitAreStreamed(t *testing.T) {
 	t.Parallel()
-	systemOnly(t)
+	testmain.Slow(t)
 	if testing.Short() {
 		t.Skip("a thousand copies take long under the race detector")
 	}

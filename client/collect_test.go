@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -108,6 +109,7 @@ func (c *collected) has(key string, want []byte) {
 // TestSpaceReturnsUnasked: an idle cluster frees a deleted object, although its chunks are in the open
 // segment.
 func TestSpaceReturnsUnasked(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, func(cfg *node.Config) { cfg.CompactGarbage = 0 })
 	kept := random(twoChunks, 1)
@@ -123,6 +125,7 @@ func TestSpaceReturnsUnasked(t *testing.T) {
 // TestNothingIsFreedWhileAGroupIsDown also checks that the work survives a compaction and a restart of
 // all nodes.
 func TestNothingIsFreedWhileAGroupIsDown(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, func(cfg *node.Config) { cfg.SegmentBytes, cfg.CompactGarbage = 256<<10, 5 })
 	put(t, c.s, "first", random(twoChunks, 1))

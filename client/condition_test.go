@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func putIf(t *testing.T, s *client.Session, key, text string, o client.PutOptions) (foci.Version, error) {
@@ -170,6 +171,7 @@ func TestConditionsOfUploads(t *testing.T) {
 // TestRefusedChunksAreFreed: the condition of a large object is judged at its head, and the chunks
 // of one that fails take no space.
 func TestRefusedChunksAreFreed(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
 		cfg.HistoryAge, cfg.HistoryVersions, cfg.SegmentBytes = time.Millisecond, 1, 1<<20
@@ -203,6 +205,7 @@ func TestRefusedChunksAreFreed(t *testing.T) {
 // TestCounter: callers that read a number and put the next one under the condition that it
 // has not changed lose none, while a node restarts, and while the numbers move to another.
 func TestCounter(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	t.Run("restart", func(t *testing.T) {
 		t.Parallel()

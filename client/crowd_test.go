@@ -12,12 +12,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestCrowdReturns: many clients wait for one node with puts under way. When it
 // is back they all come at once; it is not drowned, and every put is acknowledged.
 // FOCI_CROWD says how many clients.
 func TestCrowdReturns(t *testing.T) {
+	testmain.Slow(t)
 	crowd := 100
 	if testing.Short() { // Under the race detector, a hundred clients need more CPU time than their resends allow.
 		crowd = 25

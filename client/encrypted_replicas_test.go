@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // The buckets in these tests have no default key, unless a test says so. A record that lost its mark would
@@ -114,6 +115,7 @@ func (c *cluster) hintsDelivered(t *testing.T, conn *client.Client) {
 
 // Each case brings node 2 the records that it lacks in another way.
 func TestCopiesBetweenReplicasStayEncrypted(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for how, copyAll := range map[string]func(t *testing.T, c *cluster, s *client.Session) confidentialObjects{
 		"hints": func(t *testing.T, c *cluster, s *client.Session) confidentialObjects {
@@ -159,6 +161,7 @@ func TestCopiesBetweenReplicasStayEncrypted(t *testing.T) {
 
 // A session without encryption makes each change, so only the stored marks can keep the content encrypted.
 func TestRewrittenRecordsStayEncrypted(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx, all := newCluster(t, 3, 3), t.Context(), confidentialObjects{}
 	marking, s := c.dial(markedWrites), c.dial(client.SessionOptions{})
@@ -241,6 +244,7 @@ func TestPlainAndEncryptedCopiesAreEqual(t *testing.T) {
 }
 
 func TestNodeWithoutTheKey(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	var lacks [3]atomic.Bool
 	c := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var (
@@ -171,6 +172,7 @@ func TestInvalidEncryptionStoresNothing(t *testing.T) {
 }
 
 func TestChangesKeepAnObjectEncrypted(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	inBothBuckets(t, func(t *testing.T, v *vault) {
 		ctx, sealed := t.Context(), v.with(namedKey)

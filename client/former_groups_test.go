@@ -11,11 +11,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestClientOutlivesItsGroups moves the default groups from 1,2,3 to 4, and stops the former groups.
 func TestClientOutlivesItsGroups(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -40,6 +41,7 @@ func (c *twoNetworks) wantSent(t *testing.T, what string, times, size int, write
 }
 
 func TestForwardingSendsContentOnce(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newTwoNetworks(t, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(auth.Key{1}) })
 	c.credential = credential(t, "admin,*=rw")
@@ -151,6 +153,7 @@ func forwardsProtectedContent(t *testing.T, c *twoNetworks) {
 
 // The forwarder fails when it has received a quarter of the content.
 func TestForwarderIsCutOff(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newTwoNetworks(t, nil)
 	content := random(foci.MaxPayload, 3)
@@ -268,6 +271,7 @@ func TestForwarderWithAFullDisk(t *testing.T) {
 
 // The layout changes while the forwarder receives the content.
 func TestForwardingDuringALayoutChange(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newTwoNetworks(t, nil)
 	s, content := c.connect(t, client.Config{Forward: foci.ForwardAlways, Stall: 5 * time.Second}).Session(client.SessionOptions{}), random(foci.MaxPayload, 6)

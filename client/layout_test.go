@@ -9,11 +9,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestTwoOperators: changes that operators make at once are made one after the other. Those
 // of one group are refused while objects of it move.
 func TestTwoOperators(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	all := fill(t, c.dial(client.SessionOptions{Timeout: patience}), 100)

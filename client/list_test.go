@@ -14,6 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // background is for tests that a rapid check runs: its contexts end too early.
@@ -232,6 +233,7 @@ func TestListAfterWithinPrefix(t *testing.T) {
 
 // TestListingOfManyPages has more keys than an answer, and a node down.
 func TestListingOfManyPages(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Timeout: patience})

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // listCost is the traffic of a client, from the counters of its channels.
@@ -127,7 +128,7 @@ func countListed[T any](items iter.Seq2[T, error]) (n int, err error) {
 // and that each backend gets one request for a small listing.
 func TestListingCost(t *testing.T) {
 	t.Parallel()
-	systemOnly(t)
+	testmain.Slow(t)
 	var bytes []int64
 	for _, nodes := range []int{1, 10} {
 		m := newListMeter(t, nodes, 1)

@@ -176,6 +176,7 @@ func TestBackendIsAdded(t *testing.T) {
 // TestMoveWithoutOneNode: a part of the ring moves while a third of the replicas is away.
 // What is kept for these is brought to them, or dropped with the objects that have moved.
 func TestMoveWithoutOneNode(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Timeout: patience})
@@ -227,7 +228,7 @@ func TestLostBackendIsFilled(t *testing.T) {
 // when indexes are lost and built anew from the logs.
 func TestRemovedStaysRemoved(t *testing.T) {
 	t.Parallel()
-	systemOnly(t)
+	testmain.Slow(t)
 	if testing.Short() {
 		t.Skip("the race detector sees the same goroutines in TestTombstonesAreDestroyed")
 	}

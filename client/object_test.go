@@ -108,6 +108,7 @@ func TestOpen(t *testing.T) {
 // TestOpenPins: an object that is open stays what it was, and an older version
 // can be opened.
 func TestOpenPins(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	content := random(5<<20, 1)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestOptionsCanBeSetBack: what With has changed, With can undo.
@@ -83,6 +84,7 @@ func (s *summed) meta() ([]byte, error) {
 // TestMetaAfterTheBody: metadata is asked for once, when all content was read,
 // by each of the paths on which content travels.
 func TestMetaAfterTheBody(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	for _, size := range []int{0, 5, 100 << 10, 4 << 20, 9<<20 + 1} {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestPartOfAnotherObject is refused, also when it is empty or came as text.
@@ -99,6 +100,7 @@ func TestSmallPartsMemory(t *testing.T) {
 
 // TestPartSizes is the sizes at which a part that is read once is cut differently.
 func TestPartSizes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	all := random(6*chunk+1, 7)

@@ -7,12 +7,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestMemoryOfPending measures what a put costs that waits for a node, all in
 // all: its future, its record, the quorum's view of it and its legs.
 func TestMemoryOfPending(t *testing.T) {
-	systemOnly(t)
+	testmain.Slow(t)
 	if testing.Short() {
 		t.Skip("-short: it measures memory")
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestReplicasAreCompared puts an older copy of a node's directory in its place: it has
@@ -56,7 +57,7 @@ func TestReplicasAreCompared(t *testing.T) {
 // what it missed: who asked is told how the replicas compare after that.
 func TestAskedComparisonWaitsForHints(t *testing.T) {
 	t.Parallel()
-	systemOnly(t)
+	testmain.Slow(t)
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: patience})

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // moved is an object of a bucket that gets other groups.
@@ -50,6 +51,7 @@ func (c *cluster) leftBehind(conn *client.Client, groups ...foci.Group) {
 // TestLeftBehindIsNoDifference: what a group that was down has of a bucket's former time does not
 // make the replicas differ for ever.
 func TestLeftBehindIsNoDifference(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, groups := range [][]foci.Group{{1, 2}, {2, 3}} {
 		c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
@@ -62,6 +64,7 @@ func TestLeftBehindIsNoDifference(t *testing.T) {
 // TestLeftBehindStaysAway: it does not come back above a later remove when the bucket gets its
 // former groups again.
 func TestLeftBehindStaysAway(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
 		cfg.CompareEvery, cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = -1, 4*time.Second, time.Millisecond, 64<<10, 5

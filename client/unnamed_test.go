@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestUnnamedChunksAreFreed: the content of large objects that were replaced or removed, and
@@ -16,7 +17,7 @@ import (
 // and so does the earlier version that is kept.
 func TestUnnamedChunksAreFreed(t *testing.T) {
 	t.Parallel()
-	systemOnly(t)
+	testmain.Slow(t)
 	if testing.Short() {
 		t.Skip("so many bytes take long under the race detector")
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // newClusterAt starts three nodes whose upgrade is not finalized.
@@ -91,6 +92,7 @@ func TestAppendsKeepTheOldETagUntilFinalized(t *testing.T) {
 
 // A stopping replica abandons its own reads of lock records. The other replicas can still respond.
 func TestLocksAreReadableDuringARestart(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})

@@ -164,6 +164,7 @@ func (g *gate) Read(p []byte) (int, error) {
 // TestNodeLostInTransfer stops a node in the middle of an upload and of a
 // download, and starts it again: both go on.
 func TestNodeLostInTransfer(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -70,6 +71,7 @@ func (b usageBucket) wantRefusal(err error) {
 }
 
 func TestUsageSumsOneGroup(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 4, 2)
 	b := newUsageBucket(t, c, client.BucketSettings{})

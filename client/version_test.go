@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func keepVersions(t *testing.T, s *client.Session, state client.Versioning) {
@@ -165,6 +166,7 @@ func TestNullVersions(t *testing.T) {
 // TestLargeUnversionedContentBecomesAVersion covers content that does not fit into one record when
 // versioning is enabled.
 func TestLargeUnversionedContentBecomesAVersion(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s, ctx := newCluster(t, 3, 3).dial(client.SessionOptions{}), t.Context()
 	large := random(foci.MaxPayload+1, 1)
@@ -185,6 +187,7 @@ func TestLargeUnversionedContentBecomesAVersion(t *testing.T) {
 }
 
 func TestAppendsToAVersion(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s, ctx, n := c.dial(client.SessionOptions{}), t.Context(), name("k")

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func listVersions(t *testing.T, s *client.Session, o client.ListVersionsOptions) (all []client.ObjectVersion, text []string) {
@@ -68,7 +69,7 @@ func TestListVersions(t *testing.T) {
 // TestVersionsSpanPages gives one key more versions than a replica returns at a time.
 func TestVersionsSpanPages(t *testing.T) {
 	t.Parallel()
-	systemOnly(t)
+	testmain.Slow(t)
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	keepVersions(t, s, client.VersioningEnabled)
 	var ids, history []client.VersionID

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestVoidOfAnAppendKeepsTheObject voids an append that History lists. The append's version is also
@@ -64,6 +65,7 @@ func putAtOnce(t *testing.T, c *cluster, key string) []client.VersionID {
 
 // TestConcurrentPutsAllSucceed does not run in parallel, because its writers would take the CPU from other tests.
 func TestConcurrentPutsAllSucceed(t *testing.T) {
+	testmain.Slow(t)
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
 	keepVersions(t, s, client.VersioningEnabled)

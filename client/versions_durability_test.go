@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // keptVersions is the expected content of each version of each key.
@@ -104,7 +105,7 @@ func awaitKeepers(t *testing.T, conn *client.Client) {
 // TestVersionsSurviveLostDisksAndMoves replaces every disk that the versions were written to.
 func TestVersionsSurviveLostDisksAndMoves(t *testing.T) {
 	t.Parallel()
-	systemOnly(t)
+	testmain.Slow(t)
 	c := newCluster(t, 3, 3)
 	s, all := startVersioned(t, c), keptVersions{}
 	for k := range 8 {
@@ -127,6 +128,7 @@ func TestVersionsSurviveLostDisksAndMoves(t *testing.T) {
 // TestDeletedVersionsStayDeleted puts an old copy of a disk back after the tombstones of its objects
 // were destroyed. One of the keys has been written again since.
 func TestDeletedVersionsStayDeleted(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
 		cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = 7*time.Second, time.Millisecond, 64<<10, 5

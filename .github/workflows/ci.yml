@@ -60,7 +60,7 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: go test -timeout 30m ./...
+      - run: FOCI_SYSTEM=1 go test -timeout 30m . ./client/... ./internal/...
 
   vulnerabilities:
     runs-on: ubuntu-latest

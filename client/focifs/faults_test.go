@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -28,6 +29,7 @@ func briefly(t *testing.T) context.Context {
 // TestNoQuorum checks that calls wait without a quorum, can be interrupted, and continue afterwards.
 // It also checks that a writer blocks at the limit of dirty data.
 func TestNoQuorum(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const maxDirty = 8 * mib
 	x := newFixture(t, focifs.CreateOptions{LeaseTTL: 10 * time.Minute})

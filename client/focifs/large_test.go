@@ -17,8 +17,8 @@ import (
 // the live heap. The heap includes the three nodes.
 func TestLargeDirectory(t *testing.T) {
 	entries, _ := strconv.Atoi(os.Getenv("FOCI_FS_ENTRIES"))
-	if os.Getenv("FOCI_SYSTEM") == "" || entries == 0 {
-		t.Skip("takes minutes: set FOCI_SYSTEM=1 and FOCI_FS_ENTRIES=1000000")
+	if entries == 0 {
+		t.Skip("takes minutes: set FOCI_FS_ENTRIES=1000000")
 	}
 	const maxHeap = 512 * mib
 	x := newFixture(t, focifs.CreateOptions{})

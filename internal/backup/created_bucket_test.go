@@ -7,11 +7,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestRestoredVersionsCanBeChanged restores into a bucket with its own groups. The IDs of the restored
 // uploads then lack the bucket's mark, and replicas must still accept new heads for those uploads.
 func TestRestoredVersionsCanBeChanged(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, version := t.Context(), check[client.ObjectVersion](t)
 	_, from := start(t, 1, 1)

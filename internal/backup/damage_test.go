@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // doomed marks the content that a test damages in a backup.
@@ -73,6 +74,7 @@ func film(key string) foci.Name { return foci.Name{Bucket: "films", Key: key} }
 
 // Each object has its damage at another place of its log. No object may come back with outdated or partial content.
 func TestRestoreSalvagesDamagedBackup(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s := t.Context(), from.Session(client.SessionOptions{})
@@ -186,6 +188,7 @@ func TestUnreadableFrameNeverRevealsOlderContent(t *testing.T) {
 }
 
 func TestRestoreSalvagesDamagedFileSystem(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	from, m := startPatientHome(t)
 	ctx := t.Context()

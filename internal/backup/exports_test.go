@@ -12,9 +12,11 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fsexport"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestExportsAreRestored(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, c := start(t, 1, 1)
 	ctx := t.Context()

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // The backup has two locks: one that no cluster accepts, and one with a date that release 0.4.0 has
@@ -103,6 +104,7 @@ func TestDamagedJournalSparesTheRestOfTheBackup(t *testing.T) {
 // A run with a refused record is interrupted after it has enabled object lock. The next run loads that
 // record's file again.
 func TestResumedRestoreOfLockedBucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	fillLocks(t, from)

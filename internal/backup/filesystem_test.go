@@ -28,6 +28,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -157,6 +158,7 @@ func shuffled(t *testing.T, m *focifs.FS, name string) int64 {
 }
 
 func TestFileSystemIsSavedAsOfOneMoment(t *testing.T) {
+	testmain.Slow(t)
 	_, from, first := startHome(t, 3)
 	put(t, from.Session(client.SessionOptions{}), key("ordinary"), []byte("object"))
 	names, rounds := []string{"alice", "bob"}, make([]atomic.Int64, 2)
@@ -226,6 +228,7 @@ func TestSlowBackupPausesOnlyDeletion(t *testing.T) {
 }
 
 func TestDeadBackupIsResumed(t *testing.T) {
+	testmain.Slow(t)
 	cluster, from, m := startHome(t, 1)
 	writeBlocks(t, m)
 	dying, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Logger: testcluster.Logger()})

@@ -27,6 +27,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -71,6 +72,7 @@ func setTag(t *testing.T, s *client.Session, n foci.Name, id client.VersionID, t
 
 // The bucket "many" has enough objects for a comparison of sums.
 func TestIncrementalBackupReadsOnlyTheChanges(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	cluster, from := start(t, 3, 3)
 	ctx, s, store := t.Context(), from.Session(client.SessionOptions{Ack: foci.All}), repo.Directory(t.TempDir())
@@ -152,6 +154,7 @@ func TestDifferingSelectsOnlyChangedLeaves(t *testing.T) {
 }
 
 func TestIncrementalBackupSeesVersionsTagsAndLocks(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 3, 3)
 	ctx, s, dir := t.Context(), from.Session(client.SessionOptions{BypassGovernance: true}), t.TempDir()
@@ -253,6 +256,7 @@ func TestIncrementalBackupResumesAndHeals(t *testing.T) {
 }
 
 func TestIncrementalBackupWhileObjectsChange(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 3, 3)
 	store := repo.Directory(t.TempDir())
@@ -269,6 +273,7 @@ func TestIncrementalBackupWhileObjectsChange(t *testing.T) {
 }
 
 func TestRepositoryKeepsSecretsAndSelections(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	from, m := startPatientHome(t)
 	ctx, s, dir := t.Context(), from.Session(client.SessionOptions{}), t.TempDir()
@@ -331,6 +336,7 @@ func TestRestoredJobsArePaused(t *testing.T) {
 }
 
 func TestRestoreKeepsErasureCode(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 4, 4)
 	ctx, store := t.Context(), repo.Directory(t.TempDir())

@@ -12,11 +12,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestRestoreOfExtremeValues saves and restores random versions whose names, sizes, metadata and locks
 // are at their limits. A key's first version is written before its bucket has versioning.
 func TestRestoreOfExtremeValues(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s, r := t.Context(), from.Session(client.SessionOptions{}), rand.New(rand.NewPCG(1, 2))

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // locksOf returns the lock of every version of the bucket books.
@@ -49,6 +50,7 @@ func fillLocks(t *testing.T, c *client.Client) client.VersionID {
 }
 
 func TestRestoreKeepsObjectLocks(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 3, 3)
 	large := fillLocks(t, from)

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/core/schedule"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // flipStored flips a bit in every occurrence of a text in the segments of running nodes.
@@ -76,6 +77,7 @@ func startWithLosses(t *testing.T) *client.Client {
 
 // No object may come back with outdated or partial content.
 func TestBackupContinuesAfterLostObjects(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, from := t.Context(), startWithLosses(t)
 	lostBooks := []string{"books/replaced", "books/appended", "books/large", "books/" + doomed}
@@ -171,6 +173,7 @@ func TestLastCopyOfALostObjectNeverExpires(t *testing.T) {
 }
 
 func TestOutageIsNotALoss(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	cluster, c := start(t, 3, 3)
 	ctx, s := t.Context(), c.Session(client.SessionOptions{Ack: foci.All})

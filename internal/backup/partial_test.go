@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -118,6 +119,7 @@ func withoutIDs(versions []string) string {
 }
 
 func TestRestorePartOfVersionedBucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, c := start(t, 1, 1)
 	ctx, s := t.Context(), c.Session(client.SessionOptions{})
@@ -170,6 +172,7 @@ func TestRestorePartOfVersionedBucket(t *testing.T) {
 }
 
 func TestRestorePartKeepsLocks(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, c := start(t, 1, 1)
 	fillLocks(t, c)

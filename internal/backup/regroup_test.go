@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -40,6 +41,7 @@ func TestOwnersOfUnsettledSet(t *testing.T) {
 // TestWorkSpansChangeOfGroups moves a bucket from group 1 to group 2, while a backup, an open object, an upload and
 // the collection of a removed object are unfinished.
 func TestWorkSpansChangeOfGroups(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	nodes, c := startWith(t, 2, 2, func(i int, cfg *node.Config) {
 		if cfg.HistoryAge = -1; i == 0 {

@@ -140,6 +140,7 @@ func TestSaveAndRestore(t *testing.T) {
 
 // TestSaveGoesOn: an interrupted backup keeps its whole files and reads the others again.
 func TestSaveGoesOn(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	s := from.Session(client.SessionOptions{})
@@ -181,6 +182,7 @@ func TestSaveGoesOn(t *testing.T) {
 // TestSaveIsCutOff: a backup that is given up in the middle leaves no manifest, and the next
 // run reads only what is missing. A run on another cluster refuses the files.
 func TestSaveIsCutOff(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	fill(t, from.Session(client.SessionOptions{}), 100)
@@ -229,6 +231,7 @@ func damage(t *testing.T, file string) {
 // TestSaveWithoutOneNode reads from a quorum, and unites what differs: one node has missed
 // some writes, and another one is down.
 func TestSaveWithoutOneNode(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, from := start(t, 3, 3)
 	s := from.Session(client.SessionOptions{})
@@ -314,6 +317,7 @@ func TestRestoreRefuses(t *testing.T) {
 // TestRestoreGoesOn: a restore that was given up half way goes on by another client, and no
 // other backup may be restored meanwhile.
 func TestRestoreGoesOn(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	s := from.Session(client.SessionOptions{})

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // imitateStalledMount keeps a session alive that never acknowledges a freeze, as a mount does whose data finds no space.
@@ -34,6 +35,7 @@ func imitateStalledMount(t *testing.T, c *client.Client, bucket string) {
 }
 
 func TestStalledMountSparesTheRestOfTheBackup(t *testing.T) {
+	testmain.Slow(t)
 	_, from, files := startHome(t, 1)
 	writeBlocks(t, files)
 	put(t, from.Session(client.SessionOptions{}), key("a"), []byte("content"))

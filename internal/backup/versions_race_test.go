@@ -22,7 +22,7 @@ import (
 // part of the log that was already read, and no remaining record implies that fact.
 func TestSaveWhileVersionsChange(t *testing.T) {
 	t.Parallel()
-	testmain.SystemOnly(t, "stores two thousand versions, one after the other")
+	testmain.Slow(t)
 	_, from := start(t, 1, 1)
 	ctx, s, n := t.Context(), from.Session(client.SessionOptions{}), key("many")
 	put(t, s, n, nil)

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // versionsOf returns every version of a bucket with a digest of its content, in listing order.
@@ -76,6 +77,7 @@ func fillVersions(t *testing.T, c *client.Client) int {
 }
 
 func TestRestoreKeepsVersionsAndCopies(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 3, 3)
 	count := fillVersions(t, from)

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/test/process"
@@ -46,6 +47,7 @@ const drillPatience = time.Minute
 // soon, and one a wrong clock. foci doctor finds that, and nothing else, and so do the alerts of
 // deploy/prometheus, by the metrics that the nodes serve.
 func TestOperatorsDrill(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	disk := process.SmallDisk(t)
 	if disk == "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // helpSection returns the lines of a help text between a heading and the next empty line.
@@ -40,6 +41,7 @@ func TestOverviewIsShort(t *testing.T) {
 }
 
 func TestHelpHidesFormerNames(t *testing.T) {
+	testmain.Slow(t)
 	former := regexp.MustCompile(`(?m)^Aliases:|^  (backup|credential|key|nodes)  +[A-Z]|foci\s+(help\s+)?(backup|credential|key|nodes|user\s+key)\b`)
 	for _, c := range cli.Documented(cli.NewRoot(&command.App{})) {
 		topic := strings.Fields(c.CommandPath())[1:]

@@ -12,11 +12,14 @@ import (
 	"testing"
 
 	"golang.org/x/tools/go/packages"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestJSONHasOneSpelling examines the types of everything that commands print as JSON: all keys
 // are snake_case, and every duration is in nanoseconds, which its key says.
 func TestJSONHasOneSpelling(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	info := commandTypes(t)
 	w := &jsonTypes{seen: map[types.Type]bool{}, t: t}

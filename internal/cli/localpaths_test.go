@@ -11,9 +11,11 @@ import (
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestUnknownSchemeIsRefused(t *testing.T) {
+	testmain.Slow(t)
 	clitest.StartNodes(t, 1, nil)
 	clitest.MustRun(t, "put", "docs/dir/a")
 	t.Chdir(t.TempDir())

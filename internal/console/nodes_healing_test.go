@@ -6,9 +6,11 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestNodePageShowsHealing(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 4) // The nodes n1 and n4 share group 1.
 	f, id := c.console(t, "*=rw,admin"), c.Layout.Nodes[3].ID

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -40,6 +41,7 @@ func (c *codedCluster) switchToDeadBackend() {
 // TestUndoneSwitchRepeatsAnExpansion lets an old owner finish an expansion that skips the ranges of a switched move. Healing
 // then gives those ranges back, and the old owner must expand them before the other groups drop their shards.
 func TestUndoneSwitchRepeatsAnExpansion(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.putSeveral()

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // threeDisks is the only node of a cluster, with a disk for each of three groups.
@@ -95,6 +96,7 @@ func TestNewGroupOnANamedDisk(t *testing.T) {
 
 // TestNewDirectoryNeverVotes: a query may come at the moment when a backend begins anew.
 func TestNewDirectoryNeverVotes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for range 10 {
 		cfg := threeDisks(t)

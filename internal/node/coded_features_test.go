@@ -99,7 +99,7 @@ func (c *codedCluster) listVersions() (all []client.ObjectVersion) {
 // TestFeaturesSurviveConversions writes with every feature before and after a conversion to 4+2, and then converts the bucket back.
 func TestFeaturesSurviveConversions(t *testing.T) {
 	t.Parallel()
-	testmain.SystemOnly(t, "converts a bucket on six nodes twice")
+	testmain.Slow(t)
 	c, ctx := startCodedCluster(t, client.BucketOptions{Groups: sixGroups[:3]}), t.Context()
 	c.must(nil, c.client.CreateBucket(ctx, "plain", client.BucketOptions{Groups: sixGroups[:3]}))
 	c.enableLock()
@@ -152,6 +152,7 @@ func TestQuotaOfCodedBucketCountsContent(t *testing.T) {
 
 // TestCodedWritesWithAFullDisk checks that a write keeps full copies until the group with the full disk has its shard.
 func TestCodedWritesWithAFullDisk(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.full[1].Store(true)

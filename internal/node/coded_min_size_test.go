@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -110,6 +111,7 @@ func (d *cachedDisk) take() (misses, writes int) {
 
 // TestRebuildDoesNotSeekForEachShard replaces the shards of one group by stubs, in the order of the log.
 func TestRebuildDoesNotSeekForEachShard(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const objects = 300
 	c := &codedCluster{movingCluster: newMovingCluster(t, len(sixGroups))}

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -98,6 +99,7 @@ func TestDamagedVersionDoesNotStopGrowth(t *testing.T) {
 
 // TestDamagedObjectsDoNotStopGrowth damages the only copies of a small object, of a chunk and of a record's head.
 func TestDamagedObjectsDoNotStopGrowth(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1)
 	c.put(moving("intact"), 100, client.PutOptions{})

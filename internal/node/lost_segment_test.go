@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -55,6 +56,7 @@ func deleteSegment(disk *staleListingFS, path string, _ int64) error {
 // TestLostSegmentIsRepaired reads one lost record. The node must then copy all lost records without a scrub, and replace the
 // segment, so that even an index rebuild succeeds.
 func TestLostSegmentIsRepaired(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	three := client.BucketOptions{Groups: []foci.Group{1, 2, 3}}
 	for _, test := range []lostSegmentTest{

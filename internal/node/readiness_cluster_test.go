@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -47,6 +48,7 @@ func (c *movingCluster) replaceDisk(i int, disk vfs.FS) {
 
 // TestReplacedNodeIsReadyWhenItCanStandIn empties a keeper's disk while too few other nodes run to rebuild its shards.
 func TestReplacedNodeIsReadyWhenItCanStandIn(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.putSeveral()
@@ -67,6 +69,7 @@ func TestReplacedNodeIsReadyWhenItCanStandIn(t *testing.T) {
 
 // TestLostObjectDoesNotKeepANodeUnready loses three shards of the code 4+2, and accepts the loss.
 func TestLostObjectDoesNotKeepANodeUnready(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.put(moving("doomed"), mediumSize, client.PutOptions{})
@@ -138,6 +141,7 @@ func TestRolledBackNodeIsNeverReadyBeforeItsRefill(t *testing.T) {
 
 // TestReadinessNeedsAQuorumOfGroups gives the first node a direct link only to the other node of its own group.
 func TestReadinessNeedsAQuorumOfGroups(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	tables := [][]foci.Table{{0}, {1}, {1}, {0, 1}}
 	separated := false // A new backend needs direct links to join the quorums.

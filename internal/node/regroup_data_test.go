@@ -135,6 +135,7 @@ func (c *movingCluster) verify() {
 }
 
 func TestBucketMovesBesideAppendsAndCAS(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := startMovingCluster(t, 6, 0, 1), t.Context()
 	for _, name := range []string{"staying", "empty"} {
@@ -183,6 +184,7 @@ func TestBucketMovesBesideAppendsAndCAS(t *testing.T) {
 }
 
 func TestVersionsMoveBesideANewBackend(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := startMovingCluster(t, 3, 0, 1), t.Context()
 	c.put(moving("plain"), 10, client.PutOptions{})

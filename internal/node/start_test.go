@@ -343,6 +343,7 @@ func TestOlderLayout(t *testing.T) {
 // start: it ends with an error or goes well, leaves nothing behind that runs,
 // and a later start on what it left goes well.
 func TestFailingStarts(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for n := int64(1); ; n++ {
 		cfg := config(t)

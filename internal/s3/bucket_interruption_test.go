@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // watchedContext calls a function whenever an operation consults the context. A test can
@@ -52,6 +53,7 @@ func configuredBucket(t *testing.T, bucket string) (*door, *client.Client) {
 }
 
 func TestInterruptedBucketRemovalCanBeRepeated(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, last := range []string{reserved.ACL, reserved.Policy, reserved.Tags} {
 		bucket := "interrupted-" + strings.TrimSuffix(last, "/")

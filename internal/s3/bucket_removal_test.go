@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func (d *door) check(err error) {
@@ -57,6 +58,7 @@ func (d *door) wantPristine(bucket string) {
 }
 
 func TestRemovedBucketLeavesNothing(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for bucket, native := range map[string]struct{ create, remove bool }{
 		"rm-go-go": {true, true}, "rm-go-s3": {true, false}, "rm-s3-go": {false, true}, "rm-s3-s3": {false, false},

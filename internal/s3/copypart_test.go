@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -86,6 +87,7 @@ func TestCopiedPartOutlivesOtherUploads(t *testing.T) {
 }
 
 func TestCopiedPartsKeepTheirEncryption(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newPrivateDoor(t)
 	d.bucket("part-sse")

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/ssec"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // customer is a customer key, with the headers of a request, of a copy's source and of a response.
@@ -157,6 +158,7 @@ func TestCustomerKeyIsRequired(t *testing.T) {
 }
 
 func TestCustomerUpload(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d, c, other := newSecureDoor(t), newCustomer(), newCustomer()
 	d.bucket("ssec-parts")

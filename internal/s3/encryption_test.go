@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var (
@@ -264,6 +265,7 @@ func TestEncryptionWithoutMasterKey(t *testing.T) {
 }
 
 func TestCopiesBetweenEncryptions(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newSecureDoor(t)
 	d.bucket("sse-copy")

@@ -7,9 +7,11 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestCreateBucketAppliesDefaultErasure(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoorOn(t, startCluster(t, 3, func(_ int, cfg *node.Config) { cfg.KeepersNow = true }))
 	cl := d.s.s.Client()

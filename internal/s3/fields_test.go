@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/request"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // A request with a field that Foci does not honor fails and changes nothing.
@@ -104,6 +105,7 @@ func TestUnusualHeaderValues(t *testing.T) {
 }
 
 func TestUnusualKeys(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	d.bucket("odd-keys")

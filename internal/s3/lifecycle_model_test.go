@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // modelRule is a lifecycle rule. A zero number means that the element is absent.
@@ -146,6 +148,7 @@ func (m *bucketModel) compare(t *rapid.T) {
 
 // TestLifecycleMatchesModel runs random rules over random histories that span several days.
 func TestLifecycleMatchesModel(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newBucketModel(t)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const (
@@ -132,6 +133,7 @@ var ambiguousRules = map[string]struct{ text, expires string }{
 }
 
 func TestAmbiguousLifecycleRules(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for name, c := range ambiguousRules {
 		t.Run(name, func(t *testing.T) {

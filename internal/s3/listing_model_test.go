@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // listCall names the parameters of a listing call.
@@ -113,6 +114,7 @@ func keyText(stem string, minParts int) *rapid.Generator[string] {
 // TestListingsMatchModel compares ListObjects, ListObjectsV2, ListObjectVersions and
 // ListMultipartUploads with one model.
 func TestListingsMatchModel(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newBucketModel(t)

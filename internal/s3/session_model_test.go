@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/s3/s3op"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
 
@@ -238,6 +239,7 @@ func (f *family) compare(t *rapid.T, heirs map[string]heir, exact bool) {
 }
 
 func TestSessionNeverExceedsItsParent(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	f, provider := new(family), testprovider.Start(t)
 	f.door = newDoorWith(t, f.clock.apply)

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -40,6 +41,7 @@ func TestClientGoneDuringGet(t *testing.T) {
 
 // An object that is overwritten while a client reads it is read as it was, or not to its end.
 func TestOverwrittenDuringGet(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	d.bucket("overwritten-test")

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // versioned makes a bucket with versions.
@@ -206,6 +207,7 @@ func TestVersionsOfStrangeKeys(t *testing.T) {
 
 // Tags that are set while the object is replaced do not bring its old content back.
 func TestTagsKeepNewContent(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	d.bucket("tags-race")

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/base/release"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var record = flag.Bool("record", false, "record the surface of each release that has no file in testdata/surface")
@@ -17,6 +18,7 @@ var record = flag.Bool("record", false, "record the surface of each release that
 // TestSurface fails if a command, flag, flag default, exit code, JSON field, configuration key,
 // environment variable, metric or HTTP route of a release is missing from the working tree.
 func TestSurface(t *testing.T) {
+	testmain.Slow(t)
 	current := surface(t, workingTree)
 	for _, r := range releases(t) {
 		t.Run(r.Version, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/test/process"
 )
 
@@ -18,7 +19,7 @@ var binary string
 
 func TestMain(m *testing.M) {
 	process.Parallel(process.UsualParallel)
-	if flag.Parse(); !process.System() {
+	if flag.Parse(); !testmain.System() {
 		os.Exit(m.Run())
 	}
 	os.Exit(process.RunSystem(m.Run, &binary))
@@ -27,9 +28,7 @@ func TestMain(m *testing.M) {
 // needSystem skips the test unless the system tests run.
 func needSystem(t *testing.T) {
 	t.Helper()
-	if !process.System() {
-		t.Skip(process.SystemOff)
-	}
+	testmain.Slow(t)
 }
 
 // need returns the path of a program, or skips the test.

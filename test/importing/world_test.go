@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/jobs/importer"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/testing/s3fault"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/probe"
 	"github.com/foci-store/foci/test/process"
@@ -49,9 +50,7 @@ type world struct {
 }
 
 func startWorld(t *testing.T) *world {
-	if !process.System() {
-		t.Skip(process.SystemOff)
-	}
+	testmain.Slow(t)
 	w := &world{dir: t.TempDir(), minio: process.StartMinIO(t), gateway: testports.Addr(t)}
 	var err error
 	w.binary, err = process.Build(w.dir)

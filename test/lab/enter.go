@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/test/process"
 )
 
@@ -69,8 +70,8 @@ func missingPrerequisite() string {
 	if os.Getenv("FOCI_LAB") == "off" {
 		return "FOCI_LAB is off"
 	}
-	if flag.Parse(); !labRequired() && !process.System() {
-		return process.SystemOff
+	if flag.Parse(); !labRequired() && !testmain.System() {
+		return testmain.SystemOff
 	}
 	if runtime.GOOS != "linux" {
 		return "network namespaces need Linux"

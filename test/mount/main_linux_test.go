@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/cli/mounting"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
@@ -39,8 +40,8 @@ func TestMain(m *testing.M) {
 		enterNamespace()
 		os.Exit(m.Run())
 	}
-	if flag.Parse(); !process.System() {
-		fmt.Println("skipped:", process.SystemOff)
+	if flag.Parse(); !testmain.System() {
+		fmt.Println("skipped:", testmain.SystemOff)
 		return
 	}
 	err := process.RerunWithMounts(binaryVariable)

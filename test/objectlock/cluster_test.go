@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/test/process"
@@ -30,8 +31,8 @@ var clusterKey = auth.Key{1}
 
 func TestMain(m *testing.M) {
 	process.Parallel(6) // The tests wait more than they compute.
-	if flag.Parse(); !process.System() {
-		fmt.Println("skipped:", process.SystemOff)
+	if flag.Parse(); !testmain.System() {
+		fmt.Println("skipped:", testmain.SystemOff)
 		return
 	}
 	m.Run()

@@ -5,17 +5,9 @@ import (
 	"fmt"
 	"os"
 	"strconv"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
-
-// SystemOff is the reason that a skipped system test gives.
-const SystemOff = "system tests take minutes: set FOCI_SYSTEM=1, or select tests with -run"
-
-// System reports whether the long system suites run. They run if FOCI_SYSTEM is set, or
-// if tests were selected with -run. The flags must have been parsed.
-func System() bool {
-	run := flag.Lookup("test.run")
-	return os.Getenv("FOCI_SYSTEM") != "" || run != nil && run.Value.String() != ""
-}
 
 // UsualParallel is the number of tests with real processes that a small machine runs at once without starving them.
 const UsualParallel = 4
@@ -29,10 +21,10 @@ func Parallel(n int) {
 }
 
 // RunSystem is the TestMain of a long system suite. It builds foci, stores the path in binary, and returns the result of run.
-// It does nothing unless [System] reports true.
+// It does nothing unless [testmain.System] reports true.
 func RunSystem(run func() int, binary *string) int {
-	if flag.Parse(); !System() {
-		fmt.Println("skipped:", SystemOff)
+	if flag.Parse(); !testmain.System() {
+		fmt.Println("skipped:", testmain.SystemOff)
 		return 0
 	}
 	dir, err := os.MkdirTemp("", "foci-system-*")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/test/process"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // null is the ID of a version that was written while versioning was off or suspended.
@@ -56,9 +56,7 @@ var (
 // listings. FOCI_MODEL_SEED and FOCI_MODEL_STEPS select another run.
 func TestModel(t *testing.T) {
 	t.Parallel()
-	if !process.System() {
-		t.Skip(process.SystemOff)
-	}
+	testmain.Slow(t)
 	seed, steps := envNumber(t, "FOCI_MODEL_SEED", 1), envNumber(t, "FOCI_MODEL_STEPS", 150)
 	r := newModelRun(t, uint64(seed))
 	for step := range steps {

@@ -111,6 +111,7 @@ func (w world) change(rng *rand.Rand, keys, changes int) world {
 
 // However many backups came before, a backup has few files and little garbage, and survives the removal of the others.
 func TestLongChainStaysBounded(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, s, rng := t.Context(), newMemory(), rand.New(rand.NewPCG(1, 1))
 	w, want := world{}.change(rng, 300, 700), map[string]world{}

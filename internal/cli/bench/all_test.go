@@ -6,10 +6,12 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bench"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestAll measures a cluster in this process, with a few operations for each row.
 func TestAll(t *testing.T) {
+	testmain.Slow(t)
 	s := dial(t)
 	steps := 0
 	r, err := bench.All(t.Context(), s, &bench.AllOptions{Runs: 2, Count: 3, Time: time.Minute, Progress: func(string) { steps++ }})

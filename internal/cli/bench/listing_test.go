@@ -6,6 +6,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bench"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // dial returns a session on a cluster of three nodes, which ends with the test.
@@ -30,6 +31,7 @@ func dial(t *testing.T) *client.Session {
 
 // TestListing lists what it has put.
 func TestListing(t *testing.T) {
+	testmain.Slow(t)
 	s := dial(t)
 	for _, keys := range []int64{1, bench.Folders + 50} {
 		r, err := bench.Listing(t.Context(), s, keys, 32)

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -27,6 +28,7 @@ func declared(t *testing.T, dir, text string, flags ...string) []string {
 }
 
 func TestExportAppliesToAnEmptyCluster(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	o, dir := startOffsite(t), t.TempDir()
 	hook := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/s3fault"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/test/process"
 )
@@ -144,6 +145,7 @@ func TestRestoreFromASchedule(t *testing.T) {
 // TestLateBackupAsAdvised follows the advice of foci doctor for a schedule that someone has paused and forgotten, and whose
 // destination then refuses writes.
 func TestLateBackupAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	o := startOffsite(t)
 	_, own := o.startCluster()

@@ -15,12 +15,14 @@ import (
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
 
 // TestUnmountedDiskIsLeftAlone unmounts a disk under a running node, and later across a restart.
 func TestUnmountedDiskIsLeftAlone(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	if !process.InPrivateMounts(t) {
 		return
@@ -57,6 +59,7 @@ func TestUnmountedDiskIsLeftAlone(t *testing.T) {
 
 // TestBlankDiskIsRefilled replaces a disk under a running node, and then while the node and its index's SSD are away.
 func TestBlankDiskIsRefilled(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	if !process.InPrivateMounts(t) {
 		return
@@ -141,6 +144,7 @@ func TestBlankDiskWaitsForHealing(t *testing.T) {
 
 // TestDeadDiskCanBeUnmounted shuts down an ext4 file system, which then fails every call.
 func TestDeadDiskCanBeUnmounted(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	if !process.InPrivateMounts(t) {
 		return
@@ -172,6 +176,7 @@ func TestDeadDiskCanBeUnmounted(t *testing.T) {
 
 // TestReturningDiskRejoinsEmpty lets healing rebuild a disk's data elsewhere before the disk returns.
 func TestReturningDiskRejoinsEmpty(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	if !process.InPrivateMounts(t) {
 		return

@@ -2,6 +2,13 @@
 
 package clustercmd_test
 
-import "testing"
+import (
+	"testing"
 
-func TestBlankDiskWaitsForHealing(t *testing.T) { t.Skip("needs the mounts of Linux") }
+	"github.com/foci-store/foci/internal/testing/testmain"
+)
+
+func TestBlankDiskWaitsForHealing(t *testing.T) {
+	testmain.Slow(t)
+	t.Skip("needs the mounts of Linux")
+}

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // healingCluster has three groups. If it has a fourth node, that node shares group 1 with n1. The tests cause faults on
@@ -167,6 +168,7 @@ const (
 )
 
 func TestHealingRebuildsAFailedDisk(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newHealingCluster(t, 4, 0)
 	c.foci("bucket create coded --erasure 2+1 --erasure-min-size 16KiB --yes")
@@ -207,6 +209,7 @@ func (c *healingCluster) awaitOutput(line, want string) {
 
 // TestHealingTakesANodeBack deletes objects while a node is down, and lets the node return after their tombstones are gone.
 func TestHealingTakesANodeBack(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newHealingCluster(t, 4, 7*time.Second)
 	c.check(c.Stop(0))
@@ -247,6 +250,7 @@ func TestHealingTakesANodeBack(t *testing.T) {
 
 // TestHealingWaitsForMaintenance also checks that the cluster works while a node stays down.
 func TestHealingWaitsForMaintenance(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newHealingCluster(t, 4, 0)
 	c.foci("maintenance start n1 --for 1h")
@@ -295,6 +299,7 @@ func TestHealingRetiresAFailingDisk(t *testing.T) {
 }
 
 func TestHealingWaitsForAnotherDisk(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newHealingCluster(t, 3, 0)
 	c.foci("healing set --disk-delay 100ms")

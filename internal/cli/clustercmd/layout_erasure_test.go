@@ -10,9 +10,11 @@ import (
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestErasureNeedsFinalizedUpgrade(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := &faultyCluster{t: t}
 	var err error
@@ -33,6 +35,7 @@ func TestErasureNeedsFinalizedUpgrade(t *testing.T) {
 }
 
 func TestConversionWaitsForShardsAndChecksSpace(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	const size = 8 << 20
@@ -53,6 +56,7 @@ func (c *faultyCluster) awaitFinding(kind doctor.Kind) {
 }
 
 func TestLostShardsAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.put("docs/large", strings.Repeat("x", 5<<20))
@@ -72,6 +76,7 @@ func TestLostShardsAsAdvised(t *testing.T) {
 }
 
 func TestCrowdedNodeAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket set docs --erasure 2+1 --yes --wait")

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // prints runs a command line that must succeed and print all the given texts.
@@ -27,6 +28,7 @@ func (c *faultyCluster) prints(line string, texts ...string) {
 }
 
 func TestGroupCommandsCheckTheirInput(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	for line, want := range map[string]string{
@@ -60,6 +62,7 @@ func TestGroupCommandsCheckTheirInput(t *testing.T) {
 }
 
 func TestComplianceRetentionKeepsGroups(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket create vault --encrypt --object-lock --default-retention compliance:1d")

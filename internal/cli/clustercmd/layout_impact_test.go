@@ -11,9 +11,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestScriptIsWarnedOfCrowding(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	const warning = "lowers the redundancy of the default groups: the data survives 1 node failure instead of 2"
@@ -36,6 +38,7 @@ func TestScriptIsWarnedOfCrowding(t *testing.T) {
 
 // TestConversionEstimateUsesRecordSizes stores objects that the counters cannot tell from a mix of small and large objects.
 func TestConversionEstimateUsesRecordSizes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	const objects, size = 8, 300 << 10
@@ -52,6 +55,7 @@ func TestConversionEstimateUsesRecordSizes(t *testing.T) {
 }
 
 func TestDefaultGroupsChangeBesideCodedBucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 4, func(_ int, cfg *node.Config) {
 		cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
@@ -83,6 +87,7 @@ func TestDefaultGroupsChangeBesideCodedBucket(t *testing.T) {
 }
 
 func TestDefaultCodeAppliesWhileDefaultGroupsChange(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 4, func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, 1 })}
 	c.foci("layout groups 1,2,3 --yes --wait")

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // newCrowdedCluster starts six nodes on three machines, each of which holds two groups. The nodes of machines m0 and m1 have
@@ -42,6 +43,7 @@ func newCrowdedCluster(t *testing.T, change func(*node.Config)) *faultyCluster {
 }
 
 func TestSpreadSurvivesTheLossOfEachMachine(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCrowdedCluster(t, func(*node.Config) {})
 	c.foci("bucket create docs")
@@ -129,6 +131,7 @@ func startSlowSpread(t *testing.T) *faultyCluster {
 }
 
 func TestSpreadResumesAndWaitsForAMissingDisk(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startSlowSpread(t)
 	l := c.Nodes[0].Layout()
@@ -175,6 +178,7 @@ func TestSpreadResumesAndWaitsForAMissingDisk(t *testing.T) {
 }
 
 func TestGiveUpASpreadAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startSlowSpread(t)
 	l := c.Nodes[0].Layout()
@@ -198,6 +202,7 @@ func TestGiveUpASpreadAsAdvised(t *testing.T) {
 
 // Three groups on two machines cannot be spread until a node has moved to a third machine.
 func TestSpreadOntoANewMachineAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	machines := []string{"m0", "m0", "m1", "m0"}
 	c := &faultyCluster{t: t}
@@ -273,6 +278,7 @@ func (d *nearlyFullDisk) GetDiskUsage(path string) (pebblevfs.DiskUsage, error) 
 }
 
 func TestSpreadNeedsRoom(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	disk := &nearlyFullDisk{FS: vfs.OS()}
 	c := newCrowdedCluster(t, func(cfg *node.Config) { cfg.FS = testcluster.Unsynced(disk) })

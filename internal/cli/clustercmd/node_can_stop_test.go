@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func (c *faultyCluster) awaitReadiness(i int, want string) {
@@ -85,6 +86,7 @@ func TestCanStopByPlace(t *testing.T) {
 
 // TestStuckRefillEndsWithAcceptedLoss follows the recipe for a refill that has too few sources.
 func TestStuckRefillEndsWithAcceptedLoss(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	for i := range c.Nodes {

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -91,6 +92,7 @@ func (c *ssdCluster) awaitBackend(what string, holds func(report.BackendReport) 
 }
 
 func TestCommandsWhileABackendOpens(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newSSDCluster(t)
 	c.await("backend ls", `(?s)DIRECTORY +INDEX\n.* n1 [^\n]* up [^\n]*/ssd/`)
@@ -126,6 +128,7 @@ func TestCommandsWhileABackendOpens(t *testing.T) {
 
 // TestMoveSurvivesTheSSDOfItsTarget loses the SSD while a refill waits for its sources.
 func TestMoveSurvivesTheSSDOfItsTarget(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newSSDCluster(t)
 	c.restartAfter(0, os.RemoveAll)

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // recipeCommands returns the first block of commands under a heading of the operator's guide.
@@ -39,6 +40,7 @@ func (c *faultyCluster) withFileSystem(name string, use func(*focifs.FS)) {
 
 // TestReplaceTwoOfThreeMachines runs the documented commands, and then reads everything from the two new nodes alone.
 func TestReplaceTwoOfThreeMachines(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	large := strings.Repeat("chunked ", foci.MaxPayload/8+1)
@@ -77,6 +79,7 @@ func TestReplaceTwoOfThreeMachines(t *testing.T) {
 
 // TestRefillKeepsDamagedFiles damages the only replica of a bucket.
 func TestRefillKeepsDamagedFiles(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket create single --groups 3")
@@ -104,6 +107,7 @@ func onlyFinding(kind doctor.Kind, thing string) func([]doctor.Finding) bool {
 }
 
 func TestDoctorNamesClockThatIsDaysOff(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, wrong := range []time.Duration{48 * time.Hour, -48 * time.Hour} {
 		t.Run(wrong.String(), func(t *testing.T) {
@@ -130,6 +134,7 @@ func TestDoctorNamesClockThatIsDaysOff(t *testing.T) {
 
 // TestRemoveLostNodeWithOnlyReplica loses the node that holds the only replica of one bucket.
 func TestRemoveLostNodeWithOnlyReplica(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket create single --groups 3")

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/storage/promises"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const doubtAdvice = "wait for running moves, and run foci repair run"
@@ -18,6 +19,7 @@ const doubtAdvice = "wait for running moves, and run foci repair run"
 // TestObjectInDoubtAsAdvised puts an object in doubt while a node is down, and follows the advice of foci doctor. The
 // object does not fit into one record, so its confirmation needs all nodes.
 func TestObjectInDoubtAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	own := client.Hosted(c.Nodes[0].Peer())

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -156,6 +157,7 @@ func fillDisk(c *faultyCluster) {
 }
 
 func TestRemedies(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, test := range remedyTests {
 		t.Run(test.name, test.run)

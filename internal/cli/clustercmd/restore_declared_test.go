@@ -11,11 +11,13 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/lifecycle"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // A new container or Helm release always has a declared user, and must still accept a backup of a whole cluster.
 func TestRestoreIntoDeclaredCluster(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	key, dir := auth.Key{1}, t.TempDir()
 	keys := auth.FixedKeys(key)

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var errTextSeen = errors.New("the text has appeared")
@@ -34,6 +35,7 @@ func (c cancelAtText) Write(p []byte) (int, error) {
 
 // An old version needs every group, so its restore waits for a node that is down.
 func TestRestoreNamesTheNodeThatItWaitsFor(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	nodes := clitest.StartNodes(t, 3, func(_ int, cfg *node.Config) { cfg.KeepersNow = true })
 	s := client.Hosted(nodes.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: time.Minute})

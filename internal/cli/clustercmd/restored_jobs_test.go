@@ -11,12 +11,14 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // TestRestoredJobsAsAdvised restores two notification rules into a cluster with another key, and follows the advice of foci doctor.
 func TestRestoredJobsAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	var delivered atomic.Bool
 	hook := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {

@@ -5,12 +5,14 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // TestRestoredMirrorAsAdvised restores a mirror whose destination has the only copy of a later write, and follows the
 // advice of foci doctor.
 func TestRestoredMirrorAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	dir, file := t.TempDir(), filepath.Join(t.TempDir(), "doc")
 	put := func(content string) {

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -25,6 +26,7 @@ func (c *faultyCluster) awaitKeepers() {
 }
 
 func TestGrowAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("layout groups 1,2 --yes --wait")
@@ -39,6 +41,7 @@ func TestGrowAsAdvised(t *testing.T) {
 }
 
 func TestFreeAndRemoveGroup(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.prints("backend add n3 --group 4 --dir extra", "group 4: no bucket uses the group", "--groups 1,2,4")
@@ -65,6 +68,7 @@ func TestFreeAndRemoveGroup(t *testing.T) {
 // TestRemoveDeadGroup loses both nodes of a group during a move between them. One node is a keeper, and the other
 // would be its successor.
 func TestRemoveDeadGroup(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	moveToLostNode(c)
@@ -94,6 +98,7 @@ func TestStuckChange(t *testing.T) {
 }
 
 func TestAcceptLowRedundancyAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.foci("bucket create scratch --groups 1")

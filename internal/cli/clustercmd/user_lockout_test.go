@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -120,6 +121,7 @@ func TestRestoreWithAnotherClusterKey(t *testing.T) {
 }
 
 func TestRestoredAccessAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	dir, secret, fresh := t.TempDir(), filepath.Join(t.TempDir(), "client-secret"), auth.Key{2}
 	clitest.WriteFile(t, secret, []byte("a client secret"))

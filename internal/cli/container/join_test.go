@@ -10,11 +10,13 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestVacantDiskGetsNoSecondBackend lets a pod return with one more disk after healing has moved all of its data away.
 func TestVacantDiskGetsNoSecondBackend(t *testing.T) {
+	testmain.Slow(t)
 	p := restartPod(t, "", unavailable)
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 3, Change: func(_ int, cfg *node.Config) {
 		cfg.KeepersNow = true

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // source is a fixed sequence of bytes, for identities that do not change from
@@ -161,6 +162,7 @@ func TestRoundTrip(t *testing.T) {
 }
 
 func TestLargestClusterFits(t *testing.T) {
+	testmain.Slow(t)
 	l := made(t, plan(foci.MaxNodes, 3))
 	for i, n := 0, len(l.Backends); n < foci.MaxBackends; n++ {
 		b := l.Backends[i%foci.MaxNodes]
@@ -337,6 +339,7 @@ func TestParseRefuses(t *testing.T) {
 // TestHostileListsStaySmall wants memory for what is valid, not for what a
 // text of commas and braces pretends.
 func TestHostileListsStaySmall(t *testing.T) {
+	testmain.Slow(t)
 	var buckets strings.Builder
 	for i := range 1_000_000 {
 		fmt.Fprintf(&buckets, "\"%x\":{},", i)

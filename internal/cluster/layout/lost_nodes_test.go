@@ -9,10 +9,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestRemoveLostNodes loses two nodes after random changes, with moves in every phase.
 func TestRemoveLostNodes(t *testing.T) {
+	testmain.Slow(t)
 	removed := 0
 	for seed := range uint64(30) {
 		w := &walk{t: t, r: rand.New(rand.NewPCG(seed, 2)), random: source(fmt.Sprint(seed)), done: map[string]int{}}

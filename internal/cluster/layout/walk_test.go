@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // walk is a cluster that changes at random, and what must be true of it.
@@ -28,6 +29,7 @@ type owner struct {
 }
 
 func TestWalk(t *testing.T) {
+	testmain.Slow(t)
 	done := make(map[string]int)
 	for seed := range uint64(10) {
 		w := &walk{t: t, r: rand.New(rand.NewPCG(seed, 1)), random: source(string(rune(seed))), done: done, owners: map[uint64][]owner{}, changed: map[uint64]foci.Epoch{}}

@@ -255,6 +255,7 @@ func agreedPeople(t *testing.T, s *site) (all []*attempt) {
 
 // TestConsoleAgreesWithS3 tries random actions under random policies and ACLs, through a real gateway and a real portal.
 func TestConsoleAgreesWithS3(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newSite(t, 1, feature.Newest, nil)
 	ctx, people, buckets := t.Context(), agreedPeople(t, s), catalog.New(s.admin, time.Now)

@@ -373,6 +373,7 @@ type siteTest struct {
 // TestPortal runs groups of tests in parallel, each on its own site. A group has several nodes only if its tests move
 // between the portals of different nodes, because each session connects to the nodes with TLS.
 func TestPortal(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	t.Run("sessions", onSite(3, []siteTest{
 		{"Logout", testLogout},

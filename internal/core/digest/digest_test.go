@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const key = Key(7)
@@ -180,6 +181,7 @@ func compare(t *testing.T, a, b *Tree) (leaves []uint32, depth, size int, more b
 // TestComparisonFollowsTheDifferences: of two replicas with 2 million objects, 100 of
 // which differ, the leaves are found with less than 0.1 MiB.
 func TestComparisonFollowsTheDifferences(t *testing.T) {
+	testmain.Slow(t)
 	const objects, differ = 2_000_000, 100
 	a, b := New(DepthFor(objects)), New(DepthFor(objects))
 	r := rand.New(rand.NewPCG(3, 4))

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/core/listing"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 type fataler interface {
@@ -160,6 +161,7 @@ func (f *fleet) list(t fataler, o listing.Options) (items []string, c cost) {
 // TestModelWithManyBackends lists page by page, with writes between the pages. The backends have
 // uneven sizes, wrong shares, missed writes and leftover copies.
 func TestModelWithManyBackends(t *testing.T) {
+	testmain.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		weights := rapid.SliceOfN(rapid.SampledFrom([]float64{1, 1, 2, 30}), 2, 40).Draw(t, "weights")
 		f := newFleet(rapid.Uint64().Draw(t, "seed"), weights...)
@@ -197,6 +199,7 @@ func TestModelWithManyBackends(t *testing.T) {
 // TestCost bounds the rounds and the returned keys of typical listings, with ten backends in each
 // group unless a case says otherwise. One backend per group returns 2,002 keys for a page.
 func TestCost(t *testing.T) {
+	testmain.Slow(t)
 	flat := func(i int) (string, bool) { return fmt.Sprintf("%05d", i), true }
 	folders := func(i int) (string, bool) { return fmt.Sprintf("%04d/%d", i/25, i%25), true }
 	page, folderPage := listing.Options{Limit: 1001}, listing.Options{Limit: 1001, Delimiter: "/"}

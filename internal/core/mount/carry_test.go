@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // fullSizeWorld returns a world with the default geometry.
@@ -201,6 +202,7 @@ func (l smallWrites) run(t *testing.T, format2 bool) (data, total float64) {
 }
 
 func TestWriteAmplification(t *testing.T) {
+	testmain.Slow(t)
 	for name, c := range map[string]struct {
 		smallWrites
 		limit float64

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // creator creates files in one directory as the kernel does: it looks each name up first.
@@ -111,6 +112,7 @@ func TestBusyMountsTakeTurns(t *testing.T) {
 
 // TestNoMountMissesItsTurn doubles the latency of one mount, which would therefore lose every race for a lease.
 func TestNoMountMissesItsTurn(t *testing.T) {
+	testmain.Slow(t)
 	for _, test := range []struct {
 		mounts      int
 		pageEntries uint32

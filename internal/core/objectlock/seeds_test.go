@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var (
@@ -40,6 +41,7 @@ type simulation struct {
 // TestSeeds checks that no replica erases a version before the end of an acknowledged protection, and that
 // a protected version keeps its content through repair and compaction.
 func TestSeeds(t *testing.T) {
+	testmain.Slow(t)
 	locks, deletions, insertions := 0, 0, 0
 	for seed := *firstSeed; seed < *firstSeed+*seeds; seed++ {
 		s := simulate(seed)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // onEachCluster runs a test for small gets, ranges and chunks, with replicas and with a code, and for a client on a node and elsewhere.
@@ -22,6 +24,7 @@ func p99(sorted []time.Duration) time.Duration { return sorted[len(sorted)*99/10
 
 // TestOneSlowDisk includes the gets that run before the client has found the slow disk.
 func TestOneSlowDisk(t *testing.T) {
+	testmain.Slow(t)
 	onEachCluster(t, func(t *testing.T, r *diskRig, size int) {
 		usual := p99(r.run(2, 1000, size))
 		r.disks[0].slowdown = 20
@@ -45,6 +48,7 @@ func TestOneSlowDisk(t *testing.T) {
 
 // TestDiskIsSlowFromTheStart covers a client that has never seen the disk healthy.
 func TestDiskIsSlowFromTheStart(t *testing.T) {
+	testmain.Slow(t)
 	onEachCluster(t, func(t *testing.T, r *diskRig, size int) {
 		r.disks[0].slowdown = 20
 		slow := p99(r.run(2, 1000, size))
@@ -58,6 +62,7 @@ func TestDiskIsSlowFromTheStart(t *testing.T) {
 
 // TestSaturatedDisks begins with measurements from idle disks, so that all of the first gets look late.
 func TestSaturatedDisks(t *testing.T) {
+	testmain.Slow(t)
 	onEachCluster(t, func(t *testing.T, r *diskRig, size int) {
 		for _, callers := range []int{16, 64} {
 			r.run(1, 100, size)

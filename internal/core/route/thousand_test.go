@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var (
@@ -240,6 +241,7 @@ func (s *simMesh) restart(t testing.TB) {
 // TestThousandNodes is how fast tables become whole, and what it costs. With
 // -v and -mesh.nodes 1000 it prints the rounds and the traffic of each scenario.
 func TestThousandNodes(t *testing.T) {
+	testmain.Slow(t)
 	n := *simNodes
 	if testing.Short() {
 		n = min(n, 60)

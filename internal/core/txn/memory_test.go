@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestMillionPending: a million legs that wait for a peer that is away take at
 // most 512 bytes each, and give them back.
 func TestMillionPending(t *testing.T) {
+	testmain.Slow(t)
 	if testing.Short() {
 		t.Skip("-short: it measures memory")
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/object"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func (r *replica) insert(label string, v Import) error {
@@ -34,6 +35,7 @@ func idAt(time int64) foci.Version { return foci.Version{Time: time, Nonce: 1} }
 // TestInsertionsFollowTheModel interleaves insertions, retractions and puts. The object must list exactly the IDs that
 // were stored and not retracted, in the order of the IDs.
 func TestInsertionsFollowTheModel(t *testing.T) {
+	testmain.Slow(t)
 	for seed := range uint64(500) {
 		r, random := newReplica(t), rand.New(rand.NewPCG(seed, 0))
 		stored, retracted := map[foci.Version]string{}, map[foci.Version]bool{}

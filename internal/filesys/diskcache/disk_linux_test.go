@@ -162,6 +162,7 @@ func TestLowerLimitEvictsTheLeastRecentlyUsed(t *testing.T) {
 
 // TestManyEntries uses more entries than one eviction lists.
 func TestManyEntries(t *testing.T) {
+	testmain.Slow(t)
 	dir, entries := t.TempDir(), testmain.Size(6000, 100_000)
 	size := int64(entries) * diskBlock * 3 / 4
 	c := openAt(t, dir, size)

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var garbage = []byte("garbage")
@@ -170,6 +171,7 @@ func churn(ctx context.Context, m *focifs.FS, name string) error {
 
 // Reclaiming while mounts write must not mistake their new blocks for leaks.
 func TestCheckWhileMountsAreBusy(t *testing.T) {
+	testmain.Slow(t)
 	for _, format := range []int{fsformat.Format1, fsformat.Format2} {
 		t.Run(fmt.Sprint("format ", format), func(t *testing.T) { checkWhileBusy(t, format) })
 	}
@@ -201,6 +203,7 @@ func checkWhileBusy(t *testing.T, format int) {
 }
 
 func TestCheckRecoversASilentMountOnlyOnRequest(t *testing.T) {
+	testmain.Slow(t)
 	f := newFixture(t, time.Hour)
 	m := f.mount()
 	f.must(m.MkdirAll("a/b", 0o755))

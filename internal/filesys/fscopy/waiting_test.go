@@ -10,9 +10,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestCopyWaitsForASilentMount(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, c := t.Context(), startHome(t)
 	must(t, volume.Create(ctx, c, "silent", volume.CreateOptions{TTL: 2 * time.Second}))

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // list returns the keys and common prefixes of all pages, and the number of pages.
@@ -101,6 +102,7 @@ func (r *rig) unchangedLeaves(f func()) (unchanged, all int) {
 }
 
 func TestPagingThroughAChangingDirectory(t *testing.T) {
+	testmain.Slow(t)
 	r := newRig(t)
 	var keys []string
 	for i := range 9000 { // The directory splits twice.
@@ -198,6 +200,7 @@ func TestCostlyNamesEndAPageEarly(t *testing.T) {
 
 // Two mounts take the pages of a directory from each other, and their sessions begin and end between the listings.
 func TestListingFollowsSeveralWriters(t *testing.T) {
+	testmain.Slow(t)
 	r := newRig(t)
 	var keys []string
 	for i := range 1200 {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func handleOf(t *testing.T, path string) unix.FileHandle {
@@ -70,6 +71,7 @@ func (m *mounted) writeFiles(t *testing.T, paths ...string) {
 }
 
 func TestHandlesOutlastCachesAndMounts(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, subdir := range []string{"", "a"} {
 		c := newCluster(t)

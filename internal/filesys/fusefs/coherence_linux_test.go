@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -191,6 +192,7 @@ func TestRacingCreates(t *testing.T) {
 }
 
 func TestConcurrentAppends(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	a, b := twoMounts(t)
 	const lines, length = 200, 1500 // A third of the lines cross a page boundary.

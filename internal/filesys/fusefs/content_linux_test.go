@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // wantKernelSize checks the size that mmap, sendfile, copy_file_range and appends use.
@@ -109,6 +110,7 @@ func TestNewAttributesRefreshContent(t *testing.T) {
 
 // The kernel puts at most 256 buffers into a request, so each record takes four requests.
 func TestVectoredAppendsAreAtomic(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)

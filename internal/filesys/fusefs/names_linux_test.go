@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -55,6 +56,7 @@ func currentCtime(t *testing.T, path string) unix.StatxTimestamp {
 }
 
 func TestCallsByPathUseCurrentNames(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	a, b := twoMounts(t)
 	for _, kind := range []string{"directory", "symlink"} {
@@ -130,6 +132,7 @@ func needSystemCalls(t *testing.T) {
 }
 
 func TestStatOnSharedMountUsesCache(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)

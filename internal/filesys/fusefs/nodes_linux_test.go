@@ -20,7 +20,7 @@ func liveHeap() int64 {
 }
 
 func TestNodeTableMemory(t *testing.T) {
-	testmain.SystemOnly(t, "measures the memory of a million files")
+	testmain.Slow(t)
 	const files = 1_000_000
 	before, table := liveHeap(), newNodeTable()
 	for i := range mount.Ino(files) {

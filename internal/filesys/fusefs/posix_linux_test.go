@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestPosix(t *testing.T) {
@@ -165,6 +166,7 @@ func TestWritesCauseNoOtherRequests(t *testing.T) {
 
 // A listing returns every lasting entry exactly once, although the directory changes between its parts.
 func TestListingWhileDirectoryChanges(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	a, b := twoMounts(t)
 	must(t, os.MkdirAll(a.path("parent/d"), 0o755))

@@ -28,6 +28,7 @@ var (
 // and compares all results and errors. At the end, a second mount must show the same tree, with the same ACLs and
 // the same rights for each user.
 func TestRandomOperations(t *testing.T) {
+	testmain.Slow(t)
 	c := newCluster(t)
 	var local unix.Statfs_t
 	must(t, unix.Statfs(os.TempDir(), &local))

@@ -10,10 +10,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci/internal/filesys/volume"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestCachedFilesOpenWithoutRequests(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const files, dir = 100, "a/b/c/d/e"
 	c := newCluster(t)

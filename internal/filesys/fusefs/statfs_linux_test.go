@@ -8,10 +8,12 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestStatfsCountsTheInodesOfAllMounts(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("file"), "content")

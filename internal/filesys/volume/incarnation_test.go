@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // rewrite stores all objects with a prefix again, as a restore does. Blocks get other content.
@@ -29,6 +30,7 @@ func rewrite(t *testing.T, c *client.Client, prefix string) {
 }
 
 func TestVolumeStopsAfterARestore(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 1)()
 	writer := open(t, c, volume.Options{})

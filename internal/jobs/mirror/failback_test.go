@@ -17,6 +17,7 @@ import (
 
 // TestFailoverAndFailback follows the procedure of the guide with generated changes.
 func TestFailoverAndFailback(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3SiteOf(t, 1, nil)
 	site.runJobs(t)
@@ -107,6 +108,7 @@ func awaitAll(drills []*drill) {
 
 // TestResumeAfterRestore restores a cluster whose mirrors have delivered changes after the backup.
 func TestResumeAfterRestore(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	lost, second, restored, dir := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil), t.TempDir()
 	lost.runJobs(t)
@@ -163,6 +165,7 @@ func TestResumeAfterRestore(t *testing.T) {
 
 // TestDestinationRecovery covers the other ways in which a destination gets ahead of its source, or falls behind.
 func TestDestinationRecovery(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3SiteOf(t, 1, nil)
 	site.runJobs(t)

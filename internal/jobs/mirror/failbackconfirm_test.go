@@ -9,10 +9,12 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestFailbackDiscardsOnlyConfirmed covers the differences that look like a client's changes, but are not.
 func TestFailbackDiscardsOnlyConfirmed(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3SiteOf(t, 1, nil)
 	site.runJobs(t)

@@ -11,9 +11,11 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestRestrictedMirrors(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3SiteOf(t, 1, nil)
 	site.runJobs(t)
@@ -108,6 +110,7 @@ func (d *drill) keepsVersionsWithinPrefix() {
 
 // TestWiderPrefixAfterRestore restores a backup in which the mirror had a narrower prefix than at the end.
 func TestWiderPrefixAfterRestore(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, dir := t.Context(), t.TempDir()
 	lost, restored := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil)

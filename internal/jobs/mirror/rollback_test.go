@@ -11,10 +11,12 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestRolledBackSource runs a mirror whose source, including the job's state, has returned to an earlier time.
 func TestRolledBackSource(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3SiteOf(t, 1, nil)
 	site.runJobs(t)

@@ -18,11 +18,13 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/testing/s3fault"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestS3Target drives the target without a runner, against MinIO and against Foci's own gateway.
 func TestS3Target(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3Site(t, nil)
 	on := func(t *testing.T, to s3Endpoint) {

@@ -16,9 +16,11 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/s3/objmeta"
 	"github.com/foci-store/foci/internal/testing/s3fault"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestTagChanges(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3Site(t, nil)
 	rig := func(t *testing.T, versioned bool) *s3Rig {

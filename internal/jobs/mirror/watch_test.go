@@ -4,10 +4,12 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/remote/destination"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestSiteRebuiltWithTheSameKey replaces the second site, and leaves the destination's definition unchanged.
 func TestSiteRebuiltWithTheSameKey(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	first, second := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil)
 	first.runJobs(t)

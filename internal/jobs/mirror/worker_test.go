@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -203,6 +204,7 @@ func s3Loop(a, b *s3Rig) {
 // TestOutageLongerThanTombstones deletes objects while the destination is down, and waits until the source
 // has destroyed the tombstones. The node that ran the mirror has forgotten the deletions by then.
 func TestOutageLongerThanTombstones(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3Site(t, func(cfg *node.Config) {
 		cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = 7*time.Second, time.Millisecond, 64<<10, 5

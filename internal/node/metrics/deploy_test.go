@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const (
@@ -49,6 +51,7 @@ func TestDeployedMetricsExist(t *testing.T) {
 // TestAlerts plays an operator's drill: a node down, a disk full, a certificate about to
 // end, a wrong clock.
 func TestAlerts(t *testing.T) {
+	testmain.Slow(t)
 	promtool, err := exec.LookPath("promtool")
 	if err != nil {
 		t.Skip("no promtool here: apt-get install prometheus has it")

@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func encryptedPuts(n int) []record.Record {
@@ -42,6 +43,7 @@ func versionedObjects(n int) (all []record.Record) {
 }
 
 func TestRefillDoesNotSeekOrFlushForEachRecord(t *testing.T) {
+	testmain.Slow(t)
 	const objects, maxOperations = 1000, 40
 	for name, records := range map[string][]record.Record{
 		"puts":      puts(objects, 1, 1000),

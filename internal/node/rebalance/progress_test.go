@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -107,6 +108,7 @@ func takeOver(t *testing.T, s *layout.Snapshot, from owners, life ...int) (to *s
 // TestOwnerGoesAway in the middle of a pull: another one is asked soon. One that never had a link
 // answers through relays, which may take long.
 func TestOwnerGoesAway(t *testing.T) {
+	testmain.Slow(t)
 	for name, relayed := range map[string]bool{"lost": false, "relayed": true} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

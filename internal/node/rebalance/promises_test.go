@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -91,6 +92,7 @@ func TestRecordsThatWereRuledOut(t *testing.T) {
 // TestDoubtsOutliveTheProcess: a node is killed after every number of questions, and the next one goes
 // on from its note. In whatever order the old owners are asked, the put that one of them has ruled out stays in doubt.
 func TestDoubtsOutliveTheProcess(t *testing.T) {
+	testmain.Slow(t)
 	ballot := foci.Version{Time: time.Now().UnixNano(), Nonce: 1}
 	id := foci.ObjectID(foci.Name{Bucket: "bucket", Key: "torn"})
 	has, promised := backend(t, 1), backend(t, 2)

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/bucketcheck"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -143,6 +144,7 @@ func TestCheckListsAffectedVersions(t *testing.T) {
 }
 
 func TestCheckPagesAndErrors(t *testing.T) {
+	testmain.Slow(t)
 	f := newFixture(t)
 	const keys = 260 // The listing needs two pages.
 	var puts []*client.Future[client.Result]

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/test/process"
 )
 
@@ -53,6 +54,7 @@ func runScenarios(t *testing.T, addr string, secret destination.Secret) {
 }
 
 func TestMinIO(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	m := process.StartMinIO(t)
 	runScenarios(t, m.Addr, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey})

@@ -7,9 +7,11 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestQuotaRefusalWhileAGroupIsDown(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	must := func(err error) {
 		t.Helper()

@@ -48,6 +48,7 @@ func putMany(t testing.TB, b *Backend, n int, next func() record.Record) {
 // TestWriteAmplification overwrites random keys until it has written several times the live data, and compacts
 // meanwhile. Each byte may be written at most 2.5 times, and the log may take at most 1.6 times the live data.
 func TestWriteAmplification(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: it measures one goroutine")

@@ -44,6 +44,7 @@ func (d *logDisk) GetDiskUsage(dir string) (pebblevfs.DiskUsage, error) {
 
 // The segment is larger than the free space. Readers and the scrubber run while its file is truncated.
 func TestScatteredDeletesFreeAFullDisk(t *testing.T) {
+	testmain.Slow(t)
 	for name, c := range map[string]struct {
 		size, every int
 		free        int64

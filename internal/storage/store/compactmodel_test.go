@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/core/compaction"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // eager is a backend that is compacted all the time.
@@ -52,6 +53,7 @@ func (e *eager) Close() error {
 
 // TestConformanceCompacting: copies change nothing that the methods show.
 func TestConformanceCompacting(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	storetest.Run(t, func(t testing.TB) storetest.Store { return openEager(t, compaction.MaxVersions) })
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func newRecord(i, size int) record.Record {
@@ -193,6 +194,7 @@ func TestDiskFull(t *testing.T) {
 // until a whole run needs fewer. Whatever fails, nothing that was acknowledged
 // is lost, and after a restart everything works again.
 func TestEveryOperationFails(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for k := int64(0); ; k++ {
 		disk := vfs.NewCrashable()

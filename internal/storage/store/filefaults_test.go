@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // The kinds of files that a backend has, by their names in its directory. A file of none
@@ -279,6 +280,7 @@ func documentedFaults(t *testing.T, heading string) map[string][]string {
 // What comes of it stands in docs/internals/storage-format.md. FOCI_FAULTS=all does each fault in
 // all ways.
 func TestFaultsOfFiles(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := &faultDir{t: t, path: t.TempDir(), m: storetest.NewModel(), log: new(warnings)}
 	b := open(t, d.options())

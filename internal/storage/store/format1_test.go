@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // The directories in testdata/format1-*.txtar were written by the store of commit 68eb331, the
@@ -204,6 +205,7 @@ func TestFormat1IsMigrated(t *testing.T) {
 // TestMigrationSurvivesEveryCrash takes the power away before every change that opening
 // a directory of format 1 makes.
 func TestMigrationSurvivesEveryCrash(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, how := range []string{"closed", "killed"} {
 		for k, crashed := range crashesOfMigration(t, how) {

@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/indexdir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const ssdRoot = "/ssd/a"
@@ -101,6 +102,7 @@ func (d *twoDevices) wantOneIndex() {
 // TestCrashesWhileTheIndexMoves cuts the power before each write of a move. The two devices lose different parts of
 // their unsynced data.
 func TestCrashesWhileTheIndexMoves(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newTwoDevices(t, "")
 	for _, root := range []string{"/ssd/a", "/ssd/a", "/ssd/b", ""} {

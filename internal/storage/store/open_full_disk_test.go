@@ -168,6 +168,7 @@ func refuses(t *testing.T, b *Backend, r record.Record) {
 // change on, for every k until opening needs fewer. Reads are served and writes
 // refused until there is space; then it takes records, without a restart.
 func TestStartOnAFullDisk(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	step := int64(1)
 	if testing.Short() {

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // withTail is the disk of a backend that was killed with a record at the end of its log
@@ -40,6 +41,7 @@ func withTail(t *testing.T) (*vfs.Crashable, *storetest.Model) {
 // every k, and while all readings of one kind of file fail. Either the backend opens, or
 // Open says why; the log is never called damaged, and the next start finds all of it.
 func TestDiskErrorAtStartIsNoDamage(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	killed, m := withTail(t)
 	tryOpen := func(what any, inject func(op vfs.Op) error) {

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // pattern is the content of one version: every byte follows from its time.
@@ -103,6 +104,7 @@ func (c *churn) read(k int, pause time.Duration) error {
 // TestReadersDuringCompaction has readers of current and of old versions while all is
 // overwritten, copied and dropped. They see right bytes, or that an old version is gone.
 func TestReadersDuringCompaction(t *testing.T) {
+	testmain.Slow(t)
 	o := compactOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.HistoryAge = 512<<10, -1
 	c := &churn{b: open(t, o)}

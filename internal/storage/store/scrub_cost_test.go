@@ -53,6 +53,7 @@ func forgetAThird(t *testing.T, b *Backend, _ []record.Record) {
 }
 
 func TestScrubDoesNotSeekForEachRecord(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	small, large := testmain.Size(3000, 30000), testmain.Size(300, 3000)
 	for _, c := range []struct {

@@ -99,7 +99,7 @@ func peakHeapGrowth(work func()) int64 {
 // TestManyVersionsOfOneKey checks that no operation needs memory in proportion to the number of an
 // object's versions. FOCI_VERSIONS changes that number.
 func TestManyVersionsOfOneKey(t *testing.T) {
-	testmain.SystemOnly(t, "stores tens of thousands of versions")
+	testmain.Slow(t)
 	n, err := strconv.Atoi(os.Getenv("FOCI_VERSIONS"))
 	if err != nil {
 		n = testmain.Size(60_000, 200_000)
@@ -159,6 +159,7 @@ func TestFloorRisesInSteps(t *testing.T) {
 
 // TestInsertedVersionBlocksAProposedFloor proposes a floor above an inserted version, with and without intermediate steps.
 func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, c := range []struct{ versions, inserted int }{{5, 5}, {2*plan.FloorStep + 100, 5}, {2*plan.FloorStep + 100, 15 * plan.FloorStep}} {
 		o := testOptions(vfs.NewCrashable())

@@ -145,6 +145,7 @@ func rebuilt(t *testing.T, b *Backend, o Options) *Backend {
 // TestVersionSetModel stores versioned records and facts in random order, between compactions, crashes
 // and index rebuilds. The backend must always agree with [versionset.Set].
 func TestVersionSetModel(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	dropped, seeds := uint64(0), testmain.Size[uint64](4, 12) // Four seeds cover the batch sizes.
 	for seed := range seeds {
@@ -182,6 +183,7 @@ func TestVersionSetModel(t *testing.T) {
 // Afterwards the backend must have every acknowledged record, and the one record that was in
 // progress either not at all or together with its facts.
 func TestVersionSetCrashes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	type crash struct {
 		disk   *vfs.Crashable

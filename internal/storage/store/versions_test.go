@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // versioningOn is a layout of epoch 2 in which every bucket keeps versions.
@@ -243,6 +244,7 @@ func TestRepairOfVersionAndFact(t *testing.T) {
 
 // TestResponsesAboutManyVersionsAreBounded uses the longest headers, and long metadata.
 func TestResponsesAboutManyVersionsAreBounded(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0

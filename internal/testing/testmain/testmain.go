@@ -1,4 +1,4 @@
-// Package testmain holds the settings that apply to a whole test binary: how many tests run at once, and
+// Package testmain holds the settings that apply to a whole test binary: which tests run, how many run at once, and
 // how large the sweeps are. The package has no state, goroutines or locks.
 package testmain
 
@@ -39,10 +39,21 @@ func Size[T any](usual, full T) T {
 	return usual
 }
 
-// SystemOnly skips a long test unless FOCI_SYSTEM is set, as it is in CI. The reason says why the test is long.
-func SystemOnly(t testing.TB, reason string) {
+// SystemOff is the reason that a skipped slow test gives.
+const SystemOff = "slow tests are off: set FOCI_SYSTEM=1, or select tests with -run"
+
+// System reports whether the slow tests and the system suites run. They run if FOCI_SYSTEM is set, as it is in CI, or
+// if tests were selected with -run. The flags must have been parsed.
+func System() bool {
+	run := flag.Lookup("test.run")
+	return os.Getenv("FOCI_SYSTEM") != "" || run != nil && run.Value.String() != ""
+}
+
+// Slow skips a test unless [System] reports true. Call Slow first in a test that needs more than about half a second of
+// CPU time or waits for seconds, unless the test is the only one of its feature.
+func Slow(t testing.TB) {
 	t.Helper()
-	if os.Getenv("FOCI_SYSTEM") == "" {
-		t.Skip(reason + ": set FOCI_SYSTEM=1")
+	if !System() {
+		t.Skip(SystemOff)
 	}
 }

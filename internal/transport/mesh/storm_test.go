@@ -79,6 +79,7 @@ func (c *stormy) Read(p []byte) (int, error) {
 // welcome, some in the middle of a body. Each request is done exactly once, with
 // its own bytes or with an error; when the storm is over nothing is left.
 func TestStorm(t *testing.T) {
+	testmain.Slow(t)
 	requests := testmain.Size(1000, 4000)
 	var s storm
 	server := startNode(t, 1)

@@ -135,6 +135,7 @@ func clientHello(t *testing.T) []byte {
 // TestUnauthenticatedMemory: connections whose peers have not proved who they are
 // take at most 16 KiB for each that there may be, whatever they have said so far.
 func TestUnauthenticatedMemory(t *testing.T) {
+	testmain.Slow(t)
 	const most = 16 << 10
 	home := newPKI(t, "test")
 	certs := home.node(nodeID(1), time.Now())
@@ -163,7 +164,7 @@ func TestUnauthenticatedMemory(t *testing.T) {
 // TestTenThousandUnauthenticated: of so many connections that say nothing only the
 // newest stay, memory does not grow, and those who know what to say come in.
 func TestTenThousandUnauthenticated(t *testing.T) {
-	testmain.SystemOnly(t, "opens 30,000 connections")
+	testmain.Slow(t)
 	const all = 10_000
 	home := newPKI(t, "test")
 	for name, creds := range map[string][2]*auth.Credentials{

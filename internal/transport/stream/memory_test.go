@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/buffer"
 	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
@@ -21,6 +22,7 @@ const idleChannels = 1000
 // TestIdleMemory: a channel that has nothing to do any more costs each side at
 // most 16 KiB of heap and stacks, 40 with TLS, whatever went over it before.
 func TestIdleMemory(t *testing.T) {
+	testmain.Slow(t)
 	for name, most := range map[string]int64{"tcp": 16 << 10, "tls": 40 << 10} {
 		t.Run(name, func(t *testing.T) {
 			wrap := func(conn net.Conn) (net.Conn, net.Conn) { return conn, conn }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/churn"
 	"github.com/foci-store/foci/test/process"
@@ -21,9 +22,7 @@ const patience = 60 * time.Second
 // started again as this tree's, whose first start brings its directory to the newest
 // format; then each once more. A client of either works all the time.
 func TestUpgrade(t *testing.T) {
-	if !process.System() {
-		t.Skip(process.SystemOff)
-	}
+	testmain.Slow(t)
 	if testing.Short() {
 		t.Skip("-short: it builds foci twice")
 	}

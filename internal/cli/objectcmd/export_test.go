@@ -1,7 +1,0 @@
-package objectcmd
-
-type ListLine = listLine
-
-type ObjectInfo = objectInfo
-
-var ParseVersion = parseVersion

@@ -1,0 +1,38 @@
+package cli_test
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+func TestWatchPrefixResumes(t *testing.T) {
+	t.Parallel()
+	clitest.StartNodes(t, 1, nil)
+	dir := t.TempDir()
+	cursor, content := filepath.Join(dir, "cursor"), filepath.Join(dir, "content")
+	clitest.WriteFile(t, content, []byte("abc"))
+	watch := []string{"watch", "-r", "docs/a/", "--cursor", cursor, "--changes", "1"}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		clitest.WantOutput(t, true, `^\S+ \S+  put +"docs/a/\\x1b"\n$`, watch...)
+	}()
+	testwait.Until(t, time.Minute, "the feed has started", func() error {
+		_, err := os.Stat(cursor)
+		return err
+	})
+	clitest.MustRun(t, "put", "docs/b", content)
+	clitest.MustRun(t, "put", "docs/a/\x1b", content)
+	<-ended
+
+	clitest.MustRun(t, "rm", "docs/a/\x1b")
+	clitest.WriteFile(t, cursor, []byte("\ufeff\r\n"+string(clitest.ReadFile(t, cursor))+"\r\n"))
+	clitest.WantOutput(t, true, `"change": *"remove"`, append(watch, "--json")...)
+	clitest.WantOutput(t, false, "belongs to another", "watch", "-r", "docs/b", "--cursor", cursor)
+	clitest.WantOutput(t, false, "--cursor needs -r", "watch", "docs/b", "--cursor", cursor)
+}
