@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/pace"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -63,8 +64,9 @@ func TestRefillDoesNotSeekOrFlushForEachRecord(t *testing.T) {
 			if max(target.Seeks, target.Flushes, one.Seeks+other.Seeks) > maxOperations {
 				t.Errorf("%d objects took more than %d seeks or flushes", objects, maxOperations)
 			}
-			if min(one.Read, other.Read) != 0 {
-				t.Error("both sources have read their logs")
+			// In a slow run, periodic work opens the idle source's segment, and reads its header.
+			if min(one.Read, other.Read) > segment.HeaderSize {
+				t.Error("both sources have read records")
 			}
 			r.expectSameLogs(records)
 		})
@@ -129,6 +131,7 @@ func TestPrefillInSeveralWindowsAndPages(t *testing.T) {
 
 // In the log, the replaced puts precede their tombstones, so a plain copy in log order would bring the objects back.
 func TestInterruptedPrefillHasNoDeletedContentAndResumes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const objects = 3 * maxBatchRecords
 	r := newRefillRig(t, nil)
