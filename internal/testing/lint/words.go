@@ -10,15 +10,17 @@ import (
 // forbidden lists the words that must not be published. Each word is concatenated from parts, so
 // that this file does not contain it.
 var forbidden = []struct {
+	stem    string // stem is a lowercase part of every match. Searching for it is much faster than the pattern.
 	pattern *regexp.Regexp
 	why     string
 }{
-	{regexp.MustCompile(`\bFIX` + `ME\b|\bXX` + `X\b`), "finish it, or leave it out"},
-	{regexp.MustCompile(`\bTO` + `DO(\([^)]{0,9}\)|[^(]|$)`), "finish it, leave it out, or say TO" + "DO(reason) in ten letters or more"},
-	{regexp.MustCompile(`(^|[\s"'=(` + "`" + `])/wo` + `rk/`), "a path of one machine"},
-	{regexp.MustCompile(`(^|[\s"'=(` + "`" + `])/tmp/` + `brief`), "a path of one machine"},
-	{regexp.MustCompile(`(?i)\bDESIGN` + `(\.md)? ?§`), "give the reason itself"},
-	{regexp.MustCompile(`(?i)\bissue` + ` #?[0-9]+\b`), "give the reason itself"},
+	{"fixme", regexp.MustCompile(`\bFIX` + `ME\b`), "finish it, or leave it out"},
+	{"xxx", regexp.MustCompile(`\bXX` + `X\b`), "finish it, or leave it out"},
+	{"todo", regexp.MustCompile(`\bTO` + `DO(\([^)]{0,9}\)|[^(]|$)`), "finish it, leave it out, or say TO" + "DO(reason) in ten letters or more"},
+	{"work/", regexp.MustCompile(`(^|[\s"'=(` + "`" + `])/wo` + `rk/`), "a path of one machine"},
+	{"brief", regexp.MustCompile(`(^|[\s"'=(` + "`" + `])/tmp/` + `brief`), "a path of one machine"},
+	{"§", regexp.MustCompile(`(?i)\bDESIGN` + `(\.md)? ?§`), "give the reason itself"},
+	{"issue", regexp.MustCompile(`(?i)\bissue` + ` #?[0-9]+\b`), "give the reason itself"},
 }
 
 // Words looks for forbidden words in every tracked text file.
@@ -30,7 +32,11 @@ func Words(m *Module) []Finding {
 			continue
 		}
 		for i, line := range bytes.Split(text, []byte("\n")) {
+			lower := strings.ToLower(string(line))
 			for _, w := range forbidden {
+				if !strings.Contains(lower, w.stem) {
+					continue
+				}
 				if hit := w.pattern.Find(line); hit != nil {
 					out = append(out, Finding{f, i + 1, fmt.Sprintf("%q: %s", bytes.TrimSpace(hit), w.why)})
 				}
