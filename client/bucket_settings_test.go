@@ -43,6 +43,7 @@ func listedBuckets(t *testing.T, s *client.Session) (names []string) {
 }
 
 func TestSetBucketConcurrently(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s, other, ctx := c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{}), t.Context()

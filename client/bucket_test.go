@@ -87,6 +87,7 @@ func putsTo(t *testing.T, cl *client.Client, bucket string) (written func() []fo
 
 // TestBucketOnOneGroup stores all kinds of objects in a bucket on one group, and lists buckets.
 func TestBucketOnOneGroup(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	cl := c.dialWith(client.Config{})

@@ -128,6 +128,7 @@ func (c *comparing) Write(p []byte) (int, error) {
 // TestLongGetsAllocateLittle: three nodes and a client in one process read long contents in
 // memory that they have had before.
 func TestLongGetsAllocateLittle(t *testing.T) {
+	testmain.Slow(t)
 	if buffer.Poisoned {
 		t.Skip("measures the binary without poison")
 	}
@@ -156,6 +157,7 @@ func TestLongGetsAllocateLittle(t *testing.T) {
 // TestLongPutsAllocateLittle: content that can be read only once, as that of an S3 request, is
 // buffered in memory that is used again, in one record and in chunks.
 func TestLongPutsAllocateLittle(t *testing.T) {
+	testmain.Slow(t)
 	if buffer.Poisoned {
 		t.Skip("measures the binary without poison")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -117,6 +118,7 @@ func TestChangesOfVersionsAndLocks(t *testing.T) {
 // A follower may repeat a change if an owner outside the quorum responds late. The bucket that must show no
 // repeats therefore has two groups, so that every round waits for both owners.
 func TestChangesIgnoreMovedRecords(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s, missed := c.dial(client.SessionOptions{Timeout: patience}), foci.Name{Bucket: "three-groups", Key: "missed"}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func name(key string) foci.Name { return foci.Name{Bucket: "test-bucket", Key: key} }
@@ -157,6 +158,7 @@ func TestLargeObject(t *testing.T) {
 }
 
 func TestManyAppends(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	want := map[string]bool{}

@@ -34,6 +34,7 @@ func (c *collected) enableVersioning(bucket string) {
 }
 
 func TestSharedChunksOutliveEitherObject(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, nil)
 	if err := c.conn.CreateBucket(t.Context(), name("").Bucket, client.BucketOptions{Groups: []foci.Group{2, 3}}); err != nil {
@@ -54,6 +55,7 @@ func TestSharedChunksOutliveEitherObject(t *testing.T) {
 
 // TestCopyOfFreedContentFails: the replicas refuse a head whose source was freed after it was read.
 func TestCopyOfFreedContentFails(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, nil)
 	put(t, c.s, "source", random(twoChunks, 1))

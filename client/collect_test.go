@@ -174,6 +174,7 @@ func TestCollectHonorsTheRetention(t *testing.T) {
 }
 
 func TestCollectAwaitsAShortRetention(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, func(cfg *node.Config) { cfg.HistoryAge = 2 * time.Second })
 	put(t, c.s, "large", random(twoChunks, 1))
@@ -187,6 +188,7 @@ func TestCollectAwaitsAShortRetention(t *testing.T) {
 // TestAbortedUploadCannotBeCompleted: only an upload above the given age is aborted, and no object is
 // harmed.
 func TestAbortedUploadCannotBeCompleted(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, nil)
 	kept := random(twoChunks, 1)

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // unsaltedEnvelope begins the stored envelope of a record that has the default key and a readable content hash.
@@ -19,6 +20,7 @@ const unsaltedEnvelope = "\x01\x07" + client.DefaultKey
 
 // The client that writes learns of the bucket's default only from the replicas' response to its first put.
 func TestContentHashIsNotOnDisk(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := newCluster(t, 3, 3), t.Context()
 	all := client.SessionOptions{Ack: foci.All}
@@ -77,6 +79,7 @@ func TestAppendAfterVoidStaysEncrypted(t *testing.T) {
 // Two nodes lack the key at first, so only one node stores the head. The repeat must have the same salt,
 // or that node holds another hash under the same version.
 func TestRepeatedCompletionKeepsItsSalt(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	var lacks atomic.Bool
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
@@ -123,6 +126,7 @@ func (r *interrupting) Read(p []byte) (int, error) {
 
 // The append finds a plain object and stores plain chunks. An encrypted put then replaces the object.
 func TestPlainChunksAreNotAppendedToAnEncryptedObject(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := newCluster(t, 3, 3), t.Context()
 	marking, s := c.dial(markedWrites), c.dial(client.SessionOptions{})
@@ -145,6 +149,7 @@ func TestPlainChunksAreNotAppendedToAnEncryptedObject(t *testing.T) {
 
 // The replicas of a bucket with object lock compare each record that stores a version again with the original.
 func TestLockedVersionsStayEncrypted(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := newCluster(t, 3, 3), t.Context()
 	s := c.dial(client.SessionOptions{})

@@ -226,6 +226,7 @@ func TestNullVersionAndUndeleteStayEncrypted(t *testing.T) {
 }
 
 func TestEncryptedAppendToPlainObjectIsNeverStoredInPlainText(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	inBothBuckets(t, func(t *testing.T, v *vault) {
 		for key, first := range map[string][]byte{"small": []byte("plain"), "large": phrase("plain", chunkedSize)} {
@@ -242,6 +243,7 @@ func TestEncryptedAppendToPlainObjectIsNeverStoredInPlainText(t *testing.T) {
 }
 
 func TestCopySharesOnlyChunksWithItsEncryption(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	v := newVault(t, true)
 	plain := phrase("plain", chunkedSize)

@@ -228,6 +228,7 @@ func TestBitRot(t *testing.T) {
 // TestOneGoodCopyIsEnough damages two of three copies, on each pair of nodes: the third
 // node serves, also when the two others are the quorum that has voted.
 func TestOneGoodCopyIsEnough(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	keys := []string{"o25", "o20", "o29"}
 	for good := range 3 { // each object has one replica that is asked first
@@ -279,6 +280,7 @@ func readAll(obj *client.Reader) ([]byte, error) {
 // TestNewerLayout: nodes that come back with a newer layout tell a client that
 // works by the old one, which goes on by the new one; each change is made once.
 func TestNewerLayout(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -76,6 +77,7 @@ func TestFileSystemRefusesObjectWrites(t *testing.T) {
 
 // Neither readers nor nodes have the access of a file system, but both must be able to repair it.
 func TestFileSystemIsRepairedAndMoved(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	newFileSystem(t, c, client.BucketOptions{})
@@ -108,6 +110,7 @@ func TestFileSystemIsRepairedAndMoved(t *testing.T) {
 }
 
 func TestFileSystemIsRemovedAndCreatedAgain(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, groups := range [][]foci.Group{nil, {2}} {
 		c, ctx := newCluster(t, 3, 3), t.Context()

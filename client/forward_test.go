@@ -113,6 +113,7 @@ func linksUp(c *client.Client) (n int) {
 // TestForwarderDies: of two that bridge one is stopped, and later comes back,
 // while appends are made. Every one of them is there once.
 func TestForwarderDies(t *testing.T) {
+	testmain.Slow(t)
 	c := newClusterIn(t, [][]foci.Table{{0, 1}, {0, 1}, {0}}, 3, nil)
 	cl := c.dialWith(client.Config{Remotes: c.remotesIn(1), Stall: 500 * time.Millisecond})
 	s := cl.Session(client.SessionOptions{})

@@ -14,6 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func putAsync(s *client.Session, ctx context.Context, key, text string, done func(client.Result, error)) *client.Future[client.Result] {
@@ -27,6 +28,7 @@ func appendAsync(s *client.Session, ctx context.Context, key, text string, done 
 // TestFuturesUnderResets: while nodes come and go every callback is called once,
 // with what its future says, and an acknowledged line is there once.
 func TestFuturesUnderResets(t *testing.T) {
+	testmain.Slow(t)
 	c := newCluster(t, 3, 3)
 	s := c.dialWith(client.Config{Stall: 200 * time.Millisecond, Resends: 100}).Session(client.SessionOptions{Timeout: patience})
 	const keys, each = 20, 10
@@ -232,6 +234,7 @@ func TestManyPending(t *testing.T) {
 // TestLargeFutures: content of many chunks is read on a goroutine of its own,
 // and cancelling leaves the object as it was.
 func TestLargeFutures(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})

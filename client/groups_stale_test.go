@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // layoutGate is a log that blocks when its client reports a new layout. The client then adopts no further
@@ -30,6 +31,7 @@ func (g *layoutGate) Write(line []byte) (int, error) {
 // TestClientMissesChangeOfGroups suspends a client while its bucket moves from group 1 to group 2. If group 1 is
 // down afterwards, no replica can report that the client's layout is stale.
 func TestClientMissesChangeOfGroups(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx, bucket := newCluster(t, 3, 3), t.Context(), name("").Bucket
 	admin := c.dialWith(client.Config{})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // hintsOf sums up what the nodes that answer keep.
@@ -81,6 +82,7 @@ func TestMissedWritesAreBrought(t *testing.T) {
 // TestReplacedWhileAway: a group that has missed the newest version of objects is sent that alone. Nothing is
 // compared, however long their history is.
 func TestReplacedWhileAway(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const missed = 20
 	c := newCluster(t, 3, 3)

@@ -16,12 +16,14 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestInsideAnotherProgram embeds the client in a program that has signal
 // handlers and a thousand goroutines of its own: each of its signals reaches it,
 // none ends or disturbs a transaction, and Close leaves nothing behind.
 func TestInsideAnotherProgram(t *testing.T) {
+	testmain.Slow(t)
 	before := goleak.IgnoreCurrent()
 	c := newCluster(t, 3, 3)
 	got := make(chan os.Signal, 4096)

@@ -107,6 +107,7 @@ func listed(keys map[string]bool, o client.ListOptions) []string {
 // TestListingModel compares listings with a model: few letters, so that keys
 // share prefixes, and the last ones that there are.
 func TestListingModel(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 6, 3).dial(client.SessionOptions{})
 	letters := []string{"a", "b", "/", "//", "é", "\x7f", "\u07ff", "\uffff", "\U0010ffff"}

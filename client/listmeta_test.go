@@ -9,11 +9,13 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestListedMetadata: a listing says of each object what Stat says, also of those with appends, when
 // there is more metadata than fits an answer, and when a group is down.
 func TestListedMetadata(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Timeout: patience})

@@ -12,12 +12,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestEmptiedDirectory: something is written while one of three nodes is down. Then the
 // directory of another one is emptied, and the third is down: that is no reason to say that
 // the object never existed.
 func TestEmptiedDirectory(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
@@ -54,6 +56,7 @@ func TestEmptiedDirectory(t *testing.T) {
 // TestOlderCopy: a directory that was put back from an older copy does not vote, once
 // another node knows that its log was longer; nor does it after the next start.
 func TestOlderCopy(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // state is an object as a model has it, after one of its transactions.
@@ -210,6 +211,7 @@ func (m *model) history() {
 
 // TestObjectModel compares objects made of random parts with a model.
 func TestObjectModel(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	pool := random(3*chunk, 11)

@@ -210,6 +210,7 @@ func TestMoveWithoutOneNode(t *testing.T) {
 
 // TestLostBackendIsFilled: a node whose directory was emptied gets everything back.
 func TestLostBackendIsFilled(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Timeout: patience})

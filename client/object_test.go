@@ -277,6 +277,7 @@ func TestOpenLongLog(t *testing.T) {
 // TestOpenNeverMixes: appends that slide in, or transactions that are destroyed,
 // while an object is open are either not seen or end the reading with Gone.
 func TestOpenNeverMixes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, appends := range []int{3, 9000} {
 		for what, change := range map[string]func(l *logServer){

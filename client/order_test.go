@@ -24,6 +24,7 @@ func appendTo(ctx context.Context, s *client.Session, key, text string) (client.
 // TestOrderOfOneSession: many goroutines append to one key through one session.
 // Each one's lines are there once, in its order.
 func TestOrderOfOneSession(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	const writers, each = 8, 25

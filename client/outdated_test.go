@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // replacing is a cluster in which the disk of the third node is replaced.
@@ -90,6 +91,7 @@ func (c *replacing) wantRefused(birth foci.Birth) {
 
 // TestOutdatedDiskNeedsACommand starts a node with a replaced disk that has the only copy of an object.
 func TestOutdatedDiskNeedsACommand(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startReplacing(t)
 	s := c.conn.Session(client.SessionOptions{Timeout: patience})
@@ -126,6 +128,7 @@ func TestOutdatedDiskNeedsACommand(t *testing.T) {
 
 // TestReplacedMachineStartsAgain also restores the node's own old directory, whose layout does not show the replacement.
 func TestReplacedMachineStartsAgain(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startReplacing(t)
 	birth := c.bringBackMachine()
@@ -146,6 +149,7 @@ func TestReplacedMachineStartsAgain(t *testing.T) {
 // TestReplacedMachineCrashesAfterItsRenewal reproduces a crash between two steps. The rollback detector has given the
 // directory a new generation, and the node has not yet seen the layout that outdates the directory.
 func TestReplacedMachineCrashesAfterItsRenewal(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startReplacing(t)
 	soon(t, "the directory has joined", func() bool {
@@ -169,6 +173,7 @@ func TestReplacedMachineCrashesAfterItsRenewal(t *testing.T) {
 
 // TestOnlyThePredecessorReturnsDuringARefill replaces a disk twice. The second refill cannot finish, because a node is down.
 func TestOnlyThePredecessorReturnsDuringARefill(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startReplacing(t)
 	first := c.swap("")

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -28,6 +29,7 @@ func bulkyLog() (*logServer, []byte) {
 // TestGetSkipsLateAppends stores an append below the newest record after a get
 // has begun. The get must return exactly the records that it resolved.
 func TestGetSkipsLateAppends(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for what, log := range map[string]func() (*logServer, []byte){
 		"large records": bulkyLog,

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -98,6 +99,7 @@ func TestUploadInParts(t *testing.T) {
 // TestUploadManyParts: a head of many manifests is longer than what comes with
 // the first page of a log.
 func TestUploadManyParts(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	u := beginUpload(t, s, "k")

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // awaitLinks waits until the two nodes of a cluster reach each other, so that a recovery sees both.
@@ -25,6 +26,7 @@ func awaitLinks(t *testing.T, c *testcluster.Cluster) {
 // layout of an epoch that other nodes know. The nodes that notice stop, until an administrator has
 // chosen.
 func TestTwoLayoutsOfOneEpoch(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{
 		Dir: t.TempDir(), Tables: testcluster.Nodes(2), Groups: 2,
@@ -83,6 +85,7 @@ func TestTwoLayoutsOfOneEpoch(t *testing.T) {
 
 // TestNobodyHasTheLayout: all nodes have lost the newest layout, and their backends have worked by it.
 func TestNobodyHasTheLayout(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(2), Groups: 2})
 	if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
@@ -72,6 +73,7 @@ func (f *fence) carry(from, to net.Conn) {
 // TestRecoveryWithoutAnAnswer: the node that has replaced the lost keepers cannot say so any more.
 // Another node must not replace them, too: there would be two layouts.
 func TestRecoveryWithoutAnAnswer(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	var open atomic.Bool
 	var first atomic.Pointer[node.Node]
@@ -157,6 +159,7 @@ func TestRecoveriesAtOnce(t *testing.T) {
 // TestOtherLayoutIsGone: nodes have stopped because of another layout, and the node that had it is
 // gone. The keepers work, and an administrator can have the nodes go on all the same.
 func TestOtherLayoutIsGone(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{
 		Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 3,

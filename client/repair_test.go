@@ -23,6 +23,7 @@ import (
 // node remembers that its log was longer, so it votes, see [TestOlderCopy]. The nodes
 // find the differences by themselves, and bring it what it lacks, without a reader.
 func TestReplicasAreCompared(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) { cfg.CompareEvery = -1 })
 	conn := c.dialWith(client.Config{})

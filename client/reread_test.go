@@ -22,6 +22,7 @@ import (
 // to have it is away: memory stays flat, and when the node is back each put is
 // acknowledged with the right bytes.
 func TestContentIsReadAgain(t *testing.T) {
+	testmain.Slow(t)
 	c := newCluster(t, 3, 3)
 	s := c.dialWith(client.Config{MaxHeld: 1 << 20}).Session(client.SessionOptions{Ack: foci.All, Timeout: patience})
 	put(t, s, "first", []byte("so that all links are there"))
@@ -134,6 +135,7 @@ func TestContentThatChanges(t *testing.T) {
 // TestContentIsNotReadLater: when a put has returned its content is the
 // caller's again, although a replica has not been sent all of it.
 func TestContentIsNotReadLater(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	b := make([]byte, 9<<20)

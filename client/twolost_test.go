@@ -7,12 +7,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestTwoOfThreeDisksAreLost: what they alone had is gone, and so the others cannot say that
 // something never existed. Once an administrator accepts that, the cluster serves what the
 // third disk has.
 func TestTwoOfThreeDisksAreLost(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})

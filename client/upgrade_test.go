@@ -33,6 +33,7 @@ func wantLevel(t *testing.T, s *client.Session, want feature.Level) *client.Upgr
 }
 
 func TestOnlyRequestedFeaturesRaiseTheLevel(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, s := t.Context(), newClusterAt(t, feature.Base, nil).dial(client.SessionOptions{})
 	a, b, content := foci.Name{Bucket: "videos", Key: "a"}, foci.Name{Bucket: "videos", Key: "b"}, make([]byte, 5<<20)
@@ -50,6 +51,7 @@ func TestOnlyRequestedFeaturesRaiseTheLevel(t *testing.T) {
 }
 
 func TestFinalizeNeedsEveryNodeThatIsNotSkipped(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterAt(t, feature.Protection, nil)
 	s := c.dial(client.SessionOptions{})

@@ -19,6 +19,7 @@ const chunk = foci.MaxPayload
 
 // TestSizes is the sizes at which a content is cut differently.
 func TestSizes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	all := random(2*chunk+1, 7)
@@ -214,6 +215,7 @@ func same(t *testing.T, r io.Reader, want []byte) {
 // TestUploadGivenUp cancels an upload half way: nothing is stored, and nothing
 // is left running.
 func TestUploadGivenUp(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	put(t, s, "kept", []byte("old"))

@@ -138,6 +138,7 @@ func TestQuotaSpansBackends(t *testing.T) {
 
 // TestQuotaDoesNotStopRepair restarts a replica that missed a write to a bucket that is now over its quota.
 func TestQuotaDoesNotStopRepair(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	b := newUsageBucket(t, c, client.BucketSettings{Quota: &client.Quota{Bytes: 1000}})

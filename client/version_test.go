@@ -288,6 +288,7 @@ func TestRepeatedCompleteAddsOneVersion(t *testing.T) {
 
 // TestWritesWithAnOldLayout uses clients that have not yet heard that versioning is enabled.
 func TestWritesWithAnOldLayout(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s, appender, remover := c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{})

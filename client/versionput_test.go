@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -105,6 +106,7 @@ func TestDelayedDeletionKeepsAnInsertedVersion(t *testing.T) {
 }
 
 func TestPutVersionNeedsLevel3AndTheAdminRight(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterAt(t, feature.Protection, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })
 	admin := c.dialWith(client.Config{Credential: credential(t, "admin,*=rw")}).Session(client.SessionOptions{})

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func appended(t *testing.T, s *client.Session, key, content string) foci.Version {
@@ -153,6 +154,7 @@ func TestVoidOfAppends(t *testing.T) {
 
 // TestVoidOfLargeContent: a head is stored again, and its chunks are those of before.
 func TestVoidOfLargeContent(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	content := random(9<<20+5, 3)

@@ -14,6 +14,7 @@ import (
 // TestLongPutsAreSentOnce: a client puts more at a time than a link and a node hold. No
 // body is refused, so none is sent twice.
 func TestLongPutsAreSentOnce(t *testing.T) {
+	testmain.Slow(t)
 	conn := newCluster(t, 1, 1).dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: patience, Stall: time.Minute})
 	resent := func() (n uint64) {

@@ -9,9 +9,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestEncryptedFileSystemRefusesCustomerKeys(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	master, customer := client.Encryption{Key: client.DefaultKey}, client.Encryption{Customer: true}
 	x := newFixture(t, focifs.CreateOptions{Encryption: master})

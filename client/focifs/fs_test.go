@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestOneMount runs the tests that need one mount and no faults, each in its own directory.
@@ -155,6 +156,7 @@ func testRemoveAll(t *testing.T, fsys *focifs.FS) {
 
 // TestRemount writes a tree, and checks it before and after the file system is opened again.
 func TestRemount(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	x := newFixture(t, focifs.CreateOptions{})
 	fsys := x.open(focifs.Options{})
@@ -202,6 +204,7 @@ func TestRemount(t *testing.T) {
 // TestRandomAccess compares a file that is written and read at random with a slice. The cache is
 // smaller than the file.
 func TestRandomAccess(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	x := newFixture(t, focifs.CreateOptions{})
 	writer, reader := x.open(focifs.Options{CacheBytes: mib}), x.open(focifs.Options{CacheBytes: mib, ReadOnly: true})

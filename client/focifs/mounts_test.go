@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -140,6 +141,7 @@ func TestCrashedMount(t *testing.T) {
 }
 
 func TestReadOnlyCredential(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	key := auth.Key{1}
 	ca := authtest.Authority(t, key)
@@ -166,6 +168,7 @@ func TestReadOnlyCredential(t *testing.T) {
 }
 
 func TestMaxStale(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for _, format := range []int{1, 2} {
 		x := newFixture(t, focifs.CreateOptions{Format: format})

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestCreationUsesCurrentPath(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	x := newFixture(t, focifs.CreateOptions{})
 	a, b := x.open(focifs.Options{AttrTimeout: time.Hour}), x.open(focifs.Options{AttrTimeout: time.Hour})

@@ -17,11 +17,13 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 // All nodes check the schedule at once. Together they must take one snapshot, which a reader can list but not remove.
 func TestScheduleWithAuthenticationAndEncryption(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, key, encryption := t.Context(), auth.Key{1}, client.Encryption{Key: client.DefaultKey}
 	ca := authtest.Authority(t, key)

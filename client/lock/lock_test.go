@@ -95,6 +95,7 @@ func putWith(t *testing.T, s *client.Session, key string, f client.Fence) error 
 // TestLostHolder: a holder that is not heard of for its TTL loses the lock, and what it writes after
 // that is refused.
 func TestLostHolder(t *testing.T) {
+	testmain.Slow(t)
 	// The disks are in memory, and the first put waits for all nodes. Otherwise a slow fsync or a node
 	// that is still starting could make the 2 s session expire too early.
 	c := newClusterWith(t, func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() })

@@ -10,9 +10,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/catalog"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestRestoreBringsOnlyTheSettingsOfTheSavedBucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, c := start(t, 1, 1)
 	ctx, s := t.Context(), c.Session(client.SessionOptions{})

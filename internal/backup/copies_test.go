@@ -5,10 +5,12 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // There are more copies than token ranges, so some copies follow each other in a file.
 func TestManyCopiesOfOneObject(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s, dir, content := t.Context(), from.Session(client.SessionOptions{}), t.TempDir(), random(1000, 1)

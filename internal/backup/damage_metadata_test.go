@@ -7,10 +7,12 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // The catalogs hold the keys of the encrypted packs, so they are useless unless they are exact.
 func TestRestoreSurvivesFlippedBitsInManifestAndCatalogs(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s := t.Context(), from.Session(client.SessionOptions{Encryption: defaultKey})

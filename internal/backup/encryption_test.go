@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var (
@@ -129,6 +130,7 @@ func TestRestoreWithoutMasterKeyStoresNothing(t *testing.T) {
 }
 
 func TestEncryptedFileSystemStaysEncrypted(t *testing.T) {
+	testmain.Slow(t)
 	_, from, m := startHome(t, 1)
 	ctx, large := t.Context(), bytes.Repeat([]byte("<secret>"), 10_000)
 	must(t, from.SetBucket(ctx, home, client.BucketSettings{Encryption: &namedKey}))

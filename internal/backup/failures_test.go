@@ -21,6 +21,7 @@ import (
 // The backup has two locks: one that no cluster accepts, and one with a date that release 0.4.0 has
 // rounded into the year 10000.
 func TestRestoreContinuesAfterAFailedItem(t *testing.T) {
+	testmain.Slow(t)
 	_, from, files := startHome(t, 1)
 	writeBlocks(t, files)
 	large := fillLocks(t, from)
@@ -66,6 +67,7 @@ func TestRestoreContinuesAfterARefusedRecord(t *testing.T) {
 }
 
 func TestDamagedJournalSparesTheRestOfTheBackup(t *testing.T) {
+	testmain.Slow(t)
 	cluster, from, files := startHome(t, 1)
 	writeBlocks(t, files)
 	ctx, s := t.Context(), from.Session(client.SessionOptions{})

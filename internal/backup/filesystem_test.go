@@ -201,6 +201,7 @@ func TestFileSystemIsSavedAsOfOneMoment(t *testing.T) {
 
 // While the destination is stalled, a mount deletes all files. The backup must still get their blocks.
 func TestSlowBackupPausesOnlyDeletion(t *testing.T) {
+	testmain.Slow(t)
 	_, from, m := startHomeOf(t, 1, fsformat.Format1)
 	writeBlocks(t, m)
 	janitor, err := volume.Open(t.Context(), from, home, volume.Options{})

@@ -5,9 +5,11 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestInodeCountSurvivesUpgradeAndRestore(t *testing.T) {
+	testmain.Slow(t)
 	expect := func(c *client.Client, when string, want int64) {
 		t.Helper()
 		if s, err := fsadmin.Stat(t.Context(), c, home); err != nil || s.Inodes != want {

@@ -188,6 +188,7 @@ func TestOutageIsNotALoss(t *testing.T) {
 }
 
 func TestLostBlockSparesTheOtherFiles(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	cluster, c := start(t, 1, 1)
 	must(t, volume.Create(t.Context(), c, "home", volume.CreateOptions{Mode: 0o777}))
@@ -244,6 +245,7 @@ func TestLostVersionIsRestoredAfterItsDeletion(t *testing.T) {
 }
 
 func TestOverwriteReplacesLostContent(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	cluster, c := start(t, 3, 3)
 	ctx, s, dir := t.Context(), c.Session(client.SessionOptions{Ack: foci.All}), t.TempDir()

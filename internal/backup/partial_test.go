@@ -208,6 +208,7 @@ func TestRestorePartListsDamagedObjects(t *testing.T) {
 }
 
 func TestRestoreFileSystemIntoRunningCluster(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, m := startPatientHome(t)
 	ctx := t.Context()

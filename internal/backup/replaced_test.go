@@ -12,12 +12,14 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestSaveOfReplacedObject replaces an object while its appends are being saved, and
 // lets compaction drop them. The backup must hold one complete version of the object.
 func TestSaveOfReplacedObject(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := startWith(t, 1, 1, func(_ int, cfg *node.Config) { cfg.HistoryAge, cfg.SegmentBytes = -1, 1<<20 })
 	s, n := from.Session(client.SessionOptions{}), key("log")

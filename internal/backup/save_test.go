@@ -266,6 +266,7 @@ func TestSaveWithoutOneNode(t *testing.T) {
 // TestEnoughOwners: a backup reads so many owners of each range that any quorum has one of
 // them.
 func TestEnoughOwners(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for groups, want := range map[int]int{1: 1, 2: 1, 3: 2, 4: 2, 5: 3} {
 		_, c := start(t, groups, groups)

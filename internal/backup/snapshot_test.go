@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func openHome(t *testing.T, c *client.Client) *volume.Volume {
@@ -36,6 +37,7 @@ func countKeys(t *testing.T, c *client.Client, prefix string) int {
 }
 
 func TestSlowBackupOfFormat2BlocksNothing(t *testing.T) {
+	testmain.Slow(t)
 	_, from := start(t, 1, 1)
 	// With this grace period, only the test's own call empties the trash.
 	must(t, volume.Create(t.Context(), from, home, volume.CreateOptions{TTL: 5 * time.Second, Grace: time.Hour}))
@@ -79,6 +81,7 @@ func TestBackupFailsIfItsSnapshotExpires(t *testing.T) {
 }
 
 func TestRestoreOfFormat2(t *testing.T) {
+	testmain.Slow(t)
 	_, from, m := startHome(t, 1)
 	writeBlocks(t, m)
 	ctx, dir := t.Context(), t.TempDir()
@@ -115,6 +118,7 @@ func TestRestoreOfFormat2(t *testing.T) {
 }
 
 func TestBackupOfFilesWithOwnPages(t *testing.T) {
+	testmain.Slow(t)
 	_, from, m := startHome(t, 1)
 	writeBlocks(t, m)
 	var inos []fsformat.Ino

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -157,6 +158,7 @@ func (r destinationRig) badInput(t *testing.T) {
 
 // A restored secret works with the old cluster key. With another key, it must be stored again.
 func TestDestinationsAreRestored(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	start := func(key auth.Key) {
 		clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) })

@@ -11,10 +11,12 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 func TestDoctorReportsUnusableDenyFile(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	key, deny, bob := filepath.Join(dir, "cluster.key"), filepath.Join(dir, "deny"), filepath.Join(dir, "bob")

@@ -9,9 +9,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestEncryptFlagAppliesToEveryWrite(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	dir := t.TempDir()

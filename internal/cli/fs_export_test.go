@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/notification"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func require(t *testing.T, err error) {
@@ -147,6 +148,7 @@ func requireRefusedSettings(t *testing.T, s *client.Session) {
 
 // Either the put or the export must fail, or the export would hide an acknowledged write.
 func TestExportHidesNoWrite(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	cl := startVideos(t, 3)
 	s := cl.Session(client.SessionOptions{})
@@ -171,6 +173,7 @@ func TestExportHidesNoWrite(t *testing.T) {
 }
 
 func TestDeclaredExport(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	startVideos(t, 1)
 	file := filepath.Join(t.TempDir(), "cluster.yaml")

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // home is an open file system, with direct access to its objects.
@@ -98,6 +99,7 @@ func (h *home) wantStored(mib int64) {
 }
 
 func TestSnapshotSpace(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	h := openHome(t)
 	h.writeAt("both", 0, 1)

@@ -10,9 +10,11 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestInterruptedUpgradeWithRunningMount(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	cl, ctx := startFileSystem(t), t.Context()
 	expect := func(text string, args ...string) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // linkFixture stores the object site/dir/file with the content "new". In a temporary working directory,
@@ -35,6 +36,7 @@ func wantFileContent(t *testing.T, path, want string) {
 }
 
 func TestDownloadFollowsNamedLink(t *testing.T) {
+	testmain.Slow(t)
 	clitest.StartNodes(t, 1, nil)
 	for _, cmd := range [][]string{{"get", "site/dir/file", "-o"}, {"cp", "foci://site/dir/file"}} {
 		for link, target := range map[string]string{"direct": "out/other/file", "chain": "out/other/file", "dangling": "out/absent", "up": "out/sibling"} {
@@ -80,6 +82,7 @@ func TestDownloadToDescriptor(t *testing.T) {
 }
 
 func TestDownloadDoesNotFollowLinksInTarget(t *testing.T) {
+	testmain.Slow(t)
 	clitest.StartNodes(t, 1, nil)
 	clitest.MustRun(t, "put", "site/second")
 	for _, args := range [][]string{

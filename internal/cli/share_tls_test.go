@@ -8,12 +8,14 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
 // TestShareWithASeparateCAOverHTTPS uses a node whose gateway serves HTTPS, and whose clients have
 // certificates from a separate authority.
 func TestShareWithASeparateCAOverHTTPS(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	addr := testports.Addr(t)
 	c := newSharingCluster(t, "a")

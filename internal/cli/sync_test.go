@@ -65,6 +65,7 @@ func TestSyncComparesEveryKindOfObject(t *testing.T) {
 // A bucket with erasure coding stores medium files as chunks, so its listing has no hash of their content. A sync must
 // treat such files as large, or every sync would download them all.
 func TestSyncOfCodedBucket(t *testing.T) {
+	testmain.Slow(t)
 	c, err := client.Dial(t.Context(), client.Config{Remotes: clitest.StartNodes(t, 3, nil).Addrs})
 	if err != nil {
 		t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/node/metrics"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -110,6 +111,7 @@ func TestBackupManifestFromEveryEditor(t *testing.T) {
 }
 
 func TestObjectContentIsNotDecoded(t *testing.T) {
+	testmain.Slow(t)
 	clitest.StartNodes(t, 1, nil)
 	t.Chdir(t.TempDir())
 	for editor, save := range clitest.Editors {

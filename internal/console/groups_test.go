@@ -9,9 +9,11 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestGroupChange(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	check := func(_ any, err error) {
 		t.Helper()

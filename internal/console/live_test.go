@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -75,6 +76,7 @@ func statusRequests(t *testing.T, c *client.Client) (n uint64) {
 }
 
 func TestTabsShareOnePoll(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	f := newCluster(t, 1).console(t, "*=r")
 	began, before := time.Now(), statusRequests(t, f.client)

@@ -82,6 +82,7 @@ func startSpareNode(t *testing.T, c *testCluster) *node.Node {
 }
 
 func TestLayoutChangesOfDisks(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	f := newCluster(t, 1).console(t, "*=rw,admin")
 	l := settledLayout(t, f, 1, 1)

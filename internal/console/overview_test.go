@@ -51,6 +51,7 @@ func TestOverviewFollowsFailures(t *testing.T) {
 
 // Another client creates the bucket, so the console must fetch the new layout on its own.
 func TestOverviewJudgesBucketsWithTheirOwnGroups(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	f, admin := c.console(t, "docs=r"), c.config(t, "*=rw,admin").Client

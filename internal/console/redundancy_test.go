@@ -7,9 +7,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestBucketPagesShowRedundancy(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	f := newCluster(t, 3).console(t, "*=rw,admin")
 	if err := f.client.CreateBucket(t.Context(), "media", client.BucketOptions{Erasure: "2+1", AcceptLowerRedundancy: true}); err != nil {

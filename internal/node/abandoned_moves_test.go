@@ -70,6 +70,7 @@ func TestUndoneSwitchRepeatsAnExpansion(t *testing.T) {
 
 // TestTargetOfCanceledMoveDropsItsCopies matters for healing, which ends a move in order to free a disk that the move has filled.
 func TestTargetOfCanceledMoveDropsItsCopies(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, client.BucketOptions{Groups: []foci.Group{1, 2, 3}})
 	for i := range 48 {

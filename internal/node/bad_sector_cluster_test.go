@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -90,6 +91,7 @@ func TestBadSectorCostsOneMerge(t *testing.T) {
 }
 
 func TestBadSectorInACodedBucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.put(moving("lost key"), mediumSize, client.PutOptions{})

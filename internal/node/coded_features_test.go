@@ -135,6 +135,7 @@ func TestFeaturesSurviveConversions(t *testing.T) {
 }
 
 func TestQuotaOfCodedBucketCountsContent(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := startCodedCluster(t, coded42()), t.Context()
 	c.must(nil, c.client.SetBucket(ctx, "moving", client.BucketSettings{Quota: &client.Quota{Bytes: 5 << 20}}))

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -78,6 +79,7 @@ func TestShardsMove(t *testing.T) {
 
 // TestUndecodableChunkDoesNotBlockAMove drains a group that a failed upload has not reached. The upload has left k shards, of which one is wrong.
 func TestUndecodableChunkDoesNotBlockAMove(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	shards := shardsOfNewChunk()[:4]
@@ -122,6 +124,7 @@ func TestWrongShardIsReplacedBeforeShrinking(t *testing.T) {
 // TestSpreadInLockedBucket resends two chunks while one group is down. The first writes have stored some or all of the shards.
 // The node must accept the same content, and refuse forged content.
 func TestSpreadInLockedBucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.enableLock()

@@ -74,6 +74,7 @@ func (c *movingCluster) wantCorrupt(names []foci.Name) {
 
 // TestDamagedVersionDoesNotStopGrowth damages the only head of a current version, whose key is too long for its index row.
 func TestDamagedVersionDoesNotStopGrowth(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1)
 	c.must(nil, c.client.SetBucket(t.Context(), "moving", client.BucketSettings{Versioning: client.VersioningEnabled}))
@@ -142,6 +143,7 @@ func TestDamagedObjectsDoNotStopGrowth(t *testing.T) {
 
 // TestLostChunkReadsAsCorrupt damages the head of a chunk, which the new replicas cannot store without its bucket.
 func TestLostChunkReadsAsCorrupt(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1)
 	v := c.put(moving("large"), foci.MaxPayload+100, client.PutOptions{})
@@ -207,6 +209,7 @@ func TestReadRepairsAShardWithWrongContent(t *testing.T) {
 // TestSupersededAppendsDoNotWaitForShrinking appends to a version while a group is down. Each append stores the version again, and
 // repair does not send the superseded records to that group.
 func TestSupersededAppendsDoNotWaitForShrinking(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.must(nil, c.client.SetBucket(t.Context(), "moving", client.BucketSettings{Versioning: client.VersioningEnabled}))

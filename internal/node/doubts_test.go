@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/share"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -50,6 +51,7 @@ func (c *movingCluster) readAt(level foci.Level, key string, want []byte) error 
 // TestObjectsInDoubtAreReadable marks objects on half of six groups. The other half is enough for a comparison of
 // all groups, but most quorums contain too few of those groups.
 func TestObjectsInDoubtAreReadable(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	content := randomBytes(300 << 10)

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -145,6 +146,7 @@ func TestHungDiskCanBeReplaced(t *testing.T) {
 
 // TestHungKeeperLeaderIsReplaced hangs the whole disk of the node that leads the keepers.
 func TestHungKeeperLeaderIsReplaced(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startHangingCluster(t, hungAfter)
 	leader := -1

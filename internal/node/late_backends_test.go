@@ -23,6 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -210,6 +211,7 @@ func isExternal(b *report.BackendReport) bool {
 }
 
 func TestTwelveBackendsSurviveTheirSSD(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	var isDead atomic.Bool
 	d := startManyDisks(t, 12, func(c *node.Config) {

@@ -7,11 +7,13 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestHintsArePaced: a client whose hint has had a long history compared waits for the delivery
 // of its next hint for that history.
 func TestHintsArePaced(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	// The history is compared twice: before and after its base is copied. 32 transactions are
 	// free, and a second's 2,000.

@@ -95,6 +95,7 @@ func TestLostObjectDoesNotKeepANodeUnready(t *testing.T) {
 
 // TestKeeperWithoutLogIsUnready removes only the Raft log, while no leader can add the keeper again.
 func TestKeeperWithoutLogIsUnready(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1, 2)
 	c.must(nil, c.Stop(1))

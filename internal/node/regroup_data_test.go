@@ -211,6 +211,7 @@ func TestVersionsMoveBesideANewBackend(t *testing.T) {
 // TestRemovedObjectStaysRemovedWhenAGroupReturns drops group 3 while it is down. The group returns after the
 // others have removed an object and destroyed its tombstone.
 func TestRemovedObjectStaysRemovedWhenAGroupReturns(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := startMovingCluster(t, 3, 7*time.Second, 1, 2, 3), t.Context() // A short upload age makes collections frequent.
 	n, old := moving("removed"), foci.Version{Time: time.Now().Add(-72 * time.Hour).UnixNano(), Nonce: 1}

@@ -8,12 +8,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
 // TestUnreadFetchesAreNotInMemory: 192 fetches of 4 MiB whose answers are not
 // read take next to no memory of the node, and their bytes come once they are.
 func TestUnreadFetchesAreNotInMemory(t *testing.T) {
+	testmain.Slow(t)
 	cfg := config(t)
 	n := start(t, cfg)
 	l := dial(t, n)

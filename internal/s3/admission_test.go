@@ -11,10 +11,12 @@ import (
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/s3/request"
 	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestUploadOverload(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const size = 2 * limit.MaxSmall
 	content := strings.Repeat("x", size)

@@ -47,6 +47,7 @@ func (d *door) deleteAndRelease(n foci.Name, completion answer, p client.Part) (
 }
 
 func TestCopiedPartOutlivesOtherUploads(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	d.versioned("held")

@@ -105,6 +105,7 @@ func TestCustomerEncryption(t *testing.T) {
 }
 
 func TestEncryptedObjectsSurviveVersioning(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d, c := newPrivateDoor(t, behindTLSProxy), newCustomer()
 	d.bucket("ssec-late")

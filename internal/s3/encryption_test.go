@@ -140,6 +140,7 @@ func TestInvalidEncryptionIsRefused(t *testing.T) {
 }
 
 func TestEncryptedUpload(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newPrivateDoor(t)
 	d.bucket("sse-parts")

@@ -204,6 +204,7 @@ func (s *sandbox) duringRun(n int64, change func()) bool {
 
 // The object is overwritten at each point of the run at which the gateway reads its clock.
 func TestOverwriteDuringLifecycleRun(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const pastDate = "<Expiration><Date>2019-01-01T00:00:00Z</Date></Expiration>"
 	for _, versioning := range []string{"", "Enabled", "Suspended"} {

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -291,6 +292,7 @@ func TestLogsFollowIdentityPolicies(t *testing.T) {
 
 // A coded bucket exists in the layout, so it may have no marker until the logging is set.
 func TestLogsInACodedTarget(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoorOn(t, startCluster(t, 3, func(_ int, cfg *node.Config) { cfg.KeepersNow = true })).quiet()
 	d.bucket("source")

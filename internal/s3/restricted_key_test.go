@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/objlock"
 	"github.com/foci-store/foci/internal/s3/s3op"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const (
@@ -37,6 +38,7 @@ func (d *door) restrictedKeys(user, bucket string) []holder {
 
 // The test covers every supported call that changes a bucket, so a new call must be refused or be listed as harmless.
 func TestRestrictedKeyCannotWeakenABucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	const bucket, path = "guarded-settings", "/guarded-settings"
@@ -119,6 +121,7 @@ func TestRestrictedKeyCannotUnlockAVersion(t *testing.T) {
 }
 
 func TestRestrictedKeySetsUpANewBucket(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	const bucket, path = "own-setup", "/own-setup"

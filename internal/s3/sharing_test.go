@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -88,6 +89,7 @@ func TestAbortKeepsCompletedContent(t *testing.T) {
 }
 
 func TestCopiesShareChunks(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	d.versioned("shared")

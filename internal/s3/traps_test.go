@@ -17,6 +17,7 @@ import (
 
 // A client that goes away in the middle of an answer leaves no memory held.
 func TestClientGoneDuringGet(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	d.bucket("gone-test")

@@ -183,6 +183,7 @@ func TestVersionsBesideDeletes(t *testing.T) {
 
 // Keys of any kind have versions, in the order of the keys, and a bucket is empty without them.
 func TestVersionsOfStrangeKeys(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newDoor(t)
 	d.versioned("versions-strange")

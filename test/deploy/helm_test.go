@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/foci-store/foci/internal/base/release"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const chart = "../../deploy/helm/foci"
@@ -95,6 +96,7 @@ func TestChartIsPure(t *testing.T) {
 
 // helm upgrade --reuse-values renders the new templates with only the values of the installed chart.
 func TestChartWithReusedValues(t *testing.T) {
+	testmain.Slow(t)
 	reused := t.TempDir()
 	check(t, os.CopyFS(reused, os.DirFS(chart)))
 	set := "--set=zones={a,b},serviceMonitor.enabled=true,rootUser.secret=root,console.enabled=false"
@@ -109,6 +111,7 @@ func TestChartWithReusedValues(t *testing.T) {
 
 // The chart of 0.4.0 ignores unknown values, and a parent chart passes global and its own switches to a subchart.
 func TestChartAsSubchart(t *testing.T) {
+	testmain.Slow(t)
 	parent := t.TempDir()
 	check(t, os.CopyFS(filepath.Join(parent, "charts/foci"), os.DirFS(chart)))
 	write(t, filepath.Join(parent, "Chart.yaml"), "{apiVersion: v2, name: parent, version: 1.0.0, dependencies: [{name: foci, version: '*', alias: store, condition: store.install}]}")
@@ -187,6 +190,7 @@ func TestChartIndexVolume(t *testing.T) {
 }
 
 func TestChartRefusesValues(t *testing.T) {
+	testmain.Slow(t)
 	for values, want := range map[string]string{
 		"s3: {prot: 80}":             "prot",
 		"disks: 0":                   "disks",

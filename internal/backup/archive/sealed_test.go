@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // testKey stands in for a node. It derives the key from the name, and wraps nothing.
@@ -78,6 +79,7 @@ func TestSealedRecordsVerifyWithoutKeysAndOpenWithThem(t *testing.T) {
 
 // The checksums are recomputed, so only the authentication tags can detect these changes.
 func TestChangedSealedRecordIsNeverReturned(t *testing.T) {
+	testmain.Slow(t)
 	b, _ := sealedFile(t)
 	want, _, _ := readSealed(b, testUnwrap)
 	for i := range b {

@@ -89,6 +89,7 @@ func wrongKeyPair(t *testing.T) string {
 }
 
 func TestApplyErasureAndMirrorToACluster(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, dir := clitest.StartNodes(t, 3, nil), t.TempDir()
 	object := filepath.Join(dir, "object")
@@ -184,6 +185,7 @@ func writeTeams(t *testing.T) (write func(name, text string) string, red, blue s
 }
 
 func TestApplyUsesEveryFile(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	write, red, blue := writeTeams(t)

@@ -26,6 +26,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -189,6 +190,7 @@ func TestAuditOfChanges(t *testing.T) {
 }
 
 func TestAuditOfDenials(t *testing.T) {
+	testmain.Slow(t)
 	n := serveAudited(t)
 	clitest.MustRun(t, "put", "photos/allowed", "token")
 	clitest.MustRun(t, "user", "add", "alice", "--secret", "secret", "--rights", "photos=r")
@@ -248,6 +250,7 @@ func TestAuditOfDeniedMount(t *testing.T) {
 
 // One node logs a change of the layout, and each replica logs a change of a user.
 func TestAuditOnSeveralNodes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	var dirs [3]string
 	var logs [3]*audit.Log

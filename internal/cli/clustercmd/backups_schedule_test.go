@@ -87,6 +87,7 @@ func awaitBackupAdvice(t *testing.T, pattern string) {
 
 // TestRestoreFromASchedule loses a cluster with an encrypted, locked bucket and a file system, and restores its scheduled backup.
 func TestRestoreFromASchedule(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const secret = "<secret>"
 	o, ctx := startOffsite(t), t.Context()

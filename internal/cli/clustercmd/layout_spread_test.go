@@ -96,6 +96,7 @@ func TestSpreadSurvivesTheLossOfEachMachine(t *testing.T) {
 }
 
 func TestSpreadRefuses(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCrowdedCluster(t, func(cfg *node.Config) {
 		if cfg.Place.Machine == "m2" {
@@ -294,6 +295,7 @@ func TestSpreadNeedsRoom(t *testing.T) {
 }
 
 func TestFewerMachineFailuresNeedNoConfirmation(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := &faultyCluster{t: t}
 	var err error

@@ -53,6 +53,7 @@ func TestCanStop(t *testing.T) {
 }
 
 func TestCanStopByPlace(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	// The nodes n1 and n4 are in the same group. The first machine has a default name.
 	places := []layout.Place{{Machine: "db1-5f3a09c2", Zone: "west"}, {Machine: "db2", Zone: "west"}, {Machine: "db3", Zone: "east"}, {Machine: "db1-5f3a09c2", Zone: "west"}}

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // sealedSegment returns the path of a sealed segment of the third node. A start does not open that segment, because it is
@@ -50,6 +52,7 @@ func emptySealedSegment(c *faultyCluster) {
 }
 
 func TestRepairFailsWhileDamageRemains(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newFaultyCluster(t)
 	c.put("docs/later", "a later record")

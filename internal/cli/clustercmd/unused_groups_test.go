@@ -87,6 +87,7 @@ func TestRemoveDeadGroup(t *testing.T) {
 }
 
 func TestStuckChange(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 2, func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, 1 })}
 	c.foci("bucket create docs --groups 1")

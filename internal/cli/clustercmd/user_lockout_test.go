@@ -94,6 +94,7 @@ func TestUsersSurviveAStopRightAfterARotation(t *testing.T) {
 }
 
 func TestRestoreWithAnotherClusterKey(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	old, fresh, dir := auth.Key{1}, auth.Key{2}, t.TempDir()
 	startKeyed(t, old)

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -132,6 +133,7 @@ func unavailable(w http.ResponseWriter, _ *http.Request) {
 func TestPodStartsWithoutAPI(t *testing.T) { restartPod(t, "", unavailable) }
 
 func TestStoppingPodWaitsForAPI(t *testing.T) {
+	testmain.Slow(t)
 	const short, long = 3, 100 // A short series of failures ends within apiWait, and a long series does not.
 	var failures, status atomic.Int32
 	p := restartPod(t, "", func(w http.ResponseWriter, r *http.Request) {

@@ -14,12 +14,14 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
 	"github.com/foci-store/foci/internal/testing/story"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestRandomWalk mixes faults, steps of moves and an operator's commands. Every layout must survive encoding and
 // reduction, and no edit of healing may be invalid. Once all hardware works again, healing must come to rest with every
 // backend in use that the operator has not removed, and without any removed backend.
 func TestRandomWalk(t *testing.T) {
+	testmain.Slow(t)
 	seeds := uint64(12)
 	if os.Getenv("FOCI_FULL") != "" {
 		seeds = 300

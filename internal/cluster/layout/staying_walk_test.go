@@ -14,6 +14,7 @@ var walkedBuckets = []string{"named", "plain", "own", "new"}
 
 // TestRandomEditsBesideStayingBuckets mixes changes of the default groups with the life cycle of coded buckets.
 func TestRandomEditsBesideStayingBuckets(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	withStaying := 0
 	for seed := range testmain.Size(8, 200) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const step = 10 * time.Millisecond
@@ -151,6 +152,7 @@ const (
 // TestRandomTables breaks tables at random and restarts the peer. There are never many dials
 // or channels, no timer is due at once again, and in the end each class has its best table.
 func TestRandomTables(t *testing.T) {
+	testmain.Slow(t)
 	for seed := range uint64(100) {
 		w := newWorld(t, seed)
 		for ; w.now < end; w.now += step {

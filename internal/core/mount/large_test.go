@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // The root of a crowded world has small files whose pages take several times the memory of smallCache.
@@ -177,6 +178,7 @@ func TestRemovingAllFilesWritesEachPageTwice(t *testing.T) {
 }
 
 func TestLeasedPagesKeepTheContentThatTheyShed(t *testing.T) {
+	testmain.Slow(t)
 	for name, next := range map[string]func(*host, []DirEntry){
 		"unmount": func(h *host, _ []DirEntry) { h.must((*Call).Shutdown) },
 		"crash":   func(h *host, _ []DirEntry) { h.must(syncing(nil)); h.paused = true },

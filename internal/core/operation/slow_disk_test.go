@@ -92,6 +92,7 @@ func TestBurstOfChunks(t *testing.T) {
 
 // TestSlowDiskAfterAnOverload checks that old measurements of the other disks do not hide a slow disk.
 func TestSlowDiskAfterAnOverload(t *testing.T) {
+	testmain.Slow(t)
 	onEachCluster(t, func(t *testing.T, r *diskRig, size int) {
 		usual := p99(r.run(2, 200, size))
 		r.run(128, 500, size)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestBudget(t *testing.T) {
@@ -48,6 +49,7 @@ func TestBudgetKeepsItsRate(t *testing.T) {
 }
 
 func TestBudgetIsBounded(t *testing.T) {
+	testmain.Slow(t)
 	b, greedy := Budget{Rate: 100, Burst: 100}, Who{Principal: "greedy"}
 	b.Spend(greedy, 1000, 0)
 	for n := range 2 * maxDebtors {

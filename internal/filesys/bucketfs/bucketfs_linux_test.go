@@ -193,6 +193,7 @@ func TestKeysThatCannotBePaths(t *testing.T) {
 // The directory spans three pages. The key "k" is on the first page, and the directory that hides it
 // is on the last.
 func TestLargeDirectory(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const maxInodes = 200
 	f := mountBucket(t, 1, Options{MaxInodes: maxInodes})
@@ -296,6 +297,7 @@ func TestAttributeTimeout(t *testing.T) {
 }
 
 func TestReadAheadIsBounded(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const limit = 3 * blockSize
 	f := mountBucket(t, 1, Options{CacheBytes: limit})

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/filesys/diskcache"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func mountCached(t *testing.T, encrypted bool) (*fixture, *diskcache.Cache) {
@@ -89,6 +90,7 @@ func TestDiskCacheServesOnlyTheOpenVersion(t *testing.T) {
 // TestDiskCacheMissAfterAChange changes an object and deletes the cache under two open files. The first file was opened
 // in the cluster, and the second from the cache. Both must keep their content, unless their version is deleted for good.
 func TestDiskCacheMissAfterAChange(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	f, cache := mountCached(t, false)
 	for _, versioning := range []bool{false, true} {

@@ -117,6 +117,7 @@ func TestDamageIsAMissAndIsRepaired(t *testing.T) {
 }
 
 func TestSharedDirectoryStaysWithinTheLimit(t *testing.T) {
+	testmain.Slow(t)
 	dir, data := t.TempDir(), content(1, 300_000)
 	var writers sync.WaitGroup
 	for w := range 3 {

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func (f *fixture) withVolume(use func(*volume.Volume) error) {
@@ -41,6 +42,7 @@ func (f *fixture) removeEverything() {
 }
 
 func TestReclaimKeepsSnapshots(t *testing.T) {
+	testmain.Slow(t)
 	f := newFixture(t, time.Hour)
 	f.populate()
 	s := f.snapshot("before")
@@ -73,6 +75,7 @@ func TestReclaimKeepsSnapshots(t *testing.T) {
 }
 
 func TestCheckFindsIncompleteSnapshots(t *testing.T) {
+	testmain.Slow(t)
 	base := newFixture(t, time.Hour)
 	base.populate()
 	s := base.snapshot("before")
@@ -100,6 +103,7 @@ func TestCheckFindsIncompleteSnapshots(t *testing.T) {
 
 // With a schedule there is always a snapshot that is newer than a leaked block.
 func TestLeakedBlocksEndWithTheSnapshotsBeforeTheReclaim(t *testing.T) {
+	testmain.Slow(t)
 	f := newFixture(t, time.Hour)
 	f.populate()
 	older := f.snapshot("older")

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const owner, reader, readers = 1000, 33, 44
@@ -377,6 +378,7 @@ func TestOversizedPageFailsOnlyItsOwnKeys(t *testing.T) {
 }
 
 func TestPoolIsBounded(t *testing.T) {
+	testmain.Slow(t)
 	r := newRig(t)
 	r.write("file")
 	f := r.stat("file")

@@ -8,9 +8,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestCodedFileSystemDuringOutages(t *testing.T) {
+	testmain.Slow(t)
 	r := newRigOn(t, 3, "2+1")
 	want := make([]byte, 5<<20)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(want) // never fails

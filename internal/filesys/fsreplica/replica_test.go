@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // rig is a mounted file system and its replica.
@@ -338,6 +339,7 @@ func (r *rig) encrypted() {
 
 // By default, a replica removes a snapshot only when its catalog is full, and never the oldest snapshot.
 func TestKeptSnapshots(t *testing.T) {
+	testmain.Slow(t)
 	var all []fsformat.Snapshot
 	const rounds = 5 * MaxKept
 	for i := range rounds {

@@ -9,9 +9,12 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestAppendFlagKeepsDataOfOtherMounts(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)

@@ -120,6 +120,7 @@ func TestOpenThroughDescriptors(t *testing.T) {
 
 // The kernel retries only once, so a name that changes again during the retry must not fail the open.
 func TestOpenWhileFileIsReplaced(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	a, b := twoMounts(t)
 	write(t, a.path("f"), "content")
@@ -149,6 +150,7 @@ func TestOpenWhileFileIsReplaced(t *testing.T) {
 
 // Both mounts find no file, and then both send a request to create it.
 func TestRacingCreates(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	a, b := twoMounts(t)
 	race := func(name string, flags int, users [2]int) (failures []error) {

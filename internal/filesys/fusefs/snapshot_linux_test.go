@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // snapshot takes a snapshot and returns its directory.
@@ -163,6 +164,7 @@ func TestSnapshotNameIsReused(t *testing.T) {
 
 // The test has more snapshots than a mount keeps views, and its listings need several responses.
 func TestOpenFilesOutliveTheirViews(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	m := newCluster(t).mount()
 	var names []string

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/diskcache"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func newDiskCache(t *testing.T, encrypted bool) *diskcache.Cache {
@@ -76,6 +77,7 @@ func TestDiskCacheFollowsTheIncarnation(t *testing.T) {
 
 // TestDiskCacheRevalidatesAfterAChange counts the requests for a file with many blocks.
 func TestDiskCacheRevalidatesAfterAChange(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, cache := newCluster(t, 1)(), newDiskCache(t, false)
 	const blocks = 100 // Most stripes are in a map page.

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/version"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // orderFixture sends single requests to the file system of a real cluster.
@@ -102,6 +103,7 @@ func TestGuessTakesOneRoundTrip(t *testing.T) {
 
 // TestGuessFallsBack checks that a guess is neither hidden by a newer tombstone nor acknowledged under a seal.
 func TestGuessFallsBack(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	f := newOrderFixture(t, testcluster.Config{Groups: 3})
 	guess, content := version.Order{Guess: f.beat().Time}, strings.Repeat("b", 100<<10)

@@ -141,6 +141,7 @@ func TestCreate(t *testing.T) {
 
 // TestConcurrentCreate checks that programs which all create a file system at their start can use it.
 func TestConcurrentCreate(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	dial, ctx := newCluster(t, 3), t.Context()
 	var group errgroup.Group
@@ -165,6 +166,7 @@ func TestConcurrentCreate(t *testing.T) {
 }
 
 func TestReadsFetchLittleAndOnce(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	dial := newCluster(t, 1)
 	writer := open(t, dial(), volume.Options{})

@@ -8,11 +8,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/jobs/runner"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestDestinationNodeDown stops one of the destination's three nodes.
 func TestDestinationNodeDown(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, site := t.Context(), newS3Site(t, nil)
 	from := (&fociRig{T: t}).cluster(1, true)

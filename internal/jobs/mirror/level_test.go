@@ -11,11 +11,13 @@ import (
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/s3/throttle"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestRecoveryBeforeTheUpgradeIsFinalized checks that feature level 3 refuses the steps that store new fields, and allows the
 // other steps.
 func TestRecoveryBeforeTheUpgradeIsFinalized(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	ctx, level := t.Context(), feature.Recovery
 	cluster, err := testcluster.New(testcluster.Config{

@@ -205,6 +205,7 @@ func tagsOfLargeVersion(r *s3Rig) {
 
 // A failback must not replace new tags that the mirror has not sent by the older tags of the copy.
 func TestFailbackKeepsUnsentTags(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3SiteOf(t, 1, nil)
 	site.runJobs(t)

@@ -79,6 +79,7 @@ func (j *s3Job) until(what string, holds func(*job.Status) bool) (s job.Status) 
 
 // TestDestinationFaults runs mirrors with the real feed and runner.
 func TestDestinationFaults(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	site := newS3Site(t, nil)
 	site.runJobs(t)

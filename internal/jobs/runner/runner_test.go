@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -25,6 +26,7 @@ var (
 
 // The stories mostly wait for timers, so they all run at once, whatever the limit of t.Parallel is.
 func TestRunner(t *testing.T) {
+	testmain.Slow(t)
 	shared := newRig(t)
 	shared.start(t, "n1")
 	var stories sync.WaitGroup

@@ -27,6 +27,7 @@ import (
 // TestShortLives: the node of a backend that takes a range over is killed again and again, long before
 // it has compared all. The move ends all the same, and takes few questions more.
 func TestShortLives(t *testing.T) {
+	testmain.Slow(t)
 	const objects = 3000
 	from := backend(t, 1)
 	for i := range objects {

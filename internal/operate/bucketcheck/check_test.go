@@ -172,6 +172,7 @@ func TestCheckPagesAndErrors(t *testing.T) {
 
 // TestCheckDoesNotWaitForStoppedNode fails by its deadline if the check waits for the timeout.
 func TestCheckDoesNotWaitForStoppedNode(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	f := newFixture(t)
 	f.put("small", 10)

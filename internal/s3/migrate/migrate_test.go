@@ -175,6 +175,7 @@ func TestMigration(t *testing.T) {
 // TestMigrationIsInterrupted cancels the migration each time that it has removed an old record, and
 // then lets several processes continue at once.
 func TestMigrationIsInterrupted(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	b := newOldBucket(t)
 	want, m := b.fill(), Migrator{b.s}
@@ -209,6 +210,7 @@ func TestMigrationIsInterrupted(t *testing.T) {
 
 // TestWritesDuringMigration changes keys through the Go client before their old records are imported.
 func TestWritesDuringMigration(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	b := newOldBucket(t)
 	want, m := b.fill(), Migrator{b.s}

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -136,6 +137,7 @@ func TestSectorFailsWhileAStartWaitsForSpace(t *testing.T) {
 
 // TestBadSectorOnAFullDisk compacts a segment of chunks in steps. The bad sectors hold the heads of deleted chunks.
 func TestBadSectorOnAFullDisk(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const size, count = 200 << 10, 60
 	s := &sectorScene{disk: &badSectorFS{FS: vfs.NewCrashable()}}

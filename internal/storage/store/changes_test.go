@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // logFollower reads the changes of the test bucket from one backend.
@@ -48,6 +49,7 @@ func (f *logFollower) has(r *record.Record) bool {
 
 // One follower stops after its first page, and the other one has read everything. Compaction then moves the records.
 func TestChangesSurviveCompaction(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for name, start := range map[string]func(*testing.T, vfs.FS) *Backend{
 		"removed segments":   func(t *testing.T, fs vfs.FS) *Backend { return open(t, compactOptions(fs)) },

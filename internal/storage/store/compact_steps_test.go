@@ -130,6 +130,7 @@ func inSteps(t *testing.T, fs vfs.FS) *Backend {
 }
 
 func TestCrashWhileASegmentIsShortened(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, rng := newCompacting(t, 1, 60), rand.New(rand.NewPCG(1, 1))
 	var mu sync.Mutex

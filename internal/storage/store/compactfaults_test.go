@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/hints"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -259,6 +260,7 @@ func TestWatermarksAreCarriedOnce(t *testing.T) {
 // and the index on the disk knows the first only. A crash at any step of the compaction
 // does not bring it back.
 func TestDeliveredHintStaysDelivered(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	disk := vfs.NewCrashable()
 	var mu sync.Mutex

@@ -60,6 +60,7 @@ func TestConformanceCompacting(t *testing.T) {
 
 // TestModelForgetting: compaction drops all history, and nothing else.
 func TestModelForgetting(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	storetest.RunForgetting(t, func(t testing.TB) storetest.Store { return openEager(t, 0) })
 }

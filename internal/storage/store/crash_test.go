@@ -30,6 +30,7 @@ const (
 )
 
 func TestCrashPoints(t *testing.T) {
+	testmain.Slow(t)
 	if text := os.Getenv("FOCI_CRASH_SEED"); text != "" {
 		seed, err := strconv.ParseUint(text, 10, 64)
 		if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/diskcost"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const (
@@ -174,6 +175,7 @@ func TestListingsDoNotSeekForEachKey(t *testing.T) {
 }
 
 func TestBackfillDoesNotSeekForEachRecord(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	disk, all := vfs.NewCrashable(), costRecords()
 	b := open(t, atLevel3(costOptions(disk)))

@@ -332,6 +332,7 @@ func TestCanceledRebuildResumes(t *testing.T) {
 
 // TestFaultsOfAnExternalIndex is [TestFaultsOfFiles] for the files of an index on another device.
 func TestFaultsOfAnExternalIndex(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d := newTwoDevices(t, ssdRoot)
 	old := d.clone()

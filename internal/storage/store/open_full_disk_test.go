@@ -244,6 +244,7 @@ func (c *changes) on(fs vfs.FS) vfs.FS {
 // change on. Nothing of it tries to change the directory after that, while the
 // next one waits for space there, and finds it.
 func TestNothingGoesOnAfterClose(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	killedDisk, _ := killed(t, 300)
 	for k := range int64(14) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func testOptions(fs vfs.FS) Options {
@@ -37,6 +38,7 @@ func TestConformanceInMemory(t *testing.T) {
 }
 
 func TestConformanceOnDisk(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	storetest.Run(t, func(t testing.TB) storetest.Store {
 		o := testOptions(nil)

@@ -140,6 +140,7 @@ func TestManyVersionsOfOneKey(t *testing.T) {
 
 // TestFloorRisesInSteps erases more versions at once than one batch may delete.
 func TestFloorRisesInSteps(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const n = 2*plan.FloorStep + 100
 	o := testOptions(vfs.NewCrashable())
@@ -190,6 +191,7 @@ func TestInsertedVersionBlocksAProposedFloor(t *testing.T) {
 
 // TestReplayRaisesFloorInSteps replays a log that has no intermediate erasures, as after compaction.
 func TestReplayRaisesFloorInSteps(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const n = 2*plan.FloorStep + 100
 	o := testOptions(vfs.NewCrashable())
@@ -205,6 +207,7 @@ func TestReplayRaisesFloorInSteps(t *testing.T) {
 // TestInterruptedForgetOfManyVersions cancels Forget in the middle of an object. When the range returns,
 // storing the missing records must make the object complete again.
 func TestInterruptedForgetOfManyVersions(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	o := testOptions(vfs.NewCrashable())
 	o.SegmentBytes, o.MemTableBytes = 0, 0

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/core/operation"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 var (
@@ -191,6 +192,7 @@ func TestFaultsHappen(t *testing.T) {
 // TestSameSeedSameRun is what makes a failure worth reporting: a seed decides
 // everything.
 func TestSameSeedSameRun(t *testing.T) {
+	testmain.Slow(t)
 	workloads := []uint64{1, Versions, Copies, Forwards, Regroups + Voids, Codes, Feeds + Regroups, Refills + Swaps, Heals + Codes}
 	for i := range min(48, budget()/2) {
 		seed := workloads[i%len(workloads)] + uint64(i/len(workloads))

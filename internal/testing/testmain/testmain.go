@@ -49,7 +49,7 @@ func System() bool {
 	return os.Getenv("FOCI_SYSTEM") != "" || run != nil && run.Value.String() != ""
 }
 
-// Slow skips a test unless [System] reports true. Call Slow first in a test that needs more than about half a second of
+// Slow skips a test unless [System] reports true. Call Slow first in a test that needs more than about a third of a second of
 // CPU time or waits for seconds, unless the test is the only one of its feature.
 func Slow(t testing.TB) {
 	t.Helper()

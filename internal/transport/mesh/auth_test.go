@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/protocol/rights"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/frame"
 	"github.com/foci-store/foci/internal/transport/handshake"
@@ -90,6 +91,7 @@ func with(c *auth.Credentials) func(*Config) { return func(cfg *Config) { cfg.Au
 // TestProvedLinks: members and clients with the right credentials talk, in
 // every class, with bodies of every size.
 func TestProvedLinks(t *testing.T) {
+	testmain.Slow(t)
 	home := newPKI(t, "test")
 	for name, creds := range map[string]struct{ server, member, client *auth.Credentials }{
 		"key":         {clusterKey(1), clusterKey(1), clientKey(t, 1, "web")},

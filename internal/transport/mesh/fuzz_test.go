@@ -137,6 +137,7 @@ func FuzzAsking(f *testing.F) {
 
 // TestRandomFrames is a little of both under fixed seeds.
 func TestRandomFrames(t *testing.T) {
+	testmain.Slow(t)
 	nd := startNode(t, 1, func(c *Config) { c.Limits.ChannelRequests = 4 })
 	for range 1 << 14 {
 		nd.slow <- struct{}{}

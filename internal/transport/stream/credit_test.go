@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/testing/conntest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
@@ -17,6 +18,7 @@ import (
 // all is quiet each side has granted as much as at the beginning, and what it has granted ahead
 // for bytes that never came.
 func TestCreditComesBack(t *testing.T) {
+	testmain.Slow(t)
 	cfg := config(t)
 	a, b := conntest.Pair(t)
 	c, s := dial(t, cfg, a), serve(t, cfg, b)

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const now = int64(1000 * time.Hour)
@@ -144,6 +145,7 @@ func TestAhead(t *testing.T) {
 // TestMillionsOfIDs: a client that asks for promises of very many objects takes a part of the table, and
 // others go on.
 func TestMillionsOfIDs(t *testing.T) {
+	testmain.Slow(t)
 	p := New(Config{}, Durable{})
 	ask := func(by string, i, after int) error {
 		m := wire.Prepare{ID: foci.ID{by[0], byte(i), byte(i >> 8), byte(i >> 16)}, Ballot: at(time.Duration(i))}

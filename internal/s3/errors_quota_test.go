@@ -1,4 +1,4 @@
-package s3err
+package s3_test
 
 import (
 	"strings"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -35,7 +36,7 @@ func TestQuotaRefusalWhileAGroupIsDown(t *testing.T) {
 	must(c.Stop(2))
 	for name := range buckets {
 		_, err := s.Put(t.Context(), foci.Name{Bucket: name, Key: "k"}, strings.NewReader("ab"), 2, client.PutOptions{})
-		if err == nil || Of(err).Code != QuotaExceeded.Code {
+		if err == nil || s3err.Of(err).Code != s3err.QuotaExceeded.Code {
 			t.Errorf("bucket %s: got %v, want QuotaExceeded", name, err)
 		}
 	}
@@ -43,7 +44,7 @@ func TestQuotaRefusalWhileAGroupIsDown(t *testing.T) {
 
 func TestQuotaRefusalNamesNoNode(t *testing.T) {
 	over := &foci.Error{Kind: foci.TooLarge, Where: "node n1", Err: foci.ErrQuotaExceeded}
-	if got := Of(over); got.Code != QuotaExceeded.Code || strings.Contains(got.Msg, "n1") {
+	if got := s3err.Of(over); got.Code != s3err.QuotaExceeded.Code || strings.Contains(got.Msg, "n1") {
 		t.Errorf("got %s with the message %q", got.Code, got.Msg)
 	}
 }
@@ -51,7 +52,7 @@ func TestQuotaRefusalNamesNoNode(t *testing.T) {
 func TestQuotaRefusalOfAStoredWrite(t *testing.T) {
 	over := foci.Replica{Err: foci.ErrQuotaExceeded}
 	err := &foci.Error{Kind: foci.OutcomeUnknown, Err: foci.Replicas{over, over, {}}}
-	if got := Of(err).Code; got != Internal.Code {
-		t.Errorf("got %s, want %s: a read may still return the write", got, Internal.Code)
+	if got := s3err.Of(err).Code; got != s3err.Internal.Code {
+		t.Errorf("got %s, want %s: a read may still return the write", got, s3err.Internal.Code)
 	}
 }

@@ -1,4 +1,4 @@
-package s3err
+package s3_test
 
 import (
 	"bytes"
@@ -14,8 +14,10 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/s3/s3err"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // disk reports a chosen amount of free space. The reserve has 64 MiB.
@@ -91,7 +93,7 @@ func (c *diskCluster) read(t *testing.T, n foci.Name, size int) error {
 
 func want507(t *testing.T, err error) {
 	t.Helper()
-	if err == nil || Of(err).Status != http.StatusInsufficientStorage {
+	if err == nil || s3err.Of(err).Status != http.StatusInsufficientStorage {
 		t.Errorf("got %v, want an error with status 507", err)
 	}
 }
@@ -108,6 +110,7 @@ func TestWritesToFullDisks(t *testing.T) {
 }
 
 func TestReadsWithAFullDiskAndANodeDown(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newDiskCluster(t)
 	c.disks[0].freeMiB.Store(30)
@@ -125,6 +128,7 @@ func TestReadsWithAFullDiskAndANodeDown(t *testing.T) {
 
 // The objects were appended to before versioning was enabled, and do not fit into one record.
 func TestDeleteAppendedObjectsWithoutSpace(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := newDiskCluster(t), t.Context()
 	marked, erased := foci.Name{Bucket: "plain", Key: "marked"}, foci.Name{Bucket: "plain", Key: "erased"}
