@@ -39,7 +39,7 @@ func (c *cluster) check(rng *rand.Rand) {
 		c.work(c.objectWriters(rng, after, 0), 2)
 	}
 	c.awaitLayout()
-	// A move that has ended meanwhile may have lost the only replica of an object, so that bucket is read again.
+	// Read the bucket "single" again, because a move that finished after the first read may have lost an object's only replica.
 	written := maps.Clone(c.start.Model)
 	maps.DeleteFunc(written, func(item string, _ []string) bool { return !strings.HasPrefix(item, "single/") })
 	for _, e := range c.end().events {
@@ -121,7 +121,7 @@ func (c *cluster) readLayoutItem(ctx context.Context, item string) (string, erro
 	}
 }
 
-// compareListings returns the objects that a listing wrongly has or lacks.
+// compareListings returns the objects that are listed but must not exist, or that must exist but are not listed.
 func (c *cluster) compareListings() (wrong []string) {
 	c.t.Helper()
 	for _, bucket := range bucketNames() {

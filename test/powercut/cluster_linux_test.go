@@ -41,7 +41,7 @@ func diskName(kind string, node int) string { return fmt.Sprint(kind, node+1) }
 type site struct {
 	FileSystem string
 	Dir        string            // Dir holds the mount points, whose paths are stored on the disks.
-	Port       int               // Port is the first node's port. The port of S3 follows those of the nodes.
+	Port       int               // Port is the first node's port. The S3 port comes after the nodes' ports.
 	Files      map[string][]byte // Files holds the keys and the first layout.
 	User       probe.S3User
 	HasIndex   bool // HasIndex reports whether the nodes keep their indexes on their index disks.
@@ -110,7 +110,7 @@ hung_after = "%v"
 	return text
 }
 
-// cluster is a site from the return of the power until the end of a test.
+// cluster is a running site. It exists from power-on until the end of a test.
 type cluster struct {
 	*site
 	*recorder
@@ -122,8 +122,8 @@ type cluster struct {
 	http    http.Transport
 }
 
-// powerOn mounts the disks of a state. Only other processes access the disks, because this process serves them, and a
-// thread that waited for a disk would keep the process from exiting.
+// powerOn mounts the disks of a state. This process serves the disks, so only other processes may access them. A thread
+// of this process that waited for a disk would keep the process from exiting.
 func powerOn(t *testing.T, s *site, from state) *cluster {
 	c := &cluster{site: s, recorder: newRecorder(from), t: t, logs: t.TempDir()}
 	c.http.MaxIdleConnsPerHost = len(bucketFlags)
@@ -246,7 +246,7 @@ func allNodes(yield func(int) bool) {
 // startNodes starts all nodes at once, and waits until every backend serves.
 func (c *cluster) startNodes() {
 	c.t.Helper()
-	c.http.CloseIdleConnections() // The connections lead to an earlier gateway.
+	c.http.CloseIdleConnections() // Idle connections belong to an earlier gateway process.
 	must(c.t, inParallel(allNodes, c.startNode))
 	if c.client == nil {
 		var err error

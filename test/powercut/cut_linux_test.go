@@ -25,7 +25,7 @@ func (m model) apply(e event) {
 	}
 }
 
-// state is what exists when the power returns. The fields are exported for encoding/gob.
+// state holds the disks and the expected values at power-on. The fields are exported for encoding/gob.
 type state struct {
 	Disks map[string]image
 	Model model
@@ -41,7 +41,7 @@ type recording struct {
 // cut describes one power cut.
 type cut struct {
 	position int     // position is the number of events before the cut.
-	ignored  int     // ignored is the number of events before the cut among which flushes have no effect.
+	ignored  int     // ignored makes the disks ignore any flush in this many events before the cut.
 	unit     int     // unit is the number of bytes that a disk writes atomically.
 	survival float64 // survival is the probability that an unflushed unit reaches the disk.
 	seed     uint64  // seed chooses the surviving units.
@@ -91,7 +91,7 @@ func (r *recording) replay(c cut) (s state, dropped int) {
 }
 
 // choose returns a random cut that drops at least one sector. The cut comes just before the end of a flush, when the most
-// writes are pending. Each disk is equally likely to be flushing, so that the few writes of a node's own files are hit too.
+// writes are pending. The flushing disk is chosen uniformly, so that cuts also hit the rare writes to a system disk.
 func (r *recording) choose(t *testing.T, rng *rand.Rand) (c cut, s state, dropped int) {
 	flushes := map[string][]int{}
 	for i := r.first; i < len(r.events); i++ {

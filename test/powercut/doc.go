@@ -1,33 +1,34 @@
-// Package powercut cuts the power of a whole cluster below real ext4 and XFS, and checks that no acknowledged change is lost.
+// Package powercut simulates power cuts of a whole cluster whose disks have real ext4 or XFS file systems. It checks that
+// no acknowledged change is lost.
 //
 // Killing a process leaves its unsynced data in the kernel, and a simulated file system shows only the behavior that its
-// author expected. This test instead runs three real nodes on loop devices whose sectors it serves from memory through FUSE.
-// Each node has a system disk for its directory and a data disk for two backends.
+// author expected. This test instead runs three real nodes on loop devices. The test keeps the devices' sectors in memory,
+// and serves them through FUSE. Each node has a system disk for its directory and a data disk for two backends.
 //
 // # Method
 //
-//  1. Record. Workers change the cluster during a scenario. One list records, in order, every write and flush of every
-//     disk, and the attempt and the acknowledgement of every change. An item is anything that a change gives a value: an
+//  1. Record. Workers change the cluster during a scenario. One ordered list records every write and flush of every
+//     disk. The list also records when each change is attempted and acknowledged. A change sets the value of an item: an
 //     object, a version, a multipart upload, a file, the feature level or an added backend.
 //  2. Cut. A cut is a position in the list, and applies to all disks at once. A disk keeps the writes before its last flush.
-//     Each later sector or page survives at random. A cut counts only if it changes the content of at least one sector.
+//     Each sector or page that was written later survives at random. The test uses only cuts that lose at least one sector.
 //  3. Check. The test mounts the resulting disks and starts the nodes, but runs no command that could repair anything.
 //     Each item must have its last acknowledged value or the value of a later attempt, and listings must agree. The cluster
-//     must then accept new writes, complete the interrupted uploads, and finish its moves. Every group must have the objects
-//     that it had before the scenario. Finally, a scrub and foci fs check must find no damage.
+//     must then accept new writes, complete the interrupted uploads, and finish its moves. Every group must still have the
+//     objects that it had before the scenario. Finally, a scrub and foci fs check must find no damage.
 //
-// One recording serves up to 25 cuts, because the list says which changes were acknowledged before any position.
+// The test checks up to 25 cuts of one recording, because the list shows which changes were acknowledged at each position.
 //
-// A control shows that the check can fail: if the disks ignore flushes, the comparison must find wrong items.
+// A negative control shows that the check can fail: when the disks ignore flushes, the check must find wrong items.
 //
 // # Scenarios
 //
-// Each scenario runs on both file systems. All scenarios except mount put, upload and delete objects in five buckets:
-// replicated, coded as 4+2, versioned, encrypted, and with a single replica.
+// Each scenario runs on both file systems. In every scenario except "mount", workers put, upload and delete objects in
+// five buckets: replicated, coded as 4+2, versioned, encrypted, and with a single replica.
 //
 //   - objects: the nodes collect garbage and compact their logs.
 //   - mount: programs replace, overwrite, append to and remove files with fsync, on a replicated file system and on a coded,
-//     encrypted file system. The cut also ends the mounts.
+//     encrypted file system. The mount processes lose power too.
 //   - rebuild: healing refills a blank disk.
 //   - layout: half of a group moves to a new backend.
 //   - upgrade: finalizing raises the feature level from 3 to the newest level. All nodes run the current build.
@@ -45,7 +46,7 @@
 // The test prints its seed. FOCI_POWER_SEED=N repeats the workloads and the random choices, but real processes never repeat
 // their timing, so the recordings differ. A failed cut therefore saves its disks and expected values in a temporary file.
 // FOCI_POWER_REPLAY=FILE checks exactly those disks again, for example with a corrected build. The replay uses the ports of
-// the original run, so that run must have ended.
+// the original run, so wait until that run has ended.
 //
 // # Limits
 //

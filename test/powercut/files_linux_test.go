@@ -23,7 +23,7 @@ var volumeFlags = map[string]string{
 // filePrefix starts the name of every item that is a file. The name is the file's path below the site's directory.
 const filePrefix = "files-"
 
-// createVolumes uses a short lease, because a mount waits for the lease of the mount that the cut has ended.
+// createVolumes uses a short lease, because a new mount must wait until the lease from before the cut expires.
 func (c *cluster) createVolumes() {
 	for name, flags := range volumeFlags {
 		c.run("fs create " + name + " --lease-ttl 2s " + flags)

@@ -51,7 +51,7 @@ func (im image) write(b []byte, offset int64) {
 	}
 }
 
-// differingSectors returns the number of sectors of im that have other content in the other image.
+// differingSectors returns the number of sectors of im whose content differs between the two images.
 func (im image) differingSectors(other image) (n int) {
 	for number, p := range im {
 		q := other.page(number)

@@ -14,7 +14,7 @@ import (
 // binaryVariable passes the path of foci to the copy of the test that runs in the mount namespace.
 const binaryVariable = "FOCI_TEST_POWER_BINARY"
 
-// patience bounds every wait for something that must happen.
+// patience is the timeout of every wait.
 const patience = 2 * time.Minute
 
 var (
@@ -57,7 +57,7 @@ func exit(err error) {
 var holder = exec.Command("cat")
 
 // holdNamespace makes the mount namespace outlive this process. The last process of a namespace unmounts its file systems.
-// If this process did so after a panic, it would wait forever for the disks that it serves.
+// If this process were the last one after a panic, the unmount would wait forever for the disks that this process serves.
 func holdNamespace() error {
 	if _, err := holder.StdinPipe(); err != nil {
 		return err

@@ -63,8 +63,8 @@ type response struct {
 // retryPause is the time between two attempts of an S3 request.
 const retryPause = 50 * time.Millisecond
 
-// call sends an S3 request. Like an SDK, it repeats the request after the status 503. It returns an error for any other
-// status than success or, after a GET, 404.
+// call sends an S3 request. Like an SDK, it repeats the request after the status 503. It returns an error unless the
+// request succeeds or a GET returns 404.
 func (c *cluster) call(ctx context.Context, method, target string, body []byte) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
@@ -113,9 +113,9 @@ type objectWriter struct {
 	*cluster
 	rng        *rand.Rand
 	prefix     string // prefix starts with the bucket.
-	largeParts int    // largeParts is the number of uploads that still get a part of 5 MiB.
+	largeParts int    // largeParts is the number of further uploads that will have a 5 MiB part.
 	steps      int
-	current    map[string]string // current has the item of each key's newest version.
+	current    map[string]string // current maps each key to the item of its newest version.
 	noncurrent []string
 }
 

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// cutsPerRecording weighs the cost of a recording against the variety of the workloads.
+// cutsPerRecording is a trade-off: a larger value saves recording time, and a smaller value tests more workloads.
 const cutsPerRecording = 25
 
 func TestPowerCuts(t *testing.T) {
@@ -148,7 +148,8 @@ func replaySaved(t *testing.T, path string) {
 	defer f.Close()
 	var cut savedCut
 	must(t, gob.NewDecoder(f).Decode(&cut))
-	// The disks name their mount points, so the directory must have its old path. The mount hides it from other processes.
+	// The disks store the paths of their mount points, so the directory must have its original path. The mount hides the
+	// directory's content from other processes.
 	must(t, os.MkdirAll(cut.Site.Dir, 0o700))
 	must(t, execute("mount", "-n", "-t", "tmpfs", "tmpfs", cut.Site.Dir))
 	powerOn(t, cut.Site, cut.State).check(rand.New(rand.NewPCG(0, 0)))

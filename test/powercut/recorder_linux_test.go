@@ -94,7 +94,7 @@ func (r *recorder) replace(disk string, im image) {
 	r.events = slices.DeleteFunc(r.events, func(e event) bool { return e.name == disk })
 }
 
-// serve shows each disk as a file in a new directory, until the test ends.
+// serve exposes each disk as a file in a new directory, until the test ends.
 func (r *recorder) serve(t *testing.T) (dir string) {
 	dir, root := t.TempDir(), &fs.Inode{}
 	// If go-fuse opened the device, the nodes would inherit the descriptor. The connection would then survive a panic of this
@@ -102,7 +102,7 @@ func (r *recorder) serve(t *testing.T) (dir string) {
 	fd, err := unix.Open("/dev/fuse", unix.O_RDWR|unix.O_CLOEXEC, 0)
 	must(t, err)
 	must(t, unix.Mount("powercut", dir, "fuse.powercut", 0, fmt.Sprintf("fd=%d,rootmode=40000,user_id=0,group_id=0,max_read=%d", fd, maxRequest)))
-	// The kernel frees loop devices in the background, and ends the server after the last one.
+	// The kernel frees loop devices in the background, and stops the FUSE server when the last device is freed.
 	t.Cleanup(func() { must(t, unix.Unmount(dir, unix.MNT_DETACH)) })
 	_, err = fs.Mount(fmt.Sprint("/dev/fd/", fd), root, &fs.Options{
 		MountOptions: fuse.MountOptions{DisableSplice: true, MaxWrite: maxRequest},

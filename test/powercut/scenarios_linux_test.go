@@ -23,7 +23,7 @@ type scenario struct {
 	record func(c *cluster, rng *rand.Rand)
 	// hasIndexDisks gives each node a third disk.
 	hasIndexDisks bool
-	// cutsRecovery makes the cuts hit the recovery from a first cut of the recording.
+	// cutsRecovery adds a second cut while the cluster recovers from the first cut.
 	cutsRecovery bool
 	// hasControl adds a cut whose disks ignore flushes.
 	hasControl bool
@@ -72,7 +72,7 @@ func (c *cluster) work(workers []worker, steps int) {
 	}))
 }
 
-// maxSteps limits the changes of a worker beside an activity, so that a slow activity does not make every check expensive.
+// maxSteps limits a worker's changes during an activity, so that a slow activity does not make every check expensive.
 const maxSteps = 40
 
 // workDuring runs the workers in parallel until the activity returns.

@@ -30,7 +30,7 @@ func (a *app) writeImage(dir string, layer []byte) string {
 	return digest
 }
 
-// TestAppDockerRegistry pushes two images, deletes one, collects its garbage, and pulls the other.
+// TestAppDockerRegistry pushes two images, deletes one, runs the garbage collector, and pulls the remaining image.
 func TestAppDockerRegistry(t *testing.T) {
 	a := newApp(t, "registry")
 	a.logVersion("docker-registry", "--version")
@@ -53,7 +53,7 @@ func TestAppDockerRegistry(t *testing.T) {
 		return "docker/registry/v2/blobs/sha256/" + digest[:2] + "/" + digest + "/data"
 	}
 
-	// The registry copies a blob of more than 32 MiB in parts when the upload is complete.
+	// After an upload, the registry uses a multipart copy for a blob of more than 32 MiB.
 	kept, deleted := a.writeImage("kept", random(40<<20)), a.writeImage("deleted", random(1000))
 	for _, tag := range []string{"kept", "deleted"} {
 		skopeo("copy", "--preserve-digests", "--dest-tls-verify=false", "dir:"+tag, image+tag)
@@ -142,7 +142,7 @@ func TestAppPgBackRest(t *testing.T) {
 	stop()
 }
 
-// pgBackRestLocal follows the documented settings, and keeps all files in the test's directory. Without compression,
+// pgBackRestLocal is appended to the documented settings, and keeps all files in the test's directory. Without compression,
 // the table and the log segments are large enough for multipart uploads. Bundles replace a thousand small objects, and
 // make the restore read byte ranges.
 const pgBackRestLocal = `repo1-storage-ca-file=DIR/s3.pem
@@ -158,7 +158,7 @@ pg1-path=DIR/data
 pg1-socket-path=DIR
 `
 
-// startPostgres returns when the server has replayed the archived log. The server listens only on a Unix socket.
+// startPostgres starts the server, and waits until it has replayed the archived log. The server listens only on a Unix socket.
 func (a *app) startPostgres(bin string) (stop func()) {
 	server := a.unprivileged(a.command(bin+"postgres", "-k", a.dir, "--listen_addresses=", "--hot_standby=off",
 		"--archive_mode=on", "--archive_command=pgbackrest archive-push %p"))

@@ -199,7 +199,7 @@ func TestAppS5cmd(t *testing.T) {
 	local := tree(t)
 	s5cmd("sync", "--part-size", "5", local+"/files/", "s3://s5cmd/a/")
 	a.wantMultipart("a/large")
-	// The listing's times have whole seconds, so a file that was uploaded at once can seem newer than its object.
+	// Listings have timestamps in whole seconds, so a file that was uploaded just after its creation can seem newer than its object.
 	if out := s5cmd("sync", "--size-only", local+"/files/", "s3://s5cmd/a/"); out != "" {
 		t.Errorf("the second sync copied unchanged files:\n%s", out)
 	}

@@ -19,7 +19,7 @@ func (a *app) tofuInit(dir, configuration string) {
 	tofu, err := exec.LookPath("tofu")
 	must(a.t, err)
 	a.write(dir+"/main.tf", configuration)
-	// The conda package of a provider installs it beside the environment's bin directory.
+	// Conda installs providers in the directory plugins, beside the environment's bin directory.
 	a.output(a.tofu(dir, "init", "-plugin-dir", filepath.Join(tofu, "../../plugins")))
 }
 
@@ -36,7 +36,7 @@ func TestAppOpenTofuBackend(t *testing.T) {
 	for i := range writers {
 		a.tofuInit(fmt.Sprint(i), a.documented("hcl", `backend "s3"`, documentedEndpoint, running.s3[i%nodes])+resources)
 	}
-	// Each writer adds only its own resource, so a writer that overwrites a newer state loses another's resource.
+	// Each writer adds only its own resource, so overwriting a newer state would lose another writer's resource.
 	apply := func(i int, flags ...string) *exec.Cmd {
 		return a.tofu(fmt.Sprint(i), "apply", append(flags, fmt.Sprintf("-target=terraform_data.item[%d]", i))...)
 	}

@@ -1,5 +1,5 @@
 // Package clitest runs foci command lines and nodes inside a test's process. It imports every command, which makes
-// a test binary slow to link. The tests that use it are therefore in few packages: cli and clustercmd.
+// a test binary slow to link. Only the tests of the packages cli and clustercmd should therefore use clitest.
 //
 // Each test has its own environment, so tests can run in parallel. The working directory belongs to the process,
 // so a test that changes it must stay serial. One lock guards the environments of all tests.

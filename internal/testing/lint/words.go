@@ -10,7 +10,7 @@ import (
 // forbidden lists the words that must not be published. Each word is concatenated from parts, so
 // that this file does not contain it.
 var forbidden = []struct {
-	stem    string // stem is a lowercase part of every match. Searching for it is much faster than the pattern.
+	stem    string // stem is a substring of every match, in lowercase. Searching for it is much faster than matching the pattern.
 	pattern *regexp.Regexp
 	why     string
 }{

@@ -39,7 +39,7 @@ func Size[T any](usual, full T) T {
 	return usual
 }
 
-// SystemOff is the reason that a skipped slow test gives.
+// SystemOff is the message with which a slow test is skipped.
 const SystemOff = "slow tests are off: set FOCI_SYSTEM=1, or select tests with -run"
 
 // System reports whether the slow tests and the system suites run. They run if FOCI_SYSTEM is set, as it is in CI, or
@@ -49,8 +49,8 @@ func System() bool {
 	return os.Getenv("FOCI_SYSTEM") != "" || run != nil && run.Value.String() != ""
 }
 
-// Slow skips a test unless [System] reports true. Call Slow first in a test that needs more than about a third of a second of
-// CPU time or waits for seconds, unless the test is the only one of its feature.
+// Slow skips a test unless [System] reports true. Call Slow at the start of a test that needs more than about a third of
+// a second of CPU time, or that waits for seconds. Do not call Slow in the only test of a feature.
 func Slow(t testing.TB) {
 	t.Helper()
 	if !System() {

@@ -43,7 +43,7 @@ func buildEmulated(t *testing.T, emulator string) (binary string) {
 }
 
 // opensForeignData stores data with the writer's nodes and commands. The reader's nodes and commands then open the
-// directories and restore the backup. Each emulated command takes about a second, so there is one object of each kind.
+// directories and restore the backup. Each emulated command takes about a second, so the test stores few objects.
 func opensForeignData(t *testing.T, writer, reader string) {
 	t.Parallel()
 	objects := []struct {
@@ -64,7 +64,7 @@ func opensForeignData(t *testing.T, writer, reader string) {
 	}
 	c.run(writer, nil, "fs", "create", "home", "--encrypt")
 	tree := c.files(writer, "home", "folder")
-	c.run(writer, nil, "fs", "check", "home", "--recover-silent") // The program ends like a crashed mount, which delays a backup.
+	c.run(writer, nil, "fs", "check", "home", "--recover-silent") // The test program exits like a crashed mount, which would delay the backup.
 	c.awaitShards()
 	c.run(writer, nil, "backup", "--incremental", backup)
 	compare := func(c *cluster) {
@@ -82,8 +82,8 @@ func opensForeignData(t *testing.T, writer, reader string) {
 	compare(c)
 	c.run(reader, nil, "scrub", "--wait")
 
-	// At least one of two nodes holds a data shard, so one of these reads needs the parity. The first node returns
-	// with the writer's build, so the second read uses a cluster of both builds.
+	// Stop two nodes in turn. At least one of them holds a data shard, so at least one read needs the parity. The first
+	// node restarts with the writer's build, so the second read uses a cluster of both builds.
 	for _, n := range c.Nodes[:2] {
 		c.awaitShards()
 		must(t, n.Stop(patience))
