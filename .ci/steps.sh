@@ -156,7 +156,7 @@ on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/fs; 
 # soaked LENGTH TIMEOUT fails disks and nodes of a cluster that must heal by itself. LENGTH is "ci" or a duration.
 soaked() { FOCI_SOAK=$1 unskipped go test -v -timeout "$2" ./test/soak; }
 
-# power_cut CUTS TIMEOUT [FLAG…] cuts the power below ext4 and XFS. CUTS is the number of cuts for each scenario and file system.
+# power_cut CUTS TIMEOUT [FLAG…] simulates power cuts on disks with ext4 or XFS. CUTS is the number of cuts for each scenario and file system.
 power_cut() { FOCI_POWER_CUTS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/powercut; }
 
 # on_volumes tests the CSI driver. On a machine that can mount, it also fails if a test is skipped.

@@ -86,8 +86,8 @@ need_glewlwyd() {
 
 apps_cache=${XDG_CACHE_HOME:-~/.cache}/foci-apps
 
-# need_apps installs the applications of the nightly part "apps". Those from conda-forge depend on other files of
-# their packages, so they stay in an environment in apps_cache.
+# need_apps installs the applications of the nightly part "apps". The conda-forge programs need the other files of
+# their packages, so they stay in a conda environment in apps_cache.
 need_apps() {
   local libraries servers=(docker-registry skopeo pgbackrest) server
   local packages=(python=3.12 deltalake=1.5.0 pyarrow=25.0.0 opentofu=1.11.5 terraform-provider-aws=6.46.0 s5cmd=2.3.0)
