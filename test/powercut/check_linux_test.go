@@ -25,13 +25,30 @@ func (c *cluster) recoverItems() (wrong []string) {
 	return append(c.compare(c.start.Model), listed...)
 }
 
+// compareWithoutLastNode starts two nodes, and returns the wrong objects of the buckets with three replicas. With all nodes
+// running, a read could find a write that was acknowledged although only one replica had flushed it.
+func (c *cluster) compareWithoutLastNode() (wrong []string) {
+	c.t.Helper()
+	must(c.t, inParallel(slices.Values([]int{0, 1}), c.startNode))
+	replicated := maps.Clone(c.start.Model)
+	maps.DeleteFunc(replicated, func(item string, _ []string) bool {
+		bucket, _, _ := strings.Cut(item, "/")
+		return !slices.Contains([]string{"replicated", "versioned", "encrypted"}, bucket) || strings.Contains(item, "?uploadId=")
+	})
+	return c.compare(replicated)
+}
+
 func (c *cluster) hasFiles() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(c.start.Model)), isFile)
 }
 
 // check fails the test unless the cluster recovers by itself, has every acknowledged change, and accepts new changes.
-func (c *cluster) check(rng *rand.Rand) {
+// If isLate is true, the last node starts only after the other nodes have been checked.
+func (c *cluster) check(rng *rand.Rand, isLate bool) {
 	c.t.Helper()
+	if isLate && !c.hasFiles() {
+		c.requireNone(c.compareWithoutLastNode())
+	}
 	c.requireNone(c.recoverItems())
 	if c.hasFiles() {
 		c.work(c.fileWriters(rng, after, "a/"+after), 2)

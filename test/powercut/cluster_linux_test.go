@@ -224,7 +224,11 @@ func (c *cluster) openLog(name string) (*os.File, error) {
 	return os.OpenFile(filepath.Join(c.logs, name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 }
 
+// startNode starts a node unless it is running.
 func (c *cluster) startNode(i int) error {
+	if c.nodes[i] != nil {
+		return nil
+	}
 	name := fmt.Sprint("n", i+1)
 	if err := os.WriteFile(c.path(name+".toml"), c.config(i), 0o600); err != nil {
 		return err
@@ -238,12 +242,18 @@ func (c *cluster) startNode(i int) error {
 	return err
 }
 
+func (c *cluster) stopNode(i int) error {
+	n := c.nodes[i]
+	c.nodes[i] = nil
+	return n.Stop(patience)
+}
+
 func allNodes(yield func(int) bool) {
 	for i := 0; i < nodeCount && yield(i); i++ {
 	}
 }
 
-// startNodes starts all nodes at once, and waits until every backend serves.
+// startNodes starts all stopped nodes at once, and waits until every backend serves.
 func (c *cluster) startNodes() {
 	c.t.Helper()
 	c.http.CloseIdleConnections() // Idle connections belong to an earlier gateway process.

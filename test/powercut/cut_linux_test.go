@@ -54,9 +54,9 @@ func (c cut) String() string {
 // replay returns the state after a cut, and the number of sectors whose content the cut has changed.
 func (r *recording) replay(c cut) (s state, dropped int) {
 	lastFlush := map[string]int{}
-	for i, e := range r.events[:c.position-c.ignored] {
+	for _, e := range r.events[:c.position-c.ignored] {
 		if e.kind == flushed {
-			lastFlush[e.name] = i
+			lastFlush[e.name] = max(lastFlush[e.name], e.began)
 		}
 	}
 	s = state{Disks: cloneImages(r.start.Disks), Model: model{}}
@@ -124,11 +124,12 @@ func TestReplay(t *testing.T) {
 	r := &recording{start: state{Disks: map[string]image{"a": {}, "b": {}}}, events: []event{
 		{kind: attempted, name: "item", value: "old"},
 		{kind: wrote, name: "a", offset: sectorSize, data: sectors(1, 16)},
-		{kind: flushed, name: "a"},
+		{kind: flushed, name: "a", began: 2},
 		{kind: acknowledged, name: "item", value: "old"},
 		{kind: attempted, name: "item", value: "new"},
 		{kind: wrote, name: "a", offset: 16 * sectorSize, data: sectors(1, 3)}, // The first sector keeps its content.
-		{kind: flushed, name: "b"},
+		{kind: flushed, name: "b", began: 6},
+		{kind: flushed, name: "a", began: 5}, // This flush began before the last write.
 	}}
 	for _, want := range []struct {
 		cut
@@ -139,6 +140,7 @@ func TestReplay(t *testing.T) {
 		{cut{position: 4}, 16, 0, []string{"old"}},
 		{cut{position: 4, ignored: 2}, 0, 16, []string{"old"}},
 		{cut{position: 7}, 16, 2, []string{"old", "new"}},
+		{cut{position: 8}, 16, 2, []string{"old", "new"}},
 		{cut{position: 7, survival: 1}, 18, 0, []string{"old", "new"}},
 	} {
 		want.unit = sectorSize

@@ -15,7 +15,8 @@
 //  3. Check. The test mounts the resulting disks and starts the nodes, but runs no command that could repair anything.
 //     Each item must have its last acknowledged value or the value of a later attempt, and listings must agree. The cluster
 //     must then accept new writes, complete the interrupted uploads, and finish its moves. Every group must still have the
-//     objects that it had before the scenario. Finally, a scrub and foci fs check must find no damage.
+//     objects that it had before the scenario. Finally, a scrub and foci fs check must find no damage. After half of the cuts,
+//     the replicated buckets are first read while one node is still off, so that a write on a single replica does not suffice.
 //
 // The test checks up to 25 cuts of one recording, because the list shows which changes were acknowledged at each position.
 //
@@ -31,7 +32,8 @@
 //     encrypted file system. The mount processes lose power too.
 //   - rebuild: healing refills a blank disk.
 //   - layout: half of a group moves to a new backend.
-//   - upgrade: finalizing raises the feature level from 3 to the newest level. All nodes run the current build.
+//   - upgrade: finalizing raises the feature level from 3 to the newest level, and the first writes at that level follow. All
+//     nodes run the current build.
 //   - recovery: the file systems and the nodes recover from a first cut, and a second cut interrupts them.
 //   - index: the indexes move to a third disk, and the nodes then compact their logs and shut down.
 //

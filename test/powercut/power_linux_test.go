@@ -101,19 +101,20 @@ func (r *run) round(t *testing.T, round, cuts int) {
 func (r *run) checkCut(t *testing.T, s *site, rec *recording) {
 	rng := r.random(t)
 	c, from, dropped := rec.choose(t, rng)
+	isLate := rng.IntN(2) == 0
 	defer func() {
 		if t.Failed() {
 			t.Logf("%v, of the events %d to %d", c, rec.first, len(rec.events))
-			save(t, savedCut{s, from})
+			save(t, savedCut{s, from, isLate})
 		}
 	}()
 	if r.cutsRecovery {
-		if !t.Run("first", func(t *testing.T) { rec = recordRecovery(t, s, from, rng) }) {
+		if !t.Run("first", func(t *testing.T) { rec = recordRecovery(t, s, from) }) {
 			return
 		}
 		c, from, dropped = rec.choose(t, rng)
 	}
-	powerOn(t, s, from).check(rng)
+	powerOn(t, s, from).check(rng, isLate)
 	r.passed++
 	r.dropped += dropped
 }
@@ -131,8 +132,9 @@ func control(t *testing.T, s *site, rec *recording) {
 
 // savedCut holds everything that the check of a cut needs.
 type savedCut struct {
-	Site  *site
-	State state
+	Site   *site
+	State  state
+	IsLate bool
 }
 
 func save(t *testing.T, cut savedCut) {
@@ -152,5 +154,5 @@ func replaySaved(t *testing.T, path string) {
 	// directory's content from other processes.
 	must(t, os.MkdirAll(cut.Site.Dir, 0o700))
 	must(t, execute("mount", "-n", "-t", "tmpfs", "tmpfs", cut.Site.Dir))
-	powerOn(t, cut.Site, cut.State).check(rand.New(rand.NewPCG(0, 0)))
+	powerOn(t, cut.Site, cut.State).check(rand.New(rand.NewPCG(0, 0)), cut.IsLate)
 }

@@ -37,6 +37,7 @@ type event struct {
 	name   string // name is the disk or the item.
 	offset int64
 	data   []byte
+	began  int    // began is the number of events before the start of a flush. Only their writes become durable.
 	value  string // value is the new value of the item.
 }
 
@@ -146,7 +147,8 @@ func (d *diskFile) Write(_ context.Context, _ fs.FileHandle, b []byte, offset in
 }
 
 func (d *diskFile) Fsync(context.Context, fs.FileHandle, uint32) syscall.Errno {
+	began := len(d.recorder.end().events)
 	time.Sleep(flushTime)
-	d.recorder.add(event{kind: flushed, name: d.name})
+	d.recorder.add(event{kind: flushed, name: d.name, began: began})
 	return 0
 }

@@ -150,7 +150,7 @@ func recordRebuild(c *cluster, rng *rand.Rand) {
 	disk := diskName(dataDisk, node)
 	blank, err := fileSystems[c.FileSystem].blank()
 	must(c.t, err)
-	must(c.t, c.nodes[node].Stop(patience))
+	must(c.t, c.stopNode(node))
 	must(c.t, c.unmountDisk(disk))
 	c.replace(disk, blank)
 	must(c.t, c.mountDisk(disk))
@@ -203,20 +203,18 @@ func (c *cluster) setFirstLevel(level feature.Level) {
 // the nodes write the index rows that they have buffered.
 func recordIndexDisks(c *cluster, rng *rand.Rand) {
 	c.createWithObjects(rng)
-	stop := func(i int) error { return c.nodes[i].Stop(patience) }
-	must(c.t, inParallel(allNodes, stop))
+	must(c.t, inParallel(allNodes, c.stopNode))
 	c.HasIndex = true
 	c.begin()
 	c.startNodes()
 	c.workAndCompact(c.objectWriters(rng, during, 0))
 	must(c.t, c.checkBackends())
-	must(c.t, inParallel(allNodes, stop))
+	must(c.t, inParallel(allNodes, c.stopNode))
 }
 
-// recordRecovery records how the file systems and the nodes recover from a cut, and the first changes afterwards.
-func recordRecovery(t *testing.T, s *site, from state, rng *rand.Rand) *recording {
+// recordRecovery records how the file systems and the nodes recover from a cut.
+func recordRecovery(t *testing.T, s *site, from state) *recording {
 	c := powerOn(t, s, from)
 	c.startNodes()
-	c.work(c.objectWriters(rng, "recovered/", 0), 1)
 	return c.end()
 }
