@@ -25,6 +25,7 @@ func TestImage(t *testing.T) {
 	need(t, "runc")
 	b := &builder{t, t.TempDir()}
 	b.buildBases()
+	run(t, "go", "mod", "download") // The build has no network, and uses this machine's module cache.
 	build := []string{"-f", "../../deploy/Containerfile", "-t", "foci"}
 	for dir := range strings.Lines(run(t, "go", "env", "GOROOT", "GOMODCACHE", "GOCACHE")) {
 		build = append(build, "-v", fmt.Sprintf("%[1]s:%[1]s", strings.TrimSpace(dir)))
