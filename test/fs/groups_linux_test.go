@@ -134,8 +134,12 @@ func (g *regrouping) changeUnderLoad(target []foci.Group) {
 // With FOCI_FS=ci, it does so only in the first stages.
 func (g *regrouping) changeAndKill(target []foci.Group) {
 	g.awaitServing()
-	ctx, cancel := context.WithTimeout(g.t.Context(), 3*patience) // A change takes up to six steps.
+	// The timeout applies to each stage, because a change has many stages, and each may copy all data.
+	const stageTimeout = 3 * patience
+	ctx, cancel := context.WithCancel(g.t.Context())
 	defer cancel()
+	timeout := time.AfterFunc(stageTimeout, cancel)
+	defer timeout.Stop()
 	plan, err := g.admin.ChangeGroups(ctx, "", target, client.GroupOptions{AcceptLowerRedundancy: true})
 	must(g.t, err)
 	maxKills := g.kills + sized(4, 100)
@@ -144,7 +148,11 @@ func (g *regrouping) changeAndKill(target []foci.Group) {
 		if err != nil {
 			return
 		}
-		if g.kills < maxKills && (c.Stage != last.Stage || !slices.Equal(c.Groups, last.Groups)) {
+		isNewStage := c.Stage != last.Stage || !slices.Equal(c.Groups, last.Groups)
+		if isNewStage {
+			timeout.Reset(stageTimeout)
+		}
+		if isNewStage && g.kills < maxKills {
 			victim := c.Groups[rand.IntN(len(c.Groups))]
 			if g.kills++; g.kills%2 == 1 { // Every other victim has work in this stage.
 				victim = c.Backends[rand.IntN(len(c.Backends))].Group
