@@ -149,8 +149,7 @@ fuzz_targets() {
 # in_lab LENGTH TIMEOUT runs the scenarios in network namespaces.
 in_lab() { FOCI_LAB=$1 go test -parallel 4 -timeout "$2" ./test/lab; }
 
-# on_mounts LENGTH TIMEOUT [FLAG…] runs programs and faults on mounted file systems. On a machine that can
-# mount, it also fails if a test is skipped.
+# on_mounts LENGTH TIMEOUT [FLAG…] runs programs and faults on mounted file systems, which needs root.
 on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/fs; }
 
 # soaked LENGTH TIMEOUT fails disks and nodes of a cluster that must heal by itself. LENGTH is "ci" or a duration.

@@ -172,7 +172,6 @@ func TestRestorePartOfVersionedBucket(t *testing.T) {
 }
 
 func TestRestorePartKeepsLocks(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
 	_, c := start(t, 1, 1)
 	fillLocks(t, c)

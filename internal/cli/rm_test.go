@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/testing/clitest"
-	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func TestRemoveWarnsOfMissingObject(t *testing.T) {
@@ -40,7 +39,6 @@ func TestRemoveWarnsOfMissingObject(t *testing.T) {
 
 // The null version has the ID of its last append. Removing that append must not delete the whole content.
 func TestRemoveVersionOfAnAppend(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
 	clitest.StartNodes(t, 1, nil)
 	write := func(args ...string) string {

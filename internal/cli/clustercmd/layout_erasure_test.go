@@ -14,7 +14,6 @@ import (
 )
 
 func TestErasureNeedsFinalizedUpgrade(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
 	c := &faultyCluster{t: t}
 	var err error

@@ -373,9 +373,8 @@ type siteTest struct {
 // TestPortal runs groups of tests in parallel, each on its own site. A group has several nodes only if its tests move
 // between the portals of different nodes, because each session connects to the nodes with TLS.
 func TestPortal(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
-	t.Run("sessions", onSite(3, []siteTest{
+	runSlow(t, "sessions", onSite(3, []siteTest{
 		{"Logout", testLogout},
 		{"Revocation", testRevocation},
 		{"Provider", testProvider},
@@ -404,7 +403,7 @@ func TestPortal(t *testing.T) {
 		{"KeyOfAdministrator", testKeyOfAdministrator},
 		{"Audit", testAudit},
 	}))
-	t.Run("policies", onSite(1, []siteTest{
+	runSlow(t, "policies", onSite(1, []siteTest{
 		{"PrivateFolder", testPrivateFolder},
 		{"Export", testExport},
 		{"AccessLog", testAccessLog},
@@ -413,6 +412,14 @@ func TestPortal(t *testing.T) {
 		{"RemovalHidesKeys", testRemovalHidesKeys},
 		{"TeamBuckets", testTeamBuckets},
 	}))
+}
+
+// runSlow runs a slow subtest.
+func runSlow(t *testing.T, name string, test func(*testing.T)) {
+	t.Run(name, func(t *testing.T) {
+		testmain.Slow(t)
+		test(t)
+	})
 }
 
 // onSite returns a test that runs tests on one site. They run one after another, because they share the site's clock.

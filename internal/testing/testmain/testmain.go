@@ -42,11 +42,11 @@ func Size[T any](usual, full T) T {
 // SystemOff is the message with which a slow test is skipped.
 const SystemOff = "slow tests are off: set FOCI_SYSTEM=1, or select tests with -run"
 
-// System reports whether the slow tests and the system suites run. They run if FOCI_SYSTEM is set, as it is in CI, or
+// System reports whether the slow tests and the system suites run. They run if FOCI_SYSTEM or FOCI_FULL is set, or
 // if tests were selected with -run. The flags must have been parsed.
 func System() bool {
 	run := flag.Lookup("test.run")
-	return os.Getenv("FOCI_SYSTEM") != "" || run != nil && run.Value.String() != ""
+	return os.Getenv("FOCI_SYSTEM") != "" || Size(false, true) || run != nil && run.Value.String() != ""
 }
 
 // Slow skips a test unless [System] reports true. Call Slow at the start of a test that needs more than about a third of
