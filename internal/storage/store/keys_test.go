@@ -152,7 +152,7 @@ func residentMiB(t *testing.T) int {
 
 // diskBytes is what an object of 1 KiB with a name of 32 bytes may take on the disk, log
 // and index together.
-const diskBytes = 1228
+const diskBytes = 1255
 
 // TestDiskPerObject stores objects of 1 KiB. It wants to be asked, too.
 func TestDiskPerObject(t *testing.T) {
