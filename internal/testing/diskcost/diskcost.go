@@ -1,14 +1,15 @@
 // Package diskcost counts the operations that a hard disk would perform for the calls to a file system. Tests use the
 // counts to show that a task does not seek once for each record.
 //
-// The model has no cache and no read-ahead. Opening a file costs a seek, and so does a read or a write that does not
-// continue the previous one. The model does not delay any call.
+// Opening a file costs a seek, and so does a read or a write that does not continue the previous one. The model reads
+// ahead only on request, as Pebble asks for when it scans tables, and has no other cache. The model does not delay any call.
 //
-// The package starts no goroutines. FS.mu guards the counts.
+// The package starts no goroutines. FS.mu guards the counts, and may be locked under file.mu.
 package diskcost
 
 import (
 	"maps"
+	"slices"
 	"sync"
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
@@ -18,6 +19,9 @@ import (
 
 // maxGap is the longest forward skip that needs no seek. The head passes over the gap, which therefore counts as read.
 const maxGap = 32 << 10
+
+// readAhead is the default read-ahead of Linux. It applies to a file that is opened for sequential reads.
+const readAhead = 128 << 10
 
 // Counts is the work of a disk.
 type Counts struct {
@@ -97,12 +101,12 @@ func (fs *FS) flush(path string) {
 	fs.counts[path] = fs.counts[path].plus(Counts{Flushes: 1})
 }
 
-func (fs *FS) counted(path string, f vfs.File, err error) (vfs.File, error) {
+func (fs *FS) counted(path string, f vfs.File, err error, o ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
 	fs.lookUp(path)
-	return &file{File: f, fs: fs, path: path}, nil
+	return &file{File: f, fs: fs, path: path, isSequential: slices.Contains(o, pebblevfs.SequentialReadsOption)}, nil
 }
 
 // Stat implements [vfs.FS].
@@ -120,7 +124,7 @@ func (fs *FS) Create(name string, c pebblevfs.DiskWriteCategory) (vfs.File, erro
 // Open implements [vfs.FS].
 func (fs *FS) Open(name string, o ...vfs.OpenOption) (vfs.File, error) {
 	f, err := fs.FS.Open(name, o...)
-	return fs.counted(name, f, err)
+	return fs.counted(name, f, err, o...)
 }
 
 // OpenReadWrite implements [vfs.FS].
@@ -140,6 +144,28 @@ type file struct {
 	fs     *FS
 	path   string
 	offset int64 // offset is the position of Read and Write.
+
+	isSequential bool
+	mu           sync.Mutex
+	from, to     int64 // from and to delimit the bytes that the last read-ahead has loaded.
+}
+
+func (f *file) isLoaded(offset, length int64) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.from <= offset && offset+length <= f.to
+}
+
+func (f *file) Prefetch(offset, length int64) error {
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.from, f.to = offset, max(offset, min(offset+length, info.Size()))
+	f.fs.transfer(f.path, offset, Counts{Read: f.to - f.from})
+	return nil
 }
 
 func (f *file) Read(p []byte) (int, error) {
@@ -151,7 +177,13 @@ func (f *file) Read(p []byte) (int, error) {
 
 func (f *file) ReadAt(p []byte, offset int64) (int, error) {
 	n, err := f.File.ReadAt(p, offset)
-	f.fs.transfer(f.path, offset, Counts{Read: int64(n)})
+	switch {
+	case f.isLoaded(offset, int64(n)):
+	case f.isSequential && err == nil:
+		err = f.Prefetch(offset, max(int64(n), readAhead))
+	default:
+		f.fs.transfer(f.path, offset, Counts{Read: int64(n)})
+	}
 	return n, err
 }
 

@@ -43,3 +43,44 @@ func TestCounts(t *testing.T) {
 		}
 	}
 }
+
+// A merge of two tables alternates between their files. Only a requested read-ahead saves its seeks.
+func TestReadAhead(t *testing.T) {
+	const block, blocks = 4 << 10, 64
+	for name, c := range map[string]struct {
+		options  []vfs.OpenOption
+		prefetch bool
+		seeks    int
+	}{
+		"no request": {seeks: 2 * blocks},
+		"prefetch":   {prefetch: true, seeks: 2},
+		"sequential": {options: []vfs.OpenOption{pebblevfs.SequentialReadsOption}, seeks: 2 * blocks * block / readAhead},
+	} {
+		fs := New(vfs.NewCrashable())
+		var tables []vfs.File
+		for _, path := range []string{"a", "b"} {
+			if err := vfs.WriteFile(fs, path, make([]byte, blocks*block)); err != nil {
+				t.Fatal(err)
+			}
+			f, err := fs.Open(path, c.options...)
+			if err != nil {
+				t.Fatal(err)
+			}
+			tables = append(tables, f)
+		}
+		fs.Take()
+		for i := range 2 * blocks {
+			f := tables[i%2]
+			var errPrefetch error
+			if c.prefetch && i < 2 {
+				errPrefetch = f.Prefetch(0, 1<<20)
+			}
+			if _, err := f.ReadAt(make([]byte, block), int64(i/2*block)); errors.Join(err, errPrefetch) != nil {
+				t.Fatal(err, errPrefetch)
+			}
+		}
+		if got, want := fs.Take().Sum(nil), (Counts{Seeks: c.seeks, Read: 2 * blocks * block}); got != want {
+			t.Errorf("%s: the merge costs %+v, want %+v", name, got, want)
+		}
+	}
+}
