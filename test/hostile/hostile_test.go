@@ -204,9 +204,12 @@ func afterwards(t *testing.T, c *target, l *load) {
 	}
 }
 
-// TestHostileSpeed: an attacker that has a tenth of a processor costs others no
-// more than a fifth of their rate and twice their p99, compared with a process
-// that only burns as much. The two processes take turns for five rounds.
+// The limits of TestHostileSpeed. A sound build gives other clients 0.8 to 0.9 of their rate, and up to twice their p99.
+// Without a budget for each principal, the figures are about 0.46 and 4.6. The limits lie between, so that noise does not decide.
+const minRate, maxTail = 0.65, 3.0
+
+// TestHostileSpeed compares an attacker that has a tenth of a CPU with a process that only uses as much CPU time.
+// The two processes take turns for five rounds.
 func TestHostileSpeed(t *testing.T) {
 	if os.Getenv(lengthEnv) != "full" {
 		t.Skip("set " + lengthEnv + "=full: it takes two minutes and wants a quiet machine")
@@ -243,8 +246,8 @@ func TestHostileSpeed(t *testing.T) {
 	}
 	rate, tail := medianRatio(rates[1], rates[0]), medianRatio(tails[1], tails[0])
 	t.Logf("rates: %.0f under attack, %.0f beside a spinner: %.2f x; p99 %.2f x", rates[1], rates[0], rate, tail)
-	if rate < 0.8 || tail > 2 {
-		t.Errorf("others work at %.2f x (at least 0.8), their p99 is %.2f x (at most 2)", rate, tail)
+	if rate < minRate || tail > maxTail {
+		t.Errorf("others work at %.2f x (at least %v), their p99 is %.2f x (at most %v)", rate, minRate, tail, maxTail)
 	}
 }
 
@@ -256,6 +259,20 @@ func medianRatio(attacked, base []float64) float64 {
 	}
 	slices.Sort(ratios)
 	return ratios[len(ratios)/2]
+}
+
+// The rates are those of five rounds of a sound build, whose ratios range from 0.78 to 0.99.
+func TestRateLimitIsOutsideTheNoise(t *testing.T) {
+	attacked, base := []float64{2403, 2837, 3083, 2560, 2518}, []float64{3015, 2870, 3320, 3289, 3158}
+	if rate := medianRatio(attacked, base); rate < minRate {
+		t.Errorf("a sound build fails with %.2f", rate)
+	}
+	for i := range attacked {
+		attacked[i] *= 0.75
+	}
+	if rate := medianRatio(attacked, base); rate >= minRate {
+		t.Errorf("a build that loses another quarter passes with %.2f", rate)
+	}
 }
 
 func TestMedianRatioIgnoresAChangeOfSpeed(t *testing.T) {
