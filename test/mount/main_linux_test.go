@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -44,18 +43,8 @@ func TestMain(m *testing.M) {
 		fmt.Println("skipped:", testmain.SystemOff)
 		return
 	}
-	err := process.RerunWithMounts(binaryVariable)
-	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
-		os.Exit(exit.ExitCode())
-	}
-	switch {
-	case errors.Is(err, process.ErrNoMounts):
-		skipReason = err.Error()
-		os.Exit(m.Run())
-	case err != nil:
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
+	skipReason = process.RerunWithMounts(binaryVariable)
+	os.Exit(m.Run())
 }
 
 // enterNamespace drops the namespace's copies of other tests' mounts, which would keep those mounts

@@ -33,7 +33,8 @@ func (c *cluster) compareWithoutLastNode() (wrong []string) {
 	replicated := maps.Clone(c.start.Model)
 	maps.DeleteFunc(replicated, func(item string, _ []string) bool {
 		bucket, _, _ := strings.Cut(item, "/")
-		return !slices.Contains([]string{"replicated", "versioned", "encrypted"}, bucket) || strings.Contains(item, "?uploadId=")
+		flags, isBucket := bucketFlags[bucket]
+		return !isBucket || strings.Contains(flags, "--groups") || strings.Contains(item, "?uploadId=")
 	})
 	return c.compare(replicated)
 }

@@ -1,7 +1,6 @@
 package powercut
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -28,29 +27,14 @@ func TestMain(m *testing.M) {
 	case binary != "":
 		process.DropInheritedMounts()
 		if err := holdNamespace(); err != nil {
-			exit(err)
+			panic(err)
 		}
 	case os.Getenv("FOCI_POWER_CUTS") == "" && os.Getenv("FOCI_POWER_REPLAY") == "":
 		skipReason = "this test takes minutes: set FOCI_POWER_CUTS to the number of cuts for each scenario and file system"
 	default:
-		err := process.RerunWithMounts(binaryVariable)
-		if !errors.Is(err, process.ErrNoMounts) {
-			exit(err)
-		}
-		skipReason = err.Error()
+		skipReason = process.RerunWithMounts(binaryVariable)
 	}
 	os.Exit(m.Run())
-}
-
-// exit ends the process with the result of the test in the mount namespace.
-func exit(err error) {
-	if err == nil {
-		os.Exit(0)
-	}
-	if _, hasReported := errors.AsType[*exec.ExitError](err); !hasReported {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	os.Exit(1)
 }
 
 // holder is a process that exits just after this process. The variable keeps the pipe to the holder open.

@@ -62,19 +62,31 @@ func DropInheritedMounts() {
 	}
 }
 
-// ErrNoMounts reports that this process cannot create a mount namespace, or cannot use FUSE.
-var ErrNoMounts = errors.New("this test needs root, FUSE and a mount namespace")
+// errNoMounts reports that this process cannot create a mount namespace, or cannot use FUSE.
+var errNoMounts = errors.New("this test needs root, FUSE and a mount namespace")
 
 // RerunWithMounts builds foci, and runs this test binary again in a private mount namespace. The child process finds the
-// path of foci in the given environment variable, and must call [DropInheritedMounts]. The error matches [ErrNoMounts]
-// if the tests should be skipped, and is an [exec.ExitError] if they have failed.
-func RerunWithMounts(variable string) error {
+// path of foci in the given environment variable, and must call [DropInheritedMounts]. RerunWithMounts exits with the
+// child's result, and returns only if the tests must be skipped.
+func RerunWithMounts(variable string) (skipReason string) {
+	err := runWithMounts(variable)
+	switch {
+	case err == nil:
+		os.Exit(0)
+	case !errors.Is(err, errNoMounts):
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+	return err.Error()
+}
+
+func runWithMounts(variable string) error {
 	if os.Geteuid() != 0 {
-		return ErrNoMounts
+		return errNoMounts
 	}
 	dev, err := os.OpenFile("/dev/fuse", os.O_RDWR, 0)
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrNoMounts, err)
+		return fmt.Errorf("%w: %w", errNoMounts, err)
 	}
 	dev.Close()
 	dir, err := os.MkdirTemp("", "foci-mount")
@@ -91,7 +103,7 @@ func RerunWithMounts(variable string) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	err = cmd.Run()
 	if errors.Is(err, os.ErrPermission) {
-		return fmt.Errorf("%w: %w", ErrNoMounts, err)
+		return fmt.Errorf("%w: %w", errNoMounts, err)
 	}
 	return err
 }

@@ -1,11 +1,8 @@
 package soak
 
 import (
-	"errors"
-	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"strconv"
 	"testing"
 	"time"
@@ -28,24 +25,9 @@ func TestMain(m *testing.M) {
 	case os.Getenv("FOCI_SOAK") == "":
 		skipReason = "this test takes minutes: set FOCI_SOAK=ci, or a duration such as FOCI_SOAK=1h"
 	default:
-		err := process.RerunWithMounts(binaryVariable)
-		if !errors.Is(err, process.ErrNoMounts) {
-			exit(err)
-		}
-		skipReason = err.Error()
+		skipReason = process.RerunWithMounts(binaryVariable)
 	}
 	os.Exit(m.Run())
-}
-
-// exit ends the process with the result of the test in the mount namespace.
-func exit(err error) {
-	if err == nil {
-		os.Exit(0)
-	}
-	if _, hasReported := errors.AsType[*exec.ExitError](err); !hasReported {
-		fmt.Fprintln(os.Stderr, err)
-	}
-	os.Exit(1)
 }
 
 // patience bounds every wait for something that must happen.

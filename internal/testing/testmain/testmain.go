@@ -33,11 +33,13 @@ func Parallel() {
 // Size for a number of repetitions or an amount of data. The usual size must still reach every case that the test
 // checks.
 func Size[T any](usual, full T) T {
-	if os.Getenv("FOCI_FULL") != "" {
+	if isFull() {
 		return full
 	}
 	return usual
 }
+
+func isFull() bool { return os.Getenv("FOCI_FULL") != "" }
 
 // SystemOff is the message with which a slow test is skipped.
 const SystemOff = "slow tests are off: set FOCI_SYSTEM=1, or select tests with -run"
@@ -46,7 +48,7 @@ const SystemOff = "slow tests are off: set FOCI_SYSTEM=1, or select tests with -
 // if tests were selected with -run. The flags must have been parsed.
 func System() bool {
 	run := flag.Lookup("test.run")
-	return os.Getenv("FOCI_SYSTEM") != "" || Size(false, true) || run != nil && run.Value.String() != ""
+	return os.Getenv("FOCI_SYSTEM") != "" || isFull() || run != nil && run.Value.String() != ""
 }
 
 // Slow skips a test unless [System] reports true. Call Slow at the start of a test that needs more than about a third of
