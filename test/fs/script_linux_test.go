@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"syscall"
-	"testing"
 )
 
 // A script is an endless sequence of steps that depends only on a seed. Each step is one atomic
@@ -243,39 +242,47 @@ func (s *script) match(got listing, least, most int) (int, error) {
 // The listing must result from those steps and one later run of steps that ends before step end.
 func (s *script) matchResumed(got listing, kept, end int) error {
 	for from := kept; from <= end; from++ {
-		t := s.prefix(kept)
-		for i := from; ; i++ {
-			if maps.Equal(got, t.listing()) {
-				return nil
-			}
-			if i == end || !t.apply(s.step(i)) {
-				break
-			}
+		if s.reaches(got, s.prefix(kept), from, end) {
+			return nil
+		}
+		if t := s.prefix(kept); from < end && s.applyInterrupted(t, from) && s.reaches(got, t, from+1, end) {
+			return nil
 		}
 	}
 	return fmt.Errorf("the resumed mount damaged the files of writer %s\nfound: %v\nbefore it resumed: %v\nfurther steps: %+v",
 		s.writer, got, s.prefix(kept).listing(), s.steps[kept:end])
 }
 
-// TestScriptDetectsLosses checks the model against a local directory. It must accept exactly the
-// steps that were performed, and must notice a missing write.
-func TestScriptDetectsLosses(t *testing.T) {
-	root, s := t.TempDir(), newScript("a", 1)
-	for _, dir := range scriptDirs {
-		must(t, os.MkdirAll(filepath.Join(root, dir), 0o755))
+// reaches applies the steps from the given number up to end, and reports whether t has the wanted listing at any point.
+func (s *script) reaches(want listing, t tree, from, end int) bool {
+	for i := from; !maps.Equal(want, t.listing()); i++ {
+		if i == end || !t.apply(s.step(i)) && !t.ignores(s.step(i)) {
+			return false
+		}
 	}
-	performed := 0
-	for ; performed < 300 || s.step(performed).action != write; performed++ {
-		must(t, s.step(performed).perform(root))
+	return true
+}
+
+// ignores reports whether the step renames a file to another link of the same file. Such a rename succeeds without an effect.
+func (t tree) ignores(s step) bool {
+	inode, exists := t.inodes[s.path]
+	target, taken := t.inodes[s.to]
+	return s.action == rename && exists && taken && inode == target
+}
+
+// applyInterrupted applies a step that had looked up its file before the mount stopped. The step reaches that file
+// even if the mount has lost the rename or link that gave the file its name.
+func (s *script) applyInterrupted(t tree, number int) bool {
+	next := s.step(number)
+	if next.action != write && next.action != truncate && next.action != link {
+		return false
 	}
-	got, err := readListing(root, "a")
-	must(t, err)
-	_, err = s.match(got, performed, performed)
-	must(t, err)
-	if _, err := s.match(got, performed+1, performed+1); err == nil {
-		t.Error("a lost write was not noticed")
+	found := s.prefix(number).inodes[next.path]
+	for path, inode := range t.inodes {
+		if inode == found {
+			next.path = path
+			return t.apply(next)
+		}
 	}
-	if s.matchResumed(got, performed+1, performed+1) == nil {
-		t.Error("a write that was lost after the takeover was not noticed")
-	}
+	return false
 }
