@@ -96,6 +96,17 @@ func (s *Snapshot) InSync(b foci.BackendID, tokenRanges []ring.TokenRange) bool 
 	return m == nil || m.Switched == 0 || !overlap(ringRanges(m.TokenRanges), tokenRanges)
 }
 
+// Quorum returns the rule for a read of whole backends that needs the given number of groups in every token range.
+func (s *Snapshot) Quorum(groups []foci.Group, need int) *ring.Quorum {
+	q := &ring.Quorum{Ring: s.Ring, Groups: groups, Need: need, Merging: map[foci.BackendID][]ring.TokenRange{}}
+	for id, m := range s.moves {
+		if m.Switched != 0 {
+			q.Merging[id] = ringRanges(m.TokenRanges)
+		}
+	}
+	return q
+}
+
 // IsMoving reports whether a backend of any group is taking over the objects that have the given ID
 // prefix.
 func (s *Snapshot) IsMoving(prefix uint64) bool {
