@@ -50,7 +50,7 @@ func (nl *nameLease) startSurvey() {
 func (nl *nameLease) survey(t *task) {
 	asked, duration := nl.now, nl.cfg.nameLeaseTime()
 	others := nl.peers.list(t)
-	// One read of each session is enough. A clean end removes the session from the listing, and watchSessions
+	// One read of each session is enough. A clean end removes the session from the listing, and the patrol
 	// notices a crash.
 	unread := slices.DeleteFunc(slices.Clone(others), func(p *peer) bool { return p.checkedAt != longAgo })
 	inParallel(t, unread, func(t *task, p *peer) { nl.peers.read(t, p) })

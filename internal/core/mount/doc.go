@@ -42,6 +42,7 @@
 //	peerTable *   the known state of other sessions
 //	pageStore     no state; it reads stored pages and saves their copies for snapshots
 //	recoverer     no state; it replays the journals of dead sessions
+//	patrol        whether an older mount looks for dead sessions
 //	freezeView    the mount's copy of the freeze object
 //	leaseTable    the leases on pages, the recalls received, the turns, and the time of the next release
 //	recaller      the recalls to send

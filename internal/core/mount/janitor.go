@@ -20,6 +20,7 @@ type janitor struct {
 	trash    *trash
 	peers    *peerTable
 	recovery *recoverer
+	patrol   *patrol
 	freeze   *freezeView
 	leases   *leaseTable
 	files    *openFiles
@@ -73,7 +74,8 @@ func (j *janitor) emptyTrash(t *task, early, foreign bool) (deleted bool) {
 			}
 			if !foreign && id.Session != j.session.id {
 				owner := j.peers.get(id.Session)
-				if owner.checkedAt < j.now-j.cfg.JanitorInterval {
+				// An open file keeps its trash due, so idle mounts would otherwise all read each other's sessions.
+				if !j.patrol.relieved && owner.checkedAt < j.now-j.cfg.JanitorInterval {
 					j.recovery.inspect(t, owner)
 				}
 				if !owner.ended {

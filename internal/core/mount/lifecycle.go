@@ -26,7 +26,7 @@ func (m *Machine) startSession(t *task, previous fsformat.SessionID) {
 	m.spawn(m.defrag.run)
 	m.spawn(m.compactor.run)
 	m.spawn(m.janitor.run)
-	m.spawn(m.recovery.watchSessions)
+	m.spawn(m.patrol.run)
 	m.session.markReady()
 	m.emit(Event{Kind: SessionStarted, Session: m.session.id})
 	t.until(func() bool { return m.closing })

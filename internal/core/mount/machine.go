@@ -59,6 +59,7 @@ type Machine struct {
 	originals   originals
 
 	recovery recoverer
+	patrol   patrol
 	trash    trash
 	janitor  janitor
 

@@ -291,15 +291,6 @@ func (rc *recoverer) awaitHeartbeat(t *task, p *peer) {
 	}
 }
 
-// watchSessions recovers dead sessions even if no call needs their leases, so that their space is freed. It
-// runs rarely, because every mount reads every live session.
-func (rc *recoverer) watchSessions(t *task) {
-	for {
-		t.sleep(3 * rc.cfg.JanitorInterval)
-		rc.cleanSessions(t, rc.inspect)
-	}
-}
-
 // cleanSessions runs check on all other sessions, and deletes what the ended ones have left behind.
 func (rc *recoverer) cleanSessions(t *task, check func(*task, *peer)) {
 	inParallel(t, rc.peers.list(t), func(t *task, p *peer) {

@@ -31,7 +31,8 @@ type tally struct {
 	reader      *task         // reader is the task that is reading otherInodes, or nil.
 }
 
-// inodesTimeout is how long the mount uses the balances of other sessions.
+// inodesTimeout is how long the mount uses the balances of other sessions, for each live session that it had to read.
+// Monitoring agents call statfs on every idle mount, so a fixed timeout would make the cost of those mounts quadratic.
 const inodesTimeout = time.Second
 
 // add changes the balance.
@@ -68,19 +69,23 @@ func (ty *tally) deposit(t *task) {
 	}
 }
 
-// sumBalances returns the sum of the balances of all other sessions. It returns false if an object is damaged.
-func (ty *tally) sumBalances(t *task) (sum int64, stored fsformat.Tally, intact bool) {
+// sumBalances returns the sum of the balances of all other sessions, and the number of live sessions among them. It
+// returns false if an object is damaged.
+func (ty *tally) sumBalances(t *task) (sum int64, live int, stored fsformat.Tally, intact bool) {
 	for {
 		var rev revision
 		if stored, rev, intact = ty.read(t); !intact {
-			return 0, stored, false
+			return 0, 0, stored, false
 		}
-		sum = stored.Ended
+		sum, live = stored.Ended, 0
 		inParallel(t, ty.peers.list(t), func(t *task, p *peer) {
 			record := p.record
 			if record.State < fsformat.Recovered {
 				record, _ = fsformat.DecodeSession(ty.peers.read(t, p).data) // A missing session has no balance.
 				intact = intact && !p.damaged
+			}
+			if !p.ended {
+				live++
 			}
 			if !slices.Contains(stored.Included, p.id) {
 				sum += record.Inodes
@@ -88,7 +93,7 @@ func (ty *tally) sumBalances(t *task) (sum int64, stored fsformat.Tally, intact 
 		})
 		// A session that has ended in the meantime has moved its balance into the tally.
 		if again := t.getChanged(fsformat.TallyKey, rev); again.sameContent(rev) {
-			return sum, stored, intact
+			return sum, live, stored, intact
 		}
 	}
 }
@@ -99,9 +104,9 @@ func (ty *tally) refresh(at time.Duration) {
 		return
 	}
 	ty.reader = ty.spawn(func(t *task) {
-		sum, stored, intact := ty.sumBalances(t)
+		sum, live, stored, intact := ty.sumBalances(t)
 		ty.otherInodes, ty.known = stored.Initial+sum, intact && stored.Counted
-		ty.expiry, ty.reader = ty.now+inodesTimeout, nil
+		ty.expiry, ty.reader = ty.now+time.Duration(max(live, 1))*inodesTimeout, nil
 	})
 }
 
@@ -141,7 +146,7 @@ func (c *Call) BeginCensus(census *Census) (err error) {
 		if _, _, intact := m.tally.read(t); !intact {
 			t.remove(fsformat.TallyKey)
 		}
-		sum, _, intact := m.tally.sumBalances(t)
+		sum, _, _, intact := m.tally.sumBalances(t)
 		census.balances = sum + m.tally.balance
 		if !intact {
 			c.jobErrno = EIO

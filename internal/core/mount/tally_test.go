@@ -9,7 +9,7 @@ import (
 
 func (h *host) expectInodes(when string, want int64) {
 	h.w.t.Helper()
-	h.w.run(inodesTimeout + step)
+	h.w.run(2*inodesTimeout + step) // The tests have at most two live sessions.
 	got, err := result(h, func(c *Call) (int64, error) { return c.Inodes(time.Second) })
 	check(h.w.t, "error", err, nil)
 	check(h.w.t, "inodes "+when, got, want)

@@ -95,11 +95,12 @@ func (m *Machine) resetCleanupParts() {
 		env: e, catalog: &m.catalog, session: &m.session, space: &m.space, trash: &m.trash, peers: &m.peers,
 		pages: &m.pages,
 	}
+	m.patrol = patrol{env: e, session: &m.session, peers: &m.peers, recovery: &m.recovery}
 	m.trash = trash{env: e, space: &m.space}
 	m.janitor = janitor{
 		env: e, cache: &m.cache, catalog: &m.catalog, journal: &m.journal, stall: &m.stall, session: &m.session,
 		space: &m.space, trash: &m.trash, peers: &m.peers, recovery: &m.recovery, freeze: &m.freeze,
-		leases: &m.leases, files: &m.files, calls: m,
+		patrol: &m.patrol, leases: &m.leases, files: &m.files, calls: m,
 	}
 }
 

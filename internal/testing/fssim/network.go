@@ -120,6 +120,8 @@ func (s *sim) execute(r *request, unknown bool) mount.Response {
 		resp.Unchanged, resp.Data = true, nil
 	case r.Kind == mount.GetLocal && resp.Status == mount.OK:
 		s.counts.LocalPages++
+	case r.Kind == mount.List:
+		s.counts.ListedKeys += len(resp.Keys)
 	case r.Kind == mount.Stat:
 		s.counts.CutBlocks++
 	case conditional(&r.Request):

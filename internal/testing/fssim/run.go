@@ -62,7 +62,12 @@ type sim struct {
 
 // Run simulates one seed, and returns the first violation that it finds. If trace is not nil, it
 // receives a line for each event.
-func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
+func Run(seed uint64, trace io.Writer) (Counts, error) {
+	return simulate(seed, trace, (*sim).runPhases)
+}
+
+// simulate runs body with the scenario of a seed.
+func simulate(seed uint64, trace io.Writer, body func(*sim)) (counts Counts, err error) {
 	s := &sim{World: engine.New(seed, 0), log: trace}
 	defer func() {
 		s.recovered(recover())
@@ -73,6 +78,12 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 	s.chooseWorkload()
 	s.chooseFaults()
 	s.trace("%+v", s.scenario)
+	body(s)
+	return s.counts, s.err
+}
+
+// runPhases runs the phases that the package comment lists.
+func (s *sim) runPhases() {
 	s.format()
 	s.storm()
 	s.unmountAll()
@@ -96,7 +107,6 @@ func Run(seed uint64, trace io.Writer) (counts Counts, err error) {
 	if s.Chance(0.2) {
 		s.checkDisturbance()
 	}
-	return s.counts, s.err
 }
 
 // format replaces the store by an empty file system.
@@ -221,7 +231,7 @@ func (s *sim) trace(format string, args ...any) {
 
 // Counts says how often things happened, so that a test can tell that the runs are not trivial.
 type Counts struct {
-	Calls, Changes, Interrupted, Syncs, Locks, Requests                                          int
+	Calls, Changes, Interrupted, Syncs, Locks, Requests, ListedKeys                              int
 	Crashes, Pauses, Suspensions, Partitions, QuorumLosses                                       int
 	UnknownApplied, AppliedLate, Confirmations, GuessedSlots, Refused, Stalls, OvertakingUnlinks int
 	SessionsLost, Recoveries, LostChanges, LossesReported, ZombieChanges                         int
