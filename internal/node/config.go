@@ -110,6 +110,8 @@ type Config struct {
 	Links mesh.LinkMode
 	// Eager keeps all channels of a link open, instead of opening them on first use.
 	Eager bool
+	// Limits caps the resources that the node's peers may use.
+	Limits mesh.Limits
 	// Return is how long a failed route table must be healthy before classes use it again. Zero means
 	// 10 s.
 	Return time.Duration

@@ -93,7 +93,7 @@ func (n *Node) createParts() {
 	n.repairer = antientropy.New(antientropy.Config{Host: repairHost{replicaHost{n}}, Log: event.Of(n.log, event.Repair), Every: cfg.CompareEvery})
 	n.collector = chunkgc.New(chunkgc.Config{Host: gcHost{replicaHost{n}}, Log: n.log, Age: cfg.UploadAge, Now: cfg.Now})
 
-	awaiting := watchlist.New(watchlist.MaxWaiting)
+	awaiting := watchlist.New(cfg.Limits.Scale(watchlist.MaxWaiting))
 	n.guard = &quorumGuard{env: e}
 	n.slow = newSlowRequests(e)
 	n.evidence = newEvidenceFinder(e)
@@ -129,7 +129,7 @@ func (n *Node) serve() error {
 	pc := peer.Config{
 		Mesh: mesh.Config{
 			Cluster: n.cfg.Cluster, Node: n.self, Incarnation: n.backends.id.Incarnation, Role: n.cfg.Role,
-			Auth: n.cfg.Auth, Insecure: n.cfg.Insecure,
+			Auth: n.cfg.Auth, Insecure: n.cfg.Insecure, Limits: n.cfg.Limits,
 			Links: n.cfg.Links, Eager: n.cfg.Eager, Classes: n.cfg.Classes,
 			Channels: n.cfg.Channels, Timing: mesh.Timing{Grace: n.cfg.Grace, Return: n.cfg.Return},
 			Now: n.cfg.Now, Audit: n.cfg.Audit,

@@ -95,6 +95,7 @@ foci.toml; every setting is optional:
   links = "independent"       # or linked: losing one connection closes all connections to that node
   eager = false               # true: open all connections to a node at once, not on first use
   return = "10s"              # how long a failed route table must stay healthy before it is used again
+  connections_per_credential = 2048  # from all clients that share a credential; a mount needs about 4
 
   [class.recovery]            # also ping, state, reg and bulk
   tables = [1, 0]             # route tables, best first: the class uses the first that is healthy; [[0, 1], 2]:

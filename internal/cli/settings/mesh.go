@@ -22,6 +22,11 @@ type Mesh struct {
 	// Return is how long a failed route table must stay healthy before the classes that prefer it
 	// switch back. The delay keeps traffic off a flapping path. The default is 10s.
 	Return Duration `toml:"return,omitempty"`
+
+	// ConnectionsPerCredential is how many connections the node accepts from the clients that share one
+	// credential. The default is 2048. A higher value raises the node's limits on all connections and on
+	// waiting requests by the same factor.
+	ConnectionsPerCredential int `toml:"connections_per_credential,omitempty"`
 }
 
 // Classes holds the [class.*] sections of the configuration file.
@@ -58,7 +63,18 @@ const (
 	maxReturn = 24 * time.Hour
 )
 
+// Bounds of Mesh.ConnectionsPerCredential. The minimum admits all connections of one client, and the maximum
+// keeps the node's total within the file descriptors that its systemd unit allows.
+const (
+	minCredentialConns = 16
+	maxCredentialConns = 65536
+)
+
 func (c *Node) checkMesh() error {
+	if n := c.Mesh.ConnectionsPerCredential; n != 0 && (n < minCredentialConns || n > maxCredentialConns) {
+		return foci.Errorf(foci.Invalid, "mesh.connections_per_credential = %d: want %d to %d, or 0 for the default of 2048",
+			n, minCredentialConns, maxCredentialConns)
+	}
 	if _, err := mesh.ParseLinkMode(c.Mesh.Links); err != nil {
 		return foci.Errorf(foci.Invalid, "mesh.%w", err)
 	}

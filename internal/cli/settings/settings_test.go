@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"reflect"
@@ -165,11 +166,23 @@ func TestConfigRules(t *testing.T) {
 		"class.state.tables":              {Addresses: addr, Classes: Classes{State: Class{Tables: []any{int64(foci.MaxTable)}}}},
 		"log_format":                      {Addresses: addr, LogFormat: "xml"},
 		"pprof needs metrics":             {Addresses: addr, Profiles: true, Metrics: "127.0.0.1:9100"},
+		"mesh.connections_per_credential": {Addresses: addr, Mesh: Mesh{ConnectionsPerCredential: -1}},
 		"connections_per_node":            {Addresses: addr, Connections: Connections{Bulk: 65}},
 	} {
 		if err := c.Complete(); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", c, err, want)
 		}
+	}
+}
+
+func TestConnectionsPerCredentialReachTheNode(t *testing.T) {
+	c, err := Parse([]byte("[mesh]\nconnections_per_credential = 8192"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := c.Config(slog.New(slog.DiscardHandler))
+	if err != nil || got.Limits.PrincipalConns != 8192 {
+		t.Errorf("got %+v, %v; want 8192 connections for one principal", got.Limits, err)
 	}
 }
 

@@ -70,6 +70,7 @@ type Config struct {
 	Tables   []foci.Table // route tables in order of preference; default: the tables of Addresses, or else those in which the seeds respond, in seed order
 
 	Layout *layout.Holder
+	Limits mesh.Limits // Limits scales the limit on pending watches.
 
 	Links   Links
 	Paths   Paths

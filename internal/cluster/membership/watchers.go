@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	maxWatchers  = 8192                   // pending watches; one principal may use an eighth, and a quarter is reserved for members
+	maxWatchers  = 8192                   // pending watches by default; one principal may use an eighth, and a quarter is reserved for members
 	respondEvery = 200 * time.Millisecond // minimum interval between rounds of responses
 )
 
@@ -42,7 +42,7 @@ type watcher struct {
 
 func (w *watchers) init(e *env, q *quota) {
 	w.env, w.quota, w.kick = e, q, make(chan struct{}, 1)
-	w.slots, w.waiting = share.New(maxWatchers), map[*watcher]struct{}{}
+	w.slots, w.waiting = share.New(e.cfg.Limits.Scale(maxWatchers)), map[*watcher]struct{}{}
 }
 
 // serve handles a watch. It responds immediately if something has changed, and

@@ -72,7 +72,7 @@ func (c *Config) membership() membership.Config {
 	return membership.Config{
 		Node: c.Mesh.Node, Incarnation: c.Mesh.Incarnation, Role: c.Mesh.Role, Auth: c.Mesh.Auth,
 		Addresses: c.Addresses, Seeds: c.Seeds, Remembered: c.Remembered, Remember: c.Remember,
-		Stay: c.Stay, Tables: c.Tables.List(), Layout: c.Layout, Logger: c.Logger,
+		Stay: c.Stay, Tables: c.Tables.List(), Layout: c.Layout, Limits: c.Mesh.Limits, Logger: c.Logger,
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package share divides a process's resource limits among its peers, so that no peer can starve
-// the others. A principal may hold at most an eighth of a limit, and a quarter is reserved for
-// cluster members.
+// the others. By default, a principal may hold at most an eighth of a limit. A quarter is reserved
+// for cluster members.
 //
 // A [Pool] is one limit, on bytes or on a count. Its caller does the following, in order:
 //
@@ -38,6 +38,7 @@ type Who struct {
 // Pool tracks the usage of one limited resource.
 type Pool struct {
 	limit, used int64
+	share       int64 // share is the limit for one principal.
 	parts       map[Who]*Part
 }
 
@@ -51,7 +52,12 @@ type Part struct {
 }
 
 // New returns a pool.
-func New(limit int64) *Pool { return &Pool{limit: limit, parts: map[Who]*Part{}} }
+func New(limit int64) *Pool { return NewWithShare(limit, 0) }
+
+// NewWithShare returns a pool of which one principal may hold the given share. A share of 0 selects the default.
+func NewWithShare(limit, share int64) *Pool {
+	return &Pool{limit: limit, share: cmp.Or(share, max(1, limit/perPrincipal)), parts: map[Who]*Part{}}
+}
 
 // Join returns a peer's part, creating it if needed. The part stays in the pool until every
 // Join has its Leave and it holds nothing. The number of parts is thus bounded by the joins and
@@ -64,7 +70,7 @@ func (p *Pool) Join(w Who) *Part {
 			h.poolLimit -= p.limit / forMembers
 		}
 		if !w.Member && w.Principal != "" && !mutant.On(mutant.PrincipalShare) {
-			h.peerLimit = max(1, p.limit/perPrincipal)
+			h.peerLimit = p.share
 		}
 		p.parts[w] = h
 	}

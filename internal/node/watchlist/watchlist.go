@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/core/share"
 )
 
-// MaxWaiting is the limit of waiting requests per node. One principal may use an eighth of the
+// MaxWaiting is the default limit of waiting requests per node. One principal may use an eighth of the
 // limit, and a quarter is reserved for cluster members.
 const MaxWaiting = 16384
 

@@ -114,9 +114,18 @@ type Limits struct {
 	ReplyBytes      int64 // memory held by replies; default 256 MiB
 	Relays          int64 // concurrent requests relayed for other peers; default 4096; a forwarder has twice as many slots
 	RelayBytes      int64 // memory held by relayed requests; default 128 MiB
-	Conns           int   // accepted connections; default 16384; one principal may use an eighth, and a quarter is reserved for members
+	Conns           int   // accepted connections; default 16384; a quarter is reserved for members
+	PrincipalConns  int   // accepted connections of one principal; default Conns/8; it scales the defaults of Conns and Requests
 	Unauthenticated int   // accepted connections that are not authenticated yet; default 1024; above the limit the oldest is closed
 	Dials           int   // concurrent outgoing handshakes; default 64
+}
+
+const defaultPrincipalConns = 2048
+
+// Scale raises a default limit by the factor by which PrincipalConns exceeds its own default. It is for the resources
+// that even an idle client holds, which would otherwise run out before the connections do.
+func (l Limits) Scale(limit int64) int64 {
+	return max(limit, limit*int64(l.PrincipalConns)/defaultPrincipalConns)
 }
 
 // Timing holds the mesh's timeouts and intervals. A zero field selects the
@@ -168,12 +177,12 @@ func (c Config) withDefaults() (Config, error) {
 	or(&l.QueueBytes, 1<<20)
 	or(&l.LinkRequests, 16384)
 	or(&l.LinkBytes, 128<<20)
-	or(&l.Requests, 65536)
+	or(&l.Requests, l.Scale(65536))
 	or(&l.Bytes, 512<<20)
 	or(&l.ReplyBytes, 256<<20)
 	or(&l.Relays, 4096)
 	or(&l.RelayBytes, 128<<20)
-	or(&l.Conns, 16384)
+	or(&l.Conns, int(l.Scale(8*defaultPrincipalConns)))
 	or(&l.Unauthenticated, 1024)
 	or(&l.Dials, 64)
 	or(&t.Handshake, 5*time.Second)

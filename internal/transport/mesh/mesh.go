@@ -81,7 +81,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.collecting.Limit(cfg.Limits.Requests, cfg.Limits.Bytes)
 	m.shares = stream.NewShares(&stream.Limits{
 		Conns: int64(cfg.Limits.Conns), Requests: cfg.Limits.Requests, Bytes: cfg.Limits.Bytes, ReplyBytes: cfg.Limits.ReplyBytes,
-		Relays: cfg.Limits.Relays, RelayBytes: cfg.Limits.RelayBytes,
+		Relays: cfg.Limits.Relays, RelayBytes: cfg.Limits.RelayBytes, PrincipalConns: int64(cfg.Limits.PrincipalConns),
 	})
 	m.streams = stream.Config{
 		Node: cfg.Node, Handler: cfg.Handler, Window: cfg.Window, Shares: m.shares, Served: new(stream.Served), Trips: new(latency.Keyed[stream.Path]), Collecting: &m.collecting,

@@ -78,3 +78,20 @@ func TestConnectionsPerPrincipal(t *testing.T) {
 		t.Errorf("%d connections were opened in the place of one", n)
 	}
 }
+
+func TestConnectionsPerPrincipalAreASetting(t *testing.T) {
+	home := newPKI(t, "test")
+	nd := startNode(t, 1, with(home.node(nodeID(1), time.Now())), func(c *Config) { c.Limits.PrincipalConns = 3 })
+	for _, name := range []string{"web", "web", "web", "db"} {
+		if err := rawTLS(t, nd, home.client(name), nil).answered(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	err := rawTLS(t, nd, home.client("web"), nil).answered()
+	if foci.KindOf(err) != foci.Busy || !strings.Contains(err.Error(), "mesh.connections_per_credential") {
+		t.Errorf("the fourth connection: got %v, want a refusal that names the setting", err)
+	}
+	if total := nd.Stats().Shares.Conns.Limit; total != 16384 {
+		t.Errorf("a low setting has changed the node's total to %d", total)
+	}
+}

@@ -50,12 +50,15 @@ type Limits struct {
 	ReplyBytes int64 // memory held by replies
 	Relays     int64 // requests that are relayed
 	RelayBytes int64 // memory held by relayed requests
+
+	PrincipalConns int64 // PrincipalConns is the part of Conns that one principal may use; 0 selects an eighth.
 }
 
 // NewShares divides limits among peers.
 func NewShares(l *Limits) *Shares {
 	s := &Shares{
-		conns: share.New(l.Conns), requests: share.New(l.Requests), bytes: share.New(l.Bytes), replies: share.New(l.ReplyBytes),
+		conns:    share.NewWithShare(l.Conns, l.PrincipalConns),
+		requests: share.New(l.Requests), bytes: share.New(l.Bytes), replies: share.New(l.ReplyBytes),
 		relays: share.New(l.Relays), relayed: share.New(l.RelayBytes), intake: share.NewIntake(l.Bytes, backendIntake),
 	}
 	s.forwarder.shares, s.forwarder.uploads = s, map[uploadKey]*upload{}
@@ -92,7 +95,7 @@ func (s *Shares) open(who share.Who, class foci.Class) (*account, error) {
 		defer s.leave(&a)
 		return nil, &foci.Error{
 			Kind: foci.Busy, Msg: "too many connections: " + s.conns.Why(a.conns, 1), RetryAfter: time.Second,
-			Fix: "close some connections, or spread them over the nodes",
+			Fix: "raise mesh.connections_per_credential in the node's foci.toml, or close some connections",
 		}
 	}
 	return &a, nil
