@@ -1,18 +1,13 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"iter"
-	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/listing"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -107,7 +102,7 @@ func (s *Session) ListPage(ctx context.Context, bucket string, o ListOptions) (P
 
 // List yields the keys of a bucket in byte order, fetching them page by page. At the default level,
 // each page reflects every write that completed before the page was read. List never ends early
-// without yielding an error: NoQuorum if too few groups respond, Denied if the client may not read
+// without yielding an error: NoQuorum if some token range lacks a quorum, Denied if the client may not read
 // the bucket, or Invalid if the bucket name or prefix is invalid.
 func (s *Session) List(ctx context.Context, bucket string, o ListOptions) iter.Seq2[Item, error] {
 	return func(yield func(Item, error) bool) {
@@ -142,11 +137,10 @@ func listError(bucket string, err error) error {
 
 // lister is the state of a running listing.
 type lister struct {
-	s          *Session
-	ctx        context.Context
-	bucket     string
-	walk       *listing.Walk
-	slowGroups []foci.Group // slowGroups lists the groups that failed or were slow. They are asked last.
+	s      *Session
+	ctx    context.Context
+	bucket string
+	walk   *listing.Walk
 }
 
 // run yields the items in order. It stops and returns nil when yield returns false.
@@ -202,7 +196,7 @@ func (l *lister) batches(o listing.Options, each func([]listing.Item) (more bool
 	}
 }
 
-// read runs a version query for each key that the groups have listed with different states.
+// read runs a version query for each key on which the owners disagree.
 func (l *lister) read(keys []string) error {
 	const concurrency = 16
 	inline := make([]record.ReplicaState, len(keys))
@@ -227,200 +221,47 @@ func (l *lister) read(keys []string) error {
 	return nil
 }
 
-// pageHedge is the hedging delay for a page, which is much larger than a version response.
-const pageHedge = 100 * time.Millisecond
-
-// page fetches the next page, and retries if a node reports a newer layout.
+// page fetches the next page.
 func (l *lister) page(q *wire.List) error {
-	if l.ctx.Err() != nil {
-		return canceled(context.Cause(l.ctx))
-	}
 	deadline := l.s.deadline(l.ctx)
-	for {
-		newEpoch, err := l.ask(q, deadline)
-		if newEpoch == 0 && err == nil { // The responses have confirmed the layout.
-			return l.s.client.layout.Load().RefuseExport(l.bucket)
-		}
-		if newEpoch == 0 {
+	for l.ctx.Err() == nil {
+		again, err := l.fetch(q, deadline)
+		if err != nil {
 			return orCanceled(l.ctx, err)
 		}
-		if err := l.s.client.peer.AwaitLayout(l.ctx, newEpoch, deadline); err != nil {
-			return err
+		if !again { // The responses have confirmed the layout.
+			return l.s.client.layout.Load().RefuseExport(l.bucket)
 		}
 	}
+	return canceled(context.Cause(l.ctx))
 }
 
-// ask requests the next keys from all backends of a quorum of groups, nearest groups first. It adds
-// groups when some fail or are slow. If newEpoch is not zero, the layout has changed, and the
-// caller must get the layout of that epoch and retry.
-func (l *lister) ask(q *wire.List, deadline time.Duration) (newEpoch foci.Epoch, err error) {
-	cfg, err := l.s.configWithDeadline(foci.Name{Bucket: l.bucket}, foci.ObjectID(foci.Name{Bucket: l.bucket, Key: q.Prefix}), l.s.opts.Read, deadline)
+// fetch makes one attempt to fetch a page, and reports whether the page needs another attempt.
+func (l *lister) fetch(q *wire.List, deadline time.Duration) (again bool, err error) {
+	s, c := l.s, l.s.client
+	id := foci.ObjectID(foci.Name{Bucket: l.bucket, Key: q.Prefix})
+	cfg, err := s.configWithDeadline(foci.Name{Bucket: l.bucket}, id, s.opts.Read, deadline)
 	if err != nil {
-		return 0, err
+		return false, err
 	}
-	r := round{l: l, q: q, deadline: deadline, snap: l.s.client.layout.Load(), unasked: cfg.Plan.Groups}
-	if _, created := r.snap.PlannedBy(l.bucket); !created {
-		return r.snap.Epoch + 1, nil
+	snap := c.layout.Load()
+	if _, created := snap.PlannedBy(l.bucket); !created {
+		return true, c.peer.AwaitLayout(l.ctx, snap.Epoch+1, deadline)
 	}
-	if r.snap.Epoch != cfg.Plan.Epoch { // The layout has just changed, so the groups may differ.
-		return r.snap.Epoch, nil
+	if snap.Epoch != cfg.Plan.Epoch { // The layout has just changed, so the groups may differ.
+		return true, c.peer.AwaitLayout(l.ctx, snap.Epoch, deadline)
 	}
-	slices.SortStableFunc(r.unasked, func(a, b foci.Group) int {
-		return cmp.Compare(slices.Index(l.slowGroups, a), slices.Index(l.slowGroups, b))
-	})
-	r.responses = make(chan groupPages, len(r.unasked))
-	need := l.s.opts.Read.Need(len(r.unasked))
-	var cancel context.CancelFunc
-	r.ctx, cancel = context.WithCancel(l.ctx)
-	defer cancel()
-	for len(r.waiting) < need || cfg.Hedge == 0 && len(r.unasked) > 0 {
-		r.next(shareOf(len(r.waiting), need))
+	f := l.walk.Fetch(*q, cfg, snap.Quorum(cfg.Plan.Groups, s.opts.Read.Need(len(cfg.Plan.Groups))), l.isDown)
+	s.run(l.ctx, f, s.op(id, wire.Scope{}, l.bucket, foci.Reg, deadline))
+	again, err = f.Result()
+	if err != nil && c.layout.Load().LastSwitch() > snap.Epoch { // The backends that failed may have been replaced.
+		return true, nil
 	}
-	hedge := time.NewTicker(max(pageHedge, cfg.Hedge))
-	defer hedge.Stop()
-	got := 0
-	for len(r.waiting) > 0 && r.newEpoch == 0 { // Under a newer layout, the other groups may be gone for good.
-		select {
-		case <-hedge.C:
-			if len(r.unasked) > 0 {
-				l.markSlow(r.waiting...)
-				r.next(wire.AllKeys)
-			}
-		case a := <-r.responses:
-			if r.take(&a); a.err == nil {
-				got++
-			}
-		}
-		if got == need {
-			l.walk.Pages(r.pages, need)
-			return 0, nil
-		}
-	}
-	return r.newEpoch, noQuorumError(got, need, "keys", r.outcomes)
+	return again, err
 }
 
-// round is one attempt to fetch a page.
-type round struct {
-	l        *lister
-	ctx      context.Context
-	q        *wire.List
-	deadline time.Duration
-	snap     *layout.Snapshot
-
-	unasked   []foci.Group // unasked lists the groups that have not been asked.
-	waiting   []foci.Group // waiting lists the groups that were asked and have not responded.
-	responses chan groupPages
-	outcomes  foci.Replicas
-	pages     []listing.Page
-	newEpoch  foci.Epoch
-}
-
-// groupPages is the combined response of the backends of one group.
-type groupPages struct {
-	group foci.Group
-	pages []listing.Page
-	err   error
-}
-
-// shareOf returns the subset of the keys for which the n-th group sends metadata. The need argument
-// is the number of groups that must respond.
-func shareOf(n, need int) wire.Share {
-	switch {
-	case need == 1:
-		return wire.AllKeys
-	case n == 0:
-		return wire.FirstHalf
-	case n == 1:
-		return wire.SecondHalf
-	}
-	return 0
-}
-
-// next asks one more group, if one is left. If the listing wants metadata, the group sends it for
-// the given share of the keys.
-func (r *round) next(share wire.Share) {
-	if len(r.unasked) == 0 {
-		return
-	}
-	g := r.unasked[0]
-	r.unasked, r.waiting = r.unasked[1:], append(r.waiting, g)
-	q := *r.q
-	q.Describe &= share
-	q.Target = wire.Target{Epoch: r.snap.Epoch, Group: g}
-	gather := r.l.walk.Gather(q, r.backendsOf(g))
-	go func() {
-		pages, err := r.gather(gather)
-		r.responses <- groupPages{g, pages, err}
-	}()
-}
-
-// take records a group's response. If the group failed, take asks another group.
-func (r *round) take(a *groupPages) {
-	r.waiting = slices.DeleteFunc(r.waiting, func(g foci.Group) bool { return g == a.group })
-	r.outcomes = append(r.outcomes, foci.Replica{Group: a.group, Err: a.err})
-	r.pages = append(r.pages, a.pages...)
-	if a.err != nil {
-		r.newEpoch = max(r.newEpoch, peer.StaleEpoch(a.err))
-		r.l.markSlow(a.group)
-		r.next(wire.AllKeys)
-	}
-}
-
-// markSlow records groups that failed or were slow, so that later pages ask them last.
-func (l *lister) markSlow(groups ...foci.Group) {
-	for _, g := range groups {
-		if !slices.Contains(l.slowGroups, g) {
-			l.slowGroups = append(l.slowGroups, g)
-		}
-	}
-}
-
-// backendsOf returns the backends of a group with their shares of the ring.
-func (r *round) backendsOf(g foci.Group) (backends []listing.Backend) {
-	snap, bucket := r.snap, r.l.bucket
-	shares := map[foci.BackendID]float64{}
-	for owner, share := range snap.Ring.Shares(g) {
-		shares[owner.Backend] = share
-	}
-	for i := range snap.Backends {
-		if b := &snap.Backends[i]; b.Group == g {
-			owns := func(key string) bool {
-				owner, _, _ := snap.Owner(g, foci.ObjectID(foci.Name{Bucket: bucket, Key: key}))
-				return owner == b.ID
-			}
-			backends = append(backends, listing.Backend{ID: b.ID, Share: shares[b.ID], Owns: owns})
-		}
-	}
-	if len(backends) == 1 {
-		backends[0].Owns = nil // The only backend owns every key, so no key needs to be hashed.
-	}
-	return backends
-}
-
-// gather requests a page of keys from all backends of a group.
-func (r *round) gather(g *listing.Gather) ([]listing.Page, error) {
-	for requests := g.Next(); len(requests) > 0; requests = g.Next() {
-		var mu sync.Mutex
-		eg, ctx := errgroup.WithContext(r.ctx)
-		eg.SetLimit(16)
-		for i := range requests {
-			eg.Go(func() error {
-				q := &requests[i]
-				m, _, err := r.l.s.client.peer.Call(ctx, q, foci.Reg, r.deadline)
-				if err != nil {
-					return err
-				}
-				mu.Lock()
-				defer mu.Unlock()
-				if err := g.Reply(q, m.(*wire.ListReply)); err != nil {
-					return foci.Errorf(foci.Protocol, "group %d: %w", q.Group, err)
-				}
-				return nil
-			})
-		}
-		if err := eg.Wait(); err != nil {
-			return nil, err
-		}
-	}
-	return g.Pages(), nil
+// isDown reports whether the client has lost its connections to a node, and has no relay to the node.
+func (l *lister) isDown(node foci.NodeID) bool {
+	paths := l.s.client.peer.Paths()
+	return paths.WhyDown(node) != nil && paths.Relay(node).IsZero()
 }

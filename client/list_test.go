@@ -14,6 +14,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -229,6 +231,39 @@ func TestListAfterWithinPrefix(t *testing.T) {
 		if got := keysOf(t, s, "test-bucket", client.ListOptions{Delimiter: "/", After: after}); !slices.Equal(got, want) {
 			t.Errorf("after %q: %q, want %q", after, got, want)
 		}
+	}
+}
+
+// TestListingNeedsAQuorumInEachRange stops nodes of three groups. The first three nodes own one half of the ring.
+func TestListingNeedsAQuorumInEachRange(t *testing.T) {
+	t.Parallel()
+	c := newClusterWith(t, 6, 3, func(i int, cfg *node.Config) {
+		if i == 0 { // All nodes share this layout.
+			for k := range cfg.Layout.Backends {
+				cfg.Layout.Backends[k].Points = []layout.Point{layout.Point(k/3) << 63}
+			}
+		}
+	})
+	s := c.dial(client.SessionOptions{Timeout: patience, Ack: foci.All})
+	want := strings.Fields("a b c d e f g h")
+	for _, key := range want {
+		put(t, s, key, nil)
+	}
+	c.stop(0)
+	c.stop(4)
+	if got := keysOf(t, s, "test-bucket", client.ListOptions{Meta: true}); !slices.Equal(got, want) {
+		t.Errorf("listed %q, want %q", got, want)
+	}
+	if n, err := countListed(s.ListVersions(t.Context(), "test-bucket", client.ListVersionsOptions{})); err != nil || n != len(want) {
+		t.Errorf("listed %d versions, want %d: %v", n, len(want), err)
+	}
+	all := s.With(briefly).With(client.SessionOptions{Read: foci.All})
+	if keys, err := tryList(all, "test-bucket", client.ListOptions{}); !errors.Is(err, foci.NoQuorum) || len(keys) > 0 {
+		t.Errorf("at level All: %q, %v", keys, err)
+	}
+	c.stop(1)
+	if keys, err := tryList(s.With(briefly), "test-bucket", client.ListOptions{}); !errors.Is(err, foci.NoQuorum) || len(keys) > 0 {
+		t.Errorf("without a quorum in half of the ring: %q, %v", keys, err)
 	}
 }
 

@@ -23,7 +23,7 @@ type listMeter struct {
 	cluster *cluster
 	s       *client.Session
 	peer    *peer.Peer
-	quorum  int
+	groups  int // groups is the most groups that a listing asks without hedging.
 }
 
 const costBucket = "cost"
@@ -93,7 +93,7 @@ func (m *listMeter) measure(items int, list func() (int, error)) (least listCost
 				c.requests, c.bytes = c.requests+after.requests-before[g].requests, c.bytes+after.bytes-before[g].bytes
 			}
 		}
-		if groups != m.quorum {
+		if groups > m.groups {
 			continue
 		}
 		if runs++; runs == 1 {
@@ -146,6 +146,20 @@ func TestListingCost(t *testing.T) {
 	}
 }
 
+// TestListingOmitsTombstones lists one key behind 400 removed keys, whose tombstones have 40 kB on each replica.
+func TestListingOmitsTombstones(t *testing.T) {
+	t.Parallel()
+	const removed = 400
+	m := newListMeter(t, 2, 2) // A quorum has both groups, so a slow response never makes the client ask for tombstones.
+	m.store(removed+1, func(i int) (string, bool) { return fmt.Sprintf("%05d", i), i < removed })
+	if c := m.page(1, client.ListOptions{}); c.bytes > 4000 {
+		t.Errorf("the listing received %d bytes", c.bytes)
+	}
+	if keys := keysOf(t, m.s, costBucket, client.ListOptions{Removed: true}); len(keys) != removed+1 {
+		t.Errorf("a listing with removed keys has %d keys, want %d", len(keys), removed+1)
+	}
+}
+
 // BenchmarkListingCost counts the requests and the received bytes of listings in three groups. Run
 // it with -benchtime 1x.
 func BenchmarkListingCost(b *testing.B) {
@@ -174,13 +188,16 @@ func BenchmarkListingCost(b *testing.B) {
 				o := client.ListVersionsOptions{Prefix: "live/", Limit: 1001}
 				return m.measure(o.Limit, func() (int, error) { return countListed(m.s.ListVersions(b.Context(), costBucket, o)) })
 			})
-			report("removed", 1, func(int) listCost { return m.page(1000, client.ListOptions{Prefix: "sparse/"}) })
 			report("folders", 1, func(int) listCost { return m.page(folders, client.ListOptions{Prefix: "live/", Delimiter: "/"}) })
 			report("small", 1, func(int) listCost { return m.page(files, client.ListOptions{Prefix: "live/0007/"}) })
 			report("all", 1, func(int) listCost {
 				o := client.ListOptions{Prefix: "live/"}
 				return m.measure(folders*files, func() (int, error) { return countListed(m.s.List(b.Context(), costBucket, o)) })
 			})
+			m.groups = 3 // A page without tombstones needs all owners.
+			report("removed", 1, func(int) listCost { return m.page(1000, client.ListOptions{Prefix: "sparse/"}) })
+			m.store(50_001, func(i int) (string, bool) { return fmt.Sprintf("queue/%06d", i), i < 50_000 })
+			report("queue", 1, func(int) listCost { return m.page(1, client.ListOptions{Prefix: "queue/"}) })
 		})
 	}
 }

@@ -166,12 +166,17 @@ const maxBufferedFetch = 64 << 10
 // list serves a page of a bucket's keys.
 func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
 	rs.traceArrival(in, &m.Target)
-	b := rs.quorumBackend(in, &m.Target, nil)
+	find := rs.quorumBackend
+	if m.Mode&wire.ListPartial != 0 {
+		find = rs.partialBackend
+	}
+	b := find(in, &m.Target, nil)
 	if b == nil {
 		return
 	}
 	reply, err := b.List(m)
-	if rs.refusesBucket(in, &m.Target, m.Bucket) { // Check afterwards, because a sweep may begin during the listing.
+	// Check again, because the backend may have given up or swept records meanwhile.
+	if find(in, &m.Target, nil) == nil || rs.refusesBucket(in, &m.Target, m.Bucket) {
 		return
 	}
 	if err == nil {

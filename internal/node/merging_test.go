@@ -68,6 +68,21 @@ func TestMergingDoesNotList(t *testing.T) {
 	}
 }
 
+// TestMergingListsPartially checks that a merging backend lists its keys only for a requester whose layout has the merge.
+func TestMergingListsPartially(t *testing.T) {
+	t.Parallel()
+	n, s := merges(t, foci.BackendID{7})
+	link := dial(t, n)
+	q := &wire.List{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}, Bucket: "bucket", Mode: wire.ListPartial}
+	if _, err := call(t, link, q); err != nil {
+		t.Error(err)
+	}
+	q.Epoch--
+	if _, err := call(t, link, q); !errors.Is(err, foci.StaleLayout) {
+		t.Errorf("before the switch: %v, want %v", err, foci.StaleLayout)
+	}
+}
+
 // TestMergingGivesNothing: no other backend may fill itself from it.
 func TestMergingGivesNothing(t *testing.T) {
 	t.Parallel()

@@ -46,6 +46,17 @@ type replicaService struct {
 // and listings. It also fails the request if the node's clock is skewed, or if the backend's
 // directory may have been replaced or rolled back.
 func (rs *replicaService) quorumBackend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
+	b := rs.partialBackend(in, t, id)
+	if b != nil && id == nil && !rs.layout.Load().InSync(b.ID(), allTokens) { // a listing
+		in.Fail(errMerging)
+		return nil
+	}
+	return b
+}
+
+// partialBackend is like [replicaService.quorumBackend], but lets a merging backend serve a request for the whole backend.
+// The requester knows which ranges are merging, because a request from before their switch is stale.
+func (rs *replicaService) partialBackend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	if a := rs.guard.skew.Load(); a != nil {
 		in.Fail(a.Err())
 		return nil
@@ -56,10 +67,6 @@ func (rs *replicaService) quorumBackend(in *mesh.Incoming, t *wire.Target, id *f
 	}
 	if err := rs.backends.detector.Refusal(b.ID()); err != nil {
 		in.Fail(err)
-		return nil
-	}
-	if id == nil && !rs.layout.Load().InSync(b.ID(), allTokens) { // a listing
-		in.Fail(errMerging)
 		return nil
 	}
 	return b

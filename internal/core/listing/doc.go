@@ -1,17 +1,21 @@
-// Package listing lists the keys of a bucket by merging the pages that a quorum of groups return.
+// Package listing lists the keys of a bucket by merging the pages of its backends.
 //
 // A [Walk] is one listing. The caller does the following, in order:
 //
 //  1. Call [New], and then [Walk.Next] until the [Step] is Done.
-//  2. For an Ask step, call [Walk.Gather] for each group of a quorum. Send the requests from
-//     [Gather.Next] and pass the responses to [Gather.Reply], until no requests remain. Then pass
-//     the [Gather.Pages] of all these groups to [Walk.Pages].
+//  2. For an Ask step, run the machine from [Walk.Fetch], and call [Fetch.Result].
 //  3. For a Read step, read each key from a quorum and call [Walk.Found]. These are the keys on
-//     which the groups disagree.
+//     which the owners disagree.
 //  4. For an Items step, return the items to the user.
 //
-// A page reflects every write that completed before the page was requested, because the write's
-// quorum and the page's quorum share a group.
+// A page needs a quorum of the in-sync owners of every token range, under one layout. It reflects every
+// write that completed before the page was requested, because the write's quorum and the page's
+// quorum share an owner.
+//
+// A backend may omit long runs of tombstones. A quorum is then not enough. Suppose that owner A has an
+// unacknowledged remove, B has missed the put, and C has the put. Neither A nor B returns the key, but
+// a later read from B and C finds the object. A page with omitted tombstones therefore needs all owners.
+// C then returns the key, and the read of that key decides the outcome of the remove.
 //
 // With a delimiter, a backend returns one key for each common prefix: the first key that it does
 // not know to be removed, called the representative (the protocol reference calls it the witness).

@@ -1,23 +1,18 @@
 package listing
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"sort"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Backend is one backend of a group.
-type Backend struct {
-	ID    foci.BackendID
-	Share float64 // Share is the fraction of the group's ring that the backend owns, from 0 to 1.
-	// Owns reports whether the backend owns a key in the request's layout. Nil means that it owns all keys.
-	Owns func(key string) bool
-}
-
-// Gather fetches one page from all backends of one group.
+// gather decides how many keys each backend returns for one page.
 //
 // Keys are placed by their hash, so each backend holds about its share of any page. The first round
 // asks each backend for that share plus slack. The merged page ends at the lowest key at which a
@@ -27,43 +22,46 @@ type Backend struct {
 //  1. A refill starts where the backend's last response ended, so the joined responses have no gap.
 //  2. Every request is sent after the page was requested, and no key is kept for a later page.
 //  3. The page covers at least as many entries as the request's limit, unless the keys run out or
-//     a backend cuts its response short. An entry is a key or a common prefix.
+//     a backend cuts its response short or stops responding. An entry is a key or a common prefix.
 //  4. A page takes at most [MaxRounds] rounds, and at most [wire.MaxListed] keys from each backend.
 //
 // Only the cost depends on the shares. A wrong share causes refills, but never a wrong result.
-//
-// A Gather shares no memory with its Walk, so each group can use a goroutine of its own.
-type Gather struct {
+type gather struct {
 	q       wire.List
-	sources []source
-	index   map[foci.BackendID]int // index holds each backend's position in sources.
+	sources []*source // sources lists the backends whose responses form the page.
 	rounds  int
 }
 
-// MaxRounds is the maximum number of rounds of requests for one page of one group.
+// MaxRounds is the maximum number of requests that a [Fetch] makes for one backend's part of a page.
 const MaxRounds = 3
 
 // source is the progress of one backend.
 type source struct {
-	page    Page    // page joins the backend's responses. Its ListReply is nil before the first response.
-	density float64 // density is the expected fraction of the entries for which the backend returns a key.
-	limit   int     // limit is the number of keys in the first request.
-	stopped bool    // stopped reports that the backend returned fewer keys than requested.
+	ring.Member
+	*wire.ListReply // ListReply joins the backend's responses. It is nil before the first response.
+
+	coverage ring.Coverage
+	describe wire.Share
+	share    float64 // share is the fraction of the group's ring that the backend owns.
+	density  float64 // density is the expected fraction of the entries for which the backend returns a key.
+	limit    int     // limit is the number of keys in the next request.
+	slow     bool    // slow reports that the backend is down, or was slow or failed for an earlier page.
+	asked    bool
+	failed   bool // failed reports that the latest request has failed.
+	stopped  bool // stopped reports that the backend returned fewer keys than requested.
 }
 
-// Gather prepares the requests of an Ask step for one group. The caller passes a copy of the step's
-// request, with the epoch and the group filled in.
-func (w *Walk) Gather(q wire.List, backends []Backend) *Gather {
+func (s *source) hasResponded() bool { return s.ListReply != nil }
+func (s *source) mayRespond() bool   { return !s.failed }
+func (s *source) isExpected() bool   { return s.hasResponded() || s.asked && !s.failed && !s.slow }
+
+// size sets the limits of the first requests to the backends of one group.
+func (w *Walk) size(q *wire.List, backends []*source) {
 	l := w.level()
-	g := &Gather{q: q, sources: make([]source, len(backends)), index: make(map[foci.BackendID]int, len(backends))}
 	densest := 0.0
-	for i, b := range backends {
-		if b.Share == 0 { // The backend is joining or leaving, and may hold copies of moving keys.
-			b.Share = 1 / float64(len(backends))
-		}
-		g.index[b.ID] = i
-		g.sources[i] = source{page: Page{Group: q.Group, Backend: b.ID, Owns: b.Owns}, density: max(b.Share, l.density[b.ID])}
-		densest = max(densest, g.sources[i].density)
+	for _, s := range backends {
+		s.density = max(s.share, l.density[s.Backend])
+		densest = max(densest, s.density)
 	}
 	// One response holds at most MaxListed keys, so the densest backend limits the size of the page.
 	entries := max(float64(q.Limit), min(w.wanted(l), wire.MaxListed/densest))
@@ -73,11 +71,9 @@ func (w *Walk) Gather(q wire.List, backends []Backend) *Gather {
 		// few common prefixes takes one round.
 		least = min(int(q.Limit), max(fewKeys, wire.MaxListed/max(1, len(backends))))
 	}
-	for i := range g.sources {
-		s := &g.sources[i]
+	for _, s := range backends {
 		s.limit = min(max(quota(entries, s.density), least), wire.MaxListed)
 	}
-	return g
 }
 
 // wanted estimates how many entries the next page should cover. The result exceeds one response if
@@ -117,39 +113,23 @@ func quota(entries, density float64) int {
 	return int(math.Ceil(min(entries, mean+3.5*math.Sqrt(mean*(1-density))+3)))
 }
 
-// Next returns the requests of the next round, or none if the page is complete. The caller must pass
-// the response to each request to [Gather.Reply] before it calls Next again.
-func (g *Gather) Next() (requests []wire.List) {
-	switch g.rounds++; {
-	case g.rounds == 1:
-		for i := range g.sources {
-			requests = append(requests, g.request(&g.sources[i], g.q.After, g.sources[i].limit))
-		}
-	case g.rounds <= MaxRounds && slices.ContainsFunc(g.sources, g.refillable):
-		requests = g.refills()
-	}
-	return requests
-}
-
-func (g *Gather) request(s *source, after string, limit int) wire.List {
-	q := g.q
-	q.Backend, q.After, q.Limit = s.page.Backend, after, uint32(limit)
-	return q
-}
-
 // refillable reports whether another request to the backend could lengthen the page.
-func (g *Gather) refillable(s source) bool {
-	return s.page.More && !s.stopped && len(s.page.Keys) < int(g.q.Limit)
+func (g *gather) refillable(s *source) bool {
+	return s.More && !s.stopped && !s.failed && len(s.Keys) < int(g.q.Limit)
 }
 
-// refills returns a request for each backend whose keys end before the page has enough entries.
-func (g *Gather) refills() (requests []wire.List) {
+// refills begins a round. It returns the backends whose keys end before the page has enough entries, and sets their limits.
+func (g *gather) refills() (short []*source) {
+	g.rounds++
+	if g.rounds > MaxRounds || !slices.ContainsFunc(g.sources, g.refillable) {
+		return nil
+	}
 	entries := g.entries()
 	reach := make([]int, len(g.sources)) // the number of known entries that each backend has covered
 	goal := int(g.q.Limit)
 	for i, s := range g.sources {
-		if reach[i] = math.MaxInt; s.page.More {
-			end := s.page.end(g.q.Prefix, g.q.Delimiter)
+		if reach[i] = math.MaxInt; s.More {
+			end := s.end(&g.q)
 			reach[i] = sort.Search(len(entries), func(k int) bool { return entries[k] > end })
 		}
 		if !g.refillable(s) && reach[i] < goal {
@@ -157,8 +137,7 @@ func (g *Gather) refills() (requests []wire.List) {
 		}
 	}
 	covered := slices.Min(reach)
-	for i := range g.sources {
-		s := &g.sources[i]
+	for i, s := range g.sources {
 		if reach[i] >= goal {
 			continue
 		}
@@ -167,68 +146,60 @@ func (g *Gather) refills() (requests []wire.List) {
 		if g.rounds < MaxRounds && covered > 0 {
 			limit = quota(float64(limit), g.observed(s, entries[covered-1], covered))
 		}
-		limit = min(limit, int(g.q.Limit)-len(s.page.Keys))
-		requests = append(requests, g.request(s, s.page.end(g.q.Prefix, g.q.Delimiter), limit))
+		s.limit = min(limit, int(g.q.Limit)-len(s.Keys))
+		short = append(short, s)
 	}
-	return requests
+	return short
 }
 
 // observed estimates a backend's density from the entries that all backends have covered. The last
 // argument is the highest of those entries. The estimate includes two standard errors, because the
 // sample may be small.
-func (g *Gather) observed(s *source, last string, covered int) float64 {
-	own := float64(sort.Search(len(s.page.Keys), func(k int) bool { return g.entryOf(s.page.Keys[k].Key) > last }))
+func (g *gather) observed(s *source, last string, covered int) float64 {
+	own := float64(sort.Search(len(s.Keys), func(k int) bool { return g.entryOf(s.Keys[k].Key) > last }))
 	return max(s.density, (own+2*math.Sqrt(own))/float64(covered))
 }
 
 // entries returns the distinct entries of all responses, in order.
-func (g *Gather) entries() (all []string) {
-	for i := range g.sources {
-		keys := g.sources[i].page.Keys
-		for k := range keys {
-			all = append(all, g.entryOf(keys[k].Key))
+func (g *gather) entries() []string {
+	all := make(map[string]struct{}, g.q.Limit)
+	for _, s := range g.sources {
+		for k := range s.Keys {
+			all[g.entryOf(s.Keys[k].Key)] = struct{}{}
 		}
 	}
-	slices.Sort(all)
-	return slices.Compact(all)
+	return slices.Sorted(maps.Keys(all))
 }
 
 // entryOf returns the key's common prefix, or the key if it has none.
-func (g *Gather) entryOf(key string) string {
+func (g *gather) entryOf(key string) string {
 	if p, ok := CommonPrefix(key, g.q.Prefix, g.q.Delimiter); ok {
 		return p
 	}
 	return key
 }
 
-// Reply supplies the response to a request from [Gather.Next]. If the response fails [Check], Reply
-// returns the error, and the caller must abandon the Gather.
-func (g *Gather) Reply(asked *wire.List, m *wire.ListReply) error {
+// add validates a response, and joins it to the backend's earlier responses.
+func (s *source) add(asked *wire.List, response codec.Message) error {
+	m, ok := response.(*wire.ListReply)
+	if !ok {
+		return foci.Errorf(foci.Protocol, "the response does not match the request")
+	}
 	if err := Check(m, asked); err != nil {
 		return err
 	}
-	s := &g.sources[g.index[asked.Backend]]
 	s.stopped = len(m.Keys) < int(asked.Limit)
 	joined := *m
-	if s.page.ListReply != nil {
-		joined.Keys = slices.Concat(s.page.Keys, m.Keys)
+	if s.hasResponded() {
+		joined.Keys = slices.Concat(s.Keys, m.Keys)
 	}
-	s.page.ListReply = &joined
+	s.ListReply = &joined
 	return nil
-}
-
-// Pages returns one page for each backend. Call it after [Gather.Next] has returned no requests.
-func (g *Gather) Pages() []Page {
-	pages := make([]Page, len(g.sources))
-	for i := range g.sources {
-		pages[i] = g.sources[i].page
-	}
-	return pages
 }
 
 // learn records the statistics of the merged page in l.queue, which size the requests for the next
 // page. The count argument is the number of items that the walk has produced so far.
-func (l *level) learn(pages []Page, groups, count int) {
+func (l *level) learn(pages []*source, count int) {
 	l.entries, l.countBefore, l.density, l.overlaps = 0, count, nil, false
 	for i := range l.queue {
 		if p := l.queue[i].prefix; p == "" || i == 0 || p != l.queue[i-1].prefix {
@@ -239,13 +210,13 @@ func (l *level) learn(pages []Page, groups, count int) {
 		return
 	}
 	l.density = make(Hint, len(pages))
-	total := 0.0
+	total, groups := 0.0, 0.0
 	for _, p := range pages {
 		own := sort.Search(len(p.Keys), func(k int) bool { return !l.last && p.Keys[k].Key > l.startKey })
 		l.density[p.Backend] = min(1, float64(own)/float64(l.entries))
-		total += l.density[p.Backend]
+		total, groups = total+l.density[p.Backend], groups+p.share
 	}
-	l.overlaps = total > minOverlap*float64(groups)
+	l.overlaps = total > minOverlap*groups
 }
 
 // Hint holds the fraction of a page's entries that each backend returned. A Hint is never modified.

@@ -2,7 +2,6 @@ package listing_test
 
 import (
 	"fmt"
-	"hash/crc32"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/listing"
 	"github.com/foci-store/foci/internal/protocol/record"
-	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -25,29 +23,20 @@ type fataler interface {
 // fleet is a cluster of three groups with many backends each.
 type fleet struct {
 	world
-	rng     *rand.Rand
-	weights []float64 // weights decide where keys are stored. They add up to 1.
-	shares  []float64 // shares are the weights that the listing is told.
-	misses  bool      // misses lets one group miss some of the writes.
-	copies  bool      // copies stores some writes on a second backend too, as a rebalance does.
+	rng    *rand.Rand
+	misses bool // misses lets one group miss some of the writes.
+	copies bool // copies stores some writes on a second backend too, as a rebalance does.
 
 	hint listing.Hint // hint comes from the latest listing.
 }
 
 func newFleet(seed uint64, weights ...float64) *fleet {
 	f := &fleet{world: world{there: map[string]bool{}}, rng: rand.New(rand.NewPCG(seed, 1))}
-	total := 0.0
-	for _, w := range weights {
-		total += w
-	}
-	for _, w := range weights {
-		f.weights = append(f.weights, w/total)
-	}
-	f.shares = slices.Clone(f.weights)
-	for g := range 3 {
+	f.rule = ruleOf(weights, weights, weights)
+	for range 3 {
 		var backends []*replica
 		for range weights {
-			backends = append(backends, &replica{group: foci.Group(g + 1)})
+			backends = append(backends, &replica{})
 		}
 		f.groups = append(f.groups, backends)
 	}
@@ -55,17 +44,6 @@ func newFleet(seed uint64, weights ...float64) *fleet {
 }
 
 func equal(backends int) []float64 { return slices.Repeat([]float64{1}, backends) }
-
-// owner returns the index of the backend that stores a key in a group.
-func (f *fleet) owner(g int, key string) int {
-	point := rand.New(rand.NewPCG(uint64(crc32.ChecksumIEEE([]byte(key))), uint64(g))).Float64()
-	for i, w := range f.weights {
-		if point -= w; point < 0 {
-			return i
-		}
-	}
-	return 0
-}
 
 // store applies an acknowledged put or remove.
 func (f *fleet) store(key string, live bool) {
@@ -89,37 +67,6 @@ func (f *fleet) store(key string, live bool) {
 // cost counts the work of a listing. The rounds of different groups run at the same time.
 type cost struct{ rounds, requests, keys int }
 
-// gather fetches a page from one group, and checks the limits that Gather documents.
-func (f *fleet) gather(t fataler, walk *listing.Walk, q wire.List, g int, c *cost) (pages []listing.Page, rounds int) {
-	q.Epoch, q.Group = epoch, foci.Group(g+1)
-	var backends []listing.Backend
-	for i, share := range f.shares {
-		owns := func(key string) bool { return f.owner(g, key) == i }
-		backends = append(backends, listing.Backend{ID: foci.BackendID{byte(g), byte(i)}, Share: share, Owns: owns})
-	}
-	gather := walk.Gather(q, backends)
-	for requests := gather.Next(); len(requests) > 0; requests = gather.Next() {
-		rounds++
-		for _, r := range requests {
-			if r.Limit < 1 || r.Limit > wire.MaxListed || rounds > listing.MaxRounds {
-				t.Fatalf("round %d has the request %+v", rounds, r)
-			}
-			m := f.groups[g][r.Backend[1]].list(&r)
-			c.requests, c.keys = c.requests+1, c.keys+len(m.Keys)
-			if err := gather.Reply(&r, m); err != nil {
-				t.Fatalf("%+v: %v", r, err)
-			}
-		}
-	}
-	pages = gather.Pages()
-	for _, p := range pages {
-		if len(p.Keys) > wire.MaxListed {
-			t.Fatalf("a backend returned %d keys for one page", len(p.Keys))
-		}
-	}
-	return pages, rounds
-}
-
 // list runs a listing against random quorums, and compares the items with the acknowledged writes.
 func (f *fleet) list(t fataler, o listing.Options) (items []string, c cost) {
 	t.Helper()
@@ -128,13 +75,11 @@ func (f *fleet) list(t fataler, o listing.Options) (items []string, c cost) {
 	defer func() { f.hint = walk.Hint() }()
 	for step := walk.Next(); !step.Done; step = walk.Next() {
 		if step.Ask != nil {
-			first := f.rng.IntN(3)
-			a, roundsA := f.gather(t, walk, *step.Ask, first, &c)
-			b, roundsB := f.gather(t, walk, *step.Ask, (first+1)%3, &c)
-			if c.rounds += max(roundsA, roundsB); c.rounds > 10_000 {
-				t.Fatalf("%+v: the listing does not end", o)
+			first := foci.Group(f.rng.IntN(3))
+			f.rule.Groups = []foci.Group{1 + first, 1 + (first+1)%3, 1 + (first+2)%3}
+			if err := f.fetch(t, walk, step.Ask, &c); err != nil || c.rounds > 10_000 {
+				t.Fatalf("%+v: after %d rounds: %v", o, c.rounds, err)
 			}
-			walk.Pages(append(a, b...), 2)
 		}
 		for _, k := range step.Read {
 			walk.Found(k, f.state(k))
@@ -159,17 +104,14 @@ func (f *fleet) list(t fataler, o listing.Options) (items []string, c cost) {
 }
 
 // TestModelWithManyBackends lists page by page, with writes between the pages. The backends have
-// uneven sizes, wrong shares, missed writes and leftover copies.
+// uneven sizes, missed writes and leftover copies.
 func TestModelWithManyBackends(t *testing.T) {
 	testmain.Slow(t)
 	rapid.Check(t, func(t *rapid.T) {
 		weights := rapid.SliceOfN(rapid.SampledFrom([]float64{1, 1, 2, 30}), 2, 40).Draw(t, "weights")
 		f := newFleet(rapid.Uint64().Draw(t, "seed"), weights...)
 		f.misses, f.copies = rapid.Bool().Draw(t, "misses"), rapid.Bool().Draw(t, "copies")
-		if rapid.Bool().Draw(t, "wrong shares") {
-			f.rng.Shuffle(len(f.shares), func(i, j int) { f.shares[i], f.shares[j] = f.shares[j], f.shares[i] })
-			f.shares[0] = 0
-		}
+		f.rule = ruleOf(weights, equal(len(weights)), rapid.Permutation(weights).Draw(t, "third group"))
 		for _, backends := range f.groups {
 			r := backends[f.rng.IntN(len(backends))]
 			r.old, r.rows = f.rng.IntN(8) == 0, []int{0, 0, 0, 20}[f.rng.IntN(4)]
@@ -204,17 +146,16 @@ func TestCost(t *testing.T) {
 	folders := func(i int) (string, bool) { return fmt.Sprintf("%04d/%d", i/25, i%25), true }
 	page, folderPage := listing.Options{Limit: 1001}, listing.Options{Limit: 1001, Delimiter: "/"}
 	for _, c := range []struct {
-		name            string
-		weights, shares []float64
-		keys            int
-		key             func(i int) (string, bool)
-		o               listing.Options
-		most            cost
+		name    string
+		weights []float64
+		keys    int
+		key     func(i int) (string, bool)
+		o       listing.Options
+		most    cost
 	}{
 		{name: "page", keys: 4000, key: flat, o: page, most: cost{1, 20, 2900}},
 		{name: "100 backends", weights: equal(100), keys: 4000, key: flat, o: page, most: cost{1, 200, 5200}},
 		{name: "uneven backends", weights: []float64{1, 1, 2, 4, 8, 50}, keys: 4000, key: flat, o: page, most: cost{1, 12, 2600}},
-		{name: "wrong shares", shares: []float64{0, 0.01, 0.19, 0.2, 0.1, 0.1, 0.1, 0.1, 0.1, 0.1}, keys: 4000, key: flat, o: page, most: cost{2, 22, 3800}},
 		{name: "no limit, few keys", keys: 900, key: flat, most: cost{1, 20, 1800}},
 		{name: "no limit, many keys", keys: 25000, key: flat, most: cost{5, 100, 55000}},
 		{name: "files with a delimiter", keys: 4000, key: flat, o: folderPage, most: cost{1, 20, 2900}},
@@ -227,10 +168,10 @@ func TestCost(t *testing.T) {
 			}
 			return folders(i)
 		}},
-		{name: "mostly removed", keys: 9000, o: page, most: cost{2, 40, 13000}, key: func(i int) (string, bool) {
+		{name: "mostly removed", keys: 9000, o: page, most: cost{2, 30, 4300}, key: func(i int) (string, bool) {
 			return fmt.Sprintf("%05d", i), i%5 == 0
 		}},
-		{name: "one key after many removed keys", keys: 20000, o: listing.Options{Limit: 1}, most: cost{5, 100, 44000}, key: func(i int) (string, bool) {
+		{name: "one key after many removed keys", keys: 20000, o: listing.Options{Limit: 1}, most: cost{2, 30, 3}, key: func(i int) (string, bool) {
 			return fmt.Sprintf("%05d", i), i == 19999
 		}},
 	} {
@@ -239,7 +180,6 @@ func TestCost(t *testing.T) {
 				c.weights = equal(10)
 			}
 			f := newFleet(1, c.weights...)
-			copy(f.shares, c.shares)
 			for i := range c.keys {
 				f.store(c.key(i))
 			}
@@ -289,9 +229,9 @@ func TestPageIsNotServedFromEarlierResponses(t *testing.T) {
 					f.store(fmt.Sprintf("%s-%d", step.Ask.After, i), true)
 				}
 			}
-			a, _ := f.gather(t, walk, *step.Ask, 0, new(cost))
-			b, _ := f.gather(t, walk, *step.Ask, 1, new(cost))
-			walk.Pages(append(a, b...), 2)
+			if err := f.fetch(t, walk, step.Ask, new(cost)); err != nil {
+				t.Fatal(err)
+			}
 		}
 		for _, it := range step.Items {
 			items = append(items, it.Key)

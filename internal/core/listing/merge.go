@@ -1,7 +1,6 @@
 package listing
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/foci-store/foci"
@@ -9,18 +8,10 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Page holds the keys that one backend of a group returned, validated by [Check].
-type Page struct {
-	Group   foci.Group
-	Backend foci.BackendID
-	Owns    func(key string) bool // Owns is the backend's [Backend.Owns].
-	*wire.ListReply
-}
-
 // entry is one key of the merged pages.
 type entry struct {
 	*wire.Listed        // Listed comes from the backend with the newest state.
-	settled      bool   // all groups agree, or a quorum read has decided
+	settled      bool   // a quorum of owners agrees, or a quorum read has decided
 	prefix       string // prefix is the key's common prefix, or empty if the key is listed by itself.
 	skips        bool   // a backend skipped the prefix's remaining keys after this key
 }
@@ -28,20 +19,19 @@ type entry struct {
 // occurrence is one occurrence of a key in one backend's page.
 type occurrence struct {
 	*wire.Listed
-	page *Page
+	from *source
 }
 
-// merge combines the pages returned for one request. The pages come from all backends of the given
-// number of groups. If any backend has more keys, the truncated result is true, and the endKey result is
-// the earliest end of such a backend's page. The entries stop at that key, so that no key is
-// skipped.
-func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry, endKey string, truncated bool) {
+// merge combines the backends' pages. If any backend has more keys, the truncated result is true, and the
+// endKey result is the earliest end of such a backend's page. The entries stop at that key, so that no
+// key is skipped.
+func (f *Fetch) merge() (entries []entry, endKey string, truncated bool) {
+	q := &f.gather.q
 	var runs [][]occurrence
 	total := 0
-	for i := range pages {
-		p := &pages[i]
+	for _, p := range f.gather.sources {
 		if p.More {
-			if end := p.end(prefix, delimiter); !truncated || end < endKey {
+			if end := p.end(q); !truncated || end < endKey {
 				endKey, truncated = end, true
 			}
 		}
@@ -52,8 +42,8 @@ func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry,
 		runs = append(runs, run)
 		total += len(run)
 	}
-	entries = make([]entry, 0, total/max(1, groups)+1)
-	last, confirmed := "", "" // the latest common prefix, and the latest one with a confirmed key
+	entries = make([]entry, 0, total/f.quorum.Need+1)
+	confirmed := "" // the latest common prefix with a confirmed key
 	for all := sorted(runs); len(all) > 0; {
 		n := 1
 		for n < len(all) && all[n].Key == all[0].Key {
@@ -62,64 +52,62 @@ func merge(pages []Page, groups int, prefix, delimiter string) (entries []entry,
 		if truncated && all[0].Key > endKey && !mutant.On(mutant.PagesUnbounded) {
 			break
 		}
-		e := fold(all[:n], groups)
-		if p, ok := CommonPrefix(e.Key, prefix, delimiter); ok {
-			if p != last {
-				last = p
+		if prefix, grouped := CommonPrefix(all[0].Key, q.Prefix, q.Delimiter); !grouped || prefix != confirmed {
+			e := f.fold(all[:n])
+			e.prefix = prefix
+			if e.settled && e.ReplicaState.Exists() {
+				confirmed = prefix
 			}
-			e.prefix = last
-			if e.settled && p != confirmed {
-				if e.settled = ownersAgree(all[:n], groups); e.settled && e.ReplicaState.Exists() {
-					confirmed = p
-				}
-			}
+			entries = append(entries, e)
 		}
-		entries = append(entries, e)
 		all = all[n:]
 	}
 	return entries, endKey, truncated
 }
 
-// end returns the last key that the page covers.
-func (p *Page) end(prefix, delimiter string) string {
-	if p.Until != "" {
-		return p.Until
+// end returns the last key that the backend's responses cover.
+func (s *source) end(q *wire.List) string {
+	if s.Until != "" {
+		return s.Until
 	}
-	last := &p.Keys[len(p.Keys)-1]
-	if common, ok := CommonPrefix(last.Key, prefix, delimiter); ok && last.Skips {
+	last := &s.Keys[len(s.Keys)-1]
+	if common, ok := CommonPrefix(last.Key, q.Prefix, q.Delimiter); ok && last.Skips {
 		return Behind(common)
 	}
 	return last.Key
 }
 
-// fold combines all backends' entries for one key. A group that omits the key counts as
-// reporting that the object does not exist.
-func fold(same []occurrence, groups int) entry {
-	e := entry{Listed: same[0].Listed, skips: same[0].Skips}
-	agreed, replicas := true, 1
-	for i := 1; i < len(same); i++ {
-		m := &same[i]
-		agreed = agreed && m.ReplicaState.Same(&same[0].ReplicaState)
-		e.skips = e.skips || m.Skips
-		if !slices.ContainsFunc(same[:i], func(o occurrence) bool { return o.page.Group == m.page.Group }) {
-			replicas++
+// fold combines all backends' entries for one key. Only the key's in-sync owners count. During and after a
+// rebalance, another backend may hold an outdated copy, which an owner that omits its tombstone would not contradict.
+func (f *Fetch) fold(same []occurrence) (e entry) {
+	token := foci.ObjectID(foci.Name{Bucket: f.gather.q.Bucket, Key: same[0].Key}).Prefix()
+	agreed, shown, owners := true, false, 0
+	for _, m := range same {
+		e.skips = e.skips || m.Skips // An outdated copy also hides the backend's later keys under the prefix.
+		if !f.quorum.Counts(m.from.Member, m.from.coverage, token) {
+			continue
 		}
+		if e.Listed == nil {
+			e.Listed = m.Listed
+		}
+		owners++
+		agreed = agreed && m.ReplicaState.Same(&e.ReplicaState)
+		shown = shown || f.walk.shows(&m.ReplicaState)
 		// Among equal replica states, prefer the entry with metadata, which only one replica sends.
 		// Next, prefer an entry with a tag, which older builds omit.
 		if e.ReplicaState.Newest.Less(m.ReplicaState.Newest) || e.ReplicaState.Newest == m.ReplicaState.Newest && (m.Described || !e.Described && e.Tag.Content == wire.Untagged) {
 			e.Listed = m.Listed
 		}
 	}
-	e.settled = agreed && replicas == groups
+	switch {
+	case owners == 0:
+		e.Listed, e.settled = &wire.Listed{Key: same[0].Key}, true
+	case agreed && (owners >= f.quorum.Need || mutant.On(mutant.MinorityListed)):
+		e.settled = true
+	case !shown: // Some owners may omit a tombstone that others return. If no owner has the object, no read can find it.
+		e.settled = !f.isConsistent() || f.quorum.Count(token, f.coverage((*source).hasResponded)) == len(f.quorum.Groups)
+	}
 	return e
-}
-
-// ownersAgree reports whether a representative's owners in all groups have returned the key with the
-// same state. During and after a rebalance, another backend may hold an outdated copy of the key. That
-// copy must not confirm the prefix: the owner omits removed keys, so nothing would contradict the copy.
-func ownersAgree(same []occurrence, groups int) bool {
-	owned := slices.DeleteFunc(slices.Clone(same), func(o occurrence) bool { return o.page.Owns != nil && !o.page.Owns(o.Key) })
-	return len(owned) > 0 && fold(owned, groups).settled
 }
 
 // sorted merges sorted runs pairwise into one run.

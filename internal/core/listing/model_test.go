@@ -5,11 +5,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/listing"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -17,6 +19,9 @@ import (
 // world is a cluster of groups with backends, and what has been acknowledged.
 type world struct {
 	groups [][]*replica
+	rule   *ring.Quorum
+	down   []foci.BackendID // down lists the backends that the client knows to be down.
+	waited time.Duration    // waited is the time that listings have spent waiting for silent backends.
 	time   int64
 	there  map[string]bool // by the newest write; false = removed
 	ever   map[string]bool // was there at some time of the present listing
@@ -25,18 +30,26 @@ type world struct {
 
 func newWorld(t *rapid.T) *world {
 	w := &world{there: map[string]bool{}}
-	for g := range rapid.SampledFrom([]int{1, 2, 3, 3, 5}).Draw(t, "groups") {
+	var weights [][]float64
+	for range rapid.SampledFrom([]int{1, 2, 3, 3, 5}).Draw(t, "groups") {
 		var backends []*replica
 		old := rapid.IntRange(0, 4).Draw(t, "build") == 0
 		for range rapid.IntRange(1, 3).Draw(t, "backends") {
 			backends = append(backends, &replica{
-				group: foci.Group(g + 1), old: old,
+				old:   old,
 				limit: rapid.IntRange(0, 3).Draw(t, "limit"), rows: rapid.IntRange(0, 4).Draw(t, "rows"),
 			})
 		}
-		w.groups = append(w.groups, backends)
+		w.groups, weights = append(w.groups, backends), append(weights, equal(len(backends)))
 	}
+	w.rule = ruleOf(weights...)
 	return w
+}
+
+// owner returns the index of the backend that stores a key in a group. The tests list the bucket with the empty name.
+func (w *world) owner(g int, key string) int {
+	o, _ := w.rule.Ring.Owner(foci.Group(g+1), foci.ObjectID(foci.Name{Key: key}))
+	return int(o.Backend[1])
 }
 
 func (w *world) quorum() int { return len(w.groups)/2 + 1 }
@@ -55,8 +68,7 @@ func (w *world) some(t *rapid.T, least int) []int {
 func (w *world) write(t *rapid.T, key string, op record.Op) {
 	w.time++
 	for _, g := range w.some(t, w.quorum()) {
-		owner := (len(key)*7 + int(key[0]) + int(key[len(key)-1]) + g) % len(w.groups[g])
-		w.groups[g][owner].hold(key, op, w.time)
+		w.groups[g][w.owner(g, key)].hold(key, op, w.time)
 	}
 	w.there[key] = op == record.OpPut
 	if w.moved != nil {
@@ -77,27 +89,20 @@ func (w *world) state(key string) (v record.ReplicaState) {
 	return v
 }
 
-// page asks the backends of exactly a quorum of groups.
-func (w *world) page(t *rapid.T, walk *listing.Walk, q *wire.List) (pages []listing.Page) {
-	q.Epoch = epoch
+// page fetches a page from the groups in a random order, while backends of a minority of the groups may fail.
+func (w *world) page(t *rapid.T, walk *listing.Walk, q *wire.List) {
 	q.Limit = min(q.Limit, rapid.SampledFrom([]uint32{wire.MaxListed, 1, 2, 6}).Draw(t, "page"))
-	for _, g := range w.some(t, w.quorum())[:w.quorum()] {
-		q.Group = foci.Group(g + 1)
-		backends := make([]listing.Backend, len(w.groups[g]))
-		for i := range backends {
-			backends[i] = listing.Backend{ID: foci.BackendID{byte(g), byte(i)}, Share: rapid.SampledFrom([]float64{0, 0.001, 0.5}).Draw(t, "share")}
+	w.rule.Groups = rapid.Permutation(w.rule.Groups).Draw(t, "order")
+	healthy := w.some(t, w.quorum())
+	for g, backends := range w.groups {
+		for _, r := range backends {
+			r.dead = !slices.Contains(healthy, g) && rapid.Bool().Draw(t, "dead")
+			r.silent = !slices.Contains(healthy, g) && rapid.Bool().Draw(t, "silent")
 		}
-		gather := walk.Gather(*q, backends)
-		for requests := gather.Next(); len(requests) > 0; requests = gather.Next() {
-			for _, r := range requests {
-				if err := gather.Reply(&r, w.groups[g][r.Backend[1]].list(&r)); err != nil {
-					t.Fatalf("%+v: %v", r, err)
-				}
-			}
-		}
-		pages = append(pages, gather.Pages()...)
 	}
-	return pages
+	if err := w.fetch(t, walk, q, new(cost)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 var (
@@ -133,7 +138,7 @@ func (w *world) walk(t *rapid.T, o listing.Options, writes int) (items []listing
 		}
 		switch {
 		case step.Ask != nil:
-			walk.Pages(w.page(t, walk, step.Ask), w.quorum())
+			w.page(t, walk, step.Ask)
 		case len(step.Read) > 0:
 			if len(step.Read) > listing.MaxReads {
 				t.Fatalf("%d keys to read at once", len(step.Read))
@@ -191,7 +196,6 @@ func checkListing(t *rapid.T) {
 		w.change(t)
 	}
 	o := listing.Options{
-		Bucket:    "bucket",
 		Delimiter: rapid.SampledFrom([]string{"", "/", "/", "a", "//"}).Draw(t, "delimiter"),
 		Removed:   rapid.Bool().Draw(t, "removed"), Limit: rapid.IntRange(0, 5).Draw(t, "most"),
 	}

@@ -37,6 +37,9 @@ func Check(m *wire.ListReply, asked *wire.List) error {
 	if m.Epoch != asked.Epoch {
 		return foci.Errorf(foci.Protocol, "received keys of epoch %d, but requested epoch %d", m.Epoch, asked.Epoch)
 	}
+	if m.Omitted && asked.Mode&wire.ListMayOmit == 0 {
+		return foci.Errorf(foci.Protocol, "received a page without the requested tombstones")
+	}
 	after, skipped := asked.After, ""
 	for i := range m.Keys {
 		k := m.Keys[i].Key

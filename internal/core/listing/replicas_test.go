@@ -16,11 +16,14 @@ const epoch = 3
 
 // replica is a backend as a listing sees it.
 type replica struct {
-	group foci.Group
 	keys  map[string]wire.Listed
-	old   bool // of an earlier build: no delimiters, no tags
+	old   bool // of an earlier build: no delimiters, no tags, no omitted tombstones
 	limit int  // keys of a page; 0 = as many as are asked for
 	rows  int  // rows that a page reads; 0 = any number
+
+	dead    bool // dead makes every request fail.
+	silent  bool // silent leaves every request without a response.
+	merging bool // merging leaves requests without a response, unless they accept a partial response.
 
 	sorted []string // sorted caches the keys in order. Keys are never deleted from the map.
 }
@@ -67,8 +70,8 @@ func (r *replica) list(q *wire.List) *wire.ListReply {
 			break
 		}
 		rows++
-		if grouped && !q.Removed && !k.ReplicaState.Exists() {
-			passed = key
+		if !k.ReplicaState.Exists() && (grouped && !q.Removed || !r.old && q.Mode&wire.ListMayOmit != 0) {
+			passed, m.Omitted = key, m.Omitted || !grouped
 			continue
 		}
 		passed = ""

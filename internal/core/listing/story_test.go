@@ -2,11 +2,12 @@ package listing_test
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/listing"
+	"github.com/foci-store/foci/internal/core/quorum"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/story"
@@ -20,7 +21,7 @@ type teller struct {
 	*story.Story
 	walk  *listing.Walk
 	asked *wire.List
-	pages []listing.Page
+	pages []*wire.ListReply // pages has the responses of the groups, in order.
 
 	groups int // of a page
 }
@@ -35,18 +36,17 @@ func (s *teller) event(words []string) []string {
 	case "list":
 		s.walk = listing.New(s.options(words[1:]))
 	case "page":
-		p := listing.Page{Group: foci.Group(s.Number(words[1])), ListReply: &wire.ListReply{Epoch: epoch}}
+		p := &wire.ListReply{Epoch: epoch}
 		for _, w := range words[2:] {
-			s.page(p.ListReply, w)
+			s.page(p, w)
 		}
-		if err := listing.Check(p.ListReply, s.asked); err != nil {
+		if err := listing.Check(p, s.asked); err != nil {
 			return []string{"refused: " + err.Error()}
 		}
 		s.pages = append(s.pages, p)
 		return nil
 	case "merge":
-		s.walk.Pages(s.pages, s.groups)
-		s.pages = nil
+		s.merge()
 	case "found":
 		for _, w := range words[1:] {
 			k := s.key(w)
@@ -56,6 +56,18 @@ func (s *teller) event(words []string) []string {
 		s.T.Fatalf("an unknown event: %q", words)
 	}
 	return s.steps()
+}
+
+// merge fetches a page from a bare quorum of groups, with one backend each.
+func (s *teller) merge() {
+	f := newFetch(s.walk, s.asked, ruleOf(slices.Repeat([][]float64{{1}}, 2*s.groups-1)...))
+	for i, ask := range slices.Clone(f.Start(0).Asks) {
+		f.Answer(0, ask.RequestID, quorum.Answer{Msg: s.pages[i]})
+	}
+	if again, err := f.Result(); again || err != nil {
+		s.T.Fatalf("the page was not accepted: %v", err)
+	}
+	s.pages = nil
 }
 
 func (s *teller) options(words []string) listing.Options {

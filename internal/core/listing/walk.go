@@ -3,6 +3,7 @@ package listing
 import (
 	"strings"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -42,7 +43,7 @@ type Item struct {
 
 // Step is the caller's next action. Exactly one field is set.
 type Step struct {
-	Ask   *wire.List // run a Gather for each group of a quorum, then call Pages
+	Ask   *wire.List // run a Fetch for this request
 	Read  []string   // read these keys from a quorum, then call Found for each
 	Items []Item     // return these items to the user, in order
 	Done  bool
@@ -64,6 +65,9 @@ type Walk struct {
 	items []Item
 	count int // count is the number of items produced.
 	asked int // asked is the number of pages requested.
+
+	slow     map[foci.BackendID]bool // slow holds the backends whose latest request failed or was overdue.
+	omitFrom int                     // omitFrom is the number of the next page that may omit tombstones.
 }
 
 // level is a walk over the keys of one prefix.
@@ -87,6 +91,7 @@ type level struct {
 // New begins a listing.
 func New(o Options) *Walk {
 	w := &Walk{o: o, outer: level{prefix: o.Prefix, delimiter: o.Delimiter, startKey: o.After, density: o.Hint}}
+	w.slow = map[foci.BackendID]bool{}
 	if p, ok := CommonPrefix(o.After, o.Prefix, o.Delimiter); ok && p == o.After {
 		w.outer.startKey = Behind(p)
 	}
@@ -157,13 +162,9 @@ func (w *Walk) mode() (m wire.ListMode) {
 	return m
 }
 
-// Pages supplies the responses to an Ask step, from all backends of the given number of groups.
-func (w *Walk) Pages(pages []Page, groups int) {
-	l := w.level()
-	var more bool
-	l.queue, l.startKey, more = merge(pages, groups, l.prefix, l.delimiter)
-	l.last = !more
-	l.learn(pages, groups, w.count)
+// shows reports whether the listing includes a key in the given state.
+func (w *Walk) shows(v *record.ReplicaState) bool {
+	return w.mode().Shows(v) || w.o.Removed && v.BaseOp.IsTombstone()
 }
 
 // Found supplies the state of a key, as read from a quorum.
@@ -183,7 +184,7 @@ func (w *Walk) decided(e *entry) bool {
 	return e.settled || mutant.On(mutant.WitnessUnread) && (e.prefix != "" || w.inner != nil)
 }
 
-// undecided returns the upcoming keys on which the groups disagree, and which must be read. For
+// undecided returns the upcoming keys on which the owners disagree, and which must be read. For
 // a common prefix it considers only the first key.
 func (w *Walk) undecided(l *level) (keys []string) {
 	maxKeys := MaxReads
@@ -210,7 +211,7 @@ func (w *Walk) undecided(l *level) (keys []string) {
 func (w *Walk) consume(l *level) {
 	e := l.queue[0]
 	l.queue = l.queue[1:]
-	shown := w.mode().Shows(&e.ReplicaState) || w.o.Removed && e.ReplicaState.BaseOp.IsTombstone()
+	shown := w.shows(&e.ReplicaState)
 	switch {
 	case w.inner != nil:
 		if shown {

@@ -22,6 +22,7 @@ func markedSamples() []codec.Message {
 		&QueryReply{Stat: true, Entry: entry, Promises: Promises{Promised: entry.Version}},
 		&Store{Record: record.Record{Entry: entry}},
 		&Pulled{Logs: []FetchReply{{Entries: []FetchedEntry{{Entry: entry}}}, {Entries: []FetchedEntry{}}}},
+		&ListReply{Keys: []Listed{{Key: "a", Described: true, Encryption: key}}, Omitted: true},
 		&ListReply{Keys: []Listed{{Key: "a"}, {Key: "b", Described: true, Encryption: key}}},
 	}
 }

@@ -24,7 +24,7 @@ const (
 )
 
 // List asks one backend for a bucket's keys in sorted order, starting after a given key. The
-// response includes tombstones.
+// response includes tombstones, unless the request sets [ListMayOmit].
 type List struct {
 	Target
 	Bucket string
@@ -45,7 +45,7 @@ type List struct {
 	Mode     ListMode
 }
 
-// ListMode is a set of options for listing versioned objects.
+// ListMode is a set of options for a listing.
 type ListMode uint8
 
 // The options.
@@ -57,6 +57,10 @@ const (
 	ListNoMeta
 	// ListMarkers treats a key whose current version is a delete marker as existing.
 	ListMarkers
+	// ListMayOmit allows the backend to omit the keys that do not count as existing; see [ListReply.Omitted].
+	ListMayOmit
+	// ListPartial allows a backend to respond while it is merging token ranges. The requester ignores those ranges.
+	ListPartial
 )
 
 // Shows reports whether an object counts as existing in this mode.
@@ -108,7 +112,7 @@ func (l *List) Decode(r *codec.Reader) {
 		l.Describe = Share(r.U8()) & AllKeys
 	}
 	if l.Mode = 0; r.More() {
-		l.Mode = ListMode(r.U8()) & (ListHeaders | ListNoMeta | ListMarkers)
+		l.Mode = ListMode(r.U8()) & (ListHeaders | ListNoMeta | ListMarkers | ListMayOmit | ListPartial)
 	}
 }
 
@@ -164,6 +168,9 @@ type ListReply struct {
 	// key. If Until is empty, the page ends with its last key, or with the common
 	// prefix that this key represents.
 	Until string
+
+	// Omitted reports that the backend has made use of [ListMayOmit].
+	Omitted bool
 }
 
 // Bits of the per-key flag byte that follows the list of keys.
@@ -181,17 +188,22 @@ func (l *ListReply) Append(b []byte) []byte {
 	for i := range l.Keys {
 		b = l.Keys[i].ReplicaState.Append(codec.AppendString(b, l.Keys[i].Key))
 	}
-	return l.appendEncryption(l.appendMore(b))
+	return l.appendOptional(l.appendMore(b))
 }
 
-// appendEncryption encodes the mark of every key, unless no key has one.
-func (l *ListReply) appendEncryption(b []byte) []byte {
-	if !slices.ContainsFunc(l.Keys, func(k Listed) bool { return k.Encryption != "" }) {
-		return b
+// appendOptional encodes the keys' encryption marks and Omitted. It leaves out trailing fields that are empty.
+func (l *ListReply) appendOptional(b []byte) []byte {
+	marked := slices.ContainsFunc(l.Keys, func(k Listed) bool { return k.Encryption != "" })
+	if marked || l.Omitted {
+		b = codec.AppendBool(b, marked)
 	}
-	b = codec.AppendBool(b, true)
-	for i := range l.Keys {
-		b = l.Keys[i].Encryption.Append(b)
+	if marked {
+		for i := range l.Keys {
+			b = l.Keys[i].Encryption.Append(b)
+		}
+	}
+	if l.Omitted {
+		b = codec.AppendBool(b, true)
 	}
 	return b
 }
@@ -237,6 +249,7 @@ func (l *ListReply) Decode(r *codec.Reader) {
 			l.Keys[i].Encryption.Decode(r)
 		}
 	}
+	l.Omitted = readOptional(r)
 }
 
 func (l *ListReply) decodeMore(r *codec.Reader) {

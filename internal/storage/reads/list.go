@@ -9,12 +9,12 @@ import (
 	"github.com/foci-store/foci/internal/storage/segment"
 )
 
-// MaxScanned bounds the rows that one page reads. A common prefix may have millions of deleted
+// MaxScanned bounds the rows that one page reads. A bucket or a common prefix may have millions of deleted
 // keys before its first existing key, or no existing key at all.
 const MaxScanned = 16 * wire.MaxListed
 
-// List returns a page of a bucket's keys, including deleted keys. For a common prefix it
-// returns only the first key that proves that the prefix exists. The caller sets rep.Epoch.
+// List returns a page of a bucket's keys, including deleted keys unless rep.Omitted is set. For a common
+// prefix it returns only the first key that proves that the prefix exists. The caller sets rep.Epoch.
 //
 // Kinds of errors: Invalid (bucket), NotReady, Corrupt, Closed.
 func (a *API) List(l *wire.List) (rep wire.ListReply, err error) {
@@ -116,7 +116,8 @@ type page struct {
 	mode       wire.ListMode
 	removed    bool          // a removed key counts as proof that its common prefix exists
 	rows       int           // number of rows read
-	skippedKey string        // key of the last row, if it was a deleted key skipped under a common prefix
+	deleted    int           // number of deleted keys among those rows, outside common prefixes
+	skippedKey string        // key of the last row, if it was a deleted key that was skipped
 	places     []segment.Loc // the [index.Listing.Loc] of each key
 }
 
@@ -127,7 +128,7 @@ func (p *page) add(k *index.Listing) index.Step {
 	}
 	p.rows++
 	evidence := p.removed || p.mode.Shows(&k.ReplicaState)
-	if k.Prefix != "" && !evidence {
+	if !evidence && (k.Prefix != "" || p.omitsDeleted()) {
 		p.skippedKey = k.Key
 		return index.Next
 	}
@@ -135,6 +136,31 @@ func (p *page) add(k *index.Listing) index.Step {
 	p.Keys = append(p.Keys, wire.Listed{Key: k.Key, ReplicaState: k.ReplicaState, Tag: tagOf(&k.Tag), Skips: k.Prefix != ""})
 	p.places = append(p.places, k.Loc)
 	return index.Skip
+}
+
+// spareDeleted is the most by which a page's deleted keys may outnumber its other keys before they are omitted.
+const spareDeleted = 32
+
+// omitsDeleted counts a deleted key, and reports whether the page omits its deleted keys. An omission makes the
+// requester ask every replica instead of a quorum, which pays only if most keys are deleted.
+func (p *page) omitsDeleted() bool {
+	if p.Omitted || p.mode&wire.ListMayOmit == 0 {
+		return p.Omitted
+	}
+	existing := len(p.Keys) - p.deleted
+	p.deleted++
+	if p.deleted <= existing+min(spareDeleted, p.limit/2) {
+		return false
+	}
+	kept := 0
+	for i := range p.Keys {
+		if p.mode.Shows(&p.Keys[i].ReplicaState) {
+			p.Keys[kept], p.places[kept] = p.Keys[i], p.places[i]
+			kept++
+		}
+	}
+	p.Keys, p.places, p.Omitted = p.Keys[:kept], p.places[:kept], true
+	return true
 }
 
 // tagOf converts an index tag to its wire form.

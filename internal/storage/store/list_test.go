@@ -156,14 +156,45 @@ func TestPageOfRemovedKeys(t *testing.T) {
 	}
 	add("b", record.OpPut)
 	wg.Wait()
-	l := wire.List{Bucket: "bucket", Delimiter: "/"}
-	rep, err := b.List(&l)
-	if want := fmt.Sprintf("a/%06d", reads.MaxScanned-1); err != nil || len(rep.Keys) != 0 || !rep.More || rep.Until != want {
-		t.Fatalf("%d keys, more %v until %q, want %q: %v", len(rep.Keys), rep.More, rep.Until, want, err)
+	for _, l := range []wire.List{{Bucket: "bucket", Delimiter: "/"}, {Bucket: "bucket", Mode: wire.ListMayOmit, Limit: 10}} {
+		rep, err := b.List(&l)
+		if want := fmt.Sprintf("a/%06d", reads.MaxScanned-1); err != nil || len(rep.Keys) != 0 || !rep.More || rep.Until != want {
+			t.Fatalf("%d keys, more %v until %q, want %q: %v", len(rep.Keys), rep.More, rep.Until, want, err)
+		}
+		l.After = rep.Until
+		rep, err = b.List(&l)
+		if err != nil || len(rep.Keys) != 1 || rep.Keys[0].Key != "b" || rep.More || rep.Until != "" || rep.Omitted != (l.Mode != 0) {
+			t.Fatalf("the page after it: %+v, %v", rep, err)
+		}
 	}
-	l.After = rep.Until
-	rep, err = b.List(&l)
-	if err != nil || len(rep.Keys) != 1 || rep.Keys[0].Key != "b" || rep.More || rep.Until != "" {
-		t.Fatalf("the page after it: %+v, %v", rep, err)
+}
+
+// TestOmissionKeepsExistingKeys checks that a page omits its tombstones only if they dominate, and that the other keys keep their metadata.
+func TestOmissionKeepsExistingKeys(t *testing.T) {
+	t.Parallel()
+	b := open(t, testOptions(vfs.NewCrashable()))
+	defer closeIt(t, b)
+	stored := make(chan error, 1)
+	for i := range 60 {
+		key := fmt.Sprintf("%02d", i)
+		r := storetest.Record(record.OpRemove, key, 1, nil, nil)
+		if i%25 == 5 {
+			r = storetest.Record(record.OpPut, key, 1, []byte(key), []byte(key))
+		}
+		b.Put(&wire.Store{Record: r}, func(_ bool, err error) { stored <- err })
+		if err := <-stored; err != nil {
+			t.Fatal(err)
+		}
+	}
+	for prefix, want := range map[string]int{"": 3, "0": 10} {
+		rep, err := b.List(&wire.List{Bucket: "bucket", Prefix: prefix, Mode: wire.ListMayOmit, Describe: wire.AllKeys})
+		if err != nil || len(rep.Keys) != want || rep.Omitted != (prefix == "") {
+			t.Fatalf("prefix %q: %d keys, want %d; omitted: %v, %v", prefix, len(rep.Keys), want, rep.Omitted, err)
+		}
+		for _, k := range rep.Keys {
+			if k.ReplicaState.Exists() && string(k.Meta) != k.Key {
+				t.Errorf("key %q has the metadata %q", k.Key, k.Meta)
+			}
+		}
 	}
 }

@@ -35,6 +35,7 @@ var layers = []layer{
 	{"internal/core/paxos", 6},
 	{"internal/core/coded", 6},
 	{"internal/core/feed", 6},
+	{"internal/core/listing", 6},
 	{"internal/core/versioning", 7},
 	{"internal/core/casrecord", 7},
 	{"internal/core/repair", 7},

@@ -27,6 +27,7 @@ type workload struct {
 	shares    bool                      // objects share uploads
 	journal   bool                      // clients write and seal the slots of a journal
 	codes     bool                      // the bucket is erasure coded for some of the run
+	lists     bool                      // clients list the keys
 	strict    bool                      // after its first compare-and-set, an object accepts no plain changes
 }
 
@@ -95,7 +96,7 @@ const bucket = "sim"
 // objectIDs holds the IDs of the workloads' keys, because the checks would spend much of their time on hashing.
 var objectIDs = func() map[string]foci.ID {
 	ids := map[string]foci.ID{}
-	for _, key := range slices.Concat(plain.keys, swaps.keys, versioned.keys, copies.keys) {
+	for _, key := range slices.Concat(plain.keys, swaps.keys, versioned.keys, copies.keys, listed.keys) {
 		ids[key] = foci.ObjectID(nameOf(key))
 	}
 	for i, key := range chunkKeys {
@@ -205,6 +206,11 @@ func (c *client) next() {
 	}
 	if c.shares {
 		c.actOnCopies()
+		return
+	}
+	if c.lists && c.Chance(0.4) {
+		c.running = 1
+		c.listKeys(func(error) { c.ended() })
 		return
 	}
 	if c.codes && c.actOnChunks() {

@@ -63,6 +63,7 @@ type cluster struct {
 	states         map[string]content // content of each key, as last seen by a client
 	tokens         uint64             // number of fencing tokens granted
 	quorumErr      error              // the first acknowledged write that a quorum of replicas lacked
+	listErr        error              // the first wrong result of a listing
 	completionErr  error              // error for the first operation that did not end exactly once by its deadline
 	Counts
 }
@@ -90,7 +91,7 @@ func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)
 
 func newCluster(seed uint64, v Mutant) *cluster {
 	world, refills := engine.New(seed, 0x666f6369), seed%Heals >= Refills
-	heals := seed >= Heals
+	heals, lists := seed%Lists >= Heals, seed >= Lists
 	forwards, feeds := seed%Feeds >= Forwards, seed%Refills >= Feeds
 	regroups := seed%Forwards >= Regroups || seed%Regroups >= Codes
 	seed %= Regroups
@@ -104,6 +105,9 @@ func newCluster(seed uint64, v Mutant) *cluster {
 		versions:           newVersionState(),
 		uploads:            uploadState{heads: map[foci.Version]*record.Record{}, freedAt: map[string]time.Duration{}},
 		appliedStores:      map[*wire.Store]bool{},
+	}
+	if lists {
+		c.workload = &listed
 	}
 	if feeds {
 		c.following = newMirror()
@@ -203,7 +207,7 @@ func (c *cluster) firstLayout() *layout {
 func (c *cluster) drawLinks(seed uint64) simmesh.Config {
 	return simmesh.Config{
 		Mutants: c.mutant.links(),
-		Direct:  c.versioned || c.journal || c.regroups || c.refills || c.following != nil,
+		Direct:  c.lists || c.versioned || c.journal || c.regroups || c.refills || c.following != nil,
 		Linked:  c.Rand.IntN(5) == 0,
 		Eager:   c.Rand.IntN(2) == 0,
 		Alike:   drawAlike(seed),

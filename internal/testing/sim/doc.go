@@ -90,6 +90,12 @@
 // refuses a key. Whenever the runner reports a lag, the destination must have every record that a quorum acknowledged earlier.
 // In the end, the destination must equal the source.
 //
+// # Listings
+//
+// From seed [Lists] on, clients put, remove and list keys (core/listing), without links or relays. Some removes reach one
+// replica while another replica has missed the put. A listing must reflect every write that was acknowledged before it began.
+// It may omit an acknowledged key only if no quorum can read that put afterwards.
+//
 // # Reproducibility
 //
 // The seed determines every event, so a failing run can be replayed. A [Mutant] disables one

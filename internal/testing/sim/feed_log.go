@@ -77,8 +77,8 @@ func (n *node) compactLog() {
 	}
 }
 
-// refusesFeed returns the reason why the node cannot serve a request for its whole backend, or nil.
-func (n *node) refusesFeed(t *wire.Target) error {
+// refusesBackend returns the reason why the node cannot serve a request for its whole backend, or nil.
+func (n *node) refusesBackend(t *wire.Target, mayBeMerging bool) error {
 	l := n.layouts[n.epoch]
 	switch {
 	case t.Epoch > n.epoch:
@@ -89,7 +89,7 @@ func (n *node) refusesFeed(t *wire.Target) error {
 		return n.stale(n.epoch)
 	case !slices.Contains(l.set, t.Group) || n.Now < n.readyAt:
 		return foci.Errorf(foci.NotReady, "the node does not serve the bucket")
-	case (l.isMerging(n.at, 0) || l.isMerging(n.at, 1)) && n.mutant != MergingDrained, n.Chance(n.busyRate):
+	case (l.isMerging(n.at, 0) || l.isMerging(n.at, 1)) && !mayBeMerging, n.Chance(n.busyRate):
 		return &foci.Error{Kind: foci.Busy, Msg: "the node is still receiving a token range", RetryAfter: n.UpTo(50 * time.Millisecond)}
 	}
 	return nil
@@ -106,7 +106,7 @@ func (n *node) serveFeed(m wire.Aimed, reply func(quorum.Answer)) bool {
 	if !isChanges && !isLocate {
 		return false
 	}
-	switch err := n.refusesFeed(m.Aim()); {
+	switch err := n.refusesBackend(m.Aim(), n.mutant == MergingDrained); {
 	case err != nil:
 		reply(quorum.Answer{Err: err})
 	case isChanges:

@@ -287,6 +287,10 @@ var inCore = map[Mutant][]mutant.Name{
 	UnversionedAccepted: {mutant.UnversionedAccepted},
 	VersionsUndelivered: {mutant.VersionsUndelivered},
 
+	RangeWithoutQuorum: {mutant.RangeWithoutQuorum},
+	OmissionByQuorum:   {mutant.OmissionByQuorum},
+	MinorityListed:     {mutant.MinorityListed},
+
 	GuessBelowNewest: {mutant.GuessBelowNewest},
 
 	HeadUnadmitted:  {mutant.HeadUnadmitted},

@@ -183,11 +183,15 @@ var caughtBy = map[Mutant]uint64{
 	HealingDuringOutage:    Heals + Codes + 20,
 	HealingBreaksQuorum:    Heals + Regroups + Swaps + 6,
 	HealingWaitsSilently:   Heals + Swaps + 2,
+
+	RangeWithoutQuorum: Lists + 3,
+	OmissionByQuorum:   Lists + 7,
+	MinorityListed:     Lists + 1,
 }
 
 var allMutants = slices.Concat(
 	Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, RefillMutants, ForwardMutants, FeedMutants,
-	HealingMutants,
+	HealingMutants, ListMutants,
 )
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -281,6 +285,8 @@ func firstSeedFor(v Mutant) uint64 {
 		return Codes
 	case slices.Contains(RefillMutants, v):
 		return Refills + Swaps
+	case slices.Contains(ListMutants, v):
+		return Lists
 	case slices.Contains(ForwardMutants, v):
 		return Forwards
 	case slices.Contains(FeedMutants, v):

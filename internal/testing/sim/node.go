@@ -118,7 +118,7 @@ func (n *node) handle(m codec.Message, reply func(quorum.Answer)) {
 		return
 	}
 	aimed := m.(wire.Aimed)
-	if n.serveFeed(aimed, reply) {
+	if n.serveFeed(aimed, reply) || n.serveList(aimed, reply) {
 		return
 	}
 	id := aimed.About()
@@ -297,6 +297,10 @@ func (n *node) fetch(f *wire.Fetch, records []record.Record) quorum.Answer {
 func (n *node) put(m *wire.Store, evidence version.Evidence, reply func(quorum.Answer)) {
 	if err := cmp.Or(n.sealed(m), n.checkAge(m), n.checkSpace()); err != nil {
 		reply(quorum.Answer{Err: err})
+		return
+	}
+	if n.missesWrite(m) {
+		reply(quorum.Answer{Err: foci.Errorf(foci.Corrupt, "the write has failed")})
 		return
 	}
 	n.noteSent(&m.Record)

@@ -70,6 +70,7 @@ type Counts struct {
 	Regroup              RegroupCounts
 	Code                 CodeCounts
 	Feed                 FeedCounts
+	List                 ListCounts
 	Healing              HealingCounts
 	Links                simmesh.Counts
 }
@@ -82,10 +83,10 @@ func (c *Counts) Add(o *Counts) {
 	}
 }
 
-// numbers returns the integer fields of c, c.Regroup, c.Code, c.Feed, c.Healing and c.Links, by name.
+// numbers returns the integer fields of c, c.Regroup, c.Code, c.Feed, c.List, c.Healing and c.Links, by name.
 func numbers(c *Counts) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
-	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Feed, &c.Healing, &c.Links} {
+	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Feed, &c.List, &c.Healing, &c.Links} {
 		v := reflect.ValueOf(part).Elem()
 		for i := range v.NumField() {
 			if v.Field(i).Kind() == reflect.Int {
@@ -170,7 +171,7 @@ func (c *cluster) runWithFaults() {
 		c.After(c.Between(0, 300*time.Millisecond), c.injectFaults)
 	}
 	c.After(c.Between(0, 300*time.Millisecond), c.destroyTombstones)
-	if c.versioned || c.regroups || c.refills || c.following != nil {
+	if c.versioned || c.lists || c.regroups || c.refills || c.following != nil {
 		c.calmDown()
 	}
 	if c.codes {
@@ -297,6 +298,11 @@ func (c *cluster) readBack() error {
 	if len(c.regrouping.dead) > 0 || c.healing != nil { // under an old layout, a read from all groups fails before any replica reports the new layout
 		c.clients[0].adoptNewest()
 	}
+	if c.lists {
+		if err := c.mustList(); err != nil {
+			return err
+		}
+	}
 	if err := c.readThroughQuorums(); err != nil {
 		return err
 	}
@@ -347,7 +353,7 @@ func (c *cluster) verify() error {
 	if c.completionErr != nil {
 		return c.completionErr
 	}
-	if err := cmp.Or(c.coding.err, c.quorumErr); err != nil {
+	if err := cmp.Or(c.coding.err, c.quorumErr, c.listErr); err != nil {
 		return err
 	}
 	if err := c.mesh.Err; err != nil {
@@ -359,7 +365,7 @@ func (c *cluster) verify() error {
 		}
 	}
 	least := minAcked
-	if c.fenced || c.versioned || c.codes { // these changes take more round trips
+	if c.fenced || c.versioned || c.codes || c.lists { // these operations take more round trips
 		least /= 2
 	}
 	// Ambushes may leave little time for other operations. With healing, a bucket on two groups may lack a quorum until the faults end.
