@@ -144,9 +144,8 @@ func scrape(t *testing.T, s *Server) string {
 	return string(text)
 }
 
-// TestTooManyScrapers: connections over the limit are closed, and those within
-// it go on.
-func TestTooManyScrapers(t *testing.T) {
+// Connections that send nothing must not make a scrape or a liveness probe fail.
+func TestScrapeBesideIdleConnections(t *testing.T) {
 	s, err := Serve("127.0.0.1:0", nil, pair(t), slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
@@ -159,26 +158,15 @@ func TestTooManyScrapers(t *testing.T) {
 		}
 		return c
 	}
-	var held []net.Conn
 	for range maxConns {
-		held = append(held, dial())
+		defer dial().Close()
 	}
-	over := dial()
-	if n, err := over.Read(make([]byte, 1)); err == nil {
-		t.Errorf("connection %d: %d bytes came, want it closed", maxConns+1, n)
+	c := dial()
+	defer c.Close()
+	fmt.Fprint(c, "GET /metrics HTTP/1.0\r\n\r\n")
+	if text, err := io.ReadAll(c); !strings.Contains(string(text), "foci_layout_epoch") {
+		t.Errorf("the scrape returned %.100q, %v", text, err)
 	}
-	over.Close()
-	for _, c := range held {
-		c.Close()
-	}
-	// Their places are free again as soon as the server has seen the ends.
-	testwait.True(t, time.Minute, "a place to be freed", func() bool {
-		c := dial()
-		defer c.Close()
-		fmt.Fprint(c, "GET /metrics HTTP/1.0\r\n\r\n")
-		text, _ := io.ReadAll(c)
-		return strings.Contains(string(text), "foci_layout_epoch")
-	})
 }
 
 func TestAddresses(t *testing.T) {
@@ -228,7 +216,7 @@ func TestDocument(t *testing.T) {
 const preface = `# Metrics
 
 A node serves metrics in the format of Prometheus at ` + "`/metrics`" + ` of the address in ` + "`" + `metrics = "127.0.0.1:9100"` + "`" + ` of foci.toml, or in
-` + "`foci serve --metrics`" + `; without one it serves none. It takes at most 16 connections and serves 2 scrapes at a time.
+` + "`foci serve --metrics`" + `; without one it serves none. It keeps at most 128 connections, closes idle connections to make room, and serves 2 scrapes at a time.
 
 On an address that other machines reach, scrapers must send a token; without one the node does not start. The token is one line of
 16 characters or more in a file that other users of the machine cannot read, named by ` + "`" + `metrics_token = "FILE"` + "`" + ` in foci.toml or

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -15,11 +14,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/transport/httpconns"
 )
 
 // Limits of the listener. Scrapers are few, and their requests are short.
 const (
-	maxConns     = 16 // concurrent connections; further connections are closed
+	maxConns     = 128 // concurrent connections
 	maxHeader    = 8 << 10
 	readTimeout  = 5 * time.Second
 	writeTimeout = 30 * time.Second
@@ -84,7 +84,7 @@ func serve(addr string, token *Token, c prometheus.Collector, log *slog.Logger, 
 	}
 	go func() {
 		defer close(s.ended)
-		if err := s.http.Serve(&bounded{Listener: l}); !errors.Is(err, http.ErrServerClosed) {
+		if err := httpconns.Serve(s.http, l, maxConns); !errors.Is(err, http.ErrServerClosed) {
 			log.Error("the metrics server has stopped", "addr", addr, "err", err)
 		}
 	}()
@@ -104,48 +104,4 @@ func (s *Server) Close() error {
 	}
 	<-s.ended
 	return err
-}
-
-// bounded is a listener that allows at most maxConns open connections.
-type bounded struct {
-	net.Listener
-	mu   sync.Mutex
-	open int // guarded by mu
-}
-
-// Accept returns the next connection within the limit, and closes any excess connections.
-func (b *bounded) Accept() (net.Conn, error) {
-	for {
-		c, err := b.Listener.Accept()
-		if err != nil {
-			return nil, err
-		}
-		b.mu.Lock()
-		full := b.open >= maxConns
-		if !full {
-			b.open++
-		}
-		b.mu.Unlock()
-		if !full {
-			return &counted{Conn: c, from: b}, nil
-		}
-		_ = c.Close()
-	}
-}
-
-// counted is one of the connections of a bounded listener.
-type counted struct {
-	net.Conn
-	from *bounded
-	once sync.Once
-}
-
-// Close closes the connection and frees its slot.
-func (c *counted) Close() error {
-	c.once.Do(func() {
-		c.from.mu.Lock()
-		c.from.open--
-		c.from.mu.Unlock()
-	})
-	return c.Conn.Close()
 }

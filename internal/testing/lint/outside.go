@@ -50,6 +50,7 @@ var openers = []opener{
 			"internal/testing/conntest",          // connection pairs for tests
 			"internal/transport/dns",             // DNS
 			"internal/transport/nowait",          // wraps listeners that other packages open
+			"internal/transport/httpconns",       // wraps listeners that other packages open
 			"internal/transport/beacon",          // multicast
 			"internal/cli/bench/mesh_net.go",     // a bare TCP connection, and one that is reset under load
 			"internal/cli/localcluster/ports.go", // checks for busy ports before foci up starts nodes
@@ -68,18 +69,19 @@ var openers = []opener{
 	{
 		path: "net/http", what: "sockets", home: "internal/node/metrics", opens: httpFunction,
 		exceptions: []string{
-			"examples",                   // the examples run their own servers
-			"test",                       // scrapes metrics
-			"internal/s3",                // accepts S3 clients' connections and never dials
-			"internal/console/server.go", // accepts browsers' connections and never dials
-			"internal/console/portal",    // accepts browsers' connections and never dials
-			"internal/remote/s3store",    // calls other S3 stores
-			"internal/remote/openid",     // calls OpenID providers
-			"internal/jobs/notify",       // calls webhooks
-			"internal/testing/s3fault",   // a proxy that injects faults in tests
-			"client/otlp",                // sends traces to a collector
-			"internal/cli/kubeapi",       // calls the Kubernetes API
-			"internal/cli/bench/s3.go",   // the benchmark's S3 client
+			"examples",                     // the examples run their own servers
+			"test",                         // scrapes metrics
+			"internal/s3",                  // accepts S3 clients' connections and never dials
+			"internal/console/server.go",   // accepts browsers' connections and never dials
+			"internal/console/portal",      // accepts browsers' connections and never dials
+			"internal/remote/s3store",      // calls other S3 stores
+			"internal/remote/openid",       // calls OpenID providers
+			"internal/jobs/notify",         // calls webhooks
+			"internal/testing/s3fault",     // a proxy that injects faults in tests
+			"internal/transport/httpconns", // runs servers that other packages create
+			"client/otlp",                  // sends traces to a collector
+			"internal/cli/kubeapi",         // calls the Kubernetes API
+			"internal/cli/bench/s3.go",     // the benchmark's S3 client
 		},
 	},
 }
