@@ -148,7 +148,10 @@ func (p *archivePlan) admit(ctx context.Context, t *transfer, w io.Writer) (io.W
 	if err := t.admit(); err != nil {
 		return nil, err
 	}
-	paced, err := t.pass.Writer(w, -1, nil)
+	if err := t.reserve(-1); err != nil {
+		return nil, err
+	}
+	paced, err := t.pass.Writer(w, -1, t.ticket)
 	return paced, explainLimit(err)
 }
 

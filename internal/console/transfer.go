@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/catalog"
@@ -20,16 +21,18 @@ import (
 	"github.com/foci-store/foci/internal/s3/throttle"
 )
 
-// Meter applies the rate limits to the content that a console moves, and adds each transfer to its bucket's access log.
+// Meter applies the limits on rates and memory to the content that a console moves, and adds each transfer to its bucket's access log.
 // It is safe for concurrent use.
 type Meter struct {
 	throttle throttle.Throttle
 	log      *accesslog.Logger
+	large    *limit.Gate // large limits the memory of transfers of more than limit.MaxSmall bytes.
 }
 
 // NewMeter returns a meter, which must be closed. The sessions of the catalog and of the logs need administrator rights.
 func NewMeter(buckets *catalog.Catalog, rates *limit.Rates, logs accesslog.Config) *Meter {
-	return &Meter{throttle.Throttle{Catalog: buckets, Rates: rates}, accesslog.New(logs)}
+	large := limit.NewGate(limit.GateConfig{Memory: memory.Size(96<<20, 2<<30), Queue: 256, Timeout: pageTimeout})
+	return &Meter{throttle.Throttle{Catalog: buckets, Rates: rates}, accesslog.New(logs), large}
 }
 
 // Close delivers the remaining lines of the access logs.
@@ -44,6 +47,7 @@ type transfer struct {
 	meter  *Meter // meter is nil if the console's credential may not read the limits and the logging settings.
 	req    request.Request
 	pass   *limit.Pass
+	ticket *limit.Ticket
 	result accesslog.Transfer
 }
 
@@ -77,9 +81,27 @@ func (t *transfer) admit() (err error) {
 	return explainLimit(err)
 }
 
+// reserve waits for the memory to move size bytes, or fails with Busy. A negative size is unknown.
+func (t *transfer) reserve(size int64) (err error) {
+	if size < 0 {
+		size = limit.MaxRequest
+	}
+	if t.meter == nil || size <= limit.MaxSmall {
+		return nil
+	}
+	t.ticket, err = t.meter.large.Admit(t.req.Sent.Context(), min(size, limit.MaxRequest), nil)
+	if err != nil {
+		return &foci.Error{Kind: foci.Busy, Msg: "other transfers hold all of the console's memory", Fix: "try again later"}
+	}
+	return nil
+}
+
 // pace returns a reader that moves size bytes within the rate limits. It fails with Busy if a limit is reached.
 func (t *transfer) pace(r io.Reader, size int64) (io.Reader, error) {
-	paced, err := t.pass.Reader(r, size, nil)
+	if err := t.reserve(size); err != nil {
+		return nil, err
+	}
+	paced, err := t.pass.Reader(r, size, t.ticket)
 	return paced, explainLimit(err)
 }
 
@@ -97,6 +119,7 @@ func (t *transfer) end(err error) {
 		t.result.Status = s3err.Of(err).Status
 	}
 	t.result.Status, t.result.Err = cmp.Or(t.result.Status, http.StatusOK), err
+	t.ticket.Release()
 	t.pass.Done(t.result.Status)
 	if t.meter != nil {
 		t.meter.log.RecordTransfer(&t.req, &t.result)

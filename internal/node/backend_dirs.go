@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -307,7 +308,7 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 		HistoryVersions: bs.cfg.HistoryVersions, HistoryAge: bs.cfg.HistoryAge,
 		Buckets: bs.bucketsOf(s), Keys: backendKeys{bs.env}, Devices: &bs.devices,
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
-		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes,
+		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes, CacheBytes: memory.Size(4<<20, 16<<20),
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
 		Index: place, Cancel: bs.running.Done(), Progress: o.noteProgress,

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/keyring"
+	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/pathfinder"
 	"github.com/foci-store/foci/internal/cluster/peer"
@@ -122,7 +123,11 @@ func (n *Node) createParts() {
 // maxHeld limits the bytes of content that the pending writes of the node's S3 gateway hold in memory.
 // The limit is higher than the gateway's own admission limit, because a write keeps its content while
 // it waits for a lagging replica.
-const maxHeld = 1 << 30
+func maxHeld() int64 { return memory.Size(160<<20, 1<<30) }
+
+// minServedBytes is the least memory for requests. A client's share of it holds the two chunks that admission control lets
+// in, and the beginnings of the queued chunks. With less, the node would refuse chunks that it has admitted.
+const minServedBytes = 96 << 20
 
 // serve joins the mesh and starts the background goroutines.
 func (n *Node) serve() error {
@@ -135,9 +140,12 @@ func (n *Node) serve() error {
 			Now: n.cfg.Now, Audit: n.cfg.Audit,
 		},
 		Seeds: n.cfg.Seeds, Remembered: n.loadPeers(), Remember: n.savePeers, Layout: &n.layout, Logger: n.log,
-		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld, Forward: n.cfg.Forward,
+		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld(), Forward: n.cfg.Forward,
 		Handlers: n.handlers(), Host: peerHost{n}, Traces: &n.traces, Adopted: n.layouts.adopt,
 	}
+	pc.Mesh.Limits.ServedBytes = max(minServedBytes, memory.Size(minServedBytes, 512<<20))
+	pc.Mesh.Limits.ReplyBytes = memory.Size(64<<20, 256<<20)
+	pc.Mesh.Limits.RelayBytes = memory.Size(32<<20, 128<<20)
 	for _, b := range n.binds {
 		pc.Addresses = append(pc.Addresses, b.Addr)
 		pc.Mesh.Listen = append(pc.Mesh.Listen, mesh.Listener{Addr: b.ListenOn(), Table: b.Addr.Table})

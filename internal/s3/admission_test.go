@@ -2,6 +2,7 @@ package s3
 
 import (
 	"fmt"
+	"io"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -73,7 +74,7 @@ func TestUploadOverload(t *testing.T) {
 //
 // The test is serial, because it takes all of the shared node's memory for uploads.
 func TestNodeHoldsAllAdmittedUploads(t *testing.T) {
-	release, err := cluster.Nodes[0].Peer().Admit(limit.MaxStoring)
+	release, err := cluster.Nodes[0].Peer().Admit(limit.NewBudget().MaxStoring())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -155,4 +156,38 @@ func TestIgnoredBodyReservesNothing(t *testing.T) {
 	d.want(full.do("GET", "/ignored-body/a", body), 200, "content")
 	d.want(full.do("DELETE", "/ignored-body/a", body), 204, "")
 	d.want(full.do("POST", "/ignored-body?delete", body), 503, "SlowDown")
+}
+
+func TestStalledDownloadBlocksNoOtherRequest(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	budget := limit.NewBudget()
+	budget.Reads = limit.NewGate(limit.GateConfig{Memory: limit.MaxRequest, Queue: 1, Timeout: time.Minute})
+	d := newDoorWith(t, func(cfg *Config) { cfg.budget, cfg.stallTimeout = budget, time.Hour })
+	d.bucket("clogged")
+	content := strings.Repeat("0123456789abc", 1<<20)
+	d.want(d.do("PUT", "/clogged/large", content), 200, "")
+	d.want(d.do("PUT", "/clogged/empty", ""), 200, "")
+	stalled := d.start("GET", "/clogged/large", 0)
+	if _, err := stalled.in.Peek(1); err != nil {
+		t.Fatal(err)
+	}
+	d.want(d.do("GET", "/clogged/empty", ""), 200, "")
+	d.want(d.do("GET", "/clogged/large", ""), 200, content)
+	d.want(d.do("GET", "/clogged/large", "", "Range: bytes=5-4999999"), 206, content[5:5000000])
+	d.want(d.do("GET", "/clogged/missing", ""), 404, "NoSuchKey")
+	d.want(d.do("DELETE", "/clogged/empty?tagging", ""), 204, "")
+	stalled.want(200, content)
+}
+
+func TestIdleConnectionMakesRoom(t *testing.T) {
+	t.Parallel()
+	budget := limit.NewBudget()
+	budget.Conns = 1
+	d := newDoorWith(t, func(cfg *Config) { cfg.budget, cfg.headerTimeout = budget, time.Hour })
+	silent := d.dial()
+	d.start("GET", "/no-such-bucket/a", 0).want(404, "")
+	if _, err := silent.in.Peek(1); err != io.EOF {
+		t.Errorf("the silent connection ended with %v, want EOF", err)
+	}
 }

@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
@@ -27,12 +25,12 @@ import (
 	"github.com/foci-store/foci/internal/s3/throttle"
 	"github.com/foci-store/foci/internal/s3/upload"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/httpconns"
 	"github.com/foci-store/foci/internal/transport/nowait"
 )
 
 // Limits of the listener.
 const (
-	maxConns      = 4096     // concurrent connections; more wait to be accepted
 	maxHeader     = 64 << 10 // bytes of a request's line and headers
 	headerTimeout = 10 * time.Second
 	idleTimeout   = 2 * time.Minute
@@ -147,8 +145,7 @@ func Serve(cfg Config) (*Server, error) {
 		return nil, &foci.Error{Kind: foci.Busy, Op: "s3", Where: cfg.Listen, Msg: "cannot listen on this address", Err: err, Fix: "choose a free address on this machine"}
 	}
 	s.addr, s.ended = l.Addr(), make(chan struct{})
-	l = netutil.LimitListener(nowait.Listener{Listener: l}, maxConns)
-	l = limit.Listener{Listener: l, Stall: cmp.Or(cfg.stallTimeout, limit.StallTimeout)}
+	l = limit.Listener{Listener: nowait.Listener{Listener: l}, Stall: cmp.Or(cfg.stallTimeout, limit.StallTimeout)}
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, cfg.TLS)
 	}
@@ -168,7 +165,7 @@ func Serve(cfg Config) (*Server, error) {
 	s.accessLog = accesslog.New(accesslog.Config{Session: s.s, Denied: cfg.Denied, Log: s.cfg.Log, Counters: cfg.AccessLogs, Interval: cfg.logInterval})
 	go func() {
 		defer close(s.ended)
-		if err := s.http.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		if err := httpconns.Serve(s.http, l, s.budget.Conns); !errors.Is(err, http.ErrServerClosed) {
 			s.cfg.Log.Error("the S3 server has stopped", "addr", cfg.Listen, "err", err)
 		}
 	}()

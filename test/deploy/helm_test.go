@@ -169,6 +169,10 @@ func TestChartResources(t *testing.T) {
 		if got := encode(t, at(set, "spec", "template", "spec", "containers", 0, "resources")); got != want {
 			t.Errorf("%s: the resources are %s, want %s", values, got, want)
 		}
+		env := encode(t, at(set, "spec", "template", "spec", "containers", 0, "env"))
+		if strings.Contains(env, "FOCI_MEMORY") == strings.Contains(want, "limits") {
+			t.Errorf("%s: FOCI_MEMORY must be set only without a memory limit: %s", values, env)
+		}
 	}
 }
 

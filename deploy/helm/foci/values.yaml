@@ -132,6 +132,7 @@ holdSeconds: 600
 domain: cluster.local
 
 # Resources of each pod. If this value is empty, each pod requests 250m of CPU and 512Mi of memory, and has no limits.
+# A node sizes its buffers by its memory limit, or else by its request. More memory allows more concurrent transfers.
 resources: {}
 
 # Extra lines for foci.toml. Run "foci help serve" for all settings.

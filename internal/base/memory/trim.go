@@ -1,5 +1,5 @@
-// Package memory paces the garbage collector of a node, and returns memory to the
-// operating system after a burst of load.
+// Package memory sizes the buffers of a node by its memory limit (see [Size]), paces the garbage collector, and
+// returns memory to the operating system after a burst of load.
 //
 // A burst of large requests leaves garbage on the heap. The Go runtime collects
 // when the heap has doubled, which can take minutes on an idle node, and it
@@ -68,10 +68,11 @@ func read() sample {
 	}
 }
 
-// Manage runs [Trim] and [KeepHeadroom] on two new goroutines, until ctx is done.
+// Manage runs [Trim] and [KeepHeadroom], and keeps the heap within the limit, on three new goroutines until ctx is done.
 func Manage(ctx context.Context, log *slog.Logger) {
 	go Trim(ctx, log)
 	go KeepHeadroom(ctx)
+	go keepWithinLimit(ctx)
 }
 
 // Trim returns memory to the operating system after each burst of load, until ctx is done.

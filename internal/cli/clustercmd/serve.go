@@ -131,6 +131,8 @@ func (s *serveFlags) file() (settings.Node, error) {
 
 func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	a.SetGrace(command.ServeGrace)
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	c, err := s.settings()
 	if err != nil {
 		return err
@@ -138,6 +140,9 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	hups, stop := notifySIGHUP()
 	defer stop()
 	log, events, levels := c.Logger(a.Stderr)
+	if err := adoptMemoryLimit(log); err != nil {
+		return err
+	}
 	cfg, err := c.Config(log)
 	if err != nil {
 		return err
@@ -154,6 +159,7 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 		}
 		token.AuditTo(cfg.Audit)
 	}
+	memory.Manage(ctx, log)
 	n, err := node.New(cfg)
 	if err != nil {
 		return err
@@ -172,14 +178,8 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 		return errors.Join(err, f.Close(), n.Close())
 	}
 	if s.stopAtEOF {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithCancel(ctx)
-		go func() {
-			_, _ = io.Copy(io.Discard, a.Stdin)
-			cancel()
-		}()
+		go cancelAtEOF(a.Stdin, cancel)
 	}
-	memory.Manage(ctx, log)
 	go s.reload(ctx, hups, c, n, &f, log, levels)
 	// The liveness check calls into the mesh, so a deadlock there trips systemd's watchdog. The
 	// check leaves out the disks, because a node with one hung disk still serves from the others.
@@ -188,6 +188,11 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	<-ctx.Done()
 	event.Of(log, event.Role).Info("stopping")
 	return errors.Join(f.Close(), n.Close())
+}
+
+func cancelAtEOF(r io.Reader, cancel context.CancelFunc) {
+	_, _ = io.Copy(io.Discard, r)
+	cancel()
 }
 
 // printServing announces that the node is ready.

@@ -14,11 +14,10 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/net/netutil"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/audit"
+	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/base/sitehost"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/console"
@@ -29,10 +28,10 @@ import (
 	"github.com/foci-store/foci/internal/s3/catalog"
 	"github.com/foci-store/foci/internal/s3/limit"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/httpconns"
 )
 
 const (
-	maxConnections = 2048
 	defaultTimeout = 20 * time.Second
 	closeGrace     = time.Second // closeGrace is how long running requests get when the portal or their view closes.
 )
@@ -131,7 +130,8 @@ func Start(cfg Config) (*Server, error) {
 	s.http.ConnContext = withConn
 	s.tasks.Go(func() { s.logouts.run(s.running, cfg.Now, cfg.Log) })
 	s.tasks.Go(func() {
-		if err := s.http.Serve(acceptTLS(netutil.LimitListener(l, maxConnections), cfg.Certificate)); !errors.Is(err, http.ErrServerClosed) {
+		maxConns := int(memory.Size(512, 2048))
+		if err := httpconns.Serve(s.http, acceptTLS(l, cfg.Certificate), maxConns); !errors.Is(err, http.ErrServerClosed) {
 			cfg.Log.Error("the console has stopped", "addr", cfg.Listen, "err", err)
 		}
 	})

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
@@ -109,7 +110,7 @@ func (d *dirCache) add(fs *fileSystem, x *index) {
 	d.indexes.Remove(id)
 	d.indexes.Add(id, x)
 	d.bytes += x.bytes
-	for d.bytes > maxCachedBytes {
+	for d.indexes.Len() > 1 && int64(d.bytes) > memory.Size(maxCachedBytes/8, maxCachedBytes) {
 		d.indexes.RemoveOldest()
 	}
 }

@@ -160,7 +160,7 @@ func TestStuckTargetLosesOnlyItsOwnLines(t *testing.T) {
 		began := time.Now()
 		const sent = 20_000
 		r.get("one", sent-1)
-		if waited := time.Since(began); waited != 0 || r.queuedBytes > maxQueue {
+		if waited := time.Since(began); waited != 0 || r.queuedBytes > maxQueue() {
 			r.t.Fatalf("the requests waited for %v, and %d bytes are queued", waited, r.queuedBytes)
 		}
 		r.get("two", 3)

@@ -9,14 +9,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/memory"
 )
 
 const (
 	maxObject = foci.MaxPayload // maxObject limits a log object, in bytes.
-	// maxQueued limits the bytes of all queues, and maxQueue limits the bytes of one queue, so that a stuck target cannot displace
-	// the lines of other buckets.
-	maxQueued = 64 << 20
-	maxQueue  = 16 << 20
 	// batchCost is charged for each batch, to cover the batch's record and its queue's goroutine.
 	batchCost = 8 << 10
 
@@ -63,7 +60,7 @@ func (l *Logger) enqueue(bucket string, r *record, began time.Time, line []byte)
 	if b == nil {
 		cost += batchCost
 	}
-	if q.bytes+cost > maxQueue || l.queuedBytes+cost > maxQueued {
+	if q.bytes+cost > maxQueue() || l.queuedBytes+cost > 4*maxQueue() {
 		l.lose(q.bucket, Overflow, 1, errOverflow)
 		return
 	}
@@ -191,3 +188,7 @@ func (l *Logger) inSlot(attempt func(context.Context) error) error {
 	defer cancel()
 	return attempt(ctx)
 }
+
+// maxQueue limits the bytes of one queue. All queues together may hold four times as much, so that a stuck target cannot
+// displace the lines of other buckets.
+func maxQueue() int { return int(memory.Size(6<<20, 16<<20)) }

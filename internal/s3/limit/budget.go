@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
 
@@ -14,17 +15,6 @@ const (
 	// MaxSmall is the size of the largest upload that does not wait behind large uploads.
 	MaxSmall = 1 << 20
 
-	// MaxStoring is the maximum number of bytes that admitted requests store at one time.
-	MaxStoring = largeMemory + largeSlow + smallMemory + smallSlow
-
-	largeMemory = 128 << 20
-	largeSlow   = 384 << 20
-	smallMemory = 32 << 20
-	smallSlow   = 32 << 20
-	readMemory  = 512 << 20
-
-	// maxQueue leaves a quarter of the gateway's connections free when all three queues are full.
-	maxQueue = 1024
 	// queueTimeout is shorter than the read timeouts of the AWS SDKs and of common proxies.
 	queueTimeout = 25 * time.Second
 
@@ -37,16 +27,33 @@ const (
 type Budget struct {
 	Large *Gate // Large admits uploads and copies of more than MaxSmall bytes.
 	Small *Gate // Small admits other uploads and copies, and XML documents.
-	Reads *Gate // Reads admits requests that read the content of an object.
+	Reads *Gate // Reads admits downloads.
+	Edits *Gate // Edits admits changes of an object's attributes, which may already hold a document in Small.
+	Conns int   // Conns is the limit on connections.
+
+	steps *Gate // steps holds the memory of [Budget.InSteps].
 }
 
-// NewBudget returns a budget with the default limits.
+// NewBudget returns a budget for the memory limit of the process.
 func NewBudget() *Budget {
-	return &Budget{
-		Large: NewGate(GateConfig{Memory: largeMemory, Slow: largeSlow, Queue: maxQueue, Timeout: queueTimeout}),
-		Small: NewGate(GateConfig{Memory: smallMemory, Slow: smallSlow, Queue: maxQueue, Timeout: queueTimeout}),
-		Reads: NewGate(GateConfig{Memory: readMemory, Queue: maxQueue, Timeout: queueTimeout}),
+	conns := int(memory.Size(1024, 4096))
+	gate := func(main, slow int64) *Gate {
+		// A quarter of the connections remain free when the queues of uploads and downloads are full.
+		return NewGate(GateConfig{Memory: main, Slow: slow, Queue: conns / 4, Timeout: queueTimeout})
 	}
+	return &Budget{
+		Large: gate(memory.Size(64<<20, 128<<20), memory.Size(64<<20, 384<<20)),
+		Small: gate(memory.Size(16<<20, 32<<20), memory.Size(8<<20, 32<<20)),
+		Reads: gate(memory.Size(96<<20, 512<<20), 0),
+		Edits: gate(memory.Size(16<<20, 256<<20), 0),
+		steps: gate(memory.Size(16<<20, 256<<20), 0),
+		Conns: conns,
+	}
+}
+
+// MaxStoring returns the maximum number of bytes that admitted uploads store at one time.
+func (b *Budget) MaxStoring() int64 {
+	return b.Large.cfg.Memory + b.Large.cfg.Slow + b.Small.cfg.Memory + b.Small.cfg.Slow
 }
 
 // upload returns the gate and the memory for size bytes of content. A negative size is unknown.

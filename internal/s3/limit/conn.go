@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/foci-store/foci/internal/base/memory"
 )
 
 // A client is disconnected if it transfers less than paceBytes while the gateway waits for it for one
@@ -32,6 +34,9 @@ func (l Listener) Accept() (net.Conn, error) {
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
+	}
+	if memory.IsScarce() {
+		limitUnsent(conn)
 	}
 	return &pacedConn{Conn: conn, stall: l.Stall}, nil
 }

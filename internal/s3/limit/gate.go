@@ -54,13 +54,15 @@ type Gate struct {
 	admitted list.List // admitted holds the tickets outside the slow pool, oldest first.
 	waiting  list.List // waiting holds the queued tickets, oldest first.
 	timerSet bool      // timerSet reports whether a review is scheduled.
+	clogged  bool      // clogged reports whether downloads to slow clients hold most of the memory.
 }
 
-// Ticket is the reservation of one request.
+// Ticket is the reservation of one request. The nil Ticket reserves nothing.
 type Ticket struct {
-	gate  *Gate
-	body  *Body         // body is nil if the request does not read from its client.
-	ready chan struct{} // ready is closed when a queued ticket is admitted.
+	gate     *Gate
+	body     *Body         // body is nil if the request does not read from its client.
+	response *Writer       // response is nil unless the request is a download.
+	ready    chan struct{} // ready is closed when the gate takes the ticket out of its queue.
 
 	// The lock of the gate guards the remaining fields.
 	size          int64
@@ -68,6 +70,7 @@ type Ticket struct {
 	pool          *int64    // pool is the counter that includes size, or nil while the ticket waits.
 	released      bool      // released reports whether the reservation has ended.
 	busy          bool      // busy reports whether busyHeld includes size.
+	clogs         bool      // clogs reports whether a download spent most of the last period waiting for its client.
 	periodStart   time.Time // periodStart is the start of the period in which the sender is measured.
 	startProgress progress  // startProgress is the body's progress at the start of that period.
 }
@@ -78,23 +81,32 @@ func NewGate(cfg GateConfig) *Gate { return &Gate{cfg: cfg} }
 // Admit reserves size bytes for a request that goes on to read body, which may be nil. It fails
 // with SlowDown if the queue is full or the wait times out. The caller must release the ticket.
 func (g *Gate) Admit(ctx context.Context, size int64, body *Body) (*Ticket, error) {
-	t := &Ticket{gate: g, body: body, size: min(max(size, minCharge), g.cfg.Memory)}
+	return g.await(ctx, g.newTicket(size, body, nil))
+}
+
+func (g *Gate) newTicket(size int64, body *Body, response *Writer) *Ticket {
+	return &Ticket{gate: g, body: body, response: response, size: min(max(size, minCharge), g.cfg.Memory)}
+}
+
+// await returns t when it is admitted, or nil for a download that must go on without memory.
+func (g *Gate) await(ctx context.Context, t *Ticket) (*Ticket, error) {
 	if err := g.enter(t); err != nil {
 		return nil, err
 	}
-	if t.ready == nil {
-		return t, nil
+	if t.ready != nil {
+		ctx, cancel := context.WithTimeout(ctx, g.cfg.Timeout)
+		defer cancel()
+		select {
+		case <-t.ready:
+		case <-ctx.Done():
+			t.Release()
+			return nil, s3err.SlowDown
+		}
 	}
-	timeout := time.NewTimer(g.cfg.Timeout)
-	defer timeout.Stop()
-	select {
-	case <-t.ready:
-		return t, nil
-	case <-timeout.C:
-	case <-ctx.Done():
+	if t.released { // Only this goroutine changes the field once the ticket has left the queue.
+		return nil, nil
 	}
-	t.Release()
-	return nil, s3err.SlowDown
+	return t, nil
 }
 
 func (g *Gate) enter(t *Ticket) error {
@@ -103,6 +115,8 @@ func (g *Gate) enter(t *Ticket) error {
 	switch {
 	case g.waiting.Len() == 0 && g.fits(t):
 		g.admit(t)
+	case g.clogged && t.response != nil:
+		t.released = true
 	case g.waiting.Len() >= g.cfg.Queue:
 		return s3err.SlowDown
 	default:
@@ -124,9 +138,12 @@ func (g *Gate) fits(t *Ticket) bool { return g.held+g.busyHeld+t.size <= g.cfg.M
 func (g *Gate) admit(t *Ticket) {
 	g.held += t.size
 	t.pool, t.element = &g.held, g.admitted.PushBack(t)
-	if t.body != nil {
-		t.periodStart = time.Now()
+	t.periodStart = time.Now()
+	switch {
+	case t.body != nil:
 		t.startProgress, _ = t.body.state()
+	case t.response != nil:
+		t.startProgress.waited = t.response.waited()
 	}
 }
 
@@ -139,7 +156,7 @@ func (g *Gate) admitWaiting() {
 }
 
 func (g *Gate) scheduleReview() {
-	if !g.timerSet && g.cfg.Slow > 0 && g.waiting.Len() > 0 {
+	if !g.timerSet && (g.clogged || g.waiting.Len() > 0) {
 		g.timerSet = true
 		time.AfterFunc(reviewEvery, g.review)
 	}
@@ -159,10 +176,11 @@ func (g *Gate) review() {
 	for e := g.admitted.Front(); e != nil && missing > 0; {
 		t := e.Value.(*Ticket)
 		e = e.Next()
-		if t.body != nil && g.displace(t) {
+		if t.body != nil && g.cfg.Slow > 0 && g.displace(t) {
 			missing -= t.size
 		}
 	}
+	g.reviewDownloads()
 	g.admitWaiting()
 	g.timerSet = false
 	g.scheduleReview()
@@ -215,6 +233,9 @@ func (t *Ticket) setBusy(busy bool) {
 
 // Shrink reduces the reservation to size bytes. It never increases the reservation.
 func (t *Ticket) Shrink(size int64) {
+	if t == nil {
+		return
+	}
 	g := t.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -228,6 +249,9 @@ func (t *Ticket) Shrink(size int64) {
 
 // Release ends the reservation. Further calls do nothing.
 func (t *Ticket) Release() {
+	if t == nil {
+		return
+	}
 	g := t.gate
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -147,9 +147,9 @@ func TestOneAccountCannotFillThePool(t *testing.T) {
 			return p, err
 		}
 		var passes []*Pass
-		for i := range pacedMemory/2/MaxRequest + 1 {
+		for i := range pacedMemory()/2/MaxRequest + 1 {
 			p, err := begin("greedy", 40<<40)
-			if refused := errors.Is(err, ErrRateLimited); refused != (i == pacedMemory/2/MaxRequest) {
+			if refused := errors.Is(err, ErrRateLimited); refused != (i == pacedMemory()/2/MaxRequest) {
 				t.Errorf("transfer %d: %v", i, err)
 			}
 			passes = append(passes, p)

@@ -4,6 +4,7 @@ import (
 	"io"
 	"time"
 
+	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/rate"
 	"github.com/foci-store/foci/internal/s3/s3err"
@@ -27,11 +28,12 @@ const (
 	burst   = time.Second
 	maxDebt = 15 * time.Second
 
-	// pacedMemory is the size of the pool of paced transfers. An account may hold no more memory than remains free in the pool, so
-	// one account takes at most half.
-	pacedMemory = 512 << 20
-	maxPortion  = 64 << 10
+	maxPortion = 64 << 10
 )
+
+// pacedMemory returns the size of the pool of paced transfers. An account may hold no more memory than remains free in
+// the pool, so one account takes at most half.
+func pacedMemory() int64 { return memory.Size(64<<20, 512<<20) }
 
 // portionOf returns the bytes that the strictest rule allows in a tenth of a second, up to maxPortion.
 func portionOf(rules []Rule) int {
@@ -84,7 +86,7 @@ func (p *Pass) hold(memory int64) {
 
 func (p *Pass) hasRoom(memory int64) bool {
 	for _, c := range p.charges {
-		if c.Bytes > 0 && c.paced+memory > pacedMemory-p.rates.paced {
+		if c.Bytes > 0 && c.paced+memory > pacedMemory()-p.rates.paced {
 			return false
 		}
 	}
@@ -121,7 +123,7 @@ func (p *Pass) begin(size int64, t *Ticket) error {
 		memory = t.size
 	}
 	paced, err := p.choose(size, memory)
-	if paced && t != nil {
+	if paced {
 		t.Release()
 	}
 	return err

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 )
 
@@ -24,6 +25,10 @@ type Writer struct {
 	body    *Body
 	expects bool // expects reports whether the client asked for 100 Continue.
 	closing bool // closing reports whether the response announced the end of the connection.
+
+	mu      sync.Mutex
+	writing time.Time     // writing is when the Write in progress began, or zero.
+	wrote   time.Duration // wrote is the duration of the finished writes.
 }
 
 // NewWriter wraps the response to r, whose body is read through body.
@@ -47,9 +52,26 @@ func (w *Writer) Write(b []byte) (int, error) {
 	if w.Status == 0 {
 		w.WriteHeader(http.StatusOK)
 	}
+	w.mu.Lock()
+	w.writing = time.Now()
+	w.mu.Unlock()
 	n, err := w.ResponseWriter.Write(b)
 	w.Sent += int64(n)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.wrote += time.Since(w.writing)
+	w.writing = time.Time{}
 	return n, err
+}
+
+// waited returns the time spent waiting for the client, including a Write that is blocked.
+func (w *Writer) waited() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.writing.IsZero() {
+		return w.wrote
+	}
+	return w.wrote + time.Since(w.writing)
 }
 
 // drain discards the rest of the request body if it is short, and reports whether the body has

@@ -51,12 +51,12 @@ func (h Reads) Get() error {
 	if err != nil {
 		return err
 	}
-	ticket, err := h.Budget.Reads.Admit(h.Req.Context(), limit.MaxRequest, nil)
+	ticket, err := h.Budget.Download(h.Req.Context(), h.Req.W)
 	if err != nil {
 		return err
 	}
 	defer ticket.Release()
-	if want != nil || id != "" || h.SSE.Customer != nil || h.Catalog.IsExport(h.Req.Bucket) {
+	if ticket == nil || want != nil || id != "" || h.SSE.Customer != nil || h.Catalog.IsExport(h.Req.Bucket) {
 		return h.getRange(want, id, ticket)
 	}
 	r, err := h.Session.Get(h.Req.Context(), h.Req.Name(), client.GetOptions{})
@@ -89,7 +89,7 @@ func (h Reads) Get() error {
 	return nil
 }
 
-// getRange handles a GetObject for a range, for a specific version, with a customer key or in an export.
+// getRange handles a GetObject for a range, for a specific version, with a customer key, in an export or without a ticket.
 func (h Reads) getRange(want *objmeta.Range, id string, ticket *limit.Ticket) error {
 	o, err := h.Finder.Find(h.Req.Name(), id)
 	if err != nil {
@@ -127,7 +127,9 @@ func (h Reads) getRange(want *objmeta.Range, id string, ticket *limit.Ticket) er
 	}
 	var r io.ReadCloser
 	to, err := h.Req.Body.Pass.Writer(h.Req.W, length, ticket)
-	if err == nil {
+	if err == nil && ticket == nil {
+		r, err = h.Budget.InSteps(h.Req.W, content, from, length)
+	} else if err == nil {
 		r, err = content.ReadRange(from, length)
 	}
 	if err != nil {

@@ -116,7 +116,7 @@ func (h Metadata) changeObject(change func(*objmeta.Attributes), status int) err
 	if err != nil {
 		return err
 	}
-	ticket, err := h.Budget.Reads.Admit(h.Req.Context(), foci.MaxPayload, nil)
+	ticket, err := h.Budget.Edits.Admit(h.Req.Context(), foci.MaxPayload, nil)
 	if err != nil {
 		return err
 	}

@@ -111,6 +111,7 @@ type Limits struct {
 	LinkBytes       int64 // bytes in flight to one peer; default 128 MiB
 	Requests        int64 // requests in flight in this process, in each direction; default 65536
 	Bytes           int64 // memory held by those requests; default 512 MiB
+	ServedBytes     int64 // replaces Bytes for the requests that this process serves; default Bytes
 	ReplyBytes      int64 // memory held by replies; default 256 MiB
 	Relays          int64 // concurrent requests relayed for other peers; default 4096; a forwarder has twice as many slots
 	RelayBytes      int64 // memory held by relayed requests; default 128 MiB
@@ -179,6 +180,7 @@ func (c Config) withDefaults() (Config, error) {
 	or(&l.LinkBytes, 128<<20)
 	or(&l.Requests, l.Scale(65536))
 	or(&l.Bytes, 512<<20)
+	or(&l.ServedBytes, l.Bytes)
 	or(&l.ReplyBytes, 256<<20)
 	or(&l.Relays, 4096)
 	or(&l.RelayBytes, 128<<20)

@@ -80,7 +80,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.sent.Limit(cfg.Limits.Requests, cfg.Limits.Bytes)
 	m.collecting.Limit(cfg.Limits.Requests, cfg.Limits.Bytes)
 	m.shares = stream.NewShares(&stream.Limits{
-		Conns: int64(cfg.Limits.Conns), Requests: cfg.Limits.Requests, Bytes: cfg.Limits.Bytes, ReplyBytes: cfg.Limits.ReplyBytes,
+		Conns: int64(cfg.Limits.Conns), Requests: cfg.Limits.Requests, Bytes: cfg.Limits.ServedBytes, ReplyBytes: cfg.Limits.ReplyBytes,
 		Relays: cfg.Limits.Relays, RelayBytes: cfg.Limits.RelayBytes, PrincipalConns: int64(cfg.Limits.PrincipalConns),
 	})
 	m.streams = stream.Config{

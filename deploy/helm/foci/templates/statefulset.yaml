@@ -95,6 +95,11 @@ spec:
               valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             - name: FOCI_POD_ZONE
               valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" $v.zoneLabel | quote }}}}
+            {{- if not (($v.resources).limits).memory }}
+            # A kubelet evicts the pods that exceed their requests first, so the node sizes its buffers by its request.
+            - name: FOCI_MEMORY
+              valueFrom: {resourceFieldRef: {resource: requests.memory, divisor: "1"}}
+            {{- end }}
             # These two variables are for commands that run with kubectl exec.
             - {name: FOCI_REMOTE, value: "127.0.0.1:{{ int $v.port }}"}
             - {name: FOCI_CREDENTIAL, value: /var/lib/foci/admin.credential}
