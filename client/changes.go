@@ -112,7 +112,7 @@ var feedPolls = backoff.Policy{First: 50 * time.Millisecond, Max: 500 * time.Mil
 
 // Changes starts or resumes a change feed for a bucket. It requires the right to read the bucket, and feature level 3.
 // It fails with Invalid if the cursor is damaged or belongs to another feed, and with NoQuorum if a new feed
-// cannot reach a quorum of groups.
+// cannot reach a quorum in every token range.
 func (s *Session) Changes(ctx context.Context, bucket string, o ChangeOptions) (*ChangeFeed, error) {
 	f := &ChangeFeed{session: s, filter: feed.Filter{Bucket: bucket, Prefix: o.Prefix, Locks: o.Locks}}
 	if err := f.open(ctx, o.Cursor); err != nil {

@@ -21,10 +21,12 @@ type Cursor struct {
 
 // GroupCursor is the state of one group. A group is drained when all its backends are drained in the same round.
 type GroupCursor struct {
-	Group      foci.Group
-	Epoch      foci.Epoch // Epoch is the layout under which the group was last drained, or zero.
-	Watermarks uint64     // Watermarks is the group's sum at that time.
-	// Shrunk reports that a backend with unread records has left the group since the group was last drained.
+	Group foci.Group
+	// Epoch is the last layout under which the follower had accounted for the group's former owners, or zero.
+	Epoch      foci.Epoch
+	Watermarks uint64 // Watermarks is the group's sum when the group was last drained.
+	// Shrunk reports that a backend with unread records has left the group, or has missed the feed's start, since the
+	// group was last drained.
 	Shrunk bool
 	// Suspect reports that the group may have lost unread records, and that the other groups' logs have not covered the loss yet.
 	Suspect  bool

@@ -11,9 +11,9 @@
 //  1. A record is settled only after it was reported while a quorum held it, or if it predates the feed. A read
 //     that follows the report therefore sees the record, or a later one.
 //  2. The saved cursor passes only settled records.
-//  3. [Batch.Through] advances only if a quorum of groups had no more records, and every unsettled record that may have been
-//     acknowledged by that time has been reported.
-//  4. If the groups with complete logs do not intersect every quorum, the follower reports a gap.
+//  3. [Batch.Through] advances only if a quorum of each token range's owners had no more records, and every unsettled record
+//     that may have been acknowledged by that time has been reported.
+//  4. If a token range's owners with complete logs do not intersect every quorum, the follower reports a gap.
 //
 // The caller does the following, in order:
 //

@@ -9,12 +9,18 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Layout is the part of a layout that a round needs. It must not change during the round.
+// Layout is the part of a layout that a round needs. It must never change, because later rounds compare it with their own.
 type Layout interface {
 	// Backends returns all backends of a group, including those that receive or give up token ranges.
 	Backends(g foci.Group) []Backend
 	// Owner returns the backend of a group that owns a record.
 	Owner(g foci.Group, c *wire.Changed) foci.BackendID
+	// Owned returns the token ranges that a backend owns in a group.
+	Owned(g foci.Group, b foci.BackendID) []wire.TokenRange
+	// Covers reports whether every token range has at least need owners in the groups for which counts is true.
+	Covers(groups []foci.Group, need int, counts func(foci.Group, foci.BackendID) bool) bool
+	// Switched reports whether owners may have changed after epoch e.
+	Switched(e foci.Epoch) bool
 	// SwitchedTwice reports whether owners may have changed in more than one layout after epoch e.
 	SwitchedTwice(e foci.Epoch) bool
 }
@@ -47,15 +53,19 @@ type Follower struct {
 	cursor Cursor // cursor holds the positions at which reading continues. The saved positions may be earlier.
 	open   []*openRecord
 	recent recentSet
-	// shortSince is when the follower first found too few groups that are not suspect, or zero.
+	// layouts has the layout of each [GroupCursor.Epoch] that this follower has set.
+	layouts map[foci.Group]Layout
+	// shortSince is when the follower first found too few owners that are not suspect, or zero.
 	shortSince time.Duration
 }
 
 // Start returns a follower whose first successful round finds the ends of the logs.
-func Start(f Filter) *Follower { return &Follower{filter: f} }
+func Start(f Filter) *Follower { return &Follower{filter: f, layouts: map[foci.Group]Layout{}} }
 
 // Resume returns a follower that continues from a saved cursor.
-func Resume(f Filter, c *Cursor) *Follower { return &Follower{filter: f, cursor: c.clone()} }
+func Resume(f Filter, c *Cursor) *Follower {
+	return &Follower{filter: f, cursor: c.clone(), layouts: map[foci.Group]Layout{}}
+}
 
 // Started reports whether the follower has a cursor.
 func (f *Follower) Started() bool { return f.cursor.Through != 0 }

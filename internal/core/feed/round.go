@@ -1,7 +1,6 @@
 package feed
 
 import (
-	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -10,7 +9,7 @@ import (
 )
 
 const (
-	// patience is how long a phase waits for the remaining backends after a quorum of groups has responded.
+	// patience is how long a phase waits for the remaining backends once every token range has a quorum.
 	patience = 250 * time.Millisecond
 	// startPatience is that time for the first round. A backend that misses the first round is later read from the start of its log.
 	startPatience = 2 * time.Second
@@ -23,18 +22,19 @@ type Round struct {
 	*quorum.Driver
 	f      *Follower
 	layout Layout
+	groups []foci.Group
 
-	began     time.Duration
-	beganWall int64
-	phase     phase
-	hurried   bool                     // hurried reports that the phase ends after its patience.
-	waiting   map[foci.Group]int       // waiting counts each group's open requests.
-	failed    map[foci.Group]bool      // failed holds the groups in which a request of this phase has failed.
-	pages     map[source]*page         // pages holds the responses of the first phase.
-	sought    map[*wire.Locate][]*vote // sought holds the votes that each request fills in.
-	responded int                      // responded is the number of groups that completed the first phase.
-	noticed   map[foci.Group]bool      // noticed holds the groups that became suspect in this round.
-	batch     Batch
+	began      time.Duration
+	beganWall  int64
+	phase      phase
+	hurried    bool                     // hurried reports that the phase ends after its patience.
+	waiting    int                      // waiting counts the open requests of this phase.
+	unanswered map[source]int           // unanswered counts each backend's open, failed and omitted requests of this phase.
+	pages      map[source]*page         // pages holds the responses of the first phase.
+	sought     map[*wire.Locate][]*vote // sought holds the votes that each request fills in.
+	responded  bool                     // responded reports that every token range had a quorum in the first phase.
+	noticed    map[foci.Group]bool      // noticed holds the groups that became suspect in this round.
+	batch      Batch
 }
 
 type phase uint8
@@ -53,12 +53,12 @@ type page struct {
 // Round returns the machine for the next round. The plan in cfg must come from the layout l. If a replica has a newer layout, the
 // round ends early, and the caller must use that layout for the next round.
 func (f *Follower) Round(cfg quorum.Config, l Layout) *Round {
-	r := &Round{f: f, layout: l, pages: map[source]*page{}, noticed: map[foci.Group]bool{}}
+	r := &Round{f: f, layout: l, groups: cfg.Plan.Groups, pages: map[source]*page{}, noticed: map[foci.Group]bool{}}
 	r.Driver = quorum.NewDriver(cfg, r)
 	return r
 }
 
-// Result returns the round's batch. It fails if the round found nothing new because too few groups responded.
+// Result returns the round's batch. It fails if the round found nothing new because a token range had no quorum.
 func (r *Round) Result() (Batch, error) {
 	r.batch.Through = r.f.cursor.Through
 	return r.batch, r.Err()
@@ -88,7 +88,7 @@ func (r *Round) Begin(now time.Duration) {
 			if pins[source{g.Group, k.Backend}].records < maxOpen {
 				r.send(g.Group, q)
 			} else {
-				r.failed[g.Group] = true
+				r.unanswered[source{g.Group, k.Backend}]++
 			}
 		}
 	}
@@ -97,12 +97,13 @@ func (r *Round) Begin(now time.Duration) {
 
 // enter starts a phase that ends at the given time, or at the deadline if that time is zero.
 func (r *Round) enter(p phase, end time.Duration) {
-	r.phase, r.hurried, r.waiting, r.failed = p, false, map[foci.Group]int{}, map[foci.Group]bool{}
+	r.phase, r.hurried, r.waiting, r.unanswered = p, false, 0, map[source]int{}
 	r.WakeAt(end)
 }
 
 func (r *Round) send(g foci.Group, q wire.Aimed) {
-	r.waiting[g]++
+	r.waiting++
+	r.unanswered[source{g, q.Aim().Backend}]++
 	r.Send(g, q)
 }
 
@@ -126,8 +127,11 @@ func (r *Round) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer) {
 			}
 		}
 	}
-	if r.waiting[g]--; !valid {
-		if r.failed[g] = true; a.Err == nil {
+	r.waiting--
+	if valid {
+		r.unanswered[source{g, q.Aim().Backend}]--
+	} else {
+		if a.Err == nil {
 			a.Err = foci.Errorf(foci.Protocol, "group %d: the response does not match the request", g)
 		}
 		r.Fail(g, a, a.Err)
@@ -135,22 +139,17 @@ func (r *Round) Answered(now time.Duration, q wire.Aimed, a *quorum.Answer) {
 	r.advance(now)
 }
 
-// complete returns the number of groups in which every request of this phase has succeeded.
-func (r *Round) complete() (groups int) {
-	for _, g := range r.f.cursor.Groups {
-		if r.waiting[g.Group] == 0 && !r.failed[g.Group] {
-			groups++
-		}
-	}
-	return groups
+// hasQuorum reports whether, in every token range, a quorum of the owners has answered all requests of this phase.
+func (r *Round) hasQuorum() bool {
+	return r.layout.Covers(r.groups, r.quorum(), func(g foci.Group, b foci.BackendID) bool { return r.unanswered[source{g, b}] == 0 })
 }
 
 // advance ends the phase if no request is open, and limits the wait for the other backends once a quorum has responded.
 func (r *Round) advance(now time.Duration) {
 	switch {
-	case !slices.ContainsFunc(r.f.cursor.Groups, func(g GroupCursor) bool { return r.waiting[g.Group] > 0 }):
+	case r.waiting == 0:
 		r.Woken(now, false)
-	case r.hurried || r.complete() < r.quorum():
+	case r.hurried || !r.hasQuorum():
 	case r.f.Started():
 		r.hurried = true
 		r.WakeAt(now + patience)
@@ -163,7 +162,7 @@ func (r *Round) advance(now time.Duration) {
 // Woken implements [quorum.Steps]. It ends the current phase.
 func (r *Round) Woken(now time.Duration, expired bool) {
 	if r.phase == reading {
-		r.responded = r.complete()
+		r.responded = r.hasQuorum()
 		if !r.f.Started() {
 			r.Finish(r.start())
 			return
@@ -179,7 +178,7 @@ func (r *Round) Woken(now time.Duration, expired bool) {
 	r.settle(now)
 	r.conclude(now)
 	var err error
-	if r.responded < r.quorum() && len(r.batch.Changes) == 0 && !r.batch.More {
+	if !r.responded && len(r.batch.Changes) == 0 && !r.batch.More {
 		err = r.noQuorum()
 	}
 	r.Finish(err)
@@ -189,17 +188,19 @@ func (r *Round) noQuorum() error {
 	return r.Explain(foci.NoQuorum, "too few groups are available to report changes", "run foci node ls to see which nodes are down")
 }
 
-// start sets the first cursor, if a quorum of groups has responded.
+// start sets the first cursor, if every token range has a quorum.
 func (r *Round) start() error {
-	if r.responded < r.quorum() {
+	if !r.responded {
 		return r.noQuorum()
 	}
 	c := &r.f.cursor
 	for i := range c.Groups {
-		r.moveCursors(&c.Groups[i])
-		if sum, drained := r.drained(&c.Groups[i]); drained {
-			c.Groups[i].rebase(r.Config().Plan.Epoch, sum)
-		}
+		g := &c.Groups[i]
+		r.moveCursors(g)
+		// A backend without a cursor cannot report that its disk was replaced, so Shrunk makes the watermarks decide.
+		sum, drained := r.drained(g)
+		g.Watermarks, g.Shrunk = sum, !drained
+		r.rebase(g)
 	}
 	c.Through, c.Visible, c.Holders = r.beganWall, uint8(r.Config().Holders()), r.holders()
 	return nil

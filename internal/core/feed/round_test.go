@@ -2,11 +2,13 @@ package feed
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -23,6 +25,13 @@ func (*threeLogs) Backends(g foci.Group) []Backend {
 
 func (*threeLogs) Owner(g foci.Group, _ *wire.Changed) foci.BackendID { return foci.BackendID{byte(g)} }
 func (*threeLogs) SwitchedTwice(foci.Epoch) bool                      { return false }
+
+func (*threeLogs) Switched(foci.Epoch) bool                           { return false }
+func (*threeLogs) Owned(foci.Group, foci.BackendID) []wire.TokenRange { return ring.Outside(nil) }
+
+func (*threeLogs) Covers(groups []foci.Group, need int, counts func(foci.Group, foci.BackendID) bool) bool {
+	return halves{owners: [4]string{1: "\x01\x01", "\x02\x02", "\x03\x03"}}.Covers(groups, need, counts)
+}
 
 func (c *threeLogs) respond(q wire.Aimed) quorum.Answer {
 	log := c.logs[q.Aim().Group]
@@ -96,5 +105,83 @@ func TestRepeatedErasureIsReported(t *testing.T) {
 			t.Errorf("erasure %d: got %+v", i+1, b)
 		}
 		c.now += time.Hour
+	}
+}
+
+// halves is a layout with two token ranges. Groups 1, 2 and 3 have the backends ab, cd and ef. Every epoch is a switch.
+type halves struct {
+	epoch  foci.Epoch
+	owners [4]string // owners has one letter for each range, by group.
+}
+
+func (h halves) Backends(g foci.Group) (all []Backend) {
+	for _, b := range []byte("abcdef"[2*g-2 : 2*g]) {
+		all = append(all, Backend{ID: foci.BackendID{b}, Owns: strings.IndexByte(h.owners[g], b) >= 0})
+	}
+	return all
+}
+
+func (h halves) Owner(g foci.Group, _ *wire.Changed) foci.BackendID {
+	return foci.BackendID{h.owners[g][0]}
+}
+func (h halves) Switched(e foci.Epoch) bool      { return e < h.epoch }
+func (h halves) SwitchedTwice(e foci.Epoch) bool { return e+1 < h.epoch }
+
+func (h halves) Owned(g foci.Group, b foci.BackendID) (all []wire.TokenRange) {
+	for i := range uint64(2) {
+		if h.owners[g][i] == b[0] {
+			all = append(all, wire.TokenRange{First: i << 63, Last: i<<63 + 1<<63 - 1})
+		}
+	}
+	return all
+}
+
+func (h halves) Covers(groups []foci.Group, need int, counts func(foci.Group, foci.BackendID) bool) bool {
+	for i := range 2 {
+		isMissing := func(g foci.Group) bool { return !counts(g, foci.BackendID{h.owners[g][i]}) }
+		if len(slices.DeleteFunc(slices.Clone(groups), isMissing)) < need {
+			return false
+		}
+	}
+	return true
+}
+
+// advances runs a round over logs without new records, and reports whether the reported time reaches now.
+func (h halves) advances(f *Follower, now time.Duration, down string) bool {
+	plan := quorum.Plan{Epoch: h.epoch, Groups: []foci.Group{1, 2, 3}}
+	r := f.Round(quorum.Config{Plan: plan, Deadline: now + time.Second, Clock: func() int64 { return int64(now) }}, h)
+	for _, ask := range slices.Clone(r.Start(now).Asks) {
+		a := quorum.Answer{Msg: &wire.ChangesReply{Cursor: wire.LogCursor{Next: 1, Base: 1}, Drained: true}}
+		if strings.IndexByte(down, ask.Msg.(wire.Aimed).Aim().Backend[0]) >= 0 {
+			a = quorum.Answer{Err: foci.Errorf(foci.NoRoute, "the node is down")}
+		}
+		r.Answer(now, ask.RequestID, a)
+	}
+	b, err := r.Result()
+	return err == nil && !b.Gap && b.Through == int64(now)
+}
+
+func TestReportedTimeCountsTokenRanges(t *testing.T) {
+	for _, tc := range []struct {
+		name         string
+		epoch        foci.Epoch
+		group1, down string
+		want         bool
+	}{
+		{"every range has a quorum", 1, "ab", "ad", true},
+		{"one range has no quorum", 1, "ab", "ac", false},
+		{"a switch has moved nothing", 2, "ab", "ad", true},
+		{"the former owner is read", 2, "bb", "d", true},
+		{"the former owner is down", 2, "bb", "ad", false},
+		{"a range may have moved away and back", 3, "ab", "ad", false},
+	} {
+		f, l := Start(Filter{Bucket: "bucket"}), halves{1, [4]string{1: "ab", "cd", "ef"}}
+		if !l.advances(f, time.Second, "") {
+			t.Fatal("the feed did not start")
+		}
+		l.epoch, l.owners[1] = tc.epoch, tc.group1
+		if got := l.advances(f, 2*time.Second, tc.down); got != tc.want {
+			t.Errorf("%s: the time advances: %v, want %v", tc.name, got, tc.want)
+		}
 	}
 }

@@ -141,7 +141,7 @@ func (r *Round) locate() {
 				p.from = k.Log
 			}
 			if r.pages[owner] == nil && p.records < maxOpen { // The backend has just failed to respond.
-				r.failed[g.Group] = true
+				r.unanswered[owner]++
 				continue
 			}
 			for some := range slices.Chunk(owned[owner], wire.MaxChanges) {

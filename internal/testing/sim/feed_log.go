@@ -211,6 +211,29 @@ func (f feedLayout) Owner(g foci.Group, c *wire.Changed) foci.BackendID {
 	return foci.BackendID(idOf(f.layouts[f.epoch].owners[rangeOf(objectID(c.Key))][g]))
 }
 
+func (f feedLayout) Owned(g foci.Group, b foci.BackendID) (all []wire.TokenRange) {
+	for tokenRange, owners := range f.layouts[f.epoch].owners {
+		if foci.BackendID(idOf(owners[g])) == b {
+			all = append(all, boundsOf(tokenRange))
+		}
+	}
+	return all
+}
+
+func (f feedLayout) Covers(groups []foci.Group, need int, counts func(foci.Group, foci.BackendID) bool) bool {
+	for _, owners := range f.layouts[f.epoch].owners {
+		isMissing := func(g foci.Group) bool { return !counts(g, foci.BackendID(idOf(owners[g]))) }
+		if len(slices.DeleteFunc(slices.Clone(groups), isMissing)) < need {
+			return false
+		}
+	}
+	return true
+}
+
+func (f feedLayout) Switched(e foci.Epoch) bool {
+	return e > f.epoch || e < f.layouts[f.epoch].lastSwitch()
+}
+
 func (f feedLayout) SwitchedTwice(e foci.Epoch) bool {
 	last := f.layouts[f.epoch].lastSwitch()
 	return last > max(e, 1) && f.layouts[last-1].lastSwitch() > e
