@@ -7,7 +7,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -90,20 +92,20 @@ const (
 	usageTimeout    = 3 * time.Second
 )
 
-// requireNoVersions fails unless a quorum of a bucket's groups holds no version of any object. Every
-// acknowledged version is in one of those groups.
+// requireNoVersions fails unless, in every token range, a quorum of the owners holds no version of any object. Every
+// acknowledged version is on one of those owners.
 func (ls *layoutService) requireNoVersions(ctx context.Context, name string) error {
 	for range emptyChecks {
 		l := ls.layout.Load()
 		groups := l.GroupsOf(name)
-		needs := foci.Quorum.Need(len(groups))
-		for _, g := range groups {
-			if !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && !ls.isEmptyOn(ctx, l.Epoch, &b, name) }) {
-				needs--
+		ask := func(ctx context.Context, o ring.Member, _ ring.Coverage) (_ struct{}, err error) {
+			if !ls.isEmptyOn(ctx, l.Epoch, &layout.Backend{ID: o.Backend, Group: o.Group}, name) {
+				err = foci.Errorf(foci.Invalid, "the backend may have versions")
 			}
-			if needs == 0 {
-				return nil
-			}
+			return struct{}{}, err
+		}
+		if _, err := peer.AskOwners(ctx, l.Quorum(groups, foci.Quorum.Need(len(groups))), false, ask); err == nil {
+			return nil
 		}
 		select {
 		case <-ctx.Done():

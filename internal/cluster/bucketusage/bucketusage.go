@@ -1,9 +1,9 @@
 // Package bucketusage adds up the counters that backends keep for each bucket.
 //
 // Every group of a bucket counts every record with its full size, so the usage of a bucket is the sum over the
-// backends of one group. A group is exact if all of its backends have responded and none of its token
-// ranges is moving. If no group is exact, the result is extrapolated from the backends that hold
-// complete token ranges, which works because object IDs are hashes.
+// backends of one group. A group is exact if all of its owners have responded and none of them is receiving a
+// token range. If no group is exact, the result is extrapolated from the backends of all groups that hold
+// complete token ranges, which works because object IDs are hashes. Each range then counts if any owner responds.
 //
 // [Measure] uses the same requests to estimate the free space of a bucket's groups, and [TakeInventory] uses
 // them to find a bucket's real size on the disks and the number of failures that it survives.
@@ -83,6 +83,9 @@ func Collect(ctx context.Context, q Request) *Round {
 	for i := range l.Backends {
 		b := &l.Backends[i]
 		if q.Group != 0 && b.Group != q.Group || !slices.ContainsFunc(sets, func(s []foci.Group) bool { return slices.Contains(s, b.Group) }) {
+			continue
+		}
+		if len(b.Points) == 0 && l.MoveTo(b.ID) != nil { // The old owners still have all of this backend's ranges.
 			continue
 		}
 		if r.groups[b.Group] == nil {
@@ -193,19 +196,20 @@ const minCovered = 1e-6
 // Of returns the usage of a requested bucket. It fails with Denied, or with NoQuorum if no backend of
 // the bucket has responded.
 func (r *Round) Of(bucket string) (Sum, error) {
-	var best *groupSum
+	var total record.Usage
+	var covered float64
 	for _, group := range countingGroups(r.layout, bucket) {
 		switch g := r.groups[group]; {
 		case g.exact():
 			return Sum{g.buckets[bucket], true}, nil
-		case g != nil && g.covered >= minCovered && (best == nil || g.covered > best.covered):
-			best = g
+		case g != nil:
+			total, covered = total.Plus(g.buckets[bucket]), covered+g.covered
 		}
 	}
-	if best == nil {
+	if covered < minCovered {
 		return Sum{}, noCounters(r.err)
 	}
-	return Sum{Usage: best.buckets[bucket].Scaled(1 / best.covered)}, nil
+	return Sum{Usage: total.Scaled(1 / covered)}, nil
 }
 
 // noCounters returns the error for a bucket of which no backend has responded.

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -112,7 +113,7 @@ func (s *Settler) isTurn(name string) bool {
 	return time.Since(s.waited[c.Epoch]) >= time.Duration(place)*takeoverDelay
 }
 
-// settle lists a bucket in its former groups. If enough groups respond, it finishes or undoes the
+// settle lists a bucket in its former groups. If enough backends respond, it finishes or undoes the
 // creation.
 func (s *Settler) settle(ctx context.Context, name string) {
 	l := s.cfg.Host.Layout()
@@ -146,38 +147,44 @@ func (s *Settler) settle(ctx context.Context, name string) {
 
 var errSettled = foci.Errorf(foci.Conflict, "another keeper has already decided on the bucket")
 
-// look lists a bucket in its groups. The found result reports whether any group has a key. The known
-// result reports whether enough groups responded to rule out objects elsewhere. Until it finds a
-// key, look waits for all groups, because any group may hold an unacknowledged write.
+// look lists a bucket in its groups. The found result reports whether any backend has a key. The known
+// result reports whether enough owners of every token range responded to rule out objects elsewhere. Until it
+// finds a key, look waits for all backends, because any backend may hold an unacknowledged write.
 func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (found, known bool) {
-	groups, sources := l.GroupsOf(name), l.SourcesOf(name)
-	type answer struct {
-		group foci.Group
-		keys  int
-		err   error
+	type response struct {
+		backend foci.BackendID
+		page    *wire.ListReply
+		err     error
 	}
-	answers := make(chan answer, len(groups))
+	responses, asked := make(chan response, len(l.Backends)), 0
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	for _, g := range groups {
+	for _, b := range l.Backends {
+		if !slices.Contains(l.GroupsOf(name), b.Group) {
+			continue
+		}
+		asked++
 		go func() {
-			keys, err := s.list(ctx, l, g, name)
-			answers <- answer{g, keys, err}
+			q := &wire.List{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Bucket: name, Limit: 1}
+			m, err := s.cfg.Host.Call(ctx, q, requestTimeout)
+			page, _ := m.(*wire.ListReply)
+			responses <- response{b.ID, page, err}
 		}()
 	}
-	empty := 0
-	for range groups {
-		a := <-answers
-		switch {
-		case a.err != nil:
-			s.cfg.Log.Debug("a group did not report whether it has objects of a bucket", "bucket", name, "err", a.err)
-		case a.keys > 0:
+	empty := map[foci.BackendID]ring.Coverage{}
+	for range asked {
+		switch r := <-responses; {
+		case r.err != nil || r.page == nil:
+			s.cfg.Log.Debug("a backend did not report whether it has objects of a bucket", "bucket", name, "err", r.err)
+		case len(r.page.Keys) > 0:
 			return true, true
-		case slices.Contains(sources, a.group):
-			empty++
+		default:
+			empty[r.backend] = ring.Complete
 		}
 	}
-	return false, empty >= rangetransfer.Needed(len(sources))
+	sources := l.SourcesOf(name)
+	enough := l.Quorum(sources, rangetransfer.Needed(len(sources)))
+	return false, enough.Reached(func(b foci.BackendID) ring.Coverage { return empty[b] })
 }
 
 // haveSwept reports whether the groups that a bucket gains have swept since the last change of groups. Such a
@@ -205,37 +212,4 @@ func (s *Settler) haveSwept(ctx context.Context, l *layout.Snapshot, name string
 		s.cfg.Log.Debug("a new group of a bucket did not confirm its sweep", "bucket", name, "err", err)
 	}
 	return err == nil
-}
-
-// list counts the keys of a bucket that a group's backends return, at most one per backend. A count
-// of zero without an error means that every backend responded.
-func (s *Settler) list(ctx context.Context, l *layout.Snapshot, g foci.Group, name string) (keys int, err error) {
-	eg, ctx := errgroup.WithContext(ctx)
-	eg.SetLimit(maxConcurrent)
-	counts := make([]int, len(l.Backends))
-	for i := range l.Backends {
-		if l.Backends[i].Group != g {
-			continue
-		}
-		eg.Go(func() error {
-			m, err := s.cfg.Host.Call(ctx, &wire.List{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, Bucket: name, Limit: 1}, requestTimeout)
-			if err != nil {
-				return err
-			}
-			rep, ok := m.(*wire.ListReply)
-			if !ok {
-				return foci.Errorf(foci.Protocol, "unexpected response type %T", m)
-			}
-			counts[i] = len(rep.Keys)
-			return nil
-		})
-	}
-	err = eg.Wait()
-	for _, n := range counts {
-		keys += n
-	}
-	if keys > 0 {
-		err = nil // one key is enough
-	}
-	return keys, err
 }

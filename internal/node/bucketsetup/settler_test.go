@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -14,17 +15,18 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// emptyCluster is a Host whose backends are empty, and in which one group may be down.
+// emptyCluster is a Host whose backends are empty, and in which one group and some other backends may be down.
 type emptyCluster struct {
 	layout *layout.Snapshot
 	down   foci.Group
+	dead   []foci.BackendID
 }
 
 func (c *emptyCluster) ID() foci.NodeID          { return c.layout.Nodes[0].ID }
 func (c *emptyCluster) Layout() *layout.Snapshot { return c.layout }
 
 func (c *emptyCluster) Call(_ context.Context, q codec.Message, _ time.Duration) (codec.Message, error) {
-	if q.(wire.Aimed).Aim().Group == c.down {
+	if to := q.(wire.Aimed).Aim(); to.Group == c.down || slices.Contains(c.dead, to.Backend) {
 		return nil, foci.Errorf(foci.Unreachable, "the node is down")
 	}
 	if _, isList := q.(*wire.List); isList {
@@ -73,6 +75,38 @@ func TestCreationWaitsForTheSweepOfNewGroups(t *testing.T) {
 		New(Config{Host: c, Log: slog.New(slog.DiscardHandler)}).settle(t.Context(), "books")
 		if created := c.layout.Retains(4, "books"); created != tc.created {
 			t.Errorf("%s: created = %v, want %v", tc.name, created, tc.created)
+		}
+	}
+}
+
+func TestCreationCountsTokenRanges(t *testing.T) {
+	plan, err := layout.ParsePlan([]byte(`cluster = "test"
+[[node]]
+name = "a"
+addr = ["127.0.0.1:1025:2-0"]
+backend = [{group = 1, dir = "/a"}, {group = 1, dir = "/b"}, {group = 2, dir = "/c"}, {group = 2, dir = "/d"}, {group = 3}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for second, want := range map[int]bool{2: false, 3: true} { // Backends 0 and 2 own the same half of the ring.
+		c := new(emptyCluster)
+		err := c.Change(t.Context(), "", func(*layout.Snapshot) (*layout.Layout, error) {
+			l, err := layout.Init(plan, rand.Reader)
+			if err != nil {
+				return nil, err
+			}
+			for i := range l.Backends {
+				l.Backends[i].Points = []layout.Point{layout.Point(i%2) << 63}
+			}
+			c.dead = []foci.BackendID{l.Backends[0].ID, l.Backends[second].ID}
+			return l.EditBuckets().CreateBucket("books", []foci.Group{3}, nil)
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		New(Config{Host: c, Log: slog.New(slog.DiscardHandler)}).settle(t.Context(), "books")
+		if created := c.layout.Buckets["books"].Creating == nil; created != want {
+			t.Errorf("without backends 0 and %d: created = %v, want %v", second, created, want)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/rangetransfer"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -144,14 +145,11 @@ func refuseUnderCompliance(ctx context.Context, c Cluster, l *layout.Snapshot, b
 
 // holdEveryWrite reports whether the backends together hold every acknowledged write of a bucket.
 func holdEveryWrite(l *layout.Snapshot, bucket string, backends []foci.BackendID) bool {
-	sources, complete := l.SourcesOf(bucket), 0
-	for _, g := range sources {
-		if !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool {
-			m := l.MoveTo(b.ID)
-			return b.Group == g && (!slices.Contains(backends, b.ID) || m != nil && m.Switched != 0)
-		}) {
-			complete++
+	sources := l.SourcesOf(bucket)
+	return l.Quorum(sources, rangetransfer.Needed(len(sources))).Reached(func(b foci.BackendID) ring.Coverage {
+		if slices.Contains(backends, b) {
+			return ring.Partial
 		}
-	}
-	return complete >= rangetransfer.Needed(len(sources))
+		return ring.Absent
+	})
 }

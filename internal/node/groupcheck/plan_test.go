@@ -301,3 +301,19 @@ func TestBackendsCannotGatherOnOneNode(t *testing.T) {
 	c.stop("3")
 	move(2, 0, "single node")
 }
+
+func TestComplianceSearchCountsTokenRanges(t *testing.T) {
+	for second, want := range map[int]string{2: "too few groups confirm", 3: ""} { // Backends 0 and 2 own the same half of the ring.
+		c := newCluster(t, "11 22 33", "123")
+		c.search = new(status.Compliance)
+		for i := range c.l.Backends {
+			b := &c.l.Backends[i]
+			b.Points = []layout.Point{layout.Point(i%2) << 63}
+			if i != 0 && i != second {
+				c.search.Clear = append(c.search.Clear, b.ID)
+			}
+		}
+		c.adopt(c.l.Layout, nil)
+		c.change("1", want)
+	}
+}
