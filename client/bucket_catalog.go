@@ -123,7 +123,7 @@ func (s *Session) markerTime(ctx context.Context, name string) (time.Time, error
 	}
 	// The client is not an administrator, so use the markers that nodes report with bucket names.
 	for startAfter := name[:len(name)-1]; ; {
-		page, err := s.reportedBuckets(ctx, startAfter)
+		page, err := s.reportedBuckets(ctx, name, startAfter)
 		if err != nil || page.next == "" || page.next >= name {
 			return page.created[name], err
 		}

@@ -1,11 +1,13 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"iter"
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -13,17 +15,25 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Buckets yields, in order of name, the buckets for which [Session.BucketExists] is true. It omits
-// the buckets that the client may not read, unless the layout lists them. If no quorum of groups
-// responds, the last pair that Buckets yields has a NoQuorum error.
+// the buckets that the client may not read, unless the layout lists them. If a token range has no
+// quorum, the last pair that Buckets yields has a NoQuorum error.
 func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
+	return s.MatchingBuckets(ctx, []string{"*"}, "")
+}
+
+// MatchingBuckets is like [Session.Buckets], but reads only the buckets that match one of the patterns and
+// sort after the given name. A pattern is a bucket's name, or a prefix followed by "*".
+func (s *Session) MatchingBuckets(ctx context.Context, patterns []string, after string) iter.Seq2[Bucket, error] {
 	return func(yield func(Bucket, error) bool) {
-		for startAfter := ""; ; {
-			page, err := s.bucketPage(ctx, startAfter)
+		startAfter := after[:min(len(after), foci.MaxBucketLen)]
+		for left := disjointPatterns(patterns, startAfter); len(left) > 0; {
+			page, used, err := s.nextBuckets(ctx, left, startAfter)
 			if err != nil {
 				yield(Bucket{}, &foci.Error{Kind: foci.KindOf(err), Op: "list", Where: "buckets", Msg: err.Error(), Err: foci.Cause(err)})
 				return
@@ -34,49 +44,116 @@ func (s *Session) Buckets(ctx context.Context) iter.Seq2[Bucket, error] {
 				}
 			}
 			if page.next == "" {
-				return
+				left = left[used:]
 			}
-			startAfter = page.next
+			startAfter = max(startAfter, page.next)
 		}
 	}
 }
 
-// bucketPage holds the names in one range that may belong to existing buckets.
-type bucketPage struct {
-	names   []string
-	next    string               // next is the last name of the range, or "" if the range is open-ended.
-	created map[string]time.Time // created has the time of each bucket's marker.
-	legacy  map[string]time.Time // legacy has the buckets with a versioning setting of release 0.3.0.
+// disjointPatterns sorts the patterns. It drops a pattern that another one includes, or that can match no bucket
+// after startAfter.
+func disjointPatterns(patterns []string, startAfter string) (kept []string) {
+	isInvalid := func(r rune) bool { return r < '-' || r > 'z' }
+	for _, p := range slices.Compact(slices.Sorted(slices.Values(patterns))) { // "*" sorts before every valid character.
+		stem, isPrefix := strings.CutSuffix(p, "*")
+		last := ""
+		if len(kept) > 0 {
+			last = kept[len(kept)-1]
+		}
+		switch outer, ok := strings.CutSuffix(last, "*"); {
+		case ok && strings.HasPrefix(p, outer):
+		case isPrefix && (len(stem) > foci.MaxBucketLen || strings.ContainsFunc(stem, isInvalid) || stem+"\xff" < startAfter):
+		case !isPrefix && (validateUserBucket(p) != nil || p <= startAfter):
+		case last != "" && last == stem:
+			kept[len(kept)-1] = p
+		default:
+			kept = append(kept, p)
+		}
+	}
+	return kept
 }
 
-// bucketPage returns one page of the bucket names that sort after startAfter. The names come from a
-// quorum of the default groups, from the markers, and from the layout, which lists all buckets on other
-// groups.
-func (s *Session) bucketPage(ctx context.Context, startAfter string) (bucketPage, error) {
-	page, err := s.reportedBuckets(ctx, startAfter)
+// bucketPage holds the names in one range that may belong to existing buckets.
+type bucketPage struct {
+	names    []string
+	next     string               // next is the last name of the range, or "" if the range is open-ended.
+	reported map[string]bool      // reported has the buckets in which a backend has reported objects.
+	created  map[string]time.Time // created has the time of each bucket's marker.
+	legacy   map[string]time.Time // legacy has the buckets with a versioning setting of release 0.3.0.
+}
+
+// bucketsAtOnce is the number of buckets that a listing of buckets examines concurrently.
+const bucketsAtOnce = 16
+
+// nextBuckets returns a page for the leading prefix or the leading names in patterns, and the number of those patterns.
+func (s *Session) nextBuckets(ctx context.Context, patterns []string, startAfter string) (page bucketPage, used int, err error) {
+	for used < min(len(patterns), wire.MaxBuckets) && !strings.HasSuffix(patterns[used], "*") {
+		used++
+	}
+	if used > 0 {
+		page, err = s.namedBuckets(ctx, patterns[:used])
+		return page, used, err
+	}
+	page, err = s.prefixedBuckets(ctx, strings.TrimSuffix(patterns[0], "*"), startAfter)
+	return page, 1, err
+}
+
+// namedBuckets returns a page with the given names. It reads each bucket's own records, and lists nothing.
+func (s *Session) namedBuckets(ctx context.Context, names []string) (bucketPage, error) {
+	page := bucketPage{names: names, created: map[string]time.Time{}, legacy: map[string]time.Time{}}
+	var mu sync.Mutex // mu guards the page's maps.
+	eg, ctx := errgroup.WithContext(ctx)
+	eg.SetLimit(bucketsAtOnce)
+	for _, name := range names {
+		eg.Go(func() error {
+			created, err := s.markerTime(ctx, name)
+			if err != nil {
+				return err
+			}
+			setting, err := s.Stat(ctx, reserved.Name(reserved.Versioning, name))
+			mu.Lock()
+			defer mu.Unlock()
+			page.created[name] = created
+			if k := foci.KindOf(err); k == foci.NotFound || k == foci.Denied {
+				return nil
+			}
+			page.legacy[name] = time.Unix(0, setting.Version.Time)
+			return err
+		})
+	}
+	return page, eg.Wait()
+}
+
+// prefixedBuckets returns one page of the bucket names that have a prefix and sort after startAfter. The names come
+// from the default groups, from the markers, and from the layout, which lists all buckets on other groups.
+func (s *Session) prefixedBuckets(ctx context.Context, prefix, startAfter string) (bucketPage, error) {
+	page, err := s.reportedBuckets(ctx, prefix, startAfter)
 	if err != nil {
 		return page, err
 	}
 	page.legacy = make(map[string]time.Time)
-	if err = s.addRecords(ctx, &page, reserved.Marker, startAfter, page.created); err == nil {
-		err = s.addRecords(ctx, &page, reserved.Versioning, startAfter, page.legacy)
+	if err = s.addRecords(ctx, &page, reserved.Marker, prefix, startAfter, page.created); err == nil {
+		err = s.addRecords(ctx, &page, reserved.Versioning, prefix, startAfter, page.legacy)
 	}
 	if err != nil && foci.KindOf(err) != foci.Denied { // without the admin right, the nodes have reported the markers
 		return page, err
 	}
-	names := slices.AppendSeq(page.names, maps.Keys(s.client.layout.Load().Buckets))
+	names := slices.AppendSeq(slices.Collect(maps.Keys(page.reported)), maps.Keys(s.client.layout.Load().Buckets))
 	names = slices.AppendSeq(slices.AppendSeq(names, maps.Keys(page.created)), maps.Keys(page.legacy))
-	names = slices.DeleteFunc(names, func(n string) bool { return n <= startAfter || page.next != "" && n > page.next })
+	names = slices.DeleteFunc(names, func(n string) bool {
+		return !strings.HasPrefix(n, prefix) || n <= startAfter || page.next != "" && n > page.next
+	})
 	slices.Sort(names)
 	page.names = slices.Compact(names)
 	return page, nil
 }
 
-// addRecords stores in times the modification time of each reserved record with the given prefix, by
+// addRecords stores in times the modification time of each reserved record of the given kind, by
 // bucket name. If there are too many records, addRecords shortens the page's range.
-func (s *Session) addRecords(ctx context.Context, page *bucketPage, prefix, startAfter string, times map[string]time.Time) error {
-	for item, err := range s.List(ctx, reserved.Bucket, ListOptions{Prefix: prefix, After: prefix + startAfter}) {
-		name := strings.TrimPrefix(item.Key, prefix)
+func (s *Session) addRecords(ctx context.Context, page *bucketPage, kind, prefix, startAfter string, times map[string]time.Time) error {
+	for item, err := range s.List(ctx, reserved.Bucket, ListOptions{Prefix: kind + prefix, After: kind + startAfter}) {
+		name := strings.TrimPrefix(item.Key, kind)
 		if err != nil || page.next != "" && name > page.next {
 			return err
 		}
@@ -88,19 +165,45 @@ func (s *Session) addRecords(ctx context.Context, page *bucketPage, prefix, star
 	return nil
 }
 
-// reportedBuckets returns the names and markers that a quorum of the default groups reports.
-func (s *Session) reportedBuckets(ctx context.Context, startAfter string) (bucketPage, error) {
-	deadline := s.deadline(ctx)
-	for {
-		all, newEpoch, err := s.askBuckets(ctx, s.client.layout.Load(), startAfter, deadline)
+// reportedBuckets returns the names and markers that the default groups report, with a quorum in every token range.
+// Older nodes also report buckets without the prefix.
+func (s *Session) reportedBuckets(ctx context.Context, prefix, startAfter string) (bucketPage, error) {
+	replies, err := s.askBuckets(ctx, s.client.layout.Load(), prefix, startAfter)
+	page := bucketPage{reported: map[string]bool{}}
+	var markers []wire.BucketMarker
+	for _, r := range replies {
+		for _, name := range r.Names {
+			page.reported[name] = true
+		}
+		markers = append(markers, r.Markers...)
+		if r.Next != "" && r.Next < cmp.Or(page.next, prefix+"\xff") {
+			page.next = r.Next
+		}
+	}
+	page.created = creationTimes(markers)
+	return page, err
+}
+
+// askBuckets requests a page of bucket names from the default groups, and repeats that if a node has a newer layout.
+func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, prefix, startAfter string) ([]*wire.BucketsReply, error) {
+	p, deadline := s.client.peer, s.deadline(ctx)
+	for ; ; l = s.client.layout.Load() {
+		groups := l.GroupsOf("")
+		rule := l.Quorum(groups, s.opts.Read.Need(len(groups)))
+		replies, err := peer.AskOwners(ctx, rule, true, func(ctx context.Context, o ring.Member, c ring.Coverage) (*wire.BucketsReply, error) {
+			target := wire.Target{Epoch: l.Epoch, Group: o.Group, Backend: o.Backend}
+			q := &wire.Buckets{Target: target, After: startAfter, Prefix: prefix, Partial: c == ring.Partial}
+			return s.bucketsOn(ctx, q, rule, c, deadline)
+		})
 		if err == nil {
-			return bucketPage{names: all.names, next: all.next, created: creationTimes(all.markers)}, nil
+			return replies, nil
 		}
-		if newEpoch == 0 {
-			return bucketPage{}, orCanceled(ctx, err)
+		epoch := peer.StaleEpoch(err)
+		if epoch == 0 {
+			return nil, orCanceled(ctx, err)
 		}
-		if err := s.client.peer.AwaitLayout(ctx, newEpoch, deadline); err != nil {
-			return bucketPage{}, err
+		if err := p.AwaitLayout(ctx, epoch, deadline); err != nil {
+			return nil, err
 		}
 	}
 }
@@ -121,86 +224,68 @@ func creationTimes(markers []wire.BucketMarker) map[string]time.Time {
 	return times
 }
 
-// groupNames is the combined response of the backends of one group.
-type groupNames struct {
-	foci.Replica
-	markers []wire.BucketMarker
-	names   []string
-	next    string // next is the name up to which names is complete, or "" if it is complete to the end.
-}
-
-func (g *groupNames) add(names []string, markers []wire.BucketMarker, next string) {
-	g.names, g.markers, g.next = append(g.names, names...), append(g.markers, markers...), minName(g.next, next)
-}
-
-// askBuckets requests bucket names from all default groups and waits until as many groups have
-// responded as the session's read level requires. If newEpoch is not zero, a node has a newer
-// layout, and the caller must get the layout of that epoch and retry.
-func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, startAfter string, deadline time.Duration) (all groupNames, newEpoch foci.Epoch, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	groups := l.GroupsOf("")
-	responses := make(chan groupNames, len(groups))
-	for _, g := range groups {
-		go func() { responses <- s.namesOf(ctx, l, g, startAfter, deadline) }()
+// bucketsOn requests bucket names from one backend.
+func (s *Session) bucketsOn(ctx context.Context, q *wire.Buckets, rule *ring.Quorum, c ring.Coverage, deadline time.Duration) (*wire.BucketsReply, error) {
+	m, _, err := s.client.peer.Call(ctx, q, foci.Reg, deadline)
+	if err != nil {
+		return nil, err
 	}
-	need, got := s.opts.Read.Need(len(groups)), 0
-	var outcomes foci.Replicas
-	for range groups {
-		a := <-responses
-		outcomes = append(outcomes, a.Replica)
-		if a.Err != nil {
-			if newEpoch = peer.StaleEpoch(a.Err); newEpoch != 0 {
-				break // The other groups may be gone for good.
-			}
-			continue
-		}
-		all.add(a.names, a.markers, a.next)
-		if got++; got == need {
-			return all, 0, nil
+	reply := m.(*wire.BucketsReply)
+	if reply.Next != "" && reply.Next <= q.After {
+		return nil, foci.Errorf(foci.Protocol, "group %d: the bucket listing returned a page that does not advance", q.Group)
+	}
+	reply.Markers = slices.DeleteFunc(reply.Markers, func(m wire.BucketMarker) bool {
+		id := foci.ObjectID(reserved.Name(reserved.Marker, m.Name))
+		return !rule.Counts(ring.Member{Group: q.Group, Backend: q.Backend}, c, id.Prefix())
+	})
+	return reply, nil
+}
+
+// dropEmpty removes the names of a page that only objects could keep in existence, if the usage counters rule out
+// objects. Such names mostly belong to removed buckets, whose listings would have to skip every removed key.
+func (s *Session) dropEmpty(ctx context.Context, l *layout.Snapshot, page *bucketPage) {
+	byGroups := map[string][]string{}
+	for _, name := range page.names {
+		if !wasCreated(l, name) && page.created[name].IsZero() && page.legacy[name].IsZero() && !page.reported[name] {
+			groups := layout.GroupList(l.GroupsOf(name))
+			byGroups[groups] = append(byGroups[groups], name)
 		}
 	}
-	return groupNames{}, newEpoch, noQuorumError(got, need, "buckets", outcomes)
-}
-
-// minName returns the lesser of two names, where "" sorts last.
-func minName(a, b string) string {
-	if a == "" || b != "" && b < a {
-		return b
-	}
-	return a
-}
-
-// namesOf requests bucket names from all backends of a group.
-func (s *Session) namesOf(ctx context.Context, l *layout.Snapshot, g foci.Group, startAfter string, deadline time.Duration) groupNames {
-	a := groupNames{Replica: foci.Replica{Group: g}}
-	replies := make([]*wire.BucketsReply, len(l.Backends))
-	eg, ctx := errgroup.WithContext(ctx)
-	eg.SetLimit(16)
-	for i := range l.Backends {
-		if l.Backends[i].Group != g {
-			continue
-		}
-		eg.Go(func() error {
-			q := &wire.Buckets{Target: wire.Target{Epoch: l.Epoch, Group: g, Backend: l.Backends[i].ID}, After: startAfter}
-			m, _, err := s.client.peer.Call(ctx, q, foci.Reg, deadline)
+	empty := map[string]bool{}
+	for _, all := range byGroups {
+		for names := range slices.Chunk(all, wire.MaxBuckets) {
+			counters, err := s.quorumCounters(ctx, l, names)
 			if err != nil {
-				return err
+				break // The listings of the buckets decide, or report the error.
 			}
-			replies[i] = m.(*wire.BucketsReply)
-			if next := replies[i].Next; next != "" && next <= startAfter {
-				return foci.Errorf(foci.Protocol, "group %d: the bucket listing returned a page that does not advance", g)
+			for _, name := range names {
+				empty[name] = !slices.ContainsFunc(counters, func(u wire.BucketUsage) bool { return u.Bucket == name && u.Usage.Objects != 0 })
 			}
-			return nil
-		})
-	}
-	a.Err = eg.Wait()
-	for _, r := range replies {
-		if r != nil && a.Err == nil {
-			a.add(r.Names, r.Markers, r.Next)
 		}
 	}
-	return a
+	page.names = slices.DeleteFunc(slices.Clone(page.names), func(name string) bool { return empty[name] })
+}
+
+// quorumCounters returns the usage counters of buckets with the same groups, from a quorum in every token range.
+func (s *Session) quorumCounters(ctx context.Context, l *layout.Snapshot, names []string) ([]wire.BucketUsage, error) {
+	groups, call := l.GroupsOf(names[0]), s.usageCall(s.deadline(ctx))
+	rule := l.Quorum(groups, s.opts.Read.Need(len(groups)))
+	counters, err := peer.AskOwners(ctx, rule, false, func(ctx context.Context, o ring.Member, _ ring.Coverage) ([]wire.BucketUsage, error) {
+		target := wire.Target{Epoch: l.Epoch, Group: o.Group, Backend: o.Backend}
+		m, err := call(ctx, &wire.Usage{Target: target, Buckets: names})
+		if foci.KindOf(err) == foci.Denied { // Ask for the buckets on which the client has a right.
+			m, err = call(ctx, &wire.Usage{Target: target})
+		}
+		if err != nil {
+			return nil, err
+		}
+		reply := m.(*wire.UsageReply)
+		if reply.Next != "" {
+			return nil, foci.Errorf(foci.TooLarge, "the usage counters do not fit in one page")
+		}
+		return reply.Buckets, nil
+	})
+	return slices.Concat(counters...), err
 }
 
 // bucketCheckTimeout limits how long Buckets spends checking whether one bucket has objects.
@@ -208,10 +293,11 @@ const bucketCheckTimeout = 5 * time.Second
 
 // existing returns the buckets of a page that exist.
 func (s *Session) existing(ctx context.Context, l *layout.Snapshot, page *bucketPage) []Bucket {
+	s.dropEmpty(ctx, l, page)
 	all := make([]Bucket, len(page.names))
 	quick := s.With(SessionOptions{Timeout: bucketCheckTimeout})
 	var eg errgroup.Group
-	eg.SetLimit(16)
+	eg.SetLimit(bucketsAtOnce)
 	for i, name := range page.names {
 		eg.Go(func() error {
 			b := bucketOf(l, name)

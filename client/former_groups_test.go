@@ -48,12 +48,12 @@ func TestClientOutlivesItsGroups(t *testing.T) {
 	})
 
 	ok(nil, errors.Join(nodes.Stop(1), nodes.Stop(2)))
-	if _, epoch, _ := s.askBuckets(ctx, first, "", c.peer.Now()+time.Hour); epoch <= first.Epoch || ctx.Err() != nil {
-		t.Errorf("a listing under the first layout waited for the stopped groups, and reported epoch %d", epoch)
+	if _, err := s.With(SessionOptions{Timeout: time.Hour}).askBuckets(ctx, first, "", ""); err != nil {
+		t.Errorf("a listing under the first layout waited for the stopped groups: %v", err)
 	}
 	ok(nil, nodes.Stop(0))
 	ok(s.Stat(ctx, n))
-	if page, err := s.bucketPage(ctx, ""); err != nil || !slices.Equal(page.names, []string{"books"}) {
+	if page, err := s.prefixedBuckets(ctx, "", ""); err != nil || !slices.Equal(page.names, []string{"books"}) {
 		t.Errorf("the buckets are %v (%v)", page.names, err)
 	}
 }

@@ -1,11 +1,8 @@
 package client
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -226,17 +223,4 @@ func annotate(op string, n foci.Name, err error) error {
 		return err
 	}
 	return &foci.Error{Kind: foci.KindOf(err), Op: op, Where: n.String(), Msg: err.Error(), Err: foci.Cause(err)}
-}
-
-// noQuorumError returns the error for an operation to which too few groups responded. If a replica refused
-// with Denied, noQuorumError returns that refusal, because the other replicas would refuse too.
-func noQuorumError(got, need int, what string, groups foci.Replicas) error {
-	if at := slices.IndexFunc(groups, func(r foci.Replica) bool { return r.Err != nil && foci.KindOf(r.Err) == foci.Denied }); at >= 0 {
-		return groups[at].Err
-	}
-	slices.SortFunc(groups, func(a, b foci.Replica) int { return cmp.Compare(a.Group, b.Group) })
-	return &foci.Error{
-		Kind: foci.NoQuorum, Msg: fmt.Sprintf("%d of %d groups returned their %s, %d are needed", got, len(groups), what, need),
-		Fix: "run foci node ls to see which nodes are down", Err: groups,
-	}
 }

@@ -13,7 +13,7 @@ import (
 // addMarkers adds to a page of buckets the backend's markers of the buckets that the requester may
 // read. Only an administrator can read the markers directly. If there are more markers than fit in a
 // page, addMarkers ends the page earlier.
-func addMarkers(reply *wire.BucketsReply, b *store.Backend, may rights.Rights, startAfter string) error {
+func addMarkers(reply *wire.BucketsReply, b *store.Backend, may rights.Rights, m *wire.Buckets) error {
 	add := func(name string, key *wire.Listed) bool {
 		switch n := len(reply.Markers); {
 		case reply.Next != "" && name > reply.Next:
@@ -26,10 +26,10 @@ func addMarkers(reply *wire.BucketsReply, b *store.Backend, may rights.Rights, s
 		return true
 	}
 	if may.Allows(rights.Read, "") {
-		return allMarkers(b, startAfter, add)
+		return allMarkers(b, m, add)
 	}
 	for _, name := range may.Named() {
-		if name <= startAfter || !may.Allows(rights.Read, name) {
+		if name <= m.After || !strings.HasPrefix(name, m.Prefix) || !may.Allows(rights.Read, name) {
 			continue
 		}
 		page, err := b.List(&wire.List{Bucket: reserved.Bucket, Prefix: reserved.Marker + name, Limit: 1})
@@ -43,9 +43,9 @@ func addMarkers(reply *wire.BucketsReply, b *store.Backend, may rights.Rights, s
 	return nil
 }
 
-// allMarkers calls yield for each marker after the given bucket name, until yield returns false.
-func allMarkers(b *store.Backend, startAfter string, yield func(string, *wire.Listed) bool) error {
-	q := wire.List{Bucket: reserved.Bucket, Prefix: reserved.Marker, After: reserved.Marker + startAfter, Limit: wire.MaxBuckets}
+// allMarkers calls yield for the marker of each requested bucket, until yield returns false.
+func allMarkers(b *store.Backend, m *wire.Buckets, yield func(string, *wire.Listed) bool) error {
+	q := wire.List{Bucket: reserved.Bucket, Prefix: reserved.Marker + m.Prefix, After: reserved.Marker + m.After, Limit: wire.MaxBuckets}
 	for {
 		page, err := b.List(&q)
 		if err != nil {

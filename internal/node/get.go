@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"errors"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/serve"
@@ -190,11 +191,15 @@ func (rs *replicaService) list(in *mesh.Incoming, m *wire.List) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// buckets lists the buckets for which a backend has data and which the requester may read. Other
+// buckets lists the buckets in which a backend has objects and which the requester may read. Other
 // buckets do not count towards the page size, because the cursor could reveal their names.
 func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
 	rs.traceArrival(in, &m.Target)
-	b := rs.quorumBackend(in, &m.Target, nil)
+	find := rs.quorumBackend
+	if m.Partial {
+		find = rs.partialBackend
+	}
+	b := find(in, &m.Target, nil)
 	if b == nil || rs.refusesBucket(in, &m.Target, "") {
 		return
 	}
@@ -210,9 +215,12 @@ func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
 		}
 		return true
 	}
-	err := bucketsFor(b, may, m.After, add)
+	err := bucketsFor(b, may, m, add)
 	if err == nil && !may.Allows(rights.Read, reserved.Bucket) {
-		err = addMarkers(&reply, b, may, m.After)
+		err = addMarkers(&reply, b, may, m)
+	}
+	if find(in, &m.Target, nil) == nil { // The backend may have given up records meanwhile.
+		return
 	}
 	if err != nil {
 		in.Fail(err)
@@ -221,24 +229,31 @@ func (rs *replicaService) buckets(in *mesh.Incoming, m *wire.Buckets) {
 	in.Reply(reply.Append(nil), nil)
 }
 
-// bucketsFor calls yield for each bucket for which b has data, until yield returns false. It begins
-// with the first bucket name that sorts after startAfter. If the requester may read only some buckets,
-// only those buckets are looked up.
-func bucketsFor(b *store.Backend, may rights.Rights, startAfter string, yield func(string) bool) error {
+// bucketsFor calls yield for each requested bucket in which b has objects, until yield returns false. It reads the usage
+// counters, so removed keys cost nothing. If the requester may read only some buckets, only those buckets are looked up.
+func bucketsFor(b *store.Backend, may rights.Rights, m *wire.Buckets, yield func(string) bool) error {
 	if may.Allows(rights.Read, "") {
-		return b.Buckets(startAfter, yield)
+		return b.Usages(max(m.After, nameBefore(m.Prefix)), func(name string, u record.Usage) bool {
+			return strings.HasPrefix(name, m.Prefix) && (u.Objects == 0 || yield(name))
+		})
 	}
 	for _, name := range may.Named() {
-		if name <= startAfter {
+		if name <= m.After || !strings.HasPrefix(name, m.Prefix) {
 			continue
 		}
-		has, err := b.List(&wire.List{Bucket: name, Limit: 1})
-		if err != nil {
+		if u, err := b.Usage(name); err != nil || u.Objects != 0 && !yield(name) {
 			return err
-		}
-		if len(has.Keys) > 0 && !yield(name) {
-			return nil
 		}
 	}
 	return nil
+}
+
+// nameBefore returns a string that sorts before prefix, and after every bucket name that sorts before prefix.
+func nameBefore(prefix string) string {
+	if prefix == "" {
+		return ""
+	}
+	name := []byte(prefix + "\xff")
+	name[len(prefix)-1]--
+	return string(name)
 }

@@ -121,3 +121,17 @@ func givesNothing(t *testing.T, n *node.Node, from wire.Target, id foci.ID) {
 		}
 	}
 }
+
+// A merging backend reports its buckets only to a requester that discounts the merging ranges.
+func TestMergingReportsBucketsOnRequest(t *testing.T) {
+	t.Parallel()
+	n, s := merges(t, foci.BackendID{7})
+	link, q := dial(t, n), &wire.Buckets{Target: wire.Target{Epoch: s.Epoch, Group: 1, Backend: foci.BackendID{7}}}
+	if _, err := ask(t, link, wire.MethodBuckets, q.Append(nil), nil); !errors.Is(err, foci.Busy) {
+		t.Errorf("%v, want %v", err, foci.Busy)
+	}
+	q.Partial = true
+	if _, err := ask(t, link, wire.MethodBuckets, q.Append(nil), nil); err != nil {
+		t.Error(err)
+	}
+}

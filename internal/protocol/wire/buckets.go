@@ -8,21 +8,32 @@ import (
 // MaxBuckets is the maximum number of names in one response to Buckets.
 const MaxBuckets = 1024
 
-// Buckets asks one backend for the sorted names of the buckets in which it has
-// a key or a tombstone. The response includes only buckets that the requester
-// may read.
+// Buckets asks one backend for the sorted names of the buckets in which it has an object. The response includes only
+// buckets that the requester may read.
+//
+// A node before protocol 9 also reports the buckets that have only tombstones. It does not read Prefix and Partial, so
+// it reports more buckets, and refuses the request while it is merging.
 type Buckets struct {
 	Target
-	After string // exclusive; "" = from the beginning
+	After  string // exclusive; "" = from the beginning
+	Prefix string
+	// Partial lets a merging backend respond. The requester does not count the response for the merging token ranges.
+	Partial bool
 }
 
 // Append appends the binary encoding to b.
-func (q *Buckets) Append(b []byte) []byte { return codec.AppendString(q.append(b), q.After) }
+func (q *Buckets) Append(b []byte) []byte {
+	return codec.AppendBool(codec.AppendString(codec.AppendString(q.append(b), q.After), q.Prefix), q.Partial)
+}
 
 // Decode reads the encoding that Append writes.
 func (q *Buckets) Decode(r *codec.Reader) {
+	*q = Buckets{}
 	q.decode(r)
 	q.After = r.String(foci.MaxBucketLen)
+	if r.More() {
+		q.Prefix, q.Partial = r.String(foci.MaxBucketLen), r.Bool()
+	}
 }
 
 // About returns zero, because the request addresses a whole backend.

@@ -77,7 +77,7 @@ func samples() []codec.Message {
 func laterSamples(target Target, entry record.Entry, replicaState record.ReplicaState) []codec.Message {
 	v := entry.Version
 	return []codec.Message{
-		&Buckets{Target: target, After: "music"}, &BucketsReply{Epoch: 3, Names: []string{"photos", "videos"}, Next: "videos", Markers: []BucketMarker{{Name: "empty", Version: v, Exists: true}}},
+		&Buckets{Target: target, After: "music", Prefix: "m", Partial: true}, &BucketsReply{Epoch: 3, Names: []string{"photos", "videos"}, Next: "videos", Markers: []BucketMarker{{Name: "empty", Version: v, Exists: true}}},
 		&QueryReply{Epoch: 3, Clock: 99, ReplicaState: replicaState, Promises: Promises{Promised: v, Inherited: v}},
 		&Prepare{Target: target, ID: foci.ID{1}, Ballot: v, Limit: 16},
 		&PrepareReply{Epoch: 3, Clock: 99, Promises: Promises{Promised: v}, ReplicaState: replicaState, Entries: []FetchedEntry{{Entry: entry, Meta: []byte("m")}}, More: true},
@@ -178,6 +178,8 @@ func appended(m codec.Message) []int {
 		return []int{4 + len(m.Authorities)}
 	case *Watched:
 		return withLocations(4+len(m.Authorities), m.Locations)
+	case *Buckets:
+		return []int{4 + len(m.Prefix) + 1}
 	case *BucketsReply:
 		return []int{len(m.Append(nil)) - len((&BucketsReply{Names: m.Names, Next: m.Next}).Append(nil))}
 	case *Versions:

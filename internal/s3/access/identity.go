@@ -138,10 +138,7 @@ func Visible(client *account.Client, bucket string) bool {
 	if len(client.Policies)+len(client.KeyPolicies) == 0 {
 		return hasRight
 	}
-	r := &iam.Request{Claims: client.Claims, Value: func(key string) (string, bool) {
-		name := map[string]string{"aws:username": client.Identity.User, iam.UserID: client.Identity.Owner()}[key]
-		return name, name != ""
-	}}
+	r := visibilityRequest(client)
 	shows := func(policies iam.Attachments, hasRight bool) bool {
 		open := slices.ContainsFunc(dataCalls, func(call string) bool {
 			return !policies.DeniesAll(r, iam.InBucket(iam.Action(call, false), bucket))

@@ -101,11 +101,11 @@ func (h Handlers) List() error {
 	if only := h.Req.Query.Get("bucket-region"); only != "" && only != region {
 		return h.Req.SendXML(http.StatusOK, out)
 	}
-	for b, err := range h.Session.Buckets(ctx) {
+	for b, err := range h.Session.MatchingBuckets(ctx, access.VisiblePatterns(h.Req.Client, prefix), after) {
 		if err != nil {
 			return err
 		}
-		if b.Name <= after || !strings.HasPrefix(b.Name, prefix) || !access.Visible(h.Req.Client, b.Name) {
+		if !strings.HasPrefix(b.Name, prefix) || !access.Visible(h.Req.Client, b.Name) {
 			continue
 		}
 		if len(out.Buckets) == limit {

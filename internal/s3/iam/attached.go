@@ -135,6 +135,39 @@ func (all Attachments) MayAllowIn(r *Request, bucket string) bool {
 	return false
 }
 
+// BucketPatterns returns patterns that match all buckets if the policies allow [ListAllBuckets], and otherwise at least
+// the buckets for which [Attachments.MayAllowIn] is true. A pattern is a name, or a prefix followed by "*".
+func (all Attachments) BucketPatterns(r *Request) (patterns []string) {
+	if all.AllowsAll(r, Target{Action: ListAllBuckets}) {
+		return []string{"*"}
+	}
+	for _, s := range all.statements(false) {
+		if s.notResource {
+			return []string{"*"}
+		}
+		for _, p := range s.resources {
+			if p, ok := s.resolve(p, r.forIdentity()); ok {
+				patterns = append(patterns, p.bucketPattern())
+			}
+		}
+	}
+	return patterns
+}
+
+// bucketPattern returns the bucket of a resolved resource, with "*" in place of everything from the first wildcard on.
+func (p pattern) bucketPattern() string {
+	var text strings.Builder
+	for _, t := range p {
+		if t.kind != literal {
+			text.WriteByte('*')
+			break
+		}
+		text.WriteString(t.text)
+	}
+	bucket, _, _ := strings.Cut(text.String(), "/")
+	return bucket
+}
+
 // find returns the first Deny or Allow that matches every request of the target, or else that could match some request.
 func (all Attachments) find(r *Request, t Target, deny, every bool) (Match, bool) {
 	r = r.forIdentity()

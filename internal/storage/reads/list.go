@@ -97,18 +97,6 @@ func listedMeta(rec *record.Record, mode wire.ListMode) []byte {
 	return rec.Meta[from:to]
 }
 
-// Buckets calls yield, in order, for each bucket that sorts after the given name and has a key on
-// this backend. Deleted keys count. It stops when yield returns false.
-//
-// Kinds of errors: NotReady, Corrupt, Closed.
-func (a *API) Buckets(startAfter string, yield func(bucket string) bool) error {
-	if err := a.reader.Enter(); err != nil {
-		return err
-	}
-	defer a.reader.Leave()
-	return a.reader.Index().Buckets(startAfter, yield)
-}
-
 // page collects the response to List.
 type page struct {
 	*wire.ListReply

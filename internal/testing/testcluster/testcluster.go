@@ -36,6 +36,8 @@ type Config struct {
 	Groups int                           // number of groups, which are all default groups; nodes are assigned round-robin
 	Change func(i int, cfg *node.Config) // adjusts a node's configuration before it starts; may be nil
 	Level  *feature.Level                // Level is the initial feature level. If it is nil, the cluster has the newest level.
+	// Aligned gives the nth node of each group the same token range. The groups must have equal sizes.
+	Aligned bool
 }
 
 // Nodes returns a Config.Tables value for n nodes with one address each.
@@ -83,6 +85,12 @@ func (c *Cluster) init(port int) error {
 	var err error
 	if c.Layout, err = layout.Init(plan, rand.Reader); err != nil {
 		return err
+	}
+	if c.cfg.Aligned {
+		width := ^layout.Point(0) / layout.Point(len(c.Nodes)/c.cfg.Groups)
+		for i := range c.Layout.Backends {
+			c.Layout.Backends[i].Points = []layout.Point{layout.Point(i/c.cfg.Groups) * width}
+		}
 	}
 	if c.cfg.Level != nil {
 		c.Layout.StoredLevel = layout.StoreLevel(*c.cfg.Level)
