@@ -251,6 +251,14 @@ func (s *Session) resolve(ctx context.Context, n foci.Name, sel *selection, newQ
 // find runs a version query for an object. The inline argument, if not nil, holds any content that
 // arrives with the responses.
 func (s *Session) find(ctx context.Context, n foci.Name, newQuery finder, inline *peer.Bodies) (quorum.Found, error) {
+	if s.mayAskWitness(ctx, n) {
+		return s.findWithWitness(ctx, n, newQuery)
+	}
+	return s.query(ctx, n, newQuery, inline)
+}
+
+// query is like [Session.find], but asks only the object's own replicas.
+func (s *Session) query(ctx context.Context, n foci.Name, newQuery finder, inline *peer.Bodies) (quorum.Found, error) {
 	m, op, err := s.versionQuery(ctx, n, newQuery)
 	if err != nil {
 		return quorum.Found{}, err

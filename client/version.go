@@ -132,7 +132,7 @@ func (s *Session) isVersioned(n foci.Name) bool {
 // version. The ID of the result is zero if the object has no version.
 func (s *Session) current(ctx context.Context, n foci.Name) (versioning.Current, error) {
 	for range maxTries {
-		c, _, err := runVersioning(ctx, s, n, s.opts.Read, func(cfg quorum.Config) *versioning.Machine[versioning.Current] { return versioning.NewCurrent(cfg, n) })
+		c, err := s.currentState(ctx, n)
 		if err == nil {
 			err = s.client.layout.Load().RefuseExport(n.Bucket)
 		}
@@ -152,6 +152,19 @@ func (s *Session) current(ctx context.Context, n foci.Name) (versioning.Current,
 		}
 	}
 	return versioning.Current{}, errContention
+}
+
+// currentState is like [Session.current], but returns only the state of unversioned content.
+func (s *Session) currentState(ctx context.Context, n foci.Name) (versioning.Current, error) {
+	if s.mayAskWitness(ctx, n) { // A record with a witness is never versioned.
+		found, err := s.findWithWitness(ctx, n, readNoContent)
+		if hasState(err) {
+			err = nil
+		}
+		return versioning.Current{State: found.ReplicaState}, err
+	}
+	c, _, err := runVersioning(ctx, s, n, s.opts.Read, func(cfg quorum.Config) *versioning.Machine[versioning.Current] { return versioning.NewCurrent(cfg, n) })
+	return c, err
 }
 
 // maxTries limits how often an operation starts again because other clients changed the object.

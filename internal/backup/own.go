@@ -6,6 +6,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/witness"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/account"
@@ -15,7 +16,8 @@ import (
 //
 //   - the destinations, which the cluster needs to reach the backup, and the key that encrypts their secrets;
 //   - the users that a container or a pod has declared, because every such cluster starts with one;
-//   - the console's logouts, and the gateways' claim of the lifecycle run.
+//   - the console's logouts, and the gateways' claim of the lifecycle run;
+//   - the witnesses of these records.
 //
 // ownRecords fails if a bucket was declared. That bucket has a new marker, so the restored jobs would conclude that their
 // bucket had been removed.
@@ -35,6 +37,11 @@ func ownRecords(ctx context.Context, s *client.Session) (keys []string, err erro
 			if user, ok := strings.CutPrefix(item.Key, reserved.Declared+reserved.Users); ok {
 				keys = append(keys, reserved.Users+user)
 			}
+		}
+	}
+	for _, key := range keys {
+		if w, ok := witness.Of(foci.Name{Bucket: reserved.Bucket, Key: key}); ok {
+			keys = append(keys, w.Key)
 		}
 	}
 	return keys, nil

@@ -17,6 +17,10 @@ import (
 // admitAndStore stores a complete record and responds. A head must first be admitted, which waits for
 // other nodes and therefore runs on its own goroutine.
 func (rs *replicaService) admitAndStore(in *mesh.Incoming, m *wire.Store) {
+	if rs.lacksWitness(in, m) {
+		rs.witnessAndStore(in, m)
+		return
+	}
 	if !claims.NeedsAdmission(m) {
 		rs.storeRecord(in, m, func() {})
 		return

@@ -108,6 +108,7 @@ func (n *Node) createParts() {
 		awaiting:    awaiting,
 		repairer:    n.repairer,
 		quotas:      newQuotaGuard(e, n.backends),
+		witnesses:   newSlots(maxWitnessWrites, "too many users and bucket settings are being changed on this node", 20*time.Millisecond),
 		lockChecks:  newSlots(maxLockChecks, "too many object locks are being checked on this node", 20*time.Millisecond),
 		spreads:     newSlots(maxSpreads, "too many chunks are being encoded on this node", busyRetry),
 		decodes:     newSlots(maxDecodes, "too many records are being decoded on this node", busyRetry),

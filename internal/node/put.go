@@ -108,6 +108,9 @@ func (rs *replicaService) storeRecord(in *mesh.Incoming, m *wire.Store, end func
 		if rights.IsReserved(m.Record.Name.Bucket) && !dup {
 			rs.auditRecord(in, m, err)
 		}
+		if err == nil && rs.lacksWitness(in, m) {
+			err = errUnwitnessed
+		}
 		if err != nil {
 			failStore(in, err)
 			return

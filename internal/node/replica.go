@@ -38,6 +38,7 @@ type replicaService struct {
 	readRepairs *slots          // one slot per read repair done for a reader
 	refRepairs  *slots          // refRepairs is like readRepairs, for reference records.
 	lockChecks  *slots          // one slot per operation on lock records
+	witnesses   *slots          // one slot per record that waits for its witness
 	spreads     *slots          // one slot per chunk that the node stores in all groups
 	decodes     *slots          // one slot per read that the node decodes
 }

@@ -159,6 +159,9 @@ func Serve(cfg Config) (*Server, error) {
 		s.every(expireEvery, "cannot apply S3 lifecycle rules or clean up abandoned uploads; will retry", s.expire)
 	})
 	s.tasks.Go(s.tidySettingsOnce)
+	if s.s != nil {
+		s.tasks.Go(s.keepWitnesses)
+	}
 	if cfg.KeepWarm > 0 {
 		s.tasks.Go(s.keepWarm)
 	}

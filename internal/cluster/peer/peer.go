@@ -43,6 +43,7 @@ type Peer struct {
 	prober  prober
 	names   func(foci.NodeID) string // the method value nodeName, cached because every operation uses it
 
+	witnessed atomic.Pointer[layout.Snapshot] // witnessed is the argument of the last [Peer.TrustWitnesses].
 	reachable reachabilityLog
 	*membership.Members
 }

@@ -88,3 +88,17 @@ func TestWhatIsAboveTheWatermarkNeedsNoSecondVote(t *testing.T) {
 	s.page("log 2", false)
 	s.asks("query 1", "query 2", "log 1", "log 2", "fetch 1")
 }
+
+func TestBackdatedWriteNamesTheWatermarks(t *testing.T) {
+	s := begin(t, NewBackdated(config(), base))
+	first, second := record.Watermark{Version: at(150), Drops: 1}, record.Watermark{Version: at(160), Drops: 2}
+	s.state("query 1", record.ReplicaState{Watermark: first})
+	s.state("query 2", record.ReplicaState{Watermark: second})
+	for request, want := range map[string]record.Watermark{"repair 1": first, "repair 2": second} {
+		if m := s.pending(request).Msg.(*wire.Store); m.Watermark != want || m.Record.Version != base.Version {
+			t.Errorf("%s has the version %v and the watermark %+v", request, m.Record.Version, m.Watermark)
+		}
+		s.ack(request)
+	}
+	s.ended()
+}

@@ -36,6 +36,7 @@ type Write struct {
 	storage queryStorage
 
 	writesBack bool // writesBack sends the record as a repair that overrides no promise; see [NewWriteBack].
+	backdated  bool // backdated keeps the version of the record; see [NewBackdated].
 	replanned  bool // replanned reports that a new layout has ended the write-back.
 
 	// Inline storage for the first store phase.
@@ -91,6 +92,14 @@ func NewWriteBack(cfg Config, rec record.Record) *Write {
 func NewRestore(cfg Config, rec record.Record) *Write {
 	w := NewChunk(cfg, rec)
 	w.repair = true
+	return w
+}
+
+// NewBackdated is like [NewRestore] for a version that may be below the watermark. It first queries the watermarks of a
+// quorum. The write can bring back a destroyed object, so it suits only objects for which that is harmless.
+func NewBackdated(cfg Config, rec record.Record) *Write {
+	w := NewWrite(cfg, rec)
+	w.repair, w.backdated = true, true
 	return w
 }
 
@@ -200,6 +209,9 @@ func (w *Write) answerQuery(now time.Duration, g foci.Group, a *Answer) {
 	switch {
 	case err != nil:
 		w.finish(err) // nothing was sent that could take effect
+	case enough && w.backdated:
+		w.chosen = true
+		w.beginStore()
 	case enough:
 		w.choose()
 	}
@@ -262,6 +274,11 @@ func (w *Write) beginStore() {
 		s.Epoch, s.Group, s.Seen, s.Repair, s.Held, s.Record = w.cfg.Plan.Epoch, g, w.seen, w.repair || w.writesBack, w.repair, w.rec
 		s.Shared, s.Adds, s.Access = w.cfg.Shared, w.cfg.Adds, w.cfg.Access
 		s.LockOptions, s.Guessed = w.cfg.LockOptions, w.guessed
+		for j := range w.query.states {
+			if v := &w.query.states[j]; w.backdated && v.group == g {
+				s.Watermark = v.reply.ReplicaState.Watermark
+			}
+		}
 		w.ask(g, s)
 	}
 }

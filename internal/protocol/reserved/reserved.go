@@ -67,6 +67,8 @@ const (
 	Declared = "provisioned/"
 	// LifecycleRun is an empty record that a gateway writes to claim a run of the lifecycle rules.
 	LifecycleRun = "lifecycle-run"
+	// Witnesses is followed by the key of another record; see package witness.
+	Witnesses = "witness/"
 	// FullMetadata is the prefix of metadata that was too large for a migrated version.
 	FullMetadata = "full-metadata/"
 )

@@ -61,6 +61,8 @@ type Store struct {
 	// Inherited reports that the record comes from a previous owner in a range
 	// transfer. It is not encoded.
 	Inherited bool
+	// Witnessed reports that this process has raised the record's witness. It is not encoded.
+	Witnessed bool
 	// Reform replaces the form of a stored record, even by a form that holds less. The replica stores nothing unless it
 	// holds the record in the form From. Neither field is encoded.
 	Reform bool
@@ -141,7 +143,7 @@ func (s *Store) Decode(r *codec.Reader) {
 			s.Ballot = r.Version()
 		}
 	}
-	s.Checked, s.Inherited, s.Reform = false, false, false
+	s.Checked, s.Inherited, s.Witnessed, s.Reform = false, false, false, false
 }
 
 // Access says whether a write comes from a file system, and which priority it has when space is short.

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/backoff"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
@@ -256,7 +257,7 @@ func (l *Logger) lookUp(bucket string) (*record, error) {
 	began := time.Now()
 	for attempt := 0; ; attempt++ {
 		r, err := l.settings.Find(l.looking, bucket, time.Now(), func(context.Context) (*record, error) {
-			return l.storage.read(l.looking, bucket) // The context that Find passes is never canceled.
+			return l.storage.read(peer.AllowWitnesses(l.looking), bucket) // The context that Find passes is never canceled.
 		})
 		if err == nil || l.stopping.Err() != nil || time.Since(began) >= maxRetryTime {
 			return r, err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/sigv4"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
@@ -95,7 +96,7 @@ func (b *Directory) find(ctx context.Context, access string, now time.Time) (*Cl
 		return nil, noKey(access)
 	}
 	found, err := b.cache.Find(ctx, access, now, func(ctx context.Context) (outcome, error) {
-		return outcomeOf(b.lookup(ctx, strings.Clone(access), now)) // A substring would keep all of the request's headers alive.
+		return outcomeOf(b.lookup(peer.AllowWitnesses(ctx), strings.Clone(access), now)) // A substring would keep all of the request's headers alive.
 	})
 	if err != nil {
 		return nil, err

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/openid"
 	"github.com/foci-store/foci/internal/s3/ttlcache"
@@ -70,7 +71,7 @@ type resolver struct {
 // load returns a record, or the zero value if the record does not exist.
 func load[V any](ctx context.Context, r resolver, cache *ttlcache.Map[V], name string, get func(context.Context, string) (V, error)) (V, error) {
 	read := func(ctx context.Context) (V, error) {
-		v, err := get(ctx, name)
+		v, err := get(peer.AllowWitnesses(ctx), name)
 		if foci.KindOf(err) == foci.NotFound {
 			err = nil
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/s3/s3err"
 )
@@ -28,7 +29,7 @@ const seenCacheTime = time.Hour
 // or by foci bucket create, or it has objects or versions.
 func (c *Catalog) RequireBucket(ctx context.Context, name string) error {
 	_, err := c.buckets.Find(ctx, name, c.now(), func(ctx context.Context) (none struct{}, err error) {
-		found, err := c.HasBucket(ctx, name)
+		found, err := c.HasBucket(peer.AllowWitnesses(ctx), name)
 		if err == nil && !found {
 			err = s3err.NoSuchBucket
 		}
@@ -37,12 +38,14 @@ func (c *Catalog) RequireBucket(ctx context.Context, name string) error {
 	return err
 }
 
-// HasBucket reports whether a bucket exists. It first tries a key that this server has recently
-// written, which saves the listing of an implicitly created bucket.
+// HasBucket reports whether a bucket exists. If the bucket has no marker, it tries a key that this server has recently
+// written, which saves a listing. The marker comes first, because only the marker has a witness.
 func (c *Catalog) HasBucket(ctx context.Context, name string) (bool, error) {
 	if key, known := c.seen.Get(name, c.now()); known && !c.session.Client().HasBucket(name) {
-		if _, err := c.session.Stat(ctx, foci.Name{Bucket: name, Key: key}); err == nil {
-			return true, nil
+		for _, n := range []foci.Name{bucketRecord(name), {Bucket: name, Key: key}} {
+			if _, err := c.session.Stat(ctx, n); err == nil {
+				return true, nil
+			}
 		}
 	}
 	return c.session.BucketExists(ctx, name)

@@ -18,7 +18,7 @@ import (
 // miss changes that other servers made within the last second.
 func (c *Catalog) Setting(ctx context.Context, bucket string, d *Document) (any, error) {
 	return c.settings.Find(ctx, d.Prefix+bucket, c.now(), func(ctx context.Context) (any, error) {
-		text, dialect, err := c.readWithDialect(ctx, bucket, d)
+		text, dialect, err := c.readWithDialect(peer.AllowWitnesses(ctx), bucket, d)
 		if err != nil || text == nil {
 			return nil, err
 		}

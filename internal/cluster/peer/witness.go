@@ -1,0 +1,80 @@
+package peer
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+const (
+	// minWitnessBackends excludes small clusters, in which a witness would be on the same disks as its record.
+	minWitnessBackends = 4
+	witnessTimeout     = 10 * time.Second
+)
+
+// KeepsWitnesses reports whether replicas store witnesses under a layout; see package witness. With only one group, no
+// replica would remain for a witness to confirm.
+func KeepsWitnesses(l *layout.Snapshot) bool {
+	return l != nil && l.Allows(feature.Assurance) && len(l.Backends) >= minWitnessBackends && len(l.GroupsOf(reserved.Bucket)) > 1
+}
+
+// TrustWitnesses records that a search which began under layout l has given every record its witness. [KeepsWitnesses] must
+// be true for l.
+func (p *Peer) TrustWitnesses(l *layout.Snapshot) { p.witnessed.Store(l) }
+
+// TrustsWitnesses reports whether this process knows that every record has its witness. The process may have skipped
+// layouts since [Peer.TrustWitnesses], so the groups and enough backends must have stayed the same.
+func (p *Peer) TrustsWitnesses() bool {
+	then, now := p.witnessed.Load(), p.Layout()
+	if then == nil || then.Regrouped != now.Regrouped || !KeepsWitnesses(now) {
+		return false
+	}
+	kept := 0
+	for i := 0; i < len(then.Backends) && kept < minWitnessBackends; i++ {
+		if now.Backend(then.Backends[i].ID) != nil {
+			kept++
+		}
+	}
+	return kept == minWitnessBackends
+}
+
+type witnessKey struct{}
+
+// AllowWitnesses returns a context in which a read without a quorum may return one replica's record, if the witness confirms
+// that record. Such a read misses no acknowledged write, but may see an unfinished write that a later read does not see. It
+// may therefore fill a cache, but must not decide that a change is unnecessary.
+func AllowWitnesses(ctx context.Context) context.Context {
+	return context.WithValue(ctx, witnessKey{}, true)
+}
+
+// AllowsWitnesses reports whether ctx comes from [AllowWitnesses].
+func AllowsWitnesses(ctx context.Context) bool { return ctx.Value(witnessKey{}) != nil }
+
+// StoreWitness stores a transaction of a witness on a quorum. The access says whether a full disk may use its reserve.
+func (p *Peer) StoreWitness(ctx context.Context, r record.Record, access wire.Access) error {
+	write := func(newWrite func(quorum.Config, record.Record) *quorum.Write) error {
+		cfg, err := p.Config(r.Name.Bucket, r.ID, foci.Quorum, p.Now()+witnessTimeout)
+		if err != nil {
+			return err
+		}
+		cfg.Access = access
+		w := newWrite(cfg, r)
+		p.RunAndWait(ctx, w, Op{ID: r.ID, Scope: wire.ObjectScope(r.Name), Bucket: r.Name.Bucket, Class: foci.Reg, Deadline: cfg.Deadline})
+		_, err = w.Result()
+		return err
+	}
+	err := write(quorum.NewBackdated)
+	if foci.KindOf(err) == foci.ClockAhead && r.Op == record.OpPut {
+		// Only the record's replicas may have evidence for a version in the future. The record must stay writable, so the
+		// witness gets a version of its own, which confirms nothing.
+		return write(quorum.NewWrite)
+	}
+	return err
+}

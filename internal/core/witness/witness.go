@@ -1,0 +1,72 @@
+// Package witness decides when a gateway may use a user's record or a bucket's setting whose token range has no quorum.
+//
+// One replica of a record proves nothing, because it may have missed a write. Each such record therefore has a *witness*: an
+// empty object elsewhere on the ring, whose version is the newest version of the record. The callers take these steps:
+//
+//  1. Before a replica stores a record for which [Of] reports true, it stores the [Put] of that version on a quorum.
+//  2. A gateway stores the witnesses of all older records before it uses any witness.
+//  3. If a read finds no quorum, the gateway reads one replica of the record and a quorum of the witness, and calls [Confirms].
+//  4. When no replica has any version of a record, and its witness is older than [Grace], a gateway stores the [Removal].
+//
+// The invariant is that a witness is never older than an acknowledged write of its record. The highest version of an object
+// wins, so concurrent and repeated writes need no coordination. A crash after step 1 leaves a witness that confirms nothing.
+//
+// The package has no state, goroutines or locks.
+package witness
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
+)
+
+// Prefixes lists the key prefixes of the reserved records that have witnesses. Replicas and gateways must agree on the
+// list, so an addition needs a new feature level.
+var Prefixes = []string{
+	reserved.Marker, reserved.ACL, reserved.CORS, reserved.Encryption, reserved.Lifecycle, reserved.Limits, reserved.Logging,
+	reserved.Ownership, reserved.Policy, reserved.PublicAccessBlock, reserved.Versioning, reserved.Website,
+	reserved.Users, reserved.UserLimits, reserved.AccessKeys, reserved.IdentityPolicies, reserved.Roles, reserved.Providers,
+	reserved.People, reserved.GatewayKey,
+}
+
+// Grace is the age from which a witness without a record cannot belong to a write in progress.
+const Grace = 24 * time.Hour
+
+// Of returns the name of a record's witness, and reports whether the record has a witness.
+func Of(n foci.Name) (foci.Name, bool) {
+	if n.Bucket != reserved.Bucket || !slices.ContainsFunc(Prefixes, func(p string) bool { return strings.HasPrefix(n.Key, p) }) {
+		return foci.Name{}, false
+	}
+	w := reserved.Name(reserved.Witnesses, n.Key)
+	return w, w.Validate() == nil
+}
+
+// Put returns the transaction that raises the witness w to version v. The witness of a remove is a put too: a tombstone could
+// be destroyed although the remove has failed, and the record would then count as absent.
+func Put(w foci.Name, v foci.Version) record.Record { return transaction(w, record.OpPut, v) }
+
+// Removal returns the transaction that removes version v of the witness w. Its version is only just above v, so that it
+// cannot hide the witness of a concurrent write.
+func Removal(w foci.Name, v foci.Version) record.Record {
+	v.Time++
+	return transaction(w, record.OpRemove, v)
+}
+
+func transaction(n foci.Name, op record.Op, v foci.Version) record.Record {
+	r := record.Record{Entry: record.Entry{Op: op, Version: v}, ID: foci.ObjectID(n), Name: n}
+	r.Seal()
+	return r
+}
+
+// Confirms reports whether one replica of a record has missed no acknowledged write, given a quorum's state of the witness.
+func Confirms(witness, replica *record.ReplicaState) bool {
+	if !witness.Exists() {
+		return !replica.Exists()
+	}
+	// The newest version must be the base, because a replica can have an append and lack an earlier write.
+	return replica.Base == witness.Base && replica.Newest == witness.Base
+}
