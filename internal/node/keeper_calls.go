@@ -29,7 +29,7 @@ func (ls *layoutService) callKeeper(ctx context.Context, to foci.NodeID, q []byt
 // serveKeeper handles a message from another node's keeper.
 func (ls *layoutService) serveKeeper(in *mesh.Incoming, _ *wire.Keep) {
 	// A keeper accepts any layout that is proposed to it, including one without a bucket's object lock.
-	if l := ls.layout.Load(); l != nil && l.HasObjectLock() && !isStorageNode(l, &in.From) {
+	if l := ls.layout.Load(); l != nil && !isStorageNode(l, &in.From) && l.HasObjectLock() {
 		in.Fail(foci.Errorf(foci.Denied, "the cluster has a bucket with object lock, so only the nodes of the layout may contact a keeper"))
 		return
 	}

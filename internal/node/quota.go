@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,14 +32,17 @@ const (
 //  2. the writes that it has admitted but not stored yet, and
 //  3. the counters of the group's other backends at the last refresh.
 //
-// One goroutine refreshes the third part. Package quota has the rules.
+// One goroutine refreshes the third part for the buckets that a [quota.Schedule] chooses. Package quota has the rules.
 type quotaGuard struct {
 	*env
 	backends *backendSet
+	planned  foci.Epoch // planned is the epoch of the schedule's buckets. Only the refreshing goroutine uses it.
 
-	mu       sync.Mutex // guards the fields below
-	others   map[backendBucket]record.Usage
-	admitted map[backendBucket]record.Usage // an entry is deleted when its last write ends
+	mu        sync.Mutex // guards the fields below
+	schedule  quota.Schedule
+	wasMoving bool // wasMoving reports whether the planned layout has moves.
+	others    map[backendBucket]record.Usage
+	admitted  map[backendBucket]record.Usage // an entry is deleted when its last write ends
 }
 
 type backendBucket struct {
@@ -46,7 +51,7 @@ type backendBucket struct {
 }
 
 func newQuotaGuard(e *env, backends *backendSet) *quotaGuard {
-	return &quotaGuard{env: e, backends: backends, admitted: map[backendBucket]record.Usage{}}
+	return &quotaGuard{env: e, backends: backends, others: map[backendBucket]record.Usage{}, admitted: map[backendBucket]record.Usage{}}
 }
 
 // quotaTicket is the usage that is reserved for one write. The zero value reserves nothing.
@@ -76,7 +81,13 @@ func (t quotaTicket) end() {
 func (g *quotaGuard) admit(b *store.Backend, m *wire.Store) (quotaTicket, error) {
 	r := &m.Record
 	limit := quota.Limit(g.layout.Load().Buckets[r.Name.Bucket].Quota)
-	if limit == (quota.Limit{}) || quota.Exempt(m) {
+	if limit == (quota.Limit{}) {
+		return quotaTicket{}, nil
+	}
+	g.mu.Lock()
+	g.schedule.Written(strings.Clone(r.Name.Bucket)) // The name may share the request's memory.
+	g.mu.Unlock()
+	if quota.Exempt(m) {
 		return quotaTicket{}, nil
 	}
 	state, _, err := b.Query(r.ID, 0)
@@ -116,41 +127,58 @@ func (g *quotaGuard) run(ctx context.Context) {
 	}
 }
 
-// refresh replaces g.others. It sends no request if no bucket has a quota.
+// refresh updates g.others for the buckets that are due. It sends no request if no bucket has a quota.
 func (g *quotaGuard) refresh(ctx context.Context) {
 	l := g.layout.Load()
 	if l == nil {
 		return
 	}
-	others := map[backendBucket]record.Usage{}
-	byGroup := map[foci.Group][]foci.BackendID{}
-	for _, b := range l.BackendsOf(g.self) {
-		byGroup[b.Group] = append(byGroup[b.Group], b.ID)
-	}
-	for group, own := range byGroup {
-		for buckets := range slices.Chunk(sharedQuotas(l, group), wire.MaxBuckets) {
-			g.refreshGroup(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Group: group, Call: g.call}, own, others)
-		}
+	shared := sharedGroups(l, g.self)
+	if l.Epoch != g.planned {
+		g.plan(l, shared)
 	}
 	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.others = others
-}
-
-// sharedQuotas returns the buckets that have a quota and are spread over several backends of a group.
-func sharedQuotas(l *layout.Snapshot, group foci.Group) (buckets []string) {
-	backends := 0
-	for i := range l.Backends {
-		if l.Backends[i].Group == group {
-			backends++
+	due := g.schedule.Next()
+	g.mu.Unlock()
+	for group, own := range shared {
+		stored := slices.DeleteFunc(slices.Clone(due), func(name string) bool { return !usesGroup(l, name, group) })
+		for buckets := range slices.Chunk(stored, wire.MaxBuckets) {
+			g.refreshGroup(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Group: group, Call: g.call}, own)
 		}
 	}
-	for name := range l.Buckets {
-		if backends > 1 && l.Buckets[name].Quota != (layout.Quota{}) && usesGroup(l, name, group) {
+}
+
+// plan gives the schedule the buckets of a new layout, and deletes the entries of g.others that no refresh would update.
+func (g *quotaGuard) plan(l *layout.Snapshot, shared map[foci.Group][]foci.BackendID) {
+	var buckets []string
+	for name, b := range l.Buckets {
+		if len(shared) > 0 && b.Quota != (layout.Quota{}) {
 			buckets = append(buckets, name)
 		}
 	}
-	return buckets
+	slices.Sort(buckets)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if len(l.Moves) > 0 || g.wasMoving { // A move changes the counters of idle buckets too, so all buckets count as new.
+		g.schedule.SetBuckets(nil)
+	}
+	g.planned, g.wasMoving = l.Epoch, len(l.Moves) > 0
+	g.schedule.SetBuckets(buckets)
+	maps.DeleteFunc(g.others, func(key backendBucket, _ record.Usage) bool {
+		b := l.Backend(key.backend)
+		return b == nil || shared[b.Group] == nil || !g.schedule.Has(key.bucket) || !usesGroup(l, key.bucket, b.Group)
+	})
+}
+
+// sharedGroups returns a node's backends in each group that has several backends.
+func sharedGroups(l *layout.Snapshot, node foci.NodeID) map[foci.Group][]foci.BackendID {
+	shared := map[foci.Group][]foci.BackendID{}
+	for _, b := range l.BackendsOf(node) {
+		if slices.ContainsFunc(l.Backends, func(other layout.Backend) bool { return other.Group == b.Group && other.ID != b.ID }) {
+			shared[b.Group] = append(shared[b.Group], b.ID)
+		}
+	}
+	return shared
 }
 
 func (g *quotaGuard) call(ctx context.Context, q *wire.Usage) (codec.Message, error) {
@@ -158,9 +186,9 @@ func (g *quotaGuard) call(ctx context.Context, q *wire.Usage) (codec.Message, er
 	return m, err
 }
 
-// refreshGroup adds to others the entries of the node's backends in one group. If that group has no
+// refreshGroup updates the entries of the node's backends in one group. If that group has no
 // exact sum, the other groups are asked too. If no group responds, an entry keeps its value.
-func (g *quotaGuard) refreshGroup(ctx context.Context, q bucketusage.Request, own []foci.BackendID, others map[backendBucket]record.Usage) {
+func (g *quotaGuard) refreshGroup(ctx context.Context, q bucketusage.Request, own []foci.BackendID) {
 	round := bucketusage.Collect(ctx, q)
 	ownGroup := round
 	if sum, _ := round.Of(q.Buckets[0]); !sum.Exact {
@@ -180,11 +208,10 @@ func (g *quotaGuard) refreshGroup(ctx context.Context, q bucketusage.Request, ow
 				part, failed = b.Usage(bucket) // the target of a move is not asked
 				ok = failed == nil
 			}
-			g.mu.Lock()
-			others[key] = g.others[key]
-			g.mu.Unlock()
 			if ok && err == nil {
-				others[key] = sum.Minus(part)
+				g.mu.Lock()
+				g.others[key] = sum.Minus(part)
+				g.mu.Unlock()
 			}
 		}
 	}

@@ -44,7 +44,12 @@ func (bs Buckets) CreatingBuckets() (names []string) {
 
 // CodedBuckets lists the buckets that have erasure coding in any state, including removed buckets.
 func (bs Buckets) CodedBuckets() []string {
-	all := slices.DeleteFunc(slices.Collect(maps.Keys(bs)), func(name string) bool { return bs[name].Erasure == nil })
+	var all []string
+	for name, b := range bs {
+		if b.Erasure != nil {
+			all = append(all, name)
+		}
+	}
 	slices.Sort(all)
 	return all
 }

@@ -87,13 +87,14 @@ func (ed MemberEditor) Change(request *Change, random io.Reader) (*Layout, error
 
 // DropNodes removes leaving nodes that have no backends. It fails if there is no such node.
 func (ed MemberEditor) DropNodes() (*Layout, error) {
-	next := newDraft(ed.base)
-	next.Nodes = slices.DeleteFunc(next.Nodes, func(n Node) bool {
-		return n.Leaving && !slices.ContainsFunc(next.Backends, func(b Backend) bool { return b.Node == n.ID })
-	})
-	if len(next.Nodes) == len(ed.base.Nodes) {
+	mayLeave := func(n Node) bool {
+		return n.Leaving && !slices.ContainsFunc(ed.base.Backends, func(b Backend) bool { return b.Node == n.ID })
+	}
+	if !slices.ContainsFunc(ed.base.Nodes, mayLeave) { // A keeper polls this method, and a draft copies every bucket.
 		return nil, refuse(foci.Invalid, "layout", "no node is waiting to leave", "use foci node remove to remove a node")
 	}
+	next := newDraft(ed.base)
+	next.Nodes = slices.DeleteFunc(next.Nodes, mayLeave)
 	return next.validated()
 }
 

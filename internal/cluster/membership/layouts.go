@@ -117,7 +117,7 @@ func (l *layouts) Adopt(v *layout.Layout) error {
 func (l *layouts) fetch(from *mesh.Link, epoch foci.Epoch, sum uint64) error {
 	// A member that stores nothing, such as a separate S3 gateway, must not be able to turn object lock off by
 	// sending a layout.
-	if s := l.Layout(); s != nil && s.HasObjectLock() && s.Node(l.cfg.Node) != nil && s.Node(from.Peer().Node) == nil {
+	if s := l.Layout(); s != nil && s.Node(l.cfg.Node) != nil && s.Node(from.Peer().Node) == nil && s.HasObjectLock() {
 		return nil
 	}
 	if from.Peer().Role != foci.RoleData {

@@ -103,11 +103,10 @@ func (c *Coder) Backlog(id foci.BackendID) map[string]Backlog {
 		all, scanned = w.queue.backlog(stampOf(l, id))
 		isPartial = isPartial || w.queue.hasUnreadableStubs()
 	}
-	for name, b := range l.Buckets {
-		if backlog := all[name]; b.Erasure != nil {
-			backlog.Scanning, backlog.isPartial = !scanned, isPartial
-			all[name] = backlog
-		}
+	for _, name := range l.CodedBuckets() {
+		backlog := all[name]
+		backlog.Scanning, backlog.isPartial = !scanned, isPartial
+		all[name] = backlog
 	}
 	return all
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -54,10 +53,8 @@ func (w *worker) signal() {
 func stampOf(l *layout.Snapshot, id foci.BackendID) string {
 	var s strings.Builder
 	fmt.Fprint(&s, l.MoveTo(id) != nil)
-	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
-		if e := l.Buckets[name].Erasure; e != nil {
-			fmt.Fprint(&s, " ", name, " ", e.Since)
-		}
+	for _, name := range l.CodedBuckets() {
+		fmt.Fprint(&s, " ", name, " ", l.Buckets[name].Erasure.Since)
 	}
 	if m := l.MoveTo(id); m != nil {
 		fmt.Fprint(&s, " ", m.Began)
