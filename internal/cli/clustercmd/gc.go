@@ -39,9 +39,9 @@ least 5% garbage, which can be much of a disk. Automatic compaction waits for 40
 --abort-uploads also aborts the unfinished uploads that began more than AGE ago: S3 multipart uploads,
 and the uploads of clients that were killed or are still running. Completing such an upload fails.
 
-Every group of a bucket must be up. The exit status is 1 if a node does not report, if something could
-not be freed, or if a disk is still full and holds garbage. This command needs an administrator
-credential.
+An object over 4 MiB keeps its space while one of its replicas is down. The command frees the other
+objects. The exit status is 1 if a node does not report, if something could not be freed, or if a disk
+is still full and holds garbage. This command needs an administrator credential.
 
   # Free what can be freed now
   foci gc

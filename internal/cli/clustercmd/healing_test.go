@@ -37,7 +37,7 @@ type healingCluster struct {
 const healingSegment = 64 << 10
 
 func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration) *healingCluster {
-	c := &healingCluster{faultyCluster: &faultyCluster{t: t}, objects: map[string]string{}}
+	c := &healingCluster{faultyCluster: &faultyCluster{t: t, disk: &faultyDisk{FS: testcluster.Unsynced(vfs.OS())}}, objects: map[string]string{}}
 	disk := vfs.WithErrors(testcluster.Unsynced(vfs.OS()), func(op vfs.Op) error {
 		if strings.Contains(op.Path, backendDirName) && (c.isDead.Load() || c.rejectsWrites.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite) {
 			return syscall.EIO
@@ -49,8 +49,11 @@ func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration) *healin
 		cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
 		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate, cfg.UploadAge = true, -1, -1, unlimitedRate, uploadAge
 		cfg.SegmentBytes = healingSegment
-		if i == 0 {
+		switch i {
+		case 0:
 			cfg.FS = disk
+		case 3:
+			cfg.FS = c.disk
 		}
 	}})
 	c.check(err)

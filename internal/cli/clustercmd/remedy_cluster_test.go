@@ -35,7 +35,7 @@ import (
 type faultyCluster struct {
 	*testcluster.Cluster
 	t    *testing.T
-	disk *faultyDisk // disk holds the backend of the third node.
+	disk *faultyDisk // disk holds the backend of the last node.
 }
 
 const keptContent = "content that survives every fault"

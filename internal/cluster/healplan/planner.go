@@ -93,10 +93,16 @@ func (p *planner) planDrain(a *healing.Action) (*layout.Layout, *healing.Obstacl
 	}
 	next, o := p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Drain(id, f, r, a.Kind == healing.Rebuild) })
 	isReturning := func(t foci.BackendID) bool { return p.backends[t].Stage == healing.Returning }
-	if o == nil || a.Kind != healing.Rebuild || !slices.ContainsFunc(a.Targets, isReturning) {
+	if o == nil || a.Kind != healing.Rebuild {
 		return next, o
 	}
-	return p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Drain(id, f, r, false) })
+	if slices.ContainsFunc(a.Targets, isReturning) {
+		next, o = p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Drain(id, f, r, false) })
+	}
+	if o != nil && o.Reason == healing.NoRoom {
+		o.Fix += p.deletionAdvice(g, room)
+	}
+	return next, o
 }
 
 // chooseTargets makes an edit with all targets. If that edit would lower a bucket's tolerance, chooseTargets repeats it

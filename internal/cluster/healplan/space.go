@@ -1,6 +1,7 @@
 package healplan
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -43,6 +44,39 @@ func (p *planner) room(g foci.Group, targets []foci.BackendID) layout.Room {
 		}
 	}
 	return room
+}
+
+// deletionAdvice returns the end of a remedy that says how much data must be deleted before the failed backends of group g
+// fit on the targets. Deleting makes room on the targets, and also leaves less to rebuild.
+//
+// The chunks of a large object are freed only if every owner of its key confirms that they are unused. A deleted object
+// whose key belongs to a failed backend therefore keeps its space on all disks.
+func (p *planner) deletionAdvice(g foci.Group, targets layout.Room) string {
+	var failed, receiving, spare float64
+	counted := map[uint64]bool{}
+	for owner, share := range p.now.Ring.Shares(g) {
+		b := p.backends[owner.Backend]
+		if b == nil || b.Disk.State != healing.Serving {
+			failed += share
+		} else if _, isTarget := targets[b.ID]; isTarget {
+			receiving += share
+			if b.Disk.Device == 0 || !counted[b.Disk.Device] {
+				spare += b.Disk.Spare(p.cluster.Policy.Margin)
+			}
+			counted[b.Disk.Device] = true
+		}
+	}
+	ofSmall := max(0.01, (failed*headroom-spare/max(p.sizeOf(g), 1))/(failed*headroom+receiving))
+	ofLarge := ofSmall / (1 - failed)
+	if ofSmall >= 1 {
+		return "; deleting objects cannot make enough room"
+	}
+	advice := fmt.Sprintf("; or delete at least %.0f%% of the data and run foci gc --wait; until the rebuild ends, %.0f%% of the deleted objects over 4 MiB keep their space, ",
+		math.Ceil(100*ofSmall), 100*failed)
+	if ofLarge >= 1 {
+		return advice + "so deleting only such objects cannot make enough room"
+	}
+	return advice + fmt.Sprintf("so delete %.0f%% if the objects are that large", math.Ceil(100*ofLarge))
 }
 
 // sizeOf estimates the bytes that group g stores. A failed disk cannot report its size, so the estimate comes from the
