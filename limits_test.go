@@ -45,7 +45,7 @@ The limits in the first table are part of the protocol, and are the same on all 
 	} {
 		fmt.Fprintf(&b, "| %s | %s |\n", row[0], row[1])
 	}
-	b.WriteString("\nThe practical number of nodes is much lower than the limit; see [Scale](../concepts/scale.md).\n\nThe number of objects and the number of buckets are not limited, but `foci bucket create` makes at most 100,000 buckets. One client may use an eighth of a node's\nmemory and connections, and `foci mesh` shows how much it uses.\n")
+	b.WriteString("\nThe practical number of nodes is much lower than the limit; see [Scale](../concepts/scale.md).\n\nThe number of objects and the number of buckets are not limited, except for [buckets with settings](../concepts/scale.md#buckets-with-settings). One client may use an eighth of a node's\nmemory and connections, and `foci mesh` shows how much it uses.\n")
 	b.WriteString("\nAn administrator can give a bucket a quota of bytes and objects. Noncurrent versions and unfinished uploads count towards it, and deletes are\nnever refused. A bucket can exceed its quota by a few seconds of writes; see [ADR 0085](../adr/0085-bucket-settings.md).\n")
 	b.WriteString("\nThe S3 gateway has further [limits on requests](s3.md#limits) and [on memory and queues](s3.md#overload).\n")
 	writeJobLimits(t, &b)

@@ -193,7 +193,8 @@ const layoutAttemptTimeout = 5 * time.Second
 // It removes nothing before the layout has changed. An interrupted call leaves an empty S3 bucket
 // and can be repeated.
 //
-// An object that is put later creates the bucket again, on the groups and with the erasure code that it had.
+// An object that is put later creates the bucket again. The bucket keeps its groups, retention and erasure code until
+// it has neither objects nor tombstones, and then returns to the defaults.
 func (c *Client) RemoveBucket(ctx context.Context, name string, o BucketOptions) error {
 	if err := foci.ValidateBucket(name); err != nil {
 		return err

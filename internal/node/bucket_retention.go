@@ -26,7 +26,7 @@ func (ls *layoutService) setRetention(ctx context.Context, q *status.ChangeReque
 	defer leave()
 	var plan status.RetentionPlan
 	name := q.Retention.Bucket
-	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (next *layout.Layout, err error) {
+	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (next *layout.Layout, err error) {
 		next, plan, err = ls.planRetention(ctx, l, q.Retention)
 		if err == nil && commit && plan.Deletes() && !q.Retention.AcceptDeletion {
 			err = &foci.Error{Kind: foci.PreconditionFailed, Where: "bucket " + name, Msg: "the new retention deletes history", Fix: "confirm with --yes, or with AcceptDeletion in Go"}
@@ -69,6 +69,9 @@ func (ls *layoutService) planRetention(ctx context.Context, l *layout.Snapshot, 
 		p.To.Age = *q.Age
 	}
 	next, err = l.EditBuckets().SetRetention(q.Bucket, layout.Retention(p.To), nodes.applied)
+	if err == nil {
+		err = l.CheckRoom(next, q.Bucket)
+	}
 	if err == nil && !p.Inherited && !p.From.Keeps(p.To) { // A node that missed the change would keep dropping history.
 		_, err = ls.surveyRetention(ctx, l, q.Bucket, 0)
 	}

@@ -2,6 +2,8 @@ package node
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -17,12 +19,15 @@ func (ls *layoutService) setBucket(ctx context.Context, q *status.ChangeRequest,
 		return nil, err
 	}
 	defer leave()
-	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		base, err := ls.withBucketKey(ctx, l, q.SetBucket)
 		if err != nil {
 			return nil, err
 		}
 		next, err := base.EditBuckets().SetBucket(q.SetBucket)
+		if err == nil {
+			err = l.CheckRoom(next, q.SetBucket.Name)
+		}
 		if err == nil {
 			err = ls.peer.Load().CheckBucketChange(ctx, l, q.SetBucket)
 		}
@@ -34,7 +39,25 @@ func (ls *layoutService) setBucket(ctx context.Context, q *status.ChangeRequest,
 	if err != nil {
 		return nil, err
 	}
-	return describeChange(next), nil
+	return &status.Change{Epoch: next.Epoch}, nil
+}
+
+var errUnchanged = errors.New("the layout already has the setting")
+
+// changeSetting is like [layoutService.changeLayout], but returns the current layout if the change has no effect. The
+// keepers must confirm that layout, because this node may have missed a change of the same setting.
+func (ls *layoutService) changeSetting(ctx context.Context, commit bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
+	next, err := ls.changeLayout(ctx, commit, why, func(l *layout.Snapshot) (*layout.Layout, error) {
+		next, err := change(l)
+		if err == nil && commit && next.Repeats(l.Layout) && ls.keeper.Load().IsCurrent(ctx, l.Epoch) {
+			return l.Layout, errUnchanged
+		}
+		return next, err
+	})
+	if errors.Is(err, errUnchanged) {
+		return next, nil
+	}
+	return next, err
 }
 
 // takeTurn queues the layout changes that ordinary requests cause. Concurrent proposals would all have
@@ -56,4 +79,13 @@ func (ls *layoutService) checkOldRequest(q *status.ChangeRequest) error {
 		return versionset.ErrOldClient
 	}
 	return nil
+}
+
+// dropInterval returns the time between two searches for removed buckets that can leave the layout. Like all garbage
+// collection, the search is more frequent if the upload age is very short.
+func dropInterval(uploadAge time.Duration) time.Duration {
+	if uploadAge <= 0 {
+		return time.Minute
+	}
+	return min(uploadAge/4, time.Minute)
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"slices"
@@ -18,7 +19,11 @@ func createBucket(l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, 
 		if !reflect.DeepEqual(*b, status.BucketRequest{Name: b.Name, Export: b.Export}) {
 			return nil, foci.Errorf(foci.Invalid, "an export cannot have groups or other settings of a bucket")
 		}
-		return l.EditBuckets().CreateExport(b.Name, *b.Export)
+		next, err := l.EditBuckets().CreateExport(b.Name, *b.Export)
+		if err != nil {
+			return nil, err
+		}
+		return next, l.CheckRoom(next, b.Name)
 	}
 	code, err := layout.ParseErasure(b.Erasure)
 	if err != nil {
@@ -30,7 +35,7 @@ func createBucket(l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, 
 	if err != nil {
 		return nil, err
 	}
-	return next, groupcheck.AdmitCode(layout.RegroupSubject(b.Name), b.Erasure, b.AcceptLower)
+	return next, cmp.Or(l.CheckRoom(next, b.Name), groupcheck.AdmitCode(layout.RegroupSubject(b.Name), b.Erasure, b.AcceptLower))
 }
 
 // setDefaultErasure serves a request to change the erasure code of new buckets.
@@ -46,7 +51,7 @@ func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.Change
 			return nil, err
 		}
 	}
-	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		next, err := l.EditErasure().SetDefaultErasure(layout.Placement{Code: code, Groups: d.Groups})
 		if err != nil {
 			return nil, err
@@ -56,7 +61,7 @@ func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.Change
 	if err != nil {
 		return nil, err
 	}
-	return describeChange(next), nil
+	return &status.Change{Epoch: next.Epoch}, nil
 }
 
 // resumeConversions lets a bucket that has expanded its shards leave the groups that it no longer needs. Every

@@ -31,7 +31,14 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 			return nil, err
 		case next == nil:
 			return nil, errGroupsUnchanged
-		case commit:
+		}
+		// Other changes of groups may use the reserved room, because they can be needed to remove hardware.
+		if name := q.Groups.Bucket; l.SchemeOf(name) == nil && next.SchemeOf(name) != nil {
+			if err := l.CheckRoom(next, name); err != nil {
+				return nil, err
+			}
+		}
+		if commit {
 			return next, groupcheck.Admit(q.Groups, plan)
 		}
 		return next, nil

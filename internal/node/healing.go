@@ -100,14 +100,13 @@ func diskStateOf(r *report.BackendReport, isBroken, isOutOfQuorum bool) status.D
 	return status.DiskServing
 }
 
-// changeHealing serves an administrator's request to change the policy of healing or a maintenance. It commits a layout
-// even if nothing changes, because only a commit shows that this node's layout is not outdated.
+// changeHealing serves an administrator's request to change the policy of healing or a maintenance.
 func (ls *layoutService) changeHealing(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
 	policy, m := q.Healing, q.Maintenance
 	if policy != nil && m != nil || !reflect.DeepEqual(*q, status.ChangeRequest{Healing: policy, Maintenance: m, Why: q.Why}) {
 		return nil, foci.Errorf(foci.Invalid, "a change of healing or of a maintenance cannot be combined with other changes")
 	}
-	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
+	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
 		switch ed := l.EditHealing(); {
 		case policy != nil:
 			return ed.SetPolicy(policy.Apply(l.HealingPolicy()))

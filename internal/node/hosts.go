@@ -78,6 +78,10 @@ type bucketHost struct{ replicaHost }
 
 func (h bucketHost) ID() foci.NodeID { return h.n.self }
 
+func (h bucketHost) Exists(ctx context.Context, n foci.Name, timeout time.Duration) (bool, error) {
+	return h.n.peer.Load().Exists(ctx, n, timeout)
+}
+
 func (h bucketHost) Change(ctx context.Context, why string, change func(*layout.Snapshot) (*layout.Layout, error)) error {
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()

@@ -173,6 +173,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.repairer.Run(ctx) })
 	n.tasks.Go(func() { n.collector.Run(ctx) })
 	n.tasks.Go(func() { n.replicas.quotas.run(ctx) })
+	n.tasks.Go(func() { n.settler.DropRemoved(ctx, dropInterval(n.cfg.UploadAge)) })
 	n.tasks.Go(func() { n.evidence.run(ctx) })
 	n.tasks.Go(func() { n.guard.watchClock(ctx) })
 	n.tasks.Go(func() { n.keyFile.run(ctx) })
@@ -229,7 +230,7 @@ func (n *Node) handlers() []serve.Handler {
 		serve.Unwrap(wire.MethodDistribute, pathfinder.UnwrapDistribute), serve.On(n.forwardCopy), // forwarding.go
 		serve.On(rs.versionSet),                                                               // version_set.go
 		serve.On(asyncIfLocal(rs.put)), serve.On(asyncIfLocal(rs.have)), serve.On(rs.prepare), // put.go
-		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), // repair.go
+		serve.On(rs.hint), serve.On(rs.sums), serve.On(rs.objects), serve.On(rs.pull), serve.On(rs.unreferenced), serve.On(rs.removed), serve.On(rs.renumber), // repair.go
 		serve.On(rs.places), serve.On(rs.pullAt), // prefill.go
 		serve.On(rs.inspect),                      // coded.go
 		serve.On(rs.changes), serve.On(rs.locate), // changes.go

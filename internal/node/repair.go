@@ -234,6 +234,14 @@ func (rs *replicaService) removed(in *mesh.Incoming, m *wire.Removed) {
 	}
 }
 
+// renumber corrects the set numbers of objects that a comparison has found to differ.
+func (rs *replicaService) renumber(in *mesh.Incoming, m *wire.Renumber) {
+	if b := rs.sweptBackend(in, &m.Target, nil); b != nil {
+		changed, err := b.Ranges().Renumber(rs.running, m.IDs)
+		replyVerdicts(in)(&wire.Verdicts{Epoch: m.Epoch, Yes: changed}, err)
+	}
+}
+
 func replyVerdicts(in *mesh.Incoming) func(*wire.Verdicts, error) {
 	return func(reply *wire.Verdicts, err error) {
 		if err != nil {

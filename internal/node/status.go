@@ -103,7 +103,7 @@ func (ad *adminService) describeLayout() (*status.Layout, error) {
 	if l == nil || k == nil {
 		return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
 	}
-	text, err := l.Marshal()
+	text, err := l.Compact()
 	if err != nil {
 		return nil, err
 	}

@@ -67,10 +67,10 @@ func (k *Keeper) handleProposal(ctx context.Context, c *change) *proposalResult 
 	default:
 		return refused(foci.Errorf(foci.Busy, "the keepers' leader is busy with %d other layout changes; try again", maxProposals))
 	}
+	next, err := c.layout()                                  // Parsing a large layout must not use up the timeout, or every retry would fail too.
 	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat) // the proposer retries
 	defer cancel()
 	r := s.raft.Load()
-	next, err := c.layout()
 	if err == nil {
 		err = k.check(ctx, s, r, next)
 	}
@@ -96,6 +96,19 @@ func (k *Keeper) handleProposal(ctx context.Context, c *change) *proposalResult 
 		return v
 	}
 	return &proposalResult{outcome: outcomeCommitted}
+}
+
+// committedEpoch is the leader's side of [Keeper.IsCurrent]. The barrier proves that this server still leads, and has
+// applied every committed layout.
+func (k *Keeper) committedEpoch(ctx context.Context) ([]byte, error) {
+	s := k.server.Load()
+	if s == nil || !s.leads() {
+		return nil, foci.Errorf(foci.NotReady, "node %v is not the keepers' leader", k.c.Node)
+	}
+	if err := awaitFuture(ctx, s.raft.Load().Barrier(k.c.Heartbeat)); err != nil {
+		return nil, foci.Errorf(foci.Busy, "the keepers are electing a leader: %w", err)
+	}
+	return codec.AppendU64(nil, uint64(s.epoch())), nil
 }
 
 // check rejects a proposal if the keepers' layout is older than this node's layout, or if the

@@ -141,6 +141,8 @@ func (k *Keeper) Serve(ctx context.Context, from foci.NodeID, q []byte) ([]byte,
 			return nil, err
 		}
 		return k.handleProposal(ctx, &c).Append(nil), nil
+	case kindEpoch:
+		return k.committedEpoch(ctx)
 	case kindAppend, kindVote, kindPreVote, kindSnapshot, kindElection:
 		return k.serveRaft(ctx, kind, from, body)
 	}

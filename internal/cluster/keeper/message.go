@@ -13,15 +13,16 @@ import (
 const (
 	kindView     = 1 + iota // requests the node's view
 	kindPropose             // to the leader: change the layout
-	kindAppend              // Raft's AppendEntries; the kinds below are also Raft messages
+	kindAppend              // Raft's AppendEntries; the next four kinds are also Raft messages
 	kindVote                // RequestVote
 	kindPreVote             // RequestPreVote
 	kindSnapshot            // InstallSnapshot
 	kindElection            // TimeoutNow
+	kindEpoch               // to the leader: report the committed epoch
 )
 
 // IsRaftMessage reports whether a message for [Keeper.Serve] comes from a Raft leader or candidate.
-func IsRaftMessage(q []byte) bool { return len(q) > 0 && q[0] >= kindAppend }
+func IsRaftMessage(q []byte) bool { return len(q) > 0 && q[0] >= kindAppend && q[0] <= kindElection }
 
 // maxIndex bounds terms and indexes, so that Raft's arithmetic on them cannot overflow.
 const maxIndex = 1 << 60

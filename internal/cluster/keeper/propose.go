@@ -1,6 +1,7 @@
 package keeper
 
 import (
+	"bytes"
 	"context"
 	"slices"
 	"strings"
@@ -47,7 +48,7 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 	for {
 		views := k.queryKeepers(ctx)
 		if leader := leaderOf(views); !leader.IsZero() {
-			v, err := k.send(ctx, leader, q)
+			v, err := k.send(ctx, leader, q, len(next.Buckets))
 			switch {
 			case err != nil && foci.KindOf(err).NotApplied():
 			case err != nil || v.outcome == outcomeUnknown:
@@ -68,10 +69,27 @@ func (k *Keeper) Propose(ctx context.Context, base foci.Epoch, next *layout.Layo
 	}
 }
 
+// IsCurrent reports whether the keepers confirm that no layout after the given epoch was committed before the call. It
+// returns false if they have no leader, or if the leader's release does not know the request.
+func (k *Keeper) IsCurrent(ctx context.Context, epoch foci.Epoch) bool {
+	leader := k.Leader()
+	if leader.IsZero() {
+		leader = leaderOf(k.queryKeepers(ctx))
+	}
+	if leader.IsZero() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, leaderWaitHeartbeats*k.c.Heartbeat)
+	defer cancel()
+	reply, err := k.callNode(ctx, leader, []byte{kindEpoch})
+	return err == nil && bytes.HasPrefix(reply, codec.AppendU64(nil, uint64(epoch)))
+}
+
 // send sends a proposal to the leader. A proposal that is resent after a lost
 // response is committed only once.
-func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte) (v proposalResult, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat+transferTime(len(q)))
+func (k *Keeper) send(ctx context.Context, leader foci.NodeID, q []byte, buckets int) (v proposalResult, err error) {
+	const parseTime = 150 * time.Microsecond // parseTime is allowed for each bucket, because the buckets may be compressed.
+	ctx, cancel := context.WithTimeout(ctx, 2*k.c.Heartbeat+max(transferTime(len(q)), time.Duration(buckets)*parseTime))
 	defer cancel()
 	b, err := k.callNode(ctx, leader, q)
 	if err == nil {

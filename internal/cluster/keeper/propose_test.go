@@ -53,3 +53,21 @@ func TestBusyLeaderDoesNotHideACommit(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyTheCommittedEpochIsCurrent(t *testing.T) {
+	conntest.InBubble(t, func(t *testing.T) {
+		c := newCluster(t, planned(t, 3))
+		epoch := c.change(c.nodes[0])
+		c.adopt(epoch, c.nodes...)
+		leader := c.leader(c.nodes...)
+		for _, n := range c.nodes {
+			if !n.k.IsCurrent(t.Context(), epoch) || n.k.IsCurrent(t.Context(), epoch-1) {
+				t.Errorf("node %v does not report exactly epoch %d as current", n.id, epoch)
+			}
+		}
+		c.net.partition(func(from, to foci.NodeID) bool { return from == leader.id || to == leader.id })
+		if leader.k.IsCurrent(t.Context(), epoch) {
+			t.Error("a leader without a majority has confirmed its epoch")
+		}
+	})
+}

@@ -21,7 +21,7 @@ type Bucket struct {
 	Since foci.Epoch `json:"since,omitempty"`
 	// Removed hides the bucket from listings unless it has objects. A removed
 	// bucket keeps its groups, so that late records and tombstones can still be
-	// found.
+	// found, until [BucketEditor.FinishDrop] deletes the entry.
 	Removed bool `json:"removed,omitempty"`
 	// Creating is set while new groups or a new retention are pending. The bucket
 	// can be neither read nor written during that time.

@@ -17,6 +17,8 @@ type Catalog struct {
 	// DefaultErasure is the code of new buckets, with its groups. It is nil if new buckets are replicated.
 	DefaultErasure *Placement
 	Buckets
+	// Dropping lists the removed buckets that are paused during this epoch; see [BucketEditor.BeginDrop]. It is immutable.
+	Dropping []string
 
 	// Regroup is the running change of groups, or nil.
 	Regroup *Regroup

@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // Limits on a layout's encoded size and contents, in addition to the limits in
@@ -49,6 +50,10 @@ type stored struct {
 	Policy      *HealingPolicy `json:"healing,omitempty"`
 	Maintenance []Maintenance  `json:"maintenance,omitempty"`
 	Vacancies   []Vacancy      `json:"vacancies,omitempty"`
+
+	Dropping []string `json:"dropping,omitempty"`
+	// PackedBuckets replaces Buckets in a full layout. It holds their JSON, compressed with DEFLATE.
+	PackedBuckets []byte `json:"packed_buckets,omitempty"`
 }
 
 func newStored(l *Layout) *stored {
@@ -57,12 +62,12 @@ func newStored(l *Layout) *stored {
 		Keepers: l.Keepers, Moves: l.Moves, Since: l.Since, Recent: l.Recent,
 		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredLevel: l.StoredLevel, DataKeys: l.DataKeys,
 		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
-		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies,
+		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies, Dropping: l.Dropping,
 	}
 }
 
 // MarshalJSON makes package json produce the same fields as [Layout.Marshal], for a value and for a pointer.
-func (l Layout) MarshalJSON() ([]byte, error) { return json.Marshal(newStored(&l)) }
+func (l Layout) MarshalJSON() ([]byte, error) { return l.marshalCompact() }
 
 // UnmarshalJSON makes package json decode a layout with [Parse].
 func (l *Layout) UnmarshalJSON(b []byte) error {
@@ -77,26 +82,19 @@ func (l *Layout) UnmarshalJSON(b []byte) error {
 // Marshal encodes the layout as JSON for files and for the wire. It fails with TooLarge if the result
 // exceeds [MaxSize].
 func (l *Layout) Marshal() ([]byte, error) {
-	b, err := json.MarshalIndent(newStored(l), "", " ")
-	if err != nil {
+	compact, err := l.marshalCompact()
+	if err != nil || len(compact) >= packFrom {
+		return compact, err
+	}
+	var indented bytes.Buffer
+	if err := json.Indent(&indented, compact, "", " "); err != nil {
 		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
 	}
-	if len(b) >= MaxSize {
-		return l.marshalCompact() // the layout may still fit without indentation
+	// A lower level must keep its threshold, because [Snapshot.Sum] has to be equal in all releases.
+	if n := indented.Len(); n > MaxSize || n >= packFrom && l.Allows(feature.Assurance) {
+		return compact, nil
 	}
-	return append(b, '\n'), nil
-}
-
-// marshalCompact is like Marshal, but never indents.
-func (l *Layout) marshalCompact() ([]byte, error) {
-	b, err := json.Marshal(newStored(l))
-	if err != nil {
-		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
-	}
-	if len(b) >= MaxSize {
-		return nil, foci.Errorf(foci.TooLarge, "the layout takes %d bytes, want at most %d: use fewer points or buckets", len(b), MaxSize)
-	}
-	return append(b, '\n'), nil
+	return indented.Bytes(), nil
 }
 
 // Parse decodes and validates the output of Marshal. It rejects unknown fields, trailing text and
@@ -109,6 +107,9 @@ func Parse(b []byte) (*Layout, error) {
 	if err := decodeStrict(b, &f); err != nil {
 		return nil, parseError(b, err)
 	}
+	if err := f.unpack(); err != nil {
+		return nil, invalid("packed_buckets", err)
+	}
 	l := &Layout{
 		Cluster:  f.Cluster,
 		Timeline: Timeline{Epoch: f.Epoch, Lineage: f.Lineage, Ended: f.Ended, History: f.History},
@@ -117,7 +118,7 @@ func Parse(b []byte) (*Layout, error) {
 		Switches: Switches{Since: f.Since, Recent: f.Recent},
 		Catalog: Catalog{
 			DefaultGroups: f.DefaultGroups, DefaultErasure: f.DefaultErasure.placement(), Buckets: Buckets(f.Buckets),
-			Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered,
+			Regroup: f.Regroup.regroup(), Regrouped: f.Regrouped, Renumbered: f.Renumbered, Dropping: f.Dropping,
 		},
 		StoredLevel: f.StoredLevel,
 		DataKeys:    DataKeys(f.DataKeys),
@@ -164,6 +165,9 @@ type file struct {
 	Policy      *HealingPolicy  `json:"healing"`
 	Maintenance maintenanceList `json:"maintenance"`
 	Vacancies   vacancyList     `json:"vacancies"`
+
+	Dropping      droppingList `json:"dropping"`
+	PackedBuckets []byte       `json:"packed_buckets"`
 }
 
 type fileNode struct {

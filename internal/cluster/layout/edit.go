@@ -9,6 +9,7 @@ type draft struct{ *Layout }
 func newDraft(base *Layout) draft {
 	next := draft{base.Clone()}
 	next.Epoch++
+	next.Dropping = nil
 	return next
 }
 

@@ -147,7 +147,9 @@ func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 	case len(p.Groups) > 0:
 		return nil, refuse(foci.Invalid, "default erasure code", "groups were given without a code", "change the groups of replicated buckets with foci layout groups")
 	}
-	next.switchWholeRing()
+	if !next.Repeats(ed.base) {
+		next.switchWholeRing()
+	}
 	return next.validated()
 }
 

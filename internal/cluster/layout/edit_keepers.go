@@ -24,6 +24,7 @@ func (ed KeeperEditor) Recover(isUp func(foci.NodeID) bool, otherLayouts []Ended
 	if err != nil {
 		return nil, err
 	}
+	next.Dropping = nil
 	next.startLineage(lineage, otherLayouts)
 	// Make all requests with earlier epochs stale, because they may be based on a layout that this node
 	// has never seen.
@@ -34,10 +35,11 @@ func (ed KeeperEditor) Recover(isUp func(foci.NodeID) bool, otherLayouts []Ended
 // MoreKeepers returns a layout with three keepers, if there are fewer and three
 // nodes are up. A recovery may have left just one keeper.
 func (ed KeeperEditor) MoreKeepers(isUp func(foci.NodeID) bool) (*Layout, error) {
-	next := newDraft(ed.base)
-	next.Keepers = ed.base.liveKeepers(isUp)
-	if len(next.Keepers) <= len(ed.base.KeeperIDs()) {
+	keepers := ed.base.liveKeepers(isUp)
+	if len(keepers) <= len(ed.base.KeeperIDs()) {
 		return nil, refuse(foci.Invalid, "layout", "no more nodes can be keepers now", "start or add nodes")
 	}
+	next := newDraft(ed.base)
+	next.Keepers = keepers
 	return next.validated()
 }

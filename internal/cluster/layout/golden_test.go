@@ -88,7 +88,7 @@ func TestGoldenExports(t *testing.T) {
 
 func TestGoldenLayoutUsesEveryField(t *testing.T) {
 	used := make(map[string]bool)
-	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports"} {
+	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports", "level5"} {
 		var l Layout
 		if err := json.Unmarshal(golden(t, name), &l); err != nil {
 			t.Fatal(err)

@@ -45,12 +45,15 @@ func (l *Layout) Clone() *Layout {
 // PlannedBy returns the epoch that the requests of an operation on a bucket must carry.
 // Normally this is the layout's epoch, and created is true.
 //
-// While the bucket is being created, PlannedBy returns the epoch from before the creation
+// While the bucket is being created or dropped, PlannedBy returns the epoch from before that change
 // began, and created is false. Replicas reject requests with that epoch as stale, which makes
 // the operation wait for a newer layout.
 func (l *Layout) PlannedBy(bucket string) (e foci.Epoch, created bool) {
 	if c := l.Buckets[bucket].Creating; c != nil {
 		return c.Epoch - 1, false
+	}
+	if slices.Contains(l.Dropping, bucket) {
+		return l.Epoch - 1, false
 	}
 	return l.Epoch, true
 }

@@ -370,6 +370,11 @@ func TestHostileListsStaySmall(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
+	packed, err := dropping(f).marshalPacked()
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(packed)
 	if text, err := os.ReadFile("testdata/golden/level4-healing.json"); err == nil {
 		f.Add(text)
 	}

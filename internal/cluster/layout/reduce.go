@@ -45,7 +45,7 @@ var reductions = [feature.Newest + 1]struct {
 		l.editBuckets((*Bucket).clearExport)
 		l.editBuckets(func(b *Bucket) { b.LowRedundancyAccepted = false })
 	}},
-	feature.Assurance: {"foci.hidden-level-5", func(*Layout) {}},
+	feature.Assurance: {"foci.hidden-level-5", (*Layout).hideDropping},
 }
 
 // hiddenFileSystemsMark names the placeholder bucket of a layout whose FileSystem fields were cleared.

@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -22,6 +23,8 @@ type Snapshot struct {
 	switchEpochs epochMap
 	merging      map[foci.Group]epochMap // switch epochs of unfinished switched moves; nil if there are none
 	sum          func() uint64
+	size         func() int // size returns the bytes of JSON without indentation and compression.
+	coded        func() []string
 	compact      func() ([]byte, error)
 
 	retentions map[string]compaction.Retention // by bucket name; nil if no bucket sets its own retention
@@ -44,6 +47,8 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 	s := &Snapshot{
 		Layout: l, Ring: r, switchEpochs: epochsOf(l.Since, l.Recent), retentions: l.retentions(), sets: l.findSets(),
 		sum:      sync.OnceValue(l.sum),
+		size:     sync.OnceValue(func() int { return jsonSize(newStored(l)) }),
+		coded:    sync.OnceValue(l.CodedBuckets),
 		compact:  sync.OnceValues(l.marshalCompact),
 		nodes:    make(map[foci.NodeID]*Node, len(l.Nodes)),
 		backends: make(map[foci.BackendID]*Backend, len(l.Backends)),
@@ -75,6 +80,9 @@ func (l *Layout) sum() uint64 {
 	}
 	return xxh3.Hash(b)
 }
+
+// CodedBuckets is like [Buckets.CodedBuckets], but scans the buckets only once, because idle nodes poll the result.
+func (s *Snapshot) CodedBuckets() []string { return slices.Clone(s.coded()) }
 
 // AsOf returns the layout's epoch.
 func (s *Snapshot) AsOf() foci.Epoch { return s.Epoch }

@@ -2,6 +2,7 @@ package layout
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -34,6 +35,13 @@ func (l *Layout) Follows(current *Layout) error {
 		"foci init was run twice: give all nodes the same layout")
 }
 
+// Repeats reports whether the result of an edit differs from its base only in the epoch.
+func (l *Layout) Repeats(base *Layout) bool {
+	same := *l
+	same.Epoch = base.Epoch
+	return reflect.DeepEqual(&same, base)
+}
+
 // CheckSuccessor fails if the next layout would make shards unreadable. A bucket may lose its erasure coding only after an
 // expansion, or when the groups have confirmed that the bucket is empty. Every change of state must make older requests stale.
 func (l *Layout) CheckSuccessor(next *Layout) error {
@@ -51,7 +59,8 @@ func (l *Layout) CheckSuccessor(next *Layout) error {
 		isNew := old == nil || isCreated
 		_, isListed := next.Buckets[name]
 		hasEnded := s == nil && isListed && (old.State == erasure.Expanding || old.State == erasure.Leaving) && sameGroups(next.GroupsOf(name), old.Keep)
-		if !isStale || !isKept && !isNew && !hasEnded {
+		isDropped := !isListed && slices.Contains(l.Dropping, name)
+		if !isStale || !isKept && !isNew && !hasEnded && !isDropped {
 			return refuse(foci.Internal, RegroupSubject(name), "the layout change would skip a step of erasure coding, so it was not applied", "report this as a bug")
 		}
 	}

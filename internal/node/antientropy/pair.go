@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"slices"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
@@ -11,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/digest"
 	"github.com/foci-store/foci/internal/protocol/codec"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -150,15 +152,48 @@ func ask[A any, PA interface {
 	return a, nil
 }
 
+// renumberBatch limits the objects of one request, each of which may cost a few seeks.
+const renumberBatch = 128
+
+// renumber corrects the set numbers of differing objects on both backends, and returns the objects that had a wrong number.
+//
+// The freed chunks and reference records of an empty bucket keep their old number when its name gets other groups, because
+// a sweep would read the head of every chunk in the cluster. A move or an index rebuild then gives one replica the new
+// number, and no repair could remove that difference.
+func (c *Repairer) renumber(ctx context.Context, t *task, ids []foci.ID) map[foci.ID]bool {
+	if l := c.cfg.Host.Layout(); !l.Allows(feature.Assurance) || l.Regroup != nil {
+		return nil
+	}
+	renumbered := map[foci.ID]bool{}
+	for _, target := range []wire.Target{{Epoch: t.epoch, Group: t.own.Group, Backend: t.own.Backend}, t.target()} {
+		for some := range slices.Chunk(ids, renumberBatch) {
+			reply, err := ask[wire.Verdicts](ctx, c, &wire.Renumber{Target: target, IDs: some})
+			if err != nil || len(reply.Yes) != len(some) { // The repairs must not depend on this step.
+				c.cfg.Log.Debug("cannot check the set numbers of differing objects", "backend", target.Backend.Short(), "err", err)
+				break
+			}
+			for i, id := range some {
+				renumbered[id] = renumbered[id] || reply.Yes[i]
+			}
+		}
+	}
+	return renumbered
+}
+
 // repairAll repairs the differing objects, up to maxRepairs at a time, and returns the number
 // repaired. It records the first failure in d.err.
 func (c *Repairer) repairAll(ctx context.Context, t *task, d *difference) int {
 	var repaired atomic.Int64
 	var eg errgroup.Group
 	eg.SetLimit(maxRepairs)
+	renumbered := c.renumber(ctx, t, d.ids)
 	for _, id := range d.ids {
 		if ctx.Err() != nil {
 			break
+		}
+		if renumbered[id] {
+			repaired.Add(1)
+			continue
 		}
 		eg.Go(func() error {
 			ended := make(chan error, 1)

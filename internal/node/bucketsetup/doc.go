@@ -15,6 +15,9 @@
 // no quorum can still read or write under an older layout, and every acknowledged write is in at
 // least one responding group.
 //
-// Goroutines: a Settler uses the caller of Run, plus one goroutine for each group and backend that
+// [Settler.DropRemoved] takes the same steps to delete the entry of a removed bucket. Nobody waits for that work, so it
+// requires a response from every backend.
+//
+// Goroutines: a Settler uses the callers of Run and DropRemoved, plus one goroutine for each group and backend that
 // it queries. It has no locks.
 package bucketsetup

@@ -33,6 +33,8 @@ type Host interface {
 	// response. The request uses the recovery traffic class. The error is the backend's or the
 	// transport's.
 	Call(ctx context.Context, q codec.Message, timeout time.Duration) (codec.Message, error)
+	// Exists reads from a quorum whether an object exists.
+	Exists(ctx context.Context, n foci.Name, timeout time.Duration) (bool, error)
 	// Change applies the callback to the current layout and commits the result. If the why argument is
 	// not empty, it is recorded in the layout's history. The error comes from the callback or from the
 	// commit.
@@ -45,7 +47,7 @@ type Config struct {
 	Log  *slog.Logger
 }
 
-// Settler finishes or undoes pending bucket creations.
+// Settler finishes or undoes pending bucket creations, and drops removed buckets.
 type Settler struct {
 	cfg    Config
 	wake   chan struct{}

@@ -35,6 +35,10 @@ func (c *emptyCluster) Call(_ context.Context, q codec.Message, _ time.Duration)
 	return new(wire.ObjectsReply), nil
 }
 
+func (c *emptyCluster) Exists(context.Context, foci.Name, time.Duration) (bool, error) {
+	return false, nil
+}
+
 func (c *emptyCluster) Change(_ context.Context, _ string, change func(*layout.Snapshot) (*layout.Layout, error)) error {
 	l, err := change(c.layout)
 	if err == nil {

@@ -91,7 +91,35 @@ func (m *Removed) Decode(r *codec.Reader) {
 // About returns zero, because the request addresses a whole backend.
 func (m *Removed) About() foci.ID { return foci.ID{} }
 
-// Verdicts is the response to Uploads or Removed, in request order.
+// Renumber asks a backend to give some objects the set numbers of their buckets. The response says which objects had
+// another number. It needs protocol 9.
+type Renumber struct {
+	Target
+	IDs []foci.ID // IDs has at most MaxRemoved elements.
+}
+
+// Append appends the binary encoding to b.
+func (m *Renumber) Append(b []byte) []byte {
+	b = codec.AppendU32(m.append(b), uint32(len(m.IDs)))
+	for i := range m.IDs {
+		b = append(b, m.IDs[i][:]...)
+	}
+	return b
+}
+
+// Decode reads the encoding that Append writes.
+func (m *Renumber) Decode(r *codec.Reader) {
+	m.decode(r)
+	m.IDs = make([]foci.ID, r.Count(MaxRemoved, len(foci.ID{})))
+	for i := range m.IDs {
+		r.Fixed(m.IDs[i][:])
+	}
+}
+
+// About returns zero, because the request addresses a whole backend.
+func (m *Renumber) About() foci.ID { return foci.ID{} }
+
+// Verdicts is the response to Uploads, Removed or Renumber, in request order.
 type Verdicts struct {
 	Epoch foci.Epoch
 	Yes   []bool // for Uploads, whether the upload is unreferenced; for Removed, whether the replica holds nothing but the tombstone

@@ -62,6 +62,7 @@ func samples() []codec.Message {
 		&Pull{Target: target, From: v, IDs: []foci.ID{{1}, {2}}, Part: PullOutline},
 		&Pulled{Epoch: 3, Logs: []FetchReply{{Name: name, Entries: []FetchedEntry{{Entry: entry, Bytes: 5, Meta: []byte("m")}}, More: true}}},
 		&Uploads{Target: target, Refuse: true, Uploads: []Upload{{Object: foci.ID{1}, Upload: foci.UploadID{2}, Version: foci.Version{Time: 3, Nonce: 4}}}},
+		&Renumber{Target: target, IDs: []foci.ID{{1}}},
 		&Removed{Target: target, Destroy: true, Objects: []Tombstone{{Object: foci.ID{1}, Version: v}}},
 		&ObjectLock{Target: target, Name: foci.Name{Bucket: "b", Key: "k"}, Version: v, Action: SetRetention, Lock: record.Lock{Mode: record.Governance, Until: 5}, Bypass: true, Revision: 2},
 		&ObjectLockReply{Epoch: 3, Lock: record.Lock{Hold: record.HoldOn}, Revision: 1},
@@ -110,7 +111,7 @@ func fresh(i int) codec.Message {
 	return []codec.Message{
 		&Error{}, &Routes{}, &Routes{}, &Routes{}, &Digest{}, &Versions{}, &Watch{}, &Watched{}, &Beacon{}, &Empty{}, &Ask{}, &Query{}, &QueryReply{}, &Store{}, &StoreReply{}, &Have{}, &HaveReply{}, &Hint{}, &HintReply{},
 		&Fetch{}, &FetchReply{}, &List{}, &ListReply{}, &record.Manifest{}, &record.ChunkMeta{},
-		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Removed{}, &ObjectLock{}, &ObjectLockReply{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
+		&Forward{}, &Relayed{}, &Renew{}, &Renewed{}, &Sums{}, &SumsReply{}, &Objects{}, &ObjectsReply{}, &Pull{}, &Pulled{}, &Uploads{}, &Renumber{}, &Removed{}, &ObjectLock{}, &ObjectLockReply{}, &Referenced{}, &ReferencedReply{}, &Verdicts{}, &Generations{}, &GenerationsReply{}, &Change{}, &Buckets{}, &BucketsReply{},
 		&QueryReply{}, &Prepare{}, &PrepareReply{}, &Await{}, &Awaited{},
 		&Usage{}, &UsageReply{}, &UsageReply{}, &Error{}, &Store{}, &BackupKey{}, &OpenSecret{}, &SignLink{},
 		&Distribute{}, &Copy{}, &Relayed{}, &Changes{}, &ChangesReply{}, &Locate{}, &Located{},

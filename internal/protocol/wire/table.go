@@ -56,6 +56,7 @@ var (
 	MethodPullAt      = define[PullAt, PulledAt](62, "pullat", recovery, Members, relayed, slow)
 	MethodUploads     = define[Uploads, Verdicts](28, "uploads", recovery, Members, relayed, slow)
 	MethodRemoved     = define[Removed, Verdicts](29, "removed", recovery, Members, relayed, slow)
+	MethodRenumber    = define[Renumber, Verdicts](63, "renumber", recovery, Members, relayed, slow)
 	MethodReferenced  = define[Referenced, ReferencedReply](40, "referenced", recovery, Members, relayed, slow)
 
 	MethodKeep   = define[Keep, Empty](26, "keep", state, Members)

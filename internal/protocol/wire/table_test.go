@@ -31,7 +31,7 @@ func TestTableOfMethods(t *testing.T) {
 			t.Errorf("%v is passed on by the class ping, where members ask whether they live", r.Method)
 		}
 	}
-	for _, m := range []Method{0, 10, 15, 63, 64, 65535} {
+	for _, m := range []Method{0, 10, 15, 64, 65535} {
 		if m.Row() != nil || Relayable(m, foci.Reg) {
 			t.Errorf("%v is in the table", m)
 		}
@@ -57,7 +57,7 @@ func TestRelayable(t *testing.T) {
 		"await by reg", "await by bulk", "await by recovery", "versions by reg", "versions by bulk", "versions by recovery",
 		"referenced by recovery", "lock by reg", "lock by bulk", "lock by recovery", "usage by reg", "usage by bulk", "usage by recovery", "backupkey by state", "opensecret by state",
 		"inspect by reg", "inspect by bulk", "inspect by recovery", "changes by reg", "changes by bulk", "changes by recovery",
-		"locate by reg", "locate by bulk", "locate by recovery", "places by recovery", "pullat by recovery")
+		"locate by reg", "locate by bulk", "locate by recovery", "places by recovery", "pullat by recovery", "renumber by recovery")
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -45,8 +46,9 @@ func createOrConvert(ctx context.Context, cl *client.Client, name string, o clie
 // It reports whether it tried to change the layout. A bucket that once had its own code returns to that code.
 // S3 clients create many buckets at once, so ApplyDefaultErasure retries until ctx ends while the layout is busy.
 func ApplyDefaultErasure(ctx context.Context, cl *client.Client, name, why string) (tried bool, err error) {
-	d := cl.DefaultErasure()
-	if d == nil || peer.Of(cl).Layout().TargetOf(name).IsCoded() {
+	d, l := cl.DefaultErasure(), peer.Of(cl).Layout()
+	// The bucket's marker prevents later drops, but a running drop may have missed the marker.
+	if d == nil || l.TargetOf(name).IsCoded() && !slices.Contains(l.Dropping, name) {
 		return false, nil
 	}
 	for {

@@ -55,6 +55,46 @@ func (r *Ranges) Sweep(ctx context.Context, epoch foci.Epoch, p Placement, after
 	return s.objects, nil
 }
 
+// Renumber gives the rows of some objects the set numbers of their buckets, and reports which rows had another number.
+// It skips unreadable objects, and chunks with content, whose bucket cannot have changed its number without a sweep.
+//
+// Kinds of errors: Canceled, Busy, ReadOnly, NotReady, Corrupt (damaged index), Closed.
+func (r *Ranges) Renumber(ctx context.Context, ids []foci.ID) (changed []bool, err error) {
+	changed = make([]bool, len(ids))
+	var items []commit.Item
+	for i, id := range ids {
+		row, isCandidate, err := r.rowToRenumber(id)
+		if err != nil {
+			return nil, err
+		}
+		bucket := row.name.Bucket
+		if isCandidate && bucket == "" {
+			if head, _, _ := r.reader.AnyRecord(&id); head != nil {
+				bucket = head.Name.Bucket
+			}
+		}
+		if bucket != "" && r.opts.Buckets().SetOf(bucket) != row.set {
+			changed[i] = true
+			items = append(items, commit.RenumberItem(id, row.name, bucket))
+		}
+	}
+	run := forgetRun{ranges: r, ctx: ctx}
+	return changed, commit.All(run.send, items...)
+}
+
+func (r *Ranges) rowToRenumber(id foci.ID) (row sweptRow, isCandidate bool, err error) {
+	if err := r.reader.Enter(); err != nil {
+		return row, false, err
+	}
+	defer r.reader.Leave()
+	err = r.reader.Index().NamedObjects(id, id, func(_ foci.ID, name []byte, sum *index.Summary) bool {
+		bucket, key, _ := strings.Cut(string(name), "\x00")
+		row, isCandidate = sweptRow{id, foci.Name{Bucket: bucket, Key: key}, sum.Set}, sum.Usage().ChunkBytes == 0
+		return false
+	})
+	return row, isCandidate, err
+}
+
 // flushDrops makes the deletions of this sweep and of interrupted sweeps durable. Otherwise a crash could mix
 // the dropped rows with newly copied records.
 func (r *Ranges) flushDrops() error {

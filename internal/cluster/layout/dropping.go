@@ -1,0 +1,87 @@
+package layout
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// A removed bucket keeps its entry, because readers must find a late write on the bucket's groups and decode its shards.
+// Dropping the entry gives the name the default groups, so it takes the same steps as a creation on other groups:
+//
+//  1. [BucketEditor.BeginDrop] pauses all requests for the bucket.
+//  2. The caller checks, under that layout, that no backend holds a key, a tombstone or a chunk of the bucket.
+//  3. [BucketEditor.FinishDrop] deletes the entry.
+//
+// The pause lasts for one epoch. Any other edit cancels the drop, so no editor has to consider it.
+
+// DroppableBuckets lists the removed buckets whose entries may be dropped once they are empty, in no particular order.
+func (l *Layout) DroppableBuckets() (names []string) {
+	for name := range l.Buckets {
+		if l.MayDrop(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// MayDrop reports whether a bucket is removed, and no data is moving. A move could bring a record to a backend that has
+// already reported that it has none.
+func (l *Layout) MayDrop(name string) bool {
+	b := l.Buckets[name]
+	return b.Removed && b.Creating == nil && l.Allows(feature.Assurance) && len(l.Moves) == 0 && l.Regroup == nil && !l.IsChanging(name)
+}
+
+// UsesAllDefaultGroups reports whether a bucket's groups include the default groups.
+func (cat *Catalog) UsesAllDefaultGroups(bucket string) bool {
+	return isSubset(cat.DefaultGroups, cat.GroupsOf(bucket))
+}
+
+// BeginDrop returns a layout in which the given removed buckets can be neither read nor written. They count towards
+// [MaxCreating].
+func (ed BucketEditor) BeginDrop(names []string) (*Layout, error) {
+	next := newDraft(ed.base)
+	next.Dropping = slices.Clone(names)
+	next.switchWholeRing()
+	return next.validated()
+}
+
+// FinishDrop ends the pause, and deletes the entries of the paused buckets that have been found empty.
+func (ed BucketEditor) FinishDrop(empty []string) (*Layout, error) {
+	next := newDraft(ed.base)
+	for _, name := range ed.base.Dropping {
+		if slices.Contains(empty, name) {
+			delete(next.Buckets, name)
+			next.switchWholeRing()
+		}
+	}
+	return next.validated()
+}
+
+func (v *validator) checkDropping() error {
+	if len(v.Dropping) == 0 {
+		return nil
+	}
+	isInUse := func(name string) bool { return !v.MayDrop(name) || v.Buckets[name].Since == v.Epoch }
+	if slices.ContainsFunc(v.Dropping, isInUse) || len(v.Dropping)+len(v.CreatingBuckets()) > MaxCreating {
+		return foci.Errorf(foci.Invalid, "dropping: too many buckets are paused, or one of them cannot be dropped")
+	}
+	return nil
+}
+
+// hideDropping shows each paused bucket as being created, which makes an older client wait too.
+func (l *Layout) hideDropping() {
+	for _, name := range l.Dropping {
+		b := l.Buckets[name]
+		b.Creating = &Creating{Epoch: l.Epoch, Groups: l.DefaultGroups}
+		l.Buckets[name] = b
+	}
+	l.Dropping = nil
+}
+
+type droppingList []string
+
+func (l *droppingList) UnmarshalJSON(b []byte) error {
+	return decodeList(b, (*[]string)(l), MaxCreating, "dropping")
+}

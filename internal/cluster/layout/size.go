@@ -1,0 +1,110 @@
+package layout
+
+import (
+	"bytes"
+	"compress/flate"
+	"encoding/json"
+	"fmt"
+	"io"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// No release can send or parse more than [MaxSize] bytes, and a layout without room could not replace a failed disk.
+// Two rules keep room for changes of the hardware:
+//
+//  1. The buckets stop growing well below MaxSize; see [Snapshot.CheckRoom].
+//  2. Older releases lack the first rule, so a layout may be full already. From [feature.Assurance] on, such a layout
+//     is encoded with compressed buckets. Older clients cannot read that form, so it is only the last resort.
+const (
+	// newBucketsBelow is the size from which a layout accepts no further bucket.
+	newBucketsBelow = 12 << 20
+	// newSettingsBelow is the size from which a listed bucket cannot grow. It is higher, so that the users of existing
+	// buckets do not notice when new buckets are refused.
+	newSettingsBelow = 13 << 20
+	// packFrom leaves room for the other fields of the messages that carry a layout.
+	packFrom = MaxSize - 64<<10
+	// maxUnpacked limits the JSON that compressed buckets may expand to.
+	maxUnpacked = 2 * MaxSize
+)
+
+// CheckRoom fails with TooLarge if the next layout adds or enlarges the entry of a bucket, and the remaining room is
+// reserved for the hardware.
+func (s *Snapshot) CheckRoom(next *Layout, bucket string) error {
+	old, isListed := s.Buckets[bucket]
+	entry, willBeListed := next.Buckets[bucket]
+	limit := newBucketsBelow
+	if isListed {
+		limit = newSettingsBelow
+	}
+	if !willBeListed || isListed && jsonSize(entry) <= jsonSize(old) || s.size() < limit {
+		return nil
+	}
+	return refuse(foci.TooLarge, "bucket "+foci.Clip(bucket),
+		fmt.Sprintf("the cluster has no room for further bucket settings: its layout has reached %d MiB, and the rest is reserved for nodes and disks", limit>>20),
+		"remove buckets that have settings such as versioning, a quota or an erasure code")
+}
+
+// jsonSize returns the encoded size of a valid layout or of one of its parts.
+func jsonSize(v any) int {
+	b, _ := json.Marshal(v) // A valid layout can always be encoded.
+	return len(b)
+}
+
+// marshalCompact is like [Layout.Marshal], but never indents.
+func (l *Layout) marshalCompact() ([]byte, error) {
+	b, err := json.Marshal(newStored(l))
+	if err == nil && len(b) >= packFrom && len(b) < maxUnpacked && l.Allows(feature.Assurance) {
+		b, err = l.marshalPacked()
+	}
+	if err != nil {
+		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
+	}
+	if len(b) < MaxSize {
+		return append(b, '\n'), nil
+	}
+	fix := "remove buckets that have settings"
+	switch {
+	case l.IsReduced():
+		fix = "upgrade this client to release " + feature.Assurance.Info().Release + " or later"
+	case !l.Allows(feature.Assurance):
+		fix += ", or run foci upgrade finalize, which allows a compressed layout"
+	}
+	return nil, refuse(foci.TooLarge, "", fmt.Sprintf("the layout takes %d bytes, want at most %d", len(b), MaxSize), fix)
+}
+
+func (l *Layout) marshalPacked() ([]byte, error) {
+	var packed bytes.Buffer
+	w, err := flate.NewWriter(&packed, flate.BestSpeed)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.NewEncoder(w).Encode(l.Buckets); err != nil {
+		return nil, err
+	}
+	if err := w.Close(); err != nil {
+		return nil, err
+	}
+	s := newStored(l)
+	s.Buckets, s.PackedBuckets = nil, packed.Bytes()
+	return json.Marshal(s)
+}
+
+// unpack decodes the compressed buckets, if the file has any.
+func (f *file) unpack() error {
+	if f.PackedBuckets == nil {
+		return nil
+	}
+	if f.Buckets != nil || !f.Allows(feature.Assurance) {
+		return foci.Errorf(foci.Invalid, "the field needs feature level 5, and excludes the field buckets")
+	}
+	text, err := io.ReadAll(io.LimitReader(flate.NewReader(bytes.NewReader(f.PackedBuckets)), maxUnpacked+1))
+	if err != nil {
+		return err
+	}
+	if len(text) > maxUnpacked {
+		return foci.Errorf(foci.TooLarge, "more than %d bytes", maxUnpacked)
+	}
+	return json.Unmarshal(text, &f.Buckets)
+}
