@@ -83,6 +83,7 @@ var table = [Newest + 1]Info{
 
 	// A node may record the last complete directory of each backend, and a directory may record its former generation.
 	// The reserved bucket may hold witnesses.
+	// A multipart upload may have a pointer for each part number.
 	// A policy may test a signature, a conditional write, a region or aws:ViaAWSService, and may have both forms of Action or Resource.
 	// The owner of a notification rule may have an origin.
 	// The layout may have compressed buckets, and may list the removed buckets that it is about to drop.

@@ -60,28 +60,33 @@ func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep []int) 
 	if err != nil {
 		return err
 	}
-	prefix := parts + id + "/"
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(removesAtOnce)
-	for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: prefix}) {
+	release := func(fields string) error {
+		p, err := parsePart(fields)
+		if err != nil {
+			return err
+		}
+		if err := ended.ReleaseSources(ctx, p.Part); err != nil {
+			return err
+		}
+		if _, kept := slices.BinarySearch(keep, p.Number); kept {
+			return nil
+		}
+		return s.Release(ctx, n, p.Part)
+	}
+	for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: parts + id}) {
 		if err != nil {
 			eg.Go(func() error { return err })
 			break
 		}
 		eg.Go(func() error {
-			p, err := parsePart(item.Key[len(prefix):])
-			if err != nil {
-				return err
-			}
-			if err := ended.ReleaseSources(ctx, p.Part); err != nil {
-				return err
-			}
-			if _, kept := slices.BinarySearch(keep, p.Number); !kept {
-				if err := s.Release(ctx, n, p.Part); err != nil {
+			if fields, isPart := strings.CutPrefix(item.Key, parts+id+"/"); isPart { // The other records are pointers.
+				if err := release(fields); err != nil {
 					return err
 				}
 			}
-			_, err = s.Remove(ctx, foci.Name{Bucket: Reserved, Key: item.Key})
+			_, err := s.Remove(ctx, foci.Name{Bucket: Reserved, Key: item.Key})
 			return err
 		})
 	}

@@ -23,6 +23,8 @@ type Part struct {
 	// digests of such a part are in the record's metadata, because names are never encrypted and a
 	// checksum reveals short content.
 	MasterKey string
+
+	key string // key is the key of a listed part's record.
 }
 
 // options returns the options with which the part's record is stored.
@@ -84,4 +86,17 @@ func parsePart(text string) (*Part, error) {
 		return nil, foci.Errorf(foci.Corrupt, "%q is not a valid part record: %w", foci.Clip(text), err)
 	}
 	return p, nil
+}
+
+// listedPart returns the part that a listed record describes. hasMeta reports whether the listing includes metadata.
+func listedPart(item *client.Item, prefix string, hasMeta bool) (*Part, error) {
+	p, err := parsePart(item.Key[len(prefix):])
+	if err != nil {
+		return nil, err
+	}
+	p.key, p.Modified = item.Key, item.Modified
+	if hasMeta && len(p.MD5) == 0 {
+		err = p.readDigests(item.Meta)
+	}
+	return p, err
 }

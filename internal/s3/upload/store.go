@@ -86,35 +86,6 @@ func (s Store) Find(ctx context.Context, n foci.Name, id string) (*Upload, error
 	return u, nil
 }
 
-// AddPart records a stored part and removes the earlier records with the same number. Timestamps
-// alone cannot identify the newest record, because they may come from nodes whose clocks differ.
-// AddPart returns the replaced parts, which the caller should release.
-func (s Store) AddPart(ctx context.Context, id string, p *Part) (replaced []client.Part, err error) {
-	n, err := partName(id, p)
-	if err != nil {
-		return nil, err
-	}
-	before, err := s.ListPage(ctx, Reserved, client.ListOptions{Prefix: fmt.Sprintf("%s%s/%05d/", parts, id, p.Number)})
-	if err != nil {
-		return nil, err
-	}
-	if _, err = s.Put(ctx, n, strings.NewReader(""), 0, p.options()); err != nil {
-		return nil, err
-	}
-	for _, item := range before.Items {
-		if item.Key == n.Key { // an empty or shared part that was sent again
-			continue
-		}
-		if _, err := s.Remove(ctx, foci.Name{Bucket: Reserved, Key: item.Key}); err != nil {
-			return replaced, err
-		}
-		if old, err := parsePart(strings.TrimPrefix(item.Key, parts+id+"/")); err == nil {
-			replaced = append(replaced, old.Part)
-		}
-	}
-	return replaced, nil
-}
-
 // Parts yields, in order, the parts of an upload whose numbers are greater than the given number.
 // It omits the digests of parts that the replicas encrypt.
 func (s Store) Parts(ctx context.Context, id string, above int) iter.Seq2[*Part, error] {
@@ -135,19 +106,15 @@ func (s Store) parts(ctx context.Context, id string, above int, meta bool) iter.
 				yield(nil, err)
 				return
 			}
-			p, err := parsePart(item.Key[len(prefix):])
-			if err == nil && meta && len(p.MD5) == 0 {
-				err = p.readDigests(item.Meta)
+			p, err := listedPart(&item, prefix, meta)
+			if err == nil && last != nil && last.Number == p.Number {
+				p, err = s.later(ctx, id, last, p)
 			}
 			if err != nil {
 				yield(nil, err)
 				return
 			}
-			p.Modified = item.Modified
-			switch {
-			case last != nil && last.Number == p.Number && last.Modified.After(p.Modified):
-				continue
-			case last != nil && last.Number != p.Number && !yield(last, nil):
+			if last != nil && last.Number != p.Number && !yield(last, nil) {
 				return
 			}
 			last = p

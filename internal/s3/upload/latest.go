@@ -1,0 +1,104 @@
+package upload
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// A client may upload a part number several times, and the last upload must win. The timestamps of the records cannot
+// decide that, because they come from nodes whose clocks differ. Each upload of a part therefore removes the earlier record.
+//
+// A listing would find the earlier record, but needs a quorum in every token range. From feature level 5 on, each part
+// number has a pointer instead, which holds the key of the latest record.
+//
+// A gateway of an older release writes no pointer, and removes all earlier records. Therefore:
+//
+//  1. If the record that a pointer names still exists, no older gateway has replaced that record, so it is the latest.
+//  2. The record of an older gateway may remain beside the latest record until the upload ends.
+
+// pointerName returns the name of a part number's pointer. Older gateways do not list that name with the upload's
+// parts, but they expire it.
+func pointerName(id string, number int) foci.Name {
+	return foci.Name{Bucket: Reserved, Key: fmt.Sprintf("%s%s.%05d", parts, id, number)}
+}
+
+// AddPart records a stored part as the latest part with its number. It returns the replaced parts, which the caller
+// should release.
+func (s Store) AddPart(ctx context.Context, id string, p *Part) (replaced []client.Part, err error) {
+	n, err := partName(id, p)
+	if err != nil {
+		return nil, err
+	}
+	usePointer := peer.Of(s.Client()).Layout().Allows(feature.Assurance)
+	findEarlier := s.listRecords
+	if usePointer {
+		findEarlier = s.readPointer
+	}
+	earlier, err := findEarlier(ctx, id, p.Number)
+	if err != nil {
+		return nil, err
+	}
+	_, err = s.Put(ctx, n, strings.NewReader(""), 0, p.options())
+	if err == nil && usePointer {
+		_, err = s.Put(ctx, pointerName(id, p.Number), strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta([]byte(n.Key))})
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, key := range earlier {
+		if key == n.Key { // an empty or shared part that was sent again
+			continue
+		}
+		if _, err := s.Remove(ctx, foci.Name{Bucket: Reserved, Key: key}); err != nil {
+			return replaced, err
+		}
+		if old, err := parsePart(strings.TrimPrefix(key, parts+id+"/")); err == nil {
+			replaced = append(replaced, old.Part)
+		}
+	}
+	return replaced, nil
+}
+
+// listRecords returns the keys of all records of a part number.
+func (s Store) listRecords(ctx context.Context, id string, number int) (keys []string, err error) {
+	for item, err := range s.List(ctx, Reserved, client.ListOptions{Prefix: fmt.Sprintf("%s%s/%05d/", parts, id, number)}) {
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, item.Key)
+	}
+	return keys, nil
+}
+
+// readPointer returns the key in a part number's pointer, or no key if the number has no pointer.
+func (s Store) readPointer(ctx context.Context, id string, number int) (keys []string, err error) {
+	info, err := s.Stat(ctx, pointerName(id, number))
+	switch {
+	case err == nil:
+		return []string{string(info.Meta)}, nil
+	case foci.KindOf(err) == foci.NotFound:
+		return nil, nil
+	}
+	return nil, err
+}
+
+// later returns the later of two listed parts that have the same number.
+func (s Store) later(ctx context.Context, id string, a, b *Part) (*Part, error) {
+	latest, err := s.readPointer(ctx, id, a.Number)
+	switch {
+	case err != nil:
+		return nil, err
+	case slices.Contains(latest, b.key):
+		return b, nil
+	case slices.Contains(latest, a.key), a.Modified.After(b.Modified):
+		return a, nil
+	}
+	return b, nil
+}
