@@ -226,7 +226,7 @@ func creationTimes(markers []wire.BucketMarker) map[string]time.Time {
 
 // bucketsOn requests bucket names from one backend.
 func (s *Session) bucketsOn(ctx context.Context, q *wire.Buckets, rule *ring.Quorum, c ring.Coverage, deadline time.Duration) (*wire.BucketsReply, error) {
-	m, _, err := s.client.peer.Call(ctx, q, foci.Reg, deadline)
+	m, err := s.call(ctx, q, deadline)
 	if err != nil {
 		return nil, err
 	}

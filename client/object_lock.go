@@ -217,7 +217,7 @@ func (s *Session) callLock(ctx context.Context, q wire.ObjectLock) (*wire.Object
 			attempt, now := q, s.client.peer.Now()
 			attempt.Target = wire.Target{Epoch: cfg.Plan.Epoch, Group: g, Trace: traceOf(ctx)}
 			share := (cfg.Deadline - now) / time.Duration(len(groups)-i)
-			msg, _, err := s.client.peer.Call(ctx, &attempt, foci.Reg, now+share)
+			msg, err := s.call(ctx, &attempt, now+share)
 			if reply, ok := msg.(*wire.ObjectLockReply); ok && err == nil {
 				return reply, nil
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/quorum"
+	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -66,6 +67,9 @@ type SessionOptions struct {
 	// CustomerSealed lets the session read the stored bytes of objects whose Encryption.Customer is
 	// set. Those bytes are ciphertext, so only code that decrypts them should set this field.
 	CustomerSealed bool
+	// FailFast stops operations from waiting for a node that has been unreachable for longer than Timeout. An
+	// operation that needs such a node fails at once with NoQuorum, and a write fails before it stores anything.
+	FailFast bool
 }
 
 // Session runs operations with a set of options. It applies its writes to the same key one at a
@@ -123,6 +127,7 @@ func (s *Session) With(o SessionOptions) *Session {
 	}
 	set(&next.opts.Encryption, o.Encryption)
 	set(&next.opts.CustomerSealed, o.CustomerSealed)
+	set(&next.opts.FailFast, o.FailFast)
 	return &next
 }
 
@@ -168,7 +173,16 @@ func (s *Session) deadlineAfter(ctx context.Context, timeout time.Duration) time
 
 // op returns an operation that uses the session's settings.
 func (s *Session) op(id foci.ID, scope wire.Scope, bucket string, class foci.Class, deadline time.Duration) peer.Op {
-	return peer.Op{ID: id, Scope: scope, Bucket: bucket, Class: class, Deadline: deadline, Stall: s.opts.Stall, Resends: s.opts.Resends}
+	return peer.Op{
+		ID: id, Scope: scope, Bucket: bucket, Class: class, Deadline: deadline,
+		Stall: s.opts.Stall, Resends: s.opts.Resends, MaxOutage: s.maxOutage(),
+	}
+}
+
+// call sends a request to one replica, and waits for the response.
+func (s *Session) call(ctx context.Context, m wire.Aimed, deadline time.Duration) (codec.Message, error) {
+	reply, _, err := s.client.peer.CallWith(ctx, m, peer.Op{Class: foci.Reg, Deadline: deadline, MaxOutage: s.maxOutage()})
+	return reply, err
 }
 
 // run runs an operation and waits for its result. If ctx ends first, run cancels the operation, and

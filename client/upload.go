@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -83,8 +82,7 @@ func (s *Session) chunkWriter(ctx context.Context, n foci.Name) (*chunkWriter, e
 		u.slots <- struct{}{}
 	}
 	u.manifest.Chunk = foci.MaxPayload
-	_, err := rand.Read(u.manifest.Upload[:])
-	return u, err
+	return u, nil
 }
 
 // chunkWriter stores content as chunks, a few at a time.
@@ -127,20 +125,14 @@ func (u *chunkWriter) first(r io.Reader, size int64) (chunk source, hasMore bool
 }
 
 // stamp picks the chunks' version from the replicas' clocks, because replicas refuse timestamps
-// ahead of their own. It also marks the upload ID with the current layout; see MarkUpload in
-// package layout.
-func (u *chunkWriter) stamp() error {
-	id := foci.ObjectID(u.name)
-	cfg, err := u.config(u.ctx, u.name, id, u.opts.Ack)
+// ahead of their own. It also chooses the upload ID for content of the given size.
+func (u *chunkWriter) stamp(size int64) (err error) {
+	u.manifest.Version, err = u.readClocks(foci.ObjectID(u.name), wire.ObjectScope(u.name))
 	if err != nil {
-		return err
-	}
-	m := quorum.NewStamp(cfg, id)
-	u.run(u.ctx, m, u.op(id, wire.ObjectScope(u.name), u.name.Bucket, foci.Reg, cfg.Deadline))
-	u.manifest.Version, err = m.Result()
-	u.client.layout.Load().MarkUpload(u.name.Bucket, &u.manifest.Upload)
-	if err = orCanceled(u.ctx, err); err != nil {
 		return foci.Errorf(foci.KindOf(err), "cannot choose a version for the chunks, nothing was stored: %w", err)
+	}
+	if err := u.chooseID(size); err != nil {
+		return err
 	}
 	if !u.appends {
 		return nil
@@ -152,10 +144,22 @@ func (u *chunkWriter) stamp() error {
 	return err
 }
 
+// readClocks returns a version that fits the clocks of a quorum of the owners of id.
+func (u *chunkWriter) readClocks(id foci.ID, scope wire.Scope) (foci.Version, error) {
+	cfg, err := u.config(u.ctx, u.name, id, u.opts.Ack)
+	if err != nil {
+		return foci.Version{}, err
+	}
+	m := quorum.NewStamp(cfg, id)
+	u.run(u.ctx, m, u.op(id, scope, u.name.Bucket, foci.Reg, cfg.Deadline))
+	v, err := m.Result()
+	return v, orCanceled(u.ctx, err)
+}
+
 // storeAll stores all chunks, at most chunkWindow at a time, and waits until they have finished.
 // hasMore reports whether further content follows the first chunk.
 func (u *chunkWriter) storeAll(chunk source, hasMore bool, r io.Reader, size int64) error {
-	if err := u.stamp(); err != nil {
+	if err := u.stamp(size); err != nil {
 		return err
 	}
 	for index := uint32(0); len(chunk.memory.B) > 0; index++ {
@@ -195,7 +199,7 @@ func (u *chunkWriter) wait() error {
 // storeAllFrom stores all chunks without buffering them. Each attempt reads its chunk from the source
 // again.
 func (u *chunkWriter) storeAllFrom(at io.ReaderAt, size int64) error {
-	if err := u.stamp(); err != nil {
+	if err := u.stamp(size); err != nil {
 		return err
 	}
 	for index := uint32(0); u.manifest.Size < uint64(size); index++ {
@@ -308,6 +312,9 @@ func (u *chunkWriter) chunk(index uint32, size int64) record.Record {
 func (u *chunkWriter) send(index uint32, rec record.Record, payload *peer.Payload, permit *chunkPermit) error {
 	defer payload.Release()
 	cfg, err := u.config(u.ctx, u.name, rec.ID, u.opts.Ack)
+	if err == nil {
+		err = u.requireQuorum(index)
+	}
 	if err != nil {
 		permit.release(false)
 		return err

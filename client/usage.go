@@ -87,8 +87,7 @@ func (s *Session) usageCall(deadline time.Duration) bucketusage.Call {
 		if deadline > 0 {
 			until = min(until, deadline)
 		}
-		m, _, err := p.Call(ctx, q, foci.Reg, until)
-		return m, err
+		return s.call(ctx, q, until)
 	}
 }
 

@@ -47,7 +47,7 @@ func (m *mutation) proposal(rec *record.Record) paxos.Change {
 	case m.earlier != nil && len(m.earlier.headers) > 0:
 		sent := slices.SortedFunc(maps.Keys(m.earlier.headers), foci.Version.Compare)
 		c.Earlier, c.Tried = sent[:len(sent)-1], sent[len(sent)-1]
-	case m.condition != paxos.Condition{} && m.edit.Kind == paxos.Write:
+	case m.condition != paxos.Condition{} && m.edit.Kind == paxos.Write && !m.s.mayLackQuorum(rec.Name.Bucket, rec.ID):
 		c.Last = m.s.client.casCache.take(rec.ID)
 	}
 	return c

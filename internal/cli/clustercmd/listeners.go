@@ -173,7 +173,7 @@ func (f *listeners) serveS3(c *settings.Node, n *instrumentedNode, log *slog.Log
 	if err != nil {
 		return nil, err
 	}
-	own := client.Hosted(n.Peer())
+	own := client.HostedWith(n.Peer(), client.SessionOptions{FailFast: true})
 	if c.Traces != "" {
 		f.traces = otlp.New(c.Traces, own.Trace, log)
 		n.traces = f.traces

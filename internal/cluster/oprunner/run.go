@@ -26,6 +26,8 @@ type Op struct {
 	Among    []foci.Group  // the only groups to contact; nil = all groups of the bucket
 	Stall    time.Duration // time without a response after which a replica request stalls; 0 = Config.Stall
 	Resends  int           // maximum resends of a stalled replica request; 0 = Config.Resends, < 0 = none
+	// MaxOutage, unless it is 0, fails the requests to a node that has been unreachable for this long.
+	MaxOutage time.Duration
 	// Timeout ends an operation with a long payload when it makes no progress.
 	Timeout core.ProgressTimeout
 	// Payload is the content of the operation's record, or nil. The operation holds
@@ -78,7 +80,7 @@ func (r *Runner) Start(m quorum.Machine, op Op) *Running {
 	}
 	o.core.Op = core.Op{
 		Quorum: m, Scope: op.Scope, Class: op.Class, Deadline: op.Deadline, Trace: o.Trace, Stall: op.Stall, Resends: op.Resends,
-		Timeout: op.Timeout, Ref: o,
+		Timeout: op.Timeout, MaxOutage: op.MaxOutage, Ref: o,
 	}
 	if op.Payload != nil {
 		op.Payload.hold()
@@ -135,16 +137,17 @@ func (o *Running) release() {
 
 // Ask sends one request to the replica that the message targets. The done callback is called
 // once with the response.
-func (r *Runner) Ask(m codec.Message, class foci.Class, deadline time.Duration, done func(quorum.Answer)) (giveUp func()) {
+func (r *Runner) Ask(m codec.Message, op Op, done func(quorum.Answer)) (giveUp func()) {
 	t := m.(interface{ Aim() *wire.Target }).Aim()
 	q := quorum.NewSingle(t.Group, m)
-	return r.Run(q, Op{Class: class, Deadline: deadline, Trace: t.Trace, Done: func() { done(q.Result()) }})
+	op.Trace, op.Done = t.Trace, func() { done(q.Result()) }
+	return r.Run(q, op)
 }
 
 // Call is like Ask, but blocks until the response arrives or ctx ends.
-func (r *Runner) Call(ctx context.Context, m codec.Message, class foci.Class, deadline time.Duration) quorum.Answer {
+func (r *Runner) Call(ctx context.Context, m codec.Message, op Op) quorum.Answer {
 	done := make(chan quorum.Answer, 1)
-	giveUp := r.Ask(m, class, deadline, func(a quorum.Answer) { done <- a })
+	giveUp := r.Ask(m, op, func(a quorum.Answer) { done <- a })
 	select {
 	case a := <-done:
 		return a

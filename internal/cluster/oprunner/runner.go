@@ -27,6 +27,8 @@ type Paths interface {
 	// WhyDown returns why no channel to a node is open; nil if one is open or the
 	// reason is unknown.
 	WhyDown(node foci.NodeID) error
+	// Outage returns how long a node has been unreachable, or 0 if the node is reachable.
+	Outage(node foci.NodeID) time.Duration
 }
 
 // Layouts uses the layout to decide where the requests of an operation go.
@@ -82,6 +84,7 @@ func New(cfg Config) *Runner {
 		// reached.
 		Txn: txn.Config{
 			Route: cfg.Layouts.Route, Stall: cfg.Stall, Resends: cfg.Resends, Forward: cfg.Forward, MaxRequests: 1 << 20, MaxBytes: 1 << 40,
+			Outage: cfg.Paths.Outage,
 		},
 		Linger: cfg.Linger, WhyDown: cfg.Paths.WhyDown, Channel: channel, Ended: r.observeLatency,
 	})

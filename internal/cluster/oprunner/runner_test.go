@@ -24,6 +24,7 @@ type network struct {
 }
 
 func (n *network) Send(a *core.Attempt, q *mesh.Request) error  { return n.send(a, q) }
+func (*network) Outage(foci.NodeID) time.Duration               { return 0 }
 func (*network) Delivered(_, _ foci.NodeID, _ *txn.Delivery)    {}
 func (*network) WhyDown(foci.NodeID) error                      { return nil }
 func (*network) Observe(txn.Target, path.Sample)                {}

@@ -20,7 +20,7 @@ func BenchmarkPaths(b *testing.B) {
 	replicas := make([]core.Replica, 3)
 	for i := range replicas {
 		replicas[i].Node = foci.NodeID{byte(i + 1)}
-		p.machine.Linked(replicas[i].Node)
+		p.machine.Linked(replicas[i].Node, 0)
 		p.Up(replicas[i].Node)
 	}
 	b.ReportAllocs()

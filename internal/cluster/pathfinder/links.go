@@ -28,7 +28,7 @@ func (p *Paths) Add(l *mesh.Link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.change(func(all map[foci.NodeID]*mesh.Link) { all[l.Node()] = l })
-	p.machine.Linked(l.Node())
+	p.machine.Linked(l.Node(), p.cfg.Host.Now())
 }
 
 // Remove removes a link.

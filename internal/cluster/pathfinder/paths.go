@@ -128,6 +128,13 @@ func (p *Paths) IsUp(node foci.NodeID) bool {
 	return p.machine.IsUp(node)
 }
 
+// Outage returns how long a node has been unreachable: see [core.Machine.Outage].
+func (p *Paths) Outage(node foci.NodeID) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.machine.Outage(node, p.cfg.Host.Now())
+}
+
 // Relay returns the relay that requests to a node would use now. It returns
 // zero if the path is direct or there is no path.
 func (p *Paths) Relay(node foci.NodeID) foci.NodeID {
@@ -149,7 +156,7 @@ func (p *Paths) Down(node foci.NodeID) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if l := p.Link(node); l == nil || !l.Up() {
-		p.machine.Down(node)
+		p.machine.Down(node, p.cfg.Host.Now())
 	}
 }
 
@@ -166,7 +173,7 @@ func (p *Paths) RoutesChanged() {
 // waiting for a relay to that node retry path selection.
 func (p *Paths) ReachableAgain(node foci.NodeID) {
 	p.mu.Lock()
-	again := p.machine.Reachable(node)
+	again := p.machine.Reachable(node, p.cfg.Host.Now())
 	p.mu.Unlock()
 	if again {
 		p.cfg.Host.Rerouted()

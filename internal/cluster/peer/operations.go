@@ -65,13 +65,18 @@ func (p *Peer) QueryAsync(q *wire.Query, class foci.Class, timeout time.Duration
 			return
 		}
 	}
-	p.ops.Ask(q, class, p.Now()+timeout, done)
+	p.ops.Ask(q, Op{Class: class, Deadline: p.Now() + timeout}, done)
 }
 
 // Call sends a request to one target and waits for the response. The request is
 // resent after stalls and lost channels.
 func (p *Peer) Call(ctx context.Context, m codec.Message, class foci.Class, deadline time.Duration) (codec.Message, []byte, error) {
-	a := p.ops.Call(ctx, m, class, deadline)
+	return p.CallWith(ctx, m, Op{Class: class, Deadline: deadline})
+}
+
+// CallWith is like [Peer.Call], but takes the class, the deadline and further limits from op.
+func (p *Peer) CallWith(ctx context.Context, m codec.Message, op Op) (codec.Message, []byte, error) {
+	a := p.ops.Call(ctx, m, op)
 	return a.Msg, a.Body, p.withNodeName(a.Node, a.Err)
 }
 

@@ -22,6 +22,8 @@ type Op struct {
 	Trace    foci.TraceID
 	Stall    time.Duration // a request with no response for this long is stalled; 0 = the machine's default
 	Resends  int           // maximum resends after stalls; 0 = the machine's default, < 0 = none
+	// MaxOutage is [txn.ReplicaRequest.MaxOutage] for all requests.
+	MaxOutage time.Duration
 	// Reread is the length of a payload that is kept outside the record and that the shell reads
 	// again for each attempt. It is 0 if the payload is in the record.
 	Reread int64

@@ -76,6 +76,7 @@ func (m *Machine) open(o *Operation, l *request, a *quorum.Ask) txn.ReplicaReque
 	r := txn.ReplicaRequest{
 		Target: target, Class: o.Class, Mutation: l.mutation, CanAsk: l.mutation,
 		Size: int(l.size), Reread: l.rereads(), Deadline: deadline, Stall: o.Stall, Resends: o.Resends, Ref: l,
+		MaxOutage: o.MaxOutage,
 	}
 	if l.spread { // A Have request would describe only one replica.
 		r.Delegated, r.CanAsk, r.Resends, r.Stall = true, false, -1, m.spreadStall(o)

@@ -109,7 +109,7 @@ func newDiskRig(t *testing.T, isCoded, onNode bool, seed uint64) *diskRig {
 	})
 	for i := range r.disks {
 		node := nodeOf(foci.Group(i + 1))
-		r.paths.Linked(node)
+		r.paths.Linked(node, 0)
 		r.paths.Up(node)
 		r.ops.PeerUp(nil, 0, node)
 	}

@@ -18,7 +18,7 @@ func newThreeDisks() threeDisks {
 	m := New(Config{Network: newNetwork(), Rand: func() uint64 { return 0 }})
 	replicas := []Replica{{1, foci.NodeID{1}, foci.BackendID{1}}, {2, foci.NodeID{1}, foci.BackendID{2}}, {3, foci.NodeID{2}, foci.BackendID{3}}}
 	for _, r := range replicas {
-		m.Linked(r.Node)
+		m.Linked(r.Node, 0)
 		m.Up(r.Node)
 	}
 	return threeDisks{m, replicas}

@@ -43,6 +43,9 @@ type peer struct {
 	linked bool // this process maintains a link to the node
 	up     bool // up reports whether a channel is open in any route table.
 	disks  map[foci.BackendID]*disk
+
+	out      bool // out reports that the node has an outage, which began at outSince. See [Machine.Outage].
+	outSince time.Duration
 }
 
 // New returns a machine that knows no peer.
@@ -74,7 +77,11 @@ func (m *Machine) peer(node foci.NodeID) *peer {
 
 // Linked records that this process has started to maintain a link to a node. The link is not up
 // yet.
-func (m *Machine) Linked(node foci.NodeID) { m.peer(node).linked = true }
+func (m *Machine) Linked(node foci.NodeID, now time.Duration) {
+	p := m.peer(node)
+	p.linked = true
+	p.beginOutage(now)
+}
 
 // Unlinked records that the link to a node was removed.
 func (m *Machine) Unlinked(node foci.NodeID) {
@@ -87,7 +94,7 @@ func (m *Machine) Unlinked(node foci.NodeID) {
 // to relay and its response times are forgotten.
 func (m *Machine) Up(node foci.NodeID) {
 	p := m.peer(node)
-	p.up, p.disks = true, nil
+	p.up, p.out, p.disks = true, false, nil
 	m.changes++
 	for _, t := range m.targets {
 		delete(t.backoffs, node)
@@ -95,8 +102,10 @@ func (m *Machine) Up(node foci.NodeID) {
 }
 
 // Down records that a link has no open channel left in any route table.
-func (m *Machine) Down(node foci.NodeID) {
-	m.peer(node).up = false
+func (m *Machine) Down(node foci.NodeID, now time.Duration) {
+	p := m.peer(node)
+	p.up = false
+	p.beginOutage(now)
 	m.changes++
 }
 

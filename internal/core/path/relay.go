@@ -167,8 +167,9 @@ func (t *target) refused(relay foci.NodeID, now time.Duration) {
 }
 
 // Reachable records a report that a node is reachable again: relays that refused requests for it
-// may be used again. It reports whether there were any such relays.
-func (m *Machine) Reachable(node foci.NodeID) bool {
+// may be used again, and its outage starts over. It reports whether there were any such relays.
+func (m *Machine) Reachable(node foci.NodeID, now time.Duration) bool {
+	m.peer(node).outSince = now
 	t := m.targets[node]
 	if t == nil || len(t.backoffs) == 0 {
 		return false

@@ -97,7 +97,9 @@ func (s *player) event(w []string) []string {
 		}
 		return []string{"none"}
 	case "reachable":
-		return []string{fmt.Sprint(s.m.Reachable(s.node(w[2])))}
+		return []string{fmt.Sprint(s.m.Reachable(s.node(w[2]), s.Now))}
+	case "outage":
+		return []string{s.m.Outage(s.node(w[2]), s.Now).String()}
 	}
 	s.simple(w[1:])
 	return nil
@@ -112,14 +114,14 @@ func (s *player) simple(w []string) {
 	switch w[0] {
 	case "linked":
 		for _, n := range w[1:] {
-			s.m.Linked(s.node(n))
+			s.m.Linked(s.node(n), s.Now)
 		}
 	case "unlinked":
 		s.m.Unlinked(node)
 	case "up":
 		s.m.Up(node)
 	case "down":
-		s.m.Down(node)
+		s.m.Down(node, s.Now)
 	case "changed":
 		s.m.Changed()
 	case "load":

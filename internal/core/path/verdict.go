@@ -26,7 +26,9 @@ func (m *Machine) Relayed(relay, node, errSource foci.NodeID, err error, now tim
 	case t == nil:
 	case works == relayRefuses:
 		t.refused(relay, now)
+		m.peer(node).beginOutage(now)
 	case works == relayWorks:
+		m.peer(node).out = false
 		if v.Again = t.backoffs[relay] != nil; v.Again {
 			delete(t.backoffs, relay)
 			t.until = now

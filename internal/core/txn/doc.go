@@ -45,6 +45,7 @@
 //     unreachable or stays busy.
 //   - It fails with NoRoute at once if there is no path to the owner, unless the request is a
 //     mutation that may already have reached the replica.
+//   - A request with a MaxOutage also fails with NoRoute if its node has been unreachable for that long.
 //   - At its deadline, or on Cancel or Close, a mutation that may have been applied fails with
 //     OutcomeUnknown. Any other request fails with Canceled after Cancel, and with Closed after
 //     Close. At the deadline it fails with the most recent cause of delay: Unreachable, NoRoute,

@@ -209,11 +209,13 @@ func (m *Machine) Tick(out []Effect, now time.Duration) []Effect {
 		switch {
 		case m.now >= p.deadline:
 			out = m.expire(out, p)
+		case p.state == parked && m.outageTooLong(p):
+			out = m.fail(out, p, foci.NoRoute, foci.Errorf(foci.NoRoute, "the node has been unreachable for more than %v", p.maxOutage))
 		case p.delegated && (p.state == parked || p.state == backingOff && p.backoffs >= maxDelegatedBackoffs):
 			out = m.giveUp(out, p)
 		case p.isCopy():
 			out = m.copyTimedOut(out, p)
-		case p.state == backingOff, p.state == queued:
+		case p.state == backingOff, p.state == queued, p.state == parked: // A parked request is due if its outage has just ended.
 			out = m.send(out, p, p.asked)
 		default:
 			out = m.stalled(out, p)

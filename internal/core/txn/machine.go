@@ -131,7 +131,7 @@ func (m *Machine) accept(request *ReplicaRequest) *pending {
 	*p = pending{
 		id: ReplicaRequestID(s.generation<<slotBits | uint64(at)), seq: m.seq, ref: request.Ref, target: request.Target, class: request.Class,
 		mutation: request.Mutation, canAsk: request.CanAsk && request.Size > m.cfg.AskAbove, size: int64(request.Size), reread: request.Reread,
-		delegated: request.Delegated,
+		delegated: request.Delegated, maxOutage: request.MaxOutage,
 		submitted: m.now, deadline: request.Deadline, stall: request.Stall, state: parked, cause: foci.Unreachable,
 	}
 	if p.stall == 0 {

@@ -32,6 +32,7 @@ type pending struct {
 	submitted        time.Duration
 	deadline         time.Duration
 	stall            time.Duration
+	maxOutage        time.Duration
 	due              time.Duration // when its timer fires
 	moved            time.Duration // time of the last progress; see Machine.LastProgress
 	size             int64

@@ -65,6 +65,8 @@ type ReplicaRequest struct {
 	Resends  int           // maximum resends after stalls; 0 = Config.Resends, < 0 = none
 	Deadline time.Duration // required; on the same clock as the now arguments
 	Ref      any           // for the shell's use; returned in every effect
+	// MaxOutage makes the request fail instead of waiting for a node that has been unreachable for this long. Zero means no limit.
+	MaxOutage time.Duration
 }
 
 // Action is the kind of an effect.
@@ -111,6 +113,9 @@ type Outcome struct {
 
 // Config holds a machine's router, limits and defaults.
 type Config struct {
+	// Outage returns how long a node has been unreachable. Only requests with a MaxOutage need it.
+	Outage func(foci.NodeID) time.Duration
+
 	Route       Router
 	MaxRequests int           // limit on pending requests; 0 = 65,536
 	MaxBytes    int64         // limit on the payload bytes that pending requests hold in memory; 0 = 256 MiB

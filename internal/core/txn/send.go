@@ -32,6 +32,9 @@ func (m *Machine) reroute(out []Effect, p *pending) []Effect {
 	switch {
 	case err != nil:
 		return m.noPath(out, p, path, err)
+	case m.outageTooLong(p) && path.first() != m.peers[p.first].id:
+		// The request may fail only after every relay has refused it, so it tries the relays without a pause.
+		return m.dispatch(out, p, path, false)
 	case p.losses < quickResends && path.first() != m.peers[p.first].id:
 		p.losses++
 		return m.dispatch(out, p, path, false)
@@ -66,7 +69,7 @@ func (m *Machine) awaitRoute(out []Effect, p *pending, path Path, retryDelay tim
 	}
 	if ok && ok2 && next != noPeer && !m.peers[next].up {
 		p.peer = to
-		if m.assign(p, next); retryDelay > 0 && m.becomesProber(p, next) {
+		if m.assign(p, next); retryDelay > 0 && !m.outageTooLong(p) && m.becomesProber(p, next) {
 			return m.retryLater(out, p, retryDelay)
 		}
 		m.park(p, next)
@@ -142,6 +145,8 @@ func (m *Machine) park(p *pending, at uint16) {
 	p.backoffs, p.grown = 0, 0 // backoff and stall time start over when the peer returns
 	m.stats.Parked++
 	switch {
+	case m.outageTooLong(p):
+		m.schedule(p, m.now)
 	case !p.delegated:
 		m.schedule(p, p.deadline)
 	case p.attempt == 0:
@@ -149,6 +154,12 @@ func (m *Machine) park(p *pending, at uint16) {
 	default:
 		m.schedule(p, m.now)
 	}
+}
+
+// outageTooLong reports whether the request's node has been unreachable for so long that the request should not wait.
+// A mutation that may have been applied keeps waiting, because only a response can settle its outcome.
+func (m *Machine) outageTooLong(p *pending) bool {
+	return p.maxOutage > 0 && !p.mayApply() && m.cfg.Outage(m.peers[p.peer].id) >= p.maxOutage
 }
 
 // retryLater takes a request out of its send window and delays it.

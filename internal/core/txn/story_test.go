@@ -19,7 +19,8 @@ import (
 //
 //	route x a [via f] | route x none | route x away a [D]  before the first event: how targets resolve
 //	T up|down NODE · T routes                              (after a route line) · T tick · T close
-//	T put|get LEG TARGET [size=N] [stall=D] [resends=N] [deadline=D]
+//	T put|get LEG TARGET [size=N] [stall=D] [resends=N] [deadline=D] [outage=D]
+//	outage NODE D                                          how long the node has been unreachable
 //	T sent LEG ATTEMPT CHANNEL TABLE · T reply LEG ATTEMPT · T have LEG ATTEMPT no|storing|stored|conflict
 //	T progress LEG ATTEMPT · T overloaded LEG ATTEMPT
 //	T fail LEG ATTEMPT KIND [D|moved] · T cancel LEG
@@ -36,11 +37,14 @@ type player struct {
 	ways     map[byte]func() (Path, error) // by first byte of the target's id
 	requests map[string]ReplicaRequestID
 	ended    map[string]bool
+	outages  map[foci.NodeID]time.Duration
 	names    map[string]string // short ids of nodes
 }
 
 func newPlayer(t *story.Story) *player {
 	s := &player{Story: t, ways: map[byte]func() (Path, error){}, requests: map[string]ReplicaRequestID{}, ended: map[string]bool{}, names: map[string]string{}}
+	s.outages = map[foci.NodeID]time.Duration{}
+	s.cfg.Outage = func(node foci.NodeID) time.Duration { return s.outages[node] }
 	s.cfg.Route = func(to Target, _ foci.Class) (Path, error) {
 		if way := s.ways[to.ID[0]]; way != nil {
 			return way()
@@ -57,6 +61,9 @@ func (s *player) event(words []string) []string {
 		for _, w := range words[1:] {
 			s.option(w)
 		}
+		return nil
+	case "outage":
+		s.outages[s.node(words[1])] = s.Duration(words[2])
 		return nil
 	case "route":
 		s.route(words[1:])
@@ -159,6 +166,8 @@ func (s *player) submit(now time.Duration, words []string) []string {
 			request.Stall = s.Duration(value)
 		case "resends":
 			request.Resends = s.Number(value)
+		case "outage":
+			request.MaxOutage = s.Duration(value)
 		case "deadline":
 			request.Deadline = s.Duration(value)
 		default:

@@ -152,7 +152,7 @@ func (s *shell) peerUp(n *node) {
 
 // peerDown handles the loss of the last channel to a node.
 func (s *shell) peerDown(n *node) {
-	s.paths.Down(n.id())
+	s.paths.Down(n.id(), s.Now)
 	s.do(s.machine.PeerDown(nil, s.Now, n.id()))
 }
 
@@ -169,7 +169,7 @@ func (n *node) announcePeer(peer *node) {
 			continue
 		}
 		n.After(n.Between(time.Millisecond, 50*time.Millisecond), func() {
-			if !s.closed && s.paths.Reachable(peer.id()) {
+			if !s.closed && s.paths.Reachable(peer.id(), s.Now) {
 				s.rerouted()
 			}
 		})

@@ -44,7 +44,7 @@ func newShell(c *client) *shell {
 	s.paths = path.New(path.Config{Self: idOf(c.at), Network: network{s}, Rand: c.Rand.Uint64})
 	for _, n := range c.nodes {
 		if n.at != c.at && len(c.Shared(c.at, n.at)) > 0 {
-			s.paths.Linked(n.id())
+			s.paths.Linked(n.id(), s.Now)
 		}
 	}
 	s.machine = operation.New(operation.Config{

@@ -1,0 +1,193 @@
+package s3
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/s3/s3xml"
+	"github.com/foci-store/foci/internal/s3/upload"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// outageTimeout is the timeout of the gateway in an outage. The test must wait for that long.
+const outageTimeout = 10 * time.Second
+
+// outage is a cluster of three groups with three nodes each. While its last two nodes are stopped, about a ninth of
+// the ring has no quorum.
+type outage struct {
+	*door
+	stopped []foci.NodeID
+}
+
+func newOutage(t *testing.T) outage {
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(9), Groups: 3})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := c.Close(); err != nil {
+			t.Error(err)
+		}
+	})
+	d := newDoorOn(t, c, func(cfg *Config) {
+		own := client.HostedWith(c.Nodes[0].Peer(), client.SessionOptions{FailFast: true, Timeout: outageTimeout})
+		cfg.Session = own.Session(client.SessionOptions{})
+		cfg.Clients = account.NewDirectory(nil, account.Users{Session: cfg.Session})
+	})
+	return outage{d, []foci.NodeID{c.Nodes[7].ID(), c.Nodes[8].ID()}}
+}
+
+// lostKey returns a key of the bucket whose range has no quorum during the outage.
+func (o outage) lostKey(bucket string) string {
+	l := o.cluster.Nodes[0].Layout()
+	for i := 0; ; i++ {
+		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: fmt.Sprint(i)})
+		_, second, _ := l.Owner(2, id)
+		_, third, _ := l.Owner(3, id)
+		if second == o.stopped[0] && third == o.stopped[1] {
+			return fmt.Sprint(i)
+		}
+	}
+}
+
+// begin stops the two nodes, and waits until the gateway has given up on both.
+func (o outage) begin() {
+	o.check(errors.Join(o.cluster.Stop(7), o.cluster.Stop(8)))
+	paths := o.cluster.Nodes[0].Peer().Paths()
+	testwait.True(o.t, time.Minute, "the outage exceeds the timeout", func() bool {
+		return min(paths.Outage(o.stopped[0]), paths.Outage(o.stopped[1])) >= outageTimeout
+	})
+}
+
+// wantFast fails unless err shows that an operation has not waited, and has stored nothing.
+func (o outage) wantFast(what string, err error) {
+	o.t.Helper()
+	if foci.KindOf(err) != foci.NoQuorum || !strings.Contains(fmt.Sprintf("%+v", err), "has been unreachable for more than") {
+		o.t.Errorf("%s: %+v, want NoQuorum because of a long outage", what, err)
+	}
+}
+
+// countingZeros supplies zeros, and counts them.
+type countingZeros struct{ read int }
+
+func (z *countingZeros) Read(b []byte) (int, error) {
+	clear(b)
+	z.read += len(b)
+	return len(b), nil
+}
+
+func TestLongOutage(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	o, ctx := newOutage(t), t.Context()
+	// The records of any bucket or upload may lie in the lost ranges, so the test has many of each.
+	uploads := map[string]string{}
+	for i := range 60 {
+		bucket := fmt.Sprint("outage-", i)
+		o.bucket(bucket)
+		uploads["/"+bucket+"/large"] = o.begun("/" + bucket + "/large")
+	}
+	s, lost := o.s.s, foci.Name{Bucket: "outage-0", Key: o.lostKey("outage-0")}
+	res, err := s.Put(ctx, lost, strings.NewReader("old"), 3, client.PutOptions{IfAbsent: true})
+	o.check(err)
+	res, err = s.Put(ctx, lost, strings.NewReader("old"), 3, client.PutOptions{IfVersion: res.Version})
+	o.check(err)
+	o.begin()
+
+	_, err = s.Put(ctx, lost, strings.NewReader("new"), 3, client.PutOptions{IfVersion: res.Version})
+	o.wantFast("a repeated compare-and-set", err)
+	_, err = s.Put(ctx, lost, strings.NewReader("new"), 3, client.PutOptions{})
+	o.wantFast("a put", err)
+	_, err = s.Stat(ctx, lost)
+	o.wantFast("a stat", err)
+	_, err = s.ListPage(ctx, lost.Bucket, client.ListOptions{})
+	o.wantFast("a listing", err)
+	for _, method := range []string{"GET", "PUT", "DELETE"} {
+		o.want(o.do(method, "/"+lost.String(), ""), 503, "ServiceUnavailable")
+	}
+	for i := range 5 {
+		var huge countingZeros
+		_, err = s.Put(ctx, foci.Name{Bucket: lost.Bucket, Key: fmt.Sprint("huge", i)}, &huge, 10<<30, client.PutOptions{})
+		o.wantFast("a put whose chunks need every range", err)
+		if huge.read > foci.MaxPayload {
+			t.Errorf("the put read %d bytes before it failed", huge.read)
+		}
+	}
+	stored := map[string]string{}
+	for target, id := range uploads {
+		if a := o.do("PUT", target+"?partNumber=1&uploadId="+id, "part"); a.status == 200 {
+			stored[target] = "<Part><PartNumber>1</PartNumber><ETag>" + a.header.Get("ETag") + "</ETag></Part>"
+		} else {
+			o.want(a, 503, "ServiceUnavailable")
+		}
+	}
+	t.Logf("%d of %d parts were stored", len(stored), len(uploads))
+	if len(stored) == 0 {
+		t.Error("no part was stored")
+	}
+
+	o.check(o.cluster.Start(8))
+	testwait.True(t, time.Minute, "the gateway recovers", func() bool { return o.do("GET", "/"+lost.Bucket, "").status == 200 })
+	o.want(o.do("GET", "/"+lost.String(), ""), 200, "old")
+	for target, part := range stored {
+		o.want(o.do("POST", target+"?uploadId="+uploads[target], complete(part)), 200, "")
+		o.want(o.do("GET", target, ""), 200, "part")
+	}
+}
+
+// An older gateway writes part records without pointers. The last upload must win, whatever the records' timestamps are.
+func TestPartsOfOldAndNewGateways(t *testing.T) {
+	t.Parallel()
+	d, ctx := newPrivateDoor(t), t.Context()
+	d.bucket("alternate")
+	const target = "/alternate/key"
+	id := d.begun(target)
+	records := func(prefix string) (names []foci.Name) {
+		for item, err := range d.s.s.List(ctx, upload.Reserved, client.ListOptions{Prefix: prefix}) {
+			d.check(err)
+			names = append(names, foci.Name{Bucket: upload.Reserved, Key: item.Key})
+		}
+		return names
+	}
+	wantSize := func(size int64) {
+		t.Helper()
+		listed := parsed[s3xml.Parts](d, d.want(d.do("GET", target+"?uploadId="+id, ""), 200, ""))
+		if len(listed.Parts) != 1 || listed.Parts[0].Size != size {
+			t.Fatalf("the parts are %+v, want one part of %d bytes", listed.Parts, size)
+		}
+	}
+	remove := func(n foci.Name) {
+		_, err := d.s.s.Remove(ctx, n)
+		d.check(err)
+	}
+	old := d.part(target, id, 1, "a")
+	oldRecord := records("part/" + id + "/")[0]
+	remove(records("part/" + id + ".")[0])
+	d.part(target, id, 1, "bb")
+	d.plant(oldRecord.Key, "") // The old gateway's record gets the later timestamp, as if a clock were ahead.
+	wantSize(2)
+	d.want(d.do("POST", target+"?uploadId="+id, complete(old)), 400, "InvalidPart")
+
+	for _, n := range records("part/" + id + "/") { // The old gateway uploads its part again.
+		if n != oldRecord {
+			remove(n)
+		}
+	}
+	wantSize(1)
+
+	last := d.part(target, id, 1, "ccc")
+	d.want(d.do("POST", target+"?uploadId="+id, complete(last)), 200, "")
+	d.awaitCleanup()
+	d.want(d.do("GET", target, ""), 200, "ccc")
+	if left := records("part/"); len(left) > 0 {
+		t.Errorf("records remain after the completion: %v", left)
+	}
+}
