@@ -39,6 +39,10 @@ const (
 	lateStall = 2 * time.Second // stall timeout for operations whose responses are deliberately delayed
 )
 
+// Outages is added to the seed of any workload to make operations fail at once, as those of the S3 gateway do, if their
+// nodes have been unreachable for a while.
+const Outages = 2 * Lists
+
 func newShell(c *client) *shell {
 	s := &shell{client: c}
 	s.paths = path.New(path.Config{Self: idOf(c.at), Network: network{s}, Rand: c.Rand.Uint64})
@@ -49,7 +53,10 @@ func newShell(c *client) *shell {
 	}
 	s.machine = operation.New(operation.Config{
 		// Use Have requests even though simulated payloads are small.
-		Txn:    txn.Config{Route: s.route, MaxRequests: 400, Stall: stall, Growth: c.stallDoublings, Resends: 5, AskAbove: 1, Forward: s.forwardConfig()},
+		Txn: txn.Config{
+			Route: s.route, MaxRequests: 400, Stall: stall, Growth: c.stallDoublings, Resends: 5, AskAbove: 1, Forward: s.forwardConfig(),
+			Outage: func(node foci.NodeID) time.Duration { return s.paths.Outage(node, s.Now) },
+		},
 		Linger: c.Between(stall, time.Second), Ended: s.ended,
 	})
 	c.proc.Changed = func(to engine.Endpoint, up bool) {
@@ -84,6 +91,9 @@ func (s *shell) start(m quorum.Machine, deadline time.Duration, r *call) {
 	op := operation.Op{Quorum: m, Class: foci.Reg, Deadline: deadline, Ref: r}
 	if r.deadline = deadline; r.fastGroup != 0 || s.ambush != nil {
 		op.Stall = lateStall
+	}
+	if s.failsFast && !s.faultsEnded {
+		op.MaxOutage = 2 * stall
 	}
 	out, _ := s.machine.Start(nil, s.Now, op)
 	s.do(out)
