@@ -50,6 +50,10 @@ const (
 // pageHedge is the least hedging delay for a page, which is much larger than a version response.
 const pageHedge = 100 * time.Millisecond
 
+// distantWait is the least time to wait for the owners beyond the quorum. Those owners may be at a distant site, whose
+// round trip the hedging delay does not include.
+const distantWait = 500 * time.Millisecond
+
 // Fetch returns the machine for the request of an Ask step. The plan in cfg and the rule must come from
 // the same layout, and rule.Groups must be ordered by distance. The isDown function reports the nodes
 // that are unlikely to respond, and affects only the cost.
@@ -252,7 +256,7 @@ func (f *Fetch) confirmOmissions(now time.Duration) {
 		f.askGroup(0)
 	}
 	f.phase = awaitingAll
-	f.waitBriefly(now)
+	f.waitBriefly(now, max(f.hedge(), distantWait))
 	if len(f.open) == 0 {
 		f.beginRefills(now)
 	}
@@ -260,8 +264,8 @@ func (f *Fetch) confirmOmissions(now time.Duration) {
 
 // waitBriefly limits the wait for responses that the listing can do without. The limit grows with the time that the
 // earlier responses took, and leaves time for another Fetch.
-func (f *Fetch) waitBriefly(now time.Duration) {
-	f.WakeAt(now + min(f.hedge()+now-f.began, (f.Config().Deadline-now)/2))
+func (f *Fetch) waitBriefly(now, least time.Duration) {
+	f.WakeAt(now + min(least+now-f.began, (f.Config().Deadline-now)/2))
 }
 
 // keepTombstones ends the Fetch, so that the page is fetched with its tombstones. Later pages try to omit
@@ -291,7 +295,7 @@ func (f *Fetch) refill(now time.Duration) {
 	for _, s := range f.gather.refills() {
 		f.send(s, s.end(&f.gather.q))
 	}
-	f.waitBriefly(now)
+	f.waitBriefly(now, f.hedge())
 	if len(f.open) == 0 {
 		f.Finish(nil)
 	}
