@@ -91,7 +91,7 @@ func openUpload(t *testing.T, c *client.Client, name string) *upload.Upload {
 	}
 	part, err := chunks.Part(ctx, 1, bytes.NewReader(random(100, 1)), 100)
 	if err == nil {
-		_, err = store.AddPart(ctx, u.ID, &upload.Part{Part: part})
+		_, err = store.AddPart(ctx, u.ID, &upload.Part{Part: part}, nil)
 	}
 	if err != nil {
 		t.Fatal(err)

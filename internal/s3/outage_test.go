@@ -127,6 +127,10 @@ func TestLongOutage(t *testing.T) {
 			stored[target] = "<Part><PartNumber>1</PartNumber><ETag>" + a.header.Get("ETag") + "</ETag></Part>"
 		} else {
 			o.want(a, 503, "ServiceUnavailable")
+			testwait.True(t, time.Minute, "the refused part leaves no content", func() bool {
+				u, err := s.Usage(ctx, strings.Split(target, "/")[1])
+				return err == nil && u.ChunkBytes == 0
+			})
 		}
 	}
 	t.Logf("%d of %d parts were stored", len(stored), len(uploads))
@@ -169,6 +173,7 @@ func TestPartsOfOldAndNewGateways(t *testing.T) {
 		d.check(err)
 	}
 	old := d.part(target, id, 1, "a")
+	oldPart := d.storedPart(id, 1)
 	oldRecord := records("part/" + id + "/")[0]
 	remove(records("part/" + id + ".")[0])
 	d.part(target, id, 1, "bb")
@@ -187,6 +192,9 @@ func TestPartsOfOldAndNewGateways(t *testing.T) {
 	d.want(d.do("POST", target+"?uploadId="+id, complete(last)), 200, "")
 	d.awaitCleanup()
 	d.want(d.do("GET", target, ""), 200, "ccc")
+	if err := d.completeWith(foci.Name{Bucket: "alternate", Key: "key"}, oldPart); foci.KindOf(err) != foci.Gone {
+		t.Errorf("using the old gateway's replaced part: %v, want Gone", err)
+	}
 	if left := records("part/"); len(left) > 0 {
 		t.Errorf("records remain after the completion: %v", left)
 	}

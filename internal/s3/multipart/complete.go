@@ -31,8 +31,8 @@ type completion struct {
 	id      client.VersionID
 	written foci.Version
 	mark    client.Encryption
-	// used lists the numbers of the object's parts. It is nil if another request completed the upload.
-	used []int
+	// used holds the record keys of the object's parts. It is nil if another request completed the upload.
+	used map[string]bool
 }
 
 // Complete handles CompleteMultipartUpload by writing one record that references the chunks
@@ -112,9 +112,9 @@ func (h Handlers) assemble(u *upload.Upload, named []s3xml.Part, when *objmeta.E
 		return nil, err
 	}
 	res, err := h.join(u, parts, a, when)
-	done := &completion{Attributes: a, id: res.VersionID, written: res.Version, mark: res.Encryption}
+	done := &completion{Attributes: a, id: res.VersionID, written: res.Version, mark: res.Encryption, used: map[string]bool{}}
 	for _, p := range parts {
-		done.used = append(done.used, p.Number)
+		done.used[p.Record] = true
 	}
 	return done, err
 }
@@ -132,7 +132,7 @@ func (h Handlers) completed() (*completion, bool) {
 
 // end removes the records of a completed upload and frees its unused parts. Records that remain after a
 // failure are harmless.
-func (h Handlers) end(u *upload.Upload, used []int) {
+func (h Handlers) end(u *upload.Upload, used map[string]bool) {
 	if err := h.Uploads.End(h.Req.Context(), u.Name, u.ID); err != nil {
 		h.Req.Log.Debug("cannot delete the record of a completed multipart upload", "upload", u.ID, "err", err)
 		return

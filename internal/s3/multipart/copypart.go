@@ -44,6 +44,10 @@ func (h Handlers) UploadPartCopy() error {
 	if err != nil {
 		return err
 	}
+	earlier, err := h.Uploads.Earlier(h.Req.Context(), u.ID, number)
+	if err != nil {
+		return err
+	}
 	h.Sources.ChooseEncryption(new(objmeta.Attributes), from) // The completed object inherits the encryption of its parts.
 	copyPart := h.streamPart
 	if h.Sources.CanShare(from) && hasWholeParts(from, at, length) {
@@ -55,7 +59,7 @@ func (h Handlers) UploadPartCopy() error {
 		if p, err = copyPart(u, number, from, at, length); err != nil {
 			return objwrite.SourceError(err)
 		}
-		return h.addPart(u, p)
+		return h.addPart(u, p, earlier)
 	})
 	if err != nil {
 		return err

@@ -37,6 +37,10 @@ func (h Handlers) UploadPart() error {
 		return err
 	}
 	defer ticket.Release()
+	earlier, err := h.Uploads.Earlier(h.Req.Context(), u.ID, number)
+	if err != nil {
+		return err
+	}
 	p, err := h.storePart(u, number, in, in.Length, in.Finish)
 	if in.Err != nil {
 		return in.Err
@@ -49,7 +53,7 @@ func (h Handlers) UploadPart() error {
 	if u.Algorithm == "" {
 		p.Sum = in.Kept()
 	}
-	if err := h.addPart(u, p); err != nil {
+	if err := h.addPart(u, p, earlier); err != nil {
 		return err
 	}
 	header := h.Req.W.Header()
@@ -71,8 +75,8 @@ func (h Handlers) partNumber() (int, error) {
 }
 
 // addPart records a stored part, and frees the parts that it replaces.
-func (h Handlers) addPart(u *upload.Upload, p *upload.Part) error {
-	replaced, err := h.Uploads.AddPart(h.Req.Context(), u.ID, h.SSE.SealPart(u, p))
+func (h Handlers) addPart(u *upload.Upload, p *upload.Part, earlier []string) error {
+	replaced, err := h.Uploads.AddPart(h.Req.Context(), u.ID, h.SSE.SealPart(u, p), earlier)
 	if len(replaced) > 0 {
 		session, n := h.Session, u.Name
 		h.Cleaner.Go(u.ID, func(ctx context.Context) error { return session.Release(ctx, n, replaced...) })
@@ -99,5 +103,5 @@ func (h Handlers) storePart(u *upload.Upload, number int, r io.Reader, size int6
 		objwrite.Free(ctx, one)
 		return nil, err
 	}
-	return &upload.Part{Part: p}, nil
+	return &upload.Part{Part: p, Free: func() { objwrite.Free(ctx, one) }}, nil
 }

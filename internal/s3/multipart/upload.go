@@ -135,8 +135,8 @@ func (h Handlers) Abort() error {
 }
 
 // discardParts removes the part records of an ended upload in the background, and frees the parts whose
-// numbers are not in keep.
-func (h Handlers) discardParts(u *upload.Upload, keep []int) {
+// record keys are not in keep.
+func (h Handlers) discardParts(u *upload.Upload, keep map[string]bool) {
 	store, n, id := h.Uploads, u.Name, u.ID
 	h.Cleaner.Go(id, func(ctx context.Context) error { return store.Discard(ctx, n, id, keep) })
 }

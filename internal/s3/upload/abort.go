@@ -3,7 +3,6 @@ package upload
 import (
 	"context"
 	"iter"
-	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
@@ -52,17 +51,17 @@ func (s Store) Abort(ctx context.Context, u *Upload) error {
 }
 
 // Discard removes the part records of an ended upload to n. It frees the content of the parts whose
-// numbers are not in keep, which must be sorted. It is safe if another server is completing the
+// record keys are not in keep. It is safe if another server is completing the
 // upload: that completion either keeps its parts or fails. After an error, the nodes free the remaining
 // parts by age.
-func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep []int) error {
+func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep map[string]bool) error {
 	ended, err := s.UploadWithID(n, id)
 	if err != nil {
 		return err
 	}
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(removesAtOnce)
-	release := func(fields string) error {
+	release := func(key, fields string) error {
 		p, err := parsePart(fields)
 		if err != nil {
 			return err
@@ -70,7 +69,7 @@ func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep []int) 
 		if err := ended.ReleaseSources(ctx, p.Part); err != nil {
 			return err
 		}
-		if _, kept := slices.BinarySearch(keep, p.Number); kept {
+		if keep[key] {
 			return nil
 		}
 		return s.Release(ctx, n, p.Part)
@@ -82,7 +81,7 @@ func (s Store) Discard(ctx context.Context, n foci.Name, id string, keep []int) 
 		}
 		eg.Go(func() error {
 			if fields, isPart := strings.CutPrefix(item.Key, parts+id+"/"); isPart { // The other records are pointers.
-				if err := release(fields); err != nil {
+				if err := release(item.Key, fields); err != nil {
 					return err
 				}
 			}

@@ -21,7 +21,8 @@ import (
 // A gateway of an older release writes no pointer, and removes all earlier records. Therefore:
 //
 //  1. If the record that a pointer names still exists, no older gateway has replaced that record, so it is the latest.
-//  2. The record of an older gateway may remain beside the latest record until the upload ends.
+//  2. The record of an older gateway, or of a concurrent or failed upload, may remain
+//     beside the latest record until the upload ends.
 
 // pointerName returns the name of a part number's pointer. Older gateways do not list that name with the upload's
 // parts, but they expire it.
@@ -29,24 +30,28 @@ func pointerName(id string, number int) foci.Name {
 	return foci.Name{Bucket: Reserved, Key: fmt.Sprintf("%s%s.%05d", parts, id, number)}
 }
 
-// AddPart records a stored part as the latest part with its number. It returns the replaced parts, which the caller
-// should release.
-func (s Store) AddPart(ctx context.Context, id string, p *Part) (replaced []client.Part, err error) {
+func (s Store) usesPointers() bool { return peer.Of(s.Client()).Allows(feature.Assurance) }
+
+// Earlier returns the keys of the records that a new part with the given number replaces. Call Earlier before storing
+// the part's content, so that a failure leaves no content behind.
+func (s Store) Earlier(ctx context.Context, id string, number int) ([]string, error) {
+	if s.usesPointers() {
+		return s.readPointer(ctx, id, number)
+	}
+	return s.listRecords(ctx, id, number)
+}
+
+// AddPart records a stored part as the latest part with its number, and removes the records that [Store.Earlier] has
+// found. It returns the replaced parts, which the caller should release.
+func (s Store) AddPart(ctx context.Context, id string, p *Part, earlier []string) (replaced []client.Part, err error) {
 	n, err := partName(id, p)
-	if err != nil {
-		return nil, err
+	if err == nil {
+		_, err = s.Put(ctx, n, strings.NewReader(""), 0, p.options())
 	}
-	usePointer := peer.Of(s.Client()).Layout().Allows(feature.Assurance)
-	findEarlier := s.listRecords
-	if usePointer {
-		findEarlier = s.readPointer
+	if err != nil && foci.KindOf(err) != foci.OutcomeUnknown && p.Free != nil {
+		p.Free() // Without a record, not even an abort would find the content.
 	}
-	earlier, err := findEarlier(ctx, id, p.Number)
-	if err != nil {
-		return nil, err
-	}
-	_, err = s.Put(ctx, n, strings.NewReader(""), 0, p.options())
-	if err == nil && usePointer {
+	if err == nil && s.usesPointers() {
 		_, err = s.Put(ctx, pointerName(id, p.Number), strings.NewReader(""), 0, client.PutOptions{Meta: client.Meta([]byte(n.Key))})
 	}
 	if err != nil {
@@ -95,9 +100,9 @@ func (s Store) later(ctx context.Context, id string, a, b *Part) (*Part, error) 
 	switch {
 	case err != nil:
 		return nil, err
-	case slices.Contains(latest, b.key):
+	case slices.Contains(latest, b.Record):
 		return b, nil
-	case slices.Contains(latest, a.key), a.Modified.After(b.Modified):
+	case slices.Contains(latest, a.Record), a.Modified.After(b.Modified):
 		return a, nil
 	}
 	return b, nil

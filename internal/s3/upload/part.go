@@ -24,7 +24,8 @@ type Part struct {
 	// checksum reveals short content.
 	MasterKey string
 
-	key string // key is the key of a listed part's record.
+	Record string // Record is the key of a listed part's record.
+	Free   func() // Free, unless it is nil, frees the content of a new part that has no record yet.
 }
 
 // options returns the options with which the part's record is stored.
@@ -94,7 +95,7 @@ func listedPart(item *client.Item, prefix string, hasMeta bool) (*Part, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.key, p.Modified = item.Key, item.Modified
+	p.Record, p.Modified = item.Key, item.Modified
 	if hasMeta && len(p.MD5) == 0 {
 		err = p.readDigests(item.Meta)
 	}
