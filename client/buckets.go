@@ -34,11 +34,15 @@ func (s *Session) MatchingBuckets(ctx context.Context, patterns []string, after 
 		startAfter := after[:min(len(after), foci.MaxBucketLen)]
 		for left := disjointPatterns(patterns, startAfter); len(left) > 0; {
 			page, used, err := s.nextBuckets(ctx, left, startAfter)
+			var found []Bucket
+			if err == nil {
+				found, err = s.existing(ctx, s.client.layout.Load(), &page)
+			}
 			if err != nil {
 				yield(Bucket{}, &foci.Error{Kind: foci.KindOf(err), Op: "list", Where: "buckets", Msg: err.Error(), Err: foci.Cause(err)})
 				return
 			}
-			for _, b := range s.existing(ctx, s.client.layout.Load(), &page) {
+			for _, b := range found {
 				if !yield(b, nil) {
 					return
 				}
@@ -292,7 +296,7 @@ func (s *Session) quorumCounters(ctx context.Context, l *layout.Snapshot, names 
 const bucketCheckTimeout = 5 * time.Second
 
 // existing returns the buckets of a page that exist.
-func (s *Session) existing(ctx context.Context, l *layout.Snapshot, page *bucketPage) []Bucket {
+func (s *Session) existing(ctx context.Context, l *layout.Snapshot, page *bucketPage) ([]Bucket, error) {
 	s.dropEmpty(ctx, l, page)
 	all := make([]Bucket, len(page.names))
 	quick := s.With(SessionOptions{Timeout: bucketCheckTimeout})
@@ -310,6 +314,9 @@ func (s *Session) existing(ctx context.Context, l *layout.Snapshot, page *bucket
 				if found, err = quick.hasContent(ctx, name); err == nil && !found || foci.KindOf(err) == foci.Denied {
 					return nil
 				}
+				if _, listed := l.Buckets[name]; err != nil && !listed && !page.reported[name] {
+					return err // The name may come from a pattern, and nothing shows that such a bucket exists.
+				}
 			}
 			if _, legacy := page.legacy[name]; legacy && err == nil && b.Versioning == VersioningOff {
 				b.Versioning, err = quick.legacyVersioning(ctx, name)
@@ -321,6 +328,6 @@ func (s *Session) existing(ctx context.Context, l *layout.Snapshot, page *bucket
 			return nil
 		})
 	}
-	_ = eg.Wait() // The goroutines return no errors.
-	return slices.DeleteFunc(all, func(b Bucket) bool { return b.Name == "" })
+	err := eg.Wait()
+	return slices.DeleteFunc(all, func(b Bucket) bool { return b.Name == "" }), err
 }

@@ -110,6 +110,13 @@ func TestLongOutage(t *testing.T) {
 	o.wantFast("a stat", err)
 	_, err = s.ListPage(ctx, lost.Bucket, client.ListOptions{})
 	o.wantFast("a listing", err)
+	for i := range 5 {
+		for b, err := range s.MatchingBuckets(ctx, []string{fmt.Sprint("absent-", i)}, "") {
+			if err == nil {
+				t.Errorf("the bucket %s is listed, but does not exist", b.Name)
+			}
+		}
+	}
 	for _, method := range []string{"GET", "PUT", "DELETE"} {
 		o.want(o.do(method, "/"+lost.String(), ""), 503, "ServiceUnavailable")
 	}
