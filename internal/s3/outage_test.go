@@ -20,14 +20,14 @@ import (
 // outageTimeout is the timeout of the gateway in an outage. The test must wait for that long.
 const outageTimeout = 10 * time.Second
 
-// outage is a cluster of three groups with three nodes each. While its last two nodes are stopped, about a ninth of
+// longOutage is a cluster of three groups with three nodes each. While its last two nodes are stopped, about a ninth of
 // the ring has no quorum.
-type outage struct {
+type longOutage struct {
 	*door
 	stopped []foci.NodeID
 }
 
-func newOutage(t *testing.T) outage {
+func newLongOutage(t *testing.T) longOutage {
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(9), Groups: 3})
 	if err != nil {
 		t.Fatal(err)
@@ -42,11 +42,11 @@ func newOutage(t *testing.T) outage {
 		cfg.Session = own.Session(client.SessionOptions{})
 		cfg.Clients = account.NewDirectory(nil, account.Users{Session: cfg.Session})
 	})
-	return outage{d, []foci.NodeID{c.Nodes[7].ID(), c.Nodes[8].ID()}}
+	return longOutage{d, []foci.NodeID{c.Nodes[7].ID(), c.Nodes[8].ID()}}
 }
 
 // lostKey returns a key of the bucket whose range has no quorum during the outage.
-func (o outage) lostKey(bucket string) string {
+func (o longOutage) lostKey(bucket string) string {
 	l := o.cluster.Nodes[0].Layout()
 	for i := 0; ; i++ {
 		id := foci.ObjectID(foci.Name{Bucket: bucket, Key: fmt.Sprint(i)})
@@ -59,7 +59,7 @@ func (o outage) lostKey(bucket string) string {
 }
 
 // begin stops the two nodes, and waits until the gateway has given up on both.
-func (o outage) begin() {
+func (o longOutage) begin() {
 	o.check(errors.Join(o.cluster.Stop(7), o.cluster.Stop(8)))
 	paths := o.cluster.Nodes[0].Peer().Paths()
 	testwait.True(o.t, time.Minute, "the outage exceeds the timeout", func() bool {
@@ -68,7 +68,7 @@ func (o outage) begin() {
 }
 
 // wantFast fails unless err shows that an operation has not waited, and has stored nothing.
-func (o outage) wantFast(what string, err error) {
+func (o longOutage) wantFast(what string, err error) {
 	o.t.Helper()
 	if foci.KindOf(err) != foci.NoQuorum || !strings.Contains(fmt.Sprintf("%+v", err), "has been unreachable for more than") {
 		o.t.Errorf("%s: %+v, want NoQuorum because of a long outage", what, err)
@@ -87,7 +87,7 @@ func (z *countingZeros) Read(b []byte) (int, error) {
 func TestLongOutage(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	o, ctx := newOutage(t), t.Context()
+	o, ctx := newLongOutage(t), t.Context()
 	// The records of any bucket or upload may lie in the lost ranges, so the test has many of each.
 	uploads := map[string]string{}
 	for i := range 60 {
