@@ -40,7 +40,7 @@ type outage struct {
 	disk   fillableDisk
 }
 
-// fillableDisk reports that only the reserve is free while full is set.
+// fillableDisk reports that only a third of the reserve is free while full is set.
 type fillableDisk struct {
 	vfs.FS
 	full atomic.Bool
@@ -48,7 +48,7 @@ type fillableDisk struct {
 
 func (d *fillableDisk) GetDiskUsage(string) (pebblevfs.DiskUsage, error) {
 	if d.full.Load() {
-		return pebblevfs.DiskUsage{AvailBytes: 60 << 20, TotalBytes: 1 << 40}, nil
+		return pebblevfs.DiskUsage{AvailBytes: 21 << 20, TotalBytes: 1 << 40}, nil
 	}
 	return pebblevfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40}, nil
 }

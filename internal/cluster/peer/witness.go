@@ -2,6 +2,7 @@ package peer
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -71,7 +72,7 @@ func (p *Peer) StoreWitness(ctx context.Context, r record.Record, access wire.Ac
 		return err
 	}
 	err := write(quorum.NewBackdated)
-	if foci.KindOf(err) == foci.ClockAhead && r.Op == record.OpPut {
+	if errors.Is(err, foci.ClockAhead) && r.Op == record.OpPut { // With one owner down, ClockAhead is only a cause of the error.
 		// Only the record's replicas may have evidence for a version in the future. The record must stay writable, so the
 		// witness gets a version of its own, which confirms nothing.
 		return write(quorum.NewWrite)

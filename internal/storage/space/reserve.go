@@ -1,7 +1,10 @@
 package space
 
 import (
+	"strings"
+
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -53,5 +56,8 @@ func shrinks(s *wire.Store) bool { return s.Reform && s.Record.Length < s.From.L
 // helpsDeleting reports whether a deletion or garbage collection may depend on the record.
 func helpsDeleting(s *wire.Store) bool {
 	r, effect := &s.Record, s.Effect()
+	if r.Name.Bucket == reserved.Bucket && strings.HasPrefix(r.Name.Key, reserved.Witnesses) && s.Access == wire.AccessCopy {
+		return true // The removal of a user or a setting must raise its witness first.
+	}
 	return effect == record.Deletes || effect == record.Restates || rights.IsReferences(r.Name.Bucket) || rights.IsLocks(r.Name.Bucket)
 }
