@@ -103,7 +103,7 @@ func (b *Budget) Document(ctx context.Context, body *Body) (release func(), err 
 	if memory <= minCharge {
 		return func() {}, nil
 	}
-	t, err := b.Small.Admit(ctx, memory, body)
+	t, err := b.Small.Admit(ctx, min(memory, b.Small.cfg.Memory/2), body) // One document must not block all small puts.
 	if err != nil {
 		return nil, err
 	}
