@@ -174,10 +174,13 @@ func (h Handlers) changeLayout() error {
 	ctx, cancel := context.WithTimeout(h.Req.Context(), erasureTimeout)
 	defer cancel()
 	tried, err := bucketadmin.ApplyDefaultErasure(ctx, cl, h.Req.Bucket, why)
-	if err != nil {
-		err = s3err.ServiceUnavailable.With("The bucket cannot get the cluster's default erasure code: %s", err.Error())
-	} else {
+	switch {
+	case err == nil:
 		err = h.lockNewBucket()
+	case foci.KindOf(err) == foci.TooLarge: // The layout is full, so a retry cannot help.
+		err = s3err.TooManyBuckets.With("%s", err.Error())
+	default:
+		err = s3err.ServiceUnavailable.With("The bucket cannot get the cluster's default erasure code: %s", err.Error())
 	}
 	if err != nil && tried && cl.HasBucket(h.Req.Bucket) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), erasureTimeout)

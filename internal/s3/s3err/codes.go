@@ -52,6 +52,7 @@ var (
 
 // Errors about buckets, objects and uploads, and server errors.
 var (
+	TooManyBuckets          = of("TooManyBuckets", http.StatusBadRequest, "The cluster has no room for another bucket.")
 	BucketNotEmpty          = of("BucketNotEmpty", http.StatusConflict, "The bucket you tried to delete is not empty.")
 	BucketOwned             = of("BucketAlreadyOwnedByYou", http.StatusConflict, "Your previous request to create the named bucket succeeded and you already own it.")
 	EntityTooSmall          = of("EntityTooSmall", http.StatusBadRequest, "Your proposed upload is smaller than the minimum allowed size")
