@@ -55,8 +55,8 @@ func (s *Session) MatchingBuckets(ctx context.Context, patterns []string, after 
 	}
 }
 
-// disjointPatterns sorts the patterns. It drops a pattern that another one includes, or that can match no bucket
-// after startAfter.
+// disjointPatterns sorts the patterns. It drops each pattern that is included in another pattern, or that can match no
+// bucket after startAfter.
 func disjointPatterns(patterns []string, startAfter string) (kept []string) {
 	isInvalid := func(r rune) bool { return r < '-' || r > 'z' }
 	for _, p := range slices.Compact(slices.Sorted(slices.Values(patterns))) { // "*" sorts before every valid character.
@@ -90,7 +90,8 @@ type bucketPage struct {
 // bucketsAtOnce is the number of buckets that a listing of buckets examines concurrently.
 const bucketsAtOnce = 16
 
-// nextBuckets returns a page for the leading prefix or the leading names in patterns, and the number of those patterns.
+// nextBuckets returns a page for the prefix or the names at the start of patterns. It also returns the number of patterns
+// that the page covers.
 func (s *Session) nextBuckets(ctx context.Context, patterns []string, startAfter string) (page bucketPage, used int, err error) {
 	for used < min(len(patterns), wire.MaxBuckets) && !strings.HasSuffix(patterns[used], "*") {
 		used++
@@ -188,7 +189,7 @@ func (s *Session) reportedBuckets(ctx context.Context, prefix, startAfter string
 	return page, err
 }
 
-// askBuckets requests a page of bucket names from the default groups, and repeats that if a node has a newer layout.
+// askBuckets requests a page of bucket names from the default groups. It retries if a node has a newer layout.
 func (s *Session) askBuckets(ctx context.Context, l *layout.Snapshot, prefix, startAfter string) ([]*wire.BucketsReply, error) {
 	p, deadline := s.client.peer, s.deadline(ctx)
 	for ; ; l = s.client.layout.Load() {
@@ -245,8 +246,8 @@ func (s *Session) bucketsOn(ctx context.Context, q *wire.Buckets, rule *ring.Quo
 	return reply, nil
 }
 
-// dropEmpty removes the names of a page that only objects could keep in existence, if the usage counters rule out
-// objects. Such names mostly belong to removed buckets, whose listings would have to skip every removed key.
+// dropEmpty removes a name from the page if the bucket could exist only through its objects, and the usage counters show
+// no objects. Such names mostly belong to removed buckets, whose listings would have to skip every removed key.
 func (s *Session) dropEmpty(ctx context.Context, l *layout.Snapshot, page *bucketPage) {
 	byGroups := map[string][]string{}
 	for _, name := range page.names {
@@ -260,7 +261,7 @@ func (s *Session) dropEmpty(ctx context.Context, l *layout.Snapshot, page *bucke
 		for names := range slices.Chunk(all, wire.MaxBuckets) {
 			counters, err := s.quorumCounters(ctx, l, names)
 			if err != nil {
-				break // The listings of the buckets decide, or report the error.
+				break // Fall back to listing each bucket, which reports the error if it persists.
 			}
 			for _, name := range names {
 				empty[name] = !slices.ContainsFunc(counters, func(u wire.BucketUsage) bool { return u.Bucket == name && u.Usage.Objects != 0 })

@@ -84,7 +84,7 @@ type ChangeBatch struct {
 	// Cursor resumes the feed after this batch. Save it only after handling this batch and all earlier batches.
 	Cursor ChangeCursor
 	// Through is a time on this process's clock. Except for gaps, this batch and the earlier batches hold every change that began
-	// after the feed's start and that a quorum acknowledged before that time. It stops advancing while too few groups respond.
+	// after the feed's start and that a quorum acknowledged before that time. It stops advancing while a token range has no quorum.
 	Through time.Time
 	// Gap reports that the cluster has lost a part of the history since the previous batch, for example because
 	// it has destroyed tombstones that the feed had not read. List the prefix to find the missed changes.
@@ -151,7 +151,7 @@ func (f *ChangeFeed) annotate(err error) error {
 }
 
 // Next waits for the next batch. While nothing changes, it returns an empty batch about once a second, with
-// a later cursor. It fails with NoQuorum while too few groups respond. After an error, Next can be called again
+// a later cursor. It fails with NoQuorum while a token range has no quorum. After an error, Next can be called again
 // and loses nothing.
 func (f *ChangeFeed) Next(ctx context.Context) (ChangeBatch, error) {
 	for began := time.Now(); ; {

@@ -20,8 +20,8 @@ func (s *Session) maxOutage() time.Duration {
 	return max(s.opts.Timeout, 0)
 }
 
-// mayLackQuorum reports whether too many owners of id have been down for longer than maxOutage. Only a request
-// gives certainty, because a relay may still reach those owners.
+// mayLackQuorum reports whether too many owners of id have been down for longer than maxOutage. A relay may still reach
+// those owners, so the caller must send a request to be sure.
 func (s *Session) mayLackQuorum(bucket string, id foci.ID) bool {
 	limit, l := s.maxOutage(), s.client.layout.Load()
 	if limit == 0 || l == nil {

@@ -60,7 +60,7 @@ func (s *Session) askWitness(ctx context.Context, n foci.Name, newQuery finder) 
 		return quorum.Found{}, false
 	}
 	found, err := s.With(SessionOptions{Read: foci.One}).query(ctx, n, newQuery, nil)
-	// The reads may have fetched a layout that ends the trust.
+	// The reads may have fetched a newer layout, under which witnesses are not trusted.
 	return found, hasState(err) && witness.Confirms(&w.ReplicaState, &found.ReplicaState) && s.client.peer.TrustsWitnesses()
 }
 

@@ -126,8 +126,8 @@ func (n *Node) createParts() {
 // it waits for a lagging replica.
 func maxHeld() int64 { return memory.Size(160<<20, 1<<30) }
 
-// minServedBytes is the least memory for requests. A client's share of it holds the two chunks that admission control lets
-// in, and the beginnings of the queued chunks. With less, the node would refuse chunks that it has admitted.
+// minServedBytes is the minimum memory for requests. One client's share must hold the two chunks that admission control
+// admits, plus the first bytes of the queued chunks. With less memory, the node would refuse admitted chunks.
 const minServedBytes = 96 << 20
 
 // serve joins the mesh and starts the background goroutines.

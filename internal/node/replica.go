@@ -56,7 +56,7 @@ func (rs *replicaService) quorumBackend(in *mesh.Incoming, t *wire.Target, id *f
 }
 
 // partialBackend is like [replicaService.quorumBackend], but lets a merging backend serve a request for the whole backend.
-// The requester knows which ranges are merging, because a request from before their switch is stale.
+// The requester knows which ranges are merging, because a request planned before those ranges changed owners is stale.
 func (rs *replicaService) partialBackend(in *mesh.Incoming, t *wire.Target, id *foci.ID) *store.Backend {
 	if a := rs.guard.skew.Load(); a != nil {
 		in.Fail(a.Err())

@@ -23,7 +23,7 @@ func (s *Server) keepWitnesses() {
 		}
 		checked = time.Now()
 		err := s.catalog.CheckWitnesses(s.running)
-		if err == nil || p.TrustsWitnesses() { // Unused witnesses can wait for the next day.
+		if err == nil || p.TrustsWitnesses() { // The removal of unused witnesses can wait for the next day.
 			failures = 0
 			continue
 		}

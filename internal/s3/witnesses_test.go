@@ -76,8 +76,8 @@ func (o *outage) isLost(n foci.Name) bool {
 	return slices.Contains(o.doomed, second) && slices.Contains(o.doomed, third)
 }
 
-// name returns a name whose records with the given prefixes lose their quorum. The name's object k keeps its quorum, and
-// none of its records is lost together with its witness.
+// name picks a name such that its records with the given prefixes lose their quorum in the outage. The object k in the
+// bucket of that name keeps its quorum, and no record of the name is lost together with its witness.
 func (o *outage) name(stem string, lost ...string) string {
 	for i := 0; ; i++ {
 		name := fmt.Sprint(stem, i)

@@ -270,8 +270,8 @@ func (t tree) ignores(s step) bool {
 	return s.action == rename && exists && taken && inode == target
 }
 
-// applyInterrupted applies a step that had looked up its file before the mount stopped. The step reaches that file
-// even if the mount has lost the rename or link that gave the file its name.
+// applyInterrupted applies a step that had looked up its file before the mount stopped. The step affects that file even if
+// the mount has lost the rename or link that gave the file its name.
 func (s *script) applyInterrupted(t tree, number int) bool {
 	next := s.step(number)
 	if next.action != write && next.action != truncate && next.action != link {

@@ -26,8 +26,9 @@ func IsScarce() bool {
 	return bytes > 0 && bytes < ampleLimit
 }
 
-// Size returns the size of a buffer, cache or queue for the memory limit of the process. The size is small at 512 MiB,
-// and grows linearly until it is ample at 6 GiB. Below 512 MiB it shrinks in proportion, to at least half of small.
+// Size returns the size of a buffer, cache or queue for the memory limit of the process. The result equals the argument
+// small at a limit of 512 MiB, and grows linearly to the argument ample at 6 GiB. Below 512 MiB, the result shrinks in
+// proportion to the limit, but never below small/2.
 func Size(small, ample int64) int64 {
 	bytes := limit.Load()
 	switch {

@@ -51,7 +51,7 @@ func TestRepeatedSettingKeepsTheLayout(t *testing.T) {
 func TestBucketsLeaveRoomInTheLayout(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	const buckets = 76_000 // They take over 13 MiB.
+	const buckets = 76_000 // These buckets take more than 13 MiB.
 	name := func(i int) string { return fmt.Sprintf("b%062d", i) }
 	c := newGroupsCluster(t, 1, func(_ int, cfg *node.Config) {
 		cfg.Layout.Buckets = layout.Buckets{}
@@ -75,7 +75,7 @@ func TestBucketsLeaveRoomInTheLayout(t *testing.T) {
 }
 
 // TestRemovedBucketLeavesTheLayout uses a default code with more groups than the default groups. The freed chunks of the
-// removed bucket then keep a set number that their name has lost.
+// removed bucket then keep their old set number, although the bucket's name maps to the default groups.
 func TestRemovedBucketLeavesTheLayout(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()

@@ -90,7 +90,7 @@ func (l *Layout) Marshal() ([]byte, error) {
 	if err := json.Indent(&indented, compact, "", " "); err != nil {
 		return nil, foci.Errorf(foci.Internal, "encoding the layout: %w", err)
 	}
-	// A lower level must keep its threshold, because [Snapshot.Sum] has to be equal in all releases.
+	// At lower feature levels the threshold must stay MaxSize, because all releases must compute the same [Snapshot.Sum].
 	if n := indented.Len(); n > MaxSize || n >= packFrom && l.Allows(feature.Assurance) {
 		return compact, nil
 	}

@@ -18,12 +18,12 @@ import (
 //  2. Older releases lack the first rule, so a layout may be full already. From [feature.Assurance] on, such a layout
 //     is encoded with compressed buckets. Older clients cannot read that form, so it is only the last resort.
 const (
-	// newBucketsBelow is the size from which a layout accepts no further bucket.
+	// newBucketsBelow is the size at which a layout stops accepting new buckets.
 	newBucketsBelow = 12 << 20
-	// newSettingsBelow is the size from which a listed bucket cannot grow. It is higher, so that the users of existing
-	// buckets do not notice when new buckets are refused.
+	// newSettingsBelow is the layout size at which existing entries stop growing. It exceeds newBucketsBelow, so that existing
+	// buckets can still change their settings while new buckets are refused.
 	newSettingsBelow = 13 << 20
-	// packFrom leaves room for the other fields of the messages that carry a layout.
+	// packFrom is the layout size at which compression starts. It leaves room for the other fields of a message.
 	packFrom = MaxSize - 64<<10
 	// maxUnpacked limits the JSON that compressed buckets may expand to.
 	maxUnpacked = 2 * MaxSize

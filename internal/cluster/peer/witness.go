@@ -73,8 +73,8 @@ func (p *Peer) StoreWitness(ctx context.Context, r record.Record, access wire.Ac
 	}
 	err := write(quorum.NewBackdated)
 	if errors.Is(err, foci.ClockAhead) && r.Op == record.OpPut { // With one owner down, ClockAhead is only a cause of the error.
-		// Only the record's replicas may have evidence for a version in the future. The record must stay writable, so the
-		// witness gets a version of its own, which confirms nothing.
+		// The version is in the future, and the record's replicas may be the only nodes with evidence that it is valid. The record
+		// must stay writable, so the witness gets a new version instead. That version confirms no replica.
 		return write(quorum.NewWrite)
 	}
 	return err

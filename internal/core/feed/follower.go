@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// Layout is the part of a layout that a round needs. It must never change, because later rounds compare it with their own.
+// Layout is the part of a layout that a round needs. It must be immutable, because later rounds compare layouts.
 type Layout interface {
 	// Backends returns all backends of a group, including those that receive or give up token ranges.
 	Backends(g foci.Group) []Backend
@@ -17,7 +17,8 @@ type Layout interface {
 	Owner(g foci.Group, c *wire.Changed) foci.BackendID
 	// Owned returns the token ranges that a backend owns in a group.
 	Owned(g foci.Group, b foci.BackendID) []wire.TokenRange
-	// Covers reports whether every token range has at least need owners in the groups for which counts is true.
+	// Covers reports whether every token range has at least need owners in the given groups. An owner is counted only if the
+	// counts function returns true for that owner.
 	Covers(groups []foci.Group, need int, counts func(foci.Group, foci.BackendID) bool) bool
 	// Switched reports whether owners may have changed after epoch e.
 	Switched(e foci.Epoch) bool

@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// gapPatience is how long the follower delays a gap while a sound owner, which is an owner whose group is not suspect, may
-// still be drained.
+// gapPatience is how long the follower waits to drain further sound owners before it reports a gap. An owner is sound if
+// its group is not suspect.
 const gapPatience = 30 * time.Second
 
 // moveCursors moves the cursors of a group past this round's pages.

@@ -27,7 +27,7 @@ type Round struct {
 	began      time.Duration
 	beganWall  int64
 	phase      phase
-	hurried    bool                     // hurried reports that the phase ends after its patience.
+	hurried    bool                     // hurried reports that the phase ends once [patience] has elapsed.
 	waiting    int                      // waiting counts the open requests of this phase.
 	unanswered map[source]int           // unanswered counts each backend's open, failed and omitted requests of this phase.
 	pages      map[source]*page         // pages holds the responses of the first phase.
@@ -197,7 +197,8 @@ func (r *Round) start() error {
 	for i := range c.Groups {
 		g := &c.Groups[i]
 		r.moveCursors(g)
-		// A backend without a cursor cannot report that its disk was replaced, so Shrunk makes the watermarks decide.
+		// A backend without a cursor cannot report that its disk was replaced. Setting Shrunk makes the follower compare the
+		// group's watermarks to detect lost records.
 		sum, drained := r.drained(g)
 		g.Watermarks, g.Shrunk = sum, !drained
 		r.rebase(g)

@@ -47,7 +47,7 @@ const (
 	refilling
 )
 
-// pageHedge is the least hedging delay for a page, which is much larger than a version response.
+// pageHedge is the minimum hedging delay for a page, because a page is much larger than a version response.
 const pageHedge = 100 * time.Millisecond
 
 // distantWait is the least time to wait for the owners beyond the quorum. Those owners may be at a distant site, whose
@@ -199,7 +199,7 @@ func (f *Fetch) hasQuorum() bool {
 	if mutant.On(mutant.RangeWithoutQuorum) {
 		return f.quorum.Count(0, responded) >= f.quorum.Need
 	}
-	// The sum of the shares saves a pass over all backends for most responses.
+	// Checking the sum of the shares first avoids a pass over all backends for most responses.
 	const rounding = 1e-6
 	return f.shares > float64(f.quorum.Need)-rounding && f.quorum.Reached(responded)
 }

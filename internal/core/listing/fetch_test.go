@@ -162,7 +162,7 @@ func TestUnacknowledgedRemove(t *testing.T) {
 	}
 }
 
-// TestTombstoneOfOldBuild checks that a tombstone needs no read just because only some owners omit it.
+// TestTombstoneOfOldBuild checks that a key needs no read if some owners omit its tombstone and others return it.
 func TestTombstoneOfOldBuild(t *testing.T) {
 	f := newFleet(1, 1)
 	f.groups[0][0].old = true

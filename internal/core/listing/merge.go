@@ -78,7 +78,8 @@ func (s *source) end(q *wire.List) string {
 }
 
 // fold combines all backends' entries for one key. Only the key's in-sync owners count. During and after a
-// rebalance, another backend may hold an outdated copy, which an owner that omits its tombstone would not contradict.
+// rebalance, another backend may hold an outdated copy. If the owners omitted their tombstones, that copy would make a
+// removed key appear to exist.
 func (f *Fetch) fold(same []occurrence) (e entry) {
 	token := foci.ObjectID(foci.Name{Bucket: f.gather.q.Bucket, Key: same[0].Key}).Prefix()
 	agreed, shown, owners := true, false, 0

@@ -74,7 +74,7 @@ func (j *janitor) emptyTrash(t *task, early, foreign bool) (deleted bool) {
 			}
 			if !foreign && id.Session != j.session.id {
 				owner := j.peers.get(id.Session)
-				// An open file keeps its trash due, so idle mounts would otherwise all read each other's sessions.
+				// The trash of an open file stays due. Without this check, all idle mounts would read each other's sessions.
 				if !j.patrol.relieved && owner.checkedAt < j.now-j.cfg.JanitorInterval {
 					j.recovery.inspect(t, owner)
 				}

@@ -64,7 +64,8 @@ func (pa *patrol) nextOlderMount(t *task) *peer {
 	return nil
 }
 
-// mayPatrol reports whether the session can relieve younger sessions. A command cannot, because it spares silent mounts.
+// mayPatrol reports whether the session can scan on behalf of younger sessions. A command's session cannot, because a
+// command waits for silent mounts instead of recovering them promptly.
 func (p *peer) mayPatrol() bool {
 	return !p.ended && !p.damaged && p.record.State == fsformat.Live && p.record.IsMount()
 }

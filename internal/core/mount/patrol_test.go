@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 )
 
-// countSessionReads adds the hosts' reads of session objects to the result from now on.
+// countSessionReads returns a counter of the hosts' subsequent reads of session objects.
 func countSessionReads(hosts ...*host) *int {
 	reads := new(int)
 	for _, h := range hosts {
@@ -22,7 +22,7 @@ func countSessionReads(hosts ...*host) *int {
 	return reads
 }
 
-// An open file without a name keeps its trash object due for as long as the file is open.
+// The trash object of an unlinked file stays due for as long as the file is open.
 func TestOnlyTheOldestMountChecksTheOwnersOfTrash(t *testing.T) {
 	w := newWorld(t)
 	for i := range 8 {

@@ -44,7 +44,7 @@ func TestDeadMountPausesTheOthersBriefly(t *testing.T) {
 	dead, s := upgradedMount(t), new(SnapshotResult)
 	dead.must(syncing(dead.create("f", longText)))
 	dead.paused = true
-	// The creator is an ordinary mount, which recovers a dead mount within six TTLs.
+	// The creator is an ordinary mount, which recovers a dead mount within seven TTLs.
 	check(t, "the snapshot", dead.w.mount().try(7*dead.w.super.TTL, creating(SnapshotRequest{}, s)), nil)
 	if s.Paused < firstPause || s.Paused > briefPause {
 		t.Errorf("the pause was %v", s.Paused)

@@ -31,7 +31,7 @@ type tally struct {
 	reader      *task         // reader is the task that is reading otherInodes, or nil.
 }
 
-// inodesTimeout is how long the mount uses the balances of other sessions, for each live session that it had to read.
+// inodesTimeout, multiplied by the number of other live sessions, is how long the mount caches other sessions' balances.
 // Monitoring agents call statfs on every idle mount, so a fixed timeout would make the cost of those mounts quadratic.
 const inodesTimeout = time.Second
 

@@ -24,8 +24,8 @@ const (
 	Absent Coverage = iota
 	// Partial is a response that counts only outside the backend's merging ranges.
 	Partial
-	// Complete is the response to a request that a backend refuses while it is merging any range.
-	// Such a response proves that the merge has ended, even if the requester's layout still has the move.
+	// Complete is a response that counts for all of the backend's ranges. A backend refuses the request while it is merging
+	// any range, so the response proves that the merge has ended, even if the requester's layout still has the move.
 	Complete
 )
 

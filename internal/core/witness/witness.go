@@ -33,7 +33,7 @@ var Prefixes = []string{
 	reserved.People, reserved.GatewayKey,
 }
 
-// Grace is the age from which a witness without a record cannot belong to a write in progress.
+// Grace is the age after which a witness that has no record cannot belong to a write in progress.
 const Grace = 24 * time.Hour
 
 // Of returns the name of a record's witness, and reports whether the record has a witness.
@@ -45,8 +45,9 @@ func Of(n foci.Name) (foci.Name, bool) {
 	return w, w.Validate() == nil
 }
 
-// Put returns the transaction that raises the witness w to version v. The witness of a remove is a put too: a tombstone could
-// be destroyed although the remove has failed, and the record would then count as absent.
+// Put returns the transaction that raises the witness w to version v. A remove of the record also puts the witness. If the
+// witness were a tombstone, it could be destroyed even though the remove had failed, and the record would then count as
+// absent.
 func Put(w foci.Name, v foci.Version) record.Record { return transaction(w, record.OpPut, v) }
 
 // Removal returns the transaction that removes version v of the witness w. Its version is only just above v, so that it

@@ -5,19 +5,19 @@
 //
 //  1. The layout marks the bucket as being created. Clients still plan the bucket's operations
 //     under the previous layout, and every backend that has adopted the new layout rejects them.
-//  2. The Settler lists the bucket in its n former groups, and needs responses from n−q+1 of them,
-//     where q is the quorum size.
-//  3. If those groups hold nothing, the bucket gets its new groups. If any group holds a key or a
+//  2. The Settler lists the bucket in its n former groups, and needs responses from n−q+1 owners
+//     of every token range, where q is the quorum size.
+//  3. If those owners hold nothing, the bucket gets its new groups. If any backend holds a key or a
 //     tombstone, the creation is undone. Once any groups have changed in the cluster, the creation also
 //     waits until the bucket's new groups have swept.
 //
-// The responding groups use the creation's layout or a newer one, and they overlap every quorum. So
-// no quorum can still read or write under an older layout, and every acknowledged write is in at
-// least one responding group.
+// The responding owners use the creation's layout or a newer one, and they overlap every quorum. So
+// no quorum can still read or write under an older layout, and every acknowledged write is on at
+// least one responding owner.
 //
 // [Settler.DropRemoved] takes the same steps to delete the entry of a removed bucket. Nobody waits for that work, so it
 // requires a response from every backend.
 //
-// Goroutines: a Settler uses the callers of Run and DropRemoved, plus one goroutine for each group and backend that
+// Goroutines: a Settler uses the callers of Run and DropRemoved, plus one goroutine for each backend that
 // it queries. It has no locks.
 package bucketsetup

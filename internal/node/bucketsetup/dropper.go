@@ -101,7 +101,7 @@ func (s *Settler) isEmpty(ctx context.Context, l *layout.Snapshot, name string) 
 		return false, nil
 	}
 	listed := []string{name}
-	if !l.UsesAllDefaultGroups(name) { // Reference records must stay readable, because they refuse a late head of freed chunks.
+	if !l.UsesAllDefaultGroups(name) { // Reference records must stay readable, so that replicas refuse a late head whose chunks are freed.
 		listed = append(listed, rights.ReferencesOf(name))
 	}
 	for _, bucket := range listed {

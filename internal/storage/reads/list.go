@@ -126,7 +126,7 @@ func (p *page) add(k *index.Listing) index.Step {
 	return index.Skip
 }
 
-// spareDeleted is the most by which a page's deleted keys may outnumber its other keys before they are omitted.
+// spareDeleted is a threshold: a page omits its deleted keys once they outnumber its other keys by more than this.
 const spareDeleted = 32
 
 // omitsDeleted counts a deleted key, and reports whether the page omits its deleted keys. An omission makes the

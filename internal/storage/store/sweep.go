@@ -56,7 +56,8 @@ func (r *Ranges) Sweep(ctx context.Context, epoch foci.Epoch, p Placement, after
 }
 
 // Renumber gives the rows of some objects the set numbers of their buckets, and reports which rows had another number.
-// It skips unreadable objects, and chunks with content, whose bucket cannot have changed its number without a sweep.
+// It skips unreadable objects. It also skips chunks that have content, because their bucket's number cannot have changed
+// without a sweep.
 //
 // Kinds of errors: Canceled, Busy, ReadOnly, NotReady, Corrupt (damaged index), Closed.
 func (r *Ranges) Renumber(ctx context.Context, ids []foci.ID) (changed []bool, err error) {

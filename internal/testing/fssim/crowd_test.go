@@ -44,8 +44,8 @@ func TestIdleCostIsLinear(t *testing.T) {
 	}
 }
 
-// TestIdleMountsRecoverTheDead ends random parts of a crowd, until one mount is left. No call needs the dead mounts'
-// leases. Commands and read-only mounts stand in between, and recover nothing.
+// TestIdleMountsRecoverTheDead stops random subsets of many mounts, until one mount is left. No call needs the dead
+// mounts' leases. Commands and read-only mounts start between the writable mounts, and recover nothing.
 func TestIdleMountsRecoverTheDead(t *testing.T) {
 	for seed := *from; seed < *from+uint64(max(1, budget()/4)); seed++ {
 		_, err := simulate(seed, nil, func(s *sim) {

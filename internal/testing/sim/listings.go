@@ -48,8 +48,8 @@ var listed = func() workload {
 	return w
 }()
 
-// missesWrite reports whether the node refuses a write, so that the replicas of the first two keys stay apart. Group 2 misses
-// their puts, and only group 1 receives their removes. Only a repair can spread such a remove.
+// missesWrite reports whether the node refuses a write, so that the replicas of the first two keys diverge. Group 2 misses
+// the puts of those keys, and only group 1 receives the removes. Only a repair can spread such a remove.
 func (n *node) missesWrite(m *wire.Store) bool {
 	if !n.lists || n.faultsEnded || len(n.layouts[n.epoch].set) < 3 || !slices.Contains(n.keys[:2], m.Record.Name.Key) {
 		return false
