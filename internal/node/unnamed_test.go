@@ -67,6 +67,16 @@ func TestFreedUploadIsNotNamed(t *testing.T) {
 	}
 }
 
+// Stray chunks are freed without a reference record, and their bucket may then leave the layout. Only the age of the
+// upload shows that a head which has waited for days may have lost its chunks.
+func TestDelayedHeadIsRefused(t *testing.T) {
+	t.Parallel()
+	cfg, m := onlyNode(t), began(8*24*time.Hour)
+	if _, err := call(t, dialUploader(t, start(t, cfg)), headOf(&cfg, m, time.Hour)); !errors.Is(err, foci.Gone) {
+		t.Errorf("a head of the day when the upload began: %v, want %v", err, foci.Gone)
+	}
+}
+
 // TestFreedUploadStaysSo: chunks were freed because an upload took too long by the settings.
 // The administrator gives uploads more time, or has nothing freed any more, and restarts the
 // node: an object that named the upload now would have no content.

@@ -134,6 +134,14 @@ func (c *Collector) claimAll(ctx context.Context, b *store.Backend, s *wire.Stor
 	return &foci.Error{Kind: foci.Busy, Msg: "cannot check that the object's chunks still exist: " + err.Error(), RetryAfter: 100 * time.Millisecond}
 }
 
+// mayBeSwept reports whether an upload is so old that [Collector.freeStrays] may have freed its chunks. That sweep leaves
+// no reference record. The bucket's entry refuses the upload, but the entry of a removed bucket can leave the layout.
+// Half of the sweep's margin allows for clocks that differ.
+func (c *Collector) mayBeSwept(m *record.Manifest) bool {
+	age := c.cfg.Host.AgeOf(m.Version.Time)
+	return age >= 0 && c.cfg.Now()-m.Version.Time > int64(age+age/margin/2) && c.cfg.Host.Layout().Allows(feature.Assurance)
+}
+
 // claim admits one upload.
 func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, m *record.Manifest) error {
 	r, uploads := &s.Record, c.cfg.Host.Uploads(foci.Reg)
@@ -141,6 +149,13 @@ func (c *Collector) claim(ctx context.Context, b *store.Backend, s *wire.Store, 
 	a := claims.Admission{Object: r.ID, Shared: s.Shared, Repair: s.Repair}
 	if !s.Repair && c.isOld(r, m) {
 		a.Unproven = s.Shared || c.checkReferences(b, r.ID, record.Head{*m}) != nil
+	}
+	if !s.Repair && !s.Shared && !a.Unproven && c.mayBeSwept(m) {
+		referenced, err := b.Garbage().ReferencesUpload(r.ID, m.Upload)
+		if err != nil {
+			return err
+		}
+		a.Unproven = !referenced
 	}
 	admitted, err := uploads.Admit(ctx, u, a)
 	if admitted || err != nil {

@@ -22,7 +22,8 @@
 // After step 2 no new reference can appear. A head that references the upload for the first time
 // has a version either below the watermark or past the upload's expiry, and a replica rejects both.
 //
-// In neither mode does safety depend on synchronized clocks.
+// In neither mode does safety depend on synchronized clocks. Only the refusal of an upload that has outlived its
+// bucket compares clocks, with a margin of half a day by default; see [Collector.mayBeSwept].
 //
 // Goroutines: [Collector.Run] starts a bounded number and waits for them, and so does
 // [Collector.Admit]. No lock of this package is held while another is taken.
