@@ -84,6 +84,28 @@ func (z *countingZeros) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
+// uploadParts sends one part for each target and upload ID. It returns the XML of the stored parts, by target.
+func (o longOutage) uploadParts(uploads map[string]string) map[string]string {
+	t := o.t
+	stored := map[string]string{}
+	for target, id := range uploads {
+		if a := o.do("PUT", target+"?partNumber=1&uploadId="+id, "part"); a.status == 200 {
+			stored[target] = "<Part><PartNumber>1</PartNumber><ETag>" + a.header.Get("ETag") + "</ETag></Part>"
+		} else {
+			o.want(a, 503, "ServiceUnavailable")
+			testwait.True(t, time.Minute, "the refused part leaves no content", func() bool {
+				u, err := o.s.s.Usage(t.Context(), strings.Split(target, "/")[1])
+				return err == nil && u.ChunkBytes == 0
+			})
+		}
+	}
+	t.Logf("%d of %d parts were stored", len(stored), len(uploads))
+	if len(stored) == 0 {
+		t.Error("no part was stored")
+	}
+	return stored
+}
+
 func TestLongOutage(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
@@ -128,22 +150,7 @@ func TestLongOutage(t *testing.T) {
 			t.Errorf("the put read %d bytes before it failed", huge.read)
 		}
 	}
-	stored := map[string]string{}
-	for target, id := range uploads {
-		if a := o.do("PUT", target+"?partNumber=1&uploadId="+id, "part"); a.status == 200 {
-			stored[target] = "<Part><PartNumber>1</PartNumber><ETag>" + a.header.Get("ETag") + "</ETag></Part>"
-		} else {
-			o.want(a, 503, "ServiceUnavailable")
-			testwait.True(t, time.Minute, "the refused part leaves no content", func() bool {
-				u, err := s.Usage(ctx, strings.Split(target, "/")[1])
-				return err == nil && u.ChunkBytes == 0
-			})
-		}
-	}
-	t.Logf("%d of %d parts were stored", len(stored), len(uploads))
-	if len(stored) == 0 {
-		t.Error("no part was stored")
-	}
+	stored := o.uploadParts(uploads)
 
 	o.check(o.cluster.Start(8))
 	testwait.True(t, time.Minute, "the gateway recovers", func() bool { return o.do("GET", "/"+lost.Bucket, "").status == 200 })
