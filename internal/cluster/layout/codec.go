@@ -66,9 +66,6 @@ func newStored(l *Layout) *stored {
 	}
 }
 
-// MarshalJSON makes package json produce the same fields as [Layout.Marshal], for a value and for a pointer.
-func (l Layout) MarshalJSON() ([]byte, error) { return l.marshalCompact() }
-
 // UnmarshalJSON makes package json decode a layout with [Parse].
 func (l *Layout) UnmarshalJSON(b []byte) error {
 	parsed, err := Parse(b)
@@ -82,7 +79,7 @@ func (l *Layout) UnmarshalJSON(b []byte) error {
 // Marshal encodes the layout as JSON for files and for the wire. It fails with TooLarge if the result
 // exceeds [MaxSize].
 func (l *Layout) Marshal() ([]byte, error) {
-	compact, err := l.marshalCompact()
+	compact, err := l.MarshalJSON()
 	if err != nil || len(compact) >= packFrom {
 		return compact, err
 	}

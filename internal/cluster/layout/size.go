@@ -52,9 +52,9 @@ func jsonSize(v any) int {
 	return len(b)
 }
 
-// marshalCompact is like [Layout.Marshal], but never indents.
-func (l *Layout) marshalCompact() ([]byte, error) {
-	b, err := json.Marshal(newStored(l))
+// MarshalJSON is like [Layout.Marshal], but never indents. Its receiver makes package json use it for values and pointers.
+func (l Layout) MarshalJSON() ([]byte, error) {
+	b, err := json.Marshal(newStored(&l))
 	if err == nil && len(b) >= packFrom && len(b) < maxUnpacked && l.Allows(feature.Assurance) {
 		b, err = l.marshalPacked()
 	}

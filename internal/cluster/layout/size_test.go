@@ -56,7 +56,7 @@ func TestFullLayoutTakesADisk(t *testing.T) {
 	unfinalized := *next
 	unfinalized.StoredLevel = StoreLevel(feature.Autonomy)
 	for remedy, old := range map[string]*Layout{"upgrade this client": next.reducedTo(feature.Autonomy), "foci upgrade finalize": &unfinalized} {
-		if _, err := old.marshalCompact(); err == nil || !strings.Contains(err.Error(), remedy) {
+		if _, err := old.MarshalJSON(); err == nil || !strings.Contains(err.Error(), remedy) {
 			t.Errorf("got %v, want the remedy %q", err, remedy)
 		}
 	}

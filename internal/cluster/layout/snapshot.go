@@ -49,7 +49,7 @@ func NewSnapshot(l *Layout) (*Snapshot, error) {
 		sum:      sync.OnceValue(l.sum),
 		size:     sync.OnceValue(func() int { return jsonSize(newStored(l)) }),
 		coded:    sync.OnceValue(l.CodedBuckets),
-		compact:  sync.OnceValues(l.marshalCompact),
+		compact:  sync.OnceValues(l.MarshalJSON),
 		nodes:    make(map[foci.NodeID]*Node, len(l.Nodes)),
 		backends: make(map[foci.BackendID]*Backend, len(l.Backends)),
 	}
