@@ -112,6 +112,9 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 	for _, note := range append(notes, spaceNotes(ctx, cl, o.Snapshot.Layout)...) {
 		a.Message("note: %s", note)
 	}
+	for _, f := range d.Notes {
+		a.Message("note: %s: %s: %s", f.Kind, f.Thing, f.Why)
+	}
 	for _, f := range d.Findings {
 		if err := a.Print(f, func() error {
 			return errors.Join(a.Line("%s: %s: %s", f.Kind, f.Thing, f.Why), a.Line("  %s", f.Remedy))

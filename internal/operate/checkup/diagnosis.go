@@ -25,8 +25,10 @@ type Finding struct {
 // Diagnosis holds the findings of an observation.
 type Diagnosis struct {
 	Findings []Finding
-	Skipped  []Skipped
-	blind    map[string]bool
+	// Notes holds the facts that need no action, and the risks that an operator has accepted.
+	Notes   []Finding
+	Skipped []Skipped
+	blind   map[string]bool
 }
 
 // Skipped describes a check that did not finish.
@@ -69,7 +71,7 @@ func (o *Observation) Diagnose() Diagnosis {
 			if h := o.Records.healing; h != nil {
 				f.Remedy = doctor.RemedyWithHealing(f, h, o.Snapshot, o.Nodes)
 			}
-			d.Findings = append(d.Findings, Finding{f, keyOf(f), scopeOf(f)})
+			d.add(Finding{Finding: f, Key: keyOf(f), Scope: scopeOf(f)})
 		}
 	}
 	add(o.networkFindings(), func(f doctor.Finding) string {
@@ -100,6 +102,14 @@ func (o *Observation) Diagnose() Diagnosis {
 		d.blind[healingCheck] = true
 	}
 	return d
+}
+
+func (d *Diagnosis) add(f Finding) {
+	if f.Note {
+		d.Notes = append(d.Notes, f)
+	} else {
+		d.Findings = append(d.Findings, f)
+	}
 }
 
 func (d *Diagnosis) skip(check string, err error) {

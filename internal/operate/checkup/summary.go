@@ -42,6 +42,7 @@ type Summary struct {
 	// Backups has an entry for each backup schedule. It is nil if the schedules could not be read.
 	Backups  []backupplan.Report `json:"backups"`
 	Findings []Finding           `json:"findings"`
+	Notes    []Finding           `json:"notes"`
 	Skipped  []Skipped           `json:"skipped"`
 }
 
@@ -96,7 +97,7 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 		Cluster: o.Snapshot.Cluster, Epoch: o.Snapshot.Epoch, Tolerates: Tolerance{Disks: t.Disks, Nodes: t.Nodes, Bucket: safety.Bucket},
 		Nodes: o.countUp(o.Snapshot.NodeIDs()), Keepers: o.countUp(o.Snapshot.KeeperIDs()), Disks: Count{safety.Working, safety.Disks},
 		Capacity: o.capacity(), Repairs: o.repairs(), Scrub: o.scrub(), Healing: o.Records.healing,
-		Findings: append([]Finding{}, d.Findings...), Skipped: append([]Skipped{}, d.Skipped...),
+		Findings: append([]Finding{}, d.Findings...), Notes: append([]Finding{}, d.Notes...), Skipped: append([]Skipped{}, d.Skipped...),
 	}
 	if o.Records.errOf(jobsCheck) == nil {
 		s.Backups = append([]backupplan.Report{}, backupplan.Reports(o.Records.jobs, o.Time)...)

@@ -25,7 +25,11 @@ func SilentNode(name, reason string) Finding {
 	if isClockRefusal(reason) {
 		return wrongClock(name, reason)
 	}
-	return Finding{Silent, name, "the node does not respond at any of its addresses: " + reason, "start the node, or check its log"}
+	return Finding{
+		Kind: Silent, Thing: name,
+		Why:    "the node does not respond at any of its addresses: " + reason,
+		Remedy: "start the node, or check its log",
+	}
 }
 
 // isSilent reports whether a node sent no report and every attempt to reach it failed.

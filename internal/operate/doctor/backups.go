@@ -30,7 +30,11 @@ func backupFindings(s *job.Status, now time.Time) (found []Finding) {
 		case s.Node == "":
 			remedy = noNodeRemedy
 		}
-		found = append(found, Finding{Backup, "schedule " + s.Name + " (" + string(state) + ")", display.Text(reason), remedy})
+		found = append(found, Finding{
+			Kind: Backup, Thing: "schedule " + s.Name + " (" + string(state) + ")",
+			Why:    display.Text(reason),
+			Remedy: remedy,
+		})
 	}
 	return found
 }

@@ -60,7 +60,8 @@ func (e *examination) clockRefusals() {
 // wrongClock returns the finding for a node whose clock is too far off for a handshake.
 func wrongClock(name, reason string) Finding {
 	return Finding{
-		Clock, name, "the node is running, but connections are refused because the clocks differ by more than a day: " + reason,
-		"set the clock, run a time service on that machine (chrony, systemd-timesyncd), and restart the node",
+		Kind: Clock, Thing: name,
+		Why:    "the node is running, but connections are refused because the clocks differ by more than a day: " + reason,
+		Remedy: "set the clock, run a time service on that machine (chrony, systemd-timesyncd), and restart the node",
 	}
 }

@@ -16,8 +16,9 @@ func (e *examination) authFiles(n *client.NodeStatus) {
 func LockedOut(users []string) (found []Finding) {
 	for _, name := range users {
 		found = append(found, Finding{
-			ClusterKey, "user " + name, "the S3 secret is encrypted with a cluster key that the nodes do not have",
-			"add the old key as the second line of cluster.key; if that key is lost, issue a new secret with foci user rotate-secret " + name + " --only",
+			Kind: ClusterKey, Thing: "user " + name,
+			Why:    "the S3 secret is encrypted with a cluster key that the nodes do not have",
+			Remedy: "add the old key as the second line of cluster.key; if that key is lost, issue a new secret with foci user rotate-secret " + name + " --only",
 		})
 	}
 	return found
@@ -27,8 +28,9 @@ func LockedOut(users []string) (found []Finding) {
 func LockedOutDestinations(names []string) (found []Finding) {
 	for _, name := range names {
 		found = append(found, Finding{
-			ClusterKey, "destination " + name, "the secret is encrypted with a cluster key that the nodes do not have",
-			"add the old key as the second line of cluster.key; if that key is lost, store the secret again with foci destination set " + name + " --secret FILE",
+			Kind: ClusterKey, Thing: "destination " + name,
+			Why:    "the secret is encrypted with a cluster key that the nodes do not have",
+			Remedy: "add the old key as the second line of cluster.key; if that key is lost, store the secret again with foci destination set " + name + " --secret FILE",
 		})
 	}
 	return found
@@ -38,10 +40,18 @@ func LockedOutDestinations(names []string) (found []Finding) {
 func LockedOutAccess(accessKeys, providers []string) (found []Finding) {
 	const why, remedy = "a secret is encrypted with a cluster key that the nodes do not have", "add the old key as the second line of cluster.key; if that key is lost, "
 	for _, access := range accessKeys {
-		found = append(found, Finding{ClusterKey, "access key " + access, why, remedy + "replace the key with foci access-key rm and foci access-key add"})
+		found = append(found, Finding{
+			Kind: ClusterKey, Thing: "access key " + access,
+			Why:    why,
+			Remedy: remedy + "replace the key with foci access-key rm and foci access-key add",
+		})
 	}
 	for _, name := range providers {
-		found = append(found, Finding{ClusterKey, "provider " + name, why, remedy + "store the secrets again with foci provider set " + name + " and --client-secret or --bearer-token"})
+		found = append(found, Finding{
+			Kind: ClusterKey, Thing: "provider " + name,
+			Why:    why,
+			Remedy: remedy + "store the secrets again with foci provider set " + name + " and --client-secret or --bearer-token",
+		})
 	}
 	return found
 }

@@ -16,6 +16,12 @@ type Finding struct {
 	Thing  string `json:"thing"`  // the affected node, table, class or address
 	Why    string `json:"why"`    // description of the problem
 	Remedy string `json:"remedy"` // what to do
+	// Note marks a fact that needs no action. A note changes neither the health nor an exit status, and sends no alert.
+	Note bool `json:"-"`
+	// Risks is empty unless an operator may accept the finding as deliberate. Each entry names one thing that can go
+	// wrong, in words that do not change while the risk lasts, such as "bucket photos stops". A worse state must add an
+	// entry, because the finding is a note only while all of its entries are accepted.
+	Risks []string `json:"-"`
 }
 
 // Kind is the category of a finding.
@@ -86,5 +92,5 @@ type examination struct {
 }
 
 func (e *examination) add(k Kind, thing, why, remedy string) {
-	e.found = append(e.found, Finding{k, thing, why, remedy})
+	e.found = append(e.found, Finding{Kind: k, Thing: thing, Why: why, Remedy: remedy})
 }

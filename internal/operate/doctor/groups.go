@@ -108,8 +108,9 @@ func (p *placement) unusedGroup(g foci.Group) Finding {
 		use = p.adviseUse(g)
 	}
 	return Finding{
-		UnusedGroup, fmt.Sprintf("group %d", g), "no bucket uses the group, so it stores no replicas",
-		use + "; if the group is not needed, run " + strings.Join(removals, ", then "),
+		Kind: UnusedGroup, Thing: fmt.Sprintf("group %d", g),
+		Why:    "no bucket uses the group, so it stores no replicas",
+		Remedy: use + "; if the group is not needed, run " + strings.Join(removals, ", then "),
 	}
 }
 

@@ -21,7 +21,7 @@ func Healing(s *client.HealingStatus, nodes []client.NodeStatus) (found []Findin
 		return nil
 	}
 	for _, w := range s.Waits {
-		f := Finding{HealingWaits, w.Node, w.Why, w.Remedy}
+		f := Finding{Kind: HealingWaits, Thing: w.Node, Why: w.Why, Remedy: w.Remedy}
 		if !w.Backend.IsZero() {
 			f.Thing += " " + w.Backend.Short()
 		}
@@ -61,8 +61,9 @@ func vacantBackends(s *client.HealingStatus, n *client.NodeStatus) (found []Find
 			why += ": " + b.NotReady
 		}
 		found = append(found, Finding{
-			HealingWaits, n.Name + " " + b.ID.Short(), why,
-			"mount a blank disk in its place, which healing fills by itself; to do without the backend, run foci backend remove " + b.ID.Short(),
+			Kind: HealingWaits, Thing: n.Name + " " + b.ID.Short(),
+			Why:    why,
+			Remedy: "mount a blank disk in its place, which healing fills by itself; to do without the backend, run foci backend remove " + b.ID.Short(),
 		})
 	}
 	return found

@@ -36,7 +36,11 @@ func Jobs(all []job.Status) (found []Finding) {
 		case s.Node == "":
 			remedy = noNodeRemedy
 		}
-		found = append(found, Finding{StuckJob, string(s.Kind) + " " + s.Name, display.Text(s.Reason) + "; the lag is " + s.Lag.Round(time.Second).String(), remedy})
+		found = append(found, Finding{
+			Kind: StuckJob, Thing: string(s.Kind) + " " + s.Name,
+			Why:    display.Text(s.Reason) + "; the lag is " + s.Lag.Round(time.Second).String(),
+			Remedy: remedy,
+		})
 	}
 	return found
 }

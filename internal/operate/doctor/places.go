@@ -105,8 +105,9 @@ func crowdedKeepers(l *layout.Snapshot, places layout.Places) (found []Finding) 
 	for _, machine := range slices.Sorted(maps.Keys(on)) {
 		if on[machine] > 1 && 2*on[machine] >= len(keepers) {
 			found = append(found, Finding{
-				CrowdedKeepers, "machine " + machine, fmt.Sprintf("the machine runs %d of %d keepers, so the layout cannot change during its outage", on[machine], len(keepers)),
-				"start all keepers; the cluster then replaces a keeper within a minute",
+				Kind: CrowdedKeepers, Thing: "machine " + machine,
+				Why:    fmt.Sprintf("the machine runs %d of %d keepers, so the layout cannot change during its outage", on[machine], len(keepers)),
+				Remedy: "start all keepers; the cluster then replaces a keeper within a minute",
 			})
 		}
 	}
@@ -120,8 +121,9 @@ func (p *placement) unfinishedSpread() (found []Finding) {
 	}
 	for _, r := range p.Reservations() {
 		found = append(found, Finding{
-			UnfinishedSpread, p.NodeName(r.Node), fmt.Sprintf("a disk of the node has not joined group %d yet", r.Target),
-			"run foci layout spread --wait, and see the node's log if the command keeps waiting; to give up, run foci backend remove " + r.ID.Short(),
+			Kind: UnfinishedSpread, Thing: p.NodeName(r.Node),
+			Why:    fmt.Sprintf("a disk of the node has not joined group %d yet", r.Target),
+			Remedy: "run foci layout spread --wait, and see the node's log if the command keeps waiting; to give up, run foci backend remove " + r.ID.Short(),
 		})
 	}
 	return found

@@ -14,8 +14,9 @@ const Snapshots Kind = "snapshots"
 func Schedules(failing map[string]string) (found []Finding) {
 	for _, name := range slices.Sorted(maps.Keys(failing)) {
 		found = append(found, Finding{
-			Snapshots, "file system " + name, "the schedule takes no snapshots: " + strconv.Quote(failing[name]),
-			"fix the cause, and the nodes retry by themselves; to find a stalled mount, see foci fs stat " + name,
+			Kind: Snapshots, Thing: "file system " + name,
+			Why:    "the schedule takes no snapshots: " + strconv.Quote(failing[name]),
+			Remedy: "fix the cause, and the nodes retry by themselves; to find a stalled mount, see foci fs stat " + name,
 		})
 	}
 	return found

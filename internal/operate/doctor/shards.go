@@ -64,6 +64,10 @@ func crowded(node string, buckets []string, s *erasure.Scheme, held []foci.Group
 	if len(held) > int(s.Code.Parity) {
 		why += ", and objects are lost if the node is lost"
 	}
-	return Finding{CrowdedNode, node, why, fmt.Sprintf(
-		"move %d of these groups to other nodes: run foci backend add NODE --group GROUP --dir DIR --wait, then foci backend remove for the group's backends on %s", len(held)-tolerated, node)}
+	return Finding{
+		Kind: CrowdedNode, Thing: node,
+		Why: why,
+		Remedy: fmt.Sprintf(
+			"move %d of these groups to other nodes: run foci backend add NODE --group GROUP --dir DIR --wait, then foci backend remove for the group's backends on %s", len(held)-tolerated, node),
+	}
 }
