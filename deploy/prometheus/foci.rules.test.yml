@@ -144,6 +144,19 @@ tests:
         exp_alerts:
           - exp_labels: {severity: ticket, name: daily}
             exp_annotations: {summary: "The runs of backup schedule daily are failing. Run foci doctor."}
+  - name: a lasting finding raises one alert for all keepers
+    interval: 1m
+    input_series:
+      - {series: 'foci_findings{instance="a", kind="certificate"}', values: '1x70'}
+      - {series: 'foci_findings{instance="b", kind="certificate"}', values: '1x70'}
+      - {series: 'foci_findings{instance="a", kind="outage"}', values: '0x70'}
+    alert_rule_test:
+      - {alertname: FociFindings, eval_time: 30m}
+      - eval_time: 70m
+        alertname: FociFindings
+        exp_alerts:
+          - exp_labels: {severity: ticket, kind: certificate}
+            exp_annotations: {summary: "The cluster has had a finding of the kind certificate for an hour. Run foci doctor."}
   - name: a stuck job raises one alert for all nodes, and a paused job raises one after six hours
     interval: 1m
     input_series:

@@ -176,6 +176,12 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "The runs of backup schedule {{ $labels.name }} are failing. Run foci doctor."
+      - alert: FociFindings
+        expr: max by (job, kind) (foci_findings) > 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: "The cluster has had a finding of the kind {{ $labels.kind }} for an hour. Run foci doctor."
       - alert: FociVersionsDiffer
         expr: count(count by (version) (foci_build_info)) > 1
         for: 1d

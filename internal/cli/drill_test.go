@@ -79,6 +79,15 @@ func TestOperatorsDrill(t *testing.T) {
 		}
 		return nil
 	})
+	clitest.Until(t, "a keeper's metric counts the findings", func() error {
+		got := fmt.Sprint(scrape(t, d.metrics(3)))
+		for kind := range want {
+			if !strings.Contains(got, fmt.Sprintf("foci_findings kind=%q", kind)) {
+				return fmt.Errorf("the kind %s is missing", kind)
+			}
+		}
+		return nil
+	})
 	t.Run("alerts", d.alerts)
 }
 

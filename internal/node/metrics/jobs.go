@@ -2,7 +2,6 @@ package metrics
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,59 +15,7 @@ type JobSource interface {
 	Jobs(context.Context) ([]job.Status, error)
 }
 
-const (
-	// jobsWait keeps a cluster without a quorum from delaying a node's other metrics.
-	jobsWait    = 100 * time.Millisecond
-	jobsTimeout = 2 * time.Second
-	maxJobsAge  = 5 * time.Minute
-)
-
-// jobReader reads the status of the jobs in the background, one read at a time.
-type jobReader struct {
-	mu      sync.Mutex
-	running chan struct{} // running is closed when the current read ends. It is nil between reads.
-	all     []job.Status
-	readAt  time.Time // readAt is when the last finished read began, or zero if that read failed.
-}
-
-// read returns the status of the jobs. If reading takes longer than jobsWait, it returns the previous result and its age.
-func (r *jobReader) read(source JobSource) (all []job.Status, age time.Duration, readable bool) {
-	r.mu.Lock()
-	if r.running == nil {
-		r.running = make(chan struct{})
-		go r.refresh(source)
-	}
-	done, isFresh := r.running, false
-	r.mu.Unlock()
-	select {
-	case <-done:
-		isFresh = true
-	case <-time.After(jobsWait):
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if !isFresh {
-		age = time.Since(r.readAt)
-	}
-	if r.readAt.IsZero() || age > maxJobsAge {
-		return nil, 0, false
-	}
-	return r.all, age, true
-}
-
-func (r *jobReader) refresh(source JobSource) {
-	ctx, cancel := context.WithTimeout(context.Background(), jobsTimeout)
-	defer cancel()
-	began := time.Now()
-	all, err := source.Jobs(ctx)
-	if err != nil {
-		began = time.Time{}
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	close(r.running)
-	r.all, r.readAt, r.running = all, began, nil
-}
+const jobsTimeout = 2 * time.Second
 
 // The label is not called job, because Prometheus uses that name for the scrape configuration.
 var (
@@ -91,7 +38,7 @@ func (c collector) jobs(out chan<- prometheus.Metric) {
 	if !ok {
 		return
 	}
-	all, age, readable := c.jobReader.read(source)
+	all, age, readable := c.jobReader.read(source.Jobs)
 	jobsReadable.emit(out, number(readable))
 	emitBackups(out, all, time.Now())
 	for i := range all {

@@ -47,7 +47,7 @@ func TestScrape(t *testing.T) {
 	testwait.True(t, time.Minute, "a ping and its answer, which make the last ones appear", func() bool {
 		text = scrape(t, s)
 		return strings.Contains(text, "foci_mesh_channel_rtt_p99_seconds{") && strings.Contains(text, "foci_mesh_path_rtt_seconds{") && strings.Contains(text, "foci_mesh_incoming_channels{") &&
-			strings.Contains(text, "\nfoci_job_lag_seconds{name=\"photos\"} 90\n")
+			strings.Contains(text, "\nfoci_job_lag_seconds{name=\"photos\"} 90\n") && strings.Contains(text, `foci_findings{kind="disk"} 2`)
 	})
 	for _, m := range all {
 		if !strings.Contains(text, "\n"+m.name+" ") && !strings.Contains(text, "\n"+m.name+"{") && !strings.Contains(text, "\n"+m.name+"_bucket{") {
@@ -119,6 +119,10 @@ func (withS3) AccessLogLines() (delivered, waiting int64, lost map[string]int64)
 
 func (withS3) Jobs(context.Context) ([]job.Status, error) {
 	return []job.Status{{Name: "photos", Health: job.Stuck, Lag: 90 * time.Second}, {Name: "daily", Kind: job.Backup}}, nil
+}
+
+func (withS3) Findings(context.Context) (map[string]int, error) {
+	return map[string]int{"disk": 2}, nil
 }
 
 func (withS3) S3Throttled() map[S3Limit]uint64 {

@@ -55,7 +55,7 @@ func Loopback(addr string) bool {
 // Serve fails with the errors of [CheckAddr], and with Busy if it cannot listen on addr.
 func Serve(addr string, token *Token, source Source, log *slog.Logger, also ...func(*http.ServeMux, *Token)) (*Server, error) {
 	probes := func(mux *http.ServeMux, _ *Token) { answerProbes(mux, source) }
-	return serve(addr, token, collector{source, new(jobReader)}, log, append(also[:len(also):len(also)], probes)...)
+	return serve(addr, token, newCollector(source), log, append(also[:len(also):len(also)], probes)...)
 }
 
 // serve serves the metrics of c, of the Go runtime and of the process.

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/latency"
 	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/transport/mesh"
 )
 
@@ -33,8 +34,17 @@ const maxChannels = 4096
 
 // collector turns snapshots into metrics.
 type collector struct {
-	source    Source
-	jobReader *jobReader
+	source        Source
+	jobReader     *clusterReader[[]job.Status]
+	findingReader *clusterReader[map[string]int]
+}
+
+func newCollector(source Source) collector {
+	return collector{
+		source:        source,
+		jobReader:     &clusterReader[[]job.Status]{timeout: jobsTimeout},
+		findingReader: &clusterReader[map[string]int]{timeout: findingsTimeout, interval: findingsInterval},
+	}
 }
 
 // Describe implements prometheus.Collector.
@@ -54,6 +64,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 	c.accessLogs(out)
 	c.healing(out)
 	c.jobs(out)
+	c.findings(out)
 	c.throttled(out)
 	if s, ok := c.source.(S3Source); ok {
 		for call, took := range s.S3Calls() {
