@@ -34,6 +34,15 @@ type NodeStatus struct {
 	Vacant []BackendReport `json:"vacant,omitempty"`
 }
 
+// CurrentAddrs returns the addresses that the node reports. They differ from Addrs if the node's configuration overrides
+// the layout. For a node that does not respond, CurrentAddrs returns Addrs.
+func (s NodeStatus) CurrentAddrs() []string {
+	if s.Node != nil && len(s.Node.Addrs) > 0 {
+		return s.Node.Addrs
+	}
+	return s.Addrs
+}
+
 // NodeStates requests a report from every node in the layout, and yields each node as its response
 // arrives. A node that does not answer is yielded with Error set.
 func (c *Client) NodeStates(ctx context.Context) iter.Seq[NodeStatus] {

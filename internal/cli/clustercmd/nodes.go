@@ -135,7 +135,7 @@ func nodeRow(n *client.NodeStatus) []string {
 	for i, g := range n.Groups {
 		groups[i] = strconv.Itoa(int(g))
 	}
-	row := []string{n.Name, n.Role.String(), cmp.Or(strings.Join(groups, ","), "-"), strings.Join(n.Addrs, " ")}
+	row := []string{n.Name, n.Role.String(), cmp.Or(strings.Join(groups, ","), "-"), strings.Join(n.CurrentAddrs(), " ")}
 	s, mode := n.Node, ""
 	if n.Maintenance {
 		mode = "maintenance, "
