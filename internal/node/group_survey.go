@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -137,7 +138,7 @@ func (ls *layoutService) surveyBackends(request string) status.Survey {
 
 // surveyBackend describes a working backend.
 func surveyBackend(l *layout.Snapshot, b servedBackend, subject string, minSize uint32) (status.BackendSurvey, error) {
-	s := status.BackendSurvey{Disk: b.DiskSpace(), ReadOnly: b.stats().ReadOnly, Stored: map[uint32]uint64{}}
+	s := status.BackendSurvey{Disk: b.DiskSpace(), ReadOnly: b.stats().ReadOnly, Stored: map[uint32]uint64{}, Content: map[uint32]status.Content{}}
 	forms, err := b.Forms().Usage()
 	if err != nil {
 		return s, err
@@ -146,6 +147,7 @@ func surveyBackend(l *layout.Snapshot, b servedBackend, subject string, minSize 
 	err = b.Usages("", func(bucket string, u record.Usage) bool {
 		f, bytes := forms[bucket], groupcheck.StoredBytes(u)
 		s.Stored[l.SetOf(bucket)] += uint64(max(0, int64(bytes)-f.ShardSize-f.MissingSize-f.UnwrittenSize) + max(0, f.ShardBytes))
+		s.Content[l.SetOf(bucket)] = s.Content[l.SetOf(bucket)].Plus(userContent(l, bucket, u))
 		if l.MovesWith(bucket, subject) {
 			s.Bytes += bytes
 		}
@@ -162,6 +164,17 @@ func surveyBackend(l *layout.Snapshot, b servedBackend, subject string, minSize 
 	}
 	s.Codable, err = codableBytes(b.Backend, subject, minSize, ofSubject)
 	return s, err
+}
+
+// userContent returns the part of a bucket's counters that users have stored.
+func userContent(l *layout.Snapshot, bucket string, u record.Usage) status.Content {
+	switch {
+	case rights.IsReserved(bucket):
+		return status.Content{}
+	case l.Buckets[bucket].FileSystem:
+		return status.Content{FileSystemBytes: u.Bytes}
+	}
+	return status.Content{Objects: u.Objects, Bytes: u.Bytes}
 }
 
 // A sample of a bucket's record sizes ends at the first of these limits. The time is far below the timeout of a survey.

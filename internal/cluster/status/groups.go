@@ -71,9 +71,24 @@ type BackendSurvey struct {
 	Coded uint64 `json:"coded,omitempty"`
 	// Stored estimates the disk space of all buckets on the backend, by the number of their set of groups.
 	Stored map[uint32]uint64 `json:"stored,omitempty"`
+	// Content counts the users' data on the backend, with the same keys as Stored. It is nil for an older release.
+	Content map[uint32]Content `json:"content"`
 
 	Node  foci.NodeID  `json:"-"`              // Node is the backend's node. [JoinSurveys] sets it.
 	Place layout.Place `json:"place,omitzero"` // Place is where the node runs. Older releases omit it.
+}
+
+// Content counts the users' current data, without Foci's own records.
+type Content struct {
+	Objects int64 `json:"objects"`
+	Bytes   int64 `json:"bytes"`
+	// FileSystemBytes is the size of the file systems. Their blocks and metadata are not a part of Objects and Bytes.
+	FileSystemBytes int64 `json:"file_system_bytes"`
+}
+
+// Plus returns the sum of both counts.
+func (c Content) Plus(o Content) Content {
+	return Content{c.Objects + o.Objects, c.Bytes + o.Bytes, c.FileSystemBytes + o.FileSystemBytes}
 }
 
 // Compliance is the result of a node's search for versions under compliance retention.

@@ -27,6 +27,11 @@ func (d disks) spread(r *ring.Ring, g foci.Group, bytes float64) {
 	}
 }
 
+// Room returns the size of the large objects that a placement can take now. The survey must describe all of its disks.
+func Room(l *layout.Snapshot, p layout.Placement, survey status.Survey) int64 {
+	return newDisks(survey).room(l.Ring, p)
+}
+
 // room returns the size of the large objects that a placement can take until the first disk is full. It ignores failed
 // backends. The result is -1 if no backend works, or if the disk of a working backend cannot be measured.
 func (d disks) room(r *ring.Ring, p layout.Placement) int64 {

@@ -58,18 +58,6 @@ func (t *Tolerance) text(h Health) string {
 	return text + weakest
 }
 
-func (s *Summary) dataText() string {
-	if s.Nodes.Up == 0 {
-		return "unknown"
-	}
-	c := &s.Capacity
-	text := fmt.Sprintf("%v in %s", display.Size(c.ContentBytes), display.Plural(int(c.Objects), "object"))
-	if c.Space != nil && s.Health != Critical {
-		text += fmt.Sprintf(", room for %v more", display.Size(c.Space.Free))
-	}
-	return text
-}
-
 func (c *Capacity) diskText() string {
 	if c.DiskBytes == 0 {
 		return "unknown"

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
@@ -65,7 +66,10 @@ type Tolerance struct {
 
 // Capacity describes the disks that respond.
 type Capacity struct {
-	// Objects and ContentBytes describe the current objects, counted in the group that has the most.
+	// UserData and Room are nil if they are unknown.
+	UserData *status.Content `json:"user_data,omitempty"`
+	Room     *Room           `json:"room,omitempty"`
+	// Objects and ContentBytes describe the current objects and Foci's own records, counted in the group that has the most.
 	Objects      int64 `json:"objects"`
 	ContentBytes int64 `json:"content_bytes"`
 	// Space is the capacity of the default groups in bytes of content, or nil if it is unknown.
@@ -99,6 +103,7 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 		Capacity: o.capacity(), Repairs: o.repairs(), Scrub: o.scrub(), Healing: o.Records.healing,
 		Findings: append([]Finding{}, d.Findings...), Notes: append([]Finding{}, d.Notes...), Skipped: append([]Skipped{}, d.Skipped...),
 	}
+	s.Capacity.UserData, s.Capacity.Room = o.content(), o.room(s.Disks)
 	if o.Records.errOf(jobsCheck) == nil {
 		s.Backups = append([]backupplan.Report{}, backupplan.Reports(o.Records.jobs, o.Time)...)
 	}

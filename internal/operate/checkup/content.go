@@ -1,0 +1,128 @@
+package checkup
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/groupcheck"
+)
+
+// Room is the content that a new bucket can take until the first disk is full.
+type Room struct {
+	Free int64 `json:"free"`
+	// Total is the room that empty disks would have.
+	Total int64 `json:"total"`
+	// Redundancy describes the bucket, such as "3 replicas" or "code 4+2".
+	Redundancy string `json:"redundancy"`
+}
+
+// room returns nil while a disk is out of service. That disk may be the fullest, so the other disks alone would
+// suggest too much room.
+func (o *Observation) room(disks Count) *Room {
+	l, survey := o.Snapshot, o.Figures.Survey
+	p := layout.Placement{Groups: l.GroupsOf("")}
+	r := &Room{Redundancy: display.Plural(len(p.Groups), "replica")}
+	if survey == nil { // The credential may lack the right to survey the disks.
+		if space := o.Figures.Space; space != nil && disks.Up == disks.Total {
+			r.Free, r.Total = space.Free, space.Total
+			return r
+		}
+		return nil
+	}
+	if l.DefaultErasure != nil {
+		p = *l.DefaultErasure
+		r.Redundancy = fmt.Sprint("code ", p.Code)
+	}
+	emptied := status.Survey{}
+	for _, g := range p.Groups {
+		for owner := range l.Ring.Shares(g) {
+			b := survey[owner.Backend]
+			if b.Failure != "" || b.Disk.ID == 0 {
+				return nil
+			}
+			b.Disk.Free = b.Disk.Total
+			emptied[owner.Backend] = b
+		}
+	}
+	r.Free, r.Total = groupcheck.Room(l, p, survey), groupcheck.Room(l, p, emptied)
+	return r
+}
+
+// groupContent is the data that the responding backends of one group hold for one set of groups.
+type groupContent struct {
+	status.Content
+	// coverage is the part of the ring that these backends own, from 0 to 1.
+	coverage float64
+	// moves counts the group's range transfers, during which two backends can hold the same object.
+	moves int
+}
+
+// content counts the users' data. Each set of groups stores different buckets, so the result sums the sets, and takes
+// each set's figures from its most complete group. The result is nil if no backend of some set has responded.
+func (o *Observation) content() *status.Content {
+	bySet := map[uint32][]groupContent{}
+	for g := range o.Snapshot.Ring.Groups() {
+		for _, set := range o.Snapshot.SharedSets(g, g) {
+			bySet[set] = append(bySet[set], o.contentOf(g, set))
+		}
+	}
+	var sum status.Content
+	for _, groups := range bySet {
+		best := slices.MaxFunc(groups, func(a, b groupContent) int {
+			return cmp.Or(cmp.Compare(a.coverage, b.coverage), cmp.Compare(b.moves, a.moves), cmp.Compare(a.Objects, b.Objects),
+				cmp.Compare(a.Bytes+a.FileSystemBytes, b.Bytes+b.FileSystemBytes))
+		})
+		if best.coverage == 0 {
+			return nil
+		}
+		scale := func(n int64) int64 { return int64(math.Round(float64(n) / best.coverage)) }
+		sum = sum.Plus(status.Content{Objects: scale(best.Objects), Bytes: scale(best.Bytes), FileSystemBytes: scale(best.FileSystemBytes)})
+	}
+	return &sum
+}
+
+func (o *Observation) contentOf(g foci.Group, set uint32) (c groupContent) {
+	var all float64
+	for owner, share := range o.Snapshot.Ring.Shares(g) {
+		all += share
+		if b := o.Figures.Survey[owner.Backend]; b.Failure == "" && b.Content != nil {
+			c.Content = c.Plus(b.Content[set])
+			c.coverage += share
+		}
+	}
+	c.coverage /= cmp.Or(all, 1) // The division makes the coverage of a complete group exactly 1.
+	for i := range o.Snapshot.Moves {
+		if o.Snapshot.Moves[i].Group == g {
+			c.moves++
+		}
+	}
+	return c
+}
+
+func (s *Summary) dataText() string {
+	if s.Nodes.Up == 0 {
+		return "unknown"
+	}
+	c := &s.Capacity
+	text := fmt.Sprintf("%v in %s including Foci's own", display.Size(c.ContentBytes), display.Plural(int(c.Objects), "object"))
+	if u := c.UserData; u != nil {
+		text = fmt.Sprintf("%v in %s", display.Size(u.Bytes), display.Plural(int(u.Objects), "object"))
+		if u.FileSystemBytes > 0 {
+			text += fmt.Sprintf(" and %v in file systems", display.Size(u.FileSystemBytes))
+		}
+	}
+	switch {
+	case s.Health == Critical:
+	case c.Room != nil:
+		text += fmt.Sprintf(", room for %v more with %s", display.Size(c.Room.Free), c.Room.Redundancy)
+	case s.Disks.Up < s.Disks.Total:
+		text += ", room unknown while a disk is out of service"
+	}
+	return text
+}
