@@ -108,6 +108,6 @@ func bucketInDefaultGroups(l *layout.Snapshot, r rights.Rights) string {
 
 // UsedFraction returns the part of the capacity that is not free.
 func (o *overview) UsedFraction() float64 {
-	space := o.Summary.Capacity.Space
+	space := o.Summary.Capacity.Room
 	return 1 - float64(space.Free)/float64(max(1, space.Total))
 }

@@ -30,11 +30,13 @@ func TestOverviewFollowsFailures(t *testing.T) {
 
 	_, err := f.session.Put(t.Context(), foci.Name{Bucket: "docs", Key: "a"}, strings.NewReader(strings.Repeat("x", 3<<10)), 3<<10, client.PutOptions{})
 	check(err)
-	tab.until(t, `<span class="value">3 KiB</span>`, "Write throughput", "<meter")
+	tab.until(t, `<span class="value">3 KiB</span>`, "Write throughput", "<meter", "with 3 replicas")
+	reader := c.console(t, "docs=r")
+	reader.await(t, "/", "<meter")
 
 	check(c.Stop(3))
 	tab.until(t, "redundancy is reduced", "<strong>0</strong> more nodes may fail", "1 of 2 disks", "silent node", "start the node")
-	c.console(t, "docs=r").await(t, "/", "3 of 4", "All data is available", "<meter", "needs the right to read all buckets")
+	reader.await(t, "/", "3 of 4", "All data is available", "needs the right to read all buckets").wantNot(t, "<meter")
 
 	check(c.Stop(1))
 	tab.until(t, "Reads and writes fail in the default groups", "no further failure")
@@ -59,6 +61,10 @@ func TestOverviewJudgesBucketsWithTheirOwnGroups(t *testing.T) {
 		t.Fatal(err)
 	}
 	f.await(t, "/", "the weakest bucket is single", "<strong>0</strong> more nodes may fail", "Your credential cannot write")
+	if err := admin.SetBucket(t.Context(), "single", client.BucketSettings{LowRedundancyAccepted: new(true)}); err != nil {
+		t.Fatal(err)
+	}
+	f.await(t, "/", "accepted risk")
 	c.console(t, "*=r,docs=w").await(t, "/", "All data is available").wantNot(t, "Your credential cannot write")
 	if err := c.Stop(2); err != nil {
 		t.Fatal(err)

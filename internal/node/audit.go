@@ -25,6 +25,8 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 	}
 	entry := in.AuditEntry("layout.change")
 	switch {
+	case q.Risks != nil:
+		entry.Action = "risks.set"
 	case q.Healing != nil:
 		entry.Action = "healing.set"
 	case q.Maintenance != nil && q.Maintenance.For == 0:

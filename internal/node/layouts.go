@@ -120,7 +120,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 	if q.Conditional != nil {
 		q = status.ChangeRequest{
 			Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, DefaultErasure: q.DefaultErasure,
-			Healing: q.Healing, Maintenance: q.Maintenance, Why: q.Why,
+			Healing: q.Healing, Maintenance: q.Maintenance, Risks: q.Risks, Why: q.Why,
 		}
 	}
 	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
@@ -152,6 +152,8 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
 	switch b := q.Bucket; {
+	case q.Risks != nil:
+		return ls.changeRisks(ctx, q, commit)
 	case q.Healing != nil, q.Maintenance != nil:
 		return ls.changeHealing(ctx, q, commit)
 	case q.Groups != nil:

@@ -35,7 +35,7 @@ lists. A bucket with an erasure code can get another code or other groups only a
 --erasure-min-size sets the size above which objects are stored as shards, from 16KiB to 256KiB, and
 converts the existing objects. These three flags cannot be combined with other settings.
 
-With --accept-low-redundancy, foci doctor stops reporting that the bucket depends on one node. The
+With --accept-low-redundancy, foci doctor shows only a note if the bucket depends on one node. The
 setting ends when the bucket's groups change, or with --accept-low-redundancy=false.
 
 --versions and --age change how much replaced content the bucket keeps, and cannot be combined with

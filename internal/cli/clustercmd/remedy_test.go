@@ -91,6 +91,10 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"and then run foci layout spread":                          TestSpreadOntoANewMachineAsAdvised,
 	"to give up, run foci backend remove":                      TestGiveUpASpreadAsAdvised,
 
+	"to accept this risk, run foci doctor accept": TestAcceptRisk,
+	"warning back, run foci doctor revoke":        TestAcceptRisk,
+	"warning back, run foci bucket set":           TestAcceptLowRedundancyAsAdvised,
+
 	doubtAdvice: TestObjectInDoubtAsAdvised,
 	blankAdvice: TestBlankDiskWaitsForHealing,
 

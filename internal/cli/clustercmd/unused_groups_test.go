@@ -105,6 +105,8 @@ func TestAcceptLowRedundancyAsAdvised(t *testing.T) {
 	c.foci("bucket create scratch --groups 1")
 	c.prints(c.advised("is deliberate"), "low redundancy accepted")
 	c.awaitFinding("")
+	c.foci(c.revocation())
+	c.foci(c.advised("is deliberate"))
 	c.foci("bucket set scratch --groups 2 --yes --wait") // The acceptance does not cover other groups.
 	c.awaitFinding(doctor.Redundancy)
 }

@@ -92,10 +92,13 @@ func (p *Pod) checkMachines(ctx context.Context, l *layout.Snapshot) error {
 	if !slices.Contains(l.KeeperIDs(), p.served.ID()) {
 		return nil
 	}
-	found, _ := doctor.Places(l, p.served.Peer().Places(ctx, l.NodeIDs()))
+	found := doctor.Places(l, p.served.Peer().Places(ctx, l.NodeIDs()))
 	var errs []error
 	for _, f := range found {
-		errs = append(errs, fmt.Errorf("%s: %s: %s; %s", f.Kind, f.Thing, f.Why, f.Remedy))
+		f.ApplyAcceptance(l.Layout)
+		if !f.Note {
+			errs = append(errs, fmt.Errorf("%s; %s", f.Line(), f.Remedy))
+		}
 	}
 	return errors.Join(errs...)
 }

@@ -13,12 +13,11 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/checkup"
-	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 func doctorCommand(a *command.App) *cobra.Command {
-	return a.QueryCommand(&cobra.Command{
+	c := a.QueryCommand(&cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose problems with nodes and networks, and suggest fixes",
 		Long: `Check the health of every node and the network paths between nodes. This client and every node try
@@ -36,7 +35,7 @@ has one of these kinds:
   stuck move          a move cannot finish with the backends that respond
   stuck change        a change of groups cannot finish with the backends that work
   unused group        no bucket stores a replica in a group
-  redundancy          a bucket loses its quorum with one node, although three storage nodes are up
+  redundancy          a bucket needlessly depends on one node, or the users depend on one disk
   crowded node        a node holds more groups of a bucket than the bucket's erasure code tolerates
   crowded machine     a bucket survives the loss of any node, but not that of one machine
   crowded zone        a bucket loses its quorum if one zone fails, although a better placement exists
@@ -56,14 +55,16 @@ has one of these kinds:
   backup              a schedule's backups are late, incomplete, damaged or failing
   versions            nodes run different versions
 
-The exit status is 1 if there are any findings. To accept a bucket that deliberately depends on one
-node, run foci bucket set BUCKET --accept-low-redundancy.
+The exit status is 1 if there are any findings. Notes go to standard error, and do not change the
+exit status. To turn a deliberate risk into a note, run foci doctor accept.
 
   # Check the cluster
   foci doctor
   # Print one JSON object per finding
   foci doctor --json`,
 	}, func(ctx context.Context, cl *client.Client) error { return runDoctor(ctx, a, cl) })
+	c.AddCommand(acceptCommand(a), revokeCommand(a))
+	return c
 }
 
 // readTimeout keeps a bucket without a quorum from delaying the findings.
@@ -108,16 +109,15 @@ func runDoctor(ctx context.Context, a *command.App, cl *client.Client) error {
 			a.Message("not all %s were checked: %s", c.Check, c.Reason)
 		}
 	}
-	_, notes := doctor.Places(o.Snapshot, topology.PlacesOf(o.Nodes))
-	for _, note := range append(notes, spaceNotes(ctx, cl, o.Snapshot.Layout)...) {
+	for _, note := range spaceNotes(ctx, cl, o.Snapshot.Layout) {
 		a.Message("note: %s", note)
 	}
 	for _, f := range d.Notes {
-		a.Message("note: %s: %s: %s", f.Kind, f.Thing, f.Why)
+		a.Message("note: %s; %s", f.Line(), f.Remedy)
 	}
 	for _, f := range d.Findings {
 		if err := a.Print(f, func() error {
-			return errors.Join(a.Line("%s: %s: %s", f.Kind, f.Thing, f.Why), a.Line("  %s", f.Remedy))
+			return errors.Join(a.Line("%s", f.Line()), a.Line("  %s", f.Remedy))
 		}); err != nil {
 			return err
 		}

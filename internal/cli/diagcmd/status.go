@@ -67,7 +67,7 @@ const (
 	rowLines = 3
 )
 
-// statusScreen returns the lines of a summary. The findings get the lines that the other rows leave.
+// statusScreen returns the lines of a summary. The findings, and then the notes, get the lines that the other rows leave.
 func statusScreen(s *checkup.Summary) []string {
 	rows := append([]checkup.Row{
 		{Label: "cluster", Text: fmt.Sprintf("%s, layout epoch %d", s.Cluster, s.Epoch)},
@@ -82,19 +82,25 @@ func statusScreen(s *checkup.Summary) []string {
 			lines, label = append(lines, fmt.Sprintf("%-*s%s", labelWidth, label, text)), ""
 		}
 	}
-	if len(s.Findings) == 0 {
+	lines = appendFindings(lines, s.Findings, "finding", "remedies")
+	return appendFindings(lines, s.Notes, "note", "details")
+}
+
+// appendFindings adds a heading and as many findings or notes as fit on the screen.
+func appendFindings(lines []string, found []checkup.Finding, noun, omitted string) []string {
+	shown := min(len(found), screenLines-len(lines)-2)
+	if shown <= 0 {
 		return lines
 	}
-	shown := min(len(s.Findings), screenLines-len(lines)-2)
-	heading := command.Plural(len(s.Findings), "finding") + "; foci doctor shows the remedies:"
-	if shown < len(s.Findings) {
-		heading = fmt.Sprintf("%d of %d findings; foci doctor shows all, with their remedies:", shown, len(s.Findings))
+	heading := command.Plural(len(found), noun) + "; foci doctor shows the " + omitted + ":"
+	if shown < len(found) {
+		heading = fmt.Sprintf("%d of %d %ss; foci doctor shows all, with their %s:", shown, len(found), noun, omitted)
 	}
 	lines = append(lines, "", heading)
 	each := min(rowLines, (screenLines-len(lines))/shown)
-	for _, f := range s.Findings[:shown] {
+	for _, f := range found[:shown] {
 		indent := "  "
-		for _, text := range fitText(fmt.Sprintf("%s: %s: %s", f.Kind, f.Thing, f.Why), screenWidth-4, each) {
+		for _, text := range fitText(f.Line(), screenWidth-4, each) {
 			lines, indent = append(lines, indent+text), "    "
 		}
 	}

@@ -19,6 +19,7 @@ func TestStatusFitsOnOneScreen(t *testing.T) {
 			}
 			for range findings {
 				s.Findings = append(s.Findings, checkup.Finding{Finding: doctor.Finding{Kind: doctor.Disk, Thing: long}})
+				s.Notes = s.Findings
 			}
 			lines := statusScreen(s)
 			screen := strings.Join(lines, "\n")

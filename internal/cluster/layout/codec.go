@@ -54,6 +54,8 @@ type stored struct {
 	Dropping []string `json:"dropping,omitempty"`
 	// PackedBuckets replaces Buckets in a full layout. It holds their JSON, compressed with DEFLATE.
 	PackedBuckets []byte `json:"packed_buckets,omitempty"`
+
+	AcceptedRisks AcceptedRisks `json:"accepted_risks,omitempty"`
 }
 
 func newStored(l *Layout) *stored {
@@ -62,7 +64,7 @@ func newStored(l *Layout) *stored {
 		Keepers: l.Keepers, Moves: l.Moves, Since: l.Since, Recent: l.Recent,
 		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredLevel: l.StoredLevel, DataKeys: l.DataKeys,
 		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
-		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies, Dropping: l.Dropping,
+		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies, Dropping: l.Dropping, AcceptedRisks: l.AcceptedRisks,
 	}
 }
 
@@ -120,6 +122,8 @@ func Parse(b []byte) (*Layout, error) {
 		StoredLevel: f.StoredLevel,
 		DataKeys:    DataKeys(f.DataKeys),
 		Healing:     Healing{Policy: f.Policy, Maintenance: f.Maintenance, Vacancies: f.Vacancies},
+
+		AcceptedRisks: AcceptedRisks(f.AcceptedRisks),
 	}
 	for i, n := range f.Nodes {
 		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
@@ -165,6 +169,7 @@ type file struct {
 
 	Dropping      droppingList `json:"dropping"`
 	PackedBuckets []byte       `json:"packed_buckets"`
+	AcceptedRisks riskList     `json:"accepted_risks"`
 }
 
 type fileNode struct {

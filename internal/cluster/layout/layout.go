@@ -25,6 +25,7 @@ type Layout struct {
 	StoredLevel
 	DataKeys
 	Healing
+	AcceptedRisks
 }
 
 // Clone returns a deep copy from which to build the next layout.
@@ -39,6 +40,8 @@ func (l *Layout) Clone() *Layout {
 		StoredLevel: l.StoredLevel,
 		DataKeys:    slices.Clone(l.DataKeys),
 		Healing:     l.Healing.clone(),
+
+		AcceptedRisks: l.AcceptedRisks,
 	}
 }
 

@@ -45,7 +45,10 @@ var reductions = [feature.Newest + 1]struct {
 		l.editBuckets((*Bucket).clearExport)
 		l.editBuckets(func(b *Bucket) { b.LowRedundancyAccepted = false })
 	}},
-	feature.Assurance: {"foci.hidden-level-5", (*Layout).hideDropping},
+	feature.Assurance: {"foci.hidden-level-5", func(l *Layout) {
+		l.hideDropping()
+		l.AcceptedRisks = nil
+	}},
 }
 
 // hiddenFileSystemsMark names the placeholder bucket of a layout whose FileSystem fields were cleared.

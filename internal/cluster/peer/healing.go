@@ -16,11 +16,16 @@ const leaderPatience = 3 * time.Second
 // ChangeHealing sends a request that changes the policy of healing or a maintenance. It returns when this process and the
 // connected nodes have the new layout. It may be repeated after any error.
 func (p *Peer) ChangeHealing(ctx context.Context, q *status.ChangeRequest) error {
-	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
-	defer cancel()
 	if !p.Layout().Allows(feature.Autonomy) { // An old node would not understand the request.
 		return feature.Autonomy.Refuse("automatic healing")
 	}
+	return p.ChangeSetting(ctx, q)
+}
+
+// ChangeSetting sends a layout change that is safe to repeat, and waits until this process and the connected nodes have it.
+func (p *Peer) ChangeSetting(ctx context.Context, q *status.ChangeRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, setBucketTimeout)
+	defer cancel()
 	epoch, err := p.changeIdempotently(ctx, p.senderOf(q))
 	if err != nil {
 		return err

@@ -63,6 +63,9 @@ type ChangeRequest struct {
 	Healing     *PolicyRequest      `json:"healing,omitempty"`
 	Maintenance *MaintenanceRequest `json:"maintenance,omitempty"`
 
+	// Risks may be combined only with Why, and needs feature level 5.
+	Risks *layout.RiskChange `json:"risks,omitempty"`
+
 	// Finalize raises the feature level. It may be combined only with Why.
 	Finalize *Finalize `json:"finalize,omitempty"`
 

@@ -71,6 +71,7 @@ func (o *Observation) Diagnose() Diagnosis {
 			if h := o.Records.healing; h != nil {
 				f.Remedy = doctor.RemedyWithHealing(f, h, o.Snapshot, o.Nodes)
 			}
+			f.ApplyAcceptance(o.Snapshot.Layout)
 			d.add(Finding{Finding: f, Key: keyOf(f), Scope: scopeOf(f)})
 		}
 	}

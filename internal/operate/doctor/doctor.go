@@ -21,7 +21,21 @@ type Finding struct {
 	// Risks is empty unless an operator may accept the finding as deliberate. Each entry names one thing that can go
 	// wrong, in words that do not change while the risk lasts, such as "bucket photos stops". A worse state must add an
 	// entry, because the finding is a note only while all of its entries are accepted.
+	// Layouts store hashes of the kind and the entry, so a change of the wording brings accepted warnings back.
 	Risks []string `json:"-"`
+	// ID names the finding's risks in foci doctor accept; see [Finding.ApplyAcceptance].
+	ID string `json:"id,omitempty"`
+	// Accepted reports that the finding is a note because an operator has accepted it.
+	Accepted bool `json:"accepted,omitempty"`
+}
+
+// Line returns the finding without its remedy.
+func (f *Finding) Line() string {
+	line := string(f.Kind) + ": " + f.Thing + ": " + f.Why
+	if f.Accepted {
+		return "accepted: " + line
+	}
+	return line
 }
 
 // Kind is the category of a finding.

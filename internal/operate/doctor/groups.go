@@ -30,8 +30,11 @@ func Groups(l *layout.Snapshot, nodes []client.NodeStatus) (found []Finding) {
 	for _, g := range p.unused {
 		found = append(found, p.unusedGroup(g))
 	}
-	crowded, _ := Places(l, topology.PlacesOf(nodes))
-	return slices.Concat(found, p.fragileBuckets(), p.crowdedNodes(), crowded, p.unfinishedSpread())
+	fragile := p.fragileBuckets()
+	if !slices.ContainsFunc(fragile, func(f Finding) bool { return f.Thing == layout.RegroupSubject("") }) {
+		fragile = append(fragile, p.fragileUsers()...)
+	}
+	return slices.Concat(found, fragile, p.crowdedNodes(), Places(l, topology.PlacesOf(nodes)), p.unfinishedSpread())
 }
 
 // Unused returns the finding for group g, and reports whether the group is unused.
@@ -140,15 +143,16 @@ func (p *placement) adviseUse(g foci.Group) string {
 }
 
 // fragileBuckets returns a finding for each set of groups that loses its quorum with one node. It skips the buckets
-// whose placement is changing, those with erasure coding, and those whose low redundancy an administrator has accepted.
+// whose placement is changing, and those with erasure coding.
 func (p *placement) fragileBuckets() (found []Finding) {
 	if len(p.working) < safeGroups {
 		return nil
 	}
-	buckets := map[uint32][]string{0: {""}}
+	buckets := map[string][]string{"": {""}}
 	for _, name := range slices.Sorted(maps.Keys(p.Buckets)) {
-		if b, set := p.Buckets[name], p.SetOf(name); set != 0 && !b.Removed && b.Creating == nil && b.Erasure == nil && !b.LowRedundancyAccepted {
-			buckets[set] = append(buckets[set], name)
+		if b, set := p.Buckets[name], p.SetOf(name); set != 0 && !b.Removed && b.Creating == nil && b.Erasure == nil {
+			key := fmt.Sprint(set, b.LowRedundancyAccepted)
+			buckets[key] = append(buckets[key], name)
 		}
 	}
 	for _, names := range slices.SortedFunc(maps.Values(buckets), slices.Compare) {
@@ -182,6 +186,12 @@ func (p *placement) fragile(names []string, t layout.Tolerance) Finding {
 	}
 	if names[0] != "" {
 		f.Remedy += "; if the low redundancy is deliberate, run foci bucket set " + names[0] + " --accept-low-redundancy"
+	}
+	for _, name := range names {
+		f.Risks = append(f.Risks, failureRisks("bucket "+name, t.DataNodes == 0)...)
+	}
+	if p.Buckets[names[0]].LowRedundancyAccepted {
+		f.markBucketAccepted(names[0])
 	}
 	return f
 }

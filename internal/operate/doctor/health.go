@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -108,6 +109,8 @@ func (e *examination) disks(n *client.NodeStatus) {
 			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, "+freeSpace+"; if the disk is too small or has failed, "+replaceDisk(n, b))
 		case free > 0 && free/(free+used) < minFreeFraction:
 			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), freeSpace+"; if the disk is too small, "+replaceDisk(n, b))
+			// Each halving of the free space is a further risk.
+			e.mayAccept(gradedRisks("nearly full "+b.ID.String(), int(math.Log2(minFreeFraction*(free+used)/free)))...)
 		}
 		e.failingDisk(thing, n, b)
 		if b.Damaged > 0 {
@@ -160,6 +163,9 @@ func (e *examination) files(n *client.NodeStatus) {
 	}
 	e.add(Files, n.Name, fmt.Sprintf("the node has %d files and connections open, and its limit is %d", open, limit),
 		"raise the limit: set LimitNOFILE=65536 in the node's systemd unit, or run ulimit -n 65536 before you start the node")
+	if float64(open) < maxFileUsage*float64(limit) {
+		e.mayAccept(fmt.Sprintf("%s with limit %d", n.Name, limit))
+	}
 }
 
 // versions finds an upgrade that was not finished.
@@ -193,4 +199,5 @@ func (e *examination) versions(nodes []client.NodeStatus) {
 		parts = append(parts, b+" on "+strings.Join(with[b], ", "))
 	}
 	e.add(Version, "nodes", "the nodes run different versions: "+strings.Join(parts, "; "), "finish the upgrade, node by node")
+	e.mayAccept(builds...)
 }

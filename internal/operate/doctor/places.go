@@ -21,9 +21,11 @@ const (
 
 const spreadRemedy = "preview the correction with foci layout spread --dry-run, and apply it with foci layout spread --wait"
 
-// Places finds the machines and zones whose loss stops a bucket that survives the loss of any node. The notes describe
-// such risks that are probably deliberate: a cluster on one machine, or one with too few zones.
-func Places(l *layout.Snapshot, places layout.Places) (found []Finding, notes []string) {
+const singleMachineRemedy = "keep a backup or a mirror on another machine"
+
+// Places finds the machines and zones whose loss stops a bucket that survives the loss of any node. The finding is only a
+// note if the risk is probably deliberate: a cluster on one machine, or with too few zones.
+func Places(l *layout.Snapshot, places layout.Places) (found []Finding) {
 	machines := map[string]bool{}
 	for _, b := range l.Backends {
 		if name := places[b.Node].Machine; name != "" {
@@ -32,12 +34,16 @@ func Places(l *layout.Snapshot, places layout.Places) (found []Finding, notes []
 	}
 	if len(machines) < 2 {
 		if len(l.Nodes) > 1 && len(places) == len(l.Nodes) {
-			notes = append(notes, "all storage nodes run on one machine, so the data does not survive the loss of that machine")
+			found = append(found, Finding{
+				Kind: CrowdedMachine, Thing: "cluster", Note: true,
+				Why:    "all storage nodes run on one machine, so the data does not survive the loss of that machine",
+				Remedy: singleMachineRemedy,
+			})
 		}
-		return nil, notes
+		return found
 	}
 	moves := topology.PlanSpread(l, places)
-	for _, p := range topology.ProtectedPlacements(l) {
+	for _, p := range topology.UsedPlacements(l) {
 		t := p.ToleranceOn(l.Ring, layout.Health{Places: places})
 		canImprove := slices.ContainsFunc(moves, func(m topology.NodeMove) bool { return slices.Contains(p.Groups, m.From) })
 		switch {
@@ -45,14 +51,11 @@ func Places(l *layout.Snapshot, places layout.Places) (found []Finding, notes []
 			found = append(found, crowdedPlace(l, CrowdedMachine, p, places.MachineOf, t.DataMachines == 0, canImprove))
 		case t.Zones == 0 && t.Machines > 0:
 			f := crowdedPlace(l, CrowdedZone, p, places.ZoneOf, t.DataZones == 0, canImprove)
-			if canImprove {
-				found = append(found, f)
-			} else {
-				notes = append(notes, f.Thing+": "+f.Why)
-			}
+			f.Note = f.Note || !canImprove
+			found = append(found, f)
 		}
 	}
-	return append(found, crowdedKeepers(l, places)...), notes
+	return append(found, crowdedKeepers(l, places)...)
 }
 
 // crowdedPlace returns the finding that names the machines or zones with the most groups of a placement.
@@ -85,7 +88,16 @@ func crowdedPlace(l *layout.Snapshot, kind Kind, p topology.UsedPlacement, domai
 	case !canImprove:
 		f.Remedy = "move a node to another " + place + " or add a node there, and then run foci layout spread; if the names are wrong, correct the setting " + place
 	}
+	f.Risks = failureRisks(placementName(p.Placement), losesData)
+	if p.IsAccepted {
+		f.markBucketAccepted(p.Bucket)
+	}
 	return f
+}
+
+// placementName names a placement in a risk. The risk thus also covers the buckets that get this placement later.
+func placementName(p layout.Placement) string {
+	return fmt.Sprintf("code %d+%d on groups %s", p.Code.Data, p.Code.Parity, layout.GroupList(p.Groups))
 }
 
 // maxNamedPlaces limits the length of a finding.

@@ -10,20 +10,27 @@ import (
 
 func TestPlaces(t *testing.T) {
 	for _, test := range []struct{ nodes, machines, zones, want string }{
-		{"1 2 3 1 2 3", "abcabc", "", `^\[\] \[\]$`},
-		{"1 2 3", "aaa", "", `^\[\] \[all storage nodes run on one machine`},
-		{"1 2 3", "aa", "", `^\[\] \[\]$`},
+		{"1 2 3 1 2 3", "abcabc", "", `^$`},
+		{"1 2 3", "aaa", "", `^note.*all storage nodes run on one machine`},
+		{"1 2 3", "aa", "", `^$`},
 		{"1 2 3", "aab", "", `machine a holds groups 1,2 move a node to another machine`},
 		{"1 2 3 1 2 3", "aabbcc", "", `crowded machine.*layout spread --dry-run.*crowded keepers machine a`},
-		{"1 2 3 1 2 3", "abcdef", "xyzyzx", `crowded zone.*zone x holds groups 1,3.*layout spread --dry-run`},
-		{"1 2 3", "abc", "xxy", `^\[\] \[.*zone x holds groups 1,2`},
+		{"1 2 3 1 2 3", "abcdef", "xyzyzx", `^{crowded zone.*zone x holds groups 1,3.*layout spread --dry-run`},
+		{"1 2 3", "abc", "xxy", `^note.*zone x holds groups 1,2`},
 	} {
 		l, _ := clusterOf(t, test.nodes, "1,2,3")
 		places := layout.Places{}
 		for i, m := range test.machines {
 			places[l.Nodes[i].ID] = layout.Place{Machine: string(m), Zone: test.zones[min(i, len(test.zones)):min(i+1, len(test.zones))]}
 		}
-		if got := fmt.Sprint(Places(l, places)); !regexp.MustCompile(test.want).MatchString(got) {
+		got := ""
+		for _, f := range Places(l, places) {
+			if f.Note {
+				got += "note"
+			}
+			got += fmt.Sprint(f)
+		}
+		if !regexp.MustCompile(test.want).MatchString(got) {
 			t.Errorf("%+v: got %s", test, got)
 		}
 	}

@@ -25,4 +25,5 @@ func (e *examination) retention(nodes []client.NodeStatus) {
 	e.add(Retention, strings.Join(names, ", "),
 		"all history is kept and its space is never freed: the data was migrated from a release that kept every version, and [retention] is not set",
 		"set age or versions under [retention] in foci.toml of every node, and restart the nodes one by one; history beyond those limits is then permanently deleted")
+	e.mayAccept(names...)
 }

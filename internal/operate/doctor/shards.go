@@ -38,7 +38,7 @@ func (p *placement) crowdedNodes() (found []Finding) {
 	alike := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(p.Buckets)) {
 		if s := p.SchemeOf(name); s != nil && !p.Buckets[name].Removed && (s.IsCoding() || s.State == erasure.Growing) {
-			key := fmt.Sprint(s.Code, s.Groups)
+			key := fmt.Sprint(s.Code, s.Groups, p.Buckets[name].LowRedundancyAccepted)
 			alike[key] = append(alike[key], name)
 		}
 	}
@@ -47,27 +47,41 @@ func (p *placement) crowdedNodes() (found []Finding) {
 		for i := range p.Nodes {
 			held := slices.DeleteFunc(slices.Clone(s.Groups), func(g foci.Group) bool { return !slices.Contains(p.nodesOf[g], p.Nodes[i].ID) })
 			if tolerated := len(s.Groups) - foci.Quorum.Need(len(s.Groups)); len(held) > tolerated {
-				found = append(found, crowded(p.Nodes[i].Name, names, s, held, tolerated))
+				found = append(found, p.crowded(p.Nodes[i].Name, names, s, held, tolerated))
 			}
 		}
 	}
 	return found
 }
 
-func crowded(node string, buckets []string, s *erasure.Scheme, held []foci.Group, tolerated int) Finding {
+func (p *placement) crowded(node string, buckets []string, s *erasure.Scheme, held []foci.Group, tolerated int) Finding {
 	subject := "bucket " + buckets[0]
 	if len(buckets) > 1 {
 		subject += fmt.Sprintf(" and %d more", len(buckets)-1)
 	}
 	why := fmt.Sprintf("the node holds groups %s of %s, but code %v tolerates the outage of only %d: the node's outage stops reads and writes",
 		layout.GroupList(held), subject, s.Code, tolerated)
-	if len(held) > int(s.Code.Parity) {
+	losesData := len(held) > int(s.Code.Parity)
+	if losesData {
 		why += ", and objects are lost if the node is lost"
 	}
-	return Finding{
+	f := Finding{
 		Kind: CrowdedNode, Thing: node,
 		Why: why,
 		Remedy: fmt.Sprintf(
 			"move %d of these groups to other nodes: run foci backend add NODE --group GROUP --dir DIR --wait, then foci backend remove for the group's backends on %s", len(held)-tolerated, node),
+		Risks: failureRisks(placementName(layout.Placement{Code: s.Code, Groups: s.Groups})+" without node "+node, losesData),
 	}
+	switch {
+	case p.hasOneStorageNode(): // No placement could do better.
+		f.Note, f.Remedy = true, singleMachineRemedy
+		f.Why = fmt.Sprintf("this is the only storage node, so code %v protects %s from failed disks, but not from the loss of the machine", s.Code, subject)
+	case p.Buckets[buckets[0]].LowRedundancyAccepted:
+		f.markBucketAccepted(buckets[0])
+	}
+	return f
+}
+
+func (p *placement) hasOneStorageNode() bool {
+	return !slices.ContainsFunc(p.Backends, func(b layout.Backend) bool { return b.Node != p.Backends[0].Node })
 }

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -36,6 +37,8 @@ func (e *examination) slowDisks(nodes []client.NodeStatus) {
 			b.ServiceTime.Round(time.Millisecond), peers.Round(10*time.Microsecond))
 		e.add(Disk, n.Name+" "+b.Dir, why,
 			"readers avoid the disk; check dmesg, smartctl and whether another program uses the disk; if the disk is failing, "+replaceDisk(n, b))
+		// Each doubling of the service time is a further risk.
+		e.mayAccept(gradedRisks("slow "+b.ID.String(), bits.Len64(uint64(b.ServiceTime.Milliseconds())))...)
 	})
 }
 

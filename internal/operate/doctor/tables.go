@@ -41,6 +41,7 @@ func (e *examination) unreachable() {
 			e.add(Unreachable, n.Name,
 				fmt.Sprintf("clients in table %d cannot reach this node: the node has addresses only in %s, and no other node can relay to it from table %d", t, list(n.Tables), t),
 				fmt.Sprintf("give %s an address in table %d, or give a node that is on both networks an address in each", n.Name, t))
+			e.mayAccept(fmt.Sprintf("%s from table %d", n.Name, t))
 		}
 	}
 }
@@ -56,6 +57,7 @@ func (e *examination) lone() {
 		e.add(Lone, fmt.Sprintf("table %d", t),
 			fmt.Sprintf("only %s has an address in this route table, so the table connects no nodes, and its clients reach all other nodes through %s", name, name),
 			fmt.Sprintf("give other nodes an address in table %d; or correct the table number after the dash in the address of %s", t, name))
+		e.mayAccept(fmt.Sprintf("table %d", t))
 	}
 }
 
@@ -78,6 +80,7 @@ func (e *examination) classes() {
 			e.add(Class, "class "+p.class.String(),
 				fmt.Sprintf("the class prefers %s on %s, but %s has addresses only in %s, so traffic to that node uses another table", list(p.tables), strings.Join(p.on, ", "), n.Name, list(n.Tables)),
 				fmt.Sprintf("give %s an address in table %d, or add one of that node's route tables to the tables setting in [class.%v]", n.Name, p.tables[0], p.class))
+			e.mayAccept(fmt.Sprintf("%v to %s", p.class, n.Name))
 		}
 	}
 }

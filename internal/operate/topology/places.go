@@ -130,17 +130,28 @@ func PlaceFounders(plan *layout.Plan, places []layout.Place) {
 type UsedPlacement struct {
 	layout.Placement
 	Bucket string // Bucket is empty for the default groups.
+	// IsAccepted reports that an administrator has accepted the low redundancy of all these buckets.
+	IsAccepted bool
 }
 
-// ProtectedPlacements returns the placements of the default groups and of the buckets, except for the buckets whose low
-// redundancy an administrator has accepted.
-func ProtectedPlacements(l *layout.Snapshot) []UsedPlacement {
+// UsedPlacements returns the distinct placements of the default groups and of the buckets.
+func UsedPlacements(l *layout.Snapshot) []UsedPlacement {
 	all := []UsedPlacement{{Placement: l.TargetOf("")}}
 	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
-		b, p := l.Buckets[name], l.TargetOf(name)
-		if !b.Removed && !b.LowRedundancyAccepted && !slices.ContainsFunc(all, func(u UsedPlacement) bool { return u.Equal(p) }) {
-			all = append(all, UsedPlacement{p, name})
+		b := l.Buckets[name]
+		p := UsedPlacement{l.TargetOf(name), name, b.LowRedundancyAccepted}
+		switch i := slices.IndexFunc(all, func(u UsedPlacement) bool { return u.Equal(p.Placement) }); {
+		case b.Removed:
+		case i < 0:
+			all = append(all, p)
+		case all[i].IsAccepted && !p.IsAccepted:
+			all[i] = p
 		}
 	}
 	return all
+}
+
+// protectedPlacements returns the placements whose low redundancy is not accepted.
+func protectedPlacements(l *layout.Snapshot) []UsedPlacement {
+	return slices.DeleteFunc(UsedPlacements(l), func(p UsedPlacement) bool { return p.IsAccepted })
 }

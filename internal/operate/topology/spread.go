@@ -30,7 +30,7 @@ type NodeMove struct {
 func PlanSpread(l *layout.Snapshot, places layout.Places) []NodeMove {
 	var sets [][]foci.Group
 	var sizes []int
-	for _, p := range ProtectedPlacements(l) {
+	for _, p := range protectedPlacements(l) {
 		sets, sizes = append(sets, p.Groups), append(sizes, len(p.Groups))
 	}
 	holdings := slices.DeleteFunc(holdingsOf(l.Layout), func(h holding) bool {
