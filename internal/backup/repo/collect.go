@@ -1,6 +1,7 @@
 package repo
 
 import (
+	"cmp"
 	"context"
 	"path"
 	"slices"
@@ -20,12 +21,46 @@ func Remove(ctx context.Context, s Store, id string) error {
 	}
 	unfinished, err := exists(ctx, s, id, draftSuffix)
 	if unfinished {
-		err = s.Put(ctx, rootPath(id, removedSuffix), []byte("This backup was removed before it was complete.\n"))
+		err = markRemoved(ctx, s, id)
 	}
 	if err != nil {
 		return err
 	}
 	return deleteRoots(ctx, s, id)
+}
+
+func markRemoved(ctx context.Context, s Store, id string) error {
+	return s.Put(ctx, rootPath(id, removedSuffix), []byte("This backup was removed.\n"))
+}
+
+// Discard removes backups at an operator's request, and frees their space. It leaves a mark for each backup of a schedule,
+// which would otherwise report the backup as lost.
+func Discard(ctx context.Context, s Store, backups []Backup) (Freed, error) {
+	var unmarked []string // A full store refuses the marks until space has been freed.
+	for _, b := range backups {
+		mayBeScheduled := b.Manifest == nil || b.Manifest.Schedule != ""
+		if mayBeScheduled && (len(unmarked) > 0 || markRemoved(ctx, s, b.ID) != nil) {
+			unmarked = append(unmarked, b.ID)
+		}
+		if err := Remove(ctx, s, b.ID); err != nil {
+			return Freed{}, err
+		}
+	}
+	freed, err := Collect(ctx, s)
+	for _, id := range unmarked {
+		if failed := markRemoved(ctx, s, id); failed != nil {
+			return freed, cmp.Or[error](err, &foci.Error{
+				Kind: foci.KindOf(failed), Where: s.String(), Msg: "the backups are removed, but their removal cannot be recorded", Err: failed,
+				Fix: "when their schedule reports them as missing, run foci backups schedule acknowledge",
+			})
+		}
+	}
+	return freed, err
+}
+
+// IsMarkedRemoved reports whether a backup has the mark of a deliberate removal; see [Discard].
+func IsMarkedRemoved(ctx context.Context, s Store, id string) (bool, error) {
+	return exists(ctx, s, id, removedSuffix)
 }
 
 func deleteRoots(ctx context.Context, s Store, id string) error {

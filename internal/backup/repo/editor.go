@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"hash/crc32"
-	"path"
 	"slices"
 
 	"github.com/foci-store/foci/internal/backup/archive"
@@ -62,11 +61,7 @@ func (e *Editor) Retire(ctx context.Context) (missing int, err error) {
 	if len(e.packs) == 0 {
 		return 0, nil
 	}
-	sizes := map[string]int64{}
-	err = e.store.List(ctx, dataDir+"/"+e.part.Dir, func(name string, size int64) error {
-		sizes[path.Base(name)] = size
-		return nil
-	})
+	sizes, err := sizesIn(ctx, e.store, dataDir+"/"+e.part.Dir)
 	var small []pack
 	for i, used := range e.usedBytes() {
 		switch p := e.packs[i]; {

@@ -18,7 +18,7 @@ func Expired(all []Backup, owner string, r schedule.Retention) []string {
 	covers := func(m, other *Manifest) bool { return m.hasBucketsOf(other) && m.lacksNoMoreThan(other) }
 	var finished, drafts []string
 	for i, b := range own {
-		isReplaced := slices.ContainsFunc(own[i+1:], func(later Backup) bool { return later.isSound() && covers(later.Manifest, b.Manifest) })
+		isReplaced := slices.ContainsFunc(own[i+1:], func(later Backup) bool { return later.IsSound() && covers(later.Manifest, b.Manifest) })
 		switch {
 		case b.Complete && isReplaced && !isRetained(own, i, r, covers):
 			finished = append(finished, b.ID)
@@ -26,7 +26,7 @@ func Expired(all []Backup, owner string, r schedule.Retention) []string {
 		case b.Manifest.Abandoned && slices.ContainsFunc(own[i+1:], func(later Backup) bool { return !later.Manifest.Tentative }):
 			drafts = append(drafts, b.ID) // The newest draft stays, because the next backup continues from it.
 		case slices.ContainsFunc(own[i+1:], func(later Backup) bool {
-			return later.isSound() && !later.Manifest.Incomplete && later.Manifest.hasBucketsOf(b.Manifest)
+			return later.IsSound() && !later.Manifest.Incomplete && later.Manifest.hasBucketsOf(b.Manifest)
 		}):
 			drafts = append(drafts, b.ID)
 		}
@@ -34,8 +34,8 @@ func Expired(all []Backup, owner string, r schedule.Retention) []string {
 	return append(finished, drafts...)
 }
 
-// isSound reports whether a backup has finished and has no known damage.
-func (b *Backup) isSound() bool { return b.Complete && b.Manifest != nil && !b.Marked }
+// IsSound reports whether a backup has finished and has no known damage.
+func (b *Backup) IsSound() bool { return b.Complete && b.Manifest != nil && !b.Marked }
 
 // isRetained reports whether a retention keeps the finished backup all[i]. The rules count only the backups that are at
 // least as good as that backup, so damaged and incomplete backups never displace a good one. A damaged backup keeps its place,

@@ -186,8 +186,8 @@ func TestSharesFindEveryDamagedFile(t *testing.T) {
 		}
 		n := 1 + i%5
 		found := verifyAll(t, s, rng.Uint64(), n)
-		// A pack is read in one share. A layer is read in each share of its part.
-		if !slices.Equal(slices.Compact(slices.Clone(found)), []string{file}) || slices.Contains(packs, file) && len(found) > 1 || s.files[markOf(file)] == nil {
+		// Every share notices a missing or short file.
+		if !slices.Equal(slices.Compact(slices.Clone(found)), []string{file}) || i%4 < 2 && len(found) != n || s.files[markOf(file)] == nil {
 			t.Errorf("%d shares find %q, want the marked file %s", n, found, file)
 		}
 		s.files[file] = intact

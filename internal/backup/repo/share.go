@@ -49,13 +49,22 @@ type Verified struct {
 	Bytes int64
 	// Damaged lists the paths of the data files that are missing or damaged. All of them are marked.
 	Damaged []string
+	// Marked counts the files in Damaged that had no mark yet.
+	Marked int
 }
 
 // VerifyShare verifies a share of the files that the finished backups in a result of [List] need. It reads each file once,
 // and needs no keys. It marks the damaged files, removes the marks of intact files, and replaces a damaged copy of a
 // manifest. It holds at most parallel packs in memory.
+//
+// Outside the share, it verifies the files that a listing shows to be missing or too short. It also verifies the marked
+// files, because an operator may have put them back.
 func VerifyShare(ctx context.Context, s Store, all []Backup, share Share, parallel int) (Verified, error) {
 	marked, err := readMarks(ctx, s)
+	if err != nil {
+		return Verified{}, err
+	}
+	roots, err := sizesIn(ctx, s, "backups")
 	if err != nil {
 		return Verified{}, err
 	}
@@ -65,8 +74,9 @@ func VerifyShare(ctx context.Context, s Store, all []Backup, share Share, parall
 		if !b.Complete || b.Manifest == nil {
 			continue
 		}
-		if share.has(ShareAt(0, 1).place(b.ID)) {
-			if err := repairCopy(ctx, s, b.ID); err != nil {
+		lostCopy := b.Manifest.Schedule != "" && roots[b.ID+copySuffix] == 0 // Other backups may never have had a copy.
+		if lostCopy || share.has(ShareAt(0, 1).place(b.ID)) {
+			if err := repairCopy(ctx, s, b.ID, lostCopy); err != nil {
 				return v.result, err
 			}
 		}
@@ -84,15 +94,15 @@ func VerifyShare(ctx context.Context, s Store, all []Backup, share Share, parall
 	return v.result, nil
 }
 
-// repairCopy replaces the second copy of a manifest if only that copy is damaged. The manifest itself is never rewritten,
-// because that could bring back a backup that another process has just removed.
-func repairCopy(ctx context.Context, s Store, id string) error {
+// repairCopy replaces the second copy of a manifest if only that copy is damaged or lost. The manifest itself is never
+// rewritten, because that could bring back a backup that another process has just removed.
+func repairCopy(ctx context.Context, s Store, id string, lost bool) error {
 	r := root{id: id}
 	_, _, err := r.readFile(ctx, s, rootPath(id, copySuffix))
-	if err == nil || isMissing(err) {
+	if err == nil || isMissing(err) && !lost {
 		return nil
 	}
-	if !IsDamage(err) && foci.KindOf(err) != foci.Invalid { // A flipped bit in the format number gives Invalid.
+	if !isMissing(err) && !IsDamage(err) && foci.KindOf(err) != foci.Invalid { // A flipped bit in the format number gives Invalid.
 		return err
 	}
 	_, intact, err := r.read(ctx, s)
@@ -123,18 +133,18 @@ type sharedDir struct {
 	tops      map[string]bool // tops holds the layers that are the top layer of some backup.
 }
 
-// sharedPack is a pack in the share, with the records that any layer locates in it.
+// sharedPack is a pack to verify, with the records that any layer locates in it.
 type sharedPack struct {
 	pack
 	needed bool             // needed reports that a top layer lists the pack.
 	pieces map[uint32]Piece // pieces is keyed by offset.
 }
 
-// addParts adds the parts that overlap the share. The parts divide the ring.
+// addParts adds parts that divide the ring.
 func (v *shareVerifier) addParts(dirs map[string]*sharedDir, parts []Part) {
 	positions := ShareAt(0, len(parts))
 	for _, p := range parts {
-		if len(p.Layers) > 0 && v.share.overlaps(positions) {
+		if len(p.Layers) > 0 {
 			d := dirs[p.Dir]
 			if d == nil {
 				d = &sharedDir{Part{Dir: p.Dir}, positions, map[string]Layer{}, map[string]bool{}}
@@ -150,13 +160,25 @@ func (v *shareVerifier) addParts(dirs map[string]*sharedDir, parts []Part) {
 }
 
 func (v *shareVerifier) verifyDir(ctx context.Context, d *sharedDir) error {
+	sizes, err := sizesIn(ctx, v.store, dataDir+"/"+d.part.Dir)
+	if err != nil {
+		return err
+	}
+	isDue := func(p pack) bool {
+		return v.share.has(d.positions.place(p.name)) || sizes[p.name] < int64(p.size) || v.marks[d.part.path(p.name)]
+	}
+	// The top layers name all packs, but only all layers together locate the records that show a pack to be intact.
+	needsRecords := v.share.overlaps(d.positions) || v.marks.concern(&d.part)
 	packs := map[string]*sharedPack{}
 	for _, file := range d.layers {
+		if !needsRecords && !d.tops[file.Name] && sizes[file.Name] >= file.Size {
+			continue
+		}
 		l, err := readLayer(ctx, v.store, &d.part, file)
 		if err := v.note(ctx, d.part.path(file.Name), file.Size, err); err != nil {
 			return err
 		}
-		v.addPacks(packs, d, &l, d.tops[file.Name])
+		addPacks(packs, &l, d.tops[file.Name], isDue)
 	}
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(v.parallel)
@@ -169,11 +191,11 @@ func (v *shareVerifier) verifyDir(ctx context.Context, d *sharedDir) error {
 	return eg.Wait()
 }
 
-// addPacks adds a layer's packs that are in the share, and the layer's pieces in those packs.
-func (v *shareVerifier) addPacks(packs map[string]*sharedPack, d *sharedDir, l *layer, isTop bool) {
+// addPacks adds a layer's packs that are due, and the layer's pieces in those packs.
+func addPacks(packs map[string]*sharedPack, l *layer, isTop bool, isDue func(pack) bool) {
 	byNumber := map[uint32]*sharedPack{}
 	for _, p := range l.packs {
-		if !v.share.has(d.positions.place(p.name)) {
+		if !isDue(p) {
 			continue
 		}
 		if packs[p.name] == nil {
@@ -197,10 +219,13 @@ func (v *shareVerifier) verifyPack(ctx context.Context, file string, p *sharedPa
 	if err != nil {
 		return damaged(v.store, file, err)
 	}
+	if len(b) < int(p.size) {
+		return corrupt("the file is truncated")
+	}
 	unpacker := archive.Unpacker{Keys: p.keys}
 	for _, piece := range p.pieces {
 		if int64(piece.offset)+piece.Size() > int64(len(b)) {
-			return corrupt("the file is truncated")
+			return corrupt("a record lies outside the file")
 		}
 		frame := b[piece.offset:][:piece.length]
 		if _, err := unpacker.Record(frame); err != nil || archive.FrameChecksum(frame) != piece.checksum {
@@ -232,6 +257,9 @@ func (v *shareVerifier) note(ctx context.Context, file string, size int64, resul
 	v.result.Bytes += size
 	if result != nil {
 		v.result.Damaged = append(v.result.Damaged, file)
+		if !v.marks[file] {
+			v.result.Marked++
+		}
 	}
 	return nil
 }

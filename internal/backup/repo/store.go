@@ -152,6 +152,16 @@ func (d *directory) explain(ctx context.Context, err error) error {
 	return &foci.Error{Kind: foci.Internal, Where: d.dir, Msg: "a disk operation failed", Err: err, Fix: "check the directory and its permissions, and run the command again"}
 }
 
+// sizesIn returns the sizes of the files in a directory by their base names.
+func sizesIn(ctx context.Context, s Store, dir string) (map[string]int64, error) {
+	sizes := map[string]int64{}
+	err := s.List(ctx, dir, func(name string, size int64) error {
+		sizes[path.Base(name)] = size
+		return nil
+	})
+	return sizes, err
+}
+
 // damaged returns the error for a file that is missing or has the wrong content. It passes other errors through.
 func damaged(s Store, name string, err error) error {
 	if err == nil || foci.KindOf(err) != foci.NotFound && foci.KindOf(err) != foci.Corrupt {

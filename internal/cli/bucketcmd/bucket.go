@@ -31,7 +31,7 @@ create a bucket explicitly only to choose its groups, its erasure code or its hi
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketCheck(a), bucketSet(a), bucketLifecycle(a), bucketRemove(a))
+	c.AddCommand(bucketCreate(a), bucketList(a), bucketStat(a), bucketCheck(a), bucketSet(a), bucketLifecycle(a), bucketLogging(a), bucketRemove(a))
 	return c
 }
 

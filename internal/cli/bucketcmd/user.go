@@ -250,6 +250,7 @@ func userRemove(a *command.App) *cobra.Command {
 		Short: "Remove an S3 user",
 		Long: `Remove an S3 user. The user's secret keys, named keys, temporary credentials and console logins are
 rejected within two seconds. The user is taken off all roles. Objects that the user stored are kept.
+The access logs that the user has turned on end, and the command names their buckets.
 
   # Remove the user alice
   foci user rm alice`,
@@ -257,7 +258,11 @@ rejected within two seconds. The user is taken off all roles. Objects that the u
 	}
 	c.RunE = func(c *cobra.Command, args []string) error {
 		return r.Session(c.Context(), a, func(s *client.Session) error {
-			return (account.Users{Session: s}).Remove(c.Context(), args[0])
+			if err := (account.Users{Session: s}).Remove(c.Context(), args[0]); err != nil {
+				return err
+			}
+			warnOfEndedLogs(c.Context(), a, s, args[0])
+			return nil
 		})
 	}
 	r.Add(a, c)

@@ -71,7 +71,7 @@ func backupsListCommand(a *command.App) *cobra.Command {
 SIZE is the size of all files that a backup needs, and ADDED is the
 size of the files that it stored itself. An unfinished backup is running or was interrupted. An
 incomplete backup has left something out, such as a mirrored file system. A damaged backup has a
-damaged manifest, or needs a file in which a verification has found damage.
+damaged manifest, or needs a file that a verification has found missing or damaged.
 
   # List the backups in an S3 store
   foci backups ls dest://offsite/backups/foci`,
@@ -198,12 +198,8 @@ func removeBackups(ctx context.Context, a *command.App, s repo.Store, all []repo
 		DryRun  bool       `json:"dry_run,omitempty"`
 	}{Removed: append([]string{}, ids...), DryRun: dryRun}
 	if !dryRun {
-		for _, id := range ids {
-			if err := repo.Remove(ctx, s, id); err != nil {
-				return err
-			}
-		}
-		if result.Freed, err = repo.Collect(ctx, s); err != nil {
+		selected := slices.DeleteFunc(slices.Clone(all), func(b repo.Backup) bool { return !slices.Contains(ids, b.ID) })
+		if result.Freed, err = repo.Discard(ctx, s, selected); err != nil {
 			return err
 		}
 	}

@@ -28,7 +28,7 @@ The state of a schedule is one of these:
   pending     the first backup has not finished yet
   late        the newest backup is older than one and a half intervals, and at least a minute overdue
   incomplete  the newest backup lacks data, such as a damaged file system
-  damaged     a verification has found damaged backups in the last seven days
+  damaged     kept backups are damaged or have vanished, and nobody has acknowledged the loss
   failing     the job is stuck, or cannot verify the repository or remove expired backups
   paused      the schedule makes no backups until it is resumed
 
@@ -46,7 +46,7 @@ schedule explains the states.
 
   # Print one JSON object per schedule
   foci backups schedule ls --json`,
-	}), scheduleSet(a), scheduleRun(a), schedulePause(a), scheduleResume(a), scheduleRemove(a))
+	}), scheduleSet(a), scheduleRun(a), scheduleAcknowledge(a), schedulePause(a), scheduleResume(a), scheduleRemove(a))
 	return c
 }
 
@@ -289,6 +289,29 @@ continues.
 		}
 		return s, backupplan.RequireComplete(&s)
 	}, func(r *backupplan.Report) string { return "made backup " + r.Backup })
+}
+
+func scheduleAcknowledge(a *command.App) *cobra.Command {
+	var losses string
+	return namedSchedule(a, &cobra.Command{
+		Use: "acknowledge NAME", Short: "Stop reporting the damaged and vanished backups of a schedule",
+		Long: `Accept the losses that a schedule has found so far. Any further loss is reported again. Damaged backups
+stay until they expire, because the rest of their content can be restored. The next run deletes the
+remaining files of vanished backups, so first put back the files that you can recover.
+
+  # Accept the losses of the schedule daily
+  foci backups schedule acknowledge daily`,
+	}, func(ctx context.Context, admin backups.Admin, name string) (_ job.Status, err error) {
+		if losses, err = admin.Acknowledge(ctx, name); err != nil {
+			return job.Status{}, err
+		}
+		return admin.Status(ctx, name)
+	}, func(*backupplan.Report) string {
+		if losses == "" {
+			return "there is no loss to acknowledge"
+		}
+		return "acknowledged that " + command.EscapeText(losses)
+	})
 }
 
 // stopSchedule pauses a schedule, and waits until no node runs it.

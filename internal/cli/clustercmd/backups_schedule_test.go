@@ -34,6 +34,7 @@ type offsite struct {
 	*s3fault.Proxy
 	t      *testing.T
 	secret string
+	direct *minio.Client // direct bypasses the proxy.
 }
 
 func (o *offsite) must(err error) {
@@ -45,10 +46,11 @@ func (o *offsite) must(err error) {
 
 func startOffsite(t *testing.T) *offsite {
 	server := process.StartMinIO(t)
-	o := &offsite{s3fault.Start(t, server.URL), t, filepath.Join(t.TempDir(), "secret")}
+	o := &offsite{s3fault.Start(t, server.URL), t, filepath.Join(t.TempDir(), "secret"), nil}
 	clitest.WriteFile(t, o.secret, []byte(server.Secret()))
 	direct, err := minio.New(server.Addr, &minio.Options{Creds: credentials.NewStaticV4(server.AccessKey, server.SecretKey, "")})
 	o.must(err)
+	o.direct = direct
 	o.must(direct.MakeBucket(t.Context(), "backups", minio.MakeBucketOptions{ObjectLocking: true}))
 	o.must(direct.SetObjectLockConfig(t.Context(), "backups", new(minio.Compliance), new(uint(1)), new(minio.Days)))
 	return o

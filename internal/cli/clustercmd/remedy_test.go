@@ -71,6 +71,15 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"try again with foci backups schedule run":   TestLateBackupAsAdvised,
 	"continue with foci backups schedule resume": TestLateBackupAsAdvised,
 
+	recheckAdvice:          TestLostBackupsAsAdvised,
+	acknowledgeAdvice:      TestLostBackupsAsAdvised,
+	unreadableBackupAdvice: TestLostBackupsAsAdvised,
+
+	restartLogAdvice: TestEndedAccessLogsAsAdvised,
+	logTargetAdvice:  TestEndedAccessLogsAsAdvised,
+	logQuotaAdvice:   TestEndedAccessLogsAsAdvised,
+	logOffAdvice:     TestEndedAccessLogsAsAdvised,
+
 	"fetch that data with foci mirror failback": TestRestoredMirrorAsAdvised,
 	"and continue with foci mirror resume":      TestRestoredMirrorAsAdvised,
 

@@ -52,7 +52,8 @@ has one of these kinds:
   retention           migrated data keeps all its history, because [retention] is not set
   snapshots           a file system's snapshot schedule keeps failing
   stuck job           a job is stuck, or is paused after a restore
-  backup              a schedule's backups are late, incomplete, damaged or failing
+  backup              a schedule's backups are late, incomplete, damaged, missing or failing
+  access log          a bucket's access log has ended, or has lost lines
   versions            nodes run different versions
 
 The exit status is 1 if there are any findings. Notes go to standard error, and do not change the

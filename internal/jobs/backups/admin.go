@@ -14,6 +14,8 @@ import (
 	"github.com/foci-store/foci/internal/backup"
 	"github.com/foci-store/foci/internal/backup/repo"
 	"github.com/foci-store/foci/internal/backup/s3repo"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
@@ -100,4 +102,29 @@ func (a Admin) Change(ctx context.Context, name string, change func(*backupplan.
 		change(&spec, &j.Interval)
 		return a.setSpec(ctx, j, &spec)
 	})
+}
+
+// Acknowledge ends the report of the losses that a schedule has found so far. It returns their description, which is empty
+// if there are no losses.
+func (a Admin) Acknowledge(ctx context.Context, name string) (losses string, err error) {
+	if err := peer.Of(a.Session.Client()).Require(feature.Assurance, "acknowledging damaged backups"); err != nil {
+		return "", err
+	}
+	s, err := a.Status(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	losses = backupplan.ReportOf(&s, time.Now()).Problems[backupplan.Damaged]
+	memo := backupplan.ParseMemo(s.State.Memo)
+	switch {
+	case losses == "":
+		return "", nil
+	case memo.Inventory == nil:
+		return "", &foci.Error{Kind: foci.Invalid, Where: "job " + name, Msg: "the schedule has not run since the upgrade", Fix: "run foci backups schedule run first"}
+	}
+	_, err = a.Update(ctx, name, func(j *job.Job) error {
+		j.Acknowledged = memo.DamageFound
+		return nil
+	})
+	return losses, err
 }

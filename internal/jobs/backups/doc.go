@@ -3,9 +3,10 @@
 // A round of a schedule has these steps:
 //
 //  1. Add an incremental backup to the repository.
-//  2. Verify the next share of the repository, and mark the damaged files.
+//  2. Verify the next share of the repository, check that all other files exist, and mark the missing and damaged files.
 //  3. If the new backup needs a damaged file, add another backup, which stores that file's content again.
-//  4. Remove the expired backups, and delete the files that no backup needs.
+//  4. Compare the backups with the inventory in the memo, remove the expired backups, and delete the files that no
+//     backup needs.
 //
 // Only a failure of step 1 fails the round. A failure of a later step is saved in the memo, because repeating the round
 // would fill the retention with backups that are seconds apart. Step 4 also runs after a failure, so that a shorter retention

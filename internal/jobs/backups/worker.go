@@ -55,17 +55,17 @@ type round struct {
 }
 
 func runRound(ctx context.Context, env runner.Env, spec backupplan.Spec, store repo.Store) (time.Time, error) {
-	r := &round{env: env, spec: spec, store: &watchedStore{Store: store}, memo: backupplan.ParseMemo(env.Memo())}
+	r := &round{env: env, spec: spec, store: &watchedStore{Store: store}, memo: backupplan.MemoOf(&env.Job, env.Memo())}
 	r.spec.Parallel = cmp.Or(spec.Parallel, backupplan.DefaultParallel)
 	defer r.store.watch(ctx, env.Report)()
 	if err := r.backUp(ctx); err != nil {
 		if ctx.Err() == nil && foci.KindOf(err) != foci.Canceled {
-			_ = r.prune(ctx) // The backup's error matters more, and the next round prunes again.
+			r.pruneAfterFailure(ctx)
 		}
 		return time.Time{}, err
 	}
 	verifyErr := r.verify(ctx)
-	pruneErr := r.prune(ctx)
+	pruneErr := r.prune(ctx, !r.memo.Unverified)
 	switch {
 	case ctx.Err() != nil:
 		return time.Time{}, context.Cause(ctx)
@@ -83,6 +83,7 @@ func clip(text string) string { return strings.ToValidUTF8(text[:min(len(text), 
 
 // saveMemo fails if another node has taken over the job.
 func (r *round) saveMemo(ctx context.Context) error {
+	r.memo.Inventory.Trim()
 	text, err := json.Marshal(r.memo)
 	if err != nil {
 		return err
@@ -107,6 +108,7 @@ func (r *round) backUp(ctx context.Context) error {
 		r.env.Log.Warn("a scheduled backup has a problem", "backup", saved.Backup, "problem", text)
 	}
 	r.env.Log.Info("made a scheduled backup", "backup", saved.Backup, "objects", saved.Live, "added", saved.Written)
+	r.track(saved.Backup, backupplan.Sound)
 	m := &r.memo
 	m.Backup, m.Began, m.Omitted, m.Unverified = saved.Backup, saved.Began, "", true
 	if saved.Incomplete || err != nil {
@@ -125,12 +127,11 @@ func (r *round) verify(ctx context.Context) error {
 		return err
 	}
 	share := repo.ShareAt(r.memo.Position, r.spec.Runs(r.env.Job.Interval))
-	found, err := repo.VerifyShare(ctx, r.store, all, share, r.spec.Parallel)
+	found, err := r.verifyShare(ctx, all, share)
 	if err != nil {
 		return err
 	}
 	if len(found.Damaged) > 0 {
-		r.env.Log.Warn("a repository of backups has damaged files", "repository", r.store.String(), "files", len(found.Damaged), "first", found.Damaged[0])
 		if all, err = repo.List(ctx, r.store); err != nil {
 			return err
 		}
@@ -146,9 +147,21 @@ func (r *round) verify(ctx context.Context) error {
 	return nil
 }
 
+// verifyShare verifies a share. Further damage is reported even if an operator has acknowledged the earlier damage.
+func (r *round) verifyShare(ctx context.Context, all []repo.Backup, share repo.Share) (repo.Verified, error) {
+	found, err := repo.VerifyShare(ctx, r.store, all, share, r.spec.Parallel)
+	if found.Marked > 0 {
+		r.env.Log.Warn("a repository of backups has damaged files", "repository", r.store.String(), "files", len(found.Damaged), "first", found.Damaged[0])
+		for _, id := range r.memo.Inventory.With(backupplan.Acknowledged) {
+			r.track(id, backupplan.Broken)
+		}
+	}
+	return found, err
+}
+
 // hasSoundBackup reports whether the newest backup is listed without damage.
 func (r *round) hasSoundBackup(all []repo.Backup) bool {
-	return slices.ContainsFunc(all, func(b repo.Backup) bool { return b.ID == r.memo.Backup && b.Manifest != nil && !b.Marked })
+	return slices.ContainsFunc(all, func(b repo.Backup) bool { return b.ID == r.memo.Backup && b.IsSound() })
 }
 
 // countDamage notes the schedule's damaged backups in the memo.
@@ -165,22 +178,42 @@ func (r *round) countDamage(all []repo.Backup) {
 	r.memo.Damaged = n
 }
 
-// prune removes the expired backups and frees their space.
-func (r *round) prune(ctx context.Context) error {
+// pruneAfterFailure first looks for missing files, so that a backup that has lost a file cannot displace a good backup. It
+// ignores errors, because the backup's error matters more, and the next round prunes again.
+func (r *round) pruneAfterFailure(ctx context.Context) {
+	all, err := repo.List(ctx, r.store)
+	if err != nil {
+		return
+	}
+	_, err = r.verifyShare(ctx, all, repo.Share{})
+	_ = r.prune(ctx, err == nil && !r.memo.Unverified)
+}
+
+// prune takes the inventory, removes the expired backups and frees their space. Only drafts expire unless verified is set.
+func (r *round) prune(ctx context.Context, verified bool) error {
 	r.store.begin("removing expired backups", nil)
 	all, err := repo.List(ctx, r.store)
 	if err != nil {
 		return err
 	}
+	if err := r.takeInventory(ctx, all); err != nil {
+		return err
+	}
 	keep := r.spec.Keep
-	if r.memo.Unverified {
+	if !verified {
 		keep = schedule.Retention{}
 	}
-	if err := r.saveMemo(ctx); err != nil { // A node that has lost the job may have an outdated retention.
+	expired := repo.Expired(all, backupplan.Owner(&r.env.Job), keep)
+	for _, id := range expired {
+		r.untrack(id)
+	}
+	// The memo is saved first, so that an expired backup does not count as vanished after a crash. The save also stops a
+	// node that has lost the job, and may have an outdated retention.
+	if err := r.saveMemo(ctx); err != nil {
 		return err
 	}
 	var failed error
-	for _, id := range repo.Expired(all, backupplan.Owner(&r.env.Job), keep) {
+	for _, id := range expired {
 		// Removing a draft writes a mark, which a full destination refuses until the collection below has freed space.
 		if failed = repo.Remove(ctx, r.store, id); failed != nil {
 			break
@@ -189,6 +222,9 @@ func (r *round) prune(ctx context.Context) error {
 		all = slices.DeleteFunc(all, func(b repo.Backup) bool { return b.ID == id })
 	}
 	r.countDamage(all)
+	if len(r.memo.Inventory.With(backupplan.Vanished)) > 0 {
+		return failed // The operator may put a lost manifest back, so its files must stay.
+	}
 	_, err = repo.Collect(ctx, r.store)
 	return cmp.Or(failed, err)
 }

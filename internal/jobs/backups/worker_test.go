@@ -47,6 +47,7 @@ type rig struct {
 	dir    string
 	spec   backupplan.Spec
 	memo   json.RawMessage
+	job    job.Job
 	lost   bool // lost reports that another node has taken over the job.
 	// refused, unless it is nil, makes Put fail for the names that contain its text.
 	refused atomic.Pointer[string]
@@ -66,7 +67,7 @@ func startCluster(t *testing.T, level feature.Level) *client.Client {
 func newRig(t *testing.T, level feature.Level) *rig {
 	t.Parallel()
 	r := &rig{t: t, client: startCluster(t, level), dir: t.TempDir(), spec: backupplan.Spec{Repository: "dest://far/backups", Keep: schedule.Retention{Last: 1}, VerifyRuns: 1}}
-	r.Store = repo.Directory(r.dir)
+	r.Store, r.job = repo.Directory(r.dir), job.Job{ID: "id", Interval: time.Hour}
 	r.write("books", "first", "the first object")
 	return r
 }
@@ -96,7 +97,7 @@ func (r *rig) write(bucket, key, content string) {
 }
 
 func (r *rig) round() (backupplan.Memo, error) {
-	env := runner.Env{Job: job.Job{ID: "id", Interval: time.Hour}, Client: r.client, Log: testcluster.Logger(), Progress: r}
+	env := runner.Env{Job: r.job, Client: r.client, Log: testcluster.Logger(), Progress: r}
 	_, err := runRound(r.t.Context(), env, r.spec, r)
 	return backupplan.ParseMemo(r.memo), err
 }

@@ -13,7 +13,7 @@ var (
 	backupAge        = gauge("backup_age_seconds", "Time since the newest complete backup of a schedule began, or since the schedule began if it has none. Every node reports all schedules.", "name")
 	backupLate       = gauge("backup_late", "1 if a schedule's newest backup is older than one and a half intervals and at least a minute overdue, even if the schedule is paused or no node runs it.", "name")
 	backupIncomplete = gauge("backup_incomplete", "1 if a schedule's newest backup lacks data, such as a damaged file system.", "name")
-	backupDamaged    = gauge("backup_damaged", "1 if a verification has found damaged backups of a schedule in the last seven days, and those backups still exist.", "name")
+	backupDamaged    = gauge("backup_damaged", "1 if backups of a schedule are damaged or have vanished, until an operator repairs, removes or acknowledges them.", "name")
 	backupFailing    = gauge("backup_failing", "1 if a schedule's job is stuck, or if its last run could not verify the repository or remove expired backups.", "name")
 )
 

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/openid"
+	"github.com/foci-store/foci/internal/s3/accesslog"
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
@@ -59,6 +60,7 @@ var checks = []struct {
 }{
 	{"secrets", true, (*reader).checkSecrets},
 	{"snapshot schedules", true, (*reader).checkSchedules},
+	{"access logs", true, (*reader).checkAccessLogs},
 	{jobsCheck, true, (*reader).checkJobs},
 	{healingCheck, false, (*reader).checkHealing},
 }
@@ -117,6 +119,11 @@ func (r *reader) checkSecrets(ctx context.Context) ([]doctor.Finding, error) {
 	destinations, err := destination.NewStore(r.session).LockedOut(ctx, r.nodes)
 	found = append(found, doctor.LockedOutAccess(keys, providers)...)
 	return append(found, doctor.LockedOutDestinations(destinations)...), errors.Join(keysErr, providersErr, err)
+}
+
+func (r *reader) checkAccessLogs(ctx context.Context) ([]doctor.Finding, error) {
+	problems, more, err := accesslog.Check(ctx, r.session, doctor.CheckedLogs, time.Now())
+	return doctor.AccessLogs(problems, more), err
 }
 
 func (r *reader) checkSchedules(ctx context.Context) ([]doctor.Finding, error) {

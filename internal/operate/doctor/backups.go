@@ -22,13 +22,17 @@ func backupFindings(s *job.Status, now time.Time) (found []Finding) {
 		case reason == "":
 			continue
 		case state == backupplan.Damaged:
-			remedy = "check the store; see foci backups ls " + shellWord(r.Repository) + " for the damaged backups; later backups do not use the damaged files"
+			remedy = "find out what deletes or changes files at the store, such as a lifecycle rule; see foci backups ls " + shellWord(r.Repository) +
+				" for the remaining backups; if you can put the files back, do so and check them with foci backups schedule run " + name +
+				"; otherwise accept the loss with foci backups schedule acknowledge " + name + "; until then, a vanished backup keeps the schedule from freeing space"
 		case state == backupplan.Incomplete:
 			remedy = "restore, overwrite or delete the object that is named, repair the file system that is named, or select only the other buckets; " + retry
 		case s.Health == job.Paused:
 			remedy = "continue with foci backups schedule resume " + name
 		case s.Node == "":
 			remedy = noNodeRemedy
+		case state == backupplan.Failing && backupplan.ParseMemo(s.State.Memo).Damaged > 0:
+			remedy = "if a backup's list of files cannot be read, remove that backup with foci backups rm " + shellWord(r.Repository) + " ID; " + retry
 		}
 		found = append(found, Finding{
 			Kind: Backup, Thing: "schedule " + s.Name + " (" + string(state) + ")",

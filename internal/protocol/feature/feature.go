@@ -82,7 +82,7 @@ var table = [Newest + 1]Info{
 	Autonomy: {"0.6.0", 8, "failback of mirrors, placeholders for damaged records, changes of the default groups beside coded buckets, accepted low redundancy, spreading groups over machines, redundant backup manifests, marks of changed tags, Authorization headers for webhooks, records of ended access, listings from the index, segment summaries, rebuilds in log order, indexes on an SSD, erasure coding of small objects, automatic healing, scheduled backups, alerts, resumable lifecycle runs, identity policies, disabled users, limits, prefixes of mirrors, access logs, static websites, exports of file systems and further settings of single sign-on"},
 
 	// A node may record the last complete directory of each backend, and a directory may record its former generation.
-	// The reserved bucket may hold witnesses.
+	// The reserved bucket may hold witnesses and the gaps of access logs. A backup schedule may have an inventory and an acknowledgment.
 	// A multipart upload may have a pointer for each part number.
 	// A policy may test a signature, a conditional write, a region or aws:ViaAWSService, and may have both forms of Action or Resource.
 	// The owner of a notification rule may have an origin.

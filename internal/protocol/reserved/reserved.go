@@ -67,6 +67,8 @@ const (
 	Declared = "provisioned/"
 	// LifecycleRun is an empty record that a gateway writes to claim a run of the lifecycle rules.
 	LifecycleRun = "lifecycle-run"
+	// LogGaps is one record that names the buckets whose access logs have lost lines.
+	LogGaps = "log-gaps"
 	// Witnesses is followed by the key of another record; see package witness.
 	Witnesses = "witness/"
 	// FullMetadata is the prefix of metadata that was too large for a migrated version.

@@ -103,12 +103,24 @@ type Memo struct {
 	Position uint64 `json:"position,omitempty"`
 	// Unverified reports that no verification has finished since the newest backup. No backup expires meanwhile.
 	Unverified bool `json:"unverified,omitempty"`
-	// Damaged counts the schedule's damaged backups. DamageFound is when a run last found more damage, or found the newest
-	// backup damaged.
+	// Damaged counts the schedule's damaged backups. DamageFound is when a run last found more damage, a missing backup
+	// or damage in the newest backup.
 	Damaged     int       `json:"damaged,omitempty"`
 	DamageFound time.Time `json:"damage_found,omitzero"`
+	// Inventory needs feature level 5.
+	Inventory Inventory `json:"inventory,omitempty"`
 	// Error says why the last run could not verify the repository or remove the expired backups.
 	Error string `json:"error,omitempty"`
+}
+
+// MemoOf is like [ParseMemo], and applies the job's acknowledgment. An acknowledgment names the time of a loss, so that it
+// never covers a later loss, whatever the clocks say.
+func MemoOf(j *job.Job, text json.RawMessage) Memo {
+	m := ParseMemo(text)
+	if m.DamageFound.Equal(j.Acknowledged) {
+		m.Inventory.Acknowledge()
+	}
+	return m
 }
 
 // ParseMemo decodes a memo. If the memo is unreadable, the result describes a schedule without backups.

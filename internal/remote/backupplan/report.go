@@ -17,7 +17,7 @@ type State string
 const (
 	Late       State = "late"       // No backup has finished for too long, whatever the reason.
 	Incomplete State = "incomplete" // The newest backup lacks data.
-	Damaged    State = "damaged"    // A verification has recently found damaged backups.
+	Damaged    State = "damaged"    // Kept backups are damaged or have vanished, and no operator has acted.
 	Failing    State = "failing"    // The job is stuck, or its last run could not verify or clean up the repository.
 	Paused     State = "paused"
 	Pending    State = "pending" // The first backup has not finished, and is not late.
@@ -32,8 +32,7 @@ const (
 	minGrace = time.Minute
 	// maxSkew is how far a backup's time may be in the future. A later time would hide that backups have stopped.
 	maxSkew = 15 * time.Minute
-	// damageReported is how long damage to older backups is reported. A permanent report would push the operator to
-	// remove backups that are mostly intact.
+	// damageReported is how long damage is reported below feature level 5, where an operator cannot acknowledge it.
 	damageReported = 7 * 24 * time.Hour
 )
 
@@ -72,7 +71,7 @@ func Reports(all []job.Status, now time.Time) (reports []Report) {
 // ReportOf returns the report of a job of the kind [job.Backup].
 func ReportOf(s *job.Status, now time.Time) Report {
 	spec, _ := SpecOf(&s.Job) // Invalid settings make each run fail, and appear in the job's status.
-	m := ParseMemo(s.State.Memo)
+	m := MemoOf(&s.Job, s.State.Memo)
 	r := Report{
 		Name: s.Name, Spec: spec, Interval: s.Job.Interval, State: OK, Backup: m.Backup, Problems: problems(s, &m, now),
 		Last: m.Complete, Age: max(now.Sub(cmp.Or(m.Complete, s.Job.Start.Time)), 0),
@@ -107,7 +106,9 @@ func problems(s *job.Status, m *Memo, now time.Time) map[State]string {
 	if m.Omitted != "" {
 		all[Incomplete] = "the newest backup is incomplete: " + m.Omitted
 	}
-	if m.Damaged > 0 && now.Sub(m.DamageFound) < damageReported {
+	if losses := m.Inventory.losses(); losses != "" {
+		all[Damaged] = losses
+	} else if m.Inventory == nil && m.Damaged > 0 && now.Sub(m.DamageFound) < damageReported {
 		all[Damaged] = "a verification has found damage in " + display.Plural(m.Damaged, "backup")
 	}
 	if s.Health == job.Stuck {

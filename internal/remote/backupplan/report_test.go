@@ -2,6 +2,7 @@ package backupplan
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,18 @@ func TestReport(t *testing.T) {
 	}
 }
 
+func TestInventoryFitsInAMemo(t *testing.T) {
+	m := Memo{Inventory: Inventory{"1": Sound, "2": Broken}, Omitted: strings.Repeat("<", 500), Error: strings.Repeat("<", 500)}
+	for i := range maxInventory + 10 {
+		m.Inventory[fmt.Sprintf("20260701T020000Z-%08x", i)] = Vanished
+	}
+	m.Inventory.Trim()
+	text, _ := json.Marshal(m)
+	if v := m.Inventory; len(text) > 60<<10 || len(v) != maxInventory || v["1"] != Sound || v["2"] != Broken {
+		t.Errorf("the memo has %d bytes and %d backups: %.200s", len(text), len(v), v.losses())
+	}
+}
+
 func TestSpecOf(t *testing.T) {
 	for text, valid := range map[string]bool{
 		`{"keep":{"daily":7}}`:                 true,
@@ -72,6 +85,7 @@ func TestSpecOf(t *testing.T) {
 func FuzzRecords(f *testing.F) {
 	f.Add([]byte(`{"repository":"dest://d/b","keep":{"daily":7},"verify_runs":3}`), int64(time.Hour))
 	f.Add([]byte(`{"backup":"id","began":"2026-01-01T00:00:00Z","damaged":-1}`), int64(-1))
+	f.Add([]byte(`{"damage_found":"2026-01-01T00:00:00Z","inventory":{"a":"missing","b":"?"}}`), int64(1))
 	f.Fuzz(func(t *testing.T, text []byte, interval int64) {
 		j := job.Job{Kind: job.Backup, Spec: text, Interval: time.Duration(interval)}
 		s := job.StatusOf(j, job.State{Memo: text}, time.Now())

@@ -63,6 +63,9 @@ type Job struct {
 	// Spec holds the settings of the job's kind. It must not hold secrets.
 	Spec   json.RawMessage `json:"spec,omitempty"`
 	Paused bool            `json:"paused,omitempty"`
+	// Acknowledged is the time at which a backup schedule found the latest loss that an operator has acknowledged. It needs
+	// feature level 5.
+	Acknowledged time.Time `json:"acknowledged,omitzero"`
 
 	// The store sets the fields below.
 

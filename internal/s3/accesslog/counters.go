@@ -1,6 +1,10 @@
 package accesslog
 
 import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -62,8 +66,8 @@ type loss struct {
 	err   error // err is the most recent error.
 }
 
-// lose counts lost lines, and schedules a warning. The caller holds l.mu.
-func (l *Logger) lose(bucket string, cause Cause, lines int, err error) {
+// lose counts lost lines, and schedules a warning. The record is nil if it is unknown. The caller holds l.mu.
+func (l *Logger) lose(bucket string, r *record, cause Cause, lines int, err error) {
 	if lines == 0 {
 		return
 	}
@@ -73,6 +77,7 @@ func (l *Logger) lose(bucket string, cause Cause, lines int, err error) {
 		key.bucket = ""
 	}
 	l.losses[key] = loss{l.losses[key].lines + lines, err}
+	l.noteGap(bucket, r, err)
 	if !l.reporting && l.stopping.Err() == nil { // Close reports the last losses.
 		l.reporting = true
 		l.tasks.Go(func() {
@@ -83,14 +88,39 @@ func (l *Logger) lose(bucket string, cause Cause, lines int, err error) {
 	}
 }
 
-// report logs the losses since its last call, and reports whether there were any.
+// noteGap keeps a loss until it is stored. The caller holds l.mu.
+func (l *Logger) noteGap(bucket string, r *record, err error) {
+	limit := maxReports
+	if r == nil { // Buckets that may have no logging must not displace the other buckets.
+		limit /= 2
+	}
+	if _, known := l.gaps[bucket]; bucket == "" || !known && len(l.gaps) >= limit {
+		return
+	}
+	gap := Gap{Time: time.Now().UTC(), Error: fmt.Sprintf("%.*s", maxGapError, err)}
+	if r != nil {
+		gap.Setting = r.version
+	}
+	l.gaps[strings.Clone(bucket)] = gap
+}
+
+// report logs the losses since its last call, and stores the gaps. It reports whether it must be called again.
 func (l *Logger) report() bool {
 	l.mu.Lock()
-	losses := l.losses
-	l.losses, l.reporting = map[lossKey]loss{}, len(losses) > 0
+	losses, gaps := l.losses, maps.Clone(l.gaps)
+	again := len(losses)+len(gaps) > 0 && l.stopping.Err() == nil
+	l.losses, l.reporting = map[lossKey]loss{}, again
 	l.mu.Unlock()
 	for key, loss := range losses {
 		l.cfg.Log.Warn("lines of an S3 access log were lost", "bucket", key.bucket, "cause", key.cause.String(), "lines", loss.lines, "err", loss.err)
 	}
-	return len(losses) > 0
+	ctx, cancel := context.WithTimeout(l.looking, attemptTimeout)
+	defer cancel()
+	// The outage that has cost the lines can also fail this write, which the next call then repeats.
+	if len(gaps) > 0 && l.storage.saveGaps(ctx, gaps) == nil {
+		l.mu.Lock()
+		maps.DeleteFunc(l.gaps, func(bucket string, gap Gap) bool { return gap == gaps[bucket] })
+		l.mu.Unlock()
+	}
+	return again
 }

@@ -9,6 +9,8 @@
 //  2. The line joins a batch in its bucket's queue. A batch keeps the setting under which its requests were made.
 //  3. The queue's goroutine authorizes the setting's owner again, and stores the batch as one object.
 //
+// A Logger that loses lines stores a [Gap]. [Check] reports the gaps, and the logs whose next delivery would be refused.
+//
 // The following invariants hold:
 //
 //   - A request never waits for I/O, and never writes to the node's log.

@@ -55,6 +55,8 @@ type storage interface {
 	// withdraw removes the delivered object n if the record's target has been removed, and the content of n still has the
 	// given MD5. It fails with a *refusal if the target has been removed, but the object may remain.
 	withdraw(ctx context.Context, r *record, n foci.Name, sum [md5.Size]byte) error
+	// saveGaps stores the gaps of the buckets whose settings have not changed since. It can be repeated after any error.
+	saveGaps(ctx context.Context, gaps map[string]Gap) error
 }
 
 // Config holds the dependencies of a [Logger].
@@ -86,7 +88,8 @@ type Logger struct {
 	queues      map[string]*queue
 	queuedBytes int
 	losses      map[lossKey]loss
-	reporting   bool // reporting reports whether a goroutine logs the losses.
+	gaps        map[string]Gap // gaps holds the gaps that are not stored yet, by bucket.
+	reporting   bool           // reporting reports whether a goroutine logs the losses.
 }
 
 // heldLines are the lines of a bucket whose setting is not in the cache.
@@ -107,7 +110,7 @@ func newLogger(cfg Config, s storage) *Logger {
 	cfg.Counters, cfg.Interval = cmp.Or(cfg.Counters, new(Counters)), cmp.Or(cfg.Interval, defaultInterval)
 	l := &Logger{
 		cfg: cfg, storage: s, settings: ttlcache.New[*record](maxSettings, reserved.CacheTime), slots: make(chan struct{}, maxDeliveries),
-		held: map[string]*heldLines{}, queues: map[string]*queue{}, losses: map[lossKey]loss{},
+		held: map[string]*heldLines{}, queues: map[string]*queue{}, losses: map[lossKey]loss{}, gaps: map[string]Gap{},
 	}
 	l.stopping, l.stop = context.WithCancel(context.Background())
 	l.looking, l.endLookups = context.WithCancel(context.Background())
@@ -186,9 +189,9 @@ func (l *Logger) add(e *event, now time.Time) {
 	defer l.mu.Unlock()
 	switch stopped := l.stopping.Err() != nil; {
 	case stopped && known:
-		l.lose(e.bucket, Failed, 1, errStopped)
+		l.lose(e.bucket, r, Failed, 1, errStopped)
 	case stopped:
-		l.lose("", Unknown, 1, errStopped)
+		l.lose("", nil, Unknown, 1, errStopped)
 	case known:
 		l.enqueue(e.bucket, r, e.began, line)
 	default:
@@ -201,7 +204,7 @@ func (l *Logger) hold(bucket string, began time.Time, line []byte) {
 	h := l.held[bucket]
 	if h == nil {
 		if len(l.held) >= maxLookups {
-			l.lose("", Unknown, 1, errLookups)
+			l.lose("", nil, Unknown, 1, errLookups)
 			return
 		}
 		own := strings.Clone(bucket) // A substring would keep the request's headers alive.
@@ -241,9 +244,9 @@ func (l *Logger) release(bucket string) bool {
 		}
 	}
 	if err != nil {
-		l.lose(bucket, Unknown, len(h.lines)+h.dropped, err)
+		l.lose(bucket, nil, Unknown, len(h.lines)+h.dropped, err)
 	} else if r != nil {
-		l.lose(bucket, Overflow, h.dropped, errOverflow)
+		l.lose(bucket, r, Overflow, h.dropped, errOverflow)
 	}
 	if len(waiting.lines) > 0 || waiting.dropped > 0 {
 		return true

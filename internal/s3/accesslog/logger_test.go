@@ -27,6 +27,7 @@ type fakeStorage struct {
 	errs      map[string]error // errs is indexed by "read BUCKET" and "deliver BUCKET".
 	delivered []*batch
 	checks    int
+	gaps      []map[string]Gap
 }
 
 var errHang = errors.New("hang")
@@ -70,6 +71,10 @@ func (f *fakeStorage) deliver(ctx context.Context, b *batch) error {
 
 func (f *fakeStorage) withdraw(ctx context.Context, _ *record, _ foci.Name, _ [md5.Size]byte) error {
 	return f.call(ctx, "withdraw", func() { f.checks++ })
+}
+
+func (f *fakeStorage) saveGaps(ctx context.Context, gaps map[string]Gap) error {
+	return f.call(ctx, "save gaps", func() { f.gaps = append(f.gaps, gaps) })
 }
 
 // rig is a Logger in a synctest bubble. The buckets "one" and "two" have logging.

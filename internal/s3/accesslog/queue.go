@@ -61,7 +61,7 @@ func (l *Logger) enqueue(bucket string, r *record, began time.Time, line []byte)
 		cost += batchCost
 	}
 	if q.bytes+cost > maxQueue() || l.queuedBytes+cost > 4*maxQueue() {
-		l.lose(q.bucket, Overflow, 1, errOverflow)
+		l.lose(q.bucket, r, Overflow, 1, errOverflow)
 		return
 	}
 	if b == nil {
@@ -134,9 +134,9 @@ func (l *Logger) deliverOldest(q *queue) bool {
 	l.queuedBytes -= cost
 	l.cfg.Counters.waiting.Add(-int64(b.lines))
 	if refused, ok := errors.AsType[*refusal](err); ok {
-		l.lose(b.bucket, refused.cause, b.lines, err)
+		l.lose(b.bucket, b.record, refused.cause, b.lines, err)
 	} else if err != nil {
-		l.lose(b.bucket, Failed, b.lines, err)
+		l.lose(b.bucket, b.record, Failed, b.lines, err)
 	} else {
 		l.cfg.Counters.delivered.Add(int64(b.lines))
 	}

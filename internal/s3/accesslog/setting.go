@@ -3,6 +3,7 @@ package accesslog
 import (
 	"crypto/rand"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -81,7 +82,8 @@ type record struct {
 	// TargetMarker distinguishes the target from a later bucket of the same name; see [catalog.Catalog.Marker].
 	TargetMarker string `json:"target_marker"`
 
-	text string // text is the record's content. Equal texts mean equal records.
+	text    string // text is the record's content. Equal texts mean equal records.
+	version string // version changes whenever the logging is set, even to the same text.
 }
 
 // parseRecord decodes the record of a bucket. It fails with Corrupt if the record is malformed.
@@ -105,6 +107,15 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.err.Error() }
 func (r *refusal) Unwrap() error { return r.err }
+
+// reason returns the text of the error without its remedy.
+func (r *refusal) reason() string {
+	e, ok := errors.AsType[*foci.Error](r.err)
+	if !ok {
+		return r.Error()
+	}
+	return (&foci.Error{Kind: e.Kind, Where: e.Where, Msg: e.Msg}).Error()
+}
 
 func badTarget(bucket, why, fix string) error {
 	return &refusal{NoTarget, &foci.Error{Kind: foci.Invalid, Where: fmt.Sprintf("target bucket %q", bucket), Msg: why, Fix: fix}}

@@ -45,6 +45,11 @@ func Verify(ctx context.Context, s *client.Session, bucket string) error {
 	if r == nil {
 		return err
 	}
+	return c.verify(ctx, bucket, r)
+}
+
+// verify fails with a *refusal if a record's owner or target prevents deliveries.
+func (c cluster) verify(ctx context.Context, bucket string, r *record) error {
 	if err := c.authorize(ctx, bucket, r, r.SampleName(bucket)); err != nil {
 		return err
 	}
@@ -63,6 +68,23 @@ func Set(ctx context.Context, s *client.Session, bucket string, setting Setting,
 	conditions := map[string]string{"aws:securetransport": "true", iam.TLSVersion: "1.3"}
 	r := &record{Setting: setting, Owner: job.Owner{Name: user, Conditions: conditions}, OwnerOrigin: origin}
 	return cluster{session: s}.write(ctx, bucket, r)
+}
+
+// Restart is like [Set], but keeps the stored owner if that owner is the user and still has access. The owner may be a
+// derived pair, which Set refuses, or may depend on the conditions of its original request.
+func Restart(ctx context.Context, s *client.Session, bucket string, setting Setting, user string) error {
+	c := cluster{session: s}
+	r, err := c.read(ctx, bucket)
+	if err != nil && foci.KindOf(err) != foci.Corrupt {
+		return err
+	}
+	if r != nil && r.Owner.Name == user {
+		r.Setting = setting
+		if err := c.write(ctx, bucket, r); foci.KindOf(err) != foci.Denied {
+			return err
+		}
+	}
+	return Set(ctx, s, bucket, setting, user)
 }
 
 // Remove turns a bucket's logging off. It succeeds if logging is already off.
@@ -86,7 +108,7 @@ func (c cluster) catalog() *catalog.Catalog { return catalog.New(c.session, time
 func (c cluster) enabled() bool { return peer.Of(c.session.Client()).Allows(feature.Autonomy) }
 
 func (c cluster) read(ctx context.Context, bucket string) (*record, error) {
-	text, err := c.catalog().Read(ctx, bucket, catalog.Logging)
+	text, info, err := c.catalog().ReadWithInfo(ctx, bucket, catalog.Logging)
 	if err != nil || text == nil {
 		return nil, err
 	}
@@ -94,6 +116,7 @@ func (c cluster) read(ctx context.Context, bucket string) (*record, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.version = info.Written.String()
 	if r.TargetBucket == bucket { // The record belongs to the present bucket, even if a restore has given it a new marker.
 		if r.TargetMarker, err = c.catalog().Marker(ctx, bucket); r.TargetMarker == "" {
 			return nil, err

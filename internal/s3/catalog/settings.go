@@ -18,13 +18,13 @@ import (
 // miss changes that other servers made within the last second.
 func (c *Catalog) Setting(ctx context.Context, bucket string, d *Document) (any, error) {
 	return c.settings.Find(ctx, d.Prefix+bucket, c.now(), func(ctx context.Context) (any, error) {
-		text, dialect, err := c.readWithDialect(peer.AllowWitnesses(ctx), bucket, d)
+		text, info, err := c.ReadWithInfo(peer.AllowWitnesses(ctx), bucket, d)
 		if err != nil || text == nil {
 			return nil, err
 		}
 		var v any
 		if d.parseStored != nil {
-			v, err = d.parseStored(bucket, text, dialect)
+			v, err = d.parseStored(bucket, text, string(info.Meta))
 		} else {
 			v, err = d.Parse(bucket, text)
 		}
@@ -37,26 +37,27 @@ func (c *Catalog) Setting(ctx context.Context, bucket string, d *Document) (any,
 
 // Read returns a bucket's setting, or nil if the bucket does not have that setting.
 func (c *Catalog) Read(ctx context.Context, bucket string, d *Document) ([]byte, error) {
-	text, _, err := c.readWithDialect(ctx, bucket, d)
+	text, _, err := c.ReadWithInfo(ctx, bucket, d)
 	return text, err
 }
 
-func (c *Catalog) readWithDialect(ctx context.Context, bucket string, d *Document) (text []byte, dialect string, err error) {
+// ReadWithInfo is like [Catalog.Read], and also describes the setting's record.
+func (c *Catalog) ReadWithInfo(ctx context.Context, bucket string, d *Document) (text []byte, info client.Info, err error) {
 	r, err := c.session.Get(ctx, d.record(bucket), client.GetOptions{})
 	if err != nil {
 		if foci.KindOf(err) == foci.NotFound {
-			return nil, "", nil
+			return nil, info, nil
 		}
-		return nil, "", err
+		return nil, info, err
 	}
 	defer r.Close()
 	if d.bound {
 		if leftover, err := c.isLeftover(ctx, bucket, &r.Info); err != nil || leftover {
-			return nil, "", err
+			return nil, info, err
 		}
 	}
 	text, err = io.ReadAll(r)
-	return text, string(r.Meta), err
+	return text, r.Info, err
 }
 
 // Store stores a setting of the bucket.

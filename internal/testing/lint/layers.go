@@ -187,6 +187,7 @@ var sideways = map[string]string{
 	"internal/filesys/fsadmin -> internal/filesys/fscopy":        "the status is read with the same parallel reads",
 	"internal/filesys/fsclone -> internal/filesys/fscopy":        "a clone stores a copy of the metadata",
 	"internal/filesys/fsreplica -> internal/filesys/*":           "a mirrored file system is a series of copied snapshots",
+	"internal/operate/doctor -> internal/s3/accesslog":           "an access log that has ended is a finding",
 	"internal/cli -> internal/cli/*":                             "the root command lists the commands of each section",
 	"internal/cli/settings -> internal/cli/localcluster":         "a local cluster sets the default ports",
 	"internal/testing/testcluster -> internal/testing/testports": "test nodes listen on reserved ports",
