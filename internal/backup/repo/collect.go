@@ -21,7 +21,7 @@ func Remove(ctx context.Context, s Store, id string) error {
 	}
 	unfinished, err := exists(ctx, s, id, draftSuffix)
 	if unfinished {
-		err = markRemoved(ctx, s, id)
+		err = s.Put(ctx, rootPath(id, removedSuffix), []byte("This backup was removed before it was complete.\n"))
 	}
 	if err != nil {
 		return err
@@ -29,8 +29,12 @@ func Remove(ctx context.Context, s Store, id string) error {
 	return deleteRoots(ctx, s, id)
 }
 
+// goneSuffix is the suffix of the mark that [Discard] leaves. The mark does not invalidate a manifest, so that an operator
+// can still recover the backup from a store with versioning.
+const goneSuffix = ".gone"
+
 func markRemoved(ctx context.Context, s Store, id string) error {
-	return s.Put(ctx, rootPath(id, removedSuffix), []byte("This backup was removed.\n"))
+	return s.Put(ctx, rootPath(id, goneSuffix), []byte("An operator has removed this backup.\n"))
 }
 
 // Discard removes backups at an operator's request, and frees their space. It leaves a mark for each backup of a schedule,
@@ -38,12 +42,12 @@ func markRemoved(ctx context.Context, s Store, id string) error {
 func Discard(ctx context.Context, s Store, backups []Backup) (Freed, error) {
 	var unmarked []string // A full store refuses the marks until space has been freed.
 	for _, b := range backups {
+		if err := Remove(ctx, s, b.ID); err != nil {
+			return Freed{}, err
+		}
 		mayBeScheduled := b.Manifest == nil || b.Manifest.Schedule != ""
 		if mayBeScheduled && (len(unmarked) > 0 || markRemoved(ctx, s, b.ID) != nil) {
 			unmarked = append(unmarked, b.ID)
-		}
-		if err := Remove(ctx, s, b.ID); err != nil {
-			return Freed{}, err
 		}
 	}
 	freed, err := Collect(ctx, s)
@@ -60,7 +64,7 @@ func Discard(ctx context.Context, s Store, backups []Backup) (Freed, error) {
 
 // IsMarkedRemoved reports whether a backup has the mark of a deliberate removal; see [Discard].
 func IsMarkedRemoved(ctx context.Context, s Store, id string) (bool, error) {
-	return exists(ctx, s, id, removedSuffix)
+	return exists(ctx, s, id, goneSuffix)
 }
 
 func deleteRoots(ctx context.Context, s Store, id string) error {

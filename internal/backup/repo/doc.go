@@ -7,7 +7,8 @@
 //	backups/ID.json     the [Manifest] of a complete backup
 //	backups/ID.copy     a second copy of that manifest
 //	backups/ID.draft    the manifest of a backup that is running or was interrupted
-//	backups/ID.removed  a mark that cancels an unfinished backup, or shows that a scheduled backup was removed deliberately
+//	backups/ID.removed  a mark that cancels an unfinished backup
+//	backups/ID.gone     a mark that shows a schedule that an operator has removed the backup
 //	data/PART/ID-N.cat  a layer of a catalog
 //	data/PART/ID-N.pack records, as frames of package archive
 //	damaged/PART/NAME   a mark that keeps new backups from using the damaged file data/PART/NAME

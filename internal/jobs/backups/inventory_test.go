@@ -123,6 +123,34 @@ func TestDeliberateRemovalIsNoLoss(t *testing.T) {
 	}
 }
 
+// appendOnlyStore refuses all deletions.
+type appendOnlyStore struct{ *rig }
+
+func (appendOnlyStore) Delete(context.Context, string) error { return os.ErrPermission }
+
+func TestRefusedRemovalKeepsTheBackup(t *testing.T) {
+	r, older, newer := newHistory(t, feature.Newest)
+	all, err := repo.List(t.Context(), r)
+	must(t, err)
+	if _, err := repo.Discard(t.Context(), appendOnlyStore{r}, all); !errors.Is(err, os.ErrPermission) {
+		t.Fatal(err)
+	}
+	r.want(0, older, newer)
+	r.lose("backups/" + older + ".json")
+	r.wantLoss(older + `\) vanished`)
+}
+
+func TestVersionedStoreCanUndoARemoval(t *testing.T) {
+	r, older, newer := newHistory(t, feature.Newest)
+	all, err := repo.List(t.Context(), r)
+	must(t, err)
+	undelete := r.lose("backups/" + older + ".*")
+	_, err = repo.Discard(t.Context(), r, all[:1])
+	must(t, err)
+	undelete()
+	r.want(0, older, newer)
+}
+
 func TestBackupWithAMissingFileDisplacesNoGoodBackup(t *testing.T) {
 	r, older, newer := newHistory(t, feature.Newest)
 	r.lose("data/*/" + newer + "*.pack")
