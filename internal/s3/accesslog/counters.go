@@ -81,7 +81,7 @@ func (l *Logger) lose(bucket string, r *record, cause Cause, lines int, err erro
 	if !l.reporting && l.stopping.Err() == nil { // Close reports the last losses.
 		l.reporting = true
 		l.tasks.Go(func() {
-			for l.report() {
+			for l.report(l.looking) {
 				l.pause(reportInterval)
 			}
 		})
@@ -105,7 +105,7 @@ func (l *Logger) noteGap(bucket string, r *record, err error) {
 }
 
 // report logs the losses since its last call, and stores the gaps. It reports whether it must be called again.
-func (l *Logger) report() bool {
+func (l *Logger) report(ctx context.Context) bool {
 	l.mu.Lock()
 	losses, gaps := l.losses, maps.Clone(l.gaps)
 	again := len(losses)+len(gaps) > 0 && l.stopping.Err() == nil
@@ -114,7 +114,7 @@ func (l *Logger) report() bool {
 	for key, loss := range losses {
 		l.cfg.Log.Warn("lines of an S3 access log were lost", "bucket", key.bucket, "cause", key.cause.String(), "lines", loss.lines, "err", loss.err)
 	}
-	ctx, cancel := context.WithTimeout(l.looking, attemptTimeout)
+	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 	defer cancel()
 	// The outage that has cost the lines can also fail this write, which the next call then repeats.
 	if len(gaps) > 0 && l.storage.saveGaps(ctx, gaps) == nil {

@@ -30,6 +30,8 @@ const (
 	// buckets have no logging, so a lookup must not hold up a node that has lost its quorum.
 	closeTimeout       = 10 * time.Second
 	closeLookupTimeout = 3 * time.Second
+	// closeGapsTimeout is the further time in which Close stores the gaps, including those that closeTimeout has caused.
+	closeGapsTimeout = time.Second
 
 	maxSettings = 10_000   // maxSettings is the size of a generation of the cache.
 	maxLookups  = 4096     // maxLookups limits the buckets with held lines.
@@ -126,7 +128,9 @@ func (l *Logger) Close() {
 	defer time.AfterFunc(closeLookupTimeout, l.endLookups).Stop()
 	defer time.AfterFunc(closeTimeout, l.endDelivery).Stop()
 	l.tasks.Wait()
-	l.report()
+	ctx, cancel := context.WithTimeout(context.Background(), closeGapsTimeout)
+	defer cancel()
+	l.report(ctx)
 }
 
 // pause waits for the given time, or until Close is called.

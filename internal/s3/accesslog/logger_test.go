@@ -74,6 +74,9 @@ func (f *fakeStorage) withdraw(ctx context.Context, _ *record, _ foci.Name, _ [m
 }
 
 func (f *fakeStorage) saveGaps(ctx context.Context, gaps map[string]Gap) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	return f.call(ctx, "save gaps", func() { f.gaps = append(f.gaps, gaps) })
 }
 
@@ -230,6 +233,9 @@ func TestCloseDelivers(t *testing.T) {
 		r.want(2, 0, map[string]int64{"failed": 1})
 		if took := time.Since(began); took != closeTimeout || !strings.Contains(r.log.String(), "bucket=two cause=failed lines=1") {
 			r.t.Errorf("Close took %v, and logged %q", took, r.log.String())
+		}
+		if len(r.fake.gaps) != 1 || r.fake.gaps[0]["two"].Time.IsZero() {
+			r.t.Errorf("Close stored the gaps %v", r.fake.gaps)
 		}
 	})
 }
