@@ -189,6 +189,7 @@ func (p *placement) fragile(names []string, t layout.Tolerance) Finding {
 	}
 	for _, name := range names {
 		f.Risks = append(f.Risks, failureRisks("bucket "+name, t.DataNodes == 0)...)
+		f.Risks = append(f.Risks, diskRisks(name, len(groups))...)
 	}
 	if p.Buckets[names[0]].LowRedundancyAccepted {
 		f.markBucketAccepted(names[0])

@@ -54,6 +54,14 @@ func failureRisks(subject string, losesData bool) []string {
 	return []string{subject + " stops"}
 }
 
+// diskRisks returns the risks that one failed disk has for a replicated bucket. The empty name means the default groups.
+func diskRisks(bucket string, replicas int) []string {
+	if replicas >= safeGroups {
+		return nil
+	}
+	return failureRisks("bucket "+bucket+" without one disk", replicas == 1)
+}
+
 // gradedRisks returns one risk for each grade from 0 to the given grade, so that an acceptance covers the lower grades too.
 func gradedRisks(subject string, grade int) (risks []string) {
 	for g := range grade + 1 {

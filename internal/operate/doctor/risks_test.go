@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
@@ -17,10 +18,19 @@ func TestWorseRiskWarnsAgain(t *testing.T) {
 	}
 	openFiles := func(n uint64) Finding { return ofNode(client.NodeReport{OpenFiles: n, MaxFiles: 1000}) }
 	groups := func(nodes, defaults string) Finding { return Groups(clusterOf(t, nodes, defaults))[0] }
+	// The finding about the users replaces that about the default groups while a node is down or data is moving.
+	users := func(defaults string) Finding {
+		l, _ := clusterOf(t, "123", defaults)
+		l.DefaultErasure = &layout.Placement{Groups: []foci.Group{1, 2, 3}}
+		found := Groups(l, nil)
+		return found[len(found)-1]
+	}
 	for _, test := range []struct{ accepted, noWorse, worse Finding }{
 		{percentFree(4), percentFree(9), percentFree(2)},
 		{openFiles(100), openFiles(200), openFiles(900)},
 		{groups("1 2 2", "1,2"), groups("1 1 2", "1,2"), groups("1 1 1", "1")},
+		{groups("123 123 123", "1,2,3"), groups("123 1 1", "1,2,3"), groups("1 1 1", "1")},
+		{groups("1 2 2", "1,2"), users("1,2"), users("1")},
 	} {
 		base, _ := clusterOf(t, "1", "1")
 		l, err := (&layout.RiskChange{Accept: test.accepted.RiskIDs()}).Apply(base.Layout)

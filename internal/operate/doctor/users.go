@@ -24,14 +24,13 @@ func (p *placement) fragileUsers() []Finding {
 	if better == nil { // The groups have to share nodes.
 		better = slices.Sorted(slices.Values(candidates[:safeGroups]))
 	}
-	losesData := len(defaults) == 1
 	f := Finding{
 		Kind: Redundancy, Thing: layout.RegroupSubject(""),
 		Why:    "the users and settings have fewer than three copies, so the failure of one disk can stop S3 for every bucket",
 		Remedy: "store three copies with " + layout.GroupsCommand("", layout.GroupList(better)),
-		Risks:  failureRisks("S3 with one failed disk", losesData),
+		Risks:  diskRisks("", len(defaults)),
 	}
-	if losesData {
+	if len(defaults) == 1 {
 		f.Why += ", and the loss of that disk loses users and settings"
 	}
 	return []Finding{f}
