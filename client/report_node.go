@@ -39,6 +39,10 @@ type NodeReport struct {
 	// CertificateLifetime is the time from the issue of the node's certificate to its expiry. Older releases omit it.
 	CertificateLifetime time.Duration `json:"certificate_lifetime_ns,omitempty"`
 
+	// Expiries lists the other certificates that the node depends on. Releases before 0.7.0 omit it and Directory.
+	Expiries  []Expiry        `json:"expiries,omitempty"`
+	Directory DirectoryReport `json:"directory,omitzero"`
+
 	SealingKeys   [][]byte `json:"sealing_keys,omitempty"`    // SealingKeys has one SealingKey for each cluster key. Older releases omit it.
 	AuthFileError string   `json:"auth_file_error,omitempty"` // AuthFileError says why the cluster key or certificate file cannot be loaded, or is empty.
 
@@ -153,6 +157,9 @@ type BackendReport struct {
 	// section.
 	KeepsHistory bool `json:"keeps_history,omitempty"`
 
+	// Growth is zero while the backend is not served. Releases before 0.7.0 omit it.
+	Growth GrowthReport `json:"growth,omitzero"`
+
 	// Opening names the present step of a backend that its node is still opening, and OpenPart is the progress of that
 	// step from 0 to 1. NotReady is set too.
 	Opening  string  `json:"opening,omitempty"`
@@ -162,6 +169,8 @@ type BackendReport struct {
 	IndexDir string `json:"index_dir,omitempty"`
 	// IndexFree is the free space on the device of IndexDir.
 	IndexFree uint64 `json:"index_free_bytes,omitempty"`
+	// IndexReserve is the free space below which the index leaves that device. Releases before 0.7.0 omit it.
+	IndexReserve uint64 `json:"index_reserve_bytes,omitempty"`
 	// IndexMisplaced says why the index is not where the node's configuration puts it.
 	IndexMisplaced string `json:"index_misplaced,omitempty"`
 	// IndexPending reports that the configured place needs a higher feature level than the backend had when it was opened.

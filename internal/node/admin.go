@@ -26,6 +26,7 @@ type adminService struct {
 	guard     *quorumGuard
 	layouts   *layoutService
 	keyFile   *keyFile
+	outlook   *outlook
 	repairer  *antientropy.Repairer
 	collector *chunkgc.Collector
 	filler    *rebalance.Filler
@@ -76,6 +77,8 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 		return ad.describeDisks(), nil
 	case status.AskHealing:
 		return ad.healer.Status(ad.running)
+	case wire.AskExpiries:
+		return ad.outlook.storedExpiries()
 	case status.AskLayout:
 		return ad.describeLayout()
 	case status.AskRepair:

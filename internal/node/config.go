@@ -59,6 +59,9 @@ type Config struct {
 	// MasterKeys holds the master keys of a node that has no MasterKeyFile. Nil means no keys.
 	MasterKeys *keyring.Masters
 
+	// Expiries adds to the node's reports. Nil means that the process has no listeners and runs no jobs.
+	Expiries ExpirySource
+
 	// Multicast is the multicast group and port for node discovery, which needs a cluster key in Auth.
 	// Zero disables multicast.
 	Multicast netip.AddrPort

@@ -21,6 +21,7 @@
 //   - [quorumGuard] tracks clock skew and layout divergence (guard.go).
 //   - [quotaGuard] checks writes against the quotas of their buckets (quota.go).
 //   - [keyFile] keeps the key ring in sync with the master key file (key_file.go).
+//   - [outlook] watches the node's directory and the growth of the backends, on one goroutine (outlook.go).
 //   - [readiness] decides whether the node can stand in for another node (readiness.go).
 //   - [slowRequests] runs and limits the requests that may wait for a disk (slow.go).
 //

@@ -119,6 +119,7 @@ func (n *Node) createParts() {
 		env: e, backends: n.backends, guard: n.guard, layouts: n.layouts, keyFile: n.keyFile,
 		repairer: n.repairer, collector: n.collector, filler: n.filler, coder: n.coder, healer: n.healer,
 	}
+	n.admin.outlook = &outlook{env: e, admin: n.admin}
 }
 
 // maxHeld limits the bytes of content that the pending writes of the node's S3 gateway hold in memory.
@@ -175,6 +176,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.replicas.quotas.run(ctx) })
 	n.tasks.Go(func() { n.settler.DropRemoved(ctx, dropInterval(n.cfg.UploadAge)) })
 	n.tasks.Go(func() { n.evidence.run(ctx) })
+	n.tasks.Go(func() { n.admin.outlook.run(ctx) })
 	n.tasks.Go(func() { n.guard.watchClock(ctx) })
 	n.tasks.Go(func() { n.keyFile.run(ctx) })
 	n.tasks.Go(func() { n.readiness.watchQuorum(ctx) })

@@ -46,6 +46,7 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	s.Moves, s.GroupWork = ad.moves(), ad.filler.RegroupStatus()
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
 	ad.describeBackends(s)
+	ad.outlook.addTo(s)
 }
 
 // describeBackends adds the node's backends to s.

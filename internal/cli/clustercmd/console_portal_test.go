@@ -29,12 +29,18 @@ func servePortal(t *testing.T, dir, lines string) (addr string, stop func()) {
 	t.Helper()
 	config := filepath.Join(dir, "foci.toml")
 	clitest.WriteFile(t, config, []byte("name = 'a'\nkey = 'cluster.key'\ndir = '.'\n[console]\nlisten = '127.0.0.1:0'\n"+lines))
+	return serveWith(t, "--config", config)
+}
+
+// serveWith runs foci serve with the given flags. It returns the console's address, if there is a console.
+func serveWith(t *testing.T, flags ...string) (addr string, stop func()) {
+	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	output, stdout := io.Pipe()
 	var running sync.WaitGroup
 	running.Go(func() {
 		defer stdout.Close()
-		cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output()}, []string{"serve", "--json", "--config", config})
+		cli.Run(ctx, &command.App{Stdout: stdout, Stderr: t.Output()}, append([]string{"serve", "--json"}, flags...))
 	})
 	stop = func() { cancel(); running.Wait() }
 	t.Cleanup(stop)

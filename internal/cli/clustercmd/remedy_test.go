@@ -80,6 +80,15 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	logQuotaAdvice:   TestEndedAccessLogsAsAdvised,
 	logOffAdvice:     TestEndedAccessLogsAsAdvised,
 
+	newSecretAdvice:         TestStoredExpiriesAsAdvised,
+	renewSecretAdvice:       TestStoredExpiriesAsAdvised,
+	removeDestinationAdvice: TestStoredExpiriesAsAdvised,
+	destinationCAAdvice:     TestStoredExpiriesAsAdvised,
+	providerTokenAdvice:     TestStoredExpiriesAsAdvised,
+	providerCAAdvice:        TestStoredExpiriesAsAdvised,
+	nodeCertificateAdvice:   TestMeshExpiriesAsAdvised,
+	growthAdvice:            TestGrowthAsAdvised,
+
 	"fetch that data with foci mirror failback": TestRestoredMirrorAsAdvised,
 	"and continue with foci mirror resume":      TestRestoredMirrorAsAdvised,
 

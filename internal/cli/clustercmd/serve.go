@@ -147,17 +147,15 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	if err != nil {
 		return err
 	}
-	cfg.Events, cfg.Now, cfg.GroupFixedBy = events, a.Now, s.placing.GroupFixedBy
+	expiring := &expiries{keys: cfg.Auth.Keys()}
+	cfg.Events, cfg.Now, cfg.GroupFixedBy, cfg.Expiries = events, a.Now, s.placing.GroupFixedBy, expiring
 	if cfg.Audit, err = c.OpenAudit(event.Of(log, event.Disk)); err != nil {
 		return err
 	}
 	defer cfg.Audit.Close()
-	var token *metrics.Token
-	if c.MetricsToken != "" {
-		if token, err = metrics.LoadToken(files.OS(), c.MetricsToken); err != nil {
-			return err
-		}
-		token.AuditTo(cfg.Audit)
+	token, err := loadMetricsToken(c.MetricsToken, cfg.Audit)
+	if err != nil {
+		return err
 	}
 	memory.Manage(ctx, log)
 	n, err := node.New(cfg)
@@ -174,6 +172,7 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	if err != nil {
 		return errors.Join(err, n.Close())
 	}
+	expiring.follow(&f)
 	if err := printServing(a, n.Status(), f.s3Addr(), f.consoleAddr()); err != nil {
 		return errors.Join(err, f.Close(), n.Close())
 	}
@@ -188,6 +187,18 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	<-ctx.Done()
 	event.Of(log, event.Role).Info("stopping")
 	return errors.Join(f.Close(), n.Close())
+}
+
+// loadMetricsToken returns nil if path is empty.
+func loadMetricsToken(path string, log *audit.Log) (*metrics.Token, error) {
+	if path == "" {
+		return nil, nil
+	}
+	token, err := metrics.LoadToken(files.OS(), path)
+	if err == nil {
+		token.AuditTo(log)
+	}
+	return token, err
 }
 
 func cancelAtEOF(r io.Reader, cancel context.CancelFunc) {

@@ -45,7 +45,9 @@ has one of these kinds:
   in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or holds damaged records
   healing             automatic healing cannot rebuild a failed disk or node, or a backend is vacant
-  certificate         a node's certificate expires within 14 days
+  certificate         a certificate of a node, of S3, of the console or of an authority expires soon
+  credential          your credential, or the secret of a destination or provider, expires soon
+  growth              a group's disk will be full within 30 days at the recent rate of growth
   cluster key         a key or certificate file is invalid, or a stored secret needs a missing key
   deny list           a node's deny file is missing or unreadable, or has an invalid line
   open files          a node's limit on open files and connections is too low

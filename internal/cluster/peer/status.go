@@ -20,6 +20,7 @@ func (p *Peer) Status() report.NodeReport {
 	}
 	if certs := p.cfg.Mesh.Auth.Certificates(); certs != nil {
 		s.Certificate, s.CertificateLifetime, s.DenyError = certs.Ends(), certs.Lifetime(), certs.DenyError()
+		s.Expiries = certs.Expiries()
 		s.AuthFileError = cmp.Or(p.cfg.Mesh.Auth.Keys().FileError(time.Now()), certs.FileError())
 	}
 	for _, a := range p.cfg.Addresses {
@@ -31,6 +32,17 @@ func (p *Peer) Status() report.NodeReport {
 	s.Served = servedByClass(p.mesh.Served())
 	p.cfg.Host.Describe(&s)
 	return s
+}
+
+// CredentialExpiry describes the credential file of this process, after renewing the file if that is due. The result is zero
+// if the process has no such file.
+func (p *Peer) CredentialExpiry() report.Expiry {
+	certs := p.cfg.Mesh.Auth.Certificates()
+	if all := certs.Expiries(); len(all) == 0 || all[0].What != report.ExpiringCredential {
+		return report.Expiry{}
+	}
+	p.renewal.Settle(p.mesh.Peers)
+	return certs.Expiries()[0]
 }
 
 // servedByClass sums request statistics by class. Pings do not count as

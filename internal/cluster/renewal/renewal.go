@@ -120,6 +120,9 @@ func (r *Renewal) Run(ctx context.Context, links func() []*mesh.Link) {
 	if r.certs == nil {
 		return
 	}
+	if r.certs.Issues() { // This process needs no link to renew its certificate.
+		r.Check()
+	}
 	var pause time.Duration
 	var last time.Time // time of the last renewal attempt
 	for {

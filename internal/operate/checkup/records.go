@@ -62,6 +62,8 @@ var checks = []struct {
 	{"snapshot schedules", true, (*reader).checkSchedules},
 	{"access logs", true, (*reader).checkAccessLogs},
 	{jobsCheck, true, (*reader).checkJobs},
+	{"expiry", true, (*reader).checkStoredExpiries},
+	{"gateways", false, (*reader).checkClients},
 	{healingCheck, false, (*reader).checkHealing},
 }
 

@@ -24,6 +24,7 @@ func (s *Summary) Rows() []Row {
 			s.Nodes.Up, s.Nodes.Total, s.Keepers.Up, s.Keepers.Total, s.Disks.Up, s.Disks.Total)},
 		{"data", s.dataText()},
 		{"disk space", s.Capacity.diskText()},
+		{"growth", growthText(s.Growth)},
 		{"repairs", s.repairsText()},
 		{"healing", healingText(s.Healing)},
 		{"scrub", s.Scrub.text()},

@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/remote/backupplan"
 )
@@ -38,6 +39,8 @@ type Summary struct {
 	Capacity  Capacity  `json:"capacity"`
 	Repairs   []Repair  `json:"repairs"`
 	Scrub     Scrub     `json:"scrub"`
+	// Growth describes the disk that will be full first. It is nil until a node has observed its disks for a day.
+	Growth *doctor.Forecast `json:"growth"`
 	// Healing is nil if the state of healing could not be read.
 	Healing *client.HealingStatus `json:"healing"`
 	// Backups has an entry for each backup schedule. It is nil if the schedules could not be read.
@@ -104,6 +107,7 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 		Findings: append([]Finding{}, d.Findings...), Notes: append([]Finding{}, d.Notes...), Skipped: append([]Skipped{}, d.Skipped...),
 	}
 	s.Capacity.UserData, s.Capacity.Room = o.content(), o.room(s.Disks)
+	s.Growth = o.firstForecast()
 	if o.Records.errOf(jobsCheck) == nil {
 		s.Backups = append([]backupplan.Report{}, backupplan.Reports(o.Records.jobs, o.Time)...)
 	}

@@ -12,11 +12,10 @@ import (
 
 // Thresholds for early warnings.
 const (
-	maxClockSkew    = time.Second         // clock skew relative to the other nodes
-	minCertValidity = 14 * 24 * time.Hour // remaining validity; renewal starts 30 days before expiry
-	minFreeFraction = 0.1                 // minimum free fraction of the space that Foci may use
-	minFileLimit    = 4096                // minimum open file limit; large clusters need more
-	maxFileUsage    = 0.8                 // maximum used fraction of the open file limit
+	maxClockSkew    = time.Second // clock skew relative to the other nodes
+	minFreeFraction = 0.1         // minimum free fraction of the space that Foci may use
+	minFileLimit    = 4096        // minimum open file limit; large clusters need more
+	maxFileUsage    = 0.8         // maximum used fraction of the open file limit
 )
 
 // Health returns the problems that the nodes report about themselves. [Examine] finds the nodes
@@ -35,13 +34,14 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.disks(n)
 		e.shards(n)
 		e.doubts(n)
-		e.certificate(n, now)
+		e.found = append(e.found, RunningOut(n, now)...)
 		e.denyList(n)
 		e.authFiles(n)
 		e.masterKeys(n)
 		e.files(n)
 	}
 	e.slowDisks(nodes)
+	e.growth(nodes)
 	e.stuckMoves(nodes, l)
 	e.stuckChange(l.GroupChange)
 	e.retention(nodes)
@@ -142,18 +142,6 @@ const freeSpace = "delete objects with foci rm KEY, then run foci gc --wait"
 // replaceDisk returns the remedy that moves a backend's data to another disk of the same node.
 func replaceDisk(n *client.NodeStatus, b *client.BackendReport) string {
 	return fmt.Sprintf("add another disk with foci backend add %s --group %d --dir DIR --wait, then run foci backend remove %s", n.Name, b.Group, b.ID.Short())
-}
-
-func (e *examination) certificate(n *client.NodeStatus, now time.Time) {
-	ends, margin := n.Node.Certificate, minCertValidity
-	if lifetime := n.Node.CertificateLifetime; lifetime > 0 {
-		margin = min(margin, lifetime/6) // Renewal starts when a third of the lifetime remains.
-	}
-	if ends.IsZero() || ends.Sub(now) > margin {
-		return
-	}
-	e.add(Certificate, n.Name, fmt.Sprintf("the node's certificate has not been renewed and expires at %s", ends.Local().Format("2006-01-02 15:04")),
-		"to learn why renewal fails, see foci events; with [tls], start a node that has issuing_key, or replace the certificate file")
 }
 
 func (e *examination) files(n *client.NodeStatus) {

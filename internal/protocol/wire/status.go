@@ -29,6 +29,9 @@ const AskCompliance = "compliance "
 // would have. The directory may be empty.
 const AskNewDisk = "new disk "
 
+// AskExpiries asks a node when the secrets and CA certificates of destinations and OpenID providers expire. It needs protocol 9.
+const AskExpiries = "expiries"
+
 // MaxAsk is the maximum length of Ask.What. Releases before protocol 5 accept 64 bytes.
 const MaxAsk = 128
 
@@ -57,6 +60,8 @@ func (a *Ask) needs() Need {
 		return Need{Op: rights.Write, Verb: "write", Bucket: bucket}
 	case strings.HasPrefix(a.What, Do), strings.HasPrefix(a.What, AskCompliance):
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
+	case a.What == AskExpiries:
+		return Need{Op: rights.Admin, Verb: "check the stored secrets"}
 	case strings.HasPrefix(a.What, AskNewDisk):
 		return Need{Op: rights.Admin, Verb: "measure the disks of nodes"}
 	}

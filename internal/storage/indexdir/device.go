@@ -74,15 +74,20 @@ func mountPoint(fsys vfs.FS, dir string) (string, error) {
 // maxReserve limits the part of an external device's reserve that grows with the device's size.
 const maxReserve = 4 << 30
 
-// checkRoom fails unless the free space covers bytes plus reserves times the device's reserve. The reserve of an
-// external device is a hundredth of its size, because the indexes of all disks may compact at once. A negative
+// Reserve returns the free space below which indexes leave a device of the given size. The reserve is a hundredth of the
+// size, because the indexes of all disks may compact at once.
+func Reserve(size uint64, minReserve int64) uint64 {
+	return max(uint64(minReserve), min(size/100, maxReserve))
+}
+
+// checkRoom fails unless the free space covers bytes plus reserves times the device's reserve. A negative
 // minReserve disables the check.
 func checkRoom(fsys vfs.FS, dir string, bytes, minReserve int64, reserves uint64) error {
 	u, err := fsys.GetDiskUsage(dir)
 	if err != nil || minReserve < 0 { // If the device has failed, a later write reports the failure.
 		return nil
 	}
-	need := uint64(bytes) + reserves*max(uint64(minReserve), min(u.TotalBytes/100, maxReserve))
+	need := uint64(bytes) + reserves*Reserve(u.TotalBytes, minReserve)
 	if u.AvailBytes >= need {
 		return nil
 	}

@@ -59,8 +59,9 @@ func (b *Backend) placeIndex() (err error) {
 
 // measureIndexDevice caches the device's free space, so that a hung device does not delay the statistics of all its backends.
 func (b *Backend) measureIndexDevice() {
-	free, _ := vfs.Free(b.indexFS, b.place.Dir)
-	b.indexFree.Store(free)
+	u, _ := b.indexFS.GetDiskUsage(b.place.Dir) // Zero means unknown.
+	b.indexFree.Store(u.AvailBytes)
+	b.indexSize.Store(u.TotalBytes)
 }
 
 // externalIndex returns the place of the index, or nil if the index is in the backend's directory.
@@ -128,6 +129,9 @@ func (b *Backend) CheckIndexDevice() error {
 // addIndexStats fills in the fields of s that describe the place of the index.
 func (b *Backend) addIndexStats(s *Stats) {
 	s.IndexDir, s.IndexFree = b.place.Dir, b.indexFree.Load()
+	if size := b.indexSize.Load(); size > 0 && b.opts.ReserveBytes >= 0 {
+		s.IndexReserve = indexdir.Reserve(size, b.opts.ReserveBytes)
+	}
 	if b.place.Problem != nil {
 		s.IndexMisplaced = b.place.Problem.Error()
 	}

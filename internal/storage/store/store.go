@@ -50,6 +50,7 @@ type Backend struct {
 	place       *indexdir.Place
 	indexFS     *vfs.Faults // indexFS is nil unless the index is on another device.
 	indexFree   atomic.Uint64
+	indexSize   atomic.Uint64 // indexSize is the size of the device of an external index.
 	disk        *space.Disk
 	reader      *reader.Reader
 	codec       atrest.Codec

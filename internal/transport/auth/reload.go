@@ -24,6 +24,7 @@ type Certificates struct {
 	log    *slog.Logger
 	source source
 	cur    atomic.Pointer[certSet]
+	stored atomic.Pointer[x509.Certificate] // stored is the process's certificate in the source.
 	// changes counts the updates that could invalidate an accepted certificate.
 	changes atomic.Uint64
 
@@ -59,6 +60,7 @@ func newCertificates(log *slog.Logger, now func() time.Time, from source) (*Cert
 	if err != nil {
 		return nil, err
 	}
+	c.stored.Store(l.own.Leaf)
 	c.adopt(l)
 	return c, nil
 }
@@ -113,6 +115,7 @@ func (c *Certificates) reload(now time.Time) {
 		return // retry later: a fix such as chown may leave the stamp unchanged
 	}
 	c.loadedStamp = stamp
+	c.stored.Store(l.own.Leaf)
 	c.adopt(l)
 	c.log.Info("certificates reloaded", "name", l.name, "ends", l.own.Leaf.NotAfter)
 }

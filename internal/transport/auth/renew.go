@@ -90,6 +90,8 @@ func (c *Certificates) Adopt(r *Renewal, a *wire.Renewed) error {
 	c.adopt(l)
 	if err := c.source.(renewableSource).store(l); err != nil {
 		c.log.Warn("the renewed certificate cannot be stored; it is used until this process ends", "name", l.name, "err", err)
+	} else {
+		c.stored.Store(l.own.Leaf)
 	}
 	c.loadedStamp = c.source.stamp(c.now())
 	c.log.Info("certificate renewed", "name", l.name, "ends", l.own.Leaf.NotAfter)

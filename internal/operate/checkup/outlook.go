@@ -1,0 +1,68 @@
+package checkup
+
+import (
+	"context"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/protocol/feature"
+	"github.com/foci-store/foci/internal/protocol/wire"
+)
+
+// guestWait limits the delay that a gateway causes after it has left the cluster.
+const guestWait = 2 * time.Second
+
+// checkStoredExpiries asks one node when the secrets of destinations and providers expire. Only a node can decrypt them.
+func (r *reader) checkStoredExpiries(ctx context.Context) (_ []doctor.Finding, err error) {
+	for i := range r.nodes {
+		n := &r.nodes[i]
+		if n.Node == nil || feature.OfPeer(n.Node.Protocols.Max) < feature.Assurance {
+			continue
+		}
+		var all []client.Expiry
+		err = peer.Of(r.client).Ask(ctx, n.ID, wire.AskExpiries, &all)
+		if err == nil || foci.KindOf(err) == foci.Denied || ctx.Err() != nil {
+			return doctor.Expiring("", all, time.Now()), err
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return []doctor.Finding{doctor.ExpiriesUnknown()}, nil
+}
+
+// checkClients examines the caller's credential, and the members outside the layout, such as gateways. Such members may
+// leave at any time, so a silent member is not a failure.
+func (r *reader) checkClients(ctx context.Context) (found []doctor.Finding, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, guestWait)
+	defer cancel()
+	guests, _ := r.client.Guests(ctx)
+	for i := range guests {
+		if g := &guests[i]; g.Node != nil {
+			found = append(found, doctor.RunningOut(g, time.Now())...)
+		}
+	}
+	own := client.Expiry(peer.Of(r.client).CredentialExpiry())
+	return append(found, doctor.Expiring("", []client.Expiry{own}, time.Now())...), nil
+}
+
+// firstForecast returns the forecast of the disk that will be full first, or nil if there is no forecast yet.
+func (o *Observation) firstForecast() *doctor.Forecast {
+	if all := doctor.Forecasts(o.Nodes); len(all) > 0 {
+		return &all[0]
+	}
+	return nil
+}
+
+func growthText(f *doctor.Forecast) string {
+	switch {
+	case f == nil:
+		return "no estimate yet"
+	case f.PerDay == 0:
+		return "no steady growth"
+	}
+	return "the first disk will be full " + f.When() + " (on " + f.Node + ")"
+}

@@ -1,0 +1,132 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+)
+
+// Growth is the kind of finding for a group whose disks will soon be full.
+const Growth Kind = "growth"
+
+// A node's directory is nearly full when less than a tenth of its file system is free, and also less than minDirectoryFree.
+// A fraction alone would report a large shared disk that has plenty of room.
+const minDirectoryFree = 512 << 20
+
+// minIndexReserves is the free space that an index directory should have, as a multiple of its reserve.
+const minIndexReserves = 3
+
+const (
+	growthNotice = 30 * day // growthNotice leaves time to buy a disk and to rebalance.
+	growthUrgent = 7 * day
+	// maxForecast limits [Forecast.FullIn].
+	maxForecast = 10 * 365 * day
+)
+
+func (e *examination) nodeDirectory(n *client.NodeStatus) {
+	const remedy = "free space on that file system, for example by deleting old logs, but delete none of the node's own files"
+	const harm = "the node cannot save layout changes, which healing and new buckets need"
+	switch d := &n.Node.Directory; {
+	case n.Node.DirHung != "": // reported by hungDisks
+	case d.WriteError != "":
+		e.add(Disk, n.Name+" "+d.Path, "the node's directory cannot be written: "+d.WriteError+"; "+harm,
+			remedy+"; check its inodes (df -i), its quota and the directory's permissions; if it has become read-only, check dmesg and mount it again")
+	case d.Free < min(d.Total/10, minDirectoryFree):
+		e.add(Disk, n.Name+" "+d.Path, fmt.Sprintf("the node's directory is running out of space: only %d MiB are free; without space, %s", d.Free>>20, harm), remedy)
+	}
+}
+
+// indexDirectories reports each nearly full index_dir once. An index that cannot be written leaves its device, which
+// indexPlace reports.
+func (e *examination) indexDirectories(n *client.NodeStatus) {
+	reported := map[string]bool{}
+	for i := range n.Node.Backends {
+		b := &n.Node.Backends[i]
+		dir := path.Dir(path.Dir(b.IndexDir)) // An index is in INDEX_DIR/NODE/BACKEND.
+		if b.IndexMisplaced != "" || reported[dir] || b.IndexFree >= minIndexReserves*b.IndexReserve {
+			continue
+		}
+		reported[dir] = true
+		e.add(Disk, n.Name+" "+dir,
+			fmt.Sprintf("the index directory is running out of space: only %d MiB are free; without space, backends stop serving while their indexes move to the data disks", b.IndexFree>>20),
+			"free space on that file system, or set index_dir in foci.toml to a larger device and restart the node")
+	}
+}
+
+// Forecast says when a backend's disk will be full at the recent rate of growth.
+type Forecast struct {
+	Node  string     `json:"node"`
+	Dir   string     `json:"dir"`
+	Group foci.Group `json:"group"`
+	// PerDay is the growth of all backends on the disk.
+	PerDay int64         `json:"bytes_per_day"`
+	FullIn time.Duration `json:"full_in_ns"`
+}
+
+// When returns a phrase such as "in about 12 days".
+func (f *Forecast) When() string {
+	switch {
+	case f.FullIn < day:
+		return "within a day"
+	case f.FullIn > 2*365*day:
+		return "in over 2 years"
+	}
+	return "in about " + display.Plural(int(f.FullIn/day), "day")
+}
+
+// Forecasts returns the forecasts of the backends whose growth is known, earliest first.
+func Forecasts(nodes []client.NodeStatus) (all []Forecast) {
+	var reports []client.GrowthReport
+	perDay, reclaimable := map[uint64]int64{}, map[uint64]uint64{}
+	for i := range nodes {
+		n := nodes[i].Node
+		if n == nil {
+			continue
+		}
+		for j := range n.Backends {
+			b := &n.Backends[j]
+			perDay[b.Growth.Device] += b.Growth.PerDay
+			reclaimable[b.Growth.Device] += b.Growth.Reclaimable
+			if b.Growth.Known {
+				all, reports = append(all, Forecast{Node: nodes[i].Name, Dir: b.Dir, Group: b.Group, FullIn: maxForecast}), append(reports, b.Growth)
+			}
+		}
+	}
+	for i, r := range reports {
+		if rate := perDay[r.Device]; rate > 0 {
+			days := float64(r.Free+reclaimable[r.Device]) / float64(rate)
+			all[i].PerDay, all[i].FullIn = rate, time.Duration(min(days*float64(day), float64(maxForecast)))
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Forecast) int {
+		return cmp.Or(cmp.Compare(a.FullIn, b.FullIn), cmp.Compare(b.PerDay, a.PerDay))
+	})
+	return all
+}
+
+// growth reports the first disk of each group that will soon be full.
+func (e *examination) growth(nodes []client.NodeStatus) {
+	reported := map[foci.Group]bool{}
+	for _, f := range Forecasts(nodes) {
+		if f.FullIn > growthNotice || reported[f.Group] {
+			continue
+		}
+		reported[f.Group] = true
+		thing := fmt.Sprint("group ", f.Group)
+		risks := []string{thing + " is full within a month"}
+		if f.FullIn <= growthUrgent {
+			risks = append(risks, thing+" is full within a week")
+		}
+		e.found = append(e.found, Finding{
+			Kind: Growth, Thing: thing, Risks: risks,
+			Why:    fmt.Sprintf("the disk of %s on %s will be full %s, if it keeps growing by %v a day", f.Dir, f.Node, f.When(), display.Size(f.PerDay)),
+			Remedy: fmt.Sprintf("give the group another disk with foci backend add %s --group %d --dir DIR --wait; or %s", f.Node, f.Group, freeSpace),
+		})
+	}
+}
