@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -84,6 +85,27 @@ func (h *webhook) send(ctx context.Context, id string, body []byte) error {
 	defer res.Body.Close()
 	_, _ = io.Copy(io.Discard, io.LimitReader(res.Body, maxResponse)) // Only the status counts. Reading the body keeps the connection usable.
 	return statusError(res.StatusCode)
+}
+
+// Reach connects to a webhook as a delivery would, and verifies its certificate. Reach sends no request, because a receiver
+// may pass every request on to a person.
+func Reach(ctx context.Context, d *destination.Opened) error {
+	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
+	defer cancel()
+	h := newWebhook(d)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url, http.NoBody)
+	if err != nil {
+		return err
+	}
+	h.transport.MaxConnsPerHost = 0 // With a limit, net/http panics when a connection of NewClientConn closes.
+	// NewClientConn would choose the proxy without the port, which NO_PROXY may name.
+	h.transport.Proxy = func(*http.Request) (*url.URL, error) { return http.ProxyFromEnvironment(req) }
+	conn, err := h.transport.NewClientConn(ctx, req.URL.Scheme, net.JoinHostPort(req.URL.Hostname(), req.URL.Port()))
+	if err != nil {
+		return fmt.Errorf("cannot reach the webhook: %w", err)
+	}
+	_ = conn.Close() // Nothing was sent.
+	return nil
 }
 
 // statusError returns the error for a webhook's HTTP status, or nil. It quotes no text of the receiver, which

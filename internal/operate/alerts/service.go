@@ -127,7 +127,7 @@ func (s *Service) Open(ctx context.Context, env runner.Env) (runner.Worker, erro
 	if err := w.readDestination(ctx, w.recall().Job); err != nil {
 		return nil, err
 	}
-	return worker{w}, nil
+	return &worker{watch: w}, nil
 }
 
 // Run stands in for the jobs that cannot run, until ctx ends.

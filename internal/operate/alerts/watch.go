@@ -25,6 +25,7 @@ const (
 	// checkWait limits each round of requests in a check.
 	checkWait = 10 * time.Second
 	// probeChecks is the number of checks between two probes of the network, in which every node dials every other node.
+	// The connection to the webhook is tested equally often.
 	probeChecks = 20
 	// deliveryTime is how long a round continues to deliver a backlog before it yields to the next check.
 	deliveryTime = 20 * time.Second
@@ -197,14 +198,18 @@ func (w *watch) deliver(ctx context.Context, sealed *destination.Sealed) error {
 	if len(w.machine.State.Outbox) == 0 {
 		return nil
 	}
-	if sealed == nil {
-		return errors.New("the node has no usable definition of the destination")
-	}
-	d, err := sealed.Open(w.Keys)
+	d, err := w.open(sealed)
 	if err != nil {
 		return err
 	}
 	return w.send(ctx, peer.Of(w.Client).Layout().Cluster, d, deliveryTime)
+}
+
+func (w *watch) open(sealed *destination.Sealed) (*destination.Opened, error) {
+	if sealed == nil {
+		return nil, errors.New("the node has no usable definition of the destination")
+	}
+	return sealed.Open(w.Keys)
 }
 
 // send sends the messages in order, until one fails or the limit has passed. A message that the webhook has refused must
@@ -238,13 +243,36 @@ func (w *watch) send(ctx context.Context, cluster string, d *destination.Opened,
 }
 
 // worker implements [runner.Periodic].
-type worker struct{ *watch }
+type worker struct {
+	*watch
+	reachedAt time.Time // reachedAt is when the webhook last accepted a test connection.
+}
 
 // Sync implements [runner.Periodic].
-func (w worker) Sync(ctx context.Context) (time.Time, error) {
+func (w *worker) Sync(ctx context.Context) (time.Time, error) {
 	began := time.Now()
-	return began, w.round(ctx)
+	if err := w.round(ctx); err != nil {
+		return began, err
+	}
+	return began, w.reach(ctx)
+}
+
+// reach tests the connection to the webhook if a test is due. A healthy cluster sends nothing for months, so a dead webhook
+// would otherwise go unnoticed until the first message that matters.
+func (w *worker) reach(ctx context.Context) error {
+	m := w.recall()
+	if time.Since(w.reachedAt)/probeChecks < m.Job.Interval {
+		return nil
+	}
+	d, err := w.open(m.Destination)
+	if err == nil {
+		err = notify.Reach(ctx, d)
+	}
+	if err == nil {
+		w.reachedAt = time.Now()
+	}
+	return err
 }
 
 // Close implements [runner.Worker]. The watch outlives the worker, because the node may have to stand in for the job.
-func (worker) Close() error { return nil }
+func (*worker) Close() error { return nil }
