@@ -3,6 +3,7 @@ package node
 import (
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -32,6 +33,8 @@ type adminService struct {
 	filler    *rebalance.Filler
 	coder     *coder.Coder
 	healer    *healer.Healer
+
+	restartError atomic.Pointer[string] // restartError is nil until [Node.SetRestartError] is called.
 }
 
 // task returns the named status report. If the start argument is true and the report is about a

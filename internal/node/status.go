@@ -44,6 +44,10 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	}
 	ad.keyFile.report().AddTo(s)
 	s.Moves, s.GroupWork = ad.moves(), ad.filler.RegroupStatus()
+	s.OldestSync = ad.repairer.OldestSync()
+	if why := ad.restartError.Load(); why != nil {
+		s.RestartError = *why
+	}
 	s.Freed, s.Destroyed = ad.collector.Freed(), ad.collector.Destroyed()
 	ad.describeBackends(s)
 	ad.outlook.addTo(s)
@@ -151,6 +155,9 @@ func (n *Node) ProbePaths() report.PathsStatus { return n.peer.Load().ProbePaths
 
 // Comparisons describes how this node's replicas compare with those of other groups.
 func (n *Node) Comparisons() []report.ComparisonReport { return n.repairer.Status() }
+
+// SetRestartError makes the node report why it would not start again. An empty reason ends the report.
+func (n *Node) SetRestartError(why string) { n.admin.restartError.Store(&why) }
 
 // NameOf returns a node's name in the layout, or its id if it has no name.
 func (n *Node) NameOf(id foci.NodeID) string { return n.nameOf(id) }

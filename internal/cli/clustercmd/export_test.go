@@ -23,3 +23,10 @@ type ConsoleEvent = consoleEvent
 var StartConsole = startConsole
 
 var StartTasks = startTasks
+
+// Rehearsal returns a function that rehearses the restart of a node that has started with the present foci.toml.
+func Rehearsal() (func() (string, error), error) {
+	var s serveFlags
+	running, err := s.settings()
+	return func() (string, error) { return s.rehearseStart(&running) }, err
+}

@@ -22,8 +22,9 @@ func notifySIGHUP() (_ <-chan os.Signal, stop func()) {
 }
 
 // reload rereads the configuration on each SIGHUP. It applies the settings that can change at run
-// time, and logs the changed settings that need a restart.
+// time, and logs the changed settings that need a restart. It also starts [serveFlags.watchRestart].
 func (s *serveFlags) reload(ctx context.Context, signals <-chan os.Signal, current settings.Node, n *node.Node, f *listeners, log *slog.Logger, levels *event.Filter) {
+	go s.watchRestart(ctx, current, n, log)
 	log = event.Of(log, event.Role)
 	for {
 		select {

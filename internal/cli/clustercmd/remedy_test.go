@@ -89,6 +89,13 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	nodeCertificateAdvice:   TestMeshExpiriesAsAdvised,
 	growthAdvice:            TestGrowthAsAdvised,
 
+	resumeAdvice:    TestLapsedMirrorAsAdvised,
+	removeJobAdvice: TestLapsedMirrorAsAdvised,
+	failbackAdvice:  TestLapsedMirrorAsAdvised,
+	bandwidthAdvice: TestLapsedMirrorAsAdvised,
+	restoreAdvice:   TestUnfinishedRestoreAsAdvised,
+	syncAdvice:      TestOutOfSyncAsAdvised,
+
 	"fetch that data with foci mirror failback": TestRestoredMirrorAsAdvised,
 	"and continue with foci mirror resume":      TestRestoredMirrorAsAdvised,
 

@@ -42,7 +42,7 @@ func startKeyed(t *testing.T, key auth.Key) *keyedCluster {
 		t.Fatal(err)
 	}
 	c.Cluster = clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKeys(keys) })
-	stop, err := clustercmd.StartTasks(&settings.Node{Key: c.file}, c.Nodes[0], slog.New(slog.DiscardHandler))
+	stop, err := clustercmd.StartTasks(&settings.Node{Key: c.file, Dir: c.Dir(0)}, c.Nodes[0], slog.New(slog.DiscardHandler))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -52,6 +52,11 @@ has one of these kinds:
   deny list           a node's deny file is missing or unreadable, or has an invalid line
   open files          a node's limit on open files and connections is too low
   retention           migrated data keeps all its history, because [retention] is not set
+  restart             a node would not start again with the configuration on its disk
+  out of sync         two disks have not been compared and repaired for an hour
+  unfinished restore  the restore of a whole backup is running or was interrupted
+  paused job          a mirror, a notification rule, the alerts or the lifecycle job is paused
+  lagging mirror      a mirror is more than six hours behind
   snapshots           a file system's snapshot schedule keeps failing
   stuck job           a job is stuck, or is paused after a restore
   backup              a schedule's backups are late, incomplete, damaged, missing or failing

@@ -77,6 +77,7 @@ type Repairer struct {
 	known   map[pair][]ring.TokenRange        // token ranges of the last successful comparison
 	layout  *layout.Snapshot                  // layout from which the field "all" was computed
 	stores  map[foci.BackendID]*store.Backend // backends from which the field "all" was computed
+	synced  map[pair]time.Time                // time of the last synchronization; see [Repairer.watchPairs]
 	all     []task
 	doubts  map[foci.BackendID]*doubts
 }
@@ -113,6 +114,19 @@ func (c *Repairer) Status() []report.ComparisonReport {
 		all = append(all, c.report(&t, func(*report.ComparisonReport) {}))
 	}
 	return all
+}
+
+// OldestSync returns the pair that has not been synchronized for the longest time. It does not wait for a round, so it
+// also reveals a round that never ends.
+func (c *Repairer) OldestSync() (oldest report.OldestSync) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for p, at := range c.synced {
+		if oldest.Time.IsZero() || at.Before(oldest.Time) {
+			oldest = report.OldestSync{Backend: p.own.Backend, With: p.other.Backend, Time: at, Every: c.cfg.Every}
+		}
+	}
+	return oldest
 }
 
 // Run compares replicas until ctx ends. It compares all pairs periodically. It compares a pair

@@ -90,6 +90,10 @@ func (c *Repairer) recordResult(t *task, d difference, repaired int) {
 			return
 		}
 		c.known[t.pair] = t.ranges
+		// An object that changes all the time can differ in every round, so repaired differences count as synchronized.
+		if !d.more {
+			c.resetSyncTime(t.pair)
+		}
 		if r.Differ, r.More = len(d.ids), d.more; len(d.ids) == 0 && !d.more {
 			r.Equal = r.Ended
 		}

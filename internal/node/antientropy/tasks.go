@@ -4,10 +4,12 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -60,8 +62,48 @@ func (c *Repairer) tasks() []task {
 			}
 		}
 		slices.SortStableFunc(c.all, func(a, b task) int { return cmp.Compare(a.other.Group, b.other.Group) })
+		c.watchPairs()
 	}
-	return slices.DeleteFunc(slices.Clone(c.all), func(t task) bool { return t.store != nil && t.store.Ranges().SweptAt() < l.Regrouped })
+	return slices.DeleteFunc(slices.Clone(c.all), func(t task) bool {
+		sweeping := t.store != nil && t.store.Ranges().SweptAt() < l.Regrouped
+		if sweeping { // The sweep is the last part of a change of groups; see watchPairs.
+			c.resetSyncTime(t.pair)
+		}
+		return sweeping
+	})
+}
+
+// resetSyncTime sets the time of a watched pair to the present. The caller holds c.mu.
+func (c *Repairer) resetSyncTime(p pair) {
+	if _, watched := c.synced[p]; watched {
+		c.synced[p] = time.Now()
+	}
+}
+
+// watchPairs gives c.synced an entry for each pair that the periodic rounds should keep in sync. A move, a change of groups
+// or the opening of a backend can prevent comparisons for hours without a fault, so the time of such a pair starts afterwards.
+// The caller holds c.mu.
+func (c *Repairer) watchPairs() {
+	l, before, now := c.layout, c.synced, time.Now()
+	c.synced = map[pair]time.Time{}
+	if c.cfg.Every < 0 || l.Regroup != nil {
+		return
+	}
+	for i := range c.all {
+		t := &c.all[i]
+		if t.store != nil && l.MoveTo(t.own.Backend) == nil && l.MoveTo(t.other.Backend) == nil && shareTable(l, t.pair) {
+			c.synced[t.pair] = cmp.Or(before[t.pair], now)
+		}
+	}
+}
+
+// shareTable reports whether the nodes of a pair have a route table in common. Comparisons do not use relays, so other
+// nodes are synchronized only through a third replica.
+func shareTable(l *layout.Snapshot, p pair) bool {
+	own, other := l.Node(l.Backend(p.own.Backend).Node), l.Node(l.Backend(p.other.Backend).Node)
+	return slices.ContainsFunc(own.Addrs, func(a route.Address) bool {
+		return slices.ContainsFunc(other.Addrs, func(b route.Address) bool { return a.Table == b.Table })
+	})
 }
 
 func tasksOf(l *layout.Snapshot, lb *layout.Backend, b *store.Backend) (all []task) {

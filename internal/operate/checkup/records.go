@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/remote/openid"
@@ -61,6 +62,7 @@ var checks = []struct {
 	{"secrets", true, (*reader).checkSecrets},
 	{"snapshot schedules", true, (*reader).checkSchedules},
 	{"access logs", true, (*reader).checkAccessLogs},
+	{"restores", true, (*reader).checkRestore},
 	{jobsCheck, true, (*reader).checkJobs},
 	{"expiry", true, (*reader).checkStoredExpiries},
 	{"gateways", false, (*reader).checkClients},
@@ -126,6 +128,17 @@ func (r *reader) checkSecrets(ctx context.Context) ([]doctor.Finding, error) {
 func (r *reader) checkAccessLogs(ctx context.Context) ([]doctor.Finding, error) {
 	problems, more, err := accesslog.Check(ctx, r.session, doctor.CheckedLogs, time.Now())
 	return doctor.AccessLogs(problems, more), err
+}
+
+func (r *reader) checkRestore(ctx context.Context) ([]doctor.Finding, error) {
+	_, err := r.session.Stat(ctx, rights.Restoring)
+	switch {
+	case err == nil:
+		return []doctor.Finding{doctor.RestoreFinding()}, nil
+	case errors.Is(err, foci.NotFound):
+		return nil, nil
+	}
+	return nil, err
 }
 
 func (r *reader) checkSchedules(ctx context.Context) ([]doctor.Finding, error) {

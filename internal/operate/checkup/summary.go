@@ -137,6 +137,8 @@ func (o *Observation) verdict(s *Summary, safety *topology.Safety) (Health, stri
 		return Critical, "writes fail in " + subject + ", because too many disks are full or down"
 	case slices.ContainsFunc(all, func(b *client.BackendReport) bool { return b.Damaged > 0 || b.Unconfirmed > 0 }):
 		return Warning, "some records are damaged or in doubt, and may be unreadable"
+	case slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Kind == doctor.UnfinishedRestore }):
+		return Warning, "the restore of a backup is unfinished, so objects may be missing"
 	case safety.Reduced:
 		return Warning, "all data is available, but redundancy is reduced"
 	case len(s.Findings) > 0:

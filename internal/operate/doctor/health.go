@@ -38,6 +38,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.denyList(n)
 		e.authFiles(n)
 		e.masterKeys(n)
+		e.restart(n)
 		e.files(n)
 	}
 	e.slowDisks(nodes)
@@ -45,6 +46,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 	e.stuckMoves(nodes, l)
 	e.stuckChange(l.GroupChange)
 	e.retention(nodes)
+	e.outOfSync(nodes, now)
 	e.versions(nodes)
 	return e.found
 }

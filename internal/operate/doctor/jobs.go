@@ -32,6 +32,7 @@ func Jobs(all []job.Status) (found []Finding) {
 			found = append(found, backupFindings(s, time.Now())...)
 			continue
 		case s.Health != job.Stuck:
+			found = append(found, lapsedJob(s)...)
 			continue
 		case s.Node == "":
 			remedy = noNodeRemedy

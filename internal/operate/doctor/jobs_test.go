@@ -11,7 +11,6 @@ func TestJobs(t *testing.T) {
 	found := Jobs([]job.Status{
 		{Name: "fine", Health: job.Running},
 		{Name: "brief", Health: job.Failing},
-		{Name: "paused", Health: job.Paused},
 		{Name: "b/x;'y", Health: job.Stuck, Node: "n1"},
 		{Name: "abandoned", Health: job.Stuck},
 		{Name: "restored", Health: job.Paused, Job: job.Job{Restored: true}},

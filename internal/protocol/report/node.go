@@ -48,6 +48,11 @@ type NodeReport struct {
 	KeyError     string           `json:"key_error,omitempty"`      // KeyError names a master key that the node needs and lacks, or is empty.
 	KeyFileError string           `json:"key_file_error,omitempty"` // KeyFileError says why the last reload of the master key file failed, or is empty.
 
+	// RestartError says why the node would not start with the configuration that is on its disk, or is empty.
+	RestartError string `json:"restart_error,omitempty"`
+	// OldestSync is zero if the node compares no replicas by itself. Older releases omit it.
+	OldestSync OldestSync `json:"oldest_sync,omitzero"`
+
 	GroupWork []GroupWork `json:"group_work,omitempty"` // GroupWork is the progress of the node's backends in a change of groups.
 
 	Coding CodingTotals `json:"coding,omitzero"` // Coding counts the node's work for buckets with erasure coding.

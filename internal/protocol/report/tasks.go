@@ -87,6 +87,16 @@ type ComparisonReport struct {
 	Error    string    `json:"error,omitempty"` // why the last comparison, or one of its repairs, failed
 }
 
+// OldestSync names the pair of backends that a node's anti-entropy has not synchronized for the longest time.
+type OldestSync struct {
+	Backend foci.BackendID `json:"backend"`
+	With    foci.BackendID `json:"with"`
+	// Time is when a comparison last ended with all differences repaired, or else when the node began to watch the pair.
+	Time time.Time `json:"time"`
+	// Every is the node's pause between two rounds of comparisons.
+	Every time.Duration `json:"every_ns"`
+}
+
 // CollectionReport is a node's part of a garbage collection. Each object is counted by one node.
 type CollectionReport struct {
 	Running      bool      `json:"running"`                // the collection has not finished

@@ -1,0 +1,56 @@
+package doctor
+
+import (
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/remote/job"
+)
+
+func TestOutOfSyncIgnoresExplainedDelays(t *testing.T) {
+	now, a, b := time.Unix(1e9, 0), foci.BackendID{1}, foci.BackendID{2}
+	for name, change := range map[string]func(own, other *client.NodeStatus){
+		"":              func(_, _ *client.NodeStatus) {},
+		"older release": func(own, _ *client.NodeStatus) { own.Node.OldestSync = client.OldestSync{} },
+		"daily rounds":  func(own, _ *client.NodeStatus) { own.Node.OldestSync.Every = 24 * time.Hour },
+		"node is down":  func(_, other *client.NodeStatus) { other.Node = nil },
+		"node is back":  func(_, other *client.NodeStatus) { other.Node.Uptime = time.Minute },
+		"disk is hung":  func(_, other *client.NodeStatus) { other.Node.Backends[0].NotReady = "hung" },
+	} {
+		var nodes []client.NodeStatus
+		for _, id := range []foci.BackendID{a, b} {
+			nodes = append(nodes, client.NodeStatus{Node: &client.NodeReport{Uptime: 99 * time.Hour, Backends: []client.BackendReport{{ID: id}}}})
+		}
+		nodes[0].Node.OldestSync = client.OldestSync{Backend: a, With: b, Time: now.Add(-2 * time.Hour), Every: time.Minute}
+		change(&nodes[0], &nodes[1])
+		var e examination
+		e.outOfSync(nodes, now)
+		if (len(e.found) == 1) != (name == "") {
+			t.Errorf("%q: got %+v", name, e.found)
+		}
+	}
+}
+
+func TestExpectedLagIsNoWarning(t *testing.T) {
+	through := time.Unix(1e9, 0)
+	for name, c := range map[string]struct {
+		change          func(*job.Status)
+		findings, risks int
+	}{
+		"hours behind":    {func(*job.Status) {}, 1, 1},
+		"days behind":     {func(s *job.Status) { s.Lag = 72 * time.Hour }, 1, 2},
+		"first copy":      {func(s *job.Status) { s.Job.Start.Time = through }, 1, 0},
+		"resync":          {func(s *job.Status) { s.Comparing, s.Job.CompareAsked = "requested", through }, 1, 0},
+		"daily snapshots": {func(s *job.Status) { s.Kind, s.Job.Interval = job.FileSystemMirror, 24*time.Hour }, 0, 0},
+		"lifecycle run":   {func(s *job.Status) { s.Kind = job.Lifecycle }, 0, 0},
+	} {
+		s := job.Status{Kind: job.Mirror, Health: job.Running, Through: through, Lag: 7 * time.Hour}
+		c.change(&s)
+		found := Jobs([]job.Status{s})
+		if len(found) != c.findings || len(found) > 0 && (len(found[0].Risks) != c.risks || found[0].Note != (c.risks == 0)) {
+			t.Errorf("%s: got %+v", name, found)
+		}
+	}
+}
