@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -74,7 +75,10 @@ func (s *expirySite) chain(name string, days ...[2]int) string {
 	public, private, err := ed25519.GenerateKey(rand.Reader)
 	s.check(err)
 	template := func(i int) *x509.Certificate {
-		return &x509.Certificate{Subject: pkix.Name{CommonName: fmt.Sprint("level ", i)}, NotBefore: inDays(days[i][0]), NotAfter: inDays(days[i][1])}
+		return &x509.Certificate{
+			Subject: pkix.Name{CommonName: fmt.Sprint("level ", i)}, NotBefore: inDays(days[i][0]), NotAfter: inDays(days[i][1]),
+			DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
+		}
 	}
 	var text []byte
 	for i := range days {
@@ -98,6 +102,17 @@ func (s *expirySite) await(things ...string) []doctor.Finding {
 	})
 }
 
+// awaitHealth waits until the JSON of foci status has the given text after the name of the field health.
+func (s *expirySite) awaitHealth(text string) {
+	s.t.Helper()
+	clitest.Until(s.t, "the health "+text, func() error {
+		if _, out, errs := clitest.Run(s.t, "status", "--json"); !strings.Contains(out, `"health":`+text) {
+			return fmt.Errorf("foci status printed:\n%s%s", out, errs)
+		}
+		return nil
+	})
+}
+
 // follow runs the command that the finding about a thing advises, after replacing pairs of placeholders and values.
 func (s *expirySite) follow(found []doctor.Finding, thing, advice string, pairs ...string) {
 	s.t.Helper()
@@ -118,9 +133,11 @@ func TestServedCertificatesAsAdvised(t *testing.T) {
 	s.chain("console", [2]int{0, 90}, [2]int{-900, 5})
 	s.chain("gateway", [2]int{-91, -1}, [2]int{0, 900})
 	servePortal(t, s.dir, "cert = 'console.pem'\nkey = 'console.key'\n"+fmt.Sprintf(s3, "s3"))
+	s.awaitHealth(`"warning","reason":"all data is available`)
 	gateway := s.write("gateway.toml", fmt.Appendf(nil, "role = 'client'\nkey = 'cluster.key'\ndir = 'gateway'\n"+s3, "gateway"))
 	serveWith(t, "--config", gateway, "--addr", testports.Addr(t)+":2-0", "--seed", s.addr)
 	s.await("a S3 certificate", "a console certificate", "S3 certificate (expired)")
+	s.awaitHealth(`"critical","reason":"S3 clients cannot connect`)
 
 	s.chain("s3", [2]int{0, 2}) // A short lifetime is no problem once the node has seen a renewal.
 	s.chain("console", [2]int{0, 90}, [2]int{0, 900})
@@ -129,6 +146,15 @@ func TestServedCertificatesAsAdvised(t *testing.T) {
 	self, err := os.FindProcess(os.Getpid())
 	s.check(err)
 	s.check(self.Signal(syscall.SIGHUP))
+	s.await()
+}
+
+func TestStartRenewsSelfSignedCertificate(t *testing.T) {
+	t.Parallel()
+	s := newExpirySite(t)
+	old := s.chain("old", [2]int{-812, 13})
+	s.write("console-self-signed.pem", append(clitest.ReadFile(t, old), clitest.ReadFile(t, s.file("old.key"))...))
+	servePortal(t, s.dir, "self_signed = true")
 	s.await()
 }
 
@@ -166,6 +192,15 @@ func TestStoredExpiriesAsAdvised(t *testing.T) {
 	s.follow(found, "corp", providerCAAdvice, "FILE", ca)
 	s.follow(found, "corp", providerTokenAdvice, "FILE", token("", 90))
 	s.await()
+
+	// Root ignores a folder's permissions, but this name leaves no room for the suffix of a temporary file.
+	irreplaceable := s.file(strings.Repeat("n", 255))
+	s.check(os.Rename(s.file("idle"), irreplaceable))
+	awaitFindings(t, "the caller's credential", func(found []doctor.Finding) bool {
+		return len(found) == 1 && strings.Contains(found[0].Remedy, "folder writable")
+	}, "--credential", irreplaceable)
+	s.check(os.Rename(irreplaceable, s.file("idle")))
+	awaitFindings(t, "the renewal", noFindings, "--credential", s.file("idle"))
 }
 
 func TestMeshExpiriesAsAdvised(t *testing.T) {

@@ -2,6 +2,7 @@ package clustercmd_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -41,12 +42,14 @@ func (d sizedDirs) GetDiskUsage(path string) (pebblevfs.DiskUsage, error) {
 func TestFullDirectoriesAsAdvised(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var free, indexFree atomic.Uint64
+	var free, indexFree, largerFree atomic.Uint64
 	var noInodes atomic.Bool
 	free.Store(10 << 30) // The disk is 99% full, but has plenty of room.
 	indexFree.Store(20 << 30)
+	largerFree.Store(500 << 30)
+	indexDir, indexSpace := "ssd", &indexFree
 	c := clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) {
-		cfg.IndexDir, cfg.HungAfter = filepath.Join(cfg.Dir, "ssd"), 2*time.Second
+		cfg.IndexDir, cfg.HungAfter = filepath.Join(cfg.Dir, indexDir), 2*time.Second
 		failing := vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
 			if noInodes.Load() && strings.Contains(op.Path, "WRITABLE") {
 				return syscall.ENOSPC
@@ -54,7 +57,7 @@ func TestFullDirectoriesAsAdvised(t *testing.T) {
 			return nil
 		})
 		home := sizedDirs{failing, func(path string) bool { return path == cfg.Dir }, &free}
-		cfg.FS = sizedDirs{home, func(path string) bool { return strings.HasPrefix(path, cfg.IndexDir) }, &indexFree}
+		cfg.FS = sizedDirs{home, func(path string) bool { return strings.HasPrefix(path, cfg.IndexDir) }, indexSpace}
 	})
 	await := func(texts ...string) {
 		t.Helper()
@@ -75,22 +78,34 @@ func TestFullDirectoriesAsAdvised(t *testing.T) {
 	noInodes.Store(true)
 	await("cannot be written: no space left")
 	noInodes.Store(false)
+	indexFree.Store(10 << 30)
+	await("ssd: the index directory is running out")
+	indexDir, indexSpace = "larger", &largerFree
+	if err := errors.Join(c.Stop(0), c.Start(0)); err != nil {
+		t.Fatal(err)
+	}
 	await()
 }
 
-// TestGrowthAsAdvised stores 1 MiB in every six hours, and restarts the node each time. It lets the time pass by backdating
-// the last reading of the stopped node.
 func TestGrowthAsAdvised(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	var free atomic.Uint64
-	free.Store((64 + 98) << 20) // The reserve takes 64 MiB.
-	disk := sizedDirs{secondDevice{vfs.OS()}, func(path string) bool { return strings.Contains(path, backendDirName) }, &free}
+	t.Run("new disk", remedyTest{advice: []string{growthAdvice}}.endGrowth)
+	t.Run("deletion", remedyTest{advice: deleteAdvice}.endGrowth)
+}
+
+// endGrowth stores 1 MiB in every six hours, and restarts the node each time. It lets the time pass by backdating
+// the last reading of the stopped node.
+func (test remedyTest) endGrowth(t *testing.T) {
+	t.Parallel()
+	disk := newFaultyDisk()
+	disk.capacity.Store((64 + 36 + 98) << 20) // The reserve takes 64 MiB, and the objects take 36 MiB.
 	c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) {
 		cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
-		cfg.FS, cfg.KeepersNow, cfg.FillRate = disk, true, unlimitedRate
+		cfg.FS, cfg.KeepersNow, cfg.FillRate, cfg.HistoryAge = secondDevice{disk}, true, unlimitedRate, -1
 	})}
 	c.foci("bucket create docs")
+	c.put("docs/large", strings.Repeat("x", 32<<20)) // One burst does not raise the rate.
 	file := filepath.Join(c.Dir(0), "growth.json")
 	for step := range 4 {
 		var saved map[foci.Group]*growth.History
@@ -112,11 +127,12 @@ func TestGrowthAsAdvised(t *testing.T) {
 		clitest.WriteFile(t, file, text)
 		c.check(c.Start(0))
 	}
-	remedy := remedyTest{advice: []string{growthAdvice}}
-	found := awaitFindings(t, "the forecast", func(found []doctor.Finding) bool { return len(remedy.commands(found)) > 0 }, "-R", c.Addrs[0])
+	found := awaitFindings(t, "the forecast", func(found []doctor.Finding) bool { return len(test.commands(found)) > 0 }, "-R", c.Addrs[0])
 	clitest.WantOutput(t, false, `growth +the first disk will be full in about 2\d days`, "status", "-R", c.Addrs[0])
 	clitest.WantOutput(t, false, `"growth":{"node":"n1",.*"bytes_per_day":[34]\d{6},"full_in_ns":2\d{15}}`, "status", "--json", "-R", c.Addrs[0])
-	c.foci(strings.Replace(remedy.commands(found)[0], "DIR", "new-disk", 1))
+	for _, line := range test.commands(found) {
+		c.foci(strings.NewReplacer("DIR", "new-disk", "KEY", "docs/large").Replace(line))
+	}
 	awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
 }
 

@@ -135,6 +135,8 @@ func (o *Observation) verdict(s *Summary, safety *topology.Safety) (Health, stri
 		return Critical, "some objects cannot be read, because too few of their shards respond"
 	case safety.Access == topology.Unwritable:
 		return Critical, "writes fail in " + subject + ", because too many disks are full or down"
+	case slices.ContainsFunc(s.Findings, Finding.StopsS3):
+		return Critical, "S3 clients cannot connect to at least one gateway, because its certificate has expired"
 	case slices.ContainsFunc(all, func(b *client.BackendReport) bool { return b.Damaged > 0 || b.Unconfirmed > 0 }):
 		return Warning, "some records are damaged or in doubt, and may be unreadable"
 	case slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Kind == doctor.UnfinishedRestore }):

@@ -24,6 +24,9 @@ const (
 // nodeCertificate stands for the certificate with which a node joins the mesh.
 const nodeCertificate = "node's certificate"
 
+// expiredSuffix ends the Thing of a finding about something that has expired.
+const expiredSuffix = " (expired)"
+
 // expiryAdvice describes each thing that expires. In a remedy, OWNER stands for [client.Expiry.Owner].
 var expiryAdvice = map[string]struct {
 	kind         Kind
@@ -111,9 +114,14 @@ func expiryFinding(node string, x client.Expiry, now time.Time) Finding {
 	when, harm := x.Ends.Local().Format("2006-01-02 15:04"), cmp.Or(advice.harm, "connections fail")
 	f.Why = "the " + name + " expires at " + when + ", and then " + harm
 	if !x.Ends.After(now) { // Another Thing makes this a new finding, which sends another alert.
-		f.Thing, f.Why = f.Thing+" (expired)", "the "+name+" expired at "+when+", so "+harm
+		f.Thing, f.Why = f.Thing+expiredSuffix, "the "+name+" expired at "+when+", so "+harm
 	}
 	return f
+}
+
+// StopsS3 reports whether the finding is about an S3 certificate that has expired.
+func (f Finding) StopsS3() bool {
+	return f.Kind == Certificate && strings.HasSuffix(f.Thing, client.ExpiringS3Certificate+expiredSuffix)
 }
 
 // RunningOut returns the findings for a node's certificates and directories. The node need not be in the layout.
