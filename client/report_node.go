@@ -181,8 +181,8 @@ type BackendReport struct {
 	// IndexPending reports that the configured place needs a higher feature level than the backend had when it was opened.
 	IndexPending bool `json:"index_pending,omitempty"`
 
-	// Disk is the state of a backend that its node cannot serve: "failed", "missing", "empty", "foreign", "damaged", "blank" or
-	// "emptied". NotReady has the details. Disk is empty while the backend is served or being opened.
+	// Disk is the state of a backend that its node cannot serve: "failed", "missing", "empty", "foreign", "damaged", "blank",
+	// "returned", "kept" or "emptied". NotReady has the details. Disk is empty while the backend is served or being opened.
 	Disk string `json:"disk,omitempty"`
 	// NextBirth is set for a blank or emptied disk. The node creates the backend there once the layout names this disk generation.
 	NextBirth foci.Birth `json:"next_birth,omitzero"`

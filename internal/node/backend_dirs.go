@@ -13,17 +13,16 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/memory"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/protocol/feature"
-	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
 // openBackends opens each backend that layout s gives this node and that the node has not tried to open yet. A backend
 // whose directory was emptied or cannot be opened is recorded as refused, and [backendSet.watchDisks] takes over. The
-// others are still served. During startup, a failure to open is fatal if the disk did not cause it, or if no backend
-// could be opened. A backend that is slow to open joins later; see backend_open.go.
+// others are still served. During startup, some refusals are fatal; see [disklife.Machine.PreventsStart].
+// A backend that is slow to open joins later; see backend_open.go.
 func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	if bs.cfg.Role != foci.RoleData || s == nil {
 		return nil
@@ -46,20 +45,18 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 		switch {
 		case dirs[i] == "" || bs.find(lb.ID).Backend != nil || unserved[lb.ID].why != nil:
 		case s.IsVacant(lb.ID):
-			unserved[lb.ID] = vacantRefusal(dirs[i])
+			unserved[lb.ID] = closedRefusal(disklife.Machine{}, dirs[i], disklife.Vacated, nil)
 		default:
-			all = append(all, bs.newOpening(lb.ID, dirs[i], s, true))
+			all = append(all, bs.newOpening(lb.ID, refusedBackend{dir: dirs[i]}))
 		}
 	}
 	before := bs.refusals()
-	failed, late := bs.openAll(all, unserved)
+	late := bs.openAll(all, unserved)
 	bs.refused.Store(&unserved)
-	if bs.detector == nil { // the node is starting
-		if i := slices.IndexFunc(failed, func(err error) bool { return !isDiskError(err) }); i >= 0 {
-			return failed[i]
-		}
-		if len(failed) > 0 && len(bs.list())+late == 0 {
-			return failed[0]
+	isStarting := bs.detector == nil
+	for _, o := range all {
+		if r := unserved[o.id]; isStarting && r.life.PreventsStart(len(bs.list())+late > 0) {
+			return r.why
 		}
 	}
 	for id, r := range unserved {
@@ -71,9 +68,8 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 }
 
 // openAll opens backends in parallel, and serves the backends that open in time. It adds the others to unserved.
-// failed holds the errors, except for those of absent disks. late is the number of opens that are still
-// running.
-func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refusedBackend) (failed []error, late int) {
+// It returns the number of opens that are still running.
+func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refusedBackend) (late int) {
 	began := time.Now()
 	for _, o := range all {
 		go bs.run(o)
@@ -88,22 +84,9 @@ func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refuse
 			bs.startServing(o, false)
 		default:
 			unserved[o.id] = o.refusal
-			if o.refusal.isFailure {
-				failed = append(failed, o.refusal.why)
-			}
 		}
 	}
-	return failed, late
-}
-
-// isDiskError reports whether the disk caused a failure to open a backend. Any other failure means that the
-// configuration contradicts the directory's content, or that another process has the directory open.
-func isDiskError(err error) bool {
-	switch foci.KindOf(err) {
-	case foci.ReadOnly, foci.Internal, foci.Corrupt:
-		return true
-	}
-	return false
+	return late
 }
 
 // startServing starts serving an opened backend. The lost argument reports whether the backend's
@@ -121,7 +104,7 @@ func (bs *backendSet) startServing(o *opening, lost bool) {
 // serve passes requests to an opened backend that has adopted the layout and is known to the rollback detector.
 func (bs *backendSet) serve(o *opening) {
 	b := o.opened
-	bs.stateOf(o.id).noteOpened(!o.birth.IsZero() && o.former.finding != diskhealth.Emptied)
+	bs.stateOf(o.id).noteOpened(o.decision.IsNewDisk)
 	b.disk.Start(b.Shed)
 	bs.add(b.ID(), b)
 	if err := b.LogDamage(); err != nil {
@@ -186,7 +169,7 @@ func (bs *backendSet) assignDirs(s *layout.Snapshot, local []*layout.Backend, un
 			if s.Epoch == 1 {
 				return nil, err
 			}
-			unserved[lb.ID] = refusedBackend{why: err, state: report.DiskMissing}
+			unserved[lb.ID] = refusedBackend{why: err}
 			continue
 		}
 		taken[dirs[i]] = true
@@ -288,16 +271,9 @@ func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 	return nil
 }
 
-// open opens or creates a backend of a layout that the node may not have adopted yet. The caller has looked at the directory.
-func (bs *backendSet) open(o *opening) (servedBackend, error) {
+// openStore opens or creates a backend of a layout that the node may not have adopted yet. The caller has looked at the directory.
+func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 	dir, disk, s, lb := o.dir, o.disk, o.layout, o.layout.Backend(o.id)
-	if l, held := bs.layout.Load(), store.Held(disk.FS(), dir); held != lb.ID && l.Backend(held) != nil {
-		return servedBackend{}, &foci.Error{
-			Kind: foci.Denied, Where: dir,
-			Msg: fmt.Sprintf("this is the directory of backend %s of node %s, not of %s of node %s", held.Short(), bs.nameOf(l.Backend(held).Node), lb.ID.Short(), bs.nameOf(lb.Node)),
-			Fix: "mount each backend's disk at its own directory again: nothing was changed on this disk",
-		}
-	}
 	if err := disk.MakeDir(); err != nil {
 		return servedBackend{}, notWritable(dir, "the directory cannot be created", err)
 	}
@@ -312,7 +288,7 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
 		Index: place, Cancel: bs.running.Done(), Progress: o.noteProgress,
-		Origin:     datadir.Origin{Birth: o.birth, Epoch: s.CreationEpoch(), RecordsFormer: s.Allows(feature.Assurance)},
+		Origin:     datadir.Origin{Birth: o.decision.Birth, Epoch: s.CreationEpoch(), RecordsFormer: s.Allows(feature.Assurance)},
 		WrongBytes: bs.stateOf(o.id).noteDamage,
 	})
 	if err != nil {
@@ -321,10 +297,7 @@ func (bs *backendSet) open(o *opening) (servedBackend, error) {
 	cache := new(statsCache)
 	cache.latest.Store(new(b.Stats()))
 	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}
-	served.label = b.Directory().Label().Generation()
-	if served.label.Birth == lb.Birth { // The layout has accepted the directory, so no claim is pending.
-		served.label.IsNew = false
-	}
+	served.life, served.label = o.life, o.facts.Layout.LabelAtOpen(b.Directory().Label().Generation())
 	bs.findMounts(&served)
 	return served, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -34,23 +35,26 @@ const (
 	// cancelWait is how long a closing node waits for its canceled opens.
 	cancelWait = 2 * time.Second
 	openPoll   = 20 * time.Millisecond
-	// slowRetryFactor is the pause after a slow open has failed, as a multiple of the open's duration.
-	slowRetryFactor = 10
 )
 
-// opening is a backend that is being opened.
+// opening is one look at the path of a backend, and the open that may follow. Both use the same disk, so the node never
+// opens a file system that it has not examined.
 type opening struct {
 	id     foci.BackendID
 	dir    string
-	layout *layout.Snapshot // layout is the node's layout when the open began.
+	layout *layout.Snapshot // layout is the node's layout when the look began.
 	disk   *diskwatch.Disk
 	site   diskwatch.Site
-	// indexMount is the recorded mount point of the backend's external index.
-	indexMount string
-	// former is the refusal that the open replaces. It is the zero value for the first open, and for the move of an index.
+	state  *diskState
+	// former is the refusal that the look replaces. It has no reason for the first open, and for the move of an index.
 	former refusedBackend
-	// birth, if not zero, is the disk generation with which to create the backend in the empty directory that former names.
-	birth foci.Birth
+
+	view     diskwatch.View
+	facts    disklife.Facts
+	life     disklife.Machine
+	decision disklife.Decision
+	// countsErrors is false during the look, so that the periodic looks at a dead disk do not add to its faults.
+	countsErrors atomic.Bool
 	// avoid is the failure of the index device that made the node reopen the backend. It is nil for any other open.
 	avoid error
 
@@ -77,61 +81,91 @@ func (o *opening) noteProgress(step store.OpenStep, done, total int64) {
 	o.progress.Store(next)
 }
 
-// newOpening prepares to open a backend of layout s. The argument isStart marks the process's first attempt. The caller holds mu.
-func (bs *backendSet) newOpening(id foci.BackendID, dir string, s *layout.Snapshot, isStart bool) *opening {
-	return &opening{
-		id: id, dir: dir, layout: s, disk: bs.newDisk(dir, bs.stateOf(id).noteError), site: bs.siteOf(id, dir, s, isStart),
-		indexMount: bs.id.Disks[id].IndexMount, done: make(chan struct{}),
+// newOpening gathers what the node knows about a backend of the newest layout. The caller holds mu.
+func (bs *backendSet) newOpening(id foci.BackendID, r refusedBackend) *opening {
+	o := &opening{
+		id: id, dir: r.dir, layout: bs.newest, site: bs.siteOf(id, r.dir), state: bs.stateOf(id), former: r, life: r.life,
+		done: make(chan struct{}),
+	}
+	o.facts = disklife.Facts{
+		Interval: bs.checkInterval(), Layout: listingOf(o.layout, id), Record: bs.id.Disks[id],
+		IsMarkedLost: slices.Contains(bs.id.Anew, id), Random: newBirth(),
+	}
+	o.disk = bs.newDisk(r.dir, func(file string) {
+		if o.countsErrors.Load() {
+			o.state.noteError(file)
+		}
+	})
+	return o
+}
+
+// step passes the facts to the machine, and sets the refusal that stands for the new state.
+func (o *opening) step() {
+	o.state.use(func(h *diskhealth.History, now time.Duration) {
+		o.facts.Now = now
+		o.decision = o.life.Step(&o.facts, h)
+	})
+	o.refusal = refusedBackend{why: o.former.why, dir: o.dir, life: o.life, free: o.view.Free, since: o.previous()}
+	if o.life.IsExplainedByLook() && o.decision.Action != disklife.Save {
+		o.refusal.why = o.explain()
 	}
 }
 
-// run opens the backend. It may block forever, so it takes no lock of the node.
+// fail records that the decided action has failed. See [disklife.Machine.Fail].
+func (o *opening) fail(err error, slowFor time.Duration) {
+	o.refusal.why = err
+	o.refusal.life.Fail(o.decision.Action, foci.KindOf(err), time.Since(o.state.began), slowFor)
+}
+
+// run looks at the directory, and opens the backend if the machine decides so. It leaves any other action to the next
+// periodic check. It may block forever, so it takes no lock of the node.
 func (bs *backendSet) run(o *opening) {
-	defer close(o.done)
 	o.disk.Watch()
-	v, f := bs.look(o.disk, o.dir, o.site)
-	f = bs.discardIfUnneeded(o.disk, o.dir, v, f)
-	if !o.accepts(v, f) {
-		o.refusal = refusalOf(o.id, o.dir, v, f)
-		o.refusal.isFailure = v.Content == diskhealth.OtherFiles && o.site.Recorded.Point == ""
-	} else if b, err := bs.open(o); err != nil {
-		o.refusal = bs.refusalAfter(o, err)
+	bs.look(o)
+	o.step()
+	if o.decision.Action == disklife.Open {
+		bs.open(o)
 	} else {
-		o.opened = b
+		o.abandon()
+	}
+}
+
+// open performs the actions Open and Create. It may block forever.
+func (bs *backendSet) open(o *opening) {
+	o.disk.Watch()
+	o.countsErrors.Store(true)
+	var err error
+	if o.opened, err = bs.openStore(o); err == nil {
+		close(o.done)
 		return
 	}
-	o.refusal.since = o.previous()
+	var slowFor time.Duration
+	if p := o.progress.Load(); p != nil && bs.isSlow(o) {
+		slowFor = time.Since(p.began)
+	}
+	o.fail(err, slowFor)
+	o.abandon()
+}
+
+// abandon ends an opening whose backend is not open.
+func (o *opening) abandon() {
 	o.disk.Close()
 	o.disk.Release()
+	close(o.done)
 }
 
-// refusalAfter returns the refusal for an open that has failed. A pause follows a slow open, because healing and the refill
-// command can act on the failure only between two attempts.
-func (bs *backendSet) refusalAfter(o *opening, err error) refusedBackend {
-	r := refusedBackend{why: err, dir: o.dir, state: stateOfError(err), isFailure: true, isCreationFailure: !o.birth.IsZero()}
-	if p := o.progress.Load(); p != nil && bs.isSlow(o) {
-		r.retryAt = time.Now().Add(slowRetryFactor * time.Since(p.began))
+// birth returns the generation with which the backend is being created, or zero. It may be called during the open: an
+// opening that replaces a refusal has its decision before it becomes visible, and no other opening creates a generation.
+func (o *opening) birth() foci.Birth {
+	if o == nil || o.former.why == nil {
+		return foci.Birth{}
 	}
-	return r
-}
-
-// accepts reports whether the open may go on after a look at the directory. It rejects a directory that has lost the
-// backend's identity file, because the backend would report that its objects never existed.
-func (o *opening) accepts(v *diskwatch.View, f diskhealth.Finding) bool {
-	switch r := &o.former; {
-	case !o.birth.IsZero():
-		isSameDirectory := f == r.finding && v.MountID == r.mountID
-		return f.IsEmpty() && (isSameDirectory || r.isSetAside) || f == diskhealth.Usable && v.Content == diskhealth.Nothing
-	case f == diskhealth.Unusable && o.site.IsStart && o.site.Recorded.Point == "":
-		// The cause may be the configuration instead of a disk. The open then fails with an error that stops the node.
-		return v.Content == diskhealth.Garbled || v.Content == diskhealth.OtherBackend || v.Content == diskhealth.Unreadable && !v.IsKnown
-	}
-	return f == diskhealth.Usable
+	return o.decision.Birth
 }
 
 // previous returns the layout from which the opened backend advances to the newest layout.
 func (o *opening) previous() *layout.Snapshot {
-	if o.birth.IsZero() && o.former.since != nil {
+	if o.birth().IsZero() && o.former.since != nil {
 		return o.former.since
 	}
 	return o.layout
@@ -178,14 +212,14 @@ const stillOpening = "the node is still opening the backend"
 // pending returns the refusal that represents the backend until it joins.
 func (o *opening) pending() refusedBackend {
 	why := &foci.Error{Kind: foci.NotReady, Where: o.dir, Msg: stillOpening, Fix: "wait until the backend joins by itself"}
-	return refusedBackend{why: why, dir: o.dir, opening: o}
+	return refusedBackend{why: why, dir: o.dir, life: disklife.Machine{State: disklife.InUse}, opening: o}
 }
 
 // describeOpening adds the state of an open to a report. A short attempt to open a failed disk is not a recovery, so the
 // report keeps the failure.
 func (bs *backendSet) describeOpening(r *report.BackendReport, o *opening) {
-	if o.former.why != nil && o.birth.IsZero() && !o.hasSucceeded() && !bs.isSlow(o) {
-		r.Disk, r.NotReady = o.former.state, o.former.why.Error()
+	if o.former.why != nil && o.birth().IsZero() && !o.hasSucceeded() && !bs.isSlow(o) {
+		r.Disk, r.NotReady = diskStates[o.former.life.State], o.former.why.Error()
 		return
 	}
 	r.Opening = "opening the directory"
@@ -264,7 +298,7 @@ func (bs *backendSet) compareLate(o *opening) bool {
 	isAnew := slices.Contains(bs.id.Anew, b.ID())
 	bs.mu.Unlock()
 	bs.detector.AddLate(b.Backend, b.dir, isAnew)
-	if !o.birth.IsZero() { // A directory that was just created cannot be an older copy.
+	if !o.birth().IsZero() { // A directory that was just created cannot be an older copy.
 		return true
 	}
 	for began := time.Now(); time.Since(began) < rollbackWait; {

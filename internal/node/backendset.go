@@ -6,13 +6,13 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/node/rollback"
@@ -21,8 +21,8 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// backendSet opens, tracks and closes the backends of a node. Its maps are copied on write, so
-// readers need no lock.
+// backendSet opens, tracks and closes the backends of a node. Package disklife decides what happens to each disk.
+// The maps are copied on write, so readers need no lock.
 type backendSet struct {
 	*env
 	guard    *quorumGuard
@@ -36,9 +36,10 @@ type backendSet struct {
 	rates   struct{ scrub, fill, compact atomic.Int64 } // current limits; see [Node.SetRates]
 
 	devices pace.Devices // devices schedules the background work of the backends.
+	surveys surveyCache
 
-	states     sync.Map                                         // states maps a backend's ID to its *diskState.
-	savedDisks atomic.Pointer[map[foci.BackendID]identity.Disk] // savedDisks is id.Disks, for readers that do not hold mu.
+	states     sync.Map                                           // states maps a backend's ID to its *diskState.
+	savedDisks atomic.Pointer[map[foci.BackendID]disklife.Record] // savedDisks is id.Disks, for readers that do not hold mu.
 
 	// joining is held while a layout is adopted, and while a backend joins late or is reopened. Acquire it before mu.
 	joining sync.Mutex
@@ -50,28 +51,13 @@ type backendSet struct {
 
 // refusedBackend is a backend of the layout that this node does not serve.
 type refusedBackend struct {
-	why     error
-	dir     string // empty if the backend has no directory
-	emptied bool   // the directory is empty or missing, so [backendSet.reinitialize] can reinitialize it
+	why  error
+	dir  string // dir is empty if the backend has no directory.
+	life disklife.Machine
+	free uint64 // free is the available space at the last look.
 
-	opening *opening // opening is not nil while the backend is being opened.
-
-	state string           // state is the value of [report.BackendReport.Disk].
-	since *layout.Snapshot // since is the last layout that the backend has adopted, or was meant to adopt.
-	// isFailure reports that the backend has failed to open, as opposed to being absent. See [backendSet.openBackends].
-	isFailure bool
-	// isCreationFailure reports that the failed open was meant to create the backend.
-	isCreationFailure bool
-	// retryAt is the earliest time for another open after a slow open has failed. It is zero in any other case.
-	retryAt time.Time
-
-	// These fields hold the result of the last look at the directory.
-	finding    diskhealth.Finding
-	mountID    string
-	free       uint64
-	birth      foci.Birth // birth is the disk generation that the node offers for an empty directory.
-	isOutdated bool       // isOutdated reports that another directory has finished a refill in place of this directory.
-	isSetAside bool       // isSetAside reports that an operator's command has emptied the directory since the last look.
+	opening *opening         // opening is not nil while the backend is being opened.
+	since   *layout.Snapshot // since is the last layout that the backend has adopted, or was meant to adopt.
 }
 
 // refusal returns why a backend of the layout is not served. Its why field is nil if no reason is
@@ -92,7 +78,8 @@ type servedBackend struct {
 	dir   string
 	disk  *diskwatch.Disk
 	cache *statsCache
-	label diskgen.Label // label describes the directory as it was before the open; see [servedBackend.isOutdated].
+	life  disklife.Machine
+	label diskgen.Label // label describes the directory as it was before the open; see [disklife.Listing.Outdates].
 
 	isIndexPending bool         // isIndexPending reports that the feature level was too low for the index's configured place.
 	isChecking     *atomic.Bool // isChecking is true while the index's device is being tested.
@@ -136,6 +123,14 @@ func (bs *backendSet) remove(id foci.BackendID) {
 	bs.all.Store(&all)
 }
 
+// setRefusal records why a backend is not served. The caller holds mu.
+func (bs *backendSet) setRefusal(id foci.BackendID, r refusedBackend) {
+	all := map[foci.BackendID]refusedBackend{}
+	maps.Copy(all, bs.refusals())
+	all[id] = r
+	bs.refused.Store(&all)
+}
+
 // clearRefusal removes the refusal of a backend that is served. The caller holds mu.
 func (bs *backendSet) clearRefusal(id foci.BackendID) {
 	left := maps.Clone(bs.refusals())
@@ -155,7 +150,7 @@ func (bs *backendSet) retire(id foci.BackendID) {
 	bs.remove(id)
 	isVacant := bs.newest.IsVacant(id)
 	if isVacant {
-		bs.setRefusal(id, vacantRefusal(b.dir))
+		bs.setRefusal(id, closedRefusal(b.life, b.dir, disklife.Vacated, nil))
 	} else if !slices.ContainsFunc(bs.layout.Load().Reservations(), func(r layout.Reservation) bool { return r.Old == id }) {
 		maps.DeleteFunc(bs.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
 	}

@@ -1,128 +1,127 @@
 package node
 
 import (
-	"crypto/rand"
 	"fmt"
-	"path/filepath"
+	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/datadir"
 )
 
-// This file examines the path of a backend that is not open, and explains the finding.
+// This file explains the states of package disklife to the operator.
 
-// siteOf returns what the node knows about a backend's directory under layout s. The caller holds mu.
-func (bs *backendSet) siteOf(id foci.BackendID, dir string, s *layout.Snapshot, isStart bool) diskwatch.Site {
-	disk, holder := bs.id.Disks[id], bs.id.Backends[bs.storedPath(dir)]
-	if holder != id { // A new backend must not fill the mount point of its predecessor's disk either.
-		disk.Mount = bs.id.Disks[holder].Mount
-	}
-	site := diskwatch.Site{
-		Backend: id, IsKnown: holder == id, IsVacant: s.IsVacant(id), IsStart: isStart,
-		Recorded: disk.Mount, ObsoleteBefore: disk.ObsoleteBefore, Succession: successionOf(s, id, disk),
-	}
-	for stored, other := range bs.id.Backends {
-		if other == id || disk.Mount.Point == "" || bs.id.Disks[other].Mount.Point != disk.Mount.Point {
-			continue
-		}
-		if sibling, err := filepath.Abs(bs.resolveStoredPath(stored)); err == nil {
-			site.Siblings = append(site.Siblings, sibling)
-		}
-	}
-	return site
+// diskStates holds the value of [report.BackendReport.Disk] for each state of a backend that is not served.
+var diskStates = map[disklife.State]string{
+	disklife.Unseen: report.DiskMissing, disklife.Absent: report.DiskMissing, disklife.Failed: report.DiskFailed,
+	disklife.Foreign: report.DiskForeign, disklife.Outdated: report.DiskForeign, disklife.Damaged: report.DiskDamaged,
+	disklife.Empty: report.DiskEmpty, disklife.Blank: report.DiskBlank,
+	disklife.Returned: report.DiskReturned, disklife.Kept: report.DiskKept, disklife.Emptied: report.DiskEmptied,
 }
 
-// look examines a backend's path. It may block forever.
-func (bs *backendSet) look(disk *diskwatch.Disk, dir string, site diskwatch.Site) (*diskwatch.View, diskhealth.Finding) {
-	site.IsHomeGone = bs.storedPath(dir) != dir && bs.home.IsDisplaced()
-	v := disk.Look(&site)
-	return &v, v.Classify()
-}
-
-// discardIfUnneeded deletes obsolete data, or finishes such a deletion, and returns the finding that then applies.
-func (bs *backendSet) discardIfUnneeded(disk *diskwatch.Disk, dir string, v *diskwatch.View, f diskhealth.Finding) diskhealth.Finding {
-	if f != diskhealth.Unneeded && f != diskhealth.Emptied {
-		return f
-	}
-	if v.Err = datadir.Discard(disk.FS(), dir, v.Holder); v.Err != nil {
-		return diskhealth.Unwritable
-	}
-	v.Free = disk.Free()
-	return diskhealth.Emptied
-}
-
-// refusalOf returns the refusal that stands for a finding. The refusal of an empty directory has a new disk generation.
-func refusalOf(id foci.BackendID, dir string, v *diskwatch.View, f diskhealth.Finding) refusedBackend {
-	r := refusedBackend{dir: dir, finding: f, emptied: f.IsEmpty(), mountID: v.MountID, free: v.Free}
-	r.isOutdated = f == diskhealth.Unusable && v.Content == diskhealth.Superseded
-	why := &foci.Error{Kind: foci.NotReady, Where: dir}
+// explain returns the reason for the state that the look has led to.
+func (o *opening) explain() error {
+	id, v, f := o.id, &o.view, o.life.Seen.Finding
+	why := &foci.Error{Kind: foci.NotReady, Where: o.dir}
 	refill := "foci backend refill " + id.Short()
 	const reopens = "; the node then opens the backend by itself"
 	switch point := v.Recorded.Point; {
 	case f == diskhealth.Unusable:
-		r.state = explainContent(id, v, why)
+		o.explainContent(why)
 	case f == diskhealth.Unmounted && v.IsHomeGone:
-		r.state, why.Msg, why.Fix = report.DiskMissing, "the node's own directory was unmounted, moved or deleted", "restore that directory, and restart the node"
+		why.Msg, why.Fix = "the node's own directory was unmounted, moved or deleted", "restore that directory, and restart the node"
 	case f == diskhealth.Unmounted:
-		r.state, why.Msg = report.DiskMissing, "no file system is mounted at "+point
+		why.Msg = "no file system is mounted at " + point
 		why.Fix = "mount the backend's disk there, or a blank disk if that disk is lost"
 	case f == diskhealth.Placeholder:
-		r.state, why.Msg = report.DiskMissing, fmt.Sprintf("a file system of type %s has taken the place of the disk at %s", v.Present.Type, point)
+		why.Msg = fmt.Sprintf("a file system of type %s has taken the place of the disk at %s", v.Present.Type, point)
 		why.Fix = "mount the backend's disk there, or a blank disk if that disk is lost"
 	case f == diskhealth.Unwritable:
-		r.state, why.Msg, why.Err = report.DiskFailed, "the directory rejects writes", v.Err
+		why.Msg, why.Err = "the directory rejects writes", v.Err
 		why.Fix = "check the disk, the mount's options, and the directory's owner and permissions"
-	case f == diskhealth.Unneeded:
-		r.state, why.Msg, why.Fix = report.DiskFailed, "the disk was retired because it is failing", "replace the disk"
+	case f == diskhealth.Unneeded, v.HasRemains:
+		why.Msg, why.Fix = explainHold(o.life.Hold, o.facts.Layout.Delay, refill)
 	case f == diskhealth.Blank:
-		r.state, why.Msg = report.DiskBlank, "a blank disk has replaced the disk of backend "+id.String()
+		why.Msg = "a blank disk has replaced the disk of backend " + id.String()
 		why.Fix = "wait until healing refills the disk, or run " + refill
 	case f == diskhealth.Emptied:
-		r.state, why.Msg = report.DiskEmptied, "the disk of backend "+id.String()+" has returned after its data was rebuilt on other disks, and has been emptied"
+		why.Msg = "the disk of backend " + id.String() + " has returned after its data was rebuilt on other disks, and has been emptied"
 		why.Fix = "wait until healing takes the disk back, or run " + refill
-	case f.IsEmpty():
-		r.state, why.Msg = report.DiskEmpty, heldAnd(id, v)+" (it is not refilled automatically, because "+doubtOf(v, f)+")"
-		why.Fix = "if the backend's disk is lost, " + refill + " fills the directory from the other groups; otherwise mount that disk" + reopens
 	default:
-		r.state, why.Msg, why.Fix = report.DiskMissing, "the directory is not empty any more", "wait until the node has opened the backend"
+		why.Msg = heldAnd(id, v) + " (it is not refilled automatically, because " + doubtOf(v, f) + ")"
+		why.Fix = "if the backend's disk is lost, " + refill + " fills the directory from the other groups; otherwise mount that disk" + reopens
 	}
-	if f.IsEmpty() {
-		r.birth, _ = foci.NewUUID(rand.Reader) // The system's random source does not fail.
-	}
-	r.why = why
-	return r
+	return why
 }
 
-// vacantRefusal stands for a vacant backend until the node has looked at its directory.
-func vacantRefusal(dir string) refusedBackend {
-	why := &foci.Error{Kind: foci.NotReady, Where: dir, Msg: "the backend's data was rebuilt on other disks", Fix: "wait until the node has examined the disk"}
-	return refusedBackend{why: why, dir: dir, state: report.DiskMissing}
+// explainHold says why a returned disk still has its old data, and what comes next.
+func explainHold(h disklife.Hold, delay time.Duration, refill string) (msg, fix string) {
+	const returned = "the disk has returned after its data was rebuilt on other disks; "
+	const keeps = returned + "the node keeps the old data without serving it, because "
+	const then = "; the node then erases the disk, and healing fills it again"
+	switch h {
+	case disklife.Failing:
+		return "the disk was retired because it is failing", "replace the disk"
+	case disklife.Retired:
+		return keeps + "the disk was retired for its errors", "replace the disk, or erase and use it again with " + refill
+	case disklife.HealingOff:
+		return keeps + "healing is off", "when you do not need the old data, run foci healing on" + then
+	case disklife.Maintenance:
+		return keeps + "of a maintenance", "when the work is done, run foci maintenance end" + then
+	case disklife.Settling:
+		return keeps + "the disk has not yet worked for " + delay.String(), "wait for that time" + then
+	case disklife.Surveying:
+		return keeps + "it is checking that all objects are readable", "wait for that check" + then
+	case disklife.Unverified:
+		return keeps + "too few keepers confirm that its layout is the newest", "start or reconnect the other nodes" + then
+	case disklife.Unreadable:
+		return keeps + "some objects may be unreadable, and the disk may have their last copies",
+			"repair the nodes, disks and records that foci doctor reports" + then + "; to give those objects up, run " + refill + " --accept-loss"
+	}
+	return returned + "the node is erasing the old data", "wait until healing fills the disk again"
 }
 
-// explainContent completes the error for a directory whose content is unusable, and returns the disk's state. The kind
-// Corrupt lets a refill set the content aside.
-func explainContent(id foci.BackendID, v *diskwatch.View, why *foci.Error) (state string) {
+var closeReasons = map[disklife.Cause]string{
+	disklife.HungAndGone:   "the hung disk was unmounted",
+	disklife.FilesGone:     "the backend's files are gone from their path",
+	disklife.DiskDied:      "the disk has failed",
+	disklife.DiskRecovered: "the disk has recovered from an error that stopped all writes",
+	disklife.LogDamaged:    "the backend's log is damaged",
+	disklife.Replaced:      "the directory holds outdated data, which another disk has replaced",
+	disklife.Vacated:       "the backend's data was rebuilt on other disks",
+}
+
+// closedRefusal stands for a closed backend until the node has looked at its directory.
+func closedRefusal(life disklife.Machine, dir string, c disklife.Cause, err error) refusedBackend {
+	why := &foci.Error{Kind: foci.NotReady, Where: dir, Msg: closeReasons[c], Err: err, Fix: "wait until the node has examined the disk"}
+	return refusedBackend{why: why, dir: dir, life: life.Closed(c)}
+}
+
+// explainContent completes the error for a directory whose content is unusable.
+func (o *opening) explainContent(why *foci.Error) {
+	id, v, content := o.id, &o.view, o.life.Seen.Content
 	refill := "foci backend refill " + id.Short()
-	switch v.Content {
+	switch content {
 	case diskhealth.Unreadable:
 		why.Msg, why.Fix = heldAnd(id, v), "repair and mount the disk, or mount a blank disk in its place"
-		return report.DiskFailed
+		if !v.IsKnown {
+			why.Kind, why.Msg, why.Err = foci.ReadOnly, "the directory cannot be created or read", v.Err
+			why.Fix = "check the disk, the path, and the directory's owner and permissions"
+		}
 	case diskhealth.Garbled:
 		why.Kind, why.Msg, why.Err = foci.Corrupt, "the backend's identity file is damaged", v.Err
 		why.Fix = "restore the file, or run " + refill
-		return report.DiskDamaged
 	case diskhealth.Obsolete, diskhealth.Superseded:
 		why.Kind, why.Msg = foci.Corrupt, "the directory holds outdated data of backend "+id.String()+", which another disk has replaced"
 		why.Fix = "mount the newer disk; if that disk is lost, " + refill + " sets the outdated files aside"
-		if v.Content == diskhealth.Superseded {
+		if content == diskhealth.Superseded {
 			why.Fix += "; add --merge only if this disk has the only copy of some data"
 		}
 	case diskhealth.OtherBackend:
-		why.Msg = fmt.Sprintf("the directory holds backend %s, not %s", v.Holder.Short(), id.Short())
+		why.Kind, why.Msg = foci.Denied, o.describeHolder()
 		why.Fix = "mount each backend's disk at its own directory again: nothing was changed on this disk"
 	case diskhealth.OwnData:
 		why.Msg = "the layout lists the backend as vacant, but the directory may be newer than that layout"
@@ -130,7 +129,18 @@ func explainContent(id foci.BackendID, v *diskwatch.View, why *foci.Error) (stat
 	default:
 		why.Msg, why.Fix = heldAnd(id, v), "mount the directory's disk; if the disk is lost, empty the directory and run "+refill
 	}
-	return report.DiskForeign
+}
+
+// describeHolder describes a directory that holds another backend.
+func (o *opening) describeHolder() string {
+	l, v := o.layout, &o.view
+	if other := l.Backend(v.Holder); other != nil {
+		return fmt.Sprintf("the directory holds backend %s of node %s, not %s", v.Holder.Short(), l.NodeName(other.Node), o.id.Short())
+	}
+	if v.Cluster != "" && v.Cluster != l.Cluster {
+		return fmt.Sprintf("the directory belongs to cluster %q, but this node belongs to %q", v.Cluster, l.Cluster)
+	}
+	return fmt.Sprintf("the directory holds backend %s, not %s", v.Holder.Short(), o.id.Short())
 }
 
 // heldAnd describes a directory that has no readable identity file.
@@ -158,15 +168,4 @@ func doubtOf(v *diskwatch.View, f diskhealth.Finding) string {
 		return "the file system at " + v.Present.Point + " holds other files"
 	}
 	return "no mount point is recorded for the backend"
-}
-
-// stateOfError returns the state of a disk whose backend has failed to open.
-func stateOfError(err error) string {
-	switch foci.KindOf(err) {
-	case foci.Corrupt:
-		return report.DiskDamaged
-	case foci.Denied:
-		return report.DiskForeign
-	}
-	return report.DiskFailed
 }

@@ -2,13 +2,18 @@ package node_test
 
 import (
 	"crypto/rand"
+	"strings"
+	"syscall"
 	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
 // vacatedDisks is a node whose /disk3 shares a group with /disk1.
@@ -38,6 +43,9 @@ func (d vacatedDisks) must(l *layout.Layout, err error) *layout.Layout {
 func (d vacatedDisks) vacate(l *layout.Layout) *layout.Layout {
 	label, err := datadir.ReadLabel(d.disk, "/disk1")
 	l = d.must(l, err)
+	policy := l.HealingPolicy()
+	policy.DiskDelay = layout.MinHealingDelay
+	l = d.must(l.EditHealing().SetPolicy(policy))
 	l = d.must(l.EditHealing().Drain(d.id, layout.Failure{Cause: layout.DiskFailed}, layout.Room{label.Backend: 1}, true))
 	l = d.must(l.EditMoves().SwitchMove(label.Backend))
 	return d.must(l.EditMoves().FinishMove(label.Backend, label.Birth))
@@ -95,4 +103,36 @@ func TestRecoveryFromBeforeAVacancyRestoresTheDisk(t *testing.T) {
 
 	// A vacancy that begins after the recovery makes the data obsolete.
 	d.startWith(d.vacate(recovered), report.DiskEmptied)
+}
+
+func TestInterruptedErasureIsFinished(t *testing.T) {
+	t.Parallel()
+	d := startVacatedDisks(t)
+	d.cfg.FS = vfs.WithErrors(d.disk, func(op vfs.Op) error {
+		if op.Kind == errorfs.OpRemoveAll && op.Path == "/disk3/segments" {
+			return syscall.EIO
+		}
+		return nil
+	})
+	d.startWith(d.vacate(d.layout), report.DiskFailed)
+	if b := d.backend("/disk3"); !strings.Contains(b.NotReady, "cannot erase") || !b.NextBirth.IsZero() {
+		t.Errorf("the partly erased disk is %+v", b)
+	}
+	d.stop()
+
+	d.cfg.FS = d.disk
+	d.startWith(nil, report.DiskEmptied)
+	if _, err := d.disk.Stat("/disk3/segments"); err == nil {
+		t.Error("the emptied disk still has its log")
+	}
+}
+
+// TestMissedVacancyOutdatesAnUnfinishedDisk lets a vacancy begin and end without the node. The directory's own move has
+// never finished, so the directory resembles a new one.
+func TestMissedVacancyOutdatesAnUnfinishedDisk(t *testing.T) {
+	t.Parallel()
+	d := startVacatedDisks(t)
+	d.must(nil, datadir.Renew(d.disk, "/disk3", d.id, d.layout.Epoch))
+	vacant := d.vacate(d.layout)
+	d.startWith(d.must(vacant.EditHealing().TakeBack([]layout.Return{{ID: d.id, Birth: foci.Birth{1}}})), report.DiskForeign)
 }

@@ -6,9 +6,8 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
-	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -70,39 +69,32 @@ func (bs *backendSet) describeDisk(b *report.BackendReport, r *refusedBackend) {
 	if disks := bs.savedDisks.Load(); disks != nil {
 		b.MountPoint = (*disks)[b.ID].Mount.Point
 	}
-	b.Disk = r.state
-	if r.finding.IsProven() {
-		b.NextBirth, b.Free = r.birth, r.free
+	if r.why != nil {
+		b.Disk = diskStates[r.life.State]
 	}
-	if r.emptied && r.finding != diskhealth.Emptied { // The faults belong to the former disk.
+	if offer := r.life.OfferToHealing(); !offer.IsZero() {
+		b.NextBirth, b.Free = offer, r.free
+	}
+	if r.life.State == disklife.Empty || r.life.State == disklife.Blank { // The faults belong to the former disk.
 		return
 	}
 	s := bs.stateOf(b.ID)
 	s.use(func(h *diskhealth.History, now time.Duration) { b.IOErrors, b.Failing = s.ioErrors, h.Failing(now) })
 }
 
-// updateDisk durably changes what the identity file records about a backend's disk. It changes nothing below feature
-// level 4. A failure also leaves the record unchanged. The caller holds mu.
-func (bs *backendSet) updateDisk(id foci.BackendID, change func(*identity.Disk)) error {
-	return bs.updateDisks(func(disks map[foci.BackendID]identity.Disk) {
-		d := disks[id]
-		change(&d)
-		disks[id] = d
-	})
-}
-
-// updateDisks is like updateDisk for all backends. It also drops the records that are empty or not needed.
-func (bs *backendSet) updateDisks(change func(map[foci.BackendID]identity.Disk)) error {
+// updateDisks durably changes what the identity file records about the disks, and drops the records that are empty or not
+// needed. It changes nothing below feature level 4, or if it fails. The caller holds mu.
+func (bs *backendSet) updateDisks(change func(map[foci.BackendID]disklife.Record)) error {
 	l := bs.newest
 	if l == nil || !l.Allows(feature.Autonomy) {
 		return nil
 	}
-	before, disks := bs.id.Disks, map[foci.BackendID]identity.Disk{}
+	before, disks := bs.id.Disks, map[foci.BackendID]disklife.Record{}
 	maps.Copy(disks, before)
 	change(disks)
-	maps.DeleteFunc(disks, func(id foci.BackendID, d identity.Disk) bool {
+	maps.DeleteFunc(disks, func(id foci.BackendID, d disklife.Record) bool {
 		// A layout from before the backend was added does not mean that the backend has left.
-		return d == identity.Disk{} || l.Backend(id) == nil && !l.IsVacant(id) && !bs.isRecorded(id)
+		return d == disklife.Record{} || l.Backend(id) == nil && !l.IsVacant(id) && !bs.isRecorded(id)
 	})
 	if maps.Equal(before, disks) {
 		return nil
@@ -127,35 +119,14 @@ func (bs *backendSet) isRecorded(id foci.BackendID) bool {
 	return false
 }
 
-// recoveriesBefore returns the number of keeper recoveries that preceded an epoch.
-func recoveriesBefore(e foci.Epoch) uint64 { return uint64(e / layout.Span) }
-
-// markListed updates the record of a backend that the layout of epoch e lists.
-func markListed(d identity.Disk, lb *layout.Backend, e foci.Epoch) identity.Disk {
-	d.Recoveries = recoveriesBefore(e)
-	// A backend that was taken back has a disk generation. Without one, a recovery has discarded the backend's vacancy.
-	if lb.Birth.IsZero() && recoveriesBefore(d.ObsoleteBefore) < d.Recoveries {
-		d.ObsoleteBefore = 0
-	}
-	return d
-}
-
-// markVacant updates the record of a backend that is vacant at epoch e. A recovery may have restored an old vacancy, after
-// which the disk was filled again. The disk's data therefore becomes obsolete only if the backend was listed since the recovery.
-func markVacant(d *identity.Disk, e foci.Epoch) {
-	if d.Recoveries == recoveriesBefore(e) {
-		d.ObsoleteBefore = max(d.ObsoleteBefore, e)
-	}
-}
-
 // recordDisks records which backends the newest layout lists, which served directories are complete, and the mount points
 // of those directories and of their indexes.
 //
 // It touches none of their disks. If it fails, the next layout change or start tries again. The caller holds mu.
 func (bs *backendSet) recordDisks() {
-	_ = bs.updateDisks(func(disks map[foci.BackendID]identity.Disk) {
+	_ = bs.updateDisks(func(disks map[foci.BackendID]disklife.Record) {
 		for _, lb := range bs.newest.BackendsOf(bs.self) {
-			disks[lb.ID] = markListed(disks[lb.ID], lb, bs.newest.Epoch)
+			disks[lb.ID] = disks[lb.ID].Listed(listingOf(bs.newest, lb.ID))
 		}
 		for id, b := range bs.list() {
 			d := disks[id]
@@ -165,7 +136,9 @@ func (bs *backendSet) recordDisks() {
 			if b.IndexDir() != "" {
 				d.IndexMount = b.indexMount
 			}
-			markComplete(&d, bs.newest, b)
+			if bs.newest.Allows(feature.Assurance) {
+				d = d.Served(listingOf(bs.newest, id), b.Directory().Birth())
+			}
 			disks[id] = d
 		}
 	})

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -9,21 +10,17 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/diskhealth"
-	"github.com/foci-store/foci/internal/node/diskwatch"
-	"github.com/foci-store/foci/internal/node/identity"
-	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/core/disklife"
+	"github.com/foci-store/foci/internal/storage/datadir"
 )
 
-// A running node checks each backend's disk periodically. It closes a backend whose disk is gone or dead, keeps looking at
-// the path, and opens the backend again when the disk returns. These rules apply:
-//
-//  1. All I/O goes to the file system that the backend was opened on, and never into its empty mount point.
-//  2. The node never disowns a disk. It offers a random disk generation for a blank disk, and creates the backend only
-//     when the layout names that generation. Each generation is used once, and is forgotten at a restart.
-//  3. The node deletes a backend's data only while the layout lists the backend as vacant. Such data is never opened
-//     again, even on a disk that returns later.
-//
-// See docs/adr/0127-disks-that-fail-and-return.md.
+// This file is the shell of package disklife. It checks each backend's disk periodically, and performs the machine's
+// actions. See docs/adr/0127-disks-that-fail-and-return.md.
+
+// maxSteps limits the steps of one check, in case the layout or the disk keeps changing.
+const maxSteps = 16
+
+var errExamining error = &foci.Error{Kind: foci.Busy, Msg: "the node is still examining or emptying the disk", Fix: "repeat the command later"}
 
 // checkInterval returns the time between two checks of a disk.
 func (e *env) checkInterval() time.Duration { return max(e.hungAfter()/5, time.Millisecond) }
@@ -65,7 +62,7 @@ func (bs *backendSet) checkDisk(ctx context.Context, id foci.BackendID) {
 	if b := bs.find(id); b.Backend != nil {
 		bs.checkServed(ctx, b)
 	}
-	bs.checkRefused(ctx, id)
+	_ = bs.advance(ctx, id, disklife.NoOrder) // The next check tries again.
 }
 
 // unlessDone calls f on another goroutine, and reports whether f has returned before ctx ended. After a false result, the
@@ -84,165 +81,210 @@ func unlessDone(ctx context.Context, f func()) bool {
 	}
 }
 
-// checkServed closes a backend whose disk is gone or has failed.
+// checkServed tests the disk of an open backend.
 func (bs *backendSet) checkServed(ctx context.Context, b servedBackend) {
 	var c diskhealth.Check
-	var cause, hung error
+	var checkErr, hung error
 	if !unlessDone(ctx, func() {
-		hung = b.disk.Run(func() { c, cause = b.disk.Check(b.IsBroken() && !b.hasDamagedLog()) })
+		hung = b.disk.Run(func() { c, checkErr = b.disk.Check(b.IsBroken() && !b.hasDamagedLog()) })
 	}) {
 		return
 	}
-	if hung != nil {
-		if b.disk.IsDetached() {
-			bs.closeFailed(b, report.DiskMissing, "the hung disk was unmounted", nil)
-		}
-		return
+	var test disklife.Test
+	var err error
+	if hung != nil { // The check may still write its results.
+		test.IsHung, test.IsDetached = true, b.disk.IsDetached()
+	} else {
+		test.Check, err = c, checkErr
 	}
-	var mustClose bool
-	bs.stateOf(b.ID()).use(func(h *diskhealth.History, _ time.Duration) { mustClose = h.Checked(c) })
-	switch {
-	case !mustClose:
-	case c.IsGone:
-		bs.closeFailed(b, report.DiskMissing, "the backend's files are gone from their path", cause)
-	case c.WriteFails:
-		bs.closeFailed(b, report.DiskFailed, "the disk has failed", cause)
-	default:
-		bs.closeFailed(b, report.DiskFailed, "the disk has recovered from an error that stopped all writes", nil)
+	var cause disklife.Cause
+	bs.stateOf(b.ID()).use(func(h *diskhealth.History, _ time.Duration) { cause = disklife.Check(test, h) })
+	if cause != disklife.StaysOpen {
+		bs.closeServed(b, cause, err)
 	}
 }
 
-// closeFailed stops serving a backend, and closes its files so that its disk can be unmounted.
-func (bs *backendSet) closeFailed(b servedBackend, state, what string, cause error) {
+// closeServed stops serving a backend, and closes its files so that its disk can be unmounted.
+func (bs *backendSet) closeServed(b servedBackend, cause disklife.Cause, err error) {
 	bs.joining.Lock()
 	defer bs.joining.Unlock()
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
-	id := b.ID()
-	if bs.find(id).Backend != b.Backend || bs.running.Err() != nil {
+	if bs.find(b.ID()).Backend != b.Backend || bs.running.Err() != nil {
 		return
 	}
-	why := &foci.Error{Kind: foci.NotReady, Where: b.dir, Msg: what, Err: cause, Fix: "wait until the node has examined the disk"}
-	log := event.Of(bs.log, event.Disk)
-	log.Error("the node closes a backend, and opens it again when its disk is back", "backend", id.Short(), "err", why)
-	bs.setRefusal(id, refusedBackend{why: why, dir: b.dir, state: state, since: bs.newest})
-	bs.remove(id)
-	// The backend's last writes either end before the node adopts another layout, or count as late.
-	b.disk.Apply(func() {
-		if err := b.close(); err != nil {
-			log.Warn("cannot cleanly close a backend", "backend", id.Short(), "err", err)
-		}
-	})
+	r := closedRefusal(b.life, b.dir, cause, err)
+	r.since = bs.newest
+	event.Of(bs.log, event.Disk).Error("the node closes a backend, and opens it again when its disk is back", "backend", b.ID().Short(), "err", r.why)
+	bs.withdraw(b, r)
 	bs.tasks.Go(b.disk.Close)
 }
 
-// checkRefused looks at the path of a backend that is not open, and acts on what it finds.
-func (bs *backendSet) checkRefused(ctx context.Context, id foci.BackendID) {
-	r, site, ok := bs.prepareLook(id)
-	if !ok {
-		return
-	}
-	s := bs.stateOf(id)
-	var v *diskwatch.View
-	var f diskhealth.Finding
-	if !unlessDone(ctx, func() {
-		disk := bs.newDisk(r.dir, nil)
-		defer disk.Release()
-		v, f = bs.look(disk, r.dir, site)
-		if f != diskhealth.Unneeded || s.failing() == "" { // A failing disk is not taken back, so its data may stay.
-			f = bs.discardIfUnneeded(disk, r.dir, v, f)
-		}
-		// A dead disk may still serve its directory from the cache, and then seems intact or merely damaged.
-		if f == diskhealth.Usable && v.Content == diskhealth.OwnData || f == diskhealth.Unusable && v.Content == diskhealth.Garbled {
-			if err := disk.TestWrite(); err != nil {
-				f, v.Err = diskhealth.Unwritable, err
-			}
-		}
-	}) {
-		return
-	}
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	if r = bs.refusal(id); r.why == nil || r.opening != nil || bs.running.Err() != nil {
-		return
-	}
-	isDue := true
-	s.use(func(h *diskhealth.History, now time.Duration) {
-		switch {
-		case f == diskhealth.Usable && time.Now().Before(r.retryAt):
-			isDue = false
-		case f == diskhealth.Usable, f.IsProven() && r.isCreationFailure: // Each new offer causes a layout change.
-			isDue = h.TryOpen(now, bs.checkInterval())
-		case !f.IsProven():
-			h.Absent()
+// withdraw replaces a served backend by a refusal, and closes the backend. The caller holds joining and mu, so the
+// backend's last writes either end before the node adopts another layout, or count as late.
+func (bs *backendSet) withdraw(b servedBackend, r refusedBackend) {
+	bs.setRefusal(b.ID(), r)
+	bs.remove(b.ID())
+	b.disk.Apply(func() {
+		if err := b.close(); err != nil {
+			bs.log.Warn("cannot cleanly close a backend", "backend", b.ID().Short(), "err", err)
 		}
 	})
-	switch {
-	case !isDue:
-	case f != diskhealth.Usable:
-		bs.updateRefusal(id, r, refusalOf(id, r.dir, v, f))
-	case bs.newest.Backend(id) != nil:
-		bs.openAgain(id, r, foci.Birth{})
-	}
 }
 
-// prepareLook returns the refusal and the site of a backend whose path needs a look. It returns false for any other
-// backend. If the layout has accepted the backend's empty directory, prepareLook starts the creation instead.
-func (bs *backendSet) prepareLook(id foci.BackendID) (r refusedBackend, site diskwatch.Site, ok bool) {
+// advance steps the machine of a backend that is not open, until the machine waits, the backend is being opened, or an
+// action fails. The caller has the disk's turn.
+func (bs *backendSet) advance(ctx context.Context, id foci.BackendID, order disklife.Order) error {
+	for range maxSteps {
+		o, err := bs.examine(ctx, id, order)
+		if o == nil {
+			return err
+		}
+		isDecided, err := bs.decide(o)
+		action := o.decision.Action
+		if action == disklife.Open || action == disklife.Create { // The open has taken over the disk.
+			return err
+		}
+		// A command's timeout must not give the turn to a check while files are still being deleted or moved.
+		var failure error
+		if !unlessDone(bs.running, func() {
+			defer o.disk.Release()
+			failure = bs.perform(o)
+		}) {
+			return errExamining
+		}
+		if err = cmp.Or(err, failure); err != nil || isDecided && action == disklife.Wait {
+			return err
+		}
+	}
+	return errExamining
+}
+
+// examine gathers the facts for a step. It returns nil if the backend needs no step.
+func (bs *backendSet) examine(ctx context.Context, id foci.BackendID, order disklife.Order) (*opening, error) {
 	if r := bs.refusal(id); r.dir == "" || r.opening != nil {
-		return r, site, false
+		return nil, nil
 	}
 	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	r, l := bs.refusal(id), bs.newest
-	lb := l.Backend(id)
-	switch {
-	case r.dir == "" || r.opening != nil || lb == nil && !l.IsVacant(id):
-		return r, site, false
-	case bs.running.Err() != nil || l.Epoch != bs.layout.Epoch() || bs.guard.divergence() != nil:
-		return r, site, false
-	case lb == nil:
-		if bs.updateDisk(id, func(d *identity.Disk) { markVacant(d, l.Epoch) }) != nil {
-			return r, site, false
-		}
-	case r.birth.IsZero() || lb.Birth != r.birth:
-	case len(lb.Points) > 0 && l.MoveTo(id) == nil: // An empty directory would count in quorums, so the node needs a new claim.
-		r.birth = foci.Birth{}
-		bs.setRefusal(id, r)
-	default:
-		err := bs.updateDisk(id, func(d *identity.Disk) {
-			d.Offered = r.birth
-			if len(lb.Points) == 0 { // The node may have skipped the layouts in which the backend was vacant.
-				d.ObsoleteBefore = l.Epoch
-			}
-		})
-		if err == nil {
-			event.Of(bs.log, event.Disk).Info("the layout has accepted the empty disk, which is now refilled", "backend", id.Short(), "dir", r.dir)
-			bs.openAgain(id, r, r.birth)
-		}
-		return r, site, false
+	r := bs.refusal(id)
+	o := bs.newOpening(id, r)
+	bs.mu.Unlock()
+	if r.dir == "" || r.opening != nil || o.layout.Backend(id) == nil && !o.layout.IsVacant(id) {
+		return nil, nil
 	}
-	return r, bs.siteOf(id, r.dir, l, false), true
+	for bs.layout.Epoch() < o.layout.Epoch { // The node is still adopting the layout.
+		if !wait.For(ctx, openPoll) {
+			return nil, errExamining
+		}
+	}
+	if err := bs.guard.divergence(); err != nil {
+		return nil, err
+	}
+	o.facts.Order = order
+	looked := make(chan struct{})
+	go func() {
+		bs.look(o)
+		select {
+		case looked <- struct{}{}:
+		case <-ctx.Done():
+			o.disk.Release()
+		}
+	}()
+	select {
+	case <-looked:
+		return o, nil
+	case <-ctx.Done():
+		return nil, errExamining
+	}
 }
 
-// updateRefusal replaces a refusal by a newer one. The offered disk generation does not change while the node finds the
-// same empty directory. The caller holds mu.
-func (bs *backendSet) updateRefusal(id foci.BackendID, old, r refusedBackend) {
-	r.since = old.since
-	if !old.birth.IsZero() && old.finding == r.finding && old.mountID == r.mountID {
-		r.birth = old.birth
+// decide steps the machine, publishes its state, and performs the actions that change the node's own state. It returns
+// false if the facts are out of date.
+func (bs *backendSet) decide(o *opening) (isDecided bool, err error) {
+	bs.mu.Lock()
+	defer bs.mu.Unlock()
+	if err := cmp.Or(bs.running.Err(), bs.guard.divergence()); err != nil {
+		return false, err
+	}
+	if bs.newest != o.layout || bs.id.Disks[o.id] != o.facts.Record {
+		return false, nil
+	}
+	o.facts.Survey = bs.surveys.load()
+	o.step()
+	switch d := &o.decision; d.Action {
+	case disklife.Open, disklife.Create:
+		return true, bs.startOpening(o)
+	case disklife.Save:
+		err = bs.updateDisks(func(disks map[foci.BackendID]disklife.Record) { disks[o.id] = d.Record })
+	case disklife.MarkLost:
+		before := bs.id.Anew
+		bs.id.Anew = append(before, o.id)
+		if err = bs.save(); err != nil {
+			bs.id.Anew = before
+		}
+	}
+	bs.publish(o)
+	return true, err
+}
+
+// publish replaces a backend's refusal by the result of a look, and logs a new reason. The caller holds mu.
+func (bs *backendSet) publish(o *opening) {
+	old, r := bs.refusal(o.id), o.refusal
+	if old.why == nil || old.opening != nil { // The backend has left the layout during an erasure.
+		return
 	}
 	if old.why.Error() != r.why.Error() {
-		event.Of(bs.log, event.Disk).Warn("a backend is not served", "backend", id.Short(), "disk", r.state, "err", r.why)
+		event.Of(bs.log, event.Disk).Warn("a backend is not served", "backend", o.id.Short(), "disk", diskStates[r.life.State], "err", r.why)
 	}
-	bs.setRefusal(id, r)
+	bs.setRefusal(o.id, r)
 }
 
-// openAgain starts to open a refused backend, or to create it if birth is not zero. The caller holds mu.
-func (bs *backendSet) openAgain(id foci.BackendID, r refusedBackend, birth foci.Birth) {
-	o := bs.newOpening(id, r.dir, bs.newest, false)
-	o.former, o.birth = r, birth
-	bs.setRefusal(id, o.pending())
-	go bs.run(o)
+// startOpening opens or creates a refused backend in the background. A refill command instead waits for the creation,
+// because the command itself asks the layout to accept the directory. The caller holds mu.
+func (bs *backendSet) startOpening(o *opening) error {
+	isCreation := o.decision.Action == disklife.Create
+	if isCreation && o.facts.Order == disklife.Refill {
+		bs.open(o)
+		if o.opened.Backend == nil {
+			bs.publish(o)
+			return o.refusal.why
+		}
+		bs.startServing(o, true)
+		bs.clearRefusal(o.id)
+		bs.recordDisks()
+		return nil
+	}
+	if isCreation {
+		event.Of(bs.log, event.Disk).Info("the layout has accepted the empty disk, which is now refilled", "backend", o.id.Short(), "dir", o.dir)
+	}
+	bs.setRefusal(o.id, o.pending())
+	go bs.open(o)
 	bs.followOpenings()
+	return nil
+}
+
+// perform carries out the actions that wait for the disk or for other nodes. It may block forever.
+func (bs *backendSet) perform(o *opening) error {
+	fs := o.disk.FS()
+	switch o.decision.Action {
+	case disklife.SurveyNodes:
+		o.disk.Release() // An operator may want to unmount the disk meanwhile.
+		bs.surveys.refresh(bs.env, o.layout)
+	case disklife.Renew:
+		return datadir.Renew(fs, o.dir, o.id, o.layout.CreationEpoch())
+	case disklife.SetAside:
+		return bs.setAside(o)
+	case disklife.Erase:
+		if err := datadir.Discard(fs, o.dir, o.id); err != nil {
+			o.fail(&foci.Error{
+				Kind: foci.NotReady, Where: o.dir, Msg: "cannot erase the disk's old data", Err: err,
+				Fix: "check the disk, its free space, the mount's options, and the directory's owner and permissions",
+			}, 0)
+			bs.mu.Lock()
+			defer bs.mu.Unlock()
+			bs.publish(o)
+			return o.refusal.why
+		}
+	}
+	return nil
 }

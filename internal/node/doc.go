@@ -12,7 +12,7 @@
 //   - [replicaService] serves reads, writes, comparisons, shards, object locks and the change feed (replica.go).
 //     [Node.handlers] names the file of each handler.
 //   - [backendSet] opens, tracks and closes backends (backendset.go, backend_dirs.go, backend_open.go), isolates hung
-//     disks (disks.go), follows disks that fail and return (disk_watch.go), and watches the devices of indexes
+//     disks (disks.go), performs the decisions of package disklife (disk_watch.go), and watches the devices of indexes
 //     (index_devices.go).
 //   - [layoutService] runs the node's keeper, and changes and adopts layouts (layouts.go, adopt.go).
 //   - [adminService] serves status requests and starts maintenance tasks (admin.go, status.go).
@@ -56,6 +56,7 @@
 //   - diskState.turn or layoutService.turn before the adoption lock of package membership (lockorder.Adoption).
 //   - The adoption lock before backendSet.joining before backendSet.mu.
 //   - backendSet.mu before diskState.mu, and before the locks of the rollback detector and of a diskwatch.Disk.
+//   - diskState.turn before surveyCache.asking, which is held while the node gathers status reports.
 //   - layoutService.turn before keyFile.turn.
 //   - evidenceFinder.mu before slots.mu.
 //   - slowRequests.mu before the locks of a diskwatch.Disk and of a pace.Device.

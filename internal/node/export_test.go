@@ -59,7 +59,10 @@ func (n *Node) OwnBackend(id foci.BackendID) *store.Backend { return n.backends.
 // Reinitialize opens a backend in its emptied directory, as if the node ended before the layout
 // gives it the place of the former one.
 func (n *Node) Reinitialize(id foci.BackendID) error {
-	_, err := n.backends.reinitialize(id, false)
+	turn := n.backends.stateOf(id).turn
+	turn <- struct{}{}
+	defer func() { <-turn }()
+	_, err := n.backends.reinitialize(n.running, id, false)
 	return err
 }
 

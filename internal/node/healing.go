@@ -86,6 +86,8 @@ func (ad *adminService) describeDisks() *status.Disks {
 func diskStateOf(r *report.BackendReport, isBroken, isOutOfQuorum bool) status.DiskState {
 	isEmpty := r.Disk == report.DiskBlank || r.Disk == report.DiskEmptied
 	switch {
+	case r.Disk == report.DiskReturned, r.Disk == report.DiskKept:
+		return status.DiskKept
 	case r.Hung, isBroken, r.Disk != "" && !isEmpty:
 		return status.DiskFailed
 	case isOutOfQuorum:

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/mounts"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -60,7 +61,7 @@ func (bs *backendSet) indexPlace(o *opening) (p store.IndexPlace, isPending bool
 	}
 	p.Root = root
 	if p.Avoid == nil {
-		p.Avoid = bs.checkIndexMount(root, o.indexMount)
+		p.Avoid = bs.checkIndexMount(root, o.facts.Record.IndexMount)
 	}
 	return p, false
 }
@@ -132,16 +133,9 @@ func (bs *backendSet) reopen(b servedBackend, failure error) {
 	}
 	log := event.Of(bs.log, event.Disk)
 	log.Error("the device of an index has failed or is full; the index returns to the backend's disk", "backend", id.Short(), "index", b.IndexDir(), "err", failure)
-	o := bs.newOpening(id, b.dir, bs.newest, false)
+	o := bs.newOpening(id, refusedBackend{dir: b.dir, life: b.life.Closed(disklife.IndexFailed)})
 	o.avoid = failure
-	bs.setRefusal(id, o.pending())
-	bs.remove(id)
-	// The backend's last writes end before the node adopts another layout, or else they count as late.
-	b.disk.Apply(func() {
-		if err := b.close(); err != nil {
-			log.Warn("cannot cleanly close a backend", "backend", id.Short(), "err", err)
-		}
-	})
+	bs.withdraw(b, o.pending())
 	go func() {
 		b.disk.Close()
 		bs.run(o)

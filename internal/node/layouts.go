@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/backoff"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -197,7 +198,7 @@ func (ls *layoutService) changeMembersOrBucket(ctx context.Context, q *status.Ch
 	begun := false
 	if commit && !q.Refill.IsZero() {
 		var err error
-		if begun, err = ls.backends.reinitialize(q.Refill, q.AcceptLoss); err != nil {
+		if begun, err = ls.backends.reinitialize(ctx, q.Refill, q.AcceptLoss); err != nil {
 			return nil, err
 		}
 	}
@@ -366,13 +367,16 @@ func (ls *layoutService) reclaim(id foci.BackendID) {
 					return nil, errStarting
 				case lb == nil || lb.Birth == b.Directory().Birth():
 					return nil, errClaimed
-				case b.isOutdated(l):
+				case listingOf(l, id).Outdates(b.label):
 					return nil, errOutdated
 				}
 				return l.EditMoves().Claim(id, b.Directory().Birth(), false)
 			})
 			if errors.Is(err, errOutdated) {
-				err = ls.backends.closeOutdated(b)
+				// With its "new" flag, the directory would pass the next check of the disk.
+				if err = b.Directory().ClearNew(); err == nil {
+					ls.backends.closeServed(b, disklife.Replaced, nil)
+				}
 			}
 			if err == nil || errors.Is(err, errClaimed) || ls.running.Err() != nil {
 				return

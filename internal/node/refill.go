@@ -3,7 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"slices"
 
@@ -11,6 +10,7 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/disklife"
 )
 
 // This file serves foci backend refill.
@@ -26,7 +26,7 @@ func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, co
 	case s.turn <- struct{}{}:
 		defer func() { <-s.turn }()
 	case <-ctx.Done():
-		return nil, &foci.Error{Kind: foci.Busy, Where: "backend " + id.Short(), Msg: "the node is still examining or emptying the disk", Fix: "repeat the command later"}
+		return nil, errExamining
 	}
 	// The operator may have replaced the disk since the last periodic check.
 	ls.backends.checkDisk(ctx, id)
@@ -36,7 +36,8 @@ func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, co
 	if !q.Merge.IsZero() {
 		done, err = ls.merge(ctx, q, commit)
 	} else if done, err = ls.changeMembersOrBucket(ctx, q, commit); err == nil && commit {
-		ls.backends.checkRefused(ctx, id) // A vacant backend is created only after the commit.
+		// A vacant backend is created only after the commit. After a failure, the next check tries again.
+		_ = ls.backends.advance(ctx, id, disklife.NoOrder)
 	}
 	if !errors.Is(err, errNoNewRefill) {
 		return done, err
@@ -56,46 +57,53 @@ func (bs *backendSet) awaitReopening(ctx context.Context, id foci.BackendID) {
 	}
 }
 
+// lifeForRefill returns the machine of a backend. A refill closes a backend whose log is damaged, so such a backend
+// counts as closed.
+func lifeForRefill(b servedBackend, r refusedBackend) disklife.Machine {
+	switch {
+	case b.hasDamagedLog():
+		return b.life.Closed(disklife.LogDamaged)
+	case b.Backend != nil:
+		return b.life
+	}
+	return r.life
+}
+
 // buildRefill returns the layout that refills a backend, or [errNoNewRefill].
 func (ls *layoutService) buildRefill(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
-	b, r, lb := ls.backends.find(id), ls.backends.refusal(id), l.Backend(id)
-	isNamed := lb != nil && !lb.Birth.IsZero() && (lb.Birth == r.birth || r.opening != nil && lb.Birth == r.opening.birth)
-	switch {
-	case isNamed && !accept && l.MoveTo(id) != nil:
+	bs, where := ls.backends, "backend "+id.Short()
+	r, b := bs.refusal(id), bs.find(id)
+	q := disklife.Request{Layout: listingOf(l, id), Record: (*bs.savedDisks.Load())[id], AcceptsLoss: accept, Creating: r.opening.birth()}
+	why := r.why
+	if b.Backend != nil && l.Backend(id) != nil {
+		why = b.disk.Refusal()
+		q.IsServed, q.Birth, q.IsLost = why == nil, b.Directory().Birth(), bs.lost(id) != nil
+	}
+	switch life := lifeForRefill(b, r); life.Plan(&q) {
+	case disklife.Underway:
 		return nil, errNoNewRefill
-	case l.IsVacant(id) && r.emptied:
-		return takeBack(l, id, r.birth)
-	case b.Backend == nil && r.emptied, b.hasDamagedLog(), r.isDamaged():
+	case disklife.NameOffer:
+		return takeBack(l, id, life.Offer)
+	case disklife.NameNew:
 		return claimNewGeneration(l, id, accept)
-	case b.Backend == nil && r.why != nil:
-		return nil, r.why
-	case b.Backend == nil, lb == nil:
-		return nil, &foci.Error{Kind: foci.NotReady, Where: "backend " + id.Short(), Msg: "this node does not serve the backend", Fix: "check the node's log for the reason"}
-	case b.disk.Refusal() != nil:
-		return nil, b.disk.Refusal()
-	}
-	birth, isLost, isFilling := b.Directory().Birth(), ls.backends.lost(id) != nil, l.MoveTo(id) != nil
-	switch {
-	case isFilling && accept && (!isLost || lb.Birth == birth):
+	case disklife.NameOpen:
+		return l.EditMoves().Claim(id, q.Birth, accept)
+	case disklife.AcceptLoss:
 		return l.EditMoves().AcceptLoss(id)
-	case isFilling && lb.Birth == birth:
-		return nil, errNoNewRefill
-	case isLost:
-		return l.EditMoves().Claim(id, birth, accept)
-	case !birth.IsZero() && birth == (*ls.backends.savedDisks.Load())[id].Offered:
-		return nil, errNoNewRefill
+	case disklife.Unneeded:
+		return nil, &foci.Error{Kind: foci.Invalid, Where: where, Msg: "the backend's directory is not lost, so the backend needs no refill", Fix: "use foci repair run to copy the records that a replica lacks"}
 	}
-	return nil, &foci.Error{Kind: foci.Invalid, Where: "backend " + id.Short(), Msg: "the backend's directory is not lost, so the backend needs no refill", Fix: "use foci repair run to copy the records that a replica lacks"}
+	if why == nil {
+		why = &foci.Error{Kind: foci.NotReady, Where: where, Msg: "this node does not serve the backend", Fix: "check the node's log for the reason"}
+	}
+	return nil, why
 }
 
 // claimNewGeneration returns the layout that gives a backend a new, random disk generation
 // ([foci.Birth]). The caller uses it when the backend's directory is not initialized yet, and so has
 // no generation of its own.
 func claimNewGeneration(l *layout.Snapshot, id foci.BackendID, accept bool) (*layout.Layout, error) {
-	birth, err := foci.NewUUID(rand.Reader)
-	if err != nil {
-		return nil, err
-	}
+	birth := newBirth()
 	if l.IsVacant(id) {
 		return takeBack(l, id, birth)
 	}
@@ -123,41 +131,64 @@ func takeBack(l *layout.Snapshot, id foci.BackendID, birth foci.Birth) (*layout.
 	return next, nil
 }
 
-// reinitialize reopens a backend in its emptied or damaged directory. The backend stays out of quorum
-// until the layout records the new directory's disk generation and the backend has been refilled.
-// reinitialize creates nothing if the layout would reject the new directory, or if the backend is vacant.
-func (bs *backendSet) reinitialize(id foci.BackendID, accept bool) (begun bool, err error) {
-	bs.mu.Lock()
-	defer bs.mu.Unlock()
-	if err := bs.setAsideIfDamaged(id, accept); err != nil {
-		return false, err
-	}
-	l := bs.layout.Load()
-	r, lb := bs.refusal(id), l.Backend(id)
-	if lb == nil || !r.emptied || bs.find(id).Backend != nil {
+// reinitialize prepares a directory for a requested refill, and reports whether it has created the backend. The backend
+// stays out of quorum until the layout names the new directory and the refill has finished. reinitialize changes nothing
+// if the layout would reject a new directory. The caller has the disk's turn.
+func (bs *backendSet) reinitialize(ctx context.Context, id foci.BackendID, accept bool) (begun bool, err error) {
+	b := bs.find(id)
+	order := lifeForRefill(b, bs.refusal(id)).RefillOrder(accept)
+	if order == disklife.NoOrder {
 		return false, nil
 	}
-	if _, err := claimNewGeneration(l, id, accept); err != nil {
+	if _, err := claimNewGeneration(bs.layout.Load(), id, accept); err != nil {
 		return false, err
 	}
-	if !slices.Contains(bs.id.Anew, id) { // save first: the node may crash before the layout records the new directory
-		bs.id.Anew = append(bs.id.Anew, id)
-		if err := bs.save(); err != nil {
+	if b.Backend != nil {
+		if err := cmp.Or(bs.checkNothingNested(id, b.dir), b.disk.Refusal()); err != nil {
+			return false, err
+		}
+		bs.closeServed(b, disklife.LogDamaged, b.LogDamage())
+		if err := b.disk.Refusal(); err != nil { // The files may still be open.
 			return false, err
 		}
 	}
-	// Healing may be about to commit the offered generation. If the directory has that generation, either claim fits.
-	o := bs.newOpening(id, r.dir, l, false)
-	o.former, o.birth = r, r.birth
-	if lb.Birth == r.birth {
-		o.birth, _ = foci.NewUUID(rand.Reader) // The system's random source does not fail.
+	if err := bs.advance(ctx, id, order); err != nil {
+		return false, err
 	}
-	if bs.run(o); o.opened.Backend == nil {
-		bs.setRefusal(id, o.refusal)
-		return false, o.refusal.why
+	if r := bs.refusal(id); r.why != nil && r.life.Offer.IsZero() {
+		return false, r.why
 	}
-	bs.startServing(o, true)
-	bs.clearRefusal(id)
-	bs.recordDisks()
-	return true, nil
+	b = bs.find(id)
+	return b.Backend != nil && b.Directory().IsNew(), nil
+}
+
+// merge serves a refill that keeps the records of an outdated directory. The caller has the disk's turn.
+func (ls *layoutService) merge(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	bs, id := ls.backends, q.Merge
+	l := ls.layout.Load()
+	if l == nil || !bs.refusal(id).life.CanMerge(listingOf(l, id)) {
+		return nil, &foci.Error{
+			Kind: foci.Invalid, Where: "backend " + id.Short(), Msg: "the backend's directory holds no outdated data that can be merged",
+			Fix: "run foci doctor to see the state of the disk",
+		}
+	}
+	if _, err := claimNewGeneration(l, id, q.AcceptLoss); err != nil {
+		return nil, err
+	}
+	if !commit {
+		return ls.changeMembersOrBucket(ctx, q, false)
+	}
+	if err := bs.advance(ctx, id, disklife.Merge); err != nil {
+		return nil, err
+	}
+	bs.awaitReopening(ctx, id)
+	b := bs.find(id)
+	if b.Backend == nil { // An ordinary refill would set the files aside.
+		return nil, cmp.Or(bs.refusal(id).why, errStarting)
+	}
+	done, err := ls.changeMembersOrBucket(ctx, q, true)
+	if lb := ls.layout.Load().Backend(id); err != nil && lb != nil && lb.Birth == b.Directory().Birth() {
+		return nil, errNoNewRefill // The rollback detector has claimed the directory first.
+	}
+	return done, err
 }

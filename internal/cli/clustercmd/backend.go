@@ -249,7 +249,10 @@ func backendLost(a *command.App) *cobra.Command {
 		Short: "Declare a backend permanently lost, so that moves stop waiting for it",
 		Long: `Declare that a backend will never return, for example because its machine was destroyed. The
 backends that are taking over from it own its token ranges immediately, and copy the objects from
-the other groups. If a bucket is stored only in this group, its objects that have not been copied
+the other groups. If a disk has returned after healing rebuilt its data elsewhere, this command erases the disk at once,
+even with healing off. While objects may be unreadable, that needs --accept-loss.
+
+If a bucket is stored only in this group, its objects that have not been copied
 yet are lost. foci layout show reports how many objects have been copied.
 
 Start the takeover first, with foci backend remove or foci node remove. Do not use this command on a
@@ -311,6 +314,9 @@ although too few shards remain to rebuild some objects of a bucket with erasure 
 	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
 		q.Refill, q.AcceptLoss, q.Merge = b.ID, accept, merge
 		q.Warning = fmt.Sprintf("this abandons the previous directory of backend %s of node %s", b.ID.Short(), b.Name)
+		if b.Healing == client.BackendVacant {
+			q.Warning += ", and erases any old data on its disk"
+		}
 		if merge {
 			q.Warning += ", and lets the failed writes on the outdated disk take effect"
 		}

@@ -212,9 +212,10 @@ func TestReturningDiskRejoinsEmpty(t *testing.T) {
 	vacate()
 	c.foci("healing off")
 	c.insert(copied)
-	c.awaitDisk(report.DiskEmptied, "")
-	if left := segmentsIn(copied); len(left) > 0 {
-		t.Errorf("the emptied disk holds %q", left)
+	c.awaitDisk(report.DiskKept, "healing is off")
+	c.foci("backend refill --dry-run " + c.backend(2))
+	if len(segmentsIn(copied)) == 0 {
+		t.Error("the disk was erased")
 	}
 	c.foci("backend refill --yes --wait " + c.backend(2))
 	c.awaitServed(0)

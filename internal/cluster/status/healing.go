@@ -31,6 +31,7 @@ const (
 	DiskServing    DiskState = "serving"
 	DiskRecovering DiskState = "recovering"
 	DiskFailed     DiskState = "failed"
+	DiskKept       DiskState = "kept"
 	DiskEmptied    DiskState = "emptied"
 	DiskBlank      DiskState = "blank"
 )

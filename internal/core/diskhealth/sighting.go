@@ -56,7 +56,7 @@ type Finding uint8
 // These are the findings. The node creates a backend only after a finding for which [Finding.IsEmpty] is true.
 const (
 	Usable      Finding = iota // Open the backend.
-	Unneeded                   // Delete the backend's data.
+	Unneeded                   // The backend's data is obsolete.
 	Unmounted                  // Wait, because the path leads into the mount point of an absent disk.
 	Placeholder                // Wait, because a file system in memory has taken the disk's place.
 	Unusable                   // Wait, because of the directory's content.

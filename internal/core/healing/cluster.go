@@ -23,6 +23,7 @@ const (
 	Serving                 // The backend is open and trusted. It may be full, or be the target of a move.
 	Recovering              // The backend is out of quorum but will return without help, such as during an index rebuild.
 	Failed                  // The disk has failed, hangs, is missing, or has lost data.
+	Kept                    // The disk of a vacant backend has returned, and still has its obsolete content.
 	Emptied                 // The backend's own disk has returned, and the node has deleted the obsolete content.
 	Blank                   // A new, empty disk is mounted in the backend's place.
 )

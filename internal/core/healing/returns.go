@@ -20,6 +20,11 @@ func (s *step) takeBack(b *Backend) {
 			NoDisk, "its ranges have moved to other disks",
 			"mount a blank disk in the backend's place; to do without the backend, run foci backend remove",
 		}, 0)
+	case b.Disk.State == Kept:
+		problem = b.String() + " has returned with old data, which its node keeps until healing may erase it"
+		if !s.isSuspended(b, problem) {
+			s.wait(b, problem, &Obstacle{Reason: Settling, Text: "the disk must first work for a while, and all objects must be readable"}, s.unsettled(b))
+		}
 	case !s.hasUsableDisk(b):
 		s.wait(b, b.String()+" has no working disk", &Obstacle{
 			NoDisk, "its ranges have moved to other disks",

@@ -90,7 +90,7 @@ func (m *Machine) observe(now time.Duration, c *Cluster) {
 
 func (t *diskTimers) observeDisk(b *Backend, elapsed, forget time.Duration) {
 	d := &b.Disk
-	works := d.State == Serving || d.State == Recovering || b.Stage == Vacant && b.isEmpty()
+	works := d.State == Serving || d.State == Recovering || b.Stage == Vacant && (b.isEmpty() || d.State == Kept)
 	t.observe(conditionOf(works, b.hasFailedDisk()), elapsed, forget)
 	t.failing.observe(conditionOf(works && !d.IsFailing, d.IsFailing), elapsed, forget)
 	switch {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/mounts"
-	"github.com/foci-store/foci/internal/core/diskgen"
 	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -22,32 +22,27 @@ const lostAndFound = "lost+found"
 type Site struct {
 	Backend foci.BackendID
 	// These fields are copied to the [diskhealth.Sighting].
-	IsKnown, IsVacant, IsStart, IsHomeGone bool
-	Recorded                               diskhealth.Mount
-	// ObsoleteBefore is an epoch. A directory that was created before that epoch is obsolete.
-	ObsoleteBefore foci.Epoch
-	// Succession decides whether another directory has superseded this directory.
-	Succession diskgen.Succession
+	IsKnown, IsHomeGone bool
+	Recorded            diskhealth.Mount
 	// Siblings are the absolute directories of the other backends that had the same mount point.
 	Siblings []string
 }
 
 // View is the result of [Disk.Look].
 type View struct {
-	diskhealth.Sighting
+	disklife.Sight
 	Holder    foci.BackendID // Holder is the backend that the directory holds, or zero.
+	Cluster   string         // Cluster is the cluster of Holder, or is empty.
 	IsMissing bool           // IsMissing reports that the directory does not exist.
 	Files     int            // Files counts the entries of a directory with other files.
 	Err       error          // Err says why the directory is unreadable, is garbled or rejects writes.
-	MountID   string         // MountID identifies the present mount, or is empty.
 	Free      uint64         // Free is the available space below an empty directory.
 }
 
 // Look attaches the Disk to whatever its path leads to, and describes the directory. It writes nothing.
 func (d *Disk) Look(site *Site) View {
-	v := View{Sighting: diskhealth.Sighting{
-		IsKnown: site.IsKnown, IsVacant: site.IsVacant, IsStart: site.IsStart, IsHomeGone: site.IsHomeGone, Recorded: site.Recorded,
-	}}
+	var v View
+	v.IsKnown, v.IsHomeGone, v.Recorded = site.IsKnown, site.IsHomeGone, site.Recorded
 	if v.Err = d.Attach(); v.Err != nil {
 		v.Content = diskhealth.Unreadable
 		return v
@@ -58,7 +53,7 @@ func (d *Disk) Look(site *Site) View {
 	v.IsMounted, v.IsOuter = table.Has(site.Recorded.Point), mounts.Contains(present.Point, site.Recorded.Point)
 	v.IsPartial = present.Root != "/"
 	v.Content = d.readContent(site, &v)
-	if v.Content == diskhealth.Nothing || v.Content == diskhealth.Discarded {
+	if v.Content == diskhealth.Nothing || v.Content == diskhealth.Discarded || v.Content == diskhealth.OwnData {
 		d.observe(func() { v.Err, v.Free = d.pin.CheckWritable(), d.pin.Free() })
 		v.RejectsWrites = v.Err != nil
 	}
@@ -75,18 +70,15 @@ func (d *Disk) Look(site *Site) View {
 // readContent determines what the directory holds, and adds the details to v.
 func (d *Disk) readContent(site *Site, v *View) diskhealth.Content {
 	label, err := datadir.ReadLabel(d.fs, d.cfg.Dir)
-	v.Holder = label.Backend
+	v.Holder, v.Cluster, v.Label = label.Backend, label.Cluster, label.Generation()
 	switch {
 	case err != nil:
 		return d.listContent(err, v)
 	case label.Backend != site.Backend:
 		return diskhealth.OtherBackend
 	case label.IsDiscarded:
+		v.HasRemains = datadir.HasRemains(d.fs, d.cfg.Dir)
 		return diskhealth.Discarded
-	case label.Created < site.ObsoleteBefore:
-		return diskhealth.Obsolete
-	case site.Succession.Outdates(label.Generation()):
-		return diskhealth.Superseded
 	}
 	return diskhealth.OwnData
 }

@@ -14,7 +14,7 @@ import (
 // states translates the states in a response. Any other state becomes [healing.Unknown].
 var states = map[status.DiskState]healing.State{
 	status.DiskServing: healing.Serving, status.DiskRecovering: healing.Recovering, status.DiskFailed: healing.Failed,
-	status.DiskEmptied: healing.Emptied, status.DiskBlank: healing.Blank,
+	status.DiskEmptied: healing.Emptied, status.DiskBlank: healing.Blank, status.DiskKept: healing.Kept,
 }
 
 // observe asks all nodes at once, so that many hung nodes delay a round no longer than one does. The places of the

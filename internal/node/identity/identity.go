@@ -9,8 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-	"github.com/foci-store/foci/internal/core/diskgen"
-	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -40,23 +39,7 @@ type Identity struct {
 	Anew    []foci.BackendID `json:"anew,omitempty"`
 	Uploads UploadAges       `json:"uploads,omitzero"`
 	// Disks describes the disks of the backends. It needs feature level 4.
-	Disks map[foci.BackendID]Disk `json:"disks,omitempty"`
-}
-
-// Disk is what a node must know about a backend's disk while that disk is absent.
-type Disk struct {
-	// Mount held the backend when the backend was last open. It is zero unless the backend had a file system of its own.
-	Mount diskhealth.Mount `json:"mount,omitzero"`
-	// IndexMount is the mount point of the device that last held the backend's external index, or is empty.
-	IndexMount string `json:"index_mount,omitempty"`
-	// ObsoleteBefore is an epoch at which the backend owned no data. A directory that was created earlier is obsolete.
-	ObsoleteBefore foci.Epoch `json:"obsolete_before,omitempty"`
-	// Recoveries counts the keeper recoveries that preceded the last layout that listed the backend.
-	Recoveries uint64 `json:"recoveries,omitempty"`
-	// Offered is the last disk generation that the node offered and the layout accepted.
-	Offered foci.Birth `json:"offered,omitzero"`
-	// Complete names the last directory that a refill or a move has completed. It needs feature level 5.
-	Complete diskgen.Complete `json:"complete,omitzero"`
+	Disks map[foci.BackendID]disklife.Record `json:"disks,omitempty"`
 }
 
 // Load reads a node's identity; found is false at its first start.

@@ -42,6 +42,7 @@ func Healing(s *client.HealingStatus, nodes []client.NodeStatus) (found []Findin
 	}
 	for i := range nodes {
 		found = append(found, vacantBackends(s, &nodes[i])...)
+		found = append(found, returnedDisks(s, &nodes[i])...)
 	}
 	return found
 }

@@ -9,4 +9,7 @@ const (
 	DiskDamaged = "damaged" // The backend's own files are damaged.
 	DiskBlank   = "blank"   // A new, empty file system is mounted at the backend's mount point.
 	DiskEmptied = "emptied" // The disk has returned after its ranges had moved, and the node has deleted the old content.
+
+	DiskReturned = "returned" // The disk has returned after its ranges had moved, and the node is going to delete the old content.
+	DiskKept     = "kept"     // DiskKept is like DiskReturned, but something keeps the node from deleting the old content.
 )

@@ -14,6 +14,7 @@ import (
 // Label is the part of a directory's identity that a node needs before it opens the directory.
 type Label struct {
 	Backend     foci.BackendID
+	Cluster     string
 	Birth       foci.Birth
 	IsNew       bool       // IsNew is the result of [Dir.IsNew].
 	Created     foci.Epoch // Created is [Origin.Epoch].
@@ -38,7 +39,7 @@ func ReadLabel(fs vfs.FS, dir string) (Label, error) {
 }
 
 func (id identity) label() Label {
-	return Label{Backend: id.Backend, Birth: id.Birth, IsNew: id.New, Created: id.Created, Former: id.Former, IsDiscarded: id.Discarded}
+	return Label{Backend: id.Backend, Cluster: id.Cluster, Birth: id.Birth, IsNew: id.New, Created: id.Created, Former: id.Former, IsDiscarded: id.Discarded}
 }
 
 // Generation returns the part of the label that package diskgen needs.
@@ -91,10 +92,6 @@ func Discard(fs vfs.FS, dir string, id foci.BackendID) error {
 	if label.Backend != id {
 		return foci.Errorf(foci.Denied, "%s holds backend %v, not %v", dir, label.Backend, id)
 	}
-	names, err := fs.List(dir)
-	if err != nil || label.IsDiscarded && !slices.ContainsFunc(names, isBackendFile) {
-		return err
-	}
 	lock, err := fs.Lock(fs.PathJoin(dir, lockFile))
 	if err != nil {
 		return err
@@ -105,6 +102,12 @@ func Discard(fs vfs.FS, dir string, id foci.BackendID) error {
 		err = removeData(fs, dir)
 	}
 	return errors.Join(err, lock.Close())
+}
+
+// HasRemains reports whether [Discard] has files left to delete. It also returns true if it cannot tell.
+func HasRemains(fs vfs.FS, dir string) bool {
+	names, err := fs.List(dir)
+	return err != nil || slices.ContainsFunc(names, isBackendFile)
 }
 
 // IsRemnant reports whether an entry of a directory without an identity file was left by an interrupted creation.

@@ -1,0 +1,107 @@
+package disklife
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/diskhealth"
+)
+
+const (
+	// surveyLife is how long the result of a survey counts.
+	surveyLife = 10 * time.Second
+	// maxLateness limits how much of a pause between two looks counts towards the delay. The disk may have hung meanwhile.
+	maxLateness = time.Minute
+)
+
+// Hold is a reason not to erase obsolete data.
+type Hold uint8
+
+// These are the holds.
+const (
+	NoHold      Hold = iota
+	Failing          // The disk keeps causing errors.
+	Retired          // Healing would not take the disk back.
+	HealingOff       // An operator has turned healing off.
+	Maintenance      // The node or the cluster is in maintenance.
+	Settling         // The disk has not worked for the disk delay.
+	Surveying        // The node is about to ask the other nodes.
+	Unverified       // The node may not have the newest layout.
+	Unreadable       // Some objects are unreadable, or may be. The disk may have their last copies.
+)
+
+// Survey is what the nodes have reported about the cluster. The zero value means that there was no survey.
+type Survey struct {
+	Epoch foci.Epoch    // Epoch belongs to the layout under which the node has asked.
+	Age   time.Duration // Age is the time since the survey ended.
+	// IsCurrent reports that a majority of the keepers has responded, and that no node has a newer layout.
+	IsCurrent bool
+	// IsReadable reports that every range has a quorum and enough shards, and that no record is known to be damaged or lost.
+	IsReadable bool
+}
+
+// stepReturned handles a disk with the obsolete data of a vacant backend. The time for which the disk has worked is not
+// stored, so a restart begins the delay again, and no clock can shorten the delay.
+func (m *Machine) stepReturned(f *Facts, s Seen, h *diskhealth.History) Decision {
+	if s != m.Seen {
+		*m = Machine{Seen: s, lookedAt: f.Now}
+	}
+	m.worked += min(f.Now-m.lookedAt, f.Interval+maxLateness)
+	m.lookedAt = f.Now
+	hold, state, d := m.holdOf(f, h), Kept, Decision{}
+	switch hold {
+	case NoHold:
+		state, d.Action = Returned, Erase
+	case Surveying:
+		state, d.Action = Returned, SurveyNodes
+	case Settling:
+		state = Returned
+	case Failing:
+		state = Failed
+	}
+	// The reported state must not flicker while the node repeats a survey or a failed erasure.
+	isRepeat := d.Action != Wait && m.failure == Erase || hold == Surveying && m.State == Kept
+	if !isRepeat {
+		m.State, m.Hold, m.failure = state, hold, Wait
+	}
+	return d
+}
+
+func (m *Machine) holdOf(f *Facts, h *diskhealth.History) Hold {
+	l, s := &f.Layout, &f.Survey
+	switch {
+	case h.Failing(f.Now) != "":
+		return Failing
+	case f.Order == EraseNow, f.Order == EraseWithLoss:
+	case l.IsRetired:
+		return Retired
+	case !l.IsHealingOn:
+		return HealingOff
+	case l.InMaintenance:
+		return Maintenance
+	case m.worked < l.Delay:
+		return Settling
+	}
+	switch {
+	case s.Epoch != l.Epoch, s.Age > min(max(l.Delay, time.Second), surveyLife):
+		return Surveying
+	case !s.IsCurrent: // A newer layout may turn healing off, or may need the disk's data after a keeper recovery.
+		return Unverified
+	case !s.IsReadable && f.Order != EraseWithLoss:
+		return Unreadable
+	}
+	return NoHold
+}
+
+// resumeErasing finishes an interrupted erasure. No hold applies, because the remains can never be opened.
+func (m *Machine) resumeErasing(f *Facts, s Seen) Decision {
+	switch {
+	case m.failure == Erase:
+	case f.Layout.IsVacant:
+		*m = Machine{State: Returned, Seen: s}
+	default:
+		*m = Machine{State: Absent, Seen: s}
+	}
+	m.Seen = s
+	return Decision{Action: Erase}
+}

@@ -1,0 +1,105 @@
+package disklife
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/diskgen"
+	"github.com/foci-store/foci/internal/core/diskhealth"
+)
+
+// Listing is what a layout says about one backend.
+type Listing struct {
+	Epoch       foci.Epoch
+	Recoveries  uint64     // Recoveries counts the keeper recoveries that preceded the layout.
+	RecoveredAt foci.Epoch // RecoveredAt separates the epochs before the last recovery from the later epochs.
+
+	Birth       foci.Birth // Birth is the disk generation that the layout names, or zero.
+	HasRanges   bool
+	IsFilling   bool       // IsFilling reports that a move to the backend is running.
+	MoveBegan   foci.Epoch // MoveBegan is the first epoch of that move, or zero.
+	IsRefilling bool       // IsRefilling reports that this move replaces a lost directory.
+
+	IsVacant   bool
+	HasVacancy bool // HasVacancy reports that healing is moving the backend's ranges away, or has once done so.
+	IsRetired  bool // IsRetired reports that healing does not take the backend's disk back.
+
+	IsHealingOn   bool
+	InMaintenance bool          // InMaintenance covers the backend's node and the whole cluster.
+	Delay         time.Duration // Delay is the disk delay of healing.
+}
+
+// Record is what a node must know about a backend's disk while that disk is absent. It is stored in the node's directory.
+type Record struct {
+	// Mount held the backend when the backend was last open. It is zero unless the backend had a file system of its own.
+	Mount diskhealth.Mount `json:"mount,omitzero"`
+	// IndexMount is the mount point of the device that last held the backend's external index, or is empty.
+	IndexMount string `json:"index_mount,omitempty"`
+	// ObsoleteBefore is an epoch at which the backend owned no data. A directory that was created earlier is obsolete.
+	ObsoleteBefore foci.Epoch `json:"obsolete_before,omitempty"`
+	// Recoveries counts the keeper recoveries that preceded the last layout that listed the backend.
+	Recoveries uint64 `json:"recoveries,omitempty"`
+	// Offered is the last disk generation that the node offered and the layout accepted.
+	Offered foci.Birth `json:"offered,omitzero"`
+	// Complete names the last directory that a refill or a move has completed. It needs feature level 5.
+	Complete diskgen.Complete `json:"complete,omitzero"`
+}
+
+// Listed returns the record of a backend that the layout lists, and that is therefore not vacant.
+func (r Record) Listed(l Listing) Record {
+	r.Recoveries = l.Recoveries
+	// A backend that was taken back has a disk generation. Without one, a recovery has discarded the backend's vacancy.
+	if l.Birth.IsZero() && r.ObsoleteBefore < l.RecoveredAt {
+		r.ObsoleteBefore = 0
+	}
+	return r
+}
+
+// Served returns the record of a backend whose open directory has the given generation. It needs feature level 5.
+func (r Record) Served(l Listing, birth foci.Birth) Record {
+	isComplete := !birth.IsZero() && birth == l.Birth && !l.succession(r).IsRefilling
+	if isComplete && r.Complete.Birth != birth {
+		r.Complete = diskgen.Complete{Birth: birth, Since: l.Epoch}
+	}
+	return r
+}
+
+// vacated returns the record with the backend's vacancy, if there is one. A recovery may have restored an old vacancy,
+// after which the disk was filled again. The data therefore becomes obsolete only if the backend was listed since the recovery.
+func (r Record) vacated(l Listing) Record {
+	if l.IsVacant && r.Recoveries == l.Recoveries {
+		r.ObsoleteBefore = max(r.ObsoleteBefore, l.Epoch)
+	}
+	return r
+}
+
+// accepted returns the record of a backend whose offer the layout names.
+func (r Record) accepted(l Listing) Record {
+	r.Offered = l.Birth
+	if !l.HasRanges { // The node may have skipped the layouts in which the backend was vacant.
+		r.ObsoleteBefore = l.Epoch
+	}
+	return r
+}
+
+func (l Listing) succession(r Record) diskgen.Succession {
+	isTakenBack := l.HasVacancy && !l.HasRanges // The cluster needs none of the former data.
+	// The node may have missed the vacancy. The directory of an earlier, unfinished move would then pass for a new one.
+	if isTakenBack && l.IsFilling {
+		r.Complete = diskgen.Complete{Birth: l.Birth, Since: l.MoveBegan}
+	}
+	return diskgen.Succession{Epoch: l.Epoch, Birth: l.Birth, IsRefilling: l.IsRefilling && !isTakenBack, Complete: r.Complete}
+}
+
+// Outdates reports whether the node must close an open directory instead of asking the layout to accept it. This covers a
+// replaced machine that has started again with its old layout. Pass the result of [Listing.LabelAtOpen].
+func (l Listing) Outdates(label diskgen.Label) bool { return l.succession(Record{}).Outdates(label) }
+
+// LabelAtOpen returns the label to remember for a directory that has just been opened. The label on the disk does not
+// last, because the rollback detector gives a lost directory a new generation.
+func (l Listing) LabelAtOpen(label diskgen.Label) diskgen.Label {
+	if label.Birth == l.Birth { // The layout has accepted the directory, so no claim is pending.
+		label.IsNew = false
+	}
+	return label
+}

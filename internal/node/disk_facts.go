@@ -1,0 +1,164 @@
+package node
+
+import (
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/disklife"
+	"github.com/foci-store/foci/internal/node/diskwatch"
+	"github.com/foci-store/foci/internal/protocol/report"
+)
+
+// This file gathers the facts for package disklife.
+
+// listingOf returns what a layout says about a backend.
+func listingOf(s *layout.Snapshot, id foci.BackendID) disklife.Listing {
+	policy, move := s.HealingPolicy(), s.MoveTo(id)
+	l := disklife.Listing{
+		Epoch: s.Epoch, Recoveries: uint64(s.Epoch / layout.Span), RecoveredAt: s.Epoch - s.Epoch%layout.Span,
+		IsFilling: move != nil, IsRefilling: isRefill(move), IsVacant: s.IsVacant(id),
+		IsHealingOn: policy.Enabled, Delay: policy.DiskDelay,
+	}
+	if move != nil {
+		l.MoveBegan = move.Began
+	}
+	if lb := s.Backend(id); lb != nil {
+		l.Birth, l.HasRanges = lb.Birth, len(lb.Points) > 0
+	}
+	if v := s.VacancyOf(id); v != nil {
+		l.HasVacancy, l.IsRetired, l.InMaintenance = true, v.Retired, s.InMaintenance(v.Node)
+	}
+	return l
+}
+
+func newBirth() foci.Birth {
+	birth, _ := foci.NewUUID(rand.Reader) // The system's random source does not fail.
+	return birth
+}
+
+// siteOf returns what the node knows about a backend's directory. The caller holds mu.
+func (bs *backendSet) siteOf(id foci.BackendID, dir string) diskwatch.Site {
+	disk, holder := bs.id.Disks[id], bs.id.Backends[bs.storedPath(dir)]
+	if holder != id { // A new backend must not fill the mount point of its predecessor's disk either.
+		disk.Mount = bs.id.Disks[holder].Mount
+	}
+	site := diskwatch.Site{Backend: id, IsKnown: holder == id, Recorded: disk.Mount}
+	for stored, other := range bs.id.Backends {
+		if other == id || disk.Mount.Point == "" || bs.id.Disks[other].Mount.Point != disk.Mount.Point {
+			continue
+		}
+		if sibling, err := filepath.Abs(bs.resolveStoredPath(stored)); err == nil {
+			site.Siblings = append(site.Siblings, sibling)
+		}
+	}
+	return site
+}
+
+// look examines a backend's path. It may block forever.
+func (bs *backendSet) look(o *opening) {
+	o.site.IsHomeGone = bs.storedPath(o.dir) != o.dir && bs.home.IsDisplaced()
+	o.view = o.disk.Look(&o.site)
+	o.facts.Sight = o.view.Sight
+	if o.life.NeedsWriteTest(&o.facts) {
+		if err := o.disk.TestWrite(); err != nil {
+			o.facts.Sight.FailsTest, o.view.Err = true, err
+		}
+	}
+}
+
+// surveyCache holds the latest survey of the nodes, which all disks of this node share.
+type surveyCache struct {
+	asking sync.Mutex // asking is held during a survey.
+	latest atomic.Pointer[timedSurvey]
+}
+
+type timedSurvey struct {
+	disklife.Survey
+	ended time.Time
+}
+
+func (c *surveyCache) load() (s disklife.Survey) {
+	if latest := c.latest.Load(); latest != nil {
+		s = latest.Survey
+		s.Age = time.Since(latest.ended)
+	}
+	return s
+}
+
+// refresh asks every node of layout l for its status, or waits for the survey that is running.
+func (c *surveyCache) refresh(e *env, l *layout.Snapshot) {
+	before := c.latest.Load()
+	c.asking.Lock()
+	defer c.asking.Unlock()
+	if c.latest.Load() != before {
+		return
+	}
+	p, reports := e.peer.Load(), make([]report.NodeReport, len(l.Nodes))
+	var requests sync.WaitGroup
+	for i := range l.Nodes {
+		requests.Go(func() {
+			if id := l.Nodes[i].ID; id == e.self {
+				reports[i] = p.Status()
+			} else if p.Ask(e.running, id, status.AskNode, &reports[i]) != nil {
+				reports[i] = report.NodeReport{}
+			}
+		})
+	}
+	requests.Wait()
+	s := disklife.Survey{Epoch: l.Epoch, IsCurrent: isNewest(l, reports), IsReadable: isAllReadable(l, reports)}
+	c.latest.Store(&timedSurvey{s, time.Now()})
+}
+
+// isNewest reports whether a majority of the keepers has responded, and no node has a newer layout than l.
+func isNewest(l *layout.Snapshot, reports []report.NodeReport) bool {
+	keepers, agreeing := l.KeeperIDs(), 0
+	for i := range reports {
+		switch r := &reports[i]; {
+		case r.Epoch > l.Epoch:
+			return false
+		case slices.Contains(keepers, r.ID):
+			agreeing++
+		}
+	}
+	return 2*agreeing > len(keepers)
+}
+
+// isAllReadable reports whether the reports show that every object can be read. A backend counts only if it is complete.
+// Any damaged record makes the result false, because a report does not say whether another replica has that record.
+func isAllReadable(l *layout.Snapshot, reports []report.NodeReport) bool {
+	h := layout.Health{Failed: map[foci.BackendID]bool{}}
+	for i := range l.Backends {
+		h.Failed[l.Backends[i].ID] = true
+	}
+	for i := range reports {
+		n := &reports[i]
+		for j := range n.Backends {
+			b := &n.Backends[j]
+			if b.Damaged > 0 || b.LostRecords > 0 || b.Unconfirmed > 0 {
+				return false
+			}
+			m := l.MoveTo(b.ID)
+			isMerging := m != nil && m.Switched != 0
+			h.Failed[b.ID] = n.NotVoting != "" || n.KeyError != "" || b.NotReady != "" || b.MissingShards > 0 || isMerging
+		}
+	}
+	checked := map[string]bool{} // Many buckets share a placement, and each check walks the ring.
+	for _, bucket := range append(slices.Collect(maps.Keys(l.Buckets)), "") {
+		holders, needed := l.ContentHolders(bucket)
+		placement := fmt.Sprint(l.GroupsOf(bucket), holders, needed)
+		if !checked[placement] && l.BucketTolerance(bucket, h, nil).Disks < 0 {
+			return false
+		}
+		checked[placement] = true
+	}
+	return true
+}

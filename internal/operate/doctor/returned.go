@@ -1,0 +1,31 @@
+package doctor
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/core/healing"
+)
+
+// returnedDisks finds a node's returned disks that still have their old data. If healing is suspended, or would not take
+// the disk back, that wait has its own finding.
+func returnedDisks(s *client.HealingStatus, n *client.NodeStatus) (found []Finding) {
+	for i := range n.Vacant {
+		b := &n.Vacant[i]
+		isAwaited := slices.ContainsFunc(s.Waits, func(w client.HealingWait) bool {
+			return w.Backend == b.ID && healing.Reason(w.Reason) == healing.Settling
+		})
+		if !isAwaited || b.Disk != client.DiskReturned && b.Disk != client.DiskKept {
+			continue
+		}
+		f := Finding{
+			Kind: HealingWaits, Thing: n.Name + " " + b.ID.Short(), Why: b.NotReady,
+			Remedy: "leave the disk as it is, and follow the remedies of the other findings; the node then erases the disk, and healing fills it again",
+		}
+		if b.Disk == client.DiskReturned {
+			f.Note, f.Remedy = true, "nothing is needed; to keep the old data, run foci healing off"
+		}
+		found = append(found, f)
+	}
+	return found
+}
