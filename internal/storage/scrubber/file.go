@@ -87,6 +87,7 @@ func (s *Scrubber) save() {
 	d := saved{backend: s.cfg.Backend, state: s.m.State(), bad: s.cfg.Damage}
 	s.m.Saved(s.now(), true)
 	s.mu.Unlock()
+	s.savedList = d.bad.Append(nil)
 	if err := vfs.WriteFile(s.cfg.FS, s.path(), d.append(nil)); err != nil {
 		s.cfg.Log.Warn("cannot save the scrub position; after a restart the scrub resumes from an earlier position", "err", err)
 		s.mu.Lock()

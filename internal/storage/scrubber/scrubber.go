@@ -4,6 +4,7 @@ import (
 	"context"
 	"hash/maphash"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -74,6 +75,7 @@ type Scrubber struct {
 	wall      time.Duration // the clock at the start
 	begun     time.Time     // start time, with a monotonic clock reading
 	requested chan struct{} // signals a requested pass; capacity 1
+	relisted  chan struct{} // signals that the list of damaged records may have changed; capacity 1
 	stop      chan struct{}
 	once      sync.Once
 	ended     sync.WaitGroup
@@ -84,6 +86,7 @@ type Scrubber struct {
 	limit      int64  // limit is the rate limit at the beginning of the step.
 	window     []byte // window holds the bytes of a log step.
 	buf        []byte // buf holds one block of a payload.
+	savedList  []byte // savedList is the encoded list of damaged records that the position file holds.
 	seed       maphash.Seed
 	sums       map[uint64]*segmentSums
 	comparison *comparison // comparison is nil until the log has been read.
@@ -95,12 +98,13 @@ type Scrubber struct {
 
 // New returns a Scrubber for a backend and loads its saved position. Nothing runs before Start.
 func New(cfg Config) *Scrubber {
-	s := &Scrubber{cfg: cfg, requested: make(chan struct{}, 1), stop: make(chan struct{})}
+	s := &Scrubber{cfg: cfg, requested: make(chan struct{}, 1), relisted: make(chan struct{}, 1), stop: make(chan struct{})}
 	s.task, s.seed = cfg.Device.NewTask(pace.Low, nil), maphash.MakeSeed()
 	s.turns = s.task.Loop(s.stop)
 	s.reset()
 	s.wall, s.begun = time.Duration(cfg.Now()), time.Now()
 	s.m = scrub.New(cfg.Config, s.load(), s.wall+cfg.Delay)
+	s.savedList = cfg.Damage.Append(nil)
 	return s
 }
 
@@ -118,7 +122,19 @@ func (s *Scrubber) Stop() {
 	}
 }
 
+// SaveDamage makes an idle scrubber save the list of damaged records if the list has changed. A running pass saves the
+// list with its position.
+func (s *Scrubber) SaveDamage() {
+	select {
+	case s.relisted <- struct{}{}:
+	default:
+	}
+}
+
 func (s *Scrubber) changed() bool {
+	if !slices.Equal(s.savedList, s.cfg.Damage.Append(nil)) {
+		return true
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.m.Changed()
@@ -313,6 +329,11 @@ func (s *Scrubber) pause(until time.Duration) bool {
 	case <-due:
 		return true
 	case <-s.requested:
+		return true
+	case <-s.relisted:
+		if s.changed() {
+			s.save()
+		}
 		return true
 	case <-s.stop:
 		return false

@@ -86,6 +86,14 @@ func (g *Integrity) RequestScrub() error {
 	return nil
 }
 
+// SaveDamage saves the list of damaged records in the background, so that the damage that reads have found is still known
+// after a crash.
+func (g *Integrity) SaveDamage() {
+	if s := g.scrub.Load(); s != nil {
+		s.SaveDamage()
+	}
+}
+
 // addStats fills in the scrub fields of s.
 func (g *Integrity) addStats(s *Stats) {
 	if g.scrub.Load() == nil {
