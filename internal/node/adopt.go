@@ -58,8 +58,8 @@ func (ls *layoutService) checkLayout(l *layout.Layout) error {
 	if current == nil {
 		return nil
 	}
-	if err := ls.guard.divergence(); err != nil && l.Lineage == current.Lineage {
-		return err
+	if d := ls.guard.diverged.Load(); d != nil && l.Lineage == current.Lineage {
+		return d.err
 	}
 	err := l.Follows(current.Layout)
 	for _, b := range ls.backends.list() {

@@ -324,6 +324,7 @@ func (bs *backendSet) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 		bs.guard.markDiverged(err, s.Epoch)
 		return
 	}
+	bs.guard.noteDiskEpoch(b.Epoch(), s.Epoch)
 	if err := b.Adopt(s.Epoch, s.OwnedSince); err != nil {
 		bs.log.Warn("the backend could not adopt the layout", "backend", b.ID(), "epoch", s.Epoch, "err", err)
 	}

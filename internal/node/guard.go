@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -10,12 +11,14 @@ import (
 	"github.com/foci-store/foci/internal/protocol/version"
 )
 
-// quorumGuard tracks the two conditions that take a whole node out of quorum: a skewed clock, and a
-// layout that may have diverged from the cluster's.
+// quorumGuard tracks the conditions that take a whole node out of quorum: a skewed clock, a layout
+// that may have diverged from the cluster's, and a layout that is older than the node's disks.
 type quorumGuard struct {
 	*env
 	skew     atomic.Pointer[version.ClockSkew] // non-nil while the clock is skewed
 	diverged atomic.Pointer[diverged]          // non-nil while the layout may have diverged from the cluster's
+	// diskEpoch is the highest epoch that a backend had already used when it was given an older layout.
+	diskEpoch atomic.Uint64
 }
 
 // watchEvery is the interval between clock checks. Pings refresh the offsets of the other nodes'
@@ -82,11 +85,42 @@ type diverged struct {
 }
 
 // divergence returns why this node's layout may have diverged from the cluster's, or nil.
+//
+// A layout that is older than the disks counts too. Changes to such a layout would reuse the lost epochs, until the disks
+// accepted a layout that does not describe them, and dropped the data that it does not assign to them.
 func (qg *quorumGuard) divergence() error {
 	if p := qg.diverged.Load(); p != nil {
 		return p.err
 	}
+	if e := qg.missingEpoch(); e != 0 {
+		return olderLayoutError(foci.NotReady, qg.layout.Epoch(), e)
+	}
 	return nil
+}
+
+func olderLayoutError(kind foci.Kind, own, disks foci.Epoch) *foci.Error {
+	return &foci.Error{
+		Kind: kind, Msg: fmt.Sprintf("the node has the layout of epoch %d, but its disks have used the layout of epoch %d", own, disks),
+		Fix: "start a node that has the newer layout, or see foci doctor",
+	}
+}
+
+// missingEpoch returns the epoch that the disks have used if the node's layout is older, and otherwise 0.
+func (qg *quorumGuard) missingEpoch() foci.Epoch {
+	if e := foci.Epoch(qg.diskEpoch.Load()); e > qg.layout.Epoch() {
+		return e
+	}
+	return 0
+}
+
+// noteDiskEpoch keeps the node out of quorum until it has a layout of at least the epoch that a backend has used. The
+// argument given is the epoch of the layout that the backend is about to adopt.
+func (qg *quorumGuard) noteDiskEpoch(used, given foci.Epoch) {
+	for known := qg.diskEpoch.Load(); used > given && uint64(used) > known; known = qg.diskEpoch.Load() {
+		if qg.diskEpoch.CompareAndSwap(known, uint64(used)) {
+			event.Of(qg.log, event.Role).Warn("this node is out of quorum until it has the layout that its disks have used", "epoch", given, "disks", used)
+		}
+	}
 }
 
 // markDiverged takes the node out of quorum because its layout may have diverged. It returns false if a

@@ -42,12 +42,16 @@ func (ls *layoutService) recoverKeepers(ctx context.Context, q *status.ChangeReq
 		return nil, refuse(foci.Denied, "a majority of the keepers responds: there is nothing to recover", "if changes fail, see why with foci layout show")
 	}
 	for _, a := range o.Diverged {
-		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && ls.guard.divergence() == nil {
+		if !a.Lost && a.Lineage == l.Lineage && a.Epoch > l.Epoch && ls.guard.diverged.Load() == nil {
 			ls.fetchLayout()
 			return nil, refuse(foci.Busy, "node "+ls.nameOf(a.Node)+" has a newer layout, which this node is fetching", "try again")
 		}
 	}
 	others, known := ls.otherLayouts(l, o)
+	if slices.ContainsFunc(o.Diverged, func(d keeper.Diverged) bool { return d.Lost }) && !q.Recover.Chosen {
+		return nil, refuse(foci.Invalid, known, "bring the lost layout back as foci doctor describes; --from NODE continues without it, "+
+			"and loses the objects that were moved, coded or encrypted under the lost layouts, so copy the disks first")
+	}
 	if len(others) > 0 && !q.Recover.Chosen {
 		return nil, refuse(foci.Invalid, known, "use --from NODE to choose the layout to keep: pick the one under which most objects were last written")
 	}

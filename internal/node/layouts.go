@@ -67,7 +67,8 @@ func (ls *layoutService) startKeeper() {
 
 // lostEpoch implements [keeper.Host.LostEpoch]. It returns the newest epoch that a backend has used but
 // that the node's current layout does not account for, or 0 if there is no such epoch.
-func (ls *layoutService) lostEpoch() (last foci.Epoch) {
+func (ls *layoutService) lostEpoch() foci.Epoch {
+	last := ls.guard.missingEpoch() // The backend that has used this epoch may have been closed since.
 	for _, b := range ls.backends.list() {
 		e, now := b.Epoch(), ls.layout.Load()
 		if e > last && now != nil && uint64(e) != ls.adopting.Load() && (e > now.Epoch || now.CheckNotDiscarded(e) != nil) {

@@ -207,3 +207,18 @@ func (r *readiness) hasRelayedQuorum(ctx context.Context, l *layout.Snapshot) bo
 	requests.Wait()
 	return hasQuorum(l, func(id foci.NodeID) bool { return r.layouts.isUp(id) || responded[id] != nil && responded[id].Load() })
 }
+
+// unlinkedNodes returns the value of [report.NodeReport.Unlinked]. A node that responds through a relay has no outage.
+func (e *env) unlinkedNodes() (all []foci.NodeID) {
+	l, p := e.layout.Load(), e.peer.Load()
+	if l == nil || p == nil {
+		return nil
+	}
+	for _, id := range l.NodeIDs() {
+		isDown := !p.Paths().IsUp(id)
+		if outage := p.Paths().Outage(id); isDown && (outage == 0 || outage > reachGrace) {
+			all = append(all, id)
+		}
+	}
+	return all
+}

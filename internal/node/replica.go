@@ -1,7 +1,6 @@
 package node
 
 import (
-	"fmt"
 	"math"
 	"strconv"
 	"sync/atomic"
@@ -164,13 +163,13 @@ func (rs *replicaService) usableBackend(in *mesh.Incoming, which foci.BackendID,
 		in.Fail(err)
 		return nil
 	}
-	if e := b.Epoch(); e > s.Epoch {
-		// The node is adopting a newer layout, or it adopted one earlier and has since lost it.
+	if e := max(b.Epoch(), foci.Epoch(rs.guard.diskEpoch.Load())); e > s.Epoch {
+		// The node is adopting a newer layout, or it adopted one earlier and has since lost it. The other disks count too,
+		// because a disk that has left the layout since would return outdated objects.
 		rs.fetchLayout()
-		in.Fail(&foci.Error{
-			Kind: foci.Busy, Where: "backend " + which.Short(), RetryAfter: adoptionRetry,
-			Msg: fmt.Sprintf("the backend uses the layout of epoch %d, but this node has the layout of epoch %d", e, s.Epoch), Fix: "start a node that has the newer layout, so that this node can fetch the layout",
-		})
+		err := olderLayoutError(foci.Busy, s.Epoch, e)
+		err.Where, err.RetryAfter = "backend "+which.Short(), adoptionRetry
+		in.Fail(err)
 		return nil
 	}
 	rs.slow.bind(in, b)

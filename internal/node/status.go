@@ -35,8 +35,9 @@ func (ad *adminService) describe(s *report.NodeReport) {
 		s.NotVoting, s.ClockOff = a.Err().Error(), a.Off
 	}
 	if err := ad.guard.divergence(); err != nil {
-		s.NotVoting = err.Error()
+		s.NotVoting, s.DiskEpoch = err.Error(), ad.guard.missingEpoch()
 	}
+	s.Unlinked = ad.unlinkedNodes()
 	s.SealingKeys = ad.cfg.Auth.Keys().PublicSealingKeys(time.Now())
 	s.SealingKey = s.SealingKeys[0]
 	if err := ad.home.Refusal(); err != nil {
@@ -76,6 +77,7 @@ func (ad *adminService) describeBackends(s *report.NodeReport) {
 			stats.Disk = report.DiskDamaged
 		}
 		stats.Unconfirmed = ad.repairer.Unconfirmed(lb.ID)
+		stats.Irreparable = min(stats.Damaged, ad.repairer.Irreparable(lb.ID))
 		backlogs := slices.Collect(maps.Values(ad.coder.Backlog(lb.ID)))
 		stats.MissingShards = coder.MissingShards(stats.MissingShards, backlogs...)
 		for _, left := range backlogs {

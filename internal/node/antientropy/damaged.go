@@ -24,6 +24,22 @@ func (c *Repairer) Damaged() {
 	}
 }
 
+// Irreparable returns for how many of a backend's needed records the last repair has found no intact copy in any group.
+func (c *Repairer) Irreparable(b foci.BackendID) uint64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lost[b]
+}
+
+// damageOutcome is the result of an attempt to repair a record.
+type damageOutcome int
+
+const (
+	stillListed damageOutcome = iota
+	unlisted                  // unlisted means that the record has left the backend's list.
+	irreparable               // irreparable means that the record is needed, and that no group has an intact copy.
+)
+
 // replaceDamaged replaces the known damaged records of the node's backends with copies from other groups. If rereads is true, it first
 // checks that each record is still unreadable. Only a requested round does so, because a failing disk is slow to read a bad sector.
 //
@@ -32,15 +48,19 @@ func (c *Repairer) Damaged() {
 func (c *Repairer) replaceDamaged(ctx context.Context, rereads bool) {
 	c.cfg.Host.Own(func(lb *layout.Backend, b *store.Backend) {
 		all, more := b.Integrity().Repairable()
-		hasRoom := false
+		outcomes := map[damageOutcome]uint64{}
 		for _, bad := range all {
 			if ctx.Err() != nil {
 				return
 			}
-			hasRoom = c.resolveDamage(b, lb, &bad, rereads) || hasRoom
+			outcomes[c.resolveDamage(b, lb, &bad, rereads)]++
 		}
-		hasRoom = c.replaceUnnamed(ctx, b, lb) || hasRoom
-		if more && hasRoom {
+		c.replaceUnnamed(ctx, b, lb, outcomes)
+		b.Integrity().SaveDamage()
+		c.mu.Lock()
+		c.lost[lb.ID] = outcomes[irreparable]
+		c.mu.Unlock()
+		if more && outcomes[unlisted] > 0 {
 			if err := b.Integrity().RequestScrub(); err != nil {
 				c.cfg.Log.Warn("cannot start the scrub that would find the bad records that did not fit in the backend's list", "backend", lb.ID.Short(), "err", err)
 			}
@@ -48,23 +68,22 @@ func (c *Repairer) replaceDamaged(ctx context.Context, rereads bool) {
 	})
 }
 
-// replaceUnnamed repairs the records in the damaged ranges that have no readable heads. It reports whether any record has left the
-// backend's list. A repair can reveal another range, so replaceUnnamed searches until no range is left.
-func (c *Repairer) replaceUnnamed(ctx context.Context, b *store.Backend, lb *layout.Backend) (unlisted bool) {
+// replaceUnnamed repairs the records in the damaged ranges that have no readable heads, and counts the outcomes.
+// A repair can reveal another range, so replaceUnnamed searches until no range is left.
+func (c *Repairer) replaceUnnamed(ctx context.Context, b *store.Backend, lb *layout.Backend, outcomes map[damageOutcome]uint64) {
 	search := b.Integrity().NewSearch()
 	for search != nil && ctx.Err() == nil {
 		bad, err := c.nextDamaged(ctx, b, search)
 		switch {
 		case err != nil:
 			c.cfg.Log.Debug("the search for the records in a damaged range has stopped", "backend", lb.ID.Short(), "err", err)
-			return unlisted
+			return
 		case bad == nil:
 			search = b.Integrity().NewSearch()
 		default:
-			unlisted = c.resolveDamage(b, lb, bad, true) || unlisted
+			outcomes[c.resolveDamage(b, lb, bad, true)]++
 		}
 	}
-	return unlisted
 }
 
 // nextDamaged is like [store.DamageSearch.Next], but fails instead of blocking if the disk hangs.
@@ -77,32 +96,34 @@ func (c *Repairer) nextDamaged(ctx context.Context, b *store.Backend, search *st
 	return bad, searchErr
 }
 
-// resolveDamage repairs a damaged record, or dismisses the damage if it lies in deleted data that cannot be repaired. It reports
-// whether the record has left the backend's list.
-func (c *Repairer) resolveDamage(b *store.Backend, lb *layout.Backend, bad *damage.Record, rereads bool) (unlisted bool) {
+// resolveDamage repairs a damaged record, or dismisses the damage if it lies in deleted data that cannot be repaired.
+func (c *Repairer) resolveDamage(b *store.Backend, lb *layout.Backend, bad *damage.Record, rereads bool) damageOutcome {
 	log := c.cfg.Log.With("backend", lb.ID.Short(), "segment", bad.Segment, "offset", bad.Offset, "id", bad.ID.Short(), "version", bad.Version)
 	need, err := c.triage(b, bad, rereads)
 	switch {
 	case err != nil:
 	case need == store.NeedAbsent:
-		return true
+		return unlisted
 	case need == store.NeedExpired:
 		log.Info("bad record belongs to deleted data, and needs no repair")
-		return false
+		return stillListed
 	default:
 		err = c.replaceRecord(b, lb.Group, bad)
 	}
 	switch {
 	case err == nil:
 		log.Info("bad record replaced with a copy from another group")
-		return true
+		return unlisted
 	case need == store.NeedSuperseded && hasNoCopy(err):
 		b.Integrity().Dismiss(bad)
 		log.Warn("bad record belongs to deleted or replaced data, and no other group has a copy of it")
+	case hasNoCopy(err):
+		log.Debug("bad record has no intact copy in any group", "err", err)
+		return irreparable
 	default:
 		log.Debug("bad record cannot be replaced yet", "err", err)
 	}
-	return false
+	return stillListed
 }
 
 // triage is like [store.Integrity.Triage]. A record that turns out to be intact counts as absent.

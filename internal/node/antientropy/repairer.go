@@ -80,6 +80,7 @@ type Repairer struct {
 	synced  map[pair]time.Time                // time of the last synchronization; see [Repairer.watchPairs]
 	all     []task
 	doubts  map[foci.BackendID]*doubts
+	lost    map[foci.BackendID]uint64 // lost holds the results of [Repairer.Irreparable].
 }
 
 // New returns a Repairer that does nothing until Run is called.
@@ -90,6 +91,7 @@ func New(cfg Config) *Repairer {
 	return &Repairer{
 		cfg: cfg, asked: make(chan struct{}, 1), damaged: make(chan struct{}, 1), doubts: map[foci.BackendID]*doubts{},
 		reports: map[pair]*report.ComparisonReport{}, failed: map[pair]foci.Kind{}, known: map[pair][]ring.TokenRange{},
+		lost: map[foci.BackendID]uint64{},
 	}
 }
 

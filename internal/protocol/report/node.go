@@ -53,6 +53,11 @@ type NodeReport struct {
 	// OldestSync is zero if the node compares no replicas by itself. Older releases omit it.
 	OldestSync OldestSync `json:"oldest_sync,omitzero"`
 
+	// DiskEpoch is the layout epoch that the node's disks have used, if the node has lost that layout. NotVoting is set too.
+	DiskEpoch foci.Epoch `json:"disk_epoch,omitempty"`
+	// Unlinked lists the nodes of the layout to which the node has no direct link. It omits links that have only just failed.
+	Unlinked []foci.NodeID `json:"unlinked,omitempty"`
+
 	GroupWork []GroupWork `json:"group_work,omitempty"` // GroupWork is the progress of the node's backends in a change of groups.
 
 	Coding CodingTotals `json:"coding,omitzero"` // Coding counts the node's work for buckets with erasure coding.
@@ -154,6 +159,9 @@ type BackendReport struct {
 
 	// Unconfirmed counts the objects that are in doubt after a refill or a move, and whose last confirmation has failed.
 	Unconfirmed int `json:"unconfirmed,omitempty"`
+
+	// Irreparable counts the damaged records that are still needed, and of which no other group has an intact copy.
+	Irreparable uint64 `json:"irreparable,omitempty"`
 
 	// KeepsHistory reports that the backend keeps all history. This is the case if the backend holds
 	// data from a release that kept every version, and the node's configuration has no [retention]
