@@ -21,8 +21,9 @@ const canStopEvery = time.Second
 
 const canStopHelp = `Check whether nodes can be stopped now, together. The answer is yes if every token range of every
 bucket, and of the default groups, keeps a quorum and enough shards without the nodes. The check
-considers nodes that are down, failed and full disks, refills, rebalances, changes of groups and
-missing shards. It also refuses to break the keepers' majority while another keeper is missing.
+considers nodes that are down, failed and full disks, refills, rebalances, changes of groups,
+missing shards, damaged records, missing master keys, outdated layouts and broken links between nodes.
+It also refuses to break the keepers' majority while another keeper is missing.
 
 The exit status is 0 only for yes. Otherwise the command says what would stop working, and what to
 wait for. If even a healthy cluster cannot spare the nodes, as with one or two groups, the command

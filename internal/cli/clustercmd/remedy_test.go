@@ -122,6 +122,10 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"warning back, run foci doctor revoke":        TestAcceptRisk,
 	"warning back, run foci bucket set":           TestAcceptLowRedundancyAsAdvised,
 
+	lostAdvice[0]: TestLostObjectAsAdvised,
+	lostAdvice[1]: TestLostObjectAsAdvised,
+	lostAdvice[2]: TestLostObjectAsAdvised,
+
 	doubtAdvice: TestObjectInDoubtAsAdvised,
 	blankAdvice: TestBlankDiskWaitsForHealing,
 

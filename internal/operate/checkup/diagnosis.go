@@ -65,6 +65,7 @@ func (o *Observation) Diagnose() Diagnosis {
 			scopes[thing], d.blind[diskScope(thing)] = diskScope(thing), b.NotReady != "" && o.Snapshot.Backend(b.ID) != nil
 		}
 	}
+	isDataMissing := o.isDataMissing()
 	add := func(found []doctor.Finding, scopeOf func(doctor.Finding) string) {
 		for _, f := range found {
 			f.Why = layout.NameNodes(f.Why, o.Snapshot.Nodes)
@@ -72,6 +73,9 @@ func (o *Observation) Diagnose() Diagnosis {
 				f.Remedy = doctor.RemedyWithHealing(f, h, o.Snapshot, o.Nodes)
 			}
 			f.ApplyAcceptance(o.Snapshot.Layout)
+			if isDataMissing {
+				f.Remedy = doctor.RemedyWhileDataIsMissing(f)
+			}
 			d.add(Finding{Finding: f, Key: keyOf(f), Scope: scopeOf(f)})
 		}
 	}
@@ -88,7 +92,11 @@ func (o *Observation) Diagnose() Diagnosis {
 		node, _, _ := strings.Cut(f.Thing, " ")
 		return cmp.Or(scopes[f.Thing], scopes[node], allNodesScope)
 	})
-	add(doctor.Groups(o.Snapshot, o.Nodes), func(doctor.Finding) string { return allNodesScope })
+	if o.state().LostEpoch() == 0 {
+		add(doctor.Groups(o.Snapshot, o.Nodes), func(doctor.Finding) string { return allNodesScope })
+	} else { // The advice about groups would be based on a layout that does not describe the disks.
+		d.blind[allNodesScope] = true
+	}
 	if o.Layout == nil {
 		d.skip(layoutCheck, cmp.Or(o.LayoutErr, errPending))
 	}

@@ -60,6 +60,7 @@ var checks = []struct {
 	run    func(*reader, context.Context) ([]doctor.Finding, error)
 }{
 	{"secrets", true, (*reader).checkSecrets},
+	{listingsCheck, false, (*reader).checkListings},
 	{"snapshot schedules", true, (*reader).checkSchedules},
 	{"access logs", true, (*reader).checkAccessLogs},
 	{"restores", true, (*reader).checkRestore},

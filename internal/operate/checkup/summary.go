@@ -8,7 +8,6 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
@@ -123,24 +122,16 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 
 // verdict returns the health with its most serious reason.
 func (o *Observation) verdict(s *Summary, safety *topology.Safety) (Health, string) {
-	subject, all := layout.RegroupSubject(safety.Bucket), backends(o.Nodes)
+	outage, doubt := o.outage(s, safety), o.doubt(s, safety)
 	failed := slices.IndexFunc(s.Skipped, func(c Skipped) bool { return !c.Denied })
 	switch {
 	case s.Nodes.Up == 0:
 		return Critical, "no node responds"
-	case safety.Access == topology.Unavailable:
-		return Critical, "reads and writes fail in " + subject + ", because too many disks or nodes are down"
-	case slices.ContainsFunc(all, func(b *client.BackendReport) bool { return b.LostRecords > 0 }):
+	case outage != "":
 		s.Tolerates.clear()
-		return Critical, "some objects cannot be read, because too few of their shards respond"
-	case safety.Access == topology.Unwritable:
-		return Critical, "writes fail in " + subject + ", because too many disks are full or down"
-	case slices.ContainsFunc(s.Findings, Finding.StopsS3):
-		return Critical, "S3 clients cannot connect to at least one gateway, because its certificate has expired"
-	case slices.ContainsFunc(all, func(b *client.BackendReport) bool { return b.Damaged > 0 || b.Unconfirmed > 0 }):
-		return Warning, "some records are damaged or in doubt, and may be unreadable"
-	case slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Kind == doctor.UnfinishedRestore }):
-		return Warning, "the restore of a backup is unfinished, so objects may be missing"
+		return Critical, outage
+	case doubt != "":
+		return Warning, doubt
 	case safety.Reduced:
 		return Warning, "all data is available, but redundancy is reduced"
 	case len(s.Findings) > 0:

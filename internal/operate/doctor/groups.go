@@ -51,10 +51,12 @@ type placement struct {
 	nodesOf map[foci.Group][]foci.NodeID
 	working map[foci.NodeID]bool // working holds the storage nodes that are up and not leaving.
 	unused  []foci.Group
+	hasData map[foci.Group]bool
 }
 
 func newPlacement(l *layout.Snapshot, nodes []client.NodeStatus) *placement {
 	p := &placement{Snapshot: l, nodesOf: map[foci.Group][]foci.NodeID{}, working: map[foci.NodeID]bool{}, unused: topology.SpareGroups(l.Layout)}
+	p.hasData = groupsWithData(nodes)
 	for _, b := range l.Backends {
 		if _, isReservation := b.Reservation(); !isReservation && !slices.Contains(p.nodesOf[b.Group], b.Node) {
 			p.nodesOf[b.Group] = append(p.nodesOf[b.Group], b.Node)
@@ -100,6 +102,9 @@ func (p *placement) fits(g foci.Group, others []foci.Group) bool {
 }
 
 func (p *placement) unusedGroup(g foci.Group) Finding {
+	if p.hasData[g] {
+		return unlistedData(g)
+	}
 	var removals []string
 	for _, b := range p.Backends {
 		if b.Group == g {

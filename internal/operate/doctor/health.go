@@ -85,7 +85,9 @@ func (e *examination) keepers(l *client.LayoutStatus) {
 // correct.
 func (e *examination) epoch(n *client.NodeStatus, l *client.LayoutStatus) {
 	switch {
-	case n.Node.NotVoting != "" && n.Node.ClockOff == 0:
+	case n.Node.DiskEpoch != 0:
+		e.lostLayout(n)
+	case n.Node.NotVoting != "" && n.Node.ClockOff.Abs() < maxClockSkew:
 		e.add(Layout, n.Name, n.Node.NotVoting, "see foci layout show; for recent changes, see foci layout history")
 	case n.Node.Epoch < l.Epoch:
 		e.add(Layout, n.Name, fmt.Sprintf("the node uses layout epoch %d, but the latest epoch is %d", n.Node.Epoch, l.Epoch),
@@ -116,7 +118,7 @@ func (e *examination) disks(n *client.NodeStatus) {
 		}
 		e.failingDisk(thing, n, b)
 		if b.Damaged > 0 {
-			e.add(Disk, thing, fmt.Sprintf("the backend has %d damaged records", b.Damaged), repairDamage)
+			e.add(Disk, thing, fmt.Sprintf("the backend has %d damaged records", b.Damaged), damageRemedy(b))
 		}
 		if b.ScrubLate {
 			e.add(Disk, thing, fmt.Sprintf("the scrub is late and has read %.0f%% of the log, so damage may stay unnoticed", 100*b.ScrubPart), speedUpScrub)

@@ -14,6 +14,6 @@ func (e *examination) hungDisks(n *client.NodeStatus) {
 		}
 	}
 	if why := n.Node.DirHung; why != "" {
-		e.add(Disk, n.Name, "the node cannot save layout changes: "+why, hungRemedy+"; the node recovers by itself; if the disk is dead, replace the node")
+		e.add(Disk, n.Name, "the node cannot save layout changes: "+why, hungRemedy+"; the node recovers by itself; if the disk is dead, keep the node's data disks, and set the node up again with its old name and the current layout")
 	}
 }

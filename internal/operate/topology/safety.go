@@ -2,20 +2,9 @@ package topology
 
 import (
 	"cmp"
-	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
-)
-
-// Access says whether a bucket's objects can be read and written. A higher value is worse.
-type Access int
-
-// The values of [Access].
-const (
-	Available   Access = iota
-	Unwritable         // Unwritable means that some writes fail, because too many disks are full or have failed.
-	Unavailable        // Unavailable means that some reads and writes fail.
 )
 
 // Safety describes the present redundancy of a cluster.
@@ -119,30 +108,9 @@ func (c *safetyCheck) findDisks(known map[foci.BackendID]uint64) {
 	}
 }
 
-// access decides whether a bucket works. A merging backend is out of quorum only for some token ranges, and the nodes
-// start a merge only while the other groups have a quorum. Merges therefore count only together with another fault.
-func (c *safetyCheck) access(bucket string) Access {
-	groups := c.Layout.GroupsOf(bucket)
-	fails := func(mask handicap) bool {
-		if !slices.ContainsFunc(c.Layout.Backends, func(b layout.Backend) bool {
-			return slices.Contains(groups, b.Group) && len(b.Points) > 0 && c.handicaps[b.ID]&mask != 0
-		}) {
-			return false
-		}
-		return c.Layout.BucketTolerance(bucket, c.without(mask|merging), nil).Nodes < 0
-	}
-	switch {
-	case fails(unavailable):
-		return Unavailable
-	case fails(unavailable | readOnly):
-		return Unwritable
-	}
-	return Available
-}
-
 // tolerance returns the further failures that a bucket survives, in every step of a running change of its groups.
 func (c *safetyCheck) tolerance(bucket string) layout.Tolerance {
-	h := c.without(unavailable | merging | readOnly)
+	h := c.without(unavailable | merging | readOnly | keyless)
 	h.Disks, h.Places = c.disks, c.places
 	var lacking []foci.BackendID
 	for id, has := range c.handicaps {

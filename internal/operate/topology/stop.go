@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -63,6 +64,8 @@ const (
 	merging                          // merging means that the backend is out of quorum for some of its token ranges or objects.
 	readOnly
 	incomplete // incomplete means that the backend lacks shards.
+	damaged    // damaged means that the backend has damaged records, which another backend may have intact.
+	keyless    // keyless means that the backend's node lacks a master key.
 	stopping
 )
 
@@ -92,9 +95,12 @@ func (s *ClusterState) CheckStop(nodes []foci.NodeID) (*StopVerdict, error) {
 		c.verdict.Nodes = append(c.verdict.Nodes, s.Layout.NodeName(id))
 	}
 	c.findHandicaps()
-	for _, buckets := range byPlacement(s.Layout) {
+	c.findLaggards()
+	placements := byPlacement(s.Layout)
+	for _, buckets := range placements {
 		c.checkPlacement(buckets)
 	}
+	c.checkViewpoints(placements)
 	c.checkKeepers()
 	v := &c.verdict
 	v.CanStop = len(v.Reasons) == 0
@@ -117,6 +123,30 @@ func (c *stopCheck) findHandicaps() {
 		if slices.Contains(c.stopped, b.Node) {
 			c.handicaps[b.ID] |= stopping
 		}
+	}
+}
+
+// findLaggards marks the backends of the nodes that lack the layout of other nodes, because those backends refuse the
+// requests that use that layout. Only a stop has to wait for them: every layout change causes a short lag.
+func (c *stopCheck) findLaggards() {
+	var newest foci.Epoch
+	for i := range c.Nodes {
+		if n := c.Nodes[i].Node; n != nil {
+			newest = max(newest, n.Epoch)
+		}
+	}
+	for i := range c.Nodes {
+		if n := &c.Nodes[i]; n.Node != nil && n.Node.Epoch < newest {
+			c.addHandicap(n.ID, merging, "node "+c.Layout.NodeName(n.ID)+" has an outdated layout")
+		}
+	}
+}
+
+// addHandicap adds a handicap to all backends of a node.
+func (c *stopCheck) addHandicap(node foci.NodeID, h handicap, cause string) {
+	for _, b := range c.Layout.BackendsOf(node) {
+		c.handicaps[b.ID] |= h
+		c.causes[b.ID] = cmp.Or(c.causes[b.ID], cause)
 	}
 }
 
@@ -151,6 +181,12 @@ func handicapOf(l *layout.Snapshot, b *layout.Backend, n *client.NodeReport) (ha
 	var cause string
 	if r.MissingShards > r.LostRecords { // A record that is beyond repair does not depend on the stopping nodes.
 		h, cause = incomplete, name+" is rebuilding shards"
+	}
+	if r.Damaged > r.Irreparable {
+		h, cause = h|damaged, name+" has damaged records (see foci doctor)"
+	}
+	if n.KeyError != "" {
+		h, cause = h|keyless, node+" lacks a master key"
 	}
 	if r.ReadOnly != "" {
 		h, cause = h|readOnly, name+" takes no writes"
@@ -209,12 +245,18 @@ func (c *stopCheck) checkPlacement(buckets []string) {
 	if l.Tolerance(l.GroupsOf(bucket), c.without(unavailable|readOnly)).Nodes >= 0 { // Otherwise writes have already stopped.
 		out |= readOnly
 	}
+	if c.stopsKeyHolder() { // A node that lacks a key may need a restart to get the key.
+		out |= keyless
+	}
+	unreadable := out&^readOnly | damaged
 	sets, loss := c.quorumSets(bucket), ""
 	switch {
 	case slices.ContainsFunc(sets, func(groups []foci.Group) bool { return l.Tolerance(groups, c.without(out)).Nodes < 0 }):
 		loss = "no quorum"
-	case l.SchemeOf(bucket) != nil && l.BucketTolerance(bucket, c.without(out&^readOnly|incomplete), nil).DataNodes < 0:
-		loss, out = "too few shards", out&^readOnly|incomplete
+	case l.SchemeOf(bucket) != nil && l.BucketTolerance(bucket, c.without(unreadable|incomplete), nil).DataNodes < 0:
+		loss, out = "too few shards", unreadable|incomplete
+	case c.anyHas(damaged) && l.Tolerance(l.GroupsOf(bucket), c.without(unreadable)).DataNodes < 0:
+		loss, out = "no intact replica", unreadable
 	default:
 		return
 	}
@@ -232,6 +274,13 @@ func (c *stopCheck) checkPlacement(buckets []string) {
 		c.markNeeded(c.works(bucket))
 	}
 	c.explain(bucket, slices.Concat(sets...), out)
+}
+
+// stopsKeyHolder reports whether a stopping node runs and has all master keys.
+func (c *stopCheck) stopsKeyHolder() bool {
+	return slices.ContainsFunc(c.Nodes, func(n client.NodeStatus) bool {
+		return n.Node != nil && n.Node.KeyError == "" && slices.Contains(c.stopped, n.ID)
+	})
 }
 
 // markNeeded records that a bucket or the keepers need the nodes. The argument reports whether they work at the moment.

@@ -76,6 +76,20 @@ func (f *fixture) drain(i int) {
 	f.adopt(f.Layout.EditMembers().Change(&layout.Change{Remove: []foci.BackendID{f.backend(i).ID}}, rand.Reader))
 }
 
+func (f *fixture) takeOver(lost ...foci.NodeID) {
+	f.adopt(f.Layout.EditMembers().RemoveLostNodes(lost))
+}
+
+func (f *fixture) loseKey(i int) { f.Nodes[i].Node.KeyError = "no key" }
+
+// unlink cuts the link between two nodes.
+func (f *fixture) unlink(i, j int) {
+	for from, to := range map[int]int{i: j, j: i} {
+		n := f.Nodes[from].Node
+		n.Uptime, n.Unlinked = 2*linkingTime, append(n.Unlinked, f.Nodes[to].ID)
+	}
+}
+
 // reserve starts to move a node's disk to another group.
 func (f *fixture) reserve(i int, target foci.Group) {
 	old := f.Layout.Backend(f.backend(i).ID)
@@ -112,6 +126,14 @@ var stopCases = map[string]struct {
 	"of no use":       {"123", func(f *fixture) { f.refill(0); f.down(1) }, "0", wait, ""},
 	"one full disk":   {"123", func(f *fixture) { f.backend(1).ReadOnly = "full" }, "0", needed, "n1 takes no writes"},
 	"writes stopped":  {"123", func(f *fixture) { f.backend(1).ReadOnly, f.backend(2).ReadOnly = "full", "full" }, "0", yes, ""},
+	"other lacks key": {"123", func(f *fixture) { f.loseKey(1) }, "0", needed, "n1 lacks a master key"},
+	"both lack a key": {"123", func(f *fixture) { f.loseKey(0); f.loseKey(1) }, "0", yes, ""},
+	"one damaged":     {"123", func(f *fixture) { f.backend(1).Damaged = 1 }, "0", yes, ""},
+	"two damaged":     {"123", func(f *fixture) { f.backend(1).Damaged, f.backend(2).Damaged = 1, 1 }, "0", needed, "no intact replica"},
+	"older layout":    {"123", func(f *fixture) { f.Nodes[0].Node.Epoch, f.Nodes[2].Node.Epoch = 2, 2 }, "0", needed, "n1 has an outdated layout"},
+	"only relay":      {"123", func(f *fixture) { f.unlink(1, 2) }, "0", needed, "n1 has no link to node n2"},
+	"another relay":   {"1231", func(f *fixture) { f.unlink(1, 2) }, "0", yes, ""},
+	"cut off itself":  {"123", func(f *fixture) { f.unlink(0, 1); f.unlink(0, 2) }, "0", yes, ""},
 	"newer layout": {"123", func(f *fixture) {
 		f.Nodes[0].Node.Moves = []client.MoveReport{{Backend: f.backend(0).ID, Lost: true, Merging: true}}
 	}, "2", needed, "n0 is being refilled"},

@@ -1,0 +1,137 @@
+package checkup
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/remote/backupplan"
+)
+
+// A summary says that all data is available only if there is neither an outage nor a doubt. The reports of the nodes
+// explain most outages. Test listings find the others, including those of nodes whose release reports less.
+
+const listingsCheck = "listings"
+
+// probePrefix matches no key in practice, so a test listing costs a backend one seek in its index.
+const probePrefix = "foci-status-probe/"
+
+func (o *Observation) state() *topology.ClusterState {
+	return &topology.ClusterState{Layout: o.Snapshot, Nodes: o.Nodes}
+}
+
+// outage says why requests fail, or returns "". The text identifies an alert, so it contains no errors or counts.
+func (o *Observation) outage(s *Summary, safety *topology.Safety) string {
+	subject, cutOff := layout.RegroupSubject(safety.Bucket), o.state().CutOff()
+	switch {
+	case o.state().LostEpoch() != 0:
+		return "reads and writes fail, because the layout is older than the disks"
+	case safety.Access == topology.Unavailable:
+		return "reads and writes fail in " + subject + ", because too many disks or nodes are down or being filled"
+	case cutOff != "":
+		return "requests through node " + cutOff + " fail, because it reaches too few of the other nodes"
+	case safety.Access == topology.Keyless:
+		return "requests for encrypted objects fail in " + subject + ", because too few nodes have the master key"
+	case foci.KindOf(o.Records.errOf(listingsCheck)) == foci.NoQuorum:
+		return "listings fail, and foci doctor shows the error"
+	case o.anyBackend(func(b *client.BackendReport) bool { return b.LostRecords > 0 }):
+		return "some objects cannot be read, because too few of their shards respond"
+	case safety.Access == topology.Unwritable:
+		return "writes fail in " + subject + ", because too many disks are full or down"
+	case slices.ContainsFunc(s.Findings, Finding.StopsS3):
+		return "S3 clients cannot connect to at least one gateway, because its certificate has expired"
+	case o.anyBackend(func(b *client.BackendReport) bool { return b.Irreparable > 0 }):
+		return "some objects cannot be read, because no replica is intact"
+	}
+	return ""
+}
+
+// doubt says why some data may be unavailable, or returns "".
+func (o *Observation) doubt(s *Summary, safety *topology.Safety) string {
+	// A backup reads every new object, so it can meet a loss that no node knows about, such as a chunk that all groups lack.
+	missesData := func(r backupplan.Report) bool {
+		return r.Problems[backupplan.Incomplete] != "" || r.Problems[backupplan.Failing] != ""
+	}
+	switch {
+	case o.anyBackend(func(b *client.BackendReport) bool { return b.Damaged > 0 || b.Unconfirmed > 0 || b.IndexWrong != "" }):
+		return "some records are damaged or in doubt, and may be unreadable"
+	case slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Kind == doctor.UnfinishedRestore }):
+		return "the restore of a backup is unfinished, so objects may be missing"
+	case safety.Access == topology.Uncertain:
+		return "so many shards are missing in " + layout.RegroupSubject(safety.Bucket) + " that some objects may be unreadable"
+	case slices.ContainsFunc(s.Skipped, func(c Skipped) bool { return c.Check == listingsCheck && !c.Denied }):
+		return "a test listing has not finished, so some data may be unavailable"
+	case slices.ContainsFunc(s.Backups, missesData) && safety.Reduced:
+		return "redundancy is reduced, and a backup has failed or lacks data"
+	case slices.ContainsFunc(s.Backups, missesData):
+		return "all disks respond, but a backup has failed or lacks data"
+	}
+	return ""
+}
+
+func (o *Observation) anyBackend(matches func(*client.BackendReport) bool) bool {
+	return slices.ContainsFunc(backends(o.Nodes), matches)
+}
+
+// isDataMissing reports whether the disks that work may lack data, so that any other disk may have the only copy.
+func (o *Observation) isDataMissing() bool {
+	access := o.state().Access()
+	return access == topology.Unavailable || access == topology.Uncertain || o.state().LostEpoch() != 0 ||
+		o.anyBackend(func(b *client.BackendReport) bool { return b.LostRecords > 0 || b.Irreparable > 0 || b.Unconfirmed > 0 })
+}
+
+// checkListings lists one bucket of each set of groups. Unlike a read, a listing needs a quorum in every token range. The
+// error has the kind NoQuorum only if the replicas have failed the listing, and not if they were slow.
+func (r *reader) checkListings(ctx context.Context) ([]doctor.Finding, error) {
+	if (&topology.ClusterState{Layout: r.layout, Nodes: r.nodes}).Access() == topology.Unavailable {
+		return nil, foci.Errorf(foci.NotReady, "too many disks or nodes are out of quorum")
+	}
+	untimed, cancel := context.WithCancel(context.WithoutCancel(ctx)) // A deadline would end a slow listing with NoQuorum.
+	defer cancel()
+	defer context.AfterFunc(ctx, cancel)()
+	session := r.client.Session(client.SessionOptions{Timeout: client.Off})
+	buckets := probedBuckets(r.layout)
+	denials := make([]error, len(buckets))
+	var listing errgroup.Group
+	for i, bucket := range buckets {
+		listing.Go(func() error {
+			_, err := session.ListPage(untimed, bucket, client.ListOptions{Prefix: probePrefix, Limit: 1})
+			switch {
+			case err != nil && ctx.Err() != nil:
+				return foci.Errorf(foci.Canceled, "groups %s did not complete a listing in time", layout.GroupList(r.layout.GroupsOf(bucket)))
+			case foci.KindOf(err) == foci.Denied: // A denial must not hide the failure of another listing.
+				denials[i] = err
+				return nil
+			}
+			return err
+		})
+	}
+	if err := listing.Wait(); err != nil {
+		return nil, err
+	}
+	return nil, cmp.Or(denials...)
+}
+
+// probedBuckets returns a bucket for each set of groups. It adds one of the buckets that are being created, because their
+// requests wait for the keepers.
+func probedBuckets(l *layout.Snapshot) []string {
+	bySet := map[uint32]string{0: anyBucket(l)}
+	var creating []string
+	for name, b := range l.Buckets {
+		switch set := l.SetOf(name); {
+		case b.Creating != nil:
+			creating = []string{name}
+		case set != 0 && !b.Removed && b.Export == nil:
+			bySet[set] = max(bySet[set], name)
+		}
+	}
+	return slices.AppendSeq(creating, maps.Values(bySet))
+}
