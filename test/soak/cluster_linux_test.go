@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/minio/minio-go/v7"
 	"golang.org/x/sys/unix"
 
 	"github.com/foci-store/foci"
@@ -26,11 +27,13 @@ import (
 
 const nodeCount = 6
 
-// node is a foci serve process with two disks.
+// node is a foci serve process with two disks and an S3 gateway.
 type node struct {
 	name, config string
 	disks        []*disk
 	server       *process.Server
+	gateway      *minio.Core
+	isDown       bool
 }
 
 // cluster has three pairs of nodes. Each pair holds an odd and an even group, so each group has disks on two nodes. The
@@ -51,7 +54,7 @@ func startCluster(t *testing.T) *cluster {
 	t.Cleanup(func() { _ = unix.Unmount(c.dir, unix.MNT_DETACH) }) // The disks below it are unmounted too.
 	requireLoopDevices(t, c.dir)
 	c.keepLogsOnFailure()
-	port := testports.Reserve(t, nodeCount)
+	port := testports.Reserve(t, 2*nodeCount)
 	plan := "cluster = \"test\"\ndefault_groups = [1, 3, 5]\n"
 	for i := range nodeCount {
 		n := &node{name: fmt.Sprint("n", i+1)}
@@ -65,9 +68,12 @@ func startCluster(t *testing.T) *cluster {
 	c.run("init", "--nodes", c.write("nodes.toml", plan), "--out", c.path("keys/layout.json"))
 	layout, err := os.ReadFile(c.path("keys/layout.json"))
 	must(t, err)
-	for _, n := range c.nodes {
+	for i, n := range c.nodes {
+		gateway := fmt.Sprint("127.0.0.1:", port+nodeCount+i)
+		n.gateway = c.dialGateway(gateway)
+		settings := c.keySettings() + periodSettings + fmt.Sprintf("[s3]\nlisten = %q\n", gateway)
 		c.write(n.name+"/layout.json", string(layout))
-		n.config = c.write(n.name+"/foci.toml", fmt.Sprintf("cluster = \"test\"\nname = %q\nmachine = %[1]q\n", n.name)+c.keySettings()+periodSettings)
+		n.config = c.write(n.name+"/foci.toml", fmt.Sprintf("cluster = \"test\"\nname = %q\nmachine = %[1]q\n", n.name)+settings)
 		c.start(n)
 		t.Cleanup(func() { c.kill(n) })
 	}
@@ -182,13 +188,18 @@ func (c *cluster) start(n *node) {
 	defer log.Close() // The node has its own file descriptor.
 	server, err := process.Start(c.command(context.Background(), "serve", "--json", "--config", n.config), log, patience)
 	must(c.t, err)
-	n.server = server
+	n.server, n.isDown = server, false
 	c.running.add(n.name, server.PID())
 }
 
 func (c *cluster) kill(n *node) {
-	c.running.remove(n.name)
+	c.markDown(n)
 	n.server.Kill()
+}
+
+func (c *cluster) markDown(n *node) {
+	c.running.remove(n.name)
+	n.isDown = true
 }
 
 const adminCredential = "keys/admin.credential"

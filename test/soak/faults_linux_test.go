@@ -90,10 +90,11 @@ func (d *deck[T]) deal(rng *rand.Rand, all []T) T {
 
 func (s *soak) pickDisk() *disk { return s.diskDeck.deal(s.rng, s.disks) }
 
-// pickNode returns any node but the elder.
-func (s *soak) pickNode() *node {
-	others := slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n == s.elder })
-	return s.nodeDeck.deal(s.rng, others)
+func (s *soak) pickNode() *node { return s.nodeDeck.deal(s.rng, s.mortalNodes()) }
+
+// mortalNodes returns all nodes but the elder.
+func (s *soak) mortalNodes() []*node {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(n *node) bool { return n == s.elder })
 }
 
 // pickLeader returns the keepers' leader, or another keeper if the elder is the leader.
@@ -118,6 +119,7 @@ func (s *soak) restart(n *node, afterRebuild bool) {
 	s.logf("  killing the node %s", n.name)
 	s.kill(n)
 	s.awaitProgress(2)
+	s.compareAnswers()
 	if afterRebuild {
 		s.awaitRedundancy(n.disks...)
 	}
@@ -152,6 +154,7 @@ func (s *soak) awaitFailure(disks ...*disk) {
 		return nil
 	})
 	s.awaitProgress(1)
+	s.compareAnswers()
 }
 
 func (s *soak) replace(d *disk) {

@@ -21,6 +21,9 @@ type soak struct {
 	nodeDeck deck[*node]
 	elder    *node // elder is never killed, so that a leak has the whole run to grow.
 
+	stopDeck                   deck[*node] // stopDeck chooses the nodes for foci node can-stop.
+	statusAnswers, stopAnswers answers
+
 	credential string         // credential is the file of client, which renews it.
 	client     *client.Client // client runs the workload, and has no administrator rights.
 	observer   *client.Client // observer only reads the status.
@@ -35,6 +38,7 @@ func TestSoak(t *testing.T) {
 	m := chooseMode(t)
 	t.Logf("repeat these faults with FOCI_SOAK_SEED=%d", m.seed)
 	s := &soak{mode: m, began: time.Now(), cluster: startCluster(t), rng: rand.New(rand.NewPCG(m.seed, 0)), recoveries: map[string][]time.Duration{}}
+	s.statusAnswers, s.stopAnswers = answers{}, answers{}
 	addDestination := s.startStore()
 	s.setUp(addDestination)
 
@@ -61,6 +65,7 @@ func TestSoak(t *testing.T) {
 	s.awaitCollection()
 	stopMonitor()
 	s.printSummary()
+	s.compareOutage()
 	for _, n := range s.nodes {
 		s.kill(n)
 	}
@@ -86,6 +91,7 @@ func (s *soak) setUp(addDestination string) {
 		return nil
 	})
 	for _, line := range append(slices.Clone(bucketSetup), addDestination,
+		fmt.Sprintf("user add %s --secret %s", gatewayUser, s.write("user.secret", gatewaySecret)),
 		fmt.Sprintf("healing set --disk-delay %v --node-delay %v", s.diskDelay, s.nodeDelay),
 		fmt.Sprintf("backups schedule add soak %s --every %v --keep-last %d", repository, s.backupPeriod, keptBackups),
 	) {
@@ -118,6 +124,7 @@ func (s *soak) survive(f fault) {
 	s.logf("fault: %s", f.name)
 	began := time.Now()
 	f.inject(s)
+	s.stopAsSoonAsAllowed()
 	s.awaitRedundancy()
 	s.recoveries[f.name] = append(s.recoveries[f.name], time.Since(began))
 	s.await("the garbage is within its limits", func(*view) error { return s.checkGarbage() })
