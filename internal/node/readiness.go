@@ -215,8 +215,12 @@ func (e *env) unlinkedNodes() (all []foci.NodeID) {
 		return nil
 	}
 	for _, id := range l.NodeIDs() {
-		isDown := !p.Paths().IsUp(id)
-		if outage := p.Paths().Outage(id); isDown && (outage == 0 || outage > reachGrace) {
+		if p.Paths().IsUp(id) {
+			continue
+		}
+		outage, relay := p.Paths().Outage(id), p.Paths().Relay(id)
+		isBridged := !relay.IsZero() && l.Node(relay) == nil // The reader of the report knows only the relays of the layout.
+		if outage > reachGrace || outage == 0 && !isBridged {
 			all = append(all, id)
 		}
 	}

@@ -1,6 +1,7 @@
 package clustercmd_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -8,15 +9,18 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/storage/scrubber"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 const allAvailable = "all data is available"
@@ -122,16 +126,34 @@ func TestGroupWithUnlistedDataIsKept(t *testing.T) {
 
 var lostAdvice = []string{"delete it with foci rm", "old content with foci gc", "check again with foci repair run"}
 
-// TestLostObjectAsAdvised lets a read, and not a scrub, find that every replica of an object is damaged.
-func TestLostObjectAsAdvised(t *testing.T) {
-	testmain.Slow(t)
-	t.Parallel()
-	c := newFaultyCluster(t)
+// loseObject lets a read, and not a scrub, find that every replica of docs/kept is damaged.
+func (c *faultyCluster) loseObject() {
 	c.put("docs/later", "a later record")
 	for i := range c.Nodes {
 		c.check(editSegment(func(segment []byte, contentAt int) { segment[contentAt]++ })(filepath.Join(c.Dir(i), backendDirName)))
 	}
 	c.refuses("get docs/kept", "damaged")
+}
+
+// TestLossIsSavedWithoutShutdown checks that a crash would not make a node forget the loss.
+func TestLossIsSavedWithoutShutdown(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := newFaultyCluster(t)
+	c.loseObject()
+	c.foci("repair run")
+	id := foci.ObjectID(foci.Name{Bucket: "docs", Key: "kept"})
+	testwait.True(t, 45*time.Second, "the saved damage, before the first scrub begins", func() bool {
+		saved, err := os.ReadFile(filepath.Join(c.Dir(0), backendDirName, scrubber.FileName))
+		return err == nil && bytes.Contains(saved, id[:])
+	})
+}
+
+func TestLostObjectAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := newFaultyCluster(t)
+	c.loseObject()
 	for i := range c.Nodes {
 		c.check(errors.Join(c.Stop(i), c.Start(i)))
 	}
