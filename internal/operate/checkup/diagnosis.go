@@ -52,19 +52,7 @@ func diskScope(thing string) string { return "disk " + thing }
 // Diagnose returns the findings, with those about silent nodes first.
 func (o *Observation) Diagnose() Diagnosis {
 	d := Diagnosis{blind: map[string]bool{NetworkScope: o.Network == nil || !o.AllUp(), allNodesScope: !o.AllUp()}}
-	scopes := map[string]string{} // scopes maps a finding's Thing, or its first word, to a scope.
-	for i := range o.Nodes {
-		n := &o.Nodes[i]
-		scopes[n.Name], d.blind[nodeScope(n.Name)] = nodeScope(n.Name), n.Node == nil
-		if n.Node == nil {
-			continue
-		}
-		for j := range n.Node.Backends { // The other findings of a disk disappear while the disk is not served.
-			b := &n.Node.Backends[j]
-			thing := n.Name + " " + b.Dir
-			scopes[thing], d.blind[diskScope(thing)] = diskScope(thing), b.NotReady != "" && o.Snapshot.Backend(b.ID) != nil
-		}
-	}
+	scopes := o.findScopes(&d)
 	isDataMissing := o.isDataMissing()
 	add := func(found []doctor.Finding, scopeOf func(doctor.Finding) string) {
 		for _, f := range found {
@@ -111,6 +99,24 @@ func (o *Observation) Diagnose() Diagnosis {
 		d.blind[healingCheck] = true
 	}
 	return d
+}
+
+// findScopes marks the nodes and disks that are blind. The result maps a finding's Thing, or its first word, to a scope.
+func (o *Observation) findScopes(d *Diagnosis) map[string]string {
+	scopes := map[string]string{}
+	for i := range o.Nodes {
+		n := &o.Nodes[i]
+		scopes[n.Name], d.blind[nodeScope(n.Name)] = nodeScope(n.Name), n.Node == nil
+		if n.Node == nil {
+			continue
+		}
+		for j := range n.Node.Backends { // The other findings of a disk disappear while the disk is not served.
+			b := &n.Node.Backends[j]
+			thing := n.Name + " " + b.Dir
+			scopes[thing], d.blind[diskScope(thing)] = diskScope(thing), b.NotReady != "" && o.Snapshot.Backend(b.ID) != nil
+		}
+	}
+	return scopes
 }
 
 func (d *Diagnosis) add(f Finding) {
