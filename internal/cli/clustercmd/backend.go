@@ -249,10 +249,7 @@ func backendLost(a *command.App) *cobra.Command {
 		Short: "Declare a backend permanently lost, so that moves stop waiting for it",
 		Long: `Declare that a backend will never return, for example because its machine was destroyed. The
 backends that are taking over from it own its token ranges immediately, and copy the objects from
-the other groups. If a disk has returned after healing rebuilt its data elsewhere, this command erases the disk at once,
-even with healing off. While objects may be unreadable, that needs --accept-loss.
-
-If a bucket is stored only in this group, its objects that have not been copied
+the other groups. If a bucket is stored only in this group, its objects that have not been copied
 yet are lost. foci layout show reports how many objects have been copied.
 
 Start the takeover first, with foci backend remove or foci node remove. Do not use this command on a
@@ -297,6 +294,9 @@ Once a refill has finished, the old disk is outdated, and the node refuses it. I
 disk and run this command, the node sets its files aside in the same way. If the old disk has the
 only copy of some data, pass --merge to keep its records. A write that failed before the disk was
 replaced can then take effect, and can replace content that clients have read.
+
+If a disk has returned after healing rebuilt its data elsewhere, this command erases the disk at
+once, even with healing off. While objects may be unreadable, that needs --accept-loss.
 
 If a bucket is stored only in this group, its objects on this backend are lost. Pass --accept-loss
 to restart the backend without them.
