@@ -1,10 +1,13 @@
 package node_test
 
 import (
+	"context"
 	"crypto/rand"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
@@ -14,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // vacatedDisks is a node whose /disk3 shares a group with /disk1.
@@ -135,4 +139,38 @@ func TestMissedVacancyOutdatesAnUnfinishedDisk(t *testing.T) {
 	d.must(nil, datadir.Renew(d.disk, "/disk3", d.id, d.layout.Epoch))
 	vacant := d.vacate(d.layout)
 	d.startWith(d.must(vacant.EditHealing().TakeBack([]layout.Return{{ID: d.id, Birth: foci.Birth{1}}})), report.DiskForeign)
+}
+
+// TestReturnedDiskMustAcceptWrites uses a disk whose directory stays readable, as the cached directory of a dead disk does.
+func TestReturnedDiskMustAcceptWrites(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	d := startVacatedDisks(t)
+	var fails, hangs atomic.Bool
+	hang, endHang := context.WithCancel(t.Context())
+	defer endHang()
+	d.cfg.FS = vfs.WithErrors(d.disk, func(op vfs.Op) error {
+		switch {
+		case !under("/disk3")(op), op.Kind.ReadOrWrite() != errorfs.OpIsWrite:
+		case fails.Load():
+			return syscall.EIO
+		case hangs.Load():
+			<-hang.Done()
+		}
+		return nil
+	})
+	vacant := d.vacate(d.layout)
+	policy := vacant.HealingPolicy()
+	policy.DiskDelay = time.Hour
+	d.startWith(d.must(vacant.EditHealing().SetPolicy(policy)), report.DiskReturned)
+
+	fails.Store(true)
+	d.awaitState(report.DiskFailed)
+	fails.Store(false)
+	d.awaitState(report.DiskReturned)
+
+	hangs.Store(true)
+	d.awaitState(report.DiskFailed)
+	endHang()
+	d.awaitState(report.DiskReturned)
 }

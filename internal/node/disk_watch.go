@@ -181,6 +181,17 @@ func (bs *backendSet) examine(ctx context.Context, id foci.BackendID, order disk
 		return nil, err
 	}
 	o.facts.Order = order
+	if !bs.awaitLook(ctx, o) {
+		return nil, errExamining
+	}
+	return o, nil
+}
+
+// awaitLook looks at the disk, and reports whether the look has returned. It gives up on a hung disk that has been
+// unmounted, so that the next check finds the disk's replacement.
+func (bs *backendSet) awaitLook(ctx context.Context, o *opening) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	looked := make(chan struct{})
 	go func() {
 		bs.look(o)
@@ -190,11 +201,23 @@ func (bs *backendSet) examine(ctx context.Context, id foci.BackendID, order disk
 			o.disk.Release()
 		}
 	}()
-	select {
-	case <-looked:
-		return o, nil
-	case <-ctx.Done():
-		return nil, errExamining
+	for {
+		select {
+		case <-looked:
+			return true
+		case <-ctx.Done():
+			return false
+		case <-time.After(bs.hungAfter()):
+		}
+		bs.mu.Lock()
+		if r := bs.refusal(o.id); r.life.Hung() {
+			r.why = &foci.Error{Kind: foci.NotReady, Where: o.dir, Msg: "the disk is hung", Fix: "check the disk and the kernel log"}
+			bs.setRefusal(o.id, r)
+		}
+		bs.mu.Unlock()
+		if o.disk.IsDetached() {
+			return false
+		}
 	}
 }
 
@@ -206,7 +229,7 @@ func (bs *backendSet) decide(o *opening) (isDecided bool, err error) {
 	if err := cmp.Or(bs.running.Err(), bs.guard.divergence()); err != nil {
 		return false, err
 	}
-	if bs.newest != o.layout || bs.id.Disks[o.id] != o.facts.Record {
+	if bs.newest != o.layout || bs.id.Disks[o.id] != o.facts.Record || bs.refusal(o.id).life != o.life {
 		return false, nil
 	}
 	o.facts.Survey = bs.surveys.load()

@@ -20,7 +20,7 @@
 // The package has no goroutines, locks or clock. For a backend that is not open, the caller must:
 //
 //  1. Bind its I/O to the file system at the backend's path, and gather the [Facts]. Test a write if
-//     [Machine.NeedsWriteTest] says so.
+//     [Machine.NeedsWriteTest] says so. Call [Machine.Hung] if the disk does not respond.
 //  2. Call [Machine.Step], unless the layout has changed meanwhile or may have diverged.
 //  3. Perform the action on the same file system. If Open, Create or Erase fails, call [Machine.Fail].
 //  4. Repeat these steps: periodically after Wait or a failure, and otherwise at once, until the backend is open.

@@ -10,7 +10,7 @@ import (
 const (
 	// surveyLife is how long the result of a survey counts.
 	surveyLife = 10 * time.Second
-	// maxLateness limits how much of a pause between two looks counts towards the delay. The disk may have hung meanwhile.
+	// maxLateness limits how much of a pause between two looks counts towards the delay. The node may have been suspended.
 	maxLateness = time.Minute
 )
 
@@ -65,6 +65,16 @@ func (m *Machine) stepReturned(f *Facts, s Seen, h *diskhealth.History) Decision
 		m.State, m.Hold, m.failure = state, hold, Wait
 	}
 	return d
+}
+
+// Hung records that a look has not returned in time, and reports whether the state has changed. If so, the caller must
+// discard the result of that look. The delay of a returned disk begins again.
+func (m *Machine) Hung() bool {
+	if m.Seen.Finding != diskhealth.Unneeded {
+		return false
+	}
+	*m = Machine{State: Failed}
+	return true
 }
 
 func (m *Machine) holdOf(f *Facts, h *diskhealth.History) Hold {

@@ -32,6 +32,10 @@ type tryFunc func(event string, isPossible bool, apply func())
 func (e *explorer) progress(w *world, try tryFunc) {
 	l, offer, responds := w.layout, w.m.OfferToHealing(), w.condition != hung
 	try("look", !w.isOpen && w.doing == Wait && responds, func() { w.look(e.distort, false) })
+	try("a look hangs", !w.isOpen && w.doing == Wait && !responds, func() {
+		w.m.Hung()
+		w.hasWatched, w.hasWaited = false, false
+	})
 	try("work", w.doing != Wait && responds, w.work)
 	try("check", w.isOpen, w.check)
 	try("claim", w.isOpen && !l.IsVacant && !w.isNamed() && w.condition == working, w.claim)

@@ -114,9 +114,12 @@ func (m Machine) see(f *Facts) Seen {
 }
 
 // NeedsWriteTest reports whether the caller must test a write before the step. A disk that has died since an earlier look
-// may still serve its directory from the cache, and then seems intact or merely damaged.
+// may still serve its directory from the cache, and then seems intact, merely damaged, or returned.
 func (m Machine) NeedsWriteTest(f *Facts) bool {
 	s := m.see(f)
+	if s.Finding == diskhealth.Unneeded { // On a hung disk, an erasure would begin long after the holds were checked.
+		return !f.Layout.IsRetired
+	}
 	isIntact := s.Finding == diskhealth.Usable && s.Content == diskhealth.OwnData
 	return m.State != Unseen && (isIntact || s.Finding == diskhealth.Unusable && s.Content == diskhealth.Garbled)
 }

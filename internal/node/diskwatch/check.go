@@ -34,12 +34,6 @@ func (d *Disk) Detach() { d.pin.Detach() }
 // Release closes all files, so that the disk can be unmounted. [Disk.FS] is then unusable.
 func (d *Disk) Release() { d.pin.Release() }
 
-// Free returns the available space of the attached file system.
-func (d *Disk) Free() (bytes uint64) {
-	d.observe(func() { bytes = d.pin.Free() })
-	return bytes
-}
-
 // Mount returns the mount of the attached file system, or the zero value if that is unknown. It touches no disk.
 func (d *Disk) Mount() mounts.Entry { return vfs.Mounts().WithID(d.pin.MountID()) }
 
