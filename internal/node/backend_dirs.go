@@ -1,11 +1,7 @@
 package node
 
 import (
-	"fmt"
 	"maps"
-	"path/filepath"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -20,7 +16,7 @@ import (
 )
 
 // openBackends opens each backend that layout s gives this node and that the node has not tried to open yet. A backend
-// whose directory was emptied or cannot be opened is recorded as refused, and [backendSet.watchDisks] takes over. The
+// whose directory was emptied or cannot be opened is recorded as refused, and [diskWatcher.watchDisks] takes over. The
 // others are still served. During startup, some refusals are fatal; see [disklife.Machine.PreventsStart].
 // A backend that is slow to open joins later; see backend_open.go.
 func (bs *backendSet) openBackends(s *layout.Snapshot) error {
@@ -28,16 +24,17 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 		return nil
 	}
 	bs.newest = s
-	local := append(s.BackendsOf(bs.self), bs.vacantOf(s)...)
+	local := append(s.BackendsOf(bs.self), vacantOf(s, bs.self)...)
 	unserved := maps.Collect(maps.All(bs.refusals()))
 	maps.DeleteFunc(unserved, func(id foci.BackendID, r refusedBackend) bool {
 		return r.opening == nil && (r.dir == "" || s.Backend(id) == nil && !s.IsVacant(id))
 	})
-	dirs, err := bs.assignDirs(s, local, unserved)
+	assigner := dirAssigner{env: bs.env, recorded: bs.id.Backends, served: bs.dirs()}
+	dirs, err := assigner.assignDirs(s, local, unserved)
 	if err != nil {
 		return err
 	}
-	if err := bs.checkGroups(local, dirs); err != nil {
+	if err := assigner.checkGroups(local, dirs); err != nil {
 		return err
 	}
 	var all []*opening
@@ -76,7 +73,7 @@ func (bs *backendSet) openAll(all []*opening, unserved map[foci.BackendID]refuse
 	}
 	for _, o := range all {
 		switch {
-		case !bs.await(o, began):
+		case !o.await(began):
 			event.Of(bs.log, event.Disk).Warn("a backend is slow to open; the node goes on, and the backend joins when it is open", "backend", o.id.Short(), "dir", o.dir)
 			unserved[o.id] = o.pending()
 			late++
@@ -131,114 +128,6 @@ func (bs *backendSet) openAdded(s *layout.Snapshot) {
 	}
 }
 
-// assignDirs returns a directory for each of the given backends, which belong to this node. It prefers
-// the directory that already holds the backend, then a free configured directory of the backend's
-// group, and, if no directories are configured, a subdirectory of the node's directory. A backend
-// without a directory is an error in the first layout. In later layouts such a backend gets the
-// directory "" and is added to unserved.
-func (bs *backendSet) assignDirs(s *layout.Snapshot, local []*layout.Backend, unserved map[foci.BackendID]refusedBackend) ([]string, error) {
-	taken := map[string]bool{}
-	dirs := make([]string, len(local))
-	for stored, id := range bs.id.Backends {
-		for i, lb := range local {
-			if lb.ID == id {
-				dirs[i] = bs.resolveStoredPath(stored)
-				taken[dirs[i]] = true
-			}
-		}
-	}
-	for i, lb := range local { // the identity file may be lost while the disks survive
-		if dirs[i] != "" {
-			continue
-		}
-		if dir := unserved[lb.ID].dir; dir != "" { // the identity file lists a backend only after it has joined
-			dirs[i], taken[dir] = dir, true
-		} else if dir := bs.existingDir(lb); dir != "" {
-			dirs[i], taken[dir] = dir, true
-		}
-	}
-	for i, lb := range local {
-		if dirs[i] != "" {
-			continue
-		}
-		if dirs[i] = bs.freeDir(s.Layout, lb, taken); dirs[i] == "" {
-			err := &foci.Error{
-				Kind: foci.Invalid, Where: "backend " + lb.ID.Short() + " of group " + groupText(lb.Group),
-				Msg: "no directory is configured for this backend", Fix: "add a [[backend]] section with the backend's group to foci.toml and restart the node",
-			}
-			if s.Epoch == 1 {
-				return nil, err
-			}
-			unserved[lb.ID] = refusedBackend{why: err}
-			continue
-		}
-		taken[dirs[i]] = true
-	}
-	return dirs, nil
-}
-
-// checkGroups returns an error if a directory's configured group differs from its backend's group
-// in the layout. An unused configured directory is only logged, because it may be meant for a later
-// layout.
-func (bs *backendSet) checkGroups(local []*layout.Backend, dirs []string) error {
-	for _, b := range bs.cfg.Backends {
-		i := slices.IndexFunc(dirs, func(d string) bool { return filepath.Clean(d) == filepath.Clean(b.Dir) })
-		switch {
-		case i < 0:
-			bs.log.Warn("no backend of the layout uses this configured directory", "dir", b.Dir, "group", b.Group, "epoch", bs.layout.Epoch())
-		case b.Group != 0 && b.Group != local[i].Group:
-			return &foci.Error{
-				Kind: foci.Invalid, Where: b.Dir,
-				Msg: fmt.Sprintf("the directory is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, local[i].ID.Short(), local[i].Group, bs.layout.Epoch()),
-				Fix: fmt.Sprintf("write group = %d in the directory's [[backend]] section, or omit the group setting", local[i].Group),
-			}
-		}
-	}
-	return nil
-}
-
-// existingDir returns the directory, from the configuration or the layout, that already holds backend
-// lb, or "". It does not read the configured directories of served backends, whose disks may be
-// hung.
-func (bs *backendSet) existingDir(lb *layout.Backend) string {
-	served := slices.Collect(maps.Values(bs.dirs()))
-	for _, b := range bs.cfg.Backends {
-		if !slices.Contains(served, b.Dir) && store.Held(bs.cfg.FS, b.Dir) == lb.ID {
-			return b.Dir
-		}
-	}
-	if lb.Dir != "" && store.Held(bs.cfg.FS, bs.resolve(lb.Dir)) == lb.ID {
-		return bs.resolve(lb.Dir)
-	}
-	return ""
-}
-
-// resolve resolves a relative path against the node's directory.
-func (bs *backendSet) resolve(dir string) string {
-	if filepath.IsAbs(dir) {
-		return dir
-	}
-	return filepath.Join(bs.cfg.Dir, dir)
-}
-
-// freeDir picks the directory for a backend's first start, or returns "". For a backend added after
-// the first layout, the administrator may have named a directory that is not in the configuration.
-func (bs *backendSet) freeDir(l *layout.Layout, lb *layout.Backend, taken map[string]bool) string {
-	for _, b := range bs.cfg.Backends {
-		if !taken[b.Dir] && (b.Group == 0 || b.Group == lb.Group) && (lb.Dir == "" || lb.Dir == b.Dir) {
-			return b.Dir
-		}
-	}
-	dir, added := lb.Dir, lb.Dir != "" && l.Epoch > 1
-	switch {
-	case len(bs.cfg.Backends) > 0 && !added:
-		return ""
-	case dir == "":
-		dir = "backend-" + lb.ID.Short()
-	}
-	return bs.resolve(dir)
-}
-
 // checkNewDirs rejects a layout that adds a backend to this node without a usable directory. It
 // cannot check other nodes; they report a missing directory in the status of their moves.
 func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
@@ -256,7 +145,7 @@ func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 		if b.Node != bs.self || known[b.ID] != "" || now.Backend(b.ID) != nil {
 			continue
 		}
-		dir := bs.freeDir(next, b, taken)
+		dir := bs.cfg.freeDir(next, b, taken)
 		switch {
 		case dir == "":
 			return &foci.Error{
@@ -277,12 +166,12 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 	if err := disk.MakeDir(); err != nil {
 		return servedBackend{}, notWritable(dir, "the directory cannot be created", err)
 	}
-	place, isIndexPending := bs.indexPlace(o)
+	place, isIndexPending := o.indexPlace()
 	b, err := store.Open(store.Options{
 		FS: disk.FS(), Dir: dir, Cluster: bs.cfg.Cluster, ID: lb.ID, Now: bs.cfg.Now, Logger: event.Of(bs.log, event.Disk),
 		ScrubEvery: bs.cfg.ScrubEvery, ScrubRate: bs.rates.scrub.Load(),
 		HistoryVersions: bs.cfg.HistoryVersions, HistoryAge: bs.cfg.HistoryAge,
-		Buckets: bs.bucketsOf(s), Keys: backendKeys{bs.env}, Devices: &bs.devices,
+		Buckets: bucketsOf(&bs.layout, s), Keys: backendKeys{bs.env}, Devices: &bs.devices,
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes, CacheBytes: memory.Size(4<<20, 16<<20),
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
@@ -298,15 +187,15 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 	cache.latest.Store(new(b.Stats()))
 	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}
 	served.life, served.label = o.life, o.facts.Layout.LabelAtOpen(b.Directory().Label().Generation())
-	bs.findMounts(&served)
+	findMounts(&served, bs.home)
 	return served, nil
 }
 
 // bucketsOf returns a backend's source of bucket settings: layout s, or the node's current layout
 // once that is at least as new.
-func (bs *backendSet) bucketsOf(s *layout.Snapshot) func() store.Buckets {
+func bucketsOf(current *layout.Holder, s *layout.Snapshot) func() store.Buckets {
 	return func() store.Buckets {
-		if now := bs.layout.Load(); now != nil && now.Epoch >= s.Epoch {
+		if now := current.Load(); now != nil && now.Epoch >= s.Epoch {
 			return now
 		}
 		return s
@@ -328,23 +217,4 @@ func (bs *backendSet) adoptLayout(b *store.Backend, s *layout.Snapshot) {
 	if err := b.Adopt(s.Epoch, s.OwnedSince); err != nil {
 		bs.log.Warn("the backend could not adopt the layout", "backend", b.ID(), "epoch", s.Epoch, "err", err)
 	}
-}
-
-// relativePrefix is the prefix that marks a path as relative to the node's directory.
-const relativePrefix = "./"
-
-// storedPath returns the form in which the identity file stores dir.
-func (bs *backendSet) storedPath(dir string) string {
-	if rel, err := filepath.Rel(bs.cfg.Dir, dir); err == nil && filepath.IsLocal(rel) {
-		return relativePrefix + rel
-	}
-	return dir
-}
-
-// resolveStoredPath is the inverse of storedPath.
-func (bs *backendSet) resolveStoredPath(stored string) string {
-	if rel, ok := strings.CutPrefix(stored, relativePrefix); ok {
-		return filepath.Join(bs.cfg.Dir, rel)
-	}
-	return stored
 }

@@ -40,6 +40,7 @@ const (
 // opening is one look at the path of a backend, and the open that may follow. Both use the same disk, so the node never
 // opens a file system that it has not examined.
 type opening struct {
+	env    *env
 	id     foci.BackendID
 	dir    string
 	layout *layout.Snapshot // layout is the node's layout when the look began.
@@ -84,8 +85,8 @@ func (o *opening) noteProgress(step store.OpenStep, done, total int64) {
 // newOpening gathers what the node knows about a backend of the newest layout. The caller holds mu.
 func (bs *backendSet) newOpening(id foci.BackendID, r refusedBackend) *opening {
 	o := &opening{
-		id: id, dir: r.dir, layout: bs.newest, site: bs.siteOf(id, r.dir), state: bs.stateOf(id), former: r, life: r.life,
-		done: make(chan struct{}),
+		env: bs.env, id: id, dir: r.dir, layout: bs.newest, site: bs.siteOf(id, r.dir), state: bs.stateOf(id),
+		former: r, life: r.life, done: make(chan struct{}),
 	}
 	o.facts = disklife.Facts{
 		Interval: bs.checkInterval(), Layout: listingOf(o.layout, id), Record: bs.id.Disks[id],
@@ -121,7 +122,7 @@ func (o *opening) fail(err error, slowFor time.Duration) {
 // periodic check. It may block forever, so it takes no lock of the node.
 func (bs *backendSet) run(o *opening) {
 	o.disk.Watch()
-	bs.look(o)
+	o.look()
 	o.step()
 	if o.decision.Action == disklife.Open {
 		bs.open(o)
@@ -140,7 +141,7 @@ func (bs *backendSet) open(o *opening) {
 		return
 	}
 	var slowFor time.Duration
-	if p := o.progress.Load(); p != nil && bs.isSlow(o) {
+	if p := o.progress.Load(); p != nil && o.isSlow() {
 		slowFor = time.Since(p.began)
 	}
 	o.fail(err, slowFor)
@@ -172,22 +173,22 @@ func (o *opening) previous() *layout.Snapshot {
 }
 
 // isSlow reports whether an open has spent a long time in a slow step, or is blocked by a hung disk.
-func (bs *backendSet) isSlow(o *opening) bool {
+func (o *opening) isSlow() bool {
 	p := o.progress.Load()
-	return p != nil && time.Since(p.began) > cmp.Or(bs.cfg.SlowOpenWait, defaultSlowOpenWait) || o.disk.Refusal() != nil
+	return p != nil && time.Since(p.began) > cmp.Or(o.env.cfg.SlowOpenWait, defaultSlowOpenWait) || o.disk.Refusal() != nil
 }
 
 // await waits for the open, which began at the given time, and reports whether the open has ended.
-func (bs *backendSet) await(o *opening, began time.Time) bool {
+func (o *opening) await(began time.Time) bool {
 	for {
 		select {
 		case <-o.done:
 			return true
-		case <-bs.running.Done():
+		case <-o.env.running.Done():
 			return false
 		case <-time.After(openPoll):
 		}
-		if bs.isSlow(o) || time.Since(began) > maxOpenWait {
+		if o.isSlow() || time.Since(began) > maxOpenWait {
 			return false
 		}
 	}
@@ -215,10 +216,10 @@ func (o *opening) pending() refusedBackend {
 	return refusedBackend{why: why, dir: o.dir, life: disklife.Machine{State: disklife.InUse}, opening: o}
 }
 
-// describeOpening adds the state of an open to a report. A short attempt to open a failed disk is not a recovery, so the
+// describe adds the state of an open to a report. A short attempt to open a failed disk is not a recovery, so the
 // report keeps the failure.
-func (bs *backendSet) describeOpening(r *report.BackendReport, o *opening) {
-	if o.former.why != nil && o.birth().IsZero() && !o.hasSucceeded() && !bs.isSlow(o) {
+func (o *opening) describe(r *report.BackendReport) {
+	if o.former.why != nil && o.birth().IsZero() && !o.hasSucceeded() && !o.isSlow() {
 		r.Disk, r.NotReady = diskStates[o.former.life.State], o.former.why.Error()
 		return
 	}
@@ -317,7 +318,7 @@ func (bs *backendSet) record(o *opening) bool {
 	if bs.id.Backends == nil {
 		bs.id.Backends = map[string]foci.BackendID{}
 	}
-	stored := bs.storedPath(o.dir)
+	stored := bs.cfg.storedPath(o.dir)
 	isNew := bs.id.Backends[stored] != o.id
 	bs.id.Backends[stored] = o.id
 	return isNew

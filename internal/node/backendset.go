@@ -22,21 +22,18 @@ import (
 )
 
 // backendSet opens, tracks and closes the backends of a node. Package disklife decides what happens to each disk.
-// The maps are copied on write, so readers need no lock.
 type backendSet struct {
 	*env
+	backendTable
 	guard    *quorumGuard
 	awaiting *watchlist.List    // awaiting is notified of each object change.
 	damaged  func()             // damaged is called when a read has found a damaged record.
 	joined   func()             // joined is called when a backend has joined late.
 	detector *rollback.Detector // nil until the backends of the first layout are open
 
-	all     atomic.Pointer[map[foci.BackendID]servedBackend]
-	refused atomic.Pointer[map[foci.BackendID]refusedBackend]
-	rates   struct{ scrub, fill, compact atomic.Int64 } // current limits; see [Node.SetRates]
+	rates struct{ scrub, fill, compact atomic.Int64 } // current limits; see [Node.SetRates]
 
 	devices pace.Devices // devices schedules the background work of the backends.
-	surveys surveyCache
 
 	states     sync.Map                                           // states maps a backend's ID to its *diskState.
 	savedDisks atomic.Pointer[map[foci.BackendID]disklife.Record] // savedDisks is id.Disks, for readers that do not hold mu.
@@ -45,7 +42,7 @@ type backendSet struct {
 	joining sync.Mutex
 	newest  *layout.Snapshot // newest is the last layout that the backends were given. It is guarded by mu.
 
-	mu sync.Mutex        // serializes changes to the maps and to id
+	mu sync.Mutex        // serializes changes to the table and to id
 	id identity.Identity // id is the content of the identity file, which lists the backend directories.
 }
 
@@ -58,18 +55,6 @@ type refusedBackend struct {
 
 	opening *opening         // opening is not nil while the backend is being opened.
 	since   *layout.Snapshot // since is the last layout that the backend has adopted, or was meant to adopt.
-}
-
-// refusal returns why a backend of the layout is not served. Its why field is nil if no reason is
-// known.
-func (bs *backendSet) refusal(id foci.BackendID) refusedBackend { return bs.refusals()[id] }
-
-// refusals returns all refused backends. The caller must not modify the map.
-func (bs *backendSet) refusals() map[foci.BackendID]refusedBackend {
-	if all := bs.refused.Load(); all != nil {
-		return *all
-	}
-	return nil
 }
 
 // servedBackend is an open backend with its directory and disk.
@@ -92,50 +77,6 @@ type servedBackend struct {
 func (b servedBackend) close() error {
 	defer b.disk.Release()
 	return b.Close()
-}
-
-// find returns a backend; its Backend is nil if this node does not serve it.
-func (bs *backendSet) find(id foci.BackendID) servedBackend { return bs.list()[id] }
-
-// list returns all served backends. The caller must not modify the map.
-func (bs *backendSet) list() map[foci.BackendID]servedBackend {
-	if all := bs.all.Load(); all != nil {
-		return *all
-	}
-	return nil
-}
-
-// add adds a backend. The caller must hold mu, except during startup, when no other goroutine uses the
-// node.
-func (bs *backendSet) add(id foci.BackendID, b servedBackend) {
-	all := maps.Clone(bs.list())
-	if all == nil {
-		all = map[foci.BackendID]servedBackend{}
-	}
-	all[id] = b
-	bs.all.Store(&all)
-}
-
-// remove stops passing requests to a backend. The caller holds mu.
-func (bs *backendSet) remove(id foci.BackendID) {
-	all := maps.Clone(bs.list())
-	delete(all, id)
-	bs.all.Store(&all)
-}
-
-// setRefusal records why a backend is not served. The caller holds mu.
-func (bs *backendSet) setRefusal(id foci.BackendID, r refusedBackend) {
-	all := map[foci.BackendID]refusedBackend{}
-	maps.Copy(all, bs.refusals())
-	all[id] = r
-	bs.refused.Store(&all)
-}
-
-// clearRefusal removes the refusal of a backend that is served. The caller holds mu.
-func (bs *backendSet) clearRefusal(id foci.BackendID) {
-	left := maps.Clone(bs.refusals())
-	delete(left, id)
-	bs.refused.Store(&left)
 }
 
 // retire closes a backend that has left the layout. Its directory remains for the administrator to
@@ -166,28 +107,6 @@ func (bs *backendSet) retire(id foci.BackendID) {
 		}
 	})
 	bs.tasks.Go(b.disk.Close)
-}
-
-func (bs *backendSet) stores() map[foci.BackendID]*store.Backend {
-	all := map[foci.BackendID]*store.Backend{}
-	for id, b := range bs.list() {
-		all[id] = b.Backend
-	}
-	return all
-}
-
-// dirs returns the directories of the backends that are served or being opened.
-func (bs *backendSet) dirs() map[foci.BackendID]string {
-	all := map[foci.BackendID]string{}
-	for id, r := range bs.refusals() {
-		if r.opening != nil {
-			all[id] = r.dir
-		}
-	}
-	for id, b := range bs.list() {
-		all[id] = b.dir
-	}
-	return all
 }
 
 // eachServed calls f for each backend of the layout that this node serves.

@@ -14,16 +14,16 @@ import (
 func (b servedBackend) hasDamagedLog() bool { return b.Backend != nil && b.LogDamage() != nil }
 
 // setAside moves the files of a closed backend into a subdirectory.
-func (bs *backendSet) setAside(o *opening) error {
-	if err := bs.checkNothingNested(o.id, o.dir); err != nil {
+func (w *diskWatcher) setAside(o *opening) error {
+	if err := w.backends.checkNothingNested(o.id, o.dir); err != nil {
 		return err
 	}
 	if !store.Exists(o.disk.FS(), o.dir) {
 		return &foci.Error{Kind: foci.NotReady, Where: o.dir, Msg: "the damaged files are gone", Fix: "repeat the command"}
 	}
-	kept, err := store.SetAside(o.disk.FS(), o.dir, time.Unix(0, bs.cfg.Now()))
+	kept, err := store.SetAside(o.disk.FS(), o.dir, time.Unix(0, w.cfg.Now()))
 	if err == nil {
-		event.Of(bs.log, event.Disk).Warn("the files of a damaged backend were set aside; delete them when the refill has finished, unless it needed --accept-loss", "backend", o.id.Short(), "dir", kept)
+		event.Of(w.log, event.Disk).Warn("the files of a damaged backend were set aside; delete them when the refill has finished, unless it needed --accept-loss", "backend", o.id.Short(), "dir", kept)
 	}
 	return err
 }
@@ -35,7 +35,7 @@ func (bs *backendSet) checkNothingNested(id foci.BackendID, dir string) error {
 	others := []string{bs.cfg.Dir}
 	for stored, other := range bs.id.Backends {
 		if other != id {
-			others = append(others, bs.resolveStoredPath(stored))
+			others = append(others, bs.cfg.resolveStoredPath(stored))
 		}
 	}
 	for _, other := range others {

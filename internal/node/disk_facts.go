@@ -47,7 +47,7 @@ func newBirth() foci.Birth {
 
 // siteOf returns what the node knows about a backend's directory. The caller holds mu.
 func (bs *backendSet) siteOf(id foci.BackendID, dir string) diskwatch.Site {
-	disk, holder := bs.id.Disks[id], bs.id.Backends[bs.storedPath(dir)]
+	disk, holder := bs.id.Disks[id], bs.id.Backends[bs.cfg.storedPath(dir)]
 	if holder != id { // A new backend must not fill the mount point of its predecessor's disk either.
 		disk.Mount = bs.id.Disks[holder].Mount
 	}
@@ -56,7 +56,7 @@ func (bs *backendSet) siteOf(id foci.BackendID, dir string) diskwatch.Site {
 		if other == id || disk.Mount.Point == "" || bs.id.Disks[other].Mount.Point != disk.Mount.Point {
 			continue
 		}
-		if sibling, err := filepath.Abs(bs.resolveStoredPath(stored)); err == nil {
+		if sibling, err := filepath.Abs(bs.cfg.resolveStoredPath(stored)); err == nil {
 			site.Siblings = append(site.Siblings, sibling)
 		}
 	}
@@ -64,8 +64,8 @@ func (bs *backendSet) siteOf(id foci.BackendID, dir string) diskwatch.Site {
 }
 
 // look examines a backend's path. It may block forever.
-func (bs *backendSet) look(o *opening) {
-	o.site.IsHomeGone = bs.storedPath(o.dir) != o.dir && bs.home.IsDisplaced()
+func (o *opening) look() {
+	o.site.IsHomeGone = o.env.cfg.storedPath(o.dir) != o.dir && o.env.home.IsDisplaced()
 	o.view = o.disk.Look(&o.site)
 	o.facts.Sight = o.view.Sight
 	if o.life.NeedsWriteTest(&o.facts) {

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/core/disklife"
+	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -146,10 +147,10 @@ func (bs *backendSet) recordDisks() {
 
 // findMounts sets the mounts of a backend that has just been opened. The root file system and the file system of the
 // node's directory do not count, because they cannot be replaced while the node's records survive.
-func (bs *backendSet) findMounts(b *servedBackend) {
+func findMounts(b *servedBackend, home *diskwatch.Disk) {
 	switch m := b.disk.Mount(); {
 	case m.ID == "":
-	case m.Point == "/" || m.ID == bs.home.Mount().ID:
+	case m.Point == "/" || m.ID == home.Mount().ID:
 		b.mount = new(diskhealth.Mount)
 	default:
 		b.mount = &diskhealth.Mount{Point: m.Point, Type: m.Type}

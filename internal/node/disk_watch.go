@@ -25,32 +25,39 @@ var errExamining error = &foci.Error{Kind: foci.Busy, Msg: "the node is still ex
 // checkInterval returns the time between two checks of a disk.
 func (e *env) checkInterval() time.Duration { return max(e.hungAfter()/5, time.Millisecond) }
 
+// diskWatcher drives the machine of each disk, periodically and for a refill command. It performs the actions that may block.
+type diskWatcher struct {
+	*env
+	backends *backendSet
+	surveys  surveyCache
+}
+
 // watchDisks checks the disks of the node's backends until ctx ends. A disk that blocks its check delays no other disk.
-func (bs *backendSet) watchDisks(ctx context.Context) {
-	for bs.cfg.Role == foci.RoleData && wait.For(ctx, bs.checkInterval()) {
-		l := bs.layout.Load()
+func (w *diskWatcher) watchDisks(ctx context.Context) {
+	for w.cfg.Role == foci.RoleData && wait.For(ctx, w.checkInterval()) {
+		l := w.layout.Load()
 		if l == nil {
 			continue
 		}
-		for _, lb := range append(l.BackendsOf(bs.self), bs.vacantOf(l)...) {
-			s := bs.stateOf(lb.ID)
+		for _, lb := range append(l.BackendsOf(w.self), vacantOf(l, w.self)...) {
+			s := w.backends.stateOf(lb.ID)
 			select {
 			case s.turn <- struct{}{}:
 			default:
 				continue
 			}
-			bs.tasks.Go(func() {
+			w.tasks.Go(func() {
 				defer func() { <-s.turn }()
-				bs.checkDisk(ctx, lb.ID)
+				w.checkDisk(ctx, lb.ID)
 			})
 		}
 	}
 }
 
-// vacantOf returns the node's backends whose ranges have moved to other disks, and whose disks may return.
-func (bs *backendSet) vacantOf(l *layout.Snapshot) (all []*layout.Backend) {
+// vacantOf returns a node's backends whose ranges have moved to other disks, and whose disks may return.
+func vacantOf(l *layout.Snapshot, node foci.NodeID) (all []*layout.Backend) {
 	for _, v := range l.Vacancies {
-		if v.Node == bs.self && l.IsVacant(v.ID) {
+		if v.Node == node && l.IsVacant(v.ID) {
 			all = append(all, &layout.Backend{ID: v.ID, Node: v.Node, Group: v.Group, Dir: v.Dir})
 		}
 	}
@@ -58,11 +65,11 @@ func (bs *backendSet) vacantOf(l *layout.Snapshot) (all []*layout.Backend) {
 }
 
 // checkDisk closes, reopens or creates a backend as the state of its disk requires. The caller has the disk's turn.
-func (bs *backendSet) checkDisk(ctx context.Context, id foci.BackendID) {
-	if b := bs.find(id); b.Backend != nil {
-		bs.checkServed(ctx, b)
+func (w *diskWatcher) checkDisk(ctx context.Context, id foci.BackendID) {
+	if b := w.backends.find(id); b.Backend != nil {
+		w.checkServed(ctx, b)
 	}
-	_ = bs.advance(ctx, id, disklife.NoOrder) // The next check tries again.
+	_ = w.advance(ctx, id, disklife.NoOrder) // The next check tries again.
 }
 
 // unlessDone calls f on another goroutine, and reports whether f has returned before ctx ended. After a false result, the
@@ -82,7 +89,7 @@ func unlessDone(ctx context.Context, f func()) bool {
 }
 
 // checkServed tests the disk of an open backend.
-func (bs *backendSet) checkServed(ctx context.Context, b servedBackend) {
+func (w *diskWatcher) checkServed(ctx context.Context, b servedBackend) {
 	var c diskhealth.Check
 	var checkErr, hung error
 	if !unlessDone(ctx, func() {
@@ -98,9 +105,9 @@ func (bs *backendSet) checkServed(ctx context.Context, b servedBackend) {
 		test.Check, err = c, checkErr
 	}
 	var cause disklife.Cause
-	bs.stateOf(b.ID()).use(func(h *diskhealth.History, _ time.Duration) { cause = disklife.Check(test, h) })
+	w.backends.stateOf(b.ID()).use(func(h *diskhealth.History, _ time.Duration) { cause = disklife.Check(test, h) })
 	if cause != disklife.StaysOpen {
-		bs.closeServed(b, cause, err)
+		w.backends.closeServed(b, cause, err)
 	}
 }
 
@@ -134,22 +141,22 @@ func (bs *backendSet) withdraw(b servedBackend, r refusedBackend) {
 
 // advance steps the machine of a backend that is not open, until the machine waits, the backend is being opened, or an
 // action fails. The caller has the disk's turn.
-func (bs *backendSet) advance(ctx context.Context, id foci.BackendID, order disklife.Order) error {
+func (w *diskWatcher) advance(ctx context.Context, id foci.BackendID, order disklife.Order) error {
 	for range maxSteps {
-		o, err := bs.examine(ctx, id, order)
+		o, err := w.backends.examine(ctx, id, order)
 		if o == nil {
 			return err
 		}
-		isDecided, err := bs.decide(o)
+		isDecided, err := w.backends.decide(o, &w.surveys)
 		action := o.decision.Action
 		if action == disklife.Open || action == disklife.Create { // The open has taken over the disk.
 			return err
 		}
 		// A command's timeout must not give the turn to a check while files are still being deleted or moved.
 		var failure error
-		if !unlessDone(bs.running, func() {
+		if !unlessDone(w.running, func() {
 			defer o.disk.Release()
-			failure = bs.perform(o)
+			failure = w.perform(o)
 		}) {
 			return errExamining
 		}
@@ -194,7 +201,7 @@ func (bs *backendSet) awaitLook(ctx context.Context, o *opening) bool {
 	defer cancel()
 	looked := make(chan struct{})
 	go func() {
-		bs.look(o)
+		o.look()
 		select {
 		case looked <- struct{}{}:
 		case <-ctx.Done():
@@ -223,7 +230,7 @@ func (bs *backendSet) awaitLook(ctx context.Context, o *opening) bool {
 
 // decide steps the machine, publishes its state, and performs the actions that change the node's own state. It returns
 // false if the facts are out of date.
-func (bs *backendSet) decide(o *opening) (isDecided bool, err error) {
+func (bs *backendSet) decide(o *opening, surveys *surveyCache) (isDecided bool, err error) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
 	if err := cmp.Or(bs.running.Err(), bs.guard.divergence()); err != nil {
@@ -232,7 +239,7 @@ func (bs *backendSet) decide(o *opening) (isDecided bool, err error) {
 	if bs.newest != o.layout || bs.id.Disks[o.id] != o.facts.Record || bs.refusal(o.id).life != o.life {
 		return false, nil
 	}
-	o.facts.Survey = bs.surveys.load()
+	o.facts.Survey = surveys.load()
 	o.step()
 	switch d := &o.decision; d.Action {
 	case disklife.Open, disklife.Create:
@@ -287,25 +294,25 @@ func (bs *backendSet) startOpening(o *opening) error {
 }
 
 // perform carries out the actions that wait for the disk or for other nodes. It may block forever.
-func (bs *backendSet) perform(o *opening) error {
+func (w *diskWatcher) perform(o *opening) error {
 	fs := o.disk.FS()
 	switch o.decision.Action {
 	case disklife.SurveyNodes:
 		o.disk.Release() // An operator may want to unmount the disk meanwhile.
-		bs.surveys.refresh(bs.env, o.layout)
+		w.surveys.refresh(w.env, o.layout)
 	case disklife.Renew:
 		return datadir.Renew(fs, o.dir, o.id, o.layout.CreationEpoch())
 	case disklife.SetAside:
-		return bs.setAside(o)
+		return w.setAside(o)
 	case disklife.Erase:
 		if err := datadir.Discard(fs, o.dir, o.id); err != nil {
 			o.fail(&foci.Error{
 				Kind: foci.NotReady, Where: o.dir, Msg: "cannot erase the disk's old data", Err: err,
 				Fix: "check the disk, its free space, the mount's options, and the directory's owner and permissions",
 			}, 0)
-			bs.mu.Lock()
-			defer bs.mu.Unlock()
-			bs.publish(o)
+			w.backends.mu.Lock()
+			defer w.backends.mu.Unlock()
+			w.backends.publish(o)
 			return o.refusal.why
 		}
 	}

@@ -23,15 +23,6 @@ func (e *env) newDisk(dir string, onError func(file string)) *diskwatch.Disk {
 	return diskwatch.New(diskwatch.Config{FS: e.cfg.FS, Dir: dir, HungAfter: e.cfg.HungAfter, Log: event.Of(e.log, event.Disk), OnError: onError})
 }
 
-// onDisk is [diskwatch.Disk.Run] for a backend's disk.
-func (bs *backendSet) onDisk(id foci.BackendID, f func()) error {
-	b := bs.find(id)
-	if b.Backend == nil {
-		return foci.Errorf(foci.NotReady, "backend %s is not served by this node", id.Short())
-	}
-	return b.disk.Run(f)
-}
-
 // diskOf returns a backend's disk. For a backend that has just been retired, and so fails every
 // call, it returns the disk of the node's directory.
 func (bs *backendSet) diskOf(b *store.Backend) *diskwatch.Disk {

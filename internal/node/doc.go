@@ -11,9 +11,10 @@
 //
 //   - [replicaService] serves reads, writes, comparisons, shards, object locks and the change feed (replica.go).
 //     [Node.handlers] names the file of each handler.
-//   - [backendSet] opens, tracks and closes backends (backendset.go, backend_dirs.go, backend_open.go), isolates hung
-//     disks (disks.go), performs the decisions of package disklife (disk_watch.go), and watches the devices of indexes
-//     (index_devices.go).
+//   - [backendSet] opens, tracks and closes backends (backendset.go, backend_dirs.go, backend_open.go), and isolates hung
+//     disks (disks.go). Its lock also guards the changes that the two watchers make.
+//   - [diskWatcher] performs the decisions of package disklife (disk_watch.go).
+//   - [indexWatcher] watches the devices of external indexes (index_devices.go).
 //   - [layoutService] runs the node's keeper, and changes and adopts layouts (layouts.go, adopt.go).
 //   - [adminService] serves status requests and starts maintenance tasks (admin.go, status.go).
 //   - [hintDelivery] sends other groups the writes that they missed (hints.go).

@@ -62,7 +62,7 @@ func (n *Node) Reinitialize(id foci.BackendID) error {
 	turn := n.backends.stateOf(id).turn
 	turn <- struct{}{}
 	defer func() { <-turn }()
-	_, err := n.backends.reinitialize(n.running, id, false)
+	_, err := n.disks.reinitialize(n.running, id, false)
 	return err
 }
 

@@ -55,7 +55,7 @@ func (s surveyor) NewDisks(next *layout.Layout) map[foci.BackendID]uint64 {
 	}
 	for i := range next.Backends {
 		if b := &next.Backends[i]; b.Node == s.self && now.Backend(b.ID) == nil {
-			dir := s.backends.freeDir(next, b, taken)
+			dir := s.cfg.freeDir(next, b, taken)
 			disks[b.ID], _ = vfs.DiskID(s.cfg.FS, existingParent(s.cfg.FS, dir)) // The ID of an unknown disk is 0.
 			taken[dir] = true
 		}

@@ -52,27 +52,27 @@ func (e *env) indexPatience() time.Duration { return 3 * e.hungAfter() }
 
 // indexPlace returns the place of a backend's index. The second result reports that the feature level is too low for the
 // configured place.
-func (bs *backendSet) indexPlace(o *opening) (p store.IndexPlace, isPending bool) {
-	p = store.IndexPlace{Avoid: o.avoid, FS: bs.cfg.FS, Observer: o.disk.IndexObserver(), Patience: bs.indexPatience()}
-	root := bs.indexRoot(o.dir)
+func (o *opening) indexPlace() (p store.IndexPlace, isPending bool) {
+	p = store.IndexPlace{Avoid: o.avoid, FS: o.env.cfg.FS, Observer: o.disk.IndexObserver(), Patience: o.env.indexPatience()}
+	root := o.env.indexRoot(o.dir)
 	if root != "" && !o.layout.Allows(feature.Autonomy) {
-		event.Of(bs.log, event.Disk).Warn("index_dir is pending: the index stays on the backend's disk until the upgrade is finalized and the node is restarted", "dir", o.dir)
+		event.Of(o.env.log, event.Disk).Warn("index_dir is pending: the index stays on the backend's disk until the upgrade is finalized and the node is restarted", "dir", o.dir)
 		return p, true
 	}
 	p.Root = root
 	if p.Avoid == nil {
-		p.Avoid = bs.checkIndexMount(root, o.facts.Record.IndexMount)
+		p.Avoid = checkIndexMount(o.env.cfg.FS, root, o.facts.Record.IndexMount)
 	}
 	return p, false
 }
 
 // checkIndexMount returns an error if root lies in the empty mount point of the device that held a backend's index. The
 // backend's directory has the same record, but a new disk lacks it.
-func (bs *backendSet) checkIndexMount(root, point string) error {
+func checkIndexMount(fs vfs.FS, root, point string) error {
 	if point == "" || !mounts.Contains(point, root) || vfs.Mounts().Has(point) {
 		return nil
 	}
-	if _, err := bs.cfg.FS.Stat(root); err == nil { // The operator has moved the indexes.
+	if _, err := fs.Stat(root); err == nil { // The operator has moved the indexes.
 		return nil
 	}
 	return fmt.Errorf("no file system is mounted at %s", point)
@@ -89,30 +89,36 @@ func (bs *backendSet) addPendingIndex(r *report.BackendReport, b servedBackend) 
 	}
 }
 
-// watchIndexDevices tests the devices of external indexes, and deletes the indexes of backends that have left the layout.
-func (bs *backendSet) watchIndexDevices(ctx context.Context) {
-	if bs.cfg.IndexDir == "" && !slices.ContainsFunc(bs.cfg.Backends, func(b Backend) bool { return b.IndexDir != "" }) {
+// indexWatcher watches the devices of external indexes.
+type indexWatcher struct {
+	*env
+	backends *backendSet
+}
+
+// run tests the devices of external indexes, and deletes the indexes of backends that have left the layout.
+func (w *indexWatcher) run(ctx context.Context) {
+	if w.cfg.IndexDir == "" && !slices.ContainsFunc(w.cfg.Backends, func(b Backend) bool { return b.IndexDir != "" }) {
 		return
 	}
 	var swept foci.Epoch
-	for wait.For(ctx, bs.hungAfter()/2) {
-		for _, b := range bs.list() {
+	for wait.For(ctx, w.hungAfter()/2) {
+		for _, b := range w.backends.list() {
 			if b.IndexDir() != "" && b.isChecking.CompareAndSwap(false, true) {
-				bs.tasks.Go(func() { bs.checkIndexDevice(b) })
+				w.tasks.Go(func() { w.checkIndexDevice(b) })
 			}
 		}
-		if e := bs.layout.Epoch(); e != swept && bs.sweepIndexes() {
+		if e := w.layout.Epoch(); e != swept && w.sweepIndexes() {
 			swept = e
 		}
 	}
 }
 
 // checkIndexDevice reopens a backend if the device of its index has failed.
-func (bs *backendSet) checkIndexDevice(b servedBackend) {
+func (w *indexWatcher) checkIndexDevice(b servedBackend) {
 	defer b.isChecking.Store(false)
 	var failure error
 	if b.disk.Run(func() { failure = b.CheckIndexDevice() }) == nil && failure != nil {
-		bs.reopen(b, failure)
+		w.backends.reopen(b, failure)
 	}
 }
 
@@ -144,29 +150,29 @@ func (bs *backendSet) reopen(b servedBackend, failure error) {
 }
 
 // sweepIndexes deletes the external indexes of backends that have left the layout, and reports whether none is left.
-func (bs *backendSet) sweepIndexes() (isDone bool) {
-	if bs.guard.divergence() != nil {
+func (w *indexWatcher) sweepIndexes() (isDone bool) {
+	if w.backends.guard.divergence() != nil {
 		return false
 	}
-	roots := map[string]bool{bs.indexRoot(""): true}
-	for _, b := range bs.cfg.Backends {
-		roots[bs.indexRoot(b.Dir)] = true
+	roots := map[string]bool{w.indexRoot(""): true}
+	for _, b := range w.cfg.Backends {
+		roots[w.indexRoot(b.Dir)] = true
 	}
 	delete(roots, "")
 	isDone = true
 	isObsolete := func(id foci.BackendID) bool {
-		bs.mu.Lock()
-		defer bs.mu.Unlock()
-		hasLeft := bs.newest != nil && bs.newest.Backend(id) == nil
-		isOpen := bs.find(id).Backend != nil || bs.refusal(id).opening != nil
+		w.backends.mu.Lock()
+		defer w.backends.mu.Unlock()
+		hasLeft := w.backends.newest != nil && w.backends.newest.Backend(id) == nil
+		isOpen := w.backends.find(id).Backend != nil || w.backends.refusal(id).opening != nil
 		isDone = isDone && !(hasLeft && isOpen)
 		return hasLeft && !isOpen
 	}
-	device := indexdir.Device{FS: bs.cfg.FS, Patience: bs.indexPatience(), Cancel: bs.running.Done()}
+	device := indexdir.Device{FS: w.cfg.FS, Patience: w.indexPatience(), Cancel: w.running.Done()}
 	for root := range roots {
 		// If the device fails, the sweep is retried after the next layout change or restart.
-		if err := device.Sweep(root, isObsolete); err != nil && bs.running.Err() == nil {
-			bs.log.Warn("cannot delete the indexes of former backends", "dir", root, "err", err)
+		if err := device.Sweep(root, isObsolete); err != nil && w.running.Err() == nil {
+			w.log.Warn("cannot delete the indexes of former backends", "dir", root, "err", err)
 		}
 	}
 	return isDone

@@ -69,7 +69,7 @@ func (ls *layoutService) measureNewDisk(b *layout.Backend) wire.DiskSpace {
 		taken[dir] = true
 	}
 	next := &layout.Layout{Timeline: layout.Timeline{Epoch: ls.layout.Epoch() + 1}} // freeDir needs only the epoch.
-	dir := ls.backends.freeDir(next, b, taken)
+	dir := ls.cfg.freeDir(next, b, taken)
 	if dir == "" {
 		return wire.DiskSpace{}
 	}

@@ -38,6 +38,7 @@ var claimBackoff = backoff.Policy{First: 2 * time.Second, Max: time.Minute}
 type layoutService struct {
 	*env
 	backends *backendSet
+	disks    *diskWatcher
 	guard    *quorumGuard
 	slow     *slowRequests
 	keyFile  *keyFile
@@ -199,7 +200,7 @@ func (ls *layoutService) changeMembersOrBucket(ctx context.Context, q *status.Ch
 	begun := false
 	if commit && !q.Refill.IsZero() {
 		var err error
-		if begun, err = ls.backends.reinitialize(ctx, q.Refill, q.AcceptLoss); err != nil {
+		if begun, err = ls.disks.reinitialize(ctx, q.Refill, q.AcceptLoss); err != nil {
 			return nil, err
 		}
 	}

@@ -35,6 +35,8 @@ type Node struct {
 	env
 
 	backends *backendSet
+	disks    *diskWatcher
+	indexes  *indexWatcher
 	guard    *quorumGuard
 	slow     *slowRequests
 	replicas *replicaService
@@ -99,9 +101,11 @@ func (n *Node) createParts() {
 	n.slow = newSlowRequests(e)
 	n.evidence = newEvidenceFinder(e)
 	n.backends = &backendSet{env: e, guard: n.guard, awaiting: awaiting, damaged: n.repairer.Damaged, joined: n.filler.Wake}
+	n.disks = &diskWatcher{env: e, backends: n.backends}
+	n.indexes = &indexWatcher{env: e, backends: n.backends}
 	n.keyFile = &keyFile{env: e, backends: n.backends, turn: make(chan struct{}, 1), resolved: make(map[string]string)}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
-	n.layouts = &layoutService{env: e, backends: n.backends, guard: n.guard, slow: n.slow, keyFile: n.keyFile}
+	n.layouts = &layoutService{env: e, backends: n.backends, disks: n.disks, guard: n.guard, slow: n.slow, keyFile: n.keyFile}
 	n.readiness = &readiness{env: e, backends: n.backends, layouts: n.layouts}
 	n.replicas = &replicaService{
 		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector, coder: n.coder,
@@ -180,8 +184,8 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.guard.watchClock(ctx) })
 	n.tasks.Go(func() { n.keyFile.run(ctx) })
 	n.tasks.Go(func() { n.readiness.watchQuorum(ctx) })
-	n.tasks.Go(func() { n.backends.watchIndexDevices(ctx) })
-	n.tasks.Go(func() { n.backends.watchDisks(ctx) })
+	n.tasks.Go(func() { n.indexes.run(ctx) })
+	n.tasks.Go(func() { n.disks.watchDisks(ctx) })
 	n.backends.mu.Lock()
 	defer n.backends.mu.Unlock()
 	n.backends.followOpenings()

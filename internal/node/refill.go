@@ -29,15 +29,15 @@ func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, co
 		return nil, errExamining
 	}
 	// The operator may have replaced the disk since the last periodic check.
-	ls.backends.checkDisk(ctx, id)
-	ls.backends.awaitReopening(ctx, id)
+	ls.disks.checkDisk(ctx, id)
+	ls.disks.awaitReopening(ctx, id)
 	var done *status.Change
 	var err error
 	if !q.Merge.IsZero() {
 		done, err = ls.merge(ctx, q, commit)
 	} else if done, err = ls.changeMembersOrBucket(ctx, q, commit); err == nil && commit {
 		// A vacant backend is created only after the commit. After a failure, the next check tries again.
-		_ = ls.backends.advance(ctx, id, disklife.NoOrder)
+		_ = ls.disks.advance(ctx, id, disklife.NoOrder)
 	}
 	if !errors.Is(err, errNoNewRefill) {
 		return done, err
@@ -48,10 +48,10 @@ func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, co
 }
 
 // awaitReopening waits while a disk check is reopening the backend. It stops waiting if the open turns out to be slow.
-func (bs *backendSet) awaitReopening(ctx context.Context, id foci.BackendID) {
+func (w *diskWatcher) awaitReopening(ctx context.Context, id foci.BackendID) {
 	for {
-		o := bs.refusal(id).opening
-		if o == nil || o.former.why == nil || bs.isSlow(o) || !wait.For(ctx, openPoll) {
+		o := w.backends.refusal(id).opening
+		if o == nil || o.former.why == nil || o.isSlow() || !wait.For(ctx, openPoll) {
 			return
 		}
 	}
@@ -134,31 +134,31 @@ func takeBack(l *layout.Snapshot, id foci.BackendID, birth foci.Birth) (*layout.
 // reinitialize prepares a directory for a requested refill, and reports whether it has created the backend. The backend
 // stays out of quorum until the layout names the new directory and the refill has finished. reinitialize changes nothing
 // if the layout would reject a new directory. The caller has the disk's turn.
-func (bs *backendSet) reinitialize(ctx context.Context, id foci.BackendID, accept bool) (begun bool, err error) {
-	b := bs.find(id)
-	order := lifeForRefill(b, bs.refusal(id)).RefillOrder(accept)
+func (w *diskWatcher) reinitialize(ctx context.Context, id foci.BackendID, accept bool) (begun bool, err error) {
+	b := w.backends.find(id)
+	order := lifeForRefill(b, w.backends.refusal(id)).RefillOrder(accept)
 	if order == disklife.NoOrder {
 		return false, nil
 	}
-	if _, err := claimNewGeneration(bs.layout.Load(), id, accept); err != nil {
+	if _, err := claimNewGeneration(w.layout.Load(), id, accept); err != nil {
 		return false, err
 	}
 	if b.Backend != nil {
-		if err := cmp.Or(bs.checkNothingNested(id, b.dir), b.disk.Refusal()); err != nil {
+		if err := cmp.Or(w.backends.checkNothingNested(id, b.dir), b.disk.Refusal()); err != nil {
 			return false, err
 		}
-		bs.closeServed(b, disklife.LogDamaged, b.LogDamage())
+		w.backends.closeServed(b, disklife.LogDamaged, b.LogDamage())
 		if err := b.disk.Refusal(); err != nil { // The files may still be open.
 			return false, err
 		}
 	}
-	if err := bs.advance(ctx, id, order); err != nil {
+	if err := w.advance(ctx, id, order); err != nil {
 		return false, err
 	}
-	if r := bs.refusal(id); r.why != nil && r.life.Offer.IsZero() {
+	if r := w.backends.refusal(id); r.why != nil && r.life.Offer.IsZero() {
 		return false, r.why
 	}
-	b = bs.find(id)
+	b = w.backends.find(id)
 	return b.Backend != nil && b.Directory().IsNew(), nil
 }
 
@@ -178,10 +178,10 @@ func (ls *layoutService) merge(ctx context.Context, q *status.ChangeRequest, com
 	if !commit {
 		return ls.changeMembersOrBucket(ctx, q, false)
 	}
-	if err := bs.advance(ctx, id, disklife.Merge); err != nil {
+	if err := ls.disks.advance(ctx, id, disklife.Merge); err != nil {
 		return nil, err
 	}
-	bs.awaitReopening(ctx, id)
+	ls.disks.awaitReopening(ctx, id)
 	b := bs.find(id)
 	if b.Backend == nil { // An ordinary refill would set the files aside.
 		return nil, cmp.Or(bs.refusal(id).why, errStarting)

@@ -127,14 +127,14 @@ func (bs *backendSet) emptyDrained(r *layout.Reservation) error {
 		return err
 	}
 	if r.DataDir != "" {
-		return datadir.Empty(bs.cfg.FS, bs.resolve(r.DataDir), r.Old)
+		return datadir.Empty(bs.cfg.FS, bs.cfg.resolve(r.DataDir), r.Old)
 	}
 	for _, b := range bs.cfg.Backends {
 		if err := datadir.Empty(bs.cfg.FS, b.Dir, r.Old); err != nil {
 			return err
 		}
 	}
-	return datadir.Delete(bs.cfg.FS, bs.resolve("backend-"+r.Old.Short()), r.Old)
+	return datadir.Delete(bs.cfg.FS, bs.cfg.resolve("backend-"+r.Old.Short()), r.Old)
 }
 
 // releaseDrained removes a reservation's old backend from the identity file. It fails if the recorded directory does not
@@ -147,7 +147,7 @@ func (bs *backendSet) releaseDrained(r *layout.Reservation) error {
 		if id != r.Old {
 			continue
 		}
-		dir := bs.resolveStoredPath(stored)
+		dir := bs.cfg.resolveStoredPath(stored)
 		if datadir.Held(bs.cfg.FS, dir) != id { // The disk may hang, so mu is not held.
 			return &foci.Error{
 				Kind: foci.NotReady, Where: dir, Msg: "the directory does not hold the drained backend " + id.Short(),
@@ -172,7 +172,7 @@ func (bs *backendSet) deleteFormerReservations() error {
 		if _, ok := layout.ParseReservationDir(name); !ok {
 			continue
 		}
-		dir := bs.resolve(name)
+		dir := bs.cfg.resolve(name)
 		id := datadir.Held(bs.cfg.FS, dir)
 		if id.IsZero() || bs.layout.Load().Backend(id) != nil {
 			continue

@@ -98,7 +98,7 @@ func (ad *adminService) describeBackends(s *report.NodeReport) {
 		}
 		ad.backends.describeDisk(&b, &r)
 		if r.opening != nil {
-			ad.backends.describeOpening(&b, r.opening)
+			r.opening.describe(&b)
 		}
 		s.Backends = append(s.Backends, b)
 	}
