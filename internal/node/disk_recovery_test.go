@@ -141,8 +141,8 @@ func TestMissedVacancyOutdatesAnUnfinishedDisk(t *testing.T) {
 	d.startWith(d.must(vacant.EditHealing().TakeBack([]layout.Return{{ID: d.id, Birth: foci.Birth{1}}})), report.DiskForeign)
 }
 
-// TestReturnedDiskMustAcceptWrites uses a disk whose directory stays readable, as the cached directory of a dead disk does.
-func TestReturnedDiskMustAcceptWrites(t *testing.T) {
+// TestReturnedDiskFailsOrHangs uses a disk whose directory stays readable, as the cached directory of a dead disk does.
+func TestReturnedDiskFailsOrHangs(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	d := startVacatedDisks(t)
