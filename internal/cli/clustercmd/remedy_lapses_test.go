@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -26,6 +27,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/checkup"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/remote/job"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -274,4 +276,29 @@ func TestNodesOnSeparateNetworksAreNotOutOfSync(t *testing.T) {
 	if pairs, oldest := c.Nodes[0].Comparisons(), c.Nodes[0].Status().OldestSync; len(pairs) != 1 || !oldest.Time.IsZero() {
 		t.Errorf("n1 has the pairs %+v, and watches %+v", pairs, oldest)
 	}
+}
+
+// A node with a damaged keeper directory serves its data as usual.
+func TestKeeperWithoutVoteAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := newFaultyCluster(t)
+	c.awaitLayout("all keepers to vote", `"joined":true`, 3)
+	dir := filepath.Join(c.Dir(1), "keeper")
+	c.check(errors.Join(c.Stop(1), os.RemoveAll(dir), os.WriteFile(dir, nil, 0o600), c.Start(1)))
+	w := lapseWatch{t, doctor.Layout, func() []doctor.Finding {
+		o, err := checkup.Observe(t.Context(), client.Hosted(c.Nodes[0].Peer()), checkup.Options{Wait: time.Minute})
+		c.check(err)
+		c.check(o.LayoutErr)
+		for i := range o.Nodes {
+			if n := o.Nodes[i].Node; n != nil {
+				n.Uptime += time.Hour
+			}
+		}
+		return doctor.Health(o.Nodes, o.Layout, o.Time.Add(time.Hour))
+	}}
+	w.await("does not vote")
+	c.check(errors.Join(c.Stop(1), os.Remove(dir), c.Start(1)))
+	c.awaitLayout("the keeper to vote again", `"joined":true`, 3)
+	w.await("")
 }

@@ -31,7 +31,7 @@ has one of these kinds:
   lone table          only one node has an address in a table
   class table         a class prefers tables in which a node has no address
   clock               a node's clock differs from the others by a second or more
-  layout              a node uses an outdated layout, or the layout cannot be changed
+  layout              a node uses an outdated layout, or keepers are down or do not vote
   stuck move          a move cannot finish with the backends that respond
   stuck change        a change of groups cannot finish with the backends that work
   unused group        no bucket stores a replica in a group

@@ -39,6 +39,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 		e.authFiles(n)
 		e.masterKeys(n)
 		e.restart(n)
+		e.keeperVote(n, l, now)
 		e.files(n)
 	}
 	e.slowDisks(nodes)
@@ -46,7 +47,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 	e.stuckMoves(nodes, l)
 	e.stuckChange(l.GroupChange)
 	e.retention(nodes)
-	e.outOfSync(nodes, now)
+	e.outOfSync(nodes, l, now)
 	e.versions(nodes)
 	return e.found
 }

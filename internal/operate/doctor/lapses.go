@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -32,11 +33,31 @@ func (e *examination) restart(n *client.NodeStatus) {
 	}
 }
 
+// A keeper gets time to join after its node has started, and after a layout change, which may have appointed the keeper.
+// The second period is short, so that an unrelated change does not end an alert.
+const (
+	joinAfterStart  = 2 * time.Minute
+	joinAfterChange = 30 * time.Second
+)
+
+// keeperVote reports a keeper that responds but does not vote, as after an error of its directory.
+func (e *examination) keeperVote(n *client.NodeStatus, l *client.LayoutStatus, now time.Time) {
+	justChanged := len(l.History) > 0 && now.Sub(l.History[len(l.History)-1].Time).Abs() < joinAfterChange
+	if justChanged || n.Node.Uptime < joinAfterStart {
+		return
+	}
+	if slices.ContainsFunc(l.Keepers, func(k client.KeeperStatus) bool { return k.ID == n.ID && k.Up && !k.Joined }) {
+		e.add(Layout, "keeper "+n.Name, "the keeper runs but does not vote; healing and other layout changes need the votes of most keepers",
+			"start any node that is down; otherwise search the log of "+n.Name+" for the word keeper, fix the cause, and restart that node")
+	}
+}
+
 // outOfSync reports only the worst pair of backends, because one bad disk is in a pair with most other disks. It ignores a
 // pair whose delay has a cause that foci status shows anyway, such as a node that is down.
-func (e *examination) outOfSync(nodes []client.NodeStatus, now time.Time) {
+func (e *examination) outOfSync(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) {
 	type disk struct {
 		name   string
+		group  foci.Group
 		uptime time.Duration
 	}
 	working := map[foci.BackendID]disk{}
@@ -47,8 +68,15 @@ func (e *examination) outOfSync(nodes []client.NodeStatus, now time.Time) {
 		}
 		for j := range n.Backends {
 			if b := &n.Backends[j]; b.NotReady == "" && b.ReadOnly == "" {
-				working[b.ID] = disk{nodes[i].Name + " " + b.Dir, n.Uptime}
+				working[b.ID] = disk{nodes[i].Name + " " + b.Dir, b.Group, n.Uptime}
 			}
+		}
+	}
+	// A comparison waits for all missed writes of the other group, so one absent disk delays its whole group.
+	incomplete := map[foci.Group]bool{}
+	for i := range l.Backends {
+		if b := &l.Backends[i]; working[b.ID].uptime < maxUnsynced {
+			incomplete[b.Group] = true
 		}
 	}
 	var worst time.Duration
@@ -59,6 +87,9 @@ func (e *examination) outOfSync(nodes []client.NodeStatus, now time.Time) {
 		}
 		s := &nodes[i].Node.OldestSync
 		own, other := working[s.Backend], working[s.With]
+		if incomplete[other.group] {
+			continue
+		}
 		// A node that has just returned gets time to catch up. A disk that does not work has no uptime.
 		if age := min(now.Sub(s.Time), own.uptime, other.uptime); age > max(worst, s.Every+maxUnsynced) {
 			worst, pair = age, own.name+" and "+other.name
@@ -85,9 +116,12 @@ func RestoreFinding() Finding {
 func lapsedJob(s *job.Status) []Finding {
 	name, lag := shellWord(s.Name), display.Duration(s.Lag.Round(time.Second))
 	f := Finding{Thing: string(s.Kind) + " " + s.Name}
+	subject := "job " + s.ID // A later job can have the same name.
 	switch {
 	case s.Health == job.Paused:
-		f.Kind, f.Why, f.Risks = PausedJob, s.Reason+"; the lag is "+lag, []string{f.Thing + " is paused"}
+		f.Kind, f.Why = PausedJob, s.Reason+"; the lag is "+lag
+		// An acceptance must not hide the next pause, which someone may forget.
+		f.Risks = []string{subject + " is paused after " + s.Job.Resumed.UTC().Format(time.RFC3339Nano)}
 		f.Remedy = "end the pause with foci jobs resume " + name
 		if s.Job.Failback.Active && !s.Job.Failback.Complete {
 			f.Remedy = "complete the failback with foci mirror failback " + name + ", then " + f.Remedy
@@ -105,9 +139,9 @@ func lapsedJob(s *job.Status) []Finding {
 		case s.Comparing != "" && s.Through.Equal(s.Job.CompareAsked):
 			f.Note, f.Why = true, "a requested comparison of all keys has been running for "+lag
 		default:
-			f.Risks = []string{f.Thing + " is hours behind"}
+			f.Risks = []string{subject + " is hours behind"}
 			if s.Lag > s.Job.Interval+48*time.Hour {
-				f.Risks = append(f.Risks, f.Thing+" is days behind")
+				f.Risks = append(f.Risks, subject+" is days behind")
 			}
 		}
 	default:

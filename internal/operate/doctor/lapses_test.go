@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -10,7 +11,7 @@ import (
 )
 
 func TestOutOfSyncIgnoresExplainedDelays(t *testing.T) {
-	now, a, b := time.Unix(1e9, 0), foci.BackendID{1}, foci.BackendID{2}
+	now, a, b, neighbor := time.Unix(1e9, 0), foci.BackendID{1}, foci.BackendID{2}, foci.BackendID{3}
 	for name, change := range map[string]func(own, other *client.NodeStatus){
 		"":              func(_, _ *client.NodeStatus) {},
 		"older release": func(own, _ *client.NodeStatus) { own.Node.OldestSync = client.OldestSync{} },
@@ -18,17 +19,18 @@ func TestOutOfSyncIgnoresExplainedDelays(t *testing.T) {
 		"node is down":  func(_, other *client.NodeStatus) { other.Node = nil },
 		"node is back":  func(_, other *client.NodeStatus) { other.Node.Uptime = time.Minute },
 		"disk is hung":  func(_, other *client.NodeStatus) { other.Node.Backends[0].NotReady = "hung" },
+		"hints wait":    func(_, other *client.NodeStatus) { other.Node.Backends[1].NotReady = "failed" },
 	} {
 		var nodes []client.NodeStatus
 		for _, id := range []foci.BackendID{a, b} {
 			nodes = append(nodes, client.NodeStatus{Node: &client.NodeReport{Uptime: 99 * time.Hour, Backends: []client.BackendReport{{ID: id}}}})
 		}
 		nodes[0].Node.OldestSync = client.OldestSync{Backend: a, With: b, Time: now.Add(-2 * time.Hour), Every: time.Minute}
+		nodes[1].Node.Backends = append(nodes[1].Node.Backends, client.BackendReport{ID: neighbor})
 		change(&nodes[0], &nodes[1])
-		var e examination
-		e.outOfSync(nodes, now)
-		if (len(e.found) == 1) != (name == "") {
-			t.Errorf("%q: got %+v", name, e.found)
+		found := Health(nodes, &client.LayoutStatus{Backends: []client.LayoutBackend{{ID: b}, {ID: neighbor}}}, now)
+		if slices.ContainsFunc(found, func(f Finding) bool { return f.Kind == OutOfSync }) != (name == "") {
+			t.Errorf("%q: got %+v", name, found)
 		}
 	}
 }
@@ -51,6 +53,37 @@ func TestExpectedLagIsNoWarning(t *testing.T) {
 		found := Jobs([]job.Status{s})
 		if len(found) != c.findings || len(found) > 0 && (len(found[0].Risks) != c.risks || found[0].Note != (c.risks == 0)) {
 			t.Errorf("%s: got %+v", name, found)
+		}
+	}
+}
+
+func TestAcceptanceCoversOneJobAndOnePause(t *testing.T) {
+	through, seen := time.Unix(1e9, 0), map[string]bool{}
+	for _, s := range []job.Status{
+		{ID: "1", Health: job.Paused},
+		{ID: "1", Health: job.Paused, Job: job.Job{Resumed: through}},
+		{ID: "2", Health: job.Paused},
+		{ID: "1", Health: job.Running},
+		{ID: "2", Health: job.Running},
+	} {
+		s.Name, s.Kind, s.Through, s.Lag = "photos", job.Mirror, through, 7*time.Hour
+		risk := Jobs([]job.Status{s})[0].Risks[0]
+		if seen[risk] {
+			t.Errorf("an earlier acceptance covers %q", risk)
+		}
+		seen[risk] = true
+	}
+}
+
+func TestKeeperGetsTimeToJoin(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	for _, c := range []struct {
+		uptime, layoutAge time.Duration
+		findings          int
+	}{{time.Hour, time.Hour, 1}, {time.Minute, time.Hour, 0}, {time.Hour, time.Second, 0}} {
+		l := &client.LayoutStatus{Keepers: []client.KeeperStatus{{Up: true}}, History: []client.LayoutEvent{{Time: now.Add(-c.layoutAge)}}}
+		if found := Health([]client.NodeStatus{{Node: &client.NodeReport{Uptime: c.uptime}}}, l, now); len(found) != c.findings {
+			t.Errorf("%+v: got %+v", c, found)
 		}
 	}
 }
