@@ -34,5 +34,5 @@ func TestStatusFollowsFailures(t *testing.T) {
 	stop(2)
 	await(5, "status", "WARNING: all data is available, but redundancy is reduced", "no further failure", "silent node: n3")
 	stop(1)
-	await(6, "status", "CRITICAL: reads and writes fail", "1 of 3 up", "not checked", "jobs and backups")
+	await(6, "status", "CRITICAL: reads and writes fail", "1 of 3 up", "not checked", "secrets")
 }
