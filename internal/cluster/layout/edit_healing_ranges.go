@@ -332,6 +332,7 @@ func sharePortions(portions []portion, fraction float64) bool {
 // Switched and Healing from the kind argument. For switched moves, the caller must record the switch.
 func (next draft) addGains(gains map[foci.BackendID][]TokenRange, kind Move) error {
 	group, index := next.ringGroup(kind.Group)
+	var transfers []ring.Transfer
 	for i := range group {
 		gain := gains[group[i].ID]
 		if len(gain) == 0 {
@@ -343,11 +344,12 @@ func (next draft) addGains(gains map[foci.BackendID][]TokenRange, kind Move) err
 			m = &next.Moves[len(next.Moves)-1]
 		}
 		m.To, m.Began, m.TokenRanges = group[i].ID, next.Epoch, sortedRanges(append(m.TokenRanges, gain...))
-		ranges := make([]ring.Range, len(m.TokenRanges))
-		for j, a := range m.TokenRanges {
-			ranges[j] = a.onRing()
+		for _, a := range m.TokenRanges {
+			transfers = append(transfers, ring.Transfer{Range: a.onRing(), New: i})
 		}
-		if err := ring.Take(group, i, ranges); err != nil {
+	}
+	if len(transfers) > 0 {
+		if err := ring.Apply(group, transfers); err != nil {
 			return err
 		}
 	}

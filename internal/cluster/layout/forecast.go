@@ -22,16 +22,22 @@ func (l *Layout) Forecast() Forecast { return Forecast{&l.Members, l.Moves, l.Re
 // Ring returns the ring after all running moves have finished.
 func (f Forecast) Ring() (*ring.Ring, error) {
 	final := f.members.clone()
+	copying := make(map[foci.Group]Moves)
 	for _, m := range f.moves {
-		if m.Switched != 0 {
-			continue
+		if m.Switched == 0 {
+			copying[m.Group] = append(copying[m.Group], m)
 		}
-		var ranges []ring.Range
-		for _, a := range m.TokenRanges {
-			ranges = append(ranges, a.onRing())
+	}
+	for g, moves := range copying {
+		group, index := final.ringGroup(g)
+		var transfers []ring.Transfer
+		for _, m := range moves {
+			to := slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == m.To })
+			for _, a := range m.TokenRanges {
+				transfers = append(transfers, ring.Transfer{Range: a.onRing(), New: to})
+			}
 		}
-		group, index := final.ringGroup(m.Group)
-		if err := ring.Take(group, slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == m.To }), ranges); err != nil {
+		if err := ring.Apply(group, transfers); err != nil {
 			return nil, err
 		}
 		final.setPoints(group, index)

@@ -118,27 +118,39 @@ func Owned(group []Backend, i int) ([]Range, error) {
 // Take makes one backend of a group the owner of disjoint ranges. All other prefixes keep
 // their owners.
 func Take(group []Backend, to int, ranges []Range) error {
+	transfers := make([]Transfer, len(ranges))
+	for i, r := range ranges {
+		transfers[i] = Transfer{Range: r, New: to}
+	}
+	return Apply(group, transfers)
+}
+
+// Apply gives the range of each transfer to its new owner. If ranges overlap, the later transfer wins. A call sorts all
+// points of the group, so one call for many backends is much faster than a call of [Take] for each backend.
+func Apply(group []Backend, transfers []Transfer) error {
 	marks, err := marksOf(group)
 	if err != nil {
 		return err
 	}
-	taken := slices.Clone(ranges)
-	slices.SortFunc(taken, func(a, b Range) int { return cmp.Compare(a.From, b.From) })
-	within := func(prefix uint64) bool {
-		// Only the last range that begins at or before the prefix can hold it.
-		i, exact := slices.BinarySearchFunc(taken, prefix, func(r Range, p uint64) int { return cmp.Compare(r.From, p) })
-		return exact || len(taken) > 0 && taken[(i+len(taken)-1)%len(taken)].Contains(prefix)
+	cut := slices.Clone(marks)
+	for _, t := range transfers {
+		cut = append(cut, mark{t.From, ownerAt(marks, t.From)}, mark{t.To, ownerAt(marks, t.To)})
 	}
-	var next []mark
-	for _, m := range marks {
-		if !within(m.at) {
-			next = append(next, m)
+	slices.SortFunc(cut, func(a, b mark) int { return cmp.Compare(a.at, b.at) })
+	cut = slices.Compact(cut)
+	isInside := make([]bool, len(cut))
+	for _, t := range transfers {
+		i, _ := slices.BinarySearchFunc(cut, t.From, func(m mark, p uint64) int { return cmp.Compare(m.at, p) })
+		cut[i].owner, isInside[i] = t.New, false
+		for i = (i + 1) % len(cut); cut[i].at != t.To; i = (i + 1) % len(cut) {
+			cut[i].owner, isInside[i] = t.New, true
 		}
 	}
-	for _, r := range taken {
-		next = append(next, mark{r.From, to})
-		if _, kept := slices.BinarySearchFunc(marks, r.To, func(m mark, p uint64) int { return cmp.Compare(m.at, p) }); !kept && !within(r.To) {
-			next = append(next, mark{r.To, ownerAt(marks, r.To)})
+	// A backend that owns the whole ring keeps one point, which must not come from the inside of a range.
+	next := marks[:0]
+	for i, m := range cut {
+		if !isInside[i] || m.owner != cut[(i+len(cut)-1)%len(cut)].owner {
+			next = append(next, m)
 		}
 	}
 	setPoints(group, next)
