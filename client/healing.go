@@ -39,6 +39,22 @@ type HealingStatus struct {
 	Waits       []HealingWait    `json:"waits"`
 	// Actions lists healing's changes among the layout's last 50 changes, oldest first.
 	Actions []HealingAction `json:"actions"`
+	// Gaps has an entry for each group with a working disk that healing could not rebuild after a failure. It is empty while
+	// healing is off, and if the keeper runs a release before 0.7.0.
+	Gaps []HealingGap `json:"gaps"`
+	// GapsPending reports that Gaps is unknown, because the keeper has only just started.
+	GapsPending bool `json:"gaps_pending,omitempty"`
+}
+
+// HealingGap describes a working disk that healing could not rebuild if the disk failed.
+type HealingGap struct {
+	Reason  string         `json:"reason"` // Reason is the code with which healing would wait; see [HealingWait].
+	Group   foci.Group     `json:"group"`
+	Backend foci.BackendID `json:"backend"`
+	Node    string         `json:"node"` // Node is the name of the backend's node.
+	Why     string         `json:"why"`
+	// Excess is the fraction of the group's data that must be deleted to make room, or zero if deleting cannot help.
+	Excess float64 `json:"excess,omitempty"`
 }
 
 // Maintenance is a period in which healing is suspended.
@@ -118,6 +134,13 @@ func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
 	s := &HealingStatus{
 		Available: l.Allows(feature.Autonomy), HealingPolicy: HealingPolicy(l.HealingPolicy()), Error: withNodeNames(l, r.Error),
 		Maintenance: []Maintenance{}, Backends: []HealingBackend{}, Waits: []HealingWait{}, Actions: []HealingAction{},
+		Gaps: []HealingGap{},
+	}
+	if s.Enabled { // The forecast may be older than the policy.
+		s.GapsPending = r.GapsPending
+		for _, g := range r.Gaps {
+			s.Gaps = append(s.Gaps, HealingGap{Reason: g.Reason, Group: g.Group, Backend: g.Backend, Node: nameIn(l, g.Node), Why: g.Text, Excess: g.Excess})
+		}
 	}
 	for _, m := range l.Maintenance {
 		if i := slices.IndexFunc(r.Maintenance, func(timed layout.Maintenance) bool { return timed.Since == m.Since }); i >= 0 {

@@ -98,19 +98,27 @@ func (c *Client) Layout(ctx context.Context) (*LayoutStatus, error) {
 	return out, nil
 }
 
-// fetchLayout requests the layout and the keepers' status from any reachable node.
+// fetchLayout requests the layout and the keepers' status from any reachable node. It uses the response of a stuck node
+// only if there is no other response.
 func (c *Client) fetchLayout(ctx context.Context) (*layout.Snapshot, *status.Layout, error) {
 	var s status.Layout
 	var parsed *layout.Layout
 	err := c.peer.AnyNode(func(n foci.NodeID) error {
-		s = status.Layout{}
-		err := c.peer.Ask(ctx, n, status.AskLayout, &s)
-		if err == nil {
-			parsed, err = layout.Parse(s.Layout)
+		var response status.Layout
+		if err := c.peer.Ask(ctx, n, status.AskLayout, &response); err != nil {
+			return err
 		}
-		return err
+		l, err := layout.Parse(response.Layout)
+		if err != nil {
+			return err
+		}
+		s, parsed = response, l
+		if s.IsStuck {
+			return foci.Errorf(foci.NotReady, "the node is stuck")
+		}
+		return nil
 	})
-	if err != nil {
+	if parsed == nil {
 		return nil, nil, err
 	}
 	snap, err := layout.NewSnapshot(parsed)

@@ -121,7 +121,7 @@ groups:
         annotations:
           summary: "Nodes are using different layout epochs: at least one node is not receiving layout updates from the others."
       - alert: FociHealingBlocked
-        expr: sum by (job) (foci_healing_waits{reason!~"delay|settling|busy|maintenance|no-disk"}) > 0
+        expr: sum by (job) (foci_healing_waits{reason!~"delay|settling|busy|recovering|maintenance|no-disk"}) > 0
         for: 15m
         labels: {severity: ticket}
         annotations:

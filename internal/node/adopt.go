@@ -21,8 +21,10 @@ func (ls *layoutService) adopt(s *layout.Snapshot) error {
 		return err
 	}
 	if err := identity.SaveLayout(ls.home.FS(), ls.cfg.Dir, identity.LayoutFile, s.Layout); err != nil {
+		ls.unsaved.Store(&unsavedLayout{s.Layout, err})
 		return err
 	}
+	ls.unsaved.Store(nil)
 	ls.useDataKeys(s.Layout)
 	ls.adopting.Store(uint64(s.Epoch))
 	ls.backends.openAdded(s)

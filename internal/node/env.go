@@ -30,6 +30,8 @@ type env struct {
 	running context.Context // canceled by Close
 
 	keys *keyring.Ring // keys follows the layout and the master key file.
+
+	unsaved atomic.Pointer[unsavedLayout] // unsaved is nil unless the last attempt to save a newer layout has failed.
 }
 
 // fetchLayout starts a search for a newer layout.

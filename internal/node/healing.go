@@ -2,12 +2,14 @@ package node
 
 import (
 	"context"
+	"fmt"
 	"reflect"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/healing"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/protocol/report"
@@ -24,7 +26,8 @@ func (h healerHost) ID() foci.NodeID { return h.n.self }
 func (h healerHost) Layout() *layout.Snapshot { return h.n.layout.Load() }
 
 func (h healerHost) Leader() foci.NodeID {
-	if k := h.n.layouts.keeper.Load(); k != nil {
+	// A leader that waits for its disk never learns that the other keepers have replaced it.
+	if k := h.n.layouts.keeper.Load(); k != nil && h.n.layouts.mayLead() {
 		return k.Leader()
 	}
 	return foci.NodeID{}
@@ -61,9 +64,8 @@ func (h healerHost) Commit(ctx context.Context, base *layout.Snapshot, next *lay
 func (ad *adminService) describeDisks() *status.Disks {
 	var node report.NodeReport
 	ad.describeBackends(&node)
-	ad.keyFile.report().AddTo(&node)
-	isOutOfQuorum := ad.guard.skew.Load() != nil || ad.guard.divergence() != nil || ad.home.Refusal() != nil || node.KeyError != ""
-	all := &status.Disks{Place: ad.cfg.Place, Backends: make(map[foci.BackendID]status.Disk, len(node.Backends))}
+	trouble := ad.trouble()
+	all := &status.Disks{Place: ad.cfg.Place, Trouble: string(trouble), Backends: make(map[foci.BackendID]status.Disk, len(node.Backends))}
 	for i := range node.Backends {
 		r := &node.Backends[i]
 		d := status.Disk{IsFailing: r.Failing != "", LacksShards: r.MissingShards > r.LostRecords, NextBirth: r.NextBirth, Free: int64(r.Free)}
@@ -74,10 +76,30 @@ func (ad *adminService) describeDisks() *status.Disks {
 			// A failing disk that can still be read is a source for its own retirement.
 			isBroken = !r.Hung && (b.IsBroken() && !d.IsFailing || ad.backends.lost(r.ID) != nil)
 		}
-		d.State = diskStateOf(r, isBroken, isOutOfQuorum)
+		d.State = diskStateOf(r, isBroken, trouble != "")
+		if d.State == status.DiskRecovering && r.Opening != "" && trouble == "" {
+			d.Progress = fmt.Sprint(r.Opening, " ", r.OpenPart)
+		}
 		all.Backends[r.ID] = d
 	}
 	return all
+}
+
+// trouble returns why the whole node cannot serve, or "". A diverged layout comes first, because it forbids a rebuild.
+func (ad *adminService) trouble() healing.Trouble {
+	switch {
+	case ad.guard.divergence() != nil:
+		return healing.DivergedLayout
+	case ad.home.Refusal() != nil:
+		return healing.HungDirectory
+	case ad.unsaved.Load() != nil:
+		return healing.UnsavedLayout
+	case ad.guard.skew.Load() != nil:
+		return healing.WrongClock
+	case ad.keyFile.report().KeyError != "":
+		return healing.NoMasterKey
+	}
+	return ""
 }
 
 // diskStateOf classifies a backend for healing. The argument isBroken reports whether an open backend has lost data or

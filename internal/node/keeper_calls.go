@@ -15,6 +15,9 @@ func (ls *layoutService) callKeeper(ctx context.Context, to foci.NodeID, q []byt
 	if err := ls.keeperDiskError(); err != nil {
 		return nil, err
 	}
+	if keeper.IsRaftMessage(q) && !ls.mayLead() { // Only a leader or a candidate sends such a message.
+		return nil, foci.Errorf(foci.Unreachable, "node %s cannot lead the keepers, because it cannot write to its own directory", ls.nameOf(ls.self))
+	}
 	l := ls.peer.Load().Paths().Link(to)
 	if l == nil {
 		return nil, foci.Errorf(foci.Unreachable, "there is no link to node %s", ls.nameOf(to))

@@ -152,6 +152,9 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 // applyRequest builds the layout that an administrator requested, and commits the layout if commit is
 // true.
 func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*status.Change, error) {
+	if err := ls.stuckError(); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
 	switch b := q.Bucket; {
@@ -289,7 +292,7 @@ func (ls *layoutService) changeLayout(ctx context.Context, commit bool, why stri
 		if l == nil {
 			return nil, foci.Errorf(foci.NotReady, "this node has no layout yet")
 		}
-		if err := ls.guard.divergence(); err != nil {
+		if err := cmp.Or(ls.guard.divergence(), ls.stuckError()); err != nil {
 			return nil, err
 		}
 		next, err := change(l)
@@ -333,6 +336,7 @@ func (ls *layoutService) maintainMembers(ctx context.Context) {
 			return
 		case <-ticker.C:
 		}
+		ls.retryUnsaved()
 		l := ls.layout.Load()
 		if l == nil {
 			continue

@@ -115,7 +115,7 @@ func (ad *adminService) describeLayout() (*status.Layout, error) {
 		return nil, err
 	}
 	now := k.Status(ad.running)
-	return &status.Layout{Layout: text, Leader: now.Leader, Keepers: now.Keepers, Trouble: now.Trouble}, nil
+	return &status.Layout{Layout: text, Leader: now.Leader, Keepers: now.Keepers, Trouble: now.Trouble, IsStuck: ad.stuckError() != nil}, nil
 }
 
 // Keepers queries the keepers.

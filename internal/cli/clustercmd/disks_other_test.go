@@ -12,3 +12,8 @@ func TestBlankDiskWaitsForHealing(t *testing.T) {
 	testmain.Slow(t)
 	t.Skip("needs the mounts of Linux")
 }
+
+func TestOutgrownRoomAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Skip("needs the mounts of Linux")
+}

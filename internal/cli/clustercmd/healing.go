@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/operate/doctor"
 )
 
 // shownActions is the number of recent actions that foci healing prints as a table.
@@ -20,7 +21,8 @@ func healingCommand(a *command.App) *cobra.Command {
 	c := a.QueryCommand(&cobra.Command{
 		Use:   "healing",
 		Short: "Show or configure the automatic rebuild of failed disks and nodes",
-		Long: `Show what automatic healing is doing, why it waits, and what it has done recently.
+		Long: `Show what automatic healing is doing, why it waits, and what it has done recently. The output
+also names the groups in which a disk could not be rebuilt if it failed now.
 
 Healing rebuilds the data of a failed disk or a dead node on the other disks of the same group. It
 also refills a blank disk, takes back a disk or node that returns, and retires a disk that keeps
@@ -68,6 +70,12 @@ func printHealing(a *command.App, s *client.HealingStatus) error {
 		err = errors.Join(err, a.Line("waiting (%s): %s", reason, w.Why))
 		if w.Remedy != "" {
 			err = errors.Join(err, a.Line("  %s", w.Remedy))
+		}
+	}
+	for _, f := range doctor.Rebuilds(s) {
+		err = errors.Join(err, a.Line("%s: %s", f.Thing, f.Why))
+		if !f.Note {
+			err = errors.Join(err, a.Line("  %s", f.Remedy))
 		}
 	}
 	var backends, actions [][]string

@@ -12,6 +12,11 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
+const (
+	addRoomAdvice  = "add a spare disk with foci backend add"
+	freeRoomAdvice = "free its space with foci gc"
+)
+
 // pinnedObjects is the number of large objects whose keys belong to the disk that fails.
 const pinnedObjects = 2
 

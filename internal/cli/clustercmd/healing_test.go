@@ -36,7 +36,7 @@ type healingCluster struct {
 
 const healingSegment = 64 << 10
 
-func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration) *healingCluster {
+func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration, changeN1 ...func(*node.Config)) *healingCluster {
 	c := &healingCluster{faultyCluster: &faultyCluster{t: t, disk: &faultyDisk{FS: testcluster.Unsynced(vfs.OS())}}, objects: map[string]string{}}
 	disk := vfs.WithErrors(testcluster.Unsynced(vfs.OS()), func(op vfs.Op) error {
 		if strings.Contains(op.Path, backendDirName) && (c.isDead.Load() || c.rejectsWrites.Load() && op.Kind.ReadOrWrite() == errorfs.OpIsWrite) {
@@ -52,6 +52,9 @@ func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration) *healin
 		switch i {
 		case 0:
 			cfg.FS = disk
+			for _, change := range changeN1 {
+				change(cfg)
+			}
 		case 3:
 			cfg.FS = c.disk
 		}

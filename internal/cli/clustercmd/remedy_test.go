@@ -126,6 +126,9 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	lostAdvice[1]: TestLostObjectAsAdvised,
 	lostAdvice[2]: TestLostObjectAsAdvised,
 
+	addRoomAdvice:  TestOutgrownRoomAsAdvised,
+	freeRoomAdvice: TestOutgrownRoomAsAdvised,
+
 	doubtAdvice: TestObjectInDoubtAsAdvised,
 	blankAdvice: TestBlankDiskWaitsForHealing,
 

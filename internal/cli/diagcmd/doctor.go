@@ -45,6 +45,7 @@ has one of these kinds:
   in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or holds damaged records
   healing             automatic healing cannot rebuild a failed disk or node, or a backend is vacant
+  no rebuild          a group lacks the room to rebuild a disk, if that disk should fail
   certificate         a certificate of a node, of S3, of the console or of an authority expires soon
   credential          your credential, or the secret of a destination or provider, expires soon
   growth              a group's disk will be full within 30 days at the recent rate of growth

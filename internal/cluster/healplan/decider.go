@@ -1,6 +1,7 @@
 // Package healplan connects the state machine of package healing to layouts. It turns a layout and the nodes' reports
 // into the machine's input, checks each action against the ring, the buckets and the free space, and builds the next layout.
-// Nodes and the simulator use the same code. See docs/internals/healing.md.
+// Nodes and the simulator use the same code. A [Forecaster] asks the same planner about failures that have not happened.
+// See docs/internals/healing.md.
 //
 // The package has no goroutines, locks or clock. The caller does the following, in order:
 //
@@ -22,7 +23,8 @@ import (
 
 // Observation holds what a process knows about the nodes and their disks.
 type Observation struct {
-	Up map[foci.NodeID]bool
+	Up       map[foci.NodeID]bool // Up holds the nodes that respond.
+	Troubles map[foci.NodeID]healing.Trouble
 	// Disks holds the latest reports about the backends, including the vacant backends. The reports of a node that is
 	// down are used only for their field Device.
 	Disks map[foci.BackendID]healing.Disk
@@ -63,7 +65,7 @@ func newPlanner(l *layout.Snapshot, o *Observation) *planner {
 	for i := range l.Nodes {
 		n := &l.Nodes[i]
 		nodes[n.ID] = &healing.Node{
-			ID: n.ID, Name: n.Name, Machine: o.Places[n.ID].Machine, IsUp: o.Up[n.ID],
+			ID: n.ID, Name: n.Name, Machine: o.Places[n.ID].Machine, IsUp: o.Up[n.ID] && !o.Troubles[n.ID].IsStuck(), Trouble: o.Troubles[n.ID],
 			IsKeeper: slices.Contains(keepers, n.ID), IsLeaving: n.Leaving, InMaintenance: l.InMaintenance(n.ID),
 		}
 		p.cluster.Nodes = append(p.cluster.Nodes, nodes[n.ID])
@@ -83,8 +85,8 @@ func (p *planner) addBackends(nodes map[foci.NodeID]*healing.Node) {
 		if slices.Contains(unused, b.Group) {
 			return
 		}
-		if b.Node.IsUp {
-			b.Disk = p.seen.Disks[b.ID]
+		if d := p.seen.Disks[b.ID]; b.Node.IsUp || b.Node.Trouble.IsStuck() && d.State == healing.Failed {
+			b.Disk = d
 		}
 		p.backends[b.ID] = b
 		p.cluster.Backends = append(p.cluster.Backends, b)

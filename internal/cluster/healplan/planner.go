@@ -19,7 +19,8 @@ type planner struct {
 	cluster  *healing.Cluster
 	backends map[foci.BackendID]*healing.Backend
 	refusals *refusals
-	next     *layout.Layout // next is the result of the last successful plan.
+	subject  *healing.Backend // subject is the first backend of the action that is being planned.
+	next     *layout.Layout   // next is the result of the last successful plan.
 
 	placements []layout.Placement // placements caches the result of [planner.allPlacements].
 }
@@ -79,7 +80,8 @@ func (p *planner) bestKeeper(old foci.NodeID) (best foci.NodeID) {
 // fails, the rebuild may still fit on a disk that is returning.
 func (p *planner) planDrain(a *healing.Action) (*layout.Layout, *healing.Obstacle) {
 	id, ed := a.Backends[0], p.now.EditHealing()
-	g := p.backends[id].Group
+	p.subject = p.backends[id]
+	g := p.subject.Group
 	f := layout.Failure{Cause: layout.Cause(a.Cause), IsRetired: a.IsRetired, IsRelapse: a.IsRelapse}
 	room := p.room(g, a.Targets)
 	if a.Kind == healing.Abandon {
@@ -132,6 +134,7 @@ func (p *planner) chooseTargets(g foci.Group, room layout.Room, edit func(layout
 // planFill gives ranges to empty disks.
 func (p *planner) planFill(a *healing.Action) (*layout.Layout, *healing.Obstacle) {
 	first := p.backends[a.Backends[0]]
+	p.subject = first
 	var next *layout.Layout
 	var err error
 	if a.Kind == healing.Refill {
@@ -140,7 +143,7 @@ func (p *planner) planFill(a *healing.Action) (*layout.Layout, *healing.Obstacle
 		}
 		next, err = p.now.EditMoves().Claim(first.ID, first.Disk.NextBirth, false)
 		if foci.KindOf(err) == foci.Invalid { // The backend's group is the only group of a bucket.
-			return nil, noSources([]foci.Group{first.Group})
+			return nil, p.noSources([]foci.Group{first.Group}, nil)
 		}
 	} else {
 		var disks []layout.Return

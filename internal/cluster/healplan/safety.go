@@ -147,7 +147,7 @@ func (p *planner) checkSources(s *layout.Snapshot, m *layout.Move) *healing.Obst
 				}
 			}
 			if owners < n.owners && (!n.isShards || !hasOwn) {
-				return noSources(n.groups)
+				return p.noSources(n.groups, f.Owners)
 			}
 		}
 	}
@@ -165,14 +165,6 @@ func (p *planner) checkMovesFrom(lost *healing.Backend) *healing.Obstacle {
 		}
 	}
 	return nil
-}
-
-func noSources(groups []foci.Group) *healing.Obstacle {
-	return &healing.Obstacle{
-		Reason: healing.NoSources,
-		Text:   "the working replicas cannot rebuild all data of the buckets on groups " + layout.GroupList(groups),
-		Fix:    "bring the failed nodes and disks back, and keep the old disk; if they are lost for good, foci doctor shows how to accept the loss",
-	}
 }
 
 // serves reports whether a backend is in the quorums of the given ranges.

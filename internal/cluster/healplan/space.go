@@ -52,7 +52,23 @@ func (p *planner) room(g foci.Group, targets []foci.BackendID) layout.Room {
 // The chunks of a large object are freed only if every owner of its key confirms that they are unused. A deleted object
 // whose key belongs to a failed backend therefore keeps its space on all disks.
 func (p *planner) deletionAdvice(g foci.Group, targets layout.Room) string {
-	var failed, receiving, spare float64
+	ofSmall, failed := p.excess(g, targets)
+	ofLarge := ofSmall / (1 - failed)
+	if ofSmall >= 1 {
+		return "; deleting objects cannot make enough room"
+	}
+	advice := fmt.Sprintf("; or delete at least %.0f%% of the data and run foci gc --wait; until the rebuild ends, %.0f%% of the deleted objects over 4 MiB keep their space, ",
+		math.Ceil(100*ofSmall), 100*failed)
+	if ofLarge >= 1 {
+		return advice + "so deleting only such objects cannot make enough room"
+	}
+	return advice + fmt.Sprintf("so delete %.0f%% if the objects are that large", math.Ceil(100*ofLarge))
+}
+
+// excess returns the fraction of the data that must be deleted before the failed backends of group g fit on the targets,
+// and the fraction of the ring that those backends own.
+func (p *planner) excess(g foci.Group, targets layout.Room) (excess, failed float64) {
+	var receiving, spare float64
 	counted := map[uint64]bool{}
 	for owner, share := range p.now.Ring.Shares(g) {
 		b := p.backends[owner.Backend]
@@ -66,17 +82,7 @@ func (p *planner) deletionAdvice(g foci.Group, targets layout.Room) string {
 			counted[b.Disk.Device] = true
 		}
 	}
-	ofSmall := max(0.01, (failed*headroom-spare/max(p.sizeOf(g), 1))/(failed*headroom+receiving))
-	ofLarge := ofSmall / (1 - failed)
-	if ofSmall >= 1 {
-		return "; deleting objects cannot make enough room"
-	}
-	advice := fmt.Sprintf("; or delete at least %.0f%% of the data and run foci gc --wait; until the rebuild ends, %.0f%% of the deleted objects over 4 MiB keep their space, ",
-		math.Ceil(100*ofSmall), 100*failed)
-	if ofLarge >= 1 {
-		return advice + "so deleting only such objects cannot make enough room"
-	}
-	return advice + fmt.Sprintf("so delete %.0f%% if the objects are that large", math.Ceil(100*ofLarge))
+	return max(0.01, (failed*headroom-spare/max(p.sizeOf(g), 1))/(failed*headroom+receiving)), failed
 }
 
 // sizeOf estimates the bytes that group g stores. A failed disk cannot report its size, so the estimate comes from the

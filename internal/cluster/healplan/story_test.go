@@ -21,6 +21,9 @@ import (
 //	machine NAME NODE... | device DISK...   the nodes share a machine, or the disks share a device
 //	down NODE... | up NODE...
 //	fail DISK... | serve DISK... | recover DISK... | blank DISK... | failing DISK... | lacks-shards DISK...
+//	trouble NODE [TROUBLE]             the node responds but cannot serve, or its trouble ends
+//	opening PROGRESS DISK...           the disks are recovering, and have come this far
+//	store UNITS                        each group stores this much, on disks of 1,000 units
 //	occupy PERCENT DISK...             other files take this part of the disks
 //	restart                            a process that has observed nothing takes over the decisions
 //	suspend DURATION                   the time passes without a step
@@ -30,7 +33,7 @@ import (
 //	wait DURATION                      step once a minute, and print the actions and the final waits
 //	advance DISK...                    switch or finish the moves to the disks
 //	complete                           finish every move that can finish
-//	show GROUPS | keepers | regroup
+//	show GROUPS | keepers | regroup | forecast | remedies
 //
 // [player.command] lists the operator's commands.
 func TestStories(t *testing.T) {
@@ -40,6 +43,7 @@ func TestStories(t *testing.T) {
 type player struct {
 	*story.Story
 	*world
+	forecaster Forecaster
 }
 
 func (p *player) event(words []string) (effects []string) {
@@ -57,6 +61,15 @@ func (p *player) event(words []string) (effects []string) {
 		p.completeMoves()
 	case "show":
 		effects = p.describe(p.groups(args[0]))
+	case "forecast":
+		for _, g := range p.forecaster.Forecast(p.l, p.observe()) {
+			effects = append(effects, fmt.Sprintf("%s %s, excess %.0f%%", p.disks[g.Backend].name, g.Reason, 100*g.Excess))
+		}
+	case "remedies":
+		_, last := p.decide()
+		for _, w := range last.Waits {
+			effects = append(effects, p.readable(string(w.Reason)+": "+w.Fix))
+		}
 	case "keepers":
 		for _, id := range p.l.KeeperIDs() {
 			effects = append(effects, p.l.NodeName(id))
@@ -76,6 +89,7 @@ func (p *player) event(words []string) (effects []string) {
 }
 
 func (p *player) create(args []string) {
+	p.forecaster = Forecaster{}
 	p.world = newWorld(p.T, slices.DeleteFunc(slices.Clone(args), func(word string) bool { return word == "upgraded" }))
 	if slices.Contains(args, "upgraded") {
 		p.l.Initial = feature.Recovery
@@ -95,6 +109,12 @@ func (p *player) change(event string, args []string) {
 		for _, name := range args {
 			p.isDown[p.node(name)] = event == "down"
 		}
+	case "trouble":
+		p.troubles[p.node(args[0])] = healing.Trouble(append(args, "")[1])
+	case "opening":
+		each(args[1:], func(d *disk) { d.state, d.progress = healing.Recovering, args[0] })
+	case "store":
+		p.size = int64(p.Number(args[0])) << 20
 	case "machine":
 		for _, name := range args[1:] {
 			p.places[p.node(name)] = layout.Place{Machine: args[0]}

@@ -44,7 +44,7 @@ func TestRebuildKeepsTolerance(t *testing.T) {
 				w.now += time.Minute
 				_, last = w.decide()
 			}
-			if len(w.l.Moves) > 0 || len(last.Waits) != 1 || last.Waits[0].Reason != healing.LessTolerance {
+			if len(w.l.Moves) > 0 || len(last.Waits) != 2 || last.Waits[0].Reason != healing.LessTolerance {
 				t.Fatalf("with only an unsafe target: moves %v, waits %+v", w.l.Moves, last.Waits)
 			}
 

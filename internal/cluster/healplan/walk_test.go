@@ -76,9 +76,14 @@ func (w *walker) step() {
 		w.do("blank " + name)
 	case n < 18:
 		w.do("down " + node)
-	case n < 32:
+	case n < 21:
+		w.do("trouble " + node + " " + w.pick("hung-directory", "unsaved-layout", "wrong-clock", "no-master-key"))
+	case n < 23 && w.disks[id].state == healing.Serving:
+		w.do("opening 1% " + name)
+	case n < 36:
 		w.do("up " + node)
-		if w.disks[id].state == healing.Failed {
+		w.do("trouble " + node)
+		if state := w.disks[id].state; state == healing.Failed || state == healing.Recovering {
 			w.do("serve " + name)
 		}
 	case n < 54 && len(w.l.Moves) > 0:
@@ -93,12 +98,26 @@ func (w *walker) step() {
 		w.do(w.pick("restart", "occupy 85 "+name, "operator maintenance "+node+" 20m"))
 	default:
 		w.do("wait " + w.pick("0m", "1m", "11m", "11m", "61m"))
+		w.checkExplained()
 	}
 	for id := range w.disks {
 		if w.l.Backend(id) == nil && w.l.VacancyOf(id) == nil {
 			w.removed[id] = true
 		} else if w.removed[id] {
 			w.T.Fatalf("the removed backend %s has returned", w.disks[id].name)
+		}
+	}
+}
+
+// checkExplained checks that each backend serves, is being rebuilt, or has a wait.
+func (w *walker) checkExplained() {
+	_, last := w.decide()
+	for _, b := range w.l.Backends {
+		explains := func(wait healing.Wait) bool {
+			return wait.Backend == b.ID || wait.Backend.IsZero() && wait.Node == b.Node
+		}
+		if !w.works(b.ID) && !w.l.IsGivingUpAll(&b) && !slices.ContainsFunc(last.Waits, explains) {
+			w.T.Fatalf("healing neither repairs %s nor says why it waits", w.disks[b.ID].name)
 		}
 	}
 }
@@ -148,10 +167,11 @@ func (w *walker) checkLayout() {
 // checkRest repairs all hardware, and checks that healing finishes its work.
 func (w *walker) checkRest() {
 	clear(w.isDown)
+	clear(w.troubles)
 	for _, name := range slices.Sorted(maps.Keys(w.named)) {
 		d := w.disks[w.named[name]]
 		d.foreign, d.isFailing = 0, false
-		if d.state == healing.Failed {
+		if d.state == healing.Failed || d.state == healing.Recovering {
 			d.state = healing.Serving
 		}
 	}

@@ -30,10 +30,11 @@ type world struct {
 	random  *rand.ChaCha8
 	size    int64
 
-	disks  map[foci.BackendID]*disk
-	named  map[string]foci.BackendID
-	isDown map[foci.NodeID]bool
-	places layout.Places
+	disks    map[foci.BackendID]*disk
+	named    map[string]foci.BackendID
+	isDown   map[foci.NodeID]bool
+	places   layout.Places
+	troubles map[foci.NodeID]healing.Trouble
 }
 
 // disk is the model of a backend's disk.
@@ -45,6 +46,7 @@ type disk struct {
 	foreign     int64 // foreign is the space that other files occupy.
 	device      uint64
 	nextBirth   foci.Birth
+	progress    string
 }
 
 // newWorld creates a cluster from words such as a=1,2, which is node a with the backends a0 in group 1 and a1 in group 2.
@@ -53,6 +55,7 @@ func newWorld(t testing.TB, nodes []string) *world {
 	w := &world{
 		t: t, decider: New(), random: rand.NewChaCha8([32]byte{}), size: groupSize,
 		disks: map[foci.BackendID]*disk{}, named: map[string]foci.BackendID{}, isDown: map[foci.NodeID]bool{}, places: layout.Places{},
+		troubles: map[foci.NodeID]healing.Trouble{},
 	}
 	plan := &layout.Plan{Cluster: "home", DefaultGroups: []foci.Group{1, 2, 3}}
 	for i, word := range nodes {
@@ -118,10 +121,13 @@ func (w *world) mount(d *disk, state healing.State) {
 // the layout has the disk's generation.
 func (w *world) observe() *Observation {
 	o := &Observation{Up: map[foci.NodeID]bool{}, Disks: map[foci.BackendID]healing.Disk{}, Places: w.places}
+	o.Troubles = map[foci.NodeID]healing.Trouble{}
 	for _, n := range w.l.Nodes {
-		o.Up[n.ID] = !w.isDown[n.ID]
+		if !w.isDown[n.ID] {
+			o.Up[n.ID], o.Troubles[n.ID] = true, w.troubles[n.ID]
+		}
 	}
-	report := func(id foci.BackendID, share float64) {
+	report := func(id foci.BackendID, node foci.NodeID, share float64) {
 		d, stored := w.disks[id], int64(share*float64(w.size))
 		r := healing.Disk{State: d.state, IsFailing: d.isFailing, LacksShards: d.lacksShards, Device: d.device, Total: capacity}
 		if d.state == healing.Serving {
@@ -130,6 +136,11 @@ func (w *world) observe() *Observation {
 			r.NextBirth = d.nextBirth
 		}
 		r.Free = capacity - r.Stored - d.foreign
+		if w.troubles[node] != "" && d.state != healing.Failed {
+			r.State = healing.Recovering
+		} else if d.state == healing.Recovering {
+			r.Progress = d.progress
+		}
 		o.Disks[id] = r
 	}
 	shares := w.shares()
@@ -137,7 +148,7 @@ func (w *world) observe() *Observation {
 		if d := w.disks[b.ID]; (d.state == healing.Blank || d.state == healing.Emptied) && d.nextBirth == b.Birth {
 			d.state = healing.Serving
 		}
-		report(b.ID, shares[b.ID])
+		report(b.ID, b.Node, shares[b.ID])
 	}
 	for _, v := range w.l.Vacancies {
 		if v.State != layout.Vacant {
@@ -146,7 +157,7 @@ func (w *world) observe() *Observation {
 		if d := w.disks[v.ID]; d.state == healing.Serving {
 			w.mount(d, healing.Emptied)
 		}
-		report(v.ID, 0)
+		report(v.ID, v.Node, 0)
 	}
 	return o
 }
@@ -192,7 +203,8 @@ func (w *world) advance(to foci.BackendID) error {
 
 // works reports whether a backend's node is up and its disk serves.
 func (w *world) works(id foci.BackendID) bool {
-	return !w.isDown[w.l.Backend(id).Node] && w.disks[id].state == healing.Serving
+	node := w.l.Backend(id).Node
+	return !w.isDown[node] && w.troubles[node] == "" && w.disks[id].state == healing.Serving
 }
 
 // completeMoves advances the moves to working backends as far as possible.

@@ -63,7 +63,7 @@ func (k *Keeper) IsJoining() bool {
 	if l == nil || !slices.Contains(l.KeeperIDs(), k.c.Node) {
 		return false
 	}
-	if files := k.files.Load(); files != nil && files.IsFull() {
+	if k.IsFull() {
 		return false
 	}
 	s := k.server.Load()
@@ -126,4 +126,10 @@ func (k *Keeper) Outlook(ctx context.Context) (*Outlook, error) {
 	canBootstrap := !raftExists && !slices.ContainsFunc(o.Unreachable, func(n foci.NodeID) bool { return !current.StartsLineage() || slices.Contains(keepers, n) })
 	o.Works = (canBootstrap || 2*voters > len(keepers)) && len(o.Diverged) == 0 && !leaderBehind && !distrusted
 	return o, nil
+}
+
+// IsFull reports whether a write to the Raft log is waiting for disk space.
+func (k *Keeper) IsFull() bool {
+	files := k.files.Load()
+	return files != nil && files.IsFull()
 }

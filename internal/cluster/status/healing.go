@@ -21,6 +21,8 @@ const HealingPrefix = "healing: "
 type Disks struct {
 	Place    layout.Place            `json:"place,omitzero"`
 	Backends map[foci.BackendID]Disk `json:"backends"`
+	// Trouble is a healing.Trouble. A node with a trouble reports its working disks as recovering.
+	Trouble string `json:"trouble,omitempty"`
 }
 
 // DiskState is the condition of a backend. Package healing explains the states.
@@ -42,6 +44,7 @@ type Disk struct {
 	IsFailing   bool       `json:"failing,omitempty"`
 	LacksShards bool       `json:"lacks_shards,omitempty"`
 	NextBirth   foci.Birth `json:"next_birth,omitzero"`
+	Progress    string     `json:"progress,omitempty"`
 	Stored      int64      `json:"stored,omitempty"`
 	Free        int64      `json:"free,omitempty"`
 	Total       int64      `json:"total,omitempty"`
@@ -57,6 +60,19 @@ type Healing struct {
 	Waits []HealingWait `json:"waits"`
 	// Maintenance holds the layout's entries, each with its remaining time according to the keeper.
 	Maintenance []layout.Maintenance `json:"maintenance"`
+	// Gaps is the result of the keeper's latest forecast. GapsPending means that its first forecast is still running.
+	Gaps        []HealingGap `json:"gaps,omitempty"`
+	GapsPending bool         `json:"gaps_pending,omitempty"`
+}
+
+// HealingGap is a disk that could not be rebuilt. Its fields have the same meaning as those of healplan.Gap.
+type HealingGap struct {
+	Reason  string         `json:"reason"`
+	Group   foci.Group     `json:"group"`
+	Backend foci.BackendID `json:"backend"`
+	Node    foci.NodeID    `json:"node"`
+	Text    string         `json:"text"`
+	Excess  float64        `json:"excess,omitempty"`
 }
 
 // HealingWait is a decision not to act. Its fields have the same meaning as those of healing.Wait.

@@ -15,6 +15,8 @@ type Layout struct {
 	Leader  foci.NodeID     `json:"leader,omitzero"`
 	Keepers []Keeper        `json:"keepers"`
 	Trouble string          `json:"trouble,omitempty"` // why the keeper of this node does not run
+	// IsStuck means that the node cannot save layouts, so that its layout and its view of the keepers may be wrong.
+	IsStuck bool `json:"stuck,omitempty"`
 }
 
 // Keeper is one of the nodes that decide on the next layout.

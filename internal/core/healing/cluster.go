@@ -36,6 +36,8 @@ type Disk struct {
 	// NextBirth is the disk generation with which the node will create the backend once the layout records that
 	// generation. It is set in the states Emptied and Blank.
 	NextBirth foci.Birth
+	// Progress changes whenever a recovery advances. It is empty unless the backend is recovering by its own work.
+	Progress string
 
 	Stored      int64 // Stored is the number of bytes that the backend occupies.
 	Free, Total int64 // Free and Total are the sizes of the file system in bytes. Total is 0 if the disk is empty or unknown.
@@ -82,7 +84,8 @@ type Node struct {
 	ID            foci.NodeID
 	Name          string
 	Machine       string // Machine is empty if the node's machine is unknown.
-	IsUp          bool
+	IsUp          bool   // IsUp means that the node responds, and is not stuck.
+	Trouble       Trouble
 	IsKeeper      bool
 	IsLeaving     bool
 	InMaintenance bool // InMaintenance includes the maintenance of the cluster.
@@ -94,7 +97,7 @@ type Backend struct {
 	Node  *Node
 	Group foci.Group
 	Birth foci.Birth // Birth is the disk generation in the layout.
-	Disk  Disk       // Disk is zero while the node is down.
+	Disk  Disk       // Disk is zero while the node is not up, unless a stuck node reports a failure.
 
 	HasRanges      bool  // HasRanges means that the backend owns ranges.
 	IsGivingUpAll  bool  // IsGivingUpAll means that the backend gains nothing, and that all of its ranges are moving away.
@@ -135,10 +138,13 @@ func (b *Backend) isEmpty() bool {
 	return (d.State == Blank || d.State == Emptied) && !d.NextBirth.IsZero() && d.NextBirth != b.Birth
 }
 
-// hasFailedDisk reports whether the backend's node is up, but the data is not there.
+// hasFailedDisk reports whether the backend's node responds, but the data is not there.
 func (b *Backend) hasFailedDisk() bool {
 	return b.Disk.State == Failed || b.Stage != Vacant && b.isEmpty()
 }
+
+// isDown reports whether the backend is absent only because of its node.
+func (b *Backend) isDown() bool { return !b.Node.IsUp && !b.hasFailedDisk() }
 
 func (b *Backend) isAbsent() bool { return !b.Node.IsUp || b.hasFailedDisk() }
 

@@ -67,6 +67,8 @@ const (
 	Delay         Reason = "delay"          // The failure has not lasted long enough.
 	Settling      Reason = "settling"       // A disk has returned, and must first work for a while.
 	Busy          Reason = "busy"           // Another change must finish first.
+	InRecovery    Reason = "recovering"     // A backend will serve again without help.
+	OutOfQuorum   Reason = "out-of-quorum"  // A node with intact disks needs an operator; see [Trouble].
 	InMaintenance Reason = "maintenance"    // The node or the cluster is in maintenance.
 	Disabled      Reason = "disabled"       // Healing is off.
 	Canceled      Reason = "canceled"       // An operator has canceled the move.
@@ -82,13 +84,13 @@ const (
 
 // EndsByItself reports whether a wait usually ends without an operator or a repair.
 func (r Reason) EndsByItself() bool {
-	return r == Delay || r == Settling || r == Busy || r == InMaintenance
+	return r == Delay || r == Settling || r == Busy || r == InRecovery || r == InMaintenance
 }
 
 // Wait is a decision not to act on a problem.
 type Wait struct {
 	Reason  Reason
-	Backend foci.BackendID // Backend is zero if the wait concerns all backends of a node that is down.
+	Backend foci.BackendID // Backend is zero if the wait concerns all backends of a node.
 	Group   foci.Group     // Group is the group of Backend.
 	Node    foci.NodeID
 	Left    time.Duration // Left is the remaining time of a Delay or of Settling.

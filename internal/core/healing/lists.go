@@ -8,6 +8,7 @@ func Kinds() []Kind {
 // Reasons returns all reasons to wait.
 func Reasons() []Reason {
 	return []Reason{
-		Delay, Settling, Busy, InMaintenance, Disabled, Canceled, Outage, NoTarget, NoRoom, NoSources, NoQuorum, LessTolerance, NoDisk, Refused,
+		Delay, Settling, Busy, InRecovery, OutOfQuorum, InMaintenance, Disabled, Canceled, Outage,
+		NoTarget, NoRoom, NoSources, NoQuorum, LessTolerance, NoDisk, Refused,
 	}
 }

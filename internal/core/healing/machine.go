@@ -41,6 +41,7 @@ type step struct {
 }
 
 // Step observes the cluster, and returns the most urgent action that is safe, together with the reasons for all waits.
+// In c, it marks the disks as failed whose recovery has made no progress for the node delay.
 func (m *Machine) Step(now time.Duration, c *Cluster, p Planner) Decision {
 	m.observe(now, c)
 	s := &step{Machine: m, Cluster: c, planner: p, isOutage: c.isOutage()}
@@ -49,7 +50,7 @@ func (m *Machine) Step(now time.Duration, c *Cluster, p Planner) Decision {
 	}
 	s.expireMaintenance()
 	s.guardSwitches()
-	for _, decide := range []func(*Backend){s.stopFilling, s.repair, s.relieve, s.takeBack} {
+	for _, decide := range []func(*Backend){s.stopFilling, s.repair, s.relieve, s.takeBack, s.awaitRecovery} {
 		for _, b := range c.Backends {
 			decide(b)
 		}
@@ -87,11 +88,19 @@ func (s *step) act(b *Backend, a *Action, problem, remedy string) {
 // unless the reason depends on the backend.
 func (s *step) wait(b *Backend, problem string, o *Obstacle, left time.Duration) {
 	w := Wait{Reason: o.Reason, Backend: b.ID, Group: b.Group, Node: b.Node.ID, Left: left, Text: problem + ": " + o.Text, Fix: o.Fix}
-	if !b.Node.IsUp && slices.Contains([]Reason{Delay, InMaintenance, Disabled, Outage, NoDisk}, o.Reason) {
-		w.Backend, w.Group, w.Text = foci.BackendID{}, 0, "node "+b.Node.Name+" is down: "+o.Text
+	if b.isDown() && slices.Contains([]Reason{Delay, InMaintenance, Disabled, Outage, NoDisk}, o.Reason) {
+		w.Backend, w.Group, w.Text = foci.BackendID{}, 0, "node "+b.Node.Name+" "+b.Node.absence()+": "+o.Text
 	}
+	if b.Node.Trouble.IsStuck() && slices.Contains([]Reason{Outage, NoDisk, NoTarget}, o.Reason) {
+		w.Fix = troubles[b.Node.Trouble].fix // The usual remedies do not fit a node that is running, and cannot use a new disk.
+	}
+	s.addWait(w)
+}
+
+// addWait records a wait once. Missing sources hide a backend's later waits, whose remedies could not help.
+func (s *step) addWait(w Wait) {
 	if !slices.ContainsFunc(s.decision.Waits, func(old Wait) bool {
-		return old.Reason == w.Reason && old.Backend == w.Backend && old.Node == w.Node
+		return (old.Reason == w.Reason || old.Reason == NoSources) && old.Backend == w.Backend && old.Node == w.Node
 	}) {
 		s.decision.Waits = append(s.decision.Waits, w)
 	}
@@ -154,7 +163,7 @@ func (s *step) replaceKeeper(n *Node) {
 		!slices.ContainsFunc(s.Nodes, (*Node).CanBecomeKeeper) {
 		return
 	}
-	problem := "the keeper " + n.Name + " is down"
+	problem := "the keeper " + n.Name + " " + n.absence()
 	if o := s.try(&Action{Kind: ReplaceKeeper, Node: n.ID, Text: problem + ": appointing another keeper"}); o != nil {
 		s.decision.Waits = append(s.decision.Waits, Wait{Reason: o.Reason, Node: n.ID, Text: problem + ": " + o.Text, Fix: o.Fix})
 	}
@@ -179,6 +188,15 @@ func (s *step) unsettled(b *Backend) time.Duration {
 func (s *step) drain(kind Kind, b *Backend, cause Cause) *Action {
 	a := &Action{Kind: kind, Cause: cause, IsRetired: b.Disk.IsFailing, IsRelapse: s.disks[b.ID].served/relapseFactor < s.settleTime(b)}
 	a.Targets = s.targets(b, func(t *Backend) bool { return t.Stage != Draining && !t.Disk.IsFailing })
+	return a
+}
+
+// RebuildOf returns the action that a machine would ask its planner for, once the disk of b has failed for long enough.
+func (c *Cluster) RebuildOf(b *Backend) *Action {
+	s := &step{Machine: New(), Cluster: c}
+	s.observe(0, c)
+	a := s.drain(Rebuild, b, DiskFailed)
+	a.Backends = []foci.BackendID{b.ID}
 	return a
 }
 

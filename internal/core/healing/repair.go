@@ -10,8 +10,12 @@ import (
 // problemOf describes why a backend is absent.
 func problemOf(b *Backend) string {
 	switch {
-	case !b.Node.IsUp:
+	case b.isDown() && b.Node.Trouble.IsStuck():
+		return b.String() + " is on a stuck node"
+	case b.isDown():
 		return b.String() + " is down"
+	case b.Disk.Progress != "":
+		return b.String() + " makes no progress in its recovery"
 	case b.isEmpty():
 		return b.String() + " has an empty disk"
 	}
@@ -21,7 +25,7 @@ func problemOf(b *Backend) string {
 // delay returns the cause of a backend's absence, and how much longer the absence must last before healing acts.
 func (s *step) delay(b *Backend) (Cause, time.Duration) {
 	cause, delay, failed := DiskFailed, s.Policy.DiskDelay, s.disks[b.ID].failed
-	if !b.Node.IsUp {
+	if b.isDown() {
 		cause, delay, failed = NodeDown, s.Policy.NodeDelay, s.nodes[b.Node.ID].failed
 	}
 	switch {

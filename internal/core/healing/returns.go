@@ -10,7 +10,7 @@ import (
 // takeBack gives a vacant backend a share again. The other returned backends of the group join the same change, so that
 // no range moves twice.
 func (s *step) takeBack(b *Backend) {
-	if b.Stage != Vacant || s.isTakenBack(b) {
+	if b.Stage != Vacant || s.isTakenBack(b) || b.isOutOfQuorum() {
 		return
 	}
 	problem := b.String() + " has an empty disk"

@@ -52,6 +52,8 @@ type diskTimers struct {
 	served  time.Duration // served is how long the backend has served since it got its ranges back.
 	// fullUntil is the time until which the backend gets no ranges, because a move of healing has filled it.
 	fullUntil time.Duration
+	progress  string        // progress is the last value of [Disk.Progress].
+	stalled   time.Duration // stalled is how long a recovery has made no progress.
 }
 
 // maintenanceTimer holds the time at which a maintenance entry expires.
@@ -79,6 +81,7 @@ func (m *Machine) observe(now time.Duration, c *Cluster) {
 		if t == nil || t.birth != b.Birth {
 			t = &diskTimers{birth: b.Birth}
 		}
+		t.observeRecovery(&b.Disk, elapsed, c.Policy.NodeDelay)
 		t.observeDisk(b, elapsed, forget)
 		if b.isFull(c.Policy.Margin) {
 			t.fullUntil = now + fullPenalty*c.Policy.DiskDelay
@@ -86,6 +89,18 @@ func (m *Machine) observe(now time.Duration, c *Cluster) {
 		disks[b.ID] = t
 	}
 	m.nodes, m.disks = nodes, disks
+}
+
+// observeRecovery marks a disk as failed if its recovery has made no progress for the given time.
+func (t *diskTimers) observeRecovery(d *Disk, elapsed, patience time.Duration) {
+	if d.State != Recovering || d.Progress == "" || d.Progress != t.progress {
+		t.progress, t.stalled = d.Progress, 0
+		return
+	}
+	t.stalled += elapsed
+	if t.stalled >= patience {
+		d.State = Failed
+	}
 }
 
 func (t *diskTimers) observeDisk(b *Backend, elapsed, forget time.Duration) {

@@ -4,14 +4,15 @@
 //
 //  1. Load the layout, and then ask every node for the state of its disks.
 //  2. Pass both to the decider. The decider runs on the other keepers too, so that its delays survive a change of the leader.
-//  3. Publish the waits for [Healer.Status]. On the leader, log each new wait.
+//  3. Publish the waits for [Healer.Status], and start a forecast if one is due. On the leader, log each new wait.
 //  4. On the leader, commit the action as the successor of the layout from step 1, and log the action.
 //
 // A round writes nothing unless the decider returns an action or a new wait. The file pace.go spaces the rounds.
 //
 // # Goroutines
 //
-// [Healer.Run] runs the rounds. Each round starts goroutines for its requests, and waits for them.
+// [Healer.Run] runs the rounds. Each round starts goroutines for its requests, and waits for them. A forecast
+// has its own goroutine, which outlives the round but not Run.
 //
 // # Locks
 //

@@ -31,14 +31,16 @@ type Host interface {
 
 // Healer observes the cluster, and commits the changes that healing decides on. Its methods are safe for concurrent use.
 type Healer struct {
-	host Host
-	log  *slog.Logger
-	wake chan struct{} // wake has capacity 1, and makes Run compute its pause again.
+	host        Host
+	log         *slog.Logger
+	wake        chan struct{} // wake has capacity 1, and makes Run compute its pause again.
+	forecasting sync.WaitGroup
 
-	mu      sync.Mutex
-	latest  *status.Healing // latest is nil unless the node is a keeper and has finished a round. It is immutable.
-	asked   chan struct{}   // asked is closed when the next round has a result. It is nil if nobody waits.
-	actions map[healing.Kind]uint64
+	mu       sync.Mutex
+	latest   *status.Healing // latest is nil unless the node is a keeper and has finished a round. It is immutable.
+	forecast *forecast       // forecast is nil exactly if latest is nil.
+	asked    chan struct{}   // asked is closed when the next round has a result. It is nil if nobody waits.
+	actions  map[healing.Kind]uint64
 }
 
 // watch is the state of a node's rounds while the node is a keeper. Only Run uses it.
@@ -49,6 +51,9 @@ type watch struct {
 	logged   map[healing.Wait]bool // logged holds the present waits that this leader has logged, without their times.
 	failure  string                // failure is the error of the last commit, or empty.
 	last     round
+
+	forecaster healplan.Forecaster // forecaster belongs to the goroutine of the running forecast.
+	forecast   *forecast           // forecast is the newest forecast, or nil.
 }
 
 // New returns a healer that logs its actions and waits to log.
@@ -66,12 +71,13 @@ func (h *Healer) Wake() {
 
 // Run repeats the rounds whenever the node is a keeper, until ctx ends.
 func (h *Healer) Run(ctx context.Context) {
+	defer h.forecasting.Wait()
 	var w *watch
 	for {
 		var due <-chan time.Time
 		if l := h.host.Layout(); !isWatcher(l, h.host.ID()) {
 			w = nil
-			h.publish(nil, h.takeAsked())
+			h.publish(nil, nil, h.takeAsked())
 		} else {
 			if w == nil {
 				now := time.Now()
@@ -101,7 +107,8 @@ func (h *Healer) runRound(ctx context.Context, w *watch) {
 	if !acts {
 		w.failure = ""
 	}
-	h.publish(reportOf(l, &d.Decision, leads, w.failure), asked)
+	w.renewForecast(&h.forecasting, l, asked != nil)
+	h.publish(reportOf(l, &d.Decision, leads, w.failure), w.forecast, asked)
 	if leads {
 		w.logged = h.logWaits(d.Waits, w.logged)
 	} else {
@@ -192,10 +199,10 @@ func (h *Healer) takeAsked() chan struct{} {
 }
 
 // publish stores the result of a round, and wakes the requests that wait on the channel asked, which may be nil.
-func (h *Healer) publish(r *status.Healing, asked chan struct{}) {
+func (h *Healer) publish(r *status.Healing, f *forecast, asked chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.latest = r
+	h.latest, h.forecast = r, f
 	if asked != nil {
 		close(asked)
 	}
@@ -211,11 +218,7 @@ func (h *Healer) Status(ctx context.Context) (*status.Healing, error) {
 	leader := h.host.Leader()
 	leads := leader == h.host.ID()
 	if leads || leader.IsZero() {
-		select {
-		case <-h.askForRound():
-		case <-time.After(freshWait):
-		case <-ctx.Done():
-		}
+		h.refresh(ctx)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -224,7 +227,31 @@ func (h *Healer) Status(ctx context.Context) (*status.Healing, error) {
 	}
 	r := *h.latest
 	r.IsLeader = leads
+	if gaps := h.forecast.result(); gaps != nil {
+		r.Gaps = *gaps
+	} else {
+		r.GapsPending = true
+	}
 	return &r, nil
+}
+
+// refresh waits for a new round and its forecast, but at most for freshWait.
+func (h *Healer) refresh(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, freshWait)
+	defer cancel()
+	select {
+	case <-h.askForRound():
+	case <-ctx.Done():
+	}
+	h.mu.Lock()
+	f := h.forecast
+	h.mu.Unlock()
+	if f != nil {
+		select {
+		case <-f.done:
+		case <-ctx.Done():
+		}
+	}
 }
 
 func (h *Healer) askForRound() <-chan struct{} {

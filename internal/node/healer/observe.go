@@ -31,13 +31,16 @@ func observe(ctx context.Context, host Host, l *layout.Snapshot, former *healpla
 	}
 	asking.Wait()
 
-	o := &healplan.Observation{Up: map[foci.NodeID]bool{}, Disks: map[foci.BackendID]healing.Disk{}, Places: layout.Places{}}
+	o := &healplan.Observation{
+		Up: map[foci.NodeID]bool{}, Troubles: map[foci.NodeID]healing.Trouble{},
+		Disks: map[foci.BackendID]healing.Disk{}, Places: layout.Places{},
+	}
 	reports := make(map[foci.NodeID]map[foci.BackendID]status.Disk, len(l.Nodes))
 	for i, r := range responses {
 		id := l.Nodes[i].ID
 		place := former.Places[id]
 		if r != nil {
-			o.Up[id], reports[id] = true, r.Backends
+			o.Up[id], o.Troubles[id], reports[id] = true, healing.Trouble(r.Trouble), r.Backends
 			if r.Place.Machine != "" {
 				place = r.Place
 			}
@@ -58,7 +61,7 @@ func observe(ctx context.Context, host Host, l *layout.Snapshot, former *healpla
 // diskOf converts a node's report, which is zero if the node has not reported the backend.
 func diskOf(r status.Disk, formerDevice uint64) healing.Disk {
 	d := healing.Disk{
-		State: states[r.State], IsFailing: r.IsFailing, LacksShards: r.LacksShards, NextBirth: r.NextBirth,
+		State: states[r.State], IsFailing: r.IsFailing, LacksShards: r.LacksShards, NextBirth: r.NextBirth, Progress: r.Progress,
 		Stored: r.Stored, Free: r.Free, Total: r.Total, Device: r.Device,
 	}
 	if d.Device == 0 && d.State != healing.Blank {

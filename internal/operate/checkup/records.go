@@ -151,7 +151,10 @@ func (r *reader) checkHealing(ctx context.Context) (_ []doctor.Finding, err erro
 	if r.healing, err = r.client.Admin().Healing(ctx); err != nil {
 		return nil, err
 	}
-	return doctor.Healing(r.healing, r.nodes), nil
+	if r.healing.GapsPending {
+		err = errPending
+	}
+	return append(doctor.Healing(r.healing, r.nodes), doctor.Rebuilds(r.healing)...), err
 }
 
 func (r *reader) checkJobs(ctx context.Context) (_ []doctor.Finding, err error) {

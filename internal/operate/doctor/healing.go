@@ -28,7 +28,7 @@ func Healing(s *client.HealingStatus, nodes []client.NodeStatus) (found []Findin
 		switch reason := healing.Reason(w.Reason); {
 		case reason == healing.Disabled, reason == healing.Outage:
 			f.Thing = "cluster"
-		case reason == healing.NoDisk: // The state of the backend has a finding of its own.
+		case reason == healing.NoDisk, reason == healing.OutOfQuorum: // The state of the backend or node has a finding of its own.
 			continue
 		case reason.EndsByItself() && reason != healing.InMaintenance:
 			continue
@@ -70,29 +70,43 @@ func vacantBackends(s *client.HealingStatus, n *client.NodeStatus) (found []Find
 	return found
 }
 
-// RemedyWithHealing returns the remedy of a finding about a silent node or a disk. The result first says what healing has
+// RemedyWithHealing returns the remedy of a finding about a silent or stuck node, or a disk. The result first says what healing has
 // done or is going to do about that problem. It returns the remedy of any other finding unchanged.
 func RemedyWithHealing(f Finding, s *client.HealingStatus, l *layout.Snapshot, nodes []client.NodeStatus) string {
 	for i := range nodes {
 		n := &nodes[i]
 		if f.Kind == Silent && f.Thing == n.Name {
-			return silentRemedy(f.Remedy, s, l, n)
+			return nodeRemedy(f.Remedy, "start", s, l, n)
 		}
 		if f.Kind != Disk || n.Node == nil {
 			continue
 		}
+		if f.Thing == n.Name && n.Node.DirHung != "" {
+			return nodeRemedy(f.Remedy, "repair", s, l, n)
+		}
 		for j := range n.Node.Backends {
 			if b := &n.Node.Backends[j]; f.Thing == n.Name+" "+b.Dir {
-				return outlook(s, l, n.Name, b.ID, func(other *layout.Backend) bool { return other.ID == b.ID }) + f.Remedy
+				return diskRemedy(f.Remedy, s, l, n.Name, b)
 			}
 		}
 	}
 	return f.Remedy
 }
 
-func silentRemedy(remedy string, s *client.HealingStatus, l *layout.Snapshot, n *client.NodeStatus) string {
+func diskRemedy(remedy string, s *client.HealingStatus, l *layout.Snapshot, node string, b *client.BackendReport) string {
+	for _, w := range s.Waits {
+		// Without sources, neither healing nor an ordinary refill or removal could finish.
+		if w.Backend == b.ID && healing.Reason(w.Reason) == healing.NoSources && b.Disk != "" && b.Disk != client.DiskDamaged {
+			return w.Remedy
+		}
+	}
+	return outlook(s, l, node, b.ID, func(other *layout.Backend) bool { return other.ID == b.ID }) + remedy
+}
+
+// nodeRemedy returns the remedy for a node that is down or stuck. The verb says what brings the node back.
+func nodeRemedy(remedy, verb string, s *client.HealingStatus, l *layout.Snapshot, n *client.NodeStatus) string {
 	if l.IsVacated(n.ID) {
-		return "healing has rebuilt the node's data on other nodes, and takes the node back if you start it; if the node is gone for good, run foci node remove " + n.Name
+		return "healing has rebuilt the node's data on other nodes, and takes the node back if you " + verb + " it; if the node is gone for good, run foci node remove " + n.Name
 	}
 	return outlook(s, l, n.Name, foci.BackendID{}, func(b *layout.Backend) bool { return b.Node == n.ID }) + remedy
 }

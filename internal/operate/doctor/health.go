@@ -108,7 +108,7 @@ func (e *examination) disks(n *client.NodeStatus) {
 		case strings.Contains(b.NotReady, "too few nodes have responded"): // A new directory waits for rollback detection.
 			e.add(Disk, thing, "the backend is not served: "+b.NotReady, "start the other nodes, and make sure that this node can reach them")
 		case b.NotReady != "":
-			e.add(Disk, thing, "the backend is not served: "+b.NotReady, unservedRemedy(n, b))
+			e.add(Disk, thing, "the backend is not served: "+unservedReason(b), unservedRemedy(n, b))
 			continue // Single records of this backend cannot be repaired.
 		case b.ReadOnly != "":
 			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, "+freeSpace+"; if the disk is too small or has failed, "+replaceDisk(n, b))

@@ -2,9 +2,17 @@ package doctor
 
 import (
 	"cmp"
+	"strings"
 
 	"github.com/foci-store/foci/client"
 )
+
+// unservedReason returns a node's reason for not serving a backend. It omits the advice to wait for healing, because the
+// node does not know whether healing can act.
+func unservedReason(b *client.BackendReport) string {
+	why, _, _ := strings.Cut(b.NotReady, " (wait until healing")
+	return why
+}
 
 // unservedRemedy returns the remedy for a backend that its node does not serve.
 func unservedRemedy(n *client.NodeStatus, b *client.BackendReport) string {

@@ -1,0 +1,175 @@
+package healplan
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/healing"
+)
+
+// Gap describes a working disk that healing could not rebuild if the disk failed.
+type Gap struct {
+	healing.Obstacle
+	Group   foci.Group
+	Backend foci.BackendID
+	Node    foci.NodeID
+	// Excess is the fraction of the group's data that must be deleted for the rest to fit. It is zero unless the reason is
+	// NoRoom and deleting can help.
+	Excess float64
+}
+
+// turnBudget, divided by the number of backends, is how many disks of each group have their turn in one forecast.
+const turnBudget = 200
+
+// Forecaster finds the disks that healing could not rebuild. It lets one disk at a time fail in a copy of the observation,
+// and asks the planner for the rebuild. The zero value is ready for use. It is not safe for concurrent use.
+//
+// A plan takes time in proportion to the cluster's size, so a forecast plans only for these disks of each group:
+//
+//  1. The disk whose failure leaves the least room. If its data fits, so does the data of the other disks.
+//  2. The disk of the previous gap, so that a gap is reported for as long as it lasts.
+//  3. The disks whose turn it is, which are all disks in a small cluster. They reveal the obstacles that depend on a disk's
+//     ranges, such as a target on the same machine as another replica.
+type Forecaster struct {
+	turn int
+	gaps map[foci.Group]*Gap
+}
+
+// Forecast returns at most one gap for each group, in the order of the groups. A group keeps its previous result while
+// it has a move or a disk that does not serve, because its sizes are unreliable then.
+func (f *Forecaster) Forecast(l *layout.Snapshot, o *Observation) (gaps []Gap) {
+	former := f.gaps
+	f.gaps = map[foci.Group]*Gap{}
+	if !l.HealingPolicy().Enabled {
+		return nil
+	}
+	p, groups := newPlanner(l, o), map[foci.Group][]*healing.Backend{}
+	for _, b := range p.cluster.Backends {
+		if b.Stage != healing.Vacant {
+			groups[b.Group] = append(groups[b.Group], b)
+		}
+	}
+	turns := max(1, turnBudget/max(1, len(l.Backends)))
+	for _, g := range slices.Sorted(maps.Keys(groups)) {
+		gap, members := former[g], groups[g]
+		if !slices.ContainsFunc(members, isUnsteady) {
+			gap = p.findGap(f.candidates(p, members, gap, turns), gap)
+		}
+		if gap != nil {
+			f.gaps[g] = gap
+			gaps = append(gaps, *gap)
+		}
+	}
+	f.turn += turns
+	return gaps
+}
+
+func isUnsteady(b *healing.Backend) bool {
+	return b.Stage != healing.Vacant && (b.Disk.State != healing.Serving || b.Disk.Total == 0 || b.Move != nil)
+}
+
+func sharesDisk(a, b *healing.Backend) bool {
+	return a == b || a.Disk.Device != 0 && a.Disk.Device == b.Disk.Device
+}
+
+// candidates returns one backend for each disk of a group that this forecast plans for. The former gap may be nil.
+func (f *Forecaster) candidates(p *planner, members []*healing.Backend, former *Gap, turns int) []*healing.Backend {
+	all := []*healing.Backend{p.hardest(members)}
+	for i, b := range members {
+		hasTurn := (i+f.turn)%len(members) < turns
+		isCovered := slices.ContainsFunc(all, func(c *healing.Backend) bool { return sharesDisk(b, c) })
+		if !isCovered && (hasTurn || former != nil && former.Backend == b.ID) {
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
+// hardest returns the member of a group whose disk has the largest sum of ranges and room. Its failure adds the ranges
+// to the demand, and takes the room from the supply.
+func (p *planner) hardest(members []*healing.Backend) *healing.Backend {
+	g, ids := members[0].Group, make([]foci.BackendID, len(members))
+	for i, b := range members {
+		ids[i] = b.ID
+	}
+	ofBackend, ofDevice := p.room(g, ids), map[uint64]float64{}
+	for owner, share := range p.now.Ring.Shares(g) {
+		ofBackend[owner.Backend] += share
+	}
+	for _, b := range members {
+		if b.Disk.Device != 0 {
+			ofDevice[b.Disk.Device] += ofBackend[b.ID]
+		}
+	}
+	loss := func(b *healing.Backend) float64 { return max(ofBackend[b.ID], ofDevice[b.Disk.Device]) }
+	return slices.MaxFunc(members, func(a, b *healing.Backend) int { return cmp.Compare(loss(a), loss(b)) })
+}
+
+// findGap returns the gap of the first candidate that has a lasting obstacle, or nil. The former gap may be nil.
+func (p *planner) findGap(candidates []*healing.Backend, former *Gap) *Gap {
+	// Sources are also missing during a reboot in another group, which is no fault of this group.
+	lacksSourcesForNow := (former == nil || former.Reason != healing.NoSources) &&
+		slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool { return isUnsteady(b) || b.Disk.LacksShards })
+	lasts := func(gap *Gap) bool { return gap != nil && (gap.Reason != healing.NoSources || !lacksSourcesForNow) }
+	for _, b := range candidates {
+		gap := p.rehearse(b, 0)
+		if !lasts(gap) {
+			continue
+		}
+		if gap.Reason == healing.NoRoom { // More room is no remedy if another obstacle hides behind this obstacle.
+			const plenty = 1 << 60
+			if hidden := p.rehearse(b, plenty); lasts(hidden) {
+				return hidden
+			}
+		}
+		return gap
+	}
+	return nil
+}
+
+// rehearse plans the rebuilds of all backends on the disk of b, as if that disk had failed and every other disk had
+// extra free bytes. It returns nil if the rebuilds can start.
+func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
+	seen, failed := *p.seen, []*healing.Backend{b}
+	seen.Disks = maps.Clone(seen.Disks)
+	for _, other := range p.cluster.Backends {
+		d := seen.Disks[other.ID]
+		d.Free += extra
+		if other.HasRanges && sharesDisk(b, other) {
+			d.State = healing.Failed
+			if other != b {
+				failed = append(failed, other)
+			}
+		}
+		seen.Disks[other.ID] = d
+	}
+	l := p.now
+	for _, lost := range failed {
+		q := newPlanner(l, &seen)
+		for _, n := range q.cluster.Nodes {
+			n.InMaintenance = false // A maintenance only postpones a rebuild.
+		}
+		q.placements = p.allPlacements()
+		a := q.cluster.RebuildOf(q.backends[lost.ID])
+		next, o := q.planDrain(a)
+		if o == nil && len(failed) > 1 {
+			var err error
+			if l, err = layout.NewSnapshot(next); err != nil {
+				return &Gap{Obstacle: *obstacleOf(err, b.Group), Group: b.Group, Backend: b.ID, Node: b.Node.ID}
+			}
+		}
+		// Another group on the disk competes for the room, but reports its other obstacles itself.
+		if o == nil || lost.Group != b.Group && o.Reason != healing.NoRoom {
+			continue
+		}
+		gap := &Gap{Obstacle: *o, Group: b.Group, Backend: b.ID, Node: b.Node.ID}
+		if excess, _ := q.excess(lost.Group, q.room(lost.Group, a.Targets)); o.Reason == healing.NoRoom && excess < 1 {
+			gap.Excess = excess
+		}
+		return gap
+	}
+	return nil
+}

@@ -1,0 +1,59 @@
+package doctor
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/healing"
+)
+
+// NoRebuild is the kind of finding for a working disk that healing could not rebuild after a failure.
+const NoRebuild Kind = "no rebuild"
+
+// Rebuilds returns a finding for each group that has outgrown its room for a rebuild. The groups that were set up
+// without a spare disk share a note, and so do the groups that hold the only copy of a bucket.
+func Rebuilds(s *client.HealingStatus) (found []Finding) {
+	var noSpare, noCopy []foci.Group
+	for _, g := range s.Gaps {
+		switch healing.Reason(g.Reason) {
+		case healing.NoTarget, healing.LessTolerance:
+			noSpare = append(noSpare, g.Group)
+		case healing.NoSources:
+			noCopy = append(noCopy, g.Group)
+		default:
+			found = append(found, outgrownGroup(g))
+		}
+	}
+	note := func(groups []foci.Group, why, remedy string) {
+		thing := "group "
+		if len(groups) > 1 {
+			thing = "groups "
+		}
+		if len(groups) > 0 {
+			found = append(found, Finding{Kind: NoRebuild, Thing: thing + layout.GroupList(groups), Why: why, Remedy: remedy, Note: true})
+		}
+	}
+	note(noSpare, "without a spare disk, a failed disk is rebuilt only when you replace it",
+		"on a machine that has no other group, "+addRoom("NODE", "GROUP"))
+	note(noCopy, "a failed disk is not rebuilt, because a bucket has too few copies on other disks",
+		"store each bucket in several groups that share no disk: see foci bucket ls")
+	return found
+}
+
+func outgrownGroup(g client.HealingGap) Finding {
+	thing, remedy := fmt.Sprint("group ", g.Group), addRoom(g.Node, fmt.Sprint(g.Group))
+	if g.Excess > 0 {
+		remedy += fmt.Sprintf("; or delete at least %.0f%% of the data, and free its space with foci gc --wait", math.Ceil(100*g.Excess))
+	}
+	return Finding{
+		Kind: NoRebuild, Thing: thing, Remedy: remedy, Risks: []string{"a failed disk of " + thing + " is not rebuilt"},
+		Why: fmt.Sprintf("healing could not rebuild backend %s of node %s if its disk failed: %s", g.Backend.Short(), g.Node, g.Why),
+	}
+}
+
+func addRoom(node, group string) string {
+	return fmt.Sprintf("add a spare disk with foci backend add %s --group %s --dir DIR --wait", node, group)
+}
