@@ -19,7 +19,7 @@ func (m *instrumentedNode) Findings(ctx context.Context) (map[string]int, error)
 	}
 	o, err := checkup.Observe(ctx, client.Hosted(m.Peer()), checkup.Options{Wait: findingsWait})
 	if err != nil {
-		return nil, err
+		return map[string]int{"unchecked": 1}, nil // Without a value, no alert would report the failure.
 	}
 	d := o.Diagnose()
 	counts := map[string]int{"outage": 0, "unchecked": len(d.Skipped)}

@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"fmt"
+	"math/bits"
 	"slices"
 	"time"
 
@@ -99,6 +100,8 @@ func (e *examination) outOfSync(nodes []client.NodeStatus, l *client.LayoutStatu
 		e.add(OutOfSync, "replicas",
 			fmt.Sprintf("%s have not been synchronized for %s, so some objects may lack a copy", pair, display.Duration(worst.Truncate(time.Minute))),
 			"for the cause, see foci repair status; fix the cause, and synchronize the disks with foci repair run --wait")
+		// A round can take hours in a very large cluster. Each doubling of the time is a further risk.
+		e.mayAccept(gradedRisks("slow rounds", bits.Len64(uint64(worst/maxUnsynced)))...)
 	}
 }
 
