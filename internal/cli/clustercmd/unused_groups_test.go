@@ -40,6 +40,17 @@ func TestGrowAsAdvised(t *testing.T) {
 	c.prints("get --read all docs/kept", keptContent)
 }
 
+func TestAcceptUnusedGroup(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := newFaultyCluster(t)
+	c.foci("backend add n3 --group 4 --dir extra --wait")
+	c.prints(c.advised("to accept this risk"), "accepted: unused group: group 4")
+	c.awaitFinding("")
+	c.foci("backend add n3 --group 5 --dir another --wait")
+	c.awaitFinding(doctor.UnusedGroup)
+}
+
 func TestFreeAndRemoveGroup(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()

@@ -119,6 +119,7 @@ func (p *placement) unusedGroup(g foci.Group) Finding {
 		Kind: UnusedGroup, Thing: fmt.Sprintf("group %d", g),
 		Why:    "no bucket uses the group, so it stores no replicas",
 		Remedy: use + "; if the group is not needed, run " + strings.Join(removals, ", then "),
+		Risks:  []string{fmt.Sprintf("group %d stores nothing", g)},
 	}
 }
 
