@@ -159,15 +159,39 @@ func TestLostObjectAsAdvised(t *testing.T) {
 	}
 	c.awaitOutput("status", "3 of 3 up")
 	c.neverPrints("status --json", allAvailable)
+	c.deleteLostObjectAsAdvised("docs/kept")
+}
 
+// TestDamagedShardsAsAdvised damages both data shards of a 2+1 code. The parity shard stays intact.
+func TestDamagedShardsAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := newFaultyCluster(t)
+	c.foci("bucket create coded --groups 1,2,3 --erasure 2+1 --yes")
+	c.put("coded/photo", strings.Repeat(keptContent, 30<<10))
+	testwait.True(t, time.Minute, "a shard on every node", func() bool {
+		return !slices.ContainsFunc(c.Nodes, func(n *node.Node) bool { return n.Status().Backends[0].Shards == 0 })
+	})
+	for i := range 2 {
+		c.check(editSegment(func(segment []byte, _ int) {
+			segment[bytes.LastIndex(segment, []byte(keptContent))]++ // The shard is the last record.
+		})(filepath.Join(c.Dir(i), backendDirName)))
+	}
+	c.refuses("get coded/photo", "damaged")
+	c.deleteLostObjectAsAdvised("coded/photo")
+}
+
+// deleteLostObjectAsAdvised also checks that the loss is critical, and that it does not forbid a stop.
+func (c *faultyCluster) deleteLostObjectAsAdvised(key string) {
 	test := remedyTest{advice: lostAdvice}
-	found := awaitFindings(t, "the lost object", func(found []doctor.Finding) bool {
+	found := awaitFindings(c.t, "the lost object", func(found []doctor.Finding) bool {
 		c.try("repair run", "") // These nodes repair only on request.
-		return len(test.commands(found)) > 0
+		status, _, _ := c.try("node can-stop n3", "")
+		return status == 0 && len(test.commands(found)) > 0
 	}, "-R", c.Addrs[0])
 	c.awaitVerdict("critical", "no replica is intact")
 	for _, line := range test.commands(found) {
-		c.foci(strings.ReplaceAll(line, "KEY", "docs/kept --ack all"))
+		c.foci(strings.ReplaceAll(line, "KEY", key+" --ack all"))
 	}
 	c.awaitVerdict("ok", allAvailable)
 }

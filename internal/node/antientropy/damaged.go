@@ -7,7 +7,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/damage"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -53,7 +55,7 @@ func (c *Repairer) replaceDamaged(ctx context.Context, rereads bool) {
 			if ctx.Err() != nil {
 				return
 			}
-			outcomes[c.resolveDamage(b, lb, &bad, rereads)]++
+			outcomes[c.resolveDamage(ctx, b, lb, &bad, rereads)]++
 		}
 		c.replaceUnnamed(ctx, b, lb, outcomes)
 		b.Integrity().SaveDamage()
@@ -81,7 +83,7 @@ func (c *Repairer) replaceUnnamed(ctx context.Context, b *store.Backend, lb *lay
 		case bad == nil:
 			search = b.Integrity().NewSearch()
 		default:
-			outcomes[c.resolveDamage(b, lb, bad, true)]++
+			outcomes[c.resolveDamage(ctx, b, lb, bad, true)]++
 		}
 	}
 }
@@ -97,7 +99,7 @@ func (c *Repairer) nextDamaged(ctx context.Context, b *store.Backend, search *st
 }
 
 // resolveDamage repairs a damaged record, or dismisses the damage if it lies in deleted data that cannot be repaired.
-func (c *Repairer) resolveDamage(b *store.Backend, lb *layout.Backend, bad *damage.Record, rereads bool) damageOutcome {
+func (c *Repairer) resolveDamage(ctx context.Context, b *store.Backend, lb *layout.Backend, bad *damage.Record, rereads bool) damageOutcome {
 	log := c.cfg.Log.With("backend", lb.ID.Short(), "segment", bad.Segment, "offset", bad.Offset, "id", bad.ID.Short(), "version", bad.Version)
 	need, err := c.triage(b, bad, rereads)
 	switch {
@@ -110,14 +112,15 @@ func (c *Repairer) resolveDamage(b *store.Backend, lb *layout.Backend, bad *dama
 	default:
 		err = c.replaceRecord(b, lb.Group, bad)
 	}
+	isLost := hasNoCopy(err) || c.lacksShards(ctx, bad, err)
 	switch {
 	case err == nil:
 		log.Info("bad record replaced with a copy from another group")
 		return unlisted
-	case need == store.NeedSuperseded && hasNoCopy(err):
+	case need == store.NeedSuperseded && isLost:
 		b.Integrity().Dismiss(bad)
 		log.Warn("bad record belongs to deleted or replaced data, and no other group has a copy of it")
-	case hasNoCopy(err):
+	case isLost:
 		log.Debug("bad record has no intact copy in any group", "err", err)
 		return irreparable
 	default:
@@ -148,10 +151,33 @@ func hasNoCopy(err error) bool {
 	if !ok {
 		return foci.KindOf(err) == foci.NotFound
 	}
-	return !slices.ContainsFunc(replicas, func(r foci.Replica) bool {
-		kind := foci.KindOf(r.Err)
-		return kind != foci.NotFound && kind != foci.Corrupt && kind != foci.Gone
-	})
+	return allFailedWith(replicas, foci.NotFound, foci.Corrupt, foci.Gone)
+}
+
+func allFailedWith(replicas foci.Replicas, kinds ...foci.Kind) bool {
+	return !slices.ContainsFunc(replicas, func(r foci.Replica) bool { return !slices.Contains(kinds, foci.KindOf(r.Err)) })
+}
+
+// lacksShards reports whether [Host.Copy] has failed because all other groups together have too few intact shards. A group
+// that cannot decode the record responds with NoQuorum, as it does after a timeout, so only a census proves the loss.
+func (c *Repairer) lacksShards(ctx context.Context, bad *damage.Record, copyErr error) bool {
+	replicas, ok := errors.AsType[foci.Replicas](copyErr)
+	if !ok || !allFailedWith(replicas, foci.NotFound, foci.Corrupt, foci.Gone, foci.NoQuorum) {
+		return false
+	}
+	l := c.cfg.Host.Layout()
+	var census erasure.Census
+	for _, r := range replicas {
+		owner, _, _ := l.Owner(r.Group, bad.ID) // Without an owner, the request fails.
+		q := &wire.Inspect{Target: wire.Target{Epoch: l.Epoch, Group: r.Group, Backend: owner}, ID: bad.ID, Version: bad.Version}
+		m, err := c.cfg.Host.Call(ctx, q, timeout)
+		form, ok := m.(*wire.Inspected)
+		if err != nil || !ok {
+			return false
+		}
+		census.Reports = append(census.Reports, erasure.Report{Group: r.Group, Inspected: *form})
+	}
+	return census.Spare() < 0
 }
 
 func (c *Repairer) replaceRecord(b *store.Backend, own foci.Group, bad *damage.Record) error {
