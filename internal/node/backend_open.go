@@ -100,7 +100,7 @@ func (bs *backendSet) newOpening(id foci.BackendID, r refusedBackend) *opening {
 	return o
 }
 
-// step passes the facts to the machine, and sets the refusal that stands for the new state.
+// step passes the facts to the machine, and sets o.refusal to describe the new state.
 func (o *opening) step() {
 	o.state.use(func(h *diskhealth.History, now time.Duration) {
 		o.facts.Now = now

@@ -94,7 +94,7 @@ var closeReasons = map[disklife.Cause]string{
 	disklife.Vacated:       "the backend's data was rebuilt on other disks",
 }
 
-// closedRefusal stands for a closed backend until the node has looked at its directory.
+// closedRefusal returns the refusal that a closed backend has until the node has looked at its directory.
 func closedRefusal(life disklife.Machine, dir string, c disklife.Cause, err error) refusedBackend {
 	why := &foci.Error{Kind: foci.NotReady, Where: dir, Msg: closeReasons[c], Err: err, Fix: "wait until the node has examined the disk"}
 	return refusedBackend{why: why, dir: dir, life: life.Closed(c)}

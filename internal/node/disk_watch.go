@@ -152,7 +152,7 @@ func (w *diskWatcher) advance(ctx context.Context, id foci.BackendID, order disk
 		if action == disklife.Open || action == disklife.Create { // The open has taken over the disk.
 			return err
 		}
-		// A command's timeout must not give the turn to a check while files are still being deleted or moved.
+		// Even if the command times out, no periodic check may start while files are still being deleted or moved.
 		var failure error
 		if !unlessDone(w.running, func() {
 			defer o.disk.Release()

@@ -34,7 +34,7 @@ const (
 	maxGrowthFile = 16 << 20
 	// writeTestFile is a new file each time, because overwriting a file succeeds even without free blocks or inodes.
 	writeTestFile = "WRITABLE"
-	// checksPerWrite is the number of checks of the node's directory for each test write that succeeds.
+	// checksPerWrite is the number of checks of the node's directory from a successful test write to the next write.
 	checksPerWrite = 15
 	// storedExpiriesTimeout limits the reads of [ExpirySource.Stored].
 	storedExpiriesTimeout = 5 * time.Second

@@ -120,7 +120,7 @@ func (s *soak) compareOutage() {
 	if health := s.compareStatus(); health != "critical" {
 		s.t.Errorf("the health is %s without a quorum", health)
 	}
-	_ = s.compareCanStop(partner) // A yes would fail the requests to the elder.
+	_ = s.compareCanStop(partner) // If the command wrongly allows the stop, the requests to the elder fail.
 	session := s.observer.Session(client.SessionOptions{Timeout: time.Second})
 	if _, err := session.ListPage(s.t.Context(), replicatedBucket, client.ListOptions{}); err == nil {
 		s.t.Error("a listing succeeds, although the health is critical")

@@ -133,7 +133,7 @@ type sharedDir struct {
 	tops      map[string]bool // tops holds the layers that are the top layer of some backup.
 }
 
-// sharedPack is a pack to verify, with the records that any layer locates in it.
+// sharedPack is a pack to verify, with the pack's records from all layers.
 type sharedPack struct {
 	pack
 	needed bool             // needed reports that a top layer lists the pack.
@@ -167,7 +167,7 @@ func (v *shareVerifier) verifyDir(ctx context.Context, d *sharedDir) error {
 	isDue := func(p pack) bool {
 		return v.share.has(d.positions.place(p.name)) || sizes[p.name] < int64(p.size) || v.marks[d.part.path(p.name)]
 	}
-	// The top layers name all packs, but only all layers together locate the records that show a pack to be intact.
+	// The top layers list all packs. Verifying a pack also needs the locations of its records, which can be in any layer.
 	needsRecords := v.share.overlaps(d.positions) || v.marks.concern(&d.part)
 	packs := map[string]*sharedPack{}
 	for _, file := range d.layers {

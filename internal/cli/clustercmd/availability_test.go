@@ -93,7 +93,7 @@ func TestLostLayoutAsAdvised(t *testing.T) {
 	t.Parallel()
 	c, photo := newFaultyCluster(t), strings.Repeat("x", 1<<20)
 	lost := c.loseLayout(photo)
-	// Enough changes would reach the epoch of the disks, which would then serve and drop data under a wrong layout.
+	// Repeated layout changes would reach the disks' epoch. The disks would then serve and drop data under a wrong layout.
 	c.refuses("backend weight --yes "+c.backend(0)+" 50", "its disks have used")
 	c.awaitVerdict("critical", "the layout is older than the disks")
 	c.neverPrints("doctor", "foci backend remove")
@@ -126,7 +126,7 @@ func TestGroupWithUnlistedDataIsKept(t *testing.T) {
 
 var lostAdvice = []string{"delete it with foci rm", "old content with foci gc", "check again with foci repair run"}
 
-// loseObject lets a read, and not a scrub, find that every replica of docs/kept is damaged.
+// loseObject damages every replica of docs/kept. A read discovers the damage, without a scrub.
 func (c *faultyCluster) loseObject() {
 	c.put("docs/later", "a later record")
 	for i := range c.Nodes {

@@ -40,7 +40,7 @@ func (e *expiries) Served() []report.Expiry {
 	return append(e.s3.Load().describe(report.ExpiringS3Certificate), e.console.Load().describe(report.ExpiringConsoleCertificate)...)
 }
 
-// describe assumes that a person has made a self-signed certificate, until the certificate is renewed while the node runs.
+// describe returns the chain's expiries. A self-signed certificate counts as manual until the running node sees a renewal.
 func (s *servedCertificate) describe(what string) []report.Expiry {
 	if s == nil {
 		return nil

@@ -117,7 +117,7 @@ func TestStuckNodeIsRemovedAsAdvised(t *testing.T) {
 	awaitFindings(t, "the findings to go away", noFindings, "-R", c.Addrs[0])
 }
 
-// TestStalledRecoveryIsRebuilt blocks the rebuild of an index, on a node that does not take the disk for hung.
+// TestStalledRecoveryIsRebuilt blocks the rebuild of an index, on a node that does not consider the disk hung.
 func TestStalledRecoveryIsRebuilt(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()

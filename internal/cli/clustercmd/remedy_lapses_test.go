@@ -91,7 +91,7 @@ func (c *keyedCluster) jobStore() job.Store {
 	return job.Store{Session: client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{Timeout: time.Minute})}
 }
 
-// examineAged returns a function that examines a job after age has moved times of the job into the past.
+// examineAged returns a function that examines a job, after the callback age has backdated the job's timestamps.
 func (c *keyedCluster) examineAged(name string, age func(*job.Status)) func() []doctor.Finding {
 	store := c.jobStore()
 	return func() []doctor.Finding {

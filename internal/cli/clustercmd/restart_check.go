@@ -49,7 +49,7 @@ func isStream(path string) bool {
 	return err == nil && !info.Mode().IsRegular()
 }
 
-// rehearseStart loads the files that [serve] loads, and changes nothing. If it fails, what names the file.
+// rehearseStart loads the files that [serve] loads, and changes nothing. After an error, the result "what" names the file.
 func (s *serveFlags) rehearseStart(running *settings.Node) (what string, err error) {
 	config := "the configuration file " + cmp.Or(s.config, settings.File)
 	c, err := s.settings()

@@ -21,7 +21,7 @@ type Gap struct {
 	Excess float64
 }
 
-// turnBudget, divided by the number of backends, is how many disks of each group have their turn in one forecast.
+// turnBudget, divided by the number of backends, is how many disks of each group a forecast checks in rotation.
 const turnBudget = 200
 
 // Forecaster finds the disks that healing could not rebuild. It lets one disk at a time fail in a copy of the observation,
@@ -88,8 +88,8 @@ func (f *Forecaster) candidates(p *planner, members []*healing.Backend, former *
 	return all
 }
 
-// hardest returns the member of a group whose disk has the largest sum of ranges and room. Its failure adds the ranges
-// to the demand, and takes the room from the supply.
+// hardest returns the member of a group whose disk is the hardest to rebuild. A failed disk's ranges need room,
+// and its own room is lost, so the hardest disk has the largest sum of both.
 func (p *planner) hardest(members []*healing.Backend) *healing.Backend {
 	g, ids := members[0].Group, make([]foci.BackendID, len(members))
 	for i, b := range members {
@@ -119,7 +119,7 @@ func (p *planner) findGap(candidates []*healing.Backend, former *Gap) *Gap {
 		if !lasts(gap) {
 			continue
 		}
-		if gap.Reason == healing.NoRoom { // More room is no remedy if another obstacle hides behind this obstacle.
+		if gap.Reason == healing.NoRoom { // Adding room would not help if the rebuild has a second obstacle.
 			const plenty = 1 << 60
 			if hidden := p.rehearse(b, plenty); lasts(hidden) {
 				return hidden

@@ -49,7 +49,7 @@ func TestForecastAgreesWithHealing(t *testing.T) {
 			if i < 0 && outcome != "" || i >= 0 && gaps[i].Backend == b.ID && gaps[i].Reason != outcome {
 				t.Fatalf("seed %d: the failure of %s has the outcome %q, but the forecast is %+v", seed, b.Dir, outcome, gaps)
 			}
-			// A large cluster relies on the hardest disk alone.
+			// The hardest disk must reveal a lack of room, because a forecast skips most disks of a large cluster.
 			members := slices.DeleteFunc(slices.Clone(p.cluster.Backends), func(m *healing.Backend) bool { return m.Group != b.Group })
 			if outcome == healing.NoRoom && gaps[i].Backend != p.hardest(members).ID {
 				t.Errorf("seed %d: %s does not fit, although the hardest disk of its group does", seed, b.Dir)

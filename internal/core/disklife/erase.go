@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// surveyLife is how long the result of a survey counts.
+	// surveyLife is how long the result of a survey stays valid.
 	surveyLife = 10 * time.Second
 	// maxLateness limits how much of a pause between two looks counts towards the delay. The node may have been suspended.
 	maxLateness = time.Minute
@@ -32,7 +32,7 @@ const (
 
 // Survey is what the nodes have reported about the cluster. The zero value means that there was no survey.
 type Survey struct {
-	Epoch foci.Epoch    // Epoch belongs to the layout under which the node has asked.
+	Epoch foci.Epoch    // Epoch is the node's layout epoch when the survey began.
 	Age   time.Duration // Age is the time since the survey ended.
 	// IsCurrent reports that a majority of the keepers has responded, and that no node has a newer layout.
 	IsCurrent bool

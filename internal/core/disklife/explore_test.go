@@ -53,7 +53,8 @@ func faults(w *world, try tryFunc) {
 		try(event, w.mounted < stranger && w.condition != condition(i), func() { w.condition = condition(i) })
 	}
 	try("damage", w.disks[w.mounted].content == diskhealth.OwnData, func() { w.disks[w.mounted].isDamaged = true })
-	// The model stamps a directory when it is written, and the node when it decides. Both are equal without these overlaps.
+	// The model gives a directory the epoch of the write, but a real node uses the epoch of the decision.
+	// The difference matters only if a vacancy begins during Create or Renew, so the model excludes that case.
 	canVacate := !l.IsVacant && w.doing != Create && w.doing != Renew
 	try("vacate", canVacate, func() { w.vacate(false) })
 	try("retire", canVacate, func() { l.IsRetired = true; w.vacate(false) })

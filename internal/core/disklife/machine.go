@@ -51,7 +51,7 @@ type Decision struct {
 	IsNewDisk bool // IsNewDisk reports that the created backend does not inherit the faults of the former disk.
 }
 
-// Sight is what the node has found at the backend's path.
+// Sight describes the content and the mount at the backend's path.
 type Sight struct {
 	// Sighting has the content OwnData for any data of the backend. The machine sets IsVacant and IsStart.
 	diskhealth.Sighting
@@ -176,7 +176,7 @@ func refusedState(s Seen) State {
 }
 
 func (m *Machine) stepUsable(f *Facts, s Seen, h *diskhealth.History) Decision {
-	// Only an open finds a damaged log, so the look does not contradict the state.
+	// A directory with a damaged log looks usable, because only opening the backend detects the damage.
 	if f.Order == Refill && m.State == Damaged && m.Seen.Finding == s.Finding && m.Seen.mountID == s.mountID {
 		return Decision{Action: SetAside}
 	}
@@ -197,8 +197,8 @@ func (m *Machine) stepEmpty(f *Facts, s Seen, h *diskhealth.History) Decision {
 	if m.failure == Create && s.Finding.IsProven() && !h.TryOpen(f.Now, f.Interval) { // Each new offer causes a layout change.
 		return Decision{}
 	}
-	// An order reuses an offer that the layout does not name. Healing may be about to commit that offer, and either claim
-	// then fits the directory.
+	// An order reuses an offer that the layout does not name. Healing may be about to commit that offer, and the
+	// directory then matches the layout whether healing or the command commits first.
 	offer, isOrdered := m.Offer, f.Order == Refill && !f.Layout.IsVacant
 	isSame := s == m.Seen || s.Finding == diskhealth.Usable && s.mountID == m.Seen.mountID
 	isSpent := offer == f.Layout.Birth && (isOrdered || !m.isAccepted(f.Layout))

@@ -45,7 +45,7 @@ type disk struct {
 	label                           diskgen.Label
 	content                         diskhealth.Content
 	hasRemains, isDamaged, hasAside bool
-	// These fields are the truth, against which the invariants check the machine.
+	// These fields hold the actual state, which the invariants compare with the machine's decisions.
 	hasServed, isObsolete, isReplaced bool
 }
 
@@ -60,7 +60,7 @@ type process struct {
 	isOpen    bool
 	hasSurvey bool
 	survey    Survey
-	// hasWatched and hasWaited are the truth: the last look found obsolete data, and the delay has passed since then.
+	// hasWatched and hasWaited report that the last look found obsolete data, and that the delay has really passed.
 	hasWatched, hasWaited bool
 }
 

@@ -48,7 +48,8 @@ type Record struct {
 // Listed returns the record of a backend that the layout lists, and that is therefore not vacant.
 func (r Record) Listed(l Listing) Record {
 	r.Recoveries = l.Recoveries
-	// A backend that was taken back has a disk generation. Without one, a recovery has discarded the backend's vacancy.
+	// A backend that was taken back has a disk generation. If the layout names no generation, a keeper recovery
+	// has discarded the backend's vacancy.
 	if l.Birth.IsZero() && r.ObsoleteBefore < l.RecoveredAt {
 		r.ObsoleteBefore = 0
 	}

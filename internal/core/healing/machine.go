@@ -41,7 +41,7 @@ type step struct {
 }
 
 // Step observes the cluster, and returns the most urgent action that is safe, together with the reasons for all waits.
-// In c, it marks the disks as failed whose recovery has made no progress for the node delay.
+// It modifies c: a disk is marked as failed if its recovery has made no progress for the node delay.
 func (m *Machine) Step(now time.Duration, c *Cluster, p Planner) Decision {
 	m.observe(now, c)
 	s := &step{Machine: m, Cluster: c, planner: p, isOutage: c.isOutage()}
@@ -97,7 +97,7 @@ func (s *step) wait(b *Backend, problem string, o *Obstacle, left time.Duration)
 	s.addWait(w)
 }
 
-// addWait records a wait once. Missing sources hide a backend's later waits, whose remedies could not help.
+// addWait records a wait once. After NoSources, it drops the backend's other waits, whose remedies could not help.
 func (s *step) addWait(w Wait) {
 	if !slices.ContainsFunc(s.decision.Waits, func(old Wait) bool {
 		return (old.Reason == w.Reason || old.Reason == NoSources) && old.Backend == w.Backend && old.Node == w.Node

@@ -18,7 +18,7 @@ import (
 
 const noLoss = `^$`
 
-// newHistory returns a rig with two backups that hold different content, and whose shares cover almost nothing.
+// newHistory returns a rig with two backups that hold different content, and whose runs verify almost no files.
 func newHistory(t *testing.T, level feature.Level) (r *rig, older, newer string) {
 	r = newRig(t, level)
 	r.spec.Keep.Last, r.spec.VerifyRuns = 100, 1<<30

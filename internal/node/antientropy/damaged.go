@@ -26,7 +26,7 @@ func (c *Repairer) Damaged() {
 	}
 }
 
-// Irreparable returns for how many of a backend's needed records the last repair has found no intact copy in any group.
+// Irreparable counts a backend's records that are still needed, and of which the last repair found no intact copy.
 func (c *Repairer) Irreparable(b foci.BackendID) uint64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,12 +10,12 @@ import (
 )
 
 const (
-	// A forecast costs CPU time for each backend and bucket, so requests share a forecast for the sum of these times.
+	// A forecast costs CPU time for each backend and bucket, so each of them extends the time that it is cached.
 	reusePerBackend = 50 * time.Millisecond
 	reusePerBucket  = 5 * time.Millisecond
 	// forecastEvery is the age at which a keeper renews its forecast without a request.
 	forecastEvery = 10 * time.Minute
-	// A forecast that takes longer than slowForecast is also reused for slowFactor times the additional time.
+	// Each second that a forecast takes beyond slowForecast keeps the result cached for slowFactor more seconds.
 	slowForecast = 2 * time.Second
 	slowFactor   = 50
 )

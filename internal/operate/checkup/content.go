@@ -13,7 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/node/groupcheck"
 )
 
-// Room is the content that a new bucket can take until the first disk is full.
+// Room is the amount of data that a new bucket can store until the first disk is full.
 type Room struct {
 	Free int64 `json:"free"`
 	// Total is the room that empty disks would have.

@@ -101,7 +101,8 @@ func (o *Observation) Diagnose() Diagnosis {
 	return d
 }
 
-// findScopes marks the nodes and disks that are blind. The result maps a finding's Thing, or its first word, to a scope.
+// findScopes records in d.blind the nodes and disks that could not be examined.
+// The result maps a finding's Thing, or its first word, to a scope.
 func (o *Observation) findScopes(d *Diagnosis) map[string]string {
 	scopes := map[string]string{}
 	for i := range o.Nodes {

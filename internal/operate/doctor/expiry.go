@@ -113,7 +113,7 @@ func expiryFinding(node string, x client.Expiry, now time.Time) Finding {
 	}
 	when, harm := x.Ends.Local().Format("2006-01-02 15:04"), cmp.Or(advice.harm, "connections fail")
 	f.Why = "the " + name + " expires at " + when + ", and then " + harm
-	if !x.Ends.After(now) { // Another Thing makes this a new finding, which sends another alert.
+	if !x.Ends.After(now) { // Changing Thing creates a new finding, which sends another alert.
 		f.Thing, f.Why = f.Thing+expiredSuffix, "the "+name+" expired at "+when+", so "+harm
 	}
 	return f

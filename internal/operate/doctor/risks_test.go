@@ -18,7 +18,7 @@ func TestWorseRiskWarnsAgain(t *testing.T) {
 	}
 	openFiles := func(n uint64) Finding { return ofNode(client.NodeReport{OpenFiles: n, MaxFiles: 1000}) }
 	groups := func(nodes, defaults string) Finding { return Groups(clusterOf(t, nodes, defaults))[0] }
-	// The finding about the users replaces that about the default groups while a node is down or data is moving.
+	// The finding about the users replaces the finding about the default groups while a node is down or data is moving.
 	users := func(defaults string) Finding {
 		l, _ := clusterOf(t, "123", defaults)
 		l.DefaultErasure = &layout.Placement{Groups: []foci.Group{1, 2, 3}}

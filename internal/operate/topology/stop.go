@@ -128,7 +128,7 @@ func (c *stopCheck) findHandicaps() {
 }
 
 // findLaggards marks the backends of the nodes that lack the layout of other nodes, because those backends refuse the
-// requests that use that layout. Only a stop has to wait for them: every layout change causes a short lag.
+// requests that use that layout. Only the check for a stop counts this lag, because every layout change causes a short lag.
 func (c *stopCheck) findLaggards() {
 	var newest foci.Epoch
 	for i := range c.Nodes {

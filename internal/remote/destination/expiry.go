@@ -9,7 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// Expiries describes the secrets and CA certificates that have a known end. It decrypts every secret, so use the Store of a node.
+// Expiries describes the secrets and CA certificates that have a known expiry. It decrypts every secret, so use the Store of a node.
 func (s *Store) Expiries(ctx context.Context) (all []report.Expiry, _ error) {
 	for name, err := range s.table().Keys(ctx, "") {
 		if err != nil {

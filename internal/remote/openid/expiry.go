@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// Expiries describes the bearer tokens and CA certificates that have a known end.
+// Expiries describes the bearer tokens and CA certificates that have a known expiry.
 func (s Store) Expiries(ctx context.Context, keys *auth.Keys) (all []report.Expiry, _ error) {
 	providers, err := s.All(ctx)
 	if err != nil {

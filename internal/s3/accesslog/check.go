@@ -32,7 +32,7 @@ type Problem struct {
 }
 
 // Check returns the problems of the logs, ordered by bucket. Each log costs about ten small reads, so Check examines only
-// the first limit logs, and the logs that have lost lines. The result more reports that there are further logs. After an
+// the first limit logs, and the logs that have lost lines. The result "more" is true if there are further logs. After an
 // error, Check still returns the problems that it has found.
 func Check(ctx context.Context, s *client.Session, limit int, now time.Time) (problems []Problem, more bool, err error) {
 	c := cluster{session: s}
@@ -106,7 +106,7 @@ func OwnedBy(ctx context.Context, s *client.Session, user string) ([]string, err
 	})
 }
 
-// logged returns up to limit buckets that have a record, or all such buckets if limit is zero.
+// logged returns up to limit buckets that have a logging setting, or all such buckets if limit is zero.
 func (c cluster) logged(ctx context.Context, limit int) (buckets []string, err error) {
 	if !c.enabled() {
 		return nil, nil

@@ -91,7 +91,7 @@ func (l *Logger) lose(bucket string, r *record, cause Cause, lines int, err erro
 // noteGap keeps a loss until it is stored. The caller holds l.mu.
 func (l *Logger) noteGap(bucket string, r *record, err error) {
 	limit := maxReports
-	if r == nil { // Buckets that may have no logging must not displace the other buckets.
+	if r == nil { // The bucket's setting is unknown, so leave room for the buckets that are known to have a log.
 		limit /= 2
 	}
 	if _, known := l.gaps[bucket]; bucket == "" || !known && len(l.gaps) >= limit {

@@ -30,7 +30,7 @@ const (
 	// buckets have no logging, so a lookup must not hold up a node that has lost its quorum.
 	closeTimeout       = 10 * time.Second
 	closeLookupTimeout = 3 * time.Second
-	// closeGapsTimeout is the further time in which Close stores the gaps, including those that closeTimeout has caused.
+	// closeGapsTimeout is the extra time that Close has to store the gaps, including gaps caused by closeTimeout.
 	closeGapsTimeout = time.Second
 
 	maxSettings = 10_000   // maxSettings is the size of a generation of the cache.
