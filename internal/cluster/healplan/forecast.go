@@ -131,7 +131,9 @@ func (p *planner) findGap(candidates []*healing.Backend, former *Gap) *Gap {
 }
 
 // rehearse plans the rebuilds of all backends on the disk of b, as if that disk had failed and every other disk had
-// extra free bytes. It returns nil if the rebuilds can start.
+// extra free bytes. It returns nil if the rebuilds in b's group can start.
+//
+// Other groups on the disk come first, because they compete for the room. They report their own obstacles.
 func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 	seen, failed := *p.seen, []*healing.Backend{b}
 	seen.Disks = maps.Clone(seen.Disks)
@@ -140,7 +142,9 @@ func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 		d.Free += extra
 		if other.HasRanges && sharesDisk(b, other) {
 			d.State = healing.Failed
-			if other != b {
+			if other.Group != b.Group {
+				failed = slices.Insert(failed, 0, other)
+			} else if other != b {
 				failed = append(failed, other)
 			}
 		}
@@ -161,8 +165,7 @@ func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 				return &Gap{Obstacle: *obstacleOf(err, b.Group), Group: b.Group, Backend: b.ID, Node: b.Node.ID}
 			}
 		}
-		// Another group on the disk competes for the room, but reports its other obstacles itself.
-		if o == nil || lost.Group != b.Group && o.Reason != healing.NoRoom {
+		if o == nil || lost.Group != b.Group {
 			continue
 		}
 		gap := &Gap{Obstacle: *o, Group: b.Group, Backend: b.ID, Node: b.Node.ID}
