@@ -99,3 +99,8 @@ func (n *Node) EpochOf(id foci.BackendID) foci.Epoch { return n.backends.find(id
 func (n *Node) Propose(ctx context.Context, next *layout.Layout) error {
 	return rebalanceHost{n}.Propose(ctx, next)
 }
+
+// RecoveryProgress returns the progress of a backend's recovery, as healing sees it.
+func (n *Node) RecoveryProgress(id foci.BackendID) string {
+	return n.admin.describeDisks().Backends[id].Progress
+}

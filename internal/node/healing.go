@@ -77,8 +77,9 @@ func (ad *adminService) describeDisks() *status.Disks {
 			isBroken = !r.Hung && (b.IsBroken() && !d.IsFailing || ad.backends.lost(r.ID) != nil)
 		}
 		d.State = diskStateOf(r, isBroken, trouble != "")
-		if d.State == status.DiskRecovering && r.Opening != "" && trouble == "" {
-			d.Progress = fmt.Sprint(r.Opening, " ", r.OpenPart)
+		if o := ad.backends.refusal(r.ID).opening; o != nil && d.State == status.DiskRecovering && trouble == "" {
+			// The part advances only once per segment, and not at all before and after the replay.
+			d.Progress = fmt.Sprint(r.Opening, " ", r.OpenPart, " ", o.disk.Reads())
 		}
 		all.Backends[r.ID] = d
 	}

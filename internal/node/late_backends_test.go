@@ -1,6 +1,7 @@
 package node_test
 
 import (
+	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -143,6 +144,35 @@ func TestNodeServesDuringAnIndexRebuild(t *testing.T) {
 		d.layout = d.Layout().Layout
 		return d.read(1)
 	})
+}
+
+// TestReadsCountAsProgressOfAnOpen stops an open twice after its replay, so the percentage is the same at both stops.
+func TestReadsCountAsProgressOfAnOpen(t *testing.T) {
+	t.Parallel()
+	d := startManyDisks(t, 2, func(c *node.Config) { c.HungAfter, c.SlowOpenWait = time.Hour, time.Millisecond })
+	id := d.backend("/disk1").ID
+	d.stop()
+	if err := errors.Join(d.disk.RemoveAll("/disk1/index"), d.disk.Remove("/disk1/segments/end")); err != nil {
+		t.Fatal(err)
+	}
+	var hasReplayed atomic.Bool
+	paused, resume := context.WithCancel(t.Context())
+	d.disk.hang(t, func(op vfs.Op) bool {
+		if op.Kind == errorfs.OpCreate && under("/disk1/segments/end")(op) {
+			hasReplayed.Store(true)
+			<-paused.Done()
+		}
+		return hasReplayed.Load() && op.Kind == errorfs.OpFileSync && op.Path == "/disk1/segments"
+	})
+	d.Node = start(t, d.cfg)
+	defer d.disk.thaw()
+	testwait.True(t, hungPatience, "the replay ends", hasReplayed.Load)
+	before := d.RecoveryProgress(id)
+	resume()
+	testwait.True(t, hungPatience, "the open syncs the directory", func() bool { return d.disk.blocked.Load() > 0 })
+	if after := d.RecoveryProgress(id); before == "" || after == "" || after == before {
+		t.Errorf("the progress goes from %q to %q, want two different values", before, after)
+	}
 }
 
 // TestRollbackOfALateBackend restores an old copy of a disk, which then hangs while the node starts.

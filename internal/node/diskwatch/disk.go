@@ -62,6 +62,7 @@ type monitor struct {
 	service diskhealth.Service // guarded by mu
 	rolled  time.Duration      // rolled is when the service's period began. It is guarded by mu.
 	origin  time.Time          // origin is the zero of the monitor's clock.
+	reads   atomic.Uint64
 }
 
 func (m *monitor) Begin(c diskhealth.Call) diskhealth.Ticket {
@@ -74,7 +75,11 @@ func (m *monitor) Begin(c diskhealth.Call) diskhealth.Ticket {
 func (m *monitor) End(t diskhealth.Ticket) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.service.Add(m.machine.End(t), time.Since(m.origin))
+	c := m.machine.End(t)
+	m.service.Add(c, time.Since(m.origin))
+	if c.Op == diskhealth.Read {
+		m.reads.Add(1)
+	}
 }
 
 func (m *monitor) tick() diskhealth.Verdict {
@@ -170,6 +175,9 @@ func (d *Disk) ServiceTime() (present, best time.Duration) {
 	defer d.monitor.mu.Unlock()
 	return d.monitor.service.Time(), d.monitor.service.Best()
 }
+
+// Reads returns how many reads of content or metadata have returned.
+func (d *Disk) Reads() uint64 { return d.monitor.reads.Load() }
 
 // Hangs returns how often the disk has been declared hung.
 func (d *Disk) Hangs() uint64 { return d.hangs.Load() }
