@@ -122,6 +122,10 @@ func TestGroupWithUnlistedDataIsKept(t *testing.T) {
 	c.foci("layout recover --yes --from n1")
 	c.awaitOutput("doctor", "unused group: group 3")
 	c.neverPrints("doctor", "foci backend remove")
+	c.foci(c.advised("from a backup; to accept this risk"))
+	awaitFindings(t, "the finding to end", func(found []doctor.Finding) bool {
+		return !slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind == doctor.UnusedGroup })
+	}, "-R", c.Addrs[0])
 }
 
 var lostAdvice = []string{"delete it with foci rm", "old content with foci gc", "check again with foci repair run"}

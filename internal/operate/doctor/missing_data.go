@@ -56,6 +56,7 @@ func unlistedData(g foci.Group) Finding {
 		Kind: UnusedGroup, Thing: fmt.Sprintf("group %d", g),
 		Why: "no bucket of the layout uses the group, but its disks hold objects",
 		Remedy: "keep the group's disks; if a bucket has just left the group, wait until the disks have dropped its objects; " +
-			"otherwise the layout is older than the disks and lacks a bucket: see foci layout history",
+			"otherwise the layout is older than the disks and lacks a bucket: see foci layout history, and restore that bucket from a backup",
+		Risks: []string{fmt.Sprintf("group %d holds unlisted data", g)},
 	}
 }
