@@ -76,7 +76,7 @@ func explainHold(h disklife.Hold, delay time.Duration, refill string) (msg, fix 
 	case disklife.Surveying:
 		return keeps + "it is checking that all objects are readable", "wait for that check" + then
 	case disklife.Unverified:
-		return keeps + "too few keepers confirm that its layout is the newest", "start or reconnect the other nodes" + then
+		return keeps + "too few keepers confirm that the node's layout is the newest", "start or reconnect the other nodes" + then
 	case disklife.Unreadable:
 		return keeps + "some objects may be unreadable, and the disk may have their last copies",
 			"repair the nodes, disks and records that foci doctor reports" + then + "; to give those objects up, run " + refill + " --accept-loss"

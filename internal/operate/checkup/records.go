@@ -65,7 +65,7 @@ var checks = []struct {
 	{"access logs", true, (*reader).checkAccessLogs},
 	{"restores", true, (*reader).checkRestore},
 	{jobsCheck, true, (*reader).checkJobs},
-	{"expiry", true, (*reader).checkStoredExpiries},
+	{"expiry dates", true, (*reader).checkStoredExpiries},
 	{"gateways", false, (*reader).checkClients},
 	{healingCheck, false, (*reader).checkHealing},
 }

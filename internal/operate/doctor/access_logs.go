@@ -41,7 +41,7 @@ func AccessLogs(problems []accesslog.Problem, more bool) (found []Finding) {
 	if more {
 		found = append(found, Finding{
 			Kind: AccessLog, Thing: "further buckets", Note: true,
-			Why:    fmt.Sprintf("only the first %d access logs are checked in advance", CheckedLogs),
+			Why:    fmt.Sprintf("only the first %d access logs are checked before they lose lines", CheckedLogs),
 			Remedy: "no action is needed; from feature level 5 on, any other log is reported when it loses a line",
 		})
 	}

@@ -38,7 +38,7 @@ var expiryAdvice = map[string]struct {
 	},
 	client.ExpiringCertificateFile: {
 		Certificate, "the node may be refused after a restart",
-		"the node cannot store its renewed certificate: let the node write to the folder of cert under [tls]; " +
+		"the node cannot store its renewed certificate: make the certificate's directory writable (cert under [tls]); " +
 			"replace the certificate and its key with the files from foci node certificate NAME --id ID --ca ca.pem --ca-key ca.key",
 	},
 	client.ExpiringAuthority: {
@@ -48,11 +48,11 @@ var expiryAdvice = map[string]struct {
 	},
 	client.ExpiringS3Certificate: {
 		Certificate, "S3 clients cannot connect to this node",
-		"replace the files that cert and key under [s3] in foci.toml name; then send SIGHUP to the node (systemctl reload foci)",
+		"replace the certificate and key files (cert and key under [s3] in foci.toml); then send SIGHUP to the node (systemctl reload foci)",
 	},
 	client.ExpiringConsoleCertificate: {
 		Certificate, "browsers refuse this node's console",
-		"replace the files that cert and key under [console] in foci.toml name; with self_signed, restart the node instead",
+		"replace the certificate and key files (cert and key under [console] in foci.toml); with self_signed, restart the node instead",
 	},
 	client.ExpiringCredential: {
 		Credential, "the nodes refuse commands that use this file",

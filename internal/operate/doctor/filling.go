@@ -30,7 +30,7 @@ const (
 )
 
 func (e *examination) nodeDirectory(n *client.NodeStatus) {
-	const remedy = "free space on that file system, for example by deleting old logs, but delete none of the node's own files"
+	const remedy = "free up space on that file system, for example by deleting old logs, but delete none of the node's own files"
 	const harm = "the node cannot save layout changes, which healing and new buckets need"
 	switch d := &n.Node.Directory; {
 	case n.Node.DirHung != "": // reported by hungDisks
@@ -55,7 +55,7 @@ func (e *examination) indexDirectories(n *client.NodeStatus) {
 		reported[dir] = true
 		e.add(Disk, n.Name+" "+dir,
 			fmt.Sprintf("the index directory is running out of space: only %d MiB are free; without space, backends stop serving while their indexes move to the data disks", b.IndexFree>>20),
-			"free space on that file system, or set index_dir in foci.toml to a larger device and restart the node")
+			"free up space on that file system, or set index_dir in foci.toml to a larger device and restart the node")
 	}
 }
 

@@ -48,7 +48,7 @@ func (e *examination) keeperVote(n *client.NodeStatus, l *client.LayoutStatus, n
 		return
 	}
 	if slices.ContainsFunc(l.Keepers, func(k client.KeeperStatus) bool { return k.ID == n.ID && k.Up && !k.Joined }) {
-		e.add(Layout, "keeper "+n.Name, "the keeper runs but does not vote; healing and other layout changes need the votes of most keepers",
+		e.add(Layout, "keeper "+n.Name, "the keeper runs but does not vote; healing and other layout changes need a majority of the keepers",
 			"start any node that is down; otherwise search the log of "+n.Name+" for the word keeper, fix the cause, and restart that node")
 	}
 }
@@ -109,7 +109,7 @@ func (e *examination) outOfSync(nodes []client.NodeStatus, l *client.LayoutStatu
 func RestoreFinding() Finding {
 	return Finding{
 		Kind: UnfinishedRestore, Thing: "cluster",
-		Why: "objects and their locks may be missing, and garbage collection, lifecycle rules, access logs and scheduled backups wait for the restore",
+		Why: "objects and their locks may be missing; garbage collection, lifecycle rules, access logs and scheduled backups wait for the restore",
 		Remedy: "if the restore is still running, wait for it; otherwise resume it with foci restore LOCATION, " +
 			"naming the same backup as before; if that backup is gone, restore another backup into a new cluster",
 	}

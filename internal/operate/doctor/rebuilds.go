@@ -36,7 +36,7 @@ func Rebuilds(s *client.HealingStatus) (found []Finding) {
 			found = append(found, Finding{Kind: NoRebuild, Thing: thing + layout.GroupList(groups), Why: why, Remedy: remedy, Note: true})
 		}
 	}
-	note(noSpare, "without a spare disk, a failed disk is rebuilt only when you replace it",
+	note(noSpare, "without a spare disk, healing has nowhere to rebuild a failed disk",
 		"on a machine that has no other group, "+addRoom("NODE", "GROUP"))
 	note(noCopy, "a failed disk is not rebuilt, because a bucket has too few copies on other disks",
 		"store each bucket in several groups that share no disk: see foci bucket ls")

@@ -23,7 +23,7 @@ func returnedDisks(s *client.HealingStatus, n *client.NodeStatus) (found []Findi
 			Remedy: "leave the disk as it is, and follow the remedies of the other findings; the node then erases the disk, and healing fills it again",
 		}
 		if b.Disk == client.DiskReturned {
-			f.Note, f.Remedy = true, "nothing is needed; to keep the old data, run foci healing off"
+			f.Note, f.Remedy = true, "no action is needed; to keep the old data, run foci healing off"
 		}
 		found = append(found, f)
 	}
