@@ -43,7 +43,7 @@ type Forecaster struct {
 func (f *Forecaster) Forecast(l *layout.Snapshot, o *Observation) (gaps []Gap) {
 	former := f.gaps
 	f.gaps = map[foci.Group]*Gap{}
-	if !l.HealingPolicy().Enabled {
+	if !l.HealingPolicy().Enabled || len(l.Backends) == 1 { // A single disk has no second copy, so a spare disk would not help.
 		return nil
 	}
 	p, groups := newPlanner(l, o), map[foci.Group][]*healing.Backend{}
