@@ -18,8 +18,11 @@ func TestRecipesAreTested(t *testing.T) {
 	must(t, err)
 	scripts, err := filepath.Glob("testdata/operate_*.txtar")
 	must(t, err)
+	for _, name := range []string{"recovery_test.go", "availability_test.go", "healing_mounts_linux_test.go"} {
+		scripts = append(scripts, "../../internal/cli/clustercmd/"+name)
+	}
 	var tests []byte
-	for _, path := range append(scripts, "full_test.go", "hung_linux_test.go", "../../internal/cli/clustercmd/recovery_test.go") {
+	for _, path := range append(scripts, "full_test.go", "hung_linux_test.go") {
 		b, err := os.ReadFile(path)
 		must(t, err)
 		tests = append(tests, b...)

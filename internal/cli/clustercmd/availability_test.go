@@ -100,6 +100,7 @@ func TestLostLayoutAsAdvised(t *testing.T) {
 	c.refuses("layout recover --yes", "copy the disks first")
 	c.awaitReadiness(0, "not voting")
 
+	// # Restore a lost layout
 	c.awaitOutput("doctor", "replace layout.json in its directory", "start a node that has the newer layout")
 	c.check(c.Stop(1))
 	c.check(os.WriteFile(filepath.Join(c.Dir(1), "layout.json"), []byte(lost), 0o600))

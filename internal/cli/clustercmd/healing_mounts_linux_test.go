@@ -119,6 +119,7 @@ func TestTwoDeadDisksAsAdvised(t *testing.T) {
 		h.eventually("node can-stop n1")
 	}
 
+	// # Recover from two dead disks
 	replaceBoth()
 	c.pull()
 	c.insert(old)
