@@ -60,11 +60,6 @@ func (s *diskState) noteOpened(isNewDisk bool) {
 	})
 }
 
-func (s *diskState) failing() (why string) {
-	s.use(func(h *diskhealth.History, now time.Duration) { why = h.Failing(now) })
-	return why
-}
-
 // describeDisk adds the state of a backend's disk to a report. The refusal is the zero value for a served backend.
 func (bs *backendSet) describeDisk(b *report.BackendReport, r *refusedBackend) {
 	if disks := bs.savedDisks.Load(); disks != nil {
