@@ -180,7 +180,7 @@ func TestStoredExpiriesAsAdvised(t *testing.T) {
 	clitest.MustRun(t, "provider", "add", "corp", unused, "--client-id", "foci", "--bearer-token", token("", 3), "--ca", ca)
 	found := s.await("destination idle", "destination lapsed (expired)", "destination session", "CA certificate of destination store",
 		"token of provider corp", "CA certificate of provider corp")
-	if _, out, _ := clitest.Run(t, "status", "--json", "--credential", s.file("client.credential")); strings.Contains(out, "lapsed") || !strings.Contains(out, `"check":"expiry"`) {
+	if _, out, _ := clitest.Run(t, "status", "--json", "--credential", s.file("client.credential")); strings.Contains(out, "lapsed") || !strings.Contains(out, `"check":"expiry dates"`) {
 		t.Errorf("an ordinary client's status is %s, want a skipped check", out)
 	}
 
