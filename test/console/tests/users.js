@@ -61,5 +61,6 @@ browserTest("a policy can be corrected, attached and explained", async (open) =>
   await page.getByLabel("Action", { exact: true }).fill("s3:GetObject");
   await page.getByLabel("Bucket and key").fill("photos/a.jpg");
   await page.getByRole("button", { name: "Explain" }).click();
-  assert.match(await page.locator("#decision").innerText(), /Allowed.*policy viewers of user hedy/s);
+  // The browser shows the section before it has parsed all of the section's content.
+  await page.locator("#decision", { hasText: /Allowed.*policy viewers of user hedy/s }).waitFor();
 });
