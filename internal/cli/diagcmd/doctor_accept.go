@@ -57,9 +57,6 @@ credential.
 				return command.Usagef("give either the IDs of findings or --all")
 			}
 			return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
-				if l := peer.Of(cl).Layout(); all && l.Allows(feature.Assurance) {
-					return changeRisks(ctx, cl, l.AcceptedRisks, false)
-				}
 				return setAccepted(ctx, a, cl, ids, false)
 			})
 		},
@@ -70,9 +67,13 @@ credential.
 }
 
 // setAccepted accepts or revokes the present findings with the given IDs. It changes nothing if an ID is unknown.
+// Without IDs, it applies to all accepted risks.
 func setAccepted(ctx context.Context, a *command.App, cl *client.Client, ids []string, accept bool) error {
-	if !peer.Of(cl).Layout().Allows(feature.Assurance) {
+	switch l := peer.Of(cl).Layout(); {
+	case !l.Allows(feature.Assurance):
 		return layout.ErrRiskLevel
+	case len(ids) == 0:
+		return changeRisks(ctx, cl, l.AcceptedRisks, accept)
 	}
 	o, err := checkup.Observe(ctx, cl, checkup.Options{Probe: true})
 	if err != nil {

@@ -66,6 +66,9 @@ type groupContent struct {
 // content counts the users' data. Each set of groups stores different buckets, so the result sums the sets, and takes
 // each set's figures from its most complete group. The result is nil if no backend of some set has responded.
 func (o *Observation) content() *status.Content {
+	if o.Figures.Survey == nil { // The periodic checks read no figures.
+		return nil
+	}
 	bySet := map[uint32][]groupContent{}
 	for g := range o.Snapshot.Ring.Groups() {
 		for _, set := range o.Snapshot.SharedSets(g, g) {

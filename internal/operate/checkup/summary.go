@@ -97,7 +97,7 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 	for id, b := range o.Figures.Survey {
 		disks[id] = b.Disk.ID
 	}
-	safety := (&topology.ClusterState{Layout: o.Snapshot, Nodes: o.Nodes}).Safety(disks)
+	safety := o.state().Safety(disks)
 	t := safety.Tolerance
 	s := &Summary{
 		Cluster: o.Snapshot.Cluster, Epoch: o.Snapshot.Epoch, Tolerates: Tolerance{Disks: t.Disks, Nodes: t.Nodes, Bucket: safety.Bucket},
