@@ -36,6 +36,8 @@ type LayoutStatus struct {
 	Conversions []GroupChange `json:"conversions,omitempty"`
 	// DefaultErasure is the erasure code of new buckets, or nil.
 	DefaultErasure *DefaultErasure `json:"default_erasure,omitempty"`
+	// Automatic reports that the cluster places its data by itself.
+	Automatic bool `json:"automatic,omitempty"`
 }
 
 // Changes returns the running change of groups, if there is one, followed by the conversions.
@@ -80,6 +82,13 @@ type LayoutBackend struct {
 	Share  float64        `json:"share"`         // fraction of the group's objects, 0 to 1
 
 	Healing string `json:"healing,omitempty"` // Healing is BackendDraining, BackendVacant, BackendReturning or empty.
+
+	// Disk identifies the backend's disk if automatic placement has placed the backend. One of the disk's backends
+	// has this ID, and only that backend has the fields below.
+	Disk    foci.BackendID `json:"disk,omitzero"`
+	Size    int64          `json:"size_bytes,omitempty"`  // Size is the disk's last known capacity.
+	Limit   int64          `json:"limit_bytes,omitempty"` // Limit is how much of the disk Foci may use, or 0 for all of it.
+	Leaving bool           `json:"leaving,omitempty"`     // Leaving means that the disk is removed once it is empty.
 }
 
 // Layout fetches the cluster layout from any reachable node, and adds the progress of the running
@@ -126,7 +135,7 @@ func (c *Client) fetchLayout(ctx context.Context) (*layout.Snapshot, *status.Lay
 }
 
 func describeLayout(l *layout.Snapshot, s *status.Layout) *LayoutStatus {
-	out := &LayoutStatus{Cluster: l.Cluster, Epoch: l.Epoch, DefaultGroups: l.GroupsOf(""), Moves: []MoveReport{}}
+	out := &LayoutStatus{Cluster: l.Cluster, Epoch: l.Epoch, DefaultGroups: l.GroupsOf(""), Moves: []MoveReport{}, Automatic: l.IsAutomatic()}
 	for _, k := range s.Keepers {
 		out.Keepers = append(out.Keepers, KeeperStatus{ID: k.Node, Name: nameIn(l, k.Node), Up: k.Up, Joined: k.Joined, Leader: k.Node == s.Leader})
 	}
@@ -144,6 +153,7 @@ func describeLayout(l *layout.Snapshot, s *status.Layout) *LayoutStatus {
 	describe := func(b *layout.Backend) LayoutBackend {
 		return LayoutBackend{
 			ID: b.ID, Node: b.Node, Name: nameIn(l, b.Node), Group: b.Group, Weight: b.Weight, Dir: b.Dir, Share: shares[b.ID], Healing: healingStateOf(l, b.ID),
+			Disk: b.Disk, Size: b.Size, Limit: b.Limit, Leaving: b.Leaving,
 		}
 	}
 	for i := range l.Backends {

@@ -2,7 +2,6 @@ package healplan
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -81,30 +80,10 @@ func (p *planner) withSwitchUndone(next *layout.Layout) *layout.Layout {
 
 // allPlacements returns the distinct present and future placements of the buckets.
 func (p *planner) allPlacements() []layout.Placement {
-	if p.placements != nil {
-		return p.placements
-	}
-	add := func(pl layout.Placement) {
-		if !slices.ContainsFunc(p.placements, pl.Equal) {
-			p.placements = append(p.placements, pl)
-		}
-	}
-	for _, name := range p.bucketNames() {
-		add(layout.Placement{Code: p.now.CodeOf(name), Groups: p.now.GroupsOf(name)})
-		add(p.now.TargetOf(name))
-		if c := p.now.Buckets[name].Creating; c != nil {
-			add(layout.Placement{Code: c.Erasure, Groups: c.Groups})
-		}
-	}
-	for _, groups := range p.now.Forecast().RemainingSets() {
-		add(layout.Placement{Groups: groups})
+	if p.placements == nil {
+		p.placements = p.now.Placements()
 	}
 	return p.placements
-}
-
-// bucketNames returns the names of the layout's buckets, after the empty name that stands for the default groups.
-func (p *planner) bucketNames() []string {
-	return append([]string{""}, slices.Sorted(maps.Keys(p.now.Buckets))...)
 }
 
 // need says how many usable owners a move needs among some groups.

@@ -56,6 +56,7 @@ type stored struct {
 	PackedBuckets []byte `json:"packed_buckets,omitempty"`
 
 	AcceptedRisks AcceptedRisks `json:"accepted_risks,omitempty"`
+	Automatic     *Automatic    `json:"automatic,omitempty"`
 }
 
 func newStored(l *Layout) *stored {
@@ -65,6 +66,7 @@ func newStored(l *Layout) *stored {
 		Lineage: l.Lineage, Ended: l.Ended, History: l.History, StoredLevel: l.StoredLevel, DataKeys: l.DataKeys,
 		Regroup: l.Regroup, Regrouped: l.Regrouped, Renumbered: l.Renumbered, DefaultErasure: l.DefaultErasure,
 		Policy: l.Policy, Maintenance: l.Maintenance, Vacancies: l.Vacancies, Dropping: l.Dropping, AcceptedRisks: l.AcceptedRisks,
+		Automatic: l.Automatic,
 	}
 }
 
@@ -124,12 +126,13 @@ func Parse(b []byte) (*Layout, error) {
 		Healing:     Healing{Policy: f.Policy, Maintenance: f.Maintenance, Vacancies: f.Vacancies},
 
 		AcceptedRisks: AcceptedRisks(f.AcceptedRisks),
+		Automatic:     f.Automatic,
 	}
 	for i, n := range f.Nodes {
-		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving}
+		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving, Place: n.Place}
 	}
 	for i, b := range f.Backends {
-		l.Backends[i] = Backend{ID: b.ID, Node: b.Node, Group: b.Group, Weight: b.Weight, Dir: b.Dir, Points: b.Points, Birth: b.Birth}
+		l.Backends[i] = Backend{ID: b.ID, Node: b.Node, Group: b.Group, Weight: b.Weight, Dir: b.Dir, Points: b.Points, Birth: b.Birth, DiskFields: b.DiskFields}
 	}
 	if err := l.Validate(); err != nil {
 		return nil, err
@@ -170,6 +173,7 @@ type file struct {
 	Dropping      droppingList `json:"dropping"`
 	PackedBuckets []byte       `json:"packed_buckets"`
 	AcceptedRisks riskList     `json:"accepted_risks"`
+	Automatic     *Automatic   `json:"automatic"`
 }
 
 type fileNode struct {
@@ -177,7 +181,8 @@ type fileNode struct {
 	Name  string      `json:"name"`
 	Addrs addrList    `json:"addrs"`
 
-	Leaving bool `json:"leaving"`
+	Leaving bool  `json:"leaving"`
+	Place   Place `json:"place"`
 }
 
 type fileBackend struct {
@@ -188,6 +193,7 @@ type fileBackend struct {
 	Dir    string         `json:"dir"`
 	Points pointList      `json:"points"`
 	Birth  foci.Birth     `json:"birth"`
+	DiskFields
 }
 
 type (

@@ -134,7 +134,7 @@ func (next draft) beginDraining(b *Backend, f Failure) {
 	next.pinKeepers()
 	v := next.VacancyOf(b.ID)
 	if v == nil {
-		next.Vacancies = append(next.Vacancies, Vacancy{ID: b.ID, Node: b.Node, Group: b.Group, Weight: b.Weight, Dir: b.Dir})
+		next.Vacancies = append(next.Vacancies, Vacancy{ID: b.ID, Node: b.Node, Group: b.Group, Weight: b.Weight, Dir: b.Dir, DiskFields: b.DiskFields})
 		v = &next.Vacancies[len(next.Vacancies)-1]
 	}
 	if v.State != Draining {
@@ -197,7 +197,8 @@ func (next draft) advanceHealing() {
 	}
 	next.Vacancies = slices.DeleteFunc(next.Vacancies, func(v Vacancy) bool {
 		hasSuccessor := func(b Backend) bool { return v.Dir != "" && b.Node == v.Node && b.Dir == v.Dir }
-		return v.State == Vacant && (!staying[v.Node] || !groups[v.Group] || slices.ContainsFunc(next.Backends, hasSuccessor))
+		canReturn := groups[v.Group] && v.Disk.IsZero() || v.Disk == v.ID && !v.Leaving // An extra backend never returns.
+		return v.State == Vacant && (!staying[v.Node] || !canReturn || slices.ContainsFunc(next.Backends, hasSuccessor))
 	})
 }
 
@@ -210,7 +211,7 @@ func (next draft) advanceVacancy(v *Vacancy) {
 		v.State = Filled
 	}
 	if err == nil {
-		v.Weight = b.Weight
+		v.Weight, v.DiskFields = b.Weight, b.DiskFields
 	}
 	v.PastSwitch = v.State == Draining && (v.PastSwitch || next.IsSwitchedSource(v.ID))
 }

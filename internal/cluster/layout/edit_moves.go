@@ -267,13 +267,20 @@ func (next draft) refill(b *Backend, owned []ring.Range) error {
 }
 
 // dropUnusedBackends removes backends that have no ring points and are neither the
-// source nor the target of a move.
+// source nor the target of a move. A main backend stays while its disk has other backends, or can get ranges again.
 func (next draft) dropUnusedBackends() {
 	needed := make(map[foci.BackendID]bool)
 	for i := range next.Moves {
 		needed[next.Moves[i].To] = true
 		for _, a := range next.Moves[i].TokenRanges {
 			needed[a.Owner] = true
+		}
+	}
+	for i := range next.Backends {
+		b := &next.Backends[i]
+		awaitsRanges := b.IsMain() && next.IsAutomatic() && !b.Leaving && !next.isIn(b.ID, Draining)
+		if awaitsRanges || b.IsExtra() && (len(b.Points) > 0 || needed[b.ID]) {
+			needed[b.Disk] = true
 		}
 	}
 	next.Backends = slices.DeleteFunc(next.Backends, func(b Backend) bool { return len(b.Points) == 0 && !needed[b.ID] })

@@ -102,6 +102,7 @@ type Vacancy struct {
 	Group  foci.Group     `json:"group"`
 	Weight uint32         `json:"weight"`
 	Dir    string         `json:"dir,omitempty"`
+	DiskFields
 
 	State VacancyState `json:"state"`
 	Cause Cause        `json:"cause"`

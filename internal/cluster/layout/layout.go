@@ -26,6 +26,7 @@ type Layout struct {
 	DataKeys
 	Healing
 	AcceptedRisks
+	Automatic *Automatic // Automatic is nil in a manual cluster. Its target is immutable.
 }
 
 // Clone returns a deep copy from which to build the next layout.
@@ -42,6 +43,7 @@ func (l *Layout) Clone() *Layout {
 		Healing:     l.Healing.clone(),
 
 		AcceptedRisks: l.AcceptedRisks,
+		Automatic:     l.Automatic,
 	}
 }
 

@@ -26,6 +26,8 @@ type Node struct {
 	// Leaving marks a node that is removed once it has no backends. A leaving node
 	// cannot be a keeper.
 	Leaving bool `json:"leaving,omitempty"`
+	// Place is where the node last ran. Only an automatic cluster records it.
+	Place Place `json:"place,omitzero"`
 }
 
 // Backend is one directory on one disk of a node.
@@ -39,6 +41,7 @@ type Backend struct {
 	// Birth is the disk generation of the directory that holds this backend. Claim,
 	// FinishMove and RecordGeneration set it; zero means the original directory.
 	Birth foci.Birth `json:"birth,omitzero"`
+	DiskFields
 }
 
 func (ms *Members) clone() Members {
@@ -74,11 +77,13 @@ func (ms *Members) name(id foci.BackendID) string {
 	return s
 }
 
-// groups returns the groups that have a backend. The caller may modify the result.
+// groups returns the groups that have a backend that is not idle. The caller may modify the result.
 func (ms *Members) groups() map[foci.Group]bool {
 	all := make(map[foci.Group]bool)
 	for i := range ms.Backends {
-		all[ms.Backends[i].Group] = true
+		if b := &ms.Backends[i]; !b.isIdle() {
+			all[b.Group] = true
+		}
 	}
 	return all
 }

@@ -37,11 +37,14 @@ func (p *Point) UnmarshalText(t []byte) error {
 	return nil
 }
 
-// ringBackends converts the layout's backends to the type that package ring uses.
+// ringBackends converts the layout's backends to the type that package ring uses. It omits the groups whose
+// backends are all idle.
 func (ms *Members) ringBackends() []ring.Backend {
-	out := make([]ring.Backend, len(ms.Backends))
+	out, groups := make([]ring.Backend, 0, len(ms.Backends)), ms.groups()
 	for i := range ms.Backends {
-		out[i] = ms.Backends[i].onRing()
+		if b := &ms.Backends[i]; groups[b.Group] {
+			out = append(out, b.onRing())
+		}
 	}
 	return out
 }

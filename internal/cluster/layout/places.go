@@ -6,8 +6,8 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// Place is where a node runs. Each node reports its place. The layout does not store places, because a node can move to
-// another machine together with its disks.
+// Place is where a node runs. Each node reports its place. A node can move to another machine together with its
+// disks, so a report takes precedence over [Node.Place].
 type Place struct {
 	Machine string `json:"machine,omitempty"`
 	Zone    string `json:"zone,omitempty"`

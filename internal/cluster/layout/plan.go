@@ -105,6 +105,12 @@ func Init(p *Plan, random io.Reader) (*Layout, error) {
 		return nil, err
 	}
 	l.Lineage = lineage
+	if len(p.DefaultGroups) == 0 && slices.Equal(p.Groups(), []foci.Group{0}) {
+		if err := (draft{l}).placeFirstDisks(); err != nil {
+			return nil, err
+		}
+		return l, l.Validate()
+	}
 	if err := newValidator(l).check(); err != nil {
 		return nil, err
 	}

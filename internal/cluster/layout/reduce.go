@@ -47,6 +47,7 @@ var reductions = [feature.Newest + 1]struct {
 	}},
 	feature.Assurance: {"foci.hidden-level-5", func(l *Layout) {
 		l.hideDropping()
+		l.hideDisks()
 		l.AcceptedRisks = nil
 	}},
 }

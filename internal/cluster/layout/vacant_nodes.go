@@ -17,7 +17,7 @@ func (l *Layout) IsVacated(node foci.NodeID) bool {
 func (h *Healing) VacantBackends() (all []Backend) {
 	for _, v := range h.Vacancies {
 		if v.State == Vacant {
-			all = append(all, Backend{ID: v.ID, Node: v.Node, Group: v.Group, Weight: v.Weight, Dir: v.Dir})
+			all = append(all, Backend{ID: v.ID, Node: v.Node, Group: v.Group, Weight: v.Weight, Dir: v.Dir, DiskFields: v.DiskFields})
 		}
 	}
 	return all

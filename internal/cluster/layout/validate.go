@@ -39,7 +39,8 @@ func (v *validator) check() error {
 		return foci.Errorf(foci.Invalid, "layout of %s: epoch 0 is invalid: epochs start at 1", v.Cluster)
 	}
 	for _, check := range []func() error{
-		v.checkNodes, v.checkKeepers, v.checkRecent, v.checkEnded, v.checkHistory, v.checkLevel, v.checkKeys, v.checkBackends, v.checkHealing,
+		v.checkNodes, v.checkKeepers, v.checkRecent, v.checkEnded, v.checkHistory, v.checkLevel, v.checkKeys, v.checkBackends,
+		v.checkDisks, v.checkHealing,
 	} {
 		if err := check(); err != nil {
 			return err
@@ -126,7 +127,7 @@ func (v *validator) checkBackends() error {
 	}
 	ids := make(map[foci.BackendID]bool, len(v.Backends))
 	dirs := make(map[place]bool)
-	v.knownGroups = make(map[foci.Group]bool)
+	v.knownGroups = v.groups()
 	for i := range v.Backends {
 		b := &v.Backends[i]
 		at := place{b.Node, b.Dir}
@@ -144,7 +145,7 @@ func (v *validator) checkBackends() error {
 		case b.Dir != "" && dirs[at]:
 			return foci.Errorf(foci.Invalid, "backend %v: dir %q belongs to another backend of the node", b.ID, foci.Clip(b.Dir))
 		}
-		ids[b.ID], dirs[at], v.knownGroups[b.Group] = true, true, true
+		ids[b.ID], dirs[at] = true, true
 	}
 	return nil
 }

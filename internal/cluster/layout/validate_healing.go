@@ -70,7 +70,7 @@ func (v *validator) checkVacancies() error {
 		va := &v.Vacancies[i]
 		b := members[va.ID]
 		switch {
-		case va.ID.IsZero() || seen[va.ID] || !v.knownNodes[va.Node] || !v.knownGroups[va.Group]:
+		case va.ID.IsZero() || seen[va.ID] || !v.knownNodes[va.Node] || !v.knownGroups[va.Group] && va.Disk.IsZero():
 			return foci.Errorf(foci.Invalid, "vacancy %v: the id is zero or listed twice, or the node or the group is not in the layout", va.ID)
 		case va.Weight == 0 || va.Weight > ring.MaxWeight || len(va.Dir) > MaxDirLen || strings.IndexByte(va.Dir, 0) >= 0:
 			return foci.Errorf(foci.Invalid, "vacancy %v: weight %d or dir %q is not valid for a backend", va.ID, va.Weight, foci.Clip(va.Dir))

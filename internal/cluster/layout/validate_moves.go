@@ -33,7 +33,7 @@ func (v *validator) checkRecent() error {
 //   - Ranges being copied within a group do not overlap.
 //   - A copying range belongs to its old owner, and a switched range to its new
 //     owner.
-//   - A backend without points takes part in a move.
+//   - A backend without points takes part in a move, or is the main backend of a disk.
 func (v *validator) checkMoves(r *ring.Ring) error {
 	if len(v.Moves) > foci.MaxBackends {
 		return foci.Errorf(foci.TooLarge, "%d moves, want at most %d", len(v.Moves), foci.MaxBackends)
@@ -73,7 +73,7 @@ func (v *validator) checkMoves(r *ring.Ring) error {
 		}
 	}
 	for i := range v.Backends {
-		if b := &v.Backends[i]; len(b.Points) == 0 && !inMove[b.ID] {
+		if b := &v.Backends[i]; len(b.Points) == 0 && !inMove[b.ID] && !b.IsMain() {
 			return foci.Errorf(foci.Invalid, "backend %v has no ring point and takes part in no move", b.ID)
 		}
 	}

@@ -49,6 +49,8 @@ type Disk struct {
 	Free        int64      `json:"free,omitempty"`
 	Total       int64      `json:"total,omitempty"`
 	Device      uint64     `json:"device,omitempty"`
+	// IndexDevice identifies the SSD that holds the index. It is 0 if the index is on the backend's disk.
+	IndexDevice uint64 `json:"index_device,omitempty"`
 }
 
 // Healing is the result of a keeper's latest examination of the cluster.

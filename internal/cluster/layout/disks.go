@@ -1,0 +1,141 @@
+package layout
+
+import (
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// In an automatic cluster, the operator names disks and a planner places the data; see docs/internals/placement.md.
+//
+// A disk is represented by its main backend, which has the disk's ID and directory. The main backend stays in the layout
+// even if it is idle, which means that it owns no token range. Its node therefore always watches and measures the disk.
+// For the slots of other groups, the disk gets extra backends in subdirectories. An extra backend exists only while it
+// owns or moves ranges, and never outlives its main backend.
+
+// SpareGroup is the group of a main backend that has never had a token range. Such a backend is empty, so it can join
+// the group of its first range. No bucket can use SpareGroup.
+const SpareGroup foci.Group = reservedGroups
+
+// Automatic holds the settings of automatic placement. It needs feature level 5.
+type Automatic struct {
+	// Replicas is the number of default groups that the cluster has once there are enough disks.
+	Replicas int `json:"replicas"`
+}
+
+// DiskFields are the fields of a backend that automatic placement adds. They need feature level 5, and only a main
+// backend has fields other than Disk.
+type DiskFields struct {
+	// Disk is the ID of the disk's main backend. It is zero if an operator has placed the backend.
+	Disk  foci.BackendID `json:"disk,omitzero"`
+	Size  int64          `json:"size,omitempty"`  // Size is the disk's last known capacity in bytes, or 0.
+	Limit int64          `json:"limit,omitempty"` // Limit is how many bytes the disk's backends may use, or 0.
+	// Leaving means that an operator is removing the disk. MayLower means that the operator has accepted a lower tolerance.
+	Leaving  bool `json:"leaving,omitempty"`
+	MayLower bool `json:"may_lower,omitempty"`
+}
+
+// IsAutomatic reports whether the cluster places its data automatically. Some groups may still be manual.
+func (l *Layout) IsAutomatic() bool { return l.Automatic != nil }
+
+// IsPlanned reports whether the planner chooses a backend's token ranges.
+func (l *Layout) IsPlanned(b *Backend) bool { return l.IsAutomatic() && !b.Disk.IsZero() }
+
+// IsPlannedGroup reports whether the planner places a group.
+func (l *Layout) IsPlannedGroup(g foci.Group) bool {
+	return slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.Group == g && l.IsPlanned(&b) })
+}
+
+// IsMain reports whether b is the main backend of a disk.
+func (b *Backend) IsMain() bool { return !b.Disk.IsZero() && b.Disk == b.ID }
+
+// IsExtra reports whether b lies in a subdirectory of a main backend.
+func (b *Backend) IsExtra() bool { return !b.Disk.IsZero() && b.Disk != b.ID }
+
+// DiskID returns the ID by which an operator knows the backend's disk.
+func (b *Backend) DiskID() foci.BackendID {
+	if b.IsExtra() {
+		return b.Disk
+	}
+	return b.ID
+}
+
+// isIdle reports whether b is a main backend that owns no token range.
+func (b *Backend) isIdle() bool { return b.IsMain() && len(b.Points) == 0 }
+
+// BackendsOn returns the backends of a disk.
+func (ms *Members) BackendsOn(disk foci.BackendID) (all []*Backend) {
+	for i := range ms.Backends {
+		if ms.Backends[i].DiskID() == disk {
+			all = append(all, &ms.Backends[i])
+		}
+	}
+	return all
+}
+
+// RecordedPlaces returns the last known places of the nodes of an automatic cluster.
+func (ms *Members) RecordedPlaces() Places {
+	places := make(Places)
+	for i := range ms.Nodes {
+		if n := &ms.Nodes[i]; n.Place.Machine != "" {
+			places[n.ID] = n.Place
+		}
+	}
+	return places
+}
+
+// hideDisks clears the fields of automatic placement in a copy of a layout. It also omits the idle backends and the
+// vacancies of disks, which older releases would reject.
+func (l *Layout) hideDisks() {
+	if slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.isIdle() }) {
+		l.pinKeepers()
+	}
+	l.Automatic = nil
+	for i := range l.Nodes {
+		l.Nodes[i].Place = Place{}
+	}
+	for i := range l.Backends {
+		l.Backends[i].DiskFields = DiskFields{}
+	}
+	l.Vacancies = slices.DeleteFunc(l.Vacancies, func(v Vacancy) bool { return !v.Disk.IsZero() })
+	draft{l}.dropUnusedBackends()
+	listed := make(map[foci.BackendID]bool, len(l.Backends))
+	for i := range l.Backends {
+		listed[l.Backends[i].ID] = true
+	}
+	l.Vacancies = slices.DeleteFunc(l.Vacancies, func(v Vacancy) bool { return v.State != Vacant && !listed[v.ID] })
+}
+
+// checkDisks validates the fields of automatic placement.
+func (v *validator) checkDisks() error {
+	isUsed := v.IsAutomatic() || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Place != Place{} }) ||
+		slices.ContainsFunc(v.Backends, func(b Backend) bool { return b.DiskFields != DiskFields{} })
+	switch {
+	case !isUsed:
+		return nil
+	case !v.Allows(feature.Assurance):
+		return foci.Errorf(foci.Invalid, "the layout has fields of automatic placement, but does not record that all nodes support it")
+	case v.IsAutomatic() && (v.Automatic.Replicas < 1 || v.Automatic.Replicas > foci.MaxGroups):
+		return foci.Errorf(foci.Invalid, "%d replicas, want 1 to %d", v.Automatic.Replicas, foci.MaxGroups)
+	}
+	nodeOf, isPlanned := make(map[foci.BackendID]foci.NodeID), make(map[foci.Group]bool)
+	for i := range v.Backends {
+		b := &v.Backends[i]
+		if b.IsMain() {
+			nodeOf[b.ID] = b.Node
+		}
+		isPlanned[b.Group] = isPlanned[b.Group] || v.IsPlanned(b)
+	}
+	for i := range v.Backends {
+		switch b := &v.Backends[i]; {
+		case b.IsExtra() && (nodeOf[b.Disk] != b.Node || b.Dir != ""):
+			return foci.Errorf(foci.Invalid, "backend %v: its node has no disk %v, or the backend has a directory of its own", b.ID, b.Disk)
+		case b.Size < 0 || b.Limit < 0 || !b.IsMain() && b.DiskFields != DiskFields{Disk: b.Disk}:
+			return foci.Errorf(foci.Invalid, "backend %v: a size is negative, or the backend has fields that only a disk can have", b.ID)
+		case isPlanned[b.Group] != v.IsPlanned(b):
+			return foci.Errorf(foci.Invalid, "backend %v: group %d is placed automatically, so it cannot have a manual backend", b.ID, b.Group)
+		}
+	}
+	return nil
+}
