@@ -17,6 +17,9 @@ type Regroup struct {
 	Since foci.Epoch `json:"since"`
 	// Done lists the backends that have done the work of the current stage.
 	Done []foci.BackendID `json:"done,omitempty"`
+	// Down, unless it is empty, limits the absent groups to the token ranges of these backends. It is immutable, and
+	// needs feature level 5.
+	Down []foci.BackendID `json:"down,omitempty"`
 }
 
 // RegroupOf returns the running change of a bucket's groups, or nil.
@@ -60,7 +63,7 @@ func (cat *Catalog) isStepping(bucket string) bool {
 // HasRegroupWork reports whether a backend still has to do the work of the current stage.
 func (cat *Catalog) HasRegroupWork(b *Backend) bool {
 	r := cat.Regroup
-	return r != nil && b != nil && slices.Contains(r.Workers(), b.Group) && !slices.Contains(r.Done, b.ID)
+	return r != nil && b != nil && !b.isIdle() && slices.Contains(r.Workers(), b.Group) && !slices.Contains(r.Done, b.ID)
 }
 
 // dropRegroup removes the running change from the layout, and gives its buckets the given groups.

@@ -17,6 +17,7 @@ type fileRegroup struct {
 	Stage    regroup.Stage `json:"stage"`
 	Since    foci.Epoch    `json:"since"`
 	Done     backendIDList `json:"done"`
+	Down     backendIDList `json:"down"`
 }
 
 type (
@@ -36,7 +37,7 @@ func (f *fileRegroup) regroup() *Regroup {
 	if f == nil {
 		return nil
 	}
-	return &Regroup{Bucket: f.Bucket, Since: f.Since, Done: f.Done, Change: regroup.Change{
+	return &Regroup{Bucket: f.Bucket, Since: f.Since, Done: f.Done, Down: f.Down, Change: regroup.Change{
 		From: f.From, Target: f.Target, Groups: f.Groups, Previous: f.Previous, Involved: f.Involved, Absent: f.Absent, Stage: f.Stage,
 	}}
 }

@@ -14,7 +14,8 @@ import (
 // ErasureEditor converts buckets to an erasure code and back, and sets the default code.
 type ErasureEditor struct {
 	base    *Layout
-	minSize int64 // minSize is the argument of [ErasureEditor.WithMinSize].
+	minSize int64            // minSize is the argument of [ErasureEditor.WithMinSize].
+	failed  []foci.BackendID // failed is the argument of [ErasureEditor.WithFailed].
 }
 
 // EditErasure returns the [ErasureEditor] whose edits start from l.
@@ -24,6 +25,12 @@ func (l *Layout) EditErasure() ErasureEditor { return ErasureEditor{base: l} }
 // StartCoding then accepts the code and the groups that a bucket already has. Zero keeps the bucket's size.
 func (ed ErasureEditor) WithMinSize(size int64) ErasureEditor {
 	ed.minSize = size
+	return ed
+}
+
+// WithFailed is like [GroupEditor.WithFailed].
+func (ed ErasureEditor) WithFailed(backends []foci.BackendID) ErasureEditor {
+	ed.failed = backends
 	return ed
 }
 
@@ -49,7 +56,7 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 	isResized := scheme.Threshold() != old.Threshold()
 	switch {
 	case isSame && old.State == erasure.Growing && sameGroups(r.Target, target) && !isResized:
-		return newDraft(ed.base).withStage(r.Redirect(target, absent, ed.base.neighbors))
+		return newDraft(ed.base).redirect(target, outage{absent, ed.failed})
 	case r != nil:
 		return nil, r.refusal(RegroupSubject(bucket))
 	case isSame && old.IsCoding() && !isResized:
@@ -67,7 +74,7 @@ func (ed ErasureEditor) StartCoding(bucket string, c record.Code, target, absent
 	if scheme.IsCoding() {
 		return next.validated()
 	}
-	return next.startRegroup(bucket, target, absent)
+	return next.startRegroup(bucket, target, outage{absent, ed.failed})
 }
 
 // StopCoding begins to turn a bucket's erasure coding off. The groups in keep expand their shards to full copies, and
@@ -83,9 +90,9 @@ func (ed ErasureEditor) StopCoding(bucket string, keep, absent []foci.Group) (*L
 	case old == nil:
 		return nil, refuse(foci.Invalid, where, "the bucket has no erasure coding", "no action is needed")
 	case r != nil && sameGroups(keep, r.Target) && !(old.State == erasure.Growing && sameGroups(keep, old.Groups)):
-		return newDraft(ed.base).withStage(r.Redirect(keep, absent, ed.base.neighbors))
+		return newDraft(ed.base).redirect(keep, outage{absent, ed.failed})
 	case r != nil && sameGroups(keep, r.From):
-		return ed.base.EditGroups().CancelRegroup(absent)
+		return ed.base.EditGroups().WithFailed(ed.failed).CancelRegroup(absent)
 	case r != nil:
 		return nil, r.refusal(where)
 	case len(keep) == 0 || !isSubset(keep, ed.base.GroupsOf(bucket)) || len(slices.Compact(sortedGroups(keep))) != len(keep):
@@ -127,11 +134,12 @@ func (ed ErasureEditor) BeginLeaving(bucket string, absent []foci.Group) (*Layou
 	}
 	next := newDraft(ed.base)
 	next.setScheme(bucket, scheme)
-	return next.startRegroup(bucket, scheme.Keep, absent)
+	return next.startRegroup(bucket, scheme.Keep, outage{absent, ed.failed})
 }
 
 // SetDefaultErasure returns a layout with another default for new buckets. A placement without a code removes the default.
-// Every request with an older epoch becomes stale, so that all S3 gateways learn of the change.
+// Every request with an older epoch becomes stale, so that all S3 gateways learn of the change. In an automatic cluster, the
+// default replicas rise to [ReplicasFor] the code.
 func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 	next := newDraft(ed.base)
 	next.DefaultErasure = nil
@@ -144,6 +152,11 @@ func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 			return nil, err
 		}
 		next.DefaultErasure = &Placement{p.Code, sortedGroups(p.Groups)}
+		if next.IsAutomatic() {
+			if err := next.wantReplicas(max(next.Automatic.Replicas, ReplicasFor(p.Code))); err != nil {
+				return nil, err
+			}
+		}
 	case len(p.Groups) > 0:
 		return nil, refuse(foci.Invalid, "default erasure code", "groups were given without a code", "change the groups of replicated buckets with foci layout groups")
 	}

@@ -9,10 +9,20 @@ import (
 )
 
 // GroupEditor changes the default groups or the groups of one bucket.
-type GroupEditor struct{ base *Layout }
+type GroupEditor struct {
+	base   *Layout
+	failed []foci.BackendID // failed is the argument of [GroupEditor.WithFailed].
+}
 
 // EditGroups returns the [GroupEditor] whose edits start from l.
-func (l *Layout) EditGroups() GroupEditor { return GroupEditor{l} }
+func (l *Layout) EditGroups() GroupEditor { return GroupEditor{base: l} }
+
+// WithFailed returns an editor for which a group is absent only in the token ranges of the given backends. It has no
+// effect in a cluster that has never been automatic.
+func (ed GroupEditor) WithFailed(backends []foci.BackendID) GroupEditor {
+	ed.failed = backends
+	return ed
+}
 
 // ChangeGroups begins to move a bucket to the target groups. An empty bucket name stands for the default
 // groups. The change does not wait for the absent groups. If the same change is already running,
@@ -20,12 +30,18 @@ func (l *Layout) EditGroups() GroupEditor { return GroupEditor{l} }
 // default groups change.
 func (ed GroupEditor) ChangeGroups(bucket string, target, absent []foci.Group) (*Layout, error) {
 	if r := ed.base.Regroup; r != nil && r.Bucket == bucket && sameGroups(r.Target, target) {
-		return newDraft(ed.base).withStage(r.Redirect(target, absent, ed.base.neighbors))
+		return newDraft(ed.base).redirect(target, outage{absent, ed.failed})
 	}
 	if err := cmp.Or(ed.base.checkNewGroups(bucket, target, absent), ed.base.checkShardsStay(bucket)); err != nil {
 		return nil, err
 	}
-	return newDraft(ed.base).startRegroup(bucket, target, absent)
+	next := newDraft(ed.base)
+	if bucket == "" {
+		if err := next.wantReplicas(len(target)); err != nil {
+			return nil, err
+		}
+	}
+	return next.startRegroup(bucket, target, outage{absent, ed.failed})
 }
 
 // CancelRegroup makes the running change return to its original groups. See [regroup.Change.Cancel].
@@ -34,7 +50,17 @@ func (ed GroupEditor) CancelRegroup(absent []foci.Group) (*Layout, error) {
 		return nil, refuse(foci.NotFound, "layout", "no change of groups is running",
 			"to reverse a finished change, change the groups again; to reverse a conversion, use foci bucket set --erasure")
 	}
-	return newDraft(ed.base).withStage(ed.base.Regroup.Cancel(absent, ed.base.neighbors))
+	next, r := newDraft(ed.base), ed.base.Regroup
+	if r.Bucket == "" { // Healing would otherwise start the change again.
+		if err := next.wantReplicas(len(r.From)); err != nil {
+			return nil, err
+		}
+		for i := range next.Backends {
+			b := &next.Backends[i]
+			b.MayLower = b.MayLower && len(r.Target) >= len(r.From)
+		}
+	}
+	return next.withStage(r.Cancel(absent, next.neighbors, next.recordOutage(outage{absent, ed.failed})...))
 }
 
 // FinishRegroupWork records that a backend has done the work of the current stage. If that completes the
@@ -70,8 +96,12 @@ func (ed GroupEditor) RecordGeneration(id foci.BackendID, generation foci.Birth)
 }
 
 // startRegroup begins a change of groups that has passed [Layout.checkNewGroups].
-func (next draft) startRegroup(bucket string, target, absent []foci.Group) (*Layout, error) {
+func (next draft) startRegroup(bucket string, target []foci.Group, o outage) (*Layout, error) {
 	from := next.GroupsOf(bucket)
+	if slices.ContainsFunc(next.Moves, next.yieldsToRegroup) {
+		next.Moves = slices.DeleteFunc(next.Moves, next.yieldsToRegroup)
+		next.dropUnusedBackends()
+	}
 	if _, known := next.Buckets[bucket]; !known && bucket != "" {
 		next.setBucket(bucket, Bucket{Groups: slices.Clone(from)})
 	}
@@ -79,7 +109,13 @@ func (next draft) startRegroup(bucket string, target, absent []foci.Group) (*Lay
 	if bucket != "" || next.hasStayingBuckets() {
 		next.Renumbered = next.Epoch
 	}
-	return next.withStage(regroup.Start(from, target, absent, next.neighbors))
+	return next.withStage(regroup.Start(from, target, o.absent, next.neighbors, next.recordOutage(o)...))
+}
+
+// redirect gives the running change another target or another outage.
+func (next draft) redirect(target []foci.Group, o outage) (*Layout, error) {
+	gaps := next.recordOutage(o)
+	return next.withStage(next.Regroup.Redirect(target, o.absent, next.neighbors, gaps...))
 }
 
 // withStage enters a new stage, unless err is set.
@@ -94,12 +130,11 @@ func (next draft) withStage(c regroup.Change, err error) (*Layout, error) {
 // advanceRegroup leaves the current stage if it is complete. It runs for every new layout, because a stage
 // can also become complete when a backend leaves the layout.
 func (next draft) advanceRegroup() {
-	done := func(g foci.Group) bool { return next.coversGroup(next.Regroup.Done, g) }
 	if r := next.Regroup; r != nil {
 		// A backend that gains token ranges or has lost its data must repeat the work after its move.
 		r.Done = slices.DeleteFunc(r.Done, next.hasMoveTo)
 	}
-	for next.Regroup != nil && next.Regroup.Ready(done) {
+	for next.Regroup != nil && next.isStageComplete() {
 		next.enterStage(next.Regroup.Advance(next.neighbors))
 	}
 }

@@ -161,7 +161,7 @@ func (l *Layout) CheckRetentionChange(name string) error {
 func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) error {
 	where, from := RegroupSubject(bucket), l.GroupsOf(bucket)
 	moving := slices.IndexFunc(l.Moves, func(m Move) bool {
-		return slices.Contains(target, m.Group) || slices.Contains(from, m.Group) && !slices.Contains(absent, m.Group)
+		return (slices.Contains(target, m.Group) || slices.Contains(from, m.Group) && !slices.Contains(absent, m.Group)) && !l.yieldsToRegroup(m)
 	})
 	switch err := checkGroups(where, target, l.groups()); {
 	case err != nil:
@@ -217,7 +217,7 @@ func (l *Layout) NeedsGeneration(b *Backend) bool {
 func (l *Layout) MustExpand(bucket string, b *Backend) bool {
 	e := l.Buckets[bucket].Erasure
 	return e != nil && b != nil && e.State == erasure.Expanding && slices.Contains(e.Keep, b.Group) && !slices.Contains(e.Done, b.ID) &&
-		!l.hasMoveTo(b.ID)
+		!l.hasMoveTo(b.ID) && !b.isIdle()
 }
 
 // MayLeave reports whether a node should call [ErasureEditor.BeginLeaving]: the bucket has expanded its shards, and no move or other change blocks the step.

@@ -101,22 +101,6 @@ func (ms *Members) GroupsForCode(c record.Code, fallback []foci.Group) []foci.Gr
 	return fallback
 }
 
-// coversGroup reports whether ids lists every backend of group g.
-func (ms *Members) coversGroup(ids []foci.BackendID, g foci.Group) bool {
-	return !slices.ContainsFunc(ms.Backends, func(b Backend) bool { return b.Group == g && !slices.Contains(ids, b.ID) })
-}
-
-// neighbors implements [regroup.Neighbors].
-func (ms *Members) neighbors(a, b foci.Group) bool {
-	nodes := make(map[foci.NodeID]bool)
-	for i := range ms.Backends {
-		if ms.Backends[i].Group == a {
-			nodes[ms.Backends[i].Node] = true
-		}
-	}
-	return slices.ContainsFunc(ms.Backends, func(other Backend) bool { return other.Group == b && nodes[other.Node] })
-}
-
 // hasNodeOf reports whether two layouts share a node. It distinguishes clusters
 // of the same name whose layouts have no lineage.
 func (ms *Members) hasNodeOf(other *Members) bool {

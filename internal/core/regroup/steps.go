@@ -10,25 +10,36 @@ import (
 // Neighbors reports whether two groups have backends on the same node. It may be nil.
 type Neighbors func(a, b foci.Group) bool
 
-// Start returns the first state of a change. It fails with NoQuorum if too many groups are absent.
-func Start(from, target, absent []foci.Group, near Neighbors) (Change, error) {
-	return Change{From: union(from), Groups: union(from)}.Redirect(target, absent, near)
+// Gap lists the absent groups of one token range. If a disk holds ranges of several groups, one failure makes all of
+// these groups absent, but each in other ranges. The invariants only have to hold within each range.
+type Gap []foci.Group
+
+// In returns the change as it applies to a token range.
+func (c Change) In(gap Gap) *Change {
+	c.Absent = gap
+	return &c
+}
+
+// Start returns the first state of a change. It fails with NoQuorum if too many groups are absent in some token range.
+// Without gaps, the groups are absent in all ranges.
+func Start(from, target, absent []foci.Group, near Neighbors, gaps ...Gap) (Change, error) {
+	return Change{From: union(from), Groups: union(from)}.Redirect(target, absent, near, gaps...)
 }
 
 // Redirect gives a change another target or other absent groups. It undoes the last step if the set is
 // unsettled and that step is unwanted or cannot be completed. It fails like [Start].
-func (c Change) Redirect(target, absent []foci.Group, near Neighbors) (Change, error) {
+func (c Change) Redirect(target, absent []foci.Group, near Neighbors, gaps ...Gap) (Change, error) {
 	c.Target, c.Absent, c.Involved = union(target), union(absent), union(c.Involved, c.From, target)
 	switch g, joined := c.Stepped(); {
 	case g == 0:
 		if c = c.nextStep(near); c.Stage == CatchUp {
 			c.Stage = Copy
 		}
-	case c.Unsettled() != 0 && (joined != slices.Contains(c.Target, g) || c.blocked()):
+	case c.Unsettled() != 0 && (joined != slices.Contains(c.Target, g) || c.blocked(gaps)):
 		c = c.stepTo(c.Previous)
 	}
 	for later := c; later.Stage != Finished; later = later.Advance(near) {
-		if later.blocked() {
+		if later.blocked(gaps) {
 			return c, &foci.Error{
 				Kind: foci.NoQuorum, Fix: "start the nodes that are down, or choose other groups",
 				Msg: fmt.Sprintf("the change from groups %v to %v cannot finish while groups %v are down", c.Groups, c.Target, c.Absent),
@@ -39,12 +50,12 @@ func (c Change) Redirect(target, absent []foci.Group, near Neighbors) (Change, e
 }
 
 // Cancel redirects a change to its original groups. Absent groups that have already left do not return.
-func (c Change) Cancel(absent []foci.Group, near Neighbors) (Change, error) {
+func (c Change) Cancel(absent []foci.Group, near Neighbors, gaps ...Gap) (Change, error) {
 	target := without(c.From, without(absent, c.Groups))
 	if len(target) == 0 {
 		target = c.Groups
 	}
-	return c.Redirect(target, absent, near)
+	return c.Redirect(target, absent, near, gaps...)
 }
 
 // Advance returns the state that follows a complete stage.
@@ -97,7 +108,10 @@ func (c Change) stepTo(groups []foci.Group) Change {
 }
 
 // blocked reports whether the current stage needs an absent group.
-func (c *Change) blocked() bool {
+func (c *Change) blocked(gaps []Gap) bool {
+	if len(gaps) > 0 {
+		return slices.ContainsFunc(gaps, func(gap Gap) bool { return c.In(gap).blocked(nil) })
+	}
 	present, workers := len(without(c.Groups, c.Absent)), c.Workers()
 	if len(c.Previous) == 0 { // A copy needs every joining group and n−q+1 sources.
 		return len(without(workers, c.Absent)) < len(workers) || 2*present < len(c.Groups)

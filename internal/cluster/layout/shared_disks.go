@@ -1,0 +1,148 @@
+package layout
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/foci-store/foci"
+)
+
+// groupPair holds two groups in ascending order.
+type groupPair [2]foci.Group
+
+func pairOf(a, b foci.Group) groupPair { return groupPair{min(a, b), max(a, b)} }
+
+// hasDisks reports whether automatic placement has placed some backend. One failure can then leave every group incomplete.
+func (ms *Members) hasDisks() bool {
+	return slices.ContainsFunc(ms.Backends, func(b Backend) bool { return b.IsMain() })
+}
+
+// rangesByOwner returns the token ranges that each backend owns.
+func (ms *Members) rangesByOwner() map[foci.BackendID][]TokenRange {
+	byGroup, owned := make(map[foci.Group][]TokenRange), make(map[foci.BackendID][]TokenRange)
+	for i := range ms.Backends {
+		b := &ms.Backends[i]
+		for _, p := range b.Points {
+			byGroup[b.Group] = append(byGroup[b.Group], TokenRange{From: p, Owner: b.ID})
+		}
+	}
+	for _, all := range byGroup {
+		slices.SortFunc(all, func(a, b TokenRange) int { return cmp.Compare(a.From, b.From) })
+		for i, a := range all {
+			a.End = all[(i+1)%len(all)].From
+			owned[a.Owner] = append(owned[a.Owner], a)
+		}
+	}
+	return owned
+}
+
+// byLeavingShare sorts groups in place, so that the groups with the most data on leaving disks come last.
+func (ms *Members) byLeavingShare(groups []foci.Group) []foci.Group {
+	owned, leaving := ms.rangesByOwner(), make(map[foci.Group]float64)
+	for i := range ms.Backends {
+		if !ms.Backends[i].Leaving {
+			continue
+		}
+		for _, b := range ms.BackendsOn(ms.Backends[i].ID) {
+			for _, a := range owned[b.ID] {
+				leaving[b.Group] += a.onRing().Fraction()
+			}
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b foci.Group) int { return cmp.Compare(leaving[a], leaving[b]) })
+	return groups
+}
+
+// sharedDisks returns the disks on which two groups have the same token range. A moving range counts for its old and
+// its new owner, because the move may still be canceled or undone.
+func (l *Layout) sharedDisks() map[groupPair][]foci.BackendID {
+	held := l.rangesByOwner()
+	for _, m := range l.Moves {
+		for _, a := range m.TokenRanges {
+			if m.Switched == 0 {
+				held[m.To] = append(held[m.To], a)
+			} else if a.Owner != m.To {
+				held[a.Owner] = append(held[a.Owner], a)
+			}
+		}
+	}
+	shared, byDisk := make(map[groupPair][]foci.BackendID), make(map[foci.BackendID][]*Backend)
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		for _, other := range byDisk[b.DiskID()] {
+			if pair := pairOf(b.Group, other.Group); b.Group != other.Group && overlap(ringRanges(held[b.ID]), ringRanges(held[other.ID])) {
+				shared[pair] = append(shared[pair], b.DiskID())
+			}
+		}
+		byDisk[b.DiskID()] = append(byDisk[b.DiskID()], b)
+	}
+	return shared
+}
+
+// disjointSets returns the sets of groups that must keep each token range on different disks.
+//
+// While a bucket changes from or to a single replica, that replica's group may share disks with the other groups. The
+// bucket survives no failure at one end of such a change anyway, and three disks could not make the change otherwise.
+func (l *Layout) disjointSets() [][]foci.Group {
+	sets := make(map[uint32][]foci.Group)
+	add := func(groups []foci.Group) { sets[setNumber(groups)] = groups }
+	add(l.DefaultGroups)
+	if l.DefaultErasure != nil {
+		add(l.DefaultErasure.Groups)
+	}
+	for _, b := range l.Buckets {
+		if !slices.Equal(b.Groups, l.DefaultGroups) {
+			add(b.Groups)
+		}
+		if b.Creating != nil {
+			add(b.Creating.Groups)
+		}
+	}
+	if r := l.Regroup; r != nil {
+		add(r.Target)
+		// After a cancellation, the former target is the only part of Involved that is not in From.
+		isSingle := len(r.From) == 1 || len(r.Target) == 1 || len(without(r.Involved, slices.Concat(r.From, r.Target))) == 1
+		if !isSingle {
+			for _, step := range l.Forecast().RemainingSets() {
+				add(step)
+			}
+		}
+	}
+	return slices.SortedFunc(maps.Values(sets), slices.Compare)
+}
+
+// checkSharedDisks fails if the next layout would put two replicas or shards of an object on one planned disk. It ignores
+// the cases that l already has, so that the planner can repair them.
+func (l *Layout) checkSharedDisks(next *Layout) error {
+	if !next.IsAutomatic() || !slices.ContainsFunc(next.Backends, func(b Backend) bool { return b.IsExtra() }) {
+		return nil
+	}
+	added := next.collisions()
+	if len(added) == 0 {
+		return nil
+	}
+	known := l.collisions()
+	for _, pair := range slices.SortedFunc(maps.Keys(added), func(a, b groupPair) int { return slices.Compare(a[:], b[:]) }) {
+		for _, disk := range added[pair] {
+			if !slices.Contains(known[pair], disk) {
+				return refuse(foci.Invalid, next.name(disk), fmt.Sprintf("the disk would hold two replicas or shards of the same objects, in groups %d and %d", pair[0], pair[1]),
+					"use --replicas or --erasure without --groups, so that Foci chooses the disks")
+			}
+		}
+	}
+	return nil
+}
+
+// collisions returns the part of [Layout.sharedDisks] in which some bucket uses both groups.
+func (l *Layout) collisions() map[groupPair][]foci.BackendID {
+	shared := l.sharedDisks()
+	if len(shared) > 0 {
+		sets := l.disjointSets()
+		maps.DeleteFunc(shared, func(pair groupPair, _ []foci.BackendID) bool {
+			return !slices.ContainsFunc(sets, func(set []foci.Group) bool { return isSubset(pair[:], set) })
+		})
+	}
+	return shared
+}
