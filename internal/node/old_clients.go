@@ -182,3 +182,9 @@ func checkListed(in *mesh.Incoming, keys []wire.Listed) error {
 	}
 	return nil
 }
+
+// hasOldPeers reports whether a connected process counts complete groups instead of token ranges.
+func (e *env) hasOldPeers() bool {
+	p := e.peer.Load()
+	return p != nil && feature.OfPeer(p.OldestProtocol()) < feature.Assurance
+}

@@ -128,7 +128,7 @@ func (o *outlook) readings(l *layout.Snapshot, hour int64) map[foci.Group]growth
 	all, keepsHistory := map[foci.Group]growth.Reading{}, o.keepsHistory(l, s.Backends)
 	for i := range s.Backends {
 		b, lb := &s.Backends[i], l.Backend(s.Backends[i].ID)
-		if lb == nil || b.NotReady != "" {
+		if lb == nil || b.NotReady != "" || lb.Group == layout.SpareGroup {
 			continue
 		}
 		r := all[lb.Group]
@@ -173,13 +173,27 @@ func (o *outlook) updateRates() {
 	}
 	rates := map[foci.BackendID]int64{}
 	for _, b := range l.BackendsOf(o.self) {
-		h := o.histories[b.Group]
-		if perDay, known := h.PerDay(); known {
+		if perDay, known := o.growthOf(l, b); known {
 			rates[b.ID] = int64(perDay * ringShare(l, b))
 		}
 	}
 	o.epoch = l.Epoch
 	o.rates.Store(&rates)
+}
+
+// growthOf returns the daily growth of a backend's group. The planner can give the node a group that it has never
+// observed. A group with the same buckets then stands in, so that the disk's forecast does not omit the new backend.
+func (o *outlook) growthOf(l *layout.Snapshot, b *layout.Backend) (perDay float64, known bool) {
+	own := o.histories[b.Group]
+	if perDay, known = own.PerDay(); known || !l.IsPlanned(b) {
+		return perDay, known
+	}
+	for g, h := range o.histories {
+		if rate, ok := h.PerDay(); ok && slices.Equal(l.SharedSets(g, g), l.SharedSets(b.Group, b.Group)) {
+			perDay, known = max(perDay, rate), true
+		}
+	}
+	return perDay, known
 }
 
 // addTo completes a report that already lists the backends.
@@ -190,18 +204,22 @@ func (o *outlook) addTo(s *report.NodeReport) {
 	if d := o.directory.Load(); d != nil {
 		s.Directory = *d
 	}
-	rates := o.rates.Load()
-	if rates == nil {
+	l, rates := o.layout.Load(), cmp.Or(o.rates.Load(), new(map[foci.BackendID]int64))
+	if l == nil {
 		return
 	}
-	keepsHistory := o.keepsHistory(o.layout.Load(), s.Backends)
+	keepsHistory := o.keepsHistory(l, s.Backends)
 	for i := range s.Backends {
 		b := &s.Backends[i]
+		if lb := l.Backend(b.ID); lb != nil {
+			b.DiskID = lb.Disk
+		}
 		space := o.admin.backends.find(b.ID).space()
 		if b.NotReady != "" || space.Total == 0 {
 			continue
 		}
-		b.Growth = report.GrowthReport{Device: space.ID, Free: space.Free}
+		b.Growth = report.GrowthReport{Device: space.ID, Free: space.Free, Total: space.Total}
+		b.Growth.Limited = !b.DiskID.IsZero() && l.Backend(b.DiskID).Limit > 0
 		b.Growth.PerDay, b.Growth.Known = (*rates)[b.ID]
 		if !keepsHistory {
 			b.Growth.Reclaimable = b.GarbageBytes

@@ -65,6 +65,8 @@ func (r *readiness) unready(describe func() report.NodeReport) string {
 	switch why := ownTrouble(l, &s, r.isBroken); {
 	case why != "":
 		return why
+	case !reaches && l.IsAutomatic():
+		return "too few nodes are reachable"
 	case !reaches:
 		return "too few groups are reachable"
 	case !compared:
@@ -94,7 +96,7 @@ func ownTrouble(l *layout.Snapshot, s *report.NodeReport, isBroken func(foci.Bac
 			why = "a disk is hung"
 		case b.NotReady != "":
 			why = "a backend is not ready"
-		case isRefill(l.MoveTo(b.ID)):
+		case hasLostData(l, b.ID):
 			why = "a backend is being refilled"
 		case b.ReadOnly != "" && isBroken(b.ID):
 			why = "a backend takes no writes"
@@ -110,6 +112,13 @@ func ownTrouble(l *layout.Snapshot, s *report.NodeReport, isBroken func(foci.Bac
 		}
 	}
 	return ""
+}
+
+// hasLostData reports whether a backend is being refilled. With automatic placement, all nodes rebuild a part of a dead
+// node's data together, so only the loss of the backend's own data counts there (rule 2).
+func hasLostData(l *layout.Snapshot, id foci.BackendID) bool {
+	m := l.MoveTo(id)
+	return isRefill(m) && (!m.Birth.IsZero() || !l.IsPlanned(l.Backend(id)))
 }
 
 // isRefill reports whether a move restores replicas that its group has lost. The move may be nil.
@@ -159,22 +168,23 @@ func (r *readiness) noteQuorum() {
 	r.lastQuorum.Store(&now)
 }
 
-// hasQuorum reports whether a quorum of the default groups has a backend on a reachable node.
+// hasQuorum reports whether some token range has a quorum of the default groups on reachable nodes. Counting groups
+// would be wrong, because one node can have backends in all groups. Requiring every range would break rule 2.
 func hasQuorum(l *layout.Snapshot, reaches func(foci.NodeID) bool) bool {
-	groups := l.GroupsOf("")
-	return len(groups)-len(unreachedGroups(l, reaches)) >= foci.Quorum.Need(len(groups))
-}
-
-// unreachedGroups returns the default groups in which no owner of a token range is on a reachable node.
-func unreachedGroups(l *layout.Snapshot, reaches func(foci.NodeID) bool) []foci.Group {
-	left := slices.Clone(l.GroupsOf(""))
-	for i := range l.Backends {
-		b := &l.Backends[i]
-		if at := slices.Index(left, b.Group); at >= 0 && len(b.Points) > 0 && reaches(b.Node) {
-			left = slices.Delete(left, at, at+1)
-		}
+	groups, reached := l.GroupsOf(""), map[foci.NodeID]bool{}
+	for _, id := range l.NodeIDs() {
+		reached[id] = reaches(id)
 	}
-	return left
+	hasQuorumAt := func(p layout.Point) bool {
+		owners := 0
+		for _, g := range groups {
+			if o, ok := l.Ring.OwnerAt(g, uint64(p)); ok && reached[o.Node] {
+				owners++
+			}
+		}
+		return owners >= foci.Quorum.Need(len(groups))
+	}
+	return slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return reached[b.Node] && slices.ContainsFunc(b.Points, hasQuorumAt) })
 }
 
 // watchQuorum records when the node reaches a quorum, until ctx ends. It sends requests only while the direct links
@@ -187,17 +197,16 @@ func (r *readiness) watchQuorum(ctx context.Context) {
 	}
 }
 
-// hasRelayedQuorum sends a request to the nodes of the groups that have no direct link. Only a response proves that a
+// hasRelayedQuorum sends a request to the nodes of the default groups that have no direct link. Only a response proves that a
 // relay reaches a node.
 func (r *readiness) hasRelayedQuorum(ctx context.Context, l *layout.Snapshot) bool {
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
-	unreached := unreachedGroups(l, r.layouts.isUp)
 	responded := map[foci.NodeID]*atomic.Bool{}
 	var requests sync.WaitGroup
 	for i := range l.Backends {
 		b := &l.Backends[i]
-		if responded[b.Node] != nil || !slices.Contains(unreached, b.Group) {
+		if responded[b.Node] != nil || r.layouts.isUp(b.Node) || !slices.Contains(l.GroupsOf(""), b.Group) {
 			continue
 		}
 		ok := new(atomic.Bool)

@@ -37,7 +37,7 @@ func (ad *adminService) describe(s *report.NodeReport) {
 	if err := ad.guard.divergence(); err != nil {
 		s.NotVoting, s.DiskEpoch = err.Error(), ad.guard.missingEpoch()
 	}
-	s.Unlinked = ad.unlinkedNodes()
+	s.Unlinked, s.HasOldPeers = ad.unlinkedNodes(), ad.hasOldPeers()
 	s.SealingKeys = ad.cfg.Auth.Keys().PublicSealingKeys(time.Now())
 	s.SealingKey = s.SealingKeys[0]
 	if err := ad.home.Refusal(); err != nil {

@@ -41,9 +41,12 @@ func (p *Point) UnmarshalText(t []byte) error {
 // backends are all idle.
 func (ms *Members) ringBackends() []ring.Backend {
 	out, groups := make([]ring.Backend, 0, len(ms.Backends)), ms.groups()
+	places := ms.RecordedPlaces()
 	for i := range ms.Backends {
 		if b := &ms.Backends[i]; groups[b.Group] {
-			out = append(out, b.onRing())
+			member := b.onRing()
+			member.Site = ring.Site{Disk: b.Disk, Machine: places[b.Node].Machine, Zone: places[b.Node].Zone}
+			out = append(out, member)
 		}
 	}
 	return out

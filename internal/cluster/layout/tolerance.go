@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -46,12 +47,14 @@ func (t Tolerance) BelowInPlaces(o Tolerance) bool {
 	return t.Machines < o.Machines || t.Zones < o.Zones || t.DataMachines < o.DataMachines || t.DataZones < o.DataZones
 }
 
-// Health describes the backends' hardware. The zero value means that each backend works and has its own disk,
-// and that each node has its own machine.
+// Health describes the backends' hardware. The zero value means that each backend works, and that backends share
+// only the disks, machines and zones that the layout records.
 type Health struct {
 	Failed map[foci.BackendID]bool
 	Disks  map[foci.BackendID]uint64 // Disks has the same nonzero value for the backends that share a disk.
 	Places Places
+	// Merging lists the token ranges in which a working backend is out of quorum.
+	Merging map[foci.BackendID][]TokenRange
 }
 
 // Tolerance returns how many failures a replicated bucket on the given groups survives.
@@ -89,7 +92,7 @@ func (bs Buckets) StatedTolerance(bucket string, objects, defaults Tolerance) To
 func (s *Snapshot) BucketTolerance(bucket string, h Health, incomplete []foci.BackendID) Tolerance {
 	holders, needed := s.ContentHolders(bucket)
 	working := toleranceFor(s.Ring, holders, needed, needed, h)
-	lacking := Health{Failed: map[foci.BackendID]bool{}, Disks: h.Disks, Places: h.Places}
+	lacking := Health{Failed: map[foci.BackendID]bool{}, Disks: h.Disks, Places: h.Places, Merging: h.Merging}
 	maps.Copy(lacking.Failed, h.Failed)
 	for _, id := range incomplete {
 		lacking.Failed[id] = true
@@ -104,28 +107,20 @@ func (s *Snapshot) BucketTolerance(bucket string, h Health, incomplete []foci.Ba
 // toleranceFor counts the tolerated failures. The quorum argument is the number of groups that must remain for Nodes and Disks,
 // and the data argument is the number of groups that must remain for DataNodes and DataDisks.
 func toleranceFor(owners *ring.Ring, groups []foci.Group, quorum, data int, h Health) Tolerance {
-	type disk struct {
-		id      uint64
-		backend foci.BackendID // backend is set if the disk is unknown.
-	}
+	working := h.domainsOf(owners, groups)
 	worst := UniformTolerance(len(groups))
 	worst.MachinesKnown, worst.ZonesKnown = h.Places.known()
-	var machines, zones []Domain
-	var nodes []foci.NodeID
-	var disks []disk
-	for r := range owners.Ranges() {
+	var nodes, disks, machines, zones []int
+	measure := func(token uint64) {
 		nodes, disks, machines, zones = nodes[:0], disks[:0], machines[:0], zones[:0]
 		for _, g := range groups {
-			o, ok := owners.OwnerAt(g, r.From)
-			if !ok || h.Failed[o.Backend] {
+			o, _ := owners.OwnerAt(g, token)
+			d := working[o.Backend]
+			if d == nil || slices.ContainsFunc(d.out, func(r ring.TokenRange) bool { return r.First <= token && token <= r.Last }) {
 				continue
 			}
-			d := disk{id: h.Disks[o.Backend]}
-			if d.id == 0 {
-				d.backend = o.Backend
-			}
-			nodes, disks = append(nodes, o.Node), append(disks, d)
-			machines, zones = append(machines, h.Places.MachineOf(o.Node)), append(zones, h.Places.ZoneOf(o.Node))
+			nodes, disks = append(nodes, d.node), append(disks, d.disk)
+			machines, zones = append(machines, d.machine), append(zones, d.zone)
 		}
 		var t Tolerance
 		t.Nodes, t.DataNodes = spare(nodes, quorum, data)
@@ -134,12 +129,59 @@ func toleranceFor(owners *ring.Ring, groups []foci.Group, quorum, data int, h He
 		t.Zones, t.DataZones = spare(zones, quorum, data)
 		worst = worst.Min(t)
 	}
+	for r := range owners.Ranges() {
+		measure(r.From)
+	}
+	for _, d := range working {
+		for _, r := range d.out { // Such a range need not start at a point of the ring.
+			measure(r.First)
+		}
+	}
 	return worst
+}
+
+// domains numbers the failure domains of a backend.
+type domains struct {
+	node, disk, machine, zone int
+	out                       []ring.TokenRange // out lists the ranges in which the backend counts as failed.
+}
+
+// domainsOf returns the failure domains of the working backends of some groups. The ring supplies the facts that h lacks.
+func (h Health) domainsOf(owners *ring.Ring, groups []foci.Group) map[foci.BackendID]*domains {
+	diskOf := func(id foci.BackendID) foci.BackendID { return cmp.Or(owners.SiteOf(id).Disk, id) }
+	devices := map[foci.BackendID]uint64{} // A new backend has no report yet, but another backend of its disk may have one.
+	for id, device := range h.Disks {
+		devices[diskOf(id)] = max(devices[diskOf(id)], device)
+	}
+	numbers := map[any]int{}
+	number := func(domain any) int {
+		numbers[domain] = cmp.Or(numbers[domain], len(numbers)+1)
+		return numbers[domain]
+	}
+	all, places := map[foci.BackendID]*domains{}, Places{}
+	for _, g := range groups {
+		for o := range owners.Shares(g) {
+			if h.Failed[o.Backend] {
+				continue
+			}
+			site := owners.SiteOf(o.Backend)
+			places[o.Node] = cmp.Or(h.Places[o.Node], Place{Machine: site.Machine, Zone: site.Zone})
+			d := &domains{
+				node: number(o.Node), disk: number(diskOf(o.Backend)), machine: number(places.MachineOf(o.Node)), zone: number(places.ZoneOf(o.Node)),
+				out: ringRanges(h.Merging[o.Backend]),
+			}
+			if device := devices[diskOf(o.Backend)]; device != 0 {
+				d.disk = number(device)
+			}
+			all[o.Backend] = d
+		}
+	}
+	return all
 }
 
 // spare returns how many places can fail, in the worst case, and still leave the numbers of replicas that the
 // arguments quorum and data give. The places argument lists the node, disk, machine or zone of each replica.
-func spare[T comparable](places []T, quorum, data int) (forQuorum, forData int) {
+func spare(places []int, quorum, data int) (forQuorum, forData int) {
 	replicas := append(make([]int, 0, foci.MaxGroups), make([]int, len(places))...)
 	for _, p := range places {
 		replicas[slices.Index(places, p)]++

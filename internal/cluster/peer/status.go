@@ -120,3 +120,6 @@ type (
 	// RouteCounters count a process's messages about routes.
 	RouteCounters = membership.RouteCounters
 )
+
+// OldestProtocol returns the lowest protocol version of any process that is connected to this process, or 0.
+func (p *Peer) OldestProtocol() uint16 { return p.mesh.OldestProtocol() }

@@ -30,6 +30,14 @@ type Backend struct {
 	Group  foci.Group
 	Weight uint32   // 1..MaxWeight; a backend's load is proportional to its weight
 	Points []uint64 // in any order
+	Site   Site
+}
+
+// Site names the hardware that a backend shares with other backends. A zero field is unknown. Ownership does not
+// depend on sites, but the failures that a token range survives do.
+type Site struct {
+	Disk          foci.BackendID
+	Machine, Zone string
 }
 
 // MaxWeight is the highest weight of a backend. At one unit of weight per GiB, it corresponds to a
@@ -45,7 +53,11 @@ type Owner struct {
 // Ring is an immutable snapshot of the points of all groups.
 type Ring struct {
 	circles []circle // one circle for each group
+	sites   map[foci.BackendID]Site
 }
+
+// SiteOf returns the site of a backend.
+func (r *Ring) SiteOf(id foci.BackendID) Site { return r.sites[id] }
 
 // circle is the complete ring of one group.
 type circle struct {
@@ -68,15 +80,18 @@ func New(backends []Backend) (*Ring, error) {
 	if len(backends) > foci.MaxBackends {
 		return nil, foci.Errorf(foci.TooLarge, "the ring has %d backends, want at most %d", len(backends), foci.MaxBackends)
 	}
-	byGroup := make(map[foci.Group][]*Backend)
+	byGroup, sites := make(map[foci.Group][]*Backend), make(map[foci.BackendID]Site)
 	for i := range backends {
 		b := &backends[i]
 		if err := b.check(); err != nil {
 			return nil, err
 		}
 		byGroup[b.Group] = append(byGroup[b.Group], b)
+		if b.Site != (Site{}) {
+			sites[b.ID] = b.Site
+		}
 	}
-	r := &Ring{circles: make([]circle, 0, len(byGroup))}
+	r := &Ring{circles: make([]circle, 0, len(byGroup)), sites: sites}
 	for g, members := range byGroup {
 		c, err := newCircle(g, members)
 		if err != nil {

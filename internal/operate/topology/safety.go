@@ -2,6 +2,7 @@ package topology
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -16,9 +17,9 @@ type Safety struct {
 	// Tolerance has the lowest count of any bucket for each kind of failure. The counts are never negative. They are
 	// lower bounds on the further failures after which every acknowledged write can still be read.
 	Tolerance layout.Tolerance
-	// Disks counts the backends that own a part of a ring, and Working counts those that serve all of their objects.
+	// Disks counts the disks of the layout, and Working counts those that serve all of their objects.
 	Disks, Working int
-	// Reduced reports that such a backend has failed, rejects writes, or is known to lack data.
+	// Reduced reports that a disk with data has failed, rejects writes, or is known to lack data.
 	Reduced bool
 }
 
@@ -41,16 +42,7 @@ func (s *ClusterState) Safety(disks map[foci.BackendID]uint64) Safety {
 		}
 		all.Tolerance = all.Tolerance.Min(t)
 	}
-	for g := range s.Layout.Ring.Groups() {
-		for owner := range s.Layout.Ring.Shares(g) {
-			h := c.handicaps[owner.Backend]
-			all.Disks++
-			if h&(unavailable|merging) == 0 {
-				all.Working++
-			}
-			all.Reduced = all.Reduced || h != 0 || c.damaged[owner.Backend]
-		}
-	}
+	c.countDisks(&all)
 	for i := range s.Nodes { // A node of an old release may share its machine with any other node.
 		if n := &s.Nodes[i]; n.Node != nil && len(n.Node.Backends) > 0 {
 			all.Tolerance.MachinesKnown = all.Tolerance.MachinesKnown && n.Node.Machine != ""
@@ -58,6 +50,33 @@ func (s *ClusterState) Safety(disks map[foci.BackendID]uint64) Safety {
 		}
 	}
 	return all
+}
+
+// countDisks sets the fields Disks, Working and Reduced.
+func (c *safetyCheck) countDisks(all *Safety) {
+	l, isOut := c.Layout, map[foci.BackendID]bool{}
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		h, isIdle := c.handicaps[b.ID], !b.Disk.IsZero() && len(b.Points) == 0
+		if isIdle && b.IsExtra() { // The node may not have created the backend yet.
+			continue
+		}
+		isOut[b.DiskID()] = isOut[b.DiskID()] || h&(unavailable|lagging) != 0
+		if !isIdle && (c.damaged[b.ID] || h != 0 && (h != takingOver || c.rebuilds(l.MoveTo(b.ID)))) {
+			all.Reduced = true
+		}
+	}
+	all.Disks = len(isOut)
+	for _, out := range isOut {
+		if !out {
+			all.Working++
+		}
+	}
+}
+
+// rebuilds reports whether a move restores lost replicas. Any other move leaves the old owners' copies in place.
+func (c *safetyCheck) rebuilds(m *layout.Move) bool {
+	return slices.ContainsFunc(m.TokenRanges, func(r layout.TokenRange) bool { return r.Owner == m.To || c.handicaps[r.Owner]&unavailable != 0 })
 }
 
 // HasQuorum reports whether enough backends respond for every object of a bucket, or of the default groups if bucket is empty.

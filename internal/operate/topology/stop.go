@@ -62,12 +62,15 @@ type handicap uint8
 
 const (
 	unavailable handicap = 1 << iota // unavailable means that the backend is down, has failed or is being refilled.
-	merging                          // merging means that the backend is out of quorum for some of its token ranges or objects.
+	takingOver                       // takingOver means that the backend is out of quorum for the token ranges of its move.
+	lagging                          // lagging means that the backend is out of quorum for unknown token ranges or objects.
 	readOnly
 	incomplete // incomplete means that the backend lacks shards.
 	damaged    // damaged means that the backend has damaged records, which another backend may have intact.
 	keyless    // keyless means that the backend's node lacks a master key.
 	stopping
+
+	merging = takingOver | lagging
 )
 
 // stopCheck is one call of [ClusterState.CheckStop].
@@ -85,7 +88,8 @@ type stopCheck struct {
 // CheckStop decides whether every token range of every bucket, and of the default groups, keeps a quorum and enough
 // shards without the given nodes, and whether the keepers keep their majority.
 //
-// The check errs towards no: a backend that is out of quorum for some token ranges counts as out of quorum for all.
+// The check errs towards no: a manually placed backend that is out of quorum for some token ranges counts as out of
+// quorum for all.
 func (s *ClusterState) CheckStop(nodes []foci.NodeID) (*StopVerdict, error) {
 	final, err := s.Layout.Forecast().Ring()
 	if err != nil {
@@ -161,6 +165,9 @@ func handicapOf(l *layout.Snapshot, b *layout.Backend, n *client.NodeReport) (ha
 		return unavailable, node + " is out of quorum"
 	}
 	name := "backend " + b.ID.Short() + " of " + node
+	if l.IsPlanned(b) {
+		name = "disk " + b.Disk.Short() + " of " + node
+	}
 	at := slices.IndexFunc(n.Backends, func(r client.BackendReport) bool { return r.ID == b.ID })
 	if at < 0 || n.Backends[at].NotReady != "" || n.Backends[at].Hung {
 		return unavailable, name + " is not ready"
@@ -170,18 +177,22 @@ func handicapOf(l *layout.Snapshot, b *layout.Backend, n *client.NodeReport) (ha
 		move = n.Moves[i] // The node may have a newer layout.
 	}
 	m, r := l.MoveTo(b.ID), &n.Backends[at]
+	var h handicap
+	var cause string
 	switch {
 	case move.Stuck && move.Merging:
 		return unavailable, "the move to " + name + " is stuck (see foci doctor)"
 	case move.Lost || m != nil && !m.Birth.IsZero():
 		return unavailable, name + " is being refilled"
+	case l.IsPlanned(b) && n.Epoch <= l.Epoch: // Most disks can be merging at once, each in different ranges.
+		if m != nil && m.Switched != 0 {
+			h, cause = takingOver, name+" is taking over token ranges"
+		}
 	case move.Merging || m != nil && m.Switched != 0:
 		return merging, name + " is taking over token ranges"
 	}
-	var h handicap
-	var cause string
 	if r.MissingShards > r.LostRecords { // A record that is beyond repair does not depend on the stopping nodes.
-		h, cause = incomplete, name+" is rebuilding shards"
+		h, cause = h|incomplete, name+" is rebuilding shards"
 	}
 	// An older release does not report which records are irreparable, so one lost object would block its upgrade forever.
 	if r.Damaged > r.Irreparable && feature.OfPeer(n.Protocols.Max) >= feature.Assurance {
@@ -219,9 +230,13 @@ func byPlacement(l *layout.Snapshot) (all [][]string) {
 
 // without returns the health in which the backends with any of the given handicaps have failed.
 func (c *stopCheck) without(mask handicap) layout.Health {
-	h := layout.Health{Failed: map[foci.BackendID]bool{}}
+	h := layout.Health{Failed: map[foci.BackendID]bool{}, Merging: map[foci.BackendID][]layout.TokenRange{}}
 	for id, has := range c.handicaps {
-		h.Failed[id] = has&mask != 0
+		if has&mask == takingOver {
+			h.Merging[id] = c.Layout.MoveTo(id).TokenRanges
+		} else if has&mask != 0 {
+			h.Failed[id] = true
+		}
 	}
 	return h
 }
@@ -262,11 +277,11 @@ func (c *stopCheck) checkPlacement(buckets []string) {
 	default:
 		return
 	}
-	subject := layout.RegroupSubject(bucket)
+	subject := Subject(l.IsAutomatic(), bucket)
 	if bucket != "" && len(buckets) > 1 {
 		subject = fmt.Sprintf("%s and %d more", subject, len(buckets)-1)
 	}
-	if healthy := l.TargetOf(bucket).ToleranceOn(c.finalRing, c.without(stopping)); min(healthy.Nodes, healthy.DataNodes) < 0 {
+	if c.isAlwaysNeeded(l.TargetOf(bucket)) {
 		c.permanent = true
 		c.verdict.Reasons = append(c.verdict.Reasons, subject+" would have "+loss+" even in a healthy cluster")
 		return
@@ -276,6 +291,24 @@ func (c *stopCheck) checkPlacement(buckets []string) {
 		c.markNeeded(c.works(bucket))
 	}
 	c.explain(bucket, slices.Concat(sets...), out)
+}
+
+// isAlwaysNeeded reports whether a placement needs the stopping nodes even in a healthy cluster.
+func (c *stopCheck) isAlwaysNeeded(p layout.Placement) bool {
+	l, spare := c.Layout, len(p.Groups)-max(foci.Quorum.Need(len(p.Groups)), int(p.Code.Data))
+	if len(l.Moves) > 0 && l.IsPlannedGroup(p.Groups[0]) { // Further rounds of moves may spread the ranges over the nodes.
+		holders := map[foci.NodeID]bool{}
+		for i := range l.Backends {
+			if b := &l.Backends[i]; b.IsMain() && !b.Leaving {
+				holders[b.Node] = true
+			}
+		}
+		if len(c.stopped)*len(p.Groups) <= spare*len(holders) {
+			return false
+		}
+	}
+	healthy := p.ToleranceOn(c.finalRing, c.without(stopping))
+	return min(healthy.Nodes, healthy.DataNodes) < 0
 }
 
 // stopsKeyHolder reports whether a stopping node runs and has all master keys.
@@ -331,6 +364,8 @@ func (c *stopCheck) explain(bucket string, groups []foci.Group, mask handicap) {
 		}
 	}
 	switch {
+	case c.Layout.IsChanging(bucket) && c.Layout.IsAutomatic():
+		c.waitFor("a change of the redundancy is running")
 	case c.Layout.IsChanging(bucket):
 		c.waitFor("a change of groups or of an erasure code is running")
 	case !explained:

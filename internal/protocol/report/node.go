@@ -57,6 +57,8 @@ type NodeReport struct {
 	DiskEpoch foci.Epoch `json:"disk_epoch,omitempty"`
 	// Unlinked lists the nodes of the layout to which the node has no direct link. It omits links that have only just failed.
 	Unlinked []foci.NodeID `json:"unlinked,omitempty"`
+	// HasOldPeers reports that a process of a release before 0.7.0 is connected. The node's [MeshStatus] names the process.
+	HasOldPeers bool `json:"old_peers,omitempty"`
 
 	GroupWork []GroupWork `json:"group_work,omitempty"` // GroupWork is the progress of the node's backends in a change of groups.
 
@@ -115,6 +117,9 @@ type BackendReport struct {
 	ReadOnly string         `json:"read_only"`      // why the backend refuses writes; empty if it accepts them
 	NotReady string         `json:"not_ready"`      // why the backend refuses requests; empty if it accepts them
 	Hung     bool           `json:"hung,omitempty"` // the disk does not respond; NotReady has the details
+
+	// DiskID is equal for the backends that automatic placement has put on one disk, and is the ID of one of them.
+	DiskID foci.BackendID `json:"disk_id,omitzero"`
 
 	// ServiceTime is the median time that the disk has needed for one operation, without queueing, in the fastest of the last five
 	// minutes. BestServiceTime is the lowest value that the disk has kept for five minutes. Both are 0 for five minutes after a start.

@@ -46,6 +46,9 @@ type GrowthReport struct {
 	// Device is equal for backends that share their free space. Free is that space, without the reserve.
 	Device uint64 `json:"device,string"`
 	Free   uint64 `json:"free_bytes"`
+	// Total is the size of the disk, or the disk's limit. Limited reports that the disk has a limit.
+	Total   uint64 `json:"total_bytes,omitempty"`
+	Limited bool   `json:"limited,omitempty"`
 	// Reclaimable is the part of the backend's log that compaction is expected to free.
 	Reclaimable uint64 `json:"reclaimable_bytes"`
 }

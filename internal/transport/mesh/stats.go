@@ -103,3 +103,13 @@ func hostPorts(addrs []route.Address) []string {
 	}
 	return list
 }
+
+// OldestProtocol returns the lowest protocol version of any incoming channel, or 0 if there is no such channel.
+func (m *Mesh) OldestProtocol() (oldest uint16) {
+	for _, ch := range m.accepted() {
+		if oldest == 0 || ch.Peer.Protocol < oldest {
+			oldest = ch.Peer.Protocol
+		}
+	}
+	return oldest
+}

@@ -1,0 +1,117 @@
+package topology
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+)
+
+// Subject is like [layout.RegroupSubject], but does not mention groups in an automatic cluster.
+func Subject(isAutomatic bool, bucket string) string {
+	if isAutomatic && bucket == "" {
+		return "the buckets with the default redundancy"
+	}
+	return layout.RegroupSubject(bucket)
+}
+
+// ByDisk returns a copy of the reports in which each automatically placed disk is one backend of group 0. That
+// backend has the disk's ID and directory, and the counts and problems of all the disk's backends.
+func ByDisk(isAutomatic bool, nodes []client.NodeStatus) []client.NodeStatus {
+	if !isAutomatic {
+		return nodes
+	}
+	nodes = slices.Clone(nodes)
+	for i := range nodes {
+		if nodes[i].Node != nil {
+			n := *nodes[i].Node
+			n.Backends = mergedBackends(&n)
+			nodes[i].Node = &n
+		}
+	}
+	return nodes
+}
+
+func mergedBackends(n *client.NodeReport) []client.BackendReport {
+	isExtra := func(b client.BackendReport) bool { return !b.DiskID.IsZero() && b.DiskID != b.ID }
+	disks := slices.DeleteFunc(slices.Clone(n.Backends), isExtra)
+	for i := range n.Backends {
+		b := &n.Backends[i]
+		at := slices.IndexFunc(disks, func(d client.BackendReport) bool { return d.ID == b.DiskID })
+		if at < 0 {
+			continue
+		}
+		disks[at].Group = 0
+		// The planner creates backends all the time, and each needs a moment before it serves.
+		isNew := b.NotReady != "" && b.Disk == "" && !b.Hung &&
+			slices.ContainsFunc(n.Moves, func(m client.MoveReport) bool { return m.Backend == b.ID && !m.Merging })
+		if isExtra(*b) && !isNew {
+			addBackend(&disks[at], b)
+		}
+	}
+	return disks
+}
+
+// addBackend adds the report of an extra backend to the report d of its disk.
+func addBackend(d, b *client.BackendReport) {
+	if d.NotReady == "" {
+		d.NotReady, d.Hung, d.Disk, d.Opening, d.OpenPart = b.NotReady, b.Hung, b.Disk, b.Opening, b.OpenPart
+	}
+	if d.IndexMisplaced == "" && b.IndexMisplaced != "" {
+		d.IndexMisplaced, d.IndexPending, d.IndexDir = b.IndexMisplaced, b.IndexPending, b.IndexDir
+	}
+	if b.ScrubLate {
+		d.ScrubLate, d.ScrubPart = true, b.ScrubPart
+	}
+	d.ReadOnly, d.Failing, d.IndexWrong = cmp.Or(d.ReadOnly, b.ReadOnly), cmp.Or(d.Failing, b.Failing), cmp.Or(d.IndexWrong, b.IndexWrong)
+	d.Scrubbed, d.ServiceTime = min(d.Scrubbed, b.Scrubbed), max(d.ServiceTime, b.ServiceTime)
+	d.BestServiceTime = max(d.BestServiceTime, b.BestServiceTime)
+	d.Records += b.Records
+	d.Objects += b.Objects
+	d.Bytes += b.Bytes
+	d.LogBytes += b.LogBytes
+	d.LiveBytes += b.LiveBytes
+	d.GarbageBytes += b.GarbageBytes
+	d.Hints += b.Hints
+	d.Damaged += b.Damaged
+	d.Irreparable += b.Irreparable
+	d.Unconfirmed += b.Unconfirmed
+	d.MissingShards += b.MissingShards
+	d.LostRecords += b.LostRecords
+	d.Growth.PerDay += b.Growth.PerDay
+	d.Growth.Reclaimable += b.Growth.Reclaimable
+	d.Growth.Known = d.Growth.Known || b.Growth.Known
+}
+
+// DiskIDs returns the ID by which an operator knows each backend of the layout.
+func DiskIDs(l *client.LayoutStatus) map[foci.BackendID]foci.BackendID {
+	ids := map[foci.BackendID]foci.BackendID{}
+	for _, b := range l.AllBackends() {
+		ids[b.ID] = b.ID
+		if l.Automatic && !b.Disk.IsZero() {
+			ids[b.ID] = b.Disk
+		}
+	}
+	return ids
+}
+
+// DisksOf returns the state of each disk. An automatically placed disk has group 0; see [ByDisk].
+func DisksOf(l *client.LayoutStatus, nodes []client.NodeStatus) (disks []BackendStatus) {
+	ids, byDisk := DiskIDs(l), client.LayoutStatus{Moves: slices.Clone(l.Moves)}
+	for i := range byDisk.Moves {
+		byDisk.Moves[i].Backend = ids[l.Moves[i].Backend]
+	}
+	nodes = ByDisk(l.Automatic, nodes)
+	for _, b := range l.AllBackends() {
+		if ids[b.ID] != b.ID {
+			continue
+		}
+		if l.Automatic && !b.Disk.IsZero() {
+			b.Group = 0
+		}
+		disks = append(disks, BackendStatusOf(&b, &byDisk, nodes))
+	}
+	return disks
+}
