@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // LayoutStatus describes the cluster layout: which backends store which token ranges, and which
@@ -211,7 +212,7 @@ type LayoutChange struct {
 	Weights     map[foci.BackendID]uint32 // Weights sets new weights. A backend's load is proportional to its weight.
 	Redraw      []foci.BackendID          // Redraw lists backends that get new ring positions, and thus other objects.
 
-	Cancel foci.BackendID // Cancel stops the transfer to this backend, and the transfers that the same change started in the backend's group. A transfer that is merging cannot be canceled.
+	Cancel foci.BackendID // Cancel stops the transfer to this backend, and the transfers that the same change started in the backend's group. A transfer that is merging cannot be canceled. For an automatically placed disk, Cancel takes the removal back.
 	GiveUp foci.BackendID // GiveUp declares a backend lost. The backends that take over its ranges continue with the data that they already have and with data from the other groups.
 	Refill foci.BackendID // Refill fills this backend's new directory from the other groups.
 	// AcceptLoss allows a Refill that loses data. The refill may then start even if some buckets have
@@ -226,6 +227,16 @@ type LayoutChange struct {
 	// held. The other backends of their groups take over immediately, even if most groups are affected or
 	// transfers are running. The change fails if one of the nodes responds. LostNodes can be combined only with Why.
 	LostNodes []foci.NodeID
+
+	// Limits sets how many bytes of each disk an automatic cluster may use. Zero removes a limit. Limits can be combined
+	// only with AcceptLower, IfEpoch and Why.
+	Limits map[foci.BackendID]int64
+	// AcceptLower confirms a change of automatically placed disks for which [LayoutImpact.LowersRedundancy] is true.
+	// Without AcceptLower, such a change fails with PreconditionFailed.
+	AcceptLower bool
+	// Placement is [PlacementAutomatic] or [PlacementManual], and switches the cluster. It needs feature level 5, and can be
+	// combined only with Why.
+	Placement string
 
 	// IfEpoch, if not zero, makes the change fail with PreconditionFailed unless the layout still has
 	// this epoch. Use it to apply exactly the change that PlanLayout has shown. IfEpoch cannot be combined
@@ -245,9 +256,10 @@ type NewNode struct {
 // NewBackend is a backend that is added to a node.
 type NewBackend struct {
 	Node   foci.NodeID
-	Group  foci.Group
-	Dir    string // Dir defaults to an unused directory from the node's configuration, or to a subdirectory of the node's directory.
-	Weight uint32 // Weight defaults to 100.
+	Group  foci.Group // Group is 0 for a disk that an automatic cluster places.
+	Dir    string     // Dir defaults to an unused directory from the node's configuration, or to a subdirectory of the node's directory.
+	Weight uint32     // Weight defaults to 100, and needs a group.
+	Limit  int64      // Limit is how many bytes of the disk Foci may use, or 0 for all. It excludes a group.
 }
 
 // LayoutPlan lists the data transfers that a layout change causes.
@@ -318,6 +330,8 @@ func (c *Client) explainChangeError(ch *LayoutChange, err error) error {
 		return foci.Errorf(foci.Invalid, "the layout change is empty, or the node runs an older release that does not support conditional changes; upgrade all nodes, or use the foci node and foci backend commands")
 	case len(ch.LostNodes) > 0 && isEmptyChange(err):
 		return foci.Errorf(foci.Invalid, "a node runs an older release that cannot remove lost nodes; upgrade the remaining nodes first")
+	case (ch.Placement != "" || len(ch.Limits) > 0) && isEmptyChange(err):
+		return feature.Assurance.Refuse("automatic placement")
 	case ch.Merge && isEmptyChange(err):
 		return foci.Errorf(foci.Invalid, "the backend's node runs an older release that cannot merge on request; upgrade that node first")
 	case b != nil && (kind == foci.NoRoute || kind == foci.Unreachable) && !c.peer.Paths().IsUp(b.Node):
@@ -368,6 +382,9 @@ func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
 		q.Refill, q.Merge = foci.BackendID{}, ch.Refill
 	}
 	q.Remove, q.RemoveNodes, q.Weights, q.Redraw = ch.Remove, ch.RemoveNodes, ch.Weights, ch.Redraw
+	if err := ch.addDiskFields(q); err != nil {
+		return nil, err
+	}
 	for _, n := range ch.AddNodes {
 		added := layout.Node{ID: n.ID, Name: n.Name}
 		for _, text := range n.Addrs {
@@ -384,7 +401,9 @@ func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
 		if err != nil {
 			return nil, err
 		}
-		q.AddBackends = append(q.AddBackends, layout.Backend{ID: id, Node: b.Node, Group: b.Group, Dir: b.Dir, Weight: b.Weight})
+		q.AddBackends = append(q.AddBackends, layout.Backend{
+			ID: id, Node: b.Node, Group: b.Group, Dir: b.Dir, Weight: b.Weight, DiskFields: layout.DiskFields{Limit: b.Limit},
+		})
 	}
 	switch {
 	case ch.IfEpoch == 0:

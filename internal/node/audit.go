@@ -39,6 +39,8 @@ func (e *env) auditChange(in *mesh.Incoming, q status.ChangeRequest, done *statu
 		entry.Action = "layout.erasure"
 	case q.Retention != nil:
 		entry.Action, entry.Bucket = "bucket.set", q.Retention.Bucket
+	case q.Automatic != nil:
+		entry.Action = "layout.placement"
 	case q.Recover != nil:
 		entry.Action = "layout.recover"
 	case q.Finalize != nil:

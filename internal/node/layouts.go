@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"reflect"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -123,7 +124,7 @@ func (ls *layoutService) change(in *mesh.Incoming, m *wire.Change) {
 	if q.Conditional != nil {
 		q = status.ChangeRequest{
 			Change: q.Conditional.Change, Conditional: q.Conditional, Groups: q.Groups, Retention: q.Retention, DefaultErasure: q.DefaultErasure,
-			Healing: q.Healing, Maintenance: q.Maintenance, Risks: q.Risks, Why: q.Why,
+			Healing: q.Healing, Maintenance: q.Maintenance, Risks: q.Risks, Automatic: q.Automatic, Why: q.Why,
 		}
 	}
 	if err := ls.checkOldRequest(&q); err != nil && wire.PredatesObjectModel(in.From.Protocol) {
@@ -158,6 +159,8 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
 	switch b := q.Bucket; {
+	case q.Automatic != nil && !reflect.DeepEqual(*q, status.ChangeRequest{Automatic: q.Automatic, Why: q.Why}):
+		return nil, foci.Errorf(foci.Invalid, "a switch of the placement cannot be combined with other changes")
 	case q.Risks != nil:
 		return ls.changeRisks(ctx, q, commit)
 	case q.Healing != nil, q.Maintenance != nil:
@@ -263,10 +266,14 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 		return l.EditBuckets().RemoveBucket(b.Name)
 	case b != nil:
 		return createBucket(l, b)
+	case q.Automatic != nil && *q.Automatic:
+		return l.EditMembers().MakeAutomatic()
+	case q.Automatic != nil:
+		return l.EditMembers().MakeManual()
 	case !q.Cancel.IsZero():
-		return l.EditMoves().CancelMove(q.Cancel)
+		return l.EditMembers().Cancel(q.Cancel)
 	case !q.GiveUp.IsZero():
-		return l.EditMoves().GiveUp(q.GiveUp)
+		return l.EditMembers().GiveUp(q.GiveUp)
 	case len(q.LostNodes) > 0:
 		return l.EditMembers().RemoveLostNodes(q.LostNodes)
 	}

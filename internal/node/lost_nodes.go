@@ -62,7 +62,7 @@ func (ls *layoutService) checkTakeoverCanFinish(ctx context.Context, id foci.Bac
 	if id.IsZero() || now == nil {
 		return nil
 	}
-	next, err := now.EditMoves().GiveUp(id)
+	next, err := now.EditMembers().GiveUp(id)
 	if err != nil {
 		return err
 	}
@@ -72,7 +72,7 @@ func (ls *layoutService) checkTakeoverCanFinish(ctx context.Context, id foci.Bac
 	}
 	var others []foci.NodeID
 	for _, b := range l.Backends {
-		if b.Group != now.Backend(id).Group && !slices.Contains(others, b.Node) {
+		if (b.Group != now.Backend(id).Group || l.IsPlanned(&b)) && !slices.Contains(others, b.Node) {
 			others = append(others, b.Node)
 		}
 	}

@@ -85,8 +85,8 @@ func (ms *Members) RecordedPlaces() Places {
 	return places
 }
 
-// hideDisks clears the fields of automatic placement in a copy of a layout. It also omits the idle backends and the
-// vacancies of disks, which older releases would reject.
+// hideDisks clears the fields of automatic placement in a copy of a layout. It also omits the idle backends, which
+// older releases would reject. Vacancies stay, so that older clients do not wait for a node whose disks were rebuilt.
 func (l *Layout) hideDisks() {
 	if slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.isIdle() }) {
 		l.pinKeepers()
@@ -98,19 +98,27 @@ func (l *Layout) hideDisks() {
 	for i := range l.Backends {
 		l.Backends[i].DiskFields = DiskFields{}
 	}
-	l.Vacancies = slices.DeleteFunc(l.Vacancies, func(v Vacancy) bool { return !v.Disk.IsZero() })
 	draft{l}.dropUnusedBackends()
 	listed := make(map[foci.BackendID]bool, len(l.Backends))
 	for i := range l.Backends {
 		listed[l.Backends[i].ID] = true
 	}
 	l.Vacancies = slices.DeleteFunc(l.Vacancies, func(v Vacancy) bool { return v.State != Vacant && !listed[v.ID] })
+	groups := l.groups()
+	for i := range l.Vacancies {
+		v := &l.Vacancies[i]
+		v.DiskFields = DiskFields{}
+		if !groups[v.Group] {
+			v.Group = l.DefaultGroups[0]
+		}
+	}
 }
 
 // checkDisks validates the fields of automatic placement.
 func (v *validator) checkDisks() error {
 	isUsed := v.IsAutomatic() || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Place != Place{} }) ||
-		slices.ContainsFunc(v.Backends, func(b Backend) bool { return b.DiskFields != DiskFields{} })
+		slices.ContainsFunc(v.Backends, func(b Backend) bool { return b.DiskFields != DiskFields{} }) ||
+		slices.ContainsFunc(v.Vacancies, func(va Vacancy) bool { return va.DiskFields != DiskFields{} })
 	switch {
 	case !isUsed:
 		return nil
@@ -128,14 +136,32 @@ func (v *validator) checkDisks() error {
 		isPlanned[b.Group] = isPlanned[b.Group] || v.IsPlanned(b)
 	}
 	for i := range v.Backends {
-		switch b := &v.Backends[i]; {
+		b := &v.Backends[i]
+		switch err := b.DiskFields.check(b.ID); {
+		case err != nil:
+			return err
 		case b.IsExtra() && (nodeOf[b.Disk] != b.Node || b.Dir != ""):
 			return foci.Errorf(foci.Invalid, "backend %v: its node has no disk %v, or the backend has a directory of its own", b.ID, b.Disk)
-		case b.Size < 0 || b.Limit < 0 || !b.IsMain() && b.DiskFields != DiskFields{Disk: b.Disk}:
-			return foci.Errorf(foci.Invalid, "backend %v: a size is negative, or the backend has fields that only a disk can have", b.ID)
+		case b.Group == SpareGroup && !b.Disk.IsZero() && !b.isIdle():
+			return foci.Errorf(foci.Invalid, "backend %v: only an empty disk can be in group %d", b.ID, b.Group)
 		case isPlanned[b.Group] != v.IsPlanned(b):
 			return foci.Errorf(foci.Invalid, "backend %v: group %d is placed automatically, so it cannot have a manual backend", b.ID, b.Group)
 		}
+	}
+	for _, va := range v.Vacancies {
+		if err := va.DiskFields.check(va.ID); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (f DiskFields) check(id foci.BackendID) error {
+	switch {
+	case f.Size < 0 || f.Limit < 0:
+		return foci.Errorf(foci.Invalid, "backend %v: the size or the limit is negative", id)
+	case f.Disk != id && f != DiskFields{Disk: f.Disk}, f.MayLower && !f.Leaving:
+		return foci.Errorf(foci.Invalid, "backend %v: the backend has fields that only a disk, or only a leaving disk, can have", id)
 	}
 	return nil
 }

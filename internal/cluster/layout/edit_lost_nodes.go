@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/placement"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/feature"
 )
@@ -20,8 +21,9 @@ import (
 //  3. If a switched move has too few old owners left, its loss is accepted, so the move finishes with the
 //     remaining owners.
 //
-// RemoveLostNodes fails if a group that is in use would have no backend left.
-func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
+// RemoveLostNodes fails if a group that is in use would have no backend left. The planner chooses the new owners
+// in planned groups, and avoids the disks of the backends that are down.
+func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID, down ...foci.BackendID) (*Layout, error) {
 	if !ed.base.Allows(feature.Recovery) {
 		err := feature.Recovery.Refuse("removing lost nodes")
 		err.Fix = "upgrade the remaining nodes, then run foci upgrade finalize with --skip for each lost node"
@@ -33,32 +35,119 @@ func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID) (*Layout, error) {
 			n.Leaving = true
 		}
 	}
-	if err := next.remove(nil, nodes); err != nil {
+	disks, err := next.removeNodes(nodes)
+	if err != nil {
 		return nil, err
 	}
-	if err := next.removeFromUnusedGroups(); err != nil {
+	if err := next.removeLostDisks(disks, down); err != nil {
 		return nil, err
 	}
-	for _, g := range slices.Sorted(maps.Keys(next.touched)) {
-		if err := next.reassignLost(g); err != nil {
-			return nil, err
-		}
-	}
-	for id := range next.leaving {
-		next.markCopiesLost(id)
-	}
-	for i := range next.Moves {
-		if m := &next.Moves[i]; m.Switched != 0 {
-			m.Began, m.Switched = next.Epoch, next.Epoch
-		}
-	}
-	next.switchWholeRing()
-	next.dropUnusedBackends()
-	next.advanceHealing()
 	if err := next.acceptBlockedMoves(); err != nil {
 		return nil, err
 	}
 	return next.validated()
+}
+
+// GiveUp is like [MoveEditor.GiveUp], but gives up all backends of a planned disk. That includes the token ranges that
+// are not moving, because healing starts no move that lacks sources. The disks of the backends that are down get no ranges.
+func (ed MemberEditor) GiveUp(id foci.BackendID, down ...foci.BackendID) (*Layout, error) {
+	b, err := ed.base.backend(id)
+	isDraining := func(b *Backend) bool { return ed.base.isIn(b.ID, Draining) }
+	switch {
+	case err != nil || !ed.base.IsPlanned(b):
+		return ed.base.EditMoves().GiveUp(id)
+	case b.IsExtra():
+		return nil, ed.base.refuseExtra(id, b.Disk)
+	case !b.Leaving && !slices.ContainsFunc(ed.base.BackendsOn(id), isDraining):
+		return nil, refuse(foci.Invalid, ed.base.name(id), "the disk is not being removed or rebuilt", "first remove the disk with foci backend remove")
+	}
+	next := newMemberChange(ed.base)
+	if err := next.removeLostDisks([]foci.BackendID{id}, down); err != nil {
+		return nil, err
+	}
+	return next.validated()
+}
+
+// removeLostDisks removes all backends of the given disks at once.
+func (mc *memberChange) removeLostDisks(disks, down []foci.BackendID) error {
+	var lost []foci.BackendID
+	for _, disk := range disks {
+		for _, b := range mc.BackendsOn(disk) {
+			lost, b.Leaving = append(lost, b.ID), b.IsMain()
+			mc.dropVacancy(b.ID)
+		}
+	}
+	mc.remove(lost)
+	if err := mc.removeFromUnusedGroups(); err != nil {
+		return err
+	}
+	for _, g := range slices.Sorted(maps.Keys(mc.touched)) {
+		if err := mc.reassignLost(g); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(mc.Backends, func(b Backend) bool { return mc.leaving[b.ID] && len(b.Points) > 0 }) {
+		if err := mc.fillLostSlots(down); err != nil {
+			return err
+		}
+	}
+	for _, id := range lost {
+		mc.markCopiesLost(id)
+	}
+	for i := range mc.Moves {
+		if m := &mc.Moves[i]; m.Switched != 0 {
+			m.Began, m.Switched = mc.Epoch, mc.Epoch
+		}
+	}
+	mc.switchWholeRing()
+	mc.dropUnusedBackends()
+	mc.advanceHealing()
+	return nil
+}
+
+// fillLostSlots gives the remaining slots of lost disks to the disks that the planner chooses.
+func (mc *memberChange) fillLostSlots(down []foci.BackendID) error {
+	// A copying move reserves both of its disks, and the planner can repeat the move later.
+	mc.Moves = slices.DeleteFunc(mc.Moves, func(m Move) bool { return m.Switched == 0 && mc.IsPlannedGroup(m.Group) })
+	m, err := mc.Model()
+	if err != nil {
+		return err
+	}
+	for _, b := range mc.Backends {
+		if mc.leaving[b.ID] || mc.isIn(b.ID, Draining) || slices.Contains(down, b.ID) {
+			m.Disks[m.DiskOf(b.ID)].IsDown = true
+		}
+	}
+	for _, r := range m.Ranges {
+		for g, d := range r.Owners {
+			if mc.leaving[m.DiskIDs[d]] {
+				r.Owners[g] = placement.NoDisk
+			}
+		}
+	}
+	filled, err := m.Fill()
+	if err != nil {
+		return refuse(foci.Invalid, "layout", "no working disk can take over the lost data: "+err.Error(),
+			"first add replacements with foci node add or foci backend add, without --wait")
+	}
+	before, err := mc.Forecast().Ring()
+	if err != nil {
+		return err
+	}
+	for g, group := range m.GroupIDs {
+		gains := make(map[foci.BackendID][]ring.Range)
+		for i, r := range filled.Ranges {
+			if o, _ := before.OwnerAt(group, r.From); mc.leaving[o.Backend] {
+				index := mc.backendFor(m.DiskIDs[r.Owners[g]], group)
+				to := mc.Backends[index].ID
+				gains[to] = append(gains[to], ring.Range{From: r.From, To: filled.Ranges[(i+1)%len(filled.Ranges)].From})
+			}
+		}
+		if err := mc.takeLostRanges(group, gains); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // acceptBlockedMoves accepts the loss of data for each blocked move whose group shares a bucket with a group in
@@ -77,10 +166,11 @@ func (mc *memberChange) acceptBlockedMoves() error {
 }
 
 // reassignLost gives the token ranges of a group's lost backends to its other backends. A range that
-// was moving goes to the surviving end of that move, which may already hold the only copy.
+// was moving goes to the surviving end of that move, which may already hold the only copy. In a planned group,
+// the other lost ranges are left to [memberChange.fillLostSlots].
 func (mc *memberChange) reassignLost(g foci.Group) error {
 	lost := mc.leaving
-	if !slices.ContainsFunc(mc.Backends, func(b Backend) bool { return b.Group == g && !lost[b.ID] }) {
+	if !mc.IsPlannedGroup(g) && !slices.ContainsFunc(mc.Backends, func(b Backend) bool { return b.Group == g && !lost[b.ID] }) {
 		return mc.refuseLastBackend(g, fmt.Sprintf("first add a replacement with foci node add --group %d, without --wait", g))
 	}
 	gains := make(map[foci.BackendID][]ring.Range)
@@ -97,7 +187,7 @@ func (mc *memberChange) reassignLost(g foci.Group) error {
 	}
 	mc.cancelCopies(g)
 	mc.Moves = slices.DeleteFunc(mc.Moves, func(m Move) bool { return m.Group == g && lost[m.To] })
-	if err := mc.takeLostRanges(g, gains); err != nil {
+	if err := mc.takeLostRanges(g, gains); err != nil || mc.IsPlannedGroup(g) {
 		return err
 	}
 	gains, err := mc.divideLostRanges(g, lost, func(id foci.BackendID) bool { return mc.isIn(id, Draining) })

@@ -21,12 +21,16 @@ type Change struct {
 	AddNodes []Node `json:"add_nodes,omitempty"` // a zero ID is replaced by a random one
 	// AddBackends must have no points. A zero ID is replaced by a random one, and a
 	// zero weight means DefaultWeight. A backend may belong to a node in AddNodes
-	// if the caller has set that node's ID.
+	// if the caller has set that node's ID. In an automatic cluster, group 0 adds a disk.
 	AddBackends []Backend                 `json:"add_backends,omitempty"`
 	Remove      []foci.BackendID          `json:"remove,omitempty"`       // the remaining backends of the group take over
 	RemoveNodes []foci.NodeID             `json:"remove_nodes,omitempty"` // with all their backends
 	Weights     map[foci.BackendID]uint32 `json:"weights,omitempty"`
 	Redraw      []foci.BackendID          `json:"redraw,omitempty"` // backends that get new ring points; at most MaxRedraw
+
+	Limits map[foci.BackendID]int64 `json:"limits,omitempty"` // Limits sets the size limits of disks. Zero removes a limit.
+	// AcceptLower lets the removed disks leave even if that lowers a tolerance or the number of default groups.
+	AcceptLower bool `json:"accept_lower,omitempty"`
 }
 
 // MemberEditor adds and removes nodes and backends, and changes their weights.
@@ -41,10 +45,14 @@ func (l *Layout) EditMembers() MemberEditor { return MemberEditor{l} }
 // and the positions of redrawn points.
 //
 // Backends of [Layout.UnusedGroups] are an exception: they can always be removed, and leave at once. Copying moves of
-// healing yield to the change, and a vacant backend can be removed or reweighted.
+// healing yield to the change, and a vacant backend can be removed or reweighted. A change of planned disks starts no moves.
 func (ed MemberEditor) Change(request *Change, random io.Reader) (*Layout, error) {
 	next := newMemberChange(ed.base)
-	c := next.yieldHealing(request)
+	c, err := next.changeDisks(request)
+	if err != nil {
+		return nil, err
+	}
+	c = next.yieldHealing(c)
 	if err := next.add(c, random); err != nil {
 		return nil, err
 	}
@@ -59,13 +67,11 @@ func (ed MemberEditor) Change(request *Change, random io.Reader) (*Layout, error
 		b.Weight = c.Weights[id]
 		next.touched[b.Group] = true
 	}
-	if err := next.remove(c.Remove, c.RemoveNodes); err != nil {
-		return nil, err
-	}
+	next.remove(c.Remove)
 	if err := next.checkRedraw(c.Redraw); err != nil {
 		return nil, err
 	}
-	if len(next.touched) == 0 && len(c.AddNodes)+len(c.RemoveNodes)+len(request.Remove)+len(request.Weights) == 0 {
+	if len(next.touched) == 0 && len(c.AddNodes)+len(c.AddBackends)+len(c.Limits)+len(request.RemoveNodes)+len(request.Remove)+len(request.Weights) == 0 {
 		return nil, refuse(foci.Invalid, "change", "the layout change is empty", "specify nodes or backends to add or remove, new weights, or backends to redraw")
 	}
 	if err := newValidator(next.Layout).check(); err != nil {
@@ -78,10 +84,11 @@ func (ed MemberEditor) Change(request *Change, random io.Reader) (*Layout, error
 		if next.adopted[g] {
 			continue
 		}
-		if err := next.moveGroup(g, c.Redraw, random); err != nil {
+		if err := next.moveGroup(g, c, random); err != nil {
 			return nil, err
 		}
 	}
+	next.dropUnusedBackends()
 	return next.validated()
 }
 
@@ -115,6 +122,9 @@ func newMemberChange(base *Layout) *memberChange {
 // add appends new nodes and backends.
 func (mc *memberChange) add(c *Change, random io.Reader) error {
 	for _, n := range c.AddNodes {
+		if n.Leaving || n.Place != (Place{}) {
+			return refuse(foci.Invalid, "new node "+foci.Clip(n.Name), "the request sets fields that the cluster maintains", "give only the ID, the name and the addresses")
+		}
 		if n.ID.IsZero() {
 			id, err := foci.NewUUID(random)
 			if err != nil {
@@ -139,41 +149,49 @@ func (mc *memberChange) add(c *Change, random io.Reader) error {
 			}
 			b.ID = id
 		}
+		if err := mc.prepareDisk(&b); err != nil {
+			return err
+		}
 		if b.Weight == 0 {
 			b.Weight = DefaultWeight
 		}
-		mc.touched[b.Group] = true
+		if !b.IsMain() {
+			mc.touched[b.Group] = true
+		}
 		mc.Backends = append(mc.Backends, b)
 	}
 	return nil
 }
 
-// remove marks the given nodes, their backends and the given backends as leaving.
-func (mc *memberChange) remove(backends []foci.BackendID, nodes []foci.NodeID) error {
-	for _, id := range backends {
-		if _, err := mc.backend(id); err != nil {
-			return err
-		}
-		mc.leaving[id] = true
-	}
+// removeNodes marks nodes as leaving, and returns their backends other than the extra backends.
+func (mc *memberChange) removeNodes(nodes []foci.NodeID) (disks []foci.BackendID, err error) {
 	for _, id := range nodes {
-		i := slices.IndexFunc(mc.Nodes, func(n Node) bool { return n.ID == id })
+		i := slices.Index(mc.NodeIDs(), id)
 		if i < 0 {
-			return refuse(foci.NotFound, "node "+id.String(), "not in the layout", "foci layout show lists the nodes")
+			return nil, refuse(foci.NotFound, "node "+id.String(), "not in the layout", "foci layout show lists the nodes")
 		}
 		mc.markLeaving(&mc.Nodes[i])
 		for j := range mc.Backends {
-			if mc.Backends[j].Node == id {
-				mc.leaving[mc.Backends[j].ID] = true
+			if b := &mc.Backends[j]; b.Node == id && !b.IsExtra() {
+				disks = append(disks, b.ID)
 			}
 		}
 	}
+	return disks, nil
+}
+
+// remove marks backends as leaving. It skips those that have left since the change began.
+func (mc *memberChange) remove(backends []foci.BackendID) {
 	for i := range mc.Backends {
-		if b := &mc.Backends[i]; mc.leaving[b.ID] {
+		b := &mc.Backends[i]
+		if !slices.Contains(backends, b.ID) {
+			continue
+		}
+		mc.leaving[b.ID] = true
+		if !b.isIdle() || mc.hasMoveTo(b.ID) || mc.IsSwitchedSource(b.ID) {
 			mc.touched[b.Group] = true
 		}
 	}
-	return nil
 }
 
 func (mc *memberChange) checkRedraw(ids []foci.BackendID) error {
@@ -207,10 +225,17 @@ func (mc *memberChange) removeFromUnusedGroups() error {
 		delete(mc.touched, g)
 		mc.switchWholeRing()
 		mc.Moves = slices.DeleteFunc(mc.Moves, func(m Move) bool { return m.Group == g })
-		mc.Backends = slices.DeleteFunc(mc.Backends, func(b Backend) bool {
-			return b.Group == g && (mc.leaving[b.ID] || slices.ContainsFunc(mc.Nodes, func(n Node) bool { return n.ID == b.Node && n.Leaving }))
-		})
-		rest, index := mc.ringGroup(g)
+		// A planned group ends completely, because only the planner can keep its slots apart from those of other groups.
+		leaves := func(b Backend) bool {
+			return b.Group == g && (mc.leaving[b.ID] || mc.IsPlanned(&b) || slices.ContainsFunc(mc.Nodes, func(n Node) bool { return n.ID == b.Node && n.Leaving }))
+		}
+		for i, b := range mc.Backends {
+			if leaves(b) {
+				mc.Backends[i].Points = nil
+			}
+		}
+		mc.Backends = slices.DeleteFunc(mc.Backends, func(b Backend) bool { return leaves(b) && !b.IsMain() })
+		rest, index := mc.activeGroup(g, nil)
 		if len(rest) == 0 {
 			continue
 		}
@@ -225,15 +250,26 @@ func (mc *memberChange) removeFromUnusedGroups() error {
 	return nil
 }
 
+// activeGroup is like [Members.ringGroup], but omits the idle backends that get no new weight. In a manual cluster, an
+// idle backend stays only for the extra backends in its directory, and an operator may have removed it.
+func (mc *memberChange) activeGroup(g foci.Group, weights map[foci.BackendID]uint32) (group []ring.Backend, index []int) {
+	for i := range mc.Backends {
+		if b := &mc.Backends[i]; b.Group == g && (!b.isIdle() || weights[b.ID] != 0) {
+			group, index = append(group, b.onRing()), append(index, i)
+		}
+	}
+	return group, index
+}
+
 // moveGroup creates the moves of one group. Ring points do not change until the
 // moves are switched.
-func (mc *memberChange) moveGroup(g foci.Group, redraw []foci.BackendID, random io.Reader) error {
+func (mc *memberChange) moveGroup(g foci.Group, c *Change, random io.Reader) error {
 	for i := range mc.Moves {
 		if m := &mc.Moves[i]; m.Group == g {
 			return refuse(foci.Busy, mc.name(m.To), "data is still moving to this backend, and a group allows only one change at a time", "wait until foci layout show lists no moves of the group, or end them with foci backend cancel")
 		}
 	}
-	before, index := mc.ringGroup(g)
+	before, index := mc.activeGroup(g, c.Weights)
 	after, hasPoints := slices.Clone(before), false
 	anyRemains := false
 	for i := range after {
@@ -255,7 +291,7 @@ func (mc *memberChange) moveGroup(g foci.Group, redraw []foci.BackendID, random 
 		return nil
 	}
 	for i := range after {
-		if !slices.Contains(redraw, after[i].ID) {
+		if !slices.Contains(c.Redraw, after[i].ID) {
 			continue
 		}
 		var where [8]byte

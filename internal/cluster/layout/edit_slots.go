@@ -61,20 +61,3 @@ func (next draft) fillGroups(m *Model) error {
 	}
 	return nil
 }
-
-// placeFirstDisks makes the first layout of a cluster automatic.
-func (next draft) placeFirstDisks() error {
-	next.Automatic, next.DefaultGroups = &Automatic{Replicas: usualReplicas}, nil
-	for i := range next.Backends {
-		b := &next.Backends[i]
-		b.Disk, b.Group = b.ID, SpareGroup
-		if i < next.Automatic.Replicas {
-			next.DefaultGroups = append(next.DefaultGroups, foci.Group(i+1))
-		}
-	}
-	m, err := next.Model()
-	if err != nil {
-		return err
-	}
-	return next.fillGroups(m)
-}

@@ -94,7 +94,7 @@ func TestInitRefuses(t *testing.T) {
 	for name, text := range map[string]string{
 		"empty": "", "no backend": "cluster = \"c\"\n" + node, "no address": "cluster = \"c\"\n[[node]]\nname = \"a\"\n" + backend,
 		"no cluster": node + backend, "bad cluster name": "cluster = \"a b\"\n" + node + backend,
-		"group 0": "cluster = \"c\"\n" + node + "[[node.backend]]\n", "group without backend": "cluster = \"c\"\ndefault_groups = [1, 2]\n" + node + backend,
+		"group 0": "cluster = \"c\"\n" + node + "[[node.backend]]\ngroup = 0\n", "group without backend": "cluster = \"c\"\ndefault_groups = [1, 2]\n" + node + backend,
 		"same name": "cluster = \"c\"\n" + node + backend + node, "too heavy": "cluster = \"c\"\n" + node + backend + "weight = 2000000\n",
 		"same dir": "cluster = \"c\"\n" + node + backend + "dir = \"/a\"\n" + backend + "dir = \"/a\"\n",
 	} {

@@ -9,6 +9,7 @@ import (
 	"github.com/pelletier/go-toml/v2"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -17,19 +18,24 @@ import (
 // Plan is the content of the nodes file, which an operator writes to create a cluster.
 //
 //	cluster = "home"
-//	default_groups = [1, 2, 3]     # optional: see Plan.DefaultGroups
+//	replicas = 3                   # optional; or erasure = "4+2"
 //	[[node]]
 //	name = "a"
 //	addr = ["10.0.0.17:1025:2-0"]
 //	[[node.backend]]
-//	group = 1
-//	weight = 100                   # optional: 100
 //	dir = "/srv/foci/a"            # optional
+//	limit = "2TB"                  # optional
+//
+// If the backends have groups, the cluster is manual. Only a manual cluster has weights and default groups, and only an
+// automatic cluster has replicas, an erasure code and limits.
 type Plan struct {
 	Cluster string `toml:"cluster"`
 	// DefaultGroups may be empty. A cluster of up to five groups then uses all of its groups, and a larger cluster uses three.
 	DefaultGroups []foci.Group `toml:"default_groups"`
 	Nodes         []PlanNode   `toml:"node"`
+
+	Replicas int    `toml:"replicas"` // Replicas is 0 for three replicas, or for as many as Erasure needs.
+	Erasure  string `toml:"erasure"`  // Erasure is the default code of new buckets, or empty.
 }
 
 // PlanNode is one [[node]] table of the nodes file.
@@ -41,9 +47,10 @@ type PlanNode struct {
 
 // PlanBackend is one [[node.backend]] table of the nodes file.
 type PlanBackend struct {
-	Group  foci.Group `toml:"group"`
-	Weight uint32     `toml:"weight"` // 0 = DefaultWeight
-	Dir    string     `toml:"dir"`
+	Group  foci.Group   `toml:"group"`
+	Weight uint32       `toml:"weight"` // 0 = DefaultWeight
+	Dir    string       `toml:"dir"`
+	Limit  display.Size `toml:"limit"` // Limit is 0 for the whole disk.
 }
 
 // DefaultWeight is the weight of a backend that has none in the plan.
@@ -62,6 +69,9 @@ func ParsePlan(b []byte) (*Plan, error) {
 	var bad *toml.DecodeError
 	switch {
 	case err == nil:
+		if err := checkWrittenValues(b); err != nil {
+			return nil, err
+		}
 		return &p, nil
 	case errors.As(err, &unknown) && len(unknown.Errors) > 0:
 		line, _ := unknown.Errors[0].Position()
@@ -77,6 +87,9 @@ func ParsePlan(b []byte) (*Plan, error) {
 // Init returns the first layout of a cluster, which has epoch 1 and the newest feature level. It generates
 // IDs from the random argument (crypto/rand.Reader outside tests) and computes the ring points.
 func Init(p *Plan, random io.Reader) (*Layout, error) {
+	if err := p.checkKind(); err != nil {
+		return nil, err
+	}
 	l := &Layout{Cluster: p.Cluster, StoredLevel: StoreLevel(feature.Newest)}
 	l.Epoch, l.DefaultGroups, l.Initial = 1, slices.Clone(p.DefaultGroups), feature.Newest
 	for i := range p.Nodes {
@@ -94,7 +107,9 @@ func Init(p *Plan, random io.Reader) (*Layout, error) {
 			if pb.Weight == 0 {
 				pb.Weight = DefaultWeight
 			}
-			l.Backends = append(l.Backends, Backend{ID: foci.BackendID(bid), Node: foci.NodeID(id), Group: pb.Group, Weight: pb.Weight, Dir: pb.Dir})
+			l.Backends = append(l.Backends, Backend{
+				ID: foci.BackendID(bid), Node: foci.NodeID(id), Group: pb.Group, Weight: pb.Weight, Dir: pb.Dir, DiskFields: DiskFields{Limit: int64(pb.Limit)},
+			})
 		}
 	}
 	if len(l.DefaultGroups) == 0 {
@@ -105,8 +120,8 @@ func Init(p *Plan, random io.Reader) (*Layout, error) {
 		return nil, err
 	}
 	l.Lineage = lineage
-	if len(p.DefaultGroups) == 0 && slices.Equal(p.Groups(), []foci.Group{0}) {
-		if err := (draft{l}).placeFirstDisks(); err != nil {
+	if p.isAutomatic() {
+		if err := (draft{l}).placeFirstDisks(p); err != nil {
 			return nil, err
 		}
 		return l, l.Validate()

@@ -68,6 +68,9 @@ type ChangeRequest struct {
 	// Risks may be combined only with Why, and needs feature level 5.
 	Risks *layout.RiskChange `json:"risks,omitempty"`
 
+	// Automatic switches automatic placement on or off. It may be combined only with Why, and needs feature level 5.
+	Automatic *bool `json:"automatic,omitempty"`
+
 	// Finalize raises the feature level. It may be combined only with Why.
 	Finalize *Finalize `json:"finalize,omitempty"`
 

@@ -4,12 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // Request is a layout change that an operator wants to make.
@@ -18,15 +21,17 @@ type Request struct {
 	Warning string // Warning describes what is removed. If it is not empty, the change needs confirmation.
 }
 
-// Disk describes a backend to add. A zero Dir or Weight selects the default.
+// Disk describes a backend to add. A zero Dir or Weight selects the default. In an automatic cluster, a zero
+// Group leaves the placement to Foci.
 type Disk struct {
 	Group  foci.Group
 	Dir    string
 	Weight uint32
+	Limit  int64
 }
 
 func (d Disk) on(node foci.NodeID) []client.NewBackend {
-	return []client.NewBackend{{Node: node, Group: d.Group, Dir: d.Dir, Weight: d.Weight}}
+	return []client.NewBackend{{Node: node, Group: d.Group, Dir: d.Dir, Weight: d.Weight, Limit: d.Limit}}
 }
 
 // ParseWeight parses the weight of a backend.
@@ -39,9 +44,10 @@ func ParseWeight(text string) (uint32, error) {
 }
 
 // AddNode returns the request that adds a running member, given by its address or a prefix of its ID.
-// If disk is the zero value, the node gets no backend.
-func AddNode(ctx context.Context, cl *client.Client, l *client.LayoutStatus, member, name string, disk Disk) (*Request, error) {
-	if disk.Group == 0 && disk != (Disk{}) {
+// In a manual cluster, a zero Disk adds no backend. In an automatic cluster, a Disk without a group and a directory
+// stands for all directories in the node's configuration, or else for one disk in the node's own directory.
+func AddNode(ctx context.Context, cl *client.Client, l *client.LayoutStatus, member, name string, disks ...Disk) (*Request, error) {
+	if !l.Automatic && slices.ContainsFunc(disks, func(d Disk) bool { return d.Group == 0 && d != Disk{} }) {
 		return nil, foci.Errorf(foci.Invalid, "a directory and a weight configure a backend: give its group too")
 	}
 	r, err := findNewMember(ctx, cl, l, member)
@@ -53,8 +59,22 @@ func AddNode(ctx context.Context, cl *client.Client, l *client.LayoutStatus, mem
 		n.Addrs = append(n.Addrs, addr.Addr)
 	}
 	q := &Request{LayoutChange: client.LayoutChange{AddNodes: []client.NewNode{n}}}
-	if disk.Group != 0 {
-		q.AddBackends = disk.on(r.ID)
+	for _, disk := range disks {
+		var dirs []string
+		switch {
+		case disk.Group == 0 && !l.Automatic:
+			continue
+		case disk.Group == 0 && disk.Dir == "":
+			if err := peer.Of(cl).Ask(ctx, r.ID, wire.AskDirs, &dirs); err != nil {
+				return nil, foci.Errorf(foci.KindOf(err), "the new node has not listed its directories; check that it runs this release: %w", err)
+			}
+		}
+		if len(dirs) == 0 {
+			dirs = []string{disk.Dir}
+		}
+		for _, disk.Dir = range dirs {
+			q.AddBackends = append(q.AddBackends, disk.on(r.ID)...)
+		}
 	}
 	return q, nil
 }
@@ -66,7 +86,7 @@ func DrainNode(l *client.LayoutStatus, node string) (*Request, error) {
 		return nil, err
 	}
 	q := new(Request)
-	for _, b := range l.AllBackends() {
+	for _, b := range l.Disks() {
 		if b.Node == n.ID {
 			q.Remove = append(q.Remove, b.ID)
 		}
@@ -111,7 +131,7 @@ func AddBackend(l *client.LayoutStatus, node string, disk Disk) (*Request, error
 	if err != nil {
 		return nil, err
 	}
-	if disk.Group == 0 {
+	if disk.Group == 0 && !l.Automatic {
 		return nil, foci.Errorf(foci.Invalid, "the group is missing: give the group that the backend joins")
 	}
 	return &Request{LayoutChange: client.LayoutChange{AddBackends: disk.on(n.ID)}}, nil
@@ -123,5 +143,9 @@ func RemoveBackend(l *client.LayoutStatus, backend string) (*Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Request{client.LayoutChange{Remove: []foci.BackendID{b.ID}}, fmt.Sprintf("this removes backend %s of node %s", b.ID.Short(), b.Name)}, nil
+	warning := fmt.Sprintf("this removes backend %s of node %s", b.ID.Short(), b.Name)
+	if b.Disk == b.ID {
+		warning = fmt.Sprintf("this removes disk %s of node %s, with all backends in its directory", b.ID.Short(), b.Name)
+	}
+	return &Request{client.LayoutChange{Remove: []foci.BackendID{b.ID}}, warning}, nil
 }

@@ -61,6 +61,24 @@ type LayoutImpact struct {
 	Fits       bool              `json:"fits"`   // Fits reports whether all copies fit on their disks.
 	// LowersRedundancy reports that the field of the same name is set in one of the placements.
 	LowersRedundancy bool `json:"lowers_redundancy"`
+	// Planned is nil unless automatic placement carries the change out. Copies then has one entry for each disk, without a group.
+	Planned *PlannedImpact `json:"planned,omitempty"`
+}
+
+// PlannedImpact describes the work of automatic placement until the placement is final, including the work for earlier changes.
+type PlannedImpact struct {
+	Bytes uint64 `json:"bytes"` // Bytes estimates the data to move, including new replicas.
+	// ReplicasBefore and ReplicasAfter count the default replicas.
+	ReplicasBefore int `json:"replicas_before"`
+	ReplicasAfter  int `json:"replicas_after"`
+	// Pauses reports that requests wait briefly at the end of each move, because a bucket has only one or two replicas.
+	Pauses bool `json:"pauses,omitempty"`
+	// Wait says why the moves cannot start or finish yet, or is empty.
+	Wait string `json:"wait,omitempty"`
+	// Pinned lists the buckets whose groups the switch to automatic placement leaves manual.
+	Pinned []string `json:"pinned_buckets,omitempty"`
+	// OldClients describes the connected clients of releases before 0.7.0.
+	OldClients []string `json:"old_clients,omitempty"`
 }
 
 // PlacementImpact describes the effect of a layout change on the buckets that have the same groups and erasure code.
@@ -75,6 +93,8 @@ type PlacementImpact struct {
 	Before Tolerance `json:"tolerance_before"`
 	After  Tolerance `json:"tolerance_after"`
 	Room   Room      `json:"room"`
+	// Usable is the room that empty disks would have. Only automatic placement sets it.
+	Usable Room `json:"usable,omitzero"`
 	// LowersRedundancy reports that the objects survive fewer failures, either now or once all backends work.
 	LowersRedundancy bool `json:"lowers_redundancy"`
 }

@@ -29,6 +29,9 @@ const AskCompliance = "compliance "
 // would have. The directory may be empty.
 const AskNewDisk = "new disk "
 
+// AskDirs asks a node for the backend directories in its configuration. It needs protocol 9.
+const AskDirs = "directories"
+
 // AskExpiries asks a node when the secrets and CA certificates of destinations and OpenID providers expire. It needs protocol 9.
 const AskExpiries = "expiries"
 
@@ -62,7 +65,7 @@ func (a *Ask) needs() Need {
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
 	case a.What == AskExpiries:
 		return Need{Op: rights.Admin, Verb: "check the stored secrets"}
-	case strings.HasPrefix(a.What, AskNewDisk):
+	case strings.HasPrefix(a.What, AskNewDisk), a.What == AskDirs:
 		return Need{Op: rights.Admin, Verb: "measure the disks of nodes"}
 	}
 	return Need{Op: rights.Read, Verb: "see other clients' activity"}
