@@ -44,12 +44,23 @@ type HealingStatus struct {
 	Gaps []HealingGap `json:"gaps"`
 	// GapsPending reports that Gaps is unknown, because the keeper has only just started.
 	GapsPending bool `json:"gaps_pending,omitempty"`
+	// Placement is nil in a manual cluster, and if no keeper has responded.
+	Placement *PlacementProgress `json:"placement,omitempty"`
+}
+
+// PlacementProgress says how much work automatic placement has left.
+type PlacementProgress struct {
+	Epoch foci.Epoch `json:"epoch"` // Epoch belongs to the layout that the keeper has examined.
+	// Final reports that no data has to move. Otherwise data is moving, or a [HealingWait] gives the reason.
+	Final bool `json:"final"`
+	// BytesLeft estimates the size of the running and the future moves.
+	BytesLeft int64 `json:"bytes_left"`
 }
 
 // HealingGap describes a working disk that healing could not rebuild if the disk failed.
 type HealingGap struct {
 	Reason  string         `json:"reason"` // Reason is the code with which healing would wait; see [HealingWait].
-	Group   foci.Group     `json:"group"`
+	Group   foci.Group     `json:"group"`  // Group is zero for the automatically placed disks, which share one entry.
 	Backend foci.BackendID `json:"backend"`
 	Node    string         `json:"node"` // Node is the name of the backend's node.
 	Why     string         `json:"why"`
@@ -85,8 +96,8 @@ type HealingBackend struct {
 type HealingWait struct {
 	// Reason is a short code, such as "delay" or "no-room". The page docs/reference/healing.md lists the codes.
 	Reason string `json:"reason"`
-	Node   string `json:"node"` // Node is the name of the affected node.
-	// Backend and Group are zero if the wait concerns the whole node.
+	Node   string `json:"node"` // Node is the name of the affected node. It is empty for a wait of automatic placement.
+	// Backend and Group are zero if the wait concerns the whole node. Group is also zero for an automatically placed disk.
 	Backend foci.BackendID `json:"backend,omitzero"`
 	Group   foci.Group     `json:"group,omitempty"`
 	Why     string         `json:"why"`
@@ -136,6 +147,9 @@ func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
 		Maintenance: []Maintenance{}, Backends: []HealingBackend{}, Waits: []HealingWait{}, Actions: []HealingAction{},
 		Gaps: []HealingGap{},
 	}
+	if p := r.Placement; p != nil {
+		s.Placement = &PlacementProgress{Epoch: r.Epoch, Final: p.Final, BytesLeft: p.BytesLeft}
+	}
 	if s.Enabled { // The forecast may be older than the policy.
 		s.GapsPending = r.GapsPending
 		for _, g := range r.Gaps {
@@ -149,7 +163,11 @@ func describeHealing(l *layout.Snapshot, r *status.Healing) *HealingStatus {
 		s.Maintenance = append(s.Maintenance, Maintenance{Node: nameIn(l, m.Node), Remaining: m.Left})
 	}
 	for _, v := range l.Vacancies {
-		if state := healingStateOf(l, v.ID); state != "" {
+		state := healingStateOf(l, v.ID)
+		if l.IsAutomatic() && !v.Disk.IsZero() { // An operator knows only the disk.
+			v.ID, v.Group = v.Disk, 0
+		}
+		if state != "" && !slices.ContainsFunc(s.Backends, func(b HealingBackend) bool { return b.ID == v.ID }) {
 			s.Backends = append(s.Backends, HealingBackend{ID: v.ID, Node: nameIn(l, v.Node), Group: v.Group, State: state, Cause: string(v.Cause), Retired: v.Retired})
 		}
 	}

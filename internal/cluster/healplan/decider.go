@@ -13,12 +13,14 @@
 package healplan
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/core/mutant"
 )
 
 // Observation holds what a process knows about the nodes and their disks.
@@ -35,13 +37,15 @@ type Observation struct {
 // Decision is the result of a step.
 type Decision struct {
 	healing.Decision
-	Next *layout.Layout // Next is the layout that carries out the action. It is nil if there is no action.
+	Next      *layout.Layout // Next is the layout that carries out the action. It is nil if there is no action.
+	BytesLeft int64          // BytesLeft estimates the size of the running and the future moves of automatic placement.
 }
 
 // Decider makes the decisions of healing. It is not safe for concurrent use.
 type Decider struct {
 	machine  *healing.Machine
 	refusals refusals
+	backlog  backlog
 }
 
 // New returns a decider that has observed nothing.
@@ -49,23 +53,41 @@ func New() *Decider { return &Decider{machine: healing.New()} }
 
 // Step returns the next action and the reasons for all waits. It assumes nothing about the outcome of earlier actions.
 func (d *Decider) Step(now time.Duration, l *layout.Snapshot, o *Observation) Decision {
+	if mutant.On(mutant.PlacementMovesManualData) {
+		l = withAllPlanned(l)
+	}
 	p := newPlanner(l, o)
-	p.refusals = &d.refusals
+	p.refusals, p.backlog = &d.refusals, &d.backlog
+	if l.IsAutomatic() {
+		p.addUpdates()
+	}
 	d.refusals.expire(now, p)
 	decision := d.machine.Step(now, p.cluster, p)
-	return Decision{Decision: decision, Next: p.next}
+	return Decision{Decision: decision, Next: p.next, BytesLeft: p.bytesLeft()}
+}
+
+// withAllPlanned hands all backends to the planner, for a mutant.
+func withAllPlanned(l *layout.Snapshot) *layout.Snapshot {
+	all := l.Clone()
+	all.Automatic = cmp.Or(l.Automatic, &layout.Automatic{Replicas: len(l.DefaultGroups)})
+	for i := range all.Backends {
+		all.Backends[i].Disk = all.Backends[i].DiskID()
+	}
+	s, _ := layout.NewSnapshot(all)
+	return cmp.Or(s, l)
 }
 
 func newPlanner(l *layout.Snapshot, o *Observation) *planner {
 	p := &planner{
-		now: l, seen: o, cluster: &healing.Cluster{Policy: healing.Policy(l.HealingPolicy())},
+		now: l, seen: o, cluster: &healing.Cluster{Policy: healing.Policy(l.HealingPolicy()), IsAutomatic: l.IsAutomatic()},
+		places: placesOf(l, o), needs: map[foci.Group][]need{}, sizes: map[foci.Group]float64{}, tolerances: map[int]layout.Tolerance{},
 		backends: make(map[foci.BackendID]*healing.Backend, len(l.Backends)),
 	}
 	nodes, keepers := make(map[foci.NodeID]*healing.Node, len(l.Nodes)), l.KeeperIDs()
 	for i := range l.Nodes {
 		n := &l.Nodes[i]
 		nodes[n.ID] = &healing.Node{
-			ID: n.ID, Name: n.Name, Machine: o.Places[n.ID].Machine, IsUp: o.Up[n.ID] && !o.Troubles[n.ID].IsStuck(), Trouble: o.Troubles[n.ID],
+			ID: n.ID, Name: n.Name, Machine: p.places[n.ID].Machine, IsUp: o.Up[n.ID] && !o.Troubles[n.ID].IsStuck(), Trouble: o.Troubles[n.ID],
 			IsKeeper: slices.Contains(keepers, n.ID), IsLeaving: n.Leaving, InMaintenance: l.InMaintenance(n.ID),
 		}
 		p.cluster.Nodes = append(p.cluster.Nodes, nodes[n.ID])
@@ -74,15 +96,19 @@ func newPlanner(l *layout.Snapshot, o *Observation) *planner {
 		p.cluster.Maintenance = append(p.cluster.Maintenance, healing.Maintenance(m))
 	}
 	p.addBackends(nodes)
+	p.joinDisks()
 	p.addMoves()
 	return p
 }
 
-// addBackends describes the backends and the vacancies of the groups that are in use.
+// addBackends describes the backends and the vacancies of the groups that are in use, and all main backends.
 func (p *planner) addBackends(nodes map[foci.NodeID]*healing.Node) {
-	unused := p.now.UnusedGroups()
-	add := func(b *healing.Backend) {
-		if slices.Contains(unused, b.Group) {
+	p.unused = p.now.UnusedGroups()
+	add := func(b *healing.Backend, disk foci.BackendID) {
+		isUsed := !slices.Contains(p.unused, b.Group)
+		if disk == b.ID {
+			b.Main, b.IsPlanned, b.HasRanges = b, p.now.IsAutomatic(), b.HasRanges && isUsed
+		} else if !isUsed {
 			return
 		}
 		if d := p.seen.Disks[b.ID]; b.Node.IsUp || b.Node.Trouble.IsStuck() && d.State == healing.Failed {
@@ -94,15 +120,17 @@ func (p *planner) addBackends(nodes map[foci.NodeID]*healing.Node) {
 	for i := range p.now.Backends {
 		b := &p.now.Backends[i]
 		n := nodes[b.Node]
-		add(&healing.Backend{ID: b.ID, Node: n, Group: b.Group, Birth: b.Birth, HasRanges: len(b.Points) > 0, IsBeingRemoved: n.IsLeaving})
+		add(&healing.Backend{ID: b.ID, Node: n, Group: b.Group, Birth: b.Birth, HasRanges: len(b.Points) > 0, IsBeingRemoved: n.IsLeaving}, b.Disk)
 	}
 	for _, v := range p.now.Vacancies {
 		if v.State == layout.Vacant {
-			add(&healing.Backend{ID: v.ID, Node: nodes[v.Node], Group: v.Group})
+			add(&healing.Backend{ID: v.ID, Node: nodes[v.Node], Group: v.Group}, v.Disk)
 		}
 		if b := p.backends[v.ID]; b != nil {
 			b.Stage, b.Cause, b.Failures = healing.Stage(v.State), healing.Cause(v.Cause), int(v.Failures)
-			b.IsRetired, b.IsPastSwitch, b.IsCanceled = v.Retired, v.PastSwitch, v.Canceled
+			b.IsRetired, b.IsCanceled = v.Retired, v.Canceled
+			// A planned disk that recovers keeps the rest of its ranges, because the next round of moves restores its share.
+			b.IsPastSwitch = v.PastSwitch && (v.Disk.IsZero() || !p.now.IsAutomatic())
 		}
 	}
 }
@@ -113,7 +141,7 @@ func (p *planner) addMoves() {
 	for i := range p.now.Moves {
 		m := &p.now.Moves[i]
 		target := p.backends[m.To]
-		if target == nil {
+		if target == nil || slices.Contains(p.unused, m.Group) {
 			continue
 		}
 		target.Move = &healing.Move{IsHealing: m.Healing, IsSwitched: m.Switched != 0, IsHeld: m.Held, IsAccepted: m.Accepted}
@@ -125,9 +153,15 @@ func (p *planner) addMoves() {
 			}
 		}
 	}
-	for owner := range owners {
-		b := p.now.Backend(owner.ID)
-		owner.IsGivingUpAll = p.now.IsGivingUpAll(b)
-		owner.IsBeingRemoved = owner.IsBeingRemoved || owner.IsGivingUpAll && owner.Stage != healing.Draining
+	for _, b := range p.cluster.Backends {
+		isEmptying := b.Stage == healing.Draining || b.IsBeingRemoved
+		switch {
+		case b.Stage == healing.Vacant, b.IsPlanned && !isEmptying: // A planned disk stays, even if all its ranges move.
+		case owners[b]:
+			b.IsGivingUpAll = p.now.IsGivingUpAll(p.now.Backend(b.ID))
+			b.IsBeingRemoved = b.IsBeingRemoved || b.IsGivingUpAll && b.Stage != healing.Draining
+		default:
+			b.IsGivingUpAll = isEmptying && !b.HasRanges && b.Move == nil
+		}
 	}
 }

@@ -13,7 +13,7 @@ import (
 // Gap describes a working disk that healing could not rebuild if the disk failed.
 type Gap struct {
 	healing.Obstacle
-	Group   foci.Group
+	Group   foci.Group // Group is 0 for a planned disk.
 	Backend foci.BackendID
 	Node    foci.NodeID
 	// Excess is the fraction of the group's data that must be deleted for the rest to fit. It is zero unless the reason is
@@ -39,7 +39,7 @@ type Forecaster struct {
 }
 
 // Forecast returns at most one gap for each group, in the order of the groups. A group keeps its previous result while
-// it has a move or a disk that does not serve, because its sizes are unreliable then.
+// it has a move or a disk that does not serve, because its sizes are unreliable then. All planned disks count as group 0.
 func (f *Forecaster) Forecast(l *layout.Snapshot, o *Observation) (gaps []Gap) {
 	former := f.gaps
 	f.gaps = map[foci.Group]*Gap{}
@@ -48,7 +48,11 @@ func (f *Forecaster) Forecast(l *layout.Snapshot, o *Observation) (gaps []Gap) {
 	}
 	p, groups := newPlanner(l, o), map[foci.Group][]*healing.Backend{}
 	for _, b := range p.cluster.Backends {
-		if b.Stage != healing.Vacant {
+		switch {
+		case b.Stage == healing.Vacant:
+		case b.IsPlanned:
+			groups[0] = append(groups[0], b)
+		case b.HasRanges || !b.IsMain() || b.Move != nil:
 			groups[b.Group] = append(groups[b.Group], b)
 		}
 	}
@@ -72,7 +76,7 @@ func isUnsteady(b *healing.Backend) bool {
 }
 
 func sharesDisk(a, b *healing.Backend) bool {
-	return a == b || a.Disk.Device != 0 && a.Disk.Device == b.Disk.Device
+	return a == b || a.Main != nil && a.Main == b.Main || a.Disk.Device != 0 && a.Disk.Device == b.Disk.Device
 }
 
 // candidates returns one backend for each disk of a group that this forecast plans for. The former gap may be nil.
@@ -91,6 +95,9 @@ func (f *Forecaster) candidates(p *planner, members []*healing.Backend, former *
 // hardest returns the member of a group whose disk is the hardest to rebuild. A failed disk's ranges need room,
 // and its own room is lost, so the hardest disk has the largest sum of both.
 func (p *planner) hardest(members []*healing.Backend) *healing.Backend {
+	if members[0].IsPlanned { // The data and the room of a disk add up to its size.
+		return slices.MaxFunc(members, func(a, b *healing.Backend) int { return cmp.Compare(a.Disk.Total, b.Disk.Total) })
+	}
 	g, ids := members[0].Group, make([]foci.BackendID, len(members))
 	for i, b := range members {
 		ids[i] = b.ID
@@ -140,7 +147,7 @@ func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 	for _, other := range p.cluster.Backends {
 		d := seen.Disks[other.ID]
 		d.Free += extra
-		if other.HasRanges && sharesDisk(b, other) {
+		if (other.HasRanges || other.IsPlanned) && sharesDisk(b, other) {
 			d.State = healing.Failed
 			if other.Group != b.Group {
 				failed = slices.Insert(failed, 0, other)
@@ -150,6 +157,7 @@ func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 		}
 		seen.Disks[other.ID] = d
 	}
+	failed = slices.DeleteFunc(failed, func(o *healing.Backend) bool { return o.IsPlanned != b.IsPlanned })
 	l := p.now
 	for _, lost := range failed {
 		q := newPlanner(l, &seen)
@@ -158,6 +166,9 @@ func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 		}
 		q.placements = p.allPlacements()
 		a := q.cluster.RebuildOf(q.backends[lost.ID])
+		if b.IsPlanned {
+			return q.rehearseBatch(b.Main, a)
+		}
 		next, o := q.planDrain(a)
 		if o == nil && len(failed) > 1 {
 			var err error
@@ -173,6 +184,17 @@ func (p *planner) rehearse(b *healing.Backend, extra int64) *Gap {
 			gap.Excess = excess
 		}
 		return gap
+	}
+	return nil
+}
+
+// rehearseBatch returns the gap of a planned disk, or nil if the action can rebuild all of the disk's slots.
+func (p *planner) rehearseBatch(disk *healing.Backend, a *healing.Action) *Gap {
+	e := p.evacuate(a, a.Batch)
+	for _, s := range a.Batch {
+		if o := e.obstacles[s.ID]; o != nil {
+			return &Gap{Obstacle: *o, Backend: disk.ID, Node: disk.Node.ID}
+		}
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package healplan
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,11 +19,25 @@ type planner struct {
 	seen     *Observation
 	cluster  *healing.Cluster
 	backends map[foci.BackendID]*healing.Backend
+	places   layout.Places
+	unused   []foci.Group
 	refusals *refusals
-	subject  *healing.Backend // subject is the first backend of the action that is being planned.
+	subject  *healing.Backend // subject is the first backend of the action that is being planned, or nil.
 	next     *layout.Layout   // next is the result of the last successful plan.
 
-	placements []layout.Placement // placements caches the result of [planner.allPlacements].
+	placements []layout.Placement       // placements caches the result of [planner.allPlacements].
+	needs      map[foci.Group][]need    // needs caches the results of [planner.needsOf].
+	sizes      map[foci.Group]float64   // sizes caches the results of [planner.sizeOf].
+	health     layout.Health            // health caches the result of [planner.liveHealth].
+	tolerances map[int]layout.Tolerance // tolerances caches the present tolerance of each placement.
+
+	// The remaining fields serve automatic placement.
+	backlog   *backlog
+	facts     []layout.Fact                     // facts holds the content of each update in the cluster.
+	placed    *layout.Layout                    // placed carries out the next task, if this step has planned that task.
+	rebuild   *evacuation                       // rebuild is the plan for this step's batch of rebuilds, or nil.
+	isInBatch map[foci.BackendID]bool           // isInBatch holds the backends whose evacuation is being planned.
+	added     map[foci.BackendID]foci.BackendID // added holds the disks of the new backends in the layout that is being verified.
 }
 
 // Plan implements [healing.Planner].
@@ -32,6 +47,8 @@ func (p *planner) Plan(a *healing.Action) (o *healing.Obstacle) {
 		p.next, o = p.unlessRefused(a, p.planDrain)
 	case healing.Refill, healing.TakeBack:
 		p.next, o = p.unlessRefused(a, p.planFill)
+	case healing.Balance, healing.Regroup:
+		p.next, o = p.planPlacement(a)
 	default:
 		next, err := p.edit(a)
 		if err != nil {
@@ -47,7 +64,18 @@ func (p *planner) edit(a *healing.Action) (*layout.Layout, error) {
 	ed := p.now.EditHealing()
 	switch a.Kind {
 	case healing.Keep:
-		return ed.Keep(a.Backends[0])
+		for _, s := range a.Batch {
+			a.Include(s.ID)
+		}
+		return ed.Keep(a.Backends...)
+	case healing.DropGroups:
+		return p.now.EditGroups().DropUnused()
+	case healing.Record:
+		var facts []layout.Fact
+		for _, i := range a.Updates {
+			facts = append(facts, p.facts[i])
+		}
+		return ed.RecordFacts(facts)
 	case healing.Hold, healing.Release:
 		return ed.Hold(a.Backends, a.Kind == healing.Hold)
 	case healing.ReplaceKeeper:
@@ -67,7 +95,7 @@ func (p *planner) bestKeeper(old foci.NodeID) (best foci.NodeID) {
 		if !n.CanBecomeKeeper() {
 			continue
 		}
-		machines, zones := p.seen.Places.Crowding(append(rest, n.ID))
+		machines, zones := p.places.Crowding(append(rest, n.ID))
 		rank := []int{machines, zones, -min(len(p.now.BackendsOf(n.ID)), 1)}
 		if lowest == nil || slices.Compare(rank, lowest) < 0 {
 			best, lowest = n.ID, rank
@@ -81,15 +109,17 @@ func (p *planner) bestKeeper(old foci.NodeID) (best foci.NodeID) {
 func (p *planner) planDrain(a *healing.Action) (*layout.Layout, *healing.Obstacle) {
 	id, ed := a.Backends[0], p.now.EditHealing()
 	p.subject = p.backends[id]
-	g := p.subject.Group
-	f := layout.Failure{Cause: layout.Cause(a.Cause), IsRetired: a.IsRetired, IsRelapse: a.IsRelapse}
+	switch {
+	case p.subject.IsPlanned && a.Kind == healing.Abandon:
+		return p.planDiskAbandon(a)
+	case p.subject.IsPlanned:
+		return p.planDiskDrain(a)
+	}
+	g, f := p.subject.Group, failureOf(a.Failure)
 	room := p.room(g, a.Targets)
 	if a.Kind == healing.Abandon {
-		// An absent target may have copied records that no working backend has (invariant 3).
-		if p.backends[id].Disk.State != healing.Serving {
-			if o := p.checkSources(p.now, p.now.MoveTo(id)); o != nil && !mutant.On(mutant.HealingWithoutSources) {
-				return nil, o
-			}
+		if o := p.checkAbandon(id); o != nil {
+			return nil, o
 		}
 		return p.chooseTargets(g, room, func(r layout.Room) (*layout.Layout, error) { return ed.Abandon(id, f, r) })
 	}
@@ -105,6 +135,14 @@ func (p *planner) planDrain(a *healing.Action) (*layout.Layout, *healing.Obstacl
 		o.Fix += p.deletionAdvice(g, room)
 	}
 	return next, o
+}
+
+// checkAbandon returns an obstacle if an absent target may have copied records that no working backend has (invariant 3).
+func (p *planner) checkAbandon(target foci.BackendID) *healing.Obstacle {
+	if p.backends[target].Disk.State == healing.Serving || mutant.On(mutant.HealingWithoutSources) {
+		return nil
+	}
+	return p.checkSources(p.now, p.now.MoveTo(target))
 }
 
 // chooseTargets makes an edit with all targets. If that edit would lower a bucket's tolerance, chooseTargets repeats it
@@ -138,7 +176,7 @@ func (p *planner) planFill(a *healing.Action) (*layout.Layout, *healing.Obstacle
 	var next *layout.Layout
 	var err error
 	if a.Kind == healing.Refill {
-		if o := p.checkMovesFrom(first); o != nil {
+		if o := cmp.Or(p.checkMovesFrom(first), p.checkBlankDisk(first)); o != nil {
 			return nil, o
 		}
 		next, err = p.now.EditMoves().Claim(first.ID, first.Disk.NextBirth, false)
@@ -155,6 +193,9 @@ func (p *planner) planFill(a *healing.Action) (*layout.Layout, *healing.Obstacle
 	}
 	if err != nil {
 		return nil, obstacleOf(err, first.Group)
+	}
+	if first.IsPlanned { // No slot changes its disk.
+		return next, nil
 	}
 	room := p.room(first.Group, a.Backends)
 	for i := range next.Moves {

@@ -23,6 +23,7 @@ type refusals struct {
 	epoch   foci.Epoch
 	states  []diskState
 	entries map[attempt]refusal
+	task    cachedTask
 }
 
 // refusal is the result of a plan that has failed.
@@ -50,7 +51,7 @@ type attempt struct {
 func (r *refusals) expire(now time.Duration, p *planner) {
 	states := make([]diskState, len(p.cluster.Backends))
 	for i, b := range p.cluster.Backends {
-		states[i] = diskState{b.Disk.State, b.Disk.IsFailing, b.Disk.LacksShards, b.Disk.Device, p.seen.Places[b.Node.ID]}
+		states[i] = diskState{b.Disk.State, b.Disk.IsFailing, b.Disk.LacksShards, b.Disk.Device, p.places[b.Node.ID]}
 	}
 	if p.now.Epoch != r.epoch || !slices.Equal(states, r.states) {
 		*r = refusals{epoch: p.now.Epoch, states: states, entries: make(map[attempt]refusal)}

@@ -94,7 +94,11 @@ type need struct {
 }
 
 // needsOf returns what the buckets of group g need for a complete merge.
-func (p *planner) needsOf(g foci.Group) (needs []need) {
+func (p *planner) needsOf(g foci.Group) []need {
+	needs, isKnown := p.needs[g]
+	if isKnown {
+		return needs
+	}
 	for _, groups := range p.now.SetsWith(g) {
 		if len(groups) > 1 || !mutant.On(mutant.HealingIgnoresOneGroup) {
 			needs = append(needs, need{groups: groups, owners: rangetransfer.Needed(len(groups))})
@@ -107,6 +111,7 @@ func (p *planner) needsOf(g foci.Group) (needs []need) {
 			needs = append(needs, need{groups: groups, owners: owners, isShards: true})
 		}
 	}
+	p.needs[g] = needs
 	return needs
 }
 
@@ -152,9 +157,21 @@ func (p *planner) serves(s *layout.Snapshot, id foci.BackendID, ranges []ring.To
 	return b != nil && b.Disk.State == healing.Serving && s.InSync(id, ranges)
 }
 
-// KeepsQuorum implements [healing.Planner].
-func (p *planner) KeepsQuorum(target foci.BackendID) bool {
-	return p.keepsQuorum(p.now, p.now.MoveTo(target))
+// CheckSwitch implements [healing.Planner].
+func (p *planner) CheckSwitch(target foci.BackendID) *healing.Obstacle {
+	b, m := p.backends[target], p.now.MoveTo(target)
+	switch hasQuorum := p.keepsQuorum(p.now, m); {
+	case b.IsPlanned && hasQuorum:
+		return p.checkSlots(p.now.Ring, m, b.Main.ID)
+	case b.IsPlanned:
+		return noQuorum
+	case hasQuorum:
+		return nil
+	}
+	return &healing.Obstacle{
+		Reason: healing.NoQuorum, Text: "the other groups have no quorum without the present owner",
+		Fix: "bring the other groups' backends back, and end their maintenance",
+	}
 }
 
 // HasSpareGroup implements [healing.Planner].
@@ -170,11 +187,13 @@ func groupsNeeded(pl layout.Placement) int {
 }
 
 // keepsQuorum reports whether the other groups can serve the ranges that a move takes from a serving owner (invariant 6).
-// A node in maintenance does not count, because it may stop at any time.
+// A node in maintenance does not count, because it may stop at any time. If a bucket has no spare group, a planned disk
+// gives up a range while all other owners serve, and the bucket pauses for the merge.
 func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
 	if mutant.On(mutant.HealingBreaksQuorum) {
 		return true
 	}
+	isPlanned := p.now.IsAutomatic() && p.now.IsPlanned(s.Backend(m.TokenRanges[0].Owner))
 	for _, f := range s.Fragments(m) {
 		isServed := slices.ContainsFunc(f.Owners, func(o ring.Member) bool {
 			owner, _ := p.now.Ring.OwnerAt(m.Group, f.TokenRanges[0].First)
@@ -190,7 +209,7 @@ func (p *planner) keepsQuorum(s *layout.Snapshot, m *layout.Move) bool {
 					others++
 				}
 			}
-			if slices.Contains(pl.Groups, m.Group) && others < groupsNeeded(pl) {
+			if slices.Contains(pl.Groups, m.Group) && others < groupsNeeded(pl) && (!isPlanned || others < len(pl.Groups)-1) {
 				return false
 			}
 		}
@@ -205,10 +224,8 @@ func (p *planner) checkTolerance(base, next *layout.Layout, g foci.Group) *heali
 	if mutant.On(mutant.HealingLowersTolerance) {
 		return nil
 	}
-	h := layout.Health{Disks: make(map[foci.BackendID]uint64), Places: p.seen.Places}
-	for id, d := range p.seen.Disks {
-		h.Disks[id] = d.Device
-	}
+	h := p.liveHealth()
+	h.Failed = nil
 	pairs := [][2]*layout.Layout{{base, next}}
 	isOther := func(m layout.Move) bool { return m.Group != g && m.Switched == 0 }
 	if slices.ContainsFunc(next.Moves, isOther) {

@@ -1,6 +1,7 @@
 package healplan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -19,7 +20,14 @@ func (p *planner) noSources(groups []foci.Group, owners []ring.Member) *healing.
 			ways = append(ways, way)
 		}
 	}
-	add(p.subject)
+	resort, data := "", "data of the buckets on groups "+layout.GroupList(groups)
+	if p.subject != nil {
+		add(p.subject)
+		resort = lastResort(p.subject)
+	}
+	if p.subject == nil || p.subject.IsPlanned {
+		data = "of the data"
+	}
 	for _, o := range owners {
 		if b := p.backends[o.Backend]; b != nil && slices.Contains(groups, o.Group) {
 			add(b)
@@ -30,8 +38,8 @@ func (p *planner) noSources(groups []foci.Group, owners []ring.Member) *healing.
 	}
 	return &healing.Obstacle{
 		Reason: healing.NoSources,
-		Text:   "the working replicas cannot rebuild all data of the buckets on groups " + layout.GroupList(groups),
-		Fix:    "to lose nothing, " + strings.Join(ways, ", or ") + lastResort(p.subject),
+		Text:   "the working replicas cannot rebuild all " + data,
+		Fix:    "to lose nothing, " + strings.Join(ways, ", or ") + resort,
 	}
 }
 
@@ -44,6 +52,8 @@ func wayBack(b *healing.Backend) string {
 		return "repair node " + b.Node.Name
 	case !b.Node.IsUp:
 		return "start node " + b.Node.Name
+	case b.IsPlanned && b.IsAbsent():
+		return "mount the old " + b.String() + " again"
 	case state == healing.Failed, state == healing.Blank:
 		return "mount the old disk of " + b.String() + " again"
 	case state == healing.Recovering, b.Disk.LacksShards:
@@ -61,15 +71,18 @@ func lastResort(b *healing.Backend) string {
 		giveUp = "give up the data that the working disks lack with foci "
 		keep   = " --accept-loss; do not erase the old disks"
 	)
+	id := cmp.Or(b.Main, b).ID.Short()
 	switch {
 	case b.Stage == healing.Vacant:
 		return ""
+	case !b.Node.IsUp && b.IsPlanned:
+		return onlyIf + "keep the node stopped, and " + giveUp + "node remove " + b.Node.Name + keep
 	case !b.Node.IsUp:
 		return onlyIf + "keep the node stopped, make sure that each of its groups has a working node, and " + giveUp + "node remove " + b.Node.Name + keep
 	case b.Disk.State == healing.Failed:
-		return onlyIf + "mount a blank disk in the backend's place, and " + giveUp + "backend refill " + b.ID.Short() + keep
+		return onlyIf + "mount a blank disk in the backend's place, and " + giveUp + "backend refill " + id + keep
 	case b.Disk.State == healing.Blank, b.Disk.State == healing.Emptied:
-		return onlyIf + giveUp + "backend refill " + b.ID.Short() + keep
+		return onlyIf + giveUp + "backend refill " + id + keep
 	}
 	return ""
 }

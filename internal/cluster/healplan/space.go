@@ -88,6 +88,13 @@ func (p *planner) excess(g foci.Group, targets layout.Room) (excess, failed floa
 // sizeOf estimates the bytes that group g stores. A failed disk cannot report its size, so the estimate comes from the
 // group's other backends, or else from the groups that store the same buckets.
 func (p *planner) sizeOf(g foci.Group) float64 {
+	if _, isKnown := p.sizes[g]; !isKnown {
+		p.sizes[g] = p.estimate(g)
+	}
+	return p.sizes[g]
+}
+
+func (p *planner) estimate(g foci.Group) float64 {
 	if size, ok := p.measure(g); ok {
 		return size
 	}
@@ -113,7 +120,7 @@ func (p *planner) measure(g foci.Group) (size float64, ok bool) {
 	for owner, fraction := range p.now.Ring.Shares(g) {
 		b := p.backends[owner.Backend]
 		switch {
-		case b == nil || b.Disk.State != healing.Serving:
+		case b == nil || b.Disk.State != healing.Serving || b.IsPlanned && fraction == 0:
 		case b.Move == nil:
 			stored[0], share[0] = stored[0]+float64(b.Disk.Stored), share[0]+fraction
 		case !b.Move.IsSwitched:

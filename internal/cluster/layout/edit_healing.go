@@ -93,13 +93,15 @@ func (ed HealingEditor) Hold(targets []foci.BackendID, isHeld bool) (*Layout, er
 	})
 }
 
-// Keep ends the draining of a backend that works again. The backend keeps the ranges that it still owns.
-func (ed HealingEditor) Keep(id foci.BackendID) (*Layout, error) {
+// Keep ends the draining of backends that work again. Each backend keeps the ranges that it still owns.
+func (ed HealingEditor) Keep(ids ...foci.BackendID) (*Layout, error) {
 	return ed.edit(func(next draft) error {
-		if !next.isIn(id, Draining) {
-			return refuse(foci.Invalid, next.name(id), "healing is not draining this backend", "")
+		for _, id := range ids {
+			if !next.isIn(id, Draining) {
+				return refuse(foci.Invalid, next.name(id), "healing is not draining this backend", "")
+			}
+			next.endDraining(id)
 		}
-		next.endDraining(id)
 		return nil
 	})
 }
@@ -146,10 +148,10 @@ func (next draft) beginDraining(b *Backend, f Failure) {
 	v.State, v.Cause, v.Retired = Draining, f.Cause, v.Retired || f.IsRetired
 }
 
-// endDraining cancels healing's copying from a backend, if the backend is draining and still owns ranges.
+// endDraining cancels healing's copying from a backend, if the backend is draining and still owns ranges or stands for a disk.
 func (next draft) endDraining(id foci.BackendID) {
 	b, err := next.backend(id)
-	if err != nil || len(b.Points) == 0 || !next.isIn(id, Draining) {
+	if err != nil || len(b.Points) == 0 && b.Disk.IsZero() || !next.isIn(id, Draining) {
 		return
 	}
 	next.dropCopies(func(m *Move, a TokenRange) bool { return m.Healing && a.Owner == id })
@@ -197,7 +199,8 @@ func (next draft) advanceHealing() {
 	}
 	next.Vacancies = slices.DeleteFunc(next.Vacancies, func(v Vacancy) bool {
 		hasSuccessor := func(b Backend) bool { return v.Dir != "" && b.Node == v.Node && b.Dir == v.Dir }
-		canReturn := groups[v.Group] && v.Disk.IsZero() || v.Disk == v.ID && !v.Leaving // An extra backend never returns.
+		isMain := v.Disk == v.ID && !v.Leaving // An extra backend never returns.
+		canReturn := groups[v.Group] && (v.Disk.IsZero() || isMain) || isMain && next.IsAutomatic()
 		return v.State == Vacant && (!staying[v.Node] || !canReturn || slices.ContainsFunc(next.Backends, hasSuccessor))
 	})
 }

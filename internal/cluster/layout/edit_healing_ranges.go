@@ -107,11 +107,34 @@ func (next draft) undoSwitch(old *Move, passedOn []TokenRange, room Room) error 
 	for _, a := range passedOn {
 		delete(room, a.Owner)
 	}
-	moved := ringRanges(old.TokenRanges)
 	lost := slices.DeleteFunc(slices.Clone(old.TokenRanges), func(a TokenRange) bool { return a.Owner != old.To })
-	next.dropCopies(func(m *Move, a TokenRange) bool {
-		isInTheWay := m.Healing && len(lost) > 0 // A backend cannot have a copying and a switched move.
-		return m.Group == old.Group && (isInTheWay || a.Owner == old.To && overlap(moved, ringRanges([]TokenRange{a})))
+	if len(lost) > 0 { // A backend cannot have a copying and a switched move.
+		next.dropCopies(func(m *Move, _ TokenRange) bool { return m.Group == old.Group && m.Healing })
+	}
+	if err := next.returnRanges(old); err != nil {
+		return err
+	}
+	kind := Move{Group: old.Group, Switched: next.Epoch, Healing: old.Healing}
+	gains := make(map[foci.BackendID][]TokenRange)
+	if err := next.divide(append(lost, passedOn...), kind, room, gains); err != nil {
+		return err
+	}
+	for to, tokenRanges := range gains {
+		for i := range tokenRanges {
+			if tokenRanges[i].Owner == old.To {
+				tokenRanges[i].Owner = to
+			}
+		}
+	}
+	next.recordSwitch(next.Epoch, old.TokenRanges)
+	return next.addGains(gains, kind)
+}
+
+// returnRanges gives the ranges of a switched move back to their old owners, except for the ranges whose old copy is lost.
+func (next draft) returnRanges(old *Move) error {
+	moved := ringRanges(old.TokenRanges)
+	next.dropCopies(func(_ *Move, a TokenRange) bool {
+		return a.Owner == old.To && overlap(moved, ringRanges([]TokenRange{a}))
 	})
 	group, index := next.ringGroup(old.Group)
 	for i := range group {
@@ -130,20 +153,7 @@ func (next draft) undoSwitch(old *Move, passedOn []TokenRange, room Room) error 
 		next.repeatWork(group[i].ID)
 	}
 	next.setPoints(group, index)
-	kind := Move{Group: old.Group, Switched: next.Epoch, Healing: old.Healing}
-	gains := make(map[foci.BackendID][]TokenRange)
-	if err := next.divide(append(lost, passedOn...), kind, room, gains); err != nil {
-		return err
-	}
-	for to, tokenRanges := range gains {
-		for i := range tokenRanges {
-			if tokenRanges[i].Owner == old.To {
-				tokenRanges[i].Owner = to
-			}
-		}
-	}
-	next.recordSwitch(next.Epoch, old.TokenRanges)
-	return next.addGains(gains, kind)
+	return nil
 }
 
 // repeatWork makes a backend that has gained ranges without a move repeat its work in the running change of groups and expansions.
@@ -169,8 +179,12 @@ type Return struct {
 
 // TakeBack adds vacant backends of one group to the layout again, and starts to copy their share to them. Each backend
 // gets a new disk generation, so its old directory can never be a source. The group must have no copying moves.
+// Planned disks return without ranges.
 func (ed HealingEditor) TakeBack(disks []Return) (*Layout, error) {
 	return ed.edit(func(next draft) error {
+		if v := next.VacancyOf(disks[0].ID); v != nil && next.IsAutomatic() && !v.Disk.IsZero() {
+			return next.takeBackDisks(disks)
+		}
 		var g foci.Group
 		for _, d := range disks {
 			v := next.VacancyOf(d.ID)
@@ -181,7 +195,7 @@ func (ed HealingEditor) TakeBack(disks []Return) (*Layout, error) {
 			if d.IsBlank {
 				v.Failures = 0
 			}
-			next.Backends = append(next.Backends, Backend{ID: v.ID, Node: v.Node, Group: g, Weight: v.Weight, Dir: v.Dir, Birth: d.Birth})
+			next.Backends = append(next.Backends, Backend{ID: v.ID, Node: v.Node, Group: g, Weight: v.Weight, Dir: v.Dir, Birth: d.Birth, DiskFields: v.DiskFields})
 		}
 		if slices.ContainsFunc(next.Moves, func(m Move) bool { return m.Group == g && m.Switched == 0 }) {
 			return ErrTargetsBusy
@@ -212,6 +226,11 @@ func (ed HealingEditor) TakeBack(disks []Return) (*Layout, error) {
 		}
 		return next.addGains(gains, Move{Group: g, Healing: true})
 	})
+}
+
+// RangesOf returns the ranges that a backend owns.
+func (l *Layout) RangesOf(b *Backend) []TokenRange {
+	return (&Layout{Members: l.Members}).unmovedRanges(b)
 }
 
 // unmovedRanges returns the ranges that a backend owns and that no other backend is copying.

@@ -108,17 +108,17 @@ func (ed MoveEditor) Claim(id foci.BackendID, generation foci.Birth, acceptLoss 
 		return nil, refuse(foci.Invalid, next.name(id), "nothing to claim: the directory is already assigned to this backend", "no action is needed")
 	}
 	b.Birth = generation
+	next.endDraining(id)
 	if len(b.Points) > 0 { // The backend needs its refill first.
-		next.endDraining(id)
 		next.dropCopies(func(m *Move, _ TokenRange) bool { return m.Healing && m.To == id })
 	}
 	lost := next.markCopiesLost(id)
-	group, _ := next.ringGroup(b.Group)
-	owned, err := ring.Owned(group, slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == id }))
-	if err != nil {
-		return nil, err
-	}
-	if len(owned) > 0 {
+	if len(b.Points) > 0 {
+		group, _ := next.ringGroup(b.Group)
+		owned, err := ring.Owned(group, slices.IndexFunc(group, func(b ring.Backend) bool { return b.ID == id }))
+		if err != nil {
+			return nil, err
+		}
 		if err := next.refill(b, owned); err != nil {
 			return nil, err
 		}
@@ -156,7 +156,7 @@ func (ed MoveEditor) AcceptLoss(to foci.BackendID) (*Layout, error) {
 func (next draft) spareOldOwners(m *Move) {
 	for _, a := range m.TokenRanges {
 		if a.Owner != m.To && next.isIn(a.Owner, Draining) {
-			next.dropVacancy(a.Owner)
+			next.spareDisk(a.Owner)
 		}
 	}
 }
@@ -189,7 +189,7 @@ func (ed MoveEditor) GiveUp(id foci.BackendID) (*Layout, error) {
 		return nil, refuse(foci.Invalid, next.name(id), "no data is moving from this backend", "first move its data to other backends with foci backend remove")
 	}
 	next.markCopiesLost(id)
-	next.dropVacancy(id)
+	next.spareDisk(id)
 	next.recordSwitch(next.Epoch, tokenRanges)
 	next.dropUnusedBackends()
 	return next.validated()

@@ -9,12 +9,12 @@ import (
 )
 
 // backendFor returns the index of a disk's backend in a group. If the disk has no such backend, its main backend joins
-// the group if it is still spare. Otherwise the disk gets an extra backend.
+// the group if it is still spare. Otherwise the disk gets an extra backend, which may replace a draining one.
 func (next draft) backendFor(disk foci.BackendID, g foci.Group) int {
 	main := -1
 	for i := range next.Backends {
 		switch b := &next.Backends[i]; {
-		case b.Group == g && b.DiskID() == disk:
+		case b.Group == g && b.DiskID() == disk && !(b.IsExtra() && next.isIn(b.ID, Draining)):
 			return i
 		case b.ID == disk:
 			main = i

@@ -149,6 +149,10 @@ func (l *Layout) IsBeingRemoved(b *Backend) bool {
 	if slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.ID == b.Node && n.Leaving }) {
 		return true
 	}
+	if l.IsPlanned(b) {
+		main, err := l.backend(b.Disk)
+		return err == nil && main.Leaving
+	}
 	return !l.isIn(b.ID, Draining) && l.IsGivingUpAll(b)
 }
 

@@ -132,6 +132,11 @@ type Move struct {
 
 func (m *Move) isHealingCopy() bool { return m.Healing && m.Switched == 0 }
 
+// Refills reports whether the move covers a prefix whose old copy is lost.
+func (m *Move) Refills(prefix uint64) bool {
+	return slices.ContainsFunc(m.TokenRanges, func(a TokenRange) bool { return a.Owner == m.To && a.onRing().Contains(prefix) })
+}
+
 // Fraction returns the fraction of the ring that the move covers, in (0, 1].
 func (m *Move) Fraction() (sum float64) {
 	for _, a := range m.TokenRanges {

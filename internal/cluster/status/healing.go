@@ -17,6 +17,9 @@ const (
 // HealingPrefix starts the reason of each event that healing records in the layout's history.
 const HealingPrefix = "healing: "
 
+// PlacementPrefix replaces [HealingPrefix] for the steps of automatic placement, which are no cause for an alert.
+const PlacementPrefix = "placement: "
+
 // Disks holds the facts about a node that healing needs.
 type Disks struct {
 	Place    layout.Place            `json:"place,omitzero"`
@@ -65,6 +68,14 @@ type Healing struct {
 	// Gaps is the result of the keeper's latest forecast. GapsPending means that its first forecast is still running.
 	Gaps        []HealingGap `json:"gaps,omitempty"`
 	GapsPending bool         `json:"gaps_pending,omitempty"`
+	// Placement is nil in a manual cluster.
+	Placement *PlacementProgress `json:"placement,omitempty"`
+}
+
+// PlacementProgress says how much work automatic placement has left.
+type PlacementProgress struct {
+	Final     bool  `json:"final"`
+	BytesLeft int64 `json:"bytes_left"`
 }
 
 // HealingGap is a disk that could not be rebuilt. Its fields have the same meaning as those of healplan.Gap.

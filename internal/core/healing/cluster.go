@@ -43,6 +43,8 @@ type Disk struct {
 	Free, Total int64 // Free and Total are the sizes of the file system in bytes. Total is 0 if the disk is empty or unknown.
 	// Device has the same nonzero value for all backends of the cluster that share a disk. It is 0 if the disk is unknown.
 	Device uint64
+	// IndexDevice is like Device for the SSD that holds the index. It is 0 if the index is on the disk.
+	IndexDevice uint64
 }
 
 // Spare returns how many more bytes the disk can store before it reaches the margin. The result is negative beyond the margin.
@@ -75,8 +77,10 @@ const (
 type Cluster struct {
 	Policy      Policy
 	Nodes       []*Node
-	Backends    []*Backend // Backends includes the vacant backends, and omits the groups that no bucket uses.
+	Backends    []*Backend // Backends includes the vacant backends, and of the unused groups only the main backends.
 	Maintenance []Maintenance
+	IsAutomatic bool // IsAutomatic means that the cluster places its data automatically.
+	Updates     []Update
 }
 
 // Node describes a node.
@@ -98,6 +102,9 @@ type Backend struct {
 	Group foci.Group
 	Birth foci.Birth // Birth is the disk generation in the layout.
 	Disk  Disk       // Disk is zero while the node is not up, unless a stuck node reports a failure.
+
+	Main      *Backend // Main is the main backend of the disk, or nil if an operator has placed the backend.
+	IsPlanned bool     // IsPlanned means that any planned disk can take the backend's ranges.
 
 	HasRanges      bool  // HasRanges means that the backend owns ranges.
 	IsGivingUpAll  bool  // IsGivingUpAll means that the backend gains nothing, and that all of its ranges are moving away.
@@ -130,23 +137,29 @@ type Maintenance struct {
 }
 
 // String returns the backend's name for messages.
-func (b *Backend) String() string { return "backend " + b.ID.Short() + " of node " + b.Node.Name }
+func (b *Backend) String() string {
+	if b.IsPlanned {
+		return "disk " + b.Main.ID.Short() + " of node " + b.Node.Name
+	}
+	return "backend " + b.ID.Short() + " of node " + b.Node.Name
+}
 
-// isEmpty reports whether an empty disk is waiting for the layout to record its generation.
-func (b *Backend) isEmpty() bool {
+// IsEmpty reports whether an empty disk is waiting for the layout to record its generation.
+func (b *Backend) IsEmpty() bool {
 	d := &b.Disk
 	return (d.State == Blank || d.State == Emptied) && !d.NextBirth.IsZero() && d.NextBirth != b.Birth
 }
 
 // hasFailedDisk reports whether the backend's node responds, but the data is not there.
 func (b *Backend) hasFailedDisk() bool {
-	return b.Disk.State == Failed || b.Stage != Vacant && b.isEmpty()
+	return b.Disk.State == Failed || b.Stage != Vacant && b.IsEmpty()
 }
 
 // isDown reports whether the backend is absent only because of its node.
 func (b *Backend) isDown() bool { return !b.Node.IsUp && !b.hasFailedDisk() }
 
-func (b *Backend) isAbsent() bool { return !b.Node.IsUp || b.hasFailedDisk() }
+// IsAbsent reports whether the backend has failed, or its node is down.
+func (b *Backend) IsAbsent() bool { return !b.Node.IsUp || b.hasFailedDisk() }
 
 // isHealingTarget reports whether the backend is copying ranges for healing.
 func (b *Backend) isHealingTarget() bool {
@@ -155,5 +168,5 @@ func (b *Backend) isHealingTarget() bool {
 
 // hasRecovered reports whether a backend serves again although its ranges are being rebuilt.
 func (b *Backend) hasRecovered() bool {
-	return b.Stage == Draining && b.Disk.State == Serving && !b.IsRetired && !b.Disk.IsFailing
+	return b.Stage == Draining && b.Disk.State == Serving && !b.IsRetired && !b.Disk.IsFailing && !b.followsMain() && !b.isLeaving()
 }

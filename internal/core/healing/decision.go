@@ -1,6 +1,7 @@
 package healing
 
 import (
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -11,6 +12,7 @@ type Decision struct {
 	Action      *Action       // Action is the next change of the layout, or nil.
 	Waits       []Wait        // Waits explains every problem that healing is not working on.
 	Maintenance []Maintenance // Maintenance lists the entries with the time that is left now.
+	IsPlaced    bool          // IsPlaced means that automatic placement has nothing left to do.
 }
 
 // Kind is the kind of an [Action].
@@ -18,8 +20,8 @@ type Kind string
 
 // The kinds of actions.
 const (
-	Rebuild       Kind = "rebuild"        // Copy the ranges of a failed backend to the rest of its group.
-	Retire        Kind = "retire"         // Copy the ranges of a backend that still serves to the rest of its group.
+	Rebuild       Kind = "rebuild"        // Copy the ranges of a failed backend to other disks.
+	Retire        Kind = "retire"         // Copy the ranges of a backend that still serves to other disks.
 	Keep          Kind = "keep"           // End the rebuild of a backend that works again.
 	Abandon       Kind = "abandon"        // Take a move away from a target that has failed or is full.
 	Refill        Kind = "refill"         // Fill a blank disk with the ranges of its predecessor.
@@ -28,6 +30,11 @@ const (
 	Release       Kind = "release"        // Let held moves switch.
 	ReplaceKeeper Kind = "replace-keeper" // Appoint another keeper in place of a node that is down.
 
+	Balance    Kind = "balance"     // Start a round of moves between planned disks.
+	Regroup    Kind = "regroup"     // Change the number of default groups.
+	Record     Kind = "record"      // Record the sizes of disks and the places of nodes.
+	DropGroups Kind = "drop-groups" // Take the unused planned groups off the ring.
+
 	EndMaintenance     Kind = "end-maintenance"     // Remove a maintenance entry that has expired.
 	ShortenMaintenance Kind = "shorten-maintenance" // Store the remaining time of a maintenance entry.
 )
@@ -35,17 +42,38 @@ const (
 // Action is one change of the layout.
 type Action struct {
 	Kind Kind
-	// Backends has several entries only for TakeBack, Hold and Release. It is empty for the actions that concern a node.
+	// Backends has several entries only for TakeBack, Hold, Release and a batch. It is empty unless the action concerns backends.
 	Backends []foci.BackendID
 	Node     foci.NodeID // Node is the node of the first backend, the keeper to replace, or the node in maintenance.
 	Text     string      // Text states the action and its reason.
 
-	Cause     Cause         // Cause is set for Rebuild, Retire and Abandon.
-	IsRetired bool          // IsRetired means that the disk must not be taken back.
-	IsRelapse bool          // IsRelapse means that the backend's previous failure was recent.
-	Left      time.Duration // Left is the remaining time, for ShortenMaintenance.
+	Failure               // Failure is set for Rebuild, Retire and Abandon.
+	Left    time.Duration // Left is the remaining time, for ShortenMaintenance.
 	// Targets lists the backends that may receive ranges, for Rebuild, Retire and Abandon.
 	Targets []foci.BackendID
+	// Batch lists all planned backends for which the action is due. The planner calls [Action.Include] for those that it covers.
+	Batch   []Subject
+	Updates []int // Updates holds indexes into [Cluster.Updates], for Record.
+}
+
+// Failure says why a backend gives up its ranges.
+type Failure struct {
+	Cause     Cause
+	IsRetired bool // IsRetired means that the disk must not be taken back.
+	IsRelapse bool // IsRelapse means that the backend's previous failure was recent.
+}
+
+// Subject is a member of a batch.
+type Subject struct {
+	ID foci.BackendID
+	Failure
+}
+
+// Include adds a backend to the action.
+func (a *Action) Include(id foci.BackendID) {
+	if !slices.Contains(a.Backends, id) {
+		a.Backends = append(a.Backends, id)
+	}
 }
 
 // describe makes b the subject of the action. The problem argument states b's condition, and the remedy argument states the action.
@@ -57,7 +85,12 @@ func (a *Action) describe(b *Backend, problem, remedy string) {
 func (a *Action) String() string { return a.Text }
 
 // IsRoutine reports whether the action is only bookkeeping, which needs no event in the history and no alert.
-func (a *Action) IsRoutine() bool { return a.Kind == ShortenMaintenance }
+func (a *Action) IsRoutine() bool {
+	return a.Kind == ShortenMaintenance || a.Kind == Record || a.Kind == DropGroups
+}
+
+// IsPlacement reports whether the action follows from an operator's wish instead of a failure, and so needs no alert.
+func (a *Action) IsPlacement() bool { return a.Kind == Balance || a.Kind == Regroup }
 
 // Reason says why healing waits.
 type Reason string
@@ -92,10 +125,10 @@ type Wait struct {
 	Reason  Reason
 	Backend foci.BackendID // Backend is zero if the wait concerns all backends of a node.
 	Group   foci.Group     // Group is the group of Backend.
-	Node    foci.NodeID
-	Left    time.Duration // Left is the remaining time of a Delay or of Settling.
-	Text    string        // Text states the problem and the reason. It does not change while the wait lasts.
-	Fix     string        // Fix says what the operator can do. It is empty if nothing is needed.
+	Node    foci.NodeID    // Node is zero if the wait concerns automatic placement.
+	Left    time.Duration  // Left is the remaining time of a Delay or of Settling.
+	Text    string         // Text states the problem and the reason. It does not change while the wait lasts.
+	Fix     string         // Fix says what the operator can do. It is empty if nothing is needed.
 }
 
 // Obstacle says why an action is impossible or unsafe.
@@ -109,8 +142,11 @@ type Planner interface {
 	// Plan prepares an action. It returns an obstacle if the action is impossible, or would violate invariant 1, 2, 4 or 6.
 	// A step does not call Plan again after a success.
 	Plan(*Action) *Obstacle
-	// KeepsQuorum reports whether the move to a backend can switch without violating invariant 6.
-	KeepsQuorum(target foci.BackendID) bool
+	// CheckSwitch returns an obstacle if the switch of the move to a backend would violate invariant 1 or 6.
+	CheckSwitch(target foci.BackendID) *Obstacle
+	// NextTask returns the next step of automatic placement, which is zero if the placement is final or moves are under way.
+	// The lost backends are not expected back, and only the target disks may gain ranges.
+	NextTask(lost, targets []foci.BackendID) Task
 	// HasSpareGroup reports whether all buckets of a group have a quorum without that group when the other groups work.
 	HasSpareGroup(foci.Group) bool
 }

@@ -2,7 +2,7 @@ package healing
 
 // Kinds returns the kinds of all actions that are not routine.
 func Kinds() []Kind {
-	return []Kind{Rebuild, Retire, Keep, Abandon, Refill, TakeBack, Hold, Release, ReplaceKeeper, EndMaintenance}
+	return []Kind{Rebuild, Retire, Keep, Abandon, Refill, TakeBack, Hold, Release, ReplaceKeeper, EndMaintenance, Balance, Regroup}
 }
 
 // Reasons returns all reasons to wait.

@@ -26,6 +26,7 @@ type Machine struct {
 	nodes       map[foci.NodeID]*timer
 	disks       map[foci.BackendID]*diskTimers
 	maintenance map[foci.NodeID]maintenanceTimer
+	updates     map[string]time.Duration // updates holds the time at which each [Update] has appeared.
 }
 
 // New returns a machine that has observed nothing.
@@ -58,6 +59,7 @@ func (m *Machine) Step(now time.Duration, c *Cluster, p Planner) Decision {
 	for _, n := range c.Nodes {
 		s.replaceKeeper(n)
 	}
+	s.place()
 	if mutant.On(mutant.HealingWaitsSilently) {
 		s.decision.Waits = nil
 	}
@@ -85,9 +87,12 @@ func (s *step) act(b *Backend, a *Action, problem, remedy string) {
 }
 
 // wait records that healing does not act on a backend's problem. The backends of a node that is down share one entry,
-// unless the reason depends on the backend.
+// unless the reason depends on the backend. The backends of a planned disk share the entries of the main backend.
 func (s *step) wait(b *Backend, problem string, o *Obstacle, left time.Duration) {
 	w := Wait{Reason: o.Reason, Backend: b.ID, Group: b.Group, Node: b.Node.ID, Left: left, Text: problem + ": " + o.Text, Fix: o.Fix}
+	if b.IsPlanned {
+		w.Backend, w.Group = b.Main.ID, 0
+	}
 	if b.isDown() && slices.Contains([]Reason{Delay, InMaintenance, Disabled, Outage, NoDisk}, o.Reason) {
 		w.Backend, w.Group, w.Text = foci.BackendID{}, 0, "node "+b.Node.Name+" "+b.Node.absence()+": "+o.Text
 	}
@@ -186,22 +191,30 @@ func (s *step) unsettled(b *Backend) time.Duration {
 
 // drain returns an action that moves ranges away from a backend.
 func (s *step) drain(kind Kind, b *Backend, cause Cause) *Action {
-	a := &Action{Kind: kind, Cause: cause, IsRetired: b.Disk.IsFailing, IsRelapse: s.disks[b.ID].served/relapseFactor < s.settleTime(b)}
+	a := &Action{Kind: kind, Failure: s.failure(b, cause)}
 	a.Targets = s.targets(b, func(t *Backend) bool { return t.Stage != Draining && !t.Disk.IsFailing })
 	return a
+}
+
+func (s *step) failure(b *Backend, cause Cause) Failure {
+	return Failure{Cause: cause, IsRetired: b.Disk.IsFailing, IsRelapse: s.disks[b.ID].served/relapseFactor < s.settleTime(b)}
 }
 
 // RebuildOf returns the action that a machine would ask its planner for, once the disk of b has failed for long enough.
 func (c *Cluster) RebuildOf(b *Backend) *Action {
 	s := &step{Machine: New(), Cluster: c}
 	s.observe(0, c)
-	a := s.drain(Rebuild, b, DiskFailed)
+	a := s.joined(s.drain(Rebuild, b, DiskFailed), b, (*Backend).IsAbsent)
 	a.Backends = []foci.BackendID{b.ID}
 	return a
 }
 
 // targets returns the other backends of b's group that can receive ranges, and for which the function returns true.
+// For a planned backend, it returns [step.targetDisks], and the planner chooses among them.
 func (s *step) targets(b *Backend, isSuitable func(*Backend) bool) (ids []foci.BackendID) {
+	if b.IsPlanned {
+		return s.targetDisks()
+	}
 	for _, t := range s.Backends {
 		isUsable := t.Disk.State == Serving && !t.Node.InMaintenance && s.now >= s.disks[t.ID].fullUntil
 		if t != b && t.Group == b.Group && isUsable && t.Stage != Vacant && !t.IsBeingRemoved && isSuitable(t) {

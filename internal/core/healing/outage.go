@@ -10,20 +10,20 @@ const (
 )
 
 // isOutage reports whether so many machines or disks have failed that the likely cause is a partition or a power cut
-// (invariant 5). Maintenance and the failures that healing is already repairing do not count.
+// (invariant 5). Maintenance, leaving disks and the failures that healing is already repairing do not count.
 func (c *Cluster) isOutage() bool {
 	isDown := make(map[*Node]bool) // The keys are the nodes that store data.
 	isKnown := make(map[*Node]bool)
-	disks, failedDisks := 0, 0
+	disks, failedDisks := make(map[*Backend]bool), make(map[*Backend]bool)
 	for _, b := range c.Backends {
-		if !b.HasRanges {
+		if !b.HasRanges || b.isLeaving() && b.IsAbsent() {
 			continue
 		}
 		isDown[b.Node] = !b.Node.IsUp && !b.Node.InMaintenance
 		isKnown[b.Node] = isKnown[b.Node] || b.Stage == Draining && b.Cause == NodeDown
-		disks++
-		if b.Disk.State == Failed && b.Stage != Draining && !b.Node.InMaintenance {
-			failedDisks++
+		disks[b.disk()] = true
+		if b.Disk.State == Failed && b.Stage != Draining && b.disk().Stage != Draining && !b.Node.InMaintenance {
+			failedDisks[b.disk()] = true
 		}
 	}
 	machines, downMachines, downNodes := make(map[string]bool), make(map[string]bool), 0
@@ -42,6 +42,6 @@ func (c *Cluster) isOutage() bool {
 	if units == 1 { // A cluster on one machine can only fail node by node.
 		units, downUnits = len(isDown), downNodes
 	}
-	isMany := downUnits > max(1, units/machineShare) || downNodes > max(1, len(isDown)/2) || failedDisks > max(minDisks, disks/diskShare)
+	isMany := downUnits > max(1, units/machineShare) || downNodes > max(1, len(isDown)/2) || len(failedDisks) > max(minDisks, len(disks)/diskShare)
 	return isMany && !mutant.On(mutant.HealingDuringOutage)
 }

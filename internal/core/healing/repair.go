@@ -16,10 +16,20 @@ func problemOf(b *Backend) string {
 		return b.String() + " is down"
 	case b.Disk.Progress != "":
 		return b.String() + " makes no progress in its recovery"
-	case b.isEmpty():
-		return b.String() + " has an empty disk"
+	case b.IsEmpty(), b.disk().IsEmpty():
+		return b.emptiness()
+	case b.IsPlanned && !b.Main.IsAbsent():
+		return b.String() + " has lost a part of its data"
 	}
 	return b.String() + " has failed"
+}
+
+// emptiness describes a backend whose disk is empty.
+func (b *Backend) emptiness() string {
+	if b.IsPlanned {
+		return b.String() + " is empty"
+	}
+	return b.String() + " has an empty disk"
 }
 
 // delay returns the cause of a backend's absence, and how much longer the absence must last before healing acts.
@@ -31,6 +41,8 @@ func (s *step) delay(b *Backend) (Cause, time.Duration) {
 	switch {
 	case b.Stage == Draining && b.Cause != DiskFailing: // The layout shows that the delay has passed.
 		return cause, 0
+	case b.isLeaving(), b.isExtra() && b.Main.IsAbsent() && b.Main.Stage == Draining && b.Main.Cause != DiskFailing:
+		return cause, 0
 	case b.isHealingTarget(): // The node delay is too long to wait for the target of a rebuild.
 		delay = min(delay, s.Policy.DiskDelay)
 	}
@@ -39,17 +51,17 @@ func (s *step) delay(b *Backend) (Cause, time.Duration) {
 
 func (s *step) isOverdue(b *Backend) bool {
 	_, left := s.delay(b)
-	return b.isAbsent() && left == 0
+	return b.IsAbsent() && left == 0
 }
 
 // repair restores the redundancy that was lost with an absent backend.
 func (s *step) repair(b *Backend) {
-	if b.Stage == Vacant || !b.isAbsent() {
+	if b.Stage == Vacant || !b.IsAbsent() {
 		return
 	}
 	problem := problemOf(b)
 	// A retirement that turns into a rebuild still needs an action, which marks the drain as urgent.
-	isMovingAway := b.IsGivingUpAll && (b.Stage != Draining || b.Cause != DiskFailing || !b.HasRanges)
+	isMovingAway := b.IsGivingUpAll && (b.Stage != Draining || b.Cause != DiskFailing || !b.HasRanges || b.isLeaving())
 	if isMovingAway && !s.mayRefill(b) || s.isSuspended(b, problem) || s.refill(b, problem) || isMovingAway {
 		return
 	}
@@ -60,7 +72,8 @@ func (s *step) repair(b *Backend) {
 	case b.Move != nil:
 		s.abandon(b, cause, problem)
 	case !s.isCanceled(b, problem):
-		s.act(b, s.drain(Rebuild, b, cause), problem, "rebuilding its ranges on the other disks of its group")
+		isDue := func(o *Backend) bool { return o.Move == nil && s.isOverdue(o) }
+		s.act(b, s.joined(s.drain(Rebuild, b, cause), b, isDue), problem, "rebuilding its ranges on "+b.peers())
 	}
 }
 
@@ -68,10 +81,10 @@ func (s *step) repair(b *Backend) {
 // so the switched moves from that disk finish first (invariant 3), and the disk is then taken back with its full share.
 // The refill does not wait for moves that are stalled, because they may need the empty disk as their target.
 func (s *step) mayRefill(b *Backend) bool {
-	if !b.isEmpty() || b.IsBeingRemoved || b.Disk.State != Blank && b.IsRetired {
+	if !b.IsEmpty() || b.IsBeingRemoved || b.Disk.State != Blank && b.IsRetired {
 		return false
 	}
-	isTooLate := b.IsSource || b.IsPastSwitch && b.IsGivingUpAll
+	isTooLate := s.isDiskSource(b) || b.IsPastSwitch && b.IsGivingUpAll
 	return !isTooLate || !s.hasLiveMoves(b)
 }
 
@@ -95,7 +108,7 @@ func (s *step) abandon(b *Backend, cause Cause, problem string) {
 			Refused, "healing does not change a move for which an operator has accepted a loss",
 			"bring the backend back, or replace its disk and run foci backend refill",
 		}, 0)
-	case !m.IsHealing && !m.IsSwitched && !b.HasRanges && !slices.ContainsFunc(m.Owners, s.isOverdue):
+	case !b.IsPlanned && !m.IsHealing && !m.IsSwitched && !b.HasRanges && !slices.ContainsFunc(m.Owners, s.isOverdue):
 		s.wait(b, problem, &Obstacle{
 			NoDisk, "an operator has added a backend that has no data yet",
 			"bring the backend up, or end its move with foci backend cancel",
@@ -111,13 +124,13 @@ func (s *step) abandon(b *Backend, cause Cause, problem string) {
 // take its ranges. Draining backends that have recovered are the last resort, because their drain may depend on the same move.
 func (s *step) endCopying(b *Backend, cause Cause, problem string) {
 	const remedy = "ending the move to it"
-	a := s.drain(Abandon, b, cause)
+	a := s.joined(s.drain(Abandon, b, cause), b, func(o *Backend) bool { return o.isHealingTarget() && s.isOverdue(o) })
 	a.describe(b, problem, remedy)
 	o := s.try(a)
 	if o == nil {
 		return
 	}
-	if o.Reason != Busy {
+	if o.Reason != Busy && !b.IsPlanned {
 		a.Targets = append(a.Targets, s.targets(b, (*Backend).hasRecovered)...)
 	}
 	s.act(b, a, problem, remedy)
@@ -146,28 +159,34 @@ func (s *step) stopFilling(b *Backend) {
 // relieve retires a serving backend whose disk is failing, and resolves the drain of a backend that has recovered.
 func (s *step) relieve(b *Backend) {
 	switch {
-	case b.Disk.State != Serving || b.Stage == Vacant || !b.HasRanges || b.IsBeingRemoved:
+	case b.Disk.State != Serving || b.Stage == Vacant || !b.HasRanges && !b.IsMain() && (b.Main == nil || b.Move == nil) || b.IsBeingRemoved:
 	case b.hasRecovered():
 		s.resolveRecovery(b)
-	case b.Stage == Draining && b.IsGivingUpAll && b.IsRetired:
-	case b.Disk.IsFailing || b.Stage == Draining:
+	case b.Stage == Draining && b.IsGivingUpAll && (b.IsRetired || b.followsMain()):
+	case b.Disk.IsFailing || b.Stage == Draining || b.followsMain():
 		s.retire(b)
 	}
 }
 
 func (s *step) retire(b *Backend) {
 	problem := b.String() + " keeps producing errors"
-	left := s.Policy.DiskDelay - s.disks[b.ID].failing.failed
+	if b.followsMain() && !b.Disk.IsFailing {
+		problem = b.String() + " is being emptied after a failure"
+	}
+	left := s.Policy.DiskDelay - s.disks[b.disk().ID].failing.failed
 	switch {
 	case s.isSuspended(b, problem), s.isCanceled(b, problem):
-	case left > 0 && b.Stage != Draining:
+	case left > 0 && b.Stage != Draining && !b.followsMain():
 		s.wait(b, problem, &Obstacle{Reason: Delay, Text: "healing starts if the errors continue"}, left)
 	case b.isHealingTarget():
 		s.act(b, s.drain(Abandon, b, DiskFailing), problem, "ending the move to it")
-	case !b.IsGivingUpAll && s.hasMoves(b):
+	case !b.IsPlanned && !b.IsGivingUpAll && s.hasMoves(b):
 		s.wait(b, problem, &Obstacle{Reason: Busy, Text: "the running moves of its group must finish first"}, 0)
 	default:
-		s.act(b, s.drain(Retire, b, DiskFailing), problem, "moving its ranges to the other disks of its group")
+		isDue := func(o *Backend) bool {
+			return o.Main == b.Main && o.Move == nil && o.Disk.State == Serving && (o.Disk.IsFailing || o.followsMain())
+		}
+		s.act(b, s.joined(s.drain(Retire, b, DiskFailing), b, isDue), problem, "moving its ranges to "+b.peers())
 	}
 }
 
@@ -193,7 +212,8 @@ func (s *step) resolveRecovery(b *Backend) {
 		s.wait(b, problem, &Obstacle{Reason: Settling, Text: "its rebuild ends if it keeps working"}, left)
 		return
 	}
-	s.act(b, &Action{Kind: Keep}, problem, "ending its rebuild")
+	isDue := func(o *Backend) bool { return o.hasRecovered() && s.unsettled(o) == 0 }
+	s.act(b, s.joined(&Action{Kind: Keep}, b, isDue), problem, "ending its rebuild")
 }
 
 // hasMoves reports whether any backend in the group of b is the target of a move.
@@ -212,6 +232,6 @@ func (s *step) mustAwaitMoves(b *Backend) bool {
 // hasLiveMoves is like [step.hasMoves], but ignores stalled moves, which have switched to a target that is overdue.
 func (s *step) hasLiveMoves(b *Backend) bool {
 	return slices.ContainsFunc(s.Backends, func(o *Backend) bool {
-		return o.Group == b.Group && o.Move != nil && (!o.Move.IsSwitched || !s.isOverdue(o))
+		return o.isPeerOf(b) && o.Move != nil && (!o.Move.IsSwitched || !s.isOverdue(o))
 	})
 }

@@ -13,7 +13,7 @@ func (s *step) takeBack(b *Backend) {
 	if b.Stage != Vacant || s.isTakenBack(b) || b.isOutOfQuorum() {
 		return
 	}
-	problem := b.String() + " has an empty disk"
+	problem := b.emptiness()
 	switch {
 	case b.IsRetired && !s.hasUsableDisk(b):
 		s.wait(b, b.String()+" has been retired because of its errors", &Obstacle{
@@ -26,16 +26,20 @@ func (s *step) takeBack(b *Backend) {
 			s.wait(b, problem, &Obstacle{Reason: Settling, Text: "the disk must first work for a while, and all objects must be readable"}, s.unsettled(b))
 		}
 	case !s.hasUsableDisk(b):
-		s.wait(b, b.String()+" has no working disk", &Obstacle{
+		problem = b.String() + " has no working disk"
+		if b.IsPlanned {
+			problem = problemOf(b)
+		}
+		s.wait(b, problem, &Obstacle{
 			NoDisk, "its ranges have moved to other disks",
 			"start the node, or mount a blank disk in the backend's place; to do without the backend, run foci backend remove",
 		}, 0)
 	case s.isSuspended(b, problem), s.isCanceled(b, problem):
 	case !s.isReady(b):
 		s.wait(b, problem, &Obstacle{Reason: Settling, Text: "it is taken back if it keeps working"}, s.unsettled(b))
-	case s.hasLiveMoves(b):
+	case !b.IsPlanned && s.hasLiveMoves(b):
 		s.wait(b, problem, &Obstacle{Reason: Busy, Text: "the running moves of its group must finish first"}, 0)
-	case slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && s.isInterrupted(o) }):
+	case !b.IsPlanned && slices.ContainsFunc(s.Backends, func(o *Backend) bool { return o.Group == b.Group && s.isInterrupted(o) }):
 		s.wait(b, problem, &Obstacle{Reason: Busy, Text: "another backend of its group must return or be rebuilt first"}, 0)
 	case !s.takeBackAll(b):
 		s.act(b, &Action{Kind: TakeBack}, problem, "taking it back")
@@ -46,11 +50,14 @@ func (s *step) takeBack(b *Backend) {
 func (s *step) takeBackAll(b *Backend) bool {
 	a := &Action{Kind: TakeBack, Node: b.Node.ID, Backends: []foci.BackendID{b.ID}}
 	for _, o := range s.Backends {
-		if o != b && o.Group == b.Group && o.Stage == Vacant && s.isReady(o) && !o.IsCanceled && s.suspension(o.Node) == nil {
+		if o != b && o.isPeerOf(b) && o.Stage == Vacant && s.isReady(o) && !o.IsCanceled && s.suspension(o.Node) == nil {
 			a.Backends = append(a.Backends, o.ID)
 		}
 	}
 	a.Text = subjectOf(b, len(a.Backends)) + " have empty disks: taking them back"
+	if b.IsPlanned {
+		a.Text = subjectOf(b, len(a.Backends)) + " are empty: taking them back"
+	}
 	return len(a.Backends) > 1 && s.try(a) == nil
 }
 
@@ -69,7 +76,7 @@ func (s *step) isTakenBack(b *Backend) bool {
 
 // hasUsableDisk reports whether a vacant backend has an empty disk that has not been retired.
 func (s *step) hasUsableDisk(b *Backend) bool {
-	return b.isEmpty() && (b.Disk.State == Blank || !b.IsRetired && !b.Disk.IsFailing)
+	return b.IsEmpty() && (b.Disk.State == Blank || !b.IsRetired && !b.Disk.IsFailing)
 }
 
 // isReady reports whether a vacant backend has a blank disk, or a disk that has worked for long enough.
@@ -94,7 +101,9 @@ func (s *step) guardSwitches() {
 		}
 		o := s.switchObstacle(b)
 		switch {
-		case o != nil && b.Move.IsHeld && o.Reason == NoQuorum && !s.planner.HasSpareGroup(b.Group):
+		case o != nil && s.isHeldTooLong(b, o):
+			s.act(b, s.drain(Abandon, b, DiskFailed), "the move to "+b.String()+" cannot switch, because "+o.Text, "ending the move")
+		case o != nil && b.Move.IsHeld && o.Reason == NoQuorum && !b.IsPlanned && !s.planner.HasSpareGroup(b.Group):
 			s.act(b, s.drain(Abandon, b, DiskFailed), "the move to "+b.String()+" can never switch, because a bucket has no quorum without its group", "ending the move")
 		case o != nil && b.Move.IsHeld:
 			s.wait(b, "the move to "+b.String()+" is held", o, 0)
@@ -128,8 +137,6 @@ func (s *step) switchObstacle(b *Backend) *Obstacle {
 		return &Obstacle{InMaintenance, "healing is suspended for maintenance", "when the work is done, run foci maintenance end"}
 	case slices.ContainsFunc(owners, func(o *Backend) bool { return o.hasRecovered() && !o.IsPastSwitch }):
 		return &Obstacle{Reason: Settling, Text: "the failed disk works again"}
-	case !s.planner.KeepsQuorum(b.ID):
-		return &Obstacle{NoQuorum, "the other groups have no quorum without the present owner", "bring the other groups' backends back, and end their maintenance"}
 	}
-	return nil
+	return s.planner.CheckSwitch(b.ID)
 }

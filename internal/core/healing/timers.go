@@ -54,6 +54,7 @@ type diskTimers struct {
 	fullUntil time.Duration
 	progress  string        // progress is the last value of [Disk.Progress].
 	stalled   time.Duration // stalled is how long a recovery has made no progress.
+	held      time.Duration // held is how long the move to the backend has been held.
 }
 
 // maintenanceTimer holds the time at which a maintenance entry expires.
@@ -83,12 +84,17 @@ func (m *Machine) observe(now time.Duration, c *Cluster) {
 		}
 		t.observeRecovery(&b.Disk, elapsed, c.Policy.NodeDelay)
 		t.observeDisk(b, elapsed, forget)
-		if b.isFull(c.Policy.Margin) {
-			t.fullUntil = now + fullPenalty*c.Policy.DiskDelay
-		}
 		disks[b.ID] = t
 	}
 	m.nodes, m.disks = nodes, disks
+	for _, b := range c.Backends {
+		// A disk that cannot open a new extra backend would fail again with the next one.
+		isUnfit := b.isExtra() && !b.HasRanges && b.isHealingTarget() && b.Main.Disk.State == Serving && disks[b.ID].failed >= forget
+		if isUnfit || b.isFull(c.Policy.Margin) {
+			until := now + fullPenalty*c.Policy.DiskDelay
+			disks[b.ID].fullUntil, disks[b.disk().ID].fullUntil = until, until
+		}
+	}
 }
 
 // observeRecovery marks a disk as failed if its recovery has made no progress for the given time.
@@ -105,9 +111,13 @@ func (t *diskTimers) observeRecovery(d *Disk, elapsed, patience time.Duration) {
 
 func (t *diskTimers) observeDisk(b *Backend, elapsed, forget time.Duration) {
 	d := &b.Disk
-	works := d.State == Serving || d.State == Recovering || b.Stage == Vacant && (b.isEmpty() || d.State == Kept)
+	works := d.State == Serving || d.State == Recovering || b.Stage == Vacant && (b.IsEmpty() || d.State == Kept)
 	t.observe(conditionOf(works, b.hasFailedDisk()), elapsed, forget)
 	t.failing.observe(conditionOf(works && !d.IsFailing, d.IsFailing), elapsed, forget)
+	t.held += elapsed
+	if b.Move == nil || !b.Move.IsHeld {
+		t.held = 0
+	}
 	switch {
 	case b.Stage != Filled:
 		t.served = 0

@@ -51,6 +51,7 @@ func (s *step) awaitRecovery(b *Backend) {
 		text := "node " + b.Node.Name + " " + t.text + ": its disks work, so healing waits until you correct that"
 		s.addWait(Wait{Reason: OutOfQuorum, Node: b.Node.ID, Text: text, Fix: t.fix})
 	case b.Disk.State != Recovering || b.Stage == Vacant:
+	case b.Main != nil && !b.HasRanges && b.Move != nil: // The node is creating the backend.
 	case b.Disk.Progress != "":
 		s.wait(b, b.String()+" is being opened", &Obstacle{Reason: InRecovery, Text: "healing waits while the recovery makes progress"}, 0)
 	default:

@@ -81,7 +81,7 @@ func (h *Healer) Run(ctx context.Context) {
 		} else {
 			if w == nil {
 				now := time.Now()
-				w = &watch{decider: healplan.New(), began: now, observed: new(healplan.Observation), last: round{layout: l, ended: now}}
+				w = &watch{decider: healplan.New(), began: now, last: round{layout: l, ended: now, hasMore: l.IsAutomatic()}}
 			}
 			due = time.After(w.last.pause(l, h.isAsked()) - time.Since(w.last.ended))
 		}
@@ -97,7 +97,7 @@ func (h *Healer) Run(ctx context.Context) {
 
 func (h *Healer) runRound(ctx context.Context, w *watch) {
 	asked, l := h.takeAsked(), h.host.Layout()
-	w.observed = observe(ctx, h.host, l, w.observed)
+	w.observed = Observe(ctx, h.host, l, w.observed)
 	if ctx.Err() != nil { // Every node seems to be down.
 		return
 	}
@@ -108,14 +108,14 @@ func (h *Healer) runRound(ctx context.Context, w *watch) {
 		w.failure = ""
 	}
 	w.renewForecast(&h.forecasting, l, asked != nil)
-	h.publish(reportOf(l, &d.Decision, leads, w.failure), w.forecast, asked)
+	h.publish(reportOf(l, &d, leads, w.failure), w.forecast, asked)
 	if leads {
 		w.logged = h.logWaits(d.Waits, w.logged)
 	} else {
 		w.logged = nil
 	}
 	hasMore := acts && h.commit(ctx, w, l, &d)
-	w.last = round{layout: l, ended: time.Now(), hasMore: hasMore, maintenance: d.Maintenance}
+	w.last = round{layout: l, ended: time.Now(), hasMore: hasMore, maintenance: d.Maintenance, isPlacing: isPlacing(l, &d)}
 }
 
 // logWaits logs the waits that are not in the set logged, and returns the next set.
@@ -143,8 +143,10 @@ func (h *Healer) logWaits(waits []healing.Wait, logged map[healing.Wait]bool) ma
 
 // commit proposes a decision's layout. It reports whether the layout has changed, so that the decision is outdated.
 func (h *Healer) commit(ctx context.Context, w *watch, base *layout.Snapshot, d *healplan.Decision) bool {
-	a, why := d.Action, ""
-	if !a.IsRoutine() {
+	a, why, level := d.Action, "", slog.LevelWarn
+	if a.IsPlacement() {
+		why, level = status.PlacementPrefix+a.Text, slog.LevelInfo
+	} else if !a.IsRoutine() {
 		why = status.HealingPrefix + a.Text
 	}
 	err := h.host.Commit(ctx, base, d.Next, why)
@@ -162,7 +164,7 @@ func (h *Healer) commit(ctx context.Context, w *watch, base *layout.Snapshot, d 
 	}
 	w.failure = ""
 	if !a.IsRoutine() {
-		h.log.Warn("healing acts", "action", string(a.Kind), "why", a.Text, "epoch", d.Next.Epoch)
+		h.log.Log(ctx, level, "healing acts", "action", string(a.Kind), "why", a.Text, "epoch", d.Next.Epoch)
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.actions[a.Kind]++
@@ -170,8 +172,11 @@ func (h *Healer) commit(ctx context.Context, w *watch, base *layout.Snapshot, d 
 	return true
 }
 
-func reportOf(l *layout.Snapshot, d *healing.Decision, leads bool, failure string) *status.Healing {
+func reportOf(l *layout.Snapshot, d *healplan.Decision, leads bool, failure string) *status.Healing {
 	r := &status.Healing{Epoch: l.Epoch, IsLeader: leads, Error: failure}
+	if l.IsAutomatic() {
+		r.Placement = &status.PlacementProgress{Final: d.IsPlaced, BytesLeft: d.BytesLeft}
+	}
 	for _, w := range d.Waits {
 		r.Waits = append(r.Waits, status.HealingWait{
 			Reason: string(w.Reason), Backend: w.Backend, Group: w.Group, Node: w.Node, Left: w.Left, Text: w.Text, Fix: w.Fix,

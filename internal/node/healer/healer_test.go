@@ -203,11 +203,11 @@ func TestObservationKeepsWhatDeadNodesReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h := startHealer(t, 3)
 		l, host := h.Layout(), hostAt{h, 3}
-		former := observe(t.Context(), host, l, &healplan.Observation{})
+		former := Observe(t.Context(), host, l, &healplan.Observation{})
 		node, backend := l.Backends[0].Node, l.Backends[0].ID
 		former.Places[node], former.Disks[backend] = layout.Place{Machine: "rack1-07"}, healing.Disk{State: healing.Serving, Device: 7}
 		h.after(0, func() { h.down = node })
-		o := observe(t.Context(), host, l, former)
+		o := Observe(t.Context(), host, l, former)
 		if o.Up[node] || o.Places[node].Machine != "rack1-07" || o.Disks[backend] != (healing.Disk{Device: 7}) {
 			t.Errorf("the observation is %+v, want a node that is down with its former place and device", o)
 		}

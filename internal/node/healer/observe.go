@@ -17,9 +17,12 @@ var states = map[status.DiskState]healing.State{
 	status.DiskEmptied: healing.Emptied, status.DiskBlank: healing.Blank, status.DiskKept: healing.Kept,
 }
 
-// observe asks all nodes at once, so that many hung nodes delay a round no longer than one does. The places of the
-// nodes that are down, and the devices of the disks that have failed, come from the former observation.
-func observe(ctx context.Context, host Host, l *layout.Snapshot, former *healplan.Observation) *healplan.Observation {
+// Observe asks all nodes at once, so that many hung nodes delay a round no longer than one does. The places of the
+// nodes that are down, and the devices of the disks that have failed, come from the former observation, which may be nil.
+func Observe(ctx context.Context, host Host, l *layout.Snapshot, former *healplan.Observation) *healplan.Observation {
+	if former == nil {
+		former = new(healplan.Observation)
+	}
 	responses := make([]*status.Disks, len(l.Nodes))
 	var asking sync.WaitGroup
 	for i := range l.Nodes {
@@ -52,20 +55,20 @@ func observe(ctx context.Context, host Host, l *layout.Snapshot, former *healpla
 	for _, backends := range [][]layout.Backend{l.Backends, l.VacantBackends()} {
 		for i := range backends {
 			b := &backends[i]
-			o.Disks[b.ID] = diskOf(reports[b.Node][b.ID], former.Disks[b.ID].Device)
+			o.Disks[b.ID] = diskOf(reports[b.Node][b.ID], former.Disks[b.ID])
 		}
 	}
 	return o
 }
 
 // diskOf converts a node's report, which is zero if the node has not reported the backend.
-func diskOf(r status.Disk, formerDevice uint64) healing.Disk {
+func diskOf(r status.Disk, former healing.Disk) healing.Disk {
 	d := healing.Disk{
 		State: states[r.State], IsFailing: r.IsFailing, LacksShards: r.LacksShards, NextBirth: r.NextBirth, Progress: r.Progress,
-		Stored: r.Stored, Free: r.Free, Total: r.Total, Device: r.Device,
+		Stored: r.Stored, Free: r.Free, Total: r.Total, Device: r.Device, IndexDevice: r.IndexDevice,
 	}
 	if d.Device == 0 && d.State != healing.Blank {
-		d.Device = formerDevice
+		d.Device, d.IndexDevice = former.Device, former.IndexDevice
 	}
 	return d
 }

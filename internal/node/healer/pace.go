@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/healplan"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
 	"github.com/foci-store/foci/internal/protocol/feature"
@@ -32,6 +33,15 @@ type round struct {
 	ended       time.Time
 	hasMore     bool // hasMore means that the round's action has changed the layout, or was overtaken by another change.
 	maintenance []healing.Maintenance
+	isPlacing   bool
+}
+
+// isPlacing reports whether automatic placement has work that may soon be possible without a change of the layout, such as
+// when a node has opened a new disk, or when the keepers have elected a leader.
+func isPlacing(l *layout.Snapshot, d *healplan.Decision) bool {
+	return l.IsAutomatic() && (d.Action != nil || slices.ContainsFunc(d.Waits, func(w healing.Wait) bool {
+		return w.Node.IsZero() && (w.Reason == healing.Busy || w.Reason == healing.Settling)
+	}))
 }
 
 // pause returns the time from the end of the round to the start of the next round, given the present layout. The argument
@@ -41,8 +51,11 @@ func (r *round) pause(l *layout.Snapshot, isAsked bool) time.Duration {
 	if isAsked || r.hasMore || policy != r.layout.HealingPolicy() || !slices.Equal(l.Maintenance, r.layout.Maintenance) {
 		return shortest
 	}
+	if l.IsAutomatic() && l.Epoch != r.layout.Epoch && len(l.Moves) == 0 && l.Regroup == nil { // The next round of moves may be due.
+		return shortest
+	}
 	pause := min(idlePause, policy.DiskDelay/roundsPerDelay, policy.NodeDelay/roundsPerDelay)
-	if slices.ContainsFunc(l.Moves, func(m layout.Move) bool { return m.Healing }) {
+	if r.isPlacing || slices.ContainsFunc(l.Moves, func(m layout.Move) bool { return m.Healing }) {
 		pause = min(pause, movePause)
 	}
 	for _, m := range r.maintenance {

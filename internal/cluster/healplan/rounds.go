@@ -1,0 +1,223 @@
+package healplan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/core/placement"
+	"github.com/foci-store/foci/internal/core/ring"
+)
+
+// cachedTask is a result of [planner.NextTask]. It keeps the steps of an idle cluster cheap.
+type cachedTask struct {
+	healing.Task
+	lost, targets []foci.BackendID
+	until         time.Duration
+}
+
+// backlog estimates the bytes that placement has yet to move, apart from the running moves.
+type backlog struct{ nextRound, laterRounds float64 }
+
+// NextTask implements [healing.Planner].
+func (p *planner) NextTask(lost, targets []foci.BackendID) healing.Task {
+	if slices.ContainsFunc(p.unused, p.now.IsPlannedGroup) {
+		return healing.Task{Action: &healing.Action{Kind: healing.DropGroups, Text: "dropping the groups that no bucket uses"}}
+	}
+	if p.hasLiveMoves() {
+		p.backlog.nextRound = 0
+		return healing.Task{}
+	}
+	c := &p.refusals.task
+	if p.refusals.now >= c.until || !slices.Equal(lost, c.lost) || !slices.Equal(targets, c.targets) {
+		c.lost, c.targets = lost, targets
+		p.renewTask()
+	}
+	return c.Task
+}
+
+func (p *planner) renewTask() {
+	c, delay := &p.refusals.task, p.cluster.Policy.DiskDelay
+	p.subject, *p.backlog = nil, backlog{}
+	c.Task, p.placed = p.planTask(c.lost, c.targets)
+	c.until = p.refusals.now + min(delay, longestRefusal)
+	if c.Obstacle != nil {
+		c.until = p.refusals.now + lifetimeOf(c.Obstacle, delay)
+	}
+}
+
+// planPlacement returns the layout for the action of [planner.NextTask]. The free space of an earlier step is outdated, so
+// it plans a cached action again.
+func (p *planner) planPlacement(a *healing.Action) (*layout.Layout, *healing.Obstacle) {
+	if p.placed == nil {
+		p.renewTask()
+	}
+	if p.placed == nil {
+		return nil, cmp.Or(p.refusals.task.Obstacle, &healing.Obstacle{Reason: healing.Busy, Text: "the disks have just changed"})
+	}
+	*a = *p.refusals.task.Action
+	return p.placed, nil
+}
+
+// planTask changes the number of replicas, or else starts a round of moves. It assumes that the disks that are not lost will
+// serve again, so that a short outage does not look like work. The machine waits for those disks.
+func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layout.Layout) {
+	if p.isRegrouping() {
+		return healing.Task{Obstacle: &healing.Obstacle{Reason: healing.Busy, Text: "the running change of redundancy must finish first"}}, nil
+	}
+	modelOf := func(more ...layout.Placement) (*layout.Model, error) {
+		m, err := p.model(p.now.Layout, more...)
+		if err != nil {
+			return nil, err
+		}
+		for i, id := range m.DiskIDs {
+			switch d := &m.Disks[i]; {
+			case slices.Contains(lost, id): // Only a rebuild takes slots from a lost disk.
+				d.IsFixed = !d.IsLeaving
+			case d.IsDown && !d.IsFixed:
+				d.IsDown, d.Room = false, math.Inf(1)
+			}
+		}
+		p.restrict(m, targets)
+		return m, nil
+	}
+	resize, next := p.planReplicas(modelOf)
+	if next != nil {
+		return resize, next
+	}
+	m, err := modelOf()
+	if err != nil {
+		return healing.Task{Obstacle: diskObstacle(err)}, nil
+	}
+	moves, err := m.Next()
+	safe, o := p.safeMoves(p.now.Layout, m, moves, false)
+	if len(safe) > 0 {
+		next, o = p.verified(p.now.EditHealing().MoveSlots(m, safe, nil))
+	} else if err != nil {
+		o = diskObstacle(err)
+	}
+	if len(moves) > 0 {
+		_, all, _ := m.Settle() // A later round reports the error.
+		*p.backlog = backlog{bytesOf(m, safe), max(bytesOf(m, all)-bytesOf(m, safe), 0)}
+	}
+	if next == nil {
+		return healing.Task{Obstacle: cmp.Or(resize.Obstacle, o)}, nil
+	}
+	return healing.Task{Action: &healing.Action{Kind: healing.Balance, Text: describeRound(safe)}}, next
+}
+
+// planReplicas begins to give the default groups the size that the policy and the disks call for. If the working disks
+// cannot hold all new replicas, it adds fewer.
+func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model, error)) (task healing.Task, next *layout.Layout) {
+	have := len(p.now.DefaultGroups)
+	for target := p.now.NextDefaultGroups(); len(target) > 0 && len(target) != have; {
+		m, err := modelOf(layout.Placement{Groups: target})
+		if err == nil && len(target) > have {
+			err = p.checkGrowth(m, target)
+		}
+		if err == nil {
+			next, err = p.now.EditGroups().AdjustDefaults(m, target)
+		}
+		if err == nil && len(target) > have && p.isWeaker(next, target) {
+			err = placement.ErrTolerance
+		}
+		text := fmt.Sprintf("changing the number of replicas from %d to %d", have, len(target))
+		if err == nil {
+			return healing.Task{Action: &healing.Action{Kind: healing.Regroup, Text: text}}, next
+		}
+		if !errors.Is(err, placement.ErrTolerance) { // The present number is then the best that these machines allow.
+			o := diskObstacle(err)
+			task.Obstacle = &healing.Obstacle{Reason: o.Reason, Text: text + " is not possible: " + o.Text, Fix: o.Fix}
+		}
+		if len(target) < have {
+			break
+		}
+		target, _ = p.now.DefaultGroupsFor(len(target) - 1) // An error ends the loop.
+	}
+	return task, nil
+}
+
+// checkGrowth adds the data of the default groups to the model's joining groups, and fails if that data does not fit.
+func (p *planner) checkGrowth(m *layout.Model, target []foci.Group) error {
+	bytes, gains := math.Inf(1), make([]float64, len(m.Groups))
+	for _, id := range p.now.DefaultGroups {
+		bytes = min(bytes, m.Groups[slices.Index(m.GroupIDs, id)].Bytes)
+	}
+	for g, id := range m.GroupIDs {
+		if slices.Contains(target, id) && !slices.Contains(p.now.DefaultGroups, id) {
+			gains[g] = max(bytes-m.Groups[g].Bytes, 0) // The group may already hold the shards that a default group holds.
+			m.Groups[g].Bytes += gains[g]
+		}
+	}
+	filled, err := m.Fill()
+	if err != nil {
+		return err
+	}
+	needs := make([]float64, len(m.Disks))
+	for i, r := range filled.Ranges {
+		fraction := ring.Range{From: r.From, To: filled.Ranges[(i+1)%len(filled.Ranges)].From}.Fraction()
+		for g, d := range r.Owners {
+			needs[d] += fraction * gains[g]
+			if needs[d] > m.Disks[d].Room {
+				return placement.ErrNoRoom
+			}
+		}
+	}
+	return nil
+}
+
+// isWeaker reports whether more default groups would survive fewer failures, as four replicas on three machines do.
+// Default groups that have lost their quorum cannot grow either.
+func (p *planner) isWeaker(next *layout.Layout, target []foci.Group) bool {
+	r, err := next.Forecast().Ring()
+	if err != nil {
+		return true
+	}
+	h := p.liveHealth()
+	old := p.now.Tolerance(p.now.DefaultGroups, h)
+	return old.Disks < 0 || isLower(layout.Placement{Groups: target}.ToleranceOn(r, h), old)
+}
+
+// isRegrouping reports whether the groups of a bucket are changing or about to change. Moves would delay that change, or
+// make backends repeat its work. Moves still relieve a full disk, because the change may be waiting for room.
+func (p *planner) isRegrouping() bool {
+	isFull := func(b *healing.Backend) bool {
+		return b.IsPlanned && b.Disk.State == healing.Serving && b.Disk.Spare(p.cluster.Policy.Margin) < 0
+	}
+	if r := p.now.Regroup; r != nil {
+		return slices.ContainsFunc(r.Involved, p.now.IsPlannedGroup) && !slices.ContainsFunc(p.cluster.Backends, isFull)
+	}
+	return slices.ContainsFunc(p.now.CodedBuckets(), p.now.MayLeave)
+}
+
+func describeRound(moves []placement.Move) string {
+	sources, targets := make(map[int]bool), make(map[int]bool)
+	for _, m := range moves {
+		sources[m.Old], targets[m.New] = true, true
+	}
+	return fmt.Sprintf("moving data from %d to %d of the disks", len(sources), len(targets))
+}
+
+func bytesOf(m *layout.Model, moves []placement.Move) (sum float64) {
+	for _, move := range moves {
+		sum += ring.Range{From: move.From, To: move.End}.Fraction() * m.Groups[move.Group].Bytes
+	}
+	return sum
+}
+
+// bytesLeft estimates the size of the running and the future moves of planned disks.
+func (p *planner) bytesLeft() int64 {
+	sum := p.backlog.nextRound + p.backlog.laterRounds
+	for _, b := range p.cluster.Backends {
+		if b.IsPlanned && b.Move != nil {
+			sum += p.now.MoveTo(b.ID).Fraction() * p.sizeOf(b.Group)
+		}
+	}
+	return int64(sum)
+}
