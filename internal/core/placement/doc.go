@@ -1,2 +1,19 @@
-// Package placement assigns the slots of an automatic cluster to disks. A slot is the place of one token range in one group.
+// Package placement assigns the slots of an automatic cluster to disks. It is pure and deterministic, keeps no state
+// between calls, and never modifies its input. docs/internals/placement-planner.md explains the algorithm.
+//
+// The caller must:
+//
+//  1. Describe the layout and the hardware as a [Cluster].
+//  2. Call [Cluster.Fill] for new groups, [Cluster.Evacuate] for failed disks, and otherwise [Cluster.Next].
+//  3. Carry out any of the moves, in any order, and start again.
+//
+// The package uses these terms:
+//
+//   - A slot is the place of one token range in one group.
+//   - A run is a sequence of adjacent slots of one group on one disk. Each run needs one point on the ring.
+//   - A level is a kind of failure domain, such as the machines.
+//   - A rule is one tolerance of one set at one level. Its floor is the present value, and its goal is the best value.
+//   - A layer stands for the sets with the same groups. It moves only the groups that no smaller set has.
+//   - The load of a disk is the width of its slots in a layer's groups, where the ring has the width 1. Its share is
+//     the ideal load, and its fill is the load divided by the share.
 package placement

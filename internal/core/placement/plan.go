@@ -1,7 +1,9 @@
 package placement
 
 import (
+	"cmp"
 	"errors"
+	"math"
 	"slices"
 )
 
@@ -10,36 +12,114 @@ var (
 	ErrTooFewDisks = errors.New("every replica and shard of an object needs its own disk, and too few disks are left")
 	ErrNoRoom      = errors.New("the other disks have too little room")
 	ErrTolerance   = errors.New("the cluster would survive fewer failures")
+	ErrMoving      = errors.New("other moves must finish first")
+	ErrFragmented  = errors.New("the other disks have too many separate token ranges")
 )
 
 // Fill returns the cluster with a disk for every slot whose owner is [NoDisk]. All other slots keep their disks.
 func (c *Cluster) Fill() (*Cluster, error) {
-	for _, r := range c.Ranges {
-		for g := range r.Owners {
-			for d := 0; r.Owners[g] == NoDisk; d++ {
-				if d == len(c.Disks) {
-					return nil, ErrTooFewDisks
-				}
-				if !slices.Contains(r.Owners, d) {
-					r.Owners[g] = d
-				}
+	p := newRound(c.withRoundedSizes())
+	for _, l := range p.layers {
+		for _, g := range l.own {
+			if err := p.vacate(g, func(d int) bool { return d == NoDisk }); err != nil {
+				return nil, err
 			}
 		}
+		p.polish(l, tooFull, tooEmpty)
 	}
-	return c, nil
+	return p.result(c), nil
+}
+
+// withRoundedSizes gives disks of nearly equal size the same size, so that equal machines get separate groups.
+func (c *Cluster) withRoundedSizes() *Cluster {
+	rounded := *c
+	rounded.Disks = slices.Clone(c.Disks)
+	size := 0.0
+	for _, d := range sortedBy(indexes(len(c.Disks)), func(d int) float64 { return c.Disks[d].Size }) {
+		if c.Disks[d].Size > size*(1+polishBand) {
+			size = c.Disks[d].Size
+		}
+		rounded.Disks[d].Size = size
+	}
+	return &rounded
 }
 
 // Evacuate returns moves that take the slots off the leaving disks, and moves no other slot. If some slots must stay,
-// it returns the possible moves together with the reason.
-func (c *Cluster) Evacuate() ([]Move, error) { return nil, nil }
+// it returns the possible moves together with the reason. A range gets several moves only from disks that are down.
+func (c *Cluster) Evacuate() ([]Move, error) {
+	p := newRound(c)
+	err := p.evacuate()
+	for _, l := range p.layers {
+		p.polish(l, tooFull)
+	}
+	if p.postponeLowering() {
+		err = cmp.Or(err, ErrMoving)
+	}
+	return p.moves(), err
+}
 
 // Next returns the next round of moves, which empty the leaving disks, raise the tolerance and even out the disks. The
-// moves are safe in any order, and if any of them is canceled. No moves and no error mean that the placement is final.
-// An error says why no move is possible although a disk has yet to leave, or a higher tolerance lacks room.
-func (c *Cluster) Next() ([]Move, error) { return nil, nil }
+// moves are safe in any order, and if any of them is canceled. No moves and no error mean that the placement is final,
+// unless moves are running or disks are down. An error says why no move is possible although a disk has yet to leave,
+// or a higher tolerance lacks room.
+func (c *Cluster) Next() ([]Move, error) {
+	p, err := c.next()
+	return p.moves(), err
+}
 
-// Settle returns the cluster after all rounds of [Cluster.Next], their moves, and the error of the last round.
-func (c *Cluster) Settle() (*Cluster, []Move, error) { return c, nil, nil }
+func (c *Cluster) next() (*round, error) {
+	p := newRound(c)
+	p.isGeneral = true
+	// A confirmed removal lowers a floor with its first moves. The difficult ranges wait, because they can then make detours.
+	p.isChoosy = slices.ContainsFunc(p.rules, func(r *rule) bool { return r.floors[0] > r.goal })
+	err := p.evacuate()
+	if p.isChoosy && p.changes == 0 {
+		p.isChoosy = false
+		err = p.evacuate()
+	}
+	for i, l := range p.layers {
+		if l.isTight && slices.ContainsFunc(l.rules, (*rule).isUnmet) {
+			// This is the last chance to even out the earlier layers.
+			for _, earlier := range p.layers[:i] {
+				p.balance(earlier)
+			}
+			if p.changes > 0 {
+				break
+			}
+		}
+		err = cmp.Or(err, p.spread(l))
+	}
+	for _, l := range p.layers {
+		p.polish(l, tooFull)
+	}
+	for _, l := range p.layers {
+		p.balance(l)
+	}
+	if p.changes == 0 {
+		return p, err
+	}
+	p.postponeLowering()
+	return p, nil
+}
+
+// Settle returns the cluster after all rounds of [Cluster.Next], their moves, and the error of the last round. It
+// assumes that the running moves finish, and that the disks regain the room of the slots that they give up.
+func (c *Cluster) Settle() (*Cluster, []Move, error) {
+	const maxRounds = 1000 // Only a cluster with almost no room needs so many rounds.
+	c = &Cluster{c.Disks, c.Groups, c.Sets, slices.Clone(c.Ranges)}
+	for i := range c.Ranges {
+		c.Ranges[i].Moving = nil
+	}
+	var all []Move
+	for range maxRounds {
+		p, err := c.next()
+		if p.changes == 0 {
+			return c, all, err
+		}
+		c, all = p.result(c), append(all, p.moves()...)
+	}
+	return c, all, ErrNoRoom
+}
 
 // Space describes the capacity of a cluster for the buckets of one set.
 type Space struct {
@@ -50,4 +130,36 @@ type Space struct {
 }
 
 // Space returns the capacity of the present placement, assuming that the cluster stores only buckets of the given set.
-func (c *Cluster) Space(set int) Space { return Space{} }
+// The capacity is zero if a slot of the set has no disk.
+func (c *Cluster) Space(set int) (space Space) {
+	const notable = 0.1
+	load := make([]float64, len(c.Disks))
+	isPlanned := false
+	for i, r := range c.Ranges {
+		for _, g := range c.Sets[set].Groups {
+			d := r.Owners[g]
+			if d == NoDisk {
+				return Space{}
+			}
+			load[d] += width(r.From, c.Ranges[(i+1)%len(c.Ranges)].From)
+			isPlanned = isPlanned || !c.Disks[d].IsFixed
+		}
+	}
+	perGroup, total := math.Inf(1), 0.0
+	for d, disk := range c.Disks {
+		if load[d] > 0 {
+			perGroup = min(perGroup, disk.Size/load[d])
+		}
+		if load[d] > 0 || isPlanned && !disk.IsFixed && !disk.IsLeaving {
+			total += disk.Size
+		}
+	}
+	space.Usable = perGroup * float64(c.Sets[set].Data)
+	space.Unusable = max(0, total-perGroup*float64(len(c.Sets[set].Groups)))
+	for d, disk := range c.Disks {
+		if space.Unusable > notable*total && load[d]*perGroup > (1-2*deadBand)*disk.Size {
+			space.Limiting = append(space.Limiting, d)
+		}
+	}
+	return space
+}

@@ -1,0 +1,225 @@
+package placement
+
+import (
+	"cmp"
+	"math"
+	"slices"
+)
+
+// pass evens out the disks of one layer. Each transfer goes from a fuller disk to an emptier disk, and stops when they
+// are equal at the latest. It therefore lowers the sum of load²/share, and the rounds come to an end.
+type pass struct {
+	*round
+	*layer
+	isPolish   bool // isPolish restricts the pass to choosing other disks for the slots that move anyway.
+	isIndirect bool // isIndirect lets a disk move away from its share, so that it can pass the difference on later.
+	isExchange bool // isExchange moves slots of later layers out of the way, instead of the layer's own slots.
+}
+
+// balance plans the cheapest kind of moves that evens out a layer, unless the round has moves already.
+func (p *round) balance(l *layer) {
+	if p.changes > 0 {
+		return
+	}
+	(&pass{round: p, layer: l}).run(deadBand, tooEmpty, tooFull)
+	if p.isDisturbed {
+		return // A disturbance can hide the direct moves for a while.
+	}
+	if p.changes == 0 {
+		(&pass{round: p, layer: l}).repeat(deadBand, tooEmpty, tooFull)
+	}
+	if p.changes == 0 && l != p.layers[len(p.layers)-1] {
+		(&pass{round: p, layer: l, isExchange: true}).repeat(deadBand, tooEmpty, tooFull)
+	}
+}
+
+// polish corrects the greedy choice of disks for the round's moves.
+func (p *round) polish(l *layer, signs ...float64) {
+	if p.changes > 0 {
+		(&pass{round: p, layer: l, isPolish: true}).repeat(polishBand, signs...)
+	}
+}
+
+// repeat alternates between direct and indirect transfers, so that one round can pass slots along a chain of disks.
+func (b *pass) repeat(band float64, signs ...float64) {
+	const maxPasses = 50
+	for i, changes := 0, -1; i < maxPasses && changes != b.changes; i++ {
+		changes = b.changes
+		for _, b.isIndirect = range []bool{false, true} {
+			b.run(band, signs...)
+		}
+	}
+}
+
+// These signs select the disks that a pass corrects.
+const tooEmpty, tooFull = -1, 1
+
+func (b *pass) run(band float64, signs ...float64) {
+	for _, sign := range signs {
+		b.correct(band, sign)
+	}
+}
+
+// correct evens out the disks that are too full or too empty by more than band.
+func (b *pass) correct(band, sign float64) {
+	deviation := func(d int) float64 { return sign * (b.fill(d) - 1) }
+	disks := slices.DeleteFunc(slices.Clone(b.order), func(d int) bool { return !b.disks[d].canGain() || b.share[d] < epsilon })
+	uneven := slices.DeleteFunc(slices.Clone(disks), func(d int) bool { return deviation(d) <= band })
+	for _, d := range sortedBy(uneven, func(d int) float64 { return -deviation(d) }) {
+		sortedBy(disks, deviation)
+		for novelty := onDisk; novelty <= elsewhere && deviation(d) > minPiece; novelty++ {
+			for _, partner := range disks {
+				if deviation(d)-deviation(partner) < minPiece || deviation(partner) >= 0 && !b.isIndirect || deviation(d) < sliver {
+					continue
+				}
+				from, to := d, partner
+				if sign == tooEmpty {
+					from, to = to, from
+				}
+				if b.transfer(from, to, b.amount(d, partner), novelty) && novelty > onDisk {
+					novelty = onDisk - 1 // Make full use of the new backend before adding another.
+					break
+				}
+			}
+		}
+	}
+}
+
+// amount returns the width to move between an uneven disk and a partner.
+func (b *pass) amount(d, partner int) float64 {
+	amount := min(math.Abs(b.surplus(d)), math.Abs(b.fill(d)-b.fill(partner))/(1/b.share[d]+1/b.share[partner]))
+	if b.isIndirect {
+		return amount
+	}
+	return min(amount, max(math.Abs(b.surplus(partner)), minPiece*b.share[partner], sliver*b.share[d]))
+}
+
+// stretch is a part of a run that can move to a certain disk.
+type stretch struct {
+	group       int
+	first, last *span
+	width       float64
+	left, right int // left and right are the numbers of boundaries, from -1 to 1, that the move adds at each end.
+}
+
+// transfer moves up to the wanted width between two disks, and reports whether it moved anything.
+func (b *pass) transfer(from, to int, want float64, novelty int) bool {
+	changes, slack := b.changes, min(want/2, sliver*min(b.share[from], b.share[to]))
+	if b.isExchange {
+		return novelty == elsewhere && b.exchange(from, to, want, slack)
+	}
+	for _, st := range b.stretches(from, to, want, novelty) {
+		g, s, isBackward := st.group, st.first, st.right < st.left && st.width > want
+		if st.width < slack && st.left+st.right > 0 || b.changes > changes && b.novelty(g, to) > onDisk {
+			continue
+		}
+		if isBackward {
+			s = st.last
+		}
+		for want > slack && b.canMove(s, g, from, to) {
+			w := b.portion(s, g, to, want, slack)
+			if end := s.end; isBackward {
+				b.split(s, s.width()-w)
+				if s.end != end {
+					s = s.next
+				}
+			} else {
+				b.split(s, w)
+			}
+			b.assign(s, g, to)
+			want -= w
+			if isBackward {
+				s = s.prev
+			} else {
+				s = s.next
+			}
+		}
+	}
+	return b.changes > changes
+}
+
+func (b *pass) isOffered(s *span, g, from int) bool {
+	if s == nil || s.owners[g] != from {
+		return false
+	}
+	if b.isPolish {
+		return s.before[g] != from && !s.isPinned
+	}
+	return !s.isBusy() && (!b.isDisturbed || !b.isDegraded(s))
+}
+
+func (b *pass) canMove(s *span, g, from, to int) bool {
+	return b.isOffered(s, g, from) && b.canTake(s, g, to) && b.isHarmless(s, g, to)
+}
+
+// stretches returns the stretches that can move between two disks. Those that leave the fewest runs come first.
+func (b *pass) stretches(from, to int, want float64, novelty int) (all []stretch) {
+	for _, g := range b.own {
+		if b.disks[from].runs[g] == 0 || b.novelty(g, to) > novelty {
+			continue
+		}
+		boundaries := func(neighbor *span) int {
+			switch {
+			case neighbor != nil && neighbor.owners[g] == from:
+				return 1
+			case neighbor != nil && neighbor.owners[g] == to:
+				return -1
+			}
+			return 0
+		}
+		for _, s := range b.disks[from].spans {
+			if !b.canMove(s, g, from, to) || b.canMove(s.prev, g, from, to) {
+				continue
+			}
+			st := stretch{group: g, first: s, left: boundaries(s.prev)}
+			for ; b.canMove(s, g, from, to); s = s.next {
+				st.last, st.width, st.right = s, st.width+s.width(), boundaries(s.next)
+			}
+			all = append(all, st)
+		}
+	}
+	added := func(st stretch) int {
+		if st.width > want {
+			return min(st.left, st.right) + 1
+		}
+		return st.left + st.right
+	}
+	slices.SortStableFunc(all, func(x, y stretch) int { return cmp.Or(added(x)-added(y), cmp.Compare(y.width, x.width)) })
+	return all
+}
+
+// exchange prepares a transfer that slots of later layers prevent, by moving those slots to third disks. The next round
+// makes the transfer, because it evens out this layer before the later ones.
+func (b *pass) exchange(from, to int, want, slack float64) bool {
+	changes := b.changes
+	for _, s := range b.disks[from].spans {
+		for _, g := range b.own {
+			for _, h := range b.rivals[g] {
+				if want <= slack || !b.isOffered(s, g, from) || s.width() < 2*slack || !b.isInTheWay(s, g, h, to) {
+					continue
+				}
+				way := b.makeWay(s, h, &step{group: g, to: to}, func(between *span) bool {
+					return b.isHarmless(s, h, between.owners[h]) && b.isHarmless(between, g, to)
+				})
+				if way != nil {
+					b.take(s, way, want)
+					want -= s.width()
+				}
+			}
+		}
+	}
+	return b.changes > changes
+}
+
+// isInTheWay reports whether the slot of a later group h may be the reason why a disk cannot take the slot of group g.
+func (p *round) isInTheWay(s *span, g, h, to int) bool {
+	if !p.isLater(h, g) || !p.isMovable(s, h) {
+		return false
+	}
+	return s.owners[h] == to || p.isFree(s, g, to) &&
+		slices.ContainsFunc(p.levels, func(l *level) bool { return l.domainOf[s.owners[h]] == l.domainOf[to] })
+}
+
+func (p *round) isLater(h, g int) bool {
+	return slices.Index(p.layers, p.layerOf[h]) > slices.Index(p.layers, p.layerOf[g])
+}

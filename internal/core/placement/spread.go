@@ -1,0 +1,276 @@
+package placement
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+)
+
+// step is a possible move of one slot.
+type step struct {
+	group, to int
+	cost      cost    // cost is the range's cost after the step, and after the step that it prepares.
+	penalty   float64 // penalty decides between steps of equal cost.
+	prepares  *step   // prepares is the step that this step makes possible in the next round.
+}
+
+func (a *step) isBetter(b *step) bool {
+	return a != nil && (b == nil || cmp.Or(slices.Compare(a.cost, b.cost), cmp.Compare(a.penalty, b.penalty)) < 0)
+}
+
+// evacuate takes the slots off the leaving disks. Lost slots go first.
+func (p *round) evacuate() (err error) {
+	for _, isDown := range []bool{true, false} {
+		mustGo := func(d int) bool {
+			return d != NoDisk && p.disks[d].IsLeaving && !p.disks[d].IsFixed && p.disks[d].IsDown == isDown
+		}
+		for _, l := range p.layers {
+			for _, g := range l.own {
+				err = graver(err, p.vacate(g, mustGo))
+			}
+		}
+	}
+	return err
+}
+
+// graver returns the first error, but prefers an error that waiting does not resolve.
+func graver(a, b error) error {
+	if errors.Is(a, ErrMoving) {
+		return cmp.Or(b, a)
+	}
+	return cmp.Or(a, b)
+}
+
+// vacate finds other disks for the slots of a group whose owners must go.
+func (p *round) vacate(g int, mustGo func(d int) bool) (reason error) {
+	var last *step
+	var want float64 // want is how much more the disk of the last step should get.
+	for s := p.first; s != nil; s = s.next {
+		old := s.owners[g]
+		if !mustGo(old) {
+			last = nil
+			continue
+		}
+		// Replacing a lost slot lowers no tolerance, whatever happens to the range's other moves.
+		isLost := old == NoDisk || p.disks[old].IsDown && !p.isGeneral
+		if s.isBusy() && !isLost || slices.ContainsFunc(s.moving, func(m Slot) bool { return m.Group == g }) {
+			reason = graver(reason, ErrMoving)
+			continue
+		}
+		if last == nil || last.prepares != nil || want < sliver*p.layerOf[g].share[last.to] || !p.isIdeal(s, g, last.to) {
+			var err error
+			last, err = p.bestStep(s, g, func(after []int) (cost, bool) { return p.cost(after), p.isSafe(after, old) })
+			last = p.betterDetour(s, g, last)
+			if last == nil || p.isChoosy && last.cost != nil {
+				last, reason = nil, graver(reason, err)
+				continue
+			}
+			want = p.appetite(s, last)
+		}
+		p.take(s, last, want)
+		want -= s.width()
+	}
+	return reason
+}
+
+// isIdeal reports whether a move is possible and leaves no slot of the range misplaced.
+func (p *round) isIdeal(s *span, g, to int) bool {
+	after := with(s.owners, g, to)
+	return p.canTake(s, g, to) && p.cost(after) == nil && p.isSafe(after, s.owners[g])
+}
+
+func (p *round) canTake(s *span, g, to int) bool {
+	return p.isFree(s, g, to) && p.hasRoom(s, g, to) && p.hasPoints(s, g, to)
+}
+
+// spread takes each range one step towards the goals of a layer.
+func (p *round) spread(l *layer) (reason error) {
+	if p.lacksRoom {
+		reason = ErrNoRoom
+	}
+	if !slices.ContainsFunc(l.rules, (*rule).isUnmet) {
+		return reason
+	}
+	for s := p.first; s != nil; s = s.next {
+		if s.isBusy() || !slices.ContainsFunc(l.rules, func(r *rule) bool { return p.misplaced(r, s.owners) > 0 }) {
+			continue
+		}
+		stay := &step{cost: p.cost(s.owners)}
+		misplaced := slices.DeleteFunc(indexes(len(p.groups)), func(g int) bool {
+			return !p.isMovable(s, g) || !p.cost(with(s.owners, g, NoDisk)).isBelow(stay.cost)
+		})
+		best := stay
+		for _, g := range misplaced {
+			move, err := p.bestStep(s, g, func(after []int) (cost, bool) {
+				c := p.cost(after)
+				return c, c.isBelow(stay.cost) && p.isSafe(after, s.owners[g])
+			})
+			if move.isBetter(best) {
+				best = move
+			} else if errors.Is(err, ErrNoRoom) {
+				reason = err
+			}
+		}
+		for _, g := range misplaced {
+			if best == stay {
+				best = p.betterDetour(s, g, best)
+			}
+		}
+		if best != stay {
+			p.take(s, best, p.appetite(s, best))
+		}
+	}
+	return reason
+}
+
+// isMovable reports whether a slot lies on a working disk that stays.
+func (p *round) isMovable(s *span, g int) bool {
+	return s.owners[g] != NoDisk && p.disks[s.owners[g]].canGain()
+}
+
+// betterDetour looks for a move that frees another disk of the range for a slot. It returns that move if both moves
+// together reach a lower cost than best, or avoid a surplus that a tight layer would make permanent. Otherwise it
+// returns best.
+func (p *round) betterDetour(s *span, g int, best *step) *step {
+	if !p.isGeneral || p.isDegraded(s) {
+		return best
+	}
+	l := p.layerOf[g]
+	for _, h := range p.rivals[g] {
+		if h == g || !p.isMovable(s, h) {
+			continue
+		}
+		to := s.owners[h]
+		savesSpace := best != nil && best.prepares == nil && p.disks[s.owners[g]].IsLeaving && p.layerOf[h].isTight &&
+			p.isLater(h, g) && l.fill(best.to) > 1+sliver && l.fill(to) < 1-sliver
+		isBetter := func(c cost) bool {
+			return best == nil || c.isBelow(best.cost) || savesSpace && slices.Equal(c, best.cost)
+		}
+		if !isBetter(nil) || !isBetter(p.cost(with(with(s.owners, h, NoDisk), g, to))) {
+			continue
+		}
+		detour := p.makeWay(s, h, &step{group: g, to: to}, func(between *span) bool {
+			return p.isSafe(between.owners, s.owners[h]) && p.isSafe(with(between.owners, g, to), s.owners[g])
+		})
+		if detour != nil && isBetter(detour.cost) {
+			best = detour
+		}
+	}
+	return best
+}
+
+// makeWay returns the best move of the slot of group h to a third disk after which the wanted step is allowed, or nil.
+func (p *round) makeWay(s *span, h int, wanted *step, isAllowed func(between *span) bool) *step {
+	between := *s
+	between.owners = with(s.owners, h, NoDisk)
+	between.before = between.owners
+	if !p.canTake(&between, wanted.group, wanted.to) {
+		return nil
+	}
+	way, _ := p.bestStep(s, h, func(after []int) (cost, bool) {
+		between.owners, between.before = after, after
+		return p.cost(with(after, wanted.group, wanted.to)), isAllowed(&between)
+	})
+	if way == nil || way.to == wanted.to {
+		return nil
+	}
+	way.prepares = wanted
+	return way
+}
+
+// bestStep returns the best move of a slot among those that rate allows, or the reason why there is none.
+func (p *round) bestStep(s *span, g int, rate func(after []int) (_ cost, isAllowed bool)) (*step, error) {
+	type rating struct {
+		kind      uint64
+		cost      cost
+		isAllowed bool
+	}
+	var ratings []rating
+	var best *step
+	obstacle := 0
+	for _, d := range p.order {
+		if !p.disks[d].canGain() {
+			continue
+		}
+		penalty := p.penalty(s, g, d)
+		if best != nil && best.cost == nil && penalty >= best.penalty || !p.isFree(s, g, d) {
+			continue
+		}
+		kind := p.kind(s, d)
+		i := slices.IndexFunc(ratings, func(r rating) bool { return r.kind == kind })
+		if i < 0 {
+			c, isAllowed := rate(with(s.owners, g, d))
+			i, ratings = len(ratings), append(ratings, rating{kind, c, isAllowed})
+		}
+		switch move := (step{group: g, to: d, cost: ratings[i].cost, penalty: penalty}); {
+		case !ratings[i].isAllowed:
+			obstacle = max(obstacle, 1)
+		case !p.hasRoom(s, g, d):
+			obstacle = max(obstacle, 2)
+		case !p.hasPoints(s, g, d):
+			obstacle = max(obstacle, 3)
+		case move.isBetter(best):
+			best = new(move)
+		}
+	}
+	if best == nil {
+		return nil, []error{ErrTooFewDisks, ErrTolerance, ErrNoRoom, ErrFragmented}[obstacle]
+	}
+	return best, nil
+}
+
+// kind returns the same value for disks that share the same domains with a range's owners.
+func (p *round) kind(s *span, d int) (kind uint64) {
+	for _, l := range p.levels {
+		i := slices.IndexFunc(s.owners, func(o int) bool { return o != NoDisk && l.domainOf[o] == l.domainOf[d] })
+		kind = kind<<10 | uint64(i+1)
+	}
+	return kind
+}
+
+// penalty ranks a move. In order of importance, the new disk should be below its share, the old disk should be above
+// its share, the move should need no new backend and no new run, and the new disk should be the emptiest.
+func (p *round) penalty(s *span, g, to int) float64 {
+	l, old := p.layerOf[g], s.owners[g]
+	fill, penalty := l.fill(to), float64(4*p.novelty(g, to))
+	if fill > 1-sliver {
+		penalty += 32 + 1000*max(0, fill-1-sliver)
+	}
+	if p.isMovable(s, g) && l.fill(old) < 1+sliver {
+		penalty += 16
+	}
+	if (s.prev == nil || s.prev.owners[g] != to) && (s.next == nil || s.next.owners[g] != to) {
+		penalty += 2
+	}
+	if old == NoDisk {
+		// Filling the groups with one disk after the other gives each domain a contiguous part of the ring.
+		return penalty
+	}
+	return penalty + fill
+}
+
+// appetite returns the width that a step should move.
+func (p *round) appetite(s *span, move *step) float64 {
+	move = cmp.Or(move.prepares, move)
+	l, old := p.layerOf[move.group], s.owners[move.group]
+	// If even the best disk is above its share, doubling its surplus keeps the number of pieces low.
+	want := max(l.surplus(move.to), -l.surplus(move.to))
+	if p.isMovable(s, move.group) && l.fill(old) >= 1+sliver {
+		want = min(want, l.surplus(old))
+	}
+	return max(want, minPiece*l.share[move.to], epsilon)
+}
+
+// take carries out a step for the start of a span.
+func (p *round) take(s *span, move *step, want float64) {
+	want = p.portion(s, move.group, move.to, want, min(want/2, sliver*p.layerOf[move.group].share[move.to]))
+	if then := move.prepares; then != nil {
+		want = min(want, p.room(then.group, then.to))
+		p.disks[then.to].Room -= want * p.groups[then.group].Bytes
+		p.layerOf[then.group].load[then.to] += want
+		p.layerOf[then.group].load[s.owners[then.group]] -= want
+	}
+	p.split(s, want)
+	p.assign(s, move.group, move.to)
+	s.isPinned = move.prepares != nil
+}
