@@ -68,6 +68,9 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	if text, is := strings.CutPrefix(name, wire.AskNewDisk); is {
 		return ad.layouts.serveNewDisk(text)
 	}
+	if dir, is := strings.CutPrefix(name, wire.AskMeasure); is {
+		return ad.backends.measureDirs(dir), nil
+	}
 	if bucket, is := strings.CutPrefix(name, status.AskCompliance); is {
 		return ad.layouts.searchCompliance(bucket), nil
 	}

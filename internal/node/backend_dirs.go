@@ -1,6 +1,7 @@
 package node
 
 import (
+	"encoding/binary"
 	"maps"
 	"sync/atomic"
 	"time"
@@ -25,6 +26,9 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	}
 	bs.newest = s
 	local := append(s.BackendsOf(bs.self), vacantOf(s, bs.self)...)
+	for _, lb := range local {
+		bs.stateOf(lb.ID).shared.SetLimit(lb.Limit)
+	}
 	unserved := maps.Collect(maps.All(bs.refusals()))
 	maps.DeleteFunc(unserved, func(id foci.BackendID, r refusedBackend) bool {
 		return r.opening == nil && (r.dir == "" || s.Backend(id) == nil && !s.IsVacant(id))
@@ -37,31 +41,40 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	if err := assigner.checkGroups(local, dirs); err != nil {
 		return err
 	}
-	var all []*opening
-	for i, lb := range local {
-		switch {
-		case dirs[i] == "" || bs.find(lb.ID).Backend != nil || unserved[lb.ID].why != nil:
-		case s.IsVacant(lb.ID):
-			unserved[lb.ID] = closedRefusal(disklife.Machine{}, dirs[i], disklife.Vacated, nil)
-		default:
-			all = append(all, bs.newOpening(lb.ID, refusedBackend{dir: dirs[i]}))
-		}
-	}
 	before := bs.refusals()
-	late := bs.openAll(all, unserved)
-	bs.refused.Store(&unserved)
+	all, late := bs.openNew(local, dirs, unserved)
 	isStarting := bs.detector == nil
 	for _, o := range all {
-		if r := unserved[o.id]; isStarting && r.life.PreventsStart(len(bs.list())+late > 0) {
+		if r := unserved[o.id]; isStarting && o.main == nil && r.life.PreventsStart(len(bs.list())+late > 0) {
 			return r.why
 		}
 	}
 	for id, r := range unserved {
-		if r.opening == nil && before[id].why == nil && !s.IsVacant(id) {
+		if r.opening == nil && !r.life.AwaitsMain() && before[id].why == nil && !s.IsVacant(id) {
 			event.Of(bs.log, event.Disk).Error("a backend of the layout cannot be opened and is not served", "backend", id.Short(), "err", r.why)
 		}
 	}
 	return nil
+}
+
+// openNew opens the backends that are neither served nor in unserved, and publishes the refusals. Extra backends come
+// last, because they depend on the state of their main backends.
+func (bs *backendSet) openNew(local []*layout.Backend, dirs []string, unserved map[foci.BackendID]refusedBackend) (all []*opening, late int) {
+	for _, isExtra := range []bool{false, true} {
+		first := len(all)
+		for i, lb := range local {
+			switch {
+			case lb.IsExtra() != isExtra, dirs[i] == "", bs.find(lb.ID).Backend != nil, unserved[lb.ID].why != nil:
+			case bs.newest.IsVacant(lb.ID):
+				unserved[lb.ID] = closedRefusal(disklife.Machine{}, dirs[i], disklife.Vacated, nil)
+			default:
+				all = append(all, bs.newOpening(lb.ID, refusedBackend{dir: dirs[i]}))
+			}
+		}
+		late += bs.openAll(all[first:], unserved)
+		bs.refused.Store(new(maps.Clone(unserved)))
+	}
+	return all, late
 }
 
 // openAll opens backends in parallel, and serves the backends that open in time. It adds the others to unserved.
@@ -142,7 +155,7 @@ func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 	}
 	for i := range next.Backends {
 		b := &next.Backends[i]
-		if b.Node != bs.self || known[b.ID] != "" || now.Backend(b.ID) != nil {
+		if b.Node != bs.self || b.IsExtra() || known[b.ID] != "" || now.Backend(b.ID) != nil {
 			continue
 		}
 		dir := bs.cfg.freeDir(next, b, taken)
@@ -171,14 +184,15 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 		FS: disk.FS(), Dir: dir, Cluster: bs.cfg.Cluster, ID: lb.ID, Now: bs.cfg.Now, Logger: event.Of(bs.log, event.Disk),
 		ScrubEvery: bs.cfg.ScrubEvery, ScrubRate: bs.rates.scrub.Load(),
 		HistoryVersions: bs.cfg.HistoryVersions, HistoryAge: bs.cfg.HistoryAge,
-		Buckets: bucketsOf(&bs.layout, s), Keys: backendKeys{bs.env}, Devices: &bs.devices,
+		Buckets: bucketsOf(&bs.layout, s), Keys: backendKeys{bs.env}, Devices: &bs.devices, Disk: o.whole.shared,
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes, CacheBytes: memory.Size(4<<20, 16<<20),
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,
 		WritesSummaries: true, AcceptsGaps: s.Allows(feature.Autonomy),
 		Index: place, Cancel: bs.running.Done(), Progress: o.noteProgress,
-		Origin:     datadir.Origin{Birth: o.decision.Birth, Epoch: s.CreationEpoch(), RecordsFormer: s.Allows(feature.Assurance)},
-		WrongBytes: bs.stateOf(o.id).noteDamage,
+		Origin: datadir.Origin{Birth: o.decision.Birth, Epoch: s.CreationEpoch(), RecordsFormer: s.Allows(feature.Assurance)},
+		// The offset distinguishes the segments of a disk's backends.
+		WrongBytes: func(segment uint64) { o.whole.noteDamage(binary.BigEndian.Uint64(o.id[:]) + segment) },
 	})
 	if err != nil {
 		return servedBackend{}, err

@@ -47,6 +47,8 @@ type opening struct {
 	disk   *diskwatch.Disk
 	site   diskwatch.Site
 	state  *diskState
+	whole  *diskState   // whole is the state of the disk's main backend, which counts the faults of all its backends.
+	main   *mainBackend // main is nil unless the backend is an extra backend.
 	// former is the refusal that the look replaces. It has no reason for the first open, and for the move of an index.
 	former refusedBackend
 
@@ -88,13 +90,18 @@ func (bs *backendSet) newOpening(id foci.BackendID, r refusedBackend) *opening {
 		env: bs.env, id: id, dir: r.dir, layout: bs.newest, site: bs.siteOf(id, r.dir), state: bs.stateOf(id),
 		former: r, life: r.life, done: make(chan struct{}),
 	}
+	disk := diskIDOf(o.layout, id)
+	o.whole = bs.stateOf(disk)
+	if disk != id {
+		o.main = bs.mainOf(disk)
+	}
 	o.facts = disklife.Facts{
 		Interval: bs.checkInterval(), Layout: listingOf(o.layout, id), Record: bs.id.Disks[id],
 		IsMarkedLost: slices.Contains(bs.id.Anew, id), Random: newBirth(),
 	}
 	o.disk = bs.newDisk(r.dir, func(file string) {
 		if o.countsErrors.Load() {
-			o.state.noteError(file)
+			o.whole.noteError(file)
 		}
 	})
 	return o
@@ -107,7 +114,9 @@ func (o *opening) step() {
 		o.decision = o.life.Step(&o.facts, h)
 	})
 	o.refusal = refusedBackend{why: o.former.why, dir: o.dir, life: o.life, free: o.view.Free, since: o.previous()}
-	if o.life.IsExplainedByLook() && o.decision.Action != disklife.Save {
+	if o.life.AwaitsMain() {
+		o.refusal.why = cmp.Or(o.main.why, closedRefusal(o.life, o.dir, disklife.FilesGone, nil).why)
+	} else if o.life.IsExplainedByLook() && o.decision.Action != disklife.Save {
 		o.refusal.why = o.explain()
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/node/rollback"
 	"github.com/foci-store/foci/internal/node/watchlist"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -80,7 +81,7 @@ func (b servedBackend) close() error {
 }
 
 // retire closes a backend that has left the layout. Its directory remains for the administrator to
-// delete, unless the backend is vacant or a reservation names it; see [backendSet.releaseDrained].
+// delete, unless the backend is vacant, is an extra backend, or is named by a reservation; see [backendSet.releaseDrained].
 func (bs *backendSet) retire(id foci.BackendID) {
 	bs.mu.Lock()
 	defer bs.mu.Unlock()
@@ -89,8 +90,10 @@ func (bs *backendSet) retire(id foci.BackendID) {
 		return
 	}
 	bs.remove(id)
-	isVacant := bs.newest.IsVacant(id)
-	if isVacant {
+	isVacant, isExtra := bs.newest.IsVacant(id), datadir.IsExtra(b.dir)
+	if isExtra { // The identity file lists the backend until [backendSet.deleteExtras] has deleted its files.
+		bs.detector.Remove(id)
+	} else if isVacant {
 		bs.setRefusal(id, closedRefusal(b.life, b.dir, disklife.Vacated, nil))
 	} else if !slices.ContainsFunc(bs.layout.Load().Reservations(), func(r layout.Reservation) bool { return r.Old == id }) {
 		maps.DeleteFunc(bs.id.Backends, func(_ string, has foci.BackendID) bool { return has == id })
@@ -102,7 +105,7 @@ func (bs *backendSet) retire(id foci.BackendID) {
 			bs.log.Warn("cannot cleanly close a backend that has left the layout", "backend", id.Short(), "dir", b.dir, "err", err)
 			return
 		}
-		if !isVacant {
+		if !isVacant && !isExtra {
 			event.Of(bs.log, event.Disk).Info("the backend has left the layout: its directory can be removed", "backend", id.Short(), "dir", b.dir)
 		}
 	})

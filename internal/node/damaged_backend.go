@@ -7,6 +7,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/event"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -34,7 +35,7 @@ func (bs *backendSet) checkNothingNested(id foci.BackendID, dir string) error {
 	defer bs.mu.Unlock()
 	others := []string{bs.cfg.Dir}
 	for stored, other := range bs.id.Backends {
-		if other != id {
+		if other != id && !datadir.IsExtra(stored) {
 			others = append(others, bs.cfg.resolveStoredPath(stored))
 		}
 	}

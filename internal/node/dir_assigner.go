@@ -9,6 +9,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
@@ -36,7 +37,7 @@ func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, uns
 		}
 	}
 	for i, lb := range local { // the identity file may be lost while the disks survive
-		if dirs[i] != "" {
+		if dirs[i] != "" || lb.IsExtra() {
 			continue
 		}
 		if dir := unserved[lb.ID].dir; dir != "" { // the identity file lists a backend only after it has joined
@@ -46,13 +47,16 @@ func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, uns
 		}
 	}
 	for i, lb := range local {
-		if dirs[i] != "" {
+		if dirs[i] != "" || lb.IsExtra() {
 			continue
 		}
 		if dirs[i] = a.cfg.freeDir(s.Layout, lb, taken); dirs[i] == "" {
 			err := &foci.Error{
 				Kind: foci.Invalid, Where: "backend " + lb.ID.Short() + " of group " + groupText(lb.Group),
 				Msg: "no directory is configured for this backend", Fix: "add a [[backend]] section with the backend's group to foci.toml and restart the node",
+			}
+			if lb.IsMain() {
+				err.Where, err.Fix = "disk "+lb.ID.Short(), "add a [[backend]] section to foci.toml and restart the node"
 			}
 			if s.Epoch == 1 {
 				return nil, err
@@ -62,7 +66,29 @@ func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, uns
 		}
 		taken[dirs[i]] = true
 	}
+	assignExtraDirs(local, dirs, unserved)
 	return dirs, nil
+}
+
+// assignExtraDirs puts the extra backends into the directories of their main backends.
+func assignExtraDirs(local []*layout.Backend, dirs []string, unserved map[foci.BackendID]refusedBackend) {
+	for i, lb := range local {
+		if !lb.IsExtra() {
+			continue
+		}
+		main := slices.IndexFunc(local, func(b *layout.Backend) bool { return b.ID == lb.Disk })
+		if dirs[main] == "" {
+			dirs[i], unserved[lb.ID] = "", unserved[lb.Disk]
+		} else {
+			dirs[i] = datadir.ExtraDir(dirs[main], lb.ID)
+		}
+	}
+}
+
+// suits reports whether a configured directory may hold a backend. The configured group does not bind a disk, whose groups
+// were chosen by automatic placement.
+func (b *Backend) suits(lb *layout.Backend) bool {
+	return b.Group == 0 || b.Group == lb.Group || lb.IsMain()
 }
 
 // checkGroups returns an error if a directory's configured group differs from its backend's group
@@ -74,7 +100,7 @@ func (a dirAssigner) checkGroups(local []*layout.Backend, dirs []string) error {
 		switch {
 		case i < 0:
 			a.log.Warn("no backend of the layout uses this configured directory", "dir", b.Dir, "group", b.Group, "epoch", a.layout.Epoch())
-		case b.Group != 0 && b.Group != local[i].Group:
+		case !b.suits(local[i]):
 			return &foci.Error{
 				Kind: foci.Invalid, Where: b.Dir,
 				Msg: fmt.Sprintf("the directory is configured for group %d, but is backend %s of group %d in the layout of epoch %d", b.Group, local[i].ID.Short(), local[i].Group, a.layout.Epoch()),
@@ -105,7 +131,7 @@ func (a dirAssigner) existingDir(lb *layout.Backend) string {
 // the first layout, the administrator may have named a directory that is not in the configuration.
 func (c *Config) freeDir(l *layout.Layout, lb *layout.Backend, taken map[string]bool) string {
 	for _, b := range c.Backends {
-		if !taken[b.Dir] && (b.Group == 0 || b.Group == lb.Group) && (lb.Dir == "" || lb.Dir == b.Dir) {
+		if !taken[b.Dir] && b.suits(lb) && (lb.Dir == "" || lb.Dir == b.Dir) {
 			return b.Dir
 		}
 	}

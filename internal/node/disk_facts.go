@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/core/disklife"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/datadir"
 )
 
 // This file gathers the facts for package disklife.
@@ -33,9 +34,15 @@ func listingOf(s *layout.Snapshot, id foci.BackendID) disklife.Listing {
 	}
 	if lb := s.Backend(id); lb != nil {
 		l.Birth, l.HasRanges = lb.Birth, len(lb.Points) > 0
+		l.IsExtra, l.SparedAt = lb.IsExtra(), s.Node(lb.Node).SparedAt
+		l.IsSpared = slices.ContainsFunc(s.Moves, func(m layout.Move) bool {
+			return m.Accepted && !m.AwaitAll && m.To != id &&
+				slices.ContainsFunc(m.TokenRanges, func(a layout.TokenRange) bool { return a.Owner == id })
+		})
 	}
 	if v := s.VacancyOf(id); v != nil {
 		l.HasVacancy, l.IsRetired, l.InMaintenance = true, v.Retired, s.InMaintenance(v.Node)
+		l.IsDraining, l.SparedAt = v.State == layout.Draining, s.Node(v.Node).SparedAt
 	}
 	return l
 }
@@ -51,9 +58,12 @@ func (bs *backendSet) siteOf(id foci.BackendID, dir string) diskwatch.Site {
 	if holder != id { // A new backend must not fill the mount point of its predecessor's disk either.
 		disk.Mount = bs.id.Disks[holder].Mount
 	}
+	if datadir.IsExtra(dir) { // The main backend knows the mount.
+		return diskwatch.Site{Backend: id, IsKnown: bs.isRecorded(id)}
+	}
 	site := diskwatch.Site{Backend: id, IsKnown: holder == id, Recorded: disk.Mount}
 	for stored, other := range bs.id.Backends {
-		if other == id || disk.Mount.Point == "" || bs.id.Disks[other].Mount.Point != disk.Mount.Point {
+		if other == id || datadir.IsExtra(stored) || disk.Mount.Point == "" || bs.id.Disks[other].Mount.Point != disk.Mount.Point {
 			continue
 		}
 		if sibling, err := filepath.Abs(bs.cfg.resolveStoredPath(stored)); err == nil {
@@ -68,6 +78,9 @@ func (o *opening) look() {
 	o.site.IsHomeGone = o.env.cfg.storedPath(o.dir) != o.dir && o.env.home.IsDisplaced()
 	o.view = o.disk.Look(&o.site)
 	o.facts.Sight = o.view.Sight
+	if o.main != nil {
+		o.lookAtMain()
+	}
 	if o.life.NeedsWriteTest(&o.facts) {
 		if err := o.disk.TestWrite(); err != nil {
 			o.facts.Sight.FailsTest, o.view.Err = true, err

@@ -26,7 +26,7 @@ var diskStates = map[disklife.State]string{
 func (o *opening) explain() error {
 	id, v, f := o.id, &o.view, o.life.Seen.Finding
 	why := &foci.Error{Kind: foci.NotReady, Where: o.dir}
-	refill := "foci backend refill " + id.Short()
+	refill := "foci backend refill " + diskIDOf(o.layout, id).Short()
 	const reopens = "; the node then opens the backend by itself"
 	switch point := v.Recorded.Point; {
 	case f == diskhealth.Unusable:
@@ -44,6 +44,8 @@ func (o *opening) explain() error {
 		why.Fix = "check the disk, the mount's options, and the directory's owner and permissions"
 	case f == diskhealth.Unneeded, v.HasRemains:
 		why.Msg, why.Fix = explainHold(o.life.Hold, o.facts.Layout.Delay, refill)
+	case f.IsEmpty() && o.main != nil:
+		why.Msg, why.Fix = heldAnd(id, v), "run "+refill+", unless healing refills the disk first"
 	case f == diskhealth.Blank:
 		why.Msg = "a blank disk has replaced the disk of backend " + id.String()
 		why.Fix = "wait until healing refills the disk, or run " + refill
@@ -91,6 +93,7 @@ var closeReasons = map[disklife.Cause]string{
 	disklife.DiskRecovered: "the disk has recovered from an error that stopped all writes",
 	disklife.LogDamaged:    "the backend's log is damaged",
 	disklife.Replaced:      "the directory holds outdated data, which another disk has replaced",
+	disklife.MainClosed:    "the backend's disk is out of service",
 	disklife.Vacated:       "the backend's data was rebuilt on other disks",
 }
 
@@ -103,7 +106,7 @@ func closedRefusal(life disklife.Machine, dir string, c disklife.Cause, err erro
 // explainContent completes the error for a directory whose content is unusable.
 func (o *opening) explainContent(why *foci.Error) {
 	id, v, content := o.id, &o.view, o.life.Seen.Content
-	refill := "foci backend refill " + id.Short()
+	refill := "foci backend refill " + diskIDOf(o.layout, id).Short()
 	switch content {
 	case diskhealth.Unreadable:
 		why.Msg, why.Fix = heldAnd(id, v), "repair and mount the disk, or mount a blank disk in its place"

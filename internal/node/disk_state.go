@@ -3,6 +3,7 @@ package node
 import (
 	"maps"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -11,6 +12,7 @@ import (
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
@@ -18,6 +20,10 @@ import (
 type diskState struct {
 	turn  chan struct{} // turn has capacity 1. It is full during a check of the disk, and during a refill command.
 	began time.Time     // began is the origin of the history's clock.
+
+	shared *store.Disk // shared holds the resources that the backend shares with its extra backends.
+	swept  sweepMark   // swept is guarded by turn.
+	isKept atomic.Bool // isKept reports that the node has logged why it keeps the files of a former extra backend.
 
 	mu       sync.Mutex // mu guards the fields below, and is held alone.
 	history  diskhealth.History
@@ -27,7 +33,7 @@ type diskState struct {
 func (bs *backendSet) stateOf(id foci.BackendID) *diskState {
 	s, ok := bs.states.Load(id)
 	if !ok {
-		s, _ = bs.states.LoadOrStore(id, &diskState{turn: make(chan struct{}, 1), began: time.Now()})
+		s, _ = bs.states.LoadOrStore(id, &diskState{turn: make(chan struct{}, 1), began: time.Now(), shared: store.NewDisk()})
 	}
 	return s.(*diskState)
 }
@@ -62,19 +68,20 @@ func (s *diskState) noteOpened(isNewDisk bool) {
 
 // describeDisk adds the state of a backend's disk to a report. The refusal is the zero value for a served backend.
 func (bs *backendSet) describeDisk(b *report.BackendReport, r *refusedBackend) {
+	disk := diskIDOf(bs.layout.Load(), b.ID)
+	s := bs.stateOf(disk)
 	if disks := bs.savedDisks.Load(); disks != nil {
-		b.MountPoint = (*disks)[b.ID].Mount.Point
+		b.MountPoint = (*disks)[disk].Mount.Point
 	}
 	if r.why != nil {
 		b.Disk = diskStates[r.life.State]
 	}
 	if offer := r.life.OfferToHealing(); !offer.IsZero() {
-		b.NextBirth, b.Free = offer, r.free
+		b.NextBirth, b.Free = offer, s.shared.Clip(r.free)
 	}
 	if r.life.State == disklife.Empty || r.life.State == disklife.Blank { // The faults belong to the former disk.
 		return
 	}
-	s := bs.stateOf(b.ID)
 	s.use(func(h *diskhealth.History, now time.Duration) { b.IOErrors, b.Failing = s.ioErrors, h.Failing(now) })
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/foci-store/foci"
@@ -49,6 +50,9 @@ func (w *diskWatcher) watchDisks(ctx context.Context) {
 			w.tasks.Go(func() {
 				defer func() { <-s.turn }()
 				w.checkDisk(ctx, lb.ID)
+				if b := w.backends.find(lb.ID); b.Backend != nil && !lb.IsExtra() {
+					w.sweepExtras(ctx, b)
+				}
 			})
 		}
 	}
@@ -58,7 +62,7 @@ func (w *diskWatcher) watchDisks(ctx context.Context) {
 func vacantOf(l *layout.Snapshot, node foci.NodeID) (all []*layout.Backend) {
 	for _, v := range l.Vacancies {
 		if v.Node == node && l.IsVacant(v.ID) {
-			all = append(all, &layout.Backend{ID: v.ID, Node: v.Node, Group: v.Group, Dir: v.Dir})
+			all = append(all, &layout.Backend{ID: v.ID, Node: v.Node, Group: v.Group, Dir: v.Dir, DiskFields: v.DiskFields})
 		}
 	}
 	return all
@@ -68,6 +72,7 @@ func vacantOf(l *layout.Snapshot, node foci.NodeID) (all []*layout.Backend) {
 func (w *diskWatcher) checkDisk(ctx context.Context, id foci.BackendID) {
 	if b := w.backends.find(id); b.Backend != nil {
 		w.checkServed(ctx, b)
+		w.backends.followMain(b)
 	}
 	_ = w.advance(ctx, id, disklife.NoOrder) // The next check tries again.
 }
@@ -305,7 +310,14 @@ func (w *diskWatcher) perform(o *opening) error {
 	case disklife.SetAside:
 		return w.setAside(o)
 	case disklife.Erase:
-		if err := datadir.Discard(fs, o.dir, o.id); err != nil {
+		err := w.backends.deleteExtras(fs, o.layout, o.id, o.dir, func(*disklife.Leftover) bool { return true })
+		if errors.Is(err, errExtrasWait) {
+			return errExamining
+		}
+		if err == nil {
+			err = datadir.Discard(fs, o.dir, o.id)
+		}
+		if err != nil {
 			o.fail(&foci.Error{
 				Kind: foci.NotReady, Where: o.dir, Msg: "cannot erase the disk's old data", Err: err,
 				Fix: "check the disk, its free space, the mount's options, and the directory's owner and permissions",

@@ -73,6 +73,9 @@ func (ad *adminService) describeDisks() *status.Disks {
 		if b := ad.backends.find(r.ID); b.Backend != nil {
 			space := b.space()
 			d.Stored, d.Free, d.Total, d.Device = int64(r.LogBytes), int64(space.Free), int64(space.Total), space.ID
+			if device := b.IndexDevice(); device != d.Device {
+				d.IndexDevice = device
+			}
 			// A failing disk that can still be read is a source for its own retirement.
 			isBroken = !r.Hung && (b.IsBroken() && !d.IsFailing || ad.backends.lost(r.ID) != nil)
 		}

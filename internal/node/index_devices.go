@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/indexdir"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -33,6 +34,7 @@ func (e *env) indexRoot(dir string) string {
 		full, _ := filepath.Abs(path)
 		return cmp.Or(full, path)
 	}
+	dir = datadir.MainDir(dir)
 	root := e.cfg.IndexDir
 	for _, b := range e.cfg.Backends {
 		if abs(b.Dir) == abs(dir) {

@@ -18,9 +18,8 @@ import (
 // errNoNewRefill means that the requested refill is running, or that healing has finished it.
 var errNoNewRefill = errors.New("the backend needs no further refill")
 
-// refill serves a request to refill one of this node's backends.
-func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	q.Refill = cmp.Or(q.Refill, q.Merge)
+// refillBackend refills one backend. If the backend shares its disk, the order to merge applies only where it is possible.
+func (ls *layoutService) refillBackend(ctx context.Context, q *status.ChangeRequest, commit, sharesDisk bool) (*status.Change, error) {
 	id, s := q.Refill, ls.backends.stateOf(q.Refill)
 	select {
 	case s.turn <- struct{}{}:
@@ -33,11 +32,14 @@ func (ls *layoutService) refill(ctx context.Context, q *status.ChangeRequest, co
 	ls.disks.awaitReopening(ctx, id)
 	var done *status.Change
 	var err error
-	if !q.Merge.IsZero() {
+	if !q.Merge.IsZero() && (!sharesDisk || ls.backends.refusal(id).life.CanMerge(listingOf(ls.layout.Load(), id))) {
 		done, err = ls.merge(ctx, q, commit)
 	} else if done, err = ls.changeMembersOrBucket(ctx, q, commit); err == nil && commit {
 		// A vacant backend is created only after the commit. After a failure, the next check tries again.
 		_ = ls.disks.advance(ctx, id, disklife.NoOrder)
+	}
+	if sharesDisk { // The extra backends wait for their main backend.
+		ls.disks.awaitReopening(ctx, id)
 	}
 	if !errors.Is(err, errNoNewRefill) {
 		return done, err
@@ -164,13 +166,10 @@ func (w *diskWatcher) reinitialize(ctx context.Context, id foci.BackendID, accep
 
 // merge serves a refill that keeps the records of an outdated directory. The caller has the disk's turn.
 func (ls *layoutService) merge(ctx context.Context, q *status.ChangeRequest, commit bool) (*status.Change, error) {
-	bs, id := ls.backends, q.Merge
+	bs, id := ls.backends, q.Refill
 	l := ls.layout.Load()
 	if l == nil || !bs.refusal(id).life.CanMerge(listingOf(l, id)) {
-		return nil, &foci.Error{
-			Kind: foci.Invalid, Where: "backend " + id.Short(), Msg: "the backend's directory holds no outdated data that can be merged",
-			Fix: "run foci doctor to see the state of the disk",
-		}
+		return nil, nothingToMerge(id)
 	}
 	if _, err := claimNewGeneration(l, id, q.AcceptLoss); err != nil {
 		return nil, err
@@ -191,4 +190,11 @@ func (ls *layoutService) merge(ctx context.Context, q *status.ChangeRequest, com
 		return nil, errNoNewRefill // The rollback detector has claimed the directory first.
 	}
 	return done, err
+}
+
+func nothingToMerge(id foci.BackendID) error {
+	return &foci.Error{
+		Kind: foci.Invalid, Where: "backend " + id.Short(), Msg: "the backend's directory holds no outdated data that can be merged",
+		Fix: "run foci doctor to see the state of the disk",
+	}
 }

@@ -129,7 +129,7 @@ func Parse(b []byte) (*Layout, error) {
 		Automatic:     f.Automatic,
 	}
 	for i, n := range f.Nodes {
-		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving, Place: n.Place}
+		l.Nodes[i] = Node{ID: n.ID, Name: n.Name, Addrs: n.Addrs, Leaving: n.Leaving, Place: n.Place, SparedAt: n.SparedAt}
 	}
 	for i, b := range f.Backends {
 		l.Backends[i] = Backend{ID: b.ID, Node: b.Node, Group: b.Group, Weight: b.Weight, Dir: b.Dir, Points: b.Points, Birth: b.Birth, DiskFields: b.DiskFields}
@@ -183,6 +183,8 @@ type fileNode struct {
 
 	Leaving bool  `json:"leaving"`
 	Place   Place `json:"place"`
+
+	SparedAt foci.Epoch `json:"spared_at"`
 }
 
 type fileBackend struct {

@@ -93,7 +93,7 @@ func (l *Layout) hideDisks() {
 	}
 	l.Automatic = nil
 	for i := range l.Nodes {
-		l.Nodes[i].Place = Place{}
+		l.Nodes[i].Place, l.Nodes[i].SparedAt = Place{}, 0
 	}
 	for i := range l.Backends {
 		l.Backends[i].DiskFields = DiskFields{}
@@ -116,7 +116,7 @@ func (l *Layout) hideDisks() {
 
 // checkDisks validates the fields of automatic placement.
 func (v *validator) checkDisks() error {
-	isUsed := v.IsAutomatic() || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Place != Place{} }) ||
+	isUsed := v.IsAutomatic() || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Place != Place{} || n.SparedAt != 0 }) ||
 		slices.ContainsFunc(v.Backends, func(b Backend) bool { return b.DiskFields != DiskFields{} }) ||
 		slices.ContainsFunc(v.Vacancies, func(va Vacancy) bool { return va.DiskFields != DiskFields{} })
 	switch {

@@ -155,9 +155,19 @@ func (ed MoveEditor) AcceptLoss(to foci.BackendID) (*Layout, error) {
 // of some data, and a node empties the disk of a vacant backend.
 func (next draft) spareOldOwners(m *Move) {
 	for _, a := range m.TokenRanges {
+		if a.Owner != m.To {
+			next.spareExtra(a.Owner)
+		}
 		if a.Owner != m.To && next.isIn(a.Owner, Draining) {
 			next.spareDisk(a.Owner)
 		}
+	}
+}
+
+// spareExtra keeps a node from deleting the directory of an extra backend after that backend has left.
+func (next draft) spareExtra(id foci.BackendID) {
+	if b, err := next.backend(id); err == nil && b.IsExtra() {
+		next.Nodes[slices.IndexFunc(next.Nodes, func(n Node) bool { return n.ID == b.Node })].SparedAt = next.Epoch
 	}
 }
 
@@ -189,6 +199,7 @@ func (ed MoveEditor) GiveUp(id foci.BackendID) (*Layout, error) {
 		return nil, refuse(foci.Invalid, next.name(id), "no data is moving from this backend", "first move its data to other backends with foci backend remove")
 	}
 	next.markCopiesLost(id)
+	next.spareExtra(id)
 	next.spareDisk(id)
 	next.recordSwitch(next.Epoch, tokenRanges)
 	next.dropUnusedBackends()

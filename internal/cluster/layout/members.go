@@ -28,6 +28,9 @@ type Node struct {
 	Leaving bool `json:"leaving,omitempty"`
 	// Place is where the node last ran. Only an automatic cluster records it.
 	Place Place `json:"place,omitzero"`
+	// SparedAt is the last epoch that accepted a loss instead of waiting for one of the node's extra backends. The node
+	// deletes no directory that it cannot tell apart from that backend's directory.
+	SparedAt foci.Epoch `json:"spared_at,omitempty"`
 }
 
 // Backend is one directory on one disk of a node.

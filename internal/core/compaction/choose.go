@@ -20,6 +20,8 @@ func (s *Segment) garbage() uint64 { return s.Bytes - min(s.Live, s.Bytes) }
 type Space struct {
 	Free  uint64 // Free is the number of bytes available for copied records.
 	Tight bool   // Tight means that the disk is nearly full, which lowers the garbage threshold.
+	// Crowded means that moves may soon wait for the space of ranges that have moved away.
+	Crowded bool
 	// Critical means that writes or deletes depend on any space that compaction can free, whatever the cost.
 	Critical bool
 	// Steps means that a segment whose records do not fit into Free can be compacted a part at a time.
@@ -39,6 +41,8 @@ type Chooser struct {
 	// Recheck is the delay before a segment with little to drop is examined again. The delay
 	// doubles each time, up to a day.
 	Recheck time.Duration
+	// MovedThrough, if not zero, is the newest segment that has a lower threshold because token ranges have moved away.
+	MovedThrough uint64
 
 	excluded map[uint64]string
 	skipped  map[uint64]skipped
@@ -60,6 +64,10 @@ type skipped struct {
 // free hardly more space than the copied records use.
 const tightGarbagePercent = 5
 
+// movedGarbagePercent is the garbage threshold after a move, unless the disk is crowded. The garbage of small moves adds
+// up first, so that any number of moves copies fewer than six bytes for each freed byte.
+const movedGarbagePercent = 15
+
 // recheckGarbagePercent is the percentage of a segment that must become garbage before a skipped segment is
 // examined again.
 const recheckGarbagePercent = 5
@@ -73,7 +81,11 @@ func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Se
 		if !c.eligible(now, &s, space) {
 			continue
 		}
-		if pendingBytes += s.garbage(); space.fits(s.Live) && (!ok || s.Live*best.Bytes < best.Live*s.Bytes) {
+		// The garbage of a move does not grow, so it is no backlog that justifies slowing down clients.
+		if !c.hasMoved(s.Number) || s.garbage()*100 >= uint64(c.Least)*s.Bytes {
+			pendingBytes += s.garbage()
+		}
+		if space.fits(s.Live) && (!ok || s.Live*best.Bytes < best.Live*s.Bytes) {
 			best, ok = s, true
 		}
 	}
@@ -81,7 +93,7 @@ func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Se
 }
 
 func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
-	if !c.damaged[s.Number] && !c.enough(s.garbage(), s.Bytes, space) || c.excluded[s.Number] != "" {
+	if !c.damaged[s.Number] && !c.enough(s.Number, s.garbage(), s.Bytes, space) || c.excluded[s.Number] != "" {
 		return false
 	}
 	b, looked := c.skipped[s.Number]
@@ -94,12 +106,19 @@ func (c *Chooser) eligible(now time.Duration, s *Segment, space Space) bool {
 	// Examine the segment again early if enough new garbage has appeared, and that garbage
 	// plus what was droppable last time makes compaction worthwhile.
 	since := s.garbage() - min(b.garbage, s.garbage())
-	return since > 0 && since*100 >= recheckGarbagePercent*s.Bytes && c.enough(b.drops+since, s.Bytes, space)
+	return since > 0 && since*100 >= recheckGarbagePercent*s.Bytes && c.enough(s.Number, b.drops+since, s.Bytes, space)
 }
 
-func (c *Chooser) enough(garbage, bytes uint64, space Space) bool {
+func (c *Chooser) hasMoved(number uint64) bool {
+	return c.MovedThrough != 0 && number <= c.MovedThrough
+}
+
+func (c *Chooser) enough(number, garbage, bytes uint64, space Space) bool {
 	least := c.Least
-	if space.Tight {
+	if c.hasMoved(number) {
+		least = min(least, movedGarbagePercent)
+	}
+	if space.Tight || space.Crowded && c.hasMoved(number) {
 		least = min(least, tightGarbagePercent)
 	}
 	return garbage*100 >= uint64(least)*bytes || space.Critical && garbage >= CriticalGarbageBytes
@@ -110,7 +129,7 @@ func (c *Chooser) enough(garbage, bytes uint64, space Space) bool {
 // of bytes to copy, including history. The blockedBytes argument is how many of those bytes are
 // kept only because an older segment still exists.
 func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes uint64, space Space) bool {
-	worth := c.damaged[s.Number] || c.enough(s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space)
+	worth := c.damaged[s.Number] || c.enough(s.Number, s.Bytes-min(keepBytes, s.Bytes), s.Bytes, space)
 	if worth && space.fits(keepBytes) {
 		delete(c.skipped, s.Number)
 		return true
@@ -121,7 +140,7 @@ func (c *Chooser) Examined(now time.Duration, s Segment, keepBytes, blockedBytes
 	rechecks := backoff.Policy{First: c.Recheck, Max: max(c.Recheck, maxRecheck)}
 	b := skipped{wait: rechecks.Next(c.skipped[s.Number].wait), garbage: s.garbage(), drops: s.Bytes - min(keepBytes, s.Bytes)}
 	b.until = now + b.wait
-	b.waits = c.enough(s.Bytes-min(keepBytes-blockedBytes, s.Bytes), s.Bytes, space)
+	b.waits = c.enough(s.Number, s.Bytes-min(keepBytes-blockedBytes, s.Bytes), s.Bytes, space)
 	if worth {
 		b.needs = keepBytes
 	}

@@ -96,6 +96,17 @@ func (v *Validator) Replace(id foci.BackendID) {
 	}
 }
 
+// RollBack records that another backend on the same disk is an older copy. This backend was restored with it, although
+// the other nodes may not have heard of its latest records. A new directory is not affected.
+func (v *Validator) RollBack(id foci.BackendID) {
+	if b := v.backends[id]; b != nil && !b.generation.New && !b.verdict.Lost() {
+		b.conflicting, b.verdict = b.generation.Birth, RolledBack
+	}
+}
+
+// Remove forgets a backend that has left the layout.
+func (v *Validator) Remove(id foci.BackendID) { delete(v.backends, id) }
+
 // SetGeneration records that a lost backend's directory has a new generation.
 func (v *Validator) SetGeneration(id foci.BackendID, birth foci.Birth) {
 	if b := v.backends[id]; b != nil {

@@ -14,6 +14,8 @@
 //  3. The node never disowns a disk. It creates a backend in place of a lost directory only after the layout has named
 //     the offer, or after it has recorded an operator's order. An offer belongs to one directory, and is used once.
 //  4. Only the obsolete data of a vacant backend is erased, and only when no [Hold] applies.
+//  5. An "extra" backend, which lies in the directory of a disk's "main" backend, is created only while the main backend is
+//     served from that directory. [Leftover] decides about the files of an extra backend that has left the layout.
 //
 // A [Machine] is volatile, and a starting node has the zero value. Everything that must survive a restart is in the
 // [Record] or on the disk, and is written before the action that depends on it.

@@ -93,7 +93,7 @@ func (m *Machine) holdOf(f *Facts, h *diskhealth.History) Hold {
 		return Settling
 	}
 	switch {
-	case s.Epoch != l.Epoch, s.Age > min(max(l.Delay, time.Second), surveyLife):
+	case s.isStale(l):
 		return Surveying
 	case !s.IsCurrent: // A newer layout may turn healing off, or may need the disk's data after a keeper recovery.
 		return Unverified

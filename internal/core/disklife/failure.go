@@ -66,6 +66,7 @@ const (
 	LogDamaged          // An operator has ordered the refill of a backend whose log is damaged.
 	Replaced            // [Listing.Outdates] has returned true.
 	Vacated             // The backend is vacant.
+	MainClosed          // The state of the disk's main backend does not admit extra backends.
 )
 
 // Test is the result of testing the disk of an open backend.

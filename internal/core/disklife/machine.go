@@ -71,6 +71,7 @@ type Facts struct {
 	IsMarkedLost bool // IsMarkedLost reports that MarkLost has been performed.
 	Survey       Survey
 	Order        Order
+	Main         *Main      // Main is nil unless the backend is an extra backend.
 	Random       foci.Birth // Random is a generation that has never been used.
 }
 
@@ -86,6 +87,8 @@ type Machine struct {
 	retryAt  time.Duration // retryAt is the end of the pause after a slow open has failed.
 	lookedAt time.Duration // lookedAt is the time of the last look at a returned disk.
 	worked   time.Duration // worked is how long the node has watched the returned disk work.
+
+	awaitsMain bool
 }
 
 // Seen is the result of a look. Two looks with the same result count as looks at the same directory.
@@ -106,7 +109,7 @@ func (m Machine) see(f *Facts) Seen {
 	case f.Layout.succession(f.Record).Outdates(f.Sight.Label):
 		s.Content = diskhealth.Superseded
 	}
-	seen := Seen{Finding: s.Classify(), Content: s.Content, mountID: f.Sight.MountID, birth: f.Sight.Label.Birth}
+	seen := Seen{Finding: seeExtra(f, s.Classify()), Content: s.Content, mountID: f.Sight.MountID, birth: f.Sight.Label.Birth}
 	if f.Sight.FailsTest || seen.Finding == diskhealth.Unneeded && s.RejectsWrites {
 		seen.Finding = diskhealth.Unwritable
 	}
@@ -117,6 +120,9 @@ func (m Machine) see(f *Facts) Seen {
 // may still serve its directory from the cache, and then seems intact, merely damaged, or returned.
 func (m Machine) NeedsWriteTest(f *Facts) bool {
 	s := m.see(f)
+	if awaitsMain(f, s) {
+		return false
+	}
 	if s.Finding == diskhealth.Unneeded { // On a hung disk, an erasure would begin long after the holds were checked.
 		return !f.Layout.IsRetired
 	}
@@ -136,6 +142,13 @@ func (m *Machine) Step(f *Facts, h *diskhealth.History) Decision {
 		return Decision{Action: Save, Record: r}
 	}
 	s := m.see(f)
+	if awaitsMain(f, s) {
+		*m = Machine{State: f.Main.State, awaitsMain: true}
+		return Decision{}
+	}
+	if m.awaitsMain {
+		*m = Machine{State: Absent}
+	}
 	if s.Finding != diskhealth.Usable && !s.Finding.IsProven() {
 		h.Absent()
 	}
@@ -213,6 +226,8 @@ func (m *Machine) stepEmpty(f *Facts, s Seen, h *diskhealth.History) Decision {
 		m.State = Emptied
 	}
 	switch accepted := f.Record.accepted(f.Layout); {
+	case f.Main != nil && !f.Main.IsServed:
+		return Decision{}
 	case isOrdered && !f.IsMarkedLost: // The node may crash before the layout names the new directory.
 		return Decision{Action: MarkLost}
 	case isOrdered:

@@ -24,6 +24,11 @@ type Listing struct {
 	HasVacancy bool // HasVacancy reports that healing is moving the backend's ranges away, or has once done so.
 	IsRetired  bool // IsRetired reports that healing does not take the backend's disk back.
 
+	IsExtra    bool
+	IsDraining bool       // IsDraining reports that healing is moving the backend's ranges away.
+	IsSpared   bool       // IsSpared reports that the backend is a source of a move whose loss was accepted.
+	SparedAt   foci.Epoch // SparedAt changes whenever a loss is accepted for an extra backend of the node.
+
 	IsHealingOn   bool
 	InMaintenance bool          // InMaintenance covers the backend's node and the whole cluster.
 	Delay         time.Duration // Delay is the disk delay of healing.
@@ -43,11 +48,23 @@ type Record struct {
 	Offered foci.Birth `json:"offered,omitzero"`
 	// Complete names the last directory that a refill or a move has completed. It needs feature level 5.
 	Complete diskgen.Complete `json:"complete,omitzero"`
+	// SparedAt comes from the last layout in which an extra backend owned or received ranges.
+	SparedAt foci.Epoch `json:"spared_at,omitempty"`
+	// IsSpared reports that an extra backend has been a source of a move whose loss was accepted.
+	IsSpared bool `json:"spared,omitempty"`
+	// IsHandedOver reports that an extra backend had no ranges when it was last listed, and that healing had not taken them.
+	IsHandedOver bool `json:"handed_over,omitempty"`
 }
 
 // Listed returns the record of a backend that the layout lists, and that is therefore not vacant.
 func (r Record) Listed(l Listing) Record {
 	r.Recoveries = l.Recoveries
+	r.IsHandedOver = l.IsExtra && !l.HasRanges && !l.IsFilling && !l.IsDraining
+	// The accepted move may end while the backend is still the source of other moves, so the mark is permanent.
+	r.IsSpared = r.IsSpared || l.IsExtra && l.IsSpared
+	if l.IsExtra && (l.HasRanges || l.IsFilling) {
+		r.SparedAt = l.SparedAt
+	}
 	// A backend that was taken back has a disk generation. If the layout names no generation, a keeper recovery
 	// has discarded the backend's vacancy.
 	if l.Birth.IsZero() && r.ObsoleteBefore < l.RecoveredAt {

@@ -102,7 +102,9 @@ func (d *Disk) listContent(labelErr error, v *View) diskhealth.Content {
 		v.Err = labelErr
 		return diskhealth.Garbled
 	}
-	v.Files = len(slices.DeleteFunc(names, func(name string) bool { return d.isLitter(name) || datadir.IsSetAside(name) }))
+	v.Files = len(slices.DeleteFunc(names, func(name string) bool {
+		return d.isLitter(name) || datadir.IsSetAside(name) || datadir.IsExtra(name)
+	}))
 	if v.Files > 0 {
 		return diskhealth.OtherFiles
 	}

@@ -48,6 +48,9 @@ func (f *Filler) forget(ctx context.Context, w *filling, l *layout.Snapshot) {
 	awaitTurn(0)
 	objects, err := w.to.Ranges().Forget(ctx, ranges, l.Epoch+1, awaitTurn)
 	turns.Release()
+	if objects > 0 && l.IsPlanned(b) { // The next moves may need the space.
+		w.to.Compaction().ReclaimMoved()
+	}
 	if objects > 0 {
 		f.cfg.Log.Info("the backend has dropped objects that other backends now own", "backend", id.Short(), "objects", objects)
 	}

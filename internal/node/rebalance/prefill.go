@@ -56,7 +56,11 @@ func (f *Filler) prefill(ctx context.Context, w *filling, l *layout.Snapshot, at
 		return 0, nil
 	}
 	f.checkpoint(w, at, false)
-	round := newPrefillRound(f.windowRecords / len(plans))
+	sharers := 1 // The backends of a disk share the memory for windows.
+	if b := l.Backend(w.to.ID()); b != nil {
+		sharers = len(l.BackendsOn(b.DiskID()))
+	}
+	round := newPrefillRound(f.windowRecords / sharers / len(plans))
 	saveOnce := sync.OnceFunc(func() { f.checkpoint(w, at, false) })
 	round.advanced = func(copied float64) {
 		at.machine.PrefillsAdvanced(plans, copied)

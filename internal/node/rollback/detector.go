@@ -160,6 +160,17 @@ func (r *Detector) add(b *store.Backend, dir string, lost, isReinitialized bool)
 	signal(r.verdictsChanged)
 }
 
+// Remove forgets a closed backend that will never return.
+func (r *Detector) Remove(id foci.BackendID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	all := maps.Clone(*r.local.Load())
+	delete(all, id)
+	r.local.Store(&all)
+	r.validator.Remove(id)
+	r.reportToAll() // The responses to running reports will not count.
+}
+
 // Validate decides whether a backend may take part in quorums.
 func (r *Detector) Validate(id foci.BackendID) diskgen.Verdict {
 	o, l := (*r.local.Load())[id], r.cfg.Host.Layout()
@@ -227,6 +238,9 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 		return nil
 	}
 	o := (*r.local.Load())[id]
+	if o == nil {
+		return foci.Errorf(foci.NotReady, "backend %s has left the layout", id.Short())
+	}
 	e := &foci.Error{Where: "backend " + id.Short() + " in " + o.dir}
 	switch {
 	case v == diskgen.Undecided:
@@ -261,6 +275,14 @@ func (r *Detector) handleReply(from foci.NodeID, reply *wire.GenerationsReply, c
 	}
 	r.repliedUnder = l // under a new layout, Run may have more nodes to report to
 	r.validator.RecordResponse(from, reply)
+	for i := range reply.Known {
+		lb := l.Backend(reply.Known[i].Backend)
+		if lb != nil && r.validator.Verdict(lb.ID, layoutInfoOf(l, lb.ID, r.cfg.Self)) == diskgen.RolledBack {
+			for _, sibling := range l.BackendsOn(lb.DiskID()) {
+				r.validator.RollBack(sibling.ID)
+			}
+		}
+	}
 	if !r.responded[from] {
 		r.validator.AwaitResponse(from)
 	}

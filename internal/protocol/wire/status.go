@@ -32,6 +32,12 @@ const AskNewDisk = "new disk "
 // AskDirs asks a node for the backend directories in its configuration. It needs protocol 9.
 const AskDirs = "directories"
 
+// AskMeasure, followed by a directory, asks a node to describe that directory as a future disk. Without a directory, the
+// node describes its unused directories. The request needs protocol 9, and may exceed MaxAsk by maxAskedDir.
+const AskMeasure = "measure "
+
+const maxAskedDir = 1024
+
 // AskExpiries asks a node when the secrets and CA certificates of destinations and OpenID providers expire. It needs protocol 9.
 const AskExpiries = "expiries"
 
@@ -46,7 +52,12 @@ type Ask struct{ What string }
 func (a *Ask) Append(b []byte) []byte { return codec.AppendString(b, a.What) }
 
 // Decode reads the encoding that Append writes.
-func (a *Ask) Decode(r *codec.Reader) { a.What = r.String(MaxAsk) }
+func (a *Ask) Decode(r *codec.Reader) {
+	a.What = r.String(MaxAsk + maxAskedDir)
+	if len(a.What) > MaxAsk && !strings.HasPrefix(a.What, AskMeasure) {
+		r.Fail()
+	}
+}
 
 // needs opens AskNode to every client, because clients need it to choose a
 // path. Actions require Admin, because they cost disk time. Other reports
@@ -65,7 +76,7 @@ func (a *Ask) needs() Need {
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
 	case a.What == AskExpiries:
 		return Need{Op: rights.Admin, Verb: "check the stored secrets"}
-	case strings.HasPrefix(a.What, AskNewDisk), a.What == AskDirs:
+	case strings.HasPrefix(a.What, AskNewDisk), strings.HasPrefix(a.What, AskMeasure), a.What == AskDirs:
 		return Need{Op: rights.Admin, Verb: "measure the disks of nodes"}
 	}
 	return Need{Op: rights.Read, Verb: "see other clients' activity"}

@@ -108,6 +108,7 @@ func (c *committer) commit(batch *commitBatch) bool {
 		c.recycle(batch)
 		return false
 	}
+	defer c.disk.Claim(0)
 	if err := c.prepare(batch); err != nil {
 		c.fail(batch, err)
 		return false
@@ -161,12 +162,13 @@ func (c *committer) prepare(batch *commitBatch) error {
 		}
 	}
 	need := spaceOf(batch.taken)
-	if err := c.disk.Check(need); err != nil {
+	if err := c.disk.Admit(need); err != nil {
 		c.opts.WakeCompactor()
 		if c.refuseRegular(batch, err); len(batch.taken) == 0 {
 			return err
 		}
 		need = spaceOf(batch.taken)
+		c.disk.Claim(need)
 	}
 	if err := c.raiseFormat(batch.taken); err != nil {
 		return err
@@ -237,7 +239,10 @@ func (c *committer) sealSegment() {
 
 func (c *committer) write(batch *commitBatch) error {
 	c.writer.Ahead(&c.log, c.opts.SegmentBytes)
+	before := c.writer.Len()
 	err := c.writer.Write(&c.log)
+	c.disk.NoteGrowth(c.writer.Len() - before)
+	c.disk.Claim(0)
 	if err == nil {
 		began := latency.Now()
 		err = c.writer.Sync()
@@ -335,7 +340,9 @@ func (c *committer) refuseRegular(batch *commitBatch, err error) {
 	left, reserve := int64(free), c.disk.Reserve()
 	kept := batch.taken[:0]
 	for _, it := range batch.taken {
-		if leave := c.disk.ToLeave(it.Store, it.bytes); it.Reserved || leave < reserve && left-it.bytes >= leave {
+		// No error of the file system stops a compaction at the size limit.
+		exceedsLimit := c.disk.IsLimited() && it.From != (segment.Loc{}) && it.bytes > max(left, 0)
+		if leave := c.disk.ToLeave(it.Store, it.bytes); it.Reserved && !exceedsLimit || leave < reserve && left-it.bytes >= leave {
 			it.Reserved = true // storing this item does not show that the disk has space again
 			kept, left = append(kept, it), left-it.bytes
 		} else {

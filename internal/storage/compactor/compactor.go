@@ -65,6 +65,9 @@ type compactor struct {
 	began      time.Time
 	lastLogged string // the interruption that was logged last; empty if none
 
+	hasMoved  atomic.Bool // hasMoved reports that [Controls.ReclaimMoved] has requested a pass.
+	reclaimMu sync.Mutex  // reclaimMu is held while the file of that request is created or removed.
+
 	awaitsRepair []uint64 // awaitsRepair holds the excluded segments whose damaged records are being repaired.
 
 	runRequests   chan chan<- error // receives requests for a full compaction, each with a channel for the result
@@ -160,11 +163,16 @@ func (k *compactor) compactAll() error {
 	if err := k.sealIfFull(); err != nil { // other segments may still be removable
 		k.log.Debug("cannot seal the open segment of a full disk", "err", err)
 	}
+	k.beginReclaim()
 	k.newestAtStart = max(k.reader.Visible().Segment(), 1) - 1
 	for {
 		s, ok, err := k.choose()
-		if err != nil || !ok {
+		if err != nil {
 			return err
+		}
+		if !ok {
+			k.endReclaim()
+			return nil
 		}
 		if err := k.attempt(s.Number, func() error { return k.compact(s) }); err != nil {
 			return err
@@ -176,6 +184,13 @@ func (k *compactor) compactAll() error {
 // temporary errors. After any other error, such as a read error, it marks the segment as skipped
 // and returns nil.
 func (k *compactor) attempt(number uint64, work func() error) error {
+	k.turns.Release() // The running compaction needs the device.
+	select {
+	case k.opts.Turn <- struct{}{}:
+		defer func() { <-k.opts.Turn }()
+	case <-k.closing:
+		return reader.Closed()
+	}
 	k.updateStats(func(c *Stats) { c.Running = number })
 	err := work()
 	k.turns.Release()
@@ -249,14 +264,15 @@ func (k *compactor) segments() (sealed []compaction.Segment, total, alive uint64
 // space returns the disk space that compaction may use: all free space except IndexSlack.
 // Compaction may use the reserve, because it frees more than it writes.
 func (k *compactor) space() compaction.Space {
-	free, ok := k.disk.Free()
+	total, free, ok := k.disk.Usage()
 	if !ok {
 		return compaction.Space{Free: math.MaxInt64}
 	}
 	return compaction.Space{
-		Free:  free - min(free, IndexSlack),
-		Tight: free < uint64(k.disk.Reserve()+2*k.opts.SegmentBytes),
-		Steps: free > stepSlack && k.opts.Allows(feature.Recovery),
+		Free:    free - min(free, IndexSlack),
+		Tight:   free < uint64(k.disk.Reserve()+2*k.opts.SegmentBytes),
+		Crowded: free < total/3,
+		Steps:   free > stepSlack && k.opts.Allows(feature.Recovery),
 		// Scattered deletes can use up the reserve before any segment has much garbage.
 		Critical: free < uint64(k.disk.Reserve()/2) || k.lastEligible != 0 && !k.disk.HasRoom(),
 	}

@@ -45,6 +45,10 @@ type Config struct {
 	Device    *pace.Device
 	Rate      func() int64    // Rate returns the limit in bytes per second; see [pace.Device.NewTask].
 	Closing   <-chan struct{} // Closing is closed to stop the compactor.
+
+	// Turn has capacity 1, and is full while a backend of the disk compacts a segment. Two compactions would both count
+	// on the same free space.
+	Turn chan struct{}
 }
 
 // Controls starts and wakes a backend's compactor, requests compactions, and reports the statistics. It is safe for
@@ -91,6 +95,8 @@ func (cp *Controls) Start(m *segment.Manifest) {
 	k.turns = k.task.Loop(o.Closing)
 	k.originals.opts, k.originals.log, k.originals.manifest = o, o.Log, m
 	k.originals.read()
+	_, err := o.FS.Stat(k.reclaimPath())
+	k.hasMoved.Store(err == nil)
 	k.inFlight.changed.L = &k.inFlight.mu
 	cp.running.Store(k)
 	k.wakeup <- struct{}{} // check at startup, so that a node that restarts often still compacts

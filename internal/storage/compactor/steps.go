@@ -109,6 +109,7 @@ func (w *sweep) cutOff() error {
 		err = w.k.reader.Files().Shorten(w.k.manifest, w.number, w.from)
 	}
 	if err == nil {
+		w.k.disk.NoteGrowth(-int64(w.sealed - w.from))
 		w.k.updateStats(func(c *Stats) { c.Freed += uint64(w.sealed - w.from) })
 	}
 	return err

@@ -214,6 +214,7 @@ func (k *compactor) remove(number, bytes uint64) error {
 		return err
 	}
 	k.reader.Visible().SetSegmentCount(k.manifest.Len())
+	k.disk.NoteGrowth(-int64(bytes))
 	k.chooser.Removed(number)
 	k.opts.Damage.Forget(number)
 	k.updateStats(func(c *Stats) { c.Removed, c.Freed = c.Removed+1, c.Freed+bytes })

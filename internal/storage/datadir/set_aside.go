@@ -17,6 +17,7 @@ func IsSetAside(name string) bool { return strings.HasPrefix(name, setAsidePrefi
 
 // SetAside moves the content of a closed backend's directory into a new subdirectory, and returns the
 // subdirectory's path. It deletes nothing, because a damaged log may hold the only copy of some records.
+// Extra backends stay in place.
 //
 // The log moves first and the identity file last. After a crash in between, the backend therefore
 // opens with a damaged log, and SetAside can be repeated.
@@ -42,7 +43,7 @@ func moveContent(fs vfs.FS, dir, to string) error {
 	order := map[string]int{SegmentsDir: -1, IdentityFile: 1}
 	slices.SortFunc(names, func(a, b string) int { return order[a] - order[b] })
 	for _, name := range names {
-		if name == "lost+found" || IsSetAside(name) {
+		if name == "lost+found" || IsSetAside(name) || IsExtra(name) {
 			continue
 		}
 		if err := fs.Rename(fs.PathJoin(dir, name), fs.PathJoin(to, name)); err != nil {

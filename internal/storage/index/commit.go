@@ -67,6 +67,7 @@ func (x *Index) Close() {
 	case <-x.Full():
 	}
 	x.Abandon()
+	x.ids.release()
 	if x.fork != nil {
 		_ = x.fork.Release()
 	}

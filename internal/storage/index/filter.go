@@ -21,6 +21,9 @@ import (
 type idFilter struct {
 	maxBytes int64 // size limit in bytes, above which the filter is disabled; 0: disabled
 	state    atomic.Pointer[filterState]
+
+	shared *atomic.Int64 // shared is the size of all filters of the disk, to which maxBytes applies.
+	held   atomic.Int64  // held is this filter's part of shared.
 }
 
 // idKey is the prefix of an id that index keys contain.
@@ -55,7 +58,7 @@ const (
 )
 
 func newIDFilter(maxBytes int64) *idFilter {
-	f := &idFilter{maxBytes: maxBytes}
+	f := &idFilter{maxBytes: maxBytes, shared: new(atomic.Int64)}
 	f.state.Store(new(filterState))
 	return f
 }
@@ -107,10 +110,9 @@ func (f *idFilter) reserve(ids int64) bool {
 	blocks := (ids*bits + 64*blockWords - 1) / (64 * blockWords)
 	s := f.state.Load()
 	bytes := blocks * blockWords * 8
-	for _, p := range s.parts {
-		bytes += int64(len(p.words)) * 8
-	}
-	if bytes > f.maxBytes {
+	f.held.Add(bytes)
+	if f.shared.Add(bytes) > f.maxBytes {
+		f.release()
 		f.maxBytes = 0
 		f.state.Store(new(filterState))
 		return false
@@ -119,6 +121,9 @@ func (f *idFilter) reserve(ids int64) bool {
 	f.state.Store(&filterState{ready: s.ready, parts: append(s.parts[:len(s.parts):len(s.parts)], p)})
 	return true
 }
+
+// release returns the filter's memory to the budget.
+func (f *idFilter) release() { f.shared.Add(-f.held.Swap(0)) }
 
 // complete records that the filter contains all existing ids.
 func (f *idFilter) complete() {

@@ -2,6 +2,7 @@ package index
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -32,6 +33,7 @@ type Index struct {
 	details  atomic.Bool   // see [Index.HasDetails]
 	corrupt  atomic.Bool   // a read has found a damaged file
 	ids      *idFilter
+	memory   *Memory
 
 	mu      sync.RWMutex  // guards the fields below, and the tables
 	active  *table        // receives new rows
@@ -66,6 +68,7 @@ type Options struct {
 	Backend       foci.BackendID // an index stamped with another backend's ID is not used
 	CacheBytes    int64          // block cache
 	MemTableBytes int64          // table size that triggers a spill; memory use is up to twice this plus one commit
+	Memory        *Memory        // the budget that the index shares with other indexes, or nil
 	ReadOnly      bool           // commits fail
 	Logger        *slog.Logger
 }
@@ -177,10 +180,13 @@ func try(o *Options, files *vfs.Waiting) (*Index, error) {
 }
 
 func newIndex(o *Options) *Index {
-	return &Index{
-		limit: o.MemTableBytes, readOnly: o.ReadOnly, active: newTable(), ids: newIDFilter(maxFilter),
+	x := &Index{
+		memory: cmp.Or(o.Memory, new(Memory)),
+		limit:  o.MemTableBytes, readOnly: o.ReadOnly, active: newTable(), ids: newIDFilter(maxFilter),
 		closing: make(chan struct{}), gone: make(chan struct{}), log: o.Logger.With("index", o.path()),
 	}
+	x.ids.shared = &x.memory.filterBytes
+	return x
 }
 
 // belongsTo stamps a new index with the backend's id. It rejects an index of another backend or
@@ -272,7 +278,7 @@ func openPebble(x *Index, o *Options, opts *pebble.Options, dir string) error {
 	if err := x.removeSpill(); err != nil {
 		return err
 	}
-	opts.Cache = pebble.NewCache(o.CacheBytes)
+	opts.Cache = cacheOf(x.memory, o.CacheBytes)
 	turns := new(scheduler)
 	opts.Experimental.CompactionScheduler = turns
 	opts.EnsureDefaults()

@@ -36,7 +36,7 @@ func (x *Index) commit(r *Rows) error {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for x.active.bytes >= x.limit && x.frozen != nil {
+	for x.isTableFull() && x.frozen != nil {
 		if err := x.awaitSpill(); err != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ func (x *Index) commit(r *Rows) error {
 		}
 		x.active.put(key, r.memory[c.row:c.end], c.deleted)
 	}
-	if x.active.bytes >= x.limit && x.frozen == nil {
+	if x.isTableFull() && x.frozen == nil {
 		x.freeze()
 	}
 	return nil

@@ -56,7 +56,7 @@ func (b *Backend) indexOptions() *index.Options {
 	o := &b.opts
 	return &index.Options{
 		FS: o.FS, Dir: o.Dir, External: b.externalIndex(), Backend: b.id,
-		CacheBytes: o.CacheBytes, MemTableBytes: o.MemTableBytes, Logger: o.Logger,
+		CacheBytes: o.CacheBytes, MemTableBytes: o.MemTableBytes, Memory: &o.Disk.memory, Logger: o.Logger,
 	}
 }
 

@@ -53,6 +53,7 @@ func (b *Backend) placeIndex() (err error) {
 		device.FS = vfs.Observe(device.FS, o.Index.Observer)
 	}
 	b.indexFS = vfs.NoteFaults(device.FS)
+	b.indexDevice, _ = vfs.DiskID(b.indexFS, b.place.Dir) // Zero means unknown.
 	b.measureIndexDevice()
 	return nil
 }
@@ -106,6 +107,9 @@ func (b *Backend) blameDevice(r *openResult) error {
 // IndexDir returns the directory on another device that holds the index, or "".
 func (b *Backend) IndexDir() string { return b.place.Dir }
 
+// IndexDevice returns the [vfs.DiskID] of an external index, or 0.
+func (b *Backend) IndexDevice() uint64 { return b.indexDevice }
+
 // CheckIndexDevice tests the device of an external index. If it returns an error, close the backend, and open it again
 // with that error as [IndexPlace.Avoid]. The error has the cause [foci.ErrNoSpace] if the device still works, but has
 // only its reserve left. CheckIndexDevice blocks while the device is hung.
@@ -139,6 +143,7 @@ func (b *Backend) addIndexStats(s *Stats) {
 
 // unlock releases the backend's directory and its external directory.
 func (b *Backend) unlock() error {
+	b.leaveMemory()
 	if b.place != nil {
 		b.place.Close()
 	}

@@ -46,6 +46,8 @@ type Options struct {
 
 	// Devices holds the schedulers that the backend shares with other backends. If it is nil, the backend has its own.
 	Devices *pace.Devices
+	// Disk holds the space and the memory that the backend shares with other backends. If it is nil, the backend has its own.
+	Disk *Disk
 
 	Buckets func() Buckets // returns the per-bucket settings; nil: defaults for all buckets
 
@@ -158,6 +160,9 @@ func (o *Options) fill() error {
 func (o *Options) fillDependencies() {
 	if o.FS == nil {
 		o.FS = vfs.OS()
+	}
+	if o.Disk == nil {
+		o.Disk = NewDisk()
 	}
 	if o.Now == nil {
 		o.Now = func() int64 { return time.Now().UnixNano() }

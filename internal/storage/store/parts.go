@@ -43,6 +43,7 @@ func (b *Backend) openParts() (err error) {
 		return err
 	}
 	b.disk = space.New(o.FS, o.Dir, o.ReserveBytes, o.MaxBatchBytes)
+	b.disk.Share(&o.Disk.Pool, func() (int64, error) { return datadir.DiskSize(o.FS, datadir.MainDir(o.Dir)) })
 	b.destroyed = destroyed.NewList(o.FS, o.Dir)
 	b.codec = atrest.New(o.Keys)
 	b.reader = reader.New(segment.NewFiles(o.FS, b.dir.Segments(), maxOpenSegments).OwnedBy(b.id).Notifying(o.WrongBytes))
@@ -125,7 +126,7 @@ func (b *Backend) compactConfig() compactor.Config {
 		FS: o.FS, Dir: o.Dir, ID: b.id, Now: o.Now, Allows: o.Allows, Log: b.log,
 		SegmentBytes: o.SegmentBytes, CompactGarbage: o.CompactGarbage, NoCompaction: o.NoCompaction,
 		Reader: b.reader, Health: b.health, Disk: b.disk, Queue: b.queue, Hints: b.hints, History: b.history,
-		Damaged:   o.Damaged,
+		Damaged: o.Damaged, Turn: o.Disk.compacting,
 		Destroyed: b.destroyed, Damage: &b.integrity.bad, Device: b.device, Rate: b.compactRate.Load, Closing: b.closing,
 	}
 }

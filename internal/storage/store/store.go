@@ -45,10 +45,13 @@ type Backend struct {
 	log  *slog.Logger
 	lock io.Closer
 
+	leaveMemory func() // leaveMemory returns the backend's share of the disk's memory.
+
 	// The parts, which own their state and locks. See the package comment.
 	dir         *datadir.Dir
 	place       *indexdir.Place
 	indexFS     *vfs.Faults // indexFS is nil unless the index is on another device.
+	indexDevice uint64
 	indexFree   atomic.Uint64
 	indexSize   atomic.Uint64 // indexSize is the size of the device of an external index.
 	disk        *space.Disk
@@ -108,6 +111,7 @@ func openOnce(o Options) (*Backend, error) {
 		return nil, err
 	}
 	b := &Backend{opts: o, lock: l, ended: make(chan struct{}), closing: make(chan struct{})}
+	b.leaveMemory = o.Disk.memory.Join(o.CacheBytes)
 	b.SetRates(o.ScrubRate, o.CompactRate)
 
 	if err := b.open(); err != nil {

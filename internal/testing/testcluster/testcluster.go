@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
@@ -38,6 +39,11 @@ type Config struct {
 	Level  *feature.Level                // Level is the initial feature level. If it is nil, the cluster has the newest level.
 	// Aligned gives the nth node of each group the same token range. The groups must have equal sizes.
 	Aligned bool
+	// Disks makes the cluster automatic, and replaces Groups. It lists the size limits of each node's disks, with 0 for no
+	// limit. Tables defaults to one address for each node.
+	Disks [][]int64
+	// Machines names each node's machine. In an automatic cluster, the default is the node's name.
+	Machines []string
 }
 
 // Nodes returns a Config.Tables value for n nodes with one address each.
@@ -55,6 +61,9 @@ type Cluster struct {
 
 // New starts a cluster.
 func New(cfg Config) (*Cluster, error) {
+	if cfg.Tables == nil {
+		cfg.Tables = Nodes(len(cfg.Disks))
+	}
 	first, release, err := testports.Find(len(slices.Concat(cfg.Tables...)))
 	if err != nil {
 		return nil, err
@@ -69,7 +78,14 @@ func New(cfg Config) (*Cluster, error) {
 func (c *Cluster) init(port int) error {
 	plan := &layout.Plan{Cluster: "test"}
 	for i, in := range c.cfg.Tables {
-		n := layout.PlanNode{Name: Name(i), Backends: []layout.PlanBackend{{Group: foci.Group(i%c.cfg.Groups + 1)}}}
+		n := layout.PlanNode{Name: Name(i)}
+		if c.cfg.Disks == nil {
+			n.Backends = []layout.PlanBackend{{Group: foci.Group(i%c.cfg.Groups + 1)}}
+		} else {
+			for _, limit := range c.cfg.Disks[i] {
+				n.Backends = append(n.Backends, layout.PlanBackend{Limit: display.Size(limit)})
+			}
+		}
 		for _, table := range in {
 			a, err := route.ParseAddress(fmt.Sprintf("127.0.0.%d:%d:2-%d", 1+table, port, table)) // each route table uses a different loopback address
 			if err != nil {
@@ -81,7 +97,9 @@ func (c *Cluster) init(port int) error {
 		c.Addrs = append(c.Addrs, n.Addrs[0].Remote().String())
 		plan.Nodes = append(plan.Nodes, n)
 	}
-	plan.DefaultGroups = plan.Groups()
+	if c.cfg.Disks == nil {
+		plan.DefaultGroups = plan.Groups()
+	}
 	var err error
 	if c.Layout, err = layout.Init(plan, rand.Reader); err != nil {
 		return err
@@ -114,6 +132,11 @@ func (c *Cluster) Start(i int) (err error) {
 	cfg := node.Config{
 		Cluster: "test", Dir: c.Dir(i), Name: Name(i),
 		Layout: c.Layout, Role: foci.RoleData, Grace: 100 * time.Millisecond, Logger: Logger(), MasterKeys: MasterKeys, FS: defaultDisk(),
+	}
+	if c.cfg.Machines != nil {
+		cfg.Place.Machine = c.cfg.Machines[i]
+	} else if c.cfg.Disks != nil {
+		cfg.Place.Machine = Name(i)
 	}
 	if c.cfg.Change != nil {
 		c.cfg.Change(i, &cfg)

@@ -1,0 +1,79 @@
+package disklife
+
+import (
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/diskhealth"
+)
+
+// Main describes the main backend of an extra backend's disk.
+type Main struct {
+	State State
+	// IsServed reports that the main backend is open, and that the look has found its directory around the extra backend's path.
+	IsServed bool
+}
+
+// AdmitsExtras reports whether existing extra backends may be open while their main backend is in this state. Damage to
+// the main backend's own files does not affect them.
+func (s State) AdmitsExtras() bool { return s == InUse || s == Damaged }
+
+// seeExtra corrects the finding for an extra backend whose directory is lost. Only the main backend can prove that the
+// right disk is mounted.
+func seeExtra(f *Facts, found diskhealth.Finding) diskhealth.Finding {
+	switch {
+	case f.Main == nil, !found.IsEmpty():
+		return found
+	case f.Main.IsServed, f.Main.State == Blank:
+		return diskhealth.Blank
+	}
+	return diskhealth.NoRecord
+}
+
+// awaitsMain reports whether an extra backend only repeats the state of its main backend.
+func awaitsMain(f *Facts, s Seen) bool {
+	switch {
+	case f.Main == nil, f.Main.IsServed:
+		return false
+	case s.Finding.IsEmpty(): // All backends of a new disk make their offers together.
+		return f.Main.State != Blank && f.Main.State != Empty
+	}
+	return s.Content != diskhealth.OwnData || !f.Main.State.AdmitsExtras()
+}
+
+// AwaitsMain reports whether the state of an extra backend is that of its main backend.
+func (m Machine) AwaitsMain() bool { return m.awaitsMain }
+
+// Leftover describes the directory of a closed extra backend that the layout does not list.
+type Leftover struct {
+	Record  Record
+	Created foci.Epoch // Created comes from the directory's label, and is zero if an interrupted deletion has removed the label.
+	Main    Listing
+}
+
+// MayBeNeeded reports whether the directory may hold the only copy of some data. Such a directory is never deleted.
+// An ID never returns within a lineage, so any layout that is at least as new as the directory proves that the backend has
+// left. A keeper recovery or an accepted loss can remove a backend without moving its data.
+func (l *Leftover) MayBeNeeded() bool {
+	r := &l.Record
+	return l.Created > l.Main.Epoch || r.Recoveries != l.Main.Recoveries || r.IsSpared || r.SparedAt != l.Main.SparedAt
+}
+
+// Decide returns Erase, SurveyNodes or Wait for a leftover on a disk whose main backend is served.
+func (l *Leftover) Decide(s Survey) Action {
+	switch {
+	case l.MayBeNeeded(), l.Main.IsDraining: // A draining disk is erased as a whole, once it is vacant.
+		return Wait
+	case l.Record.IsHandedOver:
+		return Erase
+	case s.isStale(&l.Main):
+		return SurveyNodes
+	case !s.IsCurrent, !s.IsReadable: // The ranges may have been rebuilt without this directory.
+		return Wait
+	}
+	return Erase
+}
+
+func (s *Survey) isStale(l *Listing) bool {
+	return s.Epoch != l.Epoch || s.Age > min(max(l.Delay, time.Second), surveyLife)
+}
