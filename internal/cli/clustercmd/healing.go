@@ -80,7 +80,11 @@ func printHealing(a *command.App, s *client.HealingStatus) error {
 	}
 	var backends, actions [][]string
 	for _, b := range s.Backends {
-		backends = append(backends, []string{b.ID.Short(), b.Node, strconv.Itoa(int(b.Group)), b.State, b.Cause})
+		group := "-"
+		if b.Group != 0 {
+			group = strconv.Itoa(int(b.Group))
+		}
+		backends = append(backends, []string{b.ID.Short(), b.Node, group, b.State, b.Cause})
 	}
 	for _, action := range s.Actions[max(len(s.Actions)-shownActions, 0):] {
 		actions = append(actions, []string{command.FormatTime(action.Time), action.What})

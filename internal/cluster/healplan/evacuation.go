@@ -134,7 +134,7 @@ func (p *planner) restrict(m *layout.Model, targets []foci.BackendID) {
 		if !isTarget[m.DiskOf(b.ID)] {
 			d.Room = 0
 		}
-		if b.IsMain() && (b.Disk.IsFailing || b.Stage == healing.Draining) {
+		if b.IsMain() && !d.IsDown && (b.Disk.IsFailing || b.Stage == healing.Draining) {
 			d.IsFixed = !d.IsLeaving
 		}
 	}
@@ -146,6 +146,11 @@ func (p *planner) restrict(m *layout.Model, targets []foci.BackendID) {
 func (p *planner) detach(e *evacuation, isRefill bool) map[foci.BackendID]uint64 {
 	m, twins, tokens := e.model, make(map[foci.BackendID]int), make(map[foci.BackendID]uint64)
 	defer func(subject *healing.Backend) { p.subject = subject }(p.subject)
+	for id := range p.isInBatch {
+		if b := p.backends[id]; b.HasRanges && !slices.Contains(m.GroupIDs, b.Group) { // The group has left its buckets.
+			e.obstacles[id] = changeRuns
+		}
+	}
 	for i := range m.Ranges {
 		r, end := &m.Ranges[i], m.Ranges[(i+1)%len(m.Ranges)].From
 		for g, group := range m.GroupIDs {
@@ -229,9 +234,9 @@ func diskObstacle(err error) *healing.Obstacle {
 		return noRoom
 	case errors.Is(err, placement.ErrTolerance):
 		return lessTolerance
-	case errors.Is(err, layout.ErrTargetsBusy):
+	case errors.Is(err, layout.ErrTargetsBusy), errors.Is(err, placement.ErrMoving):
 		return movesRun
-	case errors.Is(err, layout.ErrPoints):
+	case errors.Is(err, layout.ErrPoints), errors.Is(err, placement.ErrFragmented):
 		return &healing.Obstacle{Reason: healing.Refused, Text: err.Error(), Fix: addDisk}
 	}
 	return obstacleOf(err, 0)

@@ -81,8 +81,8 @@ func (p *planner) model(l *layout.Layout, more ...layout.Placement) (*layout.Mod
 	return m, nil
 }
 
-// measureGroups estimates the bytes of each group. Groups of the same sets get the same estimate, so that garbage in
-// one of them causes no moves.
+// measureGroups estimates the bytes of each group. Groups of the same sets share one estimate, because the serving
+// backends of a single group may have few ranges and much garbage.
 func (p *planner) measureGroups(m *layout.Model) {
 	classes := make(map[string][]int)
 	for g, id := range m.GroupIDs {
@@ -95,12 +95,14 @@ func (p *planner) measureGroups(m *layout.Model) {
 		}
 	}
 	for _, class := range classes {
-		sum := 0.0
+		var sum, shares float64
 		for _, g := range class {
-			sum += p.sizeOf(m.GroupIDs[g])
+			_, share := p.measure(m.GroupIDs[g])
+			share = max(share, 1e-9)
+			sum, shares = sum+share*p.sizeOf(m.GroupIDs[g]), shares+share
 		}
 		for _, g := range class {
-			m.Groups[g].Bytes = sum / float64(len(class))
+			m.Groups[g].Bytes = max(sum/shares, 1) // A disk without room must not even get an empty range.
 		}
 	}
 }
@@ -195,8 +197,9 @@ func (p *planner) addUpdates() {
 		case f.Place == n.Place || f.Place.Machine == "":
 		case n.Place.Machine == "":
 			add(f, 0, "")
-		case isRenamed:
-			add(f, delay, "")
+		case isRenamed: // One key records the new names together, so the nodes of a machine never seem to be apart.
+			p.facts = append(p.facts, f)
+			p.cluster.Updates = append(p.cluster.Updates, healing.Update{Key: "new names", After: delay})
 		default:
 			add(f, delay, "node "+n.Name+" reports another machine or zone, which counts once it has lasted for the disk delay")
 		}

@@ -19,11 +19,12 @@ const (
 
 // refusals caches the obstacles of recent plans. A plan copies the layout and builds several rings, and an obstacle can last for days.
 type refusals struct {
-	now     time.Duration
-	epoch   foci.Epoch
-	states  []diskState
-	entries map[attempt]refusal
-	task    cachedTask
+	now      time.Duration
+	epoch    foci.Epoch
+	states   []diskState
+	entries  map[attempt]refusal
+	task     cachedTask
+	switches map[foci.BackendID]*healing.Obstacle // switches holds the results of [planner.CheckSwitch].
 }
 
 // refusal is the result of a plan that has failed.
@@ -54,7 +55,7 @@ func (r *refusals) expire(now time.Duration, p *planner) {
 		states[i] = diskState{b.Disk.State, b.Disk.IsFailing, b.Disk.LacksShards, b.Disk.Device, p.places[b.Node.ID]}
 	}
 	if p.now.Epoch != r.epoch || !slices.Equal(states, r.states) {
-		*r = refusals{epoch: p.now.Epoch, states: states, entries: make(map[attempt]refusal)}
+		*r = refusals{epoch: p.now.Epoch, states: states, entries: make(map[attempt]refusal), switches: make(map[foci.BackendID]*healing.Obstacle)}
 	}
 	r.now = now
 }

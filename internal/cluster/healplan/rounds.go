@@ -69,7 +69,7 @@ func (p *planner) planPlacement(a *healing.Action) (*layout.Layout, *healing.Obs
 // serve again, so that a short outage does not look like work. The machine waits for those disks.
 func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layout.Layout) {
 	if p.isRegrouping() {
-		return healing.Task{Obstacle: &healing.Obstacle{Reason: healing.Busy, Text: "the running change of redundancy must finish first"}}, nil
+		return healing.Task{Obstacle: changeRuns}, nil
 	}
 	modelOf := func(more ...layout.Placement) (*layout.Model, error) {
 		m, err := p.model(p.now.Layout, more...)
@@ -77,10 +77,7 @@ func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layou
 			return nil, err
 		}
 		for i, id := range m.DiskIDs {
-			switch d := &m.Disks[i]; {
-			case slices.Contains(lost, id): // Only a rebuild takes slots from a lost disk.
-				d.IsFixed = !d.IsLeaving
-			case d.IsDown && !d.IsFixed:
+			if d := &m.Disks[i]; d.IsDown && !d.IsFixed && !slices.Contains(lost, id) {
 				d.IsDown, d.Room = false, math.Inf(1)
 			}
 		}
@@ -96,6 +93,9 @@ func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layou
 		return healing.Task{Obstacle: diskObstacle(err)}, nil
 	}
 	moves, err := m.Next()
+	if len(moves) == 0 && err == nil && awaitsRoom(m) {
+		err = placement.ErrNoRoom
+	}
 	safe, o := p.safeMoves(p.now.Layout, m, moves, false)
 	if len(safe) > 0 {
 		next, o = p.verified(p.now.EditHealing().MoveSlots(m, safe, nil))
@@ -112,11 +112,26 @@ func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layou
 	return healing.Task{Action: &healing.Action{Kind: healing.Balance, Text: describeRound(safe)}}, next
 }
 
+// awaitsRoom reports whether a model without moves would have some if its disks had room, as they may after compaction.
+func awaitsRoom(m *layout.Model) bool {
+	for i := range m.Disks {
+		m.Disks[i].Room = math.Inf(1)
+	}
+	moves, _ := m.Next()
+	return len(moves) > 0
+}
+
 // planReplicas begins to give the default groups the size that the policy and the disks call for. If the working disks
 // cannot hold all new replicas, it adds fewer.
 func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model, error)) (task healing.Task, next *layout.Layout) {
 	have := len(p.now.DefaultGroups)
 	for target := p.now.NextDefaultGroups(); len(target) > 0 && len(target) != have; {
+		// The operator has accepted fewer replicas on working disks. A further failure could now cost the quorum.
+		if len(target) < have && slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool {
+			return b.HasRanges && slices.Contains(target, b.Group) && !b.IsBeingRemoved && b.Disk.State != healing.Serving
+		}) {
+			return healing.Task{Obstacle: noQuorum}, nil
+		}
 		m, err := modelOf(layout.Placement{Groups: target})
 		if err == nil && len(target) > have {
 			err = p.checkGrowth(m, target)
@@ -184,16 +199,14 @@ func (p *planner) isWeaker(next *layout.Layout, target []foci.Group) bool {
 	return old.Disks < 0 || isLower(layout.Placement{Groups: target}.ToleranceOn(r, h), old)
 }
 
-// isRegrouping reports whether the groups of a bucket are changing or about to change. Moves would delay that change, or
+// isRegrouping reports whether the groups of a bucket are changing. Moves would delay that change, because they
 // make backends repeat its work. Moves still relieve a full disk, because the change may be waiting for room.
 func (p *planner) isRegrouping() bool {
 	isFull := func(b *healing.Backend) bool {
 		return b.IsPlanned && b.Disk.State == healing.Serving && b.Disk.Spare(p.cluster.Policy.Margin) < 0
 	}
-	if r := p.now.Regroup; r != nil {
-		return slices.ContainsFunc(r.Involved, p.now.IsPlannedGroup) && !slices.ContainsFunc(p.cluster.Backends, isFull)
-	}
-	return slices.ContainsFunc(p.now.CodedBuckets(), p.now.MayLeave)
+	r := p.now.Regroup
+	return r != nil && slices.ContainsFunc(r.Involved, p.now.IsPlannedGroup) && !slices.ContainsFunc(p.cluster.Backends, isFull)
 }
 
 func describeRound(moves []placement.Move) string {

@@ -159,7 +159,15 @@ func (p *planner) serves(s *layout.Snapshot, id foci.BackendID, ranges []ring.To
 
 // CheckSwitch implements [healing.Planner].
 func (p *planner) CheckSwitch(target foci.BackendID) *healing.Obstacle {
-	b, m := p.backends[target], p.now.MoveTo(target)
+	o, isKnown := p.refusals.switches[target]
+	if !isKnown {
+		o = p.checkSwitch(p.backends[target], p.now.MoveTo(target))
+		p.refusals.switches[target] = o
+	}
+	return o
+}
+
+func (p *planner) checkSwitch(b *healing.Backend, m *layout.Move) *healing.Obstacle {
 	switch hasQuorum := p.keepsQuorum(p.now, m); {
 	case b.IsPlanned && hasQuorum:
 		return p.checkSlots(p.now.Ring, m, b.Main.ID)

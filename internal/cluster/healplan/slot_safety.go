@@ -30,6 +30,10 @@ var (
 		Reason: healing.NoRoom, Text: "the disks that could take the data have too little room",
 		Fix: addDisk + "; or delete data, and run foci gc --wait",
 	}
+	changeRuns = &healing.Obstacle{
+		Reason: healing.Busy, Text: "the running change of redundancy must finish first",
+		Fix: "if the change waits for a disk that is gone, replace that disk, or run foci layout groups --cancel",
+	}
 	movesRun = &healing.Obstacle{Reason: healing.Busy, Text: "the running moves must finish first"}
 )
 
@@ -62,10 +66,16 @@ func (p *planner) safeMoves(l *layout.Layout, m *layout.Model, moves []placement
 	return safe, o
 }
 
-// candidate returns a move, without a target, that takes a range from its present owner.
+// candidate returns a move, without a target, that takes a range from its present owners.
 func (p *planner) candidate(g foci.Group, from, end uint64) *layout.Move {
-	owner, _ := p.now.Ring.OwnerAt(g, from)
-	return &layout.Move{Group: g, TokenRanges: []layout.TokenRange{{From: layout.Point(from), End: layout.Point(end), Owner: owner.Backend}}}
+	m := &layout.Move{Group: g}
+	for _, f := range p.now.Ring.Fragments(0, []ring.Held{{Range: ring.Range{From: from, To: end}}}) { // No group has the number 0.
+		for _, t := range f.TokenRanges {
+			owner, _ := p.now.Ring.OwnerAt(g, t.First)
+			m.TokenRanges = append(m.TokenRanges, layout.TokenRange{From: layout.Point(t.First), End: layout.Point(t.Last + 1), Owner: owner.Backend})
+		}
+	}
+	return m
 }
 
 // checkRelease returns an obstacle unless the ranges of a move can leave their owners (invariants 2 and 6).

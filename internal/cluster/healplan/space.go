@@ -95,18 +95,18 @@ func (p *planner) sizeOf(g foci.Group) float64 {
 }
 
 func (p *planner) estimate(g foci.Group) float64 {
-	if size, ok := p.measure(g); ok {
+	if size, share := p.measure(g); share > 0 {
 		return size
 	}
 	sets := len(p.now.SharedSets(g, g))
 	smallestSuperset, largest := math.Inf(1), 0.0
 	for other := range p.now.Ring.Groups() {
-		size, ok := p.measure(other)
+		size, share := p.measure(other)
 		shared := len(p.now.SharedSets(g, other))
-		if ok && shared == sets {
+		if share > 0 && shared == sets {
 			smallestSuperset = min(smallestSuperset, size)
 		}
-		if ok && shared > 0 {
+		if share > 0 && shared > 0 {
 			largest = max(largest, size)
 		}
 	}
@@ -114,13 +114,13 @@ func (p *planner) estimate(g foci.Group) float64 {
 }
 
 // measure extrapolates the size of group g from its serving backends. It uses the targets of moves only if there are no
-// others, because their data does not match their share.
-func (p *planner) measure(g foci.Group) (size float64, ok bool) {
+// others, because their data does not match their share. It also returns the fraction of the ring that it has measured.
+func (p *planner) measure(g foci.Group) (size, measured float64) {
 	var stored, share [2]float64 // The second elements count the targets of moves.
 	for owner, fraction := range p.now.Ring.Shares(g) {
 		b := p.backends[owner.Backend]
 		switch {
-		case b == nil || b.Disk.State != healing.Serving || b.IsPlanned && fraction == 0:
+		case b == nil || b.Disk.State != healing.Serving || b.Main != nil && fraction == 0:
 		case b.Move == nil:
 			stored[0], share[0] = stored[0]+float64(b.Disk.Stored), share[0]+fraction
 		case !b.Move.IsSwitched:
@@ -129,8 +129,8 @@ func (p *planner) measure(g foci.Group) (size float64, ok bool) {
 	}
 	for i := range share {
 		if share[i] > 0 {
-			return stored[i] / share[i], true
+			return stored[i] / share[i], share[i]
 		}
 	}
-	return 0, false
+	return 0, 0
 }

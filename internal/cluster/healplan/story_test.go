@@ -25,6 +25,7 @@ import (
 //	opening PROGRESS DISK...           the disks are recovering, and have come this far
 //	store UNITS                        each group stores this much, on disks of 1,000 units
 //	occupy PERCENT DISK...             other files take this part of the disks
+//	resize UNITS DISK...               the planned disks have this size
 //	restart                            a process that has observed nothing takes over the decisions
 //	suspend DURATION                   the time passes without a step
 //
@@ -33,7 +34,8 @@ import (
 //	wait DURATION                      step once a minute, and print the actions and the final waits
 //	advance DISK...                    switch or finish the moves to the disks
 //	complete                           finish every move that can finish
-//	show GROUPS | keepers | regroup | forecast | remedies
+//	settle                             decide and complete until nothing changes, and print the kinds of actions and the waits
+//	show GROUPS | disks | keepers | regroup | forecast | remedies
 //
 // [player.command] lists the operator's commands.
 func TestStories(t *testing.T) {
@@ -59,6 +61,10 @@ func (p *player) event(words []string) (effects []string) {
 		}
 	case "complete":
 		p.completeMoves()
+	case "settle":
+		effects = append(p.settle(), p.wait(0)...)
+	case "disks":
+		effects = p.describeDisks()
 	case "show":
 		effects = p.describe(p.groups(args[0]))
 	case "forecast":
@@ -127,7 +133,14 @@ func (p *player) change(event string, args []string) {
 		each(args, func(d *disk) {
 			d.isFailing = false
 			p.mount(d, healing.Blank)
+			for _, b := range p.l.BackendsOn(p.named[d.name]) {
+				if b.IsExtra() {
+					p.mount(p.disks[b.ID], healing.Blank)
+				}
+			}
 		})
+	case "resize":
+		each(args[1:], func(d *disk) { d.total = int64(p.Number(args[0])) << 20 })
 	case "failing", "lacks-shards":
 		each(args, func(d *disk) { d.isFailing, d.lacksShards = event == "failing", event == "lacks-shards" })
 	case "occupy":
@@ -145,7 +158,7 @@ func (p *player) change(event string, args []string) {
 //
 //	on | off | maintenance NODE|cluster DURATION | end NODE|cluster
 //	add DISK GROUP | remove DISK... | weight DISK WEIGHT | cancel DISK | give-up DISK | refill DISK
-//	remove-node NODE | lost NODE
+//	remove-node NODE | lost NODE | shrink DISK | manual | replicas BUCKET NUMBER [CODE]
 //	bucket NAME GROUPS [CODE] | groups GROUPS | done DISK
 func (p *player) command(name string, args []string) (*layout.Layout, error) {
 	change := func(c layout.Change) (*layout.Layout, error) { return p.l.EditMembers().Change(&c, p.random) }
@@ -162,12 +175,18 @@ func (p *player) command(name string, args []string) (*layout.Layout, error) {
 		return change(layout.Change{AddBackends: []layout.Backend{{Node: p.node(args[0][:1]), Group: p.groups(args[1])[0], Dir: args[0]}}})
 	case "remove":
 		return change(layout.Change{Remove: p.ids(args)})
+	case "shrink":
+		return change(layout.Change{Remove: p.ids(args), AcceptLower: true})
+	case "manual":
+		return p.l.EditMembers().MakeManual()
+	case "replicas":
+		return p.createPlannedBucket(args)
 	case "weight":
 		return change(layout.Change{Weights: map[foci.BackendID]uint32{p.named[args[0]]: uint32(p.Number(args[1]))}})
 	case "remove-node":
 		return change(layout.Change{RemoveNodes: []foci.NodeID{p.node(args[0])}})
 	case "cancel":
-		return p.l.EditMoves().CancelMove(p.named[args[0]])
+		return p.l.EditMembers().Cancel(p.named[args[0]])
 	case "give-up":
 		return p.l.EditMoves().GiveUp(p.named[args[0]])
 	case "refill":
@@ -177,7 +196,7 @@ func (p *player) command(name string, args []string) (*layout.Layout, error) {
 	case "lost":
 		return p.l.EditMembers().RemoveLostNodes([]foci.NodeID{p.node(args[0])})
 	case "bucket":
-		return p.createBucket(args)
+		return p.createBucket(p.l.Layout, args)
 	case "groups":
 		return p.l.EditGroups().ChangeGroups("", p.groups(args[0]), nil)
 	case "done":
@@ -187,12 +206,12 @@ func (p *player) command(name string, args []string) (*layout.Layout, error) {
 	return nil, nil
 }
 
-func (p *player) createBucket(args []string) (*layout.Layout, error) {
+func (p *player) createBucket(base *layout.Layout, args []string) (*layout.Layout, error) {
 	code, err := layout.ParseErasure(append(args, "off")[2])
 	if err != nil {
 		return nil, err
 	}
-	next, err := p.l.EditBuckets().Create(&layout.NewBucket{Name: args[0], Groups: p.groups(args[1]), Erasure: code})
+	next, err := base.EditBuckets().Create(&layout.NewBucket{Name: args[0], Groups: p.groups(args[1]), Erasure: code})
 	if err != nil || next.Buckets[args[0]].Creating == nil {
 		return next, err
 	}

@@ -114,7 +114,7 @@ func (w *walker) checkExplained() {
 	_, last := w.decide()
 	for _, b := range w.l.Backends {
 		explains := func(wait healing.Wait) bool {
-			return wait.Backend == b.ID || wait.Backend.IsZero() && wait.Node == b.Node
+			return wait.Backend == b.ID || wait.Backend == b.DiskID() || wait.Backend.IsZero() && wait.Node == b.Node
 		}
 		if !w.works(b.ID) && !w.l.IsGivingUpAll(&b) && !slices.ContainsFunc(last.Waits, explains) {
 			w.T.Fatalf("healing neither repairs %s nor says why it waits", w.disks[b.ID].name)

@@ -47,10 +47,11 @@ type disk struct {
 	device      uint64
 	nextBirth   foci.Birth
 	progress    string
+	total       int64 // total replaces the usual capacity of a planned disk.
 }
 
 // newWorld creates a cluster from words such as a=1,2, which is node a with the backends a0 in group 1 and a1 in group 2.
-// The default groups are 1, 2 and 3.
+// The default groups are 1, 2 and 3. Group 0 makes the cluster automatic.
 func newWorld(t testing.TB, nodes []string) *world {
 	w := &world{
 		t: t, decider: New(), random: rand.NewChaCha8([32]byte{}), size: groupSize,
@@ -66,6 +67,9 @@ func newWorld(t testing.TB, nodes []string) *world {
 		}
 		n := layout.PlanNode{Name: name, Addrs: []route.Address{addr}}
 		for j, g := range w.groups(groups) {
+			if g == 0 {
+				plan.DefaultGroups = nil
+			}
 			n.Backends = append(n.Backends, layout.PlanBackend{Group: g, Dir: name + strconv.Itoa(j)})
 		}
 		plan.Nodes = append(plan.Nodes, n)
@@ -77,7 +81,7 @@ func newWorld(t testing.TB, nodes []string) *world {
 }
 
 func (w *world) groups(list string) (groups []foci.Group) {
-	for word := range strings.SplitSeq(list, ",") {
+	for word := range strings.FieldsFuncSeq(list, func(r rune) bool { return r == ',' }) {
 		n, err := strconv.Atoi(word)
 		if err != nil {
 			w.t.Fatal(err)
@@ -88,6 +92,7 @@ func (w *world) groups(list string) (groups []foci.Group) {
 }
 
 // commit adopts the result of an edit, and gives each new backend a working disk that is named after its directory.
+// An extra backend has a name such as a0/2, with its group.
 func (w *world) commit(next *layout.Layout, err error) error {
 	if err != nil {
 		return err
@@ -102,6 +107,9 @@ func (w *world) commit(next *layout.Layout, err error) error {
 	}
 	for _, b := range next.Backends {
 		if w.disks[b.ID] == nil {
+			if b.IsExtra() {
+				b.Dir = fmt.Sprint(w.l.Backend(b.Disk).Dir, "/", b.Group)
+			}
 			w.disks[b.ID], w.named[b.Dir] = &disk{name: b.Dir, state: healing.Serving}, b.ID
 		}
 	}
@@ -159,6 +167,7 @@ func (w *world) observe() *Observation {
 		}
 		report(v.ID, v.Node, 0)
 	}
+	w.joinReports(o)
 	return o
 }
 
@@ -203,8 +212,8 @@ func (w *world) advance(to foci.BackendID) error {
 
 // works reports whether a backend's node is up and its disk serves.
 func (w *world) works(id foci.BackendID) bool {
-	node := w.l.Backend(id).Node
-	return !w.isDown[node] && w.troubles[node] == "" && w.disks[id].state == healing.Serving
+	node, main := w.l.Backend(id).Node, w.disks[w.l.Backend(id).DiskID()]
+	return !w.isDown[node] && w.troubles[node] == "" && w.disks[id].state == healing.Serving && main.state == healing.Serving
 }
 
 // completeMoves advances the moves to working backends as far as possible.
@@ -218,6 +227,7 @@ func (w *world) readable(text string) string {
 	for id, d := range w.disks {
 		for _, form := range []string{id.String(), id.Short()} {
 			text = strings.ReplaceAll(text, "backend "+form+" of node "+d.name[:1], d.name)
+			text = strings.ReplaceAll(text, "disk "+form+" of node "+d.name[:1], d.name)
 			text = strings.ReplaceAll(text, form, d.name)
 		}
 	}

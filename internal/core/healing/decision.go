@@ -54,6 +54,8 @@ type Action struct {
 	// Batch lists all planned backends for which the action is due. The planner calls [Action.Include] for those that it covers.
 	Batch   []Subject
 	Updates []int // Updates holds indexes into [Cluster.Updates], for Record.
+
+	isBalancing bool // isBalancing means that Hold or Release concerns no repair.
 }
 
 // Failure says why a backend gives up its ranges.
@@ -90,7 +92,7 @@ func (a *Action) IsRoutine() bool {
 }
 
 // IsPlacement reports whether the action follows from an operator's wish instead of a failure, and so needs no alert.
-func (a *Action) IsPlacement() bool { return a.Kind == Balance || a.Kind == Regroup }
+func (a *Action) IsPlacement() bool { return a.Kind == Balance || a.Kind == Regroup || a.isBalancing }
 
 // Reason says why healing waits.
 type Reason string

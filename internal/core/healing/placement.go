@@ -154,11 +154,16 @@ func (b *Backend) disk() *Backend { return cmp.Or(b.Main, b) }
 
 // followsMain reports whether an extra backend must give up its ranges because healing is emptying its disk.
 func (b *Backend) followsMain() bool {
-	return b.isExtra() && b.Main.Stage == Draining && !b.Main.hasRecovered()
+	return b.isExtra() && b.Main.Stage == Draining && (b.Main.IsAbsent() || b.Main.IsRetired)
 }
 
 // isLeaving reports whether an operator is removing a planned disk, which is therefore not expected back after a failure.
 func (b *Backend) isLeaving() bool { return b.IsPlanned && b.IsBeingRemoved }
+
+// isBalancing reports whether the move to a backend serves only the placement.
+func (b *Backend) isBalancing() bool {
+	return b.IsPlanned && !slices.ContainsFunc(b.Move.Owners, func(o *Backend) bool { return o.Stage == Draining })
+}
 
 // isPeerOf reports whether ranges can move between the disks of two backends.
 func (b *Backend) isPeerOf(o *Backend) bool {

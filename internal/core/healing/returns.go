@@ -92,7 +92,7 @@ func (s *step) isInterrupted(b *Backend) bool {
 
 // guardSwitches holds the copying moves of healing that must not switch now, and releases the others.
 func (s *step) guardSwitches() {
-	hold, release := &Action{Kind: Hold}, &Action{Kind: Release}
+	hold, release := &Action{Kind: Hold, isBalancing: true}, &Action{Kind: Release, isBalancing: true}
 	var held, released *Backend
 	var why string
 	for _, b := range s.Backends {
@@ -112,11 +112,13 @@ func (s *step) guardSwitches() {
 				held, why = b, o.Text
 			}
 			hold.Backends = append(hold.Backends, b.ID)
+			hold.isBalancing = hold.isBalancing && b.isBalancing()
 		case b.Move.IsHeld:
 			if released == nil {
 				released = b
 			}
 			release.Backends = append(release.Backends, b.ID)
+			release.isBalancing = release.isBalancing && b.isBalancing()
 		}
 	}
 	if held != nil {
