@@ -13,9 +13,10 @@ import (
 
 // evacuation is a plan that takes slots away from some planned backends.
 type evacuation struct {
-	base  *layout.Layout // base is the present layout without the moves that the plan preempts.
-	model *layout.Model
-	moves []placement.Move
+	isInBatch map[foci.BackendID]bool
+	base      *layout.Layout // base is the present layout without the moves that the plan preempts.
+	model     *layout.Model
+	moves     []placement.Move
 	// obstacles says, for each backend that keeps some of these slots, why it does.
 	obstacles map[foci.BackendID]*healing.Obstacle
 	isMoving  map[foci.BackendID]bool // isMoving holds the old owners in the moves.
@@ -72,28 +73,27 @@ func failureOf(f healing.Failure) layout.Failure {
 // any other move may have copied the last replica.
 func (p *planner) evacuate(a *healing.Action, batch []healing.Subject) *evacuation {
 	e := &evacuation{obstacles: make(map[foci.BackendID]*healing.Obstacle), isMoving: make(map[foci.BackendID]bool)}
-	p.isInBatch = make(map[foci.BackendID]bool)
-	defer func() { p.isInBatch = nil }()
+	e.isInBatch = make(map[foci.BackendID]bool)
 	for _, s := range batch {
-		p.isInBatch[s.ID] = true
+		e.isInBatch[s.ID] = true
 	}
 	e.base = p.now.WithoutCopies(func(m *layout.Move, r layout.TokenRange) bool {
 		owner := p.backends[r.Owner]
 		if owner == nil || !owner.IsPlanned || owner.Disk.State != healing.Serving {
-			return a.Kind == healing.Abandon && p.isInBatch[r.Owner]
+			return a.Kind == healing.Abandon && e.isInBatch[r.Owner]
 		}
 		return m.Healing && (a.Kind != healing.Retire || owner.Stage != healing.Draining)
 	})
 	var err error
 	if e.model, err = p.model(e.base); err != nil {
-		for id := range p.isInBatch {
+		for id := range e.isInBatch {
 			e.obstacles[id] = diskObstacle(err)
 		}
 		return e
 	}
 	for i, id := range e.model.DiskIDs {
 		d := &e.model.Disks[i]
-		d.IsFixed = d.IsFixed || d.IsLeaving || d.IsDown || p.isInBatch[id] || p.backends[id].Node.InMaintenance
+		d.IsFixed = d.IsFixed || d.IsLeaving || d.IsDown || e.isInBatch[id] || p.backends[id].Node.InMaintenance
 		d.IsLeaving = false
 	}
 	p.restrict(e.model, a.Targets)
@@ -146,7 +146,7 @@ func (p *planner) restrict(m *layout.Model, targets []foci.BackendID) {
 func (p *planner) detach(e *evacuation, isRefill bool) map[foci.BackendID]uint64 {
 	m, twins, tokens := e.model, make(map[foci.BackendID]int), make(map[foci.BackendID]uint64)
 	defer func(subject *healing.Backend) { p.subject = subject }(p.subject)
-	for id := range p.isInBatch {
+	for id := range e.isInBatch {
 		if b := p.backends[id]; b.HasRanges && !slices.Contains(m.GroupIDs, b.Group) { // The group has left its buckets.
 			e.obstacles[id] = changeRuns
 		}
@@ -156,7 +156,7 @@ func (p *planner) detach(e *evacuation, isRefill bool) map[foci.BackendID]uint64
 		for g, group := range m.GroupIDs {
 			owner, _ := p.now.Ring.OwnerAt(group, r.From)
 			id, isOwn := owner.Backend, func(s placement.Slot) bool { return s.Group == g }
-			if !p.isInBatch[id] || isRefill && !p.now.MoveTo(id).Refills(r.From) || !isRefill && slices.ContainsFunc(r.Moving, isOwn) {
+			if !e.isInBatch[id] || isRefill && !p.now.MoveTo(id).Refills(r.From) || !isRefill && slices.ContainsFunc(r.Moving, isOwn) {
 				continue
 			}
 			p.subject = p.backends[id]

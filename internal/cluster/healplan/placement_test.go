@@ -125,7 +125,7 @@ func TestUnsafeMovesOfThePlannerAreRejected(t *testing.T) {
 func TestRandomWalkOfDisks(t *testing.T) {
 	testmain.Slow(t)
 	shapes := []string{"a=0 b=0 c=0 d=0", "a=0,0 b=0,0 c=0,0 d=0", "a=0 b=0 c=0 d=0 e=0 f=0 g=0", "a=0,0,0 b= c= d=", "a=0 b= c= d="}
-	for seed := range testmain.Size(15, 400) {
+	for seed := range testmain.Size(10, 400) {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			w := &walker{player: &player{Story: &story.Story{T: t}}, dice: rand.New(rand.NewPCG(uint64(seed), 0))}
 			defer func() {

@@ -32,12 +32,11 @@ type planner struct {
 	tolerances map[int]layout.Tolerance // tolerances caches the present tolerance of each placement.
 
 	// The remaining fields serve automatic placement.
-	backlog   *backlog
-	facts     []layout.Fact                     // facts holds the content of each update in the cluster.
-	placed    *layout.Layout                    // placed carries out the next task, if this step has planned that task.
-	rebuild   *evacuation                       // rebuild is the plan for this step's batch of rebuilds, or nil.
-	isInBatch map[foci.BackendID]bool           // isInBatch holds the backends whose evacuation is being planned.
-	added     map[foci.BackendID]foci.BackendID // added holds the disks of the new backends in the layout that is being verified.
+	backlog *backlog
+	facts   []layout.Fact                     // facts holds the content of each update in the cluster.
+	placed  *layout.Layout                    // placed carries out the next task, if this step has planned that task.
+	rebuild *evacuation                       // rebuild is the plan for this step's batch of rebuilds, or nil.
+	added   map[foci.BackendID]foci.BackendID // added holds the disks of the new backends in the layout that is being verified.
 }
 
 // Plan implements [healing.Planner].

@@ -148,6 +148,9 @@ func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model,
 		}
 		if !errors.Is(err, placement.ErrTolerance) { // The present number is then the best that these machines allow.
 			o := diskObstacle(err)
+			if o.Reason == healing.Refused && len(p.refusals.task.lost) > 0 { // The error would speak of groups.
+				o = noQuorum
+			}
 			task.Obstacle = &healing.Obstacle{Reason: o.Reason, Text: text + " is not possible: " + o.Text, Fix: o.Fix}
 		}
 		if len(target) < have {

@@ -42,20 +42,21 @@ const addDisk = "replace any failed disk, or add a disk with foci backend add or
 // safeMoves returns the planner's moves that may start in a layout, and the obstacle of another move. The argument isRefill
 // means that the moves start at their merge.
 func (p *planner) safeMoves(l *layout.Layout, m *layout.Model, moves []placement.Move, isRefill bool) (safe []placement.Move, o *healing.Obstacle) {
-	isBusy := make(map[placement.Slot]bool)
+	busy := make(map[placement.Slot]foci.BackendID)
 	for i := range l.Backends {
 		b := p.backends[l.Backends[i].ID]
-		if b == nil || b.Stage == healing.Draining || p.isInBatch[b.ID] { // The disk gets a new backend instead.
+		if b == nil || b.Stage == healing.Draining { // The disk gets a new backend instead.
 			continue
 		}
 		if b.Disk.State != healing.Serving || b.Move != nil && b.Move.IsSwitched && (!isRefill || b.Move.IsAccepted) {
-			isBusy[placement.Slot{Group: slices.Index(m.GroupIDs, b.Group), Disk: m.DiskOf(b.ID)}] = true
+			busy[placement.Slot{Group: slices.Index(m.GroupIDs, b.Group), Disk: m.DiskOf(b.ID)}] = b.ID
 		}
 	}
 	for _, move := range moves {
 		candidate := p.candidate(m.GroupIDs[move.Group], move.From, move.End)
 		obstacle := movesRun
-		if !isBusy[placement.Slot{Group: move.Group, Disk: move.New}] {
+		// A damaged backend that gives up its own slots begins to drain with these moves.
+		if id, isBusy := busy[placement.Slot{Group: move.Group, Disk: move.New}]; !isBusy || id == m.DiskIDs[move.Old] {
 			obstacle = cmp.Or(p.checkRelease(p.now, candidate), p.checkSlots(p.now.Ring, candidate, m.DiskIDs[move.New]))
 		}
 		if obstacle == nil {
