@@ -141,7 +141,7 @@ func (d *directory) read(key *Key, start, end int) (*buffer.Buffer, error) {
 	got, err := unix.Preadv(fd, s.vectors(), fileOffset(start))
 	s.data = s.data[:contentIn(int64(max(got, 0)))]
 	n, damaged := s.verify(key)
-	if damaged {
+	if damaged && !isDeleted(fd) { // An eviction may truncate the entry during the read.
 		err = errDamaged
 	}
 	if n == 0 {

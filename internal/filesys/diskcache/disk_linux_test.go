@@ -161,6 +161,47 @@ func TestLowerLimitEvictsTheLeastRecentlyUsed(t *testing.T) {
 	}
 }
 
+// TestEvictionFreesTheSpaceOfOpenEntries keeps every entry open, as a reader does while it waits for the CPU.
+func TestEvictionFreesTheSpaceOfOpenEntries(t *testing.T) {
+	c, data := openAt(t, t.TempDir(), MinSize), content(1, MaxEntry)
+	var readers []*os.File
+	for i := range MinSize/MaxEntry + 1 {
+		must(t, c.Store(t.Context(), keyOf(i), 0, data))
+		f, err := os.Open(pathOf(c, keyOf(i)))
+		must(t, err)
+		defer f.Close()
+		readers = append(readers, f)
+	}
+	var size int64
+	for _, f := range readers {
+		info, err := f.Stat()
+		must(t, err)
+		size += info.Size()
+	}
+	if size > MinSize {
+		t.Errorf("the open entries have %d bytes, and the limit is %d", size, MinSize)
+	}
+}
+
+func TestEvictionKeepsTheContentOfLinkedFiles(t *testing.T) {
+	for name, link := range map[string]func(target, path string) error{"hard link": os.Link, "symbolic link": os.Symlink} {
+		c, target := openAt(t, t.TempDir(), MinSize), filepath.Join(t.TempDir(), "target")
+		path := pathOf(c, keyOf(0))
+		must(t, errors.Join(os.WriteFile(target, []byte("kept"), 0o600), os.Mkdir(filepath.Dir(path), 0o700), link(target, path)))
+		root, err := os.Open(c.Dir())
+		must(t, err)
+		l := ledger{root: int(root.Fd())}
+		_, err = l.list(t.Context(), keyOf(0)[0])
+		must(t, errors.Join(err, l.evict(t.Context(), 0), root.Close()))
+		if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("%s: the entry is not deleted: %v", name, err)
+		}
+		if got, err := os.ReadFile(target); string(got) != "kept" {
+			t.Errorf("%s: the target has %q, %v", name, got, err)
+		}
+	}
+}
+
 // TestManyEntries uses more entries than one eviction lists.
 func TestManyEntries(t *testing.T) {
 	testmain.Slow(t)

@@ -144,7 +144,7 @@ func (l *ledger) evict(ctx context.Context, target int64) error {
 func (l *ledger) deleteOldest(entries []entry, goal int64) error {
 	slices.SortFunc(entries, func(a, b entry) int { return cmp.Compare(a.used, b.used) })
 	for _, e := range entries {
-		if err := unlessMissing(unix.Unlinkat(l.root, shardName(e.shard)+"/"+e.name, 0)); err != nil {
+		if err := unlessMissing(l.remove(shardName(e.shard) + "/" + e.name)); err != nil {
 			return err
 		}
 		l.bytes[e.shard] -= e.bytes
@@ -154,4 +154,27 @@ func (l *ledger) deleteOldest(entries []entry, goal int64) error {
 		}
 	}
 	return nil
+}
+
+// remove deletes an entry and frees its space at once. A deleted file keeps its blocks while a reader has it open, so
+// remove also truncates the file. Otherwise, the write that needs the space could find the disk full.
+func (l *ledger) remove(path string) error {
+	fd, err := unix.Openat(l.root, path, unix.O_WRONLY|openFlags, 0)
+	if err != nil { // The entry may be damaged, for example a symbolic link.
+		return unix.Unlinkat(l.root, path, 0)
+	}
+	defer unix.Close(fd)
+	if err := unix.Unlinkat(l.root, path, 0); err != nil {
+		return err
+	}
+	if isDeleted(fd) { // A file with another hard link must keep its content.
+		_ = unix.Ftruncate(fd, 0) // After a failure, the last close frees the space.
+	}
+	return nil
+}
+
+// isDeleted reports whether an open file has no name left.
+func isDeleted(fd int) bool {
+	var st unix.Stat_t
+	return unix.Fstat(fd, &st) == nil && st.Nlink == 0
 }
