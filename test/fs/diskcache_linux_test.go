@@ -301,6 +301,40 @@ func TestWarmingFailsOnASmallDisk(t *testing.T) {
 	}
 }
 
+// TestWarmingIgnoresSignals sends SIGURG to the threads of foci fs warm, as the Go runtime does on a busy machine.
+// The kernel reports each signal to the mount as an interrupt.
+func TestWarmingIgnoresSignals(t *testing.T) {
+	t.Parallel()
+	c, data := startCluster(t), content(1, 200_000)
+	const files = 40
+	writer := c.mount()
+	for i := range files {
+		must(t, os.WriteFile(writer.path(fmt.Sprint(i)), data, 0o644))
+	}
+	must(t, writer.Stop(patience))
+	m := c.mountCached(t.TempDir(), "--read-only")
+
+	var out bytes.Buffer
+	cmd := c.command("fs", "warm", "--json", m.Dir)
+	cmd.Stdout, cmd.Stderr = &out, &out
+	must(t, cmd.Start())
+	ended := make(chan error, 1)
+	go func() { ended <- cmd.Wait() }()
+	for tick := time.Tick(5 * time.Millisecond); len(ended) == 0; <-tick {
+		threads, _ := os.ReadDir(fmt.Sprintf("/proc/%d/task", cmd.Process.Pid)) // The process may have exited.
+		for _, thread := range threads {
+			id, err := strconv.Atoi(thread.Name())
+			must(t, err)
+			_ = unix.Tgkill(cmd.Process.Pid, id, unix.SIGURG)
+		}
+	}
+	var r map[string]int
+	err := errors.Join(<-ended, json.Unmarshal(out.Bytes(), &r))
+	if err != nil || r["fetched_bytes"] != files*len(data) || r["present_bytes"] != 0 {
+		t.Errorf("foci fs warm: %v, want %d fetched bytes:\n%s", err, files*len(data), &out)
+	}
+}
+
 // TestDiskCacheEndsAccess keeps cached files open, while their snapshot is removed and their credential is revoked.
 func TestDiskCacheEndsAccess(t *testing.T) {
 	t.Parallel()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/diskcache"
+	"github.com/foci-store/foci/internal/filesys/fusecall"
 	"github.com/foci-store/foci/internal/filesys/volume"
 )
 
@@ -16,6 +17,10 @@ func (fs *router) Ioctl(cancel <-chan struct{}, in *fuse.IoctlIn, request []byte
 		if in.Flags&fuse.IOCTL_DIR != 0 {
 			return mount.EISDIR
 		}
+		// A harmless signal, such as the Go runtime's SIGURG, must not interrupt warming. An interrupted write to the
+		// cache would count as failed, and a second attempt would count the fetched content as present.
+		stop := r.ignoreSignals()
+		defer stop()
 		initial := *w
 		warm := func(cancel <-chan struct{}, reader *volume.Reader) error {
 			*w = initial // The wait may repeat this function.
@@ -30,4 +35,17 @@ func (fs *router) Ioctl(cancel <-chan struct{}, in *fuse.IoctlIn, request []byte
 		}
 		return r.wait(func(cancel <-chan struct{}) error { return warm(cancel, h.reader) })
 	}))
+}
+
+// ignoreSignals makes an interrupt cancel the request only if its caller has abandoned it. Call stop after the last wait.
+func (r *request) ignoreSignals() (stop func()) {
+	server, thread, interrupt := r.fs.server, r.caller.Pid, r.cancel
+	abandoned, done := make(chan struct{}), make(chan struct{})
+	r.cancel = abandoned
+	go func() {
+		if await(done, interrupt) != nil && fusecall.AwaitAbandoned(server, thread, done) {
+			close(abandoned)
+		}
+	}()
+	return func() { close(done) }
 }
