@@ -48,7 +48,7 @@ groups:
           summary: "A backend of group {{ $labels.group }} on {{ $labels.instance }} is read-only because its disk is full or has failed."
       - alert: FociDiskFillsUp
         expr: |
-          foci_backend_disk_free_bytes / (foci_backend_disk_free_bytes + foci_backend_log_bytes) < 0.1
+          foci_backend_disk_free_bytes / (foci_backend_disk_free_bytes + (foci_backend_disk_log_bytes or foci_backend_log_bytes)) < 0.1
             or predict_linear(foci_backend_disk_free_bytes[6h], 2 * 86400) < 0
         for: 30m
         labels: {severity: ticket}

@@ -35,20 +35,22 @@ has one of these kinds:
   stuck move          a move cannot finish with the backends that respond
   stuck change        a change of groups cannot finish with the backends that work
   unused group        no bucket stores a replica in a group
-  redundancy          a bucket needlessly depends on one node, or the users depend on one disk
+  redundancy          a bucket needlessly depends on one node or disk, or lacks replicas
   crowded node        a node holds more groups of a bucket than the bucket's erasure code tolerates
   crowded machine     a bucket survives the loss of any node, but not that of one machine
   crowded zone        a bucket loses its quorum if one zone fails, although a better placement exists
   crowded keepers     one machine runs a majority of the keepers
   unfinished spread   a disk that foci layout spread moves has not joined its new group
+  weights             the weights of a manual group do not fit the sizes of its disks
+  old client          a client of an older release can fail while one machine is down
   missing shards      a backend has shards to rebuild, or cannot decode a record
   in doubt            a backend cannot confirm objects that it received in a refill or a move
   disk                a disk is full, nearly full, hung or failed, or holds damaged records
-  healing             automatic healing cannot rebuild a failed disk or node, or a backend is vacant
-  no rebuild          a group lacks the room to rebuild a disk, if that disk should fail
+  healing             a rebuild or the automatic placement is stuck, or a backend is vacant
+  no rebuild          the other disks lack the room to rebuild a disk, if that disk should fail
   certificate         a certificate of a node, of S3, of the console or of an authority expires soon
   credential          your credential, or the secret of a destination or provider, expires soon
-  growth              a group's disk will be full within 30 days at the recent rate of growth
+  growth              a disk will be full within 30 days at the recent rate of growth
   cluster key         a key or certificate file is invalid, or a stored secret needs a missing key
   deny list           a node's deny file is missing or unreadable, or has an invalid line
   open files          a node's limit on open files and connections is too low

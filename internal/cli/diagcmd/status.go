@@ -27,6 +27,9 @@ func statusCommand(a *command.App) *cobra.Command {
 the state of healing, and the age of the last scrub and backup. The command needs only one node
 that responds. It runs the checks of foci doctor, except for the probes of the network.
 
+With automatic placement, the command also shows how full the machines are, how much data is left to
+move, what limits the usable space, and what to add next. --json lists every machine and disk.
+
 The tolerated failures are a lower bound for the weakest bucket. After that many further failures,
 every acknowledged write can still be read.
 

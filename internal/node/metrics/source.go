@@ -1,6 +1,7 @@
 package metrics
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 
@@ -126,6 +127,7 @@ var (
 	backendSlow     = gauge("backend_compaction_paused", "1 while compaction is yielding to foreground work.", "backend", "group")
 	backendCopied   = counter("backend_compaction_copied_bytes_total", "Bytes that compaction has rewritten.", "backend", "group")
 	backendFree     = gauge("backend_disk_free_bytes", "Bytes that are free on the disk of the backend.", "backend", "group")
+	backendDiskLog  = gauge("backend_disk_log_bytes", "Bytes of all segments of a backend, and of the backends that automatic placement has put on the same disk.", "backend", "group")
 	backendFreed    = counter("backend_compaction_freed_bytes_total", "Bytes of segments that compaction has removed.", "backend", "group")
 	backendDropped  = counter("backend_compaction_dropped_total", "History records that compaction has dropped.", "backend", "group")
 	backendLeft     = gauge("backend_compaction_left", "Segments that cannot be compacted because they are partly unreadable.", "backend", "group")
@@ -159,6 +161,11 @@ func (c collector) node(out chan<- prometheus.Metric) {
 	chunksFreed.emit(out, float64(s.Freed))
 	tombstoneGone.emit(out, float64(s.Destroyed))
 	emitCoding(out, &s.Coding)
+	logs := map[foci.BackendID]uint64{}
+	for i := range s.Backends {
+		b := &s.Backends[i]
+		logs[cmp.Or(b.DiskID, b.ID)] += b.LogBytes
+	}
 	for i := range s.Backends {
 		b := &s.Backends[i]
 		labels := []string{b.ID.String(), strconv.FormatUint(uint64(b.Group), 10)}
@@ -183,6 +190,7 @@ func (c collector) node(out chan<- prometheus.Metric) {
 		backendSlow.emit(out, number(b.Paused != ""), labels...)
 		backendCopied.emit(out, float64(b.Copied), labels...)
 		backendFree.emit(out, float64(b.Free), labels...)
+		backendDiskLog.emit(out, float64(logs[cmp.Or(b.DiskID, b.ID)]), labels...)
 		backendFreed.emit(out, float64(b.Freed), labels...)
 		backendDropped.emit(out, float64(b.Dropped), labels...)
 		backendLeft.emit(out, float64(b.Left), labels...)

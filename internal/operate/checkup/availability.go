@@ -30,7 +30,7 @@ func (o *Observation) state() *topology.ClusterState {
 
 // outage says why requests fail, or returns "". The text identifies an alert, so it contains no errors or counts.
 func (o *Observation) outage(s *Summary, safety *topology.Safety) string {
-	subject, cutOff := layout.RegroupSubject(safety.Bucket), o.state().CutOff()
+	subject, cutOff := topology.Subject(o.Snapshot.IsAutomatic(), safety.Bucket), o.state().CutOff()
 	switch {
 	case o.state().LostEpoch() != 0:
 		return "reads and writes fail, because the layout is older than the disks"
@@ -66,7 +66,7 @@ func (o *Observation) doubt(s *Summary, safety *topology.Safety) string {
 	case slices.ContainsFunc(s.Findings, func(f Finding) bool { return f.Kind == doctor.UnfinishedRestore }):
 		return "the restore of a backup is unfinished, so objects may be missing"
 	case safety.Access == topology.Uncertain:
-		return "so many shards are missing in " + layout.RegroupSubject(safety.Bucket) + " that some objects may be unreadable"
+		return "so many shards are missing in " + topology.Subject(o.Snapshot.IsAutomatic(), safety.Bucket) + " that some objects may be unreadable"
 	case slices.ContainsFunc(s.Skipped, func(c Skipped) bool { return c.Check == listingsCheck && !c.Denied }):
 		return "a test listing has not finished, so some data may be unavailable"
 	case slices.ContainsFunc(s.Backups, missesData) && safety.Reduced:
@@ -106,7 +106,7 @@ func (r *reader) checkListings(ctx context.Context) ([]doctor.Finding, error) {
 			_, err := session.ListPage(untimed, bucket, client.ListOptions{Prefix: probePrefix, Limit: 1})
 			switch {
 			case err != nil && ctx.Err() != nil:
-				return foci.Errorf(foci.Canceled, "groups %s did not complete a listing in time", layout.GroupList(r.layout.GroupsOf(bucket)))
+				return foci.Errorf(foci.Canceled, "the disks did not complete a listing of bucket %s in time", bucket)
 			case foci.KindOf(err) == foci.Denied: // A denial must not hide the failure of another listing.
 				denials[i] = err
 				return nil

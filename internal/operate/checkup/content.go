@@ -8,9 +8,9 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
-	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // Room is the amount of data that a new bucket can store until the first disk is full.
@@ -26,8 +26,7 @@ type Room struct {
 // suggest too much room.
 func (o *Observation) room(disks Count) *Room {
 	l, survey := o.Snapshot, o.Figures.Survey
-	p := layout.Placement{Groups: l.GroupsOf("")}
-	r := &Room{Redundancy: display.Plural(len(p.Groups), "replica")}
+	r := &Room{Redundancy: display.Plural(len(l.GroupsOf("")), "replica")}
 	if survey == nil { // The credential may lack the right to survey the disks.
 		if space := o.Figures.Space; space != nil && disks.Up == disks.Total {
 			r.Free, r.Total = space.Free, space.Total
@@ -35,15 +34,13 @@ func (o *Observation) room(disks Count) *Room {
 		}
 		return nil
 	}
-	if l.DefaultErasure != nil {
-		p = *l.DefaultErasure
-		r.Redundancy = fmt.Sprint("code ", p.Code)
-	}
+	p := newBuckets(l)
+	r.Redundancy = topology.RedundancyText(p)
 	emptied := status.Survey{}
 	for _, g := range p.Groups {
-		for owner := range l.Ring.Shares(g) {
+		for owner, share := range l.Ring.Shares(g) {
 			b := survey[owner.Backend]
-			if b.Failure != "" || b.Disk.ID == 0 {
+			if share > 0 && (b.Failure != "" || b.Disk.ID == 0) {
 				return nil
 			}
 			b.Disk.Free = b.Disk.Total
@@ -69,10 +66,19 @@ func (o *Observation) content() *status.Content {
 	if o.Figures.Survey == nil { // The periodic checks read no figures.
 		return nil
 	}
+	// The planner moves ranges in all groups at once, so no group may be free of objects that count twice.
+	if o.Snapshot.IsAutomatic() {
+		return cmp.Or(o.contentWithout(o.inTransfer()), o.contentWithout(nil))
+	}
+	return o.contentWithout(nil)
+}
+
+// contentWithout estimates the users' data from the backends that are not omitted.
+func (o *Observation) contentWithout(omitted map[foci.BackendID]bool) *status.Content {
 	bySet := map[uint32][]groupContent{}
 	for g := range o.Snapshot.Ring.Groups() {
 		for _, set := range o.Snapshot.SharedSets(g, g) {
-			bySet[set] = append(bySet[set], o.contentOf(g, set))
+			bySet[set] = append(bySet[set], o.contentOf(g, set, omitted))
 		}
 	}
 	var sum status.Content
@@ -90,11 +96,11 @@ func (o *Observation) content() *status.Content {
 	return &sum
 }
 
-func (o *Observation) contentOf(g foci.Group, set uint32) (c groupContent) {
+func (o *Observation) contentOf(g foci.Group, set uint32, omitted map[foci.BackendID]bool) (c groupContent) {
 	var all float64
 	for owner, share := range o.Snapshot.Ring.Shares(g) {
 		all += share
-		if b := o.Figures.Survey[owner.Backend]; b.Failure == "" && b.Content != nil {
+		if b := o.Figures.Survey[owner.Backend]; b.Failure == "" && b.Content != nil && share > 0 && !omitted[owner.Backend] {
 			c.Content = c.Plus(b.Content[set])
 			c.coverage += share
 		}

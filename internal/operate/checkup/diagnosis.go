@@ -53,12 +53,12 @@ func diskScope(thing string) string { return "disk " + thing }
 func (o *Observation) Diagnose() Diagnosis {
 	d := Diagnosis{blind: map[string]bool{NetworkScope: o.Network == nil || !o.AllUp(), allNodesScope: !o.AllUp()}}
 	scopes := o.findScopes(&d)
-	isDataMissing := o.isDataMissing()
+	isDataMissing, disks := o.isDataMissing(), o.disks()
 	add := func(found []doctor.Finding, scopeOf func(doctor.Finding) string) {
 		for _, f := range found {
 			f.Why = layout.NameNodes(f.Why, o.Snapshot.Nodes)
 			if h := o.Records.healing; h != nil {
-				f.Remedy = doctor.RemedyWithHealing(f, h, o.Snapshot, o.Nodes)
+				f.Remedy = doctor.RemedyWithHealing(f, h, o.Snapshot, disks)
 			}
 			f.ApplyAcceptance(o.Snapshot.Layout)
 			if isDataMissing {
@@ -73,7 +73,7 @@ func (o *Observation) Diagnose() Diagnosis {
 		}
 		return NetworkScope
 	})
-	add(doctor.Health(o.Nodes, cmp.Or(o.Layout, &client.LayoutStatus{}), o.Time), func(f doctor.Finding) string {
+	add(doctor.Health(o.Nodes, cmp.Or(o.Layout, &client.LayoutStatus{Automatic: o.Snapshot.IsAutomatic()}), o.Time), func(f doctor.Finding) string {
 		if f.Kind == doctor.Layout || f.Kind == doctor.StuckMove || f.Kind == doctor.StuckChange {
 			return layoutCheck
 		}
@@ -105,8 +105,7 @@ func (o *Observation) Diagnose() Diagnosis {
 // The result maps a finding's Thing, or its first word, to a scope.
 func (o *Observation) findScopes(d *Diagnosis) map[string]string {
 	scopes := map[string]string{}
-	for i := range o.Nodes {
-		n := &o.Nodes[i]
+	for _, n := range o.disks() {
 		scopes[n.Name], d.blind[nodeScope(n.Name)] = nodeScope(n.Name), n.Node == nil
 		if n.Node == nil {
 			continue

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -49,9 +50,18 @@ func (r *reader) checkClients(ctx context.Context) (found []doctor.Finding, _ er
 	return append(found, doctor.Expiring("", []client.Expiry{own}, time.Now())...), nil
 }
 
+// checkOldClients finds the connected clients that cannot bear the placement.
+func (r *reader) checkOldClients(ctx context.Context) ([]doctor.Finding, error) {
+	if !doctor.BreaksOldClients(r.layout, r.nodes) {
+		return nil, nil
+	}
+	names, err := topology.OldClients(ctx, r.client, r.nodes)
+	return doctor.OldClients(names), err
+}
+
 // firstForecast returns the forecast of the disk that will be full first, or nil if there is no forecast yet.
 func (o *Observation) firstForecast() *doctor.Forecast {
-	if all := doctor.Forecasts(o.Nodes); len(all) > 0 {
+	if all := doctor.Forecasts(o.disks()); len(all) > 0 {
 		return &all[0]
 	}
 	return nil

@@ -3,6 +3,7 @@ package checkup
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -67,6 +68,7 @@ var checks = []struct {
 	{jobsCheck, true, (*reader).checkJobs},
 	{"expiry dates", true, (*reader).checkStoredExpiries},
 	{"gateways", false, (*reader).checkClients},
+	{"clients", false, (*reader).checkOldClients},
 	{healingCheck, false, (*reader).checkHealing},
 }
 
@@ -89,7 +91,7 @@ func ReadRecords(ctx context.Context, cl *client.Client, l *layout.Snapshot, nod
 	return all
 }
 
-var errNoQuorum = foci.Errorf(foci.NoQuorum, "the default groups have no quorum")
+var errNoQuorum = foci.Errorf(foci.NoQuorum, "the users and settings have no quorum")
 
 // errPending is the result of a check that has not run yet.
 var errPending = errors.New("the check is still running")
@@ -149,12 +151,14 @@ func (r *reader) checkSchedules(ctx context.Context) ([]doctor.Finding, error) {
 
 func (r *reader) checkHealing(ctx context.Context) (_ []doctor.Finding, err error) {
 	if r.healing, err = r.client.Admin().Healing(ctx); err != nil {
-		return nil, err
+		return doctor.Planned(r.layout, r.nodes, false), err
 	}
 	if r.healing.GapsPending {
 		err = errPending
 	}
-	return append(doctor.Healing(r.healing, r.nodes), doctor.Rebuilds(r.healing)...), err
+	healingByDisk(r.healing, r.layout)
+	isFinal := r.healing.Placement != nil && r.healing.Placement.Final
+	return slices.Concat(doctor.Healing(r.healing, r.nodes), doctor.Planned(r.layout, r.nodes, isFinal), doctor.Rebuilds(r.healing)), err
 }
 
 func (r *reader) checkJobs(ctx context.Context) (_ []doctor.Finding, err error) {

@@ -32,6 +32,9 @@ func (o *Observation) repairs() []Repair {
 	}
 	if r := o.Snapshot.Regroup; r != nil {
 		change := Repair{Kind: "groups", What: "changing to groups " + layout.GroupList(r.Target)}
+		if o.Snapshot.IsAutomatic() {
+			change.What = "changing to " + topology.RedundancyText(o.Snapshot.TargetOf(r.Bucket))
+		}
 		if fraction, working := stageOf(o.Nodes); working {
 			change.What, change.Fraction, change.Remaining = change.What+", this stage", fraction, timeFor(1-fraction, o.Figures.Rates.Stage)
 		}
@@ -74,20 +77,30 @@ func (o *Observation) moves() Repair {
 	if slices.ContainsFunc(l.Moves, func(m layout.Move) bool { return !m.Birth.IsZero() }) {
 		verb = "refilling "
 	}
-	r := Repair{Kind: "move", What: verb + display.Plural(len(l.Moves), "disk")}
+	disks, shares := map[foci.BackendID]bool{}, map[foci.BackendID]float64{}
+	for i := range l.Moves {
+		disks[l.Backend(l.Moves[i].To).DiskID()] = true
+	}
+	for g := range l.Ring.Groups() {
+		for owner, share := range l.Ring.Shares(g) {
+			shares[owner.Backend] = share
+		}
+	}
+	r := Repair{Kind: "move", What: verb + display.Plural(len(disks), "disk")}
+	reports, targets := o.moveReports(), topology.ReportsByID(o.Nodes)
 	density, timed := o.densities(), true
 	var done, total float64
 	for i := range l.Moves {
 		m := &l.Moves[i]
-		report, target := o.reportsOf(m.To)
+		report, target := reports[m.To], targets[m.To]
 		expected := density[m.Group] * m.Fraction()
 		total += expected
 		if report == nil || target == nil {
-			r.Stuck, timed = r.Stuck || target == nil, false
+			r.Stuck, timed = r.Stuck || targets[l.Backend(m.To).DiskID()] == nil, false
 			continue
 		}
 		// The count of a move starts again when its node restarts, so the target's objects can show more progress.
-		owned := shareOf(l, m)
+		owned := shares[m.To]
 		if m.Switched != 0 {
 			owned -= m.Fraction()
 		}
@@ -108,31 +121,31 @@ func (o *Observation) moves() Repair {
 	return r
 }
 
-// shareOf returns the part of its group's ring that the target of a move owns at present.
-func shareOf(l *layout.Snapshot, m *layout.Move) float64 {
-	for owner, share := range l.Ring.Shares(m.Group) {
-		if owner.Backend == m.To {
-			return share
+// moveReports returns the reports of the moves, by their targets.
+func (o *Observation) moveReports() map[foci.BackendID]*client.MoveReport {
+	all := map[foci.BackendID]*client.MoveReport{}
+	for i := range o.Nodes {
+		if n := o.Nodes[i].Node; n != nil {
+			for j := range n.Moves {
+				all[n.Moves[j].Backend] = &n.Moves[j]
+			}
 		}
 	}
-	return 0
+	return all
 }
 
-// reportsOf returns the report of the move to a backend, and the report of that backend. Each may be nil.
-func (o *Observation) reportsOf(id foci.BackendID) (move *client.MoveReport, backend *client.BackendReport) {
-	for i := range o.Nodes {
-		n := o.Nodes[i].Node
-		if n == nil {
-			continue
-		}
-		if j := slices.IndexFunc(n.Moves, func(m client.MoveReport) bool { return m.Backend == id }); j >= 0 {
-			move = &n.Moves[j]
-		}
-		if j := slices.IndexFunc(n.Backends, func(b client.BackendReport) bool { return b.ID == id }); j >= 0 {
-			backend = &n.Backends[j]
+// inTransfer returns the backends whose objects do not match their token ranges, because of a running move.
+func (o *Observation) inTransfer() map[foci.BackendID]bool {
+	all := map[foci.BackendID]bool{}
+	for _, m := range o.Snapshot.Moves {
+		all[m.To] = true
+		for _, r := range m.TokenRanges {
+			if m.Switched != 0 { // The former owner keeps its objects until the move has finished.
+				all[r.Owner] = true
+			}
 		}
 	}
-	return move, backend
+	return all
 }
 
 // densities estimates the objects of each group from the backends that take part in no move. A group without such a
@@ -144,14 +157,8 @@ func (o *Observation) densities() map[foci.Group]float64 {
 			objects[b.ID] = b.Objects
 		}
 	}
-	for i := range l.Moves {
-		m := &l.Moves[i]
-		delete(objects, m.To)
-		for _, r := range m.TokenRanges {
-			if m.Switched != 0 { // The former owner keeps its objects until the move has finished.
-				delete(objects, r.Owner)
-			}
-		}
+	for id := range o.inTransfer() {
+		delete(objects, id)
 	}
 	all, largest := map[foci.Group]float64{}, 0.0
 	for g := range l.Ring.Groups() {

@@ -24,12 +24,14 @@ func (s *Summary) Rows() []Row {
 			s.Nodes.Up, s.Nodes.Total, s.Keepers.Up, s.Keepers.Total, s.Disks.Up, s.Disks.Total)},
 		{"data", s.dataText()},
 		{"disk space", s.Capacity.diskText()},
+	}
+	rows = slices.Concat(rows, s.placementRows(), []Row{
 		{"growth", growthText(s.Growth)},
 		{"repairs", s.repairsText()},
 		{"healing", healingText(s.Healing)},
 		{"scrub", s.Scrub.text()},
 		{"backup", s.backupText()},
-	}
+	})
 	if len(s.Skipped) > 0 {
 		rows = append(rows, Row{"not checked", s.skippedText()})
 	}

@@ -38,6 +38,9 @@ type Summary struct {
 	Capacity  Capacity  `json:"capacity"`
 	Repairs   []Repair  `json:"repairs"`
 	Scrub     Scrub     `json:"scrub"`
+	Machines  []Machine `json:"machines"`
+	// Placement is nil unless the cluster places its data automatically.
+	Placement *Placement `json:"placement,omitempty"`
 	// Growth describes the disk that will be full first. It is nil until a node has observed its disks for a day.
 	Growth *doctor.Forecast `json:"growth"`
 	// Healing is nil if the state of healing could not be read.
@@ -106,7 +109,8 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 		Findings: append([]Finding{}, d.Findings...), Notes: append([]Finding{}, d.Notes...), Skipped: append([]Skipped{}, d.Skipped...),
 	}
 	s.Capacity.UserData, s.Capacity.Room = o.content(), o.room(s.Disks)
-	s.Growth = o.firstForecast()
+	s.Growth, s.Machines = o.firstForecast(), o.machines()
+	s.Placement = o.placement(s.Machines)
 	if o.Records.errOf(jobsCheck) == nil {
 		s.Backups = append([]backupplan.Report{}, backupplan.Reports(o.Records.jobs, o.Time)...)
 	}
@@ -172,10 +176,15 @@ func (o *Observation) capacity() Capacity {
 		bytes[b.Group] += b.ObjectBytes
 		c.Objects, c.ContentBytes = max(c.Objects, objects[b.Group]), max(c.ContentBytes, bytes[b.Group])
 	}
-	counted := map[uint64]bool{}
-	for _, b := range o.Figures.Survey {
-		if d := b.Disk; d.Total > 0 && !counted[d.ID] {
-			counted[d.ID] = true
+	counted := map[topology.Volume]bool{}
+	for _, b := range o.Snapshot.Backends {
+		d := o.Figures.Survey[b.ID].Disk
+		volume := topology.Volume{Device: d.ID}
+		if o.Snapshot.Backend(b.DiskID()).Limit > 0 {
+			volume.Disk = b.Disk
+		}
+		if d.Total > 0 && !counted[volume] {
+			counted[volume] = true
 			c.DiskBytes, c.DiskFree = c.DiskBytes+d.Total, c.DiskFree+min(d.Free, d.Total)
 			c.Fullest = max(c.Fullest, 1-float64(d.Free)/float64(d.Total))
 		}
@@ -184,7 +193,7 @@ func (o *Observation) capacity() Capacity {
 }
 
 func (o *Observation) scrub() (s Scrub) {
-	for _, b := range backends(o.Nodes) {
+	for _, b := range backends(o.disks()) {
 		if b.NotReady != "" || b.Disk != "" {
 			continue
 		}

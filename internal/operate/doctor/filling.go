@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // Growth is the kind of finding for a group whose disks will soon be full.
@@ -63,7 +64,7 @@ func (e *examination) indexDirectories(n *client.NodeStatus) {
 type Forecast struct {
 	Node  string     `json:"node"`
 	Dir   string     `json:"dir"`
-	Group foci.Group `json:"group"`
+	Group foci.Group `json:"group"` // Group is 0 for an automatically placed disk.
 	// PerDay is the growth of all backends on the disk.
 	PerDay int64         `json:"bytes_per_day"`
 	FullIn time.Duration `json:"full_in_ns"`
@@ -82,8 +83,8 @@ func (f *Forecast) When() string {
 
 // Forecasts returns the forecasts of the backends whose growth is known, earliest first.
 func Forecasts(nodes []client.NodeStatus) (all []Forecast) {
-	var reports []client.GrowthReport
-	perDay, reclaimable := map[uint64]int64{}, map[uint64]uint64{}
+	var reports []*client.BackendReport
+	perDay, reclaimable := map[topology.Volume]int64{}, map[topology.Volume]uint64{}
 	for i := range nodes {
 		n := nodes[i].Node
 		if n == nil {
@@ -91,16 +92,16 @@ func Forecasts(nodes []client.NodeStatus) (all []Forecast) {
 		}
 		for j := range n.Backends {
 			b := &n.Backends[j]
-			perDay[b.Growth.Device] += b.Growth.PerDay
-			reclaimable[b.Growth.Device] += b.Growth.Reclaimable
+			perDay[topology.VolumeOf(b)] += b.Growth.PerDay
+			reclaimable[topology.VolumeOf(b)] += b.Growth.Reclaimable
 			if b.Growth.Known {
-				all, reports = append(all, Forecast{Node: nodes[i].Name, Dir: b.Dir, Group: b.Group, FullIn: maxForecast}), append(reports, b.Growth)
+				all, reports = append(all, Forecast{Node: nodes[i].Name, Dir: b.Dir, Group: b.Group, FullIn: maxForecast}), append(reports, b)
 			}
 		}
 	}
 	for i, r := range reports {
-		if rate := perDay[r.Device]; rate > 0 {
-			days := float64(r.Free+reclaimable[r.Device]) / float64(rate)
+		if rate := perDay[topology.VolumeOf(r)]; rate > 0 {
+			days := float64(r.Growth.Free+reclaimable[topology.VolumeOf(r)]) / float64(rate)
 			all[i].PerDay, all[i].FullIn = rate, time.Duration(min(days*float64(day), float64(maxForecast)))
 		}
 	}
@@ -118,7 +119,7 @@ func (e *examination) growth(nodes []client.NodeStatus) {
 			continue
 		}
 		reported[f.Group] = true
-		thing := fmt.Sprint("group ", f.Group)
+		thing, owner := ownerOf(f.Group)
 		risks := []string{thing + " is full within a month"}
 		if f.FullIn <= growthUrgent {
 			risks = append(risks, thing+" is full within a week")
@@ -126,7 +127,15 @@ func (e *examination) growth(nodes []client.NodeStatus) {
 		e.found = append(e.found, Finding{
 			Kind: Growth, Thing: thing, Risks: risks,
 			Why:    fmt.Sprintf("the disk of %s on %s will be full %s, if it keeps growing by %v a day", f.Dir, f.Node, f.When(), display.Size(f.PerDay)),
-			Remedy: fmt.Sprintf("give the group another disk with foci backend add %s --group %d --dir DIR --wait; or %s", f.Node, f.Group, freeSpace),
+			Remedy: fmt.Sprintf("give the %s one more disk with foci backend add %s %s; or %s", owner, f.Node, addFlags(f.Group), freeSpace),
 		})
 	}
+}
+
+// ownerOf returns the Thing of a finding about a group's space, and the noun for it. Group 0 stands for automatic placement.
+func ownerOf(g foci.Group) (thing, noun string) {
+	if g == 0 {
+		return "cluster", "cluster"
+	}
+	return fmt.Sprint("group ", g), "group"
 }

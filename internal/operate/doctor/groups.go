@@ -24,7 +24,7 @@ const safeGroups = 3
 
 // Groups finds unused groups, nodes that hold too many groups of an erasure code, and replicated buckets that depend on one
 // node although the cluster has enough nodes to avoid that. The remedies do not rely on nodes that are reported as down.
-// The result includes the findings of [Places].
+// The result includes the findings of [Places]. [Planned] examines the automatically placed buckets instead.
 func Groups(l *layout.Snapshot, nodes []client.NodeStatus) (found []Finding) {
 	p := newPlacement(l, nodes)
 	for _, g := range p.unused {
@@ -34,7 +34,7 @@ func Groups(l *layout.Snapshot, nodes []client.NodeStatus) (found []Finding) {
 	if !slices.ContainsFunc(fragile, func(f Finding) bool { return f.Thing == layout.RegroupSubject("") }) {
 		fragile = append(fragile, p.fragileUsers()...)
 	}
-	return slices.Concat(found, fragile, p.crowdedNodes(), Places(l, topology.PlacesOf(nodes)), p.unfinishedSpread())
+	return slices.Concat(found, fragile, p.crowdedNodes(), Places(l, topology.PlacesOf(nodes)), p.unfinishedSpread(), p.unfitWeights(nodes))
 }
 
 // Unused returns the finding for group g, and reports whether the group is unused.
@@ -56,9 +56,9 @@ type placement struct {
 
 func newPlacement(l *layout.Snapshot, nodes []client.NodeStatus) *placement {
 	p := &placement{Snapshot: l, nodesOf: map[foci.Group][]foci.NodeID{}, working: map[foci.NodeID]bool{}, unused: topology.SpareGroups(l.Layout)}
-	p.hasData = groupsWithData(nodes)
+	p.unused, p.hasData = slices.DeleteFunc(p.unused, l.IsPlannedGroup), groupsWithData(nodes)
 	for _, b := range l.Backends {
-		if _, isReservation := b.Reservation(); !isReservation && !slices.Contains(p.nodesOf[b.Group], b.Node) {
+		if _, isReservation := b.Reservation(); !isReservation && b.Group != layout.SpareGroup && !slices.Contains(p.nodesOf[b.Group], b.Node) {
 			p.nodesOf[b.Group] = append(p.nodesOf[b.Group], b.Node)
 		}
 		if !l.Node(b.Node).Leaving {
@@ -133,7 +133,7 @@ func (p *placement) adviseUse(g foci.Group) string {
 		return "replicate to the group with " + layout.GroupsCommand("", layout.GroupList(slices.Sorted(slices.Values(groups))))
 	}
 	up := slices.DeleteFunc(slices.Clone(defaults), p.isDown)
-	if odd := (len(up) + 1) | 1; len(up) > 0 && odd <= foci.MaxGroups && p.fits(g, up) {
+	if odd := (len(up) + 1) | 1; !p.IsAutomatic() && len(up) > 0 && odd <= foci.MaxGroups && p.fits(g, up) {
 		if groups := p.extend(slices.Concat(up, own), p.unused, odd); groups != nil {
 			return replicate(groups)
 		}
@@ -142,7 +142,7 @@ func (p *placement) adviseUse(g foci.Group) string {
 	}
 	if groups := p.extend(own, slices.Concat(p.unused, up), safeGroups); groups != nil {
 		own = groups
-	} else if len(up) == 1 { // A second disk of the same node still protects against a disk failure.
+	} else if len(up) == 1 && !p.IsAutomatic() { // A second disk of the same node still protects against a disk failure.
 		return replicate(slices.Concat(up, own))
 	}
 	return "move a bucket to the group with " + layout.GroupsCommand("NAME", layout.GroupList(own))
@@ -164,7 +164,7 @@ func (p *placement) fragileBuckets() (found []Finding) {
 	for _, names := range slices.SortedFunc(maps.Values(buckets), slices.Compare) {
 		groups := p.GroupsOf(names[0])
 		moving := slices.ContainsFunc(p.Moves, func(m layout.Move) bool { return slices.Contains(groups, m.Group) })
-		if moving || p.RegroupOf(names[0]) != nil {
+		if moving || isPlanned(p.Snapshot, groups) || p.RegroupOf(names[0]) != nil {
 			continue
 		}
 		if t := p.Tolerance(groups, layout.Health{}); t.Nodes == 0 {
@@ -204,12 +204,19 @@ func (p *placement) fragile(names []string, t layout.Tolerance) Finding {
 }
 
 // stuckChange reports the first backend that blocks the running change of groups.
-func (e *examination) stuckChange(c *client.GroupChange) {
+func (e *examination) stuckChange(l *client.LayoutStatus) {
+	c := l.GroupChange
 	if c == nil {
 		return
 	}
 	if i := slices.IndexFunc(c.Backends, func(w client.GroupWork) bool { return w.Stuck }); i >= 0 {
 		w, target := &c.Backends[i], layout.GroupList(c.Target)
+		if l.Automatic {
+			e.add(StuckChange, topology.Subject(true, c.Bucket),
+				fmt.Sprintf("the change of the redundancy waits for disk %s of node %s: %s", topology.DiskIDs(l)[w.Backend].Short(), w.Node, w.Why),
+				"bring back the failed nodes or disks; if they are permanently lost, see foci healing for their rebuild")
+			return
+		}
 		e.add(StuckChange, layout.RegroupSubject(c.Bucket),
 			fmt.Sprintf("the change to groups %s waits for backend %s of node %s in group %d: %s", target, w.Backend.Short(), w.Node, w.Group, w.Why),
 			"bring back the failed nodes or disks; if a group that already serves is lost, continue without it by repeating "+layout.GroupsCommand(c.Bucket, target)+

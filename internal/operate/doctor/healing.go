@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -21,7 +22,7 @@ func Healing(s *client.HealingStatus, nodes []client.NodeStatus) (found []Findin
 		return nil
 	}
 	for _, w := range s.Waits {
-		f := Finding{Kind: HealingWaits, Thing: w.Node, Why: w.Why, Remedy: w.Remedy}
+		f := Finding{Kind: HealingWaits, Thing: cmp.Or(w.Node, "placement"), Why: w.Why, Remedy: w.Remedy}
 		if !w.Backend.IsZero() {
 			f.Thing += " " + w.Backend.Short()
 		}
@@ -100,7 +101,7 @@ func diskRemedy(remedy string, s *client.HealingStatus, l *layout.Snapshot, node
 			return w.Remedy
 		}
 	}
-	return outlook(s, l, node, b.ID, func(other *layout.Backend) bool { return other.ID == b.ID }) + remedy
+	return outlook(s, l, node, b.ID, func(other *layout.Backend) bool { return other.ID == b.ID || other.Disk == b.ID }) + remedy
 }
 
 // nodeRemedy returns the remedy for a node that is down or stuck. The verb says what brings the node back.
@@ -126,6 +127,10 @@ func outlook(s *client.HealingStatus, l *layout.Snapshot, node string, backend f
 		groups = append(groups, b.Group)
 	}
 	hasTarget := slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return !isAffected(&b) && slices.Contains(groups, b.Group) })
+	if slices.ContainsFunc(groups, l.IsPlannedGroup) {
+		others := slices.DeleteFunc(slices.Clone(l.Backends), func(b layout.Backend) bool { return !b.IsMain() || isAffected(&b) })
+		hasTarget = len(others) >= len(l.GroupsOf(""))
+	}
 	for _, w := range s.Waits {
 		if hasTarget && healing.Reason(w.Reason) == healing.Delay && w.Node == node && w.Backend == backend {
 			return fmt.Sprintf("if the failure lasts for another %v, healing rebuilds the data on other disks that have room; ", w.Remaining.Round(time.Second))

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // Thresholds for early warnings.
@@ -23,6 +24,7 @@ const (
 func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []Finding {
 	e := examination{}
 	e.keepers(l)
+	nodes = topology.ByDisk(l.Automatic, nodes)
 	for i := range nodes {
 		n := &nodes[i]
 		if n.Node == nil {
@@ -45,7 +47,7 @@ func Health(nodes []client.NodeStatus, l *client.LayoutStatus, now time.Time) []
 	e.slowDisks(nodes)
 	e.growth(nodes)
 	e.stuckMoves(nodes, l)
-	e.stuckChange(l.GroupChange)
+	e.stuckChange(l)
 	e.retention(nodes)
 	e.outOfSync(nodes, l, now)
 	e.versions(nodes)
@@ -103,7 +105,7 @@ func (e *examination) disks(n *client.NodeStatus) {
 		switch free, used := float64(b.Free), float64(b.LogBytes); {
 		case b.Hung: // reported by hungDisks
 		case b.Opening != "":
-			e.add(Disk, thing, "the backend is not served yet: "+b.NotReady, "wait until the backend joins by itself, and keep the other groups running")
+			e.add(Disk, thing, "the backend is not served yet: "+b.NotReady, "wait until the backend joins by itself, and keep the other nodes running")
 			continue
 		case strings.Contains(b.NotReady, "too few nodes have responded"): // A new directory waits for rollback detection.
 			e.add(Disk, thing, "the backend is not served: "+b.NotReady, "start the other nodes, and make sure that this node can reach them")
@@ -111,9 +113,9 @@ func (e *examination) disks(n *client.NodeStatus) {
 			e.add(Disk, thing, "the backend is not served: "+unservedReason(b), unservedRemedy(n, b))
 			continue // Single records of this backend cannot be repaired.
 		case b.ReadOnly != "":
-			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, "+freeSpace+"; if the disk is too small or has failed, "+replaceDisk(n, b))
+			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, "+freeSpace+addSpace(b)+"; if the disk is too small or has failed, "+replaceDisk(n, b))
 		case free > 0 && free/(free+used) < minFreeFraction:
-			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), freeSpace+"; if the disk is too small, "+replaceDisk(n, b))
+			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), freeSpace+addSpace(b)+"; if the disk is too small, "+replaceDisk(n, b))
 			// Each halving of the free space is a further risk.
 			e.mayAccept(gradedRisks("nearly full "+b.ID.String(), int(math.Log2(minFreeFraction*(free+used)/free)))...)
 		}
@@ -144,9 +146,20 @@ const speedUpScrub = "raise or remove rate under [scrub] in foci.toml; if no rat
 // freeSpace is the remedy for a disk that is full or nearly full.
 const freeSpace = "delete objects with foci rm KEY, then run foci gc --wait"
 
+// addSpace continues the remedy for a full disk with the choices that automatic placement offers.
+func addSpace(b *client.BackendReport) (remedy string) {
+	if b.Growth.Limited {
+		remedy = "; or raise the disk's limit with foci backend limit " + b.DiskID.Short() + " SIZE"
+	}
+	if b.Group == 0 {
+		remedy += "; or add disks (for the best place, see foci status)"
+	}
+	return remedy
+}
+
 // replaceDisk returns the remedy that moves a backend's data to another disk of the same node.
 func replaceDisk(n *client.NodeStatus, b *client.BackendReport) string {
-	return fmt.Sprintf("add another disk with foci backend add %s --group %d --dir DIR --wait, then run foci backend remove %s", n.Name, b.Group, b.ID.Short())
+	return fmt.Sprintf("add another disk with foci backend add %s %s, then run foci backend remove %s", n.Name, addFlags(b.Group), b.ID.Short())
 }
 
 func (e *examination) files(n *client.NodeStatus) {

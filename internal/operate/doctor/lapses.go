@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"math/bits"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/remote/job"
 )
 
@@ -74,20 +76,22 @@ func (e *examination) outOfSync(nodes []client.NodeStatus, l *client.LayoutStatu
 		}
 	}
 	// A comparison waits for all missed writes of the other group, so one absent disk delays its whole group.
+	// From 0.7.0 on, and thus in every automatic cluster, it waits only for the writes that the other backend has missed.
 	incomplete := map[foci.Group]bool{}
 	for i := range l.Backends {
-		if b := &l.Backends[i]; working[b.ID].uptime < maxUnsynced {
+		if b := &l.Backends[i]; !l.Automatic && working[b.ID].uptime < maxUnsynced {
 			incomplete[b.Group] = true
 		}
 	}
 	var worst time.Duration
 	var pair string
+	disks := topology.DiskIDs(l)
 	for i := range nodes {
 		if nodes[i].Node == nil {
 			continue
 		}
 		s := &nodes[i].Node.OldestSync
-		own, other := working[s.Backend], working[s.With]
+		own, other := working[cmp.Or(disks[s.Backend], s.Backend)], working[cmp.Or(disks[s.With], s.With)]
 		if incomplete[other.group] {
 			continue
 		}

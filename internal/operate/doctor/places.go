@@ -42,8 +42,14 @@ func Places(l *layout.Snapshot, places layout.Places) (found []Finding) {
 		}
 		return found
 	}
-	moves := topology.PlanSpread(l, places)
+	var moves []topology.NodeMove
+	if !l.IsAutomatic() {
+		moves = topology.PlanSpread(l, places)
+	}
 	for _, p := range topology.UsedPlacements(l) {
+		if isPlanned(l, p.Groups) {
+			continue
+		}
 		t := p.ToleranceOn(l.Ring, layout.Health{Places: places})
 		canImprove := slices.ContainsFunc(moves, func(m topology.NodeMove) bool { return slices.Contains(p.Groups, m.From) })
 		switch {
@@ -85,6 +91,8 @@ func crowdedPlace(l *layout.Snapshot, kind Kind, p topology.UsedPlacement, domai
 	switch {
 	case len(l.Reservations()) > 0:
 		f.Remedy = "the correction has begun: wait for it with foci layout spread --wait"
+	case l.IsAutomatic():
+		f.Remedy = "move a node to another " + place + ", or give the bucket a number of replicas instead of its own groups: see foci help bucket set"
 	case !canImprove:
 		f.Remedy = "move a node to another " + place + " or add a node there, and then run foci layout spread; if the names are wrong, correct the setting " + place
 	}

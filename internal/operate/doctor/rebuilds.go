@@ -13,15 +13,25 @@ import (
 // NoRebuild is the kind of finding for a working disk that healing could not rebuild after a failure.
 const NoRebuild Kind = "no rebuild"
 
+const (
+	whyNoSpare = "without a spare disk, healing has nowhere to rebuild a failed disk"
+	whyNoCopy  = "a failed disk is not rebuilt, because a bucket has too few copies on other disks"
+)
+
 // Rebuilds returns a finding for each group that has outgrown its room for a rebuild. The groups that were set up
 // without a spare disk share a note, and so do the groups that hold the only copy of a bucket.
 func Rebuilds(s *client.HealingStatus) (found []Finding) {
 	var noSpare, noCopy []foci.Group
 	for _, g := range s.Gaps {
-		switch healing.Reason(g.Reason) {
-		case healing.NoTarget, healing.LessTolerance:
+		reason := healing.Reason(g.Reason)
+		switch lacksDisk := reason == healing.NoTarget || reason == healing.LessTolerance; {
+		case g.Group == 0 && lacksDisk:
+			found = append(found, Finding{Kind: NoRebuild, Thing: "cluster", Why: whyNoSpare, Remedy: "preferably on another machine, " + addRoom("NODE", addFlags(0)), Note: true})
+		case g.Group == 0 && reason == healing.NoSources:
+			found = append(found, Finding{Kind: NoRebuild, Thing: "cluster", Why: whyNoCopy, Remedy: "give each bucket several replicas: see foci bucket ls", Note: true})
+		case lacksDisk:
 			noSpare = append(noSpare, g.Group)
-		case healing.NoSources:
+		case reason == healing.NoSources:
 			noCopy = append(noCopy, g.Group)
 		default:
 			found = append(found, outgrownGroup(g))
@@ -36,15 +46,14 @@ func Rebuilds(s *client.HealingStatus) (found []Finding) {
 			found = append(found, Finding{Kind: NoRebuild, Thing: thing + layout.GroupList(groups), Why: why, Remedy: remedy, Note: true})
 		}
 	}
-	note(noSpare, "without a spare disk, healing has nowhere to rebuild a failed disk",
-		"on a machine that has no other group, "+addRoom("NODE", "GROUP"))
-	note(noCopy, "a failed disk is not rebuilt, because a bucket has too few copies on other disks",
-		"store each bucket in several groups that share no disk: see foci bucket ls")
+	note(noSpare, whyNoSpare, "on a machine that has no other group, "+addRoom("NODE", "--group GROUP --dir DIR --wait"))
+	note(noCopy, whyNoCopy, "store each bucket in several groups that share no disk: see foci bucket ls")
 	return found
 }
 
 func outgrownGroup(g client.HealingGap) Finding {
-	thing, remedy := fmt.Sprint("group ", g.Group), addRoom(g.Node, fmt.Sprint(g.Group))
+	thing, _ := ownerOf(g.Group)
+	remedy := addRoom(g.Node, addFlags(g.Group))
 	if g.Excess > 0 {
 		remedy += fmt.Sprintf("; or delete at least %.0f%% of the data, and free its space with foci gc --wait", math.Ceil(100*g.Excess))
 	}
@@ -54,6 +63,6 @@ func outgrownGroup(g client.HealingGap) Finding {
 	}
 }
 
-func addRoom(node, group string) string {
-	return fmt.Sprintf("add a spare disk with foci backend add %s --group %s --dir DIR --wait", node, group)
+func addRoom(node, flags string) string {
+	return fmt.Sprintf("add a spare disk with foci backend add %s %s", node, flags)
 }

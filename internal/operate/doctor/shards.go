@@ -44,6 +44,9 @@ func (p *placement) crowdedNodes() (found []Finding) {
 	}
 	for _, names := range slices.SortedFunc(maps.Values(alike), slices.Compare) {
 		s := p.SchemeOf(names[0])
+		if isPlanned(p.Snapshot, s.Groups) && !p.hasOneStorageNode() {
+			continue
+		}
 		for i := range p.Nodes {
 			held := slices.DeleteFunc(slices.Clone(s.Groups), func(g foci.Group) bool { return !slices.Contains(p.nodesOf[g], p.Nodes[i].ID) })
 			if tolerated := len(s.Groups) - foci.Quorum.Need(len(s.Groups)); len(held) > tolerated {

@@ -12,7 +12,7 @@ import (
 // needs those records, so that disk's failure would defeat the redundancy of the buckets.
 func (p *placement) fragileUsers() []Finding {
 	defaults := p.TargetOf("").Groups
-	if len(defaults) >= safeGroups {
+	if len(defaults) >= safeGroups || isPlanned(p.Snapshot, defaults) {
 		return nil
 	}
 	safer := p.saferGroups()

@@ -2,10 +2,13 @@ package topology
 
 import (
 	"cmp"
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
@@ -114,4 +117,54 @@ func DisksOf(l *client.LayoutStatus, nodes []client.NodeStatus) (disks []Backend
 		disks = append(disks, BackendStatusOf(&b, &byDisk, nodes))
 	}
 	return disks
+}
+
+// ReportsByID returns the reports of the backends on the nodes that have responded.
+func ReportsByID(nodes []client.NodeStatus) map[foci.BackendID]*client.BackendReport {
+	all := map[foci.BackendID]*client.BackendReport{}
+	for i := range nodes {
+		if n := nodes[i].Node; n != nil {
+			for j := range n.Backends {
+				all[n.Backends[j].ID] = &n.Backends[j]
+			}
+		}
+	}
+	return all
+}
+
+// Volume identifies the space that some backends share: a file system, or the limit of one disk.
+type Volume struct {
+	Device uint64
+	Disk   foci.BackendID // Disk is zero unless the disk has a limit.
+}
+
+// VolumeOf returns the volume of a backend that is served.
+func VolumeOf(b *client.BackendReport) Volume {
+	if b.Growth.Limited {
+		return Volume{b.Growth.Device, b.DiskID}
+	}
+	return Volume{Device: b.Growth.Device}
+}
+
+// KnownPlaces is like [PlacesOf], and adds the recorded places of the nodes that are down.
+func KnownPlaces(l *layout.Snapshot, nodes []client.NodeStatus) layout.Places {
+	places := l.RecordedPlaces()
+	maps.Copy(places, PlacesOf(nodes))
+	return places
+}
+
+// RedundancyText returns a phrase such as "3 replicas" or "code 4+2".
+func RedundancyText(p layout.Placement) string {
+	if p.IsCoded() {
+		return fmt.Sprint("code ", p.Code)
+	}
+	return display.Plural(len(p.Groups), "replica")
+}
+
+// FirstOf returns at most n texts, followed by a text that counts the others.
+func FirstOf(texts []string, n int) []string {
+	if len(texts) <= n {
+		return texts
+	}
+	return append(texts[:n:n], fmt.Sprintf("and %d more", len(texts)-n))
 }

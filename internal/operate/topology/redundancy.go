@@ -62,7 +62,7 @@ func RedundancyProblems(bucket string, r *client.Redundancy) (problems []string)
 	if r.LostRecords > 0 || r.ObjectTolerance.Disks < 0 {
 		problems = append(problems, "some objects cannot be read at the moment: list them with foci bucket check "+bucket)
 	} else if r.Tolerance.Disks < 0 {
-		problems = append(problems, "S3 is unavailable, because the default groups, which store the users and settings, have no quorum: see foci node ls")
+		problems = append(problems, "S3 is unavailable, because the users and settings have no quorum: see foci node ls")
 	}
 	if r.MissingShards > 0 {
 		problems = append(problems, fmt.Sprintf("%s must be rebuilt: see foci repair status", display.Plural(int(r.MissingShards), "missing shard")))

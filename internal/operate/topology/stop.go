@@ -50,12 +50,7 @@ func (v *StopVerdict) Why() string {
 	return shortList(v.Reasons) + ", because " + shortList(v.WaitFor)
 }
 
-func shortList(texts []string) string {
-	if len(texts) > maxListed {
-		return fmt.Sprintf("%s; and %d more", strings.Join(texts[:maxListed], "; "), len(texts)-maxListed)
-	}
-	return strings.Join(texts, "; ")
-}
+func shortList(texts []string) string { return strings.Join(FirstOf(texts, maxListed), "; ") }
 
 // A handicap is a condition that keeps a backend from standing in for another backend.
 type handicap uint8

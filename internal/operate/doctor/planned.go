@@ -1,0 +1,175 @@
+package doctor
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+// OldClient is the kind of finding for connected clients that count complete groups instead of token ranges.
+const OldClient Kind = "old client"
+
+// isPlanned reports whether automatic placement chooses the disks of all the groups.
+func isPlanned(l *layout.Snapshot, groups []foci.Group) bool {
+	return l.IsAutomatic() && !slices.ContainsFunc(groups, func(g foci.Group) bool { return !l.IsPlannedGroup(g) })
+}
+
+// addFlags returns the flags that add a disk to a group. Group 0 stands for automatic placement.
+func addFlags(g foci.Group) string {
+	if g == 0 {
+		return "--dir DIR --wait"
+	}
+	return fmt.Sprintf("--group %d --dir DIR --wait", g)
+}
+
+// hardware describes the disks on which the planner can place data.
+type hardware struct {
+	*layout.Snapshot
+	places   layout.Places
+	disks    int
+	machines map[layout.Domain]bool
+}
+
+// Planned finds the automatically placed buckets that have too few replicas, or that depend on one machine or zone.
+// While the placement is not final, the moves may still end such a dependence, so it is only a note. [Healing] reports
+// a placement that is stuck.
+func Planned(l *layout.Snapshot, nodes []client.NodeStatus, isFinal bool) (found []Finding) {
+	if !l.IsAutomatic() {
+		return nil
+	}
+	h := hardware{Snapshot: l, places: topology.KnownPlaces(l, nodes), machines: map[layout.Domain]bool{}}
+	for i := range l.Backends {
+		if b := &l.Backends[i]; b.IsMain() && !b.Leaving {
+			h.disks++
+			h.machines[h.places.MachineOf(b.Node)] = true
+		}
+	}
+	all := topology.UsedPlacements(l)
+	hasSaferBucket := slices.ContainsFunc(all, func(p topology.UsedPlacement) bool { return len(p.Groups) >= safeGroups })
+	for _, p := range all {
+		var f *Finding
+		switch {
+		case !isPlanned(l, p.Groups):
+		case p.Bucket == "" && len(p.Groups) < l.Automatic.Replicas:
+			f = h.missingReplicas(len(p.Groups))
+		case len(p.Groups) >= safeGroups:
+			f = h.crowding(p, isFinal && len(l.Moves) == 0)
+		case len(h.machines) >= safeGroups, p.Bucket == "" && hasSaferBucket:
+			f = h.fewReplicas(p)
+		}
+		if f == nil {
+			continue
+		}
+		f.Thing = topology.Subject(true, p.Bucket)
+		if p.IsAccepted {
+			f.markBucketAccepted(p.Bucket)
+		}
+		found = append(found, *f)
+	}
+	return found
+}
+
+// missingReplicas describes default replicas that the operator has asked for, and that do not exist.
+func (h *hardware) missingReplicas(have int) *Finding {
+	want := h.Automatic.Replicas
+	f := &Finding{Kind: Redundancy, Why: fmt.Sprintf("objects, users and settings have %d of %d replicas", have, want)}
+	if h.disks >= want {
+		f.Note, f.Remedy = true, "the cluster adds the replicas by itself: see foci layout placement"
+		return f
+	}
+	f.Why += ", because each replica needs its own disk"
+	f.Remedy = fmt.Sprintf("add %s, preferably on other machines, each with foci backend add NODE %s", display.Plural(want-h.disks, "disk"), addFlags(0))
+	if h.DefaultErasure == nil {
+		f.Remedy += fmt.Sprintf("; to keep the present number, run foci layout replicas %d", have)
+	}
+	f.Risks = gradedRisks(fmt.Sprintf("fewer than %d replicas", want), want-have)
+	f.Note = len(h.Backends) == 1 // A cluster on a single disk is deliberate.
+	return f
+}
+
+// fewReplicas describes buckets that have one or two replicas, although the disks allow three.
+func (h *hardware) fewReplicas(p topology.UsedPlacement) *Finding {
+	f := &Finding{
+		Kind: Redundancy, Why: "with " + topology.RedundancyText(p.Placement) + ", the outage of one disk stops reads and writes",
+		Remedy: "store three replicas with foci layout replicas 3 --wait", Risks: diskRisks(p.Bucket, len(p.Groups)),
+	}
+	if len(p.Groups) == 1 {
+		f.Why += ", and the loss of that disk loses objects"
+	}
+	if p.Bucket == "" {
+		return f
+	}
+	f.Remedy = "store three replicas with foci bucket set " + p.Bucket + " --replicas 3 --wait"
+	for name, b := range h.Buckets { // An acceptance must not hide a later bucket.
+		if !b.Removed && !b.LowRedundancyAccepted && h.TargetOf(name).Equal(p.Placement) {
+			f.Risks = append(f.Risks, diskRisks(name, len(p.Groups))...)
+		}
+	}
+	return f
+}
+
+// crowding returns a finding if some token range of a placement depends on one of several machines or zones, or nil.
+func (h *hardware) crowding(p topology.UsedPlacement, isFinal bool) *Finding {
+	t := p.ToleranceOn(h.Ring, layout.Health{Places: h.places})
+	f, place, losesData := &Finding{Kind: CrowdedMachine}, "machine", t.DataMachines == 0
+	switch {
+	case len(h.machines) < 2:
+		return nil
+	case t.Machines == 0 || losesData:
+		f.Note = len(h.machines) < safeGroups && t.Nodes == 0 && !losesData // Two nodes can do no better.
+	case t.Zones == 0:
+		f.Kind, f.Note, place, losesData = CrowdedZone, true, "zone", t.DataZones == 0
+	default:
+		return nil
+	}
+	redundancy := topology.RedundancyText(p.Placement)
+	f.Why = "with " + redundancy + ", the outage of one " + place + " stops reads and writes"
+	if losesData {
+		f.Why += ", and the loss of that " + place + " loses objects"
+	}
+	f.Risks = failureRisks(redundancy, losesData)
+	f.Remedy = "the other " + place + "s are too few or too small: start a node for another " + place + ", and add it with foci node add ADDRESS --wait; " +
+		"if the names are wrong, correct the setting " + place
+	if !isFinal {
+		f.Note, f.Remedy = true, "wait until the data has moved: see foci layout placement"
+	}
+	return f
+}
+
+// BreaksOldClients reports whether automatic placement has put a part of a group on a machine that has another group too.
+// That machine's outage can leave too few groups complete, although every token range keeps its quorum.
+func BreaksOldClients(l *layout.Snapshot, nodes []client.NodeStatus) bool {
+	places, owners := topology.KnownPlaces(l, nodes), map[foci.Group]int{}
+	held := map[layout.Domain][]foci.Group{}
+	for i := range l.Backends {
+		if b := &l.Backends[i]; !b.Disk.IsZero() && len(b.Points) > 0 {
+			owners[b.Group]++
+			held[places.MachineOf(b.Node)] = append(held[places.MachineOf(b.Node)], b.Group)
+		}
+	}
+	for _, groups := range held {
+		if slices.Min(groups) != slices.Max(groups) && slices.ContainsFunc(groups, func(g foci.Group) bool { return owners[g] > 1 }) {
+			return true
+		}
+	}
+	return false
+}
+
+// OldClients returns the finding for the result of [topology.OldClients].
+func OldClients(names []string) []Finding {
+	if len(names) == 0 {
+		return nil
+	}
+	return []Finding{{
+		Kind: OldClient, Thing: "cluster", Risks: names,
+		Why: "listings, backups and mirrors by releases before 0.7.0 can fail while one disk or machine is down, and these clients run such a release: " +
+			strings.Join(topology.FirstOf(names, maxNamedPlaces), ", "),
+		Remedy: "upgrade these programs, gateways or mounts; for their connections, see foci mesh --json",
+	}}
+}

@@ -1,0 +1,112 @@
+package doctor
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/protocol/feature"
+)
+
+// Weights is the kind of finding for a manual group whose weights do not fit the sizes of its disks.
+const Weights Kind = "weights"
+
+const (
+	minUsableFraction = 0.8  // minUsableFraction is the part of a group's space that its weights must make usable.
+	minWeightChange   = 0.05 // minWeightChange is the smallest relative change that is worth a move.
+	maxWeightCommands = 8
+)
+
+// weighed is a backend with its part of its disk's size.
+type weighed struct {
+	*layout.Backend
+	dir  string
+	size float64
+}
+
+func (w weighed) sizePerWeight() float64 { return w.size / float64(w.Weight) }
+
+// unfitWeights finds the groups in which one disk is full long before the others. It skips a group while data moves in
+// the group, or while the size of one of its disks is unknown.
+func (p *placement) unfitWeights(nodes []client.NodeStatus) (found []Finding) {
+	reports := topology.ReportsByID(nodes)
+	skipped, load := map[foci.Group]bool{}, map[topology.Volume]float64{}
+	total := map[foci.Group]float64{}
+	for _, g := range p.unused {
+		skipped[g] = true
+	}
+	owners := slices.DeleteFunc(slices.Clone(p.Backends), func(b layout.Backend) bool { return len(b.Points) == 0 || skipped[b.Group] })
+	for _, b := range owners {
+		total[b.Group] += float64(b.Weight)
+	}
+	for _, m := range p.Moves {
+		skipped[m.Group] = true
+	}
+	// The backends on one file system fill it together, so they divide its size by their shares.
+	share := func(b *layout.Backend) float64 { return float64(b.Weight) / total[b.Group] }
+	for _, b := range owners {
+		r := cmp.Or(reports[b.ID], new(client.BackendReport))
+		skipped[b.Group] = skipped[b.Group] || r.Growth.Total == 0 || p.IsPlanned(&b) || len(p.SharedSets(b.Group, b.Group)) == 0
+		load[topology.VolumeOf(r)] += share(&b)
+	}
+	groups := map[foci.Group][]weighed{}
+	for _, b := range owners {
+		if r := reports[b.ID]; !skipped[b.Group] {
+			groups[b.Group] = append(groups[b.Group], weighed{&b, r.Dir, float64(r.Growth.Total) * share(&b) / load[topology.VolumeOf(r)]})
+		}
+	}
+	for g := range p.Ring.Groups() {
+		if len(groups[g]) > 1 {
+			found = append(found, p.weightsOf(g, groups[g])...)
+		}
+	}
+	return found
+}
+
+func (p *placement) weightsOf(g foci.Group, backends []weighed) []Finding {
+	slices.SortStableFunc(backends, func(a, b weighed) int { return cmp.Compare(b.sizePerWeight(), a.sizePerWeight()) })
+	first := backends[len(backends)-1]
+	var size, usable float64
+	for _, b := range backends {
+		size, usable = size+b.size, usable+float64(b.Weight)*first.sizePerWeight()
+	}
+	if usable >= minUsableFraction*size {
+		return nil
+	}
+	f := Finding{
+		Kind: Weights, Thing: fmt.Sprint("group ", g), Risks: gradedRisks(fmt.Sprintf("group %d fills early", g), int(math.Log2(size/usable))),
+		Why: fmt.Sprintf("the weights do not fit the sizes of the disks: writes stop at %v of %v, when %s on %s is full",
+			display.Size(usable), display.Size(size), first.dir, p.NodeName(first.Node)),
+		Remedy: weightCommands(backends, first.sizePerWeight()),
+	}
+	if !p.IsAutomatic() && p.Allows(feature.Assurance) && slices.Contains(p.GroupsOf(""), g) {
+		f.Remedy += "; or let the cluster place the data with foci layout placement automatic --wait"
+	}
+	return []Finding{f}
+}
+
+// weightCommands returns the commands that give each backend one unit of weight for a number of bytes. With the unit of
+// the fullest disk, the commands only raise weights, and no step makes a disk fuller than that disk is.
+func weightCommands(backends []weighed, unit float64) string {
+	for _, b := range backends {
+		unit = max(unit, b.size/ring.MaxWeight)
+	}
+	var commands []string
+	for _, b := range backends {
+		if weight := max(1, math.Round(b.size/unit)); math.Abs(weight/float64(b.Weight)-1) > minWeightChange {
+			commands = append(commands, fmt.Sprintf("run foci backend weight %s %.0f --wait", b.ID.Short(), weight))
+		}
+	}
+	if len(commands) > maxWeightCommands {
+		commands = append(commands[:maxWeightCommands], "see foci doctor for the other disks")
+	}
+	return cmp.Or(strings.Join(commands, ", then "), "give the disks higher weights, in proportion to their sizes")
+}
