@@ -44,8 +44,12 @@ func (h *meshHandlers) poll(ctx context.Context) (*meshview.Graph, error) {
 	}
 	var members []meshview.Member
 	for _, r := range reports {
+		groups := nodes[r.ID].Groups
+		if len(groups) > 0 && h.monitor.peer.Layout().IsAutomatic() {
+			groups = []foci.Group{meshview.Automatic}
+		}
 		if !r.Self {
-			members = append(members, meshview.Member{ID: r.ID, Name: r.Name, Groups: nodes[r.ID].Groups, Report: r.Is, Error: r.Error})
+			members = append(members, meshview.Member{ID: r.ID, Name: r.Name, Groups: groups, Report: r.Is, Error: r.Error})
 		}
 	}
 	h.last = meshview.Build(h.last, members, began)

@@ -78,7 +78,7 @@ type nodeRow struct {
 	Problems []string
 }
 
-// diskRow describes a backend.
+// diskRow describes a disk. Its group is 0 if the disk is placed automatically.
 type diskRow struct {
 	client.LayoutBackend
 	State  healthState
@@ -98,15 +98,14 @@ func (d diskRow) Fullness() float64 {
 	return float64(d.Report.LogBytes) / float64(max(1, d.Report.LogBytes+d.Report.Free))
 }
 
-func newNodeRow(n *client.NodeStatus, l *client.LayoutStatus) nodeRow {
+func newNodeRow(n *client.NodeStatus, l *client.LayoutStatus, disks []topology.BackendStatus) nodeRow {
 	row := nodeRow{NodeStatus: *n, State: healthState(topology.NodeState(n))}
 	row.Leaving = slices.ContainsFunc(l.Nodes, func(m client.LayoutNode) bool { return m.ID == n.ID && m.Leaving })
 	if i := slices.IndexFunc(l.Keepers, func(k client.KeeperStatus) bool { return k.ID == n.ID }); i >= 0 {
 		row.Keeper = topology.KeeperState(&l.Keepers[i])
 	}
-	for _, b := range l.AllBackends() {
-		if b.Node == n.ID {
-			s := topology.BackendStatusOf(&b, l, []client.NodeStatus{*n})
+	for i := range disks {
+		if s := &disks[i]; s.Node == n.ID {
 			row.Disks = append(row.Disks, diskRow{s.LayoutBackend, healthState(s.State), s.Report})
 		}
 	}
@@ -134,8 +133,8 @@ type clusterView struct {
 	Guests []client.NodeStatus
 	Moves  []moveRow
 
-	NodesUp, DisksUp, KeepersUp, Groups int
-	Stored                              uint64
+	NodesUp, Disks, DisksUp, KeepersUp, Groups int
+	Stored                                     uint64
 }
 
 // cluster describes the cluster from the monitor's readings.
@@ -149,13 +148,17 @@ func (h *nodeHandlers) cluster(ctx context.Context) *clusterView {
 	} else if v.Frozen == nil {
 		v.Frozen = topology.CheckKeepers(v.Layout)
 	}
-	for i := range nodes.Value {
-		row := newNodeRow(&nodes.Value[i], v.Layout)
+	disks := topology.DisksOf(v.Layout, nodes.Value)
+	for _, n := range topology.ByDisk(v.Layout.Automatic, nodes.Value) {
+		row := newNodeRow(&n, v.Layout, disks)
 		v.Nodes = append(v.Nodes, row)
 		if row.Up {
 			v.NodesUp++
 		}
 		for _, d := range row.Disks {
+			if d.Healing != client.BackendVacant {
+				v.Disks++
+			}
 			if d.Report != nil {
 				v.Stored += d.Report.LogBytes
 			}
@@ -169,8 +172,23 @@ func (h *nodeHandlers) cluster(ctx context.Context) *clusterView {
 			v.KeepersUp++
 		}
 	}
-	v.Groups, v.Moves = len(layoutGroups(v.Layout)), moveRows(v.Layout, v.Nodes)
+	v.Groups, v.Moves = len(layoutGroups(v.Layout)), moveRows(v.Layout, nodes.Value)
 	return v
+}
+
+// changeRow describes a change of groups or a conversion.
+type changeRow struct {
+	client.GroupChange
+	Automatic bool
+	Disks     map[foci.BackendID]foci.BackendID // Disks holds the disk of each backend.
+}
+
+// Changes returns the running changes of groups and conversions.
+func (v *clusterView) Changes() (rows []changeRow) {
+	for _, c := range v.Layout.Changes() {
+		rows = append(rows, changeRow{c, v.Layout.Automatic, topology.DiskIDs(v.Layout)})
+	}
+	return rows
 }
 
 // layoutGroups returns the groups that have a backend, in order.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -45,28 +46,28 @@ const (
 type changeTexts struct{ Title, Button, About, Done string }
 
 var changeOps = map[string]changeTexts{
-	opAddNode: {"Add %s", "Add node", "A running node joins the layout. With a disk, it takes over a share of that disk's group.", "Added %s."},
-	opAddDisk: {"Add a disk to %s", "Add disk", "The new disk takes over a share of its group's objects, in proportion to its weight.", "Added a disk to %s."},
+	opAddNode: {"Add %s", "Add node", "A running node joins the layout. With a disk, it takes over a share of the objects.", "Added %s."},
+	opAddDisk: {"Add a disk to %s", "Add disk", "The new disk takes over a share of the objects.", "Added a disk to %s."},
 	opDrainNode: {
-		"Drain %s", "Drain node", "The node's objects move to the other disks of their groups, and its disks are removed. The node stays in the layout.",
+		"Drain %s", "Drain node", "The node's objects move to other disks, and its disks are removed. The node stays in the layout.",
 		"Started to drain %s.",
 	},
 	opRemoveNode: {
-		"Remove %s", "Remove node", "The node's objects move to other disks, and then the node leaves the layout. If the node is down, the objects are copied from the other groups.",
+		"Remove %s", "Remove node", "The node's objects move to other disks, and then the node leaves the layout. If the node is down, the objects are copied from the other replicas.",
 		"Started to remove %s. You can stop the node once this page stops listing it.",
 	},
 	opRemoveDisk: {
-		"Remove %s", "Remove disk", "The disk's objects move to the other disks of its group. If the disk has failed, the objects are copied from the other groups.",
+		"Remove %s", "Remove disk", "The disk's objects move to other disks. If the disk has failed, the objects are copied from the other replicas.",
 		"Started to remove %s. You can delete its directory once this page stops listing the disk.",
 	},
 }
 
 // changeForm holds the fields that describe a layout change.
-type changeForm struct{ Op, Target, Name, Group, Dir, Weight string }
+type changeForm struct{ Op, Target, Name, Group, Dir, Weight, Limit string }
 
 func readChangeForm(v url.Values) (changeForm, error) {
 	get := func(name string) string { return strings.TrimSpace(v.Get(name)) }
-	f := changeForm{get("op"), get("target"), get("name"), get("group"), get("dir"), get("weight")}
+	f := changeForm{get("op"), get("target"), get("name"), get("group"), get("dir"), get("weight"), get("limit")}
 	if _, ok := changeOps[f.Op]; !ok {
 		return f, invalidf("%.80q is not a layout change that the console can make", f.Op)
 	}
@@ -75,7 +76,7 @@ func readChangeForm(v url.Values) (changeForm, error) {
 
 // URL returns the address of the preview. The form that applies the change posts to the same address.
 func (f changeForm) URL() string {
-	return link("/nodes/change", "op", f.Op, "target", f.Target, "name", f.Name, "group", f.Group, "dir", f.Dir, "weight", f.Weight, "preview", "yes")
+	return link("/nodes/change", "op", f.Op, "target", f.Target, "name", f.Name, "group", f.Group, "dir", f.Dir, "weight", f.Weight, "limit", f.Limit, "preview", "yes")
 }
 
 // Adds reports whether the change adds a node or a disk, and therefore has settings.
@@ -95,7 +96,10 @@ func (f changeForm) disk() (d topology.Disk, err error) {
 			return d, invalidf("weight %.80q: %w", f.Weight, err)
 		}
 	}
-	return d, nil
+	if f.Limit != "" {
+		d.Limit, err = layout.ParseLimit(f.Limit)
+	}
+	return d, err
 }
 
 // request builds the change for the layout l, and binds it to the epoch of l.
@@ -174,7 +178,8 @@ type planView struct {
 	Transfers      []transferRow
 	Objects, Bytes uint64
 	Duration       time.Duration
-	Impact         *client.LayoutImpact // Impact is nil if the node's release does not compute it.
+	Impact         *client.LayoutImpact  // Impact is nil if the node's release does not compute it.
+	Planned        *client.PlannedImpact // Planned is nil unless automatic placement carries the change out.
 	Warnings       []string
 	Risky          bool // Risky reports whether the change lowers the redundancy or overfills a disk.
 }
@@ -187,6 +192,10 @@ type transferRow struct {
 func newPlanView(l *client.LayoutStatus, q *topology.Request, plan *client.LayoutPlan) *planView {
 	v := &planView{Removes: q.Warning != "", Duration: topology.EstimateDuration(l, plan)}
 	v.Impact, v.Warnings, v.Risky = plan.Impact, topology.ImpactWarnings(plan.Impact), topology.NeedsConfirmation(plan.Impact)
+	if v.Impact != nil && v.Impact.Planned != nil {
+		v.Planned = v.Impact.Planned
+		return v
+	}
 	v.NewGroup = len(q.AddBackends) > 0 && !slices.Contains(layoutGroups(l), q.AddBackends[0].Group)
 	for _, t := range plan.Transfers {
 		row := transferRow{t, topology.BackendName(l, t.From), topology.BackendName(l, t.To)}
@@ -276,6 +285,8 @@ func (h *layoutHandlers) apply(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
+	// The form has this field only if its preview has warned. If the warning is due only now, the nodes refuse the change.
+	q.AcceptLower = l.Automatic && r.PostForm.Get("lower") == "yes"
 	_, err = h.client.ChangeLayout(ctx, &q.LayoutChange)
 	switch {
 	case err != nil && foci.KindOf(err) == foci.PreconditionFailed:

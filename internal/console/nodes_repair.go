@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -27,17 +28,19 @@ func (m moveRow) Progress() float64 { return min(float64(m.Objects)/float64(m.To
 
 // moveRows estimates the size of each transfer from the backends that receive nothing, preferring those
 // of the same group. If the group's disk is down or lost, only the other groups can supply an estimate.
-func moveRows(l *client.LayoutStatus, nodes []nodeRow) (rows []moveRow) {
+// In an automatic cluster, the transfers to one disk share a row, whose group is 0.
+func moveRows(l *client.LayoutStatus, nodes []client.NodeStatus) (rows []moveRow) {
 	const anyGroup = 0
 	objects, shares := map[foci.Group]float64{}, map[foci.Group]float64{}
-	for i := range nodes {
-		for _, d := range nodes[i].Disks {
-			if d.State != "up" {
-				continue
-			}
-			for _, g := range []foci.Group{d.Group, anyGroup} {
-				objects[g] += float64(d.Report.Objects)
-				shares[g] += d.Share
+	reports, disks, rowOf := topology.ReportsByID(nodes), topology.DiskIDs(l), map[foci.BackendID]int{}
+	for _, m := range l.Moves {
+		delete(reports, m.Backend)
+	}
+	for _, b := range l.Backends {
+		if r := reports[b.ID]; r != nil && r.NotReady == "" {
+			for _, g := range []foci.Group{b.Group, anyGroup} {
+				objects[g] += float64(r.Objects)
+				shares[g] += b.Share
 			}
 		}
 	}
@@ -49,6 +52,15 @@ func moveRows(l *client.LayoutStatus, nodes []nodeRow) (rows []moveRow) {
 		if shares[g] > 0 {
 			row.Total = int64(objects[g] / shares[g] * m.Share)
 		}
+		if l.Automatic {
+			row.Backend, row.Group = disks[m.Backend], 0
+		}
+		if at, known := rowOf[row.Backend]; known {
+			first := &rows[at]
+			first.Objects, first.Total, first.Why = first.Objects+row.Objects, first.Total+row.Total, cmp.Or(first.Why, row.Why)
+			continue
+		}
+		rowOf[row.Backend] = len(rows)
 		rows = append(rows, row)
 	}
 	return rows
@@ -57,7 +69,8 @@ func moveRows(l *client.LayoutStatus, nodes []nodeRow) (rows []moveRow) {
 // comparisonRow is the latest comparison of a pair of backends.
 type comparisonRow struct {
 	client.ComparisonReport
-	Node string
+	Node           string
+	Disk, WithDisk foci.BackendID
 }
 
 // InSync reports whether the latest comparison found no difference.
@@ -87,13 +100,15 @@ func (h *nodeHandlers) repair(ctx context.Context, _ url.Values) (any, error) {
 	reports := h.comparisons.get(ctx)
 	v.Comparing, v.Silent = reports.Loading(), silentNodes(reports.Value)
 	var behind, inSync []comparisonRow
+	disks := topology.DiskIDs(v.Layout)
 	for _, node := range reports.Value {
 		if node.Is == nil {
 			continue
 		}
 		for _, report := range *node.Is {
 			v.Repaired += report.Repaired
-			if row := (comparisonRow{report, node.Name}); row.InSync() {
+			row := comparisonRow{report, node.Name, cmp.Or(disks[report.Backend], report.Backend), cmp.Or(disks[report.With], report.With)}
+			if row.InSync() {
 				inSync = append(inSync, row)
 			} else {
 				behind = append(behind, row)

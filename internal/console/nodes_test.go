@@ -197,11 +197,16 @@ func TestNodePages(t *testing.T) {
 }
 
 func TestMoveProgress(t *testing.T) {
-	disk := func(g foci.Group, state healthState, share float64, objects uint64) diskRow {
-		return diskRow{client.LayoutBackend{Group: g, Share: share}, state, &client.BackendReport{Objects: objects}}
+	l := &client.LayoutStatus{
+		Backends: []client.LayoutBackend{{Group: 1, Share: 1}, {Group: 1}, {Group: 2, Share: 1}, {Group: 3, Share: 1}},
+		Moves:    []client.MoveReport{{Backend: foci.BackendID{2}, Group: 1, Share: 0.5, Objects: 100}, {Group: 3, Share: 1, Objects: 2500}},
 	}
-	nodes := []nodeRow{{Disks: []diskRow{disk(1, "up", 1, 1000), disk(1, "copying", 0, 100), disk(2, "up", 1, 3000), {State: "down"}}}}
-	rows := moveRows(&client.LayoutStatus{Moves: []client.MoveReport{{Group: 1, Share: 0.5, Objects: 100}, {Group: 3, Share: 1, Objects: 2500}}}, nodes)
+	n := new(client.NodeReport)
+	for i, objects := range []uint64{1000, 100, 3000} { // The last backend is down.
+		l.Backends[i].ID[0] = byte(i + 1)
+		n.Backends = append(n.Backends, client.BackendReport{ID: l.Backends[i].ID, Objects: objects})
+	}
+	rows := moveRows(l, []client.NodeStatus{{Node: n}})
 	if m := rows[0]; m.Total != 500 || m.Progress() != 0.2 {
 		t.Errorf("a move within a group: %v of %d, want 0.2 of 500", m.Progress(), m.Total)
 	}

@@ -21,6 +21,8 @@ type overview struct {
 	Groups  []groupState
 	Moves   int
 	Regroup *layout.Regroup
+	// Automatic reports that the page shows machines instead of groups.
+	Automatic bool
 
 	// Summary is the result of foci status.
 	Summary *checkup.Summary
@@ -63,7 +65,7 @@ func (h *overviewHandlers) overview(ctx context.Context) *overview {
 		h.monitor.layout.demand()
 	}
 	nodes, l := h.monitor.nodes.get(ctx), h.monitor.peer.Layout()
-	o := &overview{Loading: nodes.Loading(), Cluster: l.Cluster, Epoch: l.Epoch, Moves: len(l.Moves), Regroup: l.Regroup}
+	o := &overview{Loading: nodes.Loading(), Cluster: l.Cluster, Epoch: l.Epoch, Moves: len(l.Moves), Regroup: l.Regroup, Automatic: l.IsAutomatic()}
 	if o.Loading {
 		return o
 	}
@@ -72,7 +74,10 @@ func (h *overviewHandlers) overview(ctx context.Context) *overview {
 	o.Diagnosis = h.diagnose(ctx, seen)
 	o.Summary, o.Measuring = seen.Summarize(&o.Diagnosis.Diagnosis), figures.Loading()
 	o.ReadOnly = !slices.ContainsFunc(append([]string{""}, h.viewer.rights.Named()...), func(bucket string) bool { return h.viewer.rights.Allows(rights.Write, bucket) })
-	o.Groups, o.Charts = groupStates(l, nodes.Value), charts(h.monitor.history.all())
+	o.Charts = charts(h.monitor.history.all())
+	if !o.Automatic {
+		o.Groups = groupStates(l, nodes.Value)
+	}
 	return o
 }
 

@@ -68,3 +68,40 @@ func TestOwnTrouble(t *testing.T) {
 		t.Errorf("with a wrong clock: got %q", got)
 	}
 }
+
+func TestReadinessCountsByRange(t *testing.T) {
+	t.Parallel()
+	plan := &layout.Plan{Cluster: "test"}
+	for i := range 4 {
+		addr, err := route.ParseAddress(fmt.Sprintf("127.0.0.1:%d:2-0", 2000+i))
+		if err != nil {
+			t.Fatal(err)
+		}
+		plan.Nodes = append(plan.Nodes, layout.PlanNode{Name: fmt.Sprint("n", i), Addrs: []route.Address{addr}, Backends: make([]layout.PlanBackend, 1)})
+	}
+	must := func(l *layout.Layout, err error) (s *layout.Snapshot) {
+		if err == nil {
+			s, err = layout.NewSnapshot(l)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	l := must(layout.Init(plan, rand.Reader))
+	for _, n := range l.Nodes {
+		alone, others := hasQuorum(l, func(id foci.NodeID) bool { return id == n.ID }), hasQuorum(l, func(id foci.NodeID) bool { return id != n.ID })
+		if alone || !others {
+			t.Errorf("node %s alone has a quorum: %t; the other nodes have a quorum: %t", n.Name, alone, others)
+		}
+	}
+	rebuilding := must(l.EditMembers().RemoveLostNodes([]foci.NodeID{l.Nodes[3].ID}))
+	if len(rebuilding.Moves) == 0 {
+		t.Fatal("nothing is rebuilt")
+	}
+	for _, m := range rebuilding.Moves {
+		if why := ownTrouble(rebuilding, &report.NodeReport{Backends: []report.BackendReport{{ID: m.To}}}, nil); why != "" {
+			t.Errorf("a survivor is unready: %s", why)
+		}
+	}
+}

@@ -23,7 +23,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-const growthAdvice = "give the group another disk with foci backend add"
+const growthAdvice = "one more disk with foci backend add"
 
 // sizedDirs reports a size of 1 TiB and the given free space for the paths that it selects.
 type sizedDirs struct {
@@ -133,7 +133,9 @@ func (test remedyTest) endGrowth(t *testing.T) {
 	for _, line := range test.commands(found) {
 		c.foci(strings.NewReplacer("DIR", "new-disk", "KEY", "docs/large").Replace(line))
 	}
-	awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
+	awaitFindings(t, "the finding to go away", func(found []doctor.Finding) bool {
+		return noFindings(found) || len(found) == 1 && found[0].Kind == doctor.Weights // The new disk is much larger.
+	}, "-R", c.Addrs[0])
 }
 
 // secondDevice puts the directory new-disk on a device of its own.

@@ -129,6 +129,15 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	addRoomAdvice:  TestOutgrownRoomAsAdvised,
 	freeRoomAdvice: TestOutgrownRoomAsAdvised,
 
+	weightAdvice:          TestUnfitWeightsAsAdvised,
+	switchAdvice:          TestUnfitWeightsAsAdvised,
+	moreDisksAdvice:       TestAutomaticRedundancyAsAdvised,
+	keepReplicasAdvice:    TestAutomaticRedundancyAsAdvised,
+	defaultReplicasAdvice: TestAutomaticRedundancyAsAdvised,
+	bucketReplicasAdvice:  TestAutomaticRedundancyAsAdvised,
+	moreMachinesAdvice:    TestAutomaticRedundancyAsAdvised,
+	raiseLimitAdvice:      TestFullLimitAsAdvised,
+
 	doubtAdvice: TestObjectInDoubtAsAdvised,
 	blankAdvice: TestBlankDiskWaitsForHealing,
 

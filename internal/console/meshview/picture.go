@@ -89,12 +89,18 @@ type Line struct {
 // Marked reports whether the line has an icon.
 func (l Line) Marked() bool { return l.State > Active && l.State != Opening }
 
+// Automatic is the one group in which the drawings show all storage nodes of an automatic cluster.
+const Automatic = 0
+
 // GroupLabel returns the title under which the drawings show a node.
 func (n *Node) GroupLabel() string {
 	switch len(n.Groups) {
 	case 0:
 		return "Node clients"
 	case 1:
+		if n.Groups[0] == Automatic {
+			return "Nodes"
+		}
 		return fmt.Sprintf("Group %d", n.Groups[0])
 	}
 	return "Groups " + strings.ReplaceAll(strings.Trim(fmt.Sprint(n.Groups), "[]"), " ", ", ")

@@ -38,7 +38,7 @@ func healthy(t *testing.T) *Observation {
 	return o
 }
 
-func (o *Observation) adopt(t *testing.T, l *layout.Layout, err error) {
+func (o *Observation) adopt(t testing.TB, l *layout.Layout, err error) {
 	if err == nil {
 		o.Snapshot, err = layout.NewSnapshot(l)
 	}

@@ -32,6 +32,10 @@ func TestOutOfSyncIgnoresExplainedDelays(t *testing.T) {
 		if slices.ContainsFunc(found, func(f Finding) bool { return f.Kind == OutOfSync }) != (name == "") {
 			t.Errorf("%q: got %+v", name, found)
 		}
+		found = Health(nodes, &client.LayoutStatus{Automatic: true, Backends: []client.LayoutBackend{{ID: b}, {ID: neighbor}}}, now)
+		if slices.ContainsFunc(found, func(f Finding) bool { return f.Kind == OutOfSync }) != (name == "" || name == "hints wait") {
+			t.Errorf("%q with automatic placement: got %+v", name, found)
+		}
 	}
 }
 

@@ -35,32 +35,27 @@ type weighed struct {
 func (w weighed) sizePerWeight() float64 { return w.size / float64(w.Weight) }
 
 // unfitWeights finds the groups in which one disk is full long before the others. It skips a group while data moves in
-// the group, or while the size of one of its disks is unknown.
+// the group, or while the size of one of its disks is unknown. It also skips the groups that share a file system with
+// another group, because no weights of a single group are right for that disk.
 func (p *placement) unfitWeights(nodes []client.NodeStatus) (found []Finding) {
-	reports := topology.ReportsByID(nodes)
-	skipped, load := map[foci.Group]bool{}, map[topology.Volume]float64{}
-	total := map[foci.Group]float64{}
-	for _, g := range p.unused {
-		skipped[g] = true
-	}
-	owners := slices.DeleteFunc(slices.Clone(p.Backends), func(b layout.Backend) bool { return len(b.Points) == 0 || skipped[b.Group] })
-	for _, b := range owners {
-		total[b.Group] += float64(b.Weight)
-	}
+	reports, skipped := topology.ReportsByID(nodes), map[foci.Group]bool{}
 	for _, m := range p.Moves {
 		skipped[m.Group] = true
 	}
-	// The backends on one file system fill it together, so they divide its size by their shares.
-	share := func(b *layout.Backend) float64 { return float64(b.Weight) / total[b.Group] }
+	owners := slices.DeleteFunc(slices.Clone(p.Backends), func(b layout.Backend) bool { return len(b.Points) == 0 || len(p.SharedSets(b.Group, b.Group)) == 0 })
+	weights, groupOf := map[topology.Volume]float64{}, map[topology.Volume]foci.Group{}
 	for _, b := range owners {
 		r := cmp.Or(reports[b.ID], new(client.BackendReport))
-		skipped[b.Group] = skipped[b.Group] || r.Growth.Total == 0 || p.IsPlanned(&b) || len(p.SharedSets(b.Group, b.Group)) == 0
-		load[topology.VolumeOf(r)] += share(&b)
+		v := topology.VolumeOf(r)
+		weights[v], groupOf[v] = weights[v]+float64(b.Weight), cmp.Or(groupOf[v], b.Group)
+		if r.Growth.Total == 0 || p.IsPlanned(&b) || groupOf[v] != b.Group {
+			skipped[b.Group], skipped[groupOf[v]] = true, true
+		}
 	}
 	groups := map[foci.Group][]weighed{}
 	for _, b := range owners {
-		if r := reports[b.ID]; !skipped[b.Group] {
-			groups[b.Group] = append(groups[b.Group], weighed{&b, r.Dir, float64(r.Growth.Total) * share(&b) / load[topology.VolumeOf(r)]})
+		if r := reports[b.ID]; !skipped[b.Group] { // The backends on one file system divide its size by their weights.
+			groups[b.Group] = append(groups[b.Group], weighed{&b, r.Dir, float64(r.Growth.Total) * float64(b.Weight) / weights[topology.VolumeOf(r)]})
 		}
 	}
 	for g := range p.Ring.Groups() {

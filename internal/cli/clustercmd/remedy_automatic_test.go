@@ -1,0 +1,215 @@
+package clustercmd_test
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cli"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/operate/doctor"
+	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/transport/mesh"
+)
+
+const (
+	weightAdvice          = "run foci backend weight"
+	switchAdvice          = "place the data with foci layout placement"
+	moreDisksAdvice       = "each with foci backend add"
+	keepReplicasAdvice    = "present number, run foci layout replicas"
+	defaultReplicasAdvice = "store three replicas with foci layout replicas"
+	bucketReplicasAdvice  = "store three replicas with foci bucket set"
+	moreMachinesAdvice    = "and add it with foci node add"
+	raiseLimitAdvice      = "limit with foci backend limit"
+)
+
+var manualWords = regexp.MustCompile(`(?i)\b(group|weight)`)
+
+// onMachines starts an automatic cluster in which each node has one disk of 256 MiB. Each letter names a node's machine.
+func onMachines(t *testing.T, machines string) *faultyCluster {
+	c := &faultyCluster{t: t}
+	var err error
+	c.Cluster, err = testcluster.New(testcluster.Config{
+		Dir: t.TempDir(), Disks: slices.Repeat([][]int64{{256 << 20}}, len(machines)), Machines: strings.Split(machines, ""),
+		Change: func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.FillRate = true, unlimitedRate },
+	})
+	c.check(err)
+	t.Cleanup(func() { _ = c.Close() })
+	c.foci("layout placement --wait")
+	c.foci("bucket create docs")
+	c.put("docs/kept", keptContent)
+	return c
+}
+
+// followToTheEnd waits for a finding with the advice, runs its commands, and waits until no finding is left. The
+// placeholders are pairs of a word and its replacement. It returns the findings from before the commands.
+func (c *faultyCluster) followToTheEnd(advice []string, placeholders ...string) []doctor.Finding {
+	c.t.Helper()
+	test := remedyTest{advice: advice}
+	found := awaitFindings(c.t, "the finding", func(found []doctor.Finding) bool { return len(test.commands(found)) > 0 }, "-R", c.Addrs[0])
+	if c.Layout.IsAutomatic() && manualWords.MatchString(fmt.Sprint(found)) {
+		c.t.Errorf("the findings mention groups or weights: %+v", found)
+	}
+	for _, line := range test.commands(found) {
+		line = strings.NewReplacer(placeholders...).Replace(line)
+		if cmd, _, _ := cli.NewRoot(new(command.App)).Find(strings.Fields(line)); cmd.Flags().Lookup("yes") != nil {
+			line += " --yes"
+		}
+		c.foci(line)
+	}
+	if c.Layout.IsAutomatic() { // Some findings are only notes while data moves.
+		c.foci("layout placement --wait")
+	}
+	awaitFindings(c.t, "the finding to go away", noFindings, "-R", c.Addrs[0])
+	return found
+}
+
+func TestUnfitWeightsAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	for name, advice := range map[string]string{"weight": weightAdvice, "switch": switchAdvice} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			disk := newFaultyDisk()
+			disk.capacity.Store(200 << 20)
+			c := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 1, func(_ int, cfg *node.Config) {
+				cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
+				cfg.FS, cfg.KeepersNow, cfg.FillRate = secondDevice{disk}, true, unlimitedRate
+			})}
+			c.foci("backend add n1 --group 1 --dir new-disk --wait")
+			c.followToTheEnd([]string{advice})
+		})
+	}
+}
+
+func TestAutomaticRedundancyAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	for name, test := range map[string]struct{ machines, cause, advice string }{
+		"third disk":       {"aa", "", moreDisksAdvice},
+		"two replicas":     {"ab", "", keepReplicasAdvice},
+		"default replicas": {"abc", "layout replicas 2 --yes --wait", defaultReplicasAdvice},
+		"one replica":      {"abc", "bucket create scratch --replicas 1", bucketReplicasAdvice},
+		"third machine":    {"aab", "", moreMachinesAdvice},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c, address := onMachines(t, test.machines), ""
+			if test.cause != "" {
+				c.foci(test.cause)
+			}
+			if test.advice == moreMachinesAdvice {
+				address = c.join()
+			}
+			c.followToTheEnd([]string{test.advice}, "NODE", "n1", "DIR", "new-disk", "ADDRESS", address)
+		})
+	}
+}
+
+func TestFullLimitAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := onMachines(t, "a")
+	c.put("docs/large", strings.Repeat("x", 30<<20))
+	c.foci("backend limit --yes " + c.backend(0) + " 96MiB") // The reserve takes 64 MiB.
+	c.followToTheEnd([]string{raiseLimitAdvice}, "SIZE", "256MiB")
+}
+
+// sharedDisk returns the index of a node whose disk has several backends.
+func (c *faultyCluster) sharedDisk() int {
+	l := c.Nodes[0].Peer().Layout()
+	i := slices.IndexFunc(l.Nodes[1:], func(n layout.Node) bool { return len(l.BackendsOf(n.ID)) > 1 })
+	if i < 0 {
+		c.t.Fatal("no disk has several backends")
+	}
+	return i + 1
+}
+
+func TestLostDiskIsOneFinding(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	for name, advice := range map[string][]string{"refill": refillAdvice, "replace": replaceAdvice} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			c := onMachines(t, "abcd")
+			i := c.sharedDisk()
+			backends := c.Nodes[i].Status().Backends
+			c.check(c.Stop(i))
+			for j := range backends {
+				c.check(os.RemoveAll(backends[j].Dir))
+			}
+			c.check(c.Start(i))
+			c.awaitScreen("redundancy is reduced", "3 of 4 disks in service", "(1 disk out)")
+			if found := c.followToTheEnd(advice, "DIR", "new-disk --limit 256MiB"); len(found) != 1 {
+				t.Errorf("got the findings %+v, want one", found)
+			}
+		})
+	}
+}
+
+// awaitScreen waits until foci status shows all the texts, and mentions neither groups nor weights.
+func (c *faultyCluster) awaitScreen(texts ...string) {
+	c.t.Helper()
+	clitest.Until(c.t, fmt.Sprintf("a status with %q", texts), func() error {
+		_, out, _ := c.try("status", "")
+		flat := strings.Join(strings.Fields(out), " ")
+		if manualWords.MatchString(flat) || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(flat, text) }) {
+			return errors.New(out)
+		}
+		return nil
+	})
+}
+
+func TestStuckPlacementAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := onMachines(t, "abcd")
+	c.foci("healing off")
+	c.foci("backend remove --yes " + c.backend(3))
+	c.awaitScreen("WARNING")
+	c.followToTheEnd([]string{"foci healing on"})
+	c.awaitScreen("3 of 3 disks in service")
+}
+
+func TestStatusOfMachines(t *testing.T) {
+	t.Parallel()
+	c := onMachines(t, "abcd")
+	c.awaitScreen("all data is available", "4 of 4 disks in service", "% of 192MiB; d", "of 768MiB used", "fill evenly", "add next a disk on any machine")
+
+	old, err := mesh.New(mesh.Config{Cluster: "test", Role: foci.RoleTransport, Protocols: wire.Protocols{Min: 8, Max: 8}})
+	c.check(err)
+	_, err = old.Dial(t.Context(), c.Layout.Nodes[1].Addrs[0], false)
+	c.check(err)
+	awaitFindings(t, "the old client", func(found []doctor.Finding) bool {
+		return len(found) == 1 && found[0].Kind == doctor.OldClient && strings.Contains(found[0].Why, "127.0.0.1")
+	}, "-R", c.Addrs[0])
+	c.check(old.Close())
+	awaitFindings(t, "the finding to go away", noFindings, "-R", c.Addrs[0])
+
+	i := c.sharedDisk()
+	c.foci("node can-stop " + testcluster.Name(i))
+	c.check(c.Stop(i))
+	c.awaitScreen("all data is available, but redundancy is reduced", "3 of 4 disks in service", "abcd"[i:i+1]+" down")
+	if status, out, errs := c.try("node can-stop n1", ""); status == command.StatusDone || manualWords.MatchString(out+errs) {
+		t.Errorf("foci node can-stop: status %d: %s%s", status, out, errs)
+	}
+	var s checkup.Summary
+	_, out, _ := c.try("status --json", "")
+	c.check(json.Unmarshal([]byte(out), &s))
+	if len(s.Machines) != 4 || s.Machines[i].Up || len(s.Machines[i].Disks) != 1 || s.Placement.Replicas != 3 {
+		t.Errorf("foci status --json printed %s", out)
+	}
+}
