@@ -27,7 +27,7 @@ func TestAutomaticClusterNeedsNoGroups(t *testing.T) {
 	tags, words := regexp.MustCompile(`<[^>]*>`), regexp.MustCompile(`(?i).*\b(group|weight).*`)
 	see := func(path string, texts ...string) string {
 		t.Helper()
-		body := f.await(t, path, texts...).body
+		body := f.await(t, path, texts...).Body
 		if line := words.FindString(tags.ReplaceAllString(body, " ")); line != "" {
 			t.Errorf("%s says %q", path, line)
 		}
