@@ -6,6 +6,9 @@
 // whether an action is possible and safe on the ring. Package healplan implements the planner for a layout, and
 // is the only caller of the machine.
 //
+// In an automatic cluster, the machine also decides when the placement of the data may advance. A disk is then its main
+// backend, and has an extra backend for each further group. The backends of such a disk are called planned.
+//
 // The package has no goroutines, locks or clock. The caller does the following, in order:
 //
 //  1. Call [New] in every process that may have to decide, so that the delays survive a change of the deciding process.

@@ -56,7 +56,7 @@ func (s *step) isOverdue(b *Backend) bool {
 
 // repair restores the redundancy that was lost with an absent backend.
 func (s *step) repair(b *Backend) {
-	if b.Stage == Vacant || !b.IsAbsent() {
+	if b.Stage == Vacant || !b.IsAbsent() || s.isSubject(b, Rebuild) {
 		return
 	}
 	problem := problemOf(b)

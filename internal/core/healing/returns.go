@@ -10,7 +10,7 @@ import (
 // takeBack gives a vacant backend a share again. The other returned backends of the group join the same change, so that
 // no range moves twice.
 func (s *step) takeBack(b *Backend) {
-	if b.Stage != Vacant || s.isTakenBack(b) || b.isOutOfQuorum() {
+	if b.Stage != Vacant || s.isSubject(b, TakeBack) || b.isOutOfQuorum() {
 		return
 	}
 	problem := b.emptiness()
@@ -28,7 +28,7 @@ func (s *step) takeBack(b *Backend) {
 	case !s.hasUsableDisk(b):
 		problem = b.String() + " has no working disk"
 		if b.IsPlanned {
-			problem = problemOf(b)
+			problem = b.String() + " is out of service"
 		}
 		s.wait(b, problem, &Obstacle{
 			NoDisk, "its ranges have moved to other disks",
@@ -69,9 +69,10 @@ func subjectOf(first *Backend, n int) string {
 	return first.String() + " and " + strconv.Itoa(n-1) + " more"
 }
 
-func (s *step) isTakenBack(b *Backend) bool {
+// isSubject reports whether the step's action has the given kind, and covers a backend.
+func (s *step) isSubject(b *Backend, kind Kind) bool {
 	a := s.decision.Action
-	return a != nil && a.Kind == TakeBack && slices.Contains(a.Backends, b.ID)
+	return a != nil && a.Kind == kind && slices.Contains(a.Backends, b.ID)
 }
 
 // hasUsableDisk reports whether a vacant backend has an empty disk that has not been retired.
