@@ -266,6 +266,8 @@ type NewBackend struct {
 type LayoutPlan struct {
 	Epoch     foci.Epoch `json:"epoch"` // epoch of the layout that includes the change
 	Transfers []Transfer `json:"transfers"`
+	// Added lists the IDs of the new backends, in the order of the request. Each call draws new IDs.
+	Added []foci.BackendID `json:"added,omitempty"`
 	// Impact describes the resulting space and tolerance. Only [Client.PlanLayout] sets it, and only if the node's
 	// release computes it.
 	Impact *LayoutImpact `json:"impact,omitempty"`
@@ -314,6 +316,13 @@ func (c *Client) changeLayout(ctx context.Context, ch *LayoutChange, plan bool) 
 		return nil, c.explainChangeError(ch, err)
 	}
 	p := c.estimate(ctx, done)
+	added := q.AddBackends
+	if q.Conditional != nil {
+		added = q.Conditional.Change.AddBackends
+	}
+	for _, b := range added {
+		p.Added = append(p.Added, b.ID)
+	}
 	if len(done.Impact) > 0 {
 		if err := json.Unmarshal(done.Impact, &p.Impact); err != nil {
 			return nil, foci.Errorf(foci.Protocol, "invalid response to a layout change: %w", err)

@@ -62,9 +62,6 @@ func (ad *adminService) task(name string, start bool) (any, error) {
 	if bucket, is := strings.CutPrefix(name, status.AskSurvey); is {
 		return ad.layouts.surveyBackends(bucket), nil
 	}
-	if name == wire.AskDirs {
-		return ad.layouts.configuredDirs(), nil
-	}
 	if text, is := strings.CutPrefix(name, wire.AskNewDisk); is {
 		return ad.layouts.serveNewDisk(text)
 	}

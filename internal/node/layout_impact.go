@@ -16,13 +16,19 @@ import (
 	"github.com/foci-store/foci/internal/storage/store"
 )
 
-// describeImpact returns the value of [status.Change.Impact] for a change of nodes, backends or weights.
-func (ls *layoutService) describeImpact(ctx context.Context, l *layout.Snapshot, next *layout.Layout) (json.RawMessage, error) {
-	impact, err := ls.impactOf(ctx, l, next)
-	if impact == nil {
-		return nil, err
+// assess completes the checks of a change of nodes, backends or weights. It returns the layout to commit, and for a dry
+// run the value of [status.Change.Impact].
+func (ls *layoutService) assess(ctx context.Context, dc *groupcheck.DiskChange, commit bool) (_ *layout.Layout, text json.RawMessage, err error) {
+	var impact *report.LayoutImpact
+	if dc.IsPlanned() {
+		impact, err = ls.checkDiskChange(ctx, dc, commit)
+	} else if !commit {
+		impact, err = ls.impactOf(ctx, dc.Base, dc.Next)
 	}
-	return json.Marshal(impact)
+	if err == nil && impact != nil && !commit {
+		text, err = json.Marshal(impact)
+	}
+	return dc.Next, text, err
 }
 
 // impactOf returns the impact of a change of nodes, backends or weights, or nil if no node responds.
@@ -32,7 +38,9 @@ func (ls *layoutService) impactOf(ctx context.Context, l *layout.Snapshot, next 
 		return nil, nil
 	}
 	for i := range next.Backends {
-		if b := &next.Backends[i]; l.Backend(b.ID) == nil {
+		if b := &next.Backends[i]; l.Backend(b.ID) == nil && b.IsExtra() {
+			survey[b.ID] = survey[b.Disk]
+		} else if l.Backend(b.ID) == nil {
 			place := ls.peer.Load().Places(ctx, []foci.NodeID{b.Node})[b.Node]
 			survey[b.ID] = status.BackendSurvey{Disk: ls.askNewDisk(ctx, b), Node: b.Node, Place: place}
 		}

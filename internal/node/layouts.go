@@ -43,6 +43,7 @@ type layoutService struct {
 	guard    *quorumGuard
 	slow     *slowRequests
 	keyFile  *keyFile
+	observer healerHost
 
 	keeper     atomic.Pointer[keeper.Keeper] // nil until the node starts serving
 	recovering atomic.Bool                   // true during a keeper recovery
@@ -212,7 +213,7 @@ func (ls *layoutService) changeMembersOrBucket(ctx context.Context, q *status.Ch
 	}
 	var impact json.RawMessage
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		next, err := ls.buildLayout(l, q)
+		next, err := ls.buildLayout(ctx, l, q)
 		if err == nil && len(q.Remove)+len(q.RemoveNodes)+len(q.LostNodes) > 0 {
 			next.AvoidDeadKeepers(l.KeeperIDs(), ls.isUp)
 		}
@@ -222,8 +223,8 @@ func (ls *layoutService) changeMembersOrBucket(ctx context.Context, q *status.Ch
 		if err == nil && q.Bucket == nil {
 			err = groupcheck.CheckBackends(ctx, surveyor{ls}, l, next)
 		}
-		if err == nil && q.Bucket == nil && !commit {
-			impact, err = ls.describeImpact(ctx, l, next)
+		if err == nil && q.Bucket == nil {
+			next, impact, err = ls.assess(ctx, &groupcheck.DiskChange{Request: q, Base: l, Next: next}, commit)
 		}
 		return next, err
 	})
@@ -247,7 +248,7 @@ func describeChange(next *layout.Layout, also ...foci.BackendID) *status.Change 
 }
 
 // buildLayout returns the layout that results from applying q to l.
-func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
+func (ls *layoutService) buildLayout(ctx context.Context, l *layout.Snapshot, q *status.ChangeRequest) (*layout.Layout, error) {
 	if err := q.CheckEpoch(l.Epoch); err != nil {
 		return nil, err
 	}
@@ -273,17 +274,19 @@ func (ls *layoutService) buildLayout(l *layout.Snapshot, q *status.ChangeRequest
 	case !q.Cancel.IsZero():
 		return l.EditMembers().Cancel(q.Cancel)
 	case !q.GiveUp.IsZero():
-		return l.EditMembers().GiveUp(q.GiveUp)
+		return l.EditMembers().GiveUp(q.GiveUp, ls.downDisks(ctx, l)...)
 	case len(q.LostNodes) > 0:
-		return l.EditMembers().RemoveLostNodes(q.LostNodes)
+		return l.EditMembers().RemoveLostNodes(q.LostNodes, ls.downDisks(ctx, l)...)
 	}
 	if q.Refill.IsZero() {
 		if err := ls.checkAddedNodes(l, q.AddNodes); err != nil {
 			return nil, err
 		}
-		next, err := l.EditMembers().Change(&q.Change, rand.Reader)
+		change := q.Change
+		change.AcceptLower = false // The disks get that permission only if they need it; see groupcheck.DiskChange.
+		next, err := l.EditMembers().Change(&change, rand.Reader)
 		if err == nil {
-			err = cmp.Or(ls.backends.checkNewDirs(next), ls.backends.checkReservations(next))
+			err = cmp.Or(ls.backends.checkNewDirs(next), ls.backends.checkReservations(next), ls.checkDisks(l, next))
 		}
 		return next, err
 	}

@@ -105,7 +105,7 @@ func (n *Node) createParts() {
 	n.indexes = &indexWatcher{env: e, backends: n.backends}
 	n.keyFile = &keyFile{env: e, backends: n.backends, turn: make(chan struct{}, 1), resolved: make(map[string]string)}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
-	n.layouts = &layoutService{env: e, backends: n.backends, disks: n.disks, guard: n.guard, slow: n.slow, keyFile: n.keyFile}
+	n.layouts = &layoutService{env: e, backends: n.backends, disks: n.disks, guard: n.guard, slow: n.slow, keyFile: n.keyFile, observer: healerHost{n}}
 	n.readiness = &readiness{env: e, backends: n.backends, layouts: n.layouts}
 	n.replicas = &replicaService{
 		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector, coder: n.coder,

@@ -18,21 +18,22 @@ import (
 func backendCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "backend",
-		Short: "Add, remove and reweight the directories that store objects",
-		Long: `A backend is one directory on one disk of a node. Each backend belongs to a group and stores a share
-of that group's objects, in proportion to its weight. To name a backend, give any unique prefix of
-its ID.
+		Short: "Add, remove and resize the disks that store objects",
+		Long: `A backend is one directory on one disk of a node. With automatic placement, Foci fills the disks
+according to their sizes. With manual placement, each backend belongs to a group and stores a share
+of that group's objects, in proportion to its weight. To name a disk or backend, give any unique
+prefix of its ID.
 
   # List the backends
   foci backend ls
-  # Add a disk on node n2 to group 2, and wait until its data has arrived
-  foci backend add n2 --group 2 --dir /disk2/foci --wait
+  # Add a disk on node n2, and wait until its data has arrived
+  foci backend add n2 --dir /disk2/foci --wait
   # Preview the removal of a backend
   foci backend remove 3f1c --dry-run`,
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(backendList(a), backendAdd(a), backendRemove(a), backendWeight(a), backendIDs(a), backendCancel(a), backendLost(a), backendRefill(a))
+	c.AddCommand(backendList(a), backendAdd(a), backendRemove(a), backendLimit(a), backendWeight(a), backendIDs(a), backendCancel(a), backendLost(a), backendRefill(a))
 	return c
 }
 
@@ -41,7 +42,8 @@ func backendList(a *command.App) *cobra.Command {
 		Use:   "ls",
 		Short: "List the backends with their state and usage",
 		Long: `List the backends in the layout, with each backend's state, its share of its group, and the number
-of objects and bytes that it stores.
+of objects and bytes that it stores. With automatic placement, each row describes a disk, and the
+share is the disk's part of all automatically placed replicas and shards.
 
   # Print a table
   foci backend ls
@@ -58,8 +60,11 @@ of objects and bytes that it stores.
 		}
 		var rows [][]string
 		var indexes []string
-		for _, b := range l.AllBackends() {
-			s := topology.BackendStatusOf(&b, l, nodes)
+		header, cells := backendColumns(l)
+		for _, s := range topology.DisksOf(l, nodes) {
+			if s.Group == 0 {
+				s.Share = shareOfDisk(l, s.ID)
+			}
 			if a.JSON {
 				if err := a.Print(s, nil); err != nil {
 					return err
@@ -72,13 +77,17 @@ of objects and bytes that it stores.
 			} else if s.State == client.BackendVacant && s.Dir != "" {
 				dir = s.Dir
 			}
-			rows = append(rows, []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), stateText(s.State, s.Report), objects, bytes, dir})
+			state := stateText(s.State, s.Report)
+			if s.Leaving {
+				state += ", leaving"
+			}
+			rows = append(rows, append(cells(&s.LayoutBackend), state, objects, bytes, dir))
 			indexes = append(indexes, indexText(s.Report))
 		}
 		if a.JSON {
 			return nil
 		}
-		header := "BACKEND NODE GROUP WEIGHT SHARE STATE OBJECTS BYTES DIRECTORY"
+		header += " STATE OBJECTS BYTES DIRECTORY"
 		if slices.ContainsFunc(indexes, func(dir string) bool { return dir != "-" }) {
 			header += " INDEX"
 			for i := range rows {
@@ -106,29 +115,36 @@ func indexText(r *client.BackendReport) string {
 }
 
 func backendAdd(a *command.App) *cobra.Command {
-	dir, group, weight := "", uint32(0), weightFlag(0)
+	var dir string
+	var flags diskFlags
 	c := layoutChangeCommand(a, &cobra.Command{
-		Use:   "add NODE --group G",
+		Use:   "add NODE",
 		Short: "Add a backend to a running node",
-		Long: `Add a backend to a running node. The new backend takes over a share of its group's objects.
+		Long: `Add a backend to a running node. With automatic placement, Foci moves a share of the data to the new
+disk. With manual placement, --group is required, and the backend takes over a share of that group.
 
 Without --dir, the backend uses an unused [[backend]] entry in the node's foci.toml. If that file
 has no [[backend]] entries, the backend is created inside the node's directory.
 
-  # Add a disk on node n2 to group 2
+  # Add a disk on node n2, and use at most 2 TB of it
+  foci backend add n2 --dir /disk2/foci --limit 2TB
+  # With manual placement, add a disk to group 2
   foci backend add n2 --group 2 --dir /disk2/foci
   # Give the disk twice the default weight, and wait until its data has arrived
   foci backend add n2 --group 2 --dir /disk2/foci --weight 200 --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(_ context.Context, _ *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
-		if group == 0 {
+		disk, err := flags.disk(l, dir)
+		if err != nil {
+			return nil, err
+		}
+		if disk.Group == 0 && !l.Automatic {
 			return nil, command.Usagef("--group is missing: give the group that the backend joins; run foci layout show to list the groups")
 		}
-		return topology.AddBackend(l, args[0], topology.Disk{Group: foci.Group(group), Dir: dir, Weight: uint32(weight)})
+		return topology.AddBackend(l, args[0], disk)
 	})
-	c.Flags().Uint32Var(&group, "group", 0, "group that the backend joins")
 	c.Flags().StringVar(&dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
-	c.Flags().Var(&weight, "weight", weightHelp)
+	flags.add(c)
 	return c
 }
 
@@ -155,8 +171,6 @@ func (w *weightFlag) Set(s string) error {
 // Type names the flag's value in help texts.
 func (*weightFlag) Type() string { return "weight" }
 
-const weightHelp = "relative weight, which sets the backend's share of its group (default 100)"
-
 // changeBackend turns c into a layout change command for the backend named by its first argument.
 // fillRequest fills in the request and receives the remaining arguments.
 func changeBackend(a *command.App, c *cobra.Command, fillRequest func(b *client.LayoutBackend, q *topology.Request, args []string) error) *cobra.Command {
@@ -173,10 +187,13 @@ func changeBackend(a *command.App, c *cobra.Command, fillRequest func(b *client.
 func backendRemove(a *command.App) *cobra.Command {
 	return layoutChangeCommand(a, &cobra.Command{
 		Use:   "remove ID",
-		Short: "Move a backend's objects to the rest of its group, then remove it",
+		Short: "Move a backend's objects to other disks, then remove it",
 		Long: `Move a backend's objects to the other backends of its group, then remove the backend. If its disk
 has failed, the objects are copied from the other groups. You can delete the backend's directory
 once foci layout show stops listing it.
+
+With automatic placement, any other disk can receive the objects. The command is refused if the
+remaining disks are too few for a bucket, or have too little room.
 
   # Preview what would move
   foci backend remove 3f1c --dry-run
@@ -228,11 +245,14 @@ happen to be on one disk. The backend's share stays the same.
 func backendCancel(a *command.App) *cobra.Command {
 	return changeBackend(a, &cobra.Command{
 		Use:   "cancel ID",
-		Short: "Cancel a move to a backend that is still copying",
+		Short: "Cancel the removal of a disk, or a move that is still copying",
 		Long: `Cancel the move to a backend, together with the other moves that the same change started in its
 group. The previous owners keep the objects, and a newly added backend is removed again.
 
 Only moves in the copying state can be canceled. A backend that is already merging continues.
+
+With automatic placement, name a disk that is leaving to take its removal back. If its node is being
+removed, the node stays too, with the disks that have not left yet.
 
   # Cancel the move to backend 3f1c
   foci backend cancel 3f1c`,
@@ -269,7 +289,11 @@ foci node remove --accept-loss.
 	}, func(b *client.LayoutBackend, q *topology.Request, _ []string) error {
 		q.GiveUp = b.ID
 		q.Warning = fmt.Sprintf("this declares backend %s of node %s permanently lost", b.ID.Short(), b.Name)
-		a.Message("Objects that only backend %s has will be lost: these are the objects not yet copied, in buckets stored only in group %d.", b.ID.Short(), b.Group)
+		only := fmt.Sprintf("stored only in group %d", b.Group)
+		if !b.Disk.IsZero() {
+			only = "with one replica"
+		}
+		a.Message("Objects that only backend %s has will be lost: these are the objects not yet copied, in buckets %s.", b.ID.Short(), only)
 		return nil
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/credential"
@@ -34,12 +35,16 @@ nodes.toml looks like this:
   name = "a"
   addr = ["10.0.0.17:1025:2-0"]
   [[node.backend]]
-  group = 1
   dir = "/srv/foci/a"
 
   [[node]]
   …
 
+Each [[node.backend]] is a disk. Foci places the data, and keeps three replicas once there are three
+disks. To change that, add a line such as replicas = 5 or erasure = "4+2" below the cluster's name.
+To use only a part of a disk, add a line such as limit = "2TB" below its dir.
+
+For manual placement, give every backend a line such as group = 1, and optionally a weight.
 Each default group stores one replica of the users, the settings and every bucket that names no groups
 of its own. In a cluster of up to five groups, all groups are default groups. A larger cluster gets
 three default groups, on separate nodes if possible, and keeps the other groups for erasure coding.
@@ -109,7 +114,9 @@ func (i *initFlags) run(a *command.App) error {
 	if text, err = made.Marshal(); err != nil {
 		return err
 	}
-	if len(plan.DefaultGroups) == 0 {
+	if made.IsAutomatic() {
+		explainRedundancy(a, made)
+	} else if len(plan.DefaultGroups) == 0 {
 		explainDefaultGroups(a, made)
 	}
 	if i.out == "" {
@@ -134,5 +141,15 @@ func explainDefaultGroups(a *command.App, l *layout.Layout) {
 	if len(l.DefaultGroups)+len(l.UnusedGroups()) > obvious {
 		a.Message("the default groups are %s, so buckets without an erasure code get %d replicas; to choose other groups, set default_groups in the nodes file, or run foci layout groups later",
 			layout.GroupList(l.DefaultGroups), len(l.DefaultGroups))
+	}
+}
+
+// explainRedundancy warns if an automatic cluster starts with less redundancy than its operator may expect.
+func explainRedundancy(a *command.App, l *layout.Layout) {
+	if n := len(l.DefaultGroups); n < l.Automatic.Replicas {
+		a.Message("each replica needs its own disk, so the cluster starts with %s, and grows to %d as you add disks", display.Plural(n, "replica"), l.Automatic.Replicas)
+	}
+	if p := l.DefaultErasure; p != nil && layout.RiskOf(p.Code) != "" {
+		a.Message("%s", layout.RiskOf(p.Code))
 	}
 }

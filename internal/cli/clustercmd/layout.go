@@ -12,6 +12,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -27,6 +28,8 @@ objects. Use foci backend and foci node to change the layout while the cluster r
 
   # Show the layout and the moves in progress
   foci layout show
+  # Preview the switch to automatic placement
+  foci layout placement automatic --dry-run
   # Keep three replicas
   foci layout groups 1,2,3
   # List recent changes
@@ -38,7 +41,7 @@ objects. Use foci backend and foci node to change the layout while the cluster r
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(layoutShow(a), layoutGroups(a), layoutErasure(a), layoutSpread(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
+	c.AddCommand(layoutShow(a), layoutPlacement(a), layoutGroups(a), layoutErasure(a), layoutSpread(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
 	return c
 }
 
@@ -131,7 +134,11 @@ the file on a node that has lost it.
 }
 
 func showLayout(a *command.App, l *client.LayoutStatus) error {
-	if err := a.Line("cluster %s, epoch %d, default groups %s", l.Cluster, l.Epoch, layout.GroupList(l.DefaultGroups)); err != nil {
+	defaults := "default groups " + layout.GroupList(l.DefaultGroups)
+	if l.Automatic {
+		defaults = "automatic placement, " + display.Plural(len(l.DefaultGroups), "replica") + " by default"
+	}
+	if err := a.Line("cluster %s, epoch %d, %s", l.Cluster, l.Epoch, defaults); err != nil {
 		return err
 	}
 	if err := a.Line(""); err != nil {
@@ -163,19 +170,26 @@ func showLayout(a *command.App, l *client.LayoutStatus) error {
 	if err := a.Line(""); err != nil {
 		return err
 	}
-	return printMoves(a, l.Moves)
+	moves, disks := slices.Clone(l.Moves), topology.DiskIDs(l)
+	for i := range moves {
+		moves[i].Backend = disks[moves[i].Backend]
+	}
+	return printMoves(a, moves)
 }
 
 func backendTable(l *client.LayoutStatus) command.Section {
-	all, table := l.AllBackends(), command.Section{Header: "BACKEND NODE GROUP WEIGHT SHARE DIRECTORY"}
-	isHealing := slices.ContainsFunc(all, func(b client.LayoutBackend) bool { return b.Healing != "" })
+	header, cells := backendColumns(l)
+	all, table := l.Disks(), command.Section{Header: header + " DIRECTORY"}
+	isHealing := slices.ContainsFunc(all, func(b client.LayoutBackend) bool { return b.Healing != "" || b.Leaving })
 	if isHealing {
 		table.Header += " HEALING"
 	}
 	for _, b := range all {
 		dir := cmp.Or(b.Dir, "unknown") // b.Dir is "" if the node did not respond.
-		row := []string{b.ID.Short(), b.Name, strconv.Itoa(int(b.Group)), strconv.Itoa(int(b.Weight)), percent(b.Share), dir}
-		if isHealing {
+		row := append(cells(&b), dir)
+		if b.Leaving {
+			row = append(row, "leaving")
+		} else if isHealing {
 			row = append(row, cmp.Or(b.Healing, "-"))
 		}
 		table.Rows = append(table.Rows, row)

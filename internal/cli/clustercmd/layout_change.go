@@ -49,12 +49,16 @@ admin.credential that foci init creates.`
 			return changeLayout(ctx, a, cl, &s, l, q)
 		})
 	}
+	s.add(a, c)
+	return c
+}
+
+func (s *changeFlags) add(a *command.App, c *cobra.Command) {
 	f := c.Flags()
 	f.BoolVar(&s.dry, "dry-run", false, "show what would move and the effect, and change nothing")
 	f.BoolVar(&s.yes, "yes", false, "skip the confirmation prompt")
 	f.BoolVar(&s.wait, "wait", false, "wait until all objects have moved")
 	s.Add(a, c)
-	return c
 }
 
 // fetchLayout fetches the current layout within --timeout.
@@ -71,6 +75,9 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 		return do(ctx, &q.LayoutChange)
 	}
 	plan, err := one(cl.PlanLayout)
+	if err == nil {
+		addOldClients(ctx, a, cl, s.Timeout, plan.Impact)
+	}
 	// A removal always needs confirmation. A harmful impact needs it only on a terminal, so that scripts keep running.
 	mayAsk := !s.yes && (q.Warning != "" || a.Interactive())
 	isShown := false
@@ -87,6 +94,9 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 		}
 		isShown = true
 	}
+	if l.Automatic && len(q.Remove)+len(q.RemoveNodes)+len(q.Limits) > 0 {
+		q.AcceptLower = s.yes || isShown && plan.Impact != nil && plan.Impact.LowersRedundancy
+	}
 	done, err := one(cl.ChangeLayout)
 	if err != nil {
 		return err
@@ -94,7 +104,12 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	if !isShown {
 		done.Impact = withAssignedIDs(plan, done)
 	}
-	if err := printPlan(a, l, done, "will move in the background"); err != nil {
+	if isShown && q.IsPlanned(l) {
+		err = a.Print(done, func() error { return a.Line("the data moves in the background; layout epoch %d", done.Epoch) })
+	} else {
+		err = printPlan(a, l, done, "will move in the background")
+	}
+	if err != nil {
 		return err
 	}
 	for _, b := range q.AddBackends {
@@ -104,6 +119,11 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	}
 	if !s.wait {
 		return nil
+	}
+	if q.IsPlanned(l) {
+		if err := awaitPlacement(ctx, a, cl, &s.Remote, done.Epoch); err != nil {
+			return err
+		}
 	}
 	return awaitMoves(ctx, a, cl, s, done, q)
 }
@@ -128,6 +148,9 @@ func warnIfUnused(ctx context.Context, a *command.App, cl *client.Client, timeou
 func printPlan(a *command.App, l *client.LayoutStatus, p *client.LayoutPlan, verbPhrase string) error {
 	defer warnAboutImpact(a, p.Impact)
 	return a.Print(p, func() error {
+		if p.Impact != nil && p.Impact.Planned != nil {
+			return printPlanned(a, l, p, verbPhrase)
+		}
 		if len(p.Transfers) == 0 {
 			if err := a.Tables(impactTable(p.Impact)); err != nil {
 				return err
@@ -171,6 +194,9 @@ func awaitMoves(ctx context.Context, a *command.App, cl *client.Client, s *chang
 		case err != nil && !isTransient(err):
 			return err
 		case err == nil && l.Epoch >= done.Epoch:
+			if l.Automatic && slices.ContainsFunc(l.Backends, func(b client.LayoutBackend) bool { return b.Disk == b.ID && !b.Leaving && q.Removes(&b) }) {
+				return foci.Errorf(foci.Canceled, "an administrator has taken the removal back")
+			}
 			left := pendingMoves(l, done, q)
 			if left == nil {
 				return nil

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/topology"
@@ -30,6 +32,14 @@ func withAssignedIDs(plan, done *client.LayoutPlan) *client.LayoutImpact {
 	if plan.Impact == nil {
 		return nil
 	}
+	if plan.Impact.Planned != nil { // Only the order of the request connects the new disks of the two plans.
+		for i, c := range plan.Impact.Copies {
+			if at := slices.Index(plan.Added, c.Backend); at >= 0 {
+				plan.Impact.Copies[i].Backend = done.Added[at]
+			}
+		}
+		return plan.Impact
+	}
 	receives := func(transfers []client.Transfer, id foci.BackendID) bool {
 		return slices.ContainsFunc(transfers, func(t client.Transfer) bool { return t.To == id })
 	}
@@ -52,14 +62,24 @@ func impactTable(impact *client.LayoutImpact) command.Section {
 	failures := topology.FailuresText
 	for i := range impact.Placements {
 		p := &impact.Placements[i]
+		name, redundancy := topology.PlacementName(p), layout.DescribeErasure(p.Erasure, p.Groups)
+		if impact.Planned != nil {
+			redundancy = "erasure code " + p.Erasure
+			if p.Erasure == client.ErasureOff {
+				redundancy = display.Plural(len(p.Groups), "replica")
+			}
+		}
 		table.Rows = append(table.Rows,
-			[]string{topology.PlacementName(p), "node failures, keeping a quorum", failures(p.Before.Nodes), failures(p.After.Nodes)},
-			[]string{"  " + layout.DescribeErasure(p.Erasure, p.Groups), "disk failures, keeping a quorum", failures(p.Before.Disks), failures(p.After.Disks)},
+			[]string{name, "node failures, keeping a quorum", failures(p.Before.Nodes), failures(p.After.Nodes)},
+			[]string{"  " + redundancy, "disk failures, keeping a quorum", failures(p.Before.Disks), failures(p.After.Disks)},
 			[]string{"", "node failures, keeping the data", failures(p.Before.DataNodes), failures(p.After.DataNodes)},
 			[]string{"", "disk failures, keeping the data", failures(p.Before.DataDisks), failures(p.After.DataDisks)},
 		)
 		for _, row := range topology.PlaceRows(p.Before, p.After, "the data") {
 			table.Rows = append(table.Rows, append([]string{""}, row...))
+		}
+		if impact.Planned != nil {
+			table.Rows = append(table.Rows, []string{"", "usable space", topology.RoomText(p.Usable.Before), topology.RoomText(p.Usable.After)})
 		}
 		table.Rows = append(table.Rows, []string{"", "room for large objects", topology.RoomText(p.Room.Before), topology.RoomText(p.Room.After)})
 	}
@@ -69,5 +89,39 @@ func impactTable(impact *client.LayoutImpact) command.Section {
 func warnAboutImpact(a *command.App, impact *client.LayoutImpact) {
 	for _, warning := range topology.ImpactWarnings(impact) {
 		a.Message("%s", warning)
+	}
+}
+
+// printPlanned prints a change that automatic placement carries out.
+func printPlanned(a *command.App, l *client.LayoutStatus, p *client.LayoutPlan, verbPhrase string) error {
+	copies := command.Section{Header: "DISK NODE RECEIVES"}
+	for _, c := range p.Impact.Copies {
+		if c.Bytes > 0 {
+			copies.Rows = append(copies.Rows, []string{c.Backend.Short(), c.Node, display.Size(c.Bytes).String()})
+		}
+	}
+	if err := a.Tables(copies, impactTable(p.Impact)); err != nil {
+		return err
+	}
+	if p.Impact.Planned.Bytes == 0 {
+		return a.Line("nothing %s; layout epoch %d", verbPhrase, p.Epoch)
+	}
+	return a.Line("about %v %s; estimated time %s; layout epoch %d",
+		display.Size(p.Impact.Planned.Bytes), verbPhrase, command.FormatAge(topology.EstimateDuration(l, p)), p.Epoch)
+}
+
+// addOldClients adds the connected clients of older releases to the preview of an automatic cluster. The impact may be nil.
+func addOldClients(ctx context.Context, a *command.App, cl *client.Client, timeout time.Duration, impact *client.LayoutImpact) {
+	if impact == nil || impact.Planned == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	nodes, err := cl.Nodes(ctx)
+	if err == nil {
+		impact.Planned.OldClients, err = topology.OldClients(ctx, cl, nodes)
+	}
+	if err != nil {
+		a.Message("cannot check for clients of older releases: %v", err)
 	}
 }

@@ -47,11 +47,7 @@ func layoutSpread(a *command.App) *cobra.Command {
 		Args:  command.UsageArgs(cobra.NoArgs),
 		RunE:  func(c *cobra.Command, _ []string) error { return s.WithClient(c.Context(), s.run) },
 	}
-	f := c.Flags()
-	f.BoolVar(&s.dry, "dry-run", false, "show what would move and the effect, and change nothing")
-	f.BoolVar(&s.yes, "yes", false, "skip the confirmation prompt")
-	f.BoolVar(&s.wait, "wait", false, "wait until all objects have moved")
-	s.Add(a, c)
+	s.add(a, c)
 	return c
 }
 

@@ -2,10 +2,10 @@ package clustercmd
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/bucketcmd"
 	"github.com/foci-store/foci/internal/cli/command"
@@ -21,8 +21,8 @@ add it to the layout with foci node add.
 
   # Show the state of each node
   foci node ls
-  # Add a running node, with a backend in group 1
-  foci node add 10.0.0.20 --name d --group 1
+  # Add a running node with its disks
+  foci node add 10.0.0.20 --name d
   # Move all objects off node d
   foci node drain d
   # Remove node d, and wait until it has left the layout
@@ -37,12 +37,19 @@ add it to the layout with foci node add.
 }
 
 func nodeAdd(a *command.App) *cobra.Command {
-	name, dir, group, weight := "", "", uint32(0), weightFlag(0)
+	var name string
+	var dirs dirsFlag
+	var hasNoDisk bool
+	var flags diskFlags
 	c := layoutChangeCommand(a, &cobra.Command{
 		Use:   "add ADDRESS|ID",
 		Short: "Add a running node to the layout",
-		Long: `Add a running node to the layout. With --group, the node also gets a backend, which takes over a
-share of that group. Without --group, the node stores nothing until you run foci backend add.
+		Long: `Add a running node to the layout. With automatic placement, each [[backend]] entry in the node's
+foci.toml becomes a disk, unless you pass --dir or --no-disk. A node without such entries gets one
+disk inside its own directory.
+
+With manual placement, --group gives the node a backend, which takes over a share of that group.
+Without --group, the node stores nothing until you run foci backend add.
 
 If the cluster encrypts data, start the node with a copy of the master key file (--master-key-file).
 The command refuses a node that lacks a key in use.
@@ -50,29 +57,62 @@ The command refuses a node that lacks a key in use.
   # First start the node on its machine, with the cluster key and the address of any other node
   foci serve --cluster home --key cluster.key --dir /srv/foci --addr 10.0.0.20:1025:2-0 --seed 10.0.0.17:1025:2
   # Then add it from any machine
+  foci node add 10.0.0.20 --name d --wait
+  # Or name its disks
+  foci node add 10.0.0.20 --name d --dir /disk1/foci --dir /disk2/foci
+  # With manual placement, name a group
   foci node add 10.0.0.20 --name d --group 1 --wait`,
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
-		if group == 0 && (dir != "" || weight != 0) {
+		disk, err := flags.disk(l, "")
+		switch isDescribed := len(dirs) > 0 || disk != (topology.Disk{}); {
+		case err != nil:
+			return nil, err
+		case hasNoDisk && isDescribed:
+			return nil, command.Usagef("--no-disk excludes --dir, --limit, --group and --weight")
+		case isDescribed && disk.Group == 0 && !l.Automatic:
 			return nil, command.Usagef("--dir and --weight configure a backend: give its --group too")
+		case !hasNoDisk && len(dirs) == 0:
+			dirs = []string{""}
 		}
-		return topology.AddNode(ctx, cl, l, args[0], name, topology.Disk{Group: foci.Group(group), Dir: dir, Weight: uint32(weight)})
+		var disks []topology.Disk
+		for _, disk.Dir = range dirs {
+			disks = append(disks, disk)
+		}
+		return topology.AddNode(ctx, cl, l, args[0], name, disks...)
 	})
 	f := c.Flags()
 	f.StringVar(&name, "name", "", "name of the node (default: node- followed by the start of its ID)")
-	f.Uint32Var(&group, "group", 0, "also add a backend in this group")
-	f.StringVar(&dir, "dir", "", "directory of the backend on the node; it must be empty or not exist")
-	f.Var(&weight, "weight", weightHelp)
+	f.Var(&dirs, "dir", "directory of a disk on the node; it must be empty or not exist; repeat the flag for several disks")
+	f.BoolVar(&hasNoDisk, "no-disk", false, "add the node without a disk")
+	flags.add(c)
 	return c
 }
+
+// dirsFlag collects the values of a repeated flag. It keeps the type and the default of the released flag, which took one value.
+type dirsFlag []string
+
+// String returns the directories.
+func (d *dirsFlag) String() string { return strings.Join(*d, ", ") }
+
+// Set adds a directory, unless it is empty.
+func (d *dirsFlag) Set(dir string) error {
+	if dir != "" {
+		*d = append(*d, dir)
+	}
+	return nil
+}
+
+// Type names the flag's value in help texts.
+func (*dirsFlag) Type() string { return "string" }
 
 func nodeDrain(a *command.App) *cobra.Command {
 	return layoutChangeCommand(a, &cobra.Command{
 		Use:   "drain NODE",
 		Short: "Move all objects off a node, but keep it in the layout",
 		Long: `Move all of a node's objects to other nodes and remove its backends. The node stays in the layout.
-Each of the node's groups must have a backend on another node; add one with foci backend add if
-necessary.
+With manual placement, each of the node's groups must have a backend on another node; add one with
+foci backend add if necessary.
 
   # Preview what would move
   foci node drain d --dry-run
@@ -90,10 +130,12 @@ func nodeRemove(a *command.App) *cobra.Command {
 		Use:   "remove NODE...",
 		Short: "Move all objects off a node, then remove it from the layout",
 		Long: `Move all of a node's objects to other nodes, then remove the node from the layout. If the node is
-permanently down, the objects are copied from the other groups. Each of the node's groups must have
-a backend on another node; add one with foci backend add if necessary. To replace a node that has
-several groups, give the new node a backend in each of these groups. You can stop the node once
+permanently down, the objects are copied from the other groups. You can stop the node once
 foci layout show stops listing it.
+
+With automatic placement, the remaining disks must suffice for every bucket. With manual placement,
+each of the node's groups must have a backend on another node; add one with foci backend add if
+necessary. To replace a node that has several groups, give the new node a backend in each group.
 
 If nodes of most groups are permanently lost, too few replicas remain to prove that a copy is
 complete. Add their replacements without --wait, then name all lost nodes and pass --accept-loss.

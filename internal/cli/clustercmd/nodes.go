@@ -14,6 +14,8 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -36,7 +38,7 @@ func nodeList(a *command.App) *cobra.Command {
 state says why and for how long. A node in the state filling is taking over objects from other
 nodes; foci layout show has the details. A node in the state rebuilding lacks shards of a bucket with
 erasure coding. The state starts with maintenance while healing is suspended for the node.
-Responding nodes also report:
+With automatic placement, the number of disks replaces the groups. Responding nodes also report:
 
   OBJECTS, DATA  number and size of the stored objects
   FREE           free space on the node's fullest disk
@@ -65,6 +67,11 @@ func showNodes(ctx context.Context, a *command.App, c *client.Client) error {
 	if err != nil {
 		return err
 	}
+	l, third := peer.Of(c).Layout(), "GROUP"
+	isAutomatic := l != nil && l.IsAutomatic()
+	if isAutomatic && !a.JSON {
+		nodes, third = topology.ByDisk(true, nodes), "DISKS"
+	}
 	var rows [][]string
 	down, stores := 0, len(nodes)
 	nodes = append(nodes, guests...)
@@ -78,11 +85,15 @@ func showNodes(ctx context.Context, a *command.App, c *client.Client) error {
 			}
 			continue
 		}
-		warnAboutNode(a, &nodes[i])
-		rows = append(rows, nodeRow(&nodes[i]))
+		warnAboutNode(a, &nodes[i], isAutomatic)
+		row := nodeRow(&nodes[i])
+		if isAutomatic {
+			row[2] = strconv.Itoa(countDisks(l, nodes[i].ID))
+		}
+		rows = append(rows, row)
 	}
 	if !a.JSON {
-		if err := a.Table("NODE ROLE GROUP ADDRESSES STATE UPTIME OBJECTS DATA FREE ~VERSION ~SERVED ~P99 ~EPOCH ~ID ~MACHINE ~ZONE", rows); err != nil {
+		if err := a.Table("NODE ROLE "+third+" ADDRESSES STATE UPTIME OBJECTS DATA FREE ~VERSION ~SERVED ~P99 ~EPOCH ~ID ~MACHINE ~ZONE", rows); err != nil {
 			return err
 		}
 	}
@@ -92,12 +103,27 @@ func showNodes(ctx context.Context, a *command.App, c *client.Client) error {
 	return nil
 }
 
+func countDisks(l *layout.Snapshot, node foci.NodeID) (n int) {
+	for _, b := range l.BackendsOf(node) {
+		if !b.IsExtra() {
+			n++
+		}
+	}
+	return n
+}
+
 // warnAboutNode prints a message for each vacant backend and each problem that a node reports, such as being out of
 // quorum, a blocked move, or a backend that is not ready, read-only or damaged.
-func warnAboutNode(a *command.App, n *client.NodeStatus) {
+func warnAboutNode(a *command.App, n *client.NodeStatus, isAutomatic bool) {
+	where := func(b *client.BackendReport) string {
+		if isAutomatic {
+			return "disk " + b.ID.Short()
+		}
+		return "group " + strconv.Itoa(int(b.Group))
+	}
 	for i := range n.Vacant {
 		b := &n.Vacant[i]
-		a.Message("node %s, group %d: backend %s is vacant, because healing has moved its data to other disks: see foci healing", n.Name, b.Group, b.ID.Short())
+		a.Message("node %s, %s: backend %s is vacant, because healing has moved its data to other disks: see foci healing", n.Name, where(b), b.ID.Short())
 	}
 	if n.Node == nil {
 		return
@@ -113,7 +139,7 @@ func warnAboutNode(a *command.App, n *client.NodeStatus) {
 	}
 	for _, b := range n.Node.Backends {
 		for _, problem := range topology.BackendProblems(&b) {
-			a.Message("node %s, group %d: %s", n.Name, b.Group, problem)
+			a.Message("node %s, %s: %s", n.Name, where(&b), problem)
 		}
 	}
 }

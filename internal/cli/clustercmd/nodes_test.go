@@ -35,7 +35,7 @@ func TestSickNodeIsShown(t *testing.T) {
 	} {
 		var out bytes.Buffer
 		a := &command.App{Stderr: &out}
-		warnAboutNode(a, c.n)
+		warnAboutNode(a, c.n, false)
 		if got := nodeRow(c.n)[4]; got != c.state || !strings.Contains(out.String(), c.why) || c.why == "" && out.Len() > 0 {
 			t.Errorf("state %q and %q, want %q and %q", got, out.String(), c.state, c.why)
 		}

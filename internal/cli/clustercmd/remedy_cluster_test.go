@@ -157,14 +157,14 @@ func (c *faultyCluster) restartAfter(i int, change func(dir string) error) {
 func (c *faultyCluster) loseTwoNodes() { c.check(errors.Join(c.Stop(1), c.Stop(2))) }
 
 // join starts a node that is not in the layout, and returns its address.
-func (c *faultyCluster) join() string {
+func (c *faultyCluster) join(backends ...node.Backend) string {
 	hostPort := fmt.Sprint("127.0.0.1:", testports.Reserve(c.t, 1))
 	addr, err := route.ParseAddress(hostPort + ":2-0")
 	c.check(err)
 	n, err := node.New(node.Config{
 		Cluster: "test", Dir: c.t.TempDir(), Role: foci.RoleData, MasterKeys: testcluster.MasterKeys, Logger: testcluster.Logger(),
 		Addresses: []route.Bind{{Addr: addr}}, Seeds: []route.Remote{c.Layout.Nodes[0].Addrs[0].Remote()},
-		FillRate: unlimitedRate, Grace: 100 * time.Millisecond,
+		FillRate: unlimitedRate, Grace: 100 * time.Millisecond, Backends: backends,
 	})
 	c.check(err)
 	c.Nodes = append(c.Nodes, n)

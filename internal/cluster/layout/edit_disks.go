@@ -108,13 +108,24 @@ func (mc *memberChange) changeDisks(c *Change) (*Change, error) {
 		case f.Disk != id:
 			return nil, mc.refuseExtra(id, f.Disk)
 		default:
-			f.Leaving, f.MayLower = true, f.MayLower || c.AcceptLower
+			f.Leaving = true
 			mc.stopFilling(id)
 		}
+	}
+	if c.AcceptLower {
+		mc.AcceptLower()
 	}
 	mc.advanceHealing() // A vacancy must learn of the removal before its backend is dropped.
 	mc.dropUnusedBackends()
 	return &rest, nil
+}
+
+// AcceptLower sets MayLower for all leaving disks, because only their combined removal lowers a tolerance. The layout
+// must not be in use yet.
+func (ms *Members) AcceptLower() {
+	for i := range ms.Backends {
+		ms.Backends[i].MayLower = ms.Backends[i].Leaving
+	}
 }
 
 func (next draft) setLimits(limits map[foci.BackendID]int64) error {

@@ -75,6 +75,7 @@ func (mc *memberChange) removeLostDisks(disks, down []foci.BackendID) error {
 		for _, b := range mc.BackendsOn(disk) {
 			lost, b.Leaving = append(lost, b.ID), b.IsMain()
 			mc.dropVacancy(b.ID)
+			mc.spareExtra(b.ID)
 		}
 	}
 	mc.remove(lost)

@@ -29,7 +29,7 @@ type Change struct {
 	Redraw      []foci.BackendID          `json:"redraw,omitempty"` // backends that get new ring points; at most MaxRedraw
 
 	Limits map[foci.BackendID]int64 `json:"limits,omitempty"` // Limits sets the size limits of disks. Zero removes a limit.
-	// AcceptLower lets the removed disks leave even if that lowers a tolerance or the number of default groups.
+	// AcceptLower lets all leaving disks leave even if that lowers a tolerance or the number of default groups.
 	AcceptLower bool `json:"accept_lower,omitempty"`
 }
 
@@ -122,7 +122,7 @@ func newMemberChange(base *Layout) *memberChange {
 // add appends new nodes and backends.
 func (mc *memberChange) add(c *Change, random io.Reader) error {
 	for _, n := range c.AddNodes {
-		if n.Leaving || n.Place != (Place{}) {
+		if n.Leaving || n.Place != (Place{}) || n.SparedAt != 0 {
 			return refuse(foci.Invalid, "new node "+foci.Clip(n.Name), "the request sets fields that the cluster maintains", "give only the ID, the name and the addresses")
 		}
 		if n.ID.IsZero() {

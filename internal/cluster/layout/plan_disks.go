@@ -11,8 +11,11 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 )
 
-// minLimit is the smallest limit that an operator can enter. A smaller number almost certainly lacks its unit.
-const minLimit = 1 << 20
+const (
+	// DiskReserve is the part of a disk's limit that its node keeps free.
+	DiskReserve = 64 << 20
+	minLimit    = DiskReserve + 32<<20
+)
 
 // ParseLimit parses the size limit of a disk. It returns 0 for "none".
 func ParseLimit(text string) (int64, error) {
@@ -23,12 +26,13 @@ func ParseLimit(text string) (int64, error) {
 	if err := limit.Set(text); err != nil {
 		return 0, err
 	}
-	return int64(limit), checkLimit(limit)
+	return int64(limit), CheckLimit(int64(limit))
 }
 
-func checkLimit(limit display.Size) error {
+// CheckLimit refuses a limit that would leave a disk almost no space.
+func CheckLimit(limit int64) error {
 	if limit < minLimit {
-		return foci.Errorf(foci.Invalid, "the limit is %d bytes, want at least 1MiB: give a size with its unit, such as 2TB", int64(limit))
+		return foci.Errorf(foci.Invalid, "the limit is %v, want at least %v: give a size with its unit, such as 2TB", display.Size(limit), display.Size(minLimit))
 	}
 	return nil
 }
@@ -61,7 +65,7 @@ func checkWrittenValues(text []byte) error {
 			if b.Limit == nil {
 				continue
 			}
-			if err := checkLimit(*b.Limit); err != nil {
+			if err := CheckLimit(int64(*b.Limit)); err != nil {
 				return foci.Errorf(foci.Invalid, "%s: %w", where, err)
 			}
 		}

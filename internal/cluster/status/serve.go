@@ -98,7 +98,7 @@ func answer(s Source, what string) (any, error) {
 	if name, start := strings.CutPrefix(what, wire.Do); strings.HasPrefix(name, AskCollect) || strings.HasPrefix(name, AskCompliance) {
 		return s.Task(name, start)
 	}
-	if strings.HasPrefix(what, wire.AskNewDisk) || strings.HasPrefix(what, wire.AskMeasure) || what == wire.AskDirs || what == wire.AskExpiries {
+	if strings.HasPrefix(what, wire.AskNewDisk) || strings.HasPrefix(what, wire.AskMeasure) || what == wire.AskExpiries {
 		return s.Task(what, false)
 	}
 	if what == AskDisks || what == AskHealing {

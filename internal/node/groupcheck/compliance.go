@@ -89,7 +89,22 @@ func CheckStep(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.
 
 // CheckHealing applies the compliance rules to a layout of automatic healing. Healing keeps the tolerances by itself, but
 // its layout can also complete a stage of a change of groups, for example by dropping the last unfinished backend.
+// The removal of a disk may lower a tolerance, and versions may have been locked since the operator confirmed that.
 func CheckHealing(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
+	const keepDisk = "add a disk, or keep the leaving disk with foci backend cancel"
+	if r := next.Regroup; l.Regroup == nil && r != nil && len(r.Target) < len(r.From) && l.HasObjectLock() {
+		health, from, target := healthOf(c.Survey(ctx, l, "")), l.TargetOf(r.Bucket), next.TargetOf(r.Bucket)
+		if harm := harmOf(compare(l, from, target, health), compare(l, from, target, nominalHealth(l.Layout, health))); harm != "" {
+			return refuseUnderCompliance(ctx, c, l, lockedBuckets(l, r.Bucket), harm, keepDisk)
+		}
+	}
+	mayLower := func(a layout.TokenRange) bool {
+		owner := l.Backend(a.Owner)
+		return owner != nil && l.Backend(owner.DiskID()).MayLower
+	}
+	if slices.ContainsFunc(next.Moves, func(m layout.Move) bool { return m.Began == next.Epoch && slices.ContainsFunc(m.TokenRanges, mayLower) }) {
+		return checkMoves(ctx, c, l, next, keepDisk)
+	}
 	return checkRemoval(ctx, c, l, next)
 }
 

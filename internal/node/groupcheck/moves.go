@@ -15,9 +15,14 @@ const keepApart = "keep the backends of the bucket's groups on separate nodes an
 // CheckBackends applies the compliance rules to a change of nodes, backends or weights. Such a change can put
 // several groups on one node or disk. It can also switch a move, or complete a stage of a change of groups.
 func CheckBackends(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout) error {
+	return checkMoves(ctx, c, l, next, keepApart)
+}
+
+// checkMoves is [CheckBackends] with the remedy for a refused move.
+func checkMoves(ctx context.Context, c Cluster, l *layout.Snapshot, next *layout.Layout, fix string) error {
 	health := lazyHealth(ctx, c, l, next)
 	begins := slices.ContainsFunc(next.Moves, func(m layout.Move) bool { return m.Began == next.Epoch && m.Switched == 0 })
-	err := checkLockedSets(ctx, c, l, keepApart, func(p layout.Placement) (_ string, err error) {
+	err := checkLockedSets(ctx, c, l, fix, func(p layout.Placement) (_ string, err error) {
 		measure := func(h layout.Health) effect {
 			planned, errPlanned := l.Forecast().ToleranceAfterMoves(p.Groups, p.Code, h)
 			after, errAfter := next.Forecast().ToleranceAfterMoves(p.Groups, p.Code, h)

@@ -29,6 +29,11 @@ func EstimateDuration(l *client.LayoutStatus, p *client.LayoutPlan) time.Duratio
 		}
 	}
 	longest := 1.0
+	if p.Impact != nil && p.Impact.Planned != nil {
+		for _, c := range p.Impact.Copies {
+			longest = max(longest, float64(c.Bytes)/assumedBytesPerSecond)
+		}
+	}
 	for to := range objects {
 		if rate > 0 {
 			longest = max(longest, objects[to]/rate)

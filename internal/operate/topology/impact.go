@@ -3,6 +3,7 @@ package topology
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
@@ -18,6 +19,8 @@ func PlacementName(p *client.PlacementImpact) string {
 		return fmt.Sprintf("bucket %s and %d more", p.Bucket, p.MoreBuckets)
 	case p.Bucket == "" && p.Erasure != client.ErasureOff:
 		return "new buckets"
+	case p.Bucket == "" && p.Usable != client.Room{}:
+		return "default buckets"
 	}
 	return layout.RegroupSubject(p.Bucket)
 }
@@ -78,12 +81,36 @@ func ImpactWarnings(i *client.LayoutImpact) (warnings []string) {
 			warnings = append(warnings, fmt.Sprintf("the change leaves %s room for %s instead of %s", PlacementName(p), RoomText(p.Room.After), RoomText(p.Room.Before)))
 		}
 	}
+	if i.Planned != nil {
+		return append(warnings, plannedWarnings(i)...)
+	}
 	for _, c := range i.Copies {
 		if !c.Fits {
 			warnings = append(warnings, fmt.Sprintf("the data does not fit: a disk of node %s in group %d receives about %v, and has %v free",
 				c.Node, c.Group, display.Size(c.DiskBytes), display.Size(c.Free)))
 		}
 	}
+	return warnings
+}
+
+// plannedWarnings returns the sentences about a change that automatic placement carries out.
+func plannedWarnings(i *client.LayoutImpact) (warnings []string) {
+	p := i.Planned
+	add := func(applies bool, format string, args ...any) {
+		if applies {
+			warnings = append(warnings, fmt.Sprintf(format, args...))
+		}
+	}
+	add(p.ReplicasAfter != p.ReplicasBefore, "the default buckets, the users and the settings get %s instead of %d",
+		display.Plural(p.ReplicasAfter, "replica"), p.ReplicasBefore)
+	for _, c := range i.Copies {
+		add(!c.Fits, "the data does not fit: disk %s of node %s would be full, and refuse writes", c.Backend.Short(), c.Node)
+	}
+	add(p.Pauses, "requests to buckets with one or two replicas pause briefly at the end of each move")
+	add(p.Wait != "", "some moves have to wait: %s", p.Wait)
+	add(len(p.Pinned) > 0, "these buckets have groups of their own, which stay manual: %s", strings.Join(p.Pinned, ", "))
+	add(len(p.OldClients) > 0, "upgrade these clients of older releases, because their listings can fail while one machine is down: %s",
+		strings.Join(p.OldClients, ", "))
 	return warnings
 }
 

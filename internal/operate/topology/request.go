@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
@@ -19,6 +20,22 @@ import (
 type Request struct {
 	client.LayoutChange
 	Warning string // Warning describes what is removed. If it is not empty, the change needs confirmation.
+}
+
+// Removes reports whether the request removes a backend or its node.
+func (q *Request) Removes(b *client.LayoutBackend) bool {
+	return slices.Contains(q.Remove, b.ID) || slices.Contains(q.RemoveNodes, b.Node)
+}
+
+// IsPlanned reports whether automatic placement carries out the request.
+func (q *Request) IsPlanned(l *client.LayoutStatus) bool {
+	if q.Placement != "" || !l.Automatic {
+		return q.Placement == client.PlacementAutomatic
+	}
+	return len(q.Limits) > 0 || slices.ContainsFunc(q.AddBackends, func(b client.NewBackend) bool { return b.Group == 0 }) ||
+		slices.ContainsFunc(l.Backends, func(b client.LayoutBackend) bool {
+			return !b.Disk.IsZero() && q.Removes(&b) || b.Leaving && b.ID == q.Cancel
+		})
 }
 
 // Disk describes a backend to add. A zero Dir or Weight selects the default. In an automatic cluster, a zero
@@ -60,19 +77,20 @@ func AddNode(ctx context.Context, cl *client.Client, l *client.LayoutStatus, mem
 	}
 	q := &Request{LayoutChange: client.LayoutChange{AddNodes: []client.NewNode{n}}}
 	for _, disk := range disks {
-		var dirs []string
+		var m status.Measurement
 		switch {
 		case disk.Group == 0 && !l.Automatic:
 			continue
 		case disk.Group == 0 && disk.Dir == "":
-			if err := peer.Of(cl).Ask(ctx, r.ID, wire.AskDirs, &dirs); err != nil {
+			if err := peer.Of(cl).Ask(ctx, r.ID, wire.AskMeasure, &m); err != nil {
 				return nil, foci.Errorf(foci.KindOf(err), "the new node has not listed its directories; check that it runs this release: %w", err)
 			}
 		}
-		if len(dirs) == 0 {
-			dirs = []string{disk.Dir}
+		if len(m.Dirs) == 0 {
+			m.Dirs = []status.DirSpace{{Dir: disk.Dir}}
 		}
-		for _, disk.Dir = range dirs {
+		for _, d := range m.Dirs {
+			disk.Dir = d.Dir
 			q.AddBackends = append(q.AddBackends, disk.on(r.ID)...)
 		}
 	}

@@ -29,9 +29,6 @@ const AskCompliance = "compliance "
 // would have. The directory may be empty.
 const AskNewDisk = "new disk "
 
-// AskDirs asks a node for the backend directories in its configuration. It needs protocol 9.
-const AskDirs = "directories"
-
 // AskMeasure, followed by a directory, asks a node to describe that directory as a future disk. Without a directory, the
 // node describes its unused directories. The request needs protocol 9, and may exceed MaxAsk by maxAskedDir.
 const AskMeasure = "measure "
@@ -76,7 +73,7 @@ func (a *Ask) needs() Need {
 		return Need{Op: rights.Admin, Verb: "start tasks on nodes"}
 	case a.What == AskExpiries:
 		return Need{Op: rights.Admin, Verb: "check the stored secrets"}
-	case strings.HasPrefix(a.What, AskNewDisk), strings.HasPrefix(a.What, AskMeasure), a.What == AskDirs:
+	case strings.HasPrefix(a.What, AskNewDisk), strings.HasPrefix(a.What, AskMeasure):
 		return Need{Op: rights.Admin, Verb: "measure the disks of nodes"}
 	}
 	return Need{Op: rights.Read, Verb: "see other clients' activity"}

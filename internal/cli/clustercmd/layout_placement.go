@@ -1,0 +1,235 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+const placementHelp = `Show or change who places the data. With automatic placement, you name disks, and Foci spreads the
+data over them by their sizes, machines and zones. With manual placement, you give each backend a
+group and a weight.
+
+The switch to automatic placement makes each backend a disk, keeps the number of replicas, and turns
+healing on. Foci then moves data in the background. A bucket that has groups of its own stays on
+their disks; repeat the switch after you have moved or removed such a bucket. The switch back leaves
+the data where it is. A switch needs feature level 5 and an administrator credential.
+
+  # Show the placement, and how much data has yet to move
+  foci layout placement
+  # Wait until no data has to move
+  foci layout placement --wait
+  # Preview the switch
+  foci layout placement automatic --dry-run
+  # Switch, and wait until the data has moved
+  foci layout placement automatic --yes --wait`
+
+func layoutPlacement(a *command.App) *cobra.Command {
+	s := &changeFlags{Remote: command.Remote{TimeoutPerOperation: true}}
+	c := &cobra.Command{
+		Use:       "placement [automatic|manual]",
+		Short:     "Show the state of automatic placement, or switch it on or off",
+		Long:      placementHelp,
+		ValidArgs: []string{client.PlacementAutomatic, client.PlacementManual},
+		Args:      command.UsageArgs(cobra.MatchAll(cobra.MaximumNArgs(1), cobra.OnlyValidArgs)),
+	}
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if len(args) == 0 && (s.dry || s.yes) {
+			return command.Usagef("--dry-run and --yes apply to a switch: add automatic or manual")
+		}
+		return s.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
+			l, err := fetchLayout(ctx, &s.Remote, cl)
+			if err != nil {
+				return err
+			}
+			if len(args) == 0 || args[0] == client.PlacementManual && !l.Automatic {
+				return showPlacement(ctx, a, cl, s, l)
+			}
+			return changeLayout(ctx, a, cl, s, l, switchRequest(a, l, args[0]))
+		})
+	}
+	s.add(a, c)
+	return c
+}
+
+func switchRequest(a *command.App, l *client.LayoutStatus, placement string) *topology.Request {
+	q := &topology.Request{LayoutChange: client.LayoutChange{Placement: placement, Why: command.Invocation()}}
+	if placement == client.PlacementAutomatic {
+		q.Warning = "this lets Foci move data between the disks, and turns healing on"
+		return q
+	}
+	q.Warning = "this leaves the choice of groups and weights to you"
+	for _, d := range l.Disks() {
+		if d.Disk == d.ID && d.Healing == "" && shareOfDisk(l, d.ID) == 0 {
+			a.Message("disk %s of node %s stores nothing, so it leaves the layout", d.ID.Short(), d.Name)
+		}
+	}
+	return q
+}
+
+// placementState is the JSON output of foci layout placement.
+type placementState struct {
+	Placement string                    `json:"placement"`
+	Replicas  int                       `json:"replicas"`
+	Progress  *client.PlacementProgress `json:"progress,omitempty"` // Progress is nil in a manual cluster, and if no keeper responds.
+	Waits     []client.HealingWait      `json:"waits"`
+
+	layout *client.LayoutStatus
+}
+
+// fetchPlacement returns the state of the placement. The layout is at least as recent as the request for the progress.
+func fetchPlacement(ctx context.Context, r *command.Remote, cl *client.Client) (*placementState, error) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	h, err := cl.Admin().Healing(ctx)
+	if err != nil {
+		return nil, err
+	}
+	l, err := cl.Layout(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p := &placementState{Placement: client.PlacementManual, Replicas: len(l.DefaultGroups), Waits: []client.HealingWait{}, layout: l}
+	if !l.Automatic {
+		return p, nil
+	}
+	p.Placement, p.Progress = client.PlacementAutomatic, h.Placement
+	// The placement does not wait for a disk whose data has been rebuilt.
+	p.Waits = slices.DeleteFunc(h.Waits, func(w client.HealingWait) bool { return healing.Reason(w.Reason) == healing.NoDisk })
+	if h.Error != "" {
+		p.Waits = append(p.Waits, client.HealingWait{Reason: string(healing.Refused), Why: h.Error})
+	}
+	return p, nil
+}
+
+func (p *placementState) progressText() string {
+	switch {
+	case p.Progress == nil:
+		return "no keeper has reported the progress"
+	case p.Progress.Final:
+		return "all data is in its place"
+	}
+	return fmt.Sprintf("about %v left to move, %s running", display.Size(p.Progress.BytesLeft), display.Plural(len(p.layout.Moves)+len(p.layout.Changes()), "move"))
+}
+
+// obstacle returns a wait that needs an operator, or nil. Running moves may still end a wait, for example by freeing space.
+func (p *placementState) obstacle() *client.HealingWait {
+	isMoving := slices.ContainsFunc(p.layout.Moves, func(m client.MoveReport) bool { return !m.Stuck && m.Why == "" })
+	if isMoving {
+		return nil
+	}
+	for _, w := range p.Waits {
+		if !healing.Reason(w.Reason).EndsByItself() {
+			return &w
+		}
+	}
+	return nil
+}
+
+// delays describes the waits and the stuck moves.
+func (p *placementState) delays() (texts []string) {
+	for _, w := range p.Waits {
+		if healing.Reason(w.Reason) == healing.Busy {
+			continue
+		}
+		if w.Remedy != "" {
+			w.Why += "; " + w.Remedy
+		}
+		texts = append(texts, w.Why)
+	}
+	for _, m := range p.layout.Moves {
+		if m.Stuck {
+			texts = append(texts, "a move to node "+m.Node+" is blocked: "+m.Why)
+		}
+	}
+	return texts
+}
+
+func showPlacement(ctx context.Context, a *command.App, cl *client.Client, s *changeFlags, l *client.LayoutStatus) error {
+	if s.wait && l.Automatic {
+		if err := awaitPlacement(ctx, a, cl, &s.Remote, l.Epoch); err != nil {
+			return err
+		}
+	} else if s.wait && len(l.Moves) > 0 {
+		running := &client.LayoutPlan{Epoch: l.Epoch}
+		for _, m := range l.Moves {
+			running.Transfers = append(running.Transfers, client.Transfer{To: m.Backend})
+		}
+		if err := awaitMoves(ctx, a, cl, s, running, new(topology.Request)); err != nil {
+			return err
+		}
+	}
+	p, err := fetchPlacement(ctx, &s.Remote, cl)
+	if err != nil {
+		return err
+	}
+	return a.Print(p, func() error {
+		if !p.layout.Automatic {
+			return a.Line("the placement is manual; preview the switch with foci layout placement automatic --dry-run")
+		}
+		err := a.Line("the placement is automatic, with %s by default; %s", display.Plural(p.Replicas, "replica"), p.progressText())
+		for _, text := range p.delays() {
+			a.Message("%s", text)
+		}
+		return err
+	})
+}
+
+const (
+	// placementPatience is how long an obstacle must last before a command stops waiting. A restart of a node causes shorter obstacles.
+	placementPatience = 30 * time.Second
+	// placementReport is the time between two messages about the progress.
+	placementReport = 15 * time.Second
+)
+
+// awaitPlacement waits until the placement is final in a layout of at least the given epoch.
+func awaitPlacement(ctx context.Context, a *command.App, cl *client.Client, r *command.Remote, epoch foci.Epoch) error {
+	unblockedAt, reportedAt := time.Now(), time.Now()
+	var reported []string
+	for ; ; wait.For(ctx, pollInterval) {
+		p, err := fetchPlacement(ctx, r, cl)
+		switch {
+		case ctx.Err() != nil:
+			return foci.Errorf(foci.Canceled, "the command was stopped: %w; the moves continue in the background: see foci layout placement", context.Cause(ctx))
+		case err != nil && !isTransient(err):
+			return err
+		case err != nil, p.layout.Epoch < epoch:
+			continue
+		case !p.layout.Automatic:
+			return foci.Errorf(foci.Canceled, "an administrator has switched the cluster to manual placement, so the moves have ended")
+		case p.Progress != nil && p.Progress.Final && p.Progress.Epoch >= epoch:
+			return nil
+		}
+		switch w := p.obstacle(); {
+		case w == nil:
+			unblockedAt = time.Now()
+		case time.Since(unblockedAt) > placementPatience, healing.Reason(w.Reason) == healing.Disabled && p.Progress != nil && p.Progress.Epoch >= epoch:
+			return &foci.Error{
+				Kind: foci.PreconditionFailed, Msg: "the placement cannot finish: " + w.Why,
+				Fix: cmp.Or(w.Remedy, "run foci doctor") + "; the moves then continue, and foci layout placement --wait waits for them",
+			}
+		}
+		if time.Since(reportedAt) < placementReport {
+			continue
+		}
+		texts := append(p.delays(), p.progressText())
+		for _, text := range texts {
+			if !slices.Contains(reported, text) {
+				a.Message("%s", text)
+			}
+		}
+		reported, reportedAt = texts, time.Now()
+	}
+}
