@@ -42,10 +42,11 @@ func (l feedLayout) Covers(groups []foci.Group, need int, counts func(foci.Group
 }
 
 func (l feedLayout) Switched(e foci.Epoch) bool {
-	return e > l.layout.Epoch || e < l.layout.LastSwitch()
+	once, _ := l.layout.OwnersSwitched(e)
+	return once || e > l.layout.Epoch
 }
 
 func (l feedLayout) SwitchedTwice(e foci.Epoch) bool {
-	recent := l.layout.Recent
-	return e > l.layout.Epoch || e < l.layout.Since || len(recent) >= 2 && e < recent[len(recent)-2].Epoch
+	_, twice := l.layout.OwnersSwitched(e)
+	return twice || e > l.layout.Epoch
 }

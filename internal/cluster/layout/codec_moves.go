@@ -18,6 +18,8 @@ type fileMove struct {
 type fileSwitch struct {
 	Epoch       foci.Epoch `json:"epoch"`
 	TokenRanges rangeList  `json:"arcs"`
+
+	OnlySettings bool `json:"only_settings"`
 }
 
 // fileRange is the JSON form of a token range. Both ring points must be present, so that a short input
@@ -52,7 +54,7 @@ func (l *moveList) UnmarshalJSON(b []byte) error {
 
 func (l *switchList) UnmarshalJSON(b []byte) error {
 	return decodeInto(b, (*[]Switch)(l), MaxRecent, "recent switches", func(s fileSwitch) (Switch, error) {
-		return Switch{Epoch: s.Epoch, TokenRanges: s.TokenRanges}, nil
+		return Switch{Epoch: s.Epoch, TokenRanges: s.TokenRanges, OnlySettings: s.OnlySettings}, nil
 	})
 }
 

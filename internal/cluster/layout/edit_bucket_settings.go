@@ -42,7 +42,7 @@ func (ed BucketEditor) SetBucket(c *BucketChange) (*Layout, error) {
 	b := c.apply(old)
 	if b.Versioning != old.Versioning || b.Migrating != old.Migrating || b.ObjectLock != old.ObjectLock || b.Encryption != old.Encryption ||
 		b.FileSystemFormat != old.FileSystemFormat {
-		next.switchWholeRing()
+		next.switchSettings()
 	}
 	next.raise(c.Level())
 	next.setBucket(c.Name, b)
@@ -69,7 +69,7 @@ func (ed BucketEditor) editObjectLock(name string, edit func(*record.BucketLock)
 	}
 	edit(&b.ObjectLock)
 	next.Buckets[name] = b
-	next.switchWholeRing()
+	next.switchSettings()
 	return next.validated()
 }
 

@@ -110,7 +110,7 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 		}
 		b.Removed = existing.Removed
 		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r, Export: ed.export}
-		next.switchWholeRing()
+		next.switchSettings()
 	}
 	next.setBucket(name, b)
 	return next.validated()
@@ -132,7 +132,7 @@ func (ed BucketEditor) CreateFileSystem(name string, groups []foci.Group) (*Layo
 		b.Creating.FileSystem = true
 	} else {
 		b.FileSystem = true
-		next.switchWholeRing()
+		next.switchSettings()
 	}
 	if len(next.Buckets) > MaxBuckets-2 { // Reduced needs two entries
 		return nil, refuse(foci.TooLarge, "bucket "+name, "the layout has "+strconv.Itoa(len(ed.base.Buckets))+" buckets including removed ones, which is the limit", "remove buckets that are no longer needed")
@@ -161,7 +161,7 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 			}
 			next.setScheme(name, scheme.WithMinSize(c.ErasureMinSize))
 		} else if b.Erasure != nil {
-			next.switchWholeRing()
+			next.switchSettings()
 		}
 	case b.Removed:
 		b.Creating = nil
@@ -181,7 +181,7 @@ func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
 	next := newDraft(ed.base)
 	b, known := next.Buckets[name]
 	if b.Versioning != record.VersioningOff || b.FileSystem || b.Encryption != "" || b.Export != nil {
-		next.switchWholeRing() // clients plan their writes by these settings
+		next.switchSettings() // clients plan their writes by these settings
 	}
 	b.clearSettings()
 	switch {

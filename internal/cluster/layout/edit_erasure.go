@@ -161,7 +161,7 @@ func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 		return nil, refuse(foci.Invalid, "default erasure code", "groups were given without a code", "change the groups of replicated buckets with foci layout groups")
 	}
 	if !next.Repeats(ed.base) {
-		next.switchWholeRing()
+		next.switchSettings()
 	}
 	return next.validated()
 }
@@ -212,5 +212,5 @@ func (next draft) setScheme(bucket string, s *erasure.Scheme) {
 		b.Erasure = &Erasure{Scheme: *s, Since: next.Epoch}
 	}
 	next.setBucket(bucket, b)
-	next.switchWholeRing()
+	next.switchSettings()
 }

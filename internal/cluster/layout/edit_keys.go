@@ -19,7 +19,7 @@ func (l *Layout) EditKeys() KeyEditor { return KeyEditor{l} }
 func (ed KeyEditor) PutKeys(keys []keyring.DataKey) (*Layout, error) {
 	next := newDraft(ed.base)
 	next.putKeys(keys)
-	next.switchWholeRing()
+	next.switchSettings()
 	return next.validated()
 }
 

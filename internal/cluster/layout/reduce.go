@@ -51,6 +51,7 @@ var reductions = [feature.Newest + 1]struct {
 			l.Regroup.Down = nil
 		}
 		l.hideDisks()
+		l.hideOnlySettings()
 		l.AcceptedRisks = nil
 	}},
 }

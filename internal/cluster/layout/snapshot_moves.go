@@ -148,6 +148,11 @@ func (s *Snapshot) Left(b *Backend) []ring.TokenRange {
 	return ring.Outside(needed)
 }
 
+// IsUnused reports whether a backend neither owns a token range nor takes part in a move.
+func (s *Snapshot) IsUnused(b *Backend) bool {
+	return len(b.Points) == 0 && len(ring.Outside(s.Left(b))) == 0
+}
+
 // SetsWith returns the distinct bucket group sets that contain g, in a stable
 // order. During a change of groups, it includes [regroup.Change.MoveSets].
 func (s *Snapshot) SetsWith(g foci.Group) (sets [][]foci.Group) {

@@ -1,9 +1,11 @@
 package layout
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/ring"
 )
 
 // MaxRecent is the number of individual switches that a layout records.
@@ -22,6 +24,8 @@ type Switches struct {
 type Switch struct {
 	Epoch       foci.Epoch   `json:"epoch"`
 	TokenRanges []TokenRange `json:"arcs"`
+	// OnlySettings reports that the switch made requests stale without changing an owner. Only automatic clusters set it.
+	OnlySettings bool `json:"only_settings,omitempty"`
 }
 
 func (sw *Switches) clone() Switches {
@@ -71,4 +75,40 @@ func (sw *Switches) switchesWholeRing(e foci.Epoch) bool {
 	return sw.Since == e || slices.ContainsFunc(sw.Recent, func(s Switch) bool {
 		return s.Epoch == e && slices.Equal(s.TokenRanges, []TokenRange{{}})
 	})
+}
+
+// switchSettings is [draft.switchWholeRing] for an edit that changes no owner. Without the mark, a change feed that missed
+// the layout would wait for complete groups, and an automatic cluster has none while a machine is down.
+func (next draft) switchSettings() {
+	movesOwners := slices.ContainsFunc(next.Recent, func(s Switch) bool { return s.Epoch == next.Epoch && !s.OnlySettings })
+	next.switchWholeRing()
+	if next.IsAutomatic() && !movesOwners && next.Since < next.Epoch {
+		next.Recent[len(next.Recent)-1].OnlySettings = true
+	}
+}
+
+// OwnersSwitched reports whether the owner of some token may have changed after epoch e, and whether the owner of one token
+// may have changed in several layouts.
+func (sw *Switches) OwnersSwitched(e foci.Epoch) (once, twice bool) {
+	if e < sw.Since {
+		return true, true
+	}
+	var all []ring.TokenRange
+	for _, s := range sw.Recent {
+		if s.Epoch > e && !s.OnlySettings {
+			all = append(all, ringRanges(s.TokenRanges)...)
+		}
+	}
+	slices.SortFunc(all, func(a, b ring.TokenRange) int { return cmp.Compare(a.First, b.First) })
+	for i := 1; i < len(all); i++ {
+		twice = twice || all[i].First <= all[i-1].Last
+	}
+	return len(all) > 0, twice
+}
+
+// hideOnlySettings clears [Switch.OnlySettings] in a copy of a layout.
+func (sw *Switches) hideOnlySettings() {
+	for i := range sw.Recent {
+		sw.Recent[i].OnlySettings = false
+	}
 }

@@ -22,7 +22,7 @@ type Layout interface {
 	Covers(groups []foci.Group, need int, counts func(foci.Group, foci.BackendID) bool) bool
 	// Switched reports whether owners may have changed after epoch e.
 	Switched(e foci.Epoch) bool
-	// SwitchedTwice reports whether owners may have changed in more than one layout after epoch e.
+	// SwitchedTwice reports whether the owner of some token may have changed in more than one layout after epoch e.
 	SwitchedTwice(e foci.Epoch) bool
 }
 
@@ -54,18 +54,17 @@ type Follower struct {
 	cursor Cursor // cursor holds the positions at which reading continues. The saved positions may be earlier.
 	open   []*openRecord
 	recent recentSet
-	// layouts has the layout of each [GroupCursor.Epoch] that this follower has set.
-	layouts map[foci.Group]Layout
+	trails map[foci.Group]*trail // trails has an entry for each group of the last round.
 	// shortSince is when the follower first found too few owners that are not suspect, or zero.
 	shortSince time.Duration
 }
 
 // Start returns a follower whose first successful round finds the ends of the logs.
-func Start(f Filter) *Follower { return &Follower{filter: f, layouts: map[foci.Group]Layout{}} }
+func Start(f Filter) *Follower { return &Follower{filter: f} }
 
 // Resume returns a follower that continues from a saved cursor.
 func Resume(f Filter, c *Cursor) *Follower {
-	return &Follower{filter: f, cursor: c.clone(), layouts: map[foci.Group]Layout{}}
+	return &Follower{filter: f, cursor: c.clone()}
 }
 
 // Started reports whether the follower has a cursor.
@@ -129,10 +128,15 @@ type pinned struct {
 // follow makes the cursor list the given groups and their backends. A new backend is read from the start of its log.
 func (f *Follower) follow(groups []foci.Group, l Layout) {
 	var all []GroupCursor
+	trails := make(map[foci.Group]*trail, len(groups))
 	for _, id := range slices.Sorted(slices.Values(groups)) {
 		g := GroupCursor{Group: id}
 		if i := slices.IndexFunc(f.cursor.Groups, func(g GroupCursor) bool { return g.Group == id }); i >= 0 {
 			g = f.cursor.Groups[i]
+		}
+		trails[id] = f.trails[id]
+		if trails[id] == nil {
+			trails[id] = newTrail(&g)
 		}
 		former := make(map[foci.BackendID]BackendCursor, len(g.Backends))
 		for _, k := range g.Backends {
@@ -148,7 +152,7 @@ func (f *Follower) follow(groups []foci.Group, l Layout) {
 		}
 		all = append(all, g)
 	}
-	f.cursor.Groups = all
+	f.cursor.Groups, f.trails = all, trails
 }
 
 // recordKey identifies a record.

@@ -6,12 +6,11 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/mutant"
-	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
 // gapPatience is how long the follower waits to drain further sound owners before it reports a gap. An owner is sound if
-// its group is not suspect.
+// its group is not suspect in the token range.
 const gapPatience = 30 * time.Second
 
 // moveCursors moves the cursors of a group past this round's pages.
@@ -39,9 +38,14 @@ func (r *Round) drained(g *GroupCursor) (sum uint64, ok bool) {
 	return sum, true
 }
 
-// rebase notes that the follower has accounted for a group's former owners under this round's layout.
-func (r *Round) rebase(g *GroupCursor) {
-	g.Epoch, r.f.layouts[g.Group] = r.Config().Plan.Epoch, r.layout
+// undrained returns the token ranges whose owner in a group was not drained in this round.
+func (r *Round) undrained(g *GroupCursor) (all []wire.TokenRange) {
+	for _, k := range g.Backends {
+		if !r.isDrained(g.Group, k.Backend) {
+			all = append(all, r.layout.Owned(g.Group, k.Backend)...)
+		}
+	}
+	return all
 }
 
 // examine marks a group as suspect if the group may have lost records that the follower has not read.
@@ -49,49 +53,43 @@ func (r *Round) rebase(g *GroupCursor) {
 // A new owner receives every record of its range, except for the tombstones that were destroyed earlier. Those remain only in
 // the former owner's log. After two switches, the follower may never have heard of a former owner.
 func (r *Round) examine(g *GroupCursor) {
-	lost := false
+	t := r.f.trails[g.Group]
+	var lost []wire.TokenRange
 	for _, k := range g.Backends {
-		p := r.pages[source{g.Group, k.Backend}]
-		lost = lost || p != nil && p.Lost
+		if p := r.pages[source{g.Group, k.Backend}]; p != nil && p.Lost {
+			lost = union(lost, t.heldBy(g.Group, k.Backend))
+		}
+		if r.isDrained(g.Group, k.Backend) {
+			delete(t.givenUp, k.Backend)
+			delete(t.resumed, k.Backend)
+		}
 	}
 	if sum, drained := r.drained(g); drained {
+		missed := t.restart()
 		missedOwner := (g.Shrunk || r.layout.SwitchedTwice(g.Epoch)) && !mutant.On(mutant.FormerOwnersIgnored)
-		lost = lost || g.Epoch == 0 && sum != 0 || missedOwner && sum != g.Watermarks
-		g.Watermarks, g.Shrunk = sum, false
-		r.rebase(g)
+		if g.Epoch == 0 && sum != 0 || missedOwner && sum != g.Watermarks {
+			lost = union(lost, missed)
+		}
+		g.Watermarks, g.Shrunk, g.Epoch = sum, false, t.epoch
 	} else if r.formerOwnersDrained(g) {
-		r.rebase(g)
+		g.Epoch = t.epoch
 	}
-	if lost {
-		g.Suspect, r.noticed[g.Group] = true, true
+	if len(lost) > 0 {
+		g.Suspect, t.lost, r.noticed[g.Group] = true, union(t.lost, lost), lost
 	}
 }
 
-// formerOwnersDrained reports whether this round has drained every backend that gave up a token range after the group's
+// formerOwnersDrained reports whether the follower has drained every backend that gave up a token range after the group's
 // epoch. The watermark sum of an incomplete group is unknown, so it cannot reveal what an unread former owner has destroyed.
 func (r *Round) formerOwnersDrained(g *GroupCursor) bool {
-	before := r.f.layouts[g.Group]
-	switch {
-	case g.Epoch == 0:
-		return false
-	case !r.layout.Switched(g.Epoch):
+	if g.Epoch != 0 && !r.layout.Switched(g.Epoch) {
 		return true
-	case g.Shrunk || before == nil || r.layout.SwitchedTwice(g.Epoch):
-		return false
 	}
-	for _, k := range g.Backends {
-		if r.isDrained(g.Group, k.Backend) {
-			continue
-		}
-		owned := r.layout.Owned(g.Group, k.Backend)
-		everOwned := slices.Concat(owned, before.Owned(g.Group, k.Backend))
-		gaveUp := !slices.Equal(ring.Outside(owned), ring.Outside(everOwned))
-		// An owner without a cursor could not report a later replacement of its disk.
-		if gaveUp || len(owned) > 0 && k.Log == (wire.LogCursor{}) {
-			return false
-		}
+	// An owner without a cursor could not report a later replacement of its disk.
+	isUnreadOwner := func(k BackendCursor) bool {
+		return k.Log == (wire.LogCursor{}) && len(r.layout.Owned(g.Group, k.Backend)) > 0
 	}
-	return true
+	return !g.Shrunk && len(r.f.trails[g.Group].unread()) == 0 && !slices.ContainsFunc(g.Backends, isUnreadOwner)
 }
 
 // holders returns the number of groups that intersect every quorum.
@@ -104,40 +102,38 @@ func (r *Round) holders() uint8 {
 // those owners are sound.
 func (r *Round) conclude(now time.Duration) {
 	f, c := r.f, &r.f.cursor
-	var examined, sound []foci.Group
-	maybeSound := 0
-	for _, g := range c.Groups {
-		if !g.Suspect {
-			maybeSound++
+	var unread, suspect, unsound [][]wire.TokenRange // These lists have one element for each group.
+	for i := range c.Groups {
+		g := &c.Groups[i]
+		t, lacking := f.trails[g.Group], r.undrained(g)
+		if g.Epoch != t.epoch {
+			lacking = union(lacking, t.unread())
 		}
-		if g.Epoch != r.Config().Plan.Epoch { // A former owner may have unread records.
-			continue
-		}
-		examined = append(examined, g.Group)
-		if !g.Suspect {
-			sound = append(sound, g.Group)
-		}
+		unread, suspect, unsound = append(unread, lacking), append(suspect, t.lost), append(unsound, union(lacking, t.lost))
 	}
 	// A quorum of an even set of groups contains a quorum of each neighboring odd set, so the lower number covers both.
 	needDrained, need := r.quorum(), int(min(c.Holders, r.holders()))
-	if mutant.On(mutant.ThroughByOneGroup) && len(sound) == len(examined) {
+	if mutant.On(mutant.ThroughByOneGroup) && leavesEnough(suspect, len(suspect)) {
 		needDrained, need = 1, 1
 	}
-	if !r.layout.Covers(examined, needDrained, r.isDrained) {
+	if !leavesEnough(unread, needDrained) {
 		return
 	}
-	if !r.layout.Covers(sound, need, r.isDrained) {
+	if !leavesEnough(unsound, need) {
 		if f.shortSince == 0 {
 			f.shortSince = now
 		}
-		if maybeSound >= need && now-f.shortSince < gapPatience {
+		if leavesEnough(suspect, need) && now-f.shortSince < gapPatience {
 			return
 		}
 		r.batch.Gap = true
+		clear(r.noticed)
 	}
 	// The sound groups may have responded before a loss that this round has noticed, so they do not make up for that loss yet.
 	for i := range c.Groups {
-		c.Groups[i].Suspect = r.noticed[c.Groups[i].Group] && !r.batch.Gap
+		g := &c.Groups[i]
+		lost := r.noticed[g.Group]
+		g.Suspect, f.trails[g.Group].lost = len(lost) > 0, lost
 	}
 	through := r.beganWall
 	for _, o := range f.open {

@@ -27,13 +27,13 @@ type Round struct {
 	began      time.Duration
 	beganWall  int64
 	phase      phase
-	hurried    bool                     // hurried reports that the phase ends once [patience] has elapsed.
-	waiting    int                      // waiting counts the open requests of this phase.
-	unanswered map[source]int           // unanswered counts each backend's open, failed and omitted requests of this phase.
-	pages      map[source]*page         // pages holds the responses of the first phase.
-	sought     map[*wire.Locate][]*vote // sought holds the votes that each request fills in.
-	responded  bool                     // responded reports that every token range had a quorum in the first phase.
-	noticed    map[foci.Group]bool      // noticed holds the groups that became suspect in this round.
+	hurried    bool                             // hurried reports that the phase ends once [patience] has elapsed.
+	waiting    int                              // waiting counts the open requests of this phase.
+	unanswered map[source]int                   // unanswered counts each backend's open, failed and omitted requests of this phase.
+	pages      map[source]*page                 // pages holds the responses of the first phase.
+	sought     map[*wire.Locate][]*vote         // sought holds the votes that each request fills in.
+	responded  bool                             // responded reports that every token range had a quorum in the first phase.
+	noticed    map[foci.Group][]wire.TokenRange // noticed holds the ranges in which each group became suspect in this round.
 	batch      Batch
 }
 
@@ -53,7 +53,7 @@ type page struct {
 // Round returns the machine for the next round. The plan in cfg must come from the layout l. If a replica has a newer layout, the
 // round ends early, and the caller must use that layout for the next round.
 func (f *Follower) Round(cfg quorum.Config, l Layout) *Round {
-	r := &Round{f: f, layout: l, groups: cfg.Plan.Groups, pages: map[source]*page{}, noticed: map[foci.Group]bool{}}
+	r := &Round{f: f, layout: l, groups: cfg.Plan.Groups, pages: map[source]*page{}, noticed: map[foci.Group][]wire.TokenRange{}}
 	r.Driver = quorum.NewDriver(cfg, r)
 	return r
 }
@@ -200,8 +200,9 @@ func (r *Round) start() error {
 		// A backend without a cursor cannot report that its disk was replaced. Setting Shrunk makes the follower compare the
 		// group's watermarks to detect lost records.
 		sum, drained := r.drained(g)
-		g.Watermarks, g.Shrunk = sum, !drained
-		r.rebase(g)
+		g.Watermarks, g.Shrunk, g.Epoch = sum, !drained, r.Config().Plan.Epoch
+		t := r.f.trails[g.Group]
+		t.layout, t.epoch, t.unknown = r.layout, g.Epoch, r.undrained(g)
 	}
 	c.Through, c.Visible, c.Holders = r.beganWall, uint8(r.Config().Holders()), r.holders()
 	return nil

@@ -172,7 +172,8 @@ func TestReportedTimeCountsTokenRanges(t *testing.T) {
 		{"one range has no quorum", 1, "ab", "ac", false},
 		{"a switch has moved nothing", 2, "ab", "ad", true},
 		{"the former owner is read", 2, "bb", "d", true},
-		{"the former owner is down", 2, "bb", "ad", false},
+		{"the former owner is down", 2, "bb", "ac", false},
+		{"the former owner's range has a quorum without it", 2, "bb", "ad", true},
 		{"a range may have moved away and back", 3, "ab", "ad", false},
 	} {
 		f, l := Start(Filter{Bucket: "bucket"}), halves{1, [4]string{1: "ab", "cd", "ef"}}

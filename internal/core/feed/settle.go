@@ -86,6 +86,7 @@ func (r *Round) takePages(now time.Duration) {
 			}
 			r.batch.More = r.batch.More || !p.Drained
 		}
+		f.trails[g.Group].extend(g, r.layout, r.Config().Plan.Epoch)
 		r.moveCursors(g)
 		r.examine(g)
 	}
