@@ -87,7 +87,7 @@ func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupCh
 	}
 	for i := range l.Backends {
 		b := &l.Backends[i]
-		if !slices.Contains(target.Groups, b.Group) {
+		if !slices.Contains(target.Groups, b.Group) || out.Stage == stageShrink && l.IsUnused(b) {
 			continue
 		}
 		byBucket, responded := counts[b.ID]

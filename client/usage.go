@@ -97,7 +97,7 @@ func (s *Session) collectUsage(ctx context.Context, buckets []string) (*bucketus
 	call := s.usageCall(deadline)
 	for {
 		l := s.client.layout.Load()
-		round := bucketusage.Collect(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: call})
+		round := bucketusage.Collect(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: call, IsDown: p.IsDown})
 		epoch := peer.StaleEpoch(round.Err())
 		if epoch <= l.Epoch {
 			return round, nil

@@ -143,7 +143,7 @@ func (g *quotaGuard) refresh(ctx context.Context) {
 	for group, own := range shared {
 		stored := slices.DeleteFunc(slices.Clone(due), func(name string) bool { return !usesGroup(l, name, group) })
 		for buckets := range slices.Chunk(stored, wire.MaxBuckets) {
-			g.refreshGroup(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Group: group, Call: g.call}, own)
+			g.refreshGroup(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Group: group, Call: g.call, IsDown: g.peer.Load().IsDown}, own)
 		}
 	}
 }
@@ -205,7 +205,7 @@ func (g *quotaGuard) refreshGroup(ctx context.Context, q bucketusage.Request, ow
 			}
 			if b := g.backends.find(id); !ok && b.Backend != nil && b.disk.Refusal() == nil {
 				var failed error
-				part, failed = b.Usage(bucket) // the target of a move is not asked
+				part, failed = b.Usage(bucket) // The target of a move is usually not asked.
 				ok = failed == nil
 			}
 			if ok && err == nil {

@@ -4,6 +4,7 @@
 // backends of one group. A group is exact if all of its owners have responded and none of them is receiving a
 // token range. If no group is exact, the result is extrapolated from the backends of all groups that hold
 // complete token ranges, which works because object IDs are hashes. Each range then counts if any owner responds.
+// If a range is left out, the backends that are receiving further ranges count too, which makes the estimate too low.
 //
 // [Measure] uses the same requests to estimate the free space of a bucket's groups, and [TakeInventory] uses
 // them to find a bucket's real size on the disks and the number of failures that it survives.
@@ -19,6 +20,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/ring"
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -30,6 +32,8 @@ type Request struct {
 	Buckets []string   // at most [wire.MaxBuckets] names; empty selects all buckets
 	Group   foci.Group // if not 0, only this group is asked
 	Call    Call
+	// IsDown reports the nodes that are unlikely to respond. [Collect] does not wait for them if it has an estimate. It may be nil.
+	IsDown func(foci.NodeID) bool
 }
 
 // Call sends a request to a backend. It must return when its context ends, and must have a timeout.
@@ -73,19 +77,19 @@ type response struct {
 }
 
 // Collect asks the backends for their counters. It returns as soon as each bucket has an exact group,
-// or else when all requests have ended.
+// or else when no further response is likely to improve the estimate.
 func Collect(ctx context.Context, q Request) *Round {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	l, sets := q.Layout, q.groupSets()
 	r := &Round{layout: l, replies: map[foci.BackendID]map[string]wire.BucketUsage{}, groups: map[foci.Group]*groupSum{}}
-	responses, open := make(chan response, len(l.Backends)), 0
+	var complete, receiving []*layout.Backend
 	for i := range l.Backends {
 		b := &l.Backends[i]
 		if q.Group != 0 && b.Group != q.Group || !slices.ContainsFunc(sets, func(s []foci.Group) bool { return slices.Contains(s, b.Group) }) {
 			continue
 		}
-		if len(b.Points) == 0 && l.MoveTo(b.ID) != nil { // The old owners still have all of this backend's ranges.
+		if len(b.Points) == 0 && l.MoveTo(b.ID) != nil || l.IsUnused(b) { // Other backends have all of the ranges.
 			continue
 		}
 		if r.groups[b.Group] == nil {
@@ -94,15 +98,47 @@ func Collect(ctx context.Context, q Request) *Round {
 		r.groups[b.Group].missing++
 		if l.MoveTo(b.ID) != nil { // the target of a move has an unknown part of its ranges
 			r.groups[b.Group].moving = true
-			continue
+			receiving = append(receiving, b)
+		} else {
+			complete = append(complete, b)
 		}
-		open++
-		go func() { responses <- q.ask(ctx, b, false) }()
 	}
-	for ; open > 0 && !r.exact(sets); open-- {
+	responses := make(chan response, len(l.Backends))
+	open, awaited := 0, map[foci.BackendID]bool{}
+	gather := func(backends []*layout.Backend) {
+		for _, b := range backends {
+			open++
+			if q.IsDown == nil || !q.IsDown(b.Node) {
+				awaited[b.ID] = true
+			}
+			go func() { responses <- q.ask(ctx, b, false) }()
+		}
+		for ; len(awaited) > 0 && !r.exact(sets); open-- {
+			a := <-responses
+			delete(awaited, a.backend.ID)
+			r.add(a)
+		}
+	}
+	gather(complete)
+	if q.Group != 0 || r.covers(sets) {
+		return r
+	}
+	gather(receiving) // After the loss of a machine, every remaining backend can be receiving.
+	for ; open > 0 && !r.covers(sets); open-- {
 		r.add(<-responses)
 	}
 	return r
+}
+
+// covers reports whether, in each set, an owner of every token range has responded.
+func (r *Round) covers(sets [][]foci.Group) bool {
+	coverage := func(b foci.BackendID) ring.Coverage {
+		if r.replies[b] == nil {
+			return ring.Absent
+		}
+		return ring.Complete
+	}
+	return !slices.ContainsFunc(sets, func(set []foci.Group) bool { return !r.layout.Quorum(set, 1).Reached(coverage) })
 }
 
 // groupSets returns the distinct sets of groups that store the requested buckets.
@@ -140,11 +176,11 @@ func (q *Request) ask(ctx context.Context, b *layout.Backend, forms bool) respon
 	for after := ""; ; {
 		m, err := q.Call(ctx, &wire.Usage{Target: wire.Target{Epoch: q.Layout.Epoch, Group: b.Group, Backend: b.ID}, Buckets: q.Buckets, After: after, Forms: forms})
 		if err != nil {
-			return response{err: err}
+			return response{backend: b, err: err}
 		}
 		reply, ok := m.(*wire.UsageReply)
 		if !ok || reply.Next != "" && reply.Next <= after {
-			return response{err: foci.Errorf(foci.Protocol, "backend %s returned an invalid page of usage counters", b.ID.Short())}
+			return response{backend: b, err: foci.Errorf(foci.Protocol, "backend %s returned an invalid page of usage counters", b.ID.Short())}
 		}
 		for _, u := range reply.Buckets {
 			buckets[u.Bucket] = u

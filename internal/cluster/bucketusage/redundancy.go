@@ -96,6 +96,9 @@ func (inv *Inventory) Of(bucket string) (r Redundancy, err error) {
 	for _, g := range l.GroupsOf(bucket) {
 		var t groupTotal
 		for owner, share := range l.Ring.Shares(g) {
+			if l.IsUnused(l.Backend(owner.Backend)) {
+				continue
+			}
 			c := inv.backends[owner.Backend]
 			if c == nil {
 				health.Failed[owner.Backend], uncovered = true, uncovered+share

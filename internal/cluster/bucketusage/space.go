@@ -20,7 +20,7 @@ const (
 	// contentShare is the part of a disk that is expected to hold content. Record headers, checksums and
 	// the index take the rest.
 	contentShare = 0.97
-	// stragglerWait is how long Measure waits for the other backends after most backends have responded.
+	// stragglerWait is how long Measure waits for the other backends after the owners of most replicas have responded.
 	stragglerWait = 250 * time.Millisecond
 	// maxSpace caps the results, so that callers can add to them without overflow.
 	maxSpace = 1 << 60
@@ -28,12 +28,22 @@ const (
 
 // diskReport is the response of one backend.
 type diskReport struct {
-	disk  wire.DiskSpace
-	share float64 // share is the fraction of the bucket's content that the backend stores.
+	disk    wire.DiskSpace
+	limited foci.BackendID // limited identifies the disk if the disk has a size limit.
+	held    float64        // held is the fraction of the ring that the backend holds.
+	share   float64        // share is the fraction of the bucket's content that the backend stores.
 	// garbage is the disk space that compaction will free, and shrinking is the space that conversion will free.
 	garbage, shrinking float64
 	err                error
 }
+
+// pool identifies space that backends share: a file system, or the part of it that a disk's limit allows.
+type pool struct {
+	fileSystem uint64
+	limited    foci.BackendID
+}
+
+func (r *diskReport) pool() pool { return pool{r.disk.ID, r.limited} }
 
 // Measure estimates how much content a bucket's groups can take before the first disk is full. It fails
 // with the StaleLayout or Denied error of a backend, or with NoQuorum if no backend reports its disk.
@@ -42,12 +52,13 @@ func Measure(ctx context.Context, l *layout.Snapshot, bucket string, call Call) 
 	defer cancel()
 	responses, asked := make(chan diskReport, len(l.Backends)), 0
 	for i := range l.Backends {
-		if b := &l.Backends[i]; slices.Contains(l.GroupsOf(bucket), b.Group) {
+		if b := &l.Backends[i]; slices.Contains(l.GroupsOf(bucket), b.Group) && !l.IsUnused(b) {
 			asked++
 			go func() { responses <- askDisk(ctx, l, b, bucket, call) }()
 		}
 	}
 	var reports []diskReport
+	var held float64
 	var failure error
 	var giveUp <-chan time.Time
 	for range asked {
@@ -59,12 +70,12 @@ func Measure(ctx context.Context, l *layout.Snapshot, bucket string, call Call) 
 			case r.err != nil:
 				failure = r.err
 			case r.share > 0:
-				reports = append(reports, r)
+				reports, held = append(reports, r), held+r.held
 			}
 		case <-giveUp:
 			return estimate(withoutShrinking(reports)), nil
 		}
-		if giveUp == nil && 2*len(reports) > asked {
+		if giveUp == nil && 2*held > float64(len(l.GroupsOf(bucket)))+minCovered {
 			giveUp = time.After(stragglerWait)
 		}
 	}
@@ -103,7 +114,10 @@ func askDisk(ctx context.Context, l *layout.Snapshot, b *layout.Backend, bucket 
 	if share < minCovered {
 		share = 0
 	}
-	report := diskReport{disk: reply.Disk, share: share}
+	report := diskReport{disk: reply.Disk, held: share, share: share}
+	if l.Backend(b.DiskID()).Limit > 0 {
+		report.limited = b.DiskID()
+	}
 	if scheme.IsCoding() {
 		report.share *= codedShare(scheme.Code, reply.Buckets)
 		report.garbage = float64(reply.Garbage)
@@ -132,16 +146,16 @@ func codedShare(c record.Code, counters []wire.BucketUsage) float64 {
 // estimate returns the space of the disk that fills up first. A disk fills at a rate that is the sum of its
 // backends' shares, so a disk that holds three replicas fills three times as fast.
 func estimate(reports []diskReport) Space {
-	shares, pending := map[uint64]float64{}, map[uint64]float64{}
+	shares, pending := map[pool]float64{}, map[pool]float64{}
 	for _, r := range reports {
-		shares[r.disk.ID] += r.share
-		pending[r.disk.ID] += r.garbage + r.shrinking
+		shares[r.pool()] += r.share
+		pending[r.pool()] += r.garbage + r.shrinking
 	}
 	total, free, eventual := float64(maxSpace), float64(maxSpace), float64(maxSpace)
 	for _, r := range reports {
-		perByte := contentShare / shares[r.disk.ID]
+		perByte := contentShare / shares[r.pool()]
 		total, free = min(total, float64(r.disk.Total)*perByte), min(free, float64(r.disk.Free)*perByte)
-		eventual = min(eventual, (float64(r.disk.Free)+pending[r.disk.ID])*perByte)
+		eventual = min(eventual, (float64(r.disk.Free)+pending[r.pool()])*perByte)
 	}
 	space := Space{Total: int64(total), Free: int64(min(free, total))}
 	space.Pending = int64(min(eventual, total)) - space.Free

@@ -3,6 +3,7 @@ package bucketusage
 import (
 	"testing"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
@@ -23,6 +24,14 @@ func TestEstimateFollowsTheFirstFullDisk(t *testing.T) {
 		if d, e := got.Total-int64(c.total*contentShare), got.Free-int64(c.free*contentShare); d*d > 1 || e*e > 1 {
 			t.Errorf("%s: %+v, want %v of %v and %v", name, got, contentShare, c.total, c.free)
 		}
+	}
+}
+
+func TestLimitedDisksDoNotShareTheirSpace(t *testing.T) {
+	disk := wire.DiskSpace{ID: 1, Total: 1000, Free: 1000}
+	got := estimate([]diskReport{{disk: disk, limited: foci.BackendID{1}, share: 1}, {disk: disk, limited: foci.BackendID{2}, share: 1}})
+	if got.Free != 1000*contentShare {
+		t.Errorf("got %+v, want the space of one limit", got)
 	}
 }
 

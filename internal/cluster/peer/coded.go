@@ -22,14 +22,15 @@ func (p *Peer) Down(bucket string, id foci.ID) (down []foci.Group) {
 		return nil
 	}
 	for _, g := range l.GroupsOf(bucket) {
-		if _, node, ok := l.Owner(g, id); !ok || p.isDown(node) || l.Merging(g, id.Prefix()) {
+		if _, node, ok := l.Owner(g, id); !ok || p.IsDown(node) || l.Merging(g, id.Prefix()) {
 			down = append(down, g)
 		}
 	}
 	return down
 }
 
-func (p *Peer) isDown(node foci.NodeID) bool {
+// IsDown reports whether a node is known to be unreachable, both directly and through relays.
+func (p *Peer) IsDown(node foci.NodeID) bool {
 	return !p.paths.IsUp(node) && p.paths.WhyDown(node) != nil && p.paths.Relay(node).IsZero()
 }
 

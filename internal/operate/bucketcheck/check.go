@@ -147,7 +147,7 @@ func (r *replicas) describe(sum *Summary) {
 	groups := l.GroupsOf(r.bucket)
 	for i := range l.Backends {
 		b := &l.Backends[i]
-		if err := r.whyUnlisted(l, b.ID); err != nil && slices.Contains(groups, b.Group) {
+		if err := r.whyUnlisted(l, b.ID); err != nil && slices.Contains(groups, b.Group) && !l.IsUnused(b) {
 			health.Failed[b.ID] = true
 			sum.Unavailable = append(sum.Unavailable, describeBackend(l, b)+": "+err.Error())
 		}
