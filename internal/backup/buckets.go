@@ -105,6 +105,9 @@ func (r *restoring) placement(bucket string) client.BucketOptions {
 	if code == "" {
 		return client.BucketOptions{}
 	}
+	if l.IsAutomatic() { // The cluster creates the groups, or refuses the code if it has too few disks.
+		return client.BucketOptions{Erasure: code, ErasureMinSize: r.minSize(bucket), AcceptLowerRedundancy: true}
+	}
 	all := slices.Sorted(l.Ring.Groups())
 	choices := [][]foci.Group{old, l.GroupsOf(""), all[:min(len(all), len(old))]}
 	if d := r.client.DefaultErasure(); d != nil && d.Code == code {

@@ -30,14 +30,14 @@ func (r *reader) logs(ctx context.Context, ids []foci.ID) ([]log, error) {
 	if err == nil {
 		all, err = logsOf(ids, m, body)
 	}
-	r.observe(o.all[0].Group, err)
+	r.observe(o.all[0].Backend, err)
 	if kind := foci.KindOf(err); kind == foci.Corrupt || kind == foci.NoQuorum {
 		// The owner cannot read or decode the first object. That object is then read record by record, from any group.
 		return []log{{id: ids[0]}}, nil
 	}
 	for i := 1; i < len(o.all) && err == nil; i++ {
 		err = r.compare(ctx, o.target(i), all)
-		r.observe(o.all[i].Group, err)
+		r.observe(o.all[i].Backend, err)
 	}
 	return all, err
 }

@@ -151,7 +151,7 @@ func (s *saver) current(ctx context.Context, id foci.ID, n foci.Name) (now recor
 			continue
 		}
 		m, _, err := ask[wire.QueryReply](ctx, s.reader, &wire.Query{Target: o.target(i), ID: id, Scope: wire.ObjectScope(n), For: wire.ForRead})
-		s.observe(o.all[i].Group, err)
+		s.observe(o.all[i].Backend, err)
 		if err != nil {
 			return record.ReplicaState{}, err
 		}
@@ -178,7 +178,7 @@ func (s *saver) stableOutline(ctx context.Context, id foci.ID, from foci.Version
 			if err == nil && len(m.Logs) != 1 {
 				err = foci.Errorf(foci.Protocol, "received %d logs for one object", len(m.Logs))
 			}
-			s.observe(o.all[i].Group, err)
+			s.observe(o.all[i].Backend, err)
 			if err != nil {
 				return outline{}, err
 			}

@@ -21,9 +21,9 @@ var fullRing = ring.TokenRange{First: 0, Last: math.MaxUint64}
 // reader reads ids and logs from their owners. It is not safe for concurrent use.
 type reader struct {
 	*cluster
-	rotation int                // rotates the preferred groups, to spread the load of the readers
-	failed   map[foci.Group]int // failures per group; groups that fail less are preferred
-	timeout  time.Duration      // timeout of the current attempt
+	rotation int                    // rotates the preferred groups, to spread the load of the readers
+	failed   map[foci.BackendID]int // failures per backend; owners that fail less are preferred
+	timeout  time.Duration          // timeout of the current attempt
 
 	// switches increases whenever a request may reach other replicas than the request before it.
 	switches int
@@ -31,7 +31,7 @@ type reader struct {
 }
 
 func (c *cluster) reader(rotation int) *reader {
-	return &reader{cluster: c, rotation: rotation, failed: map[foci.Group]int{}, timeout: firstTimeout}
+	return &reader{cluster: c, rotation: rotation, failed: map[foci.BackendID]int{}, timeout: firstTimeout}
 }
 
 // read is like [cluster.retry] but doubles the request timeout with each attempt.
@@ -72,7 +72,8 @@ func (r *reader) chooseGroups(l *layout.Snapshot, prefix uint64) (chosen []foci.
 	place := make(map[foci.Group]int, len(order))
 	id, _ := ring.TokenRange{First: prefix, Last: prefix}.IDs()
 	for i, g := range order {
-		place[g] = r.failed[g]*len(order) + (i+r.rotation)%len(order)
+		owner, _ := l.Ring.OwnerAt(g, prefix)
+		place[g] = r.failed[owner.Backend]*len(order) + (i+r.rotation)%len(order)
 		if l.Merging(g, prefix) || !r.peer.Reachable(g, id) {
 			place[g] += 1 << 30
 		}
@@ -102,10 +103,10 @@ func (r *reader) chooseGroups(l *layout.Snapshot, prefix uint64) (chosen []foci.
 	return chosen
 }
 
-// observe counts a failed request to a group, so that later requests prefer other groups.
-func (r *reader) observe(g foci.Group, err error) {
+// observe counts a failed request to a backend, so that later requests prefer other owners.
+func (r *reader) observe(b foci.BackendID, err error) {
 	if err != nil {
-		r.failed[g]++
+		r.failed[b]++
 		r.switches++
 	}
 }
@@ -177,7 +178,7 @@ func (r *reader) page(ctx context.Context, tokenRange ring.TokenRange, startID f
 			if err == nil {
 				err = p.add(m, startID)
 			}
-			r.observe(o.all[i].Group, err)
+			r.observe(o.all[i].Backend, err)
 			if err != nil {
 				return p, err
 			}

@@ -68,7 +68,7 @@ func (s *saver) withoutOmitted(ctx context.Context, ids []foci.ID) (others []foc
 			if err == nil && (len(m.Logs) == 0 || len(m.Logs) > len(batch)) {
 				err = foci.Errorf(foci.Protocol, "the response has %d logs for %d objects", len(m.Logs), len(batch))
 			}
-			s.observe(o.all[0].Group, err)
+			s.observe(o.all[0].Backend, err)
 			return err
 		})
 		if err != nil {

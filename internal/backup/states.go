@@ -89,7 +89,7 @@ func (r *reader) sums(ctx context.Context, o *owners, span ring.TokenRange, from
 			q := wire.Sums{Target: o.target(i), Compared: wire.Compared{TokenRanges: []ring.TokenRange{span}, Removed: true}, From: uint8(from), To: uint8(to), Cells: cells, Set: set}
 			m, _, err := ask[wire.SumsReply](ctx, r, &q)
 			if err != nil || len(m.Sums) != len(total) {
-				r.observe(o.all[i].Group, err)
+				r.observe(o.all[i].Backend, err)
 				return nil, 0
 			}
 			first := bySet[set]
@@ -129,7 +129,7 @@ func (r *reader) states(ctx context.Context, ranges []ring.TokenRange, after foc
 			if err == nil && m.More {
 				err = p.truncate(m.Objects, after)
 			}
-			if r.observe(o.all[i].Group, err); err != nil {
+			if r.observe(o.all[i].Backend, err); err != nil {
 				return p, err
 			}
 			if earlier, ok := bySet[set]; ok {

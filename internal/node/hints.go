@@ -190,16 +190,25 @@ func (hd *hintDelivery) target(k store.Hint) foci.BackendID {
 	return b
 }
 
-// nextHints returns the next page of hints for a group that has a reachable node. It seeks past
-// unreachable groups, which can accumulate very many hints over a long time. It does not skip the hints
-// that must be dropped because their group has no bucket in common with ownGroup.
+// nextHints returns the next page that begins with a hint for a reachable owner. It seeks past the token ranges of
+// unreachable owners, which can accumulate very many hints over a long time. It does not skip the hints
+// that must be dropped because their group has no bucket in common with ownGroup, or because b has given up their range.
 func (hd *hintDelivery) nextHints(b *store.Backend, ownGroup foci.Group, cursor store.Hint) ([]store.GivenHint, error) {
+	l, p := hd.layout.Load(), hd.peer.Load()
 	for {
-		page, err := b.Hints().List(cursor, hintPage)
-		if err != nil || len(page) == 0 || hd.peer.Load().GroupReachable(page[0].Group) || !shareBuckets(hd.layout.Load(), ownGroup, page[0].Group) {
-			return page, err
+		first, err := b.Hints().List(cursor, 1)
+		if err != nil || len(first) == 0 {
+			return nil, err
 		}
-		cursor = store.LastHint(page[0].Group)
+		switch k := first[0].Hint; {
+		case p.Reachable(k.Group, k.ID) || !shareBuckets(l, ownGroup, k.Group) || !owns(l, ownGroup, k.ID, b.ID()):
+			return b.Hints().List(cursor, hintPage)
+		case p.GroupReachable(k.Group):
+			_, last := l.Ring.Alike(k.ID.Prefix()).IDs()
+			cursor = store.Hint{Group: k.Group, ID: last}
+		default:
+			cursor = store.LastHint(k.Group)
+		}
 	}
 }
 

@@ -64,11 +64,18 @@ func (c *Repairer) comparable(t *task) error {
 	if !c.cfg.Host.Reachable(t.other.Group, anyOf(t)) {
 		return foci.Errorf(foci.Unreachable, "node %s is unreachable", t.node)
 	}
-	hints, err := t.store.Hints().List(store.Hint{Group: t.other.Group}, 1)
-	if err == nil && len(hints) > 0 && hints[0].Group == t.other.Group {
-		err = foci.Errorf(foci.Busy, "hints for group %d must be delivered first", t.other.Group)
+	// Only the hints for the other backend count. The group's other backends may be down for a long time.
+	for _, a := range t.ranges {
+		first, _ := a.IDs()
+		hints, err := t.store.Hints().List(store.Hint{Group: t.other.Group, ID: first}, 1)
+		if err != nil || len(hints) == 0 || hints[0].Group != t.other.Group {
+			return err
+		}
+		if hints[0].ID.Prefix() <= a.Last {
+			return foci.Errorf(foci.Busy, "hints for group %d must be delivered first", t.other.Group)
+		}
 	}
-	return err
+	return nil
 }
 
 // anyOf returns an arbitrary ID that both backends of the task own.

@@ -63,6 +63,7 @@ func (c *Repairer) tasks() []task {
 		}
 		slices.SortStableFunc(c.all, func(a, b task) int { return cmp.Compare(a.other.Group, b.other.Group) })
 		c.watchPairs()
+		c.forgetFormerPairs()
 	}
 	return slices.DeleteFunc(slices.Clone(c.all), func(t task) bool {
 		sweeping := t.store != nil && t.store.Ranges().SweptAt() < l.Regrouped
@@ -71,6 +72,17 @@ func (c *Repairer) tasks() []task {
 		}
 		return sweeping
 	})
+}
+
+// forgetFormerPairs drops the results for backends that have left the layout. The caller holds c.mu.
+func (c *Repairer) forgetFormerPairs() {
+	for p := range c.reports {
+		if c.layout.Backend(p.own.Backend) == nil || c.layout.Backend(p.other.Backend) == nil {
+			delete(c.reports, p)
+			delete(c.failed, p)
+			delete(c.known, p)
+		}
+	}
 }
 
 // resetSyncTime sets the time of a watched pair to the present. The caller holds c.mu.
