@@ -41,12 +41,18 @@ func startWith(t *testing.T, n, groups int, change func(int, *node.Config)) (*te
 // startAt is like startWith for a feature level. A nil level stands for the newest level.
 func startAt(t *testing.T, level *feature.Level, n, groups int, change func(int, *node.Config)) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(n), Groups: groups, Level: level, Change: func(i int, cfg *node.Config) {
+	return startCluster(t, testcluster.Config{Tables: testcluster.Nodes(n), Groups: groups, Level: level, Change: func(i int, cfg *node.Config) {
 		cfg.HistoryAge = time.Hour // The tests compare histories, which must not expire on a slow machine.
 		if change != nil {
 			change(i, cfg)
 		}
 	}})
+}
+
+func startCluster(t *testing.T, cfg testcluster.Config) (*testcluster.Cluster, *client.Client) {
+	t.Helper()
+	cfg.Dir = t.TempDir()
+	c, err := testcluster.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node"
 	wirereport "github.com/foci-store/foci/internal/protocol/report"
+	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -76,21 +77,7 @@ func TestEveryGroupIsIncomplete(t *testing.T) {
 		t.Errorf("the feed reports %d objects", len(changed))
 	}
 
-	hints := func() (n int) {
-		for _, node := range cluster.Nodes[:3] {
-			n += int(node.Peer().Txns().Hints)
-		}
-		return n
-	}
-	testwait.True(t, time.Minute, "hints for the stopped node", func() bool { return hints() > objects/2 })
-	hinted := time.Now()
-	testwait.True(t, time.Minute, "n1 to compare its replicas with n2 despite the hints", func() bool {
-		reports, err := cluster.Nodes[0].Peer().Task(status.AskRepair, true)
-		must(t, err)
-		return slices.ContainsFunc(reports.([]wirereport.ComparisonReport), func(r wirereport.ComparisonReport) bool {
-			return r.WithNode == "n2" && r.Equal.After(hinted)
-		})
-	})
+	compareDespiteHints(t, cluster, objects/2)
 
 	dir := t.TempDir()
 	_, err = Save(ctx, c, dir, Options{})
@@ -101,7 +88,26 @@ func TestEveryGroupIsIncomplete(t *testing.T) {
 	same(t, bucket, c, restored)
 
 	must(t, cluster.Start(3))
-	testwait.True(t, time.Minute, "the delivery of the hints", func() bool { return hints() == 0 })
+	testwait.True(t, time.Minute, "the delivery of the hints", func() bool { return countHints(cluster) == 0 })
+}
+
+func countHints(cluster *testcluster.Cluster) (n int) {
+	for _, node := range cluster.Nodes[:3] {
+		n += int(node.Peer().Txns().Hints)
+	}
+	return n
+}
+
+func compareDespiteHints(t *testing.T, cluster *testcluster.Cluster, minHints int) {
+	testwait.True(t, time.Minute, "hints for the stopped node", func() bool { return countHints(cluster) > minHints })
+	hinted := time.Now()
+	testwait.True(t, time.Minute, "n1 to compare its replicas with n2 despite the hints", func() bool {
+		reports, err := cluster.Nodes[0].Peer().Task(status.AskRepair, true)
+		must(t, err)
+		return slices.ContainsFunc(reports.([]wirereport.ComparisonReport), func(r wirereport.ComparisonReport) bool {
+			return r.WithNode == "n2" && r.Equal.After(hinted)
+		})
+	})
 }
 
 func TestFailedOwnerIsAvoidedInEachRange(t *testing.T) {
@@ -118,6 +124,27 @@ func TestFailedOwnerIsAvoidedInEachRange(t *testing.T) {
 	for _, b := range failed {
 		if slices.Contains(r.chooseGroups(p.Layout(), uint64(b.Points[0])), b.Group) {
 			t.Errorf("the reader chooses the failed owner in group %d", b.Group)
+		}
+	}
+}
+
+// The new cluster has three groups until the restore needs a fourth.
+func TestAutomaticClusterRestoresTheCode(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	_, c := start(t, 4, 4)
+	name, dir := key("coded"), t.TempDir()
+	must(t, c.CreateBucket(t.Context(), name.Bucket, client.BucketOptions{Erasure: "2+2", AcceptLowerRedundancy: true}))
+	put(t, c.Session(client.SessionOptions{}), name, random(1<<20, 1))
+	_, err := Save(t.Context(), c, dir, Options{})
+	must(t, err)
+	for disks, wantCode := range map[int]bool{3: false, 5: true} {
+		_, restored := startCluster(t, testcluster.Config{Disks: slices.Repeat([][]int64{{1 << 30}}, disks)})
+		_, err = Restore(t.Context(), restored, dir, Options{})
+		must(t, err)
+		same(t, name.Bucket, c, restored)
+		if hasCode := peer.Of(restored).Layout().SchemeOf(name.Bucket) != nil; hasCode != wantCode {
+			t.Errorf("%d disks: the bucket has a code: %v", disks, hasCode)
 		}
 	}
 }
