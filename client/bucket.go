@@ -18,6 +18,10 @@ import (
 type Bucket struct {
 	Name   string       `json:"name"`
 	Groups []foci.Group `json:"groups"`
+	// Automatic reports that Foci chooses the bucket's disks. Each group then stands for one replica or shard.
+	Automatic bool `json:"automatic,omitempty"`
+	// FixedReplicas reports that the bucket keeps its number of replicas when the default changes.
+	FixedReplicas bool `json:"fixed_replicas,omitempty"`
 	// Retention is how much history the bucket keeps. If nil, each node's configuration applies.
 	Retention *Retention `json:"retention,omitempty"`
 	// Creating reports whether the bucket's groups or retention are still being set up. Until then,
@@ -55,14 +59,16 @@ type Retention struct {
 }
 
 // BucketOptions are the options for creating a bucket. To change them later, use
-// [Client.ChangeGroups], [Client.SetErasure] and [Client.SetBucketHistory].
+// [Client.SetReplicas], [Client.ChangeGroups], [Client.SetErasure] and [Client.SetBucketHistory].
 type BucketOptions struct {
 	Groups    []foci.Group // Groups defaults to the default groups, or to the former groups of a removed bucket.
 	Retention *Retention   // Retention defaults to each node's configuration.
+	// Replicas is the number of replicas in a cluster with automatic placement. It excludes Groups and an erasure code.
+	Replicas int
 	// Erasure is an erasure code such as "4+2", which needs one group for each shard, or [ErasureOff] for replication.
 	// If it is empty, the bucket gets the code of a removed bucket with the same name, or else the cluster's default
 	// code (see [Client.SetDefaultErasure]), unless Groups differs from the groups of that code. Groups may be empty
-	// if the code needs every group of the cluster.
+	// if the code needs every group of the cluster, or if the cluster has automatic placement.
 	Erasure string
 	// ErasureMinSize is the size in bytes above which the code applies to objects; see [GroupOptions.ErasureMinSize].
 	// It defaults to 256 KiB.
@@ -99,6 +105,9 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 	if err := c.checkMinSize(ctx, o.ErasureMinSize); err != nil {
 		return err
 	}
+	if err := c.checkReplicas(ctx, o.Replicas); err != nil {
+		return err
+	}
 	_, known := c.layout.Load().Buckets[name]
 	if o.FileSystem {
 		if err := c.checkNewFileSystem(ctx, name); err != nil {
@@ -110,7 +119,7 @@ func (c *Client) CreateBucket(ctx context.Context, name string, o BucketOptions)
 		}
 	}
 	q := &status.BucketRequest{Name: name, Groups: o.Groups, FileSystem: o.FileSystem, Erasure: o.Erasure, AcceptLower: o.AcceptLowerRedundancy}
-	q.ErasureMinSize = o.ErasureMinSize
+	q.ErasureMinSize, q.Replicas = o.ErasureMinSize, o.Replicas
 	if o.Retention != nil {
 		q.Retention = &layout.Retention{Versions: o.Retention.Versions, Age: o.Retention.Age}
 	}
@@ -331,8 +340,10 @@ func bucketOf(l *layout.Snapshot, name string) Bucket {
 	known := l.Buckets[name]
 	b := Bucket{Name: name, Groups: slices.Clone(l.GroupsOf(name)), Creating: known.Creating != nil, Erasure: erasureOf(&known)}
 	b.addSettings(&known)
+	b.Automatic, b.FixedReplicas = !l.IsPinned(name), known.FixedReplicas
 	r := known.Retention
 	if b.Creating {
+		b.FixedReplicas = known.Creating.FixedReplicas
 		b.Groups, r = slices.Clone(known.Creating.Groups), known.Creating.Retention
 	}
 	if r != nil {

@@ -31,6 +31,9 @@ func (c *Client) countForms(ctx context.Context, l *layout.Snapshot, buckets []s
 	var asking sync.WaitGroup
 	all, call := make(formCounts), c.Session(SessionOptions{}).usageCall(c.peer.Now()+formsTimeout)
 	for _, b := range l.Backends {
+		if l.IsUnused(&b) {
+			continue
+		}
 		asking.Go(func() {
 			counts := make(map[string]wire.Forms)
 			own := slices.DeleteFunc(slices.Clone(buckets), func(name string) bool { return !slices.Contains(l.GroupsOf(name), b.Group) })
@@ -80,14 +83,14 @@ func conversionOf(l *layout.Snapshot, bucket string, counts formCounts) *GroupCh
 	groups, target := l.GroupsOf(bucket), l.TargetOf(bucket)
 	out := &GroupChange{
 		Bucket: bucket, From: slices.Clone(groups), Target: slices.Clone(target.Groups), Groups: slices.Clone(groups),
-		Erasure: target.Erasure(), Stage: stageShrink, Backends: []GroupWork{},
+		Erasure: target.Erasure(), Stage: stageShrink, Backends: []GroupWork{}, Automatic: !l.IsPinned(bucket),
 	}
 	if l.SchemeOf(bucket).State == erasure.Expanding {
 		out.Stage = stageExpand
 	}
 	for i := range l.Backends {
 		b := &l.Backends[i]
-		if !slices.Contains(target.Groups, b.Group) || out.Stage == stageShrink && l.IsUnused(b) {
+		if !slices.Contains(target.Groups, b.Group) || l.IsUnused(b) {
 			continue
 		}
 		byBucket, responded := counts[b.ID]

@@ -40,7 +40,8 @@ type DefaultErasure struct {
 //
 // A code needs one group for each shard. With ErasureOff, the groups must be among the bucket's current groups, and each
 // of them stores a replica afterwards. If groups is empty, the bucket keeps its groups, unless the code needs every
-// group of the cluster.
+// group of the cluster. With automatic placement, leave groups empty: a code then needs one disk for each shard, and
+// ErasureOff returns to the default replicas.
 //
 // To change only [GroupOptions.ErasureMinSize], pass the code that the bucket has. Existing objects then convert in the background.
 //
@@ -62,13 +63,16 @@ func (c *Client) SetErasure(ctx context.Context, bucket, code string, groups []f
 // every group of the cluster. Existing buckets do not change, and the default does not apply to a bucket that is
 // created implicitly by its first object.
 //
+// With automatic placement, leave groups empty. The default replicas then rise until the users and the settings survive
+// as many failures as the code, which needs [GroupOptions.AcceptMoreReplicas].
+//
 // SetDefaultErasure requires administrator rights and a majority of the keepers. A code with one parity shard needs
 // [GroupOptions.AcceptLowerRedundancy].
 func (c *Client) SetDefaultErasure(ctx context.Context, code string, groups []foci.Group, o GroupOptions) error {
 	if o.ErasureMinSize != 0 {
 		return &foci.Error{Kind: foci.Invalid, Msg: "the default erasure code has no minimum size", Fix: "set the minimum size for each bucket"}
 	}
-	q := &status.DefaultErasureRequest{Code: code, Groups: groups, AcceptLower: o.AcceptLowerRedundancy}
+	q := &status.DefaultErasureRequest{Code: code, Groups: groups, AcceptLower: o.AcceptLowerRedundancy, AcceptMore: o.AcceptMoreReplicas}
 	var done *status.Change
 	err := c.peer.AnyNode(func(n foci.NodeID) (err error) {
 		done, err = c.peer.ChangeLayout(ctx, n, &status.ChangeRequest{DefaultErasure: q, Why: cmp.Or(o.Why, "a client in Go")}, o.DryRun)

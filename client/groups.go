@@ -28,6 +28,8 @@ type GroupOptions struct {
 	// objects have a full copy in every group. It ranges from 16 KiB to the default of 256 KiB, and needs feature level
 	// 4. Zero keeps the bucket's size. A file system must use the default.
 	ErasureMinSize int64
+	// AcceptMoreReplicas, for [Client.SetDefaultErasure], confirms that the default replicas of an automatic cluster rise.
+	AcceptMoreReplicas bool
 }
 
 // GroupChange describes a running change of groups, which adds or removes one group at a time, or a running conversion.
@@ -39,6 +41,8 @@ type GroupChange struct {
 	Absent []foci.Group `json:"absent,omitempty"` // Absent lists the failed groups, for which the change does not wait.
 	// Erasure is the code that a conversion leads to, or [ErasureOff]. It is empty in any other change.
 	Erasure string `json:"erasure,omitempty"`
+	// Automatic reports that Foci has chosen the groups, so that only their number matters.
+	Automatic bool `json:"automatic,omitempty"`
 	// Stage is "copy", "catch-up", "merge" or "inherit" while the groups change. In a conversion it can also be "shrink",
 	// while full copies become shards, or "expand" for the opposite.
 	Stage string `json:"stage"`
@@ -63,6 +67,35 @@ func (c *Client) ChangeGroups(ctx context.Context, bucket string, groups []foci.
 		return nil, err
 	}
 	return c.requestGroups(ctx, &status.GroupsRequest{Bucket: bucket, Target: groups}, o)
+}
+
+// DefaultReplicas makes [Client.SetReplicas] return a bucket to the cluster's default replicas.
+const DefaultReplicas = layout.DefaultReplicas
+
+// SetReplicas changes a bucket's number of replicas in a cluster with automatic placement. The bucket needs one disk
+// for each replica, loses its erasure code, and keeps the number when the default changes.
+//
+// An empty bucket name changes the default replicas, which also apply to the users and the settings. If the cluster has
+// too few disks, it adds the remaining replicas as it grows. In all other respects, SetReplicas is like [Client.ChangeGroups].
+func (c *Client) SetReplicas(ctx context.Context, bucket string, replicas int, o GroupOptions) (*GroupPlan, error) {
+	if replicas == 0 {
+		return nil, foci.Errorf(foci.Invalid, "0 replicas, want 1 to %d", foci.MaxGroups)
+	}
+	if err := c.checkReplicas(ctx, replicas); err != nil {
+		return nil, err
+	}
+	if err := c.requireMovable(ctx, bucket); err != nil {
+		return nil, err
+	}
+	return c.requestGroups(ctx, &status.GroupsRequest{Bucket: bucket, Replicas: replicas}, o)
+}
+
+// checkReplicas refuses a number of replicas that an older node would ignore.
+func (c *Client) checkReplicas(ctx context.Context, replicas int) error {
+	if replicas == 0 {
+		return nil
+	}
+	return c.requireLevel(ctx, feature.Assurance, "choosing a number of replicas")
 }
 
 // requireMovable fails unless the name is empty, or belongs to an existing or removed bucket.
@@ -180,13 +213,13 @@ func (c *Client) groupChange(ctx context.Context, l *layout.Snapshot) *GroupChan
 	}
 	out := &GroupChange{
 		Bucket: r.Bucket, From: slices.Clone(r.From), Target: slices.Clone(r.Target), Groups: slices.Clone(r.Groups),
-		Absent: slices.Clone(r.Absent), Stage: string(r.Stage), Backends: []GroupWork{},
+		Absent: slices.Clone(r.Absent), Stage: string(r.Stage), Backends: []GroupWork{}, Automatic: !l.IsPinned(r.Bucket),
 	}
 	if l.SchemeOf(r.Bucket) != nil {
 		out.Erasure = l.TargetOf(r.Bucket).Erasure()
 	}
 	works := func(b *layout.Backend) bool {
-		return slices.Contains(r.Workers(), b.Group) && !slices.Contains(r.Absent, b.Group)
+		return slices.Contains(r.Workers(), b.Group) && !r.IsAbsent(b.Group, b.ID) && !l.IsUnused(b)
 	}
 	nodes := slices.DeleteFunc(slices.Clone(l.Nodes), func(n layout.Node) bool { return !slices.ContainsFunc(l.BackendsOf(n.ID), works) })
 	reports := make(map[foci.NodeID]*NodeReport)

@@ -42,6 +42,8 @@ func (o *Owner) orProcess() Owner {
 type CreateOptions struct {
 	// Groups store the file system. The default is the cluster's default groups.
 	Groups []foci.Group
+	// Replicas replaces Groups in a cluster with automatic placement.
+	Replicas int
 	// Erasure is an erasure code such as "4+2", or client.ErasureOff. The default is as for a bucket; see [client.BucketOptions].
 	Erasure string
 	// AcceptLowerRedundancy confirms a code with one parity shard.
@@ -70,7 +72,7 @@ type CreateOptions struct {
 func Create(ctx context.Context, c *client.Client, name string, o CreateOptions) error {
 	owner := o.Owner.orProcess()
 	return volume.Create(ctx, c, name, volume.CreateOptions{
-		Groups: o.Groups, Quota: o.Quota, Encryption: o.Encryption, TTL: o.LeaseTTL, Grace: o.TrashGrace,
+		Groups: o.Groups, Replicas: o.Replicas, Quota: o.Quota, Encryption: o.Encryption, TTL: o.LeaseTTL, Grace: o.TrashGrace,
 		Mode: unixPerm(o.Mode), UID: owner.UID, GID: owner.GID, Format: o.Format, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy,
 	})
 }

@@ -54,6 +54,8 @@ func (c *cluster) describe(ctx context.Context, m *archive.Description, selected
 		s := archive.BucketSettings{Versioning: b.Versioning, QuotaBytes: b.Quota.Bytes, QuotaObjects: b.Quota.Objects, Encryption: b.Encryption, ObjectLock: b.ObjectLock}
 		if e := b.Erasure; e != nil && !b.Removed && (e.State == erasure.Growing || e.State == erasure.Coding) {
 			s.Erasure, s.ErasureMinSize, m.Groups[name] = e.Code.String(), int64(e.MinSize), e.Groups
+		} else if b.FixedReplicas && !b.Removed {
+			s.Replicas = len(l.TargetOf(name).Groups)
 		}
 		if s != (archive.BucketSettings{}) {
 			m.Settings[name] = s
@@ -98,12 +100,12 @@ func (r *restoring) restoreJobs(ctx context.Context) error {
 	return err
 }
 
-// placement returns the options that give a new bucket the erasure code of a bucket in the backup. They are zero if that
-// bucket had no code, or if the cluster has too few groups.
+// placement returns the options that give a new bucket the replicas or the code of a bucket in the backup. They are zero
+// if that bucket had neither, or if the cluster has too few groups.
 func (r *restoring) placement(bucket string) client.BucketOptions {
 	code, old, l := r.m.Settings[bucket].Erasure, r.m.Groups[bucket], r.peer.Layout()
 	if code == "" {
-		return client.BucketOptions{}
+		return client.BucketOptions{Replicas: r.m.Settings[bucket].Replicas}
 	}
 	if l.IsAutomatic() { // The cluster creates the groups, or refuses the code if it has too few disks.
 		return client.BucketOptions{Erasure: code, ErasureMinSize: r.minSize(bucket), AcceptLowerRedundancy: true}
@@ -132,9 +134,9 @@ func (r *restoring) minSize(bucket string) int64 {
 	return size
 }
 
-// createCoded creates a bucket with the erasure code that the bucket from has in the backup, unless the operator
-// or an earlier run has created it. If the cluster refuses the code, the bucket is left to be replicated.
-func (r *restoring) createCoded(ctx context.Context, from, name string) error {
+// createPlaced creates a bucket with the replicas or the code that the bucket from has in the backup, unless the operator
+// or an earlier run has created it. If the cluster refuses them, the bucket gets the default replicas.
+func (r *restoring) createPlaced(ctx context.Context, from, name string) error {
 	if r.client.Bucket(name).Creating {
 		return r.client.AwaitBucket(ctx, name)
 	}
@@ -142,21 +144,21 @@ func (r *restoring) createCoded(ctx context.Context, from, name string) error {
 		return nil
 	}
 	o := r.placement(from)
-	if o.Erasure == "" {
+	if o.Erasure == "" && o.Replicas == 0 {
 		return nil
 	}
 	o.Why = restoreReason
-	if err := r.client.CreateBucket(ctx, name, o); !r.refusesCode(name, &o, err) {
+	if err := r.client.CreateBucket(ctx, name, o); !r.refusesPlacement(name, &o, err) {
 		return err
 	}
 	return nil
 }
 
-// refusesCode reports whether a bucket with an erasure code could not be created, but a replicated bucket may work.
-func (r *restoring) refusesCode(name string, o *client.BucketOptions, err error) bool {
-	refused := o.Erasure != "" && err != nil && foci.KindOf(err) == foci.Invalid
+// refusesPlacement reports whether a bucket with its own replicas or code could not be created, but the default may work.
+func (r *restoring) refusesPlacement(name string, o *client.BucketOptions, err error) bool {
+	refused := (o.Erasure != "" || o.Replicas != 0) && err != nil && foci.KindOf(err) == foci.Invalid
 	if refused {
-		r.warn("bucket %s is restored without its erasure code %s: %v", name, o.Erasure, err)
+		r.warn("bucket %s is restored without its %s: %v", name, layout.DescribeRedundancy(o.Erasure, o.Replicas), err)
 	}
 	return refused
 }
@@ -179,7 +181,7 @@ func (r *restoring) applySettings(ctx context.Context) error {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.m.Settings)) {
-		if err := r.createCoded(ctx, name, name); err != nil {
+		if err := r.createPlaced(ctx, name, name); err != nil {
 			return err
 		}
 		s, has := r.m.Settings[name], r.peer.Layout().Buckets[name]

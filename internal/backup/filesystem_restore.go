@@ -56,16 +56,20 @@ func (r *restoring) createFileSystemBucket(ctx context.Context, from, name strin
 			return err
 		}
 	}
+	replicas := len(b.Groups)
 	if !b.Creating {
 		b.Groups = nil // The bucket keeps its groups, and follows a change of groups that is running.
 	}
 	o := client.BucketOptions{Groups: b.Groups}
+	if b.Automatic && b.FixedReplicas && b.Erasure == nil {
+		o = client.BucketOptions{Replicas: replicas}
+	}
 	if !existed {
 		o = r.placement(from)
 	}
 	o.FileSystem, o.Why = true, why
 	err := c.CreateBucket(ctx, name, o)
-	if r.refusesCode(name, &o, err) {
+	if r.refusesPlacement(name, &o, err) {
 		err = c.CreateBucket(ctx, name, client.BucketOptions{FileSystem: true, Why: why})
 	}
 	if err != nil {

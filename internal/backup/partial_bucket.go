@@ -91,7 +91,7 @@ func (p *partial) createBucket(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := p.createCoded(ctx, p.Bucket, p.ToBucket); err != nil || p.client.HasBucket(p.ToBucket) {
+	if err := p.createPlaced(ctx, p.Bucket, p.ToBucket); err != nil || p.client.HasBucket(p.ToBucket) {
 		return err
 	}
 	_, err := p.session.RegisterBucket(ctx, p.ToBucket)

@@ -317,7 +317,7 @@ func FuzzBucketForm(f *testing.F) {
 		if s := form.change(b); s.ObjectLock != nil && sent.Get("lock") != "on" {
 			t.Errorf("%q enables object lock", query)
 		}
-		newBucketForm(sent).placement()
+		newBucketForm(sent).placement(false)
 		newBucketForm(sent).rule()
 		form = mergeBucketForm(bucketValues(bucketFields(b), "was", bucketFields(b).Encode()), b)
 		if s := form.change(b); s != (client.BucketSettings{}) || len(form.Errors) > 0 {

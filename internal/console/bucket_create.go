@@ -84,7 +84,9 @@ func (h *newBucketHandlers) newBucketPage(w http.ResponseWriter, r *http.Request
 			v.Set("erasure", b.Erasure.Code)
 		}
 		for _, g := range b.Groups {
-			v.Add("group", strconv.Itoa(int(g)))
+			if !b.Automatic {
+				v.Add("group", strconv.Itoa(int(g)))
+			}
 		}
 	}
 	return h.renderNewBucket(w, r, newBucketForm(v))
@@ -92,9 +94,12 @@ func (h *newBucketHandlers) newBucketPage(w http.ResponseWriter, r *http.Request
 
 func (h *newBucketHandlers) renderNewBucket(w http.ResponseWriter, r *http.Request, f *bucketForm) error {
 	nodes := map[foci.Group]map[foci.NodeID]bool{}
-	backends := peer.Of(h.client).Layout().Backends
-	for i := range backends {
-		b := &backends[i]
+	l := peer.Of(h.client).Layout()
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		if l.IsPlanned(b) {
+			continue
+		}
 		if nodes[b.Group] == nil {
 			nodes[b.Group] = map[foci.NodeID]bool{}
 		}
@@ -107,12 +112,14 @@ func (h *newBucketHandlers) renderNewBucket(w http.ResponseWriter, r *http.Reque
 	slices.SortFunc(groups, func(a, b groupChoice) int { return cmp.Compare(a.Group, b.Group) })
 	return h.ui.render(w, r, view{Title: "New bucket", Nav: "buckets", Template: "bucket-new", Data: struct {
 		settingsForm
-		Groups []groupChoice
-	}{h.editor.settingsForm(r.Context(), &client.Bucket{}, f), groups}})
+		Groups          []groupChoice
+		Automatic       bool
+		DefaultReplicas int
+	}{h.editor.settingsForm(r.Context(), &client.Bucket{}, f), groups, l.IsAutomatic(), len(l.TargetOf("").Groups)}})
 }
 
-// placement returns the groups, the erasure code and the history retention of a new bucket. It records invalid fields in f.Errors.
-func (f *bucketForm) placement() (o client.BucketOptions) {
+// placement returns the groups or replicas, the erasure code and the history retention of a new bucket. It records invalid fields in f.Errors.
+func (f *bucketForm) placement(isAutomatic bool) (o client.BucketOptions) {
 	var numbers []uint
 	for _, text := range f.Values["group"] {
 		n, err := strconv.ParseUint(text, 10, 32)
@@ -122,10 +129,15 @@ func (f *bucketForm) placement() (o client.BucketOptions) {
 		numbers = append(numbers, uint(n))
 	}
 	var err error
-	if o.Groups, err = bucketadmin.Groups(numbers); len(numbers) == 0 {
+	if o.Groups, err = bucketadmin.Groups(numbers); len(numbers) == 0 && !isAutomatic {
 		err = invalidf("choose at least one group")
 	}
 	f.refuse("group", err)
+	if text := strings.TrimSpace(f.Get("replicas")); text != "" {
+		if o.Replicas, err = strconv.Atoi(text); err != nil || o.Replicas < 1 || o.Replicas > foci.MaxGroups {
+			f.refuse("replicas", invalidf("%.40q: enter a number from 1 to %d, or leave the field empty", text, foci.MaxGroups))
+		}
+	}
 	o.Erasure, o.AcceptLowerRedundancy = cmp.Or(strings.TrimSpace(f.Get("erasure")), client.ErasureOff), true // The confirmation names the risk.
 	_, err = layout.ParseErasure(o.Erasure)
 	f.refuse("erasure", err)
@@ -161,7 +173,8 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 	if change.Quota != nil || f.Get("versioning") != "" {
 		f.refuse("", invalidf("set the versioning state and the quota after the bucket has been created"))
 	}
-	o := &bucketadmin.Creation{BucketOptions: f.placement(), Encryption: client.Encryption{Key: f.Get("encryption")}, Lock: change.ObjectLock}
+	l := peer.Of(h.client).Layout()
+	o := &bucketadmin.Creation{BucketOptions: f.placement(l.IsAutomatic()), Encryption: client.Encryption{Key: f.Get("encryption")}, Lock: change.ObjectLock}
 	o.DryRun, o.Why = true, "foci console: create bucket "+b.Name
 	if len(f.Errors) == 0 {
 		f.refuse("", h.policy.buckets(ctx).Create(ctx, b.Name, o))
@@ -170,7 +183,10 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 		return h.renderNewBucket(w, r, f)
 	}
 	c := confirmation{Title: "Create bucket " + b.Name + "?", Button: "Create bucket", Cancel: cancelLink("/buckets/new", r.PostForm)}
-	if n := len(o.Groups); n < 3 && n < len(peer.Of(h.client).Layout().GroupsOf("")) {
+	if n := o.Replicas; n > 0 && n < 3 {
+		c.Items = append(c.Items, "With "+display.Plural(n, "replica")+", objects are unavailable as soon as one disk fails. To add replicas later, use foci bucket set --replicas.")
+	}
+	if n := len(o.Groups); n > 0 && n < 3 && n < len(l.GroupsOf("")) {
 		c.Items = append(c.Items, "With "+display.Plural(n, "group")+", the bucket is unavailable as soon as one group fails. To add groups later, use foci bucket set --groups.")
 	}
 	if code, _ := layout.ParseErasure(o.Erasure); layout.RiskOf(*code) != "" {
@@ -189,7 +205,7 @@ func (h *newBucketHandlers) createBucket(w http.ResponseWriter, r *http.Request)
 		return h.renderNewBucket(w, r, f)
 	}
 	notice := "Bucket " + b.Name + " was created."
-	if n := len(o.Groups); n%2 == 0 && o.Erasure == client.ErasureOff {
+	if n := len(o.Groups); n > 0 && n%2 == 0 && o.Erasure == client.ErasureOff {
 		notice += fmt.Sprintf(" Its %d groups tolerate no more failures than %d would.", n, n-1)
 	}
 	return h.ui.redirect(w, r, link("/buckets/settings", "bucket", b.Name), notice)

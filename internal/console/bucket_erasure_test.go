@@ -35,3 +35,18 @@ func TestCreateCodedBucket(t *testing.T) {
 		t.Errorf("the empty field has given the bucket the code %+v", e)
 	}
 }
+
+func TestCreateBucketWithReplicas(t *testing.T) {
+	t.Parallel()
+	const path = "/buckets/new"
+	admin := newClusterWith(t, testcluster.Config{Disks: [][]int64{{0, 0, 0}}}).console(t, "*=rw,admin")
+	admin.get(t, path).want(t, http.StatusOK, `name="replicas"`, "Default (3)")
+	admin.post(t, path, bucketValues(nil, "bucket", "plain")).want(t, http.StatusSeeOther)
+	for replicas, cause := range map[string]string{"0": "from 1 to 15", "4": "need 4 disks"} {
+		admin.confirm(t, path, bucketValues(nil, "bucket", "few", "replicas", replicas)).want(t, http.StatusOK, `role="alert">`, cause)
+	}
+	form := bucketValues(nil, "bucket", "few", "replicas", "2")
+	admin.post(t, path, form).want(t, http.StatusOK, `id="confirm"`, "With 2 replicas")
+	admin.confirm(t, path, form).want(t, http.StatusSeeOther)
+	admin.get(t, "/buckets/settings?bucket=few").want(t, http.StatusOK, `Replicas</span><span class="value">2<`)
+}

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"reflect"
 	"slices"
 
@@ -14,7 +15,7 @@ import (
 )
 
 // createBucket returns the layout in which the requested bucket is created.
-func createBucket(l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, error) {
+func (ls *layoutService) createBucket(ctx context.Context, l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, error) {
 	if b.Export != nil {
 		if !reflect.DeepEqual(*b, status.BucketRequest{Name: b.Name, Export: b.Export}) {
 			return nil, foci.Errorf(foci.Invalid, "an export cannot have groups or other settings of a bucket")
@@ -29,9 +30,19 @@ func createBucket(l *layout.Snapshot, b *status.BucketRequest) (*layout.Layout, 
 	if err != nil {
 		return nil, err
 	}
-	next, err := l.EditBuckets().Create(&layout.NewBucket{
+	n := &layout.NewBucket{
 		Name: b.Name, Groups: b.Groups, Retention: b.Retention, Erasure: code, ErasureMinSize: b.ErasureMinSize, FileSystem: b.FileSystem,
-	})
+		Replicas: b.Replicas,
+	}
+	if err := l.ChooseGroups(n); err != nil {
+		return nil, err
+	}
+	if len(b.Groups) == 0 {
+		if l, err = ls.withGroups(ctx, l, l.PlacementFor(n)); err != nil {
+			return nil, err
+		}
+	}
+	next, err := l.EditBuckets().Create(n)
 	if err != nil {
 		return nil, err
 	}
@@ -52,9 +63,25 @@ func (ls *layoutService) setDefaultErasure(ctx context.Context, q *status.Change
 		}
 	}
 	next, err := ls.changeSetting(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		next, err := l.EditErasure().SetDefaultErasure(layout.Placement{Code: code, Groups: d.Groups})
+		p := layout.Placement{Code: code, Groups: d.Groups}
+		if l.IsAutomatic() && p.IsCoded() && len(p.Groups) == 0 {
+			var err error
+			if p.Groups, err = l.GroupsFor(code.Shards(), nil); err != nil {
+				return nil, err
+			}
+			if l, err = ls.withGroups(ctx, l, p); err != nil {
+				return nil, err
+			}
+		}
+		next, err := l.EditErasure().SetDefaultErasure(p)
 		if err != nil {
 			return nil, err
+		}
+		if l.IsAutomatic() && next.Automatic.Replicas > l.Automatic.Replicas && commit && !d.AcceptMore {
+			return nil, &foci.Error{
+				Kind: foci.PreconditionFailed, Where: "default erasure code", Fix: "confirm the change with --yes, or with AcceptMoreReplicas in Go",
+				Msg: fmt.Sprintf("code %v raises the default replicas from %d to %d", code, l.Automatic.Replicas, next.Automatic.Replicas),
+			}
 		}
 		return next, groupcheck.AdmitCode("default erasure code", d.Code, d.AcceptLower)
 	})

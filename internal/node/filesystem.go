@@ -25,7 +25,7 @@ func (ls *layoutService) createFileSystem(ctx context.Context, q *status.ChangeR
 	}
 	defer leave()
 	next, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		next, err := createBucket(l, q.Bucket)
+		next, err := ls.createBucket(ctx, l, q.Bucket)
 		if err == nil {
 			err = ls.peer.Load().CheckLevel(ctx, l, feature.ObjectModel)
 		}

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/healplan"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
+	"github.com/foci-store/foci/internal/node/healer"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -24,16 +26,23 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 		return nil, foci.Errorf(foci.Invalid, "a change of groups cannot be combined with other changes")
 	}
 	var plan *report.GroupPlan
-	_, err := ls.changeLayout(ctx, commit, q.Why, func(l *layout.Snapshot) (next *layout.Layout, err error) {
+	_, err := ls.changeWhenSettled(ctx, commit, q.Why, func(l *layout.Snapshot) (next *layout.Layout, err error) {
 		ls.awaitOpenBackends(ctx, l, q.Groups.Target)
-		switch next, plan, err = groupcheck.Plan(ctx, resizingSurveyor{surveyor{ls}, q.Groups.ErasureMinSize}, l, q.Groups); {
+		request, chosen, err := groupcheck.Resolve(l, *q.Groups)
+		if err != nil {
+			return nil, err
+		}
+		if l, err = ls.withGroups(ctx, l, chosen); err != nil {
+			return nil, err
+		}
+		switch next, plan, err = groupcheck.Plan(ctx, resizingSurveyor{surveyor{ls}, q.Groups.ErasureMinSize}, l, request); {
 		case err != nil:
 			return nil, err
 		case next == nil:
 			return nil, errGroupsUnchanged
 		}
 		// Other changes of groups may use the reserved room, because they can be needed to remove hardware.
-		if name := q.Groups.Bucket; l.SchemeOf(name) == nil && next.SchemeOf(name) != nil {
+		if name := q.Groups.Bucket; l.SchemeOf(name) == nil && next.SchemeOf(name) != nil || plan.Unchanged {
 			if err := l.CheckRoom(next, name); err != nil {
 				return nil, err
 			}
@@ -48,6 +57,48 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 	}
 	text, err := json.Marshal(plan)
 	return &status.Change{Epoch: plan.Epoch, Groups: text}, err
+}
+
+// settleWait is how long a request waits for the moves and changes that an automatic cluster starts by itself.
+const settleWait = changeTimeout / 2
+
+// changeWhenSettled is like [layoutService.changeLayout]. In an automatic cluster, it tries each new layout for a while
+// if a running change is in the way.
+func (ls *layoutService) changeWhenSettled(ctx context.Context, commit bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
+	p := ls.peer.Load()
+	for deadline := p.Now() + settleWait; ; {
+		l := ls.layout.Load()
+		next, err := ls.changeLayout(ctx, commit, why, change)
+		mayWait := errors.Is(err, layout.ErrChanging) && l != nil && l.IsAutomatic() && p.Now() < deadline
+		if !mayWait || p.AwaitLayout(ctx, l.Epoch+1, deadline) != nil {
+			return next, err
+		}
+	}
+}
+
+// withGroups returns a layout of the same epoch that has the groups of a placement; see [layout.Layout.WithGroups].
+func (ls *layoutService) withGroups(ctx context.Context, l *layout.Snapshot, p layout.Placement) (*layout.Snapshot, error) {
+	if l.HasGroups(p.Groups) {
+		return l, nil
+	}
+	seen := healer.Observe(ctx, ls.observer, l, nil)
+	for _, b := range l.Backends {
+		if !seen.Up[b.Node] { // A new backend stays out of quorum until every node has confirmed that it replaces no other.
+			return nil, &foci.Error{
+				Kind: foci.Invalid, Where: "node " + l.NodeName(b.Node), Fix: "start or remove the node, or wait until healing has rebuilt its data",
+				Msg: "the node is down, and the first use of " + layout.DescribeRedundancy(p.Erasure(), len(p.Groups)) + " needs all nodes",
+			}
+		}
+	}
+	m, err := healplan.ModelOf(l, seen, p)
+	if err != nil {
+		return nil, err
+	}
+	base, err := l.WithGroups(m)
+	if err != nil {
+		return nil, err
+	}
+	return layout.NewSnapshot(base)
 }
 
 // awaitOpenBackends gives the nodes of the given groups a moment to open the backends that have just been added.

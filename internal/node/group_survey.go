@@ -37,7 +37,9 @@ func (s resizingSurveyor) Survey(ctx context.Context, l *layout.Snapshot, bucket
 
 func (s surveyor) Survey(ctx context.Context, l *layout.Snapshot, bucket string) status.Survey {
 	byNode := askStorageNodes(ctx, s.layoutService, l, status.AskSurvey+bucket, func() status.Survey { return s.surveyBackends(bucket) })
-	return status.JoinSurveys(l, byNode)
+	survey := status.JoinSurveys(l, byNode)
+	survey.AddPlanned(s.layout.Load(), l.Layout)
+	return survey
 }
 
 func (s surveyor) Compliance(ctx context.Context, l *layout.Snapshot, bucket string) (all status.Compliance) {

@@ -266,7 +266,7 @@ func (ls *layoutService) buildLayout(ctx context.Context, l *layout.Snapshot, q 
 		}
 		return l.EditBuckets().RemoveBucket(b.Name)
 	case b != nil:
-		return createBucket(l, b)
+		return ls.createBucket(ls.running, l, b)
 	case q.Automatic != nil && *q.Automatic:
 		return l.EditMembers().MakeAutomatic()
 	case q.Automatic != nil:

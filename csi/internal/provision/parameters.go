@@ -40,6 +40,10 @@ func setParameter(o *volume.CreateOptions, key, value string) (err error) {
 	switch key {
 	case "groups":
 		o.Groups, err = parseGroups(value)
+	case "replicas":
+		if o.Replicas, err = strconv.Atoi(value); err != nil || o.Replicas < 1 || o.Replicas > foci.MaxGroups {
+			return fmt.Errorf("want a number from 1 to %d", foci.MaxGroups)
+		}
 	case "erasure":
 		o.Erasure = value
 		_, err = layout.ParseErasure(value)
@@ -64,7 +68,7 @@ func setParameter(o *volume.CreateOptions, key, value string) (err error) {
 		o.GID, err = parseOwner(value)
 	default:
 		if !slices.Contains(claimLabels, key) {
-			return errors.New("the driver supports only groups, erasure, encryptionKey, leaseTTL, trashGrace, rootMode, rootUID and rootGID")
+			return errors.New("the driver supports only replicas, groups, erasure, encryptionKey, leaseTTL, trashGrace, rootMode, rootUID and rootGID")
 		}
 	}
 	return err

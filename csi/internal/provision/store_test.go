@@ -224,6 +224,10 @@ func testParameters(t *testing.T, s, _ *Store) {
 	wantKind(t, "other parameters for the same name", err, foci.Conflict)
 	_, err = s.Create(ctx, Request{Name: "corrected", Parameters: map[string]string{"groups": "5"}})
 	wantKind(t, "a missing group", err, foci.Invalid)
+	_, err = s.Create(ctx, Request{Name: "corrected", Parameters: map[string]string{"replicas": "1"}})
+	if !is(foci.Invalid, err) || !strings.Contains(err.Error(), "needs automatic placement") {
+		t.Errorf("replicas in a manual cluster return %v", err)
+	}
 	createWithFile(t, s, "corrected") // The failure has not used up the name.
 }
 
@@ -249,7 +253,7 @@ func FuzzRecords(f *testing.F) {
 }
 
 func FuzzParameters(f *testing.F) {
-	for key, value := range map[string]string{"groups": "1, 2,2", "erasure": "4+2", "leaseTTL": "1ms", "rootMode": "17777", "rootUID": "-1", "size": "1"} {
+	for key, value := range map[string]string{"groups": "1, 2,2", "replicas": "16", "erasure": "4+2", "leaseTTL": "1ms", "rootMode": "17777", "rootUID": "-1", "size": "1"} {
 		f.Add(key, value)
 	}
 	f.Fuzz(func(t *testing.T, key, value string) {

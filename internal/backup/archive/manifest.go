@@ -99,6 +99,7 @@ type BucketSettings struct {
 	Erasure      string            `json:"erasure,omitempty"` // erasure code, such as "4+2"
 	// ErasureMinSize is the size above which the code applies to objects, or 0 for the default.
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
+	Replicas       int   `json:"replicas,omitempty"` // Replicas is 0 unless the bucket has a fixed number of replicas.
 }
 
 // objectModelFormat is the format of a manifest that has ObjectModel set. Release 0.3.0 refuses it.
@@ -113,6 +114,19 @@ const protectionFormat = 4
 // catalogFormat is the format of a manifest that lists a file system of format 2, an erasure code or jobs.
 // Earlier releases refuse it.
 const catalogFormat = 5
+
+// replicasFormat is the format of a manifest that lists a number of replicas. Earlier releases refuse it.
+const replicasFormat = omissionFormat + 1
+
+// HasReplicas reports whether any bucket has a fixed number of replicas.
+func (d *Description) HasReplicas() bool {
+	for _, s := range d.Settings {
+		if s.Replicas != 0 {
+			return true
+		}
+	}
+	return false
+}
 
 // hasMinSizes reports whether any bucket has a minimum size for erasure coding. Earlier releases would mistake that
 // field for damage.
@@ -175,6 +189,9 @@ func (m *Manifest) Write(fsys vfs.FS, dir string) error {
 	}
 	if len(m.Omissions) > 0 || m.hasMinSizes() || len(m.Exports) > 0 || m.RestrictedUsers {
 		m.Format = omissionFormat
+	}
+	if m.HasReplicas() {
+		m.Format = replicasFormat
 	}
 	slices.SortFunc(m.Files, func(a, b File) int { return strings.Compare(a.Name, b.Name) })
 	for i := range m.Files {
@@ -253,7 +270,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	if err := json.Unmarshal(b, m); err != nil {
 		return nil, damaged("%w", err)
 	}
-	if m.Format > omissionFormat {
+	if m.Format > replicasFormat {
 		return nil, foci.Errorf(foci.Invalid, "the manifest was written by a later version of foci: use that version")
 	}
 	again, err := m.encode()

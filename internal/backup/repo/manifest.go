@@ -19,6 +19,8 @@ const (
 	format = 1
 	// restrictedFormat is the format of a manifest with restricted users or exports, which release 0.5.0 would restore wrongly.
 	restrictedFormat = 2
+	// replicasFormat is the format of a manifest with a number of replicas, which release 0.6.0 would ignore.
+	replicasFormat = 3
 
 	maxManifest = 256 << 20
 
@@ -150,6 +152,9 @@ func (m *Manifest) encode() ([]byte, error) {
 	if m.RestrictedUsers || len(m.Exports) > 0 {
 		e.Format = restrictedFormat
 	}
+	if m.HasReplicas() {
+		e.Format = replicasFormat
+	}
 	if b, err = json.Marshal(e); len(b) >= maxManifest {
 		return nil, foci.Errorf(foci.TooLarge, "the manifest has %d bytes, which is too large", len(b))
 	}
@@ -161,7 +166,7 @@ func parseManifest(b []byte) (*Manifest, error) {
 	switch err := json.Unmarshal(b, &e); {
 	case err != nil:
 		return nil, corrupt("%w", err)
-	case e.Format > restrictedFormat:
+	case e.Format > replicasFormat:
 		return nil, &foci.Error{Kind: foci.Invalid, Msg: "the repository has a backup from a later version of foci", Fix: "use that version"}
 	case checksum(e.Manifest) != e.SHA256:
 		return nil, corrupt("the manifest's checksum does not match its content")

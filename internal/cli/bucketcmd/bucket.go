@@ -17,11 +17,11 @@ func bucketCommand(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "bucket",
 		Short: "Create, list, change and remove buckets",
-		Long: `A bucket is created automatically by its first object, on the layout's default groups. You need to
-create a bucket explicitly only to choose its groups, its erasure code or its history retention.
+		Long: `A bucket is created automatically by its first object, with the default replicas. You need to
+create a bucket explicitly only to choose its replicas, its erasure code or its history retention.
 
-  # Create a bucket with a single replica, in group 1
-  foci bucket create scratch --groups 1
+  # Create a bucket with a single replica
+  foci bucket create scratch --replicas 1
   # Keep every version of the objects in a bucket
   foci bucket set photos --versioning enabled
   # List the buckets
@@ -35,13 +35,13 @@ create a bucket explicitly only to choose its groups, its erasure code or its hi
 	return c
 }
 
-const bucketCreateHelp = `Create a bucket. Each of the bucket's groups stores one replica of every object. --versions and
---age override [retention] in the nodes' foci.toml. To change the groups or the retention
-later, use foci bucket set.
+const bucketCreateHelp = `Create a bucket. With automatic placement, give --replicas or --erasure, and Foci chooses the disks.
+In a manual cluster, --groups names one group for each replica or shard. --versions and --age override
+[retention] in the nodes' foci.toml. To change these settings later, use foci bucket set.
 
-With --erasure 4+2, each of six groups stores one shard of every large object instead. That takes
-1.5 bytes on disk per byte, and any two groups may fail. Objects of up to 256 KiB are still replicated
-on every group. --erasure-min-size lowers that limit, down to 16KiB, but a read of a coded object
+With --erasure 4+2, each of six disks stores one shard of every large object instead. That takes
+1.5 bytes on disk per byte, and any two of them may fail. Objects of up to 256 KiB are still replicated
+on all six. --erasure-min-size lowers that limit, down to 16KiB, but a read of a coded object
 needs a seek on four disks instead of one. A code with one parity shard, such as 2+1, needs confirmation.
 
 The command fails if the bucket already has objects. Removals are remembered for a day, so a bucket
@@ -49,14 +49,14 @@ that you have emptied cannot be created with other groups or retention during th
 
 This command needs an administrator credential, such as the admin.credential that foci init creates.
 
-  # Create a bucket with a single replica, in group 1
-  foci bucket create scratch --groups 1
-  # Keep three replicas, ten earlier versions, and at least 30 days of history
+  # Create a bucket with a single replica
+  foci bucket create scratch --replicas 1
+  # Keep replicas in three groups, ten earlier versions, and at least 30 days of history
   foci bucket create papers --groups 1,2,3 --versions 10 --age 720h
   # Store large objects as four data shards and two parity shards
-  foci bucket create media --groups 1,2,3,4,5,6 --erasure 4+2
+  foci bucket create media --erasure 4+2
   # Store photos as shards too
-  foci bucket create photos --groups 1,2,3,4,5,6 --erasure 4+2 --erasure-min-size 16KiB
+  foci bucket create photos --erasure 4+2 --erasure-min-size 16KiB
   # Encrypt every object of the bucket under the master key "default"
   foci bucket create records --encrypt
   # Protect every version from deletion for 30 days; see foci bucket set
@@ -73,7 +73,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 	wait := true
 	c := &cobra.Command{
 		Use:   "create BUCKET",
-		Short: "Create a bucket with its own groups, erasure code or history retention",
+		Short: "Create a bucket with its own replicas, erasure code or history retention",
 		Long:  bucketCreateHelp,
 		Args:  command.UsageArgs(cobra.ExactArgs(1)),
 	}
@@ -101,6 +101,7 @@ func bucketCreate(a *command.App) *cobra.Command {
 			return err
 		}
 		o.NoWait, o.Why, o.Erasure, o.AcceptLowerRedundancy = !wait, command.Invocation(), coding.Code, true
+		o.Replicas = int(coding.Replicas)
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 			defer cancel()

@@ -28,12 +28,16 @@ With --object-lock, versions can be protected from deletion; see foci retention.
 versioning, and neither can be turned off again. --default-retention protects every version that is
 written afterwards. Nobody can delete a version under compliance retention before the retention ends.
 
-With --groups, the bucket moves to other groups while reads and writes continue. See foci help layout
+With automatic placement, --replicas or --erasure converts the bucket while reads and writes continue,
+and --erasure off returns to the default replicas. The bucket keeps a given number of replicas when the
+default changes, until --replicas default.
+
+In a manual cluster, --groups moves the bucket to other groups. See foci help layout
 groups. With --erasure, the bucket is converted to an erasure code, which needs one group for each shard.
 With --erasure off, it returns to one replica on each group, or on those of its groups that --groups
 lists. A bucket with an erasure code can get another code or other groups only after --erasure off.
 --erasure-min-size sets the size above which objects are stored as shards, from 16KiB to 256KiB, and
-converts the existing objects. These three flags cannot be combined with other settings.
+converts the existing objects. These four flags cannot be combined with other settings.
 
 With --accept-low-redundancy, foci doctor shows only a note if the bucket depends on one node. The
 setting ends when the bucket's groups change, or with --accept-low-redundancy=false.
@@ -53,6 +57,8 @@ cluster, which needs every node to be up and cannot be undone; see foci upgrade 
   foci bucket set photos --quota-bytes 100GiB --quota-objects 1000000
   # Encrypt new objects under the master key "payroll"
   foci bucket set photos --encrypt=payroll
+  # Keep five replicas
+  foci bucket set papers --replicas 5 --wait
   # Move a bucket to other groups
   foci bucket set archive --groups 4,5,6 --wait
   # Convert a bucket to four data shards and two parity shards

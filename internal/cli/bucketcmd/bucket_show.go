@@ -57,7 +57,7 @@ type bucketInfo struct {
 func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error {
 	usages, usageErr := s.Usages(ctx)
 	var rows [][]string
-	hasCodes := false
+	hasCodes, isAutomatic := false, s.Client().Bucket("").Automatic
 	for b, err := range s.Buckets(ctx) {
 		if err != nil {
 			return err
@@ -83,8 +83,12 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 		if u := info.Usage; u != nil {
 			objects, size = strconv.FormatInt(u.Objects, 10), settings.Size(u.Bytes).String()
 		}
+		placement := layout.GroupList(b.Groups)
+		if isAutomatic {
+			placement = redundancyText(&b)
+		}
 		rows = append(rows, []string{
-			b.Name, layout.GroupList(b.Groups), bucketadmin.HistoryText(&b), bucketState(&b), versioningText(&b), objects, size, QuotaText(b.Quota), kindText(&b),
+			b.Name, placement, bucketadmin.HistoryText(&b), bucketState(&b), versioningText(&b), objects, size, QuotaText(b.Quota), kindText(&b),
 			cmp.Or(b.Encryption.Key, "-"), bucketadmin.LockText(b.ObjectLock), codeText(b.Erasure),
 		})
 		hasCodes = hasCodes || b.Erasure != nil
@@ -95,7 +99,10 @@ func PrintBuckets(ctx context.Context, a *command.App, s *client.Session) error 
 	if a.JSON {
 		return nil
 	}
-	const header = "BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND ENCRYPTION LOCK"
+	header := "BUCKET GROUPS HISTORY STATE VERSIONING OBJECTS SIZE QUOTA KIND ENCRYPTION LOCK"
+	if isAutomatic {
+		header = strings.Replace(header, "GROUPS", "REDUNDANCY", 1)
+	}
 	if hasCodes {
 		return a.Table(header+" CODE", rows)
 	}
@@ -172,7 +179,7 @@ func bucketStat(a *command.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stat BUCKET",
 		Short: "Print a bucket's settings and size",
-		Long: `Print a bucket's groups, history retention, versioning state and quota, and the number and size of
+		Long: `Print a bucket's replicas, history retention, versioning state and quota, and the number and size of
 its objects, older versions and unfinished uploads. The figures come from counters, so the command
 is fast for a bucket of any size. They may lack the latest writes.
 
@@ -225,7 +232,7 @@ func statBucket(ctx context.Context, a *command.App, s *client.Session, name str
 		}
 		err := a.Columns(append([][]string{
 			{"bucket", b.Name},
-			{"groups", layout.GroupList(b.Groups)},
+			placementRow(&b),
 			{"history", bucketadmin.HistoryText(&b)},
 			{"state", bucketState(&b)},
 			{"objects", strconv.FormatInt(u.Objects, 10)},

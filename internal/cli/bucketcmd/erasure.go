@@ -13,15 +13,17 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// ErasureFlags are the flags that choose the erasure code of a new bucket.
+// ErasureFlags are the flags that choose the erasure code or the replicas of a new bucket.
 type ErasureFlags struct {
-	Code string // Code is a code such as "4+2", "off", or empty for the default.
-	Yes  bool
+	Code     string // Code is a code such as "4+2", "off", or empty for the default.
+	Replicas Replicas
+	Yes      bool
 }
 
-// Add adds --erasure and --yes to a command.
+// Add adds --erasure, --replicas and --yes to a command.
 func (e *ErasureFlags) Add(c *cobra.Command) {
-	c.Flags().StringVar(&e.Code, "erasure", "", "erasure code such as 4+2, which needs one group for each shard, or off for replication (default: see foci layout erasure)")
+	c.Flags().StringVar(&e.Code, "erasure", "", "erasure code such as 4+2, which needs one disk or group for each shard, or off for replication (default: see foci layout erasure)")
+	c.Flags().Var(&e.Replicas, "replicas", "number of replicas, in a cluster with automatic placement (default: see foci layout replicas)")
 	c.Flags().BoolVar(&e.Yes, "yes", false, "accept the risk of a code with one parity shard without a prompt")
 }
 
@@ -85,15 +87,20 @@ func ExplainPlacement(ctx context.Context, a *command.App, cl *client.Client, b 
 // PlacementText describes the groups and the code of a new bucket. It also warns of an even number of replicas.
 func PlacementText(a *command.App, b *client.Bucket) string {
 	text := "on groups " + layout.GroupList(b.Groups)
+	if b.Automatic {
+		text = "with " + command.Plural(len(b.Groups), "replica")
+	}
 	switch e := b.Erasure; {
 	case e == nil:
+	case e.State == "coding" && b.Automatic:
+		return "with erasure code " + e.Code + minSizeSuffix(ownMinSize(e))
 	case e.State == "coding":
 		return text + " with erasure code " + e.Code + minSizeSuffix(ownMinSize(e))
 	case e.State == "growing":
 		return text + ", converting to erasure code " + e.Code + minSizeSuffix(ownMinSize(e)) + ","
 	}
 	if n := len(b.Groups); n%2 == 0 {
-		a.Message("%d groups tolerate no more failures than %d; consider an odd number of groups", n, n-1)
+		a.Message("%d %ss tolerate no more failures than %d; consider an odd number of %[2]ss", n, unitOf(b.Automatic), n-1)
 	}
 	return text
 }

@@ -21,6 +21,7 @@ import (
 type GroupRequest struct {
 	Bucket                    string // Bucket is empty for the default groups.
 	Groups                    []foci.Group
+	Replicas                  Replicas
 	Erasure                   string // Erasure is a code such as "4+2", "off", or empty.
 	ErasureMinSize            int64  // ErasureMinSize is zero unless the request sets the bucket's minimum size.
 	Cancel, DryRun, Yes, Wait bool
@@ -62,6 +63,9 @@ func (q *GroupRequest) Run(ctx context.Context, a *command.App, r *command.Remot
 			if q.Cancel {
 				return cl.CancelGroupChange(ctx, o)
 			}
+			if q.Replicas != 0 {
+				return cl.SetReplicas(ctx, q.Bucket, int(q.Replicas), o)
+			}
 			if q.Erasure != "" {
 				return cl.SetErasure(ctx, q.Bucket, q.Erasure, q.Groups, o)
 			}
@@ -81,6 +85,7 @@ func (q *GroupRequest) Run(ctx context.Context, a *command.App, r *command.Remot
 		if err != nil {
 			return err
 		}
+		plan.Automatic = plan.Automatic && len(q.Groups) == 0
 		return q.report(ctx, a, cl, plan)
 	})
 }
@@ -89,9 +94,13 @@ func confirmLowerRedundancy(ctx context.Context, a *command.App, p *client.Group
 	warning := fmt.Sprintf("changing %s from %s to %s lowers the redundancy: the result stays available through %s or %s",
 		groupsLabel(p.Bucket), layout.GroupList(p.From), layout.GroupList(p.Target),
 		command.Plural(max(p.After.Nodes, 0), "node failure"), command.Plural(max(p.After.Disks, 0), "disk failure"))
-	if p.Erasure != "" {
-		warning = cmp.Or(riskOf(p.Erasure), fmt.Sprintf("converting bucket %s to %s lowers the redundancy: the result stays available through %s (now %d), and keeps its data through %s (now %d)",
-			p.Bucket, layout.DescribeErasure(p.Erasure, p.Target), command.Plural(max(p.After.Nodes, 0), "node failure"), max(p.Before.Nodes, 0),
+	if p.Erasure != "" || p.Automatic {
+		change := "converting bucket " + p.Bucket + " to " + layout.DescribeErasure(p.Erasure, p.Target)
+		if p.Automatic {
+			change = "changing " + subjectOf(p.Bucket) + " to " + goalOf(p.Bucket, p.Erasure, p.Target)
+		}
+		warning = cmp.Or(riskOf(p.Erasure), fmt.Sprintf("%s lowers the redundancy: the result stays available through %s (now %d), and keeps its data through %s (now %d)",
+			change, command.Plural(max(p.After.Nodes, 0), "node failure"), max(p.Before.Nodes, 0),
 			command.Plural(max(p.After.DataNodes, 0), "node failure"), max(p.Before.DataNodes, 0)))
 	}
 	if !a.Interactive() {
@@ -100,10 +109,16 @@ func confirmLowerRedundancy(ctx context.Context, a *command.App, p *client.Group
 	return a.Confirm(ctx, warning)
 }
 
+// ErrNoSpace is the error for a plan of an automatic cluster that does not fit.
+var ErrNoSpace error = &foci.Error{Kind: foci.TooLarge, Msg: "too little space: the data does not fit on the disks", Fix: "free some space, or add disks"}
+
 // report prints the plan, and waits for the change if --wait was given.
 func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Client, p *client.GroupPlan) error {
 	if err := a.Print(p, func() error { return q.printPlan(a, p) }); err != nil {
 		return err
+	}
+	if int(q.Replicas) > len(p.Target) {
+		a.Message("the cluster has too few disks for %d replicas, and adds the others when it gets more disks", q.Replicas)
 	}
 	if p.Unchanged && (p.Erasure == "" || !q.Wait || q.DryRun) { // A bucket that already has the requested code may still be shrinking its copies.
 		return nil
@@ -115,6 +130,8 @@ func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Cl
 		a.Message("the change lowers the redundancy")
 	}
 	switch {
+	case !p.Fits && p.Automatic:
+		return ErrNoSpace
 	case !p.Fits:
 		return &foci.Error{Kind: foci.TooLarge, Msg: "too little space: the data does not fit on the groups that would receive it", Fix: "free some space, or add backends to these groups"}
 	case q.DryRun && p.LowersRedundancy:
@@ -129,13 +146,16 @@ func (q *GroupRequest) report(ctx context.Context, a *command.App, cl *client.Cl
 }
 
 func (q *GroupRequest) printPlan(a *command.App, p *client.GroupPlan) error {
+	if p.Automatic {
+		return PrintAutomaticPlan(a, p, q.ErasureMinSize, q.DryRun)
+	}
 	if q.ErasureMinSize != 0 {
 		return printConversionPlan(a, p, q.ErasureMinSize, q.DryRun)
 	}
 	return printGroupPlan(a, p, q.DryRun)
 }
 
-// extendBucketSet adds --groups, --erasure, --erasure-min-size and the flags of [GroupRequest.AddFlags] to foci bucket set. The command must
+// extendBucketSet adds --replicas, --groups, --erasure, --erasure-min-size and the flags of [GroupRequest.AddFlags] to foci bucket set. The command must
 // already have its RunE and the flags of its other settings, but not the connection flags.
 func (q *GroupRequest) extendBucketSet(c *cobra.Command, a *command.App, r *command.Remote) {
 	f, setOthers := c.Flags(), c.RunE
@@ -143,13 +163,17 @@ func (q *GroupRequest) extendBucketSet(c *cobra.Command, a *command.App, r *comm
 	f.VisitAll(func(flag *pflag.Flag) { others = append(others, flag.Name) })
 	groups := f.String("groups", "", "move the bucket to these groups, such as 4,5,6")
 	f.StringVar(&q.Erasure, "erasure", "", "convert the bucket to an erasure code such as 4+2, or back to replication with off")
+	f.Var(&q.Replicas, "replicas", "change the number of replicas, or follow the cluster's number with default")
 	addMinSize(c, &q.ErasureMinSize)
 	q.AddFlags(c)
 	c.RunE = func(c *cobra.Command, args []string) (err error) {
 		moves, converts, resizes := f.Changed("groups"), f.Changed("erasure"), f.Changed(minSizeFlag)
 		switch other := slices.IndexFunc(others, f.Changed); {
+		case q.Replicas != 0 && (moves || resizes || other >= 0 || converts && q.Erasure != client.ErasureOff):
+			return command.Usagef("--replicas cannot be combined with groups, an erasure code or other settings")
+		case q.Replicas != 0:
 		case !moves && !converts && !resizes && (q.Wait || q.DryRun):
-			return command.Usagef("--wait and --dry-run need --groups or --erasure; --dry-run also works with --versions and --age")
+			return command.Usagef("--wait and --dry-run need --groups or --erasure, or --replicas; --dry-run also works with --versions and --age")
 		case !moves && !converts && !resizes:
 			return setOthers(c, args)
 		case other >= 0 && converts:

@@ -49,7 +49,9 @@ func printGroupPlan(a *command.App, p *client.GroupPlan, dryRun bool) error {
 // printPlanTables prints the copies, the space and the tolerance of a plan. The kept argument, such as "a replica", labels the rows about data loss.
 func printPlanTables(a *command.App, p *client.GroupPlan, kept string) error {
 	var tables []command.Section
-	if len(p.Copies) > 0 {
+	if len(p.Copies) > 0 && p.Automatic {
+		tables = append(tables, nodeCopies(p.Copies))
+	} else if len(p.Copies) > 0 {
 		tables = append(tables, command.Section{Header: "GROUP BACKEND NODE BYTES FREE FITS", Rows: copyRows(p.Copies)})
 	}
 	if s := p.Space; s != nil {
@@ -85,8 +87,14 @@ func copyRows(copies []client.GroupCopy) (rows [][]string) {
 	return rows
 }
 
-// planNotes returns the messages about a plan's limits and side effects.
-func planNotes(p *client.GroupPlan) (notes []string) {
+// outageNotes returns the messages about the failed hardware of a plan.
+func outageNotes(p *client.GroupPlan) (notes []string) {
+	switch {
+	case p.Automatic && len(p.Awaited) > 0:
+		return []string{"some disks are down, and the conversion ends only when they have returned or their data is rebuilt"}
+	case p.Automatic && len(p.Absent) > 0:
+		return []string{"some disks are down, so the change does not wait for them"}
+	}
 	for _, g := range p.Absent {
 		if !slices.Contains(p.Awaited, g) {
 			notes = append(notes, fmt.Sprintf("group %d is down or has a failed backend, so the change does not wait for that group", g))
@@ -95,11 +103,25 @@ func planNotes(p *client.GroupPlan) (notes []string) {
 	for _, g := range p.Awaited {
 		notes = append(notes, fmt.Sprintf("group %d is down or has a failed backend, and the conversion ends only when that group has returned or its failed backends are replaced", g))
 	}
+	return notes
+}
+
+// unitOf returns the word for one position of a quorum.
+func unitOf(isAutomatic bool) string {
+	if isAutomatic {
+		return "replica"
+	}
+	return "group"
+}
+
+// planNotes returns the messages about a plan's limits and side effects.
+func planNotes(p *client.GroupPlan) []string {
+	notes := outageNotes(p)
 	if p.Staying > 0 {
 		notes = append(notes, "the change does not move "+command.Plural(p.Staying, "bucket")+" with an erasure code")
 	}
 	if len(p.Target) == 2 {
-		notes = append(notes, "two groups tolerate no outage, because a quorum needs both; use three groups to stay available")
+		notes = append(notes, fmt.Sprintf("two %ss tolerate no outage, because a quorum needs both; use three %[1]ss to stay available", unitOf(p.Automatic)))
 	}
 	if warning := topology.PlacesWarning(p); warning != "" && !p.LowersRedundancy {
 		notes = append(notes, warning)
@@ -123,7 +145,11 @@ func stageText(c *client.GroupChange) string {
 	for _, w := range c.Backends {
 		fraction, bytes = fraction+w.Fraction/float64(len(c.Backends)), bytes+w.Bytes
 	}
-	return fmt.Sprintf("current groups %s, stage %s at %.0f%%, %v copied", layout.GroupList(c.Groups), c.Stage, 100*fraction, settings.Size(bytes))
+	current := "current groups " + layout.GroupList(c.Groups)
+	if c.Automatic {
+		current = "each object is on " + command.Plural(len(c.Groups), "disk")
+	}
+	return fmt.Sprintf("%s, stage %s at %.0f%%, %v copied", current, c.Stage, 100*fraction, settings.Size(bytes))
 }
 
 // obstacles returns a message for each reason that delays a change of groups.
@@ -136,6 +162,8 @@ func obstacles(c *client.GroupChange) (all []string) {
 	}
 	if stuck && isReforming(c) {
 		all = append(all, "the conversion resumes when the backends respond; if a disk or node is lost, replace it, as foci doctor describes")
+	} else if stuck && c.Automatic {
+		all = append(all, "the change resumes when the disks respond or are rebuilt; to continue without them, repeat the command, or run foci layout groups --cancel")
 	} else if stuck {
 		all = append(all, "the change resumes when the backends respond; if a node is lost, run "+layout.GroupsCommand(c.Bucket, layout.GroupList(c.Target))+" again, or foci layout groups --cancel")
 	}
@@ -145,11 +173,13 @@ func obstacles(c *client.GroupChange) (all []string) {
 // PrintGroupChange prints the progress of a change of groups or a conversion.
 func PrintGroupChange(a *command.App, c *client.GroupChange) error {
 	text := stageText(c)
-	if len(c.Absent) > 0 {
+	if len(c.Absent) > 0 && !c.Automatic {
 		text += "; this stage does not wait for groups " + layout.GroupList(c.Absent)
 	}
 	title := fmt.Sprintf("%s are changing from %s to %s", groupsLabel(c.Bucket), layout.GroupList(c.From), layout.GroupList(c.Target))
-	if c.Erasure != "" {
+	if c.Automatic {
+		title = subjectOf(c.Bucket) + " is changing to " + goalOf(c.Bucket, c.Erasure, c.Target)
+	} else if c.Erasure != "" {
 		title = "bucket " + c.Bucket + " is converting to " + layout.DescribeErasure(c.Erasure, c.Target)
 	}
 	if err := a.Line("%s: %s", title, text); err != nil {
@@ -206,6 +236,9 @@ func WaitForGroups(ctx context.Context, a *command.App, cl *client.Client, p *cl
 	}
 	if err != nil || a.JSON {
 		return err
+	}
+	if p.Automatic {
+		return a.Line("%s has %s", subjectOf(p.Bucket), goalOf(p.Bucket, p.Erasure, p.Target))
 	}
 	if p.Erasure != "" {
 		return a.Line("bucket %s has %s", p.Bucket, layout.DescribeErasure(p.Erasure, p.Target))

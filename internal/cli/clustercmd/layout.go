@@ -41,7 +41,7 @@ objects. Use foci backend and foci node to change the layout while the cluster r
 		Args: command.UsageArgs(cobra.NoArgs),
 		RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
 	}
-	c.AddCommand(layoutShow(a), layoutPlacement(a), layoutGroups(a), layoutErasure(a), layoutSpread(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
+	c.AddCommand(layoutShow(a), layoutPlacement(a), layoutReplicas(a), layoutGroups(a), layoutErasure(a), layoutSpread(a), layoutHistory(a), layoutExport(a), layoutRecover(a))
 	return c
 }
 
@@ -71,7 +71,7 @@ The column HEALING appears while automatic healing is working on a backend; see 
 		return a.Print(l, func() error {
 			err := showLayout(a, l)
 			if l.DefaultErasure != nil {
-				err = cmp.Or(err, a.Line(""), printDefaultErasure(a, l.DefaultErasure))
+				err = cmp.Or(err, a.Line(""), printDefaultErasure(a, l.DefaultErasure, l.Automatic))
 			}
 			for _, c := range l.Changes() {
 				err = cmp.Or(err, a.Line(""), bucketcmd.PrintGroupChange(a, &c))

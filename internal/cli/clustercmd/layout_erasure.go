@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -16,24 +17,28 @@ import (
 
 const layoutErasureHelp = `Set the erasure code of new buckets, or turn that default off. Without CODE, the command shows the
 default. It applies to foci bucket create, foci fs create, the console and S3's CreateBucket, unless
-the request names other groups or --erasure off.
+the request names replicas, other groups or --erasure off.
 
 Existing buckets do not change; convert them with foci bucket set --erasure. A bucket that is created
-by its first object is always replicated, and so are the users and the settings.
+by its first object is always replicated, and so are the users and the settings. With automatic
+placement, the default replicas therefore rise until they survive as many failures as the code, for
+example to five for 4+2. The command shows the effect and asks for confirmation.
 
 Changing the default needs an administrator credential.
 
   # Store new buckets as four data shards and two parity shards
+  foci layout erasure 4+2
+  # Do the same in a manual cluster
   foci layout erasure 4+2 --groups 1,2,3,4,5,6
   # Replicate new buckets again
   foci layout erasure off`
 
 func layoutErasure(a *command.App) *cobra.Command {
-	r := command.Remote{}
+	r := command.Remote{TimeoutPerOperation: true}
 	var e bucketcmd.ErasureFlags
 	c := &cobra.Command{Use: "erasure [CODE]", Short: "Show or set the erasure code of new buckets", Long: layoutErasureHelp, Args: command.UsageArgs(cobra.MaximumNArgs(1))}
 	numbers := c.Flags().UintSlice("groups", nil, "one group for each shard, such as 1,2,3,4,5,6 (default: all groups if their number fits, or else the default groups)")
-	c.Flags().BoolVar(&e.Yes, "yes", false, "accept the risk of a code with one parity shard without a prompt")
+	c.Flags().BoolVar(&e.Yes, "yes", false, "accept more default replicas, or the risk of a code with one parity shard, without a prompt")
 	dryRun := c.Flags().Bool("dry-run", false, "show the space and the tolerance of new buckets, and change nothing")
 	c.RunE = func(c *cobra.Command, args []string) error {
 		groups, err := bucketcmd.ParseGroups(*numbers)
@@ -51,49 +56,98 @@ func layoutErasure(a *command.App) *cobra.Command {
 		}
 		return r.WithClient(c.Context(), func(ctx context.Context, cl *client.Client) error {
 			if e.Code == "" {
-				return showDefaultErasure(a, cl.DefaultErasure(), false)
+				return showDefaultErasure(a, cl.DefaultErasure(), peer.Of(cl).Layout().IsAutomatic(), false)
 			}
-			return setDefaultErasure(ctx, a, cl, e.Code, groups, *dryRun)
+			return setDefaultErasure(ctx, a, &r, cl, &e, groups, *dryRun)
 		})
 	}
 	r.Add(a, c)
 	return c
 }
 
-func setDefaultErasure(ctx context.Context, a *command.App, cl *client.Client, code string, groups []foci.Group, dryRun bool) error {
-	o := client.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: true, Why: command.Invocation()}
-	if err := cl.SetDefaultErasure(ctx, code, groups, o); err != nil {
-		return err
-	}
-	parsed, err := layout.ParseErasure(code)
+func setDefaultErasure(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, e *bucketcmd.ErasureFlags, groups []foci.Group, dryRun bool) error {
+	parsed, err := layout.ParseErasure(e.Code)
 	if err != nil {
 		return err
 	}
-	if code == client.ErasureOff {
-		return showDefaultErasure(a, nil, dryRun)
+	l := peer.Of(cl).Layout()
+	raises := l.IsAutomatic() && e.Code != client.ErasureOff && layout.ReplicasFor(*parsed) > l.Automatic.Replicas
+	send := func(dryRun bool) error {
+		ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+		defer cancel()
+		o := client.GroupOptions{DryRun: dryRun, AcceptLowerRedundancy: true, AcceptMoreReplicas: raises, Why: command.Invocation()}
+		return cl.SetDefaultErasure(ctx, e.Code, groups, o)
 	}
-	if len(groups) == 0 {
-		l := peer.Of(cl).Layout()
+	if raises {
+		if err := send(true); err != nil {
+			return err
+		}
+		if err := confirmMoreReplicas(ctx, a, r, cl, layout.ReplicasFor(*parsed), e.Yes || dryRun); err != nil {
+			return err
+		}
+	}
+	if err := send(dryRun); err != nil {
+		return err
+	}
+	switch {
+	case e.Code == client.ErasureOff:
+		return showDefaultErasure(a, nil, false, dryRun)
+	case len(groups) > 0:
+	case l.IsAutomatic():
+		if groups, err = peer.Of(cl).Layout().GroupsFor(parsed.Shards(), nil); err != nil {
+			return err
+		}
+	default:
 		groups = l.GroupsForCode(*parsed, l.DefaultGroups)
 	}
 	d := &client.DefaultErasure{Code: parsed.String(), Groups: slices.Sorted(slices.Values(groups))}
-	defer bucketcmd.ExplainPlacement(ctx, a, cl, &client.Bucket{Groups: d.Groups, Erasure: &client.BucketErasure{Code: d.Code, State: "coding"}})
-	return showDefaultErasure(a, d, dryRun)
+	if !raises { // Otherwise the figures would describe the present default replicas.
+		defer bucketcmd.ExplainPlacement(ctx, a, cl, &client.Bucket{Groups: d.Groups, Erasure: &client.BucketErasure{Code: d.Code, State: "coding"}})
+	} else if !dryRun {
+		a.Message("the default replicas rise in the background; follow them with foci layout placement --wait")
+	}
+	return showDefaultErasure(a, d, l.IsAutomatic(), dryRun)
+}
+
+// confirmMoreReplicas shows the effect of the default replicas that a default code needs, and asks for confirmation.
+func confirmMoreReplicas(ctx context.Context, a *command.App, r *command.Remote, cl *client.Client, replicas int, isConfirmed bool) error {
+	planning, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	plan, err := cl.SetReplicas(planning, "", replicas, client.GroupOptions{DryRun: true})
+	if err == nil && !a.JSON {
+		err = bucketcmd.PrintAutomaticPlan(a, plan, 0, true)
+	}
+	notice := fmt.Sprintf("users and settings need %d replicas to survive as many failures as this code, and all buckets with the default replicas get that number too", replicas)
+	switch {
+	case err != nil:
+		return err
+	case !plan.Fits:
+		return bucketcmd.ErrNoSpace
+	case isConfirmed:
+		a.Message("%s", notice)
+		return nil
+	case !a.Interactive():
+		return command.Usagef("%s; pass --yes to confirm", notice)
+	}
+	return a.Confirm(ctx, notice)
 }
 
 // showDefaultErasure prints the default code in the form that --json selects.
-func showDefaultErasure(a *command.App, d *client.DefaultErasure, dryRun bool) error {
+func showDefaultErasure(a *command.App, d *client.DefaultErasure, isAutomatic, dryRun bool) error {
 	if dryRun {
 		a.Message("this is a preview, and nothing was changed")
 	}
 	return a.Print(struct {
 		DefaultErasure *client.DefaultErasure `json:"default_erasure"`
-	}{d}, func() error { return printDefaultErasure(a, d) })
+	}{d}, func() error { return printDefaultErasure(a, d, isAutomatic) })
 }
 
-func printDefaultErasure(a *command.App, d *client.DefaultErasure) error {
+func printDefaultErasure(a *command.App, d *client.DefaultErasure, isAutomatic bool) error {
 	if d == nil {
 		return a.Line("new buckets are replicated")
+	}
+	if isAutomatic {
+		return a.Line("new buckets get erasure code %s", d.Code)
 	}
 	return a.Line("new buckets get %s", layout.DescribeErasure(d.Code, d.Groups))
 }

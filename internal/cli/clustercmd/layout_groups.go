@@ -17,6 +17,7 @@ const layoutGroupsHelp = `Change the default groups, and move every bucket that 
 this command changes the number of replicas. Reads and writes continue meanwhile. To move a single
 bucket, use foci bucket set --groups. Buckets with an erasure code keep their groups. Without GROUPS,
 the command shows the running change, and the buckets that are converting to or from an erasure code.
+With automatic placement, use foci layout replicas instead of a list of groups.
 
 The default groups also store the users and settings. S3 stops for every bucket when these groups lose
 their quorum, so use five default groups if S3 must survive two failures.
@@ -76,7 +77,7 @@ func showGroups(ctx context.Context, a *command.App, r *command.Remote, cl *clie
 	changes := l.Changes()
 	if len(changes) > 0 && wait {
 		for _, c := range changes {
-			if err := bucketcmd.WaitForGroups(ctx, a, cl, &client.GroupPlan{Epoch: l.Epoch, Bucket: c.Bucket, Target: c.Target, Erasure: c.Erasure}); err != nil {
+			if err := bucketcmd.WaitForGroups(ctx, a, cl, &client.GroupPlan{Epoch: l.Epoch, Bucket: c.Bucket, Target: c.Target, Erasure: c.Erasure, Automatic: c.Automatic}); err != nil {
 				return err
 			}
 		}

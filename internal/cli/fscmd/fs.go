@@ -38,23 +38,23 @@ stored in a bucket of the same name, which only its mounts may change.
 	return c
 }
 
-const fsCreateHelp = `Create an empty file system in a new bucket. Each of its groups stores one replica, or one shard with
---erasure. The root directory belongs to the user who runs this command. If the command is
+const fsCreateHelp = `Create an empty file system in a new bucket. --replicas, --erasure and --groups work as in
+foci bucket create. The root directory belongs to the user who runs this command. If the command is
 interrupted, run it again.
 
 The lease TTL is how long the other mounts wait for a mount that has died. A mount that cannot reach
 the cluster for that long may lose the changes that it has not synced. The trash grace period is
 how long a deleted file keeps using space, and stays readable on other hosts that have it open.
-These two settings cannot be changed later. Change the quota or the groups with foci bucket set.
+These two settings cannot be changed later. Change the quota or the redundancy with foci bucket set.
 
 This command needs an administrator credential. Every node must support file systems.
 
-  # Create a file system on the default groups
+  # Create a file system with the default redundancy
   foci fs create home
   # Create a file system with a single replica and a limit of 100 GiB
-  foci fs create scratch --groups 1 --quota 100GiB
+  foci fs create scratch --replicas 1 --quota 100GiB
   # Store large files as four data shards and two parity shards
-  foci fs create archive --groups 1,2,3,4,5,6 --erasure 4+2
+  foci fs create archive --erasure 4+2
   # Create a file system whose content and file names are encrypted at rest
   foci fs create records --encrypt`
 
@@ -79,6 +79,7 @@ func fsCreate(a *command.App) *cobra.Command {
 			return err
 		}
 		o.Encryption, o.Erasure, o.AcceptLowerRedundancy = encrypt.Encryption, coding.Code, true
+		o.Replicas = int(coding.Replicas)
 		switch o.Groups, err = bucketcmd.ParseGroups(*groups); {
 		case err != nil:
 			return err

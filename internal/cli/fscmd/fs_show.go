@@ -1,6 +1,7 @@
 package fscmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -39,6 +40,10 @@ created, removed or restored, and after such a command was interrupted.
 }
 
 func listFileSystems(ctx context.Context, a *command.App, cl *client.Client) (failed error) {
+	column, prefix := "GROUPS", ""
+	if cl.Bucket("").Automatic {
+		column, prefix = "REDUNDANCY", "groups "
+	}
 	var rows [][]string
 	for b, err := range cl.Session(client.SessionOptions{}).Buckets(ctx) {
 		if err != nil {
@@ -60,12 +65,12 @@ func listFileSystems(ctx context.Context, a *command.App, cl *client.Client) (fa
 			}
 		default:
 			rows = append(rows, []string{
-				s.Name, layout.GroupList(s.Groups), string(s.State), settings.Size(s.Bytes).String(), bucketcmd.QuotaText(s.Quota), strconv.Itoa(s.ActiveMounts()),
+				s.Name, cmp.Or(s.Redundancy, prefix+layout.GroupList(s.Groups)), string(s.State), settings.Size(s.Bytes).String(), bucketcmd.QuotaText(s.Quota), strconv.Itoa(s.ActiveMounts()),
 			})
 		}
 	}
 	if !a.JSON {
-		if err := a.Table("NAME GROUPS STATE SIZE QUOTA MOUNTS", rows); err != nil {
+		if err := a.Table("NAME "+column+" STATE SIZE QUOTA MOUNTS", rows); err != nil {
 			return err
 		}
 	}
@@ -109,6 +114,9 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 	}
 	size := func(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
 	rows := [][]string{{"file system", s.Name}, {"groups", layout.GroupList(s.Groups)}, {"state", fileSystemState(s)}}
+	if s.Redundancy != "" {
+		rows[1] = []string{"redundancy", s.Redundancy}
+	}
 	if s.Mirrored {
 		a.Message("a mirror writes to this file system: mount it with --read-only, or end the mirror with foci fs promote %s", s.Name)
 	}

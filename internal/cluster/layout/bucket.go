@@ -49,6 +49,10 @@ type Bucket struct {
 	// Erasure is nil in a replicated bucket.
 	Erasure *Erasure `json:"erasure,omitempty"`
 
+	// FixedReplicas reports that an administrator has chosen the number of replicas, so that the bucket does not follow
+	// the default groups. It needs feature level 5.
+	FixedReplicas bool `json:"fixed_replicas,omitempty"`
+
 	// LowRedundancyAccepted reports that an administrator knows that the bucket depends on one node. A change of the
 	// bucket's groups clears the field.
 	LowRedundancyAccepted bool `json:"low_redundancy_accepted,omitempty"`
@@ -69,11 +73,23 @@ type Creating struct {
 	// ErasureMinSize is the pending value of [erasure.Scheme.MinSize].
 	ErasureMinSize uint32 `json:"erasure_min_size,omitempty"`
 
+	FixedReplicas bool `json:"fixed_replicas,omitempty"`
+
 	Export *Export `json:"export,omitempty"`
 }
 
 // isCoded reports whether a bucket is being created with an erasure code. The receiver may be nil.
 func (c *Creating) isCoded() bool { return c != nil && c.Erasure != record.Code{} }
+
+// keepsGroups reports whether the bucket stays on its groups when the default groups change.
+func (b *Bucket) keepsGroups() bool { return b.Erasure != nil || b.FixedReplicas }
+
+// keepsGroups is like [Bucket.keepsGroups] for the pending settings. The receiver may be nil.
+func (c *Creating) keepsGroups() bool { return c.isCoded() || c != nil && c.FixedReplicas }
+
+func (b *Bucket) hasFixedReplicas() bool {
+	return b.FixedReplicas || b.Creating != nil && b.Creating.FixedReplicas
+}
 
 func (b Bucket) clone() Bucket {
 	b.Groups = slices.Clone(b.Groups)

@@ -66,17 +66,22 @@ type NewBucket struct {
 	FileSystem bool
 	// ErasureMinSize is the size above which objects are stored as shards, or 0 for the default.
 	ErasureMinSize int64
+	// Replicas is the fixed number of replicas, or 0. [Layout.ChooseGroups] turns it into groups.
+	Replicas int
 }
 
 // refuseRecoding returns the error for a change of the code or the groups of a bucket that has shards.
-func (cat *Catalog) refuseRecoding(bucket string) error {
-	s := cat.SchemeOf(bucket)
+func (l *Layout) refuseRecoding(bucket string) error {
+	s := l.SchemeOf(bucket)
 	fix := "first restore full copies with " + ErasureCommand(bucket, "off", "GROUPS") + "; to replace a node or disk, keep its group and use foci node add or foci backend add"
+	if !l.IsPinned(bucket) {
+		fix = "first restore full copies with foci bucket set " + bucket + " --erasure off --wait"
+	}
 	if !s.IsCoding() {
 		fix = "wait for the running conversion with foci layout groups --wait"
 	}
 	subject := "the bucket"
-	if cat.Buckets[bucket].Removed {
+	if l.Buckets[bucket].Removed {
 		subject = "the removed bucket"
 	}
 	return refuse(foci.Invalid, RegroupSubject(bucket), subject+" stores shards of erasure code "+s.Code.String()+", so it cannot get another code or other groups", fix)

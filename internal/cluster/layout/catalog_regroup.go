@@ -1,6 +1,7 @@
 package layout
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -31,11 +32,11 @@ func (cat *Catalog) RegroupOf(bucket string) *Regroup {
 }
 
 // MovesWith reports whether a bucket moves when the subject's groups change. The subject is the name of a bucket,
-// or empty for the default groups. A bucket with erasure coding never moves with the default groups.
+// or empty for the default groups. A bucket with erasure coding or fixed replicas never moves with the default groups.
 func (cat *Catalog) MovesWith(bucket, subject string) bool {
 	if subject == "" {
 		b, listed := cat.Buckets[cat.placedLike(bucket)]
-		return !listed || b.Erasure == nil && sameGroups(b.Groups, cat.DefaultGroups)
+		return !listed || !b.keepsGroups() && sameGroups(b.Groups, cat.DefaultGroups)
 	}
 	return cat.placedLike(bucket) == subject
 }
@@ -78,7 +79,7 @@ func (cat *Catalog) configureMoving(groups []foci.Group) {
 		if cat.RegroupOf(name) == nil {
 			continue
 		}
-		if b.Creating != nil && !b.Creating.isCoded() && sameGroups(b.Creating.Groups, b.Groups) {
+		if b.Creating != nil && !b.Creating.keepsGroups() && sameGroups(b.Creating.Groups, b.Groups) {
 			b.Creating.Groups = slices.Clone(groups)
 		}
 		b.LowRedundancyAccepted = b.LowRedundancyAccepted && sameGroups(b.Groups, groups)
@@ -90,9 +91,16 @@ func (cat *Catalog) configureMoving(groups []foci.Group) {
 	}
 }
 
+// ErrChanging is the cause of a refusal that lasts only until a running move, creation or change of groups has ended.
+var ErrChanging = errors.New("the layout is changing")
+
+func refuseForNow(where, msg, fix string) error {
+	return &foci.Error{Kind: foci.Invalid, Where: where, Msg: msg, Fix: fix, Err: foci.Cause(ErrChanging)}
+}
+
 // refusal returns the error for a request that conflicts with the running change.
 func (r *Regroup) refusal(where string) error {
-	return refuse(foci.Invalid, where, "the change of "+RegroupSubject(r.Bucket)+" to groups "+GroupList(r.Target)+" is still running",
+	return refuseForNow(where, "the change of "+RegroupSubject(r.Bucket)+" to groups "+GroupList(r.Target)+" is still running",
 		"wait for it with foci layout groups --wait, or cancel it with foci layout groups --cancel")
 }
 

@@ -14,6 +14,8 @@ import (
 //  2. The bucket keeps its erasure coding until the change ends. Otherwise it would join the change halfway.
 //  3. A client of level 3 gets a layout in which the bucket's groups differ from the default groups.
 //  4. A new bucket leaves the running change only through the state Creating, which verifies that the bucket is empty.
+//
+// A bucket with [Bucket.FixedReplicas] stays in the same way, and rule 3 then applies to clients of level 4 too.
 
 // CodedOnDefaultGroups lists the buckets with erasure coding that use exactly the default groups, including removed buckets.
 func (cat *Catalog) CodedOnDefaultGroups() []string {
@@ -28,7 +30,7 @@ func (cat *Catalog) areFormerDefaults(groups []foci.Group) bool {
 // isStaying reports whether the default groups are changing, and the listed bucket stays on the former default groups.
 func (cat *Catalog) isStaying(name string) bool {
 	b := cat.Buckets[name]
-	return b.Erasure != nil && cat.areFormerDefaults(b.Groups)
+	return b.keepsGroups() && cat.areFormerDefaults(b.Groups)
 }
 
 // hasStayingBuckets reports whether any bucket is staying, or will stay once it has been created.
@@ -37,7 +39,7 @@ func (cat *Catalog) hasStayingBuckets() bool {
 		return false
 	}
 	for name, b := range cat.Buckets {
-		if cat.isStaying(name) || b.Creating.isCoded() && cat.areFormerDefaults(b.Creating.Groups) {
+		if cat.isStaying(name) || b.Creating.keepsGroups() && cat.areFormerDefaults(b.Creating.Groups) {
 			return true
 		}
 	}
@@ -58,6 +60,25 @@ func (cat *Catalog) hideStaying() {
 			return
 		}
 	}
+}
+
+// hideRedundancy rewrites a copy of a layout for a client of level 4, which knows neither [Regroup.Down] nor fixed replicas.
+func (cat *Catalog) hideRedundancy() {
+	if cat.Regroup != nil {
+		cat.Regroup.Down = nil
+		for _, b := range cat.Buckets {
+			if b.hasFixedReplicas() {
+				cat.hideStaying()
+				break
+			}
+		}
+	}
+	cat.editBuckets(func(b *Bucket) {
+		b.FixedReplicas = false
+		if b.Creating != nil {
+			b.Creating.FixedReplicas = false
+		}
+	})
 }
 
 // neededStandIns is the number of stand-ins with which [Catalog.hideStaying] succeeds at every step of a change.

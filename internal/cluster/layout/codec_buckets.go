@@ -29,6 +29,7 @@ type fileBucket struct {
 	Erasure *fileErasure `json:"erasure"`
 
 	LowRedundancyAccepted bool `json:"low_redundancy_accepted"`
+	FixedReplicas         bool `json:"fixed_replicas"`
 
 	Export *Export `json:"export"`
 }
@@ -64,6 +65,7 @@ type fileCreating struct {
 
 	Erasure        record.Code `json:"erasure"`
 	ErasureMinSize uint32      `json:"erasure_min_size"`
+	FixedReplicas  bool        `json:"fixed_replicas"`
 
 	Export *Export `json:"export"`
 }
@@ -77,12 +79,14 @@ func (f *fileBucket) bucket() Bucket {
 	b.Encryption = f.Encryption
 	b.LowRedundancyAccepted = f.LowRedundancyAccepted
 	b.Export = f.Export
+	b.FixedReplicas = f.FixedReplicas
 	if e := f.Erasure; e != nil {
 		b.Erasure = &Erasure{Scheme: erasure.Scheme{Code: e.Code, Groups: e.Groups, State: e.State, Keep: e.Keep, MinSize: e.MinSize}, Since: e.Since, Done: e.Done}
 	}
 	if c := f.Creating; c != nil {
 		b.Creating = &Creating{Epoch: c.Epoch, Groups: c.Groups, Retention: c.Retention, FileSystem: c.FileSystem, Erasure: c.Erasure, ErasureMinSize: c.ErasureMinSize}
 		b.Creating.Export = c.Export
+		b.Creating.FixedReplicas = c.FixedReplicas
 	}
 	return b
 }

@@ -16,6 +16,8 @@ type BucketEditor struct {
 	base *Layout
 	// isCoded reports that [BucketEditor.Create] gives the new bucket an erasure code.
 	isCoded bool
+	// isFixed reports that [BucketEditor.Create] gives the new bucket a fixed number of replicas.
+	isFixed bool
 	// export is the definition that [BucketEditor.CreateExport] gives the new bucket.
 	export *Export
 }
@@ -26,7 +28,7 @@ func (l *Layout) EditBuckets() BucketEditor { return BucketEditor{base: l} }
 // Create is like [BucketEditor.CreateBucket] or [BucketEditor.CreateFileSystem], and also gives the bucket its erasure coding.
 func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 	p, old := ed.base.PlacementFor(n), ed.base.SchemeOf(n.Name)
-	ed.isCoded = p.IsCoded()
+	ed.isCoded, ed.isFixed = p.IsCoded(), n.Replicas > 0
 	if err := ed.base.CheckMinSize(n.Name, n.ErasureMinSize, p, n.FileSystem); err != nil {
 		return nil, err
 	}
@@ -55,6 +57,8 @@ func (ed BucketEditor) Create(n *NewBucket) (created *Layout, err error) {
 		}
 	case old == nil:
 		next.setScheme(n.Name, scheme)
+	case scheme == nil && old.IsCoding() && len(n.Groups) == 0 && !ed.base.IsPinned(n.Name):
+		next.setScheme(n.Name, old.Stop(ed.base.groupsToKeep(n.Name, len(ed.base.TargetOf("").Groups))))
 	case scheme == nil && old.IsCoding():
 		next.setScheme(n.Name, old.Stop(b.Groups))
 	case scheme != nil && (!old.IsCoding() || old.Code != p.Code):
@@ -84,13 +88,15 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 		return nil, refuse(foci.Busy, where, "the bucket is already being created", "run foci bucket stat to see what the creation is waiting for, or foci bucket rm to cancel the creation")
 	case existing.Export != nil:
 		return nil, refuse(foci.Invalid, where, "the bucket already exists, as an export of file system "+existing.Export.FileSystem, "use another name, or first remove the export with foci fs export rm")
+	case known && !existing.Removed && !ed.base.IsPinned(name):
+		return nil, refuse(foci.Invalid, where, "the bucket already exists", "use another name, or change the bucket with foci bucket set")
 	case known && !existing.Removed:
 		return nil, refuse(foci.Invalid, where, "the bucket already exists, on groups "+GroupList(existing.Groups), "use another name, or first remove the bucket with foci bucket rm")
 	case !known && len(next.Buckets) >= MaxBuckets:
 		return nil, refuse(foci.TooLarge, where, "the layout has "+strconv.Itoa(MaxBuckets)+" buckets including removed ones, which is the limit", "do not create the bucket explicitly: storing its first object creates it")
 	}
 	have := next.configuredGroups(name)
-	willStay := ed.isCoded && ed.base.areFormerDefaults(groups) && ed.base.Allows(feature.Autonomy)
+	willStay := (ed.isCoded || ed.isFixed) && ed.base.areFormerDefaults(groups) && ed.base.Allows(feature.Autonomy)
 	switch r := ed.base.Regroup; {
 	case r == nil || willStay:
 	case r.Bucket == name || ed.base.areFormerDefaults(groups): // The bucket would follow the change and leave the requested groups.
@@ -99,17 +105,19 @@ func (ed BucketEditor) CreateBucket(name string, groups []foci.Group, r *Retenti
 		return nil, r.refusal(where)
 	}
 	leavesChange := willStay && ed.base.RegroupOf(name) != nil
+	isFixed := ed.isFixed || len(groups) == 0 && existing.FixedReplicas
 	if len(groups) == 0 {
 		groups = have
 	}
 	groups = slices.Sorted(slices.Values(groups))
 	b := Bucket{Groups: slices.Clone(have), Retention: existing.Retention, PastRetention: existing.PastRetention, Since: existing.Since, Erasure: existing.Erasure}
+	b.FixedReplicas = isFixed
 	if !sameGroups(groups, have) || !sameRetention(r, existing.Retention) || leavesChange || ed.export != nil {
 		if len(next.CreatingBuckets()) >= MaxCreating {
 			return nil, refuse(foci.Busy, where, strconv.Itoa(MaxCreating)+" other buckets are being created", "try again when they have been created")
 		}
-		b.Removed = existing.Removed
-		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r, Export: ed.export}
+		b.Removed, b.FixedReplicas = existing.Removed, existing.FixedReplicas
+		b.Creating = &Creating{Epoch: next.Epoch, Groups: groups, Retention: r, Export: ed.export, FixedReplicas: isFixed}
 		next.switchSettings()
 	}
 	next.setBucket(name, b)
@@ -153,7 +161,7 @@ func (ed BucketEditor) DecideBucket(name string, empty bool) (*Layout, error) {
 	case c == nil:
 		return nil, refuse(foci.Invalid, "bucket "+foci.Clip(name), "the bucket is not being created", "foci bucket ls lists the buckets")
 	case empty:
-		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch, FileSystem: c.FileSystem, Export: c.Export}
+		next.Buckets[name] = Bucket{Groups: c.Groups, Retention: c.Retention, Since: next.Epoch, FileSystem: c.FileSystem, Export: c.Export, FixedReplicas: c.FixedReplicas}
 		if p := (Placement{c.Erasure, c.Groups}); p.IsCoded() {
 			scheme, err := ed.base.newScheme(p)
 			if err != nil {
@@ -191,7 +199,7 @@ func (ed BucketEditor) RemoveBucket(name string) (*Layout, error) {
 		return nil, ed.base.Regroup.refusal("bucket " + foci.Clip(name))
 	case !known || b.Removed:
 		return nil, refuse(foci.NotFound, "bucket "+foci.Clip(name), "there is no such bucket", "foci bucket ls lists the buckets")
-	case b.Since == 0 && b.Retention == nil && b.Erasure == nil && sameGroups(b.Groups, ed.base.DefaultGroups):
+	case b.Since == 0 && b.Retention == nil && b.Erasure == nil && !ed.base.isStaying(name) && sameGroups(b.Groups, ed.base.DefaultGroups):
 		delete(next.Buckets, name) // the bucket has only default settings
 	default:
 		b.Removed = true

@@ -175,11 +175,11 @@ func (l *Layout) checkNewGroups(bucket string, target, absent []foci.Group) erro
 	case l.Regroup != nil:
 		return l.Regroup.refusal(where)
 	case l.Buckets[bucket].Creating != nil, bucket == "" && len(l.CreatingBuckets()) > 0:
-		return refuse(foci.Invalid, where, "a bucket is still being created", "try again when foci bucket ls shows all buckets as ready")
+		return refuseForNow(where, "a bucket is still being created", "try again when foci bucket ls shows all buckets as ready")
 	case sameGroups(from, target):
 		return refuse(foci.Invalid, where, "the groups are already "+GroupList(from), "no action is needed")
 	case moving >= 0:
-		return refuse(foci.Invalid, where, "data is still moving to "+l.name(l.Moves[moving].To), "wait until foci layout show lists no moves")
+		return refuseForNow(where, "data is still moving to "+l.name(l.Moves[moving].To), "wait until foci layout show lists no moves")
 	}
 	return nil
 }

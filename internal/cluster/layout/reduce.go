@@ -47,9 +47,7 @@ var reductions = [feature.Newest + 1]struct {
 	}},
 	feature.Assurance: {"foci.hidden-level-5", func(l *Layout) {
 		l.hideDropping()
-		if l.Regroup != nil {
-			l.Regroup.Down = nil
-		}
+		l.hideRedundancy()
 		l.hideDisks()
 		l.hideOnlySettings()
 		l.AcceptedRisks = nil

@@ -66,6 +66,8 @@ func (v *validator) checkSettings(name string, b *Bucket) error {
 		problem = "the file system format must be 2, and needs a file system and feature level 3"
 	case b.LowRedundancyAccepted && !v.Allows(feature.Autonomy):
 		problem = "accepting low redundancy needs feature level 4"
+	case b.hasFixedReplicas() && !v.Allows(feature.Assurance):
+		problem = "a fixed number of replicas needs feature level 5"
 	case !b.hasSettings():
 		return nil
 	case b.Versioning > record.VersioningSuspended:

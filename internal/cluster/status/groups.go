@@ -1,6 +1,8 @@
 package status
 
 import (
+	"encoding/binary"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/protocol/wire"
@@ -24,6 +26,8 @@ type GroupsRequest struct {
 	// ErasureMinSize is the size above which the code applies to objects, or 0 to keep the bucket's size. An older node ignores
 	// the field, so the client must check the feature level.
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
+	// Replicas replaces Target in an automatic cluster, and may be [layout.DefaultReplicas]. It needs feature level 5.
+	Replicas int `json:"replicas,omitempty"`
 	// AcceptLower confirms a change that lowers the redundancy.
 	AcceptLower bool `json:"accept_lower,omitempty"`
 	// MinEpoch is the requester's epoch. A node with an older layout responds with NotReady.
@@ -35,6 +39,8 @@ type DefaultErasureRequest struct {
 	Code        string       `json:"code"`                   // Code is "off" for replication.
 	Groups      []foci.Group `json:"groups,omitempty"`       // Groups is empty for the default groups.
 	AcceptLower bool         `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
+	// AcceptMore confirms that the default replicas of an automatic cluster rise to [layout.ReplicasFor] the code.
+	AcceptMore bool `json:"accept_more,omitempty"`
 }
 
 // Survey describes backends before a change of groups.
@@ -54,9 +60,21 @@ func JoinSurveys(l *layout.Snapshot, byNode map[foci.NodeID]Survey) Survey {
 			entry.Failure = "the node has not opened the backend yet"
 		}
 		entry.Node = b.Node
+		if disk := l.Backend(b.DiskID()); disk.Limit > 0 {
+			entry.LimitedDisk = disk.ID
+		}
 		all[b.ID] = entry
 	}
 	return all
+}
+
+// AddPlanned describes the extra backends that a planned layout adds to l. They are empty, and work if their disks work.
+func (s Survey) AddPlanned(l *layout.Snapshot, planned *layout.Layout) {
+	for _, b := range planned.Backends {
+		if d, isKnown := s[b.Disk]; isKnown && b.IsExtra() && l.Backend(b.ID) == nil {
+			s[b.ID] = BackendSurvey{Failure: d.Failure, ReadOnly: d.ReadOnly, Disk: d.Disk, Node: d.Node, Place: d.Place, LimitedDisk: d.LimitedDisk}
+		}
+	}
 }
 
 // BackendSurvey is one backend's entry in a [Survey].
@@ -76,6 +94,14 @@ type BackendSurvey struct {
 
 	Node  foci.NodeID  `json:"-"`              // Node is the backend's node. [JoinSurveys] sets it.
 	Place layout.Place `json:"place,omitzero"` // Place is where the node runs. Older releases omit it.
+
+	// LimitedDisk is the backend's disk if that disk has a size limit. [JoinSurveys] sets it.
+	LimitedDisk foci.BackendID `json:"-"`
+}
+
+// Pool is equal for the backends that share their free space. A disk with a limit has its own part of a file system.
+func (b BackendSurvey) Pool() uint64 {
+	return b.Disk.ID ^ binary.BigEndian.Uint64(b.LimitedDisk[:8]) ^ binary.BigEndian.Uint64(b.LimitedDisk[8:])
 }
 
 // Content counts the users' current data, without Foci's own records.

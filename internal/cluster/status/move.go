@@ -123,6 +123,8 @@ type BucketRequest struct {
 	AcceptLower bool   `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
 	// ErasureMinSize is the size above which the code applies to objects, or 0 for the default. It needs feature level 4.
 	ErasureMinSize int64 `json:"erasure_min_size,omitempty"`
+	// Replicas replaces Groups in an automatic cluster. It needs feature level 5.
+	Replicas int `json:"replicas,omitempty"`
 	// Export creates the bucket as an export, and excludes all other settings. It needs feature level 4.
 	Export *layout.Export `json:"export,omitempty"`
 	// IsExport reports whether the bucket to remove is an export.

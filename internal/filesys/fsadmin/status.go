@@ -9,6 +9,8 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -30,6 +32,8 @@ type Summary struct {
 	State  State         `json:"state"`
 	Groups []foci.Group  `json:"groups"`
 	Quota  *client.Quota `json:"quota,omitempty"`
+	// Redundancy describes the replicas or the code. It is empty unless Foci chooses the disks.
+	Redundancy string `json:"redundancy,omitempty"`
 
 	// These settings are zero unless the state is Ready.
 	Format  int           `json:"format,omitempty"`
@@ -113,6 +117,9 @@ func session(c *client.Client) *client.Session {
 func Summarize(ctx context.Context, c *client.Client, bucket string) (Summary, error) {
 	b := c.Bucket(bucket)
 	s := Summary{Name: bucket, State: Unfinished, Groups: b.Groups, Quota: b.Quota, Mounts: []Mount{}}
+	if b.Automatic {
+		s.Redundancy = layout.DescribeRedundancy(peer.Of(c).Layout().TargetOf(bucket).Erasure(), len(b.Groups))
+	}
 	if b.Creating && b.FileSystem {
 		return s, nil // The bucket cannot be read yet.
 	}

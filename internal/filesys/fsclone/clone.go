@@ -145,7 +145,7 @@ func (k *cloner) prepareBucket(ctx context.Context) (err error) {
 		err = c.AwaitBucket(ctx, k.bucket)
 	} else {
 		err = c.CreateBucket(ctx, k.bucket, client.BucketOptions{
-			Groups: o.Groups, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy, FileSystem: true, Why: why,
+			Groups: o.Groups, Replicas: o.Replicas, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy, FileSystem: true, Why: why,
 		})
 	}
 	if err == nil && (!o.Encryption.IsZero() || c.Bucket(k.bucket).Quota != nil) {

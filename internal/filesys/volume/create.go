@@ -31,7 +31,8 @@ const MaxTTL = time.Hour
 type CreateOptions struct {
 	// Groups store the file system. The default is the cluster's default groups.
 	Groups []foci.Group
-	// Erasure and AcceptLowerRedundancy are as in [client.BucketOptions].
+	// Replicas, Erasure and AcceptLowerRedundancy are as in [client.BucketOptions].
+	Replicas              int
 	Erasure               string
 	AcceptLowerRedundancy bool
 	// Quota limits the bucket. The default is no limit.
@@ -132,7 +133,7 @@ func (o *CreateOptions) validate() error {
 func ensureBucket(ctx context.Context, c *client.Client, bucket string, o *CreateOptions) error {
 	if !isFileSystem(c, bucket) {
 		err := c.CreateBucket(ctx, bucket, client.BucketOptions{
-			Groups: o.Groups, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy, FileSystem: true, Why: "a new file system",
+			Groups: o.Groups, Replicas: o.Replicas, Erasure: o.Erasure, AcceptLowerRedundancy: o.AcceptLowerRedundancy, FileSystem: true, Why: "a new file system",
 		})
 		if foci.KindOf(err) != foci.Invalid {
 			return err
@@ -147,6 +148,9 @@ func ensureBucket(ctx context.Context, c *client.Client, bucket string, o *Creat
 	}
 	if o.Erasure != "" && o.Erasure != code {
 		return bucketError(foci.Invalid, bucket, ErrExists, "its erasure code is "+code+"; use another name, or remove it with foci fs rm")
+	}
+	if o.Replicas > 0 && (code != client.ErasureOff || len(b.Groups) != o.Replicas) {
+		return bucketError(foci.Invalid, bucket, ErrExists, "it has another number of replicas; use another name, or remove it with foci fs rm")
 	}
 	if len(o.Groups) > 0 && !slices.Equal(slices.Sorted(slices.Values(o.Groups)), slices.Sorted(slices.Values(b.Groups))) {
 		return bucketError(foci.Invalid, bucket, ErrExists, "it is stored on other groups; use another name, or remove it with foci fs rm")

@@ -123,7 +123,7 @@ func checkRemoval(ctx context.Context, c Cluster, l *layout.Snapshot, next *layo
 	from, target := originOf(l), l.TargetOf(r.Bucket)
 	ofStep := harmOnTheWay(l, toleranceOf(l, from, health).Min(l.Tolerance(r.Groups, health)), health, next.GroupsOf(r.Bucket))
 	for _, b := range l.Backends {
-		health.Failed[b.ID] = slices.Contains(lost, b.Group) || health.Failed[b.ID] && !slices.Contains(r.Target, b.Group)
+		health.Failed[b.ID] = slices.Contains(lost, b.Group) && r.IsAbsent(b.Group, b.ID) || health.Failed[b.ID] && !slices.Contains(r.Target, b.Group)
 	}
 	ofTarget := harmOf(compare(l, from, target, health), compare(l, from, target, nominalHealth(l.Layout, health)))
 	if harm := cmp.Or(ofTarget, ofStep); harm != "" {

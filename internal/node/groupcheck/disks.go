@@ -23,7 +23,7 @@ func newDisks(survey status.Survey) disks { return disks{survey, map[uint64]floa
 // spread adds bytes to a group, in proportion to the shares of the group's backends on the given ring.
 func (d disks) spread(r *ring.Ring, g foci.Group, bytes float64) {
 	for o, share := range r.Shares(g) {
-		d.added[d.survey[o.Backend].Disk.ID] += share * bytes
+		d.added[d.survey[o.Backend].Pool()] += share * bytes
 	}
 }
 
@@ -45,8 +45,8 @@ func (d disks) room(r *ring.Ring, p layout.Placement) int64 {
 			if b.Disk.ID == 0 {
 				return -1
 			}
-			perByte[b.Disk.ID] += share / float64(max(1, p.Code.Data))
-			free[b.Disk.ID] = max(0, float64(b.Disk.Free)-d.added[b.Disk.ID])
+			perByte[b.Pool()] += share / float64(max(1, p.Code.Data))
+			free[b.Pool()] = max(0, float64(b.Disk.Free)-d.added[b.Pool()])
 		}
 	}
 	if len(free) == 0 {

@@ -1,6 +1,7 @@
 package groupcheck
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -8,6 +9,23 @@ import (
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/erasure"
 )
+
+// Resolve returns a request in which the groups of an automatic cluster are filled in. If it has chosen groups, it also
+// returns their placement, which the caller must pass to [layout.Layout.WithGroups] before it calls [Plan].
+func Resolve(l *layout.Snapshot, q status.GroupsRequest) (_ *status.GroupsRequest, chosen layout.Placement, err error) {
+	code, err := layout.ParseErasure(q.Erasure)
+	if err := cmp.Or(validate(l, &q), err, l.CheckReplicas(q.Replicas, q.Target, code)); err != nil || len(q.Target) > 0 {
+		return &q, chosen, err
+	}
+	if code != nil {
+		chosen.Code = *code
+	} else if q.Replicas != 0 && l.SchemeOf(q.Bucket) != nil {
+		q.Erasure = layout.ErasureOff
+	}
+	chosen.Groups, err = l.ChooseTarget(q.Bucket, q.Replicas, code)
+	q.Target = chosen.Groups
+	return &q, chosen, err
+}
 
 // requested returns the placement that a request asks for. The groups of a cancellation are empty.
 func requested(l *layout.Snapshot, q *status.GroupsRequest) (layout.Placement, error) {
@@ -37,16 +55,17 @@ func requested(l *layout.Snapshot, q *status.GroupsRequest) (layout.Placement, e
 }
 
 // convert builds the next layout for a request that names a bucket or the default groups.
-func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, absent []foci.Group) (*layout.Layout, error) {
+func convert(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, absent []foci.Group, failed []foci.BackendID) (*layout.Layout, error) {
+	coding := l.EditErasure().WithFailed(failed)
 	switch s := l.SchemeOf(q.Bucket); {
 	case want.IsCoded():
-		return l.EditErasure().WithMinSize(q.ErasureMinSize).StartCoding(q.Bucket, want.Code, want.Groups, absent)
+		return coding.WithMinSize(q.ErasureMinSize).StartCoding(q.Bucket, want.Code, want.Groups, absent)
 	case q.Erasure == "" || s == nil:
-		return l.EditGroups().ChangeGroups(q.Bucket, want.Groups, absent)
+		return l.EditGroups().WithFailed(failed).ChangeGroups(q.Bucket, want.Groups, absent)
 	case l.MayLeave(q.Bucket) && slices.Equal(s.Keep, want.Groups):
-		return l.EditErasure().BeginLeaving(q.Bucket, absent)
+		return coding.BeginLeaving(q.Bucket, absent)
 	}
-	return l.EditErasure().StopCoding(q.Bucket, want.Groups, absent)
+	return coding.StopCoding(q.Bucket, want.Groups, absent)
 }
 
 // awaitedGroups returns the failed groups without which a bucket's conversion cannot end. Even if the change of groups
@@ -57,7 +76,7 @@ func awaitedGroups(next *layout.Layout, bucket string, survey status.Survey) []f
 	if s == nil || s.State == erasure.Leaving && slices.Equal(target, s.Keep) {
 		return nil
 	}
-	return slices.DeleteFunc(target, func(g foci.Group) bool { return !hasFailed(next, g, survey) })
+	return slices.DeleteFunc(target, func(g foci.Group) bool { return len(failedIn(next, g, survey)) == 0 })
 }
 
 // originOf returns the placement from which the running change of groups started.

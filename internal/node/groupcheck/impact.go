@@ -78,7 +78,7 @@ func newOutcome(l *layout.Snapshot, planned *layout.Layout, survey status.Survey
 			continue
 		}
 		for _, bytes := range survey[b.ID].Stored { // The backend's new share replaces its present data.
-			o.added[survey[b.ID].Disk.ID] -= float64(bytes)
+			o.added[survey[b.ID].Pool()] -= float64(bytes)
 		}
 	}
 	return o, nil

@@ -18,12 +18,32 @@ const replaceOrCancel = "start or replace the nodes that are down, or cancel the
 // Plan returns the layout that a request leads to, and describes the change. The layout is nil if the request
 // changes nothing. Before it commits the layout, the caller must call [Admit].
 func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRequest) (*layout.Layout, *report.GroupPlan, error) {
+	next, p, err := planMove(ctx, c, l, q)
+	if err != nil {
+		return nil, p, err
+	}
+	replicas := q.Replicas
+	if replicas == 0 && q.Bucket != "" && next != nil && !p.Running { // Other groups or a code replace a fixed number.
+		replicas = layout.DefaultReplicas
+	}
+	if replicas != 0 {
+		if next, err = l.EditGroups().RecordReplicas(next, q.Bucket, replicas); err != nil {
+			return nil, nil, err
+		}
+	}
+	result := cmp.Or(next, l.Layout)
+	p.Epoch, p.Automatic = result.Epoch, !result.IsPinned(p.Bucket)
+	return next, p, nil
+}
+
+// planMove is like [Plan], but ignores [status.GroupsRequest.Replicas].
+func planMove(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRequest) (*layout.Layout, *report.GroupPlan, error) {
 	want, err := requested(l, q)
 	if err := cmp.Or(validate(l, q), err, l.CheckMinSize(q.Bucket, q.ErasureMinSize, want, l.Buckets[q.Bucket].FileSystem)); err != nil {
 		return nil, nil, err
 	}
 	r := l.Regroup
-	p := &report.GroupPlan{Epoch: l.Epoch, Bucket: q.Bucket, Target: want.Groups, Copies: []report.GroupCopy{}, Fits: true}
+	p := &report.GroupPlan{Bucket: q.Bucket, Target: want.Groups, Copies: []report.GroupCopy{}, Fits: true}
 	if q.Cancel && r != nil {
 		p.Bucket = r.Bucket
 	}
@@ -53,14 +73,18 @@ func Plan(ctx context.Context, c Cluster, l *layout.Snapshot, q *status.GroupsRe
 		p.Staying = len(slices.DeleteFunc(l.CodedOnDefaultGroups(), func(name string) bool { return l.Buckets[name].Removed }))
 	}
 	p.Running = l.IsChanging(p.Bucket) && want.Equal(planned)
-	if own := l.RegroupOf(p.Bucket); p.Running && (own != nil && slices.Equal(own.Absent, p.Absent) || own == nil && !l.MayLeave(p.Bucket)) {
+	if own := l.RegroupOf(p.Bucket); p.Running && (own != nil && hasSameOutage(own, next.Regroup, p) || own == nil && !l.MayLeave(p.Bucket)) {
 		return nil, p, nil // A new layout would restart the current stage.
 	}
-	p.Epoch = next.Epoch
 	if !p.Running {
 		addCopies(l, next, p, survey)
 	}
 	return next, p, checkRedundancy(ctx, c, l, next, q, p, health)
+}
+
+// hasSameOutage reports whether a repeated request has found the failures that the running change already knows.
+func hasSameOutage(running, repeated *layout.Regroup, p *report.GroupPlan) bool {
+	return slices.Equal(running.Absent, p.Absent) && (len(running.Down) == 0 || repeated != nil && slices.Equal(running.Down, repeated.Down))
 }
 
 // tolerancesOf returns the tolerance of the subject's objects, and the tolerance that a plan states for them.
@@ -115,8 +139,12 @@ func Admit(q *status.GroupsRequest, p *report.GroupPlan) error {
 	where := layout.RegroupSubject(p.Bucket)
 	for _, c := range p.Copies {
 		if !c.Fits {
+			fix := fmt.Sprintf("free some space, or add a backend to group %d", c.Group)
+			if p.Automatic {
+				fix = "free some space, or add a disk"
+			}
 			return &foci.Error{
-				Kind: foci.TooLarge, Where: where, Fix: fmt.Sprintf("free some space, or add a backend to group %d", c.Group),
+				Kind: foci.TooLarge, Where: where, Fix: fix,
 				Msg: fmt.Sprintf("too little space: the disk of backend %s on node %s would receive about %d bytes, and has %d bytes free", c.Backend.Short(), c.Node, c.DiskBytes, c.Free),
 			}
 		}
@@ -125,7 +153,9 @@ func Admit(q *status.GroupsRequest, p *report.GroupPlan) error {
 		return nil
 	}
 	change := "the change from groups " + layout.GroupList(p.From) + " to " + layout.GroupList(p.Target)
-	if p.Erasure != "" {
+	if p.Automatic {
+		change = "the change to " + layout.DescribeRedundancy(p.Erasure, len(p.Target))
+	} else if p.Erasure != "" {
 		change = "the conversion to " + layout.DescribeErasure(p.Erasure, p.Target)
 	}
 	return cmp.Or[error](AdmitCode(where, p.Erasure, false), &foci.Error{
@@ -137,7 +167,7 @@ func validate(l *layout.Snapshot, q *status.GroupsRequest) error {
 	switch {
 	case q.MinEpoch > l.Epoch:
 		return foci.Errorf(foci.NotReady, "the request is for the layout of epoch %d, but this node has only epoch %d", q.MinEpoch, l.Epoch)
-	case q.Cancel && (q.Bucket != "" || len(q.Target) > 0 || q.Erasure != ""):
+	case q.Cancel && (q.Bucket != "" || len(q.Target) > 0 || q.Replicas != 0 || q.Erasure != ""):
 		return foci.Errorf(foci.Invalid, "a request to cancel a change of groups cannot name a bucket, groups or an erasure code")
 	case q.Erasure != "" && q.Bucket == "":
 		return &foci.Error{Kind: foci.Invalid, Msg: "erasure coding is set per bucket", Fix: "name a bucket, or set the default for new buckets with foci layout erasure"}
@@ -153,15 +183,16 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 	if r != nil {
 		mayBeAbsent = r.Involved
 	}
+	var failed []foci.BackendID
 	for _, g := range mayBeAbsent {
-		if hasFailed(l.Layout, g, survey) {
-			p.Absent = append(p.Absent, g)
+		if ids := failedIn(l.Layout, g, survey); len(ids) > 0 {
+			p.Absent, failed = append(p.Absent, g), append(failed, ids...)
 		}
 	}
 	if q.Cancel {
-		return l.EditGroups().CancelRegroup(p.Absent)
+		return l.EditGroups().WithFailed(failed).CancelRegroup(p.Absent)
 	}
-	next, err := convert(l, q, want, p.Absent)
+	next, err := convert(l, q, want, p.Absent, failed)
 	var blocked *foci.Error
 	if r != nil && errors.As(err, &blocked) && blocked.Kind == foci.NoQuorum {
 		blocked.Fix = replaceOrCancel // A running change cannot get other groups.
@@ -173,15 +204,29 @@ func apply(l *layout.Snapshot, q *status.GroupsRequest, want layout.Placement, p
 	return next, err
 }
 
-// hasFailed reports whether a backend of a group has failed.
-func hasFailed(l *layout.Layout, g foci.Group, survey status.Survey) bool {
-	return slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && survey[b.ID].Failure != "" })
+// failedIn returns the failed backends of a group.
+func failedIn(l *layout.Layout, g foci.Group, survey status.Survey) (failed []foci.BackendID) {
+	for _, b := range l.Backends {
+		if b.Group == g && isNeeded(&b) && survey[b.ID].Failure != "" {
+			failed = append(failed, b.ID)
+		}
+	}
+	return failed
 }
+
+// isNeeded is false for a backend of a planned disk that owns no token range.
+func isNeeded(b *layout.Backend) bool { return len(b.Points) > 0 || b.Disk.IsZero() }
 
 // requireWorking fails unless every backend of the target groups accepts writes.
 func requireWorking(l *layout.Snapshot, p *report.GroupPlan, survey status.Survey) error {
 	for _, b := range l.Backends {
-		if why := cmp.Or(survey[b.ID].Failure, survey[b.ID].ReadOnly); why != "" && slices.Contains(p.Target, b.Group) {
+		if why := cmp.Or(survey[b.ID].Failure, survey[b.ID].ReadOnly); why != "" && slices.Contains(p.Target, b.Group) && isNeeded(&b) {
+			if l.IsPlanned(&b) {
+				return &foci.Error{
+					Kind: foci.Invalid, Where: layout.RegroupSubject(p.Bucket), Fix: "start the node or repair the disk, or wait until healing has rebuilt its data",
+					Msg: fmt.Sprintf("the change needs disk %s of node %s: %s", b.DiskID().Short(), l.NodeName(b.Node), why),
+				}
+			}
 			return &foci.Error{
 				Kind: foci.Invalid, Where: layout.RegroupSubject(p.Bucket),
 				Msg: fmt.Sprintf("the change needs backend %s of group %d on node %s: %s", b.ID.Short(), b.Group, l.NodeName(b.Node), why),

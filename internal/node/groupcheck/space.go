@@ -44,6 +44,9 @@ func raisesMinSize(l *layout.Snapshot, next *layout.Layout, bucket string) bool 
 // addCopies estimates the data that each backend receives because it joins or expands its shards, and checks that the data fits.
 func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, survey status.Survey) {
 	add := func(o ring.Owner, bytes uint64) {
+		if len(l.Backend(o.Backend).Points) == 0 && l.IsPlanned(l.Backend(o.Backend)) {
+			return
+		}
 		p.Copies = append(p.Copies, report.GroupCopy{Backend: o.Backend, Node: l.NodeName(o.Node), Group: l.Backend(o.Backend).Group, Bytes: bytes})
 	}
 	scheme := next.SchemeOf(p.Bucket)
@@ -84,13 +87,13 @@ func addCopies(l *layout.Snapshot, next *layout.Layout, p *report.GroupPlan, sur
 func fitCopies(copies []report.GroupCopy, survey status.Survey) bool {
 	perDisk, allFit := make(map[uint64]uint64), true
 	for _, c := range copies {
-		perDisk[survey[c.Backend].Disk.ID] += c.Bytes
+		perDisk[survey[c.Backend].Pool()] += c.Bytes
 	}
 	for i := range copies {
 		c := &copies[i]
 		c.DiskBytes, c.Free, c.Fits = c.Bytes, -1, true
-		if disk := survey[c.Backend].Disk; disk.ID != 0 {
-			c.DiskBytes, c.Free, c.Fits = perDisk[disk.ID], int64(disk.Free), perDisk[disk.ID] <= disk.Free
+		if b := survey[c.Backend]; b.Disk.ID != 0 {
+			c.DiskBytes, c.Free, c.Fits = perDisk[b.Pool()], int64(b.Disk.Free), perDisk[b.Pool()] <= b.Disk.Free
 		}
 		allFit = allFit && c.Fits
 	}

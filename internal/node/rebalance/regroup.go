@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"reflect"
-	"slices"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -94,7 +93,7 @@ func (t *regroupTask) pull(ctx context.Context, l *layout.Snapshot, p *puller) (
 
 // isAbsent reports whether the change does not wait for a source.
 func (t *regroupTask) isAbsent(o ring.Member) bool {
-	return slices.Contains(t.change.Absent, o.Group) && !t.f.linked(o)
+	return t.change.IsAbsent(o.Group, o.Backend) && !t.f.linked(o)
 }
 
 func (t *regroupTask) complete(_ context.Context, l *layout.Snapshot) (*layout.Layout, error) {

@@ -47,6 +47,7 @@ func (b *bucketChange) settingOfObjects() string {
 		isSet bool
 	}{
 		{"groups", !equal(n.Groups, b.old.Groups)},
+		{"replicas", n.Replicas != b.old.Replicas},
 		{"erasure", n.Erasure != "" && n.Erasure != off},
 		{"erasure_min_size", n.ErasureMinSize != 0},
 		{"history", n.History != nil},

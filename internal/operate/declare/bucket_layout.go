@@ -1,6 +1,7 @@
 package declare
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -32,6 +33,8 @@ func (b *bucketChange) planPlacement(ctx context.Context) error {
 		return b.refuse("erasure", "want a code such as 4+2, or off")
 	case b.has("groups") && (len(b.next.Groups) == 0 || b.next.Groups[0] == 0):
 		return b.refuse("groups", "want group numbers such as [1, 2, 3]; foci layout show lists the groups")
+	case b.next.Replicas < 0, b.has("replicas") && b.next.Replicas > 0 && (b.has("groups") || b.next.Erasure != off):
+		return b.refuse("replicas", "want a number such as 3, without groups or an erasure code")
 	case b.has("erasure_min_size") && (b.next.Erasure == off || b.next.ErasureMinSize == 0):
 		return b.refuse("erasure_min_size", "want a size from 16KiB to 256KiB, and an erasure code")
 	}
@@ -65,14 +68,14 @@ func (b *bucketChange) planPlacement(ctx context.Context) error {
 func (b *bucketChange) planCreation(ctx context.Context, groups []foci.Group) error {
 	cl, c := b.p.cl, &bucketadmin.Creation{}
 	c.BucketOptions = client.BucketOptions{
-		Groups: groups, Erasure: b.next.Erasure, ErasureMinSize: int64(b.next.ErasureMinSize), AcceptLowerRedundancy: true, Why: why,
+		Groups: groups, Replicas: b.next.Replicas, Erasure: b.next.Erasure, ErasureMinSize: int64(b.next.ErasureMinSize), AcceptLowerRedundancy: true, Why: why,
 	}
 	if h := b.next.History; h != nil {
 		c.Retention = &client.Retention{Versions: h.Versions, Age: time.Duration(h.Age)}
 	}
 	// A bucket without a placement of its own is created as in S3, and needs no entry in the layout.
 	replicated := cl.DefaultErasure() == nil && cl.Bucket(b.name).Erasure == nil
-	plain := groups == nil && c.Retention == nil && c.ErasureMinSize == 0 && (c.Erasure == "" || c.Erasure == off && replicated)
+	plain := groups == nil && c.Replicas == 0 && c.Retention == nil && c.ErasureMinSize == 0 && (c.Erasure == "" || c.Erasure == off && replicated)
 	b.add(preparing, func(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, b.p.options.Timeout)
 		defer cancel()
@@ -128,11 +131,15 @@ func (b *bucketChange) planHistory(ctx context.Context) error {
 // planMove plans a change of groups or a conversion, and reports whether there is one.
 func (b *bucketChange) planMove(ctx context.Context, groups []foci.Group) (bool, error) {
 	converts := b.old.Erasure != b.next.Erasure || b.old.ErasureMinSize != b.next.ErasureMinSize
-	if !converts && slices.Equal(b.old.Groups, b.next.Groups) {
+	recounts := b.old.Replicas != b.next.Replicas && groups == nil && b.next.Erasure == off
+	if !converts && !recounts && slices.Equal(b.old.Groups, b.next.Groups) {
 		return false, nil
 	}
 	send := func(ctx context.Context, o client.GroupOptions) (*client.GroupPlan, error) {
 		o.Why = why
+		if recounts {
+			return b.p.cl.SetReplicas(ctx, b.name, cmp.Or(b.next.Replicas, client.DefaultReplicas), o)
+		}
 		if !converts {
 			return b.p.cl.ChangeGroups(ctx, b.name, groups, o)
 		}
@@ -147,6 +154,8 @@ func (b *bucketChange) planMove(ctx context.Context, groups []foci.Group) (bool,
 		return false, b.fail("", err)
 	case !plan.Fits:
 		return false, b.refuse("", "the data does not fit on the groups that would receive it: free some space, or add backends")
+	case plan.LowersRedundancy && plan.Automatic:
+		b.risk("the change to %s lowers the bucket's redundancy", layout.DescribeRedundancy(plan.Erasure, len(plan.Target)))
 	case plan.LowersRedundancy:
 		b.risk("the new groups or the new code lower the bucket's redundancy")
 	}

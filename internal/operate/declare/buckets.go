@@ -28,6 +28,7 @@ type bucket struct {
 	Export *export `yaml:"export,omitempty"`
 
 	Groups              []int32  `yaml:"groups,omitempty"`
+	Replicas            int      `yaml:"replicas,omitempty"` // Replicas is 0 unless the number is fixed.
 	Erasure             string   `yaml:"erasure"`
 	ErasureMinSize      size     `yaml:"erasure_min_size,omitempty"`
 	AcceptLowRedundancy bool     `yaml:"accept_low_redundancy,omitempty"`
@@ -137,7 +138,11 @@ func (k buckets) fromLayout(c *cluster, stored *client.Bucket) bucket {
 		b.ErasureMinSize = size(stored.Erasure.MinSize)
 	}
 	b.Groups = groupNumbers(target.Groups)
-	if c.printing && b.Erasure == off && slices.Equal(b.Groups, groupNumbers(l.TargetOf("").Groups)) {
+	if stored.Automatic && stored.FixedReplicas && b.Erasure == off {
+		b.Replicas = len(b.Groups)
+	}
+	isChosen := stored.Automatic && (b.Replicas > 0 || b.Erasure != off)
+	if c.printing && (isChosen || b.Erasure == off && slices.Equal(b.Groups, groupNumbers(l.TargetOf("").Groups))) {
 		b.Groups = nil
 	}
 	if e := stored.Export; e != nil {
@@ -173,6 +178,12 @@ func (buckets) normalize(e *entry, old bucket, next *bucket) {
 	next.Groups = slices.Sorted(slices.Values(next.Groups))
 	if code, _ := layout.ParseErasure(next.Erasure); code != nil {
 		next.Erasure = layout.Placement{Code: *code}.Erasure()
+	}
+	switch {
+	case !e.has("replicas") && (next.Erasure != off || !slices.Equal(old.Groups, next.Groups)):
+		next.Replicas = 0
+	case next.Replicas > 0 && !e.has("erasure"):
+		next.Erasure = off
 	}
 	if next.Erasure == off && !e.has("erasure_min_size") {
 		next.ErasureMinSize = 0

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/core/erasure"
 	"github.com/foci-store/foci/internal/protocol/record"
@@ -22,6 +23,9 @@ type Bucket struct {
 	Versioning bool         `json:"versioning,omitempty"`
 	ObjectLock bool         `json:"objectLock,omitempty"` // ObjectLock implies Versioning, and cannot be turned off.
 	Quota      display.Size `json:"quota,omitempty"`      // Quota limits the bucket's bytes. Zero means no limit.
+	// Replicas or Erasure chooses the redundancy. Without them, a new bucket gets the default and an existing one stays as it is.
+	Replicas int    `json:"replicas,omitempty"`
+	Erasure  string `json:"erasure,omitempty"`
 	// ErasureMinSize is the size above which the bucket's erasure code applies to objects. Zero means the default.
 	ErasureMinSize display.Size `json:"erasureMinSize,omitempty"`
 }
@@ -37,6 +41,12 @@ func CheckBucketName(name string) error {
 }
 
 func (b *Bucket) check() error {
+	if _, err := layout.ParseErasure(b.Erasure); err != nil {
+		return fmt.Errorf("bucket %q: %w", foci.Clip(b.Name), err)
+	}
+	if b.Replicas < 0 || b.Replicas > foci.MaxGroups || b.Replicas > 0 && b.Erasure != "" {
+		return foci.Errorf(foci.Invalid, "bucket %q: want either 1 to %d replicas or an erasure code", foci.Clip(b.Name), foci.MaxGroups)
+	}
 	if b.ErasureMinSize != 0 {
 		if err := erasure.CheckMinSize(int64(b.ErasureMinSize)); err != nil {
 			return fmt.Errorf("bucket %q: %w", foci.Clip(b.Name), err)
@@ -54,7 +64,7 @@ func (a applier) bucket(ctx context.Context, b Bucket) error {
 		return err
 	}
 	if version.IsZero() {
-		if err := a.createBucket(ctx, b.Name); err != nil {
+		if err := a.createBucket(ctx, &b); err != nil {
 			return err
 		}
 		if _, err := buckets.Put(ctx, b.Name, Bucket{Name: b.Name}, version); err != nil {
@@ -90,6 +100,9 @@ func (a applier) changeBucket(ctx context.Context, b *Bucket, last Bucket) error
 			return err
 		}
 	}
+	if err := b.changeRedundancy(ctx, cl, last); err != nil {
+		return err
+	}
 	target := peer.Of(cl).Layout().TargetOf(b.Name)
 	switch {
 	case b.ErasureMinSize == last.ErasureMinSize, b.ErasureMinSize == 0 && !target.IsCoded():
@@ -100,6 +113,22 @@ func (a applier) changeBucket(ctx context.Context, b *Bucket, last Bucket) error
 	// An administrator has already accepted the risk of the bucket's code.
 	o := client.GroupOptions{ErasureMinSize: cmp.Or(int64(b.ErasureMinSize), record.MinCoded), AcceptLowerRedundancy: true, Why: why}
 	_, err := cl.SetErasure(ctx, b.Name, target.Erasure(), target.Groups, o)
+	return err
+}
+
+// changeRedundancy starts the conversion to newly declared replicas or a newly declared code. Nobody can confirm a
+// declaration, so it never lowers the redundancy of an existing bucket.
+func (b *Bucket) changeRedundancy(ctx context.Context, cl *client.Client, last Bucket) (err error) {
+	switch o := (client.GroupOptions{Why: why}); {
+	case b.Replicas != 0 && b.Replicas != last.Replicas:
+		_, err = cl.SetReplicas(ctx, b.Name, b.Replicas, o)
+	case b.Erasure != "" && b.Erasure != last.Erasure:
+		o.ErasureMinSize = int64(b.ErasureMinSize)
+		_, err = cl.SetErasure(ctx, b.Name, b.Erasure, nil, o)
+	}
+	if foci.KindOf(err) == foci.PreconditionFailed {
+		return foci.Errorf(foci.Invalid, "a declaration cannot lower the redundancy: make the change with foci bucket set %s", b.Name)
+	}
 	return err
 }
 
@@ -116,7 +145,15 @@ func CreateBucket(ctx context.Context, s *client.Session, name, reason string) (
 	return true, err
 }
 
-func (a applier) createBucket(ctx context.Context, name string) error {
+func (a applier) createBucket(ctx context.Context, b *Bucket) error {
+	name := b.Name
+	if b.Replicas != 0 || b.Erasure != "" {
+		if exists, err := a.session.BucketExists(ctx, name); err != nil || exists {
+			return err
+		}
+		o := client.BucketOptions{Replicas: b.Replicas, Erasure: b.Erasure, ErasureMinSize: int64(b.ErasureMinSize), AcceptLowerRedundancy: true, Why: why}
+		return a.session.Client().CreateBucket(ctx, name, o)
+	}
 	created, err := CreateBucket(ctx, a.session, name, why)
 	if !created {
 		return err

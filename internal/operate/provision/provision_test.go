@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/bucketadmin"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -27,7 +28,12 @@ type fixture struct {
 func start(t *testing.T) fixture { return startGroups(t, 1) }
 
 func startGroups(t *testing.T, groups int) fixture {
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups})
+	return startWith(t, testcluster.Config{Tables: testcluster.Nodes(groups), Groups: groups})
+}
+
+func startWith(t *testing.T, cfg testcluster.Config) fixture {
+	cfg.Dir = t.TempDir()
+	c, err := testcluster.New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -185,6 +191,23 @@ func TestErasureMinSize(t *testing.T) {
 			t.Errorf("the declaration %+v gives the code %+v", b, e)
 		}
 	}
+}
+
+func TestDeclaredRedundancy(t *testing.T) {
+	t.Parallel()
+	f := startWith(t, testcluster.Config{Disks: [][]int64{{0, 0, 0}}})
+	d := provision.Declaration{Buckets: []provision.Bucket{{Name: "few", Replicas: 2}, {Name: "coded", Erasure: "2+1"}}}
+	f.apply(d)
+	if few, coded := f.cl.Bucket("few"), f.cl.Bucket("coded"); len(few.Groups) != 2 || coded.Erasure == nil {
+		t.Errorf("the declaration creates %+v and %+v", few, coded)
+	}
+	d.Buckets[0].Replicas = 1
+	if err := f.try(d); !provision.IsRefusal(err) {
+		t.Errorf("a declaration of fewer replicas returns %v", err)
+	}
+	d.Buckets[0].Replicas = 3
+	f.apply(d)
+	testwait.True(t, time.Minute, "three replicas", func() bool { return len(f.cl.Bucket("few").Groups) == 3 })
 }
 
 func TestNodesApplyAtOnce(t *testing.T) {

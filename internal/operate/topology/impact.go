@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 )
 
@@ -154,11 +155,36 @@ func DefaultGroupsLimit(stated, objects client.Tolerance) string {
 		", but S3 also needs the users and settings on the default groups; to protect them better, see foci help layout groups"
 }
 
+// withGroups predicts the groups that a dry run has chosen but not placed, and adds their backends to the survey.
+func withGroups(l *layout.Snapshot, p layout.Placement, survey status.Survey) (*layout.Snapshot, error) {
+	if l.HasGroups(p.Groups) {
+		return l, nil
+	}
+	m, err := l.Model(p)
+	if err != nil {
+		return nil, err
+	}
+	planned, err := l.WithGroups(m)
+	if err != nil {
+		return nil, err
+	}
+	survey.AddPlanned(l, planned)
+	return layout.NewSnapshot(planned)
+}
+
 // DescribePlacement returns sentences about the space and the tolerance of a new bucket, including warnings if the bucket
 // is worse off than one on the default groups. An empty name stands for any new bucket.
 func DescribePlacement(ctx context.Context, cl *client.Client, bucket string, p layout.Placement) []string {
 	l := peer.Of(cl).Layout()
-	o := groupcheck.OutlookOf(l, bucket, p, peer.Of(cl).Survey(ctx, l, nil))
+	survey := peer.Of(cl).Survey(ctx, l, nil)
+	l, err := withGroups(l, p, survey)
+	if err != nil {
+		return nil
+	}
+	o, reference := groupcheck.OutlookOf(l, bucket, p, survey), "on the default groups"
+	if l.IsAutomatic() {
+		reference = "with the default replicas"
+	}
 	stated, objects, defaults := client.Tolerance(o.Stated), client.Tolerance(o.Objects), client.Tolerance(o.Defaults)
 	perByte := float64(len(p.Groups)) / float64(max(1, p.Code.Data))
 	texts := []string{fmt.Sprintf("disk per byte of large objects: %.2f; room: %s; may still fail: %s", perByte, RoomText(o.Room.After), ToleranceText(stated))}
@@ -166,10 +192,10 @@ func DescribePlacement(ctx context.Context, cl *client.Client, bucket string, p 
 		texts = append(texts, limit)
 	}
 	if t, usual := layout.Tolerance(objects), layout.Tolerance(defaults); t.Below(usual) || t.BelowInPlaces(usual) {
-		texts = append(texts, "the redundancy is lower than on the default groups: "+lossText(defaults, objects))
+		texts = append(texts, "the redundancy is lower than "+reference+": "+lossText(defaults, objects))
 	}
 	if HasLessRoom(client.Room(o.Room)) {
-		texts = append(texts, "the room is smaller than on the default groups, which have "+RoomText(o.Room.Before))
+		texts = append(texts, "the room is smaller than "+reference+", which have "+RoomText(o.Room.Before))
 	}
 	return texts
 }

@@ -24,7 +24,7 @@ import (
 func createOrConvert(ctx context.Context, cl *client.Client, name string, o client.BucketOptions) error {
 	err := cl.CreateBucket(ctx, name, o)
 	d := cl.DefaultErasure()
-	if foci.KindOf(err) != foci.Invalid || d == nil || o.Erasure != "" || len(o.Groups) > 0 || o.DryRun || o.NoWait || cl.Bucket(name).Erasure != nil {
+	if foci.KindOf(err) != foci.Invalid || d == nil || o.Erasure != "" || len(o.Groups) > 0 || o.Replicas != 0 || o.DryRun || o.NoWait || cl.Bucket(name).Erasure != nil {
 		return err
 	}
 	minSize := o.ErasureMinSize
@@ -76,9 +76,11 @@ func convert(ctx context.Context, cl *client.Client, name string, d *client.Defa
 // Preview describes a bucket with the groups and the erasure code that a creation would give it.
 func Preview(cl *client.Client, name string, o *client.BucketOptions) client.Bucket {
 	requested, _ := layout.ParseErasure(o.Erasure) // The creation reports an invalid code.
-	b, p := cl.Bucket(name), peer.Of(cl).Layout().PlacementFor(&layout.NewBucket{Name: name, Groups: o.Groups, Erasure: requested})
+	l, n := peer.Of(cl).Layout(), &layout.NewBucket{Name: name, Groups: o.Groups, Erasure: requested, Replicas: o.Replicas}
+	_ = l.ChooseGroups(n) // The creation reports this error too.
+	b, p := cl.Bucket(name), l.PlacementFor(n)
 	if len(p.Groups) > 0 {
-		b.Groups = p.Groups
+		b.Groups, b.FixedReplicas, b.Automatic = p.Groups, o.Replicas > 0, l.IsAutomatic() && len(o.Groups) == 0
 	}
 	if b.Erasure = nil; p.IsCoded() {
 		b.Erasure = &client.BucketErasure{Code: p.Code.String(), State: "coding", MinSize: cmp.Or(o.ErasureMinSize, record.MinCoded)}
