@@ -11,72 +11,78 @@ import (
 type pass struct {
 	*round
 	*layer
-	isPolish   bool // isPolish restricts the pass to choosing other disks for the slots that move anyway.
-	isIndirect bool // isIndirect lets a disk move away from its share, so that it can pass the difference on later.
-	isExchange bool // isExchange moves slots of later layers out of the way, instead of the layer's own slots.
+	signs      []float64 // signs selects the disks to correct.
+	isPolish   bool      // isPolish restricts the pass to choosing other disks for the slots that move anyway.
+	mayRelay   bool      // mayRelay lets a disk move away from its share, so that it can pass the difference on.
+	isExchange bool      // isExchange moves slots of later layers out of the way, instead of the layer's own slots.
+	wasUneven  []bool    // wasUneven marks the disks that were outside the band. They should not end at its edge.
 }
+
+const tooEmpty, tooFull = -1, 1
 
 // balance plans the cheapest kind of moves that evens out a layer, unless the round has moves already.
 func (p *round) balance(l *layer) {
-	if p.changes > 0 {
-		return
-	}
-	(&pass{round: p, layer: l}).run(deadBand, tooEmpty, tooFull)
-	if p.isDisturbed {
-		return // A disturbance can hide the direct moves for a while.
-	}
-	if p.changes == 0 {
-		(&pass{round: p, layer: l}).repeat(deadBand, tooEmpty, tooFull)
-	}
-	if p.changes == 0 && l != p.layers[len(p.layers)-1] {
-		(&pass{round: p, layer: l, isExchange: true}).repeat(deadBand, tooEmpty, tooFull)
+	for i, b := range []pass{{}, {isExchange: true}, {mayRelay: true}} {
+		// A disturbance can hide the cheapest moves for a while.
+		if p.changes > 0 || i > 0 && p.isDisturbed {
+			return
+		}
+		b.round, b.layer, b.signs = p, l, []float64{tooEmpty, tooFull}
+		if !b.isExchange || l != p.layers[len(p.layers)-1] {
+			b.run(deadBand)
+		}
 	}
 }
 
 // polish corrects the greedy choice of disks for the round's moves.
 func (p *round) polish(l *layer, signs ...float64) {
 	if p.changes > 0 {
-		(&pass{round: p, layer: l, isPolish: true}).repeat(polishBand, signs...)
+		b := pass{round: p, layer: l, signs: signs, isPolish: true, mayRelay: true}
+		b.run(polishBand)
 	}
 }
 
-// repeat alternates between direct and indirect transfers, so that one round can pass slots along a chain of disks.
-func (b *pass) repeat(band float64, signs ...float64) {
-	const maxPasses = 50
-	for i, changes := 0, -1; i < maxPasses && changes != b.changes; i++ {
+func (b *pass) run(band float64) {
+	const maxSweeps = 50
+	b.wasUneven = make([]bool, len(b.disks))
+	for i, changes := 0, -1; i < maxSweeps && changes != b.changes; i++ {
 		changes = b.changes
-		for _, b.isIndirect = range []bool{false, true} {
-			b.run(band, signs...)
+		for _, sign := range b.signs {
+			b.sweep(band, sign, false)
+		}
+		for _, sign := range b.signs {
+			if b.mayRelay {
+				b.sweep(band, sign, true)
+			}
 		}
 	}
 }
 
-// These signs select the disks that a pass corrects.
-const tooEmpty, tooFull = -1, 1
-
-func (b *pass) run(band float64, signs ...float64) {
-	for _, sign := range signs {
-		b.correct(band, sign)
-	}
-}
-
-// correct evens out the disks that are too full or too empty by more than band.
-func (b *pass) correct(band, sign float64) {
+// sweep corrects the disks that are too full or too empty by more than band. Their partners must deviate in the
+// opposite direction, unless isRelay is set.
+func (b *pass) sweep(band, sign float64, isRelay bool) {
 	deviation := func(d int) float64 { return sign * (b.fill(d) - 1) }
 	disks := slices.DeleteFunc(slices.Clone(b.order), func(d int) bool { return !b.disks[d].canGain() || b.share[d] < epsilon })
-	uneven := slices.DeleteFunc(slices.Clone(disks), func(d int) bool { return deviation(d) <= band })
+	uneven := slices.DeleteFunc(slices.Clone(disks), func(d int) bool {
+		return deviation(d) <= minPiece || deviation(d) <= band && !b.wasUneven[d]
+	})
 	for _, d := range sortedBy(uneven, func(d int) float64 { return -deviation(d) }) {
-		sortedBy(disks, deviation)
+		b.wasUneven[d] = true
+		isUnfit := func(partner int) bool {
+			return deviation(partner) > -epsilon && !isRelay || deviation(d)-deviation(partner) < minPiece ||
+				slices.ContainsFunc(b.walls, func(l *level) bool { return l.domainOf[d] != l.domainOf[partner] })
+		}
+		partners := sortedBy(slices.DeleteFunc(slices.Clone(disks), isUnfit), deviation)
 		for novelty := onDisk; novelty <= elsewhere && deviation(d) > minPiece; novelty++ {
-			for _, partner := range disks {
-				if deviation(d)-deviation(partner) < minPiece || deviation(partner) >= 0 && !b.isIndirect || deviation(d) < sliver {
+			for _, partner := range partners {
+				if deviation(d) < sliver || isUnfit(partner) {
 					continue
 				}
 				from, to := d, partner
 				if sign == tooEmpty {
 					from, to = to, from
 				}
-				if b.transfer(from, to, b.amount(d, partner), novelty) && novelty > onDisk {
+				if b.transfer(from, to, b.amount(d, partner, isRelay), novelty) && novelty > onDisk {
 					novelty = onDisk - 1 // Make full use of the new backend before adding another.
 					break
 				}
@@ -86,9 +92,9 @@ func (b *pass) correct(band, sign float64) {
 }
 
 // amount returns the width to move between an uneven disk and a partner.
-func (b *pass) amount(d, partner int) float64 {
+func (b *pass) amount(d, partner int, isRelay bool) float64 {
 	amount := min(math.Abs(b.surplus(d)), math.Abs(b.fill(d)-b.fill(partner))/(1/b.share[d]+1/b.share[partner]))
-	if b.isIndirect {
+	if isRelay {
 		return amount
 	}
 	return min(amount, max(math.Abs(b.surplus(partner)), minPiece*b.share[partner], sliver*b.share[d]))
@@ -155,7 +161,7 @@ func (b *pass) canMove(s *span, g, from, to int) bool {
 // stretches returns the stretches that can move between two disks. Those that leave the fewest runs come first.
 func (b *pass) stretches(from, to int, want float64, novelty int) (all []stretch) {
 	for _, g := range b.own {
-		if b.disks[from].runs[g] == 0 || b.novelty(g, to) > novelty {
+		if b.disks[from].runs[g] == 0 || b.novelty(g, to) != novelty {
 			continue
 		}
 		boundaries := func(neighbor *span) int {
@@ -201,7 +207,8 @@ func (b *pass) exchange(from, to int, want, slack float64) bool {
 				way := b.makeWay(s, h, &step{group: g, to: to}, func(between *span) bool {
 					return b.isHarmless(s, h, between.owners[h]) && b.isHarmless(between, g, to)
 				})
-				if way != nil {
+				// The next round would skip a sliver.
+				if way != nil && min(b.room(h, way.to), b.room(g, to)) >= 2*slack {
 					b.take(s, way, want)
 					want -= s.width()
 				}
@@ -222,4 +229,37 @@ func (p *round) isInTheWay(s *span, g, h, to int) bool {
 
 func (p *round) isLater(h, g int) bool {
 	return slices.Index(p.layers, p.layerOf[h]) > slices.Index(p.layers, p.layerOf[g])
+}
+
+// tidy gives the short runs of fragmented backends to their neighbors, so that rebuilds stay clear of maxRuns.
+func (p *round) tidy(g int) {
+	b := pass{round: p}
+	for s := p.first; s != nil; s = s.next {
+		from := s.owners[g]
+		if s.continues(g) || !p.isMovable(s, g) || p.disks[from].runs[g] <= maxRuns/2 {
+			continue
+		}
+		run := []*span{s}
+		for s.next != nil && s.next.continues(g) {
+			s = s.next
+			run = append(run, s)
+		}
+		w := width(run[0].from, s.end)
+		for _, neighbor := range []*span{run[0].prev, s.next} {
+			if neighbor == nil || !p.isMovable(neighbor, g) || run[0].prev != nil && run[0].prev.isChanged {
+				continue
+			}
+			to := neighbor.owners[g]
+			isUpset := func(l *layer) bool {
+				return slices.Contains(l.groups, g) && (w > sliver*l.share[from] ||
+					l.surplus(to)+w > polishBand*l.share[to] || w-l.surplus(from) > polishBand*l.share[from])
+			}
+			isStuck := func(s *span) bool { return !b.canMove(s, g, from, to) }
+			if w <= p.room(g, to) && !slices.ContainsFunc(p.layers, isUpset) && !slices.ContainsFunc(run, isStuck) {
+				for _, s := range run {
+					p.assign(s, g, to)
+				}
+			}
+		}
+	}
 }

@@ -96,6 +96,11 @@ func (c *Cluster) next() (*round, error) {
 		p.balance(l)
 	}
 	if p.changes == 0 {
+		for g := range p.groups {
+			p.tidy(g)
+		}
+	}
+	if p.changes == 0 {
 		return p, err
 	}
 	p.postponeLowering()

@@ -53,17 +53,18 @@ func (d *disk) canGain() bool { return !d.IsDown && !d.IsFixed && !d.IsLeaving }
 
 // round holds the state of one call of the planner.
 type round struct {
-	disks   []disk
-	groups  []Group
-	first   *span
-	order   []int // order lists the disks so that each failure domain is contiguous.
-	levels  []*level
-	rules   []*rule  // rules is ordered by priority.
-	layers  []*layer // layers is ordered by the number of groups.
-	layerOf []*layer // layerOf holds the layer that moves each group.
-	rivals  [][]int  // rivals holds, for each group, the groups that share a set with it.
-	views   []view
-	changes int
+	disks      []disk
+	groups     []Group
+	first      *span
+	order      []int // order lists the disks so that each failure domain is contiguous.
+	levels     []*level
+	rules      []*rule // rules is ordered by priority. It holds the tolerances, and then precautions that have no floor.
+	tolerances []*rule
+	layers     []*layer // layers is ordered by the number of groups.
+	layerOf    []*layer // layerOf holds the layer that moves each group.
+	rivals     [][]int  // rivals holds, for each group, the groups that share a set with it.
+	views      []view
+	changes    int
 
 	isGeneral   bool // isGeneral means that any slot may move, but only one of each range.
 	isChoosy    bool // isChoosy means that a slot stays on its leaving disk if it would be misplaced elsewhere.

@@ -104,6 +104,7 @@ func (p *round) addRules() {
 		}
 		p.rules = append(p.rules, l.rules...)
 	}
+	p.tolerances = p.rules
 }
 
 // weakest returns the highest tolerance that the weakest range can have during the round.
@@ -192,7 +193,7 @@ func (p *round) mayLower(d int) bool {
 
 // isSafe reports whether a range is at least as strong as the weakest range, after a move from the given disk.
 func (p *round) isSafe(owners []int, from int) bool {
-	for _, r := range p.rules {
+	for _, r := range p.tolerances {
 		for v, isLost := range p.views {
 			if !p.mayLower(from) && p.tolerance(r, owners, isLost) < r.floors[v] {
 				return false
@@ -235,7 +236,7 @@ func (p *round) joinsRival(s *span, g, to int) bool {
 }
 
 // postponeLowering takes back the moves that would lower a tolerance if other moves of the round raised it first. It
-// reports whether there were any. A single move is always safe, so one move remains.
+// reports whether there were any.
 func (p *round) postponeLowering() (found bool) {
 	if mutant.On(mutant.PlacementLowersTolerance) {
 		return false
@@ -246,9 +247,9 @@ func (p *round) postponeLowering() (found bool) {
 			changed = append(changed, s)
 		}
 	}
-	for _, r := range p.rules {
+	for _, r := range p.tolerances {
 		for _, isLost := range p.views {
-			// If a rule's weakest range gets stronger, then the move of that range stays.
+			// The moves that raise this floor stay, so the round never becomes empty.
 			floor := p.weakest(r, isLost)
 			for _, s := range changed {
 				if t := p.tolerance(r, s.owners, isLost); t >= floor || t >= p.tolerance(r, s.before, isLost) {

@@ -22,6 +22,7 @@ type layer struct {
 	// isTight means that the goals leave a range no spare place. Once they are reached, two domains cannot exchange
 	// their slots of a range without lowering a tolerance.
 	isTight bool
+	walls   []*level // walls lists the levels whose domains no slot can leave for that reason. It saves futile searches.
 }
 
 func (l *layer) fill(d int) float64    { return l.load[d] / l.share[d] }
@@ -98,7 +99,46 @@ func (p *round) setGoals(index int) {
 			isRaised = try(r, r.goal+1, max(maxFull/bytes, peak*(1+deadBand)))
 		}
 	}
-	l.isTight = b.restricted(l.rules, true).sum(b.maxDensity, b.all...) < float64(len(l.groups))+0.5
+	p.findWalls(l, &b)
+	p.addPrecautions(l, &b)
+}
+
+// addPrecautions spreads a layer's own groups as far as that costs no space. A machine that held only such slots of a
+// range would have no place for a lost replica of an earlier layer.
+func (p *round) addPrecautions(l *layer, b *bounds) {
+	for _, r := range l.rules {
+		limit := 1
+		for _, disks := range r.domains {
+			own := 0.0
+			for _, d := range disks {
+				own += l.share[d] - b.low[d]
+			}
+			limit = max(limit, int(math.Ceil(own-sliver)))
+		}
+		if n := len(l.own); limit < min(r.limit, n) && n < len(l.groups) {
+			p.rules = append(p.rules, &rule{level: r.level, groups: l.own, need: n - limit, goal: 1, limit: limit})
+		}
+	}
+}
+
+func (p *round) findWalls(l *layer, b *bounds) {
+	isTight := func(rules ...*rule) bool {
+		return b.restricted(rules, true).sum(b.maxDensity, b.all...) < float64(len(l.groups))+sliver
+	}
+	l.isTight = isTight(l.rules...)
+	for _, r := range l.rules {
+		if l.isTight && !r.isUnmet() && r.extra == 0 && isTight(r) {
+			for _, inner := range p.layers {
+				if l.contains(inner) {
+					inner.walls = append(inner.walls, r.level)
+				}
+			}
+		}
+	}
+}
+
+func (l *layer) contains(inner *layer) bool {
+	return !slices.ContainsFunc(inner.groups, func(g int) bool { return !slices.Contains(l.groups, g) })
 }
 
 // bounds holds the lowest and the highest share of each disk. Between them, shares are proportional to the sizes.
@@ -112,7 +152,7 @@ func (p *round) boundsOf(index int) bounds {
 	l, n := p.layers[index], len(p.disks)
 	b := bounds{all: p.order, size: make([]float64, n), low: make([]float64, n), high: make([]float64, n)}
 	for _, inner := range p.layers[:index] {
-		if !slices.ContainsFunc(inner.groups, func(g int) bool { return !slices.Contains(l.groups, g) }) {
+		if l.contains(inner) {
 			copy(b.low, inner.share)
 		}
 	}

@@ -60,7 +60,7 @@ func (p *round) vacate(g int, mustGo func(d int) bool) (reason error) {
 		if last == nil || last.prepares != nil || want < sliver*p.layerOf[g].share[last.to] || !p.isIdeal(s, g, last.to) {
 			var err error
 			last, err = p.bestStep(s, g, func(after []int) (cost, bool) { return p.cost(after), p.isSafe(after, old) })
-			last = p.betterDetour(s, g, last)
+			last = p.betterDetour(s, g, last, p.layers)
 			if last == nil || p.isChoosy && last.cost != nil {
 				last, reason = nil, graver(reason, err)
 				continue
@@ -95,32 +95,48 @@ func (p *round) spread(l *layer) (reason error) {
 		if s.isBusy() || !slices.ContainsFunc(l.rules, func(r *rule) bool { return p.misplaced(r, s.owners) > 0 }) {
 			continue
 		}
-		stay := &step{cost: p.cost(s.owners)}
-		misplaced := slices.DeleteFunc(indexes(len(p.groups)), func(g int) bool {
-			return !p.isMovable(s, g) || !p.cost(with(s.owners, g, NoDisk)).isBelow(stay.cost)
-		})
-		best := stay
-		for _, g := range misplaced {
-			move, err := p.bestStep(s, g, func(after []int) (cost, bool) {
-				c := p.cost(after)
-				return c, c.isBelow(stay.cost) && p.isSafe(after, s.owners[g])
-			})
-			if move.isBetter(best) {
-				best = move
-			} else if errors.Is(err, ErrNoRoom) {
-				reason = err
-			}
-		}
-		for _, g := range misplaced {
-			if best == stay {
-				best = p.betterDetour(s, g, best)
-			}
-		}
-		if best != stay {
+		best, err := p.bestSpread(s, l)
+		if best != nil {
 			p.take(s, best, p.appetite(s, best))
 		}
+		reason = cmp.Or(reason, err)
 	}
 	return reason
+}
+
+// bestSpread returns the best step that lowers a range's cost up to the given layer, or nil.
+func (p *round) bestSpread(s *span, l *layer) (best *step, reason error) {
+	// The later layers must not choose the slot, because they can reach their goals with their own slots.
+	end := slices.Index(p.rules, l.rules[0]) + len(l.rules)
+	upToLayer := func(c cost) cost { return slices.Concat(c, make(cost, end))[:end] }
+	stay := &step{cost: upToLayer(p.cost(s.owners))}
+	misplaced := slices.DeleteFunc(indexes(len(p.groups)), func(g int) bool {
+		return !p.isMovable(s, g) || !p.cost(with(s.owners, g, NoDisk)).isBelow(stay.cost)
+	})
+	for _, g := range misplaced {
+		move, err := p.bestStep(s, g, func(after []int) (cost, bool) {
+			c := p.cost(after)
+			return c, c.isBelow(stay.cost) && p.isSafe(after, s.owners[g])
+		})
+		if move != nil {
+			move.cost = upToLayer(move.cost)
+		}
+		if move.isBetter(best) {
+			best = move
+		} else if errors.Is(err, ErrNoRoom) {
+			reason = err
+		}
+	}
+	if best != nil {
+		return best, nil
+	}
+	for _, g := range misplaced {
+		// An earlier layer plans first in the next round, and could undo the detour of one of its slots.
+		if detour := p.betterDetour(s, g, stay, p.layers[slices.Index(p.layers, l):]); detour != stay {
+			return detour, nil
+		}
+	}
+	return nil, reason
 }
 
 // isMovable reports whether a slot lies on a working disk that stays.
@@ -130,14 +146,14 @@ func (p *round) isMovable(s *span, g int) bool {
 
 // betterDetour looks for a move that frees another disk of the range for a slot. It returns that move if both moves
 // together reach a lower cost than best, or avoid a surplus that a tight layer would make permanent. Otherwise it
-// returns best.
-func (p *round) betterDetour(s *span, g int, best *step) *step {
+// returns best. Only the slots of the given layers make way.
+func (p *round) betterDetour(s *span, g int, best *step, layers []*layer) *step {
 	if !p.isGeneral || p.isDegraded(s) {
 		return best
 	}
 	l := p.layerOf[g]
 	for _, h := range p.rivals[g] {
-		if h == g || !p.isMovable(s, h) {
+		if h == g || !p.isMovable(s, h) || !slices.Contains(layers, p.layerOf[h]) {
 			continue
 		}
 		to := s.owners[h]
