@@ -104,3 +104,6 @@ func (n *Node) Propose(ctx context.Context, next *layout.Layout) error {
 func (n *Node) RecoveryProgress(id foci.BackendID) string {
 	return n.admin.describeDisks().Backends[id].Progress
 }
+
+// KeepsExtra reports whether the node has decided to keep the files of a former extra backend.
+func (n *Node) KeepsExtra(id foci.BackendID) bool { return n.backends.stateOf(id).isKept.Load() }

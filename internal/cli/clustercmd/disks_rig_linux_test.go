@@ -29,6 +29,8 @@ type mountedCluster struct {
 	id       foci.BackendID
 	indexDir string // indexDir is the third node's IndexDir at its next start.
 	written  int    // written counts the objects of [mountedCluster.write].
+
+	isAutomatic bool // isAutomatic selects automatic placement, with the layout of [swapHalves].
 }
 
 // newMountedCluster creates the mount point. The backend's directory is the given path below the mount point.
@@ -44,8 +46,15 @@ func newMountedCluster(t *testing.T, below string) *mountedCluster {
 // start starts the nodes, and stores some objects on each of them.
 func (c *mountedCluster) start() {
 	var err error
-	c.Cluster, err = testcluster.New(testcluster.Config{Dir: c.t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
+	var disks [][]int64
+	if c.isAutomatic {
+		disks = [][]int64{{1 << 30}, {1 << 30}, {0}}
+	}
+	c.Cluster, err = testcluster.New(testcluster.Config{Dir: c.t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Disks: disks, Change: func(i int, cfg *node.Config) {
 		cfg.KeepersNow, cfg.CompareEvery = true, -1
+		if i == 0 && c.isAutomatic {
+			swapHalves(cfg.Layout)
+		}
 		if i == 2 {
 			cfg.FS, cfg.Backends, cfg.IndexDir = vfs.OS(), []node.Backend{{Dir: c.dir}}, c.indexDir
 			cfg.HungAfter, cfg.SegmentBytes = 5*time.Second, 4<<10

@@ -66,6 +66,8 @@ func (l *Leftover) Decide(s Survey) Action {
 		return Wait
 	case l.Record.IsHandedOver:
 		return Erase
+	case !l.Main.IsHealingOn:
+		return Wait
 	case s.isStale(&l.Main):
 		return SurveyNodes
 	case !s.IsCurrent, !s.IsReadable: // The ranges may have been rebuilt without this directory.
