@@ -2,6 +2,7 @@ package node_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -15,6 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -149,4 +152,40 @@ func TestDisksAreMeasured(t *testing.T) {
 			t.Errorf("the measurement of %q is %+v", dir, m)
 		}
 	}
+}
+
+// The new disk takes about a quarter of the first disk's ranges, which is below the usual threshold of compaction.
+func TestSpaceReturnsAfterAMove(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c, err := testcluster.New(testcluster.Config{
+		Dir: "/nodes", Disks: [][]int64{{6 << 30}, {8 << 30}, {8 << 30}},
+		Change: func(_ int, cfg *node.Config) {
+			cfg.FS, cfg.KeepersNow, cfg.SegmentBytes = testcluster.Unsynced(vfs.NewCrashable()), true, 256<<10
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	n, first := c.Nodes[0], c.Layout.Backends[0]
+	testwait.True(t, hungPatience, "the backend serves", func() bool { return n.InQuorum(first.ID) })
+	b, stored := n.OwnBackend(first.ID), make(chan error, 1)
+	for i := range 600 {
+		b.Put(store(c.Layout, fmt.Sprint(i), strings.Repeat("x", 2<<10)), func(_ bool, err error) { stored <- err })
+		if err := <-stored; err != nil {
+			t.Fatal(err)
+		}
+	}
+	before := b.Stats().LogBytes
+	added := layout.Backend{Node: n.ID(), Dir: "/added", DiskFields: layout.DiskFields{Limit: 2 << 30}}
+	if _, err := n.ChangeLayout(t.Context(), &layout.Change{AddBackends: []layout.Backend{added}}, true); err != nil {
+		t.Fatal(err)
+	}
+	testwait.Until(t, hungPatience, "the log shrinks", func() error {
+		if s := b.Stats(); s.LogBytes > before*9/10 {
+			return fmt.Errorf("%d of %d bytes are live", s.LiveBytes, s.LogBytes)
+		}
+		return nil
+	})
 }

@@ -46,7 +46,7 @@ func (d *Disk) Usage() (total, free uint64, ok bool) {
 		if !ok {
 			total, free, ok = math.MaxUint64, math.MaxUint64, true
 		}
-		total, free = min(total, uint64(limit)), min(free, uint64(d.pool.free(limit, d.Reserve(), d.size)))
+		total, free = min(total, uint64(limit)), min(free, uint64(d.pool.free(d.Reserve(), d.size)))
 	}
 	return total, free - min(free, others), ok
 }

@@ -57,10 +57,10 @@ func (p *Pool) add(bytes int64) {
 }
 
 // free returns the space that is left under the limit.
-func (p *Pool) free(limit, reserve int64, size func() (int64, error)) int64 {
+func (p *Pool) free(reserve int64, size func() (int64, error)) int64 {
 	for {
 		p.mu.Lock()
-		p.ceiling = min(p.ceiling, max(limit, p.used+reserve))
+		p.ceiling = min(p.ceiling, max(p.limit.Load(), p.used+reserve))
 		free, isKnown, isDue := p.ceiling-p.used, p.ceiling != 0, time.Now().After(p.due)
 		p.mu.Unlock()
 		if isKnown {
