@@ -86,9 +86,22 @@ func TestGoldenExports(t *testing.T) {
 	}
 }
 
+// TestGoldenDisks uses level5-disks.json, which is level4-healing.json with the fields of automatic placement and a spare disk.
+func TestGoldenDisks(t *testing.T) {
+	l := must(t)(Parse(golden(t, "level5-disks")))
+	if got := encoded(t, l); got != string(golden(t, "level5-disks")) {
+		t.Errorf("the encoding differs from level5-disks.json:\n%s", got)
+	}
+	reduced := l.ForProtocol(feature.Autonomy.Info().Protocol)
+	delete(reduced.Buckets, reductions[feature.Assurance].mark)
+	if got := encoded(t, reduced); got != string(golden(t, "level4-healing")) {
+		t.Errorf("the reduced layout differs from level4-healing.json:\n%s", got)
+	}
+}
+
 func TestGoldenLayoutUsesEveryField(t *testing.T) {
 	used := make(map[string]bool)
-	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports", "level5"} {
+	for _, name := range []string{"level3", "level4", "level4-healing", "level4-exports", "level5", "level5-disks"} {
 		var l Layout
 		if err := json.Unmarshal(golden(t, name), &l); err != nil {
 			t.Fatal(err)

@@ -423,6 +423,7 @@ func FuzzParse(f *testing.F) {
 
 func FuzzParsePlan(f *testing.F) {
 	f.Add([]byte(plan(3, 3)))
+	f.Add([]byte("replicas = 3\nerasure = '2+1'\n" + diskPlan(4) + "limit = '2TB'\n"))
 	f.Add([]byte("cluster = \"c\"\ndefault_groups = [1]\n[[node]]\nname = 'a'\naddr = ['[::1]:1:10-0']\nbackend = [{group = 1, weight = 7}]\n"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := ParsePlan(b)
