@@ -104,7 +104,7 @@ func changeLayout(ctx context.Context, a *command.App, cl *client.Client, s *cha
 	if !isShown {
 		done.Impact = withAssignedIDs(plan, done)
 	}
-	if isShown && q.IsPlanned(l) {
+	if done.Impact == nil && q.IsPlanned(l) {
 		err = a.Print(done, func() error { return a.Line("the data moves in the background; layout epoch %d", done.Epoch) })
 	} else {
 		err = printPlan(a, l, done, "will move in the background")

@@ -100,8 +100,12 @@ func printPlanned(a *command.App, l *client.LayoutStatus, p *client.LayoutPlan, 
 			copies.Rows = append(copies.Rows, []string{c.Backend.Short(), c.Node, display.Size(c.Bytes).String()})
 		}
 	}
-	if err := a.Tables(copies, impactTable(p.Impact)); err != nil {
+	tables := slices.DeleteFunc([]command.Section{copies, impactTable(p.Impact)}, func(s command.Section) bool { return len(s.Rows) == 0 })
+	if err := a.Tables(tables...); err != nil {
 		return err
+	}
+	if p.Impact.Planned.Bytes == 0 && p.Impact.Planned.Wait != "" {
+		return a.Line("nothing can move yet; layout epoch %d", p.Epoch)
 	}
 	if p.Impact.Planned.Bytes == 0 {
 		return a.Line("nothing %s; layout epoch %d", verbPhrase, p.Epoch)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"sort"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/placement"
@@ -131,17 +132,28 @@ func (mc *memberChange) fillLostSlots(down []foci.BackendID) error {
 		return refuse(foci.Invalid, "layout", "no working disk can take over the lost data: "+err.Error(),
 			"first add replacements with foci node add or foci backend add, without --wait")
 	}
-	before, err := mc.Forecast().Ring()
-	if err != nil {
-		return err
+	return mc.takeFilledSlots(m, filled)
+}
+
+// takeFilledSlots gives the slots that have no disk in a model to their disks in the planner's result.
+func (mc *memberChange) takeFilledSlots(m *Model, filled *placement.Cluster) error {
+	// The planner both splits and joins ranges, so only the parts between all boundaries have one old and one new owner.
+	var cuts []uint64
+	for _, r := range slices.Concat(m.Ranges, filled.Ranges) {
+		cuts = append(cuts, r.From)
+	}
+	slices.Sort(cuts)
+	cuts = slices.Compact(cuts)
+	ownersAt := func(ranges []placement.Range, token uint64) []int {
+		return ranges[sort.Search(len(ranges), func(i int) bool { return ranges[i].From > token })-1].Owners
 	}
 	for g, group := range m.GroupIDs {
 		gains := make(map[foci.BackendID][]ring.Range)
-		for i, r := range filled.Ranges {
-			if o, _ := before.OwnerAt(group, r.From); mc.leaving[o.Backend] {
-				index := mc.backendFor(m.DiskIDs[r.Owners[g]], group)
+		for i, from := range cuts {
+			if ownersAt(m.Ranges, from)[g] == placement.NoDisk {
+				index := mc.backendFor(m.DiskIDs[ownersAt(filled.Ranges, from)[g]], group)
 				to := mc.Backends[index].ID
-				gains[to] = append(gains[to], ring.Range{From: r.From, To: filled.Ranges[(i+1)%len(filled.Ranges)].From})
+				gains[to] = append(gains[to], ring.Range{From: from, To: cuts[(i+1)%len(cuts)]})
 			}
 		}
 		if err := mc.takeLostRanges(group, gains); err != nil {

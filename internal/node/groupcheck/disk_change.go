@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/foci-store/foci"
@@ -19,7 +20,7 @@ import (
 type DiskChange struct {
 	Request *status.ChangeRequest
 	Base    *layout.Snapshot
-	// Next is the result of the request without AcceptLower. [DiskChange.Check] replaces Next if the change lowers the redundancy.
+	// Next is the result of the request without AcceptLower. [DiskChange.Check] completes Next.
 	Next *layout.Layout
 	// Seen describes the disks now. Expected also has the new disks, and the sizes under the new limits.
 	Seen, Expected *healplan.Observation
@@ -54,7 +55,6 @@ func (dc *DiskChange) Check(ctx context.Context, c Cluster) (*report.LayoutImpac
 	isRemoval := slices.ContainsFunc(dc.Next.Backends, dc.removes)
 	mustLower := isRemoval && dc.after.isStuck()
 	if mustLower {
-		dc.Next = dc.Next.Clone()
 		dc.Next.AcceptLower()
 		if err := dc.project(); err != nil {
 			return nil, err
@@ -63,6 +63,7 @@ func (dc *DiskChange) Check(ctx context.Context, c Cluster) (*report.LayoutImpac
 			return nil, dc.after.refuseRemoval()
 		}
 	}
+	dc.recordLimitedSizes()
 	impact := dc.describe()
 	impact.LowersRedundancy = impact.LowersRedundancy || mustLower
 	if !dc.Shrinks() {
@@ -77,6 +78,17 @@ func (dc *DiskChange) Check(ctx context.Context, c Cluster) (*report.LayoutImpac
 		}
 		return harmOf(dc.effectOn(p, false), dc.effectOn(p, true)), nil
 	})
+}
+
+// recordLimitedSizes stores the sizes that the new limits give. A report from before the change would otherwise match the
+// layout, and healing would declare the placement final.
+func (dc *DiskChange) recordLimitedSizes() {
+	for i := range dc.Next.Backends {
+		b := &dc.Next.Backends[i]
+		if _, isChanged := dc.Request.Limits[b.ID]; isChanged && dc.Expected.Disks[b.ID].Total > 0 {
+			b.Size = int64(dc.after.Disks[dc.after.DiskOf(b.ID)].Size)
+		}
+	}
 }
 
 func (dc *DiskChange) project() error {
@@ -178,18 +190,19 @@ func (p *projection) refuseRemoval() error {
 	if p.obstacle != nil {
 		e.Msg += ": " + p.obstacle.Error()
 	}
-	widest := slices.MaxFunc(placementsInUse(p.l), func(a, b usedPlacement) int {
-		return len(p.final(a.Placement).Groups) - len(p.final(b.Placement).Groups)
+	widest := slices.MaxFunc(p.Placements, func(a, b layout.Placement) int { return len(a.Groups) - len(b.Groups) })
+	buckets := slices.DeleteFunc(slices.Sorted(maps.Keys(p.l.Buckets)), func(name string) bool {
+		return p.followsDefaults(name) || !p.l.TargetOf(name).Equal(widest)
 	})
 	switch {
 	case errors.Is(p.obstacle, placement.ErrNoRoom):
 		e.Fix += ", or delete data"
-	case widest.bucket != "":
-		e.Fix += fmt.Sprintf(", or give bucket %s fewer than %d replicas or shards with foci bucket set", widest.bucket, len(widest.Groups))
+	case len(buckets) > 0 && p.l.Buckets[buckets[0]].Removed:
+		e.Fix += ", or free the groups of the removed bucket with " + layout.GroupsCommand(buckets[0], layout.GroupList(p.l.GroupsOf("")))
+	case len(buckets) > 0:
+		e.Fix += fmt.Sprintf(", or give bucket %s fewer than %d replicas or shards with foci bucket set", buckets[0], len(widest.Groups))
 	case widest.IsCoded():
 		e.Fix += ", or choose a default code with fewer shards with foci layout erasure"
-	case slices.ContainsFunc(p.Placements, func(pl layout.Placement) bool { return len(pl.Groups) > len(p.defaults.Groups) }):
-		e.Fix += ", or wait until the groups of removed buckets have been dropped"
 	}
 	if p.hasOutage() {
 		e.Fix += ", or bring back the disks that are down"

@@ -60,16 +60,22 @@ func (p *projection) final(target layout.Placement) layout.Placement {
 	return target
 }
 
+func (p *projection) followsDefaults(bucket string) bool {
+	return p.l.MovesWith(bucket, "") && p.l.TargetOf(bucket).Equal(p.l.TargetOf(""))
+}
+
 // finalPlacements includes the removed buckets, because their groups need disks too.
 func (p *projection) finalPlacements() []layout.Placement {
 	all := []layout.Placement{p.defaults}
-	add := func(target layout.Placement) {
-		if final := p.final(target); !slices.ContainsFunc(all, final.Equal) {
+	add := func(final layout.Placement) {
+		if !slices.ContainsFunc(all, final.Equal) {
 			all = append(all, final)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.l.Buckets)) {
-		add(p.l.TargetOf(name))
+		if !p.followsDefaults(name) {
+			add(p.l.TargetOf(name))
+		}
 	}
 	if p.l.DefaultErasure != nil {
 		add(*p.l.DefaultErasure)

@@ -21,7 +21,7 @@ func PlacementName(p *client.PlacementImpact) string {
 	case p.Bucket == "" && p.Erasure != client.ErasureOff:
 		return "new buckets"
 	case p.Bucket == "" && p.Usable != client.Room{}:
-		return "default buckets"
+		return "the default buckets"
 	}
 	return layout.RegroupSubject(p.Bucket)
 }
@@ -76,7 +76,11 @@ func ImpactWarnings(i *client.LayoutImpact) (warnings []string) {
 	for j := range i.Placements {
 		p := &i.Placements[j]
 		if p.LowersRedundancy || layout.Tolerance(p.After).BelowInPlaces(layout.Tolerance(p.Before)) {
-			warnings = append(warnings, "the change lowers the redundancy of "+PlacementName(p)+": "+lossText(p.Before, p.After))
+			loss := lossText(p.Before, p.After)
+			if before := layout.Tolerance(p.Before); i.Planned != nil && before.Min(layout.Tolerance(p.After)) == before {
+				loss = "the data will survive fewer failures than it did while all disks worked"
+			}
+			warnings = append(warnings, "the change lowers the redundancy of "+PlacementName(p)+": "+loss)
 		}
 		if HasLessRoom(p.Room) {
 			warnings = append(warnings, fmt.Sprintf("the change leaves %s room for %s instead of %s", PlacementName(p), RoomText(p.Room.After), RoomText(p.Room.Before)))
