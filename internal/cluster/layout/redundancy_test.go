@@ -105,6 +105,16 @@ func TestNoChangePutsTwoSlotsOnOneDisk(t *testing.T) {
 	}
 }
 
+func TestDiskOfDepartedGroupMayTakeASlot(t *testing.T) {
+	l := must(t)(rotated(t, 3, 3, 3).EditGroups().ChangeGroups("", groupsOf("13"), nil))
+	// The first range of group 1 moves to the only disk that has this range in neither remaining group.
+	next := newDraft(l)
+	to := next.Backends[next.backendFor(l.Backends[1].ID, 1)]
+	next.Moves = Moves{{Group: 1, To: to.ID, Began: next.Epoch, Healing: true, TokenRanges: []TokenRange{{From: 0, End: 100, Owner: l.Backends[0].ID}}}}
+	l = must(t)(next.Layout, l.CheckSuccessor(must(t)(next.validated())))
+	refusalWith(t, "two replicas or shards")(nil, l.CheckSuccessor(must(t)(l.EditGroups().CancelRegroup(nil))))
+}
+
 func TestFixedReplicasStayWhenTheDefaultChanges(t *testing.T) {
 	l := withBucket(t, rotated(t, 5, 5, 3), NewBucket{Name: "fixed", Replicas: 3})
 	l = must(t)(l.EditGroups().ChangeGroups("", groupsOf("12345"), nil))

@@ -88,13 +88,19 @@ func (l *Layout) sharedDisks() map[groupPair][]foci.BackendID {
 func (l *Layout) disjointSets() [][]foci.Group {
 	sets := make(map[uint32][]foci.Group)
 	add := func(groups []foci.Group) { sets[setNumber(groups)] = groups }
-	add(l.DefaultGroups)
+	// The planner ignores a group that has left in the running change, so that group must not block a rebuild.
+	addRemaining := func(bucket string, groups []foci.Group) {
+		if rest := without(groups, without(groups, l.GroupsOf(bucket))); len(rest) > 1 || len(groups) == 1 {
+			add(rest)
+		}
+	}
+	addRemaining("", l.DefaultGroups)
 	if l.DefaultErasure != nil {
 		add(l.DefaultErasure.Groups)
 	}
-	for _, b := range l.Buckets {
-		if !slices.Equal(b.Groups, l.DefaultGroups) {
-			add(b.Groups)
+	for name, b := range l.Buckets {
+		if !slices.Equal(b.Groups, l.DefaultGroups) || l.isStaying(name) {
+			addRemaining(name, b.Groups)
 		}
 		if b.Creating != nil {
 			add(b.Creating.Groups)
