@@ -207,6 +207,14 @@ func (b *bounds) limit(disks []int, total float64) {
 	}
 }
 
+// excess returns how many of a rule's extra slots the shares use at a density.
+func (b *bounds) excess(r *rule, density float64) (excess float64) {
+	for _, disks := range r.domains {
+		excess += max(0, b.sum(density, disks...)-float64(r.limit))
+	}
+	return excess
+}
+
 // restricted returns the bounds after applying the rules' limits, beginning with the last rule. The largest domains
 // get the extra slots.
 func (b *bounds) restricted(rules []*rule, withExtra bool) *bounds {
@@ -217,12 +225,7 @@ func (b *bounds) restricted(rules []*rule, withExtra bool) *bounds {
 		}
 		density := 0.0
 		if r.extra > 0 && withExtra {
-			density = b.solve(float64(r.extra), func(density float64) (excess float64) {
-				for _, disks := range r.domains {
-					excess += max(0, b.sum(density, disks...)-float64(r.limit))
-				}
-				return excess
-			})
+			density = b.solve(float64(r.extra), func(density float64) float64 { return b.excess(r, density) })
 		}
 		for _, disks := range r.domains {
 			b.limit(disks, max(float64(r.limit), b.sum(density, disks...)))
@@ -240,10 +243,18 @@ func (b *bounds) shares(l *layer) (share []float64, peak float64) {
 	if isShort(even) {
 		// The extra slots may have gone to a machine whose zone cannot use them, so hand them out last.
 		even = b.restricted(l.rules, false)
-		if isShort(even) {
-			even.low, even.high = even.high, b.high
-			strict := slices.DeleteFunc(slices.Clone(l.rules), func(r *rule) bool { return r.extra > 0 })
-			even = even.restricted(strict, false).restricted(l.rules, true)
+		strict := slices.DeleteFunc(slices.Clone(l.rules), func(r *rule) bool { return r.extra > 0 })
+		// The zones' own extra slots can be needed first, so each further attempt begins without one more rule.
+		for i := 0; i < len(l.rules) && isShort(even); i++ {
+			if i > 0 && l.rules[i-1].extra == 0 {
+				continue
+			}
+			first := b.restricted(slices.Concat(strict, l.rules[i:]), false)
+			isBroken := func(r *rule) bool { return r.extra > 0 && first.excess(r, b.maxDensity) > float64(r.extra)+epsilon }
+			if !slices.ContainsFunc(l.rules[:i], isBroken) {
+				first.low, first.high = first.high, b.high
+				even = first.restricted(strict, false).restricted(l.rules, true)
+			}
 		}
 	}
 	if isShort(even) {
