@@ -196,6 +196,14 @@ func (p *planner) keepsTolerance(placement int, owners []ring.Member, g foci.Gro
 			after = append(after, s)
 		}
 	}
+	sharesDomain := func(o ring.Backend) bool {
+		n, at := after[0].Node, live.Places
+		return at.ZoneOf(o.Node) == at.ZoneOf(n) || at.MachineOf(o.Node) == at.MachineOf(n) || devices[o.ID] == live.Disks[disk]
+	}
+	// A lost slot can only gain, and no place is better than one that shares nothing. Most moves therefore need no ring.
+	if mayLower || len(after) > len(before) || !slices.ContainsFunc(after[1:], sharesDomain) {
+		return true
+	}
 	toleranceOf := func(slots []ring.Backend) layout.Tolerance {
 		r, err := ring.New(slots)
 		if err != nil || len(slots) == 0 {
@@ -204,7 +212,7 @@ func (p *planner) keepsTolerance(placement int, owners []ring.Member, g foci.Gro
 		return pl.ToleranceOn(r, layout.Health{Disks: devices, Places: live.Places})
 	}
 	old, t := toleranceOf(before), toleranceOf(after)
-	if mayLower || !isLower(t, old) {
+	if !isLower(t, old) {
 		return true
 	}
 	if _, isKnown := p.tolerances[placement]; !isKnown {
