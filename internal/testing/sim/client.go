@@ -132,7 +132,7 @@ type client struct {
 }
 
 func newClient(c *cluster, number int, host *node) *client {
-	cl := &client{cluster: c, at: engine.Endpoint(100 + number), host: host, number: number, clock: c.skew(), epoch: 1}
+	cl := &client{cluster: c, at: engine.Endpoint(maxBackends + number), host: host, number: number, clock: c.skew(), epoch: 1}
 	if host != nil {
 		cl.at, cl.proc = host.at, host.proc
 	} else {

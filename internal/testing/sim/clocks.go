@@ -94,7 +94,7 @@ func (c *cluster) forgeRecord() {
 	rec.Seal()
 	only := foci.Group(c.clockRand.IntN(2 * c.groups))
 	for g := foci.Group(1); g <= foci.Group(c.groups); g++ {
-		if only != 0 && only < foci.Group(c.groups) && only != g {
+		if only != 0 && only < foci.Group(c.groups) && only != g || c.layouts[c.epoch].owners[0][g] == noOwner {
 			continue
 		}
 		n := c.nodes[c.layouts[c.epoch].owners[rangeOf(rec.ID)][g]]

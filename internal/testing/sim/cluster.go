@@ -76,10 +76,12 @@ func (c *cluster) failCompletion(format string, args ...any) {
 }
 
 const (
-	maxGroups = 7
-	spares    = 2  // extra nodes that layout changes can move data to
-	maxNodes  = 15 // limit for a run with healing
-	callers   = 4
+	maxGroups   = 7
+	spares      = 2   // extra nodes that layout changes can move data to
+	maxNodes    = 15  // limit for the hosts and the first disks of a run with healing
+	topGroup    = 15  // highest number that automatic placement may give a group
+	maxBackends = 250 // limit for all backends that a run ever has; the endpoints of the callers follow
+	callers     = 4
 )
 
 // drawGroups picks the number of groups, usually 3, from a separate random source.
@@ -93,7 +95,7 @@ func drawAlike(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x6c616e65)
 func newCluster(seed uint64, v Mutant) *cluster {
 	world, refills := engine.New(seed, 0x666f6369), seed%Heals >= Refills
 	heals, lists := seed%Lists >= Heals, seed%Outages >= Lists
-	failsFast := seed >= Outages
+	failsFast, places := seed%Places >= Outages, seed >= Places
 	forwards, feeds := seed%Feeds >= Forwards, seed%Refills >= Feeds
 	regroups := seed%Forwards >= Regroups || seed%Regroups >= Codes
 	seed %= Regroups
@@ -114,9 +116,12 @@ func newCluster(seed uint64, v Mutant) *cluster {
 	if feeds {
 		c.following = newMirror()
 	}
-	if heals { // These runs need the same rules as changes of groups, such as a new start of a move whose sources change.
-		c.healing = &healingRun{cluster: c, changesGroups: regroups && !c.codes}
+	if heals || places { // These runs need the same rules as changes of groups, such as a new start of a move whose sources change.
+		c.healing = &healingRun{cluster: c, changesGroups: regroups && !c.codes, groupBytes: groupBytes, byID: map[foci.BackendID]*drive{}}
 		c.regroups, c.ambush = true, nil
+	}
+	if places {
+		c.healing.placing = &placementRun{healingRun: c.healing}
 	}
 	c.coding.resizes = c.codes && seed%Swaps >= MinSizes
 	first := c.firstLayout()
@@ -155,19 +160,30 @@ func (c *cluster) addNodes(first *layout) {
 		count = len(c.healing.drives)
 	}
 	for at := range engine.Endpoint(count) {
-		n := &node{cluster: c, at: at, proc: c.mesh.Add(at, true), up: true, epoch: 1, disk: newStore(c.mutant), flights: &claims.Flights{}}
-		n.conversions, n.pulledStubs = map[recordKey]*queued{}, map[recordKey]bool{}
-		n.disk.epoch, n.disk.logged = 1, 1
+		n := c.addNode()
+		n.up = true
+		n.beginAt(1)
 		for tokenRange := range ranges {
 			n.inSync[tokenRange] = first.groupOf(at, tokenRange) != 0
 		}
-		if c.healing != nil {
-			n.drive = c.healing.drives[at]
-			n.drive.node = n
-		}
-		c.nodes = append(c.nodes, n)
 	}
 }
+
+// addNode creates a stopped node at the next endpoint.
+func (c *cluster) addNode() *node {
+	at := engine.Endpoint(len(c.nodes))
+	n := &node{cluster: c, at: at, proc: c.mesh.Add(at, true), disk: newStore(c.mutant), flights: &claims.Flights{}}
+	n.conversions, n.pulledStubs = map[recordKey]*queued{}, map[recordKey]bool{}
+	if c.healing != nil {
+		n.drive = c.healing.drives[at]
+		n.drive.node = n
+	}
+	c.nodes = append(c.nodes, n)
+	return n
+}
+
+// beginAt records the first layout of a new directory.
+func (n *node) beginAt(e foci.Epoch) { n.epoch, n.disk.epoch, n.disk.logged = e, e, e }
 
 // drawRates picks how often messages, requests and fsyncs fail or are slow.
 func (c *cluster) drawRates() {
@@ -184,7 +200,7 @@ func (c *cluster) firstLayout() *layout {
 	if c.healing != nil {
 		return c.healing.firstLayout()
 	}
-	l := &layout{changedAt: [ranges][maxGroups + 1]foci.Epoch{{1}, {1}}}
+	l := &layout{changedAt: [ranges][topGroup + 1]foci.Epoch{{1}, {1}}}
 	for g := range c.groups {
 		l.set = append(l.set, foci.Group(g+1))
 	}
@@ -239,7 +255,7 @@ func (c *cluster) drawTables() {
 		draw(engine.Endpoint(i))
 	}
 	for i := range callers {
-		draw(engine.Endpoint(100 + i))
+		draw(engine.Endpoint(maxBackends + i))
 	}
 	if !one {
 		c.Tables[engine.Endpoint(c.Rand.IntN(c.groups+spares))] = allTables

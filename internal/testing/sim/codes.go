@@ -66,7 +66,7 @@ type CodeCounts struct {
 type coding struct {
 	scheme *erasure.Scheme // scheme is nil if the bucket is replicated.
 	since  foci.Epoch      // since is the epoch at which the scheme's state began.
-	done   [maxGroups + 1][ranges]bool
+	done   [topGroup + 1][ranges]bool
 	// canceledKeep is the number of groups that a canceled change was going to keep, or 0. Some groups have already left, so the
 	// bucket tolerates only as many failures as a bucket of that size, until the other groups have expanded their shards.
 	canceledKeep int
@@ -165,8 +165,12 @@ func (c *cluster) beginCodes() {
 		c.repeat(time.Second, c.resize)
 	}
 	for _, n := range c.nodes {
-		c.repeat([]time.Duration{50 * time.Millisecond, 300 * time.Millisecond, time.Second}[c.Rand.IntN(3)], n.convertDue)
+		n.startCoder()
 	}
+}
+
+func (n *node) startCoder() {
+	n.repeat([]time.Duration{50 * time.Millisecond, 300 * time.Millisecond, time.Second}[n.Rand.IntN(3)], n.convertDue)
 }
 
 // repeat calls f after random pauses until the run has converged. The pauses are short once the faults have ended.

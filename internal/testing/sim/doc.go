@@ -73,7 +73,17 @@
 // and healing must restore the redundancy wherever there is room. Then all hardware returns, and must be taken back.
 //
 // The objects occupy only two tokens of the ring. The rest of a move takes a random time, and needs enough working sources.
-// These runs do not cover versions, shared uploads, zones, or backends that share a disk.
+// These runs do not cover versions or shared uploads.
+//
+// # Automatic placement
+//
+// Adding [Places] to a seed gives a run with healing in which core/placement places the data. The cluster begins with one or
+// more hosts, often in zones, and with disks of mixed sizes. The backends of a disk fail, fill up and return together, and
+// one of them may lose its directory. The operator adds hosts and disks, removes disks, changes the bucket's redundancy, and
+// switches the placement in both directions. Some clusters begin as manual clusters, half of them with a pinned bucket.
+//
+// After the faults, the placement must become final with full redundancy, and must then stay as it is. These runs do not cover
+// limits, index SSDs, several nodes on a machine, or the removal of a node. The planner's own tests check the usable space.
 //
 // # Forwarding
 //

@@ -16,6 +16,9 @@ func (c *cluster) mayBeEmptied() bool {
 // lostDirectories counts the lost directories that have not been refilled yet. In a run with healing, the directories of
 // one group count as one.
 func (c *cluster) lostDirectories() (lost int) {
+	if h := c.healing; h != nil && h.placing != nil {
+		return h.placing.lostReplicas()
+	}
 	if c.healing != nil {
 		return countGroups(c.healing.lossyGroups())
 	}

@@ -9,6 +9,7 @@ import (
 	production "github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/mutant"
 	"github.com/foci-store/foci/internal/testing/check"
+	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
 // Heals can be added to a seed below [Versions], to such a seed with [Regroups], or to a seed of [Codes]. The run then has
@@ -87,15 +88,20 @@ type healingRun struct {
 	positions     [ranges]uint64 // positions holds the token of each simulated range.
 	hosts         []*host
 	drives        []*drive
+	byID          map[foci.BackendID]*drive
+	groupBytes    float64               // groupBytes is the present size of the data in each group.
+	sides         *[2][]engine.Endpoint // sides holds the processes on each side of the present partition, or is nil.
+	placing       *placementRun         // placing is nil unless the seed includes [Places].
 	places        production.Places
 	unreliable    *drive // unreliable is a drive that fails whenever it has been refilled. It is nil in most runs.
 	births        int    // births counts the disk generations that have been drawn.
 
-	leader     *host // leader is nil while the keepers have no quorum.
-	leaderFrom int   // leaderFrom is the index of the first sample under the current leader.
-	samples    []sample
-	staleRate  float64 // staleRate is the probability that a keeper misses a report.
-	churns     bool    // churns reports that the leader changes before any delay can pass, even after the faults.
+	leader      *host // leader is nil while the keepers have no quorum.
+	leaderFrom  int   // leaderFrom is the index of the first sample under the current leader.
+	samples     []sample
+	staleRate   float64 // staleRate is the probability that a keeper misses a report.
+	hasFollower bool    // hasFollower reports that a second keeper runs a decider during the faults.
+	churns      bool    // churns reports that the leader changes before any delay can pass, even after the faults.
 
 	stage  recoveryStage
 	events []healingEvent
@@ -112,7 +118,10 @@ type healingEvent struct {
 
 // begin starts the keepers, the faults and the operator.
 func (h *healingRun) begin() {
-	h.staleRate, h.churns = h.Rand.Float64()*0.6, h.Chance(0.15)
+	h.staleRate, h.churns, h.hasFollower = h.Rand.Float64()*0.6, h.Chance(0.15), true
+	if h.placing != nil {
+		h.placing.begin()
+	}
 	h.poll()
 	calm := 500 * time.Millisecond
 	if h.Chance(0.1) { // A disk needs most of a run to be rebuilt and taken back twice.
@@ -150,6 +159,9 @@ func (h *healingRun) fail(rule, format string, args ...any) {
 	}
 	fmt.Fprintf(what, "\ngroups %d, coding %+v, change %+v", l.set, l.coding.scheme, l.full.Regroup)
 	for _, d := range h.drives {
+		if d.dead {
+			continue
+		}
 		fmt.Fprintf(what, "\n%v: %+v, share %+v, move %+v, vacancy %+v", d, d.sample(), l.shares[d.at], l.full.MoveTo(d.backend), l.full.VacancyOf(d.backend))
 	}
 	if h.leader != nil {

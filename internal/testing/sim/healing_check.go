@@ -22,20 +22,30 @@ type verdict struct {
 }
 
 func (v *verdict) check() {
+	if v.Next != nil {
+		v.after = v.project(v.Next, v.before)
+		v.gains = gainsOf(v.before, v.after)
+	}
+	if v.placing != nil {
+		v.checkPlacement()
+	}
 	v.checkExplained()
 	v.checkSwitchesHeld()
 	if v.Action == nil {
 		return
 	}
-	v.after = v.project(v.Next, v.before)
-	v.gains = gainsOf(v.before, v.after)
 	v.checkNoLoss()
 	v.checkHolders()
 	v.checkMaintenanceLasts()
 	if len(v.gains) == 0 {
+		if v.Action.Kind == healing.TakeBack { // A planned disk returns without ranges.
+			v.checkPatience()
+		}
 		return
 	}
-	v.checkTolerance()
+	if !v.isPlanned(v.gains[0].move.Group) {
+		v.checkTolerance()
+	}
 	v.checkSources()
 	v.checkRoom()
 	v.checkNoOutage()
@@ -92,7 +102,11 @@ func (v *verdict) checkNoLoss() {
 		}
 	}
 	for _, d := range v.drives {
-		if v.before.generations[d.at] != notListed && v.after.generations[d.at] == notListed && !v.Next.IsVacant(d.backend) && !d.wasRemoved {
+		b := v.before.full.Backend(d.backend)
+		if b == nil || b.IsExtra() || b.IsMain() && len(b.Points) == 0 && !v.isPlanned(b.Group) { // After a switch back, a disk without ranges leaves.
+			continue
+		}
+		if v.after.generations[d.at] == notListed && !v.Next.IsVacant(d.backend) && !d.wasRemoved {
 			v.reject("invariant 1", "%v has left the layout for good", d)
 		}
 	}
@@ -129,9 +143,9 @@ func (v *verdict) checkSources() {
 // checkHolders checks invariant 3. Only the end of a move may relieve a disk of a token while the disk still has its data.
 func (v *verdict) checkHolders() {
 	for _, token := range slices.Concat(v.before.cuts, v.after.cuts) {
-		for _, g := range v.Next.DefaultGroups {
+		for g := range v.before.full.Ring.Groups() {
 			old := v.replicaAt(v.before, g, token).holder
-			if old == nil || old.generation != v.before.generations[old.at] {
+			if old == nil || !v.after.uses(g) || old.generation != v.before.generations[old.at] {
 				continue
 			}
 			if v.replicaAt(v.after, g, token).holder != old || v.after.generations[old.at] != old.generation {
@@ -155,11 +169,18 @@ func (h *healingRun) checkErasure(d *drive) {
 
 // checkRoom checks invariant 4.
 func (v *verdict) checkRoom() {
+	isJoining := func(g foci.Group) bool { return len(v.before.sourceSets(g)) == 0 } // The moves of such a group copy nothing.
 	for _, g := range v.gains {
 		d := v.driveOf(g.move.To)
 		old, share := v.before.shares[d.at], v.after.shares[d.at]
 		grows := share.kept+share.incoming > old.kept+old.incoming+1e-6 || v.after.generations[d.at] != v.before.generations[d.at]
-		if grows && v.exceedsMargin(d, groupBytes*(share.kept+share.incoming)) {
+		total := 0.0
+		for _, b := range d.backends {
+			if listed := v.after.full.Backend(b.backend); listed != nil && !isJoining(listed.Group) && (b == d || b.generation != noDirectory) {
+				total += v.after.shares[b.at].kept + v.after.shares[b.at].incoming
+			}
+		}
+		if grows && !isJoining(g.move.Group) && v.exceedsMargin(d, v.groupBytes*total) {
 			v.reject("invariant 4", "%v has no room for the share %+v", d, share)
 			return
 		}
@@ -169,19 +190,19 @@ func (v *verdict) checkRoom() {
 // checkNoOutage checks invariant 5. The failures that healing is repairing, and those of hosts in maintenance, do not count.
 func (v *verdict) checkNoOutage() {
 	s := v.before.full
-	hosts, downHosts, disks, failedDisks := 0, 0, 0, 0
+	hosts, downHosts, disks, failedDisks := 0, 0, map[*bay]bool{}, map[*bay]bool{}
 	for _, k := range v.hosts {
 		hasRanges, isDraining, isExempt := false, false, s.InMaintenance(k.id)
 		for _, d := range k.drives {
-			if b := s.Backend(d.backend); b == nil || len(b.Points) == 0 {
+			if b := s.Backend(d.backend); b == nil || len(b.Points) == 0 || !v.before.uses(b.Group) {
 				continue
 			}
 			hasRanges = true
-			disks++
-			if isIn(s, d, production.Draining) {
+			disks[d.bay] = true
+			if isIn(s, d, production.Draining) || isIn(s, d.main(), production.Draining) || d.isLeaving() {
 				isDraining = true
 			} else if !isExempt && v.isAlways(d, healing.Failed) {
-				failedDisks++
+				failedDisks[d.bay] = true
 			}
 		}
 		if !hasRanges {
@@ -192,8 +213,8 @@ func (v *verdict) checkNoOutage() {
 			downHosts++
 		}
 	}
-	if downHosts > max(1, hosts/5) || failedDisks > max(2, disks/3) {
-		v.reject("invariant 5", "%d of %d hosts are down, and %d of %d disks have failed", downHosts, hosts, failedDisks, disks)
+	if downHosts > max(1, hosts/5) || len(failedDisks) > max(2, len(disks)/3) {
+		v.reject("invariant 5", "%d of %d hosts are down, and %d of %d disks have failed", downHosts, hosts, len(failedDisks), len(disks))
 	}
 }
 
@@ -224,11 +245,11 @@ func (v *verdict) checkQuorumKept() {
 func (v *verdict) checkSwitchesHeld() {
 	for i := range v.before.full.Moves {
 		m := &v.before.full.Moves[i]
-		if v.Action != nil || !m.Healing || m.Switched != 0 {
+		if v.Action != nil || !m.Healing || m.Switched != 0 || !v.before.uses(m.Group) {
 			continue
 		}
 		d := v.driveOf(m.To)
-		if v.isAlways(d, healing.Serving) && v.exceedsMargin(d, d.storedBytes(v.before)) && !v.explains(d) {
+		if v.isAlways(d, healing.Serving) && v.exceedsMargin(d, d.usedBytes(v.before, &v.window[0])) && !v.explains(d) {
 			v.fail("invariant 4", "the move to %v continues beyond the margin", d)
 		}
 		for _, token := range v.before.cuts {
@@ -246,6 +267,9 @@ func (v *verdict) checkExplained() {
 	}
 	s := v.before.full
 	for _, d := range v.drives {
+		if d.dead && d != d.main() {
+			continue
+		}
 		isAbsent := v.isAlways(d, healing.Unknown) || v.isAlways(d, healing.Failed)
 		isFailing := v.isAlways(d, healing.Serving) && v.always(func(s *sample) bool { return s.drives[d.at].isFailing }) && !d.wasRemoved
 		isWaiting := s.IsVacant(d.backend) || (isAbsent || isFailing) && v.keepsRanges(v.before, d)
@@ -258,7 +282,7 @@ func (v *verdict) checkExplained() {
 // explains reports whether the decision has an action or a wait for a drive.
 func (v *verdict) explains(d *drive) bool {
 	return v.Action != nil && slices.Contains(v.Action.Backends, d.backend) || slices.ContainsFunc(v.Waits, func(w healing.Wait) bool {
-		return w.Text != "" && w.Reason != "" && (w.Backend == d.backend || w.Backend.IsZero() && w.Node == d.host.id)
+		return w.Text != "" && w.Reason != "" && (w.Backend == d.backend || w.Backend == d.main().backend || w.Backend.IsZero() && w.Node == d.host.id)
 	})
 }
 
@@ -276,7 +300,7 @@ func (v *verdict) checkMaintenanceLasts() {
 func (v *verdict) checkPatience() {
 	for _, id := range v.Action.Backends {
 		d := v.driveOf(id)
-		isNew := !isIn(v.before.full, d, production.Draining)
+		isNew := !isIn(v.before.full, d, production.Draining) && !isIn(v.before.full, d.main(), production.Draining) && !d.isLeaving()
 		isOwnDisk := v.Action.Kind == healing.TakeBack && !v.isAnyBlank(d)
 		switch {
 		case v.Now < d.host.maintainedUntil || !v.before.full.HealingPolicy().Enabled:
@@ -322,7 +346,6 @@ type driveHistory struct {
 	hasReturned     bool          // hasReturned reports that healing has taken the disk back.
 	relapses        int           // relapses counts the consecutive rebuilds that began soon after a return.
 	isRetired       bool
-	wasRemoved      bool // wasRemoved reports that an operator has begun to remove the backend.
 }
 
 // tally is an upper bound for the duration of a series of failures, as any keeper may have measured it.
@@ -355,6 +378,9 @@ func (h *healingRun) updateTallies() {
 		isDown := slices.ContainsFunc(window, func(s sample) bool { return !s.up[k.index] })
 		k.absence.add(isDown || isSplit, isObserved)
 		for _, d := range k.drives {
+			if d.dead {
+				continue
+			}
 			failures, isEmpty, isFailing := 0, false, false
 			for i := range window {
 				truth := &window[i].drives[d.at]

@@ -9,6 +9,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/healplan"
 	production "github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/testing/sim/engine"
 )
 
 const (
@@ -35,32 +36,50 @@ type host struct {
 	startedAt   time.Duration // startedAt is the origin of the host's monotonic clock.
 	clockRate   float64
 	pausedUntil time.Duration
-	heard       [maxNodes]int  // heard holds, by host, the index of the last sample that the keeper has received.
-	waits       []healing.Wait // waits holds the waits of the last step.
+	heard       [maxNodes]int         // heard holds, by host, the index of the last sample that the keeper has received.
+	seen        *healplan.Observation // seen is the input of the last step.
+	waits       []healing.Wait        // waits holds the waits of the last step.
 }
 
 // String returns the host's name.
 func (k *host) String() string { return k.name }
 
-// drive is the place of one backend in a host, and the disk that is mounted there.
-type drive struct {
-	*node
-	host    *host
-	group   foci.Group
-	backend foci.BackendID
+// bay is the place of one disk in a host, and the disk that is mounted there.
+type bay struct {
+	host     *host
+	backends []*drive // backends holds the main backend, and then all extra backends that the bay has ever had.
 
-	attached  bool // attached reports that a working disk is mounted.
-	isBroken  bool // isBroken reports that the disk will never work again.
-	isBlank   bool // isBlank reports that the disk has never had a directory.
-	isFailing bool // isFailing reports that the disk produces errors.
-	nextBirth int  // nextBirth is the generation that an empty disk offers.
-	faults    int  // faults is like [host.faults].
+	attached   bool // attached reports that a working disk is mounted.
+	isBroken   bool // isBroken reports that the disk will never work again.
+	isFailing  bool // isFailing reports that the disk produces errors.
+	wasRemoved bool // wasRemoved reports that an operator has begun to remove the disk.
+	mayLower   bool // mayLower reports that the operator has accepted a lower tolerance for the removal.
+	successors int  // successors counts the disks that the operator has added so that this disk can leave.
+	faults     int  // faults is like [host.faults].
 
 	capacity float64
 	foreign  float64 // foreign is the number of bytes that other programs occupy.
+}
+
+func (b *bay) main() *drive { return b.backends[0] }
+
+// drive is one backend on the disk of a bay.
+type drive struct {
+	*node
+	*bay
+	at       engine.Endpoint
+	group    foci.Group
+	backend  foci.BackendID
+	since    foci.Epoch         // since is the epoch that added the backend, and 0 for the first backends.
+	placedAt [ranges]foci.Epoch // placedAt holds the epoch at which the backend got a range of a new, empty group.
+
+	isBlank   bool // isBlank reports that the disk has never had a directory of the backend.
+	isDamaged bool // isDamaged reports that a working disk has lost the directory of this extra backend.
+	nextBirth int  // nextBirth is the generation that an empty disk offers.
 
 	work      backgroundWork
 	expanded  [ranges]foci.Epoch // expanded holds the epoch at which the coder last found no shard to expand.
+	refusedAt foci.Epoch         // refusedAt is the epoch of the last layout that did not let the move switch.
 	proposing bool
 
 	driveHistory
@@ -74,7 +93,7 @@ type backgroundWork struct {
 
 // String describes the drive for the trace.
 func (d *drive) String() string {
-	return fmt.Sprintf("backend %s, group %d, %s", d.backend.Short(), d.group, d.host.name)
+	return fmt.Sprintf("backend %s, disk %s, group %d, %s", d.backend.Short(), d.main().backend.Short(), d.group, d.host.name)
 }
 
 // drawCapacity picks the size of a disk in a group of n disks. Most disks have room for all data of the group.
@@ -96,7 +115,17 @@ func (d *drive) storedBytes(l *layout) float64 {
 		progress = min(1, float64(d.Now-d.work.from)/float64(d.work.until-d.work.from))
 	}
 	share := &l.shares[d.at]
-	return groupBytes * (share.kept + progress*share.incoming)
+	return d.healing.groupBytes * (share.kept + progress*share.incoming)
+}
+
+// usedBytes returns the space that the backends with a directory occupy on the disk.
+func (b *bay) usedBytes(l *layout, s *sample) (sum float64) {
+	for _, d := range b.backends {
+		if !d.dead && s.drives[d.at].nextBirth == 0 {
+			sum += d.storedBytes(l)
+		}
+	}
+	return sum
 }
 
 // checkSpace returns an error if the node's disk is full.
@@ -135,15 +164,18 @@ func (d *drive) erase() {
 
 // follow does what a node does for one backend under its layout.
 func (d *drive) follow() {
+	if d.dead || d.host.epoch < d.since {
+		return
+	}
 	l := d.layouts[d.host.epoch]
 	switch listed, isVacant := l.generations[d.at], l.full.IsVacant(d.backend); {
-	case listed == notListed && !isVacant: // An operator has removed the backend.
+	case listed == notListed && !isVacant: // The backend has left for good.
 		d.shutDown()
 	case !d.attached:
 	case d.generation == noDirectory:
-		if listed == d.nextBirth {
+		if listed == d.nextBirth && (d == d.main() || d.main().mayOpen()) {
 			d.generation, d.isBlank = listed, false
-			d.epoch, d.disk.epoch, d.disk.logged = d.host.epoch, d.host.epoch, d.host.epoch
+			d.beginAt(d.host.epoch)
 			d.start()
 		}
 	case isVacant:
@@ -152,6 +184,8 @@ func (d *drive) follow() {
 		d.open()
 	case listed != d.generation:
 		d.close()
+	case d.proc.Inc == 0:
+		d.start()
 	case d.up:
 		d.adopt(d.host.epoch)
 		d.proposeProgress()
@@ -207,7 +241,7 @@ func (d *drive) nextStep(l *layout) (edited *production.Layout, what string) {
 	b, m := s.Backend(d.backend), s.MoveTo(d.backend)
 	everyOwnedRange := func(isDone func(tokenRange int) bool) bool {
 		for tokenRange := range ranges {
-			if l.owners[tokenRange][d.group] == d.at && !isDone(tokenRange) {
+			if l.groupOf(d.at, tokenRange) != 0 && !isDone(tokenRange) {
 				return false
 			}
 		}
@@ -216,12 +250,17 @@ func (d *drive) nextStep(l *layout) (edited *production.Layout, what string) {
 	switch { // A refused edit is repeated later.
 	case m != nil && !d.hasCopied(l, m):
 	case m != nil && m.Switched == 0:
-		edited, _ = s.EditMoves().SwitchMove(d.backend)
+		if d.refusedAt != s.Epoch {
+			edited, _ = s.EditMoves().SwitchMove(d.backend)
+		}
+		if edited == nil {
+			d.refusedAt = s.Epoch
+		}
 		return edited, "switch"
 	case m != nil:
 		edited, _ = s.EditMoves().FinishMove(d.backend, birthOf(d.generation))
 		return edited, "end of the move"
-	case s.HasRegroupWork(b) && everyOwnedRange(func(i int) bool { return d.tasks[i] != nil && d.tasks[i].current() && d.tasks[i].isDone }):
+	case s.HasRegroupWork(b) && (l.regroup == nil || everyOwnedRange(d.hasRegrouped)): // The change may concern only other buckets.
 		edited, _ = s.EditGroups().FinishRegroupWork(d.backend)
 		return edited, "end of a stage"
 	case s.MustExpand(bucket, b) && everyOwnedRange(func(i int) bool { return d.expanded[i] == d.epoch }):
@@ -231,11 +270,16 @@ func (d *drive) nextStep(l *layout) (edited *production.Layout, what string) {
 	return nil, ""
 }
 
+func (d *drive) hasRegrouped(tokenRange int) bool {
+	t := d.tasks[tokenRange]
+	return t != nil && t.current() && t.isDone
+}
+
 // hasCopied reports whether the current stage of a move is complete.
 func (d *drive) hasCopied(l *layout, m *production.Move) bool {
 	if d.work.began != m.Began || d.work.switched != m.Switched {
 		duration := d.Between(time.Millisecond, 300*time.Millisecond)
-		if d.faultsEnded {
+		if d.faultsEnded || d.healing.placing != nil && d.Chance(0.7) { // The planner needs many moves in a row.
 			duration /= 10
 		}
 		d.work = backgroundWork{began: m.Began, switched: m.Switched, from: d.Now, until: d.Now + duration}

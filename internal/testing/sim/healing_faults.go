@@ -22,13 +22,22 @@ func (h *healingRun) later(delay time.Duration, f func()) {
 	})
 }
 
+// drawDrive picks the victim of a fault.
+func (h *healingRun) drawDrive() *drive {
+	all := h.drives
+	if h.placing != nil {
+		all = h.placing.disks()
+	}
+	return all[h.Rand.IntN(len(all))]
+}
+
 // injectFault injects one random fault of the hardware or action of the operator, and schedules the next.
 func (h *healingRun) injectFault() {
 	if h.Now >= healingTime {
 		return
 	}
 	h.later(h.UpTo(900*time.Millisecond), h.injectFault)
-	d, duration := h.drives[h.Rand.IntN(len(h.drives))], h.UpTo(longestFault)
+	d, duration := h.drawDrive(), h.UpTo(longestFault)
 	switch h.Rand.IntN(24) {
 	case 0, 1, 2, 3:
 		h.detach(d, duration)
@@ -53,11 +62,19 @@ func (h *healingRun) injectFault() {
 	case 18, 19:
 		h.maintain(d.host, duration/2)
 	case 20, 21:
-		h.reweight(d)
+		if h.placing != nil {
+			h.placing.damage(d)
+		} else {
+			h.reweight(d)
+		}
 	case 22:
 		h.overrule(d)
 	case 23:
-		h.remove(d)
+		if h.placing != nil {
+			h.placing.removeDisk(d)
+		} else {
+			h.remove(d)
+		}
 	}
 }
 
@@ -70,7 +87,7 @@ func (h *healingRun) disturb(target *drive, chance float64) {
 	h.later(h.UpTo(30*time.Millisecond), func() {
 		victim := target
 		if h.Chance(0.5) {
-			victim = h.drives[h.Rand.IntN(len(h.drives))]
+			victim = h.drawDrive()
 		}
 		switch k := h.Rand.IntN(5); {
 		case k < 2 && h.destroy(victim):
@@ -86,7 +103,9 @@ func (h *healingRun) disturb(target *drive, chance float64) {
 func (h *healingRun) detach(d *drive, duration time.Duration) {
 	h.trace("failure", d)
 	d.attached = false
-	d.close()
+	for _, b := range d.backends {
+		b.close()
+	}
 	d.faults++
 	fault := d.faults
 	h.later(duration, func() {
@@ -100,7 +119,9 @@ func (h *healingRun) attach(d *drive) {
 	if !d.attached && !d.isBroken {
 		h.trace("return", d)
 		d.attached = true
-		d.open()
+		for _, b := range d.backends {
+			b.open()
+		}
 	}
 }
 
@@ -123,15 +144,15 @@ func (h *healingRun) relapse(d *drive) {
 // destroy breaks a disk for good, and reports whether it did. Unlike the other faults, the losses stay within the
 // bucket's tolerance. A blank disk often arrives later.
 func (h *healingRun) destroy(d *drive) bool {
-	lossy := h.lossyGroups()
-	lossy[d.group] = true
-	if d.dead || countGroups(lossy) > h.toleratedLosses() {
+	if d.dead || !h.mayLose(d) {
 		return false
 	}
 	h.trace("destruction", d)
 	h.Healing.DisksDestroyed++
 	d.attached, d.isBroken = false, true
-	d.erase()
+	for _, b := range d.backends {
+		b.erase()
+	}
 	h.checkInvariants()
 	h.checkDecodable(foci.ID{})
 	if h.Chance(0.6) {
@@ -144,14 +165,27 @@ func (h *healingRun) destroy(d *drive) bool {
 	return true
 }
 
+// mayLose reports whether all data survives the loss of a drive's disk.
+func (h *healingRun) mayLose(d *drive) bool {
+	if h.placing != nil {
+		return h.placing.survives(func(o *drive) bool { return o.bay == d.bay })
+	}
+	lossy := h.lossyGroups()
+	lossy[d.group] = true
+	return countGroups(lossy) <= h.toleratedLosses()
+}
+
 // mountBlank replaces a disk whose data is lost or obsolete.
 func (h *healingRun) mountBlank(d *drive, capacity float64) {
 	h.trace("blank disk", d)
-	d.erase()
-	d.attached, d.isBlank, d.isBroken, d.isFailing = true, true, false, false
+	d.attached, d.isBroken, d.isFailing = true, false, false
 	d.capacity, d.foreign = capacity, 0
-	d.isRetired, d.hasReturned, d.relapses = false, false, 0
-	d.open()
+	for _, b := range d.backends {
+		b.erase()
+		b.isBlank, b.isDamaged = true, false
+		b.isRetired, b.hasReturned, b.relapses = false, false, 0
+		b.open()
+	}
 }
 
 // fill lets another program occupy most or all of a disk for a while.
@@ -207,35 +241,44 @@ func (h *healingRun) partition(duration time.Duration) {
 		return
 	}
 	h.Healing.Partitions++
-	var sides [2][]engine.Endpoint
+	sides := new([2][]engine.Endpoint)
+	h.sides = sides
 	for _, k := range h.hosts {
 		if k.side = h.Rand.IntN(3) / 2; k.side != 0 {
 			h.trace("partition", k)
 		}
 		for _, d := range k.drives {
-			sides[k.side] = append(sides[k.side], d.at)
+			h.takeSide(d.at, k.side)
 		}
 	}
 	for _, cl := range h.clients {
-		side := h.Rand.IntN(3) / 2
-		sides[side] = append(sides[side], cl.at)
+		h.takeSide(cl.at, h.Rand.IntN(3)/2)
 	}
-	cut := func(isCut bool) {
-		for _, from := range sides[0] {
-			for _, to := range sides[1] {
-				h.Cut(engine.Path{From: from, To: to}, isCut)
-				h.Cut(engine.Path{From: to, To: from}, isCut)
-			}
-		}
-	}
-	cut(true)
 	h.later(duration, func() {
 		h.trace("end of the partition", nil)
-		cut(false)
+		for _, at := range sides[0] {
+			h.separate(at, sides[1], false)
+		}
+		if h.sides == sides {
+			h.sides = nil
+		}
 		for _, k := range h.hosts {
 			k.side = 0
 		}
 	})
+}
+
+// takeSide adds a process to a side of the present partition.
+func (h *healingRun) takeSide(at engine.Endpoint, side int) {
+	h.sides[side] = append(h.sides[side], at)
+	h.separate(at, h.sides[1-side], true)
+}
+
+func (h *healingRun) separate(at engine.Endpoint, others []engine.Endpoint, isCut bool) {
+	for _, other := range others {
+		h.Cut(engine.Path{From: at, To: other}, isCut)
+		h.Cut(engine.Path{From: other, To: at}, isCut)
+	}
 }
 
 // maintain begins a maintenance of a host or of the cluster, and stops the host. The host may return too late.
@@ -310,6 +353,8 @@ func (h *healingRun) changePlacement() {
 		if h.Chance(0.2) {
 			edited, _ = s.EditGroups().CancelRegroup(nil)
 		}
+	case h.placing != nil:
+		edited = h.placing.drawRedundancy()
 	case h.lostDirectories() > 0:
 	case !h.codes:
 		edited, _ = s.EditGroups().ChangeGroups(bucket, h.drawSet(), nil)
@@ -319,7 +364,7 @@ func (h *healingRun) changePlacement() {
 	case scheme.IsCoding() && h.Chance(0.4):
 		edited, _ = s.EditErasure().StopCoding(bucket, h.drawKeep(), nil)
 	}
-	if h.commit(edited, "new placement", nil) && h.Chance(0.4) {
+	if edited != nil && s.CheckSuccessor(edited) == nil && h.commit(edited, "new placement", nil) && h.Chance(0.4) {
 		h.detach(h.involvedNode().drive, h.UpTo(longestFault))
 	}
 }

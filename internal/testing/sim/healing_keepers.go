@@ -17,7 +17,7 @@ const maxLag = 2
 type sample struct {
 	up     [maxNodes]bool // by host
 	sides  [maxNodes]int  // by host
-	drives [maxNodes]driveSample
+	drives []driveSample
 }
 
 // driveSample is the true state of one drive.
@@ -38,12 +38,14 @@ func (d *drive) sample() driveSample {
 	switch {
 	case !d.host.up || d.dead:
 		s.state = healing.Unknown
-	case !d.attached:
+	case !d.attached, d.isDamaged:
 		s.state = healing.Failed
 	case d.isBlank:
 		s.state, s.nextBirth = healing.Blank, d.nextBirth
 	case d.generation == noDirectory:
 		s.state, s.nextBirth = healing.Emptied, d.nextBirth
+	case d.host.epoch < d.since:
+		s.state = healing.Recovering
 	case !d.mayOpen():
 		s.state = healing.Failed
 	case !d.up || d.Now < d.readyAt:
@@ -61,7 +63,7 @@ func (h *healingRun) poll() {
 	}
 	h.Background(pollPeriod, h.poll)
 	h.elect()
-	var s sample
+	s := sample{drives: make([]driveSample, len(h.drives))}
 	for _, k := range h.hosts {
 		s.up[k.index], s.sides[k.index] = k.up, k.side
 		if k.up {
@@ -76,12 +78,15 @@ func (h *healingRun) poll() {
 	h.stepKeepers()
 	h.advanceConversion()
 	h.supplyDisks()
+	if h.placing != nil {
+		h.placing.refreshClients()
+	}
 }
 
-// stepKeepers runs the deciders. To save time, most runs have only one follower with a decider, and none after the faults.
+// stepKeepers runs the deciders. To save time, most runs have at most one follower with a decider, and none after the faults.
 // The other keepers behave as if they had just restarted.
 func (h *healingRun) stepKeepers() {
-	keepers, needsFollower := h.newest().full.KeeperIDs(), !h.faultsEnded
+	keepers, needsFollower := h.newest().full.KeeperIDs(), !h.faultsEnded && h.hasFollower
 	for _, k := range h.hosts {
 		if !k.up || !slices.Contains(keepers, k.id) || k != h.leader && !h.churns && !needsFollower {
 			k.decider = nil
@@ -100,7 +105,9 @@ func (h *healingRun) followLayout(k *host) {
 		k.epoch = h.epoch
 	}
 	for _, d := range k.drives {
-		k.epoch = max(k.epoch, d.epoch)
+		if d.epoch > d.since {
+			k.epoch = max(k.epoch, d.epoch)
+		}
 	}
 	for _, d := range k.drives {
 		d.follow()
@@ -127,7 +134,7 @@ func (h *healingRun) elect() {
 			eligible = append(eligible, k)
 		}
 	}
-	resigns := h.churns && len(h.samples) >= h.leaderFrom+2 || !h.faultsEnded && h.Chance(0.03)
+	resigns := h.churns && len(h.samples) >= h.leaderFrom+2 || !h.faultsEnded && h.hasFollower && h.Chance(0.03)
 	switch {
 	case len(eligible) == 0:
 		h.leader = nil
@@ -144,7 +151,7 @@ func (h *healingRun) step(k *host) {
 	l := h.layouts[k.epoch]
 	seen, isStale := h.observe(k, l)
 	decision := k.decider.Step(time.Duration(float64(h.Now-k.startedAt)*k.clockRate*keeperSpeedup), l.full, seen)
-	k.waits = decision.Waits
+	k.seen, k.waits = seen, decision.Waits
 	if k != h.leader {
 		return
 	}
@@ -181,6 +188,9 @@ func (h *healingRun) observe(keeper *host, l *layout) (o *healplan.Observation, 
 		s := &h.samples[*heard]
 		o.Up[k.id] = s.connects(keeper, k)
 		for _, d := range k.drives {
+			if d.dead && d != d.main() {
+				continue
+			}
 			truth := &s.drives[d.at]
 			isStale = isStale || truth.state != h.samples[now].drives[d.at].state
 			stored := 0.0
@@ -188,8 +198,8 @@ func (h *healingRun) observe(keeper *host, l *layout) (o *healplan.Observation, 
 				stored = d.storedBytes(l)
 			}
 			o.Disks[d.backend] = healing.Disk{
-				State: truth.state, IsFailing: truth.isFailing, NextBirth: birthOf(truth.nextBirth), Device: uint64(d.at) + 1,
-				Stored: int64(stored), Free: int64(max(0, truth.capacity-truth.foreign-stored)), Total: int64(truth.capacity),
+				State: truth.state, IsFailing: truth.isFailing, NextBirth: birthOf(truth.nextBirth), Device: uint64(d.main().at) + 1,
+				Stored: int64(stored), Free: int64(max(0, truth.capacity-truth.foreign-d.usedBytes(l, s))), Total: int64(truth.capacity),
 			}
 		}
 	}
@@ -225,6 +235,11 @@ func (h *healingRun) countAction(a *healing.Action, before *layout, isStale, isN
 			*counter++
 		}
 	}
+	count(&h.Placement.Rounds, a.Kind == healing.Balance)
+	count(&h.Placement.GroupsDropped, a.Kind == healing.DropGroups)
+	count(&h.Placement.JointRebuilds, a.Kind == healing.Rebuild && len(a.Backends) > 1)
+	count(&h.Placement.CodedRounds, a.Kind == healing.Balance && before.coding.scheme != nil)
+	count(&h.Placement.PinnedRounds, a.Kind == healing.Balance && len(h.placing.pinned) > 0)
 	count(&c.StaleActs, isStale)
 	count(&c.Retirements, a.Kind == healing.Retire)
 	count(&c.RebuildsEnded, a.Kind == healing.Keep)
@@ -262,7 +277,9 @@ func (h *healingRun) noteProgress(d *drive, before *layout, isRescue bool) {
 		h.disturb(d, 0.25)
 	default:
 		h.Moves++
-		d.returnedAt = h.Now
+		if !h.isPlanned(d.group) { // A planned disk has returned before its first move.
+			d.returnedAt = h.Now
+		}
 		if d.hasReturned && (d == h.unreliable || h.Chance(0.2)) {
 			h.relapse(d)
 		}

@@ -19,9 +19,10 @@ import (
 
 // projection holds the fields that a simulated layout has only in a run with healing.
 type projection struct {
-	full   *production.Snapshot // full is the layout from which the simulated layout was derived.
-	cuts   []uint64             // cuts lists the tokens at which an owner or a move may change.
-	shares [maxNodes]ringShare
+	full     *production.Snapshot // full is the layout from which the simulated layout was derived.
+	cuts     []uint64             // cuts lists the tokens at which an owner or a move may change.
+	shares   [maxBackends]ringShare
+	replicas [topGroup + 1][]replica // replicas caches the results of [healingRun.replicasOf].
 }
 
 // ringShare holds the fractions of the ring that occupy space on a disk.
@@ -40,11 +41,26 @@ func birthOf(generation int) (b foci.Birth) {
 
 func (h *healingRun) newest() *layout { return h.layouts[h.epoch] }
 
-func (h *healingRun) driveOf(id foci.BackendID) *drive { return h.drives[nodeOf(foci.NodeID(id))] }
+func (h *healingRun) driveOf(id foci.BackendID) *drive { return h.byID[id] }
 
-// firstLayout draws the hardware and the bucket's placement. The default groups are all groups, so that healing looks after
-// every disk.
+// firstLayout draws the hardware and the bucket's placement.
 func (h *healingRun) firstLayout() *layout {
+	l := &production.Layout{Cluster: bucket, StoredLevel: production.StoreLevel(feature.Newest)}
+	l.Epoch, l.Policy, h.places = 1, new(healingPolicy), production.Places{}
+	if h.placing != nil {
+		l = h.placing.drawCluster(l)
+	} else {
+		h.drawGroups(l)
+	}
+	for tokenRange := range ranges {
+		h.positions[tokenRange] = h.Rand.Uint64()
+	}
+	h.coding.originals = map[recordKey][]byte{}
+	return h.project(l, &layout{})
+}
+
+// drawGroups draws a manual cluster. The default groups are all groups, so that healing looks after every disk.
+func (h *healingRun) drawGroups(l *production.Layout) {
 	switch {
 	case h.codes:
 		h.groups = []int{3, 4, 4, 5, 5, 6}[h.Rand.IntN(6)]
@@ -53,8 +69,6 @@ func (h *healingRun) firstLayout() *layout {
 	default:
 		h.groups = []int{3, 3, 3, 3, 3, 5}[h.Rand.IntN(6)]
 	}
-	l := &production.Layout{Cluster: bucket, StoredLevel: production.StoreLevel(feature.Newest)}
-	l.Epoch, l.Policy, h.places = 1, new(healingPolicy), production.Places{}
 	for g := range h.groups {
 		l.DefaultGroups = append(l.DefaultGroups, foci.Group(g+1))
 		h.addHost(l)
@@ -71,11 +85,6 @@ func (h *healingRun) firstLayout() *layout {
 		b.Groups = h.drawSet()
 	}
 	l.Buckets = production.Buckets{bucket: b}
-	for tokenRange := range ranges {
-		h.positions[tokenRange] = h.Rand.Uint64()
-	}
-	h.coding.originals = map[recordKey][]byte{}
-	return h.project(l, &layout{})
 }
 
 func (h *healingRun) addHost(l *production.Layout) *host {
@@ -101,9 +110,7 @@ func (h *healingRun) addDrives(l *production.Layout, g foci.Group) {
 		default:
 			k = h.hosts[int(g)%h.groups]
 		}
-		d := &drive{host: k, group: g, backend: foci.BackendID(idOf(engine.Endpoint(len(h.drives)))), attached: true}
-		d.capacity = h.drawCapacity(count)
-		h.drives, k.drives = append(h.drives, d), append(k.drives, d)
+		d := h.addDisk(k, g, h.drawCapacity(count))
 		width := math.MaxUint64 / production.Point(2*count)
 		l.Backends = append(l.Backends, production.Backend{
 			ID: d.backend, Node: k.id, Group: g, Weight: production.DefaultWeight,
@@ -112,10 +119,26 @@ func (h *healingRun) addDrives(l *production.Layout, g foci.Group) {
 	}
 }
 
+// addDisk mounts a disk in a new bay, and returns its main backend.
+func (h *healingRun) addDisk(k *host, g foci.Group, capacity float64) *drive {
+	return h.addDrive(&bay{host: k, attached: true, capacity: capacity}, foci.BackendID(idOf(engine.Endpoint(len(h.drives)))), g)
+}
+
+func (h *healingRun) addDrive(b *bay, id foci.BackendID, g foci.Group) *drive {
+	d := &drive{bay: b, at: engine.Endpoint(len(h.drives)), group: g, backend: id}
+	h.drives, b.host.drives, b.backends, h.byID[id] = append(h.drives, d), append(b.host.drives, d), append(b.backends, d), d
+	if len(h.nodes) > 0 {
+		h.placing.prepare(d)
+	}
+	return d
+}
+
+// healingCodes lists a code for three, four, five and six disks.
+var healingCodes = []record.Code{{Data: 2, Parity: 1}, {Data: 2, Parity: 2}, {Data: 3, Parity: 2}, {Data: 4, Parity: 2}}
+
 // drawCode picks a code and its groups. The groups include as many of the current groups as possible.
 func (h *healingRun) drawCode(current []foci.Group) production.Placement {
-	all := []record.Code{{Data: 2, Parity: 1}, {Data: 2, Parity: 2}, {Data: 3, Parity: 2}, {Data: 4, Parity: 2}}
-	code, groups := all[max(0, h.groups-3-h.Rand.IntN(3)/2)], slices.Clone(current)
+	code, groups := healingCodes[max(0, h.groups-3-h.Rand.IntN(3)/2)], slices.Clone(current)
 	for _, i := range h.Rand.Perm(h.groups) {
 		if g := foci.Group(i + 1); !slices.Contains(groups, g) {
 			groups = append(groups, g)
@@ -130,14 +153,23 @@ func (h *healingRun) project(from *production.Layout, previous *layout) *layout 
 	if err != nil {
 		panic(err) // Every editor validates its result.
 	}
-	l := &layout{groups: h.groups, set: s.GroupsOf(bucket), regrouped: s.Regrouped, coding: previous.coding, projection: measureRing(s)}
-	for i, d := range h.drives {
-		l.generations[i] = notListed
-		if b := s.Backend(d.backend); b != nil {
-			l.generations[i] = int(binary.BigEndian.Uint32(b.Birth[:]))
+	for i := range s.Backends {
+		b := &s.Backends[i]
+		if h.driveOf(b.ID) == nil {
+			h.addDrive(h.driveOf(b.Disk).bay, b.ID, b.Group)
+		}
+		if len(b.Points) > 0 {
+			h.groups = max(h.groups, int(b.Group))
 		}
 	}
-	if r := s.Regroup; r != nil {
+	l := &layout{groups: h.groups, set: s.GroupsOf(bucket), regrouped: s.Regrouped, coding: previous.coding, projection: h.measureRing(s)}
+	for i := range l.generations {
+		l.generations[i] = notListed
+	}
+	for i := range s.Backends {
+		l.generations[h.driveOf(s.Backends[i].ID).at] = int(binary.BigEndian.Uint32(s.Backends[i].Birth[:]))
+	}
+	if r := s.RegroupOf(bucket); r != nil {
 		l.regroup = &groupChange{Change: r.Change, since: r.Since}
 	}
 	e := s.Buckets[bucket].Erasure
@@ -148,9 +180,13 @@ func (h *healingRun) project(from *production.Layout, previous *layout) *layout 
 		l.coding = coding{since: s.Epoch}
 	}
 	for tokenRange, token := range h.positions {
-		for _, g := range s.DefaultGroups {
-			owner, _ := s.Ring.OwnerAt(g, token)
-			l.owners[tokenRange][g] = nodeOf(foci.NodeID(owner.Backend))
+		for g := foci.Group(1); g <= topGroup; g++ {
+			owner, ok := s.Ring.OwnerAt(g, token)
+			if !ok {
+				l.owners[tokenRange][g] = noOwner
+				continue
+			}
+			l.owners[tokenRange][g] = h.driveOf(owner.Backend).at
 			l.change(tokenRange, g, max(1, s.OwnedSince(token)))
 			l.coding.done[g][tokenRange] = e != nil && slices.Contains(e.Done, owner.Backend)
 			if l.regroup != nil {
@@ -160,7 +196,7 @@ func (h *healingRun) project(from *production.Layout, previous *layout) *layout 
 		for i := range s.Moves {
 			m := &s.Moves[i]
 			if old, ok := oldOwnerAt(m, token); ok {
-				from, to := nodeOf(foci.NodeID(old)), nodeOf(foci.NodeID(m.To))
+				from, to := h.driveOf(old).at, h.driveOf(m.To).at
 				l.moves = append(l.moves, move{tokenRange: tokenRange, group: m.Group, from: from, to: to, began: m.Began, switched: m.Switched})
 			}
 		}
@@ -169,9 +205,9 @@ func (h *healingRun) project(from *production.Layout, previous *layout) *layout 
 }
 
 // measureRing computes the cuts and the shares of a layout.
-func measureRing(s *production.Snapshot) *projection {
+func (h *healingRun) measureRing(s *production.Snapshot) *projection {
 	p := &projection{full: s}
-	shareOf := func(id foci.BackendID) *ringShare { return &p.shares[nodeOf(foci.NodeID(id))] }
+	shareOf := func(id foci.BackendID) *ringShare { return &p.shares[h.driveOf(id).at] }
 	for i := range s.Backends {
 		for _, point := range s.Backends[i].Points {
 			p.cuts = append(p.cuts, uint64(point))
@@ -207,7 +243,7 @@ func onRing(a production.TokenRange) ring.Range {
 // commit makes the result of an edit the newest layout, unless the edit has failed, the layout has changed since, or the
 // keepers have no quorum. It reports whether it did.
 func (h *healingRun) commit(edited *production.Layout, what string, who fmt.Stringer) bool {
-	if edited == nil || edited.Epoch != h.epoch+1 || h.leader == nil || h.Now < h.keepersDownUntil || h.stage == recovered {
+	if edited == nil || edited.Epoch != h.epoch+1 || !h.acceptsChanges() {
 		return false
 	}
 	previous := h.newest()
@@ -215,6 +251,9 @@ func (h *healingRun) commit(edited *production.Layout, what string, who fmt.Stri
 	h.epoch++
 	h.layouts[h.epoch] = next
 	h.trace(what, who)
+	if h.placing != nil {
+		h.placing.noteLayout(previous, next)
+	}
 	next.checkMoves()
 	h.checkDecodable(foci.ID{})
 	h.notifyWorkers()
@@ -222,6 +261,10 @@ func (h *healingRun) commit(edited *production.Layout, what string, who fmt.Stri
 		h.checkQuorums()
 	}
 	return true
+}
+
+func (h *healingRun) acceptsChanges() bool {
+	return h.leader != nil && h.Now >= h.keepersDownUntil && h.stage != recovered
 }
 
 // propose commits an edit after a delay, if the proposing host can still reach the leader. The then callback receives the outcome.
@@ -232,7 +275,7 @@ func (h *healingRun) propose(from *host, edited *production.Layout, what string,
 }
 
 // lossyGroups reports, by group, whether a disk has lost data that has not been rebuilt yet.
-func (h *healingRun) lossyGroups() (lossy [maxGroups + 1]bool) {
+func (h *healingRun) lossyGroups() (lossy [topGroup + 1]bool) {
 	l := h.newest()
 	for _, d := range h.drives {
 		if listed := l.generations[d.at]; listed != notListed && listed != d.generation {
@@ -247,7 +290,7 @@ func (h *healingRun) lossyGroups() (lossy [maxGroups + 1]bool) {
 	return lossy
 }
 
-func countGroups(marked [maxGroups + 1]bool) (n int) {
+func countGroups(marked [topGroup + 1]bool) (n int) {
 	for _, isMarked := range marked {
 		if isMarked {
 			n++

@@ -26,11 +26,11 @@ const (
 //  2. When all hardware works again, healing refills the blank disks and takes the other disks back.
 //  3. Healing then stays idle.
 func (h *healingRun) recover() error {
+	if h.placing != nil {
+		return h.placing.recover()
+	}
 	h.limitFailures()
-	h.await("the keepers have no leader", func() bool {
-		h.enableHealing()
-		return h.leader != nil && h.Now >= h.keepersDownUntil
-	})
+	h.awaitLeader()
 	isNeeded := slices.ContainsFunc(h.drives, h.needsRebuild)
 	h.await("redundancy does not return, although there is room", func() bool {
 		return !h.isHealable() || !slices.ContainsFunc(h.drives, h.needsRebuild) && !h.isChanging()
@@ -48,6 +48,11 @@ func (h *healingRun) recover() error {
 		h.fail("back and forth", "the layout changes although all disks work")
 	}
 	h.await("the cluster does not stay complete", h.isComplete)
+	return h.finish()
+}
+
+// finish stops healing, and returns the first violation.
+func (h *healingRun) finish() error {
 	h.stage = recovered
 	for _, d := range h.drives {
 		if h.newest().generations[d.at] == notListed {
@@ -57,6 +62,14 @@ func (h *healingRun) recover() error {
 		}
 	}
 	return cmp.Or(h.err, h.coding.err)
+}
+
+// awaitLeader runs until the keepers accept changes, and turns healing on.
+func (h *healingRun) awaitLeader() {
+	h.await("the keepers have no leader", func() bool {
+		h.enableHealing()
+		return h.leader != nil && h.Now >= h.keepersDownUntil
+	})
 }
 
 // await runs until a condition holds at a poll, and reports the failure if that takes too long.
@@ -192,7 +205,10 @@ func (h *healingRun) repairHardware() {
 	}
 	for _, d := range h.drives {
 		h.attach(d)
-		d.capacity, d.foreign, d.isFailing = 3*groupBytes, 0, false
+		d.foreign, d.isFailing = 0, false
+		if h.placing == nil { // A run with placement keeps the mixed sizes, and deletes data instead.
+			d.capacity = 3 * groupBytes
+		}
 	}
 }
 
@@ -234,6 +250,10 @@ func (h *healingRun) isComplete() bool {
 
 // mayStayVacant reports whether a return could violate invariant 1 or 6.
 func (h *healingRun) mayStayVacant(d *drive) bool {
+	if h.placing != nil { // The disk of a pinned bucket may share its zone or its host with another group.
+		return !h.isPlanned(d.group) && h.leader != nil &&
+			slices.ContainsFunc(h.leader.waits, func(w healing.Wait) bool { return w.Backend == d.backend && w.Reason == healing.LessTolerance })
+	}
 	set := h.newest().set
 	return d.sharesHost() || slices.Contains(set, d.group) && len(set) < 3
 }

@@ -10,6 +10,9 @@ import (
 
 // This file evaluates a layout one token at a time. It shares no logic with package healplan, which works on fragments.
 
+// allBuckets lists the buckets of a run. The empty name stands for the cluster's own buckets, which use the default groups.
+var allBuckets = []string{"", bucket}
+
 // oldOwnerAt returns the backend from which a move takes a token, and reports whether the move covers the token.
 func oldOwnerAt(m *production.Move, token uint64) (foci.BackendID, bool) {
 	for _, a := range m.TokenRanges {
@@ -29,26 +32,45 @@ type replica struct {
 	copying, merging *production.Move
 }
 
-func (h *healingRun) replicaAt(l *layout, g foci.Group, token uint64) (r replica) {
-	owner, _ := l.full.Ring.OwnerAt(g, token)
-	r.owner = h.driveOf(owner.Backend)
-	r.holder = r.owner
+func (h *healingRun) replicaAt(l *layout, g foci.Group, token uint64) replica {
+	i, isCut := slices.BinarySearch(l.cuts, token)
+	if !isCut {
+		i = (i + len(l.cuts) - 1) % len(l.cuts)
+	}
+	return h.replicasOf(l, g)[i]
+}
+
+// replicasOf returns a group's replica at each cut of a layout. The replicas are zero if the layout lacks the group.
+func (h *healingRun) replicasOf(l *layout, g foci.Group) []replica {
+	if l.replicas[g] != nil {
+		return l.replicas[g]
+	}
+	all := make([]replica, len(l.cuts))
+	for i, token := range l.cuts {
+		owner, _ := l.full.Ring.OwnerAt(g, token)
+		d := h.driveOf(owner.Backend)
+		all[i] = replica{owner: d, holder: d}
+	}
 	for i := range l.full.Moves {
 		m := &l.full.Moves[i]
 		if m.Group != g {
 			continue
 		}
-		switch old, ok := oldOwnerAt(m, token); {
-		case !ok:
-		case m.Switched == 0:
-			r.copying = m
-		case old == m.To:
-			r.merging, r.holder = m, nil
-		default:
-			r.merging, r.holder = m, h.driveOf(old)
+		for k, token := range l.cuts {
+			r := &all[k]
+			switch old, ok := oldOwnerAt(m, token); {
+			case !ok:
+			case m.Switched == 0:
+				r.copying = m
+			case old == m.To:
+				r.merging, r.holder = m, nil
+			default:
+				r.merging, r.holder = m, h.driveOf(old)
+			}
 		}
 	}
-	return r
+	l.replicas[g] = all
+	return all
 }
 
 // countServing counts the groups of a set, other than the excluded group, whose owner of a token is in sync and works.
@@ -69,17 +91,24 @@ func (l *layout) dataShards() int {
 	return 0
 }
 
+// sourceSets returns the sets of groups from which a move in group g merges.
+func (l *layout) sourceSets(g foci.Group) [][]foci.Group {
+	var sets [][]foci.Group
+	for _, name := range allBuckets {
+		if r := l.full.RegroupOf(name); r != nil {
+			sets = append(sets, r.MoveSets(g)...)
+		} else if set := l.full.GroupsOf(name); slices.Contains(set, g) {
+			sets = append(sets, set)
+		}
+	}
+	return sets
+}
+
 // canSupply reports whether the working disks hold every acknowledged write that a move in group g needs at a token.
 func (h *healingRun) canSupply(l *layout, g foci.Group, token uint64, works func(*drive) bool) bool {
-	sets := [][]foci.Group{l.full.DefaultGroups}
-	if l.regroup != nil {
-		sets = append(sets, l.regroup.MoveSets(g)...)
-	} else if slices.Contains(l.set, g) {
-		sets = append(sets, l.set)
-	}
 	holder := h.replicaAt(l, g, token).holder
 	hasOwn := holder != nil && works(holder)
-	for _, set := range sets {
+	for _, set := range l.sourceSets(g) {
 		sources := h.countServing(l, set, g, token, works)
 		if hasOwn && slices.Contains(set, g) {
 			sources++
@@ -101,11 +130,14 @@ func (h *healingRun) canFinish(l *layout, m *production.Move, works func(*drive)
 
 // hasQuorumWithout reports whether all buckets can serve a token without group g.
 func (h *healingRun) hasQuorumWithout(l *layout, g foci.Group, token uint64, works func(*drive) bool) bool {
-	defaults := l.full.DefaultGroups
-	if h.countServing(l, defaults, g, token, works) < foci.Quorum.Need(len(defaults)) {
-		return false
+	serves := func(set []foci.Group, shards int) bool {
+		needed := max(foci.Quorum.Need(len(set)), shards)
+		if h.isPlanned(g) { // A bucket without a spare group pauses for the merge.
+			needed = min(needed, len(set)-1)
+		}
+		return !slices.Contains(set, g) || h.countServing(l, set, g, token, works) >= needed
 	}
-	return !slices.Contains(l.set, g) || h.countServing(l, l.set, g, token, works) >= max(foci.Quorum.Need(len(l.set)), l.dataShards())
+	return serves(l.full.GroupsOf(""), 0) && serves(l.set, l.dataShards())
 }
 
 // toleratedHosts returns how many hosts may fail, so that every token keeps the given number of a set's replicas. If isFinal
@@ -148,7 +180,7 @@ func gainsOf(before, after *layout) (gains []gain) {
 		old := before.full.MoveTo(m.To)
 		for _, token := range after.cuts {
 			_, isNew := oldOwnerAt(m, token)
-			if isNew && old != nil && old.Switched == m.Switched {
+			if isNew && old != nil && (old.Switched == m.Switched || old.Switched != 0 && after.full.IsPlannedGroup(m.Group)) {
 				_, wasMoving := oldOwnerAt(old, token)
 				isNew = !wasMoving
 			}
@@ -162,8 +194,11 @@ func gainsOf(before, after *layout) (gains []gain) {
 
 // keepsRanges reports whether a disk owns a token that no other disk is copying.
 func (h *healingRun) keepsRanges(l *layout, d *drive) bool {
-	return slices.ContainsFunc(l.cuts, func(token uint64) bool {
-		r := h.replicaAt(l, d.group, token)
-		return r.owner == d && r.copying == nil
-	})
+	return l.uses(d.group) && slices.ContainsFunc(h.replicasOf(l, d.group), func(r replica) bool { return r.owner == d && r.copying == nil })
+}
+
+// uses reports whether a group stores a bucket, or takes part in a change of groups.
+func (l *layout) uses(g foci.Group) bool {
+	r := l.full.Regroup
+	return slices.Contains(l.set, g) || slices.Contains(l.full.DefaultGroups, g) || r != nil && slices.Contains(r.Involved, g)
 }

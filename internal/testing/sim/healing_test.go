@@ -9,19 +9,19 @@ import (
 	"github.com/foci-store/foci/internal/core/mutant"
 )
 
-// healingSeed returns the i-th seed with healing. Consecutive seeds cycle through the workloads.
-func healingSeed(i uint64) uint64 {
+// healingSeed returns the i-th seed of a kind, which is [Heals] or [Places]. Consecutive seeds cycle through the workloads.
+func healingSeed(kind, i uint64) uint64 {
 	workloads := []uint64{0, Codes, Swaps, Regroups, Codes, Fences, Regroups + Swaps, Voids}
-	return Heals + workloads[i%uint64(len(workloads))] + i
+	return kind + workloads[i%uint64(len(workloads))] + i
 }
 
 // runHealingSeeds continues after the first few failures, because a long sweep is expensive to repeat.
-func runHealingSeeds(t *testing.T, first uint64, n int, v Mutant) (sum Counts) {
+func runHealingSeeds(t *testing.T, kind, first uint64, n int, v Mutant) (sum Counts) {
 	t.Helper()
 	const maxFailures = 5
 	failures := 0
 	for i := range uint64(n) {
-		more, err := runSeeds(healingSeed(first+i), 1, v)
+		more, err := runSeeds(healingSeed(kind, first+i), 1, v)
 		if err != nil {
 			t.Errorf("healing seed %d: %v", first+i, err)
 			failures++
@@ -38,14 +38,14 @@ func runHealingSeeds(t *testing.T, first uint64, n int, v Mutant) (sum Counts) {
 // The flag -seeds gives the total number of seeds.
 func TestHealing(t *testing.T) {
 	n := cmp.Or(*seeds, (budget()+3)/4)
-	t.Logf("%d seeds: %+v", n, runHealingSeeds(t, *from, n, Mutant(*mutantFlag)))
+	t.Logf("%d seeds: %+v", n, runHealingSeeds(t, Heals, *from, n, Mutant(*mutantFlag)))
 }
 
 // TestHealingHappens checks that the runs contain each situation, among the other operations and faults.
 func TestHealingHappens(t *testing.T) {
 	needSweep(t)
 	const runs = 200
-	sum := runHealingSeeds(t, 1, runs, Correct)
+	sum := runHealingSeeds(t, Heals, 1, runs, Correct)
 	names := []string{"Swapped", "Fenced", "Voided", "Drops", "Moves", "Pulled", "Crashes", "Ahead", "CodedWrites", "Rebuilt", "Expansions"}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[HealingCounts]()) {
 		names = append(names, field.Name)
@@ -75,7 +75,7 @@ func TestHealingRegressions(t *testing.T) {
 		"a refill loses its target, and an old owner of its ranges shares a host with another group":    48219,
 		"a replaced disk returns with its old layout, and stores a delayed write of a removed object":   1098,
 	} {
-		if _, err := runSeeds(healingSeed(i), 1, Correct); err != nil {
+		if _, err := runSeeds(healingSeed(Heals, i), 1, Correct); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

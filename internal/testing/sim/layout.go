@@ -37,18 +37,21 @@ func (w *workload) keysOf(tokenRange int) (some []string) {
 // epoch has its own layout.
 type layout struct {
 	groups      int
-	owners      [ranges][maxGroups + 1]engine.Endpoint // by group; group 0 has none
-	changedAt   [ranges][maxGroups + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
+	owners      [ranges][topGroup + 1]engine.Endpoint // by group; group 0 has none
+	changedAt   [ranges][topGroup + 1]foci.Epoch      // when a group's owner last changed or lost its data; index 0 covers all groups
 	moves       []move
-	set         []foci.Group  // groups that form the bucket's quorums, in ascending order
-	regroup     *groupChange  // running change of groups, or nil
-	regrouped   foci.Epoch    // when a change of groups last began or ended
-	generations [maxNodes]int // disk generation of each node
+	set         []foci.Group     // groups that form the bucket's quorums, in ascending order
+	regroup     *groupChange     // running change of groups, or nil
+	regrouped   foci.Epoch       // when a change of groups last began or ended
+	generations [maxBackends]int // disk generation of each node
 	coding      coding
 	versioning  record.Versioning
 	migrating   bool // versions may be imported
 	*projection      // projection is nil in a run without healing.
 }
+
+// noOwner is the owner in a group that automatic placement has not created yet, or has dropped.
+const noOwner engine.Endpoint = -1
 
 // move is the transfer of one group's token range to a node.
 type move struct {
@@ -218,6 +221,9 @@ func (n *node) dropUnowned() {
 	before, l, objects := n.epoch, n.layouts[n.disk.epoch], len(n.disk.objects)
 	n.epoch = n.disk.epoch
 	for tokenRange := range ranges {
+		if d := n.drive; d != nil && before < d.placedAt[tokenRange] {
+			n.inSync[tokenRange] = true
+		}
 		if m := l.moveTo(n.at, tokenRange); m != nil && m.began > before || m == nil && !l.isSource(n.at, tokenRange) {
 			if n.inSync[tokenRange] = false; !l.isPreviousOwner(n.at, tokenRange) && n.Chance(0.5) {
 				n.disk.clear(tokenRange)

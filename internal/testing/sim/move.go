@@ -62,7 +62,7 @@ func (n *node) transferConfig(m *move) rangetransfer.Config {
 		if g == m.group {
 			owner = m.from
 		}
-		if owner != m.to {
+		if owner != m.to && owner != noOwner {
 			fragment.Owners = append(fragment.Owners, ring.Member{Group: g, Backend: foci.BackendID(idOf(owner))})
 		}
 	}

@@ -184,6 +184,13 @@ var caughtBy = map[Mutant]uint64{
 	HealingBreaksQuorum:    Heals + Regroups + Swaps + 6,
 	HealingWaitsSilently:   Heals + Swaps + 2,
 
+	PlacementSharesDisk:      Places + Codes + 1,
+	PlacementPrefersSpace:    Places + Swaps + 2,
+	PlacementLowersTolerance: Places + Voids + 7,
+	PlacementFollowsRoom:     Places + Swaps + 2,
+	PlacementIgnoresWaits:    Places + Regroups + 3,
+	PlacementMovesManualData: Places + Regroups + 3,
+
 	RangeWithoutQuorum: Lists + 3,
 	OmissionByQuorum:   Lists + 7,
 	MinorityListed:     Lists + 1,
@@ -191,7 +198,7 @@ var caughtBy = map[Mutant]uint64{
 
 var allMutants = slices.Concat(
 	Mutants, SwapMutants, FenceMutants, VersionMutants, CopyMutants, SlotMutants, RegroupMutants, CodeMutants, RefillMutants, ForwardMutants, FeedMutants,
-	HealingMutants, ListMutants,
+	HealingMutants, PlacementMutants, ListMutants,
 )
 
 // searchSeeds is enough for three of the rarest, of which one in 1,500 shows itself.
@@ -293,6 +300,8 @@ func firstSeedFor(v Mutant) uint64 {
 		return max(Feeds, known)
 	case slices.Contains(HealingMutants, v):
 		return max(Heals, known)
+	case slices.Contains(PlacementMutants, v):
+		return max(Places, known)
 	case slices.Contains(RegroupMutants, v):
 		return max(Regroups, known)
 	}

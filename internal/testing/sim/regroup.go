@@ -31,9 +31,9 @@ type RegroupCounts struct {
 
 // regroupState holds what a run records about changes of groups.
 type regroupState struct {
-	dead   []foci.Group        // dead lists the group whose nodes do not restart, if there is one.
-	left   [maxGroups + 1]bool // left reports, by group, whether the group has ever left.
-	stages int                 // stages counts the stages that have begun.
+	dead   []foci.Group       // dead lists the group whose nodes do not restart, if there is one.
+	left   [topGroup + 1]bool // left reports, by group, whether the group has ever left.
+	stages int                // stages counts the stages that have begun.
 	// pauseAt is the value of stages from which an ambush keeps the current stage from ending, or 0.
 	pauseAt   int
 	pauseWork bool           // pauseWork reports that the work of the paused stage does not begin either.
@@ -45,7 +45,7 @@ type regroupState struct {
 type groupChange struct {
 	regroup.Change
 	since foci.Epoch // since is the epoch at which the stage began.
-	done  [maxGroups + 1][ranges]bool
+	done  [topGroup + 1][ranges]bool
 }
 
 // members returns the groups that form the quorums in the newest layout.

@@ -39,7 +39,9 @@ func (n *node) startRegroupTasks() {
 		}
 		fragment := ring.Fragment{TokenRanges: []ring.TokenRange{boundsOf(tokenRange)}}
 		for _, i := range n.Rand.Perm(n.groups) {
-			fragment.Owners = append(fragment.Owners, ring.Member{Group: foci.Group(i + 1), Backend: foci.BackendID(idOf(l.owners[tokenRange][i+1]))})
+			if owner := l.owners[tokenRange][i+1]; owner != noOwner {
+				fragment.Owners = append(fragment.Owners, ring.Member{Group: foci.Group(i + 1), Backend: foci.BackendID(idOf(owner))})
+			}
 		}
 		t := &regroupTask{node: n, start: l, startIncarnation: n.incarnation, tokenRange: tokenRange, group: g}
 		n.tasks[tokenRange], t.machine = t, rangetransfer.New(l.regroup.Transfer(g, []ring.Fragment{fragment}))

@@ -72,6 +72,7 @@ type Counts struct {
 	Feed                 FeedCounts
 	List                 ListCounts
 	Healing              HealingCounts
+	Placement            PlacementCounts
 	Links                simmesh.Counts
 }
 
@@ -83,10 +84,10 @@ func (c *Counts) Add(o *Counts) {
 	}
 }
 
-// numbers returns the integer fields of c, c.Regroup, c.Code, c.Feed, c.List, c.Healing and c.Links, by name.
+// numbers returns the integer fields of c and of its parts, by name.
 func numbers(c *Counts) map[string]reflect.Value {
 	all := map[string]reflect.Value{}
-	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Feed, &c.List, &c.Healing, &c.Links} {
+	for _, part := range []any{c, &c.Regroup, &c.Code, &c.Feed, &c.List, &c.Healing, &c.Placement, &c.Links} {
 		v := reflect.ValueOf(part).Elem()
 		for i := range v.NumField() {
 			if v.Field(i).Kind() == reflect.Int {

@@ -107,6 +107,9 @@ func (s *shell) route(t txn.Target, class foci.Class) (txn.Path, error) {
 	if !t.Backend.IsZero() {
 		to = nodeOf(foci.NodeID(t.Backend))
 	}
+	if to == noOwner {
+		return txn.Path{}, errDown
+	}
 	if s.mesh.Direct && !s.nodes[to].up {
 		return txn.Path{Peer: idOf(to)}, errDown
 	} else if s.mesh.Direct {

@@ -1,0 +1,53 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// TestPlacement checks the invariants and the liveness of automatic placement, and the guarantees of the workloads meanwhile.
+// The flag -seeds gives the total number of seeds.
+func TestPlacement(t *testing.T) {
+	n := cmp.Or(*seeds, (budget()+3)/4)
+	t.Logf("%d seeds: %+v", n, runHealingSeeds(t, Places, *from, n, Mutant(*mutantFlag)))
+}
+
+// TestPlacementHappens checks that the runs contain each situation, among the other operations and faults.
+func TestPlacementHappens(t *testing.T) {
+	needSweep(t)
+	const runs = 200
+	sum := runHealingSeeds(t, Places, 1, runs, Correct)
+	names := []string{
+		"Swapped", "Drops", "Pulled", "CodedWrites", "Rebuilt", "Shrinks", "Expansions", "PowerCuts", "Partitions", "WritesRefused", "RoomWaits",
+		"DisksDestroyed", "DisksRebuilt", "NodesRebuilt", "Retirements", "BlanksRefilled", "TakenBack", "AmidConversions", "Unattended",
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[PlacementCounts]()) {
+		names = append(names, field.Name)
+	}
+	for _, name := range names {
+		if numbers(&sum)[name].Int() == 0 {
+			t.Errorf("no %s in %d runs", name, runs)
+		}
+	}
+	if sum.Acked < sum.Ops/2 {
+		t.Errorf("only %d of %d operations were acknowledged", sum.Acked, sum.Ops)
+	}
+}
+
+// TestPlacementMutantsBreakTheirInvariants checks that each mutant is caught by the check of the invariant that it breaks.
+func TestPlacementMutantsBreakTheirInvariants(t *testing.T) {
+	if !mutant.Available {
+		t.Skip("needs the build tag mutants")
+	}
+	for i, v := range PlacementMutants {
+		want := fmt.Sprintf("placement invariant %d:", i+1)
+		if _, err := Run(caughtBy[v], v); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want an error with %q", v, err, want)
+		}
+	}
+}
