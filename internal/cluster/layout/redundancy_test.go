@@ -113,6 +113,8 @@ func TestDiskOfDepartedGroupMayTakeASlot(t *testing.T) {
 	next.Moves = Moves{{Group: 1, To: to.ID, Began: next.Epoch, Healing: true, TokenRanges: []TokenRange{{From: 0, End: 100, Owner: l.Backends[0].ID}}}}
 	l = must(t)(next.Layout, l.CheckSuccessor(must(t)(next.validated())))
 	refusalWith(t, "two replicas or shards")(nil, l.CheckSuccessor(must(t)(l.EditGroups().CancelRegroup(nil))))
+	l.Automatic = nil
+	refusalWith(t, "two replicas or shards")(nil, l.CheckSuccessor(must(t)(l.EditGroups().CancelRegroup(nil))))
 }
 
 func TestFixedReplicasStayWhenTheDefaultChanges(t *testing.T) {

@@ -122,7 +122,9 @@ func (l *Layout) disjointSets() [][]foci.Group {
 // checkSharedDisks fails if the next layout would put two replicas or shards of an object on one planned disk. It ignores
 // the cases that l already has, so that the planner can repair them.
 func (l *Layout) checkSharedDisks(next *Layout) error {
-	if !next.IsAutomatic() || !slices.ContainsFunc(next.Backends, func(b Backend) bool { return b.IsExtra() }) {
+	// Even after a switch back, healing may have moved a group that had left, and a cancellation would bring that group back.
+	isRedirected := l.Regroup != nil && next.Regroup != nil && !sameGroups(l.Regroup.Target, next.Regroup.Target)
+	if !next.IsAutomatic() && !isRedirected || !slices.ContainsFunc(next.Backends, func(b Backend) bool { return b.IsExtra() }) {
 		return nil
 	}
 	added := next.collisions()
