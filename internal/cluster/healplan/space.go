@@ -106,7 +106,7 @@ func (p *planner) estimate(g foci.Group) float64 {
 		if share > 0 && shared == sets {
 			smallestSuperset = min(smallestSuperset, size)
 		}
-		if share > 0 && shared > 0 {
+		if share > 0 && (shared > 0 || sets == 0) { // During a change of groups, a group may have data but be in no set.
 			largest = max(largest, size)
 		}
 	}

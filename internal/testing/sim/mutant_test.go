@@ -186,8 +186,8 @@ var caughtBy = map[Mutant]uint64{
 
 	PlacementSharesDisk:      Places + Codes + 1,
 	PlacementPrefersSpace:    Places + Swaps + 2,
-	PlacementLowersTolerance: Places + Voids + 7,
-	PlacementFollowsRoom:     Places + Swaps + 2,
+	PlacementLowersTolerance: Places + Codes + 28,
+	PlacementFollowsRoom:     Places + Regroups + 3,
 	PlacementIgnoresWaits:    Places + Regroups + 3,
 	PlacementMovesManualData: Places + Regroups + 3,
 

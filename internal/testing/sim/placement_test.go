@@ -39,6 +39,19 @@ func TestPlacementHappens(t *testing.T) {
 	}
 }
 
+// TestPlacementRegressions replays rare runs.
+func TestPlacementRegressions(t *testing.T) {
+	for name, i := range map[string]uint64{
+		"five replicas lie on four machines in two zones":                                 6213,
+		"a group rejoins after healing has moved it in a cluster that switched back":      8153,
+		"the only disk of a group dies while the group rejoins, and a small disk is free": 10838,
+	} {
+		if _, err := runSeeds(healingSeed(Places, i), 1, Correct); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 // TestPlacementMutantsBreakTheirInvariants checks that each mutant is caught by the check of the invariant that it breaks.
 func TestPlacementMutantsBreakTheirInvariants(t *testing.T) {
 	if !mutant.Available {
