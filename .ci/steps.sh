@@ -152,8 +152,8 @@ in_lab() { FOCI_LAB=$1 go test -parallel 4 -timeout "$2" ./test/lab; }
 # on_mounts LENGTH TIMEOUT [FLAG…] runs programs and faults on mounted file systems, which needs root.
 on_mounts() { FOCI_FS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/fs; }
 
-# soaked LENGTH TIMEOUT fails disks and nodes of a cluster that must heal by itself. LENGTH is "ci" or a duration.
-soaked() { FOCI_SOAK=$1 unskipped go test -v -timeout "$2" ./test/soak; }
+# soaked LENGTH TIMEOUT [FLAG…] fails disks and nodes of a cluster that must heal by itself. LENGTH is "ci" or a duration.
+soaked() { FOCI_SOAK=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/soak; }
 
 # power_cut CUTS TIMEOUT [FLAG…] simulates power cuts on disks with ext4 or XFS. CUTS is the number of cuts for each scenario and file system.
 power_cut() { FOCI_POWER_CUTS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./test/powercut; }

@@ -24,7 +24,7 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// A node with four disks serves 200 uploads and 200 downloads of 16 MiB at once, in a cgroup of 512 MiB.
+// A node with three replicas on four disks serves 200 uploads and 200 downloads of 16 MiB at once, in a cgroup of 512 MiB.
 func TestOverloadInSmallCgroup(t *testing.T) {
 	const clients, size, limit = 200, 16 << 20, 512 << 20
 	node, gateway := serveFourDisks(t, memoryCgroup(t, limit))
@@ -95,7 +95,7 @@ func serveFourDisks(t *testing.T, cgroup string) (*process.Server, string) {
 	dir, port := t.TempDir(), testports.Reserve(t, 2)
 	plan := fmt.Sprintf("cluster = \"foci\"\n[[node]]\nname = \"n\"\naddr = [\"127.0.0.1:%d:2-0\"]\n", port)
 	for range 4 {
-		plan += fmt.Sprintf("[[node.backend]]\ngroup = 1\ndir = %q\n", t.TempDir())
+		plan += fmt.Sprintf("[[node.backend]]\ndir = %q\n", t.TempDir())
 	}
 	create := exec.Command(binary, "init", "--nodes", "-")
 	create.Stdin = strings.NewReader(plan)

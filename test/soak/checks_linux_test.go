@@ -61,8 +61,10 @@ func (v *view) backend(d *disk) *client.BackendReport {
 
 // owns reports whether the layout gives token ranges to a disk.
 func (v *view) owns(d *disk) bool {
-	return slices.ContainsFunc(v.layout.Backends, func(b client.LayoutBackend) bool {
-		return b.Name == d.node.name && b.Group == d.group && b.Share > 0
+	all := v.layout.Backends
+	i := slices.IndexFunc(all, func(b client.LayoutBackend) bool { return b.Dir == d.dir })
+	return i >= 0 && slices.ContainsFunc(all, func(b client.LayoutBackend) bool {
+		return (b.ID == all[i].ID || b.Disk == all[i].ID) && b.Share > 0
 	})
 }
 

@@ -27,17 +27,17 @@ import (
 
 const nodeCount = 6
 
-// node is a foci serve process with two disks and an S3 gateway.
+// node is a foci serve process with its disks and an S3 gateway.
 type node struct {
 	name, config string
+	port         int // port is the mesh port. The gateway has the next port.
 	disks        []*disk
 	server       *process.Server
 	gateway      *minio.Core
 	isDown       bool
 }
 
-// cluster has three pairs of nodes. Each pair holds an odd and an even group, so each group has disks on two nodes. The
-// odd groups are the default groups. Every bucket tolerates the loss of a node, or of one odd and one even group.
+// cluster is a set of nodes, each of which counts as a machine.
 type cluster struct {
 	t       *testing.T
 	dir     string // dir is a tmpfs, so that an fsync does not wait for the machine's disk.
@@ -48,36 +48,67 @@ type cluster struct {
 	running *processes
 }
 
-func startCluster(t *testing.T) *cluster {
+func newCluster(t *testing.T) *cluster {
 	c := &cluster{t: t, dir: t.TempDir(), running: &processes{}}
 	must(t, unix.Mount("tmpfs", c.dir, "tmpfs", 0, "mode=0700"))
 	t.Cleanup(func() { _ = unix.Unmount(c.dir, unix.MNT_DETACH) }) // The disks below it are unmounted too.
 	requireLoopDevices(t, c.dir)
 	c.keepLogsOnFailure()
-	port := testports.Reserve(t, 2*nodeCount)
-	plan := "cluster = \"test\"\ndefault_groups = [1, 3, 5]\n"
+	return c
+}
+
+// startCluster starts three pairs of nodes. Each pair holds an odd and an even group, so each group has disks on two nodes. The
+// odd groups are the default groups. Every bucket tolerates the loss of a node, or of one odd and one even group.
+func startCluster(t *testing.T) *cluster {
+	c := newCluster(t)
 	for i := range nodeCount {
-		n := &node{name: fmt.Sprint("n", i+1)}
-		c.nodes, c.remotes = append(c.nodes, n), append(c.remotes, fmt.Sprintf("127.0.0.1:%d:2", port+i))
+		for k, d := range c.addNode("2G", "2G").disks {
+			d.group = foci.Group(i/2*2 + k + 1)
+		}
+	}
+	c.found("default_groups = [1, 3, 5]\n")
+	return c
+}
+
+// addNode prepares a node with disks of the given sizes.
+func (c *cluster) addNode(sizes ...string) *node {
+	n := &node{name: fmt.Sprint("n", len(c.nodes)+1), port: testports.Reserve(c.t, 2)}
+	c.nodes, c.remotes = append(c.nodes, n), append(c.remotes, fmt.Sprintf("127.0.0.1:%d:2", n.port))
+	for _, size := range sizes {
+		c.addDisk(n, size)
+	}
+	return n
+}
+
+// found creates a cluster of the prepared nodes, and starts them. The settings begin the nodes file.
+func (c *cluster) found(settings string) {
+	plan := "cluster = \"test\"\n" + settings
+	for i, n := range c.nodes {
 		plan += fmt.Sprintf("[[node]]\nname = %q\naddr = [\"%s-0\"]\n", n.name, c.remotes[i])
-		for k := range 2 {
-			d := c.addDisk(n, foci.Group(i/2*2+k+1))
-			plan += fmt.Sprintf("[[node.backend]]\ngroup = %d\ndir = %q\n", d.group, d.dir)
+		for _, d := range n.disks {
+			plan += fmt.Sprintf("[[node.backend]]\ndir = %q\n", d.dir)
+			if d.group != 0 {
+				plan += fmt.Sprintln("group =", d.group)
+			}
 		}
 	}
 	c.run("init", "--nodes", c.write("nodes.toml", plan), "--out", c.path("keys/layout.json"))
 	layout, err := os.ReadFile(c.path("keys/layout.json"))
-	must(t, err)
-	for i, n := range c.nodes {
-		gateway := fmt.Sprint("127.0.0.1:", port+nodeCount+i)
-		n.gateway = c.dialGateway(gateway)
-		settings := c.keySettings() + periodSettings + fmt.Sprintf("[s3]\nlisten = %q\n", gateway)
+	must(c.t, err)
+	for _, n := range c.nodes {
 		c.write(n.name+"/layout.json", string(layout))
-		n.config = c.write(n.name+"/foci.toml", fmt.Sprintf("cluster = \"test\"\nname = %q\nmachine = %[1]q\n", n.name)+settings)
-		c.start(n)
-		t.Cleanup(func() { c.kill(n) })
+		c.install(n, fmt.Sprintf("name = %q\n", n.name))
 	}
-	return c
+}
+
+// install writes a node's foci.toml, which begins with the given settings, and starts the node.
+func (c *cluster) install(n *node, settings string) {
+	gateway := fmt.Sprint("127.0.0.1:", n.port+1)
+	n.gateway = c.dialGateway(gateway)
+	settings += fmt.Sprintf("cluster = \"test\"\nmachine = %q\n", n.name) + c.keySettings() + periodSettings
+	n.config = c.write(n.name+"/foci.toml", settings+fmt.Sprintf("[s3]\nlisten = %q\n", gateway))
+	c.start(n)
+	c.t.Cleanup(func() { c.kill(n) })
 }
 
 var periodSettings = fmt.Sprintf(`[auth]
@@ -98,13 +129,12 @@ func (c *cluster) keySettings() string {
 	return fmt.Sprintf("key = %q\n[encryption]\nmaster_key_file = %q\n", c.path("keys/cluster.key"), c.path("keys/master.key"))
 }
 
-func (c *cluster) addDisk(n *node, g foci.Group) *disk {
-	d := &disk{t: c.t, name: fmt.Sprintf("%s-group%d", n.name, g), node: n, group: g}
+func (c *cluster) addDisk(n *node, size string) {
+	d := &disk{t: c.t, name: fmt.Sprintf("%s-disk%d", n.name, len(n.disks)+1), node: n, size: size}
 	d.dir, d.image = c.path(d.name), c.path(d.name+".img")
 	must(c.t, os.Mkdir(d.dir, 0o700))
 	d.mountBlank()
 	n.disks, c.disks = append(n.disks, d), append(c.disks, d)
-	return d
 }
 
 func (c *cluster) path(name string) string { return filepath.Join(c.dir, name) }

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	diskSize = "2G"
-
 	// shutdownRequest is EXT4_IOC_SHUTDOWN. With noLogFlush, ext4 drops its unsynced changes and fails every later call.
 	shutdownRequest = 0x8004587d
 	noLogFlush      = 2
@@ -23,7 +21,8 @@ type disk struct {
 	t     *testing.T
 	name  string
 	node  *node
-	group foci.Group
+	group foci.Group // group is 0 in an automatic cluster.
+	size  string
 	dir   string // dir is the mount point and the backend's directory.
 	image string
 	// hasRecovered reports that this image has been killed and reconnected.
@@ -50,7 +49,7 @@ func (d *disk) mountBlank() {
 	d.t.Helper()
 	must(d.t, os.RemoveAll(d.image))
 	d.hasRecovered = false
-	d.run("mkfs.ext4", "-q", "-b", "4096", "-N", "8192", "-J", "size=4", d.image, diskSize)
+	d.run("mkfs.ext4", "-q", "-b", "4096", "-N", "8192", "-J", "size=4", d.image, d.size)
 	d.mount()
 }
 

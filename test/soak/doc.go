@@ -16,5 +16,7 @@
 // memory, open files and garbage, and counts the periods. At the end, the test restores the last scheduled backup into a
 // new cluster, and compares that cluster with the models.
 //
-// The test needs Linux, root, loop devices, FUSE and MinIO. CONTRIBUTING.md explains how to run it.
+// TestGrowth runs the same workers and checks while an automatic cluster grows from one machine to four, and loses a machine.
+//
+// The tests need Linux, root, loop devices, FUSE and MinIO. CONTRIBUTING.md explains how to run it.
 package soak

@@ -47,7 +47,7 @@ func (s *soak) ask(line string, answer any) {
 
 // compareAnswers checks both commands during a fault that the cluster has detected.
 func (s *soak) compareAnswers() {
-	if s.compareStatus() == "ok" && len(s.runningNodes()) < nodeCount {
+	if s.compareStatus() == "ok" && len(s.runningNodes()) < len(s.nodes) {
 		s.t.Fatal("the health is ok, although a node is down")
 	}
 	if n := s.stopDeck.deal(s.rng, s.mortalNodes()); !n.isDown {
@@ -76,17 +76,26 @@ func (s *soak) compareStatus() string {
 	return status.Health
 }
 
-// compareCanStop stops and starts a node if foci node can-stop allows that, and otherwise returns the reasons. The other
-// gateways get requests while the node stops, and while it is down.
-func (s *soak) compareCanStop(n *node) error {
+// askCanStop returns the reasons why foci node can-stop refuses the stop of a node.
+func (s *soak) askCanStop(n *node) error {
 	var verdict struct {
 		CanStop bool `json:"can_stop"`
 		Reasons []string
 	}
 	s.ask("node can-stop "+n.name, &verdict)
-	s.stopAnswers[verdict.CanStop]++
 	if !verdict.CanStop {
 		return fmt.Errorf("the node %s cannot be stopped: %q", n.name, verdict.Reasons)
+	}
+	return nil
+}
+
+// compareCanStop stops and starts a node if foci node can-stop allows that, and otherwise returns the reasons. The other
+// gateways get requests while the node stops, and while it is down.
+func (s *soak) compareCanStop(n *node) error {
+	err := s.askCanStop(n)
+	s.stopAnswers[err == nil]++
+	if err != nil {
+		return err
 	}
 	s.logf("  stopping the node %s, as foci node can-stop allows", n.name)
 	s.markDown(n)

@@ -55,7 +55,7 @@ type workload struct {
 	workers sync.WaitGroup
 }
 
-func (s *soak) startWorkload(cl *client.Client, mountPoint string) {
+func (s *soak) startWorkload(cl *client.Client, mountPoint string, more ...*ledger) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	w := &workload{progress: map[string]func() int64{}, cancel: cancel}
 	s.load = w
@@ -65,6 +65,7 @@ func (s *soak) startWorkload(cl *client.Client, mountPoint string) {
 		objectLedger(session, replicatedBucket), objectLedger(session, codedBucket),
 		versionLedger(session, versionedBucket), versionLedger(session, lockedBucket), fileLedger(mountPoint),
 	}
+	w.ledgers = append(w.ledgers, more...)
 	for i, l := range w.ledgers {
 		l.rng, l.items = rand.New(rand.NewPCG(s.seed, uint64(i))), map[int]itemState{}
 		s.startWorker(ctx, l.name, s.pace, l.step)

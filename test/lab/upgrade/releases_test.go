@@ -65,6 +65,7 @@ func scenarios(newest features) []scenario {
 		{"level 3", since(recovery), all, keepsRecoveryData},
 		{"level 4", since(autonomy), all, keepsAutonomyData},
 		{"rolling", since(protection), all, rollsBackAndFinalizes},
+		{"automatic placement", only(autonomy), all, switchesToAutomatic},
 		// Later releases change groups themselves, so their clients see the same layouts as this tree's clients.
 		{"groups", since(protection), only(protection), followsGroupChanges},
 		{"mixed", since(protocol2), all, runsMixed},
