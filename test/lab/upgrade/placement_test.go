@@ -21,6 +21,7 @@ func switchesToAutomatic(t *testing.T, old release, current string) {
 	switchOver := strings.Fields("layout placement automatic --yes --wait")
 	c.refuses(current, unfinalized, switchOver...)
 	c.run(current, nil, "upgrade", "finalize")
+	c.run(current, nil, strings.Fields("bucket set papers --groups 1,2,3 --wait")...) // Its own groups would stay manual.
 	t.Logf("%s", c.run(current, nil, switchOver...))
 	w.progress()
 	w.stop()
