@@ -65,6 +65,7 @@ type HealingGap struct {
 	Node    string         `json:"node"` // Node is the name of the backend's node.
 	Why     string         `json:"why"`
 	// Excess is the fraction of the group's data that must be deleted to make room, or zero if deleting cannot help.
+	// It is always zero for automatically placed disks.
 	Excess float64 `json:"excess,omitempty"`
 }
 
