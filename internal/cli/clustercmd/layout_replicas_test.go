@@ -47,7 +47,7 @@ func TestReplicasAndCodesWithoutGroups(t *testing.T) {
 		{"--replicas default", "3 replicas"},
 	} {
 		c.prints("bucket set docs --yes --wait "+step[0], "bucket docs has "+step[1])
-		if got, _ := clitest.MustRun(t, "get", "docs/large", "-", "-R", c.Addrs[0]); got != content {
+		if got, _ := clitest.MustRun(t, "get", "docs/large", "-R", c.Addrs[0]); got != content {
 			t.Fatalf("the object differs after %s", step[0])
 		}
 	}
@@ -80,7 +80,7 @@ func TestRedundancyIsDeclaredAndRestored(t *testing.T) {
 	if !strings.Contains(text, "replicas: 2") || !strings.Contains(text, "erasure: 4+2") || strings.Contains(text, "groups") {
 		t.Errorf("the restored cluster exports:\n%s", text)
 	}
-	manual := newFaultyCluster(t)
+	manual := &faultyCluster{t: t, Cluster: clitest.StartNodes(t, 1, nil)}
 	manual.refuses("bucket create few --replicas 2", "needs automatic placement")
 	if _, warnings := clitest.MustRun(t, "restore", backup, "-R", manual.Addrs[0]); !strings.Contains(warnings, "without its 2 replicas") {
 		t.Errorf("the restore into a manual cluster warns: %s", warnings)
