@@ -113,10 +113,7 @@ func printFileSystem(a *command.App, s *fsadmin.Status) error {
 		a.Message("the quota is exhausted, and snapshots count towards it: remove some with foci fs snapshot rm, or raise the quota with foci bucket set %s --quota-bytes SIZE", s.Name)
 	}
 	size := func(n int64) string { return fmt.Sprintf("%d (%v)", n, settings.Size(n)) }
-	rows := [][]string{{"file system", s.Name}, {"groups", layout.GroupList(s.Groups)}, {"state", fileSystemState(s)}}
-	if s.Redundancy != "" {
-		rows[1] = []string{"redundancy", s.Redundancy}
-	}
+	rows := [][]string{{"file system", s.Name}, placementRow(&s.Summary), {"state", fileSystemState(s)}}
 	if s.Mirrored {
 		a.Message("a mirror writes to this file system: mount it with --read-only, or end the mirror with foci fs promote %s", s.Name)
 	}
@@ -189,4 +186,11 @@ func trashText(t *fsadmin.Trash) string {
 		return "empty"
 	}
 	return fmt.Sprintf("%s, %s, %s; due by %s", command.Plural(int(t.Files), "file"), command.Plural(int(t.Blocks), "block"), command.Plural(int(t.Pages), "page"), command.FormatTime(t.Due))
+}
+
+func placementRow(s *fsadmin.Summary) []string {
+	if s.Redundancy != "" {
+		return []string{"redundancy", s.Redundancy}
+	}
+	return []string{"groups", layout.GroupList(s.Groups)}
 }
