@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -236,5 +237,28 @@ func (h *fakeHost) Report(ctx context.Context, to foci.NodeID, q *wire.Generatio
 func (h *fakeHost) Lost(id foci.BackendID) {
 	if h.lost != nil {
 		h.lost(id)
+	}
+}
+
+func TestUnusedDiskNeedsNoResponses(t *testing.T) {
+	cfg, id := node(t, vfs.NewCrashable())
+	host := hostOf(cfg)
+	owning := host.layout
+	l := *owning.Layout
+	l.Backends = append(slices.Clone(l.Backends), l.Backends[0])
+	l.Backends[2].ID = foci.BackendID{1}
+	l.Backends[0].Disk, l.Backends[0].Group, l.Backends[0].Points = id, layout.SpareGroup, nil
+	var err error
+	if host.layout, err = layout.NewSnapshot(&l); err != nil {
+		t.Fatal(err)
+	}
+	r := New(cfg)
+	if err := r.Refusal(id); err != nil {
+		t.Errorf("the unused disk is refused: %v", err)
+	}
+	r.applyVerdict(t.Context(), id, (*r.local.Load())[id])
+	host.layout = owning
+	if r.Validate(id) != diskgen.Undecided || New(cfg).Validate(id) != diskgen.Undecided {
+		t.Error("the empty directory counts for its token ranges, although no node has responded")
 	}
 }
