@@ -27,7 +27,7 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	bs.newest = s
 	local := append(s.BackendsOf(bs.self), vacantOf(s, bs.self)...)
 	for _, lb := range local {
-		bs.stateOf(lb.ID).shared.SetLimit(lb.Limit)
+		bs.stateOf(lb.ID).setLimit(lb.Limit)
 	}
 	unserved := maps.Collect(maps.All(bs.refusals()))
 	maps.DeleteFunc(unserved, func(id foci.BackendID, r refusedBackend) bool {
@@ -184,7 +184,7 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 		FS: disk.FS(), Dir: dir, Cluster: bs.cfg.Cluster, ID: lb.ID, Now: bs.cfg.Now, Logger: event.Of(bs.log, event.Disk),
 		ScrubEvery: bs.cfg.ScrubEvery, ScrubRate: bs.rates.scrub.Load(),
 		HistoryVersions: bs.cfg.HistoryVersions, HistoryAge: bs.cfg.HistoryAge,
-		Buckets: bucketsOf(&bs.layout, s), Keys: backendKeys{bs.env}, Devices: &bs.devices, Disk: o.whole.shared,
+		Buckets: bucketsOf(&bs.layout, s), Keys: backendKeys{bs.env}, Devices: &bs.devices, Disk: o.whole.sharedOn(disk.Mount().ID),
 		NoCompaction: bs.cfg.NoCompaction, CompactGarbage: bs.cfg.CompactGarbage, CompactRate: bs.rates.compact.Load(),
 		SegmentBytes: bs.cfg.SegmentBytes, MaxQueueBytes: backendQueueBytes, CacheBytes: memory.Size(4<<20, 16<<20),
 		Changed: bs.awaiting.Changed, Damaged: bs.damaged, HoldHeads: bs.collectsPromptly, Allows: bs.allows,

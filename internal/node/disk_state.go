@@ -21,13 +21,15 @@ type diskState struct {
 	turn  chan struct{} // turn has capacity 1. It is full during a check of the disk, and during a refill command.
 	began time.Time     // began is the origin of the history's clock.
 
-	shared *store.Disk // shared holds the resources that the backend shares with its extra backends.
 	swept  sweepMark   // swept is guarded by turn.
 	isKept atomic.Bool // isKept reports that the node has logged why it keeps the files of a former extra backend.
 
 	mu       sync.Mutex // mu guards the fields below, and is held alone.
 	history  diskhealth.History
 	ioErrors uint64
+	shared   *store.Disk // shared holds the resources that the backend shares with its extra backends.
+	mountID  string      // mountID identifies the mount to which shared belongs.
+	limit    int64
 }
 
 func (bs *backendSet) stateOf(id foci.BackendID) *diskState {
@@ -36,6 +38,25 @@ func (bs *backendSet) stateOf(id foci.BackendID) *diskState {
 		s, _ = bs.states.LoadOrStore(id, &diskState{turn: make(chan struct{}, 1), began: time.Now(), shared: store.NewDisk()})
 	}
 	return s.(*diskState)
+}
+
+// sharedOn returns the resources of the disk on a mount, or on the latest mount if mountID is empty. A replacement gets its
+// own resources, because a call on a hung disk can hold the former ones forever.
+func (s *diskState) sharedOn(mountID string) *store.Disk {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if mountID != "" && mountID != s.mountID {
+		s.shared, s.mountID = store.NewDisk(), mountID
+		s.shared.SetLimit(s.limit)
+	}
+	return s.shared
+}
+
+func (s *diskState) setLimit(bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.limit = bytes
+	s.shared.SetLimit(bytes)
 }
 
 // use calls f with the history and the present time.
@@ -77,7 +98,7 @@ func (bs *backendSet) describeDisk(b *report.BackendReport, r *refusedBackend) {
 		b.Disk = diskStates[r.life.State]
 	}
 	if offer := r.life.OfferToHealing(); !offer.IsZero() {
-		b.NextBirth, b.Free = offer, s.shared.Clip(r.free)
+		b.NextBirth, b.Free = offer, s.sharedOn("").Clip(r.free)
 	}
 	if r.life.State == disklife.Empty || r.life.State == disklife.Blank { // The faults belong to the former disk.
 		return

@@ -130,7 +130,7 @@ func (bs *backendSet) deleteExtras(
 		default:
 			failure := datadir.DeleteExtra(fsys, dir)
 			err, present[id] = cmp.Or(err, failure), failure != nil
-			bs.stateOf(disk).shared.Remeasure()
+			bs.stateOf(disk).sharedOn("").Remeasure()
 		}
 	}
 	return cmp.Or(err, bs.forgetExtras(l, mainDir, present))
