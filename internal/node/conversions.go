@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/node/bucketsetup"
 	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
@@ -46,7 +47,29 @@ func (ls *layoutService) createBucket(ctx context.Context, l *layout.Snapshot, b
 	if err != nil {
 		return nil, err
 	}
+	if err := ls.checkSweepers(ctx, next, b.Name); err != nil {
+		return nil, err
+	}
 	return next, cmp.Or(l.CheckRoom(next, b.Name), groupcheck.AdmitCode(layout.RegroupSubject(b.Name), b.Erasure, b.AcceptLower))
+}
+
+// checkSweepers refuses a creation in an automatic cluster that would wait for a node that is down.
+func (ls *layoutService) checkSweepers(ctx context.Context, next *layout.Layout, bucket string) error {
+	var nodes []foci.NodeID
+	for _, b := range bucketsetup.Sweepers(next, bucket) {
+		if next.IsPlanned(b) && !slices.Contains(nodes, b.Node) {
+			nodes = append(nodes, b.Node)
+		}
+	}
+	silent := ls.silentNodes(ctx, nodes)
+	if len(silent) == 0 {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.NoQuorum, Where: "bucket " + bucket,
+		Msg: "node " + ls.layout.Load().NodeName(silent[0]) + " is down, and must confirm that it has no objects of an earlier bucket with this name",
+		Fix: "start the node, wait until healing has rebuilt its data, or create the bucket with the default replicas and change it later",
+	}
 }
 
 // setDefaultErasure serves a request to change the erasure code of new buckets.

@@ -189,20 +189,27 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 	return false, enough.Reached(func(b foci.BackendID) ring.Coverage { return empty[b] })
 }
 
+// Sweepers returns the backends that must confirm their sweep before a bucket's pending creation can finish.
+func Sweepers(l *layout.Layout, name string) (all []*layout.Backend) {
+	c := l.Buckets[name].Creating
+	if c == nil || l.Regrouped == 0 {
+		return nil
+	}
+	for i := range l.Backends {
+		if b := &l.Backends[i]; slices.Contains(c.Groups, b.Group) && !l.Retains(b.Group, name) {
+			all = append(all, b)
+		}
+	}
+	return all
+}
+
 // haveSwept reports whether the groups that a bucket gains have swept since the last change of groups. Such a
 // group may have left an earlier bucket of the same name. After the creation, its sweep would keep that bucket's
 // objects, although their tombstones are gone. [ForgetFormer] handles only a few objects, and not in every case.
 func (s *Settler) haveSwept(ctx context.Context, l *layout.Snapshot, name string) bool {
-	if l.Regrouped == 0 {
-		return true
-	}
 	eg, ctx := errgroup.WithContext(ctx)
 	eg.SetLimit(maxConcurrent)
-	for i := range l.Backends {
-		b := &l.Backends[i]
-		if !slices.Contains(l.Buckets[name].Creating.Groups, b.Group) || l.Retains(b.Group, name) {
-			continue
-		}
+	for _, b := range Sweepers(l.Layout, name) {
 		eg.Go(func() error { // A backend refuses even a comparison of no token ranges until it has swept.
 			q := wire.Objects{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Cells: []uint32{0}, History: true}
 			_, err := s.cfg.Host.Call(ctx, &q, requestTimeout)

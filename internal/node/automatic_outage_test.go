@@ -1,0 +1,99 @@
+package node_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
+	"github.com/foci-store/foci/internal/testing/testwait"
+)
+
+// regroupedCluster is an automatic cluster that has had a change of groups, as it would after growing from one machine.
+type regroupedCluster struct {
+	*testcluster.Cluster
+	t      *testing.T
+	client *client.Client
+}
+
+func startRegrouped(t *testing.T, disks [][]int64) *regroupedCluster {
+	c := &regroupedCluster{t: t}
+	var err error
+	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Disks: disks, Change: func(i int, cfg *node.Config) {
+		cfg.KeepersNow = true
+		if i == 0 {
+			cfg.Layout.Regrouped = 1
+		}
+	}})
+	c.check(err)
+	t.Cleanup(func() { c.check(c.Close()) })
+	c.client, err = client.Dial(t.Context(), client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()})
+	c.check(err)
+	t.Cleanup(func() { _ = c.client.Close() })
+	c.put("docs")
+	return c
+}
+
+func (c *regroupedCluster) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func (c *regroupedCluster) put(bucket string) {
+	c.t.Helper()
+	s := c.client.Session(client.SessionOptions{Ack: foci.All})
+	_, err := s.Put(c.t.Context(), foci.Name{Bucket: bucket, Key: "key"}, strings.NewReader("x"), 1, client.PutOptions{})
+	c.check(err)
+}
+
+func (c *regroupedCluster) createCoded(bucket string) error {
+	return c.client.CreateBucket(c.t.Context(), bucket, client.BucketOptions{Erasure: "2+2", AcceptLowerRedundancy: true})
+}
+
+func TestDeadMachineIsRebuiltOnDisksAddedLater(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	const limit = 256 << 20
+	c, ctx := startRegrouped(t, [][]int64{{limit}, {limit}, {limit}, {}, {}}), t.Context()
+	_, err := c.client.Admin().SetHealing(ctx, client.HealingChange{NodeDelay: new(5 * time.Second), DiskDelay: new(5 * time.Second)})
+	c.check(err)
+	c.check(c.Stop(2))
+	nodes := c.Layout.Nodes
+	_, err = c.client.ChangeLayout(ctx, &client.LayoutChange{AddBackends: []client.NewBackend{{Node: nodes[3].ID, Limit: limit}, {Node: nodes[4].ID, Limit: limit}}})
+	c.check(err)
+	testwait.Until(t, 2*time.Minute, "the rebuild", func() error {
+		h, err := c.client.Admin().Healing(ctx)
+		if err != nil || !c.Nodes[0].Layout().IsVacated(nodes[2].ID) || h.Placement == nil || !h.Placement.Final {
+			return fmt.Errorf("healing reports %+v: %w", h, err)
+		}
+		return nil
+	})
+	c.check(c.createCoded("coded"))
+	c.put("coded")
+}
+
+func TestCreationNamesTheNodeThatIsDown(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 4))
+	c.check(c.createCoded("first"))
+	l := c.Nodes[0].Layout()
+	owner := l.Backends[slices.IndexFunc(l.Backends, func(b layout.Backend) bool { return b.Group == 4 })].Node
+	c.check(c.Stop(slices.IndexFunc(l.Nodes, func(n layout.Node) bool { return n.ID == owner })))
+	testwait.True(t, time.Minute, "the other nodes notice", func() bool {
+		return !slices.ContainsFunc(c.Nodes, func(n *node.Node) bool { return n != nil && n.Peer().Paths().IsUp(owner) })
+	})
+	c.check(c.client.CreateBucket(t.Context(), "replicated", client.BucketOptions{}))
+	if err := c.createCoded("second"); err == nil || !strings.Contains(err.Error(), l.NodeName(owner)+" is down") || c.client.HasBucket("second") {
+		t.Errorf("the creation returns %v", err)
+	}
+}
