@@ -28,7 +28,8 @@ const (
 // fileSystemCard describes one file system. If Err is set, only Name and Groups are known.
 type fileSystemCard struct {
 	fsadmin.Summary
-	Err error
+	Err     error
+	Planned bool // Planned reports that the cluster chooses the disks.
 }
 
 // GroupList formats the file system's groups.
@@ -105,7 +106,7 @@ func (h *fileSystemHandlers) pollFileSystems(ctx context.Context) ([]*fileSystem
 	var eg errgroup.Group
 	eg.SetLimit(fileSystemsAtOnce)
 	for _, name := range slices.Sorted(maps.Keys(granted)) {
-		c := new(fileSystemCard)
+		c := &fileSystemCard{Planned: !peer.Of(h.client).Layout().IsPinned(name)}
 		cards = append(cards, c)
 		eg.Go(func() error {
 			reader := granted[name].Client()

@@ -54,7 +54,7 @@ func (o *opening) explain() error {
 		why.Fix = "wait until healing takes the disk back, or run " + refill
 	default:
 		why.Msg = heldAnd(id, v) + " (it is not refilled automatically, because " + doubtOf(v, f) + ")"
-		why.Fix = "if the backend's disk is lost, " + refill + " fills the directory from the other groups; otherwise mount that disk" + reopens
+		why.Fix = "if the backend's disk is lost, " + refill + " fills the directory from the other replicas; otherwise mount that disk" + reopens
 	}
 	return why
 }

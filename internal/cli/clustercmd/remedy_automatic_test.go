@@ -185,6 +185,7 @@ func TestStuckPlacementAsAdvised(t *testing.T) {
 }
 
 func TestStatusOfMachines(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := onMachines(t, "abcd")
 	c.awaitScreen("all data is available", "4 of 4 disks in service", "% of 192MiB; d", "of 768MiB used", "fill evenly", "add next a disk on any machine")

@@ -16,11 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
-func doctorCommand(a *command.App) *cobra.Command {
-	c := a.QueryCommand(&cobra.Command{
-		Use:   "doctor",
-		Short: "Diagnose problems with nodes and networks, and suggest fixes",
-		Long: `Check the health of every node and the network paths between nodes. This client and every node try
+const doctorHelp = `Check the health of every node and the network paths between nodes. This client and every node try
 all node addresses in the route tables that they use. Each finding comes with a suggested fix, and
 has one of these kinds:
 
@@ -72,7 +68,13 @@ exit status. To turn a deliberate risk into a note, run foci doctor accept.
   # Check the cluster
   foci doctor
   # Print one JSON object per finding
-  foci doctor --json`,
+  foci doctor --json`
+
+func doctorCommand(a *command.App) *cobra.Command {
+	c := a.QueryCommand(&cobra.Command{
+		Use:   "doctor",
+		Short: "Diagnose problems with nodes and networks, and suggest fixes",
+		Long:  doctorHelp,
 	}, func(ctx context.Context, cl *client.Client) error { return runDoctor(ctx, a, cl) })
 	c.AddCommand(acceptCommand(a), revokeCommand(a))
 	return c

@@ -254,13 +254,13 @@ func (r *Detector) Refusal(id foci.BackendID) error {
 		e.Fix = "start the other nodes"
 	case o.isIncomplete:
 		e.Kind, e.Msg = foci.NotReady, "a part of the backend's log is unreadable, so some records may be missing"
-		e.Fix = "wait until the other groups have refilled the backend; if a bucket has no other group, run foci backend refill --accept-loss, which keeps the readable records"
+		e.Fix = "wait until the other replicas have refilled the backend; if a bucket has no other replica, run foci backend refill --accept-loss, which keeps the readable records"
 	case v == diskgen.RolledBack:
 		e.Kind, e.Msg = foci.NotReady, "the backend's directory was restored from an older copy: other nodes know of later records"
-		e.Fix = "restore the latest content if it still exists; otherwise the backend is refilled from the other groups"
+		e.Fix = "restore the latest content if it still exists; otherwise the backend is refilled from the other replicas"
 	default:
 		e.Kind, e.Msg = foci.NotReady, "the backend's directory was emptied or replaced, so its earlier data is missing"
-		e.Fix = "restore the original directory if it still exists; otherwise the backend is refilled from the other groups"
+		e.Fix = "restore the original directory if it still exists; otherwise the backend is refilled from the other replicas"
 	}
 	return e
 }

@@ -85,7 +85,7 @@ func TestBackendsOfADiskCountOnce(t *testing.T) {
 	for i := range slices.Backward(n.Backends) { // The main backend fails last.
 		n.Backends[i].NotReady, n.Backends[i].Disk = "I/O error", client.DiskFailed
 		o.wantText(t, "redundancy is reduced|3 of 4 disks in service")
-		if found := o.Diagnose().Findings; len(found) != 1 || !strings.HasSuffix(found[0].Remedy, "--dir DIR --wait, then run foci backend remove "+n.Backends[0].ID.Short()) {
+		if found := o.Diagnose().Findings; len(found) != 1 || !strings.HasSuffix(found[0].Remedy, "--dir DIR, then run foci backend remove "+n.Backends[0].ID.Short()) {
 			t.Errorf("got the findings %+v", found)
 		}
 	}

@@ -176,15 +176,10 @@ func (o *Observation) capacity() Capacity {
 		bytes[b.Group] += b.ObjectBytes
 		c.Objects, c.ContentBytes = max(c.Objects, objects[b.Group]), max(c.ContentBytes, bytes[b.Group])
 	}
-	counted := map[topology.Volume]bool{}
-	for _, b := range o.Snapshot.Backends {
-		d := o.Figures.Survey[b.ID].Disk
-		volume := topology.Volume{Device: d.ID}
-		if o.Snapshot.Backend(b.DiskID()).Limit > 0 {
-			volume.Disk = b.Disk
-		}
-		if d.Total > 0 && !counted[volume] {
-			counted[volume] = true
+	counted := map[uint64]bool{}
+	for _, b := range o.Figures.Survey {
+		if d := b.Disk; d.Total > 0 && !counted[b.Pool()] {
+			counted[b.Pool()] = true
 			c.DiskBytes, c.DiskFree = c.DiskBytes+d.Total, c.DiskFree+min(d.Free, d.Total)
 			c.Fullest = max(c.Fullest, 1-float64(d.Free)/float64(d.Total))
 		}

@@ -102,7 +102,11 @@ func (e *examination) disks(n *client.NodeStatus) {
 	for i := range n.Node.Backends {
 		b := &n.Node.Backends[i]
 		thing := n.Name + " " + b.Dir
-		switch free, used := float64(b.Free), float64(b.LogBytes); {
+		free, used := float64(b.Free), float64(b.LogBytes)
+		if b.Growth.Limited { // The reserve can be a large part of a limit.
+			free = float64(max(1, b.Growth.Free))
+		}
+		switch {
 		case b.Hung: // reported by hungDisks
 		case b.Opening != "":
 			e.add(Disk, thing, "the backend is not served yet: "+b.NotReady, "wait until the backend joins by itself, and keep the other nodes running")
@@ -115,7 +119,7 @@ func (e *examination) disks(n *client.NodeStatus) {
 		case b.ReadOnly != "":
 			e.add(Disk, thing, "the backend rejects writes: "+b.ReadOnly, "if the disk is full, "+freeSpace+addSpace(b)+"; if the disk is too small or has failed, "+replaceDisk(n, b))
 		case free > 0 && free/(free+used) < minFreeFraction:
-			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", b.Free>>20), freeSpace+addSpace(b)+"; if the disk is too small, "+replaceDisk(n, b))
+			e.add(Disk, thing, fmt.Sprintf("only %d MiB are free", uint64(free)>>20), freeSpace+addSpace(b)+"; if the disk is too small, "+replaceDisk(n, b))
 			// Each halving of the free space is a further risk.
 			e.mayAccept(gradedRisks("nearly full "+b.ID.String(), int(math.Log2(minFreeFraction*(free+used)/free)))...)
 		}
@@ -159,7 +163,11 @@ func addSpace(b *client.BackendReport) (remedy string) {
 
 // replaceDisk returns the remedy that moves a backend's data to another disk of the same node.
 func replaceDisk(n *client.NodeStatus, b *client.BackendReport) string {
-	return fmt.Sprintf("add another disk with foci backend add %s %s, then run foci backend remove %s", n.Name, addFlags(b.Group), b.ID.Short())
+	flags := addFlags(b.Group)
+	if b.Group == 0 { // Automatic placement pauses until a failed disk is removed or rebuilt, so the command must not wait.
+		flags = "--dir DIR"
+	}
+	return fmt.Sprintf("add another disk with foci backend add %s %s, then run foci backend remove %s", n.Name, flags, b.ID.Short())
 }
 
 func (e *examination) files(n *client.NodeStatus) {

@@ -28,7 +28,7 @@ func Rebuilds(s *client.HealingStatus) (found []Finding) {
 		case g.Group == 0 && lacksDisk:
 			found = append(found, Finding{Kind: NoRebuild, Thing: "cluster", Why: whyNoSpare, Remedy: "preferably on another machine, " + addRoom("NODE", addFlags(0)), Note: true})
 		case g.Group == 0 && reason == healing.NoSources:
-			found = append(found, Finding{Kind: NoRebuild, Thing: "cluster", Why: whyNoCopy, Remedy: "give each bucket several replicas: see foci bucket ls", Note: true})
+			found = append(found, Finding{Kind: NoRebuild, Thing: "cluster", Why: whyNoCopy, Remedy: "give each bucket several replicas, and each disk its own file system: see foci bucket ls", Note: true})
 		case lacksDisk:
 			noSpare = append(noSpare, g.Group)
 		case reason == healing.NoSources:
