@@ -110,6 +110,26 @@ func (all census) worst() (worst survival) {
 	return worst
 }
 
+// isFrozen reports whether a set contains a smaller set, and every move of its slots to another machine lowers a
+// tolerance. Each machine must then keep its part of the smaller set.
+func isFrozen(c *Cluster) bool {
+	worst := takeCensus(c).worst()
+	return slices.ContainsFunc(c.Sets[1:], func(set Set) bool {
+		for _, r := range c.Ranges {
+			for _, g := range set.Groups {
+				for d, disk := range c.Disks {
+					isUsed := slices.ContainsFunc(set.Groups, func(h int) bool { return r.Owners[h] == d })
+					if !isUsed && !disk.IsLeaving && disk.Machine != c.Disks[r.Owners[g]].Machine &&
+						tryFailures(c, with(r.Owners, g, d)).min(worst) == worst {
+						return false
+					}
+				}
+			}
+		}
+		return set.Groups[0] == 0
+	})
+}
+
 // cut returns the index of the range that starts at a token, and splits a range if there is none.
 func cut(c *Cluster, at uint64) int {
 	i, found := slices.BinarySearchFunc(c.Ranges, at, func(r Range, at uint64) int { return cmp.Compare(r.From, at) })

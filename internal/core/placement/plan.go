@@ -90,6 +90,7 @@ func (c *Cluster) next() (*round, error) {
 		err = cmp.Or(err, p.spread(l))
 	}
 	for _, l := range p.layers {
+		p.takePrecautions(l)
 		p.polish(l, tooFull)
 	}
 	for _, l := range p.layers {

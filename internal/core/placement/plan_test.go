@@ -2,6 +2,7 @@ package placement
 
 import (
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"testing"
@@ -196,11 +197,7 @@ func TestFullClusterTakesDisk(t *testing.T) {
 func TestFillKeepsOtherSlots(t *testing.T) {
 	w := equal(t, 7, 1, code(1, 3))
 	before := loads(w.Cluster, []int{0})
-	w.Groups, w.Sets = make([]Group, 6), append(w.Sets, code(4, 6))
-	for i := range w.Ranges {
-		w.Ranges[i].Owners = append(w.Ranges[i].Owners, NoDisk, NoDisk, NoDisk)
-	}
-	w.fill()
+	w.addCode()
 	w.require(distance([][]float64{before}, [][]float64{loads(w.Cluster, []int{0})}) < 1e-9, "old slots have moved")
 	w.requireTolerance(1, machines, 2, 2)
 	w.requireSpace(1, 7*4.0/6)
@@ -255,4 +252,99 @@ func TestRebuildBesideShards(t *testing.T) {
 		w.requireTolerance(0, machines, 1, 2)
 		w.requireTolerance(1, machines, 1, 1)
 	}
+}
+
+// The machines join one by one or together, and the code exists from the start or comes last.
+func TestRebuildAfterGrowth(t *testing.T) {
+	for i, hardware := range [][][]float64{
+		{{1, 1, 1, 1, 1, 1}, {2, 2}, {2, 3}, {1, 1, 1.5}},
+		{{1, 1}, {1, 1}, {1, 1}, {1, 1}},
+		{{1, 1, 1, 1, 1, 1}, {2, 2}, {2, 2}, {2, 2}},
+		{{1, 1, 1, 1, 1, 1}, {2, 2}, {9, 1}, {9, 1}},
+	} {
+		for _, history := range []int{0b0000, 0b0001, 0b0111, 0b1111} {
+			// Bit m lets the moves finish after machine m joins. Bit 3 delays the code.
+			t.Run(fmt.Sprint(i, "/", history), func(t *testing.T) {
+				w := newWorld(t, 0, code(1, 3))
+				for m, sizes := range hardware {
+					w.add(m, sizes...)
+					if len(w.Sets) == 1 && len(w.Disks) >= 6 && (history < 8 || m == 3) {
+						w.addCode()
+					}
+					if len(w.Disks) >= 3 && (history>>m&1 == 1 || m == 3) {
+						w.fill()
+						w.mustSettle(nil)
+					}
+				}
+				w.requireRebuilds()
+			})
+		}
+	}
+}
+
+// A cluster that was placed by hand can have two further shards on a machine without a replica.
+func TestBlockingShardMovesInAdvance(t *testing.T) {
+	w := equal(t, 4, 2, code(1, 3), code(4, 6))
+	w.Ranges = nil
+	for i := range 8 {
+		r := Range{From: uint64(i) << 61}
+		for _, d := range []int{0, 2, 4, 5, 6, 7} {
+			r.Owners = append(r.Owners, (d+i/2*2)%8^i%2)
+		}
+		w.Ranges = append(w.Ranges, r)
+	}
+	w.mustSettle(nil)
+	w.requireSpace(0, 8.0/3)
+	w.requireSpace(1, 8*4.0/6)
+	w.requireRebuilds()
+}
+
+// requireRebuilds checks that three replicas and 4+2 regain their tolerance after the loss of any of four machines.
+func (w *world) requireRebuilds() {
+	w.requireStable()
+	start := w.Cluster
+	for d, disk := range start.Disks {
+		w.Cluster, w.name = clone(start), fmt.Sprint("without the machine of disk ", d)
+		w.destroy(disk.Machine)
+		if d%2 == 1 {
+			// The healer can give up on one disk first, and then describes the other dead disks as fixed.
+			all := slices.Clone(w.Disks)
+			for i := range w.Disks {
+				w.Disks[i].IsFixed, w.Disks[i].IsLeaving = all[i].IsDown && i != d, i == d
+			}
+			w.mustEvacuate(nil)
+			w.Disks = all
+		}
+		w.mustEvacuate(nil)
+		w.mustSettle(nil)
+		w.requireTolerance(0, machines, 1, 2)
+		w.requireTolerance(1, machines, 1, 1)
+	}
+}
+
+// addCode adds 4+2 to three replicas.
+func (w *world) addCode() {
+	w.Groups, w.Sets = make([]Group, 6), append(w.Sets, code(4, 6))
+	for i := range w.Ranges {
+		w.Ranges[i].Owners = append(w.Ranges[i].Owners, NoDisk, NoDisk, NoDisk)
+	}
+	w.fill()
+}
+
+// The first machine needs more than one further shard of a range to use its space, so it cannot take every replica.
+func TestNewMachineRepairsBlockedRebuild(t *testing.T) {
+	w := newWorld(t, 0, code(1, 3), code(4, 6))
+	w.add(0, 8, 8)
+	for m := 1; m < 4; m++ {
+		w.add(m, 20, 4)
+	}
+	w.fill()
+	w.destroy(3)
+	w.mustEvacuate(nil)
+	w.mustSettle(nil)
+	w.requireTolerance(0, machines, 0, 1)
+	w.require(isFrozen(w.Cluster), "a slot can move to another machine")
+	w.add(4, 8)
+	w.mustSettle(nil)
+	w.requireTolerance(0, machines, 1, 2)
 }

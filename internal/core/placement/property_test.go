@@ -156,10 +156,10 @@ func distance(before, after [][]float64) (sum float64) {
 }
 
 // figures holds the measurements of TestHistories. Space and movement are relative to their bounds.
-type figures struct{ space, crowdedSpace, movement, rounds, backends series }
+type figures struct{ space, crowdedSpace, frozenSpace, movement, rounds, backends series }
 
 // checkFinal compares a final placement with the best tolerance and space.
-func (w *world) checkFinal(f *figures) {
+func (w *world) checkFinal(f *figures, wasFrozen bool) {
 	w.requireStable()
 	worst, staying := takeCensus(w.Cluster).worst(), make(map[int]bool)
 	for _, d := range w.Disks {
@@ -172,8 +172,13 @@ func (w *world) checkFinal(f *figures) {
 		w.require(worst[i][machines] == best, "set %d tolerates %v machines, want %v", i, worst[i][machines], best)
 		space := w.Space(i).Usable / usable
 		w.require(space < 1.001, "set %d has %.3f of the upper bound", i, space)
+		if wasFrozen && isFrozen(w.Cluster) {
+			f.frozenSpace = append(f.frozenSpace, space)
+			continue
+		}
 		if len(w.Sets) > 1 && len(staying) <= 8 {
-			// The bound ignores that the sets compete for the same few places, and that an exchange must be safe.
+			// The bound ignores that the sets compete for the same few places.
+			w.require(space >= 0.75 || len(w.Sets) > 2 && space >= 0.4, "set %d has %.3f of the best space", i, space)
 			f.crowdedSpace = append(f.crowdedSpace, space)
 			continue
 		}
@@ -186,7 +191,7 @@ func (w *world) checkFinal(f *figures) {
 
 // checkChange changes the hardware, and compares the moves with the least movement.
 func (w *world) checkChange(f *figures) {
-	before, actual := w.idealLoads(), w.actualLoads()
+	before, actual, wasFrozen := w.idealLoads(), w.actualLoads(), isFrozen(w.Cluster)
 	w.moved, w.rounds = 0, 0
 	w.change(true)
 	err := w.settle()
@@ -194,11 +199,12 @@ func (w *world) checkChange(f *figures) {
 	after := w.idealLoads()
 	least := distance(before, after)
 	f.movement, f.rounds = append(f.movement, w.moved/least), append(f.rounds, float64(w.rounds))
-	if len(w.Sets) > 1 {
-		// The change may permit exchanges that were unsafe before.
+	if wasFrozen && !isFrozen(w.Cluster) {
+		// The ideal loads were out of reach before the change. See TestFrozenCluster.
 		least = max(least, distance(actual, after))
 	}
 	w.require(w.moved <= 2*least, "moved %.3f rings, but %.3f are enough", w.moved, least)
+	w.checkFinal(f, wasFrozen)
 }
 
 // TestHistories adds and removes random hardware. With -v, it prints the figures of the planner's documentation.
@@ -216,20 +222,73 @@ func TestHistories(t *testing.T) {
 				}
 				w.fill()
 				w.settleUnchecked()
-				w.checkFinal(&f)
+				w.checkFinal(&f, false)
 				for step := range 6 {
 					w.name = fmt.Sprintf("seed %d, step %d", seed, step)
 					w.checkChange(&f)
-					w.checkFinal(&f)
 				}
 			}
 			t.Logf("space %v, movement %v, rounds %v, backends %v", f.space, f.movement, f.rounds, f.backends)
 			if f.crowdedSpace != nil {
 				t.Logf("space on up to eight machines %v", f.crowdedSpace)
 			}
-			if f.movement.mean() > 1.3 || f.crowdedSpace != nil && f.crowdedSpace.mean() < 0.9 {
+			if f.frozenSpace != nil {
+				t.Logf("space while frozen %v", f.frozenSpace)
+			}
+			if f.movement.mean() > 1.3 || f.crowdedSpace != nil && f.crowdedSpace.mean() < 0.95 {
 				t.Error("the average movement or space is too far from its bound")
 			}
 		})
+	}
+}
+
+// TestFrozenCluster shows that no planner can meet the bounds that TestHistories waives for frozen clusters.
+func TestFrozenCluster(t *testing.T) {
+	w := equal(t, 6, 1, code(1, 3), code(4, 6))
+	for m := range 3 {
+		w.add(m, 9)
+	}
+	w.mustSettle(nil)
+	w.require(isFrozen(w.Cluster), "a slot can move to another machine")
+	_, usable, _ := ideal(w.Cluster, w.Sets[0])
+	w.require(usable > 10*tb, "the bound is only %g", usable)
+	w.requireSpace(0, 2)
+
+	before, actual := w.idealLoads(), w.actualLoads()
+	w.add(6, 1)
+	// The small machines must give up this much before the replicas have 0.95 of their best space.
+	_, usable, _ = ideal(w.Cluster, w.Sets[0])
+	needed := 0.0
+	for d, load := range actual[0] {
+		needed += max(0, load-w.Disks[d].Size/(0.95*usable))
+	}
+	// The further shards must then take the place of those replicas.
+	after := w.idealLoads()
+	needed += distance(actual[1:], after[1:])
+	w.require(needed > 2*distance(before, after), "%.3f rings are enough", needed)
+	w.moved = 0
+	w.mustSettle(nil)
+	w.requireSpace(0, usable/tb)
+	w.require(w.moved <= 2*needed, "moved %.3f rings, but %.3f are enough", w.moved, needed)
+}
+
+// The smallest machine must take a slot of every range. It must get shards, because no later move can exchange them.
+func TestShrinkingToTightSet(t *testing.T) {
+	for _, mix := range mixes[3:] {
+		for leaving := range 6 {
+			w := newWorld(t, leaving, mix.sets...)
+			for m, sizes := range [][]float64{{4, 2}, {20, 2}, {2, 12}, {8, 16, 4}, {20}, {16}, {2}} {
+				w.add(m, sizes...)
+			}
+			w.fill()
+			w.settleUnchecked()
+			for d := range w.Disks {
+				w.Disks[d].IsLeaving = w.Disks[d].Machine == leaving
+			}
+			w.mustSettle(nil)
+			_, usable, _ := ideal(w.Cluster, w.Sets[0])
+			space := w.Space(0).Usable / usable
+			w.require(space > 0.75, "%s: the replicas have %.3f of the best space", mix.name, space)
+		}
 	}
 }

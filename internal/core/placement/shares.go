@@ -23,6 +23,8 @@ type layer struct {
 	// their slots of a range without lowering a tolerance.
 	isTight bool
 	walls   []*level // walls lists the levels whose domains no slot can leave for that reason. It saves futile searches.
+	// isAlmostTight means that the loss of one domain makes the layer tight, so the precautions are worth moves.
+	isAlmostTight bool
 }
 
 func (l *layer) fill(d int) float64    { return l.load[d] / l.share[d] }
@@ -103,21 +105,32 @@ func (p *round) setGoals(index int) {
 	p.addPrecautions(l, &b)
 }
 
-// addPrecautions spreads a layer's own groups as far as that costs no space. A machine that held only such slots of a
-// range would have no place for a lost replica of an earlier layer.
+// addPrecautions keeps a layer's own groups from taking all places of a range in a domain, which could then take no
+// lost replica of an earlier layer. It exempts the domains where that costs space, but not during a rebuild.
 func (p *round) addPrecautions(l *layer, b *bounds) {
 	for _, r := range l.rules {
-		limit := 1
+		n, limit := len(l.own), r.limit-1
+		if limit < 1 || limit >= n || n == len(l.groups) {
+			continue
+		}
+		guarded := &level{domainOf: indexes(len(p.disks)), scratch: make([]int, len(p.disks))}
+		used := 0
 		for _, disks := range r.domains {
 			own := 0.0
 			for _, d := range disks {
 				own += l.share[d] - b.low[d]
 			}
-			limit = max(limit, int(math.Ceil(own-sliver)))
+			if own < float64(limit)+sliver || p.isDisturbed {
+				for _, d := range disks {
+					guarded.domainOf[d] = disks[0]
+				}
+			}
+			if b.sum(b.maxDensity, disks...) > 0 {
+				used++
+			}
 		}
-		if n := len(l.own); limit < min(r.limit, n) && n < len(l.groups) {
-			p.rules = append(p.rules, &rule{level: r.level, groups: l.own, need: n - limit, goal: 1, limit: limit})
-		}
+		p.rules = append(p.rules, &rule{level: guarded, groups: l.own, need: n - limit, goal: 1, limit: limit})
+		l.isAlmostTight = l.isAlmostTight || (used-1)*r.limit == len(l.groups)
 	}
 }
 

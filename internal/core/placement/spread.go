@@ -139,6 +139,32 @@ func (p *round) bestSpread(s *span, l *layer) (best *step, reason error) {
 	return nil, reason
 }
 
+// takePrecautions moves the slots that would block a rebuild, unless the round has moves already.
+func (p *round) takePrecautions(l *layer) {
+	if !l.isAlmostTight || p.isDisturbed || p.changes > 0 {
+		return
+	}
+	for s := p.first; s != nil; s = s.next {
+		var best *step
+		stay := p.cost(s.owners)
+		for _, g := range l.own {
+			if stay == nil || !p.isMovable(s, g) {
+				continue
+			}
+			move, _ := p.bestStep(s, g, func(after []int) (cost, bool) {
+				c := p.cost(after)
+				return c, c.isBelow(stay) && p.isHarmless(s, g, after[g])
+			})
+			if move.isBetter(best) {
+				best = move
+			}
+		}
+		if best != nil {
+			p.take(s, best, p.appetite(s, best))
+		}
+	}
+}
+
 // isMovable reports whether a slot lies on a working disk that stays.
 func (p *round) isMovable(s *span, g int) bool {
 	return s.owners[g] != NoDisk && p.disks[s.owners[g]].canGain()
@@ -152,13 +178,18 @@ func (p *round) betterDetour(s *span, g int, best *step, layers []*layer) *step 
 		return best
 	}
 	l := p.layerOf[g]
-	for _, h := range p.rivals[g] {
-		if h == g || !p.isMovable(s, h) || !slices.Contains(layers, p.layerOf[h]) {
-			continue
-		}
+	isFinal := slices.ContainsFunc(p.layers, func(outer *layer) bool { return outer != l && outer.isTight && outer.contains(l) })
+	rivals := slices.DeleteFunc(slices.Clone(p.rivals[g]), func(h int) bool {
+		return h == g || !p.isMovable(s, h) || !slices.Contains(layers, p.layerOf[h])
+	})
+	// The last layer makes way first, because its moves upset no other layer. Within a layer, the emptiest disk does.
+	slices.SortStableFunc(rivals, func(a, b int) int {
+		return cmp.Or(len(p.layerOf[b].groups)-len(p.layerOf[a].groups), cmp.Compare(l.fill(s.owners[a]), l.fill(s.owners[b])))
+	})
+	for _, h := range rivals {
 		to := s.owners[h]
-		savesSpace := best != nil && best.prepares == nil && p.disks[s.owners[g]].IsLeaving && p.layerOf[h].isTight &&
-			p.isLater(h, g) && l.fill(best.to) > 1+sliver && l.fill(to) < 1-sliver
+		savesSpace := best != nil && best.prepares == nil && p.disks[s.owners[g]].IsLeaving && isFinal &&
+			p.isLater(h, g) && l.fill(best.to) > 1+sliver && l.fill(to) < max(1-sliver, l.fill(best.to)-deadBand)
 		isBetter := func(c cost) bool {
 			return best == nil || c.isBelow(best.cost) || savesSpace && slices.Equal(c, best.cost)
 		}
