@@ -123,6 +123,9 @@ func planNotes(p *client.GroupPlan) []string {
 	if len(p.Target) == 2 {
 		notes = append(notes, fmt.Sprintf("two %ss tolerate no outage, because a quorum needs both; use three %[1]ss to stay available", unitOf(p.Automatic)))
 	}
+	if warning := topology.GrowthWarning(len(p.From), len(p.Target)); warning != "" && p.Automatic {
+		notes = append(notes, warning)
+	}
 	if warning := topology.PlacesWarning(p); warning != "" && !p.LowersRedundancy {
 		notes = append(notes, warning)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 const layoutErasureHelp = `Set the erasure code of new buckets, or turn that default off. Without CODE, the command shows the
@@ -123,6 +124,11 @@ func confirmMoreReplicas(ctx context.Context, a *command.App, r *command.Remote,
 		return err
 	case !plan.Fits:
 		return bucketcmd.ErrNoSpace
+	}
+	if warning := topology.GrowthWarning(len(plan.From), len(plan.Target)); warning != "" {
+		notice += "; " + warning
+	}
+	switch {
 	case isConfirmed:
 		a.Message("%s", notice)
 		return nil

@@ -108,6 +108,9 @@ func plannedWarnings(i *client.LayoutImpact) (warnings []string) {
 	}
 	add(p.ReplicasAfter != p.ReplicasBefore, "the default buckets, the users and the settings get %s instead of %d",
 		display.Plural(p.ReplicasAfter, "replica"), p.ReplicasBefore)
+	if text := GrowthWarning(p.ReplicasBefore, p.ReplicasAfter); text != "" {
+		warnings = append(warnings, text)
+	}
 	for _, c := range i.Copies {
 		add(!c.Fits, "the data does not fit: disk %s of node %s would be full, and refuse writes", c.Backend.Short(), c.Node)
 	}
@@ -117,6 +120,17 @@ func plannedWarnings(i *client.LayoutImpact) (warnings []string) {
 	add(len(p.OldClients) > 0, "upgrade these clients of older releases, because their listings can fail while one machine is down: %s",
 		strings.Join(p.OldClients, ", "))
 	return warnings
+}
+
+// GrowthWarning returns the warning about the steps between two numbers of replicas, or "". A step to an even number
+// raises the quorum, and no placement of four replicas on three machines survives the outage of every machine.
+func GrowthWarning(before, after int) string {
+	even := before + 2 - before%2
+	if before < 3 || even >= after { // Fewer than three replicas tolerate no outage anyway.
+		return ""
+	}
+	return fmt.Sprintf("the change passes through %d replicas, of which %d must respond; keep all machines running until it ends, "+
+		"because a machine or zone may hold several of them", even, even/2+1)
 }
 
 // PlacesWarning returns the warning about a change of groups that lowers the tolerance for machines or zones, or "".
