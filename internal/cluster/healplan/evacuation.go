@@ -219,7 +219,8 @@ func (p *planner) checkBlankDisk(blank *healing.Backend) *healing.Obstacle {
 	if bytes > 0 && bytes*headroom > blank.Disk.Spare(p.cluster.Policy.Margin) {
 		return &healing.Obstacle{
 			Reason: healing.NoRoom, Text: "the disk is too small for the data of its predecessor, so other disks must take that data first",
-			Fix: "if the other disks cannot take the data, mount a larger disk, or add a disk with foci backend add",
+			Fix: "if the other disks cannot take the data, mount a larger disk, or add a disk with foci backend add; " +
+				"foci backend refill fills the disk regardless of the margin",
 		}
 	}
 	return nil

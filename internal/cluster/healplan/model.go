@@ -126,11 +126,12 @@ func (p *planner) sharers() map[foci.BackendID]int {
 // changedSizes returns the sizes that the layout should record. The disks of one file system change together.
 func (p *planner) changedSizes(sharers map[foci.BackendID]int) map[foci.BackendID]int64 {
 	sizes, isChanged := make(map[foci.BackendID]int64), make(map[uint64]bool)
-	// A disk on an unknown device may share the file system of any other disk on its machine.
-	isUncertain := make(map[layout.Domain]bool)
+	// A disk that does not serve may share the file system of any other disk on its machine. Its last report cannot tell,
+	// because a reboot changes the IDs of the devices and the default name of the machine.
+	isUncertain, places := make(map[layout.Domain]bool), p.now.RecordedPlaces()
 	for _, b := range p.cluster.Backends {
-		if b.IsMain() && b.Stage != healing.Vacant && b.Disk.State != healing.Serving && p.seen.Disks[b.ID].Device == 0 {
-			isUncertain[p.places.MachineOf(b.Node.ID)] = true
+		if b.IsMain() && b.Stage != healing.Vacant && b.Disk.State != healing.Serving {
+			isUncertain[places.MachineOf(b.Node.ID)] = true
 		}
 	}
 	drifted := make(map[foci.BackendID]int64)
@@ -143,7 +144,7 @@ func (p *planner) changedSizes(sharers map[foci.BackendID]int) map[foci.BackendI
 		case size == recorded.Size:
 		case isAtLimit(recorded, size):
 			sizes[b.ID] = size
-		case recorded.Size != 0 && size > recorded.Size && isUncertain[p.places.MachineOf(b.Node.ID)]:
+		case recorded.Size != 0 && size > recorded.Size && isUncertain[places.MachineOf(b.Node.ID)]:
 		case math.Abs(float64(size-recorded.Size)) > sizeBand*float64(recorded.Size):
 			sizes[b.ID], isChanged[b.Disk.Device] = size, b.Disk.Device != 0
 		default:

@@ -68,7 +68,9 @@ func (p *planner) planPlacement(a *healing.Action) (*layout.Layout, *healing.Obs
 // planTask changes the number of replicas, or else starts a round of moves. It assumes that the disks that are not lost will
 // serve again, so that a short outage does not look like work. The machine waits for those disks.
 func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layout.Layout) {
-	if p.isRegrouping() {
+	// Moves would delay a change of groups, because they make backends repeat its work. They still relieve a full disk,
+	// because the change may be waiting for room.
+	if p.isRegrouping() && !p.hasFullDisk() {
 		return healing.Task{Obstacle: changeRuns}, nil
 	}
 	modelOf := func(more ...layout.Placement) (*layout.Model, error) {
@@ -101,6 +103,8 @@ func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layou
 		next, o = p.verified(p.now.EditHealing().MoveSlots(m, safe, nil))
 	} else if err != nil {
 		o = diskObstacle(err)
+	} else if p.isRegrouping() {
+		o = cmp.Or(o, changeRuns)
 	}
 	if len(moves) > 0 {
 		_, all, _ := m.Settle() // A later round reports the error.
@@ -144,6 +148,9 @@ func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model,
 		}
 		text := fmt.Sprintf("changing the number of replicas from %d to %d", have, len(target))
 		if err == nil {
+			if o := p.checkNewGroups(target); o != nil {
+				return healing.Task{Obstacle: o}, nil
+			}
 			return healing.Task{Action: &healing.Action{Kind: healing.Regroup, Text: text}}, next
 		}
 		if !errors.Is(err, placement.ErrTolerance) { // The present number is then the best that these machines allow.
@@ -182,7 +189,7 @@ func (p *planner) checkGrowth(m *layout.Model, target []foci.Group) error {
 		fraction := ring.Range{From: r.From, To: filled.Ranges[(i+1)%len(filled.Ranges)].From}.Fraction()
 		for g, d := range r.Owners {
 			needs[d] += fraction * gains[g]
-			if needs[d] > m.Disks[d].Room {
+			if needs[d] > m.Disks[d].Room*(1+1e-9) { // The planner may use all the room, and the sum has rounding errors.
 				return placement.ErrNoRoom
 			}
 		}
@@ -202,14 +209,28 @@ func (p *planner) isWeaker(next *layout.Layout, target []foci.Group) bool {
 	return old.Disks < 0 || isLower(layout.Placement{Groups: target}.ToleranceOn(r, h), old)
 }
 
-// isRegrouping reports whether the groups of a bucket are changing. Moves would delay that change, because they
-// make backends repeat its work. Moves still relieve a full disk, because the change may be waiting for room.
-func (p *planner) isRegrouping() bool {
-	isFull := func(b *healing.Backend) bool {
-		return b.IsPlanned && b.Disk.State == healing.Serving && b.Disk.Spare(p.cluster.Policy.Margin) < 0
+// checkNewGroups returns an obstacle if the target has new groups and a node is down. The backends of a new group serve
+// only after all nodes have responded, so the change would stall, and would block all rounds of moves.
+func (p *planner) checkNewGroups(target []foci.Group) *healing.Obstacle {
+	i := slices.IndexFunc(p.now.Backends, func(b layout.Backend) bool { return !p.seen.Up[b.Node] })
+	if i < 0 || p.now.HasGroups(target) {
+		return nil
 	}
-	r := p.now.Regroup
-	return r != nil && slices.ContainsFunc(r.Involved, p.now.IsPlannedGroup) && !slices.ContainsFunc(p.cluster.Backends, isFull)
+	return &healing.Obstacle{
+		Reason: healing.Refused, Text: "more replicas need all nodes, but node " + p.now.NodeName(p.now.Backends[i].Node) + " is down",
+		Fix: "start or remove the node, or wait until healing has rebuilt its data",
+	}
+}
+
+// isRegrouping reports whether the planned groups of a bucket are changing.
+func (p *planner) isRegrouping() bool {
+	return p.now.Regroup != nil && slices.ContainsFunc(p.now.Regroup.Involved, p.now.IsPlannedGroup)
+}
+
+func (p *planner) hasFullDisk() bool {
+	return slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool {
+		return b.IsPlanned && b.Disk.State == healing.Serving && b.Disk.Spare(p.cluster.Policy.Margin) < 0
+	})
 }
 
 func describeRound(moves []placement.Move) string {

@@ -28,7 +28,7 @@ var (
 	tooFewDisks = &healing.Obstacle{Reason: healing.NoTarget, Text: placement.ErrTooFewDisks.Error(), Fix: addDisk}
 	noRoom      = &healing.Obstacle{
 		Reason: healing.NoRoom, Text: "the disks that could take the data have too little room",
-		Fix: addDisk + "; or delete data, and run foci gc --wait",
+		Fix: addDisk + "; or delete data, and run foci gc --wait; if a disk also holds other files, set its size with foci backend limit",
 	}
 	changeRuns = &healing.Obstacle{
 		Reason: healing.Busy, Text: "the running change of redundancy must finish first",

@@ -19,6 +19,7 @@ import (
 //
 //	cluster a=1,1 b=2 ... [upgraded]   start again; node a has two disks in group 1
 //	machine NAME NODE... | device DISK...   the nodes share a machine, or the disks share a device
+//	reboot DISK...                     the disks report a new ID for their device
 //	down NODE... | up NODE...
 //	fail DISK... | serve DISK... | recover DISK... | blank DISK... | failing DISK... | lacks-shards DISK...
 //	trouble NODE [TROUBLE]             the node responds but cannot serve, or its trouble ends
@@ -127,6 +128,8 @@ func (p *player) change(event string, args []string) {
 		}
 	case "device":
 		each(args, func(d *disk) { d.device = uint64(args[0][0]) })
+	case "reboot":
+		each(args, func(d *disk) { d.device++ })
 	case "fail", "serve", "recover":
 		each(args, func(d *disk) { d.state = states[event] })
 	case "blank":

@@ -16,6 +16,8 @@ const (
 	relapseFactor = 8
 	// After a move has filled a disk, the disk gets no ranges for fullPenalty times the disk delay.
 	fullPenalty = 6
+	// That penalty ends if the size of a planned disk changes by more than one part in notableResize, as with a new limit.
+	notableResize = 10
 	// minCheckpoint is the shortest time after which the remaining time of a maintenance is stored.
 	minCheckpoint = 5 * time.Minute
 )

@@ -52,6 +52,7 @@ type diskTimers struct {
 	served  time.Duration // served is how long the backend has served since it got its ranges back.
 	// fullUntil is the time until which the backend gets no ranges, because a move of healing has filled it.
 	fullUntil time.Duration
+	fullSize  int64         // fullSize is the size that the disk had then.
 	progress  string        // progress is the last value of [Disk.Progress].
 	stalled   time.Duration // stalled is how long a recovery has made no progress.
 	held      time.Duration // held is how long the move to the backend has been held.
@@ -93,6 +94,7 @@ func (m *Machine) observe(now time.Duration, c *Cluster) {
 		if isUnfit || b.isFull(c.Policy.Margin) {
 			until := now + fullPenalty*c.Policy.DiskDelay
 			disks[b.ID].fullUntil, disks[b.disk().ID].fullUntil = until, until
+			disks[b.disk().ID].fullSize = b.disk().Disk.Total
 		}
 	}
 }
@@ -114,6 +116,9 @@ func (t *diskTimers) observeDisk(b *Backend, elapsed, forget time.Duration) {
 	works := d.State == Serving || d.State == Recovering || b.Stage == Vacant && (b.IsEmpty() || d.State == Kept)
 	t.observe(conditionOf(works, b.hasFailedDisk()), elapsed, forget)
 	t.failing.observe(conditionOf(works && !d.IsFailing, d.IsFailing), elapsed, forget)
+	if b.IsPlanned && d.State == Serving && max(d.Total-t.fullSize, t.fullSize-d.Total) > t.fullSize/notableResize {
+		t.fullUntil = 0
+	}
 	t.held += elapsed
 	if b.Move == nil || !b.Move.IsHeld {
 		t.held = 0

@@ -109,3 +109,17 @@ func TestDiskChangesUnderCompliance(t *testing.T) {
 		c.want(groupcheck.CheckHealing(t.Context(), c, c.l, next), "keep the leaving disk")
 	}
 }
+
+func TestNewReplicaMayUseAllRoomOfADisk(t *testing.T) {
+	c := newCluster(t, "0 0", "")
+	c.changeDisks(layout.Change{AddBackends: []layout.Backend{{Node: c.l.Nodes[0].ID, Dir: "/x"}, {Node: c.l.Nodes[0].ID, Dir: "/y"}}}, c.observe(0), "")
+	crowded := c.l.Backends[slices.IndexFunc(c.l.Backends, func(b layout.Backend) bool { return b.Dir == "/x" })].ID
+	for extra := range int64(21) { // The room has a different fraction of a byte each time.
+		seen := c.observe(0.4 * terabyte)
+		seen.Disks[crowded] = healing.Disk{State: healing.Serving, Total: terabyte, Free: 0.2*terabyte + extra}
+		i := c.changeDisks(layout.Change{Limits: map[foci.BackendID]int64{crowded: 2*terabyte + extra}}, seen, "")
+		if i.Planned.ReplicasAfter != 3 {
+			t.Fatalf("with %d more bytes, the impact is %+v", extra, i.Planned)
+		}
+	}
+}

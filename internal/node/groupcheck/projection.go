@@ -101,7 +101,7 @@ func (p *projection) addReplicas(joining []foci.Group, bytes float64) error {
 	for d, after := range p.stored() {
 		p.received[d] = max(0, math.Round(after-before[d]))
 		p.Disks[d].Room -= p.received[d]
-		if p.Disks[d].Room < 0 {
+		if p.Disks[d].Room < -1 { // The planner may use all the room, and the bytes are rounded.
 			return placement.ErrNoRoom
 		}
 	}
