@@ -4,7 +4,9 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/foci-store/foci/client"
@@ -91,7 +93,7 @@ func showLayout(foci fociCommand) (*client.LayoutStatus, error) {
 	return l, json.Unmarshal([]byte(out), l)
 }
 
-// settledLayout returns the layout, or an error while data moves or a keeper has not joined.
+// settledLayout returns the layout, or an error while data has to move or a keeper has not joined.
 func settledLayout(foci fociCommand) (*client.LayoutStatus, error) {
 	l, err := showLayout(foci)
 	if err != nil {
@@ -101,23 +103,52 @@ func settledLayout(foci fociCommand) (*client.LayoutStatus, error) {
 	if len(l.Moves) > 0 || l.GroupChange != nil || !joined {
 		return nil, fmt.Errorf("the layout has the moves %+v, the change %+v and the keepers %+v", l.Moves, l.GroupChange, l.Keepers)
 	}
-	return l, nil
+	if !l.Automatic {
+		return l, nil
+	}
+	out, err := foci("layout", "placement", "--json")
+	var state struct{ Progress client.PlacementProgress }
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &state)
+	}
+	if err == nil && (!state.Progress.Final || state.Progress.Epoch != l.Epoch) {
+		err = fmt.Errorf("the placement is not final at epoch %d: %s", l.Epoch, out)
+	}
+	return l, err
+}
+
+// shape returns the description of a layout for [layoutIs], given the description for manual placement.
+type shape func(manual string) string
+
+func manual(want string) string { return want }
+
+// automatic omits the groups, as in "2 replicas a b".
+func automatic(want string) string {
+	groups, disks, _ := strings.Cut(want, "]")
+	return fmt.Sprint(len(strings.Fields(groups)), " replicas", regexp.MustCompile(`:\d+`).ReplaceAllString(disks, ""))
 }
 
 // layoutIs checks that the layout has settled with the given default groups and backends, as in "[1 2] a:1 b:2".
+// An automatic cluster must match the form that [automatic] returns, and each of its disks must store data.
 func layoutIs(foci fociCommand, want string) error {
 	l, err := settledLayout(foci)
 	if err != nil {
 		return err
 	}
 	var backends []string
-	for _, b := range l.Backends {
+	for _, b := range l.Disks() {
+		if l.Automatic && !slices.ContainsFunc(l.Backends, func(part client.LayoutBackend) bool { return part.Disk == b.ID && part.Share > 0 }) {
+			return fmt.Errorf("a disk of %s stores nothing", b.Name)
+		}
 		backends = append(backends, fmt.Sprintf(" %s:%d", b.Name, b.Group))
 	}
 	slices.Sort(backends)
 	got := fmt.Sprint(l.DefaultGroups)
 	for _, b := range backends {
 		got += b
+	}
+	if l.Automatic {
+		got = automatic(got)
 	}
 	if got != want {
 		return fmt.Errorf("the layout is %s", got)

@@ -99,7 +99,7 @@ func TestChartWithReusedValues(t *testing.T) {
 	testmain.Slow(t)
 	reused := t.TempDir()
 	check(t, os.CopyFS(reused, os.DirFS(chart)))
-	set := "--set=zones={a,b},serviceMonitor.enabled=true,rootUser.secret=root,console.enabled=false"
+	set := "--set=groups=3,zones={a,b},serviceMonitor.enabled=true,rootUser.secret=root,console.enabled=false"
 	want := render(t, chart, set)
 	for _, r := range chartReleases {
 		write(t, filepath.Join(reused, "values.yaml"), read(t, filepath.Join(releasedChart(t, r), "values.yaml")))
@@ -196,9 +196,13 @@ func TestChartIndexVolume(t *testing.T) {
 func TestChartRefusesValues(t *testing.T) {
 	testmain.Slow(t)
 	for values, want := range map[string]string{
-		"s3: {prot: 80}":             "prot",
-		"disks: 0":                   "disks",
-		"index: {storageClass: ssd}": "index.storage is empty",
+		"s3: {prot: 80}":                                          "prot",
+		"placement: auto":                                         "placement",
+		"diskLimit: 5MiB":                                         "diskLimit",
+		"{diskLimit: 1TB, groups: 3}":                             "needs automatic placement",
+		"{diskLimit: 1TB, placement: manual}":                     "needs automatic placement",
+		"disks: 0":                                                "disks",
+		"index: {storageClass: ssd}":                              "index.storage is empty",
 		"users: [{name: a, rights: all, secret: s}]":              "rights",
 		"buckets: [{name: foci.s3}]":                              "buckets",
 		"buckets: [{name: abc}, {name: abc}]":                     "lists abc twice",

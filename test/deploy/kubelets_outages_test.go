@@ -15,7 +15,7 @@ func TestKubeletsOutages(t *testing.T) {
 	withKubernetes(t, []image{fociImage}, func(k *kubernetes) {
 		s := k.newStore("outages", "restricted")
 		s.pinPods(1, 2, 3)
-		s.install(chart, fociImage, `{buckets: [{name: docs}], zones: [zone-1, zone-2, zone-3], disks: 2}`)
+		s.install(chart, fociImage, `{buckets: [{name: docs}], zones: [zone-1, zone-2, zone-3], disks: 2, diskLimit: 2GiB}`)
 		l := s.startLoad(2)
 
 		t.Log("A pod that reaches no peer leaves the Service, and the budget protects the other pods.")

@@ -31,9 +31,14 @@ func (s *store) helm(args ...string) {
 // has a volume moves only when its claim is deleted.
 func (s *store) pinPods(machines ...int) {
 	for i, n := range machines {
-		claim := object{"namespace": s.namespace, "name": fmt.Sprint("data-foci-", i)}
-		s.must(s.t, "PATCH", fmt.Sprintf("/api/v1/persistentvolumes/machine-%d-%d", n, i), object{"spec": object{"claimRef": claim}})
+		s.pinPod(i, n)
 	}
+}
+
+// pinPod reserves a volume for pod i on machine n.
+func (s *store) pinPod(i, n int) {
+	claim := object{"namespace": s.namespace, "name": fmt.Sprint("data-foci-", i)}
+	s.must(s.t, "PATCH", fmt.Sprintf("/api/v1/persistentvolumes/machine-%d-%d", n, i), object{"spec": object{"claimRef": claim}})
 }
 
 // install installs a chart, and waits until its pods are ready.

@@ -7,7 +7,7 @@ import (
 )
 
 // slowRefills stretches a refill of the test's data to seconds, to imitate the long refill of a large disk.
-const slowRefills = `{buckets: [{name: docs, versioning: true}], settings: 'repair.rate = "1MiB"'}`
+const slowRefills = `{diskLimit: 2GiB, buckets: [{name: docs, versioning: true}], settings: 'repair.rate = "1MiB"'}`
 
 // holdMessage is part of the line that a pod logs if it delays its stop.
 const holdMessage = "the cluster cannot spare it"
@@ -24,7 +24,7 @@ func TestKubelets(t *testing.T) {
 		t.Log("Each machine is replaced with its disks, as soon as the disruption budget allows.")
 		l.reroute(k.addMachines(3)[0])
 		k.mustKubectl("cordon", "machine-1", "machine-2", "machine-3")
-		s.pinPods(4, 5, 6, 5, 6, 4) // Groups by ordinal would give each machine two groups.
+		s.pinPods(4, 5, 6)
 		for _, pod := range []string{"foci-2", "foci-1"} {
 			s.retireMachineOf(pod, "foci-0")
 			s.giveEmptyVolume(pod)
@@ -44,29 +44,40 @@ func TestKubelets(t *testing.T) {
 		l.wantNoFailure("the rollout")
 		k.overrideDNS("")
 
-		t.Log("Six pods on three machines survive the loss of a machine.")
-		s.scale(6)
+		t.Log("Four pods on four machines share the data, and survive the loss of the machine that has a part of every group.")
+		fourth := k.addMachines(1)[0]
+		s.pinPod(3, fourth.n)
+		s.scale(4)
 		s.awaitHealthy()
+		until(t, "all pods store data", func() error { return layoutIs(s.fociIn("foci-0"), fourPods) })
 		l.wantNoFailure("scaling")
-		s.cutOff(s.machineOf("foci-1"), 6, l)
+		s.cutOff(fourth, 4, l)
 		l.stop()
 		l.verify()
 	})
 }
 
-// TestKubeletsScale creates a cluster of six pods whose ordinals do not match their machines, and lowers replicas.
-func TestKubeletsScale(t *testing.T) {
+func TestKubeletsScale(t *testing.T) { scaleSixPods(t, "diskLimit: 2GiB", automatic) }
+
+func TestKubeletsScaleManual(t *testing.T) { scaleSixPods(t, "groups: 3", manual) }
+
+// scaleSixPods creates a cluster of six pods whose ordinals do not match their machines, and lowers and raises replicas.
+func scaleSixPods(t *testing.T, value string, placed shape) {
 	withKubernetes(t, []image{fociImage}, func(k *kubernetes) {
 		s := k.newStore("scale", "restricted")
 		s.pinPods(1, 2, 3, 2, 3, 1)
-		s.install(chart, fociImage, `{replicas: 6, buckets: [{name: docs}]}`)
+		s.install(chart, fociImage, "{replicas: 6, buckets: [{name: docs}], "+value+"}")
 		l := s.startLoad(8)
 		s.awaitHealthy()
 		s.cutOff(k.machines[1], 6, l)
 		s.scale(3)
 		s.awaitHealthy()
-		check(t, layoutIs(s.fociIn("foci-0"), threePods))
+		until(t, "three pods store the data", func() error { return layoutIs(s.fociIn("foci-0"), placed(threePods)) })
 		l.wantNoFailure("lowering replicas")
+		s.scale(6)
+		s.awaitHealthy()
+		l.wantNoFailure("raising replicas")
+		s.cutOff(k.machines[1], 6, l)
 		l.verify()
 	})
 }

@@ -46,5 +46,12 @@ func TestKubeletsUpgrade(t *testing.T) {
 			s.exec("foci-0", "node", "can-stop", "--machine", m.name, "--wait")
 			s.cutOff(m, replicas, l)
 		}
+
+		t.Log("The cluster stays manual until an administrator switches it.")
+		check(t, contains(s.exec("foci-0", "layout", "placement"), "the placement is manual"))
+		t.Log(s.exec("foci-0", "layout", "placement", "automatic", "--yes", "--wait"))
+		s.awaitHealthy()
+		l.wantNoFailure("the switch")
+		s.cutOff(k.machines[0], replicas, l)
 	}, "--feature-gates=PodTopologyLabelsAdmission=true")
 }

@@ -12,11 +12,13 @@ import (
 func TestKubernetes(t *testing.T) {
 	c := startControlPlane(t)
 	for name, test := range map[string]func(*testing.T, *controlPlane){
-		"Accepts":       testAccepts,
-		"Lifecycle":     testLifecycle,
-		"GrowsInZones":  testGrowsInZones,
-		"ReleasedChart": testReleasedChart,
-		"Rollback":      testRollback,
+		"Accepts":            testAccepts,
+		"Lifecycle":          testLifecycle,
+		"GrowsInZones":       func(t *testing.T, c *controlPlane) { testGrowsInZones(t, c, "automatic", automatic) },
+		"GrowsInManualZones": func(t *testing.T, c *controlPlane) { testGrowsInZones(t, c, "manual", manual) },
+		"Switch":             testSwitch,
+		"ReleasedChart":      testReleasedChart,
+		"Rollback":           testRollback,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -49,7 +49,7 @@ func testLifecycle(t *testing.T, c *controlPlane) {
 		t.Errorf("the removed bucket exists: %v, %v", exists, err)
 	}
 
-	in.scaleUpAndDown(root)
+	in.scaleUpAndDown(root, automatic)
 
 	t.Log("An uninstall also stops a pod that waits to drain.")
 	last := in.pod(2)
@@ -67,34 +67,37 @@ func testLifecycle(t *testing.T, c *controlPlane) {
 			t.Errorf("%s has changed", field)
 		}
 	}
-	awaitLayout(t, in.pod(0).env, threePods)
+	awaitLayout(t, in.pod(0).env, automatic(threePods))
 	check(t, root(0).hasBatches("installed", "grown"))
 	check(t, newS3User(t, in.s3Addr(0), "temp", "temp-secret", nil).isRefused())
 }
 
-const threePods = "[1 2 3] foci-0:1 foci-1:2 foci-2:3"
+const (
+	threePods = "[1 2 3] foci-0:1 foci-1:2 foci-2:3"
+	fourPods  = "3 replicas foci-0 foci-1 foci-2 foci-3"
+)
 
-func (in *installation) scaleUpAndDown(root func(ordinal int) s3User) {
+func (in *installation) scaleUpAndDown(root func(ordinal int) s3User, placed shape) {
 	t, env := in.t, in.pod(0).env
 	t.Log("New pods add themselves, and surplus pods drain.")
 	in.scale(5)
 	in.awaitRollout()
-	awaitLayout(t, env, threePods+" foci-3:1 foci-4:2")
+	awaitLayout(t, env, placed(threePods+" foci-3:1 foci-4:2"))
 	check(t, root(4).putBatch("grown"))
 	surplus := in.pod(3)
 	in.scale(3)
 	surplus.wait(t, true)
 	in.awaitRollout()
 	check(t, contains(surplus.output(), "the node has left the layout"))
-	awaitLayout(t, env, threePods)
+	awaitLayout(t, env, placed(threePods))
 	check(t, root(0).hasBatches("installed", "grown"))
 
 	t.Log("A drained pod joins again with its old volume.")
 	in.scale(4)
 	in.awaitRollout()
-	awaitLayout(t, env, threePods+" foci-3:1")
+	awaitLayout(t, env, placed(threePods+" foci-3:1"))
 
-	t.Log("The last pod of a group keeps serving until replicas is raised again.")
+	t.Log("A pod that the third replica needs keeps serving until replicas is raised again.")
 	last, surplus := in.pod(2), in.pod(3)
 	in.scale(2)
 	surplus.awaitLine(t, "replicas was lowered")
@@ -107,13 +110,58 @@ func (in *installation) scaleUpAndDown(root func(ordinal int) s3User) {
 	in.must(t, "PATCH", binding, object{"subjects": nil})
 	last.awaitLine(t, "the pod cannot read replicas")
 	check(t, root(2).hasBatches("installed", "grown"))
-	awaitLayout(t, env, threePods+" foci-3:1")
+	awaitLayout(t, env, placed(threePods+" foci-3:1"))
 	in.must(t, "PATCH", binding, object{"subjects": subjects})
 	in.scale(3)
 	last.wait(t, true)
-	awaitLayout(t, env, threePods)
+	awaitLayout(t, env, placed(threePods))
 	in.awaitRollout()
 	check(t, root(2).hasBatches("installed", "grown"))
+}
+
+// testSwitch scales a release with manual placement, and then switches its placement in both directions.
+func testSwitch(t *testing.T, c *controlPlane) {
+	in := newInstallation(t, c, "switch", "restricted")
+	in.helm("install", chart, `{groups: 3, buckets: [{name: docs}], settings: 'repair.rate = "1GiB"'}`)
+	keys := in.keys()
+	root := func(ordinal int) s3User {
+		return newS3User(t, in.s3Addr(ordinal), keys["accessKey"], keys["secretKey"], nil)
+	}
+	check(t, root(0).putBatch("installed"))
+	in.scaleUpAndDown(root, manual)
+
+	t.Log("An upgrade does not switch, and the pods name the command that does.")
+	in.helm("upgrade", chart, "placement: automatic", "--reuse-values")
+	in.awaitRollout()
+	in.pod(0).awaitLine(t, "run foci layout placement automatic")
+	env := in.pod(0).env
+	awaitLayout(t, env, threePods)
+	in.exec(0, "layout", "placement", "automatic", "--yes")
+	in.scale(4)
+	in.awaitRollout()
+	awaitLayout(t, env, fourPods)
+
+	t.Log("The fourth pod, whose disk has a backend of each group, loses its volume under either placement.")
+	for _, placement := range []string{"manual", "automatic"} {
+		in.exec(0, "layout", "placement", placement, "--yes")
+		lost := in.pod(3)
+		in.remove("persistentvolumeclaims/data-foci-3", "pods/foci-3")
+		lost.wait(t, true)
+		until(t, "the new pod is ready", func() error {
+			return contains(fmt.Sprint(status(http.DefaultClient, fmt.Sprintf("http://%s:%d/readyz", podIP(3), in.port+1))), "200")
+		})
+		in.exec(0, "node", "can-stop", "foci-1", "--wait")
+	}
+	awaitLayout(t, env, fourPods)
+
+	t.Log("The pods give up a replica only after an administrator has confirmed that.")
+	last := in.pod(2)
+	in.scale(2)
+	last.awaitLine(t, "run foci node remove foci-2 foci-3")
+	in.exec(0, "node", "remove", "foci-2", "foci-3", "--yes")
+	last.awaitLine(t, "the node has left the layout")
+	in.awaitRollout()
+	check(t, root(0).hasBatches("installed", "grown"))
 }
 
 // checkMetrics scrapes a pod with the token to which the ServiceMonitor refers.
@@ -152,12 +200,12 @@ func (in *installation) checkRights() {
 }
 
 // testGrowsInZones grows one pod to three with helm template alone. It then checks that old volumes prevent a new cluster.
-func testGrowsInZones(t *testing.T, c *controlPlane) {
-	in := newInstallation(t, c, "zones", "restricted")
+func testGrowsInZones(t *testing.T, c *controlPlane, placement string, placed shape) {
+	in := newInstallation(t, c, "zones-"+placement, "restricted")
 	disks := 1
 	values := func(replicas int) string {
-		return fmt.Sprintf(`{replicas: %d, disks: %d, zones: [%s], buckets: [{name: docs}], rootUser: {secret: root}, settings: 'repair.rate = "1GiB"'}`,
-			replicas, disks, strings.Join(zones, ", "))
+		return fmt.Sprintf(`{placement: %s, replicas: %d, disks: %d, zones: [%s], buckets: [{name: docs}], rootUser: {secret: root}, settings: 'repair.rate = "1GiB"'}`,
+			placement, replicas, disks, strings.Join(zones, ", "))
 	}
 	root := func(ordinal int) s3User { return newS3User(t, in.s3Addr(ordinal), "owner", "owner-secret", nil) }
 	in.putSecret("root", map[string]string{"accessKey": "owner", "secretKey": "owner-secret"})
@@ -175,7 +223,7 @@ func testGrowsInZones(t *testing.T, c *controlPlane) {
 	in.sync(values(3))
 	in.remove("pods/foci-0")
 	in.awaitRollout()
-	const grown = "[1 2 3] foci-0:2 foci-0:2 foci-1:3 foci-1:3 foci-2:1 foci-2:1"
+	grown := placed("[1 2 3] foci-0:2 foci-0:2 foci-1:3 foci-1:3 foci-2:1 foci-2:1")
 	awaitLayout(t, in.pod(0).env, grown)
 	key := in.keys()["cluster.key"]
 

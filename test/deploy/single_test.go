@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -126,10 +127,42 @@ func TestContainerWithOwnConfig(t *testing.T) {
 	check(t, contains(b.output(), "FOCI_ACCESS_KEY has no effect"))
 }
 
+func TestContainerLimit(t *testing.T) {
+	t.Parallel()
+	b := newBox(t)
+	disk := func() client.LayoutBackend {
+		l, err := showLayout(func(args ...string) (string, error) { return runFoci(b.home(), args...) })
+		check(t, err)
+		return l.Backends[0]
+	}
+	for _, c := range []struct {
+		variable string
+		want     int64
+	}{{"1GB", 1e9}, {"2GB", 2e9}, {"", 0}} {
+		b.start("FOCI_ACCESS_KEY=admin", "FOCI_SECRET_KEY=admin-secret", "FOCI_DISK_LIMIT="+c.variable)
+		until(t, "the limit is applied", func() error {
+			var state struct{ Limit int64 }
+			check(t, json.Unmarshal([]byte(read(t, filepath.Join(b.dir, "volume.json"))), &state))
+			if got := disk().Limit; got != c.want || state.Limit != c.want {
+				return fmt.Errorf("the layout has the limit %d and the volume has %d, want %d", got, state.Limit, c.want)
+			}
+			return nil
+		})
+		b.stop(t)
+	}
+}
+
 func TestContainerGrowsToThree(t *testing.T) {
 	t.Parallel()
+	t.Run("automatic", func(t *testing.T) { growToThree(t, automatic, "FOCI_GROUP=", "FOCI_GROUP=2") })
+	t.Run("manual", func(t *testing.T) { growToThree(t, manual, "FOCI_GROUP=1", "FOCI_DISK_LIMIT=1GB") })
+}
+
+// growToThree gives the first node the variable first. A joining node must refuse the variable unfit.
+func growToThree(t *testing.T, placed shape, first, unfit string) {
+	t.Parallel()
 	nodes := []*box{newBox(t), newBox(t), newBox(t)}
-	keys := []string{"FOCI_ACCESS_KEY=admin", "FOCI_SECRET_KEY=admin-secret", "FOCI_BUCKETS=docs"}
+	keys := []string{"FOCI_ACCESS_KEY=admin", "FOCI_SECRET_KEY=admin-secret", "FOCI_BUCKETS=docs", first}
 	nodes[0].start(append(keys, "FOCI_NODE_NAME=foci1")...)
 	check(t, nodes[0].user("admin", "admin-secret").putBatch("alone"))
 	nodes[0].stop(t)
@@ -139,7 +172,10 @@ func TestContainerGrowsToThree(t *testing.T) {
 	join := func(i int) []string {
 		return []string{fmt.Sprint("FOCI_NODE_NAME=foci", i+1), "FOCI_CLUSTER_KEY=" + clusterKey, "FOCI_JOIN=" + nodes[0].addr(0) + "," + nodes[1].addr(0) + "," + nodes[2].addr(0)}
 	}
-	const grown = "[1 2 3] foci1:1 foci2:2 foci3:3"
+	nodes[1].launch(append(join(1), unfit, nodes[1].settings())...)
+	nodes[1].wait(t, false)
+	check(t, contains(nodes[1].output(), "foci layout placement"))
+	grown := placed("[1 2 3] foci1:1 foci2:2 foci3:3")
 	nodes[1].start(join(1)...)
 	nodes[2].start(join(2)...)
 	awaitLayout(t, nodes[0].home(), grown)

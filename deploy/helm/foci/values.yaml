@@ -9,11 +9,15 @@ imagePullSecrets: []
 # move their data to the others before they stop.
 replicas: 3
 
-# Number of groups over which new pods are spread. Each group stores one replica of all data.
-groups: 3
+# Placement of a new cluster: automatic or manual. Empty means automatic, unless you set groups. A Helm
+# upgrade never switches a running cluster; use "foci layout placement" for that.
+placement: ""
 
-# Zones of the Kubernetes cluster, such as [eu-1a, eu-1b, eu-1c]. If the list is not empty, each zone is
-# a group, and the list replaces the value groups. Never reorder the list.
+# Number of groups. Each group stores one replica of all data. With 0, the cluster has three replicas.
+groups: 0
+
+# Zones of the Kubernetes cluster, such as [eu-1a, eu-1b, eu-1c]. If the list is not empty, its length
+# replaces the number of groups. With manual placement, each zone is a group, so never reorder the list.
 zones: []
 zoneLabel: topology.kubernetes.io/zone
 
@@ -33,6 +37,10 @@ masterKeySecret: ""
 disks: 1
 storage: 100Gi
 storageClass: ""
+
+# How much of each volume a pod may use, such as 500GiB, if the volumes share their file systems with other
+# data. Empty means the whole file system. A limit needs automatic placement.
+diskLimit: ""
 
 # An extra volume in each pod for the indexes of its disks, usually on an SSD. Leave storage empty for no volume.
 # Kubernetes cannot change the volumes of a StatefulSet, so read docs/reference/helm-chart.md before you add or

@@ -34,7 +34,8 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_JOIN          addresses of other nodes, separated by commas
   FOCI_CLUSTER_KEY   content of cluster.key on the first node; needed to join
   FOCI_INDEX_DIR     volume on an SSD for the index, such as /var/lib/foci-index (default: none)
-  FOCI_GROUP         group of a new node (default: a new group, until there are three, then by machine)
+  FOCI_DISK_LIMIT    how much of the volume the node may use, such as 500GB (default: all of it)
+  FOCI_GROUP         group of a new node; gives a new cluster manual placement (default: none)
   FOCI_MACHINE       name of the machine that runs the container (default: from the kernel's boot ID)
   FOCI_ZONE          name of that machine's rack or site
 

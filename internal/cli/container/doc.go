@@ -9,6 +9,10 @@
 //  3. When a pod is asked to stop, call [Pod.Drain] while its node still runs.
 //  4. Call [Node.Stop].
 //
+// The settings choose the placement only for a new cluster. A node that joins or restarts follows the layout, because
+// an administrator can switch the placement at any time. Nobody can confirm a node's request, so a node never switches
+// the placement, and never accepts a lower tolerance from the planner.
+//
 // # Goroutines
 //
 // [Node.Started] starts one goroutine for each background task, and [Node.Stop] waits for them.

@@ -34,9 +34,13 @@ const (
 	envMachine    = "FOCI_MACHINE"
 	envZone       = "FOCI_ZONE"
 	envIndexDir   = "FOCI_INDEX_DIR"
+	envDiskLimit  = "FOCI_DISK_LIMIT"
 )
 
-var variables = []string{envAccessKey, envSecretKey, envBuckets, envSettings, envAddress, envNodeName, envJoin, envClusterKey, envGroup, envMachine, envZone, envIndexDir}
+var variables = []string{
+	envAccessKey, envSecretKey, envBuckets, envSettings, envAddress, envNodeName, envJoin, envClusterKey,
+	envGroup, envMachine, envZone, envIndexDir, envDiskLimit,
+}
 
 // meshPort is the default port for other nodes and for the foci command.
 const meshPort = "1025"
@@ -52,6 +56,7 @@ type environment struct {
 	group    foci.Group
 	place    layout.Place
 	indexDir string
+	limit    int64
 }
 
 // readVariable returns the value of a variable, or the content of the file that NAME_FILE names.
@@ -151,6 +156,8 @@ func (e *environment) parse(name, value string) (err error) {
 		if !filepath.IsAbs(value) {
 			err = foci.Errorf(foci.Invalid, "want the absolute path of a volume, such as /var/lib/foci-index")
 		}
+	case envDiskLimit:
+		e.limit, err = layout.ParseLimit(value)
 	case envGroup:
 		g, bad := strconv.ParseUint(value, 10, 31)
 		if e.group = foci.Group(g); bad != nil || g == 0 {

@@ -66,10 +66,10 @@ func backendDir(disk int) string {
 func diskPrefix(disk int) string { return fmt.Sprintf("disk%d/", disk) }
 
 // takePlace adds the node and its new disks to the layout, and calls placed. If the node has opened a new group,
-// takePlace then makes that group a default group.
-func (n *Node) takePlace(ctx context.Context, placed func()) {
+// takePlace then makes that group a default group. It reports whether the node is in the layout.
+func (n *Node) takePlace(ctx context.Context, placed func()) bool {
 	if n.config.Role != foci.RoleData.String() {
-		return
+		return false
 	}
 	err := retry(ctx, n.log, "the node cannot join the layout yet", func() error { return n.join(ctx) })
 	placed()
@@ -82,6 +82,7 @@ func (n *Node) takePlace(ctx context.Context, placed func()) {
 	if err != nil && ctx.Err() == nil {
 		n.log.Warn("the node stays outside the layout", "why", err)
 	}
+	return err == nil
 }
 
 // join returns nil once the node is in the layout. Until then, each call requests the node's addition.
@@ -104,13 +105,20 @@ func (n *Node) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := n.vol.update(func(s *volumeState) { s.Widen = topology.AddsReplica(l.Layout, n.groups, group) }); err != nil {
+	if err := n.limit.check(group != 0); err != nil {
+		return waiting(err.Error())
+	}
+	if err := n.vol.update(func(s *volumeState) { s.Widen = group != 0 && topology.AddsReplica(l.Layout, n.groups, group) }); err != nil {
 		return err
 	}
 	if err := n.requestJoin(ctx, l, group); err != nil {
 		return err
 	}
-	n.log.Info("the node has added itself to the layout", "group", group, "disks", n.disks)
+	attrs := []any{"disks", n.disks}
+	if group != 0 {
+		attrs = append(attrs, "group", group)
+	}
+	n.log.Info("the node has added itself to the layout", attrs...)
 	return foci.Errorf(foci.NotReady, "the node has not received the new layout")
 }
 
@@ -123,7 +131,7 @@ func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.G
 		IfEpoch:  l.Epoch, Why: "node " + n.config.Name + " adds itself",
 	}
 	for disk := 1; disk <= n.disks; disk++ {
-		change.AddBackends = append(change.AddBackends, client.NewBackend{Node: id, Group: group, Dir: backendDir(disk)})
+		change.AddBackends = append(change.AddBackends, n.newBackend(disk, group))
 	}
 	cl, err := n.dial(ctx, l.Nodes[0].Addrs[0].Remote().String())
 	if err != nil {
@@ -132,6 +140,10 @@ func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.G
 	defer cl.Close()
 	_, err = cl.ChangeLayout(ctx, change)
 	return err
+}
+
+func (n *Node) newBackend(disk int, group foci.Group) client.NewBackend {
+	return client.NewBackend{Node: n.served.ID(), Group: group, Dir: backendDir(disk), Limit: n.limit.bytes}
 }
 
 // addDisks gives a backend to each disk that has never had one.
@@ -144,7 +156,7 @@ func (n *Node) addDisks(ctx context.Context) error {
 	change := &client.LayoutChange{IfEpoch: l.Epoch, Why: "node " + n.config.Name + " adds its new disks"}
 	for disk := max(n.vol.state().Disks, 1) + 1; disk <= n.disks && len(own) > 0; disk++ {
 		if !slices.ContainsFunc(own, func(b layout.Backend) bool { return strings.HasPrefix(b.Dir, diskPrefix(disk)) }) {
-			change.AddBackends = append(change.AddBackends, client.NewBackend{Node: id, Group: own[0].Group, Dir: backendDir(disk)})
+			change.AddBackends = append(change.AddBackends, n.newBackend(disk, topology.GroupOfNewDisk(l.Layout, own)))
 		}
 	}
 	if len(change.AddBackends) > 0 {
@@ -159,12 +171,12 @@ func (n *Node) addDisks(ctx context.Context) error {
 }
 
 // widen starts the change of the default groups that includes the node's group. It starts the change only once, so an
-// administrator can cancel it.
+// administrator can cancel it. After a switch to automatic placement, healing decides on the groups.
 func (n *Node) widen(ctx context.Context) error {
 	l := n.served.Layout()
 	unused := l.UnusedGroups()
 	isUnused := slices.ContainsFunc(l.BackendsOf(n.served.ID()), func(b *layout.Backend) bool { return slices.Contains(unused, b.Group) })
-	if target := topology.WiderGroups(l.Layout, n.groups); isUnused && target != nil {
+	if target := topology.WiderGroups(l.Layout, n.groups); isUnused && target != nil && !l.IsAutomatic() {
 		if l.Regroup != nil {
 			return waiting("another change of groups is running")
 		}
@@ -177,4 +189,27 @@ func (n *Node) widen(ctx context.Context) error {
 		n.log.Info("the default groups are growing; foci layout groups shows the progress", "groups", layout.GroupList(target))
 	}
 	return n.vol.update(func(s *volumeState) { s.Widen = false })
+}
+
+// shrink requests a change that may take space away. Its error names the command with which an administrator can confirm
+// a lower redundancy. A cluster that has always been manual needs no such confirmation.
+func (n *Node) shrink(ctx context.Context, change *client.LayoutChange, command string) error {
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	cl := client.Hosted(n.served.Peer())
+	// The change is planned first, because a refused change would add a line to the audit log at each attempt.
+	plan, err := cl.PlanLayout(ctx, change)
+	if err != nil {
+		return err
+	}
+	if plan.Impact != nil && plan.Impact.LowersRedundancy && wasPlanned(n.served.Layout().Backends) {
+		return foci.Errorf(foci.Denied, "the cluster would survive fewer failures; to accept that, run %s", command)
+	}
+	_, err = cl.ChangeLayout(ctx, change)
+	return err
+}
+
+// wasPlanned reports whether automatic placement has ever placed one of the backends.
+func wasPlanned(backends []layout.Backend) bool {
+	return slices.ContainsFunc(backends, func(b layout.Backend) bool { return !b.Disk.IsZero() })
 }

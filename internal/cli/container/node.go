@@ -20,6 +20,8 @@ import (
 )
 
 const (
+	// usualReplicas is the number of replicas to which a cluster grows, unless its settings name another number.
+	usualReplicas = 3
 	// startupWait limits how long S3 and readiness wait for the node to join, and for the declared users and buckets.
 	startupWait = time.Minute
 	// upkeepEvery is the interval at which the node checks its credential, its certificate and its declared secrets.
@@ -36,9 +38,10 @@ type Node struct {
 	config *settings.Node
 	log    *slog.Logger
 
-	groups int // groups is the number of default groups to which the cluster grows.
+	groups int // groups is the number of default groups to which a manual cluster grows.
 	disks  int
-	// pickGroup returns the group in which the node joins a layout.
+	limit  diskLimit
+	// pickGroup returns the group in which the node joins a layout, or 0 for automatic placement.
 	pickGroup func(context.Context, *layout.Layout) (foci.Group, error)
 	// declared returns the users and buckets. If some secrets are missing, it returns the rest and an error.
 	declared func() (*provision.Declaration, error)
@@ -62,7 +65,9 @@ func (n *Node) Started(ctx context.Context, served *node.Node, log *slog.Logger)
 	applied, markApplied := context.WithTimeout(ctx, startupWait)
 	n.tasks.Go(func() {
 		defer markPlaced()
-		n.takePlace(ctx, markPlaced)
+		for ok := n.takePlace(ctx, markPlaced); ok; ok = wait.For(ctx, upkeepEvery) {
+			n.applyLimit(ctx)
+		}
 	})
 	n.tasks.Go(func() {
 		defer markApplied()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/doctor"
@@ -25,29 +26,50 @@ type Placing struct {
 	GroupFixedBy string
 }
 
-// findPlace sets the pod's machine and zone. The chart's value "settings" takes precedence. The zone stays unknown
-// if it must be read from the Kubernetes API and the API does not respond.
+// findPlace sets the pod's machine and zone. The chart's value "settings" takes precedence.
 func (p *Pod) findPlace(ctx context.Context, zone string) error {
 	if err := cmp.Or(settings.CheckPlace(envPodNode, p.kubeNode), settings.CheckPlace(envPodZone, zone)); err != nil {
 		return err
 	}
 	if len(p.spec.Zones) > 0 && p.config.Zone == "" {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		label, err := p.api.NodeLabel(ctx, p.kubeNode, p.spec.ZoneLabel)
-		if err == nil {
-			err = settings.CheckPlace(p.spec.ZoneLabel, label)
-		}
-		if zone = label; err != nil {
-			zone = ""
-			p.log.Warn("the pod reports no zone until it restarts, because it cannot read the label of its Kubernetes node", "err", err)
+		var err error
+		if zone, err = p.readZone(ctx); err != nil {
+			return err
 		}
 	}
 	p.Placing.Place = layout.Place{Machine: cmp.Or(p.config.Machine, p.kubeNode), Zone: cmp.Or(p.config.Zone, zone)}
 	return nil
 }
 
-// groupByPlace returns the group in which the pod joins a running cluster. Pods that join at the same moment each base their
+// readZone reads the pod's zone from the Kubernetes API. The planner counts a node without a zone as a separate zone, and
+// could then put two replicas into the real zone. A new pod therefore waits for the API. A pod with data must start
+// without the API, and keeps the zone that its layout records.
+func (p *Pod) readZone(ctx context.Context) (zone string, err error) {
+	l, err := p.vol.layout()
+	if err != nil {
+		return "", err
+	}
+	read := func() (err error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		zone, err = p.api.NodeLabel(ctx, p.kubeNode, p.spec.ZoneLabel)
+		return cmp.Or(err, settings.CheckPlace(p.spec.ZoneLabel, zone))
+	}
+	if l == nil {
+		err = retry(ctx, p.log, "waiting for the pod's zone", read)
+		return zone, err
+	}
+	if err := read(); err != nil {
+		zone = ""
+		if i := slices.IndexFunc(l.Nodes, func(n layout.Node) bool { return n.Name == p.config.Name }); i >= 0 {
+			zone = l.Nodes[i].Place.Zone
+		}
+		p.log.Warn("the pod reports its recorded zone until it restarts, because it cannot read the label of its Kubernetes node", "zone", zone, "err", err)
+	}
+	return zone, nil
+}
+
+// groupByPlace returns the group in which the pod joins a manual cluster. Pods that join at the same moment each base their
 // choice on the layout that their request names, so the later pod sees the earlier pod's group.
 //
 // The pod waits for a while if the place of a node is unknown. If a group is still empty, it also waits for the other new
@@ -79,7 +101,7 @@ func (p *Pod) groupByPlace(ctx context.Context, l *layout.Layout, preferred foci
 	return topology.GroupByPlace(l, p.groups, places, self, joining, preferred), nil
 }
 
-// lightestGroup returns the group in which a container joins a running cluster.
+// lightestGroup returns the group in which a container joins a manual cluster.
 func (n *Node) lightestGroup(ctx context.Context, l *layout.Layout) foci.Group {
 	self := n.served.ID()
 	places := n.served.Peer().Places(ctx, append(l.NodeIDs(), self))
@@ -93,6 +115,12 @@ func (p *Pod) checkMachines(ctx context.Context, l *layout.Snapshot) error {
 		return nil
 	}
 	found := doctor.Places(l, p.served.Peer().Places(ctx, l.NodeIDs()))
+	if l.IsAutomatic() {
+		ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+		defer cancel()
+		h, err := client.Hosted(p.served.Peer()).Admin().Healing(ctx)
+		found = append(found, doctor.Planned(l, nil, err == nil && h.Placement != nil && h.Placement.Final)...)
+	}
 	var errs []error
 	for _, f := range found {
 		f.ApplyAcceptance(l.Layout)

@@ -73,7 +73,8 @@ func PreparePod(ctx context.Context, dir string, getenv func(string) string, log
 		return nil, err
 	}
 	defer lock.Close()
-	p.ConfigFile, p.vol, p.log, p.groups, p.disks = vol.path(settings.File), vol, log, spec.Groups, spec.Disks
+	p.ConfigFile, p.vol, p.log, p.groups, p.disks = vol.path(settings.File), vol, log, spec.copies(), spec.Disks
+	p.limit = diskLimit{int64(spec.DiskLimit), "the value diskLimit"}
 	p.pickGroup, p.upkeep = p.group, p.keepUp
 	p.declared = func() (*provision.Declaration, error) { return spec.declaration(vol.state()) }
 	// The pod needs its name and addresses before it knows whether the automatic endpoints apply. The value settings
@@ -192,9 +193,12 @@ func (p *Pod) findLayout(ctx context.Context, c *cluster) (*layout.Layout, error
 	return nil, err
 }
 
-// group returns the pod's group: that of its zone if the release has zones, and otherwise that of its machine.
+// group returns the pod's group: 0 in an automatic cluster, that of its zone if the release has zones, and otherwise that of its machine.
 // For the empty layout of a new cluster, the result is only a preference; see [Pod.plan].
 func (p *Pod) group(ctx context.Context, l *layout.Layout) (foci.Group, error) {
+	if l.IsAutomatic() {
+		return 0, nil
+	}
 	if len(p.spec.Zones) == 0 {
 		preferred := topology.GroupByOrdinal(l, p.groups, p.ordinal)
 		if len(l.Nodes) == 0 {
@@ -220,7 +224,10 @@ func (p *Pod) keepUp(ctx context.Context) {
 	if foci.KindOf(err) == foci.Conflict { // Another pod has done the work.
 		err = nil
 	}
-	if err = cmp.Or(err, p.checkPlacement(ctx)); err != nil && ctx.Err() == nil {
+	if l := p.served.Layout(); l != nil {
+		err = errors.Join(err, p.spec.checkValues(l.Layout))
+	}
+	if err = errors.Join(err, p.checkPlacement(ctx)); err != nil && ctx.Err() == nil {
 		p.log.Warn("the release needs attention", "why", err)
 	}
 }
@@ -240,7 +247,7 @@ func (p *Pod) reloadCertificate() {
 }
 
 // checkPlacement returns an error if the layout has nodes without pods, if the pod's group is not that of its zone,
-// or if a machine holds too many groups.
+// or if a machine holds too many replicas.
 func (p *Pod) checkPlacement(ctx context.Context) error {
 	l := p.served.Layout()
 	replicas, err := p.api.Replicas(ctx, p.spec.Release)
@@ -250,7 +257,7 @@ func (p *Pod) checkPlacement(ctx context.Context) error {
 	if extra := p.spec.surplus(l.Layout, replicas); len(extra) > 0 {
 		return fmt.Errorf("replicas is %d, but the layout still has node %s: unless that pod is draining, raise replicas again so that its data is available", replicas, extra[0].Name)
 	}
-	if own := plannedGroup(l, p.served.ID()); own != 0 && len(p.spec.Zones) > 0 {
+	if own := plannedGroup(l, p.served.ID()); own != 0 && len(p.spec.Zones) > 0 && !wasPlanned(l.Backends) {
 		group, err := p.group(ctx, l.Layout)
 		if err == nil && group != own {
 			err = fmt.Errorf("the pod's zone belongs to group %d, but its node is in group %d, so one zone may hold several replicas: reorder the list zones in the chart's values", group, own)

@@ -15,8 +15,8 @@ import (
 // lowering replicas has made the pod surplus.
 //
 // A surplus pod removes the surplus nodes from the layout, and keeps serving until its data has moved to the remaining pods.
-// If the cluster refuses the removal, because a group would lose its last node, the pod keeps serving until replicas is
-// raised again or an administrator has freed the group. Drain works for every way of scaling, because it needs no Helm hook.
+// If the cluster refuses the removal, for example because it would lose a replica, the pod keeps serving until replicas is
+// raised again or an administrator has acted. Drain works for every way of scaling, because it needs no Helm hook.
 //
 // If the kubelet kills the pod first, the pod's volumes still hold its data.
 //
@@ -134,22 +134,19 @@ func (p *Pod) leave(ctx context.Context, replicas int) error {
 		return nil
 	case !p.isSurplus(replicas):
 		return nil
+	case own.Leaving && l.IsAutomatic():
+		return waiting("healing has yet to move the node's data to the remaining pods; foci layout placement reports the progress and any obstacle")
 	case own.Leaving:
 		return waiting("the node's data is moving to the remaining pods; foci layout show reports the progress")
 	}
 	// One change removes all surplus nodes, so that no data moves to a node that is about to leave.
 	change := &client.LayoutChange{IfEpoch: l.Epoch, Why: fmt.Sprintf("replicas was lowered to %d", replicas)}
+	command := "foci node remove"
 	for _, n := range p.spec.surplus(l.Layout, replicas) {
 		change.RemoveNodes = append(change.RemoveNodes, n.ID)
+		command += " " + n.Name
 	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	cl := client.Hosted(p.served.Peer())
-	// The removal is planned first, because a refused change would add a line to the audit log at each attempt.
-	_, err := cl.PlanLayout(ctx, change)
-	if err == nil {
-		_, err = cl.ChangeLayout(ctx, change)
-	}
+	err := p.shrink(ctx, change, command)
 	switch kind := foci.KindOf(err); {
 	case err == nil:
 		return foci.Errorf(foci.NotReady, "the node has not received the new layout")

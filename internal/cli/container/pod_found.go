@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/kubeapi"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/topology"
@@ -143,6 +144,13 @@ func (p *Pod) plan(ctx context.Context, founders map[string]founder) (*layout.Pl
 	}
 	if len(missing) > 0 {
 		return nil, waiting("a new cluster needs every pod to start with empty volumes; waiting for " + strings.Join(missing, ", "))
+	}
+	if p.spec.Placement == client.PlacementAutomatic || p.spec.Placement == "" && p.spec.Groups == 0 && !p.configuresGroup() {
+		p.makeAutomatic(plan, places)
+		return plan, nil
+	}
+	if err := p.limit.check(true); err != nil {
+		return nil, fatal{err}
 	}
 	if len(p.spec.Zones) == 0 {
 		topology.PlaceFounders(plan, places)

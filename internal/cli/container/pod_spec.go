@@ -1,6 +1,7 @@
 package container
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,9 @@ import (
 	"strings"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/protocol/rights"
 )
@@ -34,9 +38,14 @@ type podSpec struct {
 		Required bool   `json:"required"` // Required reports that the user has chosen the name.
 	} `json:"given"`
 
-	Disks  int `json:"disks"`
+	Disks int `json:"disks"`
+	// DiskLimit is how much of each disk a pod may use, or 0.
+	DiskLimit display.Size `json:"diskLimit"`
+	// Placement is the placement of a new cluster. If it is empty, the cluster is automatic unless the values name groups.
+	Placement string `json:"placement"`
+	// Groups is 0 unless the values name it.
 	Groups int `json:"groups"`
-	// Zones, unless it is empty, lists the zone of each group. ZoneLabel is the label of a Kubernetes node that names its zone.
+	// Zones, unless it is empty, lists the zone of each replica. ZoneLabel is the label of a Kubernetes node that names its zone.
 	Zones     []string `json:"zones"`
 	ZoneLabel string   `json:"zoneLabel"`
 
@@ -65,8 +74,8 @@ func parsePodSpec(text string) (*podSpec, error) {
 	if err := d.Decode(s); err != nil {
 		return nil, &foci.Error{Kind: foci.Invalid, Where: envPod, Msg: "the chart's description of the pod is invalid", Err: err, Fix: "check the values, and use the chart and the image of the same release"}
 	}
-	if len(s.Zones) > 0 {
-		s.Groups = len(s.Zones)
+	if err := layout.CheckLimit(int64(s.DiskLimit)); err != nil && s.DiskLimit != 0 {
+		return nil, fmt.Errorf("diskLimit: %w", err)
 	}
 	switch {
 	case s.Release == "" || s.Secret == "" || s.Config == "":
@@ -75,10 +84,27 @@ func parsePodSpec(text string) (*podSpec, error) {
 		return nil, foci.Errorf(foci.Invalid, "%d disks: want 1 to %d", s.Disks, MaxDisks)
 	case s.HoldSeconds < 0:
 		return nil, foci.Errorf(foci.Invalid, "holdSeconds is %d: want 0 or more", s.HoldSeconds)
-	case s.Groups < 1 || s.Groups > foci.MaxGroups:
-		return nil, foci.Errorf(foci.Invalid, "%d groups or zones: want 1 to %d", s.Groups, foci.MaxGroups)
+	case s.Placement != "" && s.Placement != client.PlacementAutomatic && s.Placement != client.PlacementManual:
+		return nil, foci.Errorf(foci.Invalid, "placement %q: want automatic or manual", foci.Clip(s.Placement))
+	case s.copies() < 1 || s.copies() > foci.MaxGroups:
+		return nil, foci.Errorf(foci.Invalid, "%d groups or zones: want 1 to %d", s.copies(), foci.MaxGroups)
 	}
 	return s, (&provision.Declaration{Buckets: s.Buckets}).Check()
+}
+
+// copies returns the number of replicas of each object to which a new cluster grows.
+func (s *podSpec) copies() int { return cmp.Or(len(s.Zones), s.Groups, usualReplicas) }
+
+// checkValues returns an error if the values ask a running cluster for a change that needs a preview and a confirmation.
+func (s *podSpec) checkValues(l *layout.Layout) error {
+	switch {
+	case s.Placement != "" && l.IsAutomatic() != (s.Placement == client.PlacementAutomatic):
+		return fmt.Errorf("the value placement is %[1]s, but the pods never switch a running cluster: run foci layout placement %[1]s, or change the value", s.Placement)
+	case l.IsAutomatic() && len(s.Zones) == 0 && s.Groups != 0 && s.Groups != l.Automatic.Replicas:
+		return fmt.Errorf("the value groups is %[1]d, but the automatic cluster is set to %[2]s: run foci layout replicas %[1]d, or set the value to 0",
+			s.Groups, display.Plural(l.Automatic.Replicas, "replica"))
+	}
+	return nil
 }
 
 // ordinal returns the number of the release's pod with the given name, or -1 for any other name.

@@ -12,6 +12,7 @@ import (
 	"strconv"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/contexts"
 	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cli/settings"
@@ -19,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -26,8 +28,6 @@ import (
 const (
 	// singleConfig is the generated configuration file. It is not named foci.toml, because that file belongs to the user.
 	singleConfig = "container.toml"
-	// singleGroups is the number of replicas to which a cluster of containers grows.
-	singleGroups = 3
 	contextName  = "container"
 )
 
@@ -60,24 +60,32 @@ func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string
 	}
 	defer lock.Close()
 	n := &Node{
-		ConfigFile: vol.path(singleConfig), vol: vol, log: log, groups: singleGroups, disks: 1,
+		ConfigFile: vol.path(singleConfig), vol: vol, log: log, groups: usualReplicas, disks: 1,
+		limit:    diskLimit{e.limit, envDiskLimit},
 		declared: func() (*provision.Declaration, error) { return &e.declared, nil },
 		Placing:  Placing{Place: e.place},
 	}
-	n.pickGroup = func(ctx context.Context, l *layout.Layout) (foci.Group, error) { return n.lightestGroup(ctx, l), nil }
+	n.pickGroup = func(ctx context.Context, l *layout.Layout) (foci.Group, error) {
+		if e.group != 0 || l.IsAutomatic() {
+			return e.group, e.checkGroup(l)
+		}
+		return n.lightestGroup(ctx, l), nil
+	}
 	if e.group != 0 {
 		n.Placing.GroupFixedBy = "the variable " + envGroup
-		n.pickGroup = func(context.Context, *layout.Layout) (foci.Group, error) { return e.group, nil }
 	}
 	l, err := vol.layout()
 	if err != nil {
 		return nil, err
 	}
-	if err := e.matchIdentity(vol, l); err != nil {
+	if err := e.matchIdentity(vol, l, log); err != nil {
 		return nil, err
 	}
 	var text []byte
 	if text, n.config, err = encodeConfig(e.config(hostname)); err != nil {
+		return nil, err
+	}
+	if err := n.limit.check(l == nil && e.join == nil && (e.group != 0 || n.configuresGroup())); err != nil {
 		return nil, err
 	}
 	keys, err := e.pickKeys(vol, l)
@@ -96,7 +104,7 @@ func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string
 
 // matchIdentity takes the node's name from the layout if the layout lists the node, because a container's host name can change at
 // each start. It refuses a name or a group that contradicts the layout.
-func (e *environment) matchIdentity(vol *volume, l *layout.Layout) error {
+func (e *environment) matchIdentity(vol *volume, l *layout.Layout, log *slog.Logger) error {
 	id, found, err := identity.Load(vfs.OS(), vol.dir)
 	if err != nil || l == nil {
 		return err
@@ -113,6 +121,10 @@ func (e *environment) matchIdentity(vol *volume, l *layout.Layout) error {
 	}
 	e.name = own.Name
 	disks := l.DisksOf(own.ID)
+	if e.group != 0 && wasPlanned(disks) { // The node must still start after a switch in either direction.
+		log.Warn(envGroup + " does not apply, because automatic placement has taken over the node's disk: unset the variable")
+		return nil
+	}
 	if e.group != 0 && len(disks) > 0 && !slices.ContainsFunc(disks, func(b layout.Backend) bool { return b.Group == e.group }) {
 		return foci.Errorf(foci.Invalid, "%s is %d, but the node is in group %d, and cannot change its group: correct or unset the variable", envGroup, e.group, disks[0].Group)
 	}
@@ -183,30 +195,76 @@ func (e *environment) pickKeys(vol *volume, l *layout.Layout) ([]auth.Key, error
 	return []auth.Key{key}, err
 }
 
+// checkGroup refuses a group that an automatic cluster places itself, or would need for its next replica. Any other
+// group keeps the disk for chosen buckets.
+func (e *environment) checkGroup(l *layout.Layout) error {
+	if e.group == 0 || !l.IsAutomatic() || !l.IsPlannedGroup(e.group) && !topology.AddsReplica(l, l.Automatic.Replicas, e.group) {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Invalid, Msg: envGroup + " is set, but the cluster places its replicas automatically",
+		Fix: "unset the variable, or first run foci layout placement manual on another node",
+	}
+}
+
 // firstLayout creates or fetches the layout for a volume that has none.
-func (n *Node) firstLayout(ctx context.Context, e *environment) (err error) {
-	var l *layout.Layout
+func (n *Node) firstLayout(ctx context.Context, e *environment) error {
 	if e.join == nil {
-		var own layout.PlanNode
-		if own, err = n.planNode(cmp.Or(e.group, 1)); err == nil {
-			l, err = layout.Init(&layout.Plan{Cluster: n.config.Cluster, Nodes: []layout.PlanNode{own}}, rand.Reader)
-		}
-	} else {
-		err = retry(ctx, n.log, "waiting for the layout of the cluster that "+envJoin+" names", func() (err error) {
-			l, err = n.fetchLayout(ctx)
-			return err
-		})
+		return n.createCluster(e.group)
 	}
-	if err != nil {
+	var l *layout.Layout
+	err := retry(ctx, n.log, "waiting for the layout of the cluster that "+envJoin+" names", func() (err error) {
+		l, err = n.fetchLayout(ctx)
 		return err
-	}
-	if e.join != nil && e.name == "" && slices.ContainsFunc(l.Nodes, func(other layout.Node) bool { return other.Name == n.config.Name }) {
+	})
+	switch {
+	case err != nil:
+		return err
+	case !slices.ContainsFunc(l.Nodes, func(other layout.Node) bool { return other.Name == n.config.Name }):
+		if err := cmp.Or(e.checkGroup(l), n.limit.check(e.group != 0 || !l.IsAutomatic())); err != nil {
+			return err
+		}
+	case e.name == "":
 		return &foci.Error{
 			Kind: foci.Invalid, Msg: "the cluster already has a node with this container's host name, " + n.config.Name,
 			Fix: "set " + envNodeName + " to that name to replace the node's lost volume, or to another name to add a node",
 		}
 	}
 	return n.vol.saveLayout(l)
+}
+
+// createCluster stores the layout of a new cluster, which is automatic unless the node's settings name a group.
+func (n *Node) createCluster(group foci.Group) error {
+	own, err := n.planNode(cmp.Or(group, 1))
+	if err != nil {
+		return err
+	}
+	plan := &layout.Plan{Cluster: n.config.Cluster, Nodes: []layout.PlanNode{own}}
+	if group == 0 && !n.configuresGroup() {
+		n.makeAutomatic(plan, []layout.Place{n.Placing.Place})
+	}
+	l, err := layout.Init(plan, rand.Reader)
+	if err != nil {
+		return err
+	}
+	return n.vol.saveLayout(l)
+}
+
+// configuresGroup reports whether a [[backend]] section of the node's settings names a group.
+func (n *Node) configuresGroup() bool {
+	return slices.ContainsFunc(n.config.Backends, func(b settings.Backend) bool { return b.Group != 0 })
+}
+
+// makeAutomatic replaces the groups of a plan by the limit. The argument places has an entry for each node.
+func (n *Node) makeAutomatic(plan *layout.Plan, places []layout.Place) {
+	plan.Replicas = n.groups
+	for i := range plan.Nodes {
+		node := &plan.Nodes[i]
+		node.SetPlace(places[i])
+		for j, b := range node.Backends {
+			node.Backends[j] = layout.PlanBackend{Dir: b.Dir, Limit: display.Size(n.limit.bytes)}
+		}
+	}
 }
 
 // planNode describes the node for the first layout of a cluster.

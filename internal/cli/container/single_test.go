@@ -85,6 +85,8 @@ func TestRefusedVariables(t *testing.T) {
 		"FOCI_BUCKETS=Docs":                                "FOCI_BUCKETS",
 		"FOCI_INDEX_DIR=ssd":                               "absolute path",
 		"FOCI_GROUP=0":                                     "FOCI_GROUP",
+		"FOCI_DISK_LIMIT=500":                              "FOCI_DISK_LIMIT: the limit is 500B",
+		"FOCI_DISK_LIMIT=1GB|FOCI_GROUP=1":                 "needs automatic placement",
 		"FOCI_ADDRESS=0.0.0.0":                             "FOCI_ADDRESS",
 		"FOCI_SETTINGS=colour = 1":                         "unknown key",
 		"FOCI_SETTINGS=dir = '/data'":                      "must not set dir",
@@ -108,7 +110,7 @@ func TestVolumeKeepsItsCluster(t *testing.T) {
 		text, _ := os.ReadFile(filepath.Join(dir, name))
 		return string(text)
 	}
-	_, err := prepare(t, dir, "first")
+	_, err := prepare(t, dir, "first", "FOCI_GROUP=1")
 	must(t, err)
 	key, layout := content("cluster.key"), content("layout.json")
 	n, err := prepare(t, dir, "second", "FOCI_ACCESS_KEY=", "FOCI_SECRET_KEY=")
@@ -165,7 +167,7 @@ func TestCredentialIsRenewed(t *testing.T) {
 
 // Accepted variables give a valid declaration, and never select another directory or key.
 func FuzzEnvironment(f *testing.F) {
-	for i, value := range []string{"admin", "top-secret", "abc,def", "log = 'debug'", "[fd00::7]:7", "a", "a:1,b", keyText(1), "2"} {
+	for i, value := range []string{"admin", "top-secret", "abc,def", "log = 'debug'", "[fd00::7]:7", "a", "a:1,b", keyText(1), "2", "m", "z", "/ssd", "2TB"} {
 		f.Add(uint8(i), value)
 	}
 	f.Fuzz(func(t *testing.T, i uint8, value string) {

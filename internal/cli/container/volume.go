@@ -54,6 +54,8 @@ type volumeState struct {
 	Member bool `json:"member,omitempty"`
 	// Disks is the number of disks that have been given a backend.
 	Disks int `json:"disks,omitempty"`
+	// Limit is the configured limit of each disk when the node last applied that setting.
+	Limit int64 `json:"limit,omitempty"`
 	// Widen reports that the node has opened a new group, which has yet to become a default group.
 	Widen bool `json:"widen,omitempty"`
 	// Applied is the digest of the users and buckets that the node has last applied.

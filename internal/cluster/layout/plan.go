@@ -43,7 +43,13 @@ type PlanNode struct {
 	Name     string          `toml:"name"`
 	Addrs    []route.Address `toml:"addr"`
 	Backends []PlanBackend   `toml:"backend"`
+
+	place Place
 }
+
+// SetPlace names the node's machine and zone, which a nodes file cannot do. The first placement of an automatic
+// cluster then needs no moves to survive the loss of a machine.
+func (n *PlanNode) SetPlace(p Place) { n.place = p }
 
 // PlanBackend is one [[node.backend]] table of the nodes file.
 type PlanBackend struct {

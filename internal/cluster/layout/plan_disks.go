@@ -129,6 +129,11 @@ func (next draft) placeFirstDisks(p *Plan) error {
 		b := &next.Backends[i]
 		b.Disk, b.Group = b.ID, SpareGroup
 	}
+	for i := range next.Nodes {
+		if place := p.Nodes[i].place; place.Machine != "" {
+			next.Nodes[i].Place = place
+		}
+	}
 	v := newValidator(next.Layout)
 	if err := cmp.Or(v.checkNodes(), v.checkBackends(), v.checkDisks()); err != nil {
 		return err

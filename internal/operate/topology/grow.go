@@ -8,7 +8,7 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
 
-// The functions in this file place the nodes that add themselves to a cluster, such as the pods of the Helm chart.
+// The functions in this file place the nodes that add themselves to a manual cluster, such as the pods of the Helm chart.
 // Their argument want is the number of default groups to which the cluster grows.
 
 // growthGroups returns the default groups in ascending order. It adds the lowest other numbers until there are want groups.
@@ -35,14 +35,34 @@ func GroupByOrdinal(l *layout.Layout, want, ordinal int) foci.Group {
 func LightestGroup(l *layout.Layout, want int) foci.Group {
 	weights := map[foci.Group]uint64{}
 	for i := range l.Backends {
-		weights[l.Backends[i].Group] += uint64(l.Backends[i].Weight)
+		if b := &l.Backends[i]; !isIdle(l, b) {
+			weights[b.Group] += uint64(b.Weight)
+		}
 	}
 	return slices.MinFunc(growthGroups(l, want), func(a, b foci.Group) int { return cmp.Compare(weights[a], weights[b]) })
 }
 
+// isIdle reports whether a backend only represents its disk. After a switch to manual placement, such a backend stays
+// in the layout while the disk has other backends, but its group and its weight mean nothing.
+func isIdle(l *layout.Layout, b *layout.Backend) bool {
+	return b.IsMain() && len(b.Points) == 0 && !slices.ContainsFunc(l.Moves, func(m layout.Move) bool { return m.To == b.ID })
+}
+
+func isEmptyGroup(l *layout.Layout, g foci.Group) bool {
+	return !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g && !isIdle(l, &b) })
+}
+
+// GroupOfNewDisk returns the group for a further disk of a node with the given backends, or 0 for automatic placement.
+func GroupOfNewDisk(l *layout.Layout, own []layout.Backend) foci.Group {
+	if slices.ContainsFunc(own, func(b layout.Backend) bool { return l.IsPlanned(&b) }) {
+		return 0
+	}
+	return own[max(0, slices.IndexFunc(own, func(b layout.Backend) bool { return !isIdle(l, &b) }))].Group
+}
+
 // AddsReplica reports whether a backend in group g would create a new group that should become a default group.
 func AddsReplica(l *layout.Layout, want int, g foci.Group) bool {
-	return len(l.DefaultGroups) < want && !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g })
+	return len(l.DefaultGroups) < want && isEmptyGroup(l, g)
 }
 
 // SpareGroups returns the unused groups that can store replicas, which excludes the groups of reservations.

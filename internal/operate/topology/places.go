@@ -57,7 +57,7 @@ func holdingsOf(l *layout.Layout) (all []holding) {
 	for i := range l.Backends {
 		b := &l.Backends[i]
 		group := layout.PlannedGroup(b, reservations)
-		if group == 0 || leaving[b.Node] {
+		if group == 0 || leaving[b.Node] || isIdle(l, b) {
 			continue
 		}
 		j := slices.IndexFunc(all, func(h holding) bool { return h.node == b.Node && h.group == group })
@@ -101,9 +101,7 @@ func GroupByPlace(l *layout.Layout, want int, places layout.Places, node foci.No
 
 // HasEmptyGroup reports whether one of the groups to which the cluster grows has no backend.
 func HasEmptyGroup(l *layout.Layout, want int) bool {
-	return slices.ContainsFunc(growthGroups(l, want), func(g foci.Group) bool {
-		return !slices.ContainsFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g })
-	})
+	return slices.ContainsFunc(growthGroups(l, want), func(g foci.Group) bool { return isEmptyGroup(l, g) })
 }
 
 // PlaceFounders changes the groups of a new cluster's nodes, so that each machine or zone holds as few groups as possible.

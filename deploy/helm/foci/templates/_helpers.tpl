@@ -5,7 +5,7 @@ the values of the installed chart, which may lack the values below. Keep them eq
 {{- define "foci.values" -}}
 {{- $endpoint := dict "enabled" "auto" "service" (dict "type" "ClusterIP") "ingress" (dict "enabled" false) -}}
 {{- $defaults := dict
-  "groups" 3 "disks" 1 "zoneLabel" "topology.kubernetes.io/zone" "antiAffinity" "soft" "drainSeconds" 86400 "holdSeconds" 600
+  "groups" 0 "disks" 1 "zoneLabel" "topology.kubernetes.io/zone" "antiAffinity" "soft" "drainSeconds" 86400 "holdSeconds" 600
   "s3" (set (deepCopy $endpoint) "port" 9000)
   "console" (set (deepCopy $endpoint) "port" 9001)
   "index" (dict "storage" "")
@@ -75,6 +75,13 @@ the values of the installed chart, which may lack the values below. Keep them eq
   "disks" (int $v.disks) "groups" (int $v.groups) "holdSeconds" (int $v.holdSeconds) "settings" dict "autoSettings" dict
 -}}
 {{- with $v.secret }}{{ $_ := set $pod "given" (dict "name" . "dir" "/etc/foci/given" "required" (ne . "foci")) }}{{ end -}}
+{{- with $v.placement }}{{ $_ := set $pod "placement" . }}{{ end -}}
+{{- with $v.diskLimit -}}
+  {{- if and (or $v.placement $v.groups) (ne (toString $v.placement) "automatic") -}}
+    {{- fail "diskLimit needs automatic placement, but placement is manual or groups is set: remove diskLimit, or set placement to automatic" -}}
+  {{- end -}}
+  {{- $_ := set $pod "diskLimit" . -}}
+{{- end -}}
 {{- with $v.zones }}{{ $_ := set $pod "zones" . }}{{ $_ := set $pod "zoneLabel" $v.zoneLabel }}{{ end -}}
 {{- range $name := list "s3" "console" -}}
   {{- $e := get $v $name -}}

@@ -6,7 +6,9 @@ zones: [zone-a, zone-b, zone-c]
 cluster: prod
 secret: ""
 masterKeySecret: master
+placement: automatic
 disks: 3
+diskLimit: 1.5TiB
 storage: 2Ti
 storageClass: fast
 s3:
