@@ -99,6 +99,7 @@ func TestDisksJoinAndLeave(t *testing.T) {
 	c.refuses("backend add n1 --dir backend-"+c.backend(0)+"/inner", "overlaps")
 	c.refuses("backend add n1 --group 1", "placed automatically")
 	c.refuses("backend add n1 --weight 5", "no weight")
+	c.refuses("layout spread --yes", "foci layout placement --wait")
 	c.refuses("backend weight "+c.backend(0)+" 50", "foci backend limit")
 
 	c.foci("healing off")

@@ -111,6 +111,12 @@ func (s *spreader) step(ctx context.Context) (isDone bool, err error) {
 		return false, err
 	}
 	s.epoch = l.Epoch
+	if l.IsAutomatic() {
+		return false, &foci.Error{
+			Kind: foci.Invalid, Msg: "the cluster is automatic, and spreads its data over the machines by itself",
+			Fix: "wait with foci layout placement --wait; move a manual backend with foci backend add and foci backend remove",
+		}
+	}
 	stopped := topology.StoppedDrains(l)
 	if len(l.Moves) > 0 && len(l.Reservations()) == 0 && !s.wait && !s.dry {
 		return false, &foci.Error{Kind: foci.PreconditionFailed, Msg: "data is still moving, so no node can change its group yet", Fix: "repeat the command with --wait"}
