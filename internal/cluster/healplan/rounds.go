@@ -20,6 +20,9 @@ type cachedTask struct {
 	healing.Task
 	lost, targets []foci.BackendID
 	until         time.Duration
+	// updates lists the unrecorded facts that the task assumes. Such a fact can vanish without a new layout, as the size
+	// in a report from before a new limit does.
+	updates []healing.Update
 }
 
 // backlog estimates the bytes that placement has yet to move, apart from the running moves.
@@ -35,8 +38,8 @@ func (p *planner) NextTask(lost, targets []foci.BackendID) healing.Task {
 		return healing.Task{}
 	}
 	c := &p.refusals.task
-	if p.refusals.now >= c.until || !slices.Equal(lost, c.lost) || !slices.Equal(targets, c.targets) {
-		c.lost, c.targets = lost, targets
+	if p.refusals.now >= c.until || !slices.Equal(lost, c.lost) || !slices.Equal(targets, c.targets) || !slices.Equal(p.cluster.Updates, c.updates) {
+		c.lost, c.targets, c.updates = lost, targets, p.cluster.Updates
 		p.renewTask()
 	}
 	return c.Task
