@@ -27,7 +27,7 @@ func (s panicFreeStore) SetUint64(key []byte, value uint64) error {
 // GetLog implements [raft.LogStore].
 func (s panicFreeStore) GetLog(index uint64, entry *raft.Log) error {
 	err := s.durable.GetLog(index, entry)
-	if err == nil || errors.Is(err, raft.ErrLogNotFound) {
+	if err == nil || errors.Is(err, raft.ErrLogNotFound) || errors.Is(err, raft.ErrRaftShutdown) {
 		return err
 	}
 	s.onFailure(err)

@@ -18,6 +18,11 @@ func (s *store) LastIndex() (uint64, error) { return s.edgeIndex((*pebble.Iterat
 
 // edgeIndex returns the index of the entry that seek finds, or 0 if there is none.
 func (s *store) edgeIndex(seek func(*pebble.Iterator) bool) (uint64, error) {
+	s.reading.RLock()
+	defer s.reading.RUnlock()
+	if s.closed {
+		return 0, raft.ErrRaftShutdown
+	}
 	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: keyLog, UpperBound: []byte("log0")})
 	if err != nil {
 		return 0, err

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/hashicorp/raft"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -41,6 +42,11 @@ type store struct {
 
 	saving     sync.Mutex               // saving is held while a snapshot is compared and written.
 	superseded atomic.Pointer[snapshot] // superseded is the earlier of the two snapshots that save last compared.
+
+	// reading is held for each read, and guards closed. Raft's shutdown does not wait for the goroutine that
+	// reads the log for metrics, and Pebble panics if it is used after Close.
+	reading sync.RWMutex
+	closed  bool
 
 	closing <-chan struct{} // once closed, writes fail instead of waiting for disk space
 
@@ -109,6 +115,11 @@ func (s *store) identify(node foci.NodeID, lineage foci.Birth) error {
 
 // get returns a copy of the value of key, or nil if the key does not exist.
 func (s *store) get(key []byte) ([]byte, error) {
+	s.reading.RLock()
+	defer s.reading.RUnlock()
+	if s.closed {
+		return nil, raft.ErrRaftShutdown
+	}
 	v, closer, err := s.db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return nil, nil
@@ -153,7 +164,14 @@ func (s *store) guard(do func() error) error {
 	}
 }
 
-func (s *store) close() error { return s.guard(s.db.Close) }
+func (s *store) close() error {
+	return s.guard(func() error {
+		s.reading.Lock()
+		defer s.reading.Unlock()
+		s.closed = true
+		return s.db.Close()
+	})
+}
 
 // fail marks the database as unusable.
 func (s *store) fail(err error) {
