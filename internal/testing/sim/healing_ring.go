@@ -173,6 +173,15 @@ type gain struct {
 	move  *production.Move
 }
 
+// continues reports whether move m keeps the progress of the old move to the same backend. A planned merge switches again
+// when it gains tokens. Its earlier tokens start over only if the target has lost its data.
+func continues(before, after *production.Snapshot, old, m *production.Move) bool {
+	if old.Switched == m.Switched {
+		return true
+	}
+	return old.Switched != 0 && m.Switched != 0 && after.IsPlannedGroup(m.Group) && before.Backend(m.To).Birth == after.Backend(m.To).Birth
+}
+
 // gainsOf returns the tokens that begin to move between two layouts.
 func gainsOf(before, after *layout) (gains []gain) {
 	for i := range after.full.Moves {
@@ -180,7 +189,7 @@ func gainsOf(before, after *layout) (gains []gain) {
 		old := before.full.MoveTo(m.To)
 		for _, token := range after.cuts {
 			_, isNew := oldOwnerAt(m, token)
-			if isNew && old != nil && (old.Switched == m.Switched || old.Switched != 0 && after.full.IsPlannedGroup(m.Group)) {
+			if isNew && old != nil && continues(before.full, after.full, old, m) {
 				_, wasMoving := oldOwnerAt(old, token)
 				isNew = !wasMoving
 			}
