@@ -148,3 +148,25 @@ func TestAutomaticClusterRestoresTheCode(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreKeepsTheCodeThroughAnOutage(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	_, c := start(t, 4, 4)
+	dir := t.TempDir()
+	must(t, c.CreateBucket(t.Context(), "coded", client.BucketOptions{Erasure: "2+2"}))
+	_, err := Save(t.Context(), c, dir, Options{})
+	must(t, err)
+	cluster, restored := startCluster(t, testcluster.Config{Disks: slices.Repeat([][]int64{{1 << 30}}, 4)})
+	must(t, cluster.Stop(3))
+	if _, err = Restore(t.Context(), restored, dir, Options{Patience: time.Second}); err == nil {
+		t.Fatal("the restore has finished without the node that the code needs")
+	}
+	t.Log(err)
+	must(t, cluster.Start(3))
+	_, err = Restore(t.Context(), restored, dir, Options{})
+	must(t, err)
+	if restored.Bucket("coded").Erasure == nil {
+		t.Error("the bucket has lost its code")
+	}
+}

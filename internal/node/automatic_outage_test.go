@@ -81,19 +81,50 @@ func TestDeadMachineIsRebuiltOnDisksAddedLater(t *testing.T) {
 	c.put("coded")
 }
 
-func TestCreationNamesTheNodeThatIsDown(t *testing.T) {
-	testmain.Slow(t)
-	t.Parallel()
-	c := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 4))
-	c.check(c.createCoded("first"))
+// stopOwner stops a node that has a backend of group g, and returns the node's name.
+func (c *regroupedCluster) stopOwner(g foci.Group) string {
 	l := c.Nodes[0].Layout()
-	owner := l.Backends[slices.IndexFunc(l.Backends, func(b layout.Backend) bool { return b.Group == 4 })].Node
+	owner := l.Backends[slices.IndexFunc(l.Backends, func(b layout.Backend) bool { return b.Group == g })].Node
 	c.check(c.Stop(slices.IndexFunc(l.Nodes, func(n layout.Node) bool { return n.ID == owner })))
-	testwait.True(t, time.Minute, "the other nodes notice", func() bool {
+	testwait.True(c.t, time.Minute, "the other nodes notice", func() bool {
 		return !slices.ContainsFunc(c.Nodes, func(n *node.Node) bool { return n != nil && n.Peer().Paths().IsUp(owner) })
 	})
-	c.check(c.client.CreateBucket(t.Context(), "replicated", client.BucketOptions{}))
-	if err := c.createCoded("second"); err == nil || !strings.Contains(err.Error(), l.NodeName(owner)+" is down") || c.client.HasBucket("second") {
+	return l.NodeName(owner)
+}
+
+func (c *regroupedCluster) awaitSweep() {
+	testwait.True(c.t, time.Minute, "the record of the sweep", func() bool {
+		return !slices.ContainsFunc(c.Nodes, func(n *node.Node) bool { return !n.Layout().IsSwept() })
+	})
+}
+
+func TestDefaultCodeAppliesWhileANodeIsDown(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c, ctx := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 4)), t.Context()
+	c.check(c.client.SetDefaultErasure(ctx, "2+2", nil, client.GroupOptions{}))
+	c.awaitSweep()
+	c.stopOwner(4)
+	c.check(c.client.CreateBucket(ctx, "coded", client.BucketOptions{}))
+	if c.client.Bucket("coded").Erasure == nil {
+		t.Error("the bucket lacks the default code")
+	}
+	_, err := c.client.Session(client.SessionOptions{}).Put(ctx, foci.Name{Bucket: "coded", Key: "key"}, strings.NewReader("x"), 1, client.PutOptions{})
+	c.check(err)
+}
+
+func TestCreationNamesTheNodeThatHasNotSwept(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c, ctx := startRegrouped(t, slices.Repeat([][]int64{{256 << 20}}, 3)), t.Context()
+	c.check(c.client.CreateBucket(ctx, "first", client.BucketOptions{Replicas: 1}))
+	c.awaitSweep()
+	name := c.stopOwner(3)
+	_, err := c.client.SetReplicas(ctx, "docs", 2, client.GroupOptions{AcceptLowerRedundancy: true})
+	c.check(err)
+	c.check(c.client.CreateBucket(ctx, "replicated", client.BucketOptions{}))
+	err = c.client.CreateBucket(ctx, "second", client.BucketOptions{Replicas: 1})
+	if err == nil || !strings.Contains(err.Error(), name+" is down") || c.client.HasBucket("second") {
 		t.Errorf("the creation returns %v", err)
 	}
 }

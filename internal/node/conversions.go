@@ -53,23 +53,36 @@ func (ls *layoutService) createBucket(ctx context.Context, l *layout.Snapshot, b
 	return next, cmp.Or(l.CheckRoom(next, b.Name), groupcheck.AdmitCode(layout.RegroupSubject(b.Name), b.Erasure, b.AcceptLower))
 }
 
-// checkSweepers refuses a creation in an automatic cluster that would wait for a node that is down.
+// checkSweepers refuses a creation in an automatic cluster that would wait for a node or a disk that is down.
 func (ls *layoutService) checkSweepers(ctx context.Context, next *layout.Layout, bucket string) error {
 	var nodes []foci.NodeID
-	for _, b := range bucketsetup.Sweepers(next, bucket) {
+	sweepers := bucketsetup.Sweepers(next, bucket)
+	for _, b := range sweepers {
 		if next.IsPlanned(b) && !slices.Contains(nodes, b.Node) {
 			nodes = append(nodes, b.Node)
 		}
 	}
-	silent := ls.silentNodes(ctx, nodes)
-	if len(silent) == 0 {
+	if len(nodes) == 0 {
 		return nil
 	}
-	return &foci.Error{
-		Kind: foci.NoQuorum, Where: "bucket " + bucket,
-		Msg: "node " + ls.layout.Load().NodeName(silent[0]) + " is down, and must confirm that it has no objects of an earlier bucket with this name",
-		Fix: "start the node, wait until healing has rebuilt its data, or create the bucket with the default replicas and change it later",
+	refuse := func(subject, repair string) error {
+		return &foci.Error{
+			Kind: foci.NoQuorum, Where: "bucket " + bucket,
+			Msg: subject + " is down, and must confirm that it has no objects of an earlier bucket with this name",
+			Fix: repair + ", wait until healing has rebuilt its data, or create the bucket with the default replicas and change it later",
+		}
 	}
+	l := ls.layout.Load()
+	if silent := ls.silentNodes(ctx, nodes); len(silent) > 0 {
+		return refuse("node "+l.NodeName(silent[0]), "start the node")
+	}
+	down := ls.downDisks(ctx, l)
+	for _, b := range sweepers {
+		if slices.Contains(down, b.DiskID()) {
+			return refuse("disk "+b.DiskID().Short()+" of node "+l.NodeName(b.Node), "replace the disk")
+		}
+	}
+	return nil
 }
 
 // setDefaultErasure serves a request to change the erasure code of new buckets.

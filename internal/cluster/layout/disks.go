@@ -22,6 +22,8 @@ const SpareGroup foci.Group = reservedGroups
 type Automatic struct {
 	// Replicas is the number of default groups that the cluster has once there are enough disks.
 	Replicas int `json:"replicas"`
+	// Swept is the last value of [Catalog.Regrouped] for which all backends have confirmed their sweep, or 0.
+	Swept foci.Epoch `json:"swept,omitempty"`
 }
 
 // DiskFields are the fields of a backend that automatic placement adds. They need feature level 5, and only a main

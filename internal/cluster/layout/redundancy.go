@@ -130,7 +130,13 @@ func (l *Layout) WithGroups(m *Model) (*Layout, error) {
 	}
 	next := newDraft(l)
 	if err := next.fillGroups(m); err != nil {
-		return nil, refuse(foci.Invalid, "", "the replicas or shards cannot be placed: "+err.Error(),
+		kind := foci.Invalid
+		for _, d := range m.Disks {
+			if d.IsDown { // After Invalid, a restore would give up the bucket's redundancy.
+				kind = foci.NoQuorum
+			}
+		}
+		return nil, refuse(kind, "", "the replicas or shards cannot be placed: "+err.Error(),
 			"start the nodes that are down, add disks, or choose fewer replicas or shards")
 	}
 	next.Epoch = l.Epoch
@@ -183,6 +189,22 @@ func (ed GroupEditor) DropUnused() (*Layout, error) {
 	}
 	next.dropUnusedBackends()
 	next.switchWholeRing()
+	return next.validated()
+}
+
+// IsSwept reports whether the layout proves that no backend has records that it does not retain; see [Catalog.Retains].
+func (l *Layout) IsSwept() bool {
+	return l.Regrouped == 0 || l.IsAutomatic() && l.Automatic.Swept == l.Regrouped
+}
+
+// RecordSweep records that all backends of an automatic cluster have swept for the given value of [Catalog.Regrouped].
+func (ed GroupEditor) RecordSweep(regrouped foci.Epoch) (*Layout, error) {
+	if !ed.base.IsAutomatic() || ed.base.IsSwept() || ed.base.Regrouped != regrouped {
+		return nil, foci.Errorf(foci.Conflict, "the layout has changed since the backends confirmed their sweep")
+	}
+	next := newDraft(ed.base)
+	next.Automatic = new(*next.Automatic)
+	next.Automatic.Swept = regrouped
 	return next.validated()
 }
 

@@ -18,6 +18,6 @@
 // [Settler.DropRemoved] takes the same steps to delete the entry of a removed bucket. Nobody waits for that work, so it
 // requires a response from every backend.
 //
-// Goroutines: a Settler uses the callers of Run and DropRemoved, plus one goroutine for each backend that
-// it queries. It has no locks.
+// Goroutines: a Settler uses the callers of Run and DropRemoved, one goroutine that records sweeps, and one
+// goroutine for each backend that it queries. It has no locks.
 package bucketsetup

@@ -4,9 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -67,8 +66,11 @@ func (s *Settler) Wake() {
 	}
 }
 
-// Run decides pending bucket creations until ctx ends.
+// Run decides pending bucket creations and records finished sweeps, until ctx ends.
 func (s *Settler) Run(ctx context.Context) {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	watching.Go(func() { s.watchSweeps(ctx) })
 	look := time.NewTicker(retryInterval)
 	defer look.Stop()
 	for {
@@ -124,7 +126,7 @@ func (s *Settler) settle(ctx context.Context, name string) {
 		return
 	}
 	found, known := s.look(ctx, l, name)
-	if !found && (!known || !s.haveSwept(ctx, l, name)) {
+	if !found && (!known || !s.haveSwept(ctx, l, Sweepers(l.Layout, name))) {
 		return
 	}
 	why := ""
@@ -187,38 +189,4 @@ func (s *Settler) look(ctx context.Context, l *layout.Snapshot, name string) (fo
 	sources := l.SourcesOf(name)
 	enough := l.Quorum(sources, rangetransfer.Needed(len(sources)))
 	return false, enough.Reached(func(b foci.BackendID) ring.Coverage { return empty[b] })
-}
-
-// Sweepers returns the backends that must confirm their sweep before a bucket's pending creation can finish.
-func Sweepers(l *layout.Layout, name string) (all []*layout.Backend) {
-	c := l.Buckets[name].Creating
-	if c == nil || l.Regrouped == 0 {
-		return nil
-	}
-	for i := range l.Backends {
-		if b := &l.Backends[i]; slices.Contains(c.Groups, b.Group) && !l.Retains(b.Group, name) {
-			all = append(all, b)
-		}
-	}
-	return all
-}
-
-// haveSwept reports whether the groups that a bucket gains have swept since the last change of groups. Such a
-// group may have left an earlier bucket of the same name. After the creation, its sweep would keep that bucket's
-// objects, although their tombstones are gone. [ForgetFormer] handles only a few objects, and not in every case.
-func (s *Settler) haveSwept(ctx context.Context, l *layout.Snapshot, name string) bool {
-	eg, ctx := errgroup.WithContext(ctx)
-	eg.SetLimit(maxConcurrent)
-	for _, b := range Sweepers(l.Layout, name) {
-		eg.Go(func() error { // A backend refuses even a comparison of no token ranges until it has swept.
-			q := wire.Objects{Target: wire.Target{Epoch: l.Epoch, Group: b.Group, Backend: b.ID}, Cells: []uint32{0}, History: true}
-			_, err := s.cfg.Host.Call(ctx, &q, requestTimeout)
-			return err
-		})
-	}
-	err := eg.Wait()
-	if err != nil {
-		s.cfg.Log.Debug("a new group of a bucket did not confirm its sweep", "bucket", name, "err", err)
-	}
-	return err == nil
 }

@@ -114,3 +114,34 @@ backend = [{group = 1, dir = "/a"}, {group = 1, dir = "/b"}, {group = 2, dir = "
 		}
 	}
 }
+
+func TestSweepIsRecordedOnlyIfAllBackendsConfirm(t *testing.T) {
+	plan, err := layout.ParsePlan([]byte(`cluster = "test"
+[[node]]
+name = "a"
+addr = ["127.0.0.1:1025:2-0"]
+backend = [{dir = "/a"}, {dir = "/b"}, {dir = "/c"}]`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for down, want := range map[foci.Group]bool{0: true, 1: false, 3: false} {
+		c := &emptyCluster{down: down}
+		err := c.Change(t.Context(), "", func(*layout.Snapshot) (*layout.Layout, error) {
+			l, err := layout.Init(plan, rand.Reader)
+			if err == nil {
+				l.DefaultGroups, l.Regrouped = []foci.Group{1, 2}, 1
+			}
+			return l, err
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := c.layout.EditGroups().RecordSweep(0); err == nil {
+			t.Error("the layout accepts a sweep from before the last change of groups")
+		}
+		New(Config{Host: c, Log: slog.New(slog.DiscardHandler)}).recordSweep(t.Context())
+		if c.layout.IsSwept() != want {
+			t.Errorf("without group %d: swept = %v, want %v", down, !want, want)
+		}
+	}
+}
