@@ -235,7 +235,7 @@ type LayoutChange struct {
 	// Without AcceptLower, such a change fails with PreconditionFailed.
 	AcceptLower bool
 	// Placement is [PlacementAutomatic] or [PlacementManual], and switches the cluster. It needs feature level 5, and can be
-	// combined only with Why.
+	// combined only with IfEpoch and Why.
 	Placement string
 
 	// IfEpoch, if not zero, makes the change fail with PreconditionFailed unless the layout still has
@@ -420,5 +420,5 @@ func (ch *LayoutChange) request() (*status.ChangeRequest, error) {
 	case !ch.Cancel.IsZero() || !ch.GiveUp.IsZero() || !ch.Refill.IsZero():
 		return nil, foci.Errorf(foci.Invalid, "IfEpoch cannot be combined with Cancel, GiveUp or Refill")
 	}
-	return &status.ChangeRequest{Conditional: &status.ConditionalChange{Epoch: ch.IfEpoch, Change: q.Change}, Why: q.Why}, nil
+	return &status.ChangeRequest{Conditional: &status.ConditionalChange{Epoch: ch.IfEpoch, Change: q.Change}, Automatic: q.Automatic, Why: q.Why}, nil
 }

@@ -32,7 +32,7 @@ func (ch *LayoutChange) addDiskFields(q *status.ChangeRequest) error {
 		return nil
 	case ch.Placement != PlacementAutomatic && ch.Placement != PlacementManual:
 		return foci.Errorf(foci.Invalid, "placement %q: want %s or %s", foci.Clip(ch.Placement), PlacementAutomatic, PlacementManual)
-	case !reflect.DeepEqual(*ch, LayoutChange{Placement: ch.Placement, Why: ch.Why}):
+	case !reflect.DeepEqual(*ch, LayoutChange{Placement: ch.Placement, IfEpoch: ch.IfEpoch, Why: ch.Why}):
 		return foci.Errorf(foci.Invalid, "Placement cannot be combined with other changes")
 	}
 	q.Automatic = new(ch.Placement == PlacementAutomatic)

@@ -160,7 +160,7 @@ func (ls *layoutService) applyRequest(q *status.ChangeRequest, commit bool) (*st
 	ctx, cancel := context.WithTimeout(ls.running, changeTimeout)
 	defer cancel()
 	switch b := q.Bucket; {
-	case q.Automatic != nil && !reflect.DeepEqual(*q, status.ChangeRequest{Automatic: q.Automatic, Why: q.Why}):
+	case q.Automatic != nil && !reflect.DeepEqual(*q, status.ChangeRequest{Automatic: q.Automatic, Conditional: q.Conditional, Why: q.Why}):
 		return nil, foci.Errorf(foci.Invalid, "a switch of the placement cannot be combined with other changes")
 	case q.Risks != nil:
 		return ls.changeRisks(ctx, q, commit)

@@ -154,8 +154,28 @@ func TestContainerLimit(t *testing.T) {
 
 func TestContainerGrowsToThree(t *testing.T) {
 	t.Parallel()
-	t.Run("automatic", func(t *testing.T) { growToThree(t, automatic, "FOCI_GROUP=", "FOCI_GROUP=2") })
+	t.Run("automatic", func(t *testing.T) { growToThree(t, automatic, "FOCI_DISK_LIMIT=1GB", "FOCI_GROUP=2") })
 	t.Run("manual", func(t *testing.T) { growToThree(t, manual, "FOCI_GROUP=1", "FOCI_DISK_LIMIT=1GB") })
+}
+
+// Only the joining containers name their groups.
+func TestContainersJoinWithGroups(t *testing.T) {
+	t.Parallel()
+	for _, groups := range [][]string{{"2", "3"}, {"", "3"}} {
+		t.Run(strings.Join(groups, ","), func(t *testing.T) {
+			first := newBox(t)
+			first.start("FOCI_ACCESS_KEY=admin", "FOCI_SECRET_KEY=admin-secret", "FOCI_BUCKETS=docs", "FOCI_NODE_NAME=foci1")
+			check(t, first.user("admin", "admin-secret").putBatch("alone"))
+			var last *box
+			for i, g := range groups {
+				last = newBox(t)
+				last.start(fmt.Sprint("FOCI_NODE_NAME=foci", i+2), "FOCI_GROUP="+g, "FOCI_JOIN="+first.addr(0), "FOCI_CLUSTER_KEY_FILE="+filepath.Join(first.dir, "cluster.key"))
+			}
+			awaitLayout(t, first.home(), "[1 2 3] foci1:1 foci2:2 foci3:3")
+			first.kill()
+			check(t, last.user("admin", "admin-secret").hasBatches("alone"))
+		})
+	}
 }
 
 // growToThree gives the first node the variable first. A joining node must refuse the variable unfit.

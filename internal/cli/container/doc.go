@@ -10,8 +10,8 @@
 //  4. Call [Node.Stop].
 //
 // The settings choose the placement only for a new cluster. A node that joins or restarts follows the layout, because
-// an administrator can switch the placement at any time. Nobody can confirm a node's request, so a node never switches
-// the placement, and never accepts a lower tolerance from the planner.
+// an administrator can switch the placement at any time. Nobody can confirm a node's request, so a node never accepts
+// a lower tolerance from the planner. A node switches the placement only if it joins a forming cluster with FOCI_GROUP.
 //
 // # Goroutines
 //

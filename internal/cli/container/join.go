@@ -122,8 +122,7 @@ func (n *Node) join(ctx context.Context) error {
 	return foci.Errorf(foci.NotReady, "the node has not received the new layout")
 }
 
-// requestJoin asks the cluster to add the node to layout l. It does not use the node's own connections, because a cluster
-// with object lock accepts that request only from an administrator.
+// requestJoin asks the cluster to add the node to layout l.
 func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.Group) error {
 	id := n.served.ID()
 	change := &client.LayoutChange{
@@ -133,6 +132,12 @@ func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.G
 	for disk := 1; disk <= n.disks; disk++ {
 		change.AddBackends = append(change.AddBackends, n.newBackend(disk, group))
 	}
+	return n.changeAsAdmin(ctx, l.Layout, change)
+}
+
+// changeAsAdmin does not use the node's own connections, because a cluster with object lock accepts a new node only
+// from an administrator.
+func (n *Node) changeAsAdmin(ctx context.Context, l *layout.Layout, change *client.LayoutChange) error {
 	cl, err := n.dial(ctx, l.Nodes[0].Addrs[0].Remote().String())
 	if err != nil {
 		return err

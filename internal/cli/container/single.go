@@ -20,7 +20,6 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/operate/provision"
-	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -67,7 +66,7 @@ func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string
 	}
 	n.pickGroup = func(ctx context.Context, l *layout.Layout) (foci.Group, error) {
 		if e.group != 0 || l.IsAutomatic() {
-			return e.group, e.checkGroup(l)
+			return e.group, n.allowGroup(ctx, l, e.group)
 		}
 		return n.lightestGroup(ctx, l), nil
 	}
@@ -195,18 +194,6 @@ func (e *environment) pickKeys(vol *volume, l *layout.Layout) ([]auth.Key, error
 	return []auth.Key{key}, err
 }
 
-// checkGroup refuses a group that an automatic cluster places itself, or would need for its next replica. Any other
-// group keeps the disk for chosen buckets.
-func (e *environment) checkGroup(l *layout.Layout) error {
-	if e.group == 0 || !l.IsAutomatic() || !l.IsPlannedGroup(e.group) && !topology.AddsReplica(l, l.Automatic.Replicas, e.group) {
-		return nil
-	}
-	return &foci.Error{
-		Kind: foci.Invalid, Msg: envGroup + " is set, but the cluster places its replicas automatically",
-		Fix: "unset the variable, or first run foci layout placement manual on another node",
-	}
-}
-
 // firstLayout creates or fetches the layout for a volume that has none.
 func (n *Node) firstLayout(ctx context.Context, e *environment) error {
 	if e.join == nil {
@@ -221,7 +208,7 @@ func (n *Node) firstLayout(ctx context.Context, e *environment) error {
 	case err != nil:
 		return err
 	case !slices.ContainsFunc(l.Nodes, func(other layout.Node) bool { return other.Name == n.config.Name }):
-		if err := cmp.Or(e.checkGroup(l), n.limit.check(e.group != 0 || !l.IsAutomatic())); err != nil {
+		if err := cmp.Or(checkGroup(l, e.group), n.limit.check(e.group != 0 || !l.IsAutomatic())); err != nil {
 			return err
 		}
 	case e.name == "":
