@@ -36,7 +36,7 @@ tests:
         alertname: FociNodeDown
         exp_alerts:
           - exp_labels: {severity: page, job: foci, instance: a}
-            exp_annotations: {summary: "a is not responding. Writes continue as long as a majority of the groups is available."}
+            exp_annotations: {summary: "a is not responding. Writes continue as long as a majority of the replicas is available."}
       - eval_time: 20m
         alertname: FociBackendReadOnly
         exp_alerts:

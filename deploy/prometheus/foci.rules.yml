@@ -9,7 +9,7 @@ groups:
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $labels.instance }} is not responding. Writes continue as long as a majority of the groups is available."
+          summary: "{{ $labels.instance }} is not responding. Writes continue as long as a majority of the replicas is available."
       - alert: FociPeerUnreachable
         expr: count by (peer) (foci_mesh_link_state == 3) >= 2
         for: 2m
@@ -101,7 +101,7 @@ groups:
         for: 30m
         labels: {severity: ticket}
         annotations:
-          summary: "Replicas on {{ $labels.instance }} have been out of sync with another group for over an hour. See foci repair."
+          summary: "Replicas on {{ $labels.instance }} have been out of sync with other replicas for over an hour. See foci repair."
       - alert: FociBusy
         expr: sum by (instance) (rate(foci_mesh_served_seconds_count{result="busy"}[5m])) > 1
         for: 10m

@@ -11,7 +11,7 @@ import (
 // StuckJob is the kind of finding for a mirror or a notification rule that is stuck, or that a restore has left paused.
 const StuckJob Kind = "stuck job"
 
-const noNodeRemedy = "check that the default groups accept writes, and look for the job's name in the logs of the nodes"
+const noNodeRemedy = "check that the cluster accepts writes, and look for the job's name in the logs of the nodes"
 
 // Jobs returns the findings for the cluster's jobs, including its backup schedules. A reason can quote a key or a destination's
 // response, so the reason is escaped.
