@@ -128,7 +128,7 @@ func (ls *layoutService) surveyBackends(request string) status.Survey {
 			if err != nil {
 				s.Failure = err.Error()
 			}
-			s.Place = ls.cfg.Place
+			s.Place, s.IndexDevice = ls.cfg.Place, b.IndexDevice()
 			mu.Lock()
 			defer mu.Unlock()
 			all[id] = s

@@ -92,6 +92,9 @@ type BackendSurvey struct {
 	// Content counts the users' data on the backend, with the same keys as Stored. It is nil for an older release.
 	Content map[uint32]Content `json:"content"`
 
+	// IndexDevice is like Disk.ID for an index outside the backend's directory, or 0.
+	IndexDevice uint64 `json:"index_device,omitempty"`
+
 	Node  foci.NodeID  `json:"-"`              // Node is the backend's node. [JoinSurveys] sets it.
 	Place layout.Place `json:"place,omitzero"` // Place is where the node runs. Older releases omit it.
 

@@ -154,6 +154,37 @@ func TestToleranceUsesRecordedHardware(t *testing.T) {
 	}
 }
 
+func TestSharedIndexSSDFailsAsOneDisk(t *testing.T) {
+	o := automatic(t, 3, 1)
+	for indexes, want := range map[[3]uint64]int{{}: 1, {1, 8, 9}: 1, {8, 8, 9}: 0, {0, 1, 0}: 0, {2, 1, 0}: 0} {
+		for i, b := range o.Snapshot.Backends {
+			s := status.BackendSurvey{IndexDevice: indexes[i]}
+			s.Disk.ID = uint64(i + 1)
+			o.Figures.Survey[b.ID] = s
+		}
+		if got := o.Summarize(new(Diagnosis)).Tolerates.Disks; got != want {
+			t.Errorf("with the indexes on %v, %d disks may fail, want %d", indexes, got, want)
+		}
+	}
+}
+
+func TestTwoReplicasOnAMachineAreAProblem(t *testing.T) {
+	wantCrowded := func(name string, o *Observation, want bool) {
+		for _, isFinal := range []bool{true, false} {
+			found := doctor.Planned(o.Snapshot, o.Nodes, isFinal)
+			if slices.ContainsFunc(found, func(f doctor.Finding) bool { return f.Kind == doctor.CrowdedMachine && !f.Note }) != want {
+				t.Errorf("%s, final %v: got %+v", name, isFinal, found)
+			}
+		}
+	}
+	wantCrowded("three machines", automatic(t, 2, 1, 1, 1), false)
+	wantCrowded("two replicas on two machines", automatic(t, 1, 1, 1), false)
+	o := automatic(t, 2, 1, 1)
+	wantCrowded("three replicas on two machines", o, true)
+	o.Snapshot.Automatic.Replicas = 4
+	wantCrowded("a replica is missing too", o, true)
+}
+
 func BenchmarkCheckupOf1200Disks(b *testing.B) {
 	o := automatic(b, 12, slices.Repeat([]int{4, 8}, 50)...)
 	o.stop(7)

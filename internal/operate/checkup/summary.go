@@ -96,11 +96,7 @@ type Scrub struct {
 
 // Summarize condenses the observation and its diagnosis.
 func (o *Observation) Summarize(d *Diagnosis) *Summary {
-	disks := map[foci.BackendID]uint64{}
-	for id, b := range o.Figures.Survey {
-		disks[id] = b.Disk.ID
-	}
-	safety := o.state().Safety(disks)
+	safety := o.state().Safety(devicesOf(o.Figures.Survey))
 	t := safety.Tolerance
 	s := &Summary{
 		Cluster: o.Snapshot.Cluster, Epoch: o.Snapshot.Epoch, Tolerates: Tolerance{Disks: t.Disks, Nodes: t.Nodes, Bucket: safety.Bucket},
@@ -122,6 +118,28 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 	}
 	s.Health, s.Reason = o.verdict(s, &safety)
 	return s
+}
+
+// devicesOf returns the same value for the backends that share a disk or the SSD of their indexes, because a failed SSD
+// takes all its backends out of service. The value is 0 for an unknown disk.
+func devicesOf(survey status.Survey) map[foci.BackendID]uint64 {
+	joined := map[uint64]uint64{}
+	root := func(device uint64) uint64 {
+		for joined[device] != 0 {
+			device = joined[device]
+		}
+		return device
+	}
+	for _, b := range survey {
+		if disk, index := root(b.Disk.ID), root(b.IndexDevice); disk != 0 && index != 0 && disk != index {
+			joined[disk] = index
+		}
+	}
+	devices := map[foci.BackendID]uint64{}
+	for id, b := range survey {
+		devices[id] = root(b.Disk.ID)
+	}
+	return devices
 }
 
 // verdict returns the health with its most serious reason.

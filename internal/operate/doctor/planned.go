@@ -34,43 +34,48 @@ type hardware struct {
 	places   layout.Places
 	disks    int
 	machines map[layout.Domain]bool
+	zones    map[layout.Domain]bool
 }
 
 // Planned finds the automatically placed buckets that have too few replicas, or that depend on one machine or zone.
-// While the placement is not final, the moves may still end such a dependence, so it is only a note. [Healing] reports
-// a placement that is stuck.
+// A dependence is a problem even if the hardware allows nothing better, or if moves will end it, because a rebuild can
+// cause the dependence without an operator's consent.
 func Planned(l *layout.Snapshot, nodes []client.NodeStatus, isFinal bool) (found []Finding) {
 	if !l.IsAutomatic() {
 		return nil
 	}
-	h := hardware{Snapshot: l, places: topology.KnownPlaces(l, nodes), machines: map[layout.Domain]bool{}}
+	h := hardware{Snapshot: l, places: topology.KnownPlaces(l, nodes), machines: map[layout.Domain]bool{}, zones: map[layout.Domain]bool{}}
 	for i := range l.Backends {
 		if b := &l.Backends[i]; b.IsMain() && !b.Leaving {
 			h.disks++
 			h.machines[h.places.MachineOf(b.Node)] = true
+			h.zones[h.places.ZoneOf(b.Node)] = true
 		}
 	}
 	all := topology.UsedPlacements(l)
 	hasSaferBucket := slices.ContainsFunc(all, func(p topology.UsedPlacement) bool { return len(p.Groups) >= safeGroups })
 	for _, p := range all {
-		var f *Finding
-		switch {
-		case !isPlanned(l, p.Groups):
-		case p.Bucket == "" && len(p.Groups) < l.Automatic.Replicas:
-			f = h.missingReplicas(len(p.Groups))
-		case len(p.Groups) >= safeGroups:
-			f = h.crowding(p, isFinal && len(l.Moves) == 0)
-		case len(h.machines) >= safeGroups, p.Bucket == "" && hasSaferBucket:
-			f = h.fewReplicas(p)
-		}
-		if f == nil {
+		if !isPlanned(l, p.Groups) {
 			continue
 		}
-		f.Thing = topology.Subject(true, p.Bucket)
-		if p.IsAccepted {
-			f.markBucketAccepted(p.Bucket)
+		var few *Finding
+		switch {
+		case p.Bucket == "" && len(p.Groups) < l.Automatic.Replicas:
+			few = h.missingReplicas(len(p.Groups))
+		case len(p.Groups) >= safeGroups:
+		case len(h.machines) >= safeGroups, p.Bucket == "" && hasSaferBucket:
+			few = h.fewReplicas(p)
 		}
-		found = append(found, *f)
+		for _, f := range []*Finding{few, h.crowding(p, isFinal && len(l.Moves) == 0)} {
+			if f == nil {
+				continue
+			}
+			f.Thing = topology.Subject(true, p.Bucket)
+			if p.IsAccepted {
+				f.markBucketAccepted(p.Bucket)
+			}
+			found = append(found, *f)
+		}
 	}
 	return found
 }
@@ -119,12 +124,12 @@ func (h *hardware) crowding(p topology.UsedPlacement, isFinal bool) *Finding {
 	t := p.ToleranceOn(h.Ring, layout.Health{Places: h.places})
 	f, place, losesData := &Finding{Kind: CrowdedMachine}, "machine", t.DataMachines == 0
 	switch {
-	case len(h.machines) < 2:
+	case len(h.machines) < 2, len(p.Groups) == 1, len(p.Groups) < safeGroups && !losesData:
 		return nil
 	case t.Machines == 0 || losesData:
-		f.Note = len(h.machines) < safeGroups && t.Nodes == 0 && !losesData // Two nodes can do no better.
 	case t.Zones == 0:
-		f.Kind, f.Note, place, losesData = CrowdedZone, true, "zone", t.DataZones == 0
+		f.Kind, place, losesData = CrowdedZone, "zone", t.DataZones == 0
+		f.Note = len(h.zones) < len(p.Groups) // A cluster with few zones is probably deliberate.
 	default:
 		return nil
 	}
@@ -137,7 +142,7 @@ func (h *hardware) crowding(p topology.UsedPlacement, isFinal bool) *Finding {
 	f.Remedy = "the other " + place + "s are too few or too small: start a node for another " + place + ", and add it with foci node add ADDRESS --wait; " +
 		"if the names are wrong, correct the setting " + place
 	if !isFinal {
-		f.Note, f.Remedy = true, "wait until the data has moved: see foci layout placement"
+		f.Remedy = "wait until the data has moved: see foci layout placement"
 	}
 	return f
 }
