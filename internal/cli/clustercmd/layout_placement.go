@@ -24,8 +24,8 @@ group and a weight.
 
 The switch to automatic placement makes each backend a disk, keeps the number of replicas, and turns
 healing on. Foci then moves data in the background. A bucket that has groups of its own stays on
-their disks; repeat the switch after you have moved or removed such a bucket. The switch back leaves
-the data where it is. A switch needs feature level 5 and an administrator credential.
+their disks; repeat the switch after you have moved such a bucket to the default groups. The switch
+back leaves the data where it is. A switch needs feature level 5 and an administrator credential.
 
   # Show the placement, and how much data has yet to move
   foci layout placement
@@ -70,7 +70,7 @@ func switchRequest(a *command.App, l *client.LayoutStatus, placement string) *to
 		q.Warning = "this lets Foci move data between the disks, and turns healing on"
 		return q
 	}
-	q.Warning = "this leaves the choice of groups and weights to you"
+	q.Warning = "this leaves the choice of groups and weights to you; while a disk holds several groups, most removals and new weights are refused"
 	for _, d := range l.Disks() {
 		if d.Disk == d.ID && d.Healing == "" && shareOfDisk(l, d.ID) == 0 {
 			a.Message("disk %s of node %s stores nothing, so it leaves the layout", d.ID.Short(), d.Name)

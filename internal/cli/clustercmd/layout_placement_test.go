@@ -89,6 +89,7 @@ func TestDisksJoinAndLeave(t *testing.T) {
 		t.Errorf("two new replicas have the impact %+v, %+v", i, i.Planned)
 	}
 	c.refuses(add+" --dir "+first+" --dir "+filepath.Join(first, "inner"), "overlaps")
+	c.refuses(add+" --dir "+first+" --dir=", "is empty")
 	c.prints(add, "get 3 replicas instead of 1", "usable space")
 	c.foci("node add --name n3 --no-disk " + c.join())
 	c.prints("backend add n3 --limit 256MiB --wait", "will move")
@@ -135,6 +136,9 @@ func TestSwitchOfPlacement(t *testing.T) {
 	t.Parallel()
 	c := startWithSamples(t, testcluster.Config{Tables: testcluster.Nodes(4), Groups: 3})
 	c.refuses("backend limit "+c.backend(0)+" 1GiB", "foci layout placement automatic")
+	if i := c.impactOf("node add --group 1 --dir first --dir last " + c.join()); len(i.Copies) != 1 {
+		t.Errorf("a repeated --dir with a group adds the backends %+v", i.Copies)
+	}
 	c.foci("bucket create fast --groups 3")
 	c.refuses("layout placement automatic", "--yes")
 	c.prints("layout placement automatic --yes --wait", "stay manual: fast")
@@ -147,8 +151,10 @@ func TestSwitchOfPlacement(t *testing.T) {
 
 	c.prints("layout placement manual --yes", "nothing will move")
 	c.prints("layout placement", "is manual")
+	c.refuses("node remove n4 --yes", "two replicas or shards")
+	c.foci("bucket create late --groups 1,2")
+	c.prints("layout placement automatic --yes", "may move to any disk: late")
 	c.prints("node remove n4 --yes --wait", "will move")
-	c.prints("layout placement automatic --yes --wait")
 	c.wantShares(1./3, 1./3, 1./3)
 	c.compareSamples()
 }

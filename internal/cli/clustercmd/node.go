@@ -2,6 +2,7 @@ package clustercmd
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -65,14 +66,22 @@ The command refuses a node that lacks a key in use.
 		Args: command.UsageArgs(cobra.ExactArgs(1)),
 	}, func(ctx context.Context, cl *client.Client, l *client.LayoutStatus, args []string) (*topology.Request, error) {
 		disk, err := flags.disk(l, "")
-		switch isDescribed := len(dirs) > 0 || disk != (topology.Disk{}); {
+		if len(dirs) > 1 && (disk.Group != 0 || !l.Automatic) { // Scripts of released versions may override an earlier --dir.
+			dirs = dirs[len(dirs)-1:]
+			a.Message("with manual placement, only the last --dir counts; add further disks with foci backend add")
+		}
+		switch isDescribed := dirs.String() != "" || disk != (topology.Disk{}); {
 		case err != nil:
 			return nil, err
 		case hasNoDisk && isDescribed:
 			return nil, command.Usagef("--no-disk excludes --dir, --limit, --group and --weight")
 		case isDescribed && disk.Group == 0 && !l.Automatic:
 			return nil, command.Usagef("--dir and --weight configure a backend: give its --group too")
-		case !hasNoDisk && len(dirs) == 0:
+		case len(dirs) > 1 && slices.Contains(dirs, ""):
+			return nil, command.Usagef("one --dir is empty: give each disk a directory")
+		case hasNoDisk:
+			dirs = nil
+		case len(dirs) == 0:
 			dirs = []string{""}
 		}
 		var disks []topology.Disk
@@ -83,7 +92,7 @@ The command refuses a node that lacks a key in use.
 	})
 	f := c.Flags()
 	f.StringVar(&name, "name", "", "name of the node (default: node- followed by the start of its ID)")
-	f.Var(&dirs, "dir", "directory of a disk on the node; it must be empty or not exist; repeat the flag for several disks")
+	f.Var(&dirs, "dir", "directory of a disk on the node; it must be empty or not exist; without --group, repeat the flag for several disks")
 	f.BoolVar(&hasNoDisk, "no-disk", false, "add the node without a disk")
 	flags.add(c)
 	return c
@@ -95,11 +104,9 @@ type dirsFlag []string
 // String returns the directories.
 func (d *dirsFlag) String() string { return strings.Join(*d, ", ") }
 
-// Set adds a directory, unless it is empty.
+// Set adds a directory.
 func (d *dirsFlag) Set(dir string) error {
-	if dir != "" {
-		*d = append(*d, dir)
-	}
+	*d = append(*d, dir)
 	return nil
 }
 

@@ -89,6 +89,10 @@ func (ed MemberEditor) Change(request *Change, random io.Reader) (*Layout, error
 		}
 	}
 	next.dropUnusedBackends()
+	// After a switch back to manual placement, groups share disks, and the weights cannot keep their ranges apart.
+	if err := ed.base.refuseCollisions(next.collisions(), "first "+switchCommand+", so that Foci chooses the disks"); err != nil {
+		return nil, err
+	}
 	return next.validated()
 }
 

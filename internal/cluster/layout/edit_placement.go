@@ -29,8 +29,12 @@ func (ed MemberEditor) MakeAutomatic() (*Layout, error) {
 		b.Leaving = b.IsMain() && next.Nodes[slices.Index(next.NodeIDs(), b.Node)].Leaving
 	}
 	if !slices.ContainsFunc(next.Backends, func(b Backend) bool { return b.IsMain() }) {
-		return nil, refuse(foci.PreconditionFailed, "layout", "every group stores a bucket that has groups of its own, so Foci could place nothing",
-			"find these buckets with foci bucket ls, and move them with "+GroupsCommand("BUCKET", GroupList(next.DefaultGroups)))
+		kept, _ := ed.base.PinnedBuckets() // The list includes removed buckets, which keep their groups.
+		fix := "choose another default code with foci layout erasure"
+		if len(kept) > 0 {
+			fix = "move such a bucket to the default groups, for example with " + GroupsCommand(kept[0], GroupList(next.DefaultGroups))
+		}
+		return nil, refuse(foci.PreconditionFailed, "layout", "every group stores a bucket that has groups of its own, so Foci could place nothing", fix)
 	}
 	for i := range next.Vacancies {
 		if v := &next.Vacancies[i]; v.State == Vacant && !pinned[v.Group] {
@@ -86,13 +90,23 @@ func (l *Layout) pinnedGroups() map[foci.Group]bool {
 	return pinned
 }
 
-// PinnedBuckets returns the names of the buckets whose groups [MemberEditor.MakeAutomatic] leaves manual.
-func (l *Layout) PinnedBuckets() []string {
+// PinnedBuckets returns the names of the buckets that have groups of their own. [MemberEditor.MakeAutomatic] leaves a
+// group of each kept bucket manual, and hands a group of each released bucket back to the planner. A bucket can be both.
+func (l *Layout) PinnedBuckets() (kept, released []string) {
 	pinned := l.pinnedGroups()
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(l.Buckets)), func(name string) bool {
+	for _, name := range slices.Sorted(maps.Keys(l.Buckets)) {
 		groups := l.TargetOf(name).Groups
-		return !l.isPinned(groups) || !slices.ContainsFunc(groups, func(g foci.Group) bool { return pinned[g] })
-	})
+		if !l.isPinned(groups) {
+			continue
+		}
+		if slices.ContainsFunc(groups, func(g foci.Group) bool { return pinned[g] }) {
+			kept = append(kept, name)
+		}
+		if slices.ContainsFunc(groups, func(g foci.Group) bool { return !pinned[g] && !l.IsPlannedGroup(g) }) {
+			released = append(released, name)
+		}
+	}
+	return kept, released
 }
 
 // MakeManual ends automatic placement, and leaves the data where it is. Rebuilds continue, the planner's other copying

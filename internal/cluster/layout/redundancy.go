@@ -44,7 +44,7 @@ func (l *Layout) GroupsFor(n int, from []foci.Group) ([]foci.Group, error) {
 	if n == 1 {
 		candidates = solitary
 	}
-	if n == 1 || len(from) == 1 { // See [Layout.disjointSets].
+	if n == 1 || len(from) == 1 { // See [Layout.collisions].
 		from = nil
 	}
 	var chosen []foci.Group

@@ -81,10 +81,8 @@ func (l *Layout) sharedDisks() map[groupPair][]foci.BackendID {
 	return shared
 }
 
-// disjointSets returns the sets of groups that must keep each token range on different disks.
-//
-// While a bucket changes from or to a single replica, that replica's group may share disks with the other groups. The
-// bucket survives no failure at one end of such a change anyway, and three disks could not make the change otherwise.
+// disjointSets returns the sets of groups that must keep each token range on different disks, apart from the steps of
+// a running change.
 func (l *Layout) disjointSets() [][]foci.Group {
 	sets := make(map[uint32][]foci.Group)
 	add := func(groups []foci.Group) { sets[setNumber(groups)] = groups }
@@ -108,26 +106,35 @@ func (l *Layout) disjointSets() [][]foci.Group {
 	}
 	if r := l.Regroup; r != nil {
 		add(r.Target)
-		// After a cancellation, the former target is the only part of Involved that is not in From.
-		isSingle := len(r.From) == 1 || len(r.Target) == 1 || len(without(r.Involved, slices.Concat(r.From, r.Target))) == 1
-		if !isSingle {
-			for _, step := range l.Forecast().RemainingSets() {
-				add(step)
-			}
-		}
 	}
 	return slices.SortedFunc(maps.Values(sets), slices.Compare)
 }
 
-// checkSharedDisks fails if the next layout would put two replicas or shards of an object on one planned disk. It ignores
-// the cases that l already has, so that the planner can repair them.
+// checkSharedDisks fails if the next layout would put two replicas or shards of an object on one disk.
+//
+// After a switch back to manual placement, it checks only the choice of groups. Healing and [MemberEditor.Change] check
+// their own moves, and the removal of lost nodes must always be possible.
 func (l *Layout) checkSharedDisks(next *Layout) error {
-	// Even after a switch back, healing may have moved a group that had left, and a cancellation would bring that group back.
-	isRedirected := l.Regroup != nil && next.Regroup != nil && !sameGroups(l.Regroup.Target, next.Regroup.Target)
-	if !next.IsAutomatic() && !isRedirected || !slices.ContainsFunc(next.Backends, func(b Backend) bool { return b.IsExtra() }) {
-		return nil
+	added, fix := next.collisions(), "use --replicas or --erasure without --groups, so that Foci chooses the disks"
+	if r := l.Regroup; r != nil && len(r.Target) == 1 && next.Regroup != nil && !sameGroups(r.Target, next.Regroup.Target) {
+		// A canceled change to a single replica returns through the steps that it was allowed to take.
+		maps.DeleteFunc(added, func(pair groupPair, _ []foci.BackendID) bool {
+			return slices.Contains(pair[:], r.Target[0]) && !isSubset(pair[:], r.From)
+		})
 	}
-	added := next.collisions()
+	if len(added) > 0 && !next.IsAutomatic() {
+		fix = "choose other groups, or " + switchCommand
+		shared := l.sharedDisks()
+		for pair, disks := range added {
+			added[pair] = slices.DeleteFunc(disks, func(disk foci.BackendID) bool { return !slices.Contains(shared[pair], disk) })
+		}
+	}
+	return l.refuseCollisions(added, fix)
+}
+
+// refuseCollisions fails for the collisions of a successor. It ignores those that l already has, so that the planner can
+// repair them.
+func (l *Layout) refuseCollisions(added map[groupPair][]foci.BackendID, fix string) error {
 	if len(added) == 0 {
 		return nil
 	}
@@ -135,8 +142,8 @@ func (l *Layout) checkSharedDisks(next *Layout) error {
 	for _, pair := range slices.SortedFunc(maps.Keys(added), func(a, b groupPair) int { return slices.Compare(a[:], b[:]) }) {
 		for _, disk := range added[pair] {
 			if !slices.Contains(known[pair], disk) {
-				return refuse(foci.Invalid, next.name(disk), fmt.Sprintf("the disk would hold two replicas or shards of the same objects, in groups %d and %d", pair[0], pair[1]),
-					"use --replicas or --erasure without --groups, so that Foci chooses the disks")
+				return refuse(foci.Invalid, l.name(disk),
+					fmt.Sprintf("the disk would hold two replicas or shards of the same objects, in groups %d and %d", pair[0], pair[1]), fix)
 			}
 		}
 	}
@@ -144,13 +151,23 @@ func (l *Layout) checkSharedDisks(next *Layout) error {
 }
 
 // collisions returns the part of [Layout.sharedDisks] in which some bucket uses both groups.
+//
+// While a bucket changes from or to a single replica, that replica's group may share disks with the other groups. The
+// bucket survives no failure at one end of such a change anyway, and three disks could not make the change otherwise.
 func (l *Layout) collisions() map[groupPair][]foci.BackendID {
-	shared := l.sharedDisks()
-	if len(shared) > 0 {
-		sets := l.disjointSets()
-		maps.DeleteFunc(shared, func(pair groupPair, _ []foci.BackendID) bool {
-			return !slices.ContainsFunc(sets, func(set []foci.Group) bool { return isSubset(pair[:], set) })
-		})
+	if !slices.ContainsFunc(l.Backends, func(b Backend) bool { return b.IsExtra() }) {
+		return nil
 	}
+	shared := l.sharedDisks()
+	if len(shared) == 0 {
+		return nil
+	}
+	sets := l.disjointSets()
+	if r := l.Regroup; r != nil && len(r.From) > 1 && len(r.Target) > 1 {
+		sets = append(sets, l.Forecast().RemainingSets()...)
+	}
+	maps.DeleteFunc(shared, func(pair groupPair, _ []foci.BackendID) bool {
+		return !slices.ContainsFunc(sets, func(set []foci.Group) bool { return isSubset(pair[:], set) })
+	})
 	return shared
 }

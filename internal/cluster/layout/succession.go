@@ -44,7 +44,7 @@ func (l *Layout) Repeats(base *Layout) bool {
 
 // CheckSuccessor fails if the next layout would make shards unreadable. A bucket may lose its erasure coding only after an
 // expansion, or when the groups have confirmed that the bucket is empty. Every change of state must make older requests stale.
-// CheckSuccessor also fails if a planned disk would get two replicas or shards of an object.
+// CheckSuccessor also fails if a disk would get two replicas or shards of an object.
 func (l *Layout) CheckSuccessor(next *Layout) error {
 	isStale := next.switchesWholeRing(next.Epoch)
 	for _, name := range slices.Concat(l.CodedBuckets(), next.CodedBuckets()) {

@@ -125,7 +125,7 @@ func (dc *DiskChange) describe() *report.LayoutImpact {
 	impact := after.describeMoves()
 	impact.Planned.ReplicasBefore = len(l.GroupsOf(""))
 	if dc.Request.Automatic != nil {
-		impact.Planned.Pinned = dc.Next.PinnedBuckets()
+		impact.Planned.Pinned, impact.Planned.Unpinned = l.PinnedBuckets()
 	}
 	for _, u := range placementsInUse(l) {
 		if !slices.ContainsFunc(u.Groups, func(g foci.Group) bool { return dc.Next.IsPlannedGroup(g) || changedGroups(l, dc.Next)[g] }) {

@@ -123,3 +123,31 @@ func TestNewReplicaMayUseAllRoomOfADisk(t *testing.T) {
 		}
 	}
 }
+
+// TestDeadDiskWithSeveralGroupsNeedsReplacement covers three disks of which the dead one holds several groups. Any two groups
+// then lack their quorum in some range.
+func TestDeadDiskWithSeveralGroupsNeedsReplacement(t *testing.T) {
+	c := newCluster(t, "0 0 0 0", "")
+	c.changeDisks(c.removalOf(0), c.observe(1e9), "")
+	for len(c.l.BackendsOf(c.l.Nodes[0].ID)) > 0 {
+		switch {
+		case len(c.l.Moves) == 0:
+			m, err := c.l.Model()
+			c.want(err, "")
+			moves, _ := m.Next()
+			c.adopt(c.l.EditHealing().MoveSlots(m, moves, nil))
+		case c.l.Moves[0].Switched == 0:
+			c.adopt(c.l.EditMoves().SwitchMove(c.l.Moves[0].To))
+		default:
+			c.adopt(c.l.EditMoves().FinishMove(c.l.Moves[0].To, foci.Birth{}))
+		}
+	}
+	dead := slices.IndexFunc(c.l.Nodes, func(n layout.Node) bool { return len(c.l.BackendsOf(n.ID)) > 1 })
+	seen := c.observe(1e9)
+	for _, b := range c.l.BackendsOf(c.l.Nodes[dead].ID) {
+		seen.Up[b.Node], seen.Disks[b.ID] = false, healing.Disk{}
+	}
+	for node := 1; node < 4; node++ {
+		c.changeDisks(c.removalOf(node), seen, "no quorum for some objects")
+	}
+}

@@ -117,6 +117,8 @@ func plannedWarnings(i *client.LayoutImpact) (warnings []string) {
 	add(p.Pauses, "requests to buckets with one or two replicas pause briefly at the end of each move")
 	add(p.Wait != "", "some moves have to wait: %s", p.Wait)
 	add(len(p.Pinned) > 0, "these buckets have groups of their own, which stay manual: %s", strings.Join(p.Pinned, ", "))
+	add(len(p.Unpinned) > 0, "these buckets use groups that Foci has placed before, so their data may move to any disk: %s; "+
+		"to keep a bucket on chosen disks, move it to new groups", strings.Join(p.Unpinned, ", "))
 	add(len(p.OldClients) > 0, "upgrade these clients of older releases, because their listings can fail while one machine is down: %s",
 		strings.Join(p.OldClients, ", "))
 	return warnings

@@ -79,6 +79,8 @@ type PlannedImpact struct {
 	Wait string `json:"wait,omitempty"`
 	// Pinned lists the buckets whose groups the switch to automatic placement leaves manual.
 	Pinned []string `json:"pinned_buckets,omitempty"`
+	// Unpinned lists the buckets with groups of their own that the switch takes back, because Foci has placed them before.
+	Unpinned []string `json:"unpinned_buckets,omitempty"`
 	// OldClients describes the connected clients of releases before 0.7.0. Only the commands set it.
 	OldClients []string `json:"old_clients,omitempty"`
 }
