@@ -63,7 +63,8 @@ type Retention struct {
 type BucketOptions struct {
 	Groups    []foci.Group // Groups defaults to the default groups, or to the former groups of a removed bucket.
 	Retention *Retention   // Retention defaults to each node's configuration.
-	// Replicas is the number of replicas in a cluster with automatic placement. It excludes Groups and an erasure code.
+	// Replicas is the number of replicas in a cluster with automatic placement. It cannot be combined with Groups or an
+	// erasure code.
 	Replicas int
 	// Erasure is an erasure code such as "4+2", which needs one group for each shard, or [ErasureOff] for replication.
 	// If it is empty, the bucket gets the code of a removed bucket with the same name, or else the cluster's default

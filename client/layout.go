@@ -212,7 +212,7 @@ type LayoutChange struct {
 	Weights     map[foci.BackendID]uint32 // Weights sets new weights. A backend's load is proportional to its weight.
 	Redraw      []foci.BackendID          // Redraw lists backends that get new ring positions, and thus other objects.
 
-	Cancel foci.BackendID // Cancel stops the transfer to this backend, and the transfers that the same change started in the backend's group. A transfer that is merging cannot be canceled. For an automatically placed disk, Cancel takes the removal back.
+	Cancel foci.BackendID // Cancel stops the transfer to this backend, and the transfers that the same change started in the backend's group. A transfer that is merging cannot be canceled. For an automatically placed disk, Cancel stops the disk's removal.
 	GiveUp foci.BackendID // GiveUp declares a backend lost. The backends that take over its ranges continue with the data that they already have and with data from the other groups.
 	Refill foci.BackendID // Refill fills this backend's new directory from the other groups.
 	// AcceptLoss allows a Refill that loses data. The refill may then start even if some buckets have
@@ -259,7 +259,7 @@ type NewBackend struct {
 	Group  foci.Group // Group is 0 for a disk that an automatic cluster places.
 	Dir    string     // Dir defaults to an unused directory from the node's configuration, or to a subdirectory of the node's directory.
 	Weight uint32     // Weight defaults to 100, and needs a group.
-	Limit  int64      // Limit is how many bytes of the disk Foci may use, or 0 for all. It excludes a group.
+	Limit  int64      // Limit is how many bytes of the disk Foci may use, or 0 for all. It cannot be combined with Group.
 }
 
 // LayoutPlan lists the data transfers that a layout change causes.

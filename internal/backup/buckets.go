@@ -134,8 +134,9 @@ func (r *restoring) minSize(bucket string) int64 {
 	return size
 }
 
-// createPlaced creates a bucket with the replicas or the code that the bucket from has in the backup, unless the operator
-// or an earlier run has created it. If the cluster refuses them, the bucket gets the default replicas.
+// createPlaced creates the named bucket, unless the operator or an earlier run has created it. The argument from names
+// the bucket in the backup whose replicas or code to use. If the cluster refuses that redundancy, the bucket gets the
+// default replicas.
 func (r *restoring) createPlaced(ctx context.Context, from, name string) error {
 	if r.client.Bucket(name).Creating {
 		return r.client.AwaitBucket(ctx, name)

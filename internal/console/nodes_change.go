@@ -285,7 +285,8 @@ func (h *layoutHandlers) apply(w http.ResponseWriter, r *http.Request) error {
 			return err
 		}
 	}
-	// The form has this field only if its preview has warned. If the warning is due only now, the nodes refuse the change.
+	// The form has this field only if its preview has warned. If the change lowers the redundancy although the preview did
+	// not warn, the nodes refuse the change.
 	q.AcceptLower = l.Automatic && r.PostForm.Get("lower") == "yes"
 	_, err = h.client.ChangeLayout(ctx, &q.LayoutChange)
 	switch {

@@ -85,8 +85,8 @@ func assignExtraDirs(local []*layout.Backend, dirs []string, unserved map[foci.B
 	}
 }
 
-// suits reports whether a configured directory may hold a backend. The configured group does not bind a disk, whose groups
-// were chosen by automatic placement.
+// suits reports whether a configured directory may hold a backend. The configured group does not apply to a disk whose
+// groups were chosen by automatic placement.
 func (b *Backend) suits(lb *layout.Backend) bool {
 	return b.Group == 0 || b.Group == lb.Group || lb.IsMain()
 }

@@ -46,7 +46,7 @@ func (bs *backendSet) mainOf(disk foci.BackendID) *mainBackend {
 	return &mainBackend{state: r.life.State, why: r.why}
 }
 
-// lookAtMain checks that the directory to which an extra backend's look has attached lies in the main backend's open directory.
+// lookAtMain checks that the directory found for an extra backend lies in the main backend's open directory.
 func (o *opening) lookAtMain() {
 	o.facts.Main = &disklife.Main{State: o.main.state}
 	if b := o.main.served; b.Backend != nil {

@@ -62,8 +62,8 @@ func (ls *layoutService) changeGroups(ctx context.Context, q *status.ChangeReque
 // settleWait is how long a request waits for the moves and changes that an automatic cluster starts by itself.
 const settleWait = changeTimeout / 2
 
-// changeWhenSettled is like [layoutService.changeLayout]. In an automatic cluster, it tries each new layout for a while
-// if a running change is in the way.
+// changeWhenSettled is like [layoutService.changeLayout]. In an automatic cluster, if a running change blocks the
+// request, it retries with each new layout until settleWait has passed.
 func (ls *layoutService) changeWhenSettled(ctx context.Context, commit bool, why string, change func(*layout.Snapshot) (*layout.Layout, error)) (*layout.Layout, error) {
 	p := ls.peer.Load()
 	for deadline := p.Now() + settleWait; ; {

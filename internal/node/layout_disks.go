@@ -17,7 +17,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// checkDiskChange checks a request that automatic placement carries out. The impact is nil if nothing depends on it.
+// checkDiskChange checks a request that automatic placement carries out. It returns the impact only for a dry run, or
+// if the request may take space away.
 func (ls *layoutService) checkDiskChange(ctx context.Context, dc *groupcheck.DiskChange, commit bool) (*report.LayoutImpact, error) {
 	needsImpact := !commit || dc.Shrinks()
 	dc.Seen = &healplan.Observation{Up: map[foci.NodeID]bool{}, Disks: map[foci.BackendID]healing.Disk{}, Places: layout.Places{}}

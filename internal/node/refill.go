@@ -18,7 +18,8 @@ import (
 // errNoNewRefill means that the requested refill is running, or that healing has finished it.
 var errNoNewRefill = errors.New("the backend needs no further refill")
 
-// refillBackend refills one backend. If the backend shares its disk, the order to merge applies only where it is possible.
+// refillBackend refills one backend. If the backend shares its disk, a request to merge applies only if this backend
+// can be merged.
 func (ls *layoutService) refillBackend(ctx context.Context, q *status.ChangeRequest, commit, sharesDisk bool) (*status.Change, error) {
 	id, s := q.Refill, ls.backends.stateOf(q.Refill)
 	select {

@@ -80,7 +80,7 @@ func (c *cluster) addNode(sizes ...string) *node {
 	return n
 }
 
-// found creates a cluster of the prepared nodes, and starts them. The settings begin the nodes file.
+// found creates a cluster of the prepared nodes, and starts them. The settings go at the top of the nodes file.
 func (c *cluster) found(settings string) {
 	plan := "cluster = \"test\"\n" + settings
 	for i, n := range c.nodes {

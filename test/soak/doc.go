@@ -18,5 +18,5 @@
 //
 // TestGrowth runs the same workers and checks while an automatic cluster grows from one machine to four, and loses a machine.
 //
-// The tests need Linux, root, loop devices, FUSE and MinIO. CONTRIBUTING.md explains how to run it.
+// The tests need Linux, root, loop devices, FUSE and MinIO. CONTRIBUTING.md explains how to run them.
 package soak

@@ -84,8 +84,8 @@ func shareOfDisk(l *client.LayoutStatus, disk foci.BackendID) float64 {
 	return own / cmp.Or(all, 1)
 }
 
-// backendColumns returns the first columns of a table of backends or disks, and a function that fills them. A cluster
-// gets the columns of manual and of automatic placement as far as it uses them.
+// backendColumns returns the first columns of a table of backends or disks, and a function that fills them. The table
+// has columns only for the kinds of placement that the cluster uses.
 func backendColumns(l *client.LayoutStatus) (header string, cells func(*client.LayoutBackend) []string) {
 	isManual := func(b client.LayoutBackend) bool { return !l.Automatic || b.Disk.IsZero() }
 	hasGroups := slices.ContainsFunc(l.Backends, isManual)

@@ -32,7 +32,7 @@ func withAssignedIDs(plan, done *client.LayoutPlan) *client.LayoutImpact {
 	if plan.Impact == nil {
 		return nil
 	}
-	if plan.Impact.Planned != nil { // Only the order of the request connects the new disks of the two plans.
+	if plan.Impact.Planned != nil { // Both plans list the new disks in the order of the request.
 		for i, c := range plan.Impact.Copies {
 			if at := slices.Index(plan.Added, c.Backend); at >= 0 {
 				plan.Impact.Copies[i].Backend = done.Added[at]

@@ -89,7 +89,7 @@ type placementState struct {
 	layout *client.LayoutStatus
 }
 
-// fetchPlacement returns the state of the placement. The layout is at least as recent as the request for the progress.
+// fetchPlacement returns the state of the placement. It fetches the layout after the progress.
 func fetchPlacement(ctx context.Context, r *command.Remote, cl *client.Client) (*placementState, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()

@@ -193,7 +193,8 @@ func (p *Pod) findLayout(ctx context.Context, c *cluster) (*layout.Layout, error
 	return nil, err
 }
 
-// group returns the pod's group: 0 in an automatic cluster, that of its zone if the release has zones, and otherwise that of its machine.
+// group returns the pod's group, or 0 in an automatic cluster. The pod's zone determines the group if the release has
+// zones, and otherwise the pod's machine does.
 // For the empty layout of a new cluster, the result is only a preference; see [Pod.plan].
 func (p *Pod) group(ctx context.Context, l *layout.Layout) (foci.Group, error) {
 	if l.IsAutomatic() {

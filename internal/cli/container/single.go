@@ -242,7 +242,8 @@ func (n *Node) configuresGroup() bool {
 	return slices.ContainsFunc(n.config.Backends, func(b settings.Backend) bool { return b.Group != 0 })
 }
 
-// makeAutomatic replaces the groups of a plan by the limit. The argument places has an entry for each node.
+// makeAutomatic removes the groups from a plan, and gives each disk the configured limit. The argument places has an
+// entry for each node.
 func (n *Node) makeAutomatic(plan *layout.Plan, places []layout.Place) {
 	plan.Replicas = n.groups
 	for i := range plan.Nodes {

@@ -4,7 +4,8 @@
 // backends of one group. A group is exact if all of its owners have responded and none of them is receiving a
 // token range. If no group is exact, the result is extrapolated from the backends of all groups that hold
 // complete token ranges, which works because object IDs are hashes. Each range then counts if any owner responds.
-// If a range is left out, the backends that are receiving further ranges count too, which makes the estimate too low.
+// If those responses do not cover every range, the backends that are receiving further ranges count too, which makes
+// the estimate too low.
 //
 // [Measure] uses the same requests to estimate the free space of a bucket's groups, and [TakeInventory] uses
 // them to find a bucket's real size on the disks and the number of failures that it survives.

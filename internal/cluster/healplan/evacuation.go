@@ -17,7 +17,7 @@ type evacuation struct {
 	base      *layout.Layout // base is the present layout without the moves that the plan preempts.
 	model     *layout.Model
 	moves     []placement.Move
-	// obstacles says, for each backend that keeps some of these slots, why it does.
+	// obstacles holds the reason for each backend that cannot give up all of these slots.
 	obstacles map[foci.BackendID]*healing.Obstacle
 	isMoving  map[foci.BackendID]bool // isMoving holds the old owners in the moves.
 	isCut     bool                    // isCut means that the check has rejected moves of the planner.
@@ -140,8 +140,9 @@ func (p *planner) restrict(m *layout.Model, targets []foci.BackendID) {
 	}
 }
 
-// detach puts the slots that can move on a leaving twin of their disk, which has the ID of their backend. The planner
-// then moves exactly these slots, and may rebuild a damaged extra backend on its own disk. The result holds the number of
+// detach adds a twin disk to the model for each backend of the batch, and assigns the backend's movable slots to the
+// twin. The twin is a copy of the backend's disk that has the backend's ID and is marked as leaving. The planner then
+// moves exactly these slots, and may rebuild a damaged extra backend on its own disk. The result holds the number of
 // each backend's detached tokens.
 func (p *planner) detach(e *evacuation, isRefill bool) map[foci.BackendID]uint64 {
 	m, twins, tokens := e.model, make(map[foci.BackendID]int), make(map[foci.BackendID]uint64)
@@ -202,8 +203,8 @@ func (p *planner) planDiskAbandon(a *healing.Action) (*layout.Layout, *healing.O
 	return p.verified(e.base.EditHealing().AbandonSlots(id, failureOf(a.Failure), e.model, e.moves))
 }
 
-// checkBlankDisk returns an obstacle unless a blank disk can take over from a backend, and for a main backend
-// also from the other backends of its disk.
+// checkBlankDisk returns an obstacle unless a blank disk can take over from a backend. For a main backend, the blank
+// disk must also be able to take over from the extra backends.
 func (p *planner) checkBlankDisk(blank *healing.Backend) *healing.Obstacle {
 	bytes := 0.0
 	for _, b := range p.cluster.Backends {

@@ -179,7 +179,7 @@ func placesOf(l *layout.Snapshot, o *Observation) layout.Places {
 func (p *planner) addUpdates() {
 	add := func(f layout.Fact, after time.Duration, pause string) {
 		p.facts = append(p.facts, f)
-		f.Size = 0 // A size that keeps changing is recorded too.
+		f.Size = 0 // The key omits the size, so that a size that keeps changing does not restart the delay.
 		p.cluster.Updates = append(p.cluster.Updates, healing.Update{Key: fmt.Sprint(f), After: after, Pause: pause})
 	}
 	delay, sizes := p.cluster.Policy.DiskDelay, p.changedSizes(p.sharers())

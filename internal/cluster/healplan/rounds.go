@@ -20,8 +20,8 @@ type cachedTask struct {
 	healing.Task
 	lost, targets []foci.BackendID
 	until         time.Duration
-	// updates lists the unrecorded facts that the task assumes. Such a fact can vanish without a new layout, as the size
-	// in a report from before a new limit does.
+	// updates lists the unrecorded facts that the task assumes. Such a fact can vanish without a new layout. An example is
+	// a size that a node reported before the disk got a new limit.
 	updates []healing.Update
 }
 
@@ -69,10 +69,10 @@ func (p *planner) planPlacement(a *healing.Action) (*layout.Layout, *healing.Obs
 }
 
 // planTask changes the number of replicas, or else starts a round of moves. It assumes that the disks that are not lost will
-// serve again, so that a short outage does not look like work. The machine waits for those disks.
+// serve again, so that a short outage does not look like work. Healing's state machine waits for those disks.
 func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layout.Layout) {
-	// Moves would delay a change of groups, because they make backends repeat its work. They still relieve a full disk,
-	// because the change may be waiting for room.
+	// Moves would delay a change of groups, because they make backends repeat their work for that change. Moves are still
+	// allowed if a disk is full, because the change may be waiting for room.
 	if p.isRegrouping() && !p.hasFullDisk() {
 		return healing.Task{Obstacle: changeRuns}, nil
 	}
@@ -119,7 +119,7 @@ func (p *planner) planTask(lost, targets []foci.BackendID) (healing.Task, *layou
 	return healing.Task{Action: &healing.Action{Kind: healing.Balance, Text: describeRound(safe)}}, next
 }
 
-// awaitsRoom reports whether a model without moves would have some if its disks had room, as they may after compaction.
+// awaitsRoom reports whether only a lack of room keeps the planner from finding moves. Compaction may free that room.
 func awaitsRoom(m *layout.Model) bool {
 	for i := range m.Disks {
 		m.Disks[i].Room = math.Inf(1)
@@ -156,9 +156,9 @@ func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model,
 			}
 			return healing.Task{Action: &healing.Action{Kind: healing.Regroup, Text: text}}, next
 		}
-		if !errors.Is(err, placement.ErrTolerance) { // The present number is then the best that these machines allow.
+		if !errors.Is(err, placement.ErrTolerance) { // ErrTolerance means that the present number is the best for these machines.
 			o := diskObstacle(err)
-			if o.Reason == healing.Refused && len(p.refusals.task.lost) > 0 { // The error would speak of groups.
+			if o.Reason == healing.Refused && len(p.refusals.task.lost) > 0 { // The original error names groups, which the operator does not see.
 				o = noQuorum
 			}
 			task.Obstacle = &healing.Obstacle{Reason: o.Reason, Text: text + " is not possible: " + o.Text, Fix: o.Fix}

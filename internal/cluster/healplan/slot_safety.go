@@ -39,8 +39,8 @@ var (
 
 const addDisk = "replace any failed disk, or add a disk with foci backend add or a machine with foci node add"
 
-// safeMoves returns the planner's moves that may start in a layout, and the obstacle of another move. The argument isRefill
-// means that the moves start at their merge.
+// safeMoves returns the planner's moves that may start in a layout, and the obstacle of the first rejected move. The
+// argument isRefill means that the moves start at their merge.
 func (p *planner) safeMoves(l *layout.Layout, m *layout.Model, moves []placement.Move, isRefill bool) (safe []placement.Move, o *healing.Obstacle) {
 	busy := make(map[placement.Slot]foci.BackendID)
 	for i := range l.Backends {
@@ -200,7 +200,8 @@ func (p *planner) keepsTolerance(placement int, owners []ring.Member, g foci.Gro
 		n, at := after[0].Node, live.Places
 		return at.ZoneOf(o.Node) == at.ZoneOf(n) || at.MachineOf(o.Node) == at.MachineOf(n) || devices[o.ID] == live.Disks[disk]
 	}
-	// A lost slot can only gain, and no place is better than one that shares nothing. Most moves therefore need no ring.
+	// A move cannot lower the tolerance if the slot is lost, or if the new disk shares no failure domain with the other
+	// owners. Most moves are therefore accepted without building a ring.
 	if mayLower || len(after) > len(before) || !slices.ContainsFunc(after[1:], sharesDomain) {
 		return true
 	}

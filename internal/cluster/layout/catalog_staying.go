@@ -15,7 +15,7 @@ import (
 //  3. A client of level 3 gets a layout in which the bucket's groups differ from the default groups.
 //  4. A new bucket leaves the running change only through the state Creating, which verifies that the bucket is empty.
 //
-// A bucket with [Bucket.FixedReplicas] stays in the same way, and rule 3 then applies to clients of level 4 too.
+// A bucket with [Bucket.FixedReplicas] also stays on its groups, and rule 3 then applies to clients of level 4 too.
 
 // CodedOnDefaultGroups lists the buckets with erasure coding that use exactly the default groups, including removed buckets.
 func (cat *Catalog) CodedOnDefaultGroups() []string {

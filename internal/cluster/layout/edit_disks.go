@@ -10,7 +10,7 @@ import (
 	"github.com/foci-store/foci"
 )
 
-// An operator's change of a planned disk only records the wish, and starts no move. Healing asks the planner for the
+// An operator's change of a planned disk only records the request, and starts no move. Healing asks the planner for the
 // moves. Such changes can therefore follow each other while data is moving.
 
 const switchCommand = "switch with foci layout placement automatic"
@@ -154,7 +154,7 @@ func (next draft) stopFilling(disk foci.BackendID) {
 	}
 }
 
-// Cancel takes the removal of a planned disk back. If the disk's node is being removed, the node stays with all its
+// Cancel stops the removal of a planned disk. If the disk's node is being removed, the node stays with all its
 // remaining disks. For a manual backend, and for the target of a rebuild, Cancel is [MoveEditor.CancelMove].
 func (ed MemberEditor) Cancel(id foci.BackendID) (*Layout, error) {
 	b, err := ed.base.backend(id)
@@ -184,7 +184,8 @@ func (ed MemberEditor) Cancel(id foci.BackendID) (*Layout, error) {
 	return next.validated()
 }
 
-// cancelRebuildOn cancels a rebuild that copies to a disk. The planner would at once repeat any other move.
+// cancelRebuildOn cancels a rebuild that copies to a disk. It refuses to cancel other moves, because the planner would
+// start them again at once.
 func (ed MemberEditor) cancelRebuildOn(disk foci.BackendID) (*Layout, error) {
 	isRebuilt := func(a TokenRange) bool { return ed.base.isIn(a.Owner, Draining) }
 	for _, m := range ed.base.Moves {

@@ -138,8 +138,8 @@ func (ed ErasureEditor) BeginLeaving(bucket string, absent []foci.Group) (*Layou
 }
 
 // SetDefaultErasure returns a layout with another default for new buckets. A placement without a code removes the default.
-// Every request with an older epoch becomes stale, so that all S3 gateways learn of the change. In an automatic cluster, the
-// default replicas rise to [ReplicasFor] the code.
+// Every request with an older epoch becomes stale, so that all S3 gateways learn of the change. In an automatic
+// cluster, the default replicas rise to the number that [ReplicasFor] returns.
 func (ed ErasureEditor) SetDefaultErasure(p Placement) (*Layout, error) {
 	next := newDraft(ed.base)
 	next.DefaultErasure = nil

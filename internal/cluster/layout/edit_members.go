@@ -229,7 +229,8 @@ func (mc *memberChange) removeFromUnusedGroups() error {
 		delete(mc.touched, g)
 		mc.switchWholeRing()
 		mc.Moves = slices.DeleteFunc(mc.Moves, func(m Move) bool { return m.Group == g })
-		// A planned group ends completely, because only the planner can keep its slots apart from those of other groups.
+		// All backends of a planned group lose their ranges, because only the planner can keep its slots apart from those of
+		// other groups.
 		leaves := func(b Backend) bool {
 			return b.Group == g && (mc.leaving[b.ID] || mc.IsPlanned(&b) || slices.ContainsFunc(mc.Nodes, func(n Node) bool { return n.ID == b.Node && n.Leaving }))
 		}

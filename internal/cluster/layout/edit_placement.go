@@ -67,7 +67,8 @@ func (l *Layout) checkAdoption(b *Backend) error {
 	return nil
 }
 
-// isPinned reports whether a list of groups lacks one of the default groups, so that an operator has chosen its disks.
+// isPinned reports whether a list of groups lacks one of the default groups. Such a list means that an operator has
+// chosen the bucket's disks.
 func (l *Layout) isPinned(groups []foci.Group) bool { return len(without(l.DefaultGroups, groups)) > 0 }
 
 // pinnedGroups returns the groups that must stay on their disks. A group that the planner has placed before is never

@@ -26,7 +26,7 @@ type Layout struct {
 	DataKeys
 	Healing
 	AcceptedRisks
-	Automatic *Automatic // Automatic is nil in a manual cluster. Its target is immutable.
+	Automatic *Automatic // Automatic is nil in a manual cluster. The struct that it points to is immutable.
 }
 
 // Clone returns a deep copy from which to build the next layout.

@@ -29,7 +29,7 @@ type Node struct {
 	// Place is where the node last ran. Only an automatic cluster records it.
 	Place Place `json:"place,omitzero"`
 	// SparedAt is the last epoch that accepted a loss instead of waiting for one of the node's extra backends. The node
-	// deletes no directory that it cannot tell apart from that backend's directory.
+	// keeps every directory that might belong to that backend.
 	SparedAt foci.Epoch `json:"spared_at,omitempty"`
 }
 

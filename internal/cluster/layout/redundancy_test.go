@@ -10,8 +10,8 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
-// rotated returns an automatic layout with one disk on each node, in which every disk has a range of every group. The
-// first of the groups are the default groups. Groups whose numbers differ by the number of disks have the same disks.
+// rotated returns an automatic layout with one disk on each node, in which every disk has a range of every group.
+// Groups 1 to defaults are the default groups. Groups whose numbers differ by the number of disks have the same disks.
 func rotated(t *testing.T, disks, groups, defaults int) *Layout {
 	next := draft{automaticLayout(t, slices.Repeat([]int{1}, disks)...)}
 	next.Backends = slices.DeleteFunc(next.Backends, func(b Backend) bool { return b.IsExtra() })
@@ -107,7 +107,7 @@ func TestNoChangePutsTwoSlotsOnOneDisk(t *testing.T) {
 
 func TestDiskOfDepartedGroupMayTakeASlot(t *testing.T) {
 	l := must(t)(rotated(t, 3, 3, 3).EditGroups().ChangeGroups("", groupsOf("13"), nil))
-	// The first range of group 1 moves to the only disk that has this range in neither remaining group.
+	// The first range of group 1 moves to the only disk that does not hold this range in group 1 or 3.
 	next := newDraft(l)
 	to := next.Backends[next.backendFor(l.Backends[1].ID, 1)]
 	next.Moves = Moves{{Group: 1, To: to.ID, Began: next.Epoch, Healing: true, TokenRanges: []TokenRange{{From: 0, End: 100, Owner: l.Backends[0].ID}}}}

@@ -29,7 +29,7 @@ func (l *Layout) CheckReplicas(n int, groups []foci.Group, code *record.Code) er
 }
 
 // ChooseGroups sets the groups of a new bucket for which the request names only replicas or a code. It leaves the request
-// as it is if [Layout.PlacementFor] has the answer, as in a manual cluster.
+// as it is if [Layout.PlacementFor] already determines the groups, as in a manual cluster.
 func (l *Layout) ChooseGroups(n *NewBucket) error {
 	if err := l.CheckReplicas(n.Replicas, n.Groups, n.Erasure); err != nil {
 		return err
@@ -107,8 +107,9 @@ func (cat *Catalog) groupsToKeep(bucket string, n int) []foci.Group {
 	return sortedGroups(slices.Concat(without(own, others), others)[:min(n, len(own))])
 }
 
-// RecordReplicas records a requested number of replicas, which for a bucket may be [DefaultReplicas]. The argument
-// changed is the edit that starts the move, and is modified. If it is nil, the result is nil unless the record changes.
+// RecordReplicas records a requested number of replicas, which for a bucket may be [DefaultReplicas]. If the request
+// starts a change of groups, pass that layout as changed, and RecordReplicas modifies it in place. The result is nil if
+// changed is nil and the number is already recorded.
 func (ed GroupEditor) RecordReplicas(changed *Layout, bucket string, n int) (*Layout, error) {
 	l := cmp.Or(changed, ed.base)
 	if bucket == "" && l.Automatic.Replicas == n || bucket != "" && l.Buckets[bucket].FixedReplicas == (n > 0) {

@@ -39,7 +39,7 @@ type DefaultErasureRequest struct {
 	Code        string       `json:"code"`                   // Code is "off" for replication.
 	Groups      []foci.Group `json:"groups,omitempty"`       // Groups is empty for the default groups.
 	AcceptLower bool         `json:"accept_lower,omitempty"` // AcceptLower confirms a code with one parity shard.
-	// AcceptMore confirms that the default replicas of an automatic cluster rise to [layout.ReplicasFor] the code.
+	// AcceptMore confirms that the default replicas of an automatic cluster rise as far as the code needs; see [layout.ReplicasFor].
 	AcceptMore bool `json:"accept_more,omitempty"`
 }
 

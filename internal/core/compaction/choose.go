@@ -64,8 +64,8 @@ type skipped struct {
 // free hardly more space than the copied records use.
 const tightGarbagePercent = 5
 
-// movedGarbagePercent is the garbage threshold after a move, unless the disk is crowded. The garbage of small moves adds
-// up first, so that any number of moves copies fewer than six bytes for each freed byte.
+// movedGarbagePercent is the garbage threshold after a move, unless the disk is crowded. The garbage of small moves
+// must accumulate to this threshold, so compaction copies fewer than six bytes for each byte that it frees.
 const movedGarbagePercent = 15
 
 // recheckGarbagePercent is the percentage of a segment that must become garbage before a skipped segment is
@@ -81,7 +81,7 @@ func (c *Chooser) Choose(now time.Duration, all []Segment, space Space) (best Se
 		if !c.eligible(now, &s, space) {
 			continue
 		}
-		// The garbage of a move does not grow, so it is no backlog that justifies slowing down clients.
+		// The garbage of a move does not grow, so it does not count towards the backlog that slows down clients.
 		if !c.hasMoved(s.Number) || s.garbage()*100 >= uint64(c.Least)*s.Bytes {
 			pendingBytes += s.garbage()
 		}

@@ -10,7 +10,7 @@ import (
 // Main describes the main backend of an extra backend's disk.
 type Main struct {
 	State State
-	// IsServed reports that the main backend is open, and that the look has found its directory around the extra backend's path.
+	// IsServed reports that the main backend is open, and that the extra backend's path lies in that open directory.
 	IsServed bool
 }
 

@@ -9,10 +9,11 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 )
 
-// trail narrows the doubts of a [GroupCursor] to token ranges. One machine can have backends in every group, so doubts about
-// whole groups would stop the reported time, or cause a gap, although every range has a quorum.
+// trail records the token ranges in which a group may have unread or lost records. A [GroupCursor] records that only
+// for the whole group. One machine can have backends in every group, so excluding whole groups would stop the reported
+// time, or cause a gap, although every range has a quorum.
 //
-// A trail is not saved. After a restart, the cursor's doubts apply to the whole ring.
+// A trail is not saved. After a restart, the cursor's flags apply to the whole ring.
 type trail struct {
 	layout Layout // layout is the layout of the last round that examined the group, or nil.
 	epoch  foci.Epoch
@@ -33,7 +34,7 @@ func union(lists ...[]wire.TokenRange) []wire.TokenRange {
 	return ring.Outside(ring.Outside(slices.Concat(lists...)))
 }
 
-// newTrail begins a trail with the knowledge of a cursor.
+// newTrail initializes a trail from a cursor.
 func newTrail(g *GroupCursor) *trail {
 	t := &trail{epoch: g.Epoch, givenUp: map[foci.BackendID][]wire.TokenRange{}, resumed: map[foci.BackendID]bool{}}
 	for _, k := range g.Backends {

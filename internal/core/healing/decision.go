@@ -91,7 +91,7 @@ func (a *Action) IsRoutine() bool {
 	return a.Kind == ShortenMaintenance || a.Kind == Record || a.Kind == DropGroups
 }
 
-// IsPlacement reports whether the action follows from an operator's wish instead of a failure, and so needs no alert.
+// IsPlacement reports whether the action follows from an operator's request instead of a failure, and so needs no alert.
 func (a *Action) IsPlacement() bool { return a.Kind == Balance || a.Kind == Regroup || a.isBalancing }
 
 // Reason says why healing waits.

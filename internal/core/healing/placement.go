@@ -61,8 +61,8 @@ func (s *step) waitToPlace(o *Obstacle) {
 	s.addWait(Wait{Reason: o.Reason, Text: "the placement of the data is not final: " + o.Text, Fix: o.Fix})
 }
 
-// record writes the updates that have lasted to the layout. Recording moves nothing, so nothing suspends it. The result
-// is the reason to pause for the other updates, or nil.
+// record writes each update to the layout once [Update.After] has passed. Recording moves nothing, so nothing suspends
+// it. The result is the reason to pause for the other updates, or nil.
 func (s *step) record() (pause *Obstacle) {
 	a := &Action{Kind: Record, Text: "recording the sizes of disks and the places of nodes"}
 	former := s.updates
@@ -104,7 +104,8 @@ func (s *step) placementSuspension() *Obstacle {
 	return nil
 }
 
-// targetDisks returns the planned disks that no recent move has filled or failed on.
+// targetDisks returns the planned disks that may gain ranges. It omits a disk if a recent move has filled the disk or
+// has failed there.
 func (s *step) targetDisks() (ids []foci.BackendID) {
 	for _, b := range s.Backends {
 		if b.IsPlanned && b.IsMain() && s.now >= s.disks[b.ID].fullUntil {

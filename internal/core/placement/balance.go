@@ -6,8 +6,9 @@ import (
 	"slices"
 )
 
-// pass evens out the disks of one layer. Each transfer goes from a fuller disk to an emptier disk, and stops when they
-// are equal at the latest. It therefore lowers the sum of load²/share, and the rounds come to an end.
+// pass evens out the disks of one layer. Each transfer goes from a fuller disk to an emptier disk, and never goes
+// beyond the point at which both are equally full. A transfer therefore lowers the sum of load²/share, and the rounds
+// come to an end.
 type pass struct {
 	*round
 	*layer
@@ -15,7 +16,7 @@ type pass struct {
 	isPolish   bool      // isPolish restricts the pass to choosing other disks for the slots that move anyway.
 	mayRelay   bool      // mayRelay lets a disk move away from its share, so that it can pass the difference on.
 	isExchange bool      // isExchange moves slots of later layers out of the way, instead of the layer's own slots.
-	wasUneven  []bool    // wasUneven marks the disks that were outside the band. They should not end at its edge.
+	wasUneven  []bool    // wasUneven marks the disks that were outside the band. The pass brings them close to their shares.
 }
 
 const tooEmpty, tooFull = -1, 1
@@ -23,7 +24,7 @@ const tooEmpty, tooFull = -1, 1
 // balance plans the cheapest kind of moves that evens out a layer, unless the round has moves already.
 func (p *round) balance(l *layer) {
 	for i, b := range []pass{{}, {isExchange: true}, {mayRelay: true}} {
-		// A disturbance can hide the cheapest moves for a while.
+		// Running moves or a disk that is down can block direct moves temporarily, so the costlier kinds must wait.
 		if p.changes > 0 || i > 0 && p.isDisturbed {
 			return
 		}
@@ -194,7 +195,7 @@ func (b *pass) stretches(from, to int, want float64, novelty int) (all []stretch
 	return all
 }
 
-// exchange prepares a transfer that slots of later layers prevent, by moving those slots to third disks. The next round
+// exchange moves slots of later layers to third disks if those slots block a transfer. The next round
 // makes the transfer, because it evens out this layer before the later ones.
 func (b *pass) exchange(from, to int, want, slack float64) bool {
 	changes := b.changes

@@ -59,9 +59,9 @@ func (c *Cluster) Evacuate() ([]Move, error) {
 }
 
 // Next returns the next round of moves, which empty the leaving disks, raise the tolerance and even out the disks. The
-// moves are safe in any order, and if any of them is canceled. No moves and no error mean that the placement is final,
-// unless moves are running or disks are down. An error says why no move is possible although a disk has yet to leave,
-// or a higher tolerance lacks room.
+// moves are safe in any order, and if any of them is canceled. If Next returns neither moves nor an error, the
+// placement is final, unless moves are running or disks are down. An error says why no move is possible although a disk
+// has yet to leave, or a higher tolerance lacks room.
 func (c *Cluster) Next() ([]Move, error) {
 	p, err := c.next()
 	return p.moves(), err
@@ -70,7 +70,8 @@ func (c *Cluster) Next() ([]Move, error) {
 func (c *Cluster) next() (*round, error) {
 	p := newRound(c)
 	p.isGeneral = true
-	// A confirmed removal lowers a floor with its first moves. The difficult ranges wait, because they can then make detours.
+	// A confirmed removal lowers a floor with its first moves. Slots that would be misplaced on their new disks wait for a
+	// later round, in which the lower floor allows detours.
 	p.isChoosy = slices.ContainsFunc(p.rules, func(r *rule) bool { return r.floors[0] > r.goal })
 	err := p.evacuate()
 	if p.isChoosy && p.changes == 0 {

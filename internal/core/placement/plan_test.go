@@ -331,7 +331,7 @@ func (w *world) addCode() {
 	w.fill()
 }
 
-// The first machine needs more than one further shard of a range to use its space, so it cannot take every replica.
+// To use its space, the first machine must hold two shards of some ranges. It cannot take a lost replica of those ranges.
 func TestNewMachineRepairsBlockedRebuild(t *testing.T) {
 	w := newWorld(t, 0, code(1, 3), code(4, 6))
 	w.add(0, 8, 8)

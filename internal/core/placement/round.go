@@ -216,7 +216,8 @@ func (p *round) hasPoints(s *span, g, to int) bool {
 	return p.disks[to].runs[g] < maxRuns && (old == NoDisk || p.disks[old].runs[g] < maxRuns || startsRun && !s.isChanged)
 }
 
-// isFree reports whether a disk serves no slot of the span that shares a set with the group, whichever moves finish.
+// isFree reports whether disk d can take the slot of group g without holding two of the span's slots in one set,
+// whichever moves finish.
 func (p *round) isFree(s *span, g, d int) bool {
 	if mutant.On(mutant.PlacementSharesDisk) {
 		return s.owners[g] != d && s.before[g] != d

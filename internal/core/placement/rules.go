@@ -26,7 +26,7 @@ type rule struct {
 	need   int    // need is the number of slots that must survive.
 	floors [2]int // floors holds the tolerance of the weakest range in each view.
 	goal   int
-	// A range reaches the goal if each domain holds at most limit slots, apart from extra slots in all domains together.
+	// A range reaches the goal if each domain holds at most limit slots. The domains may exceed the limit by a total of extra slots.
 	limit, extra int
 }
 
@@ -87,7 +87,8 @@ func (p *round) sharesDisks() bool {
 }
 
 func (p *round) addRules() {
-	// The first view expects the disks that stay to return, so that an outage permits no additional move.
+	// The first view counts a disk that is down as lost only if the disk is also leaving, so that an outage permits no
+	// additional move.
 	p.views = []view{func(d *disk) bool { return d.IsDown && d.IsLeaving }}
 	if slices.ContainsFunc(p.disks, func(d disk) bool { return d.IsDown && !d.IsLeaving }) {
 		p.views = append(p.views, func(d *disk) bool { return d.IsDown })

@@ -23,7 +23,7 @@ type layer struct {
 	// their slots of a range without lowering a tolerance.
 	isTight bool
 	walls   []*level // walls lists the levels whose domains no slot can leave for that reason. It saves futile searches.
-	// isAlmostTight means that the loss of one domain makes the layer tight, so the precautions are worth moves.
+	// isAlmostTight means that the loss of one domain makes the layer tight, so [round.takePrecautions] may move slots.
 	isAlmostTight bool
 }
 
@@ -105,8 +105,9 @@ func (p *round) setGoals(index int) {
 	p.addPrecautions(l, &b)
 }
 
-// addPrecautions keeps a layer's own groups from taking all places of a range in a domain, which could then take no
-// lost replica of an earlier layer. It exempts the domains where that costs space, but not during a rebuild.
+// addPrecautions adds rules that keep a layer's own groups one slot below each domain's limit. The domain can then
+// still take a lost replica of an earlier layer. A domain is exempt if the rule would cost space, except during a
+// rebuild.
 func (p *round) addPrecautions(l *layer, b *bounds) {
 	for _, r := range l.rules {
 		n, limit := len(l.own), r.limit-1
@@ -257,7 +258,7 @@ func (b *bounds) shares(l *layer) (share []float64, peak float64) {
 		// The extra slots may have gone to a machine whose zone cannot use them, so hand them out last.
 		even = b.restricted(l.rules, false)
 		strict := slices.DeleteFunc(slices.Clone(l.rules), func(r *rule) bool { return r.extra > 0 })
-		// The zones' own extra slots can be needed first, so each further attempt begins without one more rule.
+		// The zones may need their own extra slots first, so each further attempt omits one more rule from its first pass.
 		for i := 0; i < len(l.rules) && isShort(even); i++ {
 			if i > 0 && l.rules[i-1].extra == 0 {
 				continue

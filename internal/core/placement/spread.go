@@ -182,7 +182,8 @@ func (p *round) betterDetour(s *span, g int, best *step, layers []*layer) *step 
 	rivals := slices.DeleteFunc(slices.Clone(p.rivals[g]), func(h int) bool {
 		return h == g || !p.isMovable(s, h) || !slices.Contains(layers, p.layerOf[h])
 	})
-	// The last layer makes way first, because its moves upset no other layer. Within a layer, the emptiest disk does.
+	// The last layer makes way first, because its moves upset no other layer. Within a layer, the slot on the emptiest
+	// disk moves first.
 	slices.SortStableFunc(rivals, func(a, b int) int {
 		return cmp.Or(len(p.layerOf[b].groups)-len(p.layerOf[a].groups), cmp.Compare(l.fill(s.owners[a]), l.fill(s.owners[b])))
 	})
@@ -206,7 +207,8 @@ func (p *round) betterDetour(s *span, g int, best *step, layers []*layer) *step 
 	return best
 }
 
-// makeWay returns the best move of the slot of group h to a third disk after which the wanted step is allowed, or nil.
+// makeWay looks for a third disk for the slot of group h, so that the wanted step becomes possible. It returns the best
+// such move, or nil.
 func (p *round) makeWay(s *span, h int, wanted *step, isAllowed func(between *span) bool) *step {
 	between := *s
 	between.owners = with(s.owners, h, NoDisk)

@@ -200,7 +200,7 @@ func layoutInfoOf(l *layout.Snapshot, id foci.BackendID, self foci.NodeID) *disk
 // isMoving reports whether a backend is still taking over everything that it owns. It is false for
 // a backend that is only growing, which stays in quorum for its existing ranges.
 //
-// It is also true for a new disk that waits for its first ranges. That disk may replace a dead node, so it cannot wait for
+// isMoving is also true for a new disk that waits for its first ranges. That disk may replace a dead node, so it cannot wait for
 // the node's response. Its directory stays new, and is validated if it gets ranges without a move.
 func isMoving(l *layout.Snapshot, id foci.BackendID) bool {
 	b, m := l.Backend(id), l.MoveTo(id)

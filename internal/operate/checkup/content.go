@@ -66,7 +66,7 @@ func (o *Observation) content() *status.Content {
 	if o.Figures.Survey == nil { // The periodic checks read no figures.
 		return nil
 	}
-	// The planner moves ranges in all groups at once, so no group may be free of objects that count twice.
+	// The planner moves ranges in all groups at once, so every group may have objects that count twice.
 	if o.Snapshot.IsAutomatic() {
 		return cmp.Or(o.contentWithout(o.inTransfer()), o.contentWithout(nil))
 	}

@@ -50,7 +50,7 @@ func (r *reader) checkClients(ctx context.Context) (found []doctor.Finding, _ er
 	return append(found, doctor.Expiring("", []client.Expiry{own}, time.Now())...), nil
 }
 
-// checkOldClients finds the connected clients that cannot bear the placement.
+// checkOldClients finds the connected clients that are too old for the present placement.
 func (r *reader) checkOldClients(ctx context.Context) ([]doctor.Finding, error) {
 	if !doctor.BreaksOldClients(r.layout, r.nodes) {
 		return nil, nil

@@ -68,7 +68,7 @@ type holder struct {
 	size, free, share float64
 }
 
-// The levels of holders, from the widest.
+// These are the levels of holders, from the widest to the narrowest.
 const (
 	zoneLevel = iota
 	machineLevel
@@ -138,7 +138,7 @@ func (p *Placement) explain(levels [len(levelNames)][]holder, slots float64) {
 		p.Limit = fmt.Sprintf("disk %s fills up first, and leaves %v of the other disks unusable", first.name, display.Size(left))
 		p.AddNext = "a disk on any machine; if that disk has other files, give it a limit"
 	}
-	for level, all := range slices.Backward(levels[:]) { // The widest level has the last word.
+	for level, all := range slices.Backward(levels[:]) { // A wider level overwrites the result of a narrower level.
 		full, kind := saturated(all, slots), levelNames[level]
 		var waste float64
 		var large []string

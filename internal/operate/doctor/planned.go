@@ -111,7 +111,7 @@ func (h *hardware) fewReplicas(p topology.UsedPlacement) *Finding {
 		return f
 	}
 	f.Remedy = "store three replicas with foci bucket set " + p.Bucket + " --replicas 3 --wait"
-	for name, b := range h.Buckets { // An acceptance must not hide a later bucket.
+	for name, b := range h.Buckets { // Each bucket has its own risks, so accepting them does not hide a bucket that is created later.
 		if !b.Removed && !b.LowRedundancyAccepted && h.TargetOf(name).Equal(p.Placement) {
 			f.Risks = append(f.Risks, diskRisks(name, len(p.Groups))...)
 		}

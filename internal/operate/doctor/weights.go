@@ -88,8 +88,8 @@ func (p *placement) weightsOf(g foci.Group, backends []weighed) []Finding {
 	return []Finding{f}
 }
 
-// weightCommands returns the commands that give each backend one unit of weight for a number of bytes. With the unit of
-// the fullest disk, the commands only raise weights, and no step makes a disk fuller than that disk is.
+// weightCommands returns the commands that set each backend's weight to its size divided by unit. If unit is the
+// fullest disk's size per weight, the commands only raise weights, and no disk becomes fuller than the fullest disk is.
 func weightCommands(backends []weighed, unit float64) string {
 	for _, b := range backends {
 		unit = max(unit, b.size/ring.MaxWeight)

@@ -125,7 +125,7 @@ func plannedWarnings(i *client.LayoutImpact) (warnings []string) {
 }
 
 // GrowthWarning returns the warning about the steps between two numbers of replicas, or "". A step to an even number
-// raises the quorum, and no placement of four replicas on three machines survives the outage of every machine.
+// raises the quorum. For example, four replicas on three machines lose their quorum if the machine with two replicas is down.
 func GrowthWarning(before, after int) string {
 	even := before + 2 - before%2
 	if before < 3 || even >= after { // Fewer than three replicas tolerate no outage anyway.

@@ -340,7 +340,7 @@ func (c *committer) refuseRegular(batch *commitBatch, err error) {
 	left, reserve := int64(free), c.disk.Reserve()
 	kept := batch.taken[:0]
 	for _, it := range batch.taken {
-		// No error of the file system stops a compaction at the size limit.
+		// The file system does not enforce the size limit, so this check must stop a compaction that would exceed the limit.
 		exceedsLimit := c.disk.IsLimited() && it.From != (segment.Loc{}) && it.bytes > max(left, 0)
 		if leave := c.disk.ToLeave(it.Store, it.bytes); it.Reserved && !exceedsLimit || leave < reserve && left-it.bytes >= leave {
 			it.Reserved = true // storing this item does not show that the disk has space again

@@ -184,7 +184,7 @@ func (k *compactor) compactAll() error {
 // temporary errors. After any other error, such as a read error, it marks the segment as skipped
 // and returns nil.
 func (k *compactor) attempt(number uint64, work func() error) error {
-	k.turns.Release() // The running compaction needs the device.
+	k.turns.Release() // Another backend's compaction may need the device while this backend waits.
 	select {
 	case k.opts.Turn <- struct{}{}:
 		defer func() { <-k.opts.Turn }()

@@ -2,5 +2,5 @@
 // [Disk] owns the reason why the last write did not fit.
 //
 // A [Pool] applies one size limit to the backends of a disk. It measures their files on a short-lived goroutine.
-// Pool.measuring comes before Pool.mu.
+// Lock Pool.measuring before Pool.mu.
 package space

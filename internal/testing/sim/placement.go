@@ -56,7 +56,7 @@ type PlacementCounts struct {
 	Spread, SpreadOverZones           int // runs that grew from one machine until they survived its loss; runs that survived the loss of a zone in the end
 }
 
-// placementRun adds automatic placement to a run with healing. Its fields record the operator's wishes, so that the checks
+// placementRun adds automatic placement to a run with healing. Its fields record the operator's requests, so that the checks
 // need not trust the layout.
 type placementRun struct {
 	*healingRun

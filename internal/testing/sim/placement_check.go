@@ -155,7 +155,7 @@ func (p *placementRun) checkFinal() {
 			}
 		}
 	}
-	// With two sets, every way to the best tolerance of one set may lower a tolerance of the other.
+	// With two sets, one set may be unable to reach its best tolerance without lowering a tolerance of the other set.
 	q := quorumOf(l.set)
 	got, best := p.weakest(l, q, anyOwner), p.bestTolerance(nil, disks, q)
 	if slices.Equal(l.set, l.full.DefaultGroups) && slices.Compare(got[:], best[:]) < 0 {
