@@ -182,8 +182,9 @@ func (d *drill) found(t *testing.T) map[doctor.Kind]string {
 		if err := json.Unmarshal([]byte(line), &f); err != nil {
 			t.Fatalf("%v: %s", err, line)
 		}
-		if f.Kind != doctor.Files {
-			node, _, _ := strings.Cut(f.Thing, " ") // the directory follows
+		node, _, _ := strings.Cut(f.Thing, " ") // the directory follows
+		// The full disk causes a second finding once the node has measured its own directory, which is on the same disk.
+		if f.Kind != doctor.Files && !strings.Contains(f.Line(), "the node's directory") {
 			found[f.Kind] += node
 		}
 	}

@@ -22,7 +22,7 @@ type ErasureFlags struct {
 
 // Add adds --erasure, --replicas and --yes to a command.
 func (e *ErasureFlags) Add(c *cobra.Command) {
-	c.Flags().StringVar(&e.Code, "erasure", "", "erasure code such as 4+2, which needs one disk or group for each shard, or off for replication (default: see foci layout erasure)")
+	c.Flags().StringVar(&e.Code, "erasure", "", "erasure code such as 4+2, which needs one disk or group for each shard, or off for replication (default: the cluster's default code)")
 	c.Flags().Var(&e.Replicas, "replicas", "number of replicas, in a cluster with automatic placement (default: see foci layout replicas)")
 	c.Flags().BoolVar(&e.Yes, "yes", false, "accept the risk of a code with one parity shard without a prompt")
 }
