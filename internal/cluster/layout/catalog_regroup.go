@@ -21,6 +21,9 @@ type Regroup struct {
 	// Down, unless it is empty, limits the absent groups to the token ranges of these backends. It is immutable, and
 	// needs feature level 5.
 	Down []foci.BackendID `json:"down,omitempty"`
+	// FlippedFixed reports that the request for this change has inverted [Bucket.FixedReplicas], so that a cancellation
+	// must invert that field again. It needs feature level 5.
+	FlippedFixed bool `json:"flipped_fixed,omitempty"`
 }
 
 // RegroupOf returns the running change of a bucket's groups, or nil.

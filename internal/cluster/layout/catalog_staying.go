@@ -65,7 +65,7 @@ func (cat *Catalog) hideStaying() {
 // hideRedundancy rewrites a copy of a layout for a client of level 4, which knows neither [Regroup.Down] nor fixed replicas.
 func (cat *Catalog) hideRedundancy() {
 	if cat.Regroup != nil {
-		cat.Regroup.Down = nil
+		cat.Regroup.Down, cat.Regroup.FlippedFixed = nil, false
 		for _, b := range cat.Buckets {
 			if b.hasFixedReplicas() {
 				cat.hideStaying()

@@ -18,6 +18,8 @@ type fileRegroup struct {
 	Since    foci.Epoch    `json:"since"`
 	Done     backendIDList `json:"done"`
 	Down     backendIDList `json:"down"`
+
+	FlippedFixed bool `json:"flipped_fixed"`
 }
 
 type (
@@ -37,7 +39,7 @@ func (f *fileRegroup) regroup() *Regroup {
 	if f == nil {
 		return nil
 	}
-	return &Regroup{Bucket: f.Bucket, Since: f.Since, Done: f.Done, Down: f.Down, Change: regroup.Change{
+	return &Regroup{Bucket: f.Bucket, Since: f.Since, Done: f.Done, Down: f.Down, FlippedFixed: f.FlippedFixed, Change: regroup.Change{
 		From: f.From, Target: f.Target, Groups: f.Groups, Previous: f.Previous, Involved: f.Involved, Absent: f.Absent, Stage: f.Stage,
 	}}
 }

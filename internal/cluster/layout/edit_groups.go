@@ -59,6 +59,10 @@ func (ed GroupEditor) CancelRegroup(absent []foci.Group) (*Layout, error) {
 			b := &next.Backends[i]
 			b.MayLower = b.MayLower && len(r.Target) >= len(r.From)
 		}
+	} else if r.FlippedFixed {
+		if err := next.fixReplicas(r.Bucket, !next.Buckets[r.Bucket].FixedReplicas); err != nil {
+			return nil, err
+		}
 	}
 	return next.withStage(r.Cancel(absent, next.neighbors, next.recordOutage(outage{absent, ed.failed})...))
 }

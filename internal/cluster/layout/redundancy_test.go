@@ -224,3 +224,22 @@ func TestChangeOfGroupsCountsByTokenRange(t *testing.T) {
 		t.Errorf("the change waits for the disk that is down: %+v", r)
 	}
 }
+
+func TestCancelRestoresChoiceOfReplicas(t *testing.T) {
+	for _, c := range []struct {
+		from, to int
+		target   string
+	}{{0, 5, "12345"}, {5, DefaultReplicas, "123"}, {5, 3, "123"}} {
+		l := withBucket(t, rotated(t, 5, 5, 3), NewBucket{Name: "papers", Replicas: c.from})
+		changed := must(t)(l.EditGroups().ChangeGroups("papers", groupsOf(c.target), nil))
+		l = must(t)(l.EditGroups().RecordReplicas(changed, "papers", c.to))
+		l = must(t)(Parse([]byte(encoded(t, l))))
+		for repeat := 0; repeat < 2 && l.Regroup != nil; repeat++ {
+			next := must(t)(l.EditGroups().CancelRegroup(nil))
+			l = must(t)(next, l.CheckSuccessor(next))
+			if got := l.Buckets["papers"].FixedReplicas; got != (c.from > 0) {
+				t.Errorf("after a canceled change from %d to %d replicas, FixedReplicas is %v", c.from, c.to, got)
+			}
+		}
+	}
+}

@@ -141,6 +141,9 @@ func (next draft) fixReplicas(bucket string, isFixed bool) error {
 	if next.RegroupOf(bucket) != change { // The bucket would join or leave the change halfway.
 		return next.Regroup.refusal(RegroupSubject(bucket))
 	}
+	if change != nil {
+		change.FlippedFixed = !change.FlippedFixed
+	}
 	return nil
 }
 

@@ -194,7 +194,7 @@ func (v *validator) checkRegroup() error {
 	}
 	_, known := v.Buckets[r.Bucket]
 	if len(r.Target) == 0 || len(r.Groups) == 0 || v.Regrouped == 0 || r.Since < v.Regrouped || r.Since > v.Epoch ||
-		len(r.Down) > 0 && !v.Allows(feature.Assurance) || r.Bucket != "" && !known || !sameGroups(r.From, v.configuredGroups(r.Bucket)) {
+		(len(r.Down) > 0 || r.FlippedFixed) && !v.Allows(feature.Assurance) || r.Bucket != "" && !known || !sameGroups(r.From, v.configuredGroups(r.Bucket)) {
 		return foci.Errorf(foci.Invalid, "the change of %s does not fit the layout's buckets or epoch", RegroupSubject(r.Bucket))
 	}
 	final := v.Catalog.clone()
