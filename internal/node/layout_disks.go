@@ -91,7 +91,7 @@ func (ls *layoutService) measureNewDisks(ctx context.Context, dc *groupcheck.Dis
 		case m.Dirs[i].Error != "":
 			return &foci.Error{
 				Kind: foci.Invalid, Where: m.Dirs[i].Dir + " of " + where, Msg: m.Dirs[i].Error,
-				Fix: "choose another directory, or empty this directory if its content is no longer needed",
+				Fix: "choose another directory, or empty this directory if its content is no longer needed; a removed disk keeps some files, and must be emptied before you add it again",
 			}
 		}
 		dc.Expected.Up[b.Node], dc.Expected.Places[b.Node] = true, m.Place

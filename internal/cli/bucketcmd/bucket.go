@@ -140,7 +140,7 @@ func createBucket(ctx context.Context, a *command.App, cl *client.Client, name s
 		case b.Creating:
 			state = "is being created"
 		}
-		return a.Line("bucket %s %s %s%s", name, PlacementText(a, &b), state, lockSuffix(&b))
+		return a.Line("bucket %s %s %s%s", name, PlacementText(a, cl, &b), state, lockSuffix(&b))
 	})
 }
 

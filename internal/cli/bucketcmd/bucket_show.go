@@ -263,7 +263,7 @@ func redundancyRows(a *command.App, b *client.Bucket, r *client.Redundancy) [][]
 	for _, problem := range topology.RedundancyProblems(b.Name, r) {
 		a.Message("%s", problem)
 	}
-	if limit := topology.DefaultGroupsLimit(r.Tolerance, r.ObjectTolerance); limit != "" {
+	if limit := topology.DefaultGroupsLimit(b.Automatic, r.Tolerance, r.ObjectTolerance); limit != "" {
 		a.Message("%s", limit)
 	}
 	if why, remedy := topology.SpaceAdvice(b, r); why != "" {

@@ -85,7 +85,7 @@ func ExplainPlacement(ctx context.Context, a *command.App, cl *client.Client, b 
 }
 
 // PlacementText describes the groups and the code of a new bucket. It also warns of an even number of replicas.
-func PlacementText(a *command.App, b *client.Bucket) string {
+func PlacementText(a *command.App, cl *client.Client, b *client.Bucket) string {
 	text := "on groups " + layout.GroupList(b.Groups)
 	if b.Automatic {
 		text = "with " + command.Plural(len(b.Groups), "replica")
@@ -99,7 +99,11 @@ func PlacementText(a *command.App, b *client.Bucket) string {
 	case e.State == "growing":
 		return text + ", converting to erasure code " + e.Code + minSizeSuffix(ownMinSize(e)) + ","
 	}
-	if n := len(b.Groups); n%2 == 0 {
+	switch n, l := len(b.Groups), peer.Of(cl).Layout(); {
+	case n%2 != 0:
+	case b.Automatic && !b.FixedReplicas && l.IsAutomatic() && n < l.Automatic.Replicas:
+		a.Message("the bucket has %d of %d replicas, and gets the rest once the cluster has a disk for each", n, l.Automatic.Replicas)
+	default:
 		a.Message("%d %ss tolerate no more failures than %d; consider an odd number of %[2]ss", n, unitOf(b.Automatic), n-1)
 	}
 	return text

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cluster/peer"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -102,10 +103,13 @@ func (s *canStopFlags) run(ctx context.Context, a *command.App, cl *client.Clien
 	case v.WaitingHelps:
 		return &foci.Error{Kind: foci.Busy, Msg: names + " cannot be stopped now: " + v.Why(), Fix: "repeat the command with --wait; foci doctor names any problem that does not end by itself"}
 	}
+	improve := "separate the groups of a machine with foci layout spread, add groups with foci layout groups"
+	if peer.Of(cl).Layout().IsAutomatic() {
+		improve = "add machines with foci node add, add replicas with foci layout replicas"
+	}
 	return &foci.Error{
 		Kind: foci.NoQuorum, Msg: names + " cannot be stopped without an outage: " + v.Why(),
-		Fix: "waiting will not help; stop fewer nodes at a time, separate the groups of a machine with foci layout spread, " +
-			"add groups with foci layout groups, or plan for the outage",
+		Fix: "waiting will not help; stop fewer nodes at a time, " + improve + ", or plan for the outage",
 	}
 }
 

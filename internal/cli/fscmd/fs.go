@@ -117,7 +117,7 @@ func createFileSystem(ctx context.Context, a *command.App, cl *client.Client, na
 	b := cl.Bucket(name)
 	defer bucketcmd.ExplainPlacement(ctx, a, cl, &b)
 	return a.Print(s, func() error {
-		return a.Line("file system %s %s created", name, bucketcmd.PlacementText(a, &b))
+		return a.Line("file system %s %s created", name, bucketcmd.PlacementText(a, cl, &b))
 	})
 }
 

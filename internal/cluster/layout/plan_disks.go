@@ -31,10 +31,14 @@ func ParseLimit(text string) (int64, error) {
 
 // CheckLimit refuses a limit that would leave a disk almost no space.
 func CheckLimit(limit int64) error {
-	if limit < minLimit {
-		return foci.Errorf(foci.Invalid, "the limit is %v, want at least %v: give a size with its unit, such as 2TB", display.Size(limit), display.Size(minLimit))
+	if limit >= minLimit {
+		return nil
 	}
-	return nil
+	fix := "give a larger size (100MB is only 95MiB)"
+	if limit < 1e6 { // The unit is probably missing.
+		fix = "give a size with its unit, such as 2TB"
+	}
+	return foci.Errorf(foci.Invalid, "the limit is %v, want at least %v: %s", display.Size(limit), display.Size(minLimit), fix)
 }
 
 // checkWrittenValues refuses the values in a nodes file that a [Plan] cannot distinguish from an omitted key.

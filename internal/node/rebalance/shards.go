@@ -30,7 +30,11 @@ func (f *Filler) rebuildShards(ctx context.Context, w *filling, l *layout.Snapsh
 		return true
 	}
 	if s.stuck == "" {
-		w.report(nil, "the backend is rebuilding its shards", "")
+		waiting := ""
+		if w.to.Forms().HasShards() {
+			waiting = "the backend is rebuilding its shards"
+		}
+		w.report(nil, waiting, "")
 	}
 	running, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup

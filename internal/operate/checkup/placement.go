@@ -66,6 +66,7 @@ func (o *Observation) placement(machines []Machine) *Placement {
 type holder struct {
 	name              string
 	size, free, share float64
+	hasLimit          bool // hasLimit is meaningful only for a disk.
 }
 
 // These are the levels of holders, from the widest to the narrowest.
@@ -96,7 +97,7 @@ func holdersOf(l *layout.Snapshot, machines []Machine) (levels [len(levelNames)]
 			for level, name := range []string{m.Zone, m.Name, d.ID.Short() + " on " + d.Node} {
 				at := slices.IndexFunc(levels[level], func(h holder) bool { return h.name == name })
 				if at < 0 {
-					at, levels[level] = len(levels[level]), append(levels[level], holder{name: name})
+					at, levels[level] = len(levels[level]), append(levels[level], holder{name: name, hasLimit: l.Backend(d.ID).Limit > 0})
 				}
 				h := &levels[level][at]
 				h.size, h.free, h.share = h.size+float64(d.Size), h.free+float64(d.Free), h.share+shares[d.ID]
@@ -137,6 +138,9 @@ func (p *Placement) explain(levels [len(levelNames)][]holder, slots float64) {
 		p.Unusable = int64(left)
 		p.Limit = fmt.Sprintf("disk %s fills up first, and leaves %v of the other disks unusable", first.name, display.Size(left))
 		p.AddNext = "a disk on any machine; if that disk has other files, give it a limit"
+		if first.hasLimit {
+			p.AddNext = "a disk on any machine; if that disk has space beyond its limit, raise the limit"
+		}
 	}
 	for level, all := range slices.Backward(levels[:]) { // A wider level overwrites the result of a narrower level.
 		full, kind := saturated(all, slots), levelNames[level]

@@ -71,7 +71,7 @@ func TestLimitAndAdvice(t *testing.T) {
 	o := automatic(t, 1, 4, 4, 4, 4, 4, 4, 4)
 	o.wantText(t, "ok: |7 of 7 up, 0% to 0% full|fill evenly|a disk on any machine")
 	o.disk(5).Growth.Free /= 4
-	o.wantText(t, "0% to 75% full; m5 75% of 4TiB|on n5 fills up first")
+	o.wantText(t, "0% to 75% full; m5 75% of 4TiB|on n5 fills up first|raise the limit")
 	o.Records.healing.Placement = &client.PlacementProgress{BytesLeft: 3 << 30}
 	o.wantText(t, "ok: |about 3GiB left to move")
 }
@@ -191,5 +191,18 @@ func BenchmarkCheckupOf1200Disks(b *testing.B) {
 	for b.Loop() {
 		doctor.Planned(o.Snapshot, o.Nodes, true)
 		o.text()
+	}
+}
+
+func TestRemediesOfAStalledPlacement(t *testing.T) {
+	o := automatic(t, 2, 1, 1)
+	h := &client.HealingStatus{Decider: "n0", Waits: []client.HealingWait{{Reason: "no-target", Remedy: "add a disk"}}}
+	for want, f := range map[string]doctor.Finding{
+		"3 working disks are needed": doctor.Healing(h, o.Nodes)[0],
+		"no data can move":           doctor.Planned(o.Snapshot, o.Nodes, false)[0],
+	} {
+		if got := doctor.RemedyWithHealing(f, h, o.Snapshot, o.Nodes); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q", got, want)
+		}
 	}
 }

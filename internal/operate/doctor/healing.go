@@ -10,6 +10,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/healing"
+	"github.com/foci-store/foci/internal/operate/topology"
 )
 
 // HealingWaits is the kind of finding for a failure that automatic healing cannot resolve without an operator.
@@ -72,8 +73,17 @@ func vacantBackends(s *client.HealingStatus, n *client.NodeStatus) (found []Find
 }
 
 // RemedyWithHealing returns the remedy of a finding about a silent or stuck node, or a disk. The result first says what healing has
-// done or is going to do about that problem. It returns the remedy of any other finding unchanged.
+// done or is going to do about that problem. It also explains a stalled placement, and returns any other remedy unchanged.
 func RemedyWithHealing(f Finding, s *client.HealingStatus, l *layout.Snapshot, nodes []client.NodeStatus) string {
+	lacksDisks := func(w client.HealingWait) bool {
+		return healing.Reason(w.Reason) == healing.NoTarget && w.Group == 0 && w.Remedy == f.Remedy
+	}
+	switch {
+	case f.Kind == HealingWaits && l.IsAutomatic() && slices.ContainsFunc(s.Waits, lacksDisks):
+		return neededDisks(l) + f.Remedy
+	case f.Remedy == awaitMoves && isStalled(s, l):
+		return "no data can move at present: first follow the remedy of the finding about healing"
+	}
 	for i := range nodes {
 		n := &nodes[i]
 		if f.Kind == Silent && f.Thing == n.Name {
@@ -92,6 +102,26 @@ func RemedyWithHealing(f Finding, s *client.HealingStatus, l *layout.Snapshot, n
 		}
 	}
 	return f.Remedy
+}
+
+// isStalled reports whether an automatic cluster moves no data because it lacks hardware.
+func isStalled(s *client.HealingStatus, l *layout.Snapshot) bool {
+	return l.IsAutomatic() && len(l.Moves) == 0 && slices.ContainsFunc(s.Waits, func(w client.HealingWait) bool {
+		reason := healing.Reason(w.Reason)
+		return reason == healing.NoTarget || reason == healing.NoRoom || reason == healing.LessTolerance
+	})
+}
+
+// neededDisks returns the start of a remedy that names the automatically placed bucket with the most replicas or shards.
+func neededDisks(l *layout.Snapshot) (text string) {
+	most := 1
+	for _, p := range topology.UsedPlacements(l) {
+		if len(p.Groups) > most && isPlanned(l, p.Groups) {
+			most = len(p.Groups)
+			text = fmt.Sprintf("%d working disks are needed for %s (%s); ", most, topology.Subject(true, p.Bucket), topology.RedundancyText(p.Placement))
+		}
+	}
+	return text
 }
 
 func diskRemedy(remedy string, s *client.HealingStatus, l *layout.Snapshot, node string, b *client.BackendReport) string {
@@ -122,6 +152,9 @@ func outlook(s *client.HealingStatus, l *layout.Snapshot, node string, backend f
 			continue
 		}
 		if v := l.VacancyOf(b.ID); v != nil && v.State == layout.Draining && l.IsGivingUpAll(b) {
+			if isStalled(s, l) {
+				return ""
+			}
 			return "healing is rebuilding the data on other disks, and needs no command for that (see foci healing); "
 		}
 		groups = append(groups, b.Group)

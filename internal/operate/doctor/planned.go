@@ -15,6 +15,8 @@ import (
 // OldClient is the kind of finding for connected clients that count complete groups instead of token ranges.
 const OldClient Kind = "old client"
 
+const awaitMoves = "wait until the data has moved: see foci layout placement"
+
 // isPlanned reports whether automatic placement chooses the disks of all the groups.
 func isPlanned(l *layout.Snapshot, groups []foci.Group) bool {
 	return l.IsAutomatic() && !slices.ContainsFunc(groups, func(g foci.Group) bool { return !l.IsPlannedGroup(g) })
@@ -142,7 +144,7 @@ func (h *hardware) crowding(p topology.UsedPlacement, isFinal bool) *Finding {
 	f.Remedy = "the other " + place + "s are too few or too small: start a node for another " + place + ", and add it with foci node add ADDRESS --wait; " +
 		"if the names are wrong, correct the setting " + place
 	if !isFinal {
-		f.Remedy = "wait until the data has moved: see foci layout placement"
+		f.Remedy = awaitMoves
 	}
 	return f
 }

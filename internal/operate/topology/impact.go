@@ -167,12 +167,15 @@ func lossText(before, after client.Tolerance) string {
 }
 
 // DefaultGroupsLimit explains why a stated tolerance is below the tolerance of the objects. It returns "" if it is not.
-func DefaultGroupsLimit(stated, objects client.Tolerance) string {
+func DefaultGroupsLimit(isAutomatic bool, stated, objects client.Tolerance) string {
 	if stated.Nodes >= objects.Nodes && stated.Disks >= objects.Disks && stated.Machines >= objects.Machines && stated.Zones >= objects.Zones {
 		return ""
 	}
-	return "the objects alone tolerate the failure of " + ToleranceText(objects) +
-		", but S3 also needs the users and settings on the default groups; to protect them better, see foci help layout groups"
+	text := "the objects alone tolerate the failure of " + ToleranceText(objects) + ", but S3 also needs the users and settings"
+	if isAutomatic {
+		return text + ", which have the default replicas; to protect them better, see foci help layout replicas"
+	}
+	return text + " on the default groups; to protect them better, see foci help layout groups"
 }
 
 // withGroups predicts the groups that a dry run has chosen but not placed, and adds their backends to the survey.
@@ -208,7 +211,7 @@ func DescribePlacement(ctx context.Context, cl *client.Client, bucket string, p 
 	stated, objects, defaults := client.Tolerance(o.Stated), client.Tolerance(o.Objects), client.Tolerance(o.Defaults)
 	perByte := float64(len(p.Groups)) / float64(max(1, p.Code.Data))
 	texts := []string{fmt.Sprintf("disk per byte of large objects: %.2f; room: %s; may still fail: %s", perByte, RoomText(o.Room.After), ToleranceText(stated))}
-	if limit := DefaultGroupsLimit(stated, objects); limit != "" {
+	if limit := DefaultGroupsLimit(l.IsAutomatic(), stated, objects); limit != "" {
 		texts = append(texts, limit)
 	}
 	if t, usual := layout.Tolerance(objects), layout.Tolerance(defaults); t.Below(usual) || t.BelowInPlaces(usual) {
