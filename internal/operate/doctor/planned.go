@@ -141,7 +141,7 @@ func (h *hardware) crowding(p topology.UsedPlacement, isFinal bool) *Finding {
 		f.Why += ", and the loss of that " + place + " loses objects"
 	}
 	f.Risks = failureRisks(redundancy, losesData)
-	f.Remedy = "the other " + place + "s are too few or too small: start a node for another " + place + ", and add it with foci node add ADDRESS --wait; " +
+	f.Remedy = "no safe move between the present " + place + "s can correct this: start a node for another " + place + ", and add it with foci node add ADDRESS --wait; " +
 		"if the names are wrong, correct the setting " + place
 	if !isFinal {
 		f.Remedy = awaitMoves
