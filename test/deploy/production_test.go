@@ -43,7 +43,7 @@ func TestProductionGuide(t *testing.T) {
 
 	w.mustShell(`ssh root@10.0.0.18 'cd /var/lib/foci && umount -l disk2 && mount -t tmpfs -o mode=755,size=4g blank disk2 && chown foci: disk2'`)
 	until(t, "healing has filled the blank disk", func() error {
-		_, err := w.shell(`foci healing | grep 'node b has an empty disk' && foci status && foci node can-stop a`)
+		_, err := w.shell(`foci healing | grep 'of node b is empty' && foci status && foci node can-stop a`)
 		return err
 	})
 
