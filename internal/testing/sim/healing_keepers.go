@@ -235,7 +235,7 @@ func (h *healingRun) countAction(a *healing.Action, before *layout, isStale, isN
 			*counter++
 		}
 	}
-	count(&h.Placement.Rounds, a.Kind == healing.Balance)
+	count(&h.Placement.MoveRounds, a.Kind == healing.Balance)
 	count(&h.Placement.GroupsDropped, a.Kind == healing.DropGroups)
 	count(&h.Placement.JointRebuilds, a.Kind == healing.Rebuild && len(a.Backends) > 1)
 	count(&h.Placement.CodedRounds, a.Kind == healing.Balance && before.coding.scheme != nil)

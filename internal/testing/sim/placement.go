@@ -45,15 +45,15 @@ func init() {
 
 // PlacementCounts records how often each event of automatic placement occurred.
 type PlacementCounts struct {
-	Rounds, CodedRounds, PinnedRounds int // rounds of moves; those with a coded bucket; those beside a pinned bucket
-	DisksAdded, HostsAdded            int // additions by the operator
-	DisksRemoved, RemovalsCanceled    int // removals that finished; removals that the operator took back
-	ExtrasAdded, ExtrasDamaged        int // extra backends that were created; extra backends that lost their directory
-	GroupsPlaced, GroupsDropped       int // groups that were added to the ring; actions that took groups off the ring
-	ReplicasRaised, ReplicasLowered   int // changes of the default groups that healing decided on
-	MadeAutomatic, MadeManual         int // switches in each direction
-	JointRebuilds                     int // actions that rebuilt several backends
-	Spread, SpreadOverZones           int // runs that grew from one machine until they survived its loss; runs that survived the loss of a zone in the end
+	MoveRounds, CodedRounds, PinnedRounds int // rounds of moves; those with a coded bucket; those beside a pinned bucket
+	DisksAdded, HostsAdded                int // additions by the operator
+	DisksRemoved, RemovalsCanceled        int // removals that finished; removals that the operator took back
+	ExtrasAdded, ExtrasDamaged            int // extra backends that were created; extra backends that lost their directory
+	GroupsPlaced, GroupsDropped           int // groups that were added to the ring; actions that took groups off the ring
+	ReplicasRaised, ReplicasLowered       int // changes of the default groups that healing decided on
+	MadeAutomatic, MadeManual             int // switches in each direction
+	JointRebuilds                         int // actions that rebuilt several backends
+	Spread, SpreadOverZones               int // runs that grew from one machine until they survived its loss; runs that survived the loss of a zone in the end
 }
 
 // placementRun adds automatic placement to a run with healing. Its fields record the operator's requests, so that the checks

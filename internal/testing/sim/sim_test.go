@@ -178,7 +178,8 @@ func TestFaultsHappen(t *testing.T) {
 		_, feeds := reflect.TypeFor[FeedCounts]().FieldByName(name)
 		_, lists := reflect.TypeFor[ListCounts]().FieldByName(name)
 		_, heals := reflect.TypeFor[HealingCounts]().FieldByName(name)
-		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !feeds && !lists && !heals { // Other tests check these counts.
+		_, places := reflect.TypeFor[PlacementCounts]().FieldByName(name)
+		if _, regroups := reflect.TypeFor[RegroupCounts]().FieldByName(name); n.Int() == 0 && !regroups && !codes && !feeds && !lists && !heals && !places { // Other tests check these counts.
 			t.Errorf("no %s in 100 runs", name)
 		}
 	}
