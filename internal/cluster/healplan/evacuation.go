@@ -216,6 +216,9 @@ func (p *planner) checkBlankDisk(blank *healing.Backend) *healing.Obstacle {
 			return o
 		}
 		bytes += refill.Fraction() * p.sizeOf(b.Group)
+		if b.Move != nil && !b.Move.IsSwitched { // The copying starts again on the blank disk.
+			bytes += p.now.MoveTo(b.ID).Fraction() * p.sizeOf(b.Group)
+		}
 	}
 	if bytes > 0 && bytes*headroom > blank.Disk.Spare(p.cluster.Policy.Margin) {
 		return &healing.Obstacle{

@@ -45,6 +45,7 @@ func TestPlacementRegressions(t *testing.T) {
 		"five replicas lie on four machines in two zones":                                 6213,
 		"a group rejoins after healing has moved it in a cluster that switched back":      8153,
 		"the only disk of a group dies while the group rejoins, and a small disk is free": 10838,
+		"a smaller disk replaces a new disk that is still receiving its ranges":           11519,
 	} {
 		if _, err := runSeeds(healingSeed(Places, i), 1, Correct); err != nil {
 			t.Errorf("%s: %v", name, err)
