@@ -25,6 +25,9 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 			continue
 		}
 		hasNewMoves = true
+		if sharesDiskWithSource(s, m) {
+			return nil, movesRun
+		}
 		switch o := p.checkSources(s, m); {
 		case o == nil, mutant.On(mutant.HealingWithoutSources):
 		case mutant.On(mutant.HealingAcceptsLoss):
@@ -57,6 +60,21 @@ func (p *planner) checked(next *layout.Layout, g foci.Group) (*layout.Layout, *h
 		return nil, o
 	}
 	return next, nil
+}
+
+// sharesDiskWithSource reports whether a move's target disk is still handing over some of the same tokens in another group.
+// [planner.checkTolerance] counts those tokens as gone. Groups share disks after a switch back to manual placement.
+func sharesDiskWithSource(s *layout.Snapshot, m *layout.Move) bool {
+	startsIn := func(a, b layout.TokenRange) bool { return a.From-b.From <= b.End-b.From-1 } // Ranges can wrap around.
+	disk := s.Backend(m.To).DiskID()
+	isShared := func(a layout.TokenRange) bool {
+		source := s.Backend(a.Owner)
+		return source != nil && source.DiskID() == disk &&
+			slices.ContainsFunc(m.TokenRanges, func(b layout.TokenRange) bool { return startsIn(a, b) || startsIn(b, a) })
+	}
+	return m.Switched == 0 && slices.ContainsFunc(s.Moves, func(o layout.Move) bool {
+		return o.Switched != 0 && o.Group != m.Group && slices.ContainsFunc(o.TokenRanges, isShared) && len(s.SharedSets(m.Group, o.Group)) > 0
+	})
 }
 
 // withSwitchUndone returns nil unless next abandons a switched move. It then returns the present layout with additional

@@ -46,6 +46,7 @@ func TestPlacementRegressions(t *testing.T) {
 		"a group rejoins after healing has moved it in a cluster that switched back":      8153,
 		"the only disk of a group dies while the group rejoins, and a small disk is free": 10838,
 		"a smaller disk replaces a new disk that is still receiving its ranges":           11519,
+		"a manual rebuild targets a disk that is still handing over the same range":       19196,
 	} {
 		if _, err := runSeeds(healingSeed(Places, i), 1, Correct); err != nil {
 			t.Errorf("%s: %v", name, err)
