@@ -72,10 +72,17 @@ func (p *planner) model(l *layout.Layout, more ...layout.Placement) (*layout.Mod
 			d.Room = math.Inf(1)
 		}
 	}
-	for i := range l.Moves {
-		if g := slices.Index(m.GroupIDs, l.Moves[i].Group); g >= 0 {
-			d := &m.Disks[m.DiskOf(l.Moves[i].To)]
-			d.Room = max(d.Room-l.Moves[i].Fraction()*m.Groups[g].Bytes, 0)
+	pending := slices.Clone(l.Moves)
+	for _, b := range p.cluster.Backends {
+		// The backends of a replaced disk are refilled one at a time, so the later backends still need their room.
+		if b.Main != nil && b.Main != b && b.HasRanges && b.IsEmpty() {
+			pending = append(pending, layout.Move{Group: b.Group, To: b.Main.ID, TokenRanges: p.now.RangesOf(p.now.Backend(b.ID))})
+		}
+	}
+	for _, move := range pending {
+		if g := slices.Index(m.GroupIDs, move.Group); g >= 0 {
+			d := &m.Disks[m.DiskOf(move.To)]
+			d.Room = max(d.Room-move.Fraction()*m.Groups[g].Bytes, 0)
 		}
 	}
 	return m, nil

@@ -110,7 +110,26 @@ func (p *planner) estimate(g foci.Group) float64 {
 			largest = max(largest, size)
 		}
 	}
+	if largest == 0 && math.IsInf(smallestSuperset, 1) {
+		return p.measureMerging(g)
+	}
 	return min(smallestSuperset, largest)
+}
+
+// measureMerging estimates the size of group g from the targets of switched moves, in all groups that share a bucket
+// with g. It is the last resort, because such a target may still lack some of its data.
+func (p *planner) measureMerging(g foci.Group) (size float64) {
+	for other := range p.now.Ring.Groups() {
+		if len(p.now.SharedSets(g, other)) == 0 {
+			continue
+		}
+		for owner, fraction := range p.now.Ring.Shares(other) {
+			if b := p.backends[owner.Backend]; b != nil && b.Disk.State == healing.Serving && fraction > 0 {
+				size = max(size, float64(b.Disk.Stored)/fraction)
+			}
+		}
+	}
+	return size
 }
 
 // measure extrapolates the size of group g from its serving backends. It uses the targets of moves only if there are no

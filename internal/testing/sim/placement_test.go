@@ -47,6 +47,8 @@ func TestPlacementRegressions(t *testing.T) {
 		"the only disk of a group dies while the group rejoins, and a small disk is free": 10838,
 		"a smaller disk replaces a new disk that is still receiving its ranges":           11519,
 		"a manual rebuild targets a disk that is still handing over the same range":       19196,
+		"a rebuild targets a replaced disk that is partly refilled":                       24033,
+		"the only disk that can report a size is merging":                                 27046,
 	} {
 		if _, err := runSeeds(healingSeed(Places, i), 1, Correct); err != nil {
 			t.Errorf("%s: %v", name, err)
