@@ -215,12 +215,9 @@ func (p *planner) checkBlankDisk(blank *healing.Backend) *healing.Obstacle {
 		if o := cmp.Or(p.checkMovesFrom(b), p.checkSources(p.now, refill)); o != nil {
 			return o
 		}
-		bytes += refill.Fraction() * p.sizeOf(b.Group)
-		if b.Move != nil && !b.Move.IsSwitched { // The copying starts again on the blank disk.
-			bytes += p.now.MoveTo(b.ID).Fraction() * p.sizeOf(b.Group)
-		}
+		bytes += p.finalSize(b)
 	}
-	if bytes > 0 && bytes*headroom > blank.Disk.Spare(p.cluster.Policy.Margin) {
+	if bytes > 0 && bytes*headroom+p.incomingBeside(blank) > blank.Disk.Spare(p.cluster.Policy.Margin) {
 		return &healing.Obstacle{
 			Reason: healing.NoRoom, Text: "the disk is too small for the data of its predecessor, so other disks must take that data first",
 			Fix: "if the other disks cannot take the data, mount a larger disk, or add a disk with foci backend add; " +

@@ -85,6 +85,26 @@ func (p *planner) excess(g foci.Group, targets layout.Room) (excess, failed floa
 	return max(0.01, (failed*headroom-spare/max(p.sizeOf(g), 1))/(failed*headroom+receiving)), failed
 }
 
+// finalSize estimates the bytes that a backend stores once its move has finished.
+func (p *planner) finalSize(b *healing.Backend) float64 {
+	owned := layout.Move{TokenRanges: p.now.RangesOf(p.now.Backend(b.ID))}
+	share := owned.Fraction()
+	if b.Move != nil && !b.Move.IsSwitched {
+		share += p.now.MoveTo(b.ID).Fraction()
+	}
+	return share * p.sizeOf(b.Group)
+}
+
+// incomingBeside estimates the bytes that the serving backends on a blank backend's disk have yet to receive.
+func (p *planner) incomingBeside(blank *healing.Backend) (bytes float64) {
+	for _, b := range p.cluster.Backends {
+		if b.Main == blank.Main && b.Move != nil && b.Disk.State == healing.Serving {
+			bytes += max(0, p.finalSize(b)-float64(b.Disk.Stored))
+		}
+	}
+	return bytes
+}
+
 // sizeOf estimates the bytes that group g stores. A failed disk cannot report its size, so the estimate comes from the
 // group's other backends, or else from the groups that store the same buckets.
 func (p *planner) sizeOf(g foci.Group) float64 {
