@@ -135,7 +135,8 @@ func (p *planner) planReplicas(modelOf func(...layout.Placement) (*layout.Model,
 	for target := p.now.NextDefaultGroups(); len(target) > 0 && len(target) != have; {
 		// The operator has accepted fewer replicas on working disks. A further failure could now cost the quorum.
 		if len(target) < have && slices.ContainsFunc(p.cluster.Backends, func(b *healing.Backend) bool {
-			return b.HasRanges && slices.Contains(target, b.Group) && !b.IsBeingRemoved && b.Disk.State != healing.Serving
+			isReplaceable := b.IsBeingRemoved && len(target) > 1 // Healing cannot rebuild a part of the only group.
+			return b.HasRanges && slices.Contains(target, b.Group) && !isReplaceable && b.Disk.State != healing.Serving
 		}) {
 			return healing.Task{Obstacle: noQuorum}, nil
 		}

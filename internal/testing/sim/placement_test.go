@@ -50,6 +50,7 @@ func TestPlacementRegressions(t *testing.T) {
 		"a rebuild targets a replaced disk that is partly refilled":                       24033,
 		"the only disk that can report a size is merging":                                 27046,
 		"other files fill a replaced disk between the refills of its backends":            35697,
+		"the replica that would remain alone lacks the ranges of a leaving disk":          47920,
 	} {
 		if _, err := runSeeds(healingSeed(Places, i), 1, Correct); err != nil {
 			t.Errorf("%s: %v", name, err)
