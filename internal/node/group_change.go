@@ -76,7 +76,7 @@ func (ls *layoutService) changeWhenSettled(ctx context.Context, commit bool, why
 	}
 }
 
-// withGroups returns a layout of the same epoch that has the groups of a placement; see [layout.Layout.WithGroups].
+// withGroups returns a layout of the same epoch that has the groups of a placement; see [healplan.WithGroups].
 func (ls *layoutService) withGroups(ctx context.Context, l *layout.Snapshot, p layout.Placement) (*layout.Snapshot, error) {
 	if l.HasGroups(p.Groups) {
 		return l, nil
@@ -90,15 +90,7 @@ func (ls *layoutService) withGroups(ctx context.Context, l *layout.Snapshot, p l
 			}
 		}
 	}
-	m, err := healplan.ModelOf(l, seen, p)
-	if err != nil {
-		return nil, err
-	}
-	base, err := l.WithGroups(m)
-	if err != nil {
-		return nil, err
-	}
-	return layout.NewSnapshot(base)
+	return healplan.WithGroups(l, seen, p)
 }
 
 // awaitOpenBackends gives the nodes of the given groups a moment to open the backends that have just been added.

@@ -1,6 +1,7 @@
 package healplan
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -39,6 +40,31 @@ func ModelOf(l *layout.Snapshot, o *Observation, more ...layout.Placement) (*lay
 		d.IsLeaving = d.IsLeaving || !d.IsFixed && b.Stage == healing.Draining
 	}
 	return m, nil
+}
+
+// WithGroups returns a layout of the same epoch that has the groups of a placement; see [layout.Layout.WithGroups]. If
+// running moves leave too few disks, the result omits the moves that only even out the disks.
+func WithGroups(l *layout.Snapshot, o *Observation, p layout.Placement) (*layout.Snapshot, error) {
+	place := func(base *layout.Snapshot) (*layout.Snapshot, error) {
+		m, err := ModelOf(base, o, p)
+		if err != nil {
+			return nil, err
+		}
+		next, err := base.WithGroups(m)
+		if err != nil {
+			return nil, err
+		}
+		return layout.NewSnapshot(next)
+	}
+	next, err := place(l)
+	if !errors.Is(err, layout.ErrChanging) {
+		return next, err
+	}
+	settled, err := layout.NewSnapshot(l.WithoutBalancing())
+	if err != nil {
+		return nil, err
+	}
+	return place(settled)
 }
 
 // model returns the corrected model of a layout that has the same disks as the present layout.

@@ -2,6 +2,7 @@ package healplan
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"math"
@@ -89,15 +90,46 @@ func (p *player) createPlannedBucket(args []string) (*layout.Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := ModelOf(p.l, p.observe(), layout.Placement{Groups: groups})
+	base, err := WithGroups(p.l, p.observe(), layout.Placement{Groups: groups})
 	if err != nil {
 		return nil, err
 	}
-	base, err := p.l.WithGroups(m)
-	if err != nil {
-		return nil, err
+	return p.createBucket(base.Layout, append([]string{args[0], layout.GroupList(groups)}, args[2:]...))
+}
+
+// TestNewReplicasWhileDataMoves needs every disk for a new bucket, while some token ranges occupy two disks.
+func TestNewReplicasWhileDataMoves(t *testing.T) {
+	start := func(events ...string) (*player, layout.Placement) {
+		w := &player{Story: &story.Story{T: t}, world: newWorld(t, []string{"a=0", "b=0", "c=0", "d="})}
+		for _, line := range events {
+			w.event(strings.Fields(line))
+		}
+		if w.decide(); len(w.l.Moves) == 0 {
+			t.Fatal("no data is moving")
+		}
+		return w, layout.Placement{Groups: []foci.Group{1, 2, 3, 4}}
 	}
-	return p.createBucket(base, append([]string{args[0], layout.GroupList(groups)}, args[2:]...))
+	t.Run("balancing yields", func(t *testing.T) {
+		w, _ := start("operator add d0 0")
+		if err := w.commit(w.createPlannedBucket([]string{"four", "4"})); err != nil {
+			t.Fatal(err)
+		}
+		w.settle()
+		if got, want := w.describeDisks()[1], "3 replicas, final true, bytes left false"; got != want || len(w.l.GroupsOf("four")) != 4 {
+			t.Errorf("got %q and the groups %v, want %q and four groups", got, w.l.GroupsOf("four"), want)
+		}
+	})
+	t.Run("the refusal is temporary", func(t *testing.T) {
+		w, p := start("operator add d0 0")
+		m, err := ModelOf(w.l, w.observe(), p)
+		if err != nil {
+			t.Fatal(err)
+		}
+		// After the kind Invalid, a restore would create the bucket with the default replicas.
+		if _, err := w.l.WithGroups(m); !errors.Is(err, layout.ErrChanging) || foci.KindOf(err) != foci.NotReady {
+			t.Errorf("got the error %v, want one that asks to wait", err)
+		}
+	})
 }
 
 // TestUnsafeMovesOfThePlannerAreRejected proposes every move of a whole group. Only a move within a node keeps the tolerance.

@@ -102,10 +102,7 @@ func (ed GroupEditor) RecordGeneration(id foci.BackendID, generation foci.Birth)
 // startRegroup begins a change of groups that has passed [Layout.checkNewGroups].
 func (next draft) startRegroup(bucket string, target []foci.Group, o outage) (*Layout, error) {
 	from := next.GroupsOf(bucket)
-	if slices.ContainsFunc(next.Moves, next.yieldsToRegroup) {
-		next.Moves = slices.DeleteFunc(next.Moves, next.yieldsToRegroup)
-		next.dropUnusedBackends()
-	}
+	next.cancelBalancing()
 	if _, known := next.Buckets[bucket]; !known && bucket != "" {
 		next.setBucket(bucket, Bucket{Groups: slices.Clone(from)})
 	}
@@ -114,6 +111,14 @@ func (next draft) startRegroup(bucket string, target []foci.Group, o outage) (*L
 		next.Renumbered = next.Epoch
 	}
 	return next.withStage(regroup.Start(from, target, o.absent, next.neighbors, next.recordOutage(o)...))
+}
+
+// cancelBalancing ends the moves that yield to a change of groups.
+func (next draft) cancelBalancing() {
+	if slices.ContainsFunc(next.Moves, next.yieldsToRegroup) {
+		next.Moves = slices.DeleteFunc(next.Moves, next.yieldsToRegroup)
+		next.dropUnusedBackends()
+	}
 }
 
 // redirect gives the running change another target or another outage.

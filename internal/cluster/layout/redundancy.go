@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/placement"
 	"github.com/foci-store/foci/internal/protocol/record"
 )
 
@@ -124,23 +125,51 @@ func (l *Layout) NextDefaultGroups() []foci.Group {
 
 // WithGroups returns a layout in which all groups of a model have token ranges. The result has the epoch of l, and is the
 // base for the edit that uses the groups. Healing therefore never sees them unused.
+//
+// A moving range occupies both its old and its new disk. If only that leaves too few disks, the error wraps [ErrChanging].
 func (l *Layout) WithGroups(m *Model) (*Layout, error) {
 	if l.HasGroups(m.GroupIDs) {
 		return l, nil
 	}
 	next := newDraft(l)
-	if err := next.fillGroups(m); err != nil {
-		kind := foci.Invalid
-		for _, d := range m.Disks {
-			if d.IsDown { // After Invalid, a restore would give up the bucket's redundancy.
-				kind = foci.NoQuorum
-			}
-		}
-		return nil, refuse(kind, "", "the replicas or shards cannot be placed: "+err.Error(),
-			"start the nodes that are down, add disks, or choose fewer replicas or shards")
+	err := next.fillGroups(m)
+	if err == nil {
+		next.Epoch = l.Epoch
+		return next.Layout, nil
 	}
+	// A passing obstacle must not have the kind Invalid, after which a restore would give up the bucket's redundancy.
+	if len(l.Moves) > 0 && m.fillsAfterMoves() {
+		return nil, &foci.Error{
+			Kind: foci.NotReady, Msg: "the replicas or shards cannot be placed while data is moving between the disks",
+			Fix: "try again after foci layout placement --wait", Err: foci.Cause(ErrChanging),
+		}
+	}
+	kind := foci.Invalid
+	if slices.ContainsFunc(m.Disks, func(d placement.Disk) bool { return d.IsDown }) {
+		kind = foci.NoQuorum
+	}
+	return nil, refuse(kind, "", "the replicas or shards cannot be placed: "+err.Error(),
+		"start the nodes that are down, add disks, or choose fewer replicas or shards")
+}
+
+// fillsAfterMoves reports whether the planner can place the new groups once the running moves have finished.
+func (m *Model) fillsAfterMoves() bool {
+	settled := *m.Cluster
+	settled.Ranges = slices.Clone(m.Ranges)
+	for i := range settled.Ranges {
+		settled.Ranges[i].Moving = nil
+	}
+	_, err := settled.Fill()
+	return err == nil
+}
+
+// WithoutBalancing returns a layout of the same epoch without the moves that only even out the disks. The planner starts
+// such moves again, so an operator's request need not wait for them.
+func (l *Layout) WithoutBalancing() *Layout {
+	next := newDraft(l)
+	next.cancelBalancing()
 	next.Epoch = l.Epoch
-	return next.Layout, nil
+	return next.Layout
 }
 
 // HasGroups reports whether all given groups have token ranges.
