@@ -62,6 +62,9 @@ func main() {
 	o.diskOptions.systems = cmp.Or(string(o.systems), defaultDiskSystems)
 	run := compare
 	switch {
+	case flag.NArg() > 0: // Package flag stops at the first argument, and ignores the flags after it.
+		fmt.Fprintf(os.Stderr, "unexpected argument %q: separate the values of a flag with commas; see -help\n", flag.Arg(0))
+		os.Exit(2)
 	case *versions && *erasure, *disks && (*versions || *erasure), *slowDisk && (*versions || *erasure || *disks),
 		*sites && (*versions || *erasure || *disks || *slowDisk):
 		fmt.Fprintln(os.Stderr, "give only one of -versions, -erasure, -disks, -slow-disk and -sites")
