@@ -76,6 +76,7 @@ var layers = []layer{
 	{"internal/transport/auth", 7},
 	{"internal/transport/frame", 7},
 	{"internal/transport/handshake", 8},
+	{"internal/transport/invite", 9},
 	{"internal/transport/stream", 9},
 	{"internal/transport/mesh", 10},
 	{"internal/transport/probe", 11},

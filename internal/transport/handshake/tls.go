@@ -1,6 +1,7 @@
 package handshake
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"net"
@@ -17,6 +18,12 @@ const recordHandshake = 0x16
 // errSpeaksTLS is returned by [ReadFrame] when the peer sends the start of a TLS record instead of a
 // frame.
 var errSpeaksTLS = foci.Errorf(foci.Protocol, "the peer uses TLS")
+
+// InvitedFirst is the first byte that an invited machine sends. Neither TLS nor a frame begins with this byte.
+const InvitedFirst = 'J'
+
+// ErrInvited is the result of [Endpoint.Accept] after [Config.Invited] has served the connection.
+var ErrInvited = errors.New("the connection has served an invitation")
 
 // dialTLS runs the dialling side of TLS if this process has a certificate. It returns the peer's
 // certificate, or nil without TLS.
@@ -172,6 +179,9 @@ func (e *Endpoint) acceptTLS(conn net.Conn) (net.Conn, *auth.PeerCertificate, er
 		return conn, nil, e.refusePlain(s)
 	}
 	defer e.inTLS.enter(s)()
+	if s.first[0] == InvitedFirst && e.cfg.Invited != nil {
+		return conn, nil, cmp.Or(e.cfg.Invited(s), ErrInvited)
+	}
 	c := certs.Accept(s)
 	cert, tlsOK, err := s.handshake(c)
 	switch {

@@ -1,12 +1,14 @@
 package mesh
 
 import (
+	"errors"
 	"net"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/transport/frame"
+	"github.com/foci-store/foci/internal/transport/handshake"
 	"github.com/foci-store/foci/internal/transport/stream"
 )
 
@@ -17,13 +19,15 @@ func (m *Mesh) accept(conn net.Conn, table foci.Table, unregister func()) {
 	_ = conn.SetDeadline(time.Now().Add(m.cfg.Timing.Handshake))
 	ch, err := m.admit(conn, table)
 	unregister()
-	if err != nil {
-		m.refused(conn.RemoteAddr(), err)
-		m.auditRefusal(conn.RemoteAddr(), err)
-		_ = conn.Close() // nothing was served on it
+	if err == nil {
+		ch.Run()
 		return
 	}
-	ch.Run()
+	if !errors.Is(err, handshake.ErrInvited) {
+		m.refused(conn.RemoteAddr(), err)
+		m.auditRefusal(conn.RemoteAddr(), err)
+	}
+	_ = conn.Close() // The connection has no channel.
 }
 
 // admit authenticates a peer and opens a channel for it, unless the peer has

@@ -40,6 +40,9 @@ type Config struct {
 	Observer Observer     // nil = changes are not reported
 	Logger   *slog.Logger // nil = silent
 	Audit    *audit.Log   // records denied handshakes and requests; may be nil
+
+	// Invited is [handshake.Config.Invited].
+	Invited func(net.Conn) error
 	// Now returns the wall clock in nanoseconds since 1970. If Now is nil, the system clock is used.
 	Now func() int64
 

@@ -74,7 +74,7 @@ func New(cfg Config) (*Mesh, error) {
 	m.handshakes = handshake.New(handshake.Config{
 		Cluster: cfg.Cluster, Node: cfg.Node, Incarnation: cfg.Incarnation, Role: cfg.Role, Protocols: cfg.Protocols, Auth: cfg.Auth,
 		Window: cfg.Window, Streams: uint32(cfg.Limits.ChannelRequests), Unauthenticated: cfg.Limits.Unauthenticated,
-		Now: cfg.Now, HasChannel: m.hasChannel,
+		Now: cfg.Now, HasChannel: m.hasChannel, Invited: cfg.Invited,
 	})
 	m.events.kick = make(chan struct{}, 1)
 	m.sent.Limit(cfg.Limits.Requests, cfg.Limits.Bytes)
