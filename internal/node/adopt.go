@@ -20,7 +20,12 @@ func (ls *layoutService) adopt(s *layout.Snapshot) error {
 	if err := ls.checkLayout(s.Layout); err != nil {
 		return err
 	}
-	if err := identity.SaveLayout(ls.home.FS(), ls.cfg.Dir, identity.LayoutFile, s.Layout); err != nil {
+	// The copies come first, because a restart uses the layout in the node's directory without asking the disks.
+	err := ls.copies.store(ls.layout.Load(), s)
+	if err == nil {
+		err = identity.SaveLayout(ls.home.FS(), ls.cfg.Dir, identity.LayoutFile, s.Layout)
+	}
+	if err != nil {
 		ls.unsaved.Store(&unsavedLayout{s.Layout, err})
 		return err
 	}

@@ -43,9 +43,9 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	}
 	before := bs.refusals()
 	all, late := bs.openNew(local, dirs, unserved)
-	isStarting := bs.detector == nil
+	mayExit := bs.detector == nil && !bs.id.CopiesLayout // Only a starting node has no detector.
 	for _, o := range all {
-		if r := unserved[o.id]; isStarting && o.main == nil && r.life.PreventsStart(len(bs.list())+late > 0) {
+		if r := unserved[o.id]; mayExit && o.main == nil && r.life.PreventsStart(len(bs.list())+late > 0) {
 			return r.why
 		}
 	}
@@ -200,6 +200,7 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 	cache := new(statsCache)
 	cache.latest.Store(new(b.Stats()))
 	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}
+	served.layoutCopy = new(copySlot)
 	served.life, served.label = o.life, o.facts.Layout.LabelAtOpen(b.Directory().Label().Generation())
 	findMounts(&served, bs.home)
 	return served, nil

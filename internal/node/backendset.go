@@ -67,6 +67,8 @@ type servedBackend struct {
 	life  disklife.Machine
 	label diskgen.Label // label describes the directory as it was before the open; see [disklife.Listing.Outdates].
 
+	layoutCopy *copySlot
+
 	isIndexPending bool         // isIndexPending reports that the feature level was too low for the index's configured place.
 	isChecking     *atomic.Bool // isChecking is true while the index's device is being tested.
 

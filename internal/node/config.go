@@ -42,6 +42,9 @@ type Config struct {
 	// Backends are the backend directories. Empty means that the layout's backends for this node are
 	// placed in Dir.
 	Backends []Backend
+	// LostDisks lists the disks that an operator has confirmed as gone for good. They do not count towards the majority
+	// of disks that must store each layout.
+	LostDisks []foci.BackendID
 	// IndexDir is a directory, usually on an SSD, for the indexes of the backends that have no IndexDir of their own.
 	// Empty means that each index is in its backend's directory.
 	IndexDir string

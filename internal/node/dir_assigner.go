@@ -5,10 +5,10 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -153,21 +153,6 @@ func (c *Config) resolve(dir string) string {
 	return filepath.Join(c.Dir, dir)
 }
 
-// relativePrefix is the prefix that marks a path as relative to the node's directory.
-const relativePrefix = "./"
+func (c *Config) storedPath(dir string) string { return identity.StoredPath(c.Dir, dir) }
 
-// storedPath returns the form in which the identity file stores dir.
-func (c *Config) storedPath(dir string) string {
-	if rel, err := filepath.Rel(c.Dir, dir); err == nil && filepath.IsLocal(rel) {
-		return relativePrefix + rel
-	}
-	return dir
-}
-
-// resolveStoredPath is the inverse of storedPath.
-func (c *Config) resolveStoredPath(stored string) string {
-	if rel, ok := strings.CutPrefix(stored, relativePrefix); ok {
-		return filepath.Join(c.Dir, rel)
-	}
-	return stored
-}
+func (c *Config) resolveStoredPath(stored string) string { return identity.ResolvePath(c.Dir, stored) }

@@ -43,6 +43,7 @@ type layoutService struct {
 	guard    *quorumGuard
 	slow     *slowRequests
 	keyFile  *keyFile
+	copies   *layoutCopies
 	observer healerHost
 
 	keeper     atomic.Pointer[keeper.Keeper] // nil until the node starts serving

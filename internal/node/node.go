@@ -106,6 +106,7 @@ func (n *Node) createParts() {
 	n.keyFile = &keyFile{env: e, backends: n.backends, turn: make(chan struct{}, 1), resolved: make(map[string]string)}
 	n.hints = &hintDelivery{env: e, backends: n.backends, hinted: make(chan struct{}, 1)}
 	n.layouts = &layoutService{env: e, backends: n.backends, disks: n.disks, guard: n.guard, slow: n.slow, keyFile: n.keyFile, observer: healerHost{n}}
+	n.layouts.copies = &layoutCopies{env: e, backends: n.backends}
 	n.readiness = &readiness{env: e, backends: n.backends, layouts: n.layouts}
 	n.replicas = &replicaService{
 		env: e, backends: n.backends, guard: n.guard, slow: n.slow, hints: n.hints, evidence: n.evidence, collector: n.collector, coder: n.coder,
@@ -143,7 +144,7 @@ func (n *Node) serve() error {
 			Auth: n.cfg.Auth, Insecure: n.cfg.Insecure, Limits: n.cfg.Limits,
 			Links: n.cfg.Links, Eager: n.cfg.Eager, Classes: n.cfg.Classes,
 			Channels: n.cfg.Channels, Timing: mesh.Timing{Grace: n.cfg.Grace, Return: n.cfg.Return},
-			Now: n.cfg.Now, Audit: n.cfg.Audit,
+			Now: n.cfg.Now, Audit: n.cfg.Audit, Invited: n.admitGuests(),
 		},
 		Seeds: n.cfg.Seeds, Remembered: n.loadPeers(), Remember: n.savePeers, Layout: &n.layout, Logger: n.log,
 		Stall: n.cfg.Stall, Resends: n.cfg.Resends, MaxHeld: maxHeld(), Forward: n.cfg.Forward,
@@ -173,6 +174,7 @@ func (n *Node) serve() error {
 	n.tasks.Go(func() { n.layouts.maintainMembers(ctx) })
 	n.tasks.Go(func() { n.layouts.spreadKeepers(ctx) })
 	n.tasks.Go(func() { n.layouts.fulfillReservations(ctx) })
+	n.tasks.Go(func() { n.layouts.copies.refresh(ctx) })
 	n.tasks.Go(func() { n.hints.deliverHints(ctx) })
 	n.tasks.Go(func() { n.backends.detector.Run(ctx) })
 	n.tasks.Go(func() { n.repairer.Run(ctx) })

@@ -46,6 +46,10 @@ func (n *Node) start() error {
 		return err
 	}
 	n.layouts.recheckRefusedLayout()
+	n.layouts.copies.isOn = n.backends.id.CopiesLayout
+	if n.guard.divergence() == nil {
+		_ = n.layouts.copies.store(nil, n.layout.Load()) // The layout is not new, and status reports the failed disks.
+	}
 	n.backends.detector = rollback.New(rollback.Config{
 		FS: n.home.FS(), Dir: n.cfg.Dir, Self: n.self, Backends: n.backends.stores(), Dirs: n.backends.dirs(), Reinitialized: n.backends.id.Anew,
 		Host: rollbackHost{n}, Log: n.log, HasLate: len(n.backends.dirs()) > len(n.backends.list()),
@@ -97,16 +101,9 @@ func notWritable(where, what string, err error) error {
 
 // identify determines the node's identity and its layout.
 func (n *Node) identify() error {
-	id, found, err := identity.Load(n.home.FS(), n.cfg.Dir)
+	id, found, err := identity.LoadNewest(n.home.FS(), n.cfg.Dir)
 	if err != nil {
 		return err
-	}
-	if found {
-		spare, err := identity.LoadSpare(n.home.FS(), n.cfg.Dir)
-		if err != nil {
-			return err
-		}
-		id = id.Newer(spare)
 	}
 	if found && id.Cluster != n.cfg.Cluster {
 		return &foci.Error{Kind: foci.Denied, Where: n.cfg.Dir, Msg: "the directory belongs to cluster " + id.Cluster + ", not to " + n.cfg.Cluster, Fix: "choose another directory, or select that cluster with --cluster or in foci.toml"}

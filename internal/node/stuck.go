@@ -1,6 +1,8 @@
 package node
 
 import (
+	"errors"
+
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
 )
@@ -23,10 +25,11 @@ func (e *env) stuckError() error {
 	if cause == nil {
 		return nil
 	}
-	return &foci.Error{
-		Kind: foci.NotReady, Msg: "this node cannot save layout changes: " + cause.Error(),
-		Fix: "repair the disk of the node's own directory, or free space on that disk",
+	stuck := &foci.Error{Kind: foci.NotReady, Msg: "this node cannot save layout changes: " + cause.Error()}
+	if !errors.Is(cause, errTooFewCopies) { // That cause has its own remedy.
+		stuck.Fix = "repair the disk of the node's own directory, or free space on that disk"
 	}
+	return stuck
 }
 
 // retryUnsaved tries again to adopt a layout that could not be saved. If all nodes have failed to save the layout, no peer offers it again.

@@ -94,7 +94,10 @@ func (k *Keeper) reportNotRunning(level slog.Level, retryAfter time.Duration, re
 	return retryAfter
 }
 
-func (k *Keeper) dir() string { return k.c.FS.PathJoin(k.c.Dir, "keeper") }
+// Dir is the subdirectory of a node's directory that holds the keeper's Raft state.
+const Dir = "keeper"
+
+func (k *Keeper) dir() string { return k.c.FS.PathJoin(k.c.Dir, Dir) }
 
 // removedDir returns the path to which the directory is renamed before it is deleted. The rename ensures
 // that a partly deleted directory is never opened.

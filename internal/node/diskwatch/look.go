@@ -112,8 +112,11 @@ func (d *Disk) listContent(labelErr error, v *View) diskhealth.Content {
 }
 
 // isLitter reports whether a refill may ignore an entry and treat the directory as empty.
-func (d *Disk) isLitter(name string) bool {
-	return name == lostAndFound || name == ProbeFile || datadir.IsRemnant(d.fs, d.cfg.Dir, name)
+func (d *Disk) isLitter(name string) bool { return IsLitter(d.fs, d.cfg.Dir, name) }
+
+// IsLitter reports whether a directory counts as empty despite the named entry.
+func IsLitter(fsys vfs.FS, dir, name string) bool {
+	return name == lostAndFound || name == ProbeFile || datadir.IsRemnant(fsys, dir, name)
 }
 
 // holdsMore reports whether the file system at a mount point holds anything but the empty directory, its siblings and

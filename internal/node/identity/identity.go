@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"strings"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -40,6 +41,27 @@ type Identity struct {
 	Uploads UploadAges       `json:"uploads,omitzero"`
 	// Disks describes the disks of the backends. It needs feature level 4.
 	Disks map[foci.BackendID]disklife.Record `json:"disks,omitempty"`
+	// CopiesLayout makes the node keep a [Copy] on each disk, and start even if some disks are unusable. It needs feature level 5.
+	CopiesLayout bool `json:"copies_layout,omitempty"`
+}
+
+// relativePrefix is the prefix that marks a path as relative to the node's directory.
+const relativePrefix = "./"
+
+// StoredPath returns the form in which [Identity.Backends] stores dir. The argument home is the node's directory.
+func StoredPath(home, dir string) string {
+	if rel, err := filepath.Rel(home, dir); err == nil && filepath.IsLocal(rel) {
+		return relativePrefix + rel
+	}
+	return dir
+}
+
+// ResolvePath is the inverse of [StoredPath].
+func ResolvePath(home, stored string) string {
+	if rel, ok := strings.CutPrefix(stored, relativePrefix); ok {
+		return filepath.Join(home, rel)
+	}
+	return stored
 }
 
 // Load reads a node's identity; found is false at its first start.
@@ -56,6 +78,15 @@ func Load(fsys vfs.FS, dir string) (id Identity, found bool, err error) {
 		return id, false, &foci.Error{Kind: foci.Corrupt, Where: path, Msg: "the file is not a valid node identity file", Err: err, Fix: "restore the file from a backup, or remove the directory and let the node be refilled"}
 	}
 	return id, true, nil
+}
+
+// LoadNewest is like [Load], but prefers a newer identity from the spare file.
+func LoadNewest(fsys vfs.FS, dir string) (id Identity, found bool, err error) {
+	if id, found, err = Load(fsys, dir); !found {
+		return id, false, err
+	}
+	spare, err := LoadSpare(fsys, dir)
+	return id.Newer(spare), err == nil, err
 }
 
 // Save writes the identity durably.
