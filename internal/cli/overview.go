@@ -15,7 +15,9 @@ console or the commands below.
   # Run a local cluster, and print its S3 keys and the link to its console
   foci up
   # Store an object from a second terminal
-  echo hello | foci put docs/hello.txt`
+  echo hello | foci put docs/hello.txt
+  # Keep real data on the disks of this machine
+  foci serve /disk1 /disk2 /disk3 /disk4`
 
 const conventions = `The exit status is 0 on success, 1 on failure, 2 for incorrect usage, 3 if the object was not found,
 and 4 if the outcome is unknown. SIGINT and SIGTERM stop a command within a second, with status 130
@@ -26,10 +28,10 @@ var commonCommands = []struct {
 	title string
 	names []string
 }{
-	{"Start", []string{"up", "status", "console"}},
+	{"Start", []string{"up", "serve", "status", "console"}},
 	{"Objects and files", []string{"put", "get", "ls", "cp", "rm", "fs", "mount"}},
 	{"S3 buckets and users", []string{"bucket", "user", "limit", "import"}},
-	{"Production", []string{"init", "serve", "context", "node", "backups", "restore", "alerts", "doctor"}},
+	{"Production", []string{"invite", "context", "node", "backups", "restore", "alerts", "doctor"}},
 }
 
 // overview returns the text of foci --help.

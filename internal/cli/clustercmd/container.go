@@ -16,9 +16,6 @@ import (
 	"github.com/foci-store/foci/internal/node"
 )
 
-// volumeDir is the volume of the container image.
-const volumeDir = "/var/lib/foci"
-
 const containerHelp = `Run one node with S3 on port 9000 and the console on port 9001. This is the default command of the
 container image. On an empty volume, the node creates a new cluster, or joins the cluster that
 FOCI_JOIN names. If the volume has a foci.toml, the command runs foci serve with that file instead.
@@ -28,16 +25,23 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_ACCESS_KEY    name of a user with all rights; a new cluster needs one
   FOCI_SECRET_KEY    secret of that user, 8 to 128 characters
   FOCI_BUCKETS       buckets to create, separated by commas
+  FOCI_DISKS         directories for the data, one for each disk, such as /disk1,/disk2 (default: the volume)
+  FOCI_REDUNDANCY    replicas or code of a new cluster with FOCI_DISKS, such as 3 or 4+2
+  FOCI_ALLOW_SYSTEM_DISK  true lets FOCI_DISKS share a disk with the volume
   FOCI_SETTINGS      further lines for foci.toml; see foci help serve
   FOCI_ADDRESS       host or host:port at which other nodes reach this node (default: the host name)
   FOCI_NODE_NAME     name of a new node (default: the host name)
   FOCI_JOIN          addresses of other nodes, separated by commas
-  FOCI_CLUSTER_KEY   content of cluster.key on the first node; needed to join
+  FOCI_JOIN_SECRET   secret from foci invite on the node that FOCI_JOIN names
+  FOCI_CLUSTER_KEY   content of cluster.key; joins without a secret, or restores a node from FOCI_DISKS
   FOCI_INDEX_DIR     volume on an SSD for the index, such as /var/lib/foci-index (default: none)
   FOCI_DISK_LIMIT    how much of the volume the node may use, such as 500GB (default: all of it)
   FOCI_GROUP         group of a new node; gives a new cluster manual placement (default: none)
   FOCI_MACHINE       name of the machine that runs the container (default: from the kernel's boot ID)
   FOCI_ZONE          name of that machine's rack or site
+
+With FOCI_DISKS, the node works as foci serve does with a list of disks. The volume then holds only the
+keys and the node's own state, and must be persistent.
 
 A changed secret replaces the former secret, and a changed access key replaces the former user. A
 restart with unchanged variables leaves users and buckets as an administrator has set them.
@@ -58,7 +62,7 @@ func containerCommand(a *command.App) *cobra.Command {
 		PreRunE: requireServerPlatform,
 		RunE:    func(c *cobra.Command, _ []string) error { return runContainer(c.Context(), a, dir) },
 	}
-	c.Flags().StringVar(&dir, "dir", volumeDir, "directory that holds the node's keys, layout and data")
+	c.Flags().StringVar(&dir, "dir", container.SystemDir, "directory that holds the node's keys, layout and data")
 	return c
 }
 
@@ -76,7 +80,7 @@ func runContainer(ctx context.Context, a *command.App, dir string) error {
 		return err
 	}
 	defer n.Stop()
-	return serve(ctx, a, &serveFlags{config: n.ConfigFile, placing: n.Placing, started: n.Started})
+	return serve(ctx, a, &serveFlags{config: n.ConfigFile, placing: n.Placing, prepared: n, started: n.Started})
 }
 
 func podCommand(a *command.App) *cobra.Command {
@@ -98,7 +102,7 @@ SIGTERM, for at most the chart's holdSeconds.
 		PreRunE: requireServerPlatform,
 		RunE:    func(c *cobra.Command, _ []string) error { return runPod(c.Context(), a, dir) },
 	}
-	c.Flags().StringVar(&dir, "dir", volumeDir, "directory that holds the node's keys, layout and data")
+	c.Flags().StringVar(&dir, "dir", container.SystemDir, "directory that holds the node's keys, layout and data")
 	return c
 }
 

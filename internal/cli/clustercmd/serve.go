@@ -30,24 +30,35 @@ import (
 func serveCommand(a *command.App) *cobra.Command {
 	var s serveFlags
 	c := &cobra.Command{
-		Use:   "serve",
-		Short: "Run one node in the foreground",
-		Long:  settings.Help,
-		Args:  command.UsageArgs(cobra.NoArgs),
+		Use:   "serve [DISK...]",
+		Short: "Store data on this machine's disks, and serve S3",
+		Long:  serveDisksHelp + settings.Help,
 
 		PreRunE: requireServerPlatform,
-		RunE:    func(c *cobra.Command, _ []string) error { return serve(c.Context(), a, &s) },
+		RunE: func(c *cobra.Command, disks []string) error {
+			if len(disks) > 0 {
+				return serveDisks(c.Context(), a, &s, disks)
+			}
+			if d := &s.disks; d.Join != "" || d.Secret != "" || d.Redundancy != "" || d.AllowsSystemDisk {
+				return command.Usagef("--join, --secret, --redundancy and --allow-system-disk need a list of disks, such as foci serve /disk1 /disk2")
+			}
+			if s.config == "" && s.dir == "" && !exists(settings.File) {
+				return command.Usagef("no directory: name the disks, as in foci serve /disk1 /disk2, or give --dir or --config")
+			}
+			return serve(c.Context(), a, &s)
+		},
 	}
 	f := c.Flags()
-	f.StringVar(&s.config, "config", "", "configuration file (default foci.toml, if there is one)")
-	f.StringArrayVar(&s.addrs, "addr", nil, "address at which others reach this node, as host:port:family-table; repeatable")
+	s.addNodeFlags(c)
+	f.StringVar(&s.disks.Join, "join", "", "address of a machine whose cluster this machine joins at its first start")
+	f.StringVar(&s.disks.Secret, "secret", "", "secret that foci invite has printed on the machine that --join names")
+	f.StringVar(&s.disks.Redundancy, "redundancy", "", "replicas or erasure code of a new cluster, such as 3 or 4+2 (default: what suits the disks)")
+	f.StringVar(&s.cert, "cert", "", "file with the certificate for HTTPS, for S3 and the console")
+	f.StringVar(&s.certKey, "cert-key", "", "file with the private key of --cert")
 	f.StringArrayVar(&s.seeds, "seed", nil, "peer to contact first, host:port or srv:name; repeatable")
-	f.StringVar(&s.name, "name", "", "name of this node in the layout")
-	f.StringVar(&s.dir, "dir", "", "directory that holds the node's identity and layout")
+	f.StringVar(&s.name, "name", "", "name of this node in the layout; with a list of disks, the default is the host name")
 	f.StringVar(&s.cluster, "cluster", "", "name of the cluster (default \""+settings.DefaultCluster+"\")")
 	f.StringVar(&s.role, "role", "", "role of the node: data, or client for a member that stores nothing")
-	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients must present a certificate signed with this key")
-	f.StringVar(&s.masterKeyFile, "master-key-file", "", "file with the master keys for encryption at rest; must be outside the data directories")
 	f.BoolVar(&s.insecure, "insecure", false, "allow non-loopback addresses without a key or TLS; anyone who can reach the node can read and write everything")
 	f.StringVar(&s.multicast, "multicast", "", "multicast group and port, such as 239.17.19.23:1026, for discovering nodes with the same cluster key")
 	f.StringVar(&s.metrics, "metrics", "", "IP:port at which to serve /metrics for Prometheus")
@@ -63,11 +74,24 @@ func serveCommand(a *command.App) *cobra.Command {
 	return c
 }
 
+// addNodeFlags adds the flags that foci serve and foci survive share.
+func (s *serveFlags) addNodeFlags(c *cobra.Command) {
+	f := c.Flags()
+	f.StringVar(&s.config, "config", "", "configuration file (default foci.toml, if there is one)")
+	f.StringArrayVar(&s.addrs, "addr", nil, "address at which others reach this node, as host:port:family-table; repeatable")
+	f.StringVar(&s.dir, "dir", "", "directory that holds the node's keys, identity and layout")
+	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients must present a certificate signed with this key")
+	f.StringVar(&s.masterKeyFile, "master-key-file", "", "file with the master keys for encryption at rest; must be outside the data directories")
+	f.BoolVar(&s.disks.AllowsSystemDisk, "allow-system-disk", false, "allow a new data directory on the root file system, or on the disk that holds the keys")
+}
+
 // serveFlags are the flags of serve.
 type serveFlags struct {
 	config, name, dir, cluster, role, key, metrics, metricsToken, multicast string
 
-	s3, s3IfFree, websiteDomain, console, masterKeyFile string
+	s3, s3IfFree, websiteDomain, console, masterKeyFile, cert, certKey string
+
+	disks container.Flags
 
 	insecure     bool
 	addrs, seeds []string
@@ -76,12 +100,30 @@ type serveFlags struct {
 
 	placing container.Placing // placing holds the settings that a container's generated file omits.
 
+	prepared *container.Node // prepared is nil unless package container has prepared the node's directory.
+	// task, unless it is nil, runs instead of the listeners. The node stops when task returns.
+	task func(context.Context, *node.Node, *slog.Logger) error
 	// started, unless it is nil, runs when the node has started, and before the S3 gateway opens.
 	started func(context.Context, *node.Node, *slog.Logger)
 }
 
-// settings returns the settings of the file, overridden by the flags.
+// settings returns the complete and validated settings.
 func (s *serveFlags) settings() (settings.Node, error) {
+	c, err := s.given()
+	if err != nil {
+		return c, err
+	}
+	if s.prepared != nil {
+		s.prepared.Complete(&c)
+	}
+	if c.Dir == "" {
+		return c, command.Usagef("no directory: give --dir, or --config with a configuration file in the node's directory")
+	}
+	return c, c.Complete()
+}
+
+// given returns the settings of the file, overridden by the flags.
+func (s *serveFlags) given() (settings.Node, error) {
 	c, err := s.file()
 	if err != nil {
 		return c, err
@@ -108,13 +150,30 @@ func (s *serveFlags) settings() (settings.Node, error) {
 		}
 		c.Seeds = append(c.Seeds, r)
 	}
-	if c.Dir == "" {
-		return c, command.Usagef("no directory: give --dir, or --config with a configuration file in the node's directory")
-	}
 	if s.group > 0 {
 		c.Backends = c.OneBackend(foci.Group(s.group))
 	}
-	return c, c.Complete()
+	return c, s.applyCertificate(&c)
+}
+
+// applyCertificate gives the certificate of the flags to the S3 gateway and the console, if the node serves them.
+func (s *serveFlags) applyCertificate(c *settings.Node) error {
+	hasDisks := len(s.disks.Disks) > 0
+	switch {
+	case (s.cert == "") != (s.certKey == ""):
+		return command.Usagef("--cert and --cert-key must be given together")
+	case s.cert == "":
+		return nil
+	case !hasDisks && c.S3.Listen == "" && c.Console.Listen == "":
+		return command.Usagef("--cert needs --s3 or --console")
+	}
+	if hasDisks || c.S3.Listen != "" {
+		c.S3.Cert, c.S3.Key = s.cert, s.certKey
+	}
+	if hasDisks || c.Console.Listen != "" {
+		c.Console.Cert, c.Console.Key, c.Console.SelfSigned = s.cert, s.certKey, false
+	}
+	return nil
 }
 
 // file reads the file named by --config. Without that flag, it reads foci.toml if that file exists.
@@ -158,12 +217,15 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 		return err
 	}
 	memory.Manage(ctx, log)
-	n, err := node.New(cfg)
+	n, err := s.startNode(cfg)
 	if err != nil {
 		return err
 	}
 	cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.start", Detail: map[string]any{"node": n.ID(), "version": release.Version}}, nil)
 	defer cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.stop"}, nil)
+	if s.task != nil {
+		return errors.Join(s.task(ctx, n, log), n.Close())
+	}
 	var prepare func()
 	if s.started != nil {
 		prepare = func() { s.started(ctx, n, log) }
@@ -173,7 +235,7 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 		return errors.Join(err, n.Close())
 	}
 	expiring.follow(&f)
-	if err := printServing(a, n.Status(), f.s3Addr(), f.consoleAddr()); err != nil {
+	if err := s.announce(ctx, a, &c, n, &f); err != nil {
 		return errors.Join(err, f.Close(), n.Close())
 	}
 	if s.stopAtEOF {
@@ -187,6 +249,21 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 	<-ctx.Done()
 	event.Of(log, event.Role).Info("stopping")
 	return errors.Join(f.Close(), n.Close())
+}
+
+func (s *serveFlags) startNode(cfg node.Config) (*node.Node, error) {
+	if s.prepared == nil {
+		return node.New(cfg)
+	}
+	cfg.LostDisks = s.prepared.LostDisks()
+	n, err := node.New(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.prepared.Check(n); err != nil {
+		return nil, errors.Join(err, n.Close())
+	}
+	return n, nil
 }
 
 // loadMetricsToken returns nil if path is empty.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -14,10 +15,12 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/operate/provision"
+	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/invite"
 )
 
 // The environment variables of foci container. With the suffix _FILE, each names a file that holds the value.
@@ -35,17 +38,23 @@ const (
 	envZone       = "FOCI_ZONE"
 	envIndexDir   = "FOCI_INDEX_DIR"
 	envDiskLimit  = "FOCI_DISK_LIMIT"
+
+	envDisks           = "FOCI_DISKS"
+	envRedundancy      = "FOCI_REDUNDANCY"
+	envAllowSystemDisk = "FOCI_ALLOW_SYSTEM_DISK"
+	envJoinSecret      = "FOCI_JOIN_SECRET"
 )
 
 var variables = []string{
 	envAccessKey, envSecretKey, envBuckets, envSettings, envAddress, envNodeName, envJoin, envClusterKey,
-	envGroup, envMachine, envZone, envIndexDir, envDiskLimit,
+	envGroup, envMachine, envZone, envIndexDir, envDiskLimit, envDisks, envRedundancy, envAllowSystemDisk, envJoinSecret,
 }
 
 // meshPort is the default port for other nodes and for the foci command.
 const meshPort = "1025"
 
-// environment holds the parsed variables. A zero field means that its variable is not set.
+// environment holds the parsed variables of foci container, or the equivalent flags of foci serve. A zero field means that its
+// setting is not given.
 type environment struct {
 	declared provision.Declaration
 	settings table
@@ -57,7 +66,22 @@ type environment struct {
 	place    layout.Place
 	indexDir string
 	limit    int64
+	secret   *invite.Secret
+	cluster  string
+
+	// The fields below concern only a node with named disks.
+	disks            []string
+	redundancy       topology.Redundancy
+	allowsSystemDisk bool
+	fs               vfs.FS
+	hasFlags         bool   // hasFlags reports that the settings come from foci serve or foci survive.
+	keyFile          string // keyFile is the file from which keys was read.
+	givenAddresses   []settings.Address
+	memberAddresses  []route.Address   // memberAddresses are the node's addresses in a layout with several nodes.
+	confirm          func(*Loss) error // confirm is [Flags.Confirm].
 }
+
+func newEnvironment() *environment { return &environment{settings: table{}, fs: vfs.OS()} }
 
 // readVariable returns the value of a variable, or the content of the file that NAME_FILE names.
 func readVariable(getenv func(string) string, name string) (string, error) {
@@ -91,15 +115,11 @@ func readEnvironment(getenv func(string) string) (*environment, error) {
 }
 
 func parseEnvironment(values map[string]string) (*environment, error) {
-	e := &environment{settings: table{}}
-	for _, name := range variables {
-		if values[name] == "" {
-			continue
-		}
-		if err := e.parse(name, values[name]); err != nil {
-			return nil, fmt.Errorf("%s: %w", name, err)
-		}
+	e := newEnvironment()
+	if err := e.parseAll(values); err != nil {
+		return nil, err
 	}
+	e.cluster, _ = e.settings["cluster"].(string)
 	switch access, secret := values[envAccessKey], values[envSecretKey]; {
 	case (access == "") != (secret == ""):
 		return nil, foci.Errorf(foci.Invalid, "only one of %s and %s is set: set both", envAccessKey, envSecretKey)
@@ -118,12 +138,73 @@ func parseEnvironment(values map[string]string) (*environment, error) {
 	if err := e.declared.Check(); err != nil {
 		return nil, fmt.Errorf("%s: %w", envBuckets, err)
 	}
-	return e, e.checkSettings()
+	return e, cmp.Or(e.checkSettings(), e.checkJoin(), e.checkDisks())
+}
+
+func (e *environment) parseAll(values map[string]string) error {
+	for _, name := range variables {
+		if values[name] == "" {
+			continue
+		}
+		if err := cmp.Or(e.parse(name, values[name]), e.parseDisks(name, values[name])); err != nil {
+			return fmt.Errorf("%s: %w", strings.TrimSuffix(e.term(name), "=true"), err)
+		}
+	}
+	return nil
+}
+
+func splitList(value string) []string {
+	return strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r <= ' ' })
+}
+
+// parseDisks is like [environment.parse] for the variables that concern named disks and invitations.
+func (e *environment) parseDisks(name, value string) (err error) {
+	switch name {
+	case envDisks:
+		e.disks = splitList(value)
+		if len(e.disks) == 0 || slices.ContainsFunc(e.disks, func(dir string) bool { return !filepath.IsAbs(dir) }) {
+			err = foci.Errorf(foci.Invalid, "want absolute paths, separated by commas or spaces, such as /disk1,/disk2")
+		}
+	case envRedundancy:
+		e.redundancy, err = topology.ParseRedundancy(value)
+	case envAllowSystemDisk:
+		if e.allowsSystemDisk, err = strconv.ParseBool(strings.ToLower(value)); err != nil {
+			err = foci.Errorf(foci.Invalid, "want true or false")
+		}
+	case envJoinSecret:
+		e.secret = new(invite.Secret)
+		*e.secret, err = invite.Parse(value)
+	}
+	return err
+}
+
+// checkJoin refuses the settings that contradict the way in which the node gets its cluster.
+func (e *environment) checkJoin() error {
+	switch {
+	case e.secret != nil && (len(e.join) == 0 || strings.HasPrefix(e.join[0], "srv:")):
+		return foci.Errorf(foci.Invalid, "%s needs %s with the address that foci invite has printed", e.term(envJoinSecret), e.term(envJoin))
+	case e.secret != nil && e.keys != nil:
+		return foci.Errorf(foci.Invalid, "give either %s or %s", e.term(envJoinSecret), e.term(envClusterKey))
+	case e.join != nil && e.redundancy.Replicas > 0:
+		return foci.Errorf(foci.Invalid, "%s applies only to a new cluster: omit it, and run foci redundancy after the join", e.term(envRedundancy))
+	}
+	return nil
+}
+
+// checkDisks refuses the variables that have no effect without FOCI_DISKS, or with it.
+func (e *environment) checkDisks() error {
+	switch {
+	case e.disks == nil && (e.redundancy.Replicas > 0 || e.allowsSystemDisk):
+		return foci.Errorf(foci.Invalid, "%s and %s need %s", envRedundancy, envAllowSystemDisk, envDisks)
+	case e.disks != nil && (e.group != 0 || e.settings["backend"] != nil):
+		return foci.Errorf(foci.Invalid, "%s cannot be combined with %s or with [[backend]]", envDisks, envGroup)
+	}
+	return nil
 }
 
 // parse parses the value of one variable.
 func (e *environment) parse(name, value string) (err error) {
-	list := strings.FieldsFunc(value, func(r rune) bool { return r == ',' || r <= ' ' })
+	list := splitList(value)
 	switch name {
 	case envBuckets:
 		for _, bucket := range list {

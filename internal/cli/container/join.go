@@ -32,8 +32,8 @@ func (n *Node) dial(ctx context.Context, remotes ...string) (*client.Client, err
 
 // fetchLayout returns the layout of the running cluster, for a volume that has none. If the layout lists the node's
 // name, the node will take over that identity, and be refilled from the other groups.
-func (n *Node) fetchLayout(ctx context.Context) (*layout.Layout, error) {
-	cl, err := n.dial(ctx)
+func (n *Node) fetchLayout(ctx context.Context, remotes ...string) (*layout.Layout, error) {
+	cl, err := n.dial(ctx, remotes...)
 	if err != nil {
 		return nil, err
 	}
@@ -115,6 +115,9 @@ func (n *Node) join(ctx context.Context) error {
 		return err
 	}
 	attrs := []any{"disks", n.disks}
+	if n.machine != nil {
+		attrs[1] = n.machine.additions
+	}
 	if group != 0 {
 		attrs = append(attrs, "group", group)
 	}
@@ -131,6 +134,9 @@ func (n *Node) requestJoin(ctx context.Context, l *layout.Snapshot, group foci.G
 	}
 	for disk := 1; disk <= n.disks; disk++ {
 		change.AddBackends = append(change.AddBackends, n.newBackend(disk, group))
+	}
+	if n.machine != nil {
+		change.AddBackends = n.machine.newDisks(l.Layout)
 	}
 	return n.changeAsAdmin(ctx, l.Layout, change)
 }
@@ -163,6 +169,9 @@ func (n *Node) addDisks(ctx context.Context) error {
 		if !slices.ContainsFunc(own, func(b layout.Backend) bool { return strings.HasPrefix(b.Dir, diskPrefix(disk)) }) {
 			change.AddBackends = append(change.AddBackends, n.newBackend(disk, topology.GroupOfNewDisk(l.Layout, own)))
 		}
+	}
+	if n.machine != nil {
+		change.AddBackends = n.machine.newDisks(l.Layout)
 	}
 	if len(change.AddBackends) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, changeTimeout)

@@ -41,6 +41,8 @@ type Node struct {
 	groups int // groups is the number of default groups to which a manual cluster grows.
 	disks  int
 	limit  diskLimit
+	// machine is nil unless the node has named disks.
+	machine *machine
 	// pickGroup returns the group in which the node joins a layout, or 0 for automatic placement.
 	pickGroup func(context.Context, *layout.Layout) (foci.Group, error)
 	// declared returns the users and buckets. If some secrets are missing, it returns the rest and an error.

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
+	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"os"
@@ -28,6 +30,8 @@ const (
 	// singleConfig is the generated configuration file. It is not named foci.toml, because that file belongs to the user.
 	singleConfig = "container.toml"
 	contextName  = "container"
+	// serveContextName is the context of foci serve DISK.
+	serveContextName = "server"
 )
 
 // OwnConfig returns the path of the volume's foci.toml, or "" if the volume has none. A volume with that file is
@@ -73,32 +77,67 @@ func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string
 	if e.group != 0 {
 		n.Placing.GroupFixedBy = "the variable " + envGroup
 	}
-	l, err := vol.layout()
+	prepare := n.prepareVolume
+	if e.disks != nil {
+		prepare = n.prepareBesideVolume
+	}
+	if err := prepare(ctx, e, hostname); err != nil {
+		return nil, err
+	}
+	text, _, err := encodeConfig(e.config(hostname))
 	if err != nil {
 		return nil, err
 	}
-	if err := e.matchIdentity(vol, l, log); err != nil {
-		return nil, err
+	return n, vol.write(singleConfig, text)
+}
+
+// prepareBesideVolume prepares a container whose volume holds only the keys and the node's own state.
+func (n *Node) prepareBesideVolume(ctx context.Context, e *environment, hostname string) (err error) {
+	if err := e.checkPersistent(n.vol.dir, vfs.Mounts()); err != nil {
+		return err
 	}
-	var text []byte
-	if text, n.config, err = encodeConfig(e.config(hostname)); err != nil {
-		return nil, err
+	if _, n.config, err = encodeConfig(e.config(hostname)); err != nil {
+		return err
+	}
+	n.disks = 0
+	return n.prepareMachine(ctx, e, hostname)
+}
+
+// prepareVolume prepares a container that keeps its data on its volume.
+func (n *Node) prepareVolume(ctx context.Context, e *environment, hostname string) error {
+	l, err := n.vol.layout()
+	if err != nil {
+		return err
+	}
+	if err := e.matchIdentity(n.vol, l, n.log); err != nil {
+		return err
+	}
+	if l == nil {
+		if err := n.redeem(ctx, e); err != nil {
+			return err
+		}
+	}
+	e.cluster = cmp.Or(e.cluster, n.vol.state().Cluster)
+	if _, n.config, err = encodeConfig(e.config(hostname)); err != nil {
+		return err
 	}
 	if err := n.limit.check(l == nil && e.join == nil && (e.group != 0 || n.configuresGroup())); err != nil {
-		return nil, err
+		return err
 	}
-	keys, err := e.pickKeys(vol, l)
+	keys, err := e.pickKeys(n.vol, l)
 	if err == nil {
-		err = vol.saveKeys(keys)
+		err = n.vol.saveKeys(keys)
 	}
 	if err == nil && l == nil {
 		err = n.firstLayout(ctx, e)
 	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	n.saveContext()
-	return n, vol.write(singleConfig, text)
+	if command := n.saveContext(); command != "" {
+		n.log.Info("commands in this container need --credential " + n.vol.path(credential.AdminFile) + ", because no context was saved")
+	}
+	return nil
 }
 
 // matchIdentity takes the node's name from the layout if the layout lists the node, because a container's host name can change at
@@ -115,10 +154,9 @@ func (e *environment) matchIdentity(vol *volume, l *layout.Layout, log *slog.Log
 		return nil
 	}
 	own := l.Nodes[i]
-	if e.name != "" && e.name != own.Name {
-		return foci.Errorf(foci.Invalid, "%s is %s, but the volume belongs to node %s, and a node cannot be renamed: correct or unset the variable", envNodeName, e.name, own.Name)
+	if err := e.takeName(own.Name); err != nil {
+		return err
 	}
-	e.name = own.Name
 	disks := l.DisksOf(own.ID)
 	if e.group != 0 && wasPlanned(disks) { // The node must still start after a switch in either direction.
 		log.Warn(envGroup + " does not apply, because automatic placement has taken over the node's disk: unset the variable")
@@ -130,6 +168,23 @@ func (e *environment) matchIdentity(vol *volume, l *layout.Layout, log *slog.Log
 	return nil
 }
 
+// takeName sets the name that the layout gives the node.
+func (e *environment) takeName(name string) error {
+	if e.name != "" && e.name != name {
+		return foci.Errorf(foci.Invalid, "%s is %s, but the data belongs to node %s, and a node cannot be renamed: correct or omit the setting", e.term(envNodeName), e.name, name)
+	}
+	e.name = name
+	return nil
+}
+
+// nameFrom returns the default name of a node.
+func nameFrom(hostname string) string {
+	if auth.CheckName(hostname) != nil {
+		return "node"
+	}
+	return hostname
+}
+
 // config returns the node's settings.
 func (e *environment) config(hostname string) table {
 	address, err := e.address, error(nil)
@@ -138,15 +193,12 @@ func (e *environment) config(hostname string) table {
 			address, _ = parseAddress("127.0.0.1") // This address is valid.
 		}
 	}
-	if auth.CheckName(hostname) != nil {
-		hostname = "node"
-	}
 	everywhere := "0.0.0.0"
 	if address.Family == route.IPv6 {
 		everywhere = "::"
 	}
 	defaults := table{
-		"name": cmp.Or(e.name, hostname), "key": credential.KeyFile, "metrics": "127.0.0.1:9100",
+		"key": credential.KeyFile, "metrics": "127.0.0.1:9100",
 		"address": []table{{"addr": address.String(), "listen": net.JoinHostPort(everywhere, strconv.Itoa(int(address.Port)))}},
 		"s3":      table{"listen": ":9000"},
 		"console": table{"listen": ":9001", "self_signed": true},
@@ -159,6 +211,10 @@ func (e *environment) config(hostname string) table {
 	}
 	dropSelfSigned(e.settings, defaults)
 	addDefaults(e.settings, defaults)
+	e.settings["name"] = cmp.Or(e.name, nameFrom(hostname))
+	if e.cluster != "" {
+		e.settings["cluster"] = e.cluster
+	}
 	return e.settings
 }
 
@@ -199,25 +255,31 @@ func (n *Node) firstLayout(ctx context.Context, e *environment) error {
 	if e.join == nil {
 		return n.createCluster(e.group)
 	}
-	var l *layout.Layout
-	err := retry(ctx, n.log, "waiting for the layout of the cluster that "+envJoin+" names", func() (err error) {
+	l, err := n.awaitLayout(ctx, e)
+	if err != nil {
+		return err
+	}
+	return n.vol.saveLayout(l)
+}
+
+// awaitLayout returns the layout of the cluster that the node joins.
+func (n *Node) awaitLayout(ctx context.Context, e *environment) (l *layout.Layout, err error) {
+	err = retry(ctx, n.log, "waiting for the layout of the cluster that "+e.term(envJoin)+" names", func() (err error) {
 		l, err = n.fetchLayout(ctx)
 		return err
 	})
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case !slices.ContainsFunc(l.Nodes, func(other layout.Node) bool { return other.Name == n.config.Name }):
-		if err := cmp.Or(checkGroup(l, e.group), n.limit.check(e.group != 0 || !l.IsAutomatic())); err != nil {
-			return err
-		}
+		return l, cmp.Or(checkGroup(l, e.group), n.limit.check(e.group != 0 || !l.IsAutomatic()))
 	case e.name == "":
-		return &foci.Error{
-			Kind: foci.Invalid, Msg: "the cluster already has a node with this container's host name, " + n.config.Name,
-			Fix: "set " + envNodeName + " to that name to replace the node's lost volume, or to another name to add a node",
+		return nil, &foci.Error{
+			Kind: foci.Invalid, Msg: "the cluster already has a node with this host name, " + n.config.Name,
+			Fix: "set " + e.term(envNodeName) + " to that name to replace the node's lost data, or to another name to add a node",
 		}
 	}
-	return n.vol.saveLayout(l)
+	return l, nil
 }
 
 // createCluster stores the layout of a new cluster, which is automatic unless the node's settings name a group.
@@ -271,24 +333,34 @@ func (n *Node) planNode(group foci.Group) (layout.PlanNode, error) {
 	return own, nil
 }
 
-// saveContext lets foci commands in the container reach the node without flags. It changes nothing if the user has other contexts.
-func (n *Node) saveContext() {
-	if len(n.config.Addresses) == 0 {
-		return
-	}
+// ownRemote returns the address at which a process on the same machine reaches the node.
+func (n *Node) ownRemote() string {
 	first := n.config.Addresses[0]
-	bind, err := route.ParseBind(first.Addr, first.Listen)
-	remote := bind.ListenOn()
+	bind, _ := route.ParseBind(first.Addr, first.Listen) // The settings have been validated.
 	if ip := bind.Listen.Addr(); ip.IsUnspecified() {
-		remote = net.JoinHostPort(map[bool]string{true: "127.0.0.1", false: "::1"}[ip.Is4()], strconv.Itoa(int(bind.Listen.Port())))
+		return net.JoinHostPort(map[bool]string{true: "127.0.0.1", false: "::1"}[ip.Is4()], strconv.Itoa(int(bind.Listen.Port())))
 	}
-	err = cmp.Or(err, contexts.Change(func(all *contexts.All) error {
-		if slices.ContainsFunc(all.Contexts, func(c contexts.Context) bool { return c.Name != contextName }) {
-			return nil
+	return bind.ListenOn()
+}
+
+// saveContext lets the foci commands of this user reach the node without flags. It changes nothing if the user has other
+// contexts, whose commands must keep their cluster. If it has saved no context, it returns the command that does.
+func (n *Node) saveContext() (command string) {
+	if len(n.config.Addresses) == 0 {
+		return ""
+	}
+	own := contexts.Context{Name: contextName, Cluster: n.config.Cluster, Remotes: []string{n.ownRemote()}, Credential: n.vol.path(credential.AdminFile)}
+	if n.ConfigFile == "" {
+		own.Name = serveContextName
+	}
+	err := contexts.Change(func(all *contexts.All) error {
+		if slices.ContainsFunc(all.Contexts, func(c contexts.Context) bool { return c.Name != own.Name }) {
+			return errors.ErrUnsupported
 		}
-		return all.Add(contexts.Context{Name: contextName, Cluster: n.config.Cluster, Remotes: []string{remote}, Credential: n.vol.path(credential.AdminFile)})
-	}))
-	if err != nil {
-		n.log.Info("commands in this container need --credential "+n.vol.path(credential.AdminFile)+", because no context can be saved", "err", err)
+		return all.Add(own)
+	})
+	if err == nil {
+		return ""
 	}
+	return fmt.Sprintf("foci context add %s -R %s --credential %s", own.Name, own.Remotes[0], own.Credential)
 }

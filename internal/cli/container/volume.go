@@ -60,7 +60,15 @@ type volumeState struct {
 	Widen bool `json:"widen,omitempty"`
 	// Applied is the digest of the users and buckets that the node has last applied.
 	Applied string `json:"applied,omitempty"`
-	// Generated, AccessKey and SecretKey are copies from the pods' Secret, from which a pod can restore the Secret.
+	// Addresses holds the node's addresses at its last start, separated by spaces.
+	Addresses string `json:"addresses,omitempty"`
+	// Founded reports that the node has generated the cluster key for its named disks.
+	Founded bool `json:"founded,omitempty"`
+	// Invitation is the ID of the secret that the node has exchanged for the key of the cluster named Cluster.
+	Invitation string `json:"invitation,omitempty"`
+	Cluster    string `json:"cluster,omitempty"`
+	// Generated, AccessKey and SecretKey are copies from the pods' Secret, from which a pod can restore the Secret. A
+	// node with named disks keeps its generated first user in AccessKey and SecretKey.
 	Generated bool   `json:"generated,omitempty"`
 	AccessKey string `json:"access_key,omitempty"`
 	SecretKey string `json:"secret_key,omitempty"`
@@ -80,7 +88,7 @@ func openVolume(dir string) (_ *volume, lock io.Closer, err error) {
 		if files.OS().CheckReplaceable(v.path(stateFile)) != nil || errors.Is(err, fs.ErrPermission) {
 			return nil, nil, notWritable(dir, err)
 		}
-		return nil, nil, &foci.Error{Kind: foci.Busy, Where: dir, Msg: "the volume is in use by another node", Err: err, Fix: "give each container its own volume"}
+		return nil, nil, &foci.Error{Kind: foci.Busy, Where: dir, Msg: "the volume is in use by another node", Err: err, Fix: "stop that node, or give each node its own volume"}
 	}
 	text, err := readOptional(v.path(stateFile))
 	if err == nil && text != nil && json.Unmarshal(text, &v.saved) != nil { // The JSON error might quote a secret.

@@ -1,7 +1,7 @@
 package settings
 
 // Help is the long help text of foci serve. It includes a foci.toml that shows every setting.
-const Help = `Run one node in the foreground. On SIGINT or SIGTERM, the node finishes its requests, closes its
+const Help = `Without a list of disks, the command runs a node that foci init has described. On SIGINT or SIGTERM, the node finishes its requests, closes its
 backends and exits within 10 s. A second signal stops it at once, without losing data.
 
 Settings come from foci.toml in the working directory, or from --config; flags override the file. SIGHUP

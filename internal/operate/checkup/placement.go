@@ -27,6 +27,8 @@ type Placement struct {
 	Limit    string `json:"limit,omitempty"`
 	Unusable int64  `json:"unusable_bytes"`
 	AddNext  string `json:"add_next,omitempty"`
+	// Advice names the command that changes the default redundancy, if another default suits the disks better.
+	Advice string `json:"advice,omitempty"`
 }
 
 // notableWaste is the part of the disk space that must stay empty before a limit is worth naming.
@@ -46,6 +48,9 @@ func (o *Observation) placement(machines []Machine) *Placement {
 	p := &Placement{Replicas: len(l.GroupsOf("")), WantedReplicas: l.Automatic.Replicas}
 	if h := o.Records.healing; h != nil && h.Placement != nil {
 		p.Final, p.BytesLeft = h.Placement.Final && h.Placement.Epoch >= l.Epoch && len(l.Moves) == 0, int64(h.Placement.BytesLeft)
+	}
+	if suited, benefit := topology.RedundancyAdvice(l.Layout); benefit != "" {
+		p.Advice = fmt.Sprintf("%s would %s: run foci redundancy %v", suited.Describe(), benefit, suited)
 	}
 	levels, isKnown := holdersOf(l, machines)
 	if !isKnown || !p.Final {
@@ -182,6 +187,9 @@ func (s *Summary) placementRows() []Row {
 		state = "the progress is unknown"
 	}
 	rows := []Row{{"machines", s.machinesText()}, {"placement", "automatic; " + state}}
+	if p.Advice != "" {
+		rows = append(rows, Row{"redundancy", p.Advice})
+	}
 	if p.AddNext != "" {
 		rows = append(rows, Row{"add next", p.AddNext})
 	}

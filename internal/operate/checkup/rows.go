@@ -25,6 +25,9 @@ func (s *Summary) Rows() []Row {
 		{"data", s.dataText()},
 		{"disk space", s.Capacity.diskText()},
 	}
+	if s.Placement != nil && s.Health != Critical {
+		rows = slices.Insert(rows, 1, Row{"keeps data", "through " + s.KeepsData.text(s.Health)})
+	}
 	rows = slices.Concat(rows, s.placementRows(), []Row{
 		{"growth", growthText(s.Growth)},
 		{"repairs", s.repairsText()},

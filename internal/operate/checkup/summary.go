@@ -32,6 +32,8 @@ type Summary struct {
 	Reason  string     `json:"reason"`
 	// Tolerates has lower bounds on the further failures after which all data is still available.
 	Tolerates Tolerance `json:"tolerates"`
+	// KeepsData counts the further failures after which the remaining disks still hold every repaired object.
+	KeepsData Tolerance `json:"keeps_data"`
 	Nodes     Count     `json:"nodes"`
 	Keepers   Count     `json:"keepers"`
 	Disks     Count     `json:"disks"`
@@ -110,11 +112,12 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 	if o.Records.errOf(jobsCheck) == nil {
 		s.Backups = append([]backupplan.Report{}, backupplan.Reports(o.Records.jobs, o.Time)...)
 	}
+	s.KeepsData = Tolerance{Disks: t.DataDisks, Nodes: t.DataNodes}
 	if t.MachinesKnown {
-		s.Tolerates.Machines = &t.Machines
+		s.Tolerates.Machines, s.KeepsData.Machines = &t.Machines, &t.DataMachines
 	}
 	if t.ZonesKnown {
-		s.Tolerates.Zones = &t.Zones
+		s.Tolerates.Zones, s.KeepsData.Zones = &t.Zones, &t.DataZones
 	}
 	s.Health, s.Reason = o.verdict(s, &safety)
 	return s
@@ -151,6 +154,7 @@ func (o *Observation) verdict(s *Summary, safety *topology.Safety) (Health, stri
 		return Critical, "no node responds"
 	case outage != "":
 		s.Tolerates.clear()
+		s.KeepsData.clear()
 		return Critical, outage
 	case doubt != "":
 		return Warning, doubt

@@ -1,0 +1,54 @@
+package clustercmd
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/container"
+	"github.com/foci-store/foci/internal/transport/invite"
+)
+
+const inviteHelp = `Print the flags with which another machine joins this machine's cluster. Add them to foci serve there,
+after its list of disks. In a container, set FOCI_JOIN and FOCI_JOIN_SECRET to the two values.
+
+The secret works once. It ends after an hour, or when this machine's node restarts. The new machine
+verifies the cluster with the secret, and then receives the cluster key, which grants full control.
+Only a user who can read that key can create a secret; an administrator's credential is not enough.
+
+  # Invite one machine
+  foci invite
+  # Invite a machine that will be set up tomorrow
+  foci invite --expires 24h`
+
+func inviteCommand(a *command.App) *cobra.Command {
+	var dir string
+	lifetime := time.Hour
+	c := &cobra.Command{Use: "invite", Short: "Let another machine join the cluster", Long: inviteHelp, Args: command.UsageArgs(cobra.NoArgs)}
+	c.Flags().StringVar(&dir, "dir", "", "directory of this machine's node (default: as for foci serve DISK)")
+	command.DurationVar(c.Flags(), &lifetime, "expires", lifetime, "time after which the secret stops working, at most 24h")
+	c.RunE = func(*cobra.Command, []string) (err error) {
+		if lifetime < time.Second || lifetime > invite.MaxLifetime {
+			return command.Usagef("--expires %v: want 1s to 24h", lifetime)
+		}
+		if dir == "" {
+			if dir, err = container.DefaultDir(); err != nil {
+				return err
+			}
+		}
+		i, err := container.Invite(dir, lifetime)
+		if err != nil {
+			return err
+		}
+		if i.IsLoopback {
+			a.Message("this node listens only on loopback; before another machine can join, restart the node with --addr and run this command again")
+		}
+		return a.Print(i, func() error {
+			a.Message("add these flags to foci serve DISK... on the new machine; they work once, within %s", display.Duration(lifetime))
+			return a.Line("--join %s --secret %s", i.Address, i.Secret)
+		})
+	}
+	return c
+}

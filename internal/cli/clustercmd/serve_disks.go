@@ -1,0 +1,190 @@
+package clustercmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/container"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/node"
+	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+const serveDisksHelp = `Store data on the given disks, and serve S3 on port 9000 and the console on port 9001. Each DISK is an
+empty directory on its own disk, usually the mount point. The first start creates a cluster, and prints
+where its keys are. The node listens only on loopback until you give --addr.
+
+Up to three disks hold replicas. Four disks use the erasure code 2+2, five use 3+2, and more use 4+2. To
+add a disk, name it at the next start. Omitting a disk never removes it; use foci backend remove for that.
+
+The keys are in the node's directory, which is /var/lib/foci for root and ~/.local/state/foci for other
+users. Save its file cluster.key elsewhere. With that file, the same command brings the cluster back from
+its disks on another machine, in any order and under any paths.
+
+  # Serve from four disks, to this machine only
+  foci serve /disk1 /disk2 /disk3 /disk4
+
+  # Serve other machines too, with HTTPS
+  foci serve /disk1 /disk2 --addr 10.0.0.17 --cert s3.pem --cert-key s3.key
+
+  # Join that machine, with a secret that foci invite has printed there
+  foci serve /disk1 /disk2 --join 10.0.0.17 --secret SECRET
+
+  # Continue on a new machine with the old disks
+  foci serve /mnt/a /mnt/b /mnt/c /mnt/d --key cluster.key
+
+`
+
+// figuresWait limits how long the start waits for the usable space.
+const figuresWait = 3 * time.Second
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// serveDisks runs foci serve DISK, and foci survive if s has a task.
+func serveDisks(ctx context.Context, a *command.App, s *serveFlags, disks []string) error {
+	s.disks.Disks = disks
+	for i, addr := range s.addrs {
+		s.addrs[i] = container.WithPort(addr)
+	}
+	given, err := s.given()
+	if err == nil && given.Dir == "" {
+		given.Dir, err = container.DefaultDir()
+	}
+	if err == nil && given.S3.Cert != "" { // A mistyped path must not leave a new cluster or a used secret behind.
+		_, err = loadKeyPair(given.S3.Cert, given.S3.Key)
+	}
+	if err != nil {
+		return err
+	}
+	hostname, _ := os.Hostname() // Without a host name, the node has a default name.
+	log, _, _ := given.Logger(a.Stderr)
+	if s.prepared, err = container.PrepareDisks(ctx, &s.disks, given, hostname, log); err != nil {
+		return err
+	}
+	defer s.prepared.Stop()
+	s.started = s.prepared.Started
+	return serve(ctx, a, s)
+}
+
+// announce reports that the node is ready. For a node with named disks, it adds what a new operator needs to know. The
+// output may go to a service's log, so it names the files of the secrets and never their content.
+func (s *serveFlags) announce(ctx context.Context, a *command.App, c *settings.Node, n *node.Node, f *listeners) error {
+	if s.prepared == nil || s.prepared.Start() == nil {
+		return printServing(a, n.Status(), f.s3Addr(), f.consoleAddr())
+	}
+	start := s.prepared.Start()
+	for _, why := range start.Unused {
+		a.Message("a disk is not used: %v", why)
+	}
+	if a.JSON {
+		return printServing(a, n.Status(), f.s3Addr(), f.consoleAddr())
+	}
+	rows := [][2]string{
+		{"S3", urlOf(c, f.s3Addr(), c.S3.Cert != "")},
+		{"console", urlOf(c, f.consoleAddr(), c.Console.Cert != "" || c.Console.SelfSigned)},
+	}
+	if start.UserKeysFile != "" {
+		rows = append(rows, [2]string{"keys", "the keys for S3 and the console are in " + start.UserKeysFile})
+	}
+	if start.ContextCommand != "" {
+		rows = append(rows, [2]string{"commands", "to direct foci commands to this cluster, run: " + start.ContextCommand})
+	}
+	rows = append(rows, describeSafety(ctx, n)...)
+	if start.IsNewCluster {
+		saved := strings.TrimSuffix(start.KeyFile+" and "+c.Encryption.MasterKeyFile, " and ")
+		rows = append(rows, [2]string{"SAVE", "copy " + saved + " to a safe place on another machine; the disks cannot be used again without it"})
+	}
+	var err error
+	for _, row := range rows {
+		err = cmp.Or(err, a.Line("%-14s %s", row[0], row[1]))
+	}
+	return cmp.Or(err, a.Line("node %s serves at %s; foci status shows its health", c.Name, hostPortOf(c)))
+}
+
+func hostPortOf(c *settings.Node) string {
+	own, _ := route.ParseAddress(c.Addresses[0].Addr) // The settings have been validated.
+	return own.HostPort()
+}
+
+// urlOf returns the URL of a listener. It uses the node's own host for a listener on all interfaces.
+func urlOf(c *settings.Node, listening string, hasTLS bool) string {
+	host, port, err := net.SplitHostPort(listening)
+	if err != nil {
+		return "off"
+	}
+	if ip := net.ParseIP(host); ip.IsUnspecified() {
+		host, _, _ = net.SplitHostPort(hostPortOf(c))
+	}
+	return map[bool]string{false: "http://", true: "https://"}[hasTLS] + net.JoinHostPort(host, port)
+}
+
+// describeSafety returns the usable space, and the failures that new buckets survive while all disks work.
+func describeSafety(ctx context.Context, n *node.Node) [][2]string {
+	own := client.Hosted(n.Peer())
+	defer own.Close() // The node's peer stays open.
+	o, err := checkup.Observe(ctx, own, checkup.Options{Wait: figuresWait, Figures: true})
+	if err != nil || !o.Snapshot.IsAutomatic() {
+		return nil
+	}
+	l, s := o.Snapshot, o.Summarize(new(checkup.Diagnosis))
+	newBuckets := *cmp.Or(l.DefaultErasure, &layout.Placement{Groups: l.GroupsOf("")})
+	space := fmt.Sprintf("%s on %s", topology.RedundancyText(newBuckets), display.Plural(s.Disks.Total, "disk"))
+	if room := s.Capacity.Room; room != nil {
+		space = fmt.Sprintf("%v usable, %v free, with %s", display.Size(room.Total), display.Size(room.Free), space)
+	}
+	h := layout.Health{Places: l.RecordedPlaces(), Disks: map[foci.BackendID]uint64{}}
+	for _, b := range l.Backends {
+		h.Disks[b.ID] = o.Figures.Survey[b.DiskID()].Disk.ID
+	}
+	t := newBuckets.ToleranceOn(l.Ring, h).Min(l.Tolerance(l.GroupsOf(""), h))
+	rows := [][2]string{{"space", space}, {"keeps serving", through(t.Disks, t.Machines)}, {"keeps data", through(t.DataDisks, t.DataMachines)}}
+	switch {
+	case s.Disks.Up < s.Disks.Total:
+		rows = append(rows, [2]string{"WARNING", fmt.Sprintf("only %d of %d disks are in service now; run foci doctor", s.Disks.Up, s.Disks.Total)})
+	case !isSettled(l):
+		rows = append(rows, [2]string{"note", "data may still move to new disks, and these figures then rise"})
+	}
+	if s.Disks.Total == 2 && l.Automatic.Replicas > 1 {
+		rows = append(rows, [2]string{"note", "two copies stop serving when one is gone; if it is gone for good, foci survive continues on the other"})
+	}
+	return rows
+}
+
+// isSettled reports whether every disk holds data, and no data is moving.
+func isSettled(l *layout.Snapshot) bool {
+	holders := map[foci.BackendID]bool{}
+	for _, b := range l.Backends {
+		holders[b.DiskID()] = holders[b.DiskID()] || len(b.Points) > 0
+	}
+	for _, holds := range holders {
+		if !holds {
+			return false
+		}
+	}
+	return len(l.Moves) == 0 && l.Regroup == nil
+}
+
+func through(disks, machines int) string {
+	switch {
+	case disks <= 0:
+		return "through no failure"
+	case machines <= 0:
+		return "through the failure of " + display.Plural(disks, "disk")
+	}
+	return "through the failure of " + display.Plural(disks, "disk") + " or " + display.Plural(machines, "machine")
+}

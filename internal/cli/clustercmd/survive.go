@@ -1,0 +1,77 @@
+package clustercmd
+
+import (
+	"context"
+	"log/slog"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cli/command"
+	"github.com/foci-store/foci/internal/cli/container"
+	"github.com/foci-store/foci/internal/node"
+)
+
+const surviveHelp = `Continue after one of two disks, or one of two machines, is gone for good. Two copies stop serving when
+one is gone, because the survivor cannot know whether the other copy has newer data.
+
+Stop the surviving node, and run this command as the node's user, with the disks that remain. It asks for
+confirmation, and removes the other copy, which never serves again. Then start the node as usual. Never
+run the command on both copies: they would become two clusters with the same key.
+
+Without a replacement, the cluster continues with one copy. If you also name an empty disk, that disk
+gets the second copy. Under compliance retention, the command refuses to go on without such a disk.
+
+The command also applies to a single machine that has lost at least half of its disks. It then needs
+replacements for them, and objects that only the lost disks held are lost.
+
+  # Continue on the remaining disk
+  foci survive /disk1
+  # Continue, and copy the data to a new disk
+  foci survive /disk1 /disk2
+  # Continue after the system disk was lost too
+  foci survive /disk1 --key cluster.key`
+
+func surviveCommand(a *command.App) *cobra.Command {
+	var s serveFlags
+	c := &cobra.Command{
+		Use: "survive DISK...", Short: "Continue after one of two disks or machines is lost", Long: surviveHelp,
+		Args: command.UsageArgs(cobra.MinimumNArgs(1)), PreRunE: requireServerPlatform,
+	}
+	s.addNodeFlags(c)
+	yes := c.Flags().Bool("yes", false, "confirm that the other copy is gone for good, without a prompt")
+	c.RunE = func(c *cobra.Command, disks []string) error {
+		s.disks.Confirm = func(loss *container.Loss) error { return confirmLoss(c.Context(), a, loss, *yes) }
+		s.task = func(ctx context.Context, n *node.Node, log *slog.Logger) error {
+			for _, why := range s.prepared.Start().Unused {
+				a.Message("a disk is not used: %v", why)
+			}
+			return s.prepared.Survive(ctx, n, log)
+		}
+		if err := serveDisks(c.Context(), a, &s, disks); err != nil {
+			return err
+		}
+		return a.Print(struct{}{}, func() error { return a.Line("the lost copy has been removed; start the node as usual") })
+	}
+	return c
+}
+
+func confirmLoss(ctx context.Context, a *command.App, loss *container.Loss, isConfirmed bool) error {
+	lost := "the machine " + loss.Machine
+	if loss.Machine == "" {
+		lost = display.Plural(len(loss.Disks), "disk") + ", " + strings.Join(loss.Disks, ", ")
+	}
+	warning := "this gives up " + lost + ", whose data never serves again; go on only if that hardware is gone for good"
+	if loss.MayLoseWrites {
+		warning += "; the writes that only that hardware held are lost"
+	}
+	switch {
+	case isConfirmed:
+		a.Message("%s", warning)
+		return nil
+	case !a.Interactive():
+		return command.Usagef("%s; pass --yes to confirm", warning)
+	}
+	return a.Confirm(ctx, warning)
+}
