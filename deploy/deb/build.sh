@@ -48,6 +48,7 @@ install -m 644 "$deploy/../LICENSE" "$share/doc/foci/copyright"
 install -m 644 "$deploy/prometheus/foci.rules.yml" "$deploy/grafana/foci.json" "$share/doc/foci/"
 install -D -m 644 "$deploy/systemd/foci.service" "$root/lib/systemd/system/foci.service"
 install -D -m 644 "$deploy/systemd/foci.sysusers.conf" "$root/usr/lib/sysusers.d/foci.conf"
+install -D -m 755 "$deploy/deb/foci-setup.sh" "$root/usr/sbin/foci-setup"
 install -D -m 644 "$deploy/deb/foci.toml" "$root/etc/foci/foci.toml"
 # mount and umount find their helpers by the type: foci in /etc/fstab, and fuse.foci in the mount table.
 mkdir "$root/sbin"

@@ -9,6 +9,8 @@ if [ "$1" = configure ]; then
     # up.
     if systemctl is-active --quiet foci; then
       echo "foci: restart this node when foci node ls shows all others up: systemctl restart foci"
+    elif [ -z "${2:-}" ]; then
+      echo "foci: to start the service, name the disks: foci-setup /disk1 /disk2"
     fi
   fi
 fi

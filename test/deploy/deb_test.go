@@ -25,7 +25,7 @@ func TestDebPackage(t *testing.T) {
 		t.Errorf("an upgrade keeps the edits of %q, want foci.toml", got)
 	}
 	run(t, dpkg, "-x", deb, root)
-	for _, want := range []string{"usr/share/man/man1/foci-put.1.gz", "usr/share/bash-completion/completions/foci", "usr/lib/sysusers.d/foci.conf"} {
+	for _, want := range []string{"usr/share/man/man1/foci-put.1.gz", "usr/share/bash-completion/completions/foci", "usr/lib/sysusers.d/foci.conf", "usr/sbin/foci-setup"} {
 		if _, err := os.Stat(filepath.Join(root, want)); err != nil {
 			t.Error(err)
 		}

@@ -29,7 +29,7 @@ const productionGuide = "docs/getting-started/production.md"
 func TestProductionGuide(t *testing.T) {
 	needSystem(t)
 	t.Parallel()
-	w := startWorkstation(t, func(dir string) { buildPackage(t, "../..", release.Version, binary, filepath.Join(dir, "foci.deb")) })
+	w := startWorkstation(t, packageThisTree(t))
 	if w == nil {
 		return
 	}
@@ -40,8 +40,10 @@ func TestProductionGuide(t *testing.T) {
 	check(t, contains(out, "the failure of 1 disk, 1 node or 1 machine"))
 	check(t, contains(out, "healing is on"))
 	check(t, w.chat.received(`"type":"test"`))
+	check(t, contains(out, "copy /var/lib/foci/cluster.key and /etc/foci/master.key to a safe place"))
+	w.mustShell(`ssh root@10.0.0.18 '! grep -r foci-join- /etc/systemd/system /etc/foci /run/services.log'`)
 
-	w.mustShell(`ssh root@10.0.0.18 'cd /var/lib/foci && umount -l disk2 && mount -t tmpfs -o mode=755,size=4g blank disk2 && chown foci: disk2'`)
+	w.mustShell(`ssh root@10.0.0.18 'umount -l /disk2 && mount -t tmpfs -o mode=755,size=4g blank /disk2 && chown foci: /disk2'`)
 	until(t, "healing has filled the blank disk", func() error {
 		_, err := w.shell(`foci healing | grep 'of node b is empty' && foci status && foci node can-stop a`)
 		return err
@@ -75,6 +77,11 @@ func startWorkstation(t *testing.T, prepare func(dir string)) *workstation {
 		w.boot(name, fmt.Sprint("10.0.0.", 17+i))
 	}
 	return w
+}
+
+// packageThisTree returns a function that puts foci.deb into a directory.
+func packageThisTree(t *testing.T) func(dir string) {
+	return func(dir string) { buildPackage(t, "../..", release.Version, binary, filepath.Join(dir, "foci.deb")) }
 }
 
 // buildPackage builds the Debian package of a source tree around that tree's binary.

@@ -1,6 +1,6 @@
 #!/bin/bash
 # machine.sh NAME IP DIR is the first process of a machine in the enclosure. The machine's root is a writable overlay of
-# the enclosure's root, and is kept in memory below DIR. The script mounts two empty disks and boots systemd.
+# the enclosure's root, and is kept in memory below DIR. The script mounts empty disks and boots systemd.
 set -euo pipefail
 # shellcheck source=../kubelets/kernel.sh
 source "$(dirname "$0")/../kubelets/kernel.sh"
@@ -13,7 +13,8 @@ mount --rbind /dev "$root/dev"
 mount_kernel "$root"
 cd "$root"
 # The empty directories keep systemd from starting the host's services, and keep apt from indexing the host's files.
-for empty in run tmp root {etc,lib,usr/local/lib}/systemd/system{,-generators} var/lib/{apt/lists,man-db} {etc,var/lib}/foci var/lib/foci/disk{1,2}; do
+# The guides of earlier releases have their disks below /var/lib/foci.
+for empty in run tmp root {etc,lib,usr/local/lib}/systemd/system{,-generators} var/lib/{apt/lists,man-db} {etc,var/lib}/foci {.,var/lib/foci}/disk{1,2}; do
   mkdir -p "$empty"
   mount -t tmpfs -o mode=755,size=4g tmpfs "$empty"
 done
