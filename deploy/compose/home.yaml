@@ -1,0 +1,33 @@
+# One machine with four disks, which must belong to user 1025. Put FOCI_ACCESS_KEY and FOCI_SECRET_KEY into a file .env,
+# and run: docker compose -f home.yaml up -d
+# docs/getting-started/home-server.md has the details.
+name: foci-home
+
+services:
+  foci:
+    image: foci:latest
+    build: {context: ../.., dockerfile: deploy/Containerfile}
+    hostname: foci
+    environment:
+      FOCI_DISKS: /disk1,/disk2,/disk3,/disk4
+      FOCI_ACCESS_KEY: ${FOCI_ACCESS_KEY:?choose a user name}
+      FOCI_SECRET_KEY: ${FOCI_SECRET_KEY:?choose a secret of at least 8 characters}
+      # Only a move to a new machine needs the saved key.
+      FOCI_CLUSTER_KEY: ${FOCI_CLUSTER_KEY:-}
+    ports: ["9000:9000", "9001:9001"]
+    volumes:
+      - keys:/var/lib/foci
+      - /disk1:/disk1
+      - /disk2:/disk2
+      - /disk3:/disk3
+      - /disk4:/disk4
+    restart: unless-stopped
+    stop_grace_period: 20s
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:9100/readyz"]
+      interval: 5s
+      start_period: 1m
+
+volumes:
+  # This volume holds the cluster key, so it must not lie on a data disk.
+  keys:
