@@ -33,7 +33,7 @@ func (bs *backendSet) openBackends(s *layout.Snapshot) error {
 	maps.DeleteFunc(unserved, func(id foci.BackendID, r refusedBackend) bool {
 		return r.opening == nil && (r.dir == "" || s.Backend(id) == nil && !s.IsVacant(id))
 	})
-	assigner := dirAssigner{env: bs.env, recorded: bs.id.Backends, served: bs.dirs()}
+	assigner := dirAssigner{env: bs.env, recorded: bs.id.Backends, served: bs.dirs(), addsOwnDisks: bs.id.CopiesLayout}
 	dirs, err := assigner.assignDirs(s, local, unserved)
 	if err != nil {
 		return err

@@ -18,6 +18,8 @@ type dirAssigner struct {
 	*env
 	recorded map[string]foci.BackendID // recorded lists the directories of the identity file.
 	served   map[foci.BackendID]string // served lists the directories that are served or being opened.
+	// addsOwnDisks reports that the node is going to add its unused directories to the layout.
+	addsOwnDisks bool
 }
 
 // assignDirs returns a directory for each of the given backends, which belong to this node. It prefers
@@ -98,6 +100,7 @@ func (a dirAssigner) checkGroups(local []*layout.Backend, dirs []string) error {
 	for _, b := range a.cfg.Backends {
 		i := slices.IndexFunc(dirs, func(d string) bool { return filepath.Clean(d) == filepath.Clean(b.Dir) })
 		switch {
+		case i < 0 && a.addsOwnDisks:
 		case i < 0:
 			a.log.Warn("no backend of the layout uses this configured directory", "dir", b.Dir, "group", b.Group, "epoch", a.layout.Epoch())
 		case !b.suits(local[i]):

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/base/audit"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -53,6 +55,21 @@ func (ls *layoutService) checkLostNodes(ctx context.Context, nodes []foci.NodeID
 		}
 	}
 	return nil
+}
+
+// RemoveLostDisks gives the slots of [Config.LostDisks] to the other disks at once, and accepts the loss of the data that
+// only the lost disks held.
+func (n *Node) RemoveLostDisks(ctx context.Context, why string) error {
+	ls := n.layouts
+	_, err := ls.changeLayout(ctx, true, why, func(l *layout.Snapshot) (*layout.Layout, error) {
+		next, err := l.EditMembers().RemoveLostDisks(n.cfg.LostDisks, ls.downDisks(ctx, l)...)
+		if err != nil {
+			return nil, err
+		}
+		return next, groupcheck.CheckBackends(ctx, surveyor{ls}, l, next)
+	})
+	n.cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "disks.lost", Detail: n.cfg.LostDisks}, err)
+	return err
 }
 
 // checkTakeoverCanFinish refuses to give up a backend if too few of the other groups respond. The moves

@@ -102,7 +102,8 @@ type serveFlags struct {
 
 	prepared *container.Node // prepared is nil unless package container has prepared the node's directory.
 	// task, unless it is nil, runs instead of the listeners. The node stops when task returns.
-	task func(context.Context, *node.Node, *slog.Logger) error
+	task    func(context.Context, *node.Node, *slog.Logger) error
+	isQuiet bool // isQuiet discards the node's log.
 	// started, unless it is nil, runs when the node has started, and before the S3 gateway opens.
 	started func(context.Context, *node.Node, *slog.Logger)
 }
@@ -242,13 +243,17 @@ func serve(ctx context.Context, a *command.App, s *serveFlags) error {
 		go cancelAtEOF(a.Stdin, cancel)
 	}
 	go s.reload(ctx, hups, c, n, &f, log, levels)
+	runUntilStopped(ctx, n, log)
+	return errors.Join(f.Close(), n.Close())
+}
+
+func runUntilStopped(ctx context.Context, n *node.Node, log *slog.Logger) {
 	// The liveness check calls into the mesh, so a deadlock there trips systemd's watchdog. The
 	// check leaves out the disks, because a node with one hung disk still serves from the others.
 	go reportToSystemd(ctx, func() { n.Mesh() }, log)
 	event.Of(log, event.Role).Info("started", "version", release.Version)
 	<-ctx.Done()
 	event.Of(log, event.Role).Info("stopping")
-	return errors.Join(f.Close(), n.Close())
 }
 
 func (s *serveFlags) startNode(cfg node.Config) (*node.Node, error) {
@@ -256,6 +261,9 @@ func (s *serveFlags) startNode(cfg node.Config) (*node.Node, error) {
 		return node.New(cfg)
 	}
 	cfg.LostDisks = s.prepared.LostDisks()
+	if s.isQuiet {
+		cfg.Logger = nil
+	}
 	n, err := node.New(cfg)
 	if err != nil {
 		return nil, err

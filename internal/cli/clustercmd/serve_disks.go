@@ -66,7 +66,7 @@ func serveDisks(ctx context.Context, a *command.App, s *serveFlags, disks []stri
 		given.Dir, err = container.DefaultDir()
 	}
 	if err == nil && given.S3.Cert != "" { // A mistyped path must not leave a new cluster or a used secret behind.
-		_, err = loadKeyPair(given.S3.Cert, given.S3.Key)
+		err = checkKeyPair(given.S3.Cert, given.S3.Key)
 	}
 	if err != nil {
 		return err
@@ -79,6 +79,13 @@ func serveDisks(ctx context.Context, a *command.App, s *serveFlags, disks []stri
 	defer s.prepared.Stop()
 	s.started = s.prepared.Started
 	return serve(ctx, a, s)
+}
+
+func checkKeyPair(cert, key string) error {
+	if _, err := loadKeyPair(cert, key); err != nil {
+		return &foci.Error{Kind: foci.Invalid, Where: cert + " and " + key, Msg: "cannot be used for HTTPS", Err: err, Fix: "give a certificate and its private key in PEM format"}
+	}
+	return nil
 }
 
 // announce reports that the node is ready. For a node with named disks, it adds what a new operator needs to know. The
@@ -100,6 +107,8 @@ func (s *serveFlags) announce(ctx context.Context, a *command.App, c *settings.N
 	}
 	if start.UserKeysFile != "" {
 		rows = append(rows, [2]string{"keys", "the keys for S3 and the console are in " + start.UserKeysFile})
+	} else if !start.IsNewCluster {
+		rows = append(rows, [2]string{"keys", "the cluster's existing keys for S3 and the console apply; foci user add creates more"})
 	}
 	if start.ContextCommand != "" {
 		rows = append(rows, [2]string{"commands", "to direct foci commands to this cluster, run: " + start.ContextCommand})

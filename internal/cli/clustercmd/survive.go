@@ -42,6 +42,7 @@ func surviveCommand(a *command.App) *cobra.Command {
 	s.addNodeFlags(c)
 	yes := c.Flags().Bool("yes", false, "confirm that the other copy is gone for good, without a prompt")
 	c.RunE = func(c *cobra.Command, disks []string) error {
+		s.isQuiet = !a.Verbose // The node's log would advise bringing back the disks that are being given up.
 		s.disks.Confirm = func(loss *container.Loss) error { return confirmLoss(c.Context(), a, loss, *yes) }
 		s.task = func(ctx context.Context, n *node.Node, log *slog.Logger) error {
 			for _, why := range s.prepared.Start().Unused {

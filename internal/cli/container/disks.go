@@ -37,6 +37,8 @@ type disk struct {
 	label   datadir.Label  // label is zero unless the directory holds a backend.
 	copy    *identity.Copy // copy is nil unless the directory has an intact copy of the layout.
 	trouble error          // trouble says why the node must not use the directory.
+
+	isEmpty bool // isEmpty reports that the directory has no files, whether or not it is usable.
 }
 
 func (d *disk) holdsData() bool { return !d.label.Backend.IsZero() }
@@ -101,6 +103,7 @@ func inspect(fsys vfs.FS, dir string) *disk {
 		d.refuse(fmt.Sprintf("the directory holds %s, such as %q", display.Plural(len(others), "other file"), foci.Clip(slices.Min(others))),
 			"name an empty directory, such as "+filepath.Join(dir, "foci"))
 	default:
+		d.isEmpty = true
 		if err := checkWritable(fsys, existing); err != nil {
 			d.refuseUnwritable(err)
 		}
@@ -145,7 +148,8 @@ func deviceOf(fsys vfs.FS, path string) uint64 {
 func (e *environment) refuseSystemDisk(disks []*disk) {
 	root := deviceOf(e.fs, "/")
 	for _, d := range disks {
-		if d.isBlank() && d.device == root && !e.allowsSystemDisk {
+		if d.isEmpty && d.device == root && !e.allowsSystemDisk {
+			d.trouble = nil // The mount point of an absent disk is usually not writable, and should stay so.
 			d.refuse("the directory is on the root file system, so its disk may not be mounted",
 				"mount the disk; to store data on the root file system, give "+e.term(envAllowSystemDisk))
 		}

@@ -4,10 +4,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"net"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -73,7 +71,7 @@ func (n *Node) redeem(ctx context.Context, e *environment) error {
 	}
 	var admission *invite.Admission
 	err := retry(ctx, n.log, "waiting for the machine that "+e.term(envJoin)+" names", func() (err error) {
-		admission, err = redeemAt(ctx, e.seeds()[0], e.secret)
+		admission, err = e.secret.RedeemAt(ctx, e.seeds()[0])
 		if foci.KindOf(err) == foci.Denied || err != nil && time.Now().After(e.secret.Expires()) {
 			return fatal{err}
 		}
@@ -90,16 +88,4 @@ func (n *Node) redeem(ctx context.Context, e *environment) error {
 		return err
 	}
 	return n.vol.update(func(s *volumeState) { s.Invitation, s.Cluster = e.secret.ID(), admission.Cluster })
-}
-
-func redeemAt(ctx context.Context, host route.Remote, s *invite.Secret) (*invite.Admission, error) {
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	dialer := net.Dialer{Timeout: dialTimeout}
-	conn, err := dialer.DialContext(ctx, "tcp", net.JoinHostPort(host.Host, strconv.Itoa(int(host.Port))))
-	if err != nil {
-		return nil, &foci.Error{Kind: foci.Unreachable, Msg: "no connection", Err: err, Fix: "check the address, and open its port in the firewall"}
-	}
-	defer conn.Close()
-	return s.Redeem(ctx, conn)
 }

@@ -43,11 +43,13 @@ type machine struct {
 	additions int
 	loss      *Loss // loss is nil except for foci survive.
 	start     Start
+	// lostRaftLog reports that the node's directory was empty, so that its keeper would wait for the other machines.
+	lostRaftLog bool
 }
 
 // Start describes what a start with named disks has found and done.
 type Start struct {
-	IsNewCluster, IsRestored bool
+	IsNewCluster bool
 	// KeyFile is the path of the cluster key. UserKeysFile is empty unless the node has generated the first user.
 	KeyFile, UserKeysFile string
 	// Unused has the reason for each named directory that the node leaves alone.

@@ -35,9 +35,11 @@ func (m *machine) findKeys(ctx context.Context, l *layout.Layout) error {
 			return err
 		}
 	}
-	m.keys = stored
-	if e.keys != nil {
-		m.keys = e.keys
+	m.keys = e.keys
+	if m.keys == nil {
+		if m.keys, err = readKeys(m.vol.dir); err != nil {
+			return err
+		}
 	}
 	hasOwnCopy := slices.ContainsFunc(m.named, func(d *disk) bool { return d.copy != nil && d.copy.Node == m.id.Node })
 	switch {
@@ -103,6 +105,11 @@ func (m *machine) restart(stored *layout.Layout) (*layout.Layout, error) {
 			}
 		}
 	}
+	if m.vol.state().Member {
+		if err := m.checkMember(l); err != nil {
+			return nil, err
+		}
+	}
 	return l, m.setName(l)
 }
 
@@ -115,8 +122,8 @@ func (m *machine) restore(ctx context.Context, copies []*disk) (*layout.Layout, 
 	if m.id.Node != c.Node {
 		m.id = identity.Identity{Cluster: c.Layout.Cluster, Node: c.Node}
 	}
-	m.start.IsRestored = true
-	if err := m.setName(c.Layout); err != nil {
+	m.lostRaftLog = true
+	if err := cmp.Or(m.checkMember(c.Layout), m.setName(c.Layout)); err != nil {
 		return nil, err
 	}
 	lacking := m.checkMajority(c.Layout)
@@ -167,13 +174,19 @@ func (m *machine) askPeers(ctx context.Context, copied *layout.Layout, mayUseCop
 		return nil, err
 	case l.Epoch < copied.Epoch:
 		return copied, nil
-	case !slices.Contains(l.NodeIDs(), m.id.Node):
-		return nil, &foci.Error{
-			Kind: foci.Denied, Msg: "the machine " + m.config.Name + " has been removed from the cluster, so the data on its disks is outdated",
-			Fix: "to use the disks again, empty them, and join with a secret from foci invite",
-		}
 	}
-	return l, nil
+	return l, m.checkMember(l)
+}
+
+// checkMember fails if a layout lacks the node, which has been a member.
+func (m *machine) checkMember(l *layout.Layout) error {
+	if slices.Contains(l.NodeIDs(), m.id.Node) {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Denied, Msg: "this machine has been removed from the cluster, so the data on its disks is outdated",
+		Fix: "to use the disks again, empty them and " + m.vol.dir + ", and join with a secret from foci invite",
+	}
 }
 
 func (m *machine) discardRaftLog() error {

@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/invite"
 )
 
 // This file turns the flags of foci serve DISK into the settings of a node.
@@ -167,18 +168,11 @@ func (m *machine) addresses() (all []settings.Address) {
 	if all != nil {
 		return all
 	}
-	return []settings.Address{{Addr: net.JoinHostPort(cmp.Or(m.env.localHost(), "127.0.0.1"), meshPort)}}
-}
-
-// localHost returns the address from which this machine reaches the machine that it joins, or "". It sends no packet.
-func (e *environment) localHost() string {
-	for _, seed := range e.seeds() {
-		if conn, err := net.Dial("udp", net.JoinHostPort(seed.Host, meshPort)); err == nil {
-			defer conn.Close()
-			return conn.LocalAddr().(*net.UDPAddr).IP.String()
-		}
+	host := "127.0.0.1"
+	if seeds := m.env.seeds(); seeds != nil {
+		host = cmp.Or(invite.LocalHost(seeds[0]), host)
 	}
-	return ""
+	return []settings.Address{{Addr: net.JoinHostPort(host, meshPort)}}
 }
 
 // saveAddresses records the node's addresses for the next start and for foci invite.

@@ -141,7 +141,7 @@ func (m *machine) takeOverKeepers(ctx context.Context, cl *client.Client) error 
 			return &foci.Error{Kind: foci.Denied, Msg: "the machine " + m.loss.Machine + " still responds, so nothing was changed", Fix: "start this node as usual"}
 		}
 	}
-	if slices.Equal(m.served.Layout().KeeperIDs(), []foci.NodeID{m.id.Node}) && !m.start.IsRestored {
+	if slices.Equal(m.served.Layout().KeeperIDs(), []foci.NodeID{m.id.Node}) && !m.lostRaftLog {
 		return nil
 	}
 	_, err := cl.RecoverLayout(ctx, m.id.Node, false, survivalBy)
@@ -196,23 +196,15 @@ func (m *machine) removeLost(ctx context.Context, cl *client.Client) error {
 		change.LostNodes = []foci.NodeID{m.loss.node}
 	case l.Node(m.loss.node) != nil:
 		change.RemoveNodes, change.AcceptLower = []foci.NodeID{m.loss.node}, true
+	case len(lost) > 0 && hasRoom:
+		return m.served.RemoveLostDisks(ctx, survivalBy)
 	case len(lost) > 0:
 		change.Remove, change.AcceptLower = lost, true
 	default:
 		return nil
 	}
-	if _, err := cl.ChangeLayout(ctx, &change); err != nil || !hasRoom {
-		return err
-	}
-	for _, id := range lost {
-		if !slices.Contains(m.remainingLoss(m.served.Layout()), id) {
-			continue
-		}
-		if _, err := cl.ChangeLayout(ctx, &client.LayoutChange{GiveUp: id, Why: survivalBy}); err != nil {
-			return err
-		}
-	}
-	return nil
+	_, err := cl.ChangeLayout(ctx, &change)
+	return err
 }
 
 // remainingLoss returns the lost disks that a layout still lists.

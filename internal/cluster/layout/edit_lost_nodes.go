@@ -40,13 +40,22 @@ func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID, down ...foci.Backend
 	if err != nil {
 		return nil, err
 	}
-	if err := next.removeLostDisks(disks, down); err != nil {
+	return next.acceptLossOf(disks, down)
+}
+
+// RemoveLostDisks is like [MemberEditor.RemoveLostNodes] for planned disks whose node stays.
+func (ed MemberEditor) RemoveLostDisks(disks []foci.BackendID, down ...foci.BackendID) (*Layout, error) {
+	return newMemberChange(ed.base).acceptLossOf(disks, down)
+}
+
+func (mc *memberChange) acceptLossOf(disks, down []foci.BackendID) (*Layout, error) {
+	if err := mc.removeLostDisks(disks, down); err != nil {
 		return nil, err
 	}
-	if err := next.acceptBlockedMoves(); err != nil {
+	if err := mc.acceptBlockedMoves(); err != nil {
 		return nil, err
 	}
-	return next.validated()
+	return mc.validated()
 }
 
 // GiveUp is like [MoveEditor.GiveUp], but gives up all backends of a planned disk. That includes the token ranges that

@@ -64,6 +64,7 @@ func (o *Observation) Diagnose() Diagnosis {
 			if isDataMissing {
 				f.Remedy = doctor.RemedyWhileDataIsMissing(f)
 			}
+			f.Remedy = doctor.RemedyOnSurvivor(f, o.Snapshot, disks)
 			d.add(Finding{Finding: f, Key: keyOf(f), Scope: scopeOf(f)})
 		}
 	}

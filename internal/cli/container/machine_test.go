@@ -1,0 +1,198 @@
+package container
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"unsafe"
+
+	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/foci-store/foci/internal/base/mounts"
+	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// The tests in test/deploy run the prepared nodes on mounted disks.
+
+// drives is a file system in which each directory named devN is a device of its own.
+type drives struct{ vfs.FS }
+
+var devicePattern = regexp.MustCompile(`/dev(\d)(/|$)`)
+
+func (d drives) Stat(name string) (pebblevfs.FileInfo, error) {
+	info, err := d.FS.Stat(name)
+	var number byte
+	if found := devicePattern.FindStringSubmatch(name); found != nil {
+		number = found[1][0]
+	}
+	return onDevice{info, number}, err
+}
+
+type onDevice struct {
+	pebblevfs.FileInfo
+	number byte
+}
+
+// DeviceID sets the ID's first byte directly, because Pebble exports neither the fields nor a constructor.
+func (i onDevice) DeviceID() (id pebblevfs.DeviceID) {
+	*(*byte)(unsafe.Pointer(&id)) = i.number
+	return id
+}
+
+// firstStart prepares a node in a new directory. The disks are paths below that directory, and the keys are in keysDir.
+type firstStart struct {
+	root, keysDir string
+	change        func(*environment)
+}
+
+func (s firstStart) run(t *testing.T, disks string) (*Node, error) {
+	for _, name := range []string{"HOME", "XDG_CONFIG_HOME", "AppData"} {
+		t.Setenv(name, t.TempDir())
+	}
+	e := newEnvironment()
+	e.hasFlags, e.fs = true, drives{vfs.OS()}
+	for disk := range strings.FieldsSeq(disks) {
+		device, _, _ := strings.Cut(disk, "/")
+		must(t, os.MkdirAll(filepath.Join(s.root, device), 0o700))
+		e.disks = append(e.disks, filepath.Join(s.root, disk))
+	}
+	if s.change != nil {
+		s.change(e)
+	}
+	return e.prepareDisks(t.Context(), settings.Node{Dir: filepath.Join(s.root, s.keysDir, "state")}, "box", quiet)
+}
+
+func layoutOf(t *testing.T, n *Node) *layout.Layout {
+	l, err := n.vol.layout()
+	must(t, err)
+	return l
+}
+
+func TestDefaultRedundancy(t *testing.T) {
+	for disks, want := range map[string]string{
+		"dev1":                               "3 on 1 disks, 1 replicas",
+		"dev1 dev2":                          "3 on 2 disks, 2 replicas",
+		"dev1 dev2 dev3":                     "3 on 3 disks, 3 replicas",
+		"dev1 dev2 dev3 dev4":                "2+2 on 4 disks, 3 replicas",
+		"dev1 dev2 dev3 dev4 dev5":           "3+2 on 5 disks, 5 replicas",
+		"dev1 dev2 dev3 dev4 dev5 dev6 dev7": "4+2 on 7 disks, 5 replicas",
+		"dev1/a dev1/b dev1/c dev2":          "3 on 2 disks, 2 replicas",
+	} {
+		n, err := firstStart{root: t.TempDir()}.run(t, disks)
+		must(t, err)
+		l := layoutOf(t, n)
+		used := len(mainBackends(l, l.Nodes[0].ID))
+		if got := fmt.Sprintf("%v on %d disks, %d replicas", topology.RedundancyOf(l), used, len(l.DefaultGroups)); got != want {
+			t.Errorf("%s: got %s, want %s", disks, got, want)
+		}
+		if unused := n.Start().Unused; used+len(unused) != len(strings.Fields(disks)) {
+			t.Errorf("%s: %d disks are used, and these are reported: %v", disks, used, unused)
+		}
+	}
+	n, err := firstStart{root: t.TempDir(), change: func(e *environment) { e.redundancy.Replicas = 3 }}.run(t, "dev1 dev2 dev3 dev4")
+	must(t, err)
+	if layoutOf(t, n).DefaultErasure != nil {
+		t.Error("the flag does not override the default")
+	}
+}
+
+// A refused first start leaves neither a key nor a layout, and changes no disk.
+func TestRefusedFirstStarts(t *testing.T) {
+	const label = `{"format":2,"backend":"6addfdd4-c689-8ee4-c7e6-ccb1cd0a68cf","cluster":"foci"}`
+	code, _ := topology.ParseRedundancy("4+2")
+	for name, test := range map[string]struct {
+		disks, keysDir, file, want string
+		change                     func(*environment)
+	}{
+		"not mounted":           {disks: "dev1 plain", want: "--allow-system-disk"},
+		"other files":           {disks: "dev1 dev2", file: "dev2/photo.jpg", want: `"photo.jpg"`},
+		"data without a key":    {disks: "dev1 dev2", file: "dev2/backend.json", want: "cluster.key is missing"},
+		"data and no copy":      {disks: "dev1", file: "dev1/backend.json", want: "no intact description", change: func(e *environment) { _ = e.parse(envClusterKey, keyText(1)) }},
+		"key and empty disks":   {disks: "dev1", want: "the disks are empty", change: func(e *environment) { _ = e.parse(envClusterKey, keyText(1)) }},
+		"keys on a data disk":   {disks: "dev1/data dev2", keysDir: "dev1", want: "stolen data disk"},
+		"keys in the directory": {disks: "dev1", keysDir: "dev1", want: "lies in the data directory", change: func(e *environment) { e.allowsSystemDisk = true }},
+		"nested disks":          {disks: "dev1 dev1/inner", want: "overlap"},
+		"repeated disk":         {disks: "dev1 dev1", want: "overlap"},
+		"code for more disks":   {disks: "dev1 dev2", want: "needs 6 disks", change: func(e *environment) { e.redundancy = code }},
+		"join without a secret": {disks: "dev1", want: "needs --secret", change: func(e *environment) { e.join = []string{"127.0.0.1:1"} }},
+	} {
+		s := firstStart{root: t.TempDir(), keysDir: test.keysDir, change: test.change}
+		if test.file != "" {
+			must(t, os.MkdirAll(filepath.Dir(filepath.Join(s.root, test.file)), 0o700))
+			must(t, os.WriteFile(filepath.Join(s.root, test.file), []byte(label), 0o600))
+		}
+		_, err := s.run(t, test.disks)
+		wantError(t, name, err, test.want)
+		must(t, filepath.WalkDir(s.root, func(path string, d os.DirEntry, err error) error {
+			if err == nil && !d.IsDir() && d.Name() != "LOCK" && path != filepath.Join(s.root, test.file) {
+				t.Errorf("%s: the start has left %s", name, path)
+			}
+			return err
+		}))
+	}
+	_, err := firstStart{root: t.TempDir(), change: func(e *environment) { e.allowsSystemDisk = true }}.run(t, "plain")
+	must(t, err)
+}
+
+// A start that ends before the node has created its backends must not make the next start add the disks a second time.
+func TestInterruptedFirstStart(t *testing.T) {
+	s := firstStart{root: t.TempDir()}
+	first, err := s.run(t, "dev1 dev2")
+	must(t, err)
+	second, err := s.run(t, "dev2 dev1")
+	must(t, err)
+	if l := layoutOf(t, second); !slices.Equal(first.machine.keys, second.machine.keys) || len(second.machine.newDisks(l)) > 0 || len(second.machine.id.Backends) > 0 {
+		t.Errorf("the second start has the keys %v and the identity %+v", second.machine.keys, second.machine.id)
+	}
+}
+
+func TestListenersStayOnLoopback(t *testing.T) {
+	s := firstStart{root: t.TempDir()}
+	listeners := func(address string) string {
+		n, err := s.run(t, "dev1")
+		must(t, err)
+		if address != "" {
+			n.machine.env.givenAddresses = []settings.Address{{Addr: WithPort(address)}}
+			n.Complete(n.config)
+			must(t, n.saveAddresses())
+		}
+		var c settings.Node
+		n.Complete(&c)
+		return fmt.Sprint(c.Addresses[0].Addr, " ", c.S3.Listen, " ", c.Console.Listen, " ", c.Console.SelfSigned)
+	}
+	for _, step := range [][2]string{
+		{"", "127.0.0.1:1025 127.0.0.1:9000 127.0.0.1:9001 false"},
+		{"192.0.2.7", "192.0.2.7:1025:2-0 :9000 :9001 true"},
+		{"", "192.0.2.7:1025:2-0 :9000 :9001 true"},
+	} {
+		if got := listeners(step[0]); got != step[1] {
+			t.Errorf("with the address %q, the listeners are %s, want %s", step[0], got, step[1])
+		}
+	}
+}
+
+func TestContainerNeedsAPersistentVolume(t *testing.T) {
+	dir, err := filepath.EvalSymlinks(t.TempDir())
+	must(t, err)
+	root := mounts.Entry{Root: "/", Point: "/", Type: "overlay"}
+	for name, test := range map[string]struct {
+		volume       mounts.Entry
+		isPersistent bool
+	}{
+		"none":      {},
+		"tmpfs":     {volume: mounts.Entry{Root: "/", Point: dir, Type: "tmpfs"}},
+		"anonymous": {volume: mounts.Entry{Root: "/var/lib/docker/volumes/" + strings.Repeat("3f", 32) + "/_data", Point: dir, Type: "ext4"}},
+		"named":     {mounts.Entry{Root: "/var/lib/docker/volumes/foci_keys/_data", Point: dir, Type: "ext4"}, true},
+	} {
+		if err := newEnvironment().checkPersistent(dir, mounts.Table{root, test.volume}); (err == nil) != test.isPersistent {
+			t.Errorf("%s: the error is %v", name, err)
+		}
+	}
+}

@@ -1,0 +1,397 @@
+package deploy
+
+import (
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+)
+
+const healthy = "health OK"
+
+// TestFromOneMachineToThree follows a home server through its life. No command names a group.
+func TestFromOneMachineToThree(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	drives := []string{newDrive(t, 400), newDrive(t, 500), newDrive(t, 600), newDrive(t, 700)}
+	a := newHost(t, "a", drives...)
+	a.start([]string{"--name", "a"}, "code 2+2 on 4 disks", "keeps serving  through the failure of 1 disk", "keeps data     through the failure of 2 disks", "SAVE")
+	data, key := newShelf(a), a.saveKey()
+	a.foci("healing set --disk-delay 1s")
+	a.foci("bucket set docs --versioning enabled")
+	a.foci("bucket check docs")
+	checkNoSecrets(t, a, data, drives)
+
+	t.Log("A disk is replaced under the running node.")
+	a.unplug(1)
+	a.awaitStatus("3 of 4 disks")
+	data.compare(a)
+	drives[1] = newDrive(t, 800)
+	a.plug(1, drives[1])
+	a.awaitStatus(healthy, "4 of 4 disks", "repairs none running")
+	data.compare(a)
+
+	t.Log("A disk is added at the next start, after a crash.")
+	a.kill()
+	drives = append(drives, newDrive(t, 450))
+	a.addDisk(drives[4])
+	a.start(nil)
+	a.foci("layout placement --wait")
+	a.awaitStatus(healthy, "5 of 5 disks", "run foci redundancy 3+2")
+	data.compare(a)
+	a.foci("redundancy 3+2 --yes")
+	a.foci("layout placement --wait")
+	check(t, contains(a.foci("bucket ls"), "3+2"))
+	data.compare(a)
+
+	t.Log("The system disk is lost. The disks move to a new machine, at first without two of them.")
+	a.kill()
+	a = newHost(t, "a", drives[4], drives[2])
+	a.refusesToStart(nil, "cluster.key is missing")
+	a.refusesToStart(key, "3 of the machine's 5 data disks are missing")
+	a.addDisk(drives[1])
+	a.start(key, "only 3 of 5 disks")
+	data.compare(a)
+	a.stop(t)
+	a.addDisk(drives[0])
+	a.addDisk(drives[3])
+	a.start(nil)
+	a.foci("repair run --wait")
+	a.awaitStatus(healthy, "5 of 5 disks")
+	data.compare(a)
+
+	growToThreeHosts(t, a, data)
+}
+
+func growToThreeHosts(t *testing.T, a *host, data *shelf) {
+	hosts := []*host{a, newHost(t, "b", newDrive(t, 500)), newHost(t, "c", newDrive(t, 900))}
+	joins := [][]string{nil, a.invitation("b", ""), a.invitation("c", "")}
+	for i := 1; i < len(hosts); i++ {
+		hosts[i].start(joins[i])
+		data.compare(hosts[i])
+	}
+	a.awaitStatus("7 of 7 disks", "would keep serving while a machine is down: run foci redundancy 3")
+	hosts[1].foci("redundancy 3 --yes")
+	a.foci("layout placement --wait")
+	for i, h := range hosts {
+		h.awaitStatus(healthy, "or 1 machine", "3 of 3 keepers up")
+		h.stop(t)
+		data.compare(hosts[(i+1)%len(hosts)])
+		h.start(joins[i]) // The command keeps its used secret.
+		h.foci("repair run --wait")
+	}
+
+	t.Log("A machine of the three loses its system disk, and takes the others' layout.")
+	old := hosts[1]
+	old.kill()
+	a.foci("bucket create later")
+	check(t, os.RemoveAll(old.path("state")))
+	old.start(a.invitation("b", ""))
+	old.awaitStatus("3 of 3 keepers up", "7 of 7 disks")
+	old.foci("bucket rm later")
+	data.compare(old)
+}
+
+// checkNoSecrets searches the data disks and the node's output for the cluster key and the first user's secret.
+func checkNoSecrets(t *testing.T, h *host, data *shelf, drives []string) {
+	key := regexp.MustCompile(`foci-cluster-key:1:(\S+)`).FindStringSubmatch(read(t, h.path("state/cluster.key")))[1]
+	search := func(where, text string) {
+		if strings.Contains(text, key) || strings.Contains(text, data.secret) || strings.Contains(text, "PRIVATE KEY") {
+			t.Errorf("%s has a secret", where)
+		}
+	}
+	search("the output", h.output())
+	for _, drive := range drives {
+		check(t, filepath.WalkDir(drive, func(path string, d fs.DirEntry, err error) error {
+			if err == nil && !d.IsDir() {
+				text, _ := os.ReadFile(path) // The running node may have deleted the file.
+				search(path, string(text))
+			}
+			return nil
+		}))
+	}
+}
+
+func TestJoinSecrets(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	a, b, c := newHost(t, "a", newDrive(t, 300)), newHost(t, "b", newDrive(t, 300)), newHost(t, "c", newDrive(t, 300))
+	a.start([]string{"--name", "a", "--cluster", "home"}, "1 replica on 1 disk")
+	data := newShelf(a)
+	short, made := a.invitation("c", "--expires 1s"), time.Now()
+	once := a.invitation("b", "")
+	b.start(once)
+	c.refusesToStart(append(slices.Clone(once), "--name", "c"), "already been used")
+	until(t, "the secret has expired", func() error { return map[bool]error{false: os.ErrExist}[time.Since(made) > time.Second] })
+	c.refusesToStart(short, "has expired")
+	if _, err := os.Stat(c.path("state/cluster.key")); err == nil {
+		t.Error("a refused machine has a cluster key")
+	}
+	check(t, contains(read(t, a.path("state/audit/changes.log")), "node.invite"))
+
+	t.Log("An administrator's credential creates no secret.")
+	write(t, c.path("state/admin.credential"), read(t, a.path("state/admin.credential")))
+	if _, err := c.try("invite --dir " + c.path("state")); err == nil || !strings.Contains(err.Error(), "cluster key cannot be read") {
+		t.Errorf("foci invite without the key: %v", err)
+	}
+
+	t.Log("A container joins too, and the replicas rise by themselves.")
+	box, flags := newBox(t), a.invitation("", "")
+	box.start("FOCI_JOIN="+flags[1], "FOCI_JOIN_SECRET="+flags[3], "FOCI_DISKS="+c.disks[0], "FOCI_NODE_NAME=c", "FOCI_MACHINE=c")
+	a.awaitStatus(healthy, "3 replicas", "or 1 machine")
+	a.stop(t)
+	data.compare(b)
+}
+
+// checkFailsQuickly checks that S3 refuses a read while a copy is gone, instead of waiting for the client's timeout.
+func checkFailsQuickly(h *host, data *shelf) {
+	until(h.t, "S3 responds with 503", func() error {
+		if _, err := data.get(h, "0"); minio.ToErrorResponse(err).StatusCode != http.StatusServiceUnavailable {
+			return fmt.Errorf("the result is %v", err)
+		}
+		return nil
+	})
+	out, _ := h.try("doctor")
+	check(h.t, contains(strings.Join(strings.Fields(out), " "), "foci survive"))
+}
+
+func wantFailure(t *testing.T, err error, want string) {
+	t.Helper()
+	check(t, contains(fmt.Sprint(err), want))
+}
+
+func TestSurvivorOfTwoDisks(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	kept, lost := newDrive(t, 300), newDrive(t, 300)
+	h := newHost(t, "a", lost, kept)
+	h.start(nil, "2 replicas on 2 disks", "keeps serving  through no failure", "foci survive")
+	data, key := newShelf(h), h.saveKey()
+	h.foci("healing off")
+	wantFailure(t, h.survive(h.disks[1:], "--yes"), "in use")
+	h.unplug(0)
+	checkFailsQuickly(h, data)
+	_, err := h.try("bucket create other")
+	wantFailure(t, err, "foci")
+	h.stop(t)
+	wantFailure(t, h.survive(h.disks[1:]), "pass --yes")
+	check(t, h.survive(h.disks[1:], "--yes"))
+
+	t.Log("The other copy never serves again, here or elsewhere.")
+	h.plug(0, lost)
+	h.start(nil, "has been removed from the cluster", "1 replica on 1 disk")
+	data.compare(h)
+	newHost(t, "other", lost).refusesToStart(key, "1 of the machine's 2 data disks are missing")
+
+	t.Log("A new disk gets the second copy. That copy survives the loss of both other disks, under compliance retention.")
+	h.stop(t)
+	kept = newDrive(t, 300)
+	h.unplug(0)
+	h.plug(0, kept)
+	h.start(nil)
+	h.awaitStatus("2 replicas", "repairs none running")
+	h.foci("layout placement --wait")
+	h.foci("bucket create vault --object-lock --default-retention compliance:1d")
+	data.compare(h)
+	h.kill()
+	h = newHost(t, "a", kept)
+	wantFailure(t, h.survive(h.disks, append(key, "--yes")...), "replacement disk")
+	h.addDisk(newDrive(t, 300))
+	check(t, h.survive(h.disks, append(key, "--yes")...))
+	h.start(nil)
+	h.awaitStatus("2 replicas", "2 of 2 disks", "repairs none running")
+	data.compare(h)
+}
+
+func TestSurvivorOfTwoMachines(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	a, b := newHost(t, "a", newDrive(t, 300)), newHost(t, "b", newDrive(t, 300))
+	a.start([]string{"--name", "a"})
+	data := newShelf(a)
+	b.start(a.invitation("b", ""), "foci survive")
+	a.awaitStatus("2 replicas")
+	a.foci("layout placement --wait")
+	b.stop(t)
+	wantFailure(t, b.survive(b.disks, "--yes"), "still responds")
+	b.start(nil)
+	data.compare(b)
+
+	a.kill()
+	checkFailsQuickly(b, data)
+	b.stop(t)
+	check(t, b.survive(b.disks, "--yes"))
+	b.start(nil)
+	data.compare(b)
+
+	t.Log("The lost machine returns, and serves none of its outdated data.")
+	a.start(nil)
+	if got, err := data.get(a, "0"); err == nil && !slices.Equal(got, data.objects["0"]) {
+		t.Error("the removed machine serves an outdated object")
+	}
+	data.compare(b)
+	a.stop(t)
+	check(t, os.RemoveAll(a.path("state")))
+	a.refusesToStart(b.saveKey(), "has been removed from the cluster")
+
+	t.Log("A new machine joins, and survives under compliance retention.")
+	c := newHost(t, "c", newDrive(t, 300))
+	c.start(b.invitation("c", ""))
+	b.awaitStatus("2 replicas")
+	b.foci("layout placement --wait")
+	b.foci("bucket create vault --object-lock --default-retention compliance:1d")
+	b.kill()
+	c.stop(t)
+	wantFailure(t, c.survive(c.disks, "--yes"), "replacement disk")
+	c.addDisk(newDrive(t, 300))
+	check(t, c.survive(c.disks, "--yes"))
+	c.start(nil)
+	c.awaitStatus("2 replicas", "2 of 2 disks", "repairs none running")
+	data.compare(c)
+}
+
+// With the code 2+2, two disks hold all data, but no quorum.
+func TestSurvivorsOfFourDisks(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	h := newHost(t, "a", newDrive(t, 300), newDrive(t, 300), newDrive(t, 300), newDrive(t, 300))
+	h.start(nil)
+	data := newShelf(h)
+	h.foci("repair run --wait")
+	h.stop(t)
+	h.unplug(0)
+	wantFailure(t, h.survive(h.disks, "--yes"), "nothing needs to be given up")
+	h.unplug(2)
+	wantFailure(t, h.survive(h.disks, "--yes"), "replacement disks")
+	h.plug(0, newDrive(t, 300))
+	h.plug(2, newDrive(t, 300))
+	check(t, h.survive(h.disks, "--yes"))
+	h.start(nil)
+	h.awaitStatus(healthy, "4 of 4 disks", "repairs none running")
+	data.compare(h)
+}
+
+// TestOutdatedLayouts restores old copies of the node's directory and of the layouts on its disks.
+func TestOutdatedLayouts(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	h := newHost(t, "a", newDrive(t, 300), newDrive(t, 300), newDrive(t, 300))
+	h.start(nil, "3 replicas on 3 disks")
+	data, key := newShelf(h), h.saveKey()
+	h.stop(t)
+	run(t, "cp", "-a", h.path("state"), h.path("backup"))
+	oldCopy := read(t, filepath.Join(h.disks[0], "layout-copy"))
+	h.addDisk(newDrive(t, 300))
+	h.start(nil)
+	h.foci("layout placement --wait")
+	data.compare(h)
+	h.stop(t)
+
+	t.Log("The node's directory comes from a backup, with an old Raft log.")
+	check(t, os.RemoveAll(h.path("state")))
+	check(t, os.Rename(h.path("backup"), h.path("state")))
+	write(t, filepath.Join(h.disks[0], "layout-copy"), oldCopy)
+	h.start(nil, "on 4 disks")
+	h.foci("bucket create later")
+	data.compare(h)
+	h.stop(t)
+
+	t.Log("All copies are older than the data.")
+	check(t, os.RemoveAll(h.path("state")))
+	newest := read(t, filepath.Join(h.disks[0], "layout-copy"))
+	for _, disk := range h.disks {
+		write(t, filepath.Join(disk, "layout-copy"), oldCopy)
+	}
+	h.refusesToStart(key, "older than the data")
+	write(t, filepath.Join(h.disks[3], "layout-copy"), newest)
+	h.start(key)
+	data.compare(h)
+}
+
+func TestBadDisksAtARestart(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	drives := []string{newDrive(t, 300), newDrive(t, 300), newDrive(t, 300)}
+	h, other := newHost(t, "a", drives...), newHost(t, "other", newDrive(t, 300))
+	other.start(nil)
+	other.stop(t)
+	h.start(nil)
+	data := newShelf(h)
+	listing := func(dir string) string { return run(t, "ls", "-lAR", "--time-style=full-iso", dir) }
+	used, garbled := newDrive(t, 300), newDrive(t, 300)
+	write(t, filepath.Join(used, "photo.jpg"), "content")
+	write(t, filepath.Join(garbled, "backend.json"), "{")
+	for drive, want := range map[string]string{"": "root file system", used: "photo.jpg", other.disks[0]: "another cluster", garbled: "cannot be read"} {
+		h.kill()
+		h.unplug(0)
+		if drive != "" {
+			h.plug(0, drive)
+		} else if !isOnRoot(t, h.root) {
+			want = "same disk"
+		}
+		before := listing(h.disks[0])
+		h.start(nil, want, "only 2 of 3 disks")
+		data.compare(h)
+		if after := listing(h.disks[0]); after != before && drive != garbled { // The node tests whether its damaged disk is dead.
+			t.Errorf("%s: the directory has changed from\n%s\nto\n%s", want, before, after)
+		}
+		if drive == "" {
+			h.plug(0, drives[0])
+		}
+	}
+
+	t.Log("Two disks swap their paths, and the third is omitted.")
+	h.kill()
+	h.unplug(0)
+	h.unplug(1)
+	h.plug(0, drives[1])
+	h.plug(1, drives[0])
+	h.disks = h.disks[:2]
+	h.start(nil)
+	h.foci("repair run --wait")
+	h.awaitStatus(healthy, "3 of 3 disks")
+	data.compare(h)
+}
+
+func isOnRoot(t *testing.T, dir string) bool {
+	return run(t, "stat", "-c", "%d", dir) == run(t, "stat", "-c", "%d", "/")
+}
+
+// A machine whose disks are full must still store the layout that adds a disk.
+func TestDiskIsAddedToAFullMachine(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	h := newHost(t, "a", newDrive(t, 100))
+	h.start([]string{"--redundancy", "1"})
+	data := newShelf(h)
+	body := strings.Repeat("x", 2<<20)
+	for i, err := 0, error(nil); err == nil; i++ {
+		key := fmt.Sprint("filler", i)
+		if _, err = data.through(h).PutObject(t.Context(), "docs", key, strings.NewReader(body), int64(len(body)), minio.PutObjectOptions{}); err == nil {
+			data.objects[key] = []byte(body)
+		}
+	}
+	h.stop(t)
+	h.addDisk(newDrive(t, 400))
+	h.start(nil)
+	h.foci("layout placement --wait")
+	h.foci("compact --wait")
+	h.awaitStatus("2 of 2 disks", "all data is available")
+	data.compare(h)
+}
