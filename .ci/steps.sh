@@ -58,6 +58,22 @@ generated() {
 # The other tests of test/compat need no history, so they run in the step "test".
 compatible() { FOCI_APIDIFF=1 go test -timeout 40m -run GoAPI ./test/compat; }
 
+# unoptimized_abroad COMMAND… runs a command whose go builds for other platforms skip optimization and inlining. No step
+# runs those binaries, and they compile in about half the time. Builds for this machine keep their flags and their cache.
+unoptimized_abroad() {
+  local bin
+  bin=$(mktemp -d -p "$scratch")
+  cat >"$bin/go" <<END
+#!/bin/sh
+case \${GOOS:-$(go env GOHOSTOS)}/\${GOARCH:-$(go env GOHOSTARCH)} in
+$(go env GOHOSTOS)/$(go env GOHOSTARCH)) ;;
+*) export GOFLAGS="\$GOFLAGS '-gcflags=all=-dwarf=false -N -l'" ;;
+esac
+exec "$(command -v go)" "\$@"
+END
+  chmod +x "$bin/go" && PATH=$bin:$PATH "$@"
+}
+
 # cross_compiled builds for the platforms in docs/getting-started/install.md on which .ci/run runs no test. On Windows
 # only the public packages and the command are supported.
 cross_compiled() {

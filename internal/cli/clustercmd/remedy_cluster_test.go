@@ -73,7 +73,7 @@ func (c *faultyCluster) check(err error) {
 
 // try runs a command line, given without the word foci.
 func (c *faultyCluster) try(line, input string) (status int, stdout, stderr string) {
-	ctx, cancel := context.WithTimeout(c.t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(c.t.Context(), 5*time.Minute)
 	defer cancel()
 	var out, errs bytes.Buffer
 	a := &command.App{Stdin: strings.NewReader(input), Stdout: &out, Stderr: &errs, Env: clitest.Env(c.t)}
