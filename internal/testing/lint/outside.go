@@ -47,6 +47,7 @@ var openers = []opener{
 		exceptions: []string{
 			"internal/transport/interfaces",      // binds a port to learn whether an address is local
 			"internal/transport/probe",           // dials the addresses of other nodes to test them
+			"internal/transport/invite",          // dials the node that has issued a secret
 			"internal/testing/conntest",          // connection pairs for tests
 			"internal/transport/dns",             // DNS
 			"internal/transport/nowait",          // wraps listeners that other packages open
