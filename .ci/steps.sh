@@ -58,7 +58,7 @@ generated() {
 # The other tests of test/compat need no history, so they run in the step "test".
 compatible() { FOCI_APIDIFF=1 go test -timeout 40m -run GoAPI ./test/compat; }
 
-# unoptimized_abroad COMMAND… runs a command whose go builds for other platforms skip optimization and inlining. No step
+# unoptimized_abroad COMMAND… runs COMMAND with optimization and inlining turned off for cross-compilation. No step
 # runs those binaries, and they compile in about half the time. Builds for this machine keep their flags and their cache.
 unoptimized_abroad() {
   local bin

@@ -99,8 +99,8 @@ is_own() {
   id=$(grep -m 1 -oE '[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}' "$1/backend.json") && grep -qsF "${id%%$'\n'*}" $home/node.json
 }
 
-# Only the node can tell whether a disk belongs to a key. A restore therefore borrows every labelled disk, and returns the
-# disks that the node has not accepted. borrowed holds their former owners.
+# Only the node can check whether a disk belongs to the key's cluster. A restore therefore gives every labelled disk to the
+# user foci, and clean_up restores the owner of each disk that the node has not accepted. borrowed holds the former owners.
 declare -A borrowed=()
 
 # prepare_disk DISK gives a blank disk, or a disk of this node, to the user foci. It leaves any other directory alone, and

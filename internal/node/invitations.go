@@ -22,7 +22,7 @@ func (n *Node) admitGuests() func(net.Conn) error {
 	}
 	return func(conn net.Conn) error {
 		id, err := host.Serve(conn)
-		if id == "" { // The mesh reports a peer that has proved nothing.
+		if id == "" { // The peer has presented no valid secret, and the mesh reports such peers.
 			return err
 		}
 		from := conn.RemoteAddr().String()

@@ -68,7 +68,7 @@ func (lc *layoutCopies) store(previous, next *layout.Snapshot) error {
 	}
 	stored := map[foci.BackendID]bool{}
 	lacksMajority := func(l *layout.Snapshot) bool {
-		return !identity.HasMajority(lc.countedDisks(l), func(id foci.BackendID) bool { return stored[id] })
+		return !identity.HasMajority(lc.countedDisks(l), func(id foci.BackendID) bool { return stored[id] && lc.isListedDisk(l, id) })
 	}
 	both := []*layout.Snapshot{cmp.Or(previous, next), next}
 	results, pending := lc.writeAll()
@@ -87,13 +87,23 @@ func (lc *layoutCopies) store(previous, next *layout.Snapshot) error {
 	return nil
 }
 
+// isListedDisk reports whether the served disk has the generation that l lists. A replacement must not count for an earlier
+// layout, because its predecessor and a third disk would then form a second majority with an older copy.
+func (lc *layoutCopies) isListedDisk(l *layout.Snapshot, id foci.BackendID) bool {
+	b := lc.backends.find(id)
+	if birth := l.Backend(id).Birth; b.Backend == nil || !birth.IsZero() {
+		return b.Backend != nil && b.Directory().Birth() == birth
+	}
+	return lc.backends.detector == nil || lc.backends.lost(id) == nil
+}
+
 func (lc *layoutCopies) countedDisks(l *layout.Snapshot) []foci.BackendID {
 	return slices.DeleteFunc(identity.DataDisks(l.Layout, lc.self), func(id foci.BackendID) bool { return slices.Contains(lc.cfg.LostDisks, id) })
 }
 
 // want makes a layout and the present cluster keys the content of the next writes.
 func (lc *layoutCopies) want(l *layout.Layout) (err error) {
-	c := &layoutCopy{Copy: identity.Copy{Node: lc.self, Layout: l}}
+	c := &layoutCopy{Copy: identity.Copy{Node: lc.self, Written: time.Now(), Layout: l}}
 	if keys := lc.cfg.Auth.Keys(); keys != nil {
 		c.KeyMarks = identity.MarkKeys(keys.All(time.Now()))
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/core/ring"
-	"github.com/foci-store/foci/internal/node/groupcheck"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -57,18 +56,23 @@ func (ls *layoutService) checkLostNodes(ctx context.Context, nodes []foci.NodeID
 	return nil
 }
 
-// RemoveLostDisks gives the slots of [Config.LostDisks] to the other disks at once, and accepts the loss of the data that
-// only the lost disks held.
-func (n *Node) RemoveLostDisks(ctx context.Context, why string) error {
+// ReplaceLost gives the slots of a lost node, or else those of [Config.LostDisks], to the remaining disks at once. It
+// accepts the loss of the data that only the lost hardware held.
+//
+// Every replica and shard gets a disk of its own again, so compliance retention allows the change. A request could not make
+// this change, because the copies may end up on one machine; the caller runs this node, and thus controls its disks anyway.
+func (n *Node) ReplaceLost(ctx context.Context, node foci.NodeID, why string) error {
 	ls := n.layouts
 	_, err := ls.changeLayout(ctx, true, why, func(l *layout.Snapshot) (*layout.Layout, error) {
-		next, err := l.EditMembers().RemoveLostDisks(n.cfg.LostDisks, ls.downDisks(ctx, l)...)
-		if err != nil {
+		if node.IsZero() {
+			return l.EditMembers().RemoveLostDisks(n.cfg.LostDisks, ls.downDisks(ctx, l)...)
+		}
+		if err := ls.checkLostNodes(ctx, []foci.NodeID{node}); err != nil {
 			return nil, err
 		}
-		return next, groupcheck.CheckBackends(ctx, surveyor{ls}, l, next)
+		return l.EditMembers().RemoveLostNodes([]foci.NodeID{node}, ls.downDisks(ctx, l)...)
 	})
-	n.cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "disks.lost", Detail: n.cfg.LostDisks}, err)
+	n.cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.survive", Detail: map[string]any{"node": node, "disks": n.cfg.LostDisks}}, err)
 	return err
 }
 

@@ -40,6 +40,7 @@ type host struct {
 	*logged
 	t          *testing.T
 	name, root string
+	masterKey  string   // masterKey is the path of the master key file, or empty.
 	port       int      // port is the first of the ports for the mesh, S3 and the console.
 	disks      []string // disks holds the mount points that the next start names.
 }
@@ -51,6 +52,13 @@ func newHost(t *testing.T, name string, drives ...string) *host {
 		h.addDisk(drive)
 	}
 	return h
+}
+
+// another returns a new machine that has the same master key.
+func (h *host) another(name string, drives ...string) *host {
+	other := newHost(h.t, name, drives...)
+	other.masterKey = h.masterKey
+	return other
 }
 
 func (h *host) path(name string) string { return filepath.Join(h.root, name) }
@@ -75,7 +83,7 @@ func (h *host) unplug(i int) { check(h.t, unix.Unmount(h.disks[i], unix.MNT_DETA
 func (h *host) env() []string { return []string{"HOME=" + h.root} }
 
 func (h *host) nodeFlags() []string {
-	return []string{"--config", h.path("settings.toml"), "--addr", h.addr(0)}
+	return []string{"--config", h.path("settings.toml"), "--addr", h.addr(0), "--master-key-file=" + h.masterKey}
 }
 
 func (h *host) launch(flags ...string) {

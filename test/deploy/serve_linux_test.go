@@ -13,22 +13,28 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/foci-store/foci/internal/transport/auth"
 )
 
 const healthy = "health OK"
 
-// TestFromOneMachineToThree follows a home server through its life. No command names a group.
+// TestFromOneMachineToThree follows a home server with versions, encryption and a file system through its life. No command names a group.
 func TestFromOneMachineToThree(t *testing.T) {
 	if !withDisks(t) {
 		return
 	}
 	drives := []string{newDrive(t, 400), newDrive(t, 500), newDrive(t, 600), newDrive(t, 700)}
 	a := newHost(t, "a", drives...)
+	a.masterKey = filepath.Join(t.TempDir(), "master.key")
+	a.foci("master-key create --master-key-file " + a.masterKey)
 	a.start([]string{"--name", "a"}, "code 2+2 on 4 disks", "keeps serving  through the failure of 1 disk", "keeps data     through the failure of 2 disks", "SAVE")
 	data, key := newShelf(a), a.saveKey()
 	a.foci("healing set --disk-delay 1s")
 	a.foci("bucket set docs --versioning enabled")
-	a.foci("bucket check docs")
+	a.foci("bucket set docs --encrypt")
+	a.foci("fs create home")
+	data.add(a)
 	checkNoSecrets(t, a, data, drives)
 
 	t.Log("A disk is replaced under the running node.")
@@ -55,7 +61,7 @@ func TestFromOneMachineToThree(t *testing.T) {
 
 	t.Log("The system disk is lost. The disks move to a new machine, at first without two of them.")
 	a.kill()
-	a = newHost(t, "a", drives[4], drives[2])
+	a = a.another("a", drives[4], drives[2])
 	a.refusesToStart(nil, "cluster.key is missing")
 	a.refusesToStart(key, "3 of the machine's 5 data disks are missing")
 	a.addDisk(drives[1])
@@ -73,7 +79,7 @@ func TestFromOneMachineToThree(t *testing.T) {
 }
 
 func growToThreeHosts(t *testing.T, a *host, data *shelf) {
-	hosts := []*host{a, newHost(t, "b", newDrive(t, 500)), newHost(t, "c", newDrive(t, 900))}
+	hosts := []*host{a, a.another("b", newDrive(t, 500)), a.another("c", newDrive(t, 900))}
 	joins := [][]string{nil, a.invitation("b", ""), a.invitation("c", "")}
 	for i := 1; i < len(hosts); i++ {
 		hosts[i].start(joins[i])
@@ -99,6 +105,7 @@ func growToThreeHosts(t *testing.T, a *host, data *shelf) {
 	old.awaitStatus("3 of 3 keepers up", "7 of 7 disks")
 	old.foci("bucket rm later")
 	data.compare(old)
+	old.foci("fs check home")
 }
 
 // checkNoSecrets searches the data disks and the node's output for the cluster key and the first user's secret.
@@ -138,6 +145,12 @@ func TestJoinSecrets(t *testing.T) {
 		t.Error("a refused machine has a cluster key")
 	}
 	check(t, contains(read(t, a.path("state/audit/changes.log")), "node.invite"))
+
+	t.Log("A machine with its own cluster does not ignore the flags.")
+	own := newHost(t, "own", newDrive(t, 300))
+	own.start(nil)
+	own.stop(t)
+	own.refusesToStart(a.invitation("", "")[:4], "already belongs to a cluster")
 
 	t.Log("An administrator's credential creates no secret.")
 	write(t, c.path("state/admin.credential"), read(t, a.path("state/admin.credential")))
@@ -246,20 +259,22 @@ func TestSurvivorOfTwoMachines(t *testing.T) {
 	check(t, os.RemoveAll(a.path("state")))
 	a.refusesToStart(b.saveKey(), "has been removed from the cluster")
 
-	t.Log("A new machine joins, and survives under compliance retention.")
+	t.Log("A new machine joins, and is lost under compliance retention.")
 	c := newHost(t, "c", newDrive(t, 300))
 	c.start(b.invitation("c", ""))
 	b.awaitStatus("2 replicas")
 	b.foci("layout placement --wait")
 	b.foci("bucket create vault --object-lock --default-retention compliance:1d")
+	key := b.saveKey()
+	c.kill()
 	b.kill()
-	c.stop(t)
-	wantFailure(t, c.survive(c.disks, "--yes"), "replacement disk")
-	c.addDisk(newDrive(t, 300))
-	check(t, c.survive(c.disks, "--yes"))
-	c.start(nil)
-	c.awaitStatus("2 replicas", "2 of 2 disks", "repairs none running")
-	data.compare(c)
+	check(t, os.RemoveAll(b.path("state"))) // The only keeper loses its Raft log.
+	wantFailure(t, b.survive(b.disks, append(key, "--yes")...), "replacement disk")
+	b.addDisk(newDrive(t, 300))
+	check(t, b.survive(b.disks, "--yes"))
+	b.start(nil)
+	b.awaitStatus("2 replicas", "2 of 2 disks", "repairs none running")
+	data.compare(b)
 }
 
 // With the code 2+2, two disks hold all data, but no quorum.
@@ -320,6 +335,42 @@ func TestOutdatedLayouts(t *testing.T) {
 	write(t, filepath.Join(h.disks[3], "layout-copy"), newest)
 	h.start(key)
 	data.compare(h)
+}
+
+// TestKeysOfAMachine rotates the cluster key while one disk is away, and offers wrong keys.
+func TestKeysOfAMachine(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	away := newDrive(t, 300)
+	h := newHost(t, "a", away, newDrive(t, 300), newDrive(t, 300))
+	h.start(nil)
+	retired, file := h.saveKey(), h.path("state/cluster.key")
+	h.stop(t)
+	h.unplug(0)
+	rotating := string(auth.Key{1}.Text()) + read(t, file)
+	write(t, file, rotating)
+	h.start(retired)
+	h.stop(t)
+	if got := read(t, file); !strings.Contains(got, strings.TrimSpace(lastLines(string(auth.Key{1}.Text()), 2))) {
+		t.Fatal("a leftover --key has undone the rotation")
+	}
+	write(t, file, string(auth.Key{2}.Text()))
+	for range 2 {
+		h.refusesToStart(nil, "another key")
+	}
+	write(t, file, rotating)
+	current := h.saveKey()
+
+	h.plug(0, away)
+	check(t, os.Remove(h.path("state/layout.json")))
+	blank := newHost(t, "a", newDrive(t, 300))
+	h.disks, blank.disks = blank.disks, h.disks
+	h.refusesToStart(nil, "the disks are empty")
+	h.disks = blank.disks
+	check(t, os.RemoveAll(h.path("state")))
+	h.refusesToStart(retired, "another key")
+	h.start(current)
 }
 
 func TestBadDisksAtARestart(t *testing.T) {

@@ -27,7 +27,7 @@ Environment variables configure the node. With the suffix _FILE, each names a fi
   FOCI_BUCKETS       buckets to create, separated by commas
   FOCI_DISKS         directories for the data, one for each disk, such as /disk1,/disk2 (default: the volume)
   FOCI_REDUNDANCY    replicas or code of a new cluster with FOCI_DISKS, such as 3 or 4+2
-  FOCI_ALLOW_SYSTEM_DISK  true lets FOCI_DISKS share a disk with the volume
+  FOCI_ALLOW_SYSTEM_DISK  true allows FOCI_DISKS on the root file system or on the volume's disk
   FOCI_SETTINGS      further lines for foci.toml; see foci help serve
   FOCI_ADDRESS       host or host:port at which other nodes reach this node (default: the host name)
   FOCI_NODE_NAME     name of a new node (default: the host name)

@@ -5,7 +5,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cli/container"
 	"github.com/foci-store/foci/internal/transport/invite"
@@ -14,7 +13,7 @@ import (
 const inviteHelp = `Print the flags with which another machine joins this machine's cluster. Add them to foci serve there,
 after its list of disks. In a container, set FOCI_JOIN and FOCI_JOIN_SECRET to the two values.
 
-The secret works once. It ends after an hour, or when this machine's node restarts. The new machine
+The secret works once. It expires after an hour, or when this machine's node restarts. The new machine
 verifies the cluster with the secret, and then receives the cluster key, which grants full control.
 Only a user who can read that key can create a secret; an administrator's credential is not enough.
 
@@ -46,7 +45,7 @@ func inviteCommand(a *command.App) *cobra.Command {
 			a.Message("this node listens only on loopback; before another machine can join, restart the node with --addr and run this command again")
 		}
 		return a.Print(i, func() error {
-			a.Message("add these flags to foci serve DISK... on the new machine; they work once, within %s", display.Duration(lifetime))
+			a.Message("add these flags to foci serve DISK... on the new machine; they work once, until %s", command.FormatTime(i.Expires))
 			return a.Line("--join %s --secret %s", i.Address, i.Secret)
 		})
 	}

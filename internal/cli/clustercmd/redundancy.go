@@ -24,8 +24,8 @@ Give a number of replicas, or an erasure code such as 4+2. Without an argument, 
 present default, and the redundancy that suits the disks.
 
 The command converts one bucket after another, while reads and writes continue. It skips the buckets that
-have their own number of replicas or their own groups. A bucket passes through replicas on its way from one
-code to another, and needs room for them. If the command is interrupted, run it again.
+have their own number of replicas or their own groups. Between two erasure codes, a bucket is temporarily
+stored as replicas, which need free space. If the command is interrupted, run it again.
 
   # Show the default
   foci redundancy
@@ -90,8 +90,8 @@ type redundancyChange struct {
 
 func (c *redundancyChange) layout() *layout.Layout { return peer.Of(c.cl).Layout().Layout }
 
-// run changes the default code first, so that no bucket with the old code appears behind the conversions. Replicas fall
-// before the buckets convert, because a conversion needs room for them. They rise last for the same reason.
+// run turns the old default code off first, so that no new bucket gets that code during the conversions. A conversion
+// needs room for the replicas, so run lowers the number of replicas before the conversions, and raises it after them.
 func (c *redundancyChange) run(ctx context.Context) error {
 	if err := c.confirm(ctx); err != nil {
 		return err

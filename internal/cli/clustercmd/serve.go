@@ -78,7 +78,7 @@ func serveCommand(a *command.App) *cobra.Command {
 func (s *serveFlags) addNodeFlags(c *cobra.Command) {
 	f := c.Flags()
 	f.StringVar(&s.config, "config", "", "configuration file (default foci.toml, if there is one)")
-	f.StringArrayVar(&s.addrs, "addr", nil, "address at which others reach this node, as host:port:family-table; repeatable")
+	f.StringArrayVar(&s.addrs, "addr", nil, "address at which others reach this node, as host:port or host:port:family-table; with a list of disks, the port is optional; repeatable")
 	f.StringVar(&s.dir, "dir", "", "directory that holds the node's keys, identity and layout")
 	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients must present a certificate signed with this key")
 	f.StringVar(&s.masterKeyFile, "master-key-file", "", "file with the master keys for encryption at rest; must be outside the data directories")

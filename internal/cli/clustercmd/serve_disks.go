@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,12 +27,13 @@ const serveDisksHelp = `Store data on the given disks, and serve S3 on port 9000
 empty directory on its own disk, usually the mount point. The first start creates a cluster, and prints
 where its keys are. The node listens only on loopback until you give --addr.
 
-Up to three disks hold replicas. Four disks use the erasure code 2+2, five use 3+2, and more use 4+2. To
-add a disk, name it at the next start. Omitting a disk never removes it; use foci backend remove for that.
+With one to three disks, each disk holds a replica. Four disks use the erasure code 2+2, five use 3+2, and
+more use 4+2. To add a disk, name it at the next start. Omitting a disk never removes it; to remove a disk,
+use foci backend remove.
 
 The keys are in the node's directory, which is /var/lib/foci for root and ~/.local/state/foci for other
-users. Save its file cluster.key elsewhere. With that file, the same command brings the cluster back from
-its disks on another machine, in any order and under any paths.
+users. Keep a copy of cluster.key on another machine. With that file and the disks, foci serve restores
+the cluster on a new machine. The disks may have any order and any paths.
 
   # Serve from four disks, to this machine only
   foci serve /disk1 /disk2 /disk3 /disk4
@@ -107,16 +109,16 @@ func (s *serveFlags) announce(ctx context.Context, a *command.App, c *settings.N
 	}
 	if start.UserKeysFile != "" {
 		rows = append(rows, [2]string{"keys", "the keys for S3 and the console are in " + start.UserKeysFile})
-	} else if !start.IsNewCluster {
-		rows = append(rows, [2]string{"keys", "the cluster's existing keys for S3 and the console apply; foci user add creates more"})
+	} else {
+		rows = append(rows, [2]string{"keys", "use the cluster's existing keys for S3 and the console, or create keys with foci user add"})
 	}
 	if start.ContextCommand != "" {
 		rows = append(rows, [2]string{"commands", "to direct foci commands to this cluster, run: " + start.ContextCommand})
 	}
 	rows = append(rows, describeSafety(ctx, n)...)
-	if start.IsNewCluster {
-		saved := strings.TrimSuffix(start.KeyFile+" and "+c.Encryption.MasterKeyFile, " and ")
-		rows = append(rows, [2]string{"SAVE", "copy " + saved + " to a safe place on another machine; the disks cannot be used again without it"})
+	if start.IsFounder {
+		saved := slices.DeleteFunc([]string{start.KeyFile, c.Encryption.MasterKeyFile, start.UserKeysFile}, func(path string) bool { return path == "" })
+		rows = append(rows, [2]string{"SAVE", "keep a copy of " + strings.Join(saved, " and ") + " on another machine; the disks hold no key"})
 	}
 	var err error
 	for _, row := range rows {
@@ -142,7 +144,7 @@ func urlOf(c *settings.Node, listening string, hasTLS bool) string {
 	return map[bool]string{false: "http://", true: "https://"}[hasTLS] + net.JoinHostPort(host, port)
 }
 
-// describeSafety returns the usable space, and the failures that new buckets survive while all disks work.
+// describeSafety returns the usable space, and the failures that new buckets survive.
 func describeSafety(ctx context.Context, n *node.Node) [][2]string {
 	own := client.Hosted(n.Peer())
 	defer own.Close() // The node's peer stays open.
@@ -156,16 +158,19 @@ func describeSafety(ctx context.Context, n *node.Node) [][2]string {
 	if room := s.Capacity.Room; room != nil {
 		space = fmt.Sprintf("%v usable, %v free, with %s", display.Size(room.Total), display.Size(room.Free), space)
 	}
+	if !newBuckets.IsCoded() && len(newBuckets.Groups) < l.Automatic.Replicas {
+		space += fmt.Sprintf("; the replicas rise to %d when there are enough disks", l.Automatic.Replicas)
+	}
+	if s.Disks.Up < s.Disks.Total {
+		return [][2]string{{"space", space}, {"WARNING", fmt.Sprintf("only %d of %d disks are in service; run foci doctor", s.Disks.Up, s.Disks.Total)}}
+	}
 	h := layout.Health{Places: l.RecordedPlaces(), Disks: map[foci.BackendID]uint64{}}
 	for _, b := range l.Backends {
 		h.Disks[b.ID] = o.Figures.Survey[b.DiskID()].Disk.ID
 	}
 	t := newBuckets.ToleranceOn(l.Ring, h).Min(l.Tolerance(l.GroupsOf(""), h))
 	rows := [][2]string{{"space", space}, {"keeps serving", through(t.Disks, t.Machines)}, {"keeps data", through(t.DataDisks, t.DataMachines)}}
-	switch {
-	case s.Disks.Up < s.Disks.Total:
-		rows = append(rows, [2]string{"WARNING", fmt.Sprintf("only %d of %d disks are in service now; run foci doctor", s.Disks.Up, s.Disks.Total)})
-	case !isSettled(l):
+	if !isSettled(l) {
 		rows = append(rows, [2]string{"note", "data may still move to new disks, and these figures then rise"})
 	}
 	if s.Disks.Total == 2 && l.Automatic.Replicas > 1 {

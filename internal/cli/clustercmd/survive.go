@@ -13,18 +13,18 @@ import (
 	"github.com/foci-store/foci/internal/node"
 )
 
-const surviveHelp = `Continue after one of two disks, or one of two machines, is gone for good. Two copies stop serving when
-one is gone, because the survivor cannot know whether the other copy has newer data.
+const surviveHelp = `Continue after half of the hardware is gone for good: one of two machines, or at least half of the disks of
+a single machine. The surviving node stops serving, because the lost hardware may have newer data.
 
-Stop the surviving node, and run this command as the node's user, with the disks that remain. It asks for
-confirmation, and removes the other copy, which never serves again. Then start the node as usual. Never
+Stop the surviving node, and run this command as the node's user, with the disks that remain. The command
+asks for confirmation, and removes the other copy, which never serves again. Then start the node as usual. Never
 run the command on both copies: they would become two clusters with the same key.
 
 Without a replacement, the cluster continues with one copy. If you also name an empty disk, that disk
 gets the second copy. Under compliance retention, the command refuses to go on without such a disk.
 
-The command also applies to a single machine that has lost at least half of its disks. It then needs
-replacements for them, and objects that only the lost disks held are lost.
+If the machine had more than two disks, name an empty replacement for each lost disk. The latest writes may
+be lost. When foci status shows no more repairs, run foci bucket check to list any unreadable objects.
 
   # Continue on the remaining disk
   foci survive /disk1
@@ -36,7 +36,7 @@ replacements for them, and objects that only the lost disks held are lost.
 func surviveCommand(a *command.App) *cobra.Command {
 	var s serveFlags
 	c := &cobra.Command{
-		Use: "survive DISK...", Short: "Continue after one of two disks or machines is lost", Long: surviveHelp,
+		Use: "survive DISK...", Short: "Continue after half of the disks or machines are lost", Long: surviveHelp,
 		Args: command.UsageArgs(cobra.MinimumNArgs(1)), PreRunE: requireServerPlatform,
 	}
 	s.addNodeFlags(c)
@@ -53,7 +53,9 @@ func surviveCommand(a *command.App) *cobra.Command {
 		if err := serveDisks(c.Context(), a, &s, disks); err != nil {
 			return err
 		}
-		return a.Print(struct{}{}, func() error { return a.Line("the lost copy has been removed; start the node as usual") })
+		return a.Print(struct{}{}, func() error {
+			return a.Line("the lost hardware has been removed; start the node as usual, and check foci status")
+		})
 	}
 	return c
 }
@@ -63,16 +65,16 @@ func confirmLoss(ctx context.Context, a *command.App, loss *container.Loss, isCo
 	if loss.Machine == "" {
 		lost = display.Plural(len(loss.Disks), "disk") + ", " + strings.Join(loss.Disks, ", ")
 	}
-	warning := "this gives up " + lost + ", whose data never serves again; go on only if that hardware is gone for good"
+	warning := "this gives up " + lost + ", whose data never serves again"
 	if loss.MayLoseWrites {
-		warning += "; the writes that only that hardware held are lost"
+		warning += "; any write that only that hardware held is lost"
 	}
 	switch {
 	case isConfirmed:
 		a.Message("%s", warning)
 		return nil
 	case !a.Interactive():
-		return command.Usagef("%s; pass --yes to confirm", warning)
+		return command.Usagef("%s; pass --yes to confirm that the hardware is gone for good", warning)
 	}
-	return a.Confirm(ctx, warning)
+	return a.Confirm(ctx, warning+"; go on only if that hardware is gone for good")
 }

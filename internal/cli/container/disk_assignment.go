@@ -108,8 +108,8 @@ func (a *assignment) lacking(l *layout.Layout) (lacking []foci.BackendID, hasMaj
 // apply updates the identity. It returns the number of fresh directories that the layout has no disk for.
 //
 // A disk whose path is unknown gets an unused mount point, so that the node reports the disk as missing. Without a recorded
-// path, the node would create the disk anew in a fresh directory, and so disown a disk that may only be unplugged. That
-// remains right for a disk that has never been measured, because the start that added this disk was interrupted.
+// path, the node would recreate the disk in a fresh directory, and so abandon a disk that may only be unplugged.
+// The exception is a disk without a recorded size: an interrupted start added that disk, so the node must create it.
 func (a *assignment) apply() (additions int) {
 	before := map[foci.BackendID]string{}
 	for stored, id := range a.id.Backends {

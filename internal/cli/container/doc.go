@@ -1,11 +1,14 @@
-// Package container prepares and looks after a node that runs in a container: the node of foci container, which is
-// configured by environment variables, or a pod of the Helm chart.
+// Package container prepares and looks after a node that sets itself up: the node of foci serve with a list of disks, the
+// node of foci container, which is configured by environment variables, or a pod of the Helm chart. The "volume" is the
+// node's own directory.
 //
 // The caller does the following, in order:
 //
-//  1. Call [PrepareSingle] or [PreparePod]. They put the cluster key, the layout and a configuration file on the volume.
-//  2. Start a node with [Node.ConfigFile], and call [Node.Started] before the node's listeners open. The node then adds
-//     itself to the layout, and creates the declared users and buckets.
+//  1. Call [PrepareDisks], [PrepareSingle] or [PreparePod]. They put the cluster key and the layout on the volume. The
+//     last two also write [Node.ConfigFile].
+//  2. Pass the node's settings to [Node.Complete], start the node, and call [Node.Check].
+//     Call [Node.Started] before the node's listeners open. The node then adds itself and its new disks to the
+//     layout, and creates the declared users and buckets. For foci survive, call [Node.Survive] instead.
 //  3. When a pod is asked to stop, call [Pod.Drain] while its node still runs.
 //  4. Call [Node.Stop].
 //
@@ -15,7 +18,8 @@
 //
 // # Goroutines
 //
-// [Node.Started] starts one goroutine for each background task, and [Node.Stop] waits for them.
+// [Node.Started] starts one goroutine for each background task, and [Node.Stop] waits for them. The inspection of
+// each named disk has its own goroutine, which a hung disk can block forever.
 //
 // # Locks
 //

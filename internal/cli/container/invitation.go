@@ -87,5 +87,5 @@ func (n *Node) redeem(ctx context.Context, e *environment) error {
 	if err := n.vol.saveKeys(admission.Keys); err != nil {
 		return err
 	}
-	return n.vol.update(func(s *volumeState) { s.Invitation, s.Cluster = e.secret.ID(), admission.Cluster })
+	return n.vol.update(func(s *volumeState) { s.Invitation, s.Cluster, s.Founded = e.secret.ID(), admission.Cluster, false })
 }

@@ -43,18 +43,18 @@ type machine struct {
 	additions int
 	loss      *Loss // loss is nil except for foci survive.
 	start     Start
-	// lostRaftLog reports that the node's directory was empty, so that its keeper would wait for the other machines.
-	lostRaftLog bool
 }
 
 // Start describes what a start with named disks has found and done.
 type Start struct {
-	IsNewCluster bool
+	// IsFounder reports that this machine has generated the cluster key.
+	IsFounder bool
 	// KeyFile is the path of the cluster key. UserKeysFile is empty unless the node has generated the first user.
 	KeyFile, UserKeysFile string
 	// Unused has the reason for each named directory that the node leaves alone.
 	Unused []error
-	// ContextCommand is empty if the foci commands of this user reach the node. Otherwise it is the command that arranges that.
+	// ContextCommand is the command that points this user's foci commands at the node. It is empty if they already
+	// reach the node.
 	ContextCommand string
 }
 
@@ -109,7 +109,9 @@ func (m *machine) findLayout(ctx context.Context, stored *layout.Layout) (l *lay
 	if stored != nil {
 		return m.restart(stored)
 	}
-	switch copies := m.copiesFor(m.keys); {
+	switch copies, err := m.copiesOfCluster(ctx); {
+	case err != nil:
+		return nil, err
 	case len(copies) > 0:
 		return m.restore(ctx, copies)
 	case m.env.confirm != nil:
@@ -144,7 +146,8 @@ func (m *machine) create() (*layout.Layout, error) {
 	if m.troubles() != nil {
 		return nil, m.refuseDisks("no cluster was created")
 	}
-	if m.keys != nil && !m.vol.state().Founded {
+	// Only a key from an interrupted creation may be replaced.
+	if s := m.vol.state(); m.keys != nil && (!s.Founded || s.Member || m.env.keys != nil) {
 		return nil, &foci.Error{
 			Kind: foci.Invalid, Msg: "there is a cluster key, but the disks are empty",
 			Fix: fmt.Sprintf("mount the cluster's disks, or join with %s; for a new cluster, omit %s and remove %s",
@@ -174,7 +177,7 @@ func (m *machine) create() (*layout.Layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.id, m.start.IsNewCluster = identity.Identity{Cluster: l.Cluster, Node: l.Nodes[0].ID}, true
+	m.id = identity.Identity{Cluster: l.Cluster, Node: l.Nodes[0].ID}
 	return l, m.generateKeys()
 }
 
@@ -201,7 +204,8 @@ func (m *machine) declaration() (*provision.Declaration, error) {
 	return &d, nil
 }
 
-// joinCluster returns the layout of the cluster that the node joins. A node that the layout lists by name has lost its disks.
+// joinCluster returns the layout of the cluster that the node joins. If the layout already lists the
+// node's name, the node has lost its disks, and takes over the listed ID.
 func (m *machine) joinCluster(ctx context.Context) (*layout.Layout, error) {
 	if !slices.ContainsFunc(m.named, (*disk).isBlank) {
 		return nil, m.refuseKey()
@@ -234,7 +238,7 @@ func (m *machine) setName(l *layout.Layout) error {
 				return err
 			}
 			if len(l.Nodes) > 1 {
-				e.memberAddresses = l.Nodes[i].Addrs
+				e.memberAddresses = reachableAddresses(l, &l.Nodes[i])
 			}
 		}
 	}
@@ -272,7 +276,7 @@ func (m *machine) save(l, stored *layout.Layout, saved *identity.Identity) error
 	if err := m.vol.saveKeys(m.keys); err != nil {
 		return err
 	}
-	m.start.KeyFile = m.vol.path(credential.KeyFile)
+	m.start.KeyFile, m.start.IsFounder = m.vol.path(credential.KeyFile), m.vol.state().Founded
 	if s := m.vol.state(); s.SecretKey != "" && m.env.declared.Root == nil {
 		m.start.UserKeysFile = m.vol.path(userKeysFile)
 		if err := m.vol.write(userKeysFile, fmt.Appendf(nil, "access_key %s\nsecret_key %s\n", s.AccessKey, s.SecretKey)); err != nil {
@@ -300,7 +304,8 @@ func (m *machine) save(l, stored *layout.Layout, saved *identity.Identity) error
 	return m.vol.saveLayout(l)
 }
 
-// newDisks returns the disks that the node has yet to add to a layout. They name no directory, because the paths can change.
+// newDisks returns the disks that the node has yet to add to a layout. The entries name no directory, because
+// paths can change.
 func (m *machine) newDisks(l *layout.Layout) []client.NewBackend {
 	added := slices.DeleteFunc(mainBackends(l, m.id.Node), func(b layout.Backend) bool { return slices.Contains(m.known, b.ID) })
 	return slices.Repeat([]client.NewBackend{{Node: m.id.Node, Limit: m.limit.bytes}}, max(0, m.additions-len(added)))

@@ -23,57 +23,90 @@ import (
 // peersWait is how long a node with a usable copy waits for the other machines, which may have lost their directories too.
 const peersWait = 10 * time.Second
 
-// findKeys sets the cluster keys, or leaves them nil for a new cluster. It never generates a key.
+// findKeys sets the cluster keys, or leaves them nil for a new cluster. It never generates a key. The stored layout may be nil.
 func (m *machine) findKeys(ctx context.Context, l *layout.Layout) error {
 	e := m.env
+	if err := m.joinByInvitation(ctx, l); err != nil {
+		return err
+	}
 	stored, err := readKeys(m.vol.dir)
 	if err != nil && e.keys == nil {
 		return err
 	}
-	if l == nil || stored == nil {
-		if err := m.redeem(ctx, e); err != nil {
-			return err
-		}
-	}
+	// An operator may keep passing --key after a restore. That flag must not undo a later rotation of the stored keys.
+	isKnown := e.hasFlags && !slices.ContainsFunc(e.keys, func(k auth.Key) bool { return !slices.Contains(stored, k) })
 	m.keys = e.keys
-	if m.keys == nil {
-		if m.keys, err = readKeys(m.vol.dir); err != nil {
-			return err
-		}
+	if e.keys == nil || isKnown {
+		m.keys = stored
 	}
-	hasOwnCopy := slices.ContainsFunc(m.named, func(d *disk) bool { return d.copy != nil && d.copy.Node == m.id.Node })
-	switch {
+	switch own := m.copiesOf(m.id.Node); {
 	case m.keys == nil && (l != nil || m.holdsData()):
 		return &foci.Error{
 			Kind: foci.Denied, Msg: "the disks hold a cluster, but " + m.vol.path(credential.KeyFile) + " is missing",
-			Fix: fmt.Sprintf("give the saved key with %s, or the command that foci invite prints on another machine; "+
+			Fix: fmt.Sprintf("give the saved key with %s, or the flags that foci invite prints on another machine; "+
 				"a new key could not open the users' secrets", e.term(envClusterKey)),
 		}
 	case m.keys == nil && e.join != nil:
 		return foci.Errorf(foci.Invalid, "%s needs %s: run foci invite on a machine of the cluster", e.term(envJoin), e.term(envJoinSecret))
-	case l != nil && stored != nil && !shareKey(m.keys, stored):
+	case l == nil:
+	case len(l.Nodes) == 1 && len(own) > 0: // No other machine would reject a wrong key.
+		if !newestCopy(own).Matches(m.keys) {
+			return m.refuseKey()
+		}
+	case stored != nil && !shareKey(m.keys, stored):
 		return foci.Errorf(foci.Invalid, "%s differs from the key in %s: correct or omit the setting", e.term(envClusterKey), m.vol.dir)
-	case l != nil && stored == nil && hasOwnCopy && len(m.copiesFor(m.keys)) == 0:
-		return m.refuseKey()
 	}
 	return nil
 }
 
-// copiesFor returns the directories whose copy of the layout belongs to the cluster of the keys.
-func (m *machine) copiesFor(keys []auth.Key) []*disk {
-	var nodes []foci.NodeID // A copy from before a rotation of the key still belongs to its node.
-	for _, d := range m.named {
-		if d.copy != nil && d.copy.Matches(keys) {
-			nodes = append(nodes, d.copy.Node)
+// joinByInvitation redeems a secret if the node needs the key. It refuses to join if the node already has its own cluster.
+func (m *machine) joinByInvitation(ctx context.Context, l *layout.Layout) error {
+	e, state := m.env, m.vol.state()
+	stored, _ := readKeys(m.vol.dir) // A damaged key is replaced.
+	switch isNewSecret := e.secret != nil && e.secret.ID() != state.Invitation; {
+	case l == nil, stored == nil && len(l.Nodes) > 1:
+		return m.redeem(ctx, e)
+	case isNewSecret, e.join != nil && state.Founded && len(l.Nodes) == 1:
+		return &foci.Error{
+			Kind: foci.Invalid, Where: m.vol.dir, Msg: "this machine already belongs to a cluster",
+			Fix: fmt.Sprintf("omit %s and %s; to join another cluster, empty this directory and the disks, which deletes their data", e.term(envJoin), e.term(envJoinSecret)),
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(m.named), func(d *disk) bool { return d.copy == nil || !slices.Contains(nodes, d.copy.Node) })
+	return nil
+}
+
+// copiesOf returns the directories that have a node's copy of the layout.
+func (m *machine) copiesOf(node foci.NodeID) []*disk {
+	return slices.DeleteFunc(slices.Clone(m.named), func(d *disk) bool { return d.copy == nil || d.copy.Node != node })
+}
+
+// copiesWhere returns the directories of each node for whose newest copy accept returns true. Only the newest copy
+// counts, because an older copy may name a retired key.
+func (m *machine) copiesWhere(accept func(*identity.Copy) bool) []*disk {
+	return slices.DeleteFunc(slices.Clone(m.named), func(d *disk) bool { return d.copy == nil || !accept(newestCopy(m.copiesOf(d.copy.Node))) })
+}
+
+// copiesOfCluster returns the directories whose copy belongs to the cluster of the keys. If the machine has missed
+// a key rotation, no copy matches the keys, so copiesOfCluster looks for the copy's node in the joined cluster's layout.
+func (m *machine) copiesOfCluster(ctx context.Context) ([]*disk, error) {
+	copies := m.copiesWhere(func(c *identity.Copy) bool { return c.IsComplete(m.keys) })
+	if len(copies) > 0 || m.env.join == nil || !m.holdsData() {
+		return copies, nil
+	}
+	if err := cmp.Or(m.setName(nil), m.vol.saveKeys(m.keys)); err != nil {
+		return nil, err
+	}
+	l, err := m.awaitCluster(ctx, m.env)
+	if err != nil {
+		return nil, err
+	}
+	return m.copiesWhere(func(c *identity.Copy) bool { return slices.Contains(l.NodeIDs(), c.Node) }), nil
 }
 
 // refuseKey explains why no disk has a copy for the keys.
 func (m *machine) refuseKey() error {
 	if slices.ContainsFunc(m.named, func(d *disk) bool { return d.copy != nil }) {
-		return &foci.Error{Kind: foci.Denied, Msg: "the disks hold the data of a cluster with another key", Fix: "give that cluster's key, or name other disks"}
+		return &foci.Error{Kind: foci.Denied, Msg: "the disks hold the data of a cluster with another key", Fix: "give that cluster's present key, or name other disks"}
 	}
 	return &foci.Error{
 		Kind: foci.Invalid, Msg: "the disks hold data, but no intact description of their cluster",
@@ -82,7 +115,9 @@ func (m *machine) refuseKey() error {
 }
 
 func newestCopy(disks []*disk) *identity.Copy {
-	return slices.MaxFunc(disks, func(a, b *disk) int { return cmp.Compare(a.copy.Layout.Epoch, b.copy.Layout.Epoch) }).copy
+	return slices.MaxFunc(disks, func(a, b *disk) int {
+		return cmp.Or(cmp.Compare(a.copy.Layout.Epoch, b.copy.Layout.Epoch), a.copy.Written.Compare(b.copy.Written))
+	}).copy
 }
 
 // restart returns the stored layout, unless the disks of a single machine have a newer layout. The node's directory has
@@ -95,14 +130,14 @@ func (m *machine) restart(stored *layout.Layout) (*layout.Layout, error) {
 		}
 	}
 	l := stored
-	own := slices.DeleteFunc(slices.Clone(m.named), func(d *disk) bool { return d.copy == nil || d.copy.Node != m.id.Node })
-	if len(own) > 0 {
+	if own := m.copiesOf(m.id.Node); len(own) > 0 {
 		newest := newestCopy(own).Layout
-		if newest.Epoch > stored.Epoch && newest.Follows(stored) == nil && (len(stored.Nodes) == 1 || len(newest.Nodes) == 1) {
+		switch lacking := m.checkMajority(newest); {
+		case newest.Epoch <= stored.Epoch, newest.Follows(stored) != nil, len(stored.Nodes) > 1 && len(newest.Nodes) > 1:
+		case lacking == nil || len(newest.Nodes) > 1:
 			l = newest
-			if err := m.checkMajority(l); err != nil && len(l.Nodes) == 1 {
-				return nil, err
-			}
+		case newest.Epoch > stored.Epoch+1: // A copy that is one epoch ahead may be a layout that the node refused to use.
+			return nil, lacking
 		}
 	}
 	if m.vol.state().Member {
@@ -122,7 +157,6 @@ func (m *machine) restore(ctx context.Context, copies []*disk) (*layout.Layout, 
 	if m.id.Node != c.Node {
 		m.id = identity.Identity{Cluster: c.Layout.Cluster, Node: c.Node}
 	}
-	m.lostRaftLog = true
 	if err := cmp.Or(m.checkMember(c.Layout), m.setName(c.Layout)); err != nil {
 		return nil, err
 	}
@@ -133,7 +167,8 @@ func (m *machine) restore(ctx context.Context, copies []*disk) (*layout.Layout, 
 	return m.askPeers(ctx, c.Layout, lacking == nil)
 }
 
-// checkMajority fails if the named disks may lack a newer layout than l, unless the operator gives the other disks up.
+// checkMajority fails unless a majority of the data disks of l are present, because a missing disk may hold a newer
+// layout. foci survive skips the check, because the operator gives up the missing disks.
 func (m *machine) checkMajority(l *layout.Layout) error {
 	all := identity.DataDisks(l, m.id.Node)
 	hasCopy := func(id foci.BackendID) bool {
@@ -162,7 +197,7 @@ func (m *machine) askPeers(ctx context.Context, copied *layout.Layout, mayUseCop
 		return nil, err
 	}
 	giveUp := time.Now().Add(peersWait)
-	err = retry(ctx, m.log, "waiting for the other machines of the cluster", func() (err error) {
+	err = retry(ctx, m.log, "waiting for the other machines; if their addresses have changed, give one with "+m.env.term(envJoin), func() (err error) {
 		l, err = m.fetchLayout(ctx, remotes...)
 		if _, isRunning := errors.AsType[waiting](err); err != nil && !isRunning && mayUseCopy && time.Now().After(giveUp) {
 			l, err = copied, nil
@@ -196,7 +231,8 @@ func (m *machine) discardRaftLog() error {
 	return vfs.SyncDir(m.env.fs, m.vol.dir)
 }
 
-// Check fails if a started node must not go on, because no other machine could give it a layout that matches its disks.
+// Check fails if the layout of a single-node cluster is older than its disks. The node must then stop, because no other
+// machine can supply the current layout.
 func (n *Node) Check(served *node.Node) error {
 	err := served.CheckLayout()
 	if n.machine == nil || err == nil || len(served.Layout().Nodes) > 1 {

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/base/files"
 	"github.com/foci-store/foci/internal/cli/credential"
 	"github.com/foci-store/foci/internal/cli/settings"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/invite"
@@ -41,8 +42,8 @@ func (e *environment) term(variable string) string {
 	return variable
 }
 
-// DefaultDir returns the node's directory for a command without --dir: [SystemDir] for root and for the user whose
-// home it is, and otherwise a directory below the user's home.
+// DefaultDir returns the node's directory for a command without --dir: $XDG_STATE_HOME/foci if that variable is an
+// absolute path, [SystemDir] for root and for a user whose home is SystemDir, and otherwise ~/.local/state/foci.
 func DefaultDir() (string, error) {
 	home, err := os.UserHomeDir()
 	switch state := os.Getenv("XDG_STATE_HOME"); {
@@ -109,7 +110,8 @@ func (e *environment) prepareDisks(ctx context.Context, given settings.Node, hos
 	return n, n.prepareMachine(ctx, e, hostname)
 }
 
-// Complete adds what a start with named disks has decided to the operator's settings. It does nothing for other nodes.
+// Complete extends the operator's settings with the values that a start with named disks has chosen. It does nothing
+// for other nodes.
 func (n *Node) Complete(c *settings.Node) {
 	m := n.machine
 	if m == nil {
@@ -173,6 +175,19 @@ func (m *machine) addresses() (all []settings.Address) {
 		host = cmp.Or(invite.LocalHost(seeds[0]), host)
 	}
 	return []settings.Address{{Addr: net.JoinHostPort(host, meshPort)}}
+}
+
+// reachableAddresses returns a member's addresses for a start without --addr. The layout has the addresses with which the
+// member joined, so the first machine may be listed with loopback although the other machines are elsewhere.
+func reachableAddresses(l *layout.Layout, own *layout.Node) []route.Address {
+	for _, other := range l.Nodes {
+		if isLoopback(own.Addrs[0].Host) && !isLoopback(other.Addrs[0].Host) {
+			if a, err := parseAddress(invite.LocalHost(other.Addrs[0].Remote())); err == nil {
+				return []route.Address{a}
+			}
+		}
+	}
+	return own.Addrs
 }
 
 // saveAddresses records the node's addresses for the next start and for foci invite.

@@ -2,6 +2,7 @@ package container
 
 import (
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -15,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/base/mounts"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
@@ -175,6 +177,24 @@ func TestListenersStayOnLoopback(t *testing.T) {
 		if got := listeners(step[0]); got != step[1] {
 			t.Errorf("with the address %q, the listeners are %s, want %s", step[0], got, step[1])
 		}
+	}
+}
+
+// The first machine of a cluster may have had only a loopback address when the cluster was created.
+func TestRestoredMemberAvoidsLoopback(t *testing.T) {
+	interfaces, err := net.InterfaceAddrs()
+	must(t, err)
+	i := slices.IndexFunc(interfaces, func(a net.Addr) bool { return a.(*net.IPNet).IP.IsGlobalUnicast() && a.(*net.IPNet).IP.To4() != nil })
+	own, _ := parseAddress("127.0.0.1")
+	l := new(layout.Layout)
+	l.Nodes = []layout.Node{{Addrs: []route.Address{own}}}
+	want := own
+	if i >= 0 { // The machine's own address stands for the other machine, so the route to it has that address too.
+		want, _ = parseAddress(interfaces[i].(*net.IPNet).IP.String())
+		l.Nodes = append(l.Nodes, layout.Node{Addrs: []route.Address{want}})
+	}
+	if got := reachableAddresses(l, &l.Nodes[0]); !slices.Equal(got, []route.Address{want}) {
+		t.Errorf("got %v, want %v", got, want)
 	}
 }
 

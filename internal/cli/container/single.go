@@ -263,12 +263,8 @@ func (n *Node) firstLayout(ctx context.Context, e *environment) error {
 }
 
 // awaitLayout returns the layout of the cluster that the node joins.
-func (n *Node) awaitLayout(ctx context.Context, e *environment) (l *layout.Layout, err error) {
-	err = retry(ctx, n.log, "waiting for the layout of the cluster that "+e.term(envJoin)+" names", func() (err error) {
-		l, err = n.fetchLayout(ctx)
-		return err
-	})
-	switch {
+func (n *Node) awaitLayout(ctx context.Context, e *environment) (*layout.Layout, error) {
+	switch l, err := n.awaitCluster(ctx, e); {
 	case err != nil:
 		return nil, err
 	case !slices.ContainsFunc(l.Nodes, func(other layout.Node) bool { return other.Name == n.config.Name }):
@@ -278,8 +274,18 @@ func (n *Node) awaitLayout(ctx context.Context, e *environment) (l *layout.Layou
 			Kind: foci.Invalid, Msg: "the cluster already has a node with this host name, " + n.config.Name,
 			Fix: "set " + e.term(envNodeName) + " to that name to replace the node's lost data, or to another name to add a node",
 		}
+	default:
+		return l, nil
 	}
-	return l, nil
+}
+
+// awaitCluster is like [Node.awaitLayout], but does not check that the node can join.
+func (n *Node) awaitCluster(ctx context.Context, e *environment) (l *layout.Layout, err error) {
+	err = retry(ctx, n.log, "waiting for the layout of the cluster that "+e.term(envJoin)+" names", func() (err error) {
+		l, err = n.fetchLayout(ctx)
+		return err
+	})
+	return l, err
 }
 
 // createCluster stores the layout of a new cluster, which is automatic unless the node's settings name a group.
@@ -344,7 +350,8 @@ func (n *Node) ownRemote() string {
 }
 
 // saveContext lets the foci commands of this user reach the node without flags. It changes nothing if the user has other
-// contexts, whose commands must keep their cluster. If it has saved no context, it returns the command that does.
+// contexts, because the user's commands must keep reaching the same cluster. If saveContext saves no context, it returns
+// the command with which the user can save a context.
 func (n *Node) saveContext() (command string) {
 	if len(n.config.Addresses) == 0 {
 		return ""

@@ -20,8 +20,8 @@ import (
 )
 
 // This file implements foci survive. The command runs the node itself, because a node without a majority of its disks
-// accepts no layout change, and no request can lift that rule. Its steps are an administrator's ordinary changes, so
-// they obey the rules of compliance retention. After an interruption, the command continues where it has stopped.
+// accepts no layout change, and no request can lift that rule. Lowering the number of replicas is an administrator's
+// ordinary change, which compliance retention refuses. After an interruption, the command continues where it has stopped.
 
 const (
 	// silenceFor is how long the other machine must stay silent. A node that has just started needs time to connect.
@@ -100,8 +100,8 @@ func refuseSurvival(why string) error {
 	return &foci.Error{Kind: foci.Invalid, Msg: why, Fix: "start the node as usual, and follow foci doctor"}
 }
 
-// Survive removes the lost hardware from the layout of a started node. It returns when the cluster needs that hardware
-// for no quorum. Data may still be moving to new disks.
+// Survive removes the lost hardware from the layout of a started node. It returns once no quorum depends on that
+// hardware. Data may still be moving to new disks.
 func (n *Node) Survive(ctx context.Context, served *node.Node, log *slog.Logger) error {
 	n.served, n.log = served, log
 	m := n.machine
@@ -141,11 +141,10 @@ func (m *machine) takeOverKeepers(ctx context.Context, cl *client.Client) error 
 			return &foci.Error{Kind: foci.Denied, Msg: "the machine " + m.loss.Machine + " still responds, so nothing was changed", Fix: "start this node as usual"}
 		}
 	}
-	if slices.Equal(m.served.Layout().KeeperIDs(), []foci.NodeID{m.id.Node}) && !m.lostRaftLog {
-		return nil
+	if _, err := cl.RecoverLayout(ctx, m.id.Node, false, survivalBy); foci.KindOf(err) != foci.Denied { // Denied means that the keepers work.
+		return err
 	}
-	_, err := cl.RecoverLayout(ctx, m.id.Node, false, survivalBy)
-	return err
+	return nil
 }
 
 // resumeHealing ends every pause of healing, because healing carries out the removal.
@@ -187,21 +186,17 @@ func (m *machine) removeLost(ctx context.Context, cl *client.Client) error {
 		}
 	}
 	widest := slices.MaxFunc(l.Placements(), func(a, b layout.Placement) int { return len(a.Groups) - len(b.Groups) })
-	hasRoom, lost := working >= len(widest.Groups), m.remainingLoss(l)
-	change := client.LayoutChange{Why: survivalBy}
+	change := client.LayoutChange{Remove: m.remainingLoss(l), AcceptLower: true, Why: survivalBy}
+	if l.Node(m.loss.node) != nil {
+		change.RemoveNodes = []foci.NodeID{m.loss.node}
+	}
 	switch {
-	case !hasRoom && m.loss.MayLoseWrites:
-		return foci.Errorf(foci.Invalid, "the data needs %d disks, and %d work: repeat the command with empty replacement disks added to the list", len(widest.Groups), working)
-	case l.Node(m.loss.node) != nil && hasRoom:
-		change.LostNodes = []foci.NodeID{m.loss.node}
-	case l.Node(m.loss.node) != nil:
-		change.RemoveNodes, change.AcceptLower = []foci.NodeID{m.loss.node}, true
-	case len(lost) > 0 && hasRoom:
-		return m.served.RemoveLostDisks(ctx, survivalBy)
-	case len(lost) > 0:
-		change.Remove, change.AcceptLower = lost, true
-	default:
+	case len(change.Remove)+len(change.RemoveNodes) == 0:
 		return nil
+	case working >= len(widest.Groups):
+		return m.served.ReplaceLost(ctx, m.loss.node, survivalBy)
+	case m.loss.MayLoseWrites:
+		return foci.Errorf(foci.Invalid, "the data needs %d disks, and %d work: repeat the command with empty replacement disks added to the list", len(widest.Groups), working)
 	}
 	_, err := cl.ChangeLayout(ctx, &change)
 	return err

@@ -126,7 +126,8 @@ func (l *Layout) NextDefaultGroups() []foci.Group {
 // WithGroups returns a layout in which all groups of a model have token ranges. The result has the epoch of l, and is the
 // base for the edit that uses the groups. Healing therefore never sees them unused.
 //
-// A moving range occupies both its old and its new disk. If only that leaves too few disks, the error wraps [ErrChanging].
+// A moving range occupies both its old and its new disk. If such ranges are the only reason for
+// having too few disks, the error wraps [ErrChanging].
 func (l *Layout) WithGroups(m *Model) (*Layout, error) {
 	if l.HasGroups(m.GroupIDs) {
 		return l, nil
@@ -137,7 +138,7 @@ func (l *Layout) WithGroups(m *Model) (*Layout, error) {
 		next.Epoch = l.Epoch
 		return next.Layout, nil
 	}
-	// A passing obstacle must not have the kind Invalid, after which a restore would give up the bucket's redundancy.
+	// A temporary failure must not have the kind Invalid, because a restore would then give up the bucket's redundancy.
 	if len(l.Moves) > 0 && m.fillsAfterMoves() {
 		return nil, &foci.Error{
 			Kind: foci.NotReady, Msg: "the replicas or shards cannot be placed while data is moving between the disks",

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -26,12 +27,14 @@ const (
 // Copy is the part of a node's directory that the node also keeps on its data disks. It contains no secret.
 type Copy struct {
 	Node foci.NodeID `json:"node"`
-	// KeyMarks identifies the cluster keys; see [MarkKeys].
+	// Written orders the copies of one layout that differ in their keys.
+	Written time.Time `json:"written"`
+	// KeyMarks identifies the cluster keys, with the key in use first; see [MarkKeys].
 	KeyMarks []string       `json:"key_marks"`
 	Layout   *layout.Layout `json:"-"`
 }
 
-// MarkKeys returns a value for each cluster key by which the key can be recognized but not computed.
+// MarkKeys returns a fingerprint of each cluster key. A fingerprint identifies the key without revealing it.
 func MarkKeys(keys []auth.Key) (marks []string) {
 	for _, k := range keys {
 		mark := k.Derive("foci key mark")
@@ -43,6 +46,11 @@ func MarkKeys(keys []auth.Key) (marks []string) {
 // Matches reports whether one of the keys belongs to the copy's cluster.
 func (c *Copy) Matches(keys []auth.Key) bool {
 	return slices.ContainsFunc(MarkKeys(keys), func(mark string) bool { return slices.Contains(c.KeyMarks, mark) })
+}
+
+// IsComplete reports whether the keys include the key that was in use, with which the users' secrets are sealed.
+func (c *Copy) IsComplete(keys []auth.Key) bool {
+	return len(c.KeyMarks) > 0 && slices.Contains(MarkKeys(keys), c.KeyMarks[0])
 }
 
 // Marshal returns the content of [CopyFile]: a line with the format and a checksum, a line of JSON, and the layout.

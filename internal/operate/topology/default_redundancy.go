@@ -98,7 +98,7 @@ func fits(c record.Code, disks []int) bool {
 }
 
 // RedundancyAdvice returns the default to which an automatic cluster should change, and the benefit. The benefit is empty
-// if the present default suits the disks. Replicas on several machines always suit, because they are the usual choice.
+// if the present default suits the disks. Replicas on several nodes always suit, because they are the usual choice.
 func RedundancyAdvice(l *layout.Layout) (suited Redundancy, benefit string) {
 	perMachine, places := map[layout.Domain]int{}, l.RecordedPlaces()
 	for i := range l.Backends {
@@ -114,7 +114,7 @@ func RedundancyAdvice(l *layout.Layout) (suited Redundancy, benefit string) {
 		}
 		return float64(r.Replicas)
 	}
-	switch isUsual := now.IsCoded() && now.Code.Parity == 2 || !now.IsCoded() && now.Replicas == usualReplicas && len(disks) == 1; {
+	switch isUsual := now.IsCoded() && now.Code.Parity == 2 || !now.IsCoded() && now.Replicas == usualReplicas && len(l.Nodes) == 1; {
 	case suited.Code == now.Code:
 	case now.IsCoded() && len(disks) > 2 && !fits(now.Code, disks):
 		benefit = "keep serving while a machine is down"
