@@ -39,6 +39,7 @@
 // [Node.serve] starts one goroutine for each of those subpackages, and one for each of these tasks:
 //
 //   - hint delivery, evidence searches, the refresh of quota usage, and the reload of the master key file;
+//   - the refresh of the layout's copies on the disks, which also starts one goroutine for each write (layout_copies.go);
 //   - the checks of the clock, the readiness, the disks and the index devices;
 //   - the maintenance of the layout's members, the placement of keepers, and the reservations of disks.
 //
@@ -59,6 +60,7 @@
 //   - backendSet.mu before diskState.mu, and before the locks of the rollback detector and of a diskwatch.Disk.
 //   - diskState.turn before surveyCache.asking, which is held while the node gathers status reports.
 //   - layoutService.turn before keyFile.turn.
+//   - copySlot.writing before the locks of a diskwatch.Disk.
 //   - evidenceFinder.mu before slots.mu.
 //   - slowRequests.mu before the locks of a diskwatch.Disk and of a pace.Device.
 //

@@ -85,7 +85,10 @@ func growToThreeHosts(t *testing.T, a *host, data *shelf) {
 		hosts[i].start(joins[i])
 		data.compare(hosts[i])
 	}
-	a.awaitStatus("7 of 7 disks", "would keep serving while a machine is down: run foci redundancy 3")
+	a.awaitStatus("7 of 7 disks", "run foci redundancy 3 to keep serving")
+	a.foci("layout placement --wait")
+	findings, _ := a.try("doctor")
+	check(t, contains(strings.Join(strings.Fields(findings), " "), "foci redundancy 3"))
 	hosts[1].foci("redundancy 3 --yes")
 	a.foci("layout placement --wait")
 	for i, h := range hosts {

@@ -75,7 +75,7 @@ func showRedundancy(a *command.App, l *layout.Layout) error {
 		if benefit == "" {
 			return a.Line("the default is %s", now.Describe())
 		}
-		return a.Line("the default is %s; %s would %s: run foci redundancy %v", now.Describe(), suited.Describe(), benefit, suited)
+		return a.Line("the default is %s; run foci redundancy %v to %s", now.Describe(), suited, benefit)
 	})
 }
 

@@ -50,7 +50,7 @@ func (o *Observation) placement(machines []Machine) *Placement {
 		p.Final, p.BytesLeft = h.Placement.Final && h.Placement.Epoch >= l.Epoch && len(l.Moves) == 0, int64(h.Placement.BytesLeft)
 	}
 	if suited, benefit := topology.RedundancyAdvice(l.Layout); benefit != "" {
-		p.Advice = fmt.Sprintf("%s would %s: run foci redundancy %v", suited.Describe(), benefit, suited)
+		p.Advice = fmt.Sprintf("run foci redundancy %v to %s", suited, benefit)
 	}
 	levels, isKnown := holdersOf(l, machines)
 	if !isKnown || !p.Final {

@@ -121,7 +121,7 @@ func RedundancyAdvice(l *layout.Layout) (suited Redundancy, benefit string) {
 	case now.IsCoded() && len(disks) == 2 && !fits(now.Code, disks) && suited.IsCoded():
 		benefit = "keep the data if a machine is lost"
 	case isUsual && overhead(suited) < overhead(now):
-		benefit = fmt.Sprintf("give %.0f%% more space", 100*(overhead(now)/overhead(suited)-1))
+		benefit = fmt.Sprintf("get %.0f%% more space", 100*(overhead(now)/overhead(suited)-1))
 	}
 	return suited, benefit
 }

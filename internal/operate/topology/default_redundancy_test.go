@@ -17,9 +17,9 @@ func TestRedundancyAdvice(t *testing.T) {
 	}{
 		{[]int{1}, "3", "3", ""},
 		{[]int{3}, "3", "3", ""},
-		{[]int{4}, "3", "2+2", "give 50% more space"},
+		{[]int{4}, "3", "2+2", "get 50% more space"},
 		{[]int{4}, "2", "2+2", ""},
-		{[]int{5}, "2+2", "3+2", "give 20% more space"},
+		{[]int{5}, "2+2", "3+2", "get 20% more space"},
 		{[]int{6}, "4+2", "4+2", ""},
 		{[]int{12}, "4+3", "4+2", ""},
 		{[]int{12}, "3+3", "4+2", ""},
