@@ -33,6 +33,9 @@ func Invite(dir string, lifetime time.Duration) (*Invitation, error) {
 	if err != nil || keys == nil {
 		return nil, &foci.Error{Kind: foci.Denied, Where: filepath.Join(dir, credential.KeyFile), Msg: "the cluster key cannot be read", Err: vfs.Cause(err), Fix: fix}
 	}
+	if len(keys) > 1 {
+		return nil, &foci.Error{Kind: foci.Denied, Msg: invite.RotationRefusal, Fix: "remove the old key from " + credential.KeyFile + " on all machines, or join with --key"}
+	}
 	id, _, err := identity.LoadNewest(vfs.OS(), dir)
 	if err != nil || id.Incarnation == 0 {
 		return nil, &foci.Error{Kind: foci.NotReady, Where: dir, Msg: "no node has started with this directory", Err: err, Fix: "start the node first"}

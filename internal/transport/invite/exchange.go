@@ -32,6 +32,9 @@ const (
 	newSecretFix        = "run foci invite again"
 )
 
+// RotationRefusal says why no secret works while a node has two cluster keys.
+const RotationRefusal = "the cluster key is being rotated, and no secret works until the rotation has finished"
+
 // response is the node's only message inside TLS.
 type response struct {
 	Cluster string `json:"cluster,omitempty"`
@@ -65,10 +68,11 @@ func (h *Host) Serve(conn net.Conn) (id string, err error) {
 	if err := c.Handshake(); err != nil { // The secret stays unused, because the peer has not proved that it knows the key.
 		return "", foci.Errorf(foci.Denied, "TLS: %w", err)
 	}
-	if refusal := h.use(s); refusal != "" {
+	keys := h.Keys.All(h.Now())
+	if refusal := h.use(s, keys); refusal != "" {
 		return s.ID(), errors.Join(foci.Errorf(foci.Denied, "%s", refusal), json.NewEncoder(c).Encode(response{Refusal: refusal}))
 	}
-	return s.ID(), json.NewEncoder(c).Encode(response{Cluster: h.Cluster, Keys: string(auth.KeysText(h.Keys.All(h.Now())...))})
+	return s.ID(), json.NewEncoder(c).Encode(response{Cluster: h.Cluster, Keys: string(auth.KeysText(keys...))})
 }
 
 // readSecret runs steps 1 and 2, and returns the secret that the peer claims to have.
@@ -89,11 +93,14 @@ func (h *Host) readSecret(conn net.Conn) (Secret, error) {
 }
 
 // use marks a secret as used, or returns the reason for refusing it.
-func (h *Host) use(s Secret) (refusal string) {
+func (h *Host) use(s Secret, keys []auth.Key) (refusal string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.Now()
 	switch {
+	case len(keys) > 1 || derive(keys[0], h.Issuer, s.id) != s:
+		// A thief of the old key could otherwise create a secret, and so get the key that is meant to lock the thief out.
+		return RotationRefusal
 	case h.used[s]:
 		return "the secret has already been used"
 	case !now.Before(s.Expires()):

@@ -23,7 +23,7 @@ var (
 )
 
 func newHost() *Host {
-	return &Host{Issuer: issuer, Cluster: "home", Keys: auth.FixedKeys(clusterKey, formerKey), Now: func() time.Time { return noon }}
+	return &Host{Issuer: issuer, Cluster: "home", Keys: auth.FixedKeys(clusterKey), Now: func() time.Time { return noon }}
 }
 
 // connect runs serve on one end of a loopback connection, and returns the other end.
@@ -65,7 +65,7 @@ func TestSecretWorksOnce(t *testing.T) {
 		conn := h.dial(t)
 		guests.Go(func() {
 			switch got, err := s.Redeem(t.Context(), conn); {
-			case err == nil && got.Cluster == "home" && slices.Equal(got.Keys, []auth.Key{clusterKey, formerKey}):
+			case err == nil && got.Cluster == "home" && slices.Equal(got.Keys, []auth.Key{clusterKey}):
 				admitted.Add(1)
 			case foci.KindOf(err) != foci.Denied || !strings.Contains(err.Error(), "already been used"):
 				t.Errorf("got %v and the error %v", got, err)
@@ -95,6 +95,17 @@ func TestRefusedSecrets(t *testing.T) {
 		got, err := test.secret.Redeem(t.Context(), newHost().dial(t))
 		if got != nil || foci.KindOf(err) != foci.Denied || !strings.Contains(err.Error(), test.want) {
 			t.Errorf("%s: got %v and the error %v, want %q", name, got, err, test.want)
+		}
+	}
+}
+
+// The holder of a leaked key must not learn its successor, whichever of the two keys is in use.
+func TestNoSecretWorksDuringARotation(t *testing.T) {
+	for _, keys := range [][]auth.Key{{formerKey, clusterKey}, {clusterKey, formerKey}} {
+		h := newHost()
+		h.Keys = auth.FixedKeys(keys...)
+		if got, err := New(formerKey, issuer, noon.Add(time.Hour)).Redeem(t.Context(), h.dial(t)); got != nil || !strings.Contains(err.Error(), "rotated") {
+			t.Errorf("got %v and the error %v", got, err)
 		}
 	}
 }
