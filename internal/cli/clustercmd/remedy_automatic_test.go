@@ -33,6 +33,7 @@ const (
 	defaultReplicasAdvice = "store three replicas with foci layout replicas"
 	bucketReplicasAdvice  = "store three replicas with foci bucket set"
 	moreMachinesAdvice    = "and add it with foci node add"
+	redundancyAdvice      = "convert all data with foci redundancy"
 	raiseLimitAdvice      = "limit with foci backend limit"
 )
 
@@ -117,6 +118,22 @@ func TestAutomaticRedundancyAsAdvised(t *testing.T) {
 			c.followToTheEnd([]string{test.advice}, "NODE", "n1", "DIR", "new-disk", "ADDRESS", address)
 		})
 	}
+}
+
+// The code 2+2 needs four machines to survive the outage of one.
+func TestUnsuitedCodeAsAdvised(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := onMachines(t, "aabc")
+	c.foci("bucket create fixed --replicas 3")
+	c.refuses("redundancy 2+2", "converts 1 bucket (docs); pass --yes")
+	c.refuses("redundancy 4+2 --yes", "need 6 disks")
+	c.foci("redundancy 2+2 --yes")
+	c.prints("bucket stat docs", "2+2")
+	c.prints("redundancy", "the default is code 2+2; run foci redundancy 3")
+	c.followToTheEnd([]string{redundancyAdvice})
+	c.prints("bucket stat fixed", "3 (fixed)")
+	c.prints("get docs/kept", keptContent)
 }
 
 func TestFullLimitAsAdvised(t *testing.T) {

@@ -64,7 +64,8 @@ var remediesTestedElsewhere = map[string]func(*testing.T){
 	"end the change with foci layout groups":          TestStuckChange,
 	"is deliberate, run foci bucket set":              TestAcceptLowRedundancyAsAdvised,
 
-	keepDataAdvice: TestReturnedDiskIsErasedLast,
+	keepDataAdvice:   TestReturnedDiskIsErasedLast,
+	redundancyAdvice: TestUnsuitedCodeAsAdvised,
 
 	"store the secret again with foci destination set": TestRestoredJobsAsAdvised,
 	"using the destination, run foci jobs resume":      TestRestoredJobsAsAdvised,

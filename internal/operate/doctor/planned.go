@@ -144,7 +144,7 @@ func (h *hardware) crowding(p topology.UsedPlacement, isFinal bool) *Finding {
 	f.Remedy = "no safe move between the present " + place + "s can correct this: start a node for another " + place + ", and add it with foci node add ADDRESS --wait; " +
 		"if the names are wrong, correct the setting " + place
 	if suited, benefit := topology.RedundancyAdvice(h.Layout); benefit != "" && f.Kind == CrowdedMachine {
-		f.Remedy = fmt.Sprintf("run foci redundancy %v to %s; otherwise %s", suited, benefit, f.Remedy)
+		f.Remedy = fmt.Sprintf("to %s, convert all data with foci redundancy %v; otherwise %s", benefit, suited, f.Remedy)
 	}
 	if !isFinal {
 		f.Remedy = awaitMoves

@@ -11,9 +11,9 @@ func RemedyOnSurvivor(f Finding, l *layout.Snapshot, disks []client.NodeStatus) 
 	switch {
 	case !l.IsAutomatic():
 	case f.Kind == Silent && len(l.Nodes) == 2:
-		return f.Remedy + "; if the machine is gone for good, foci survive continues on the other machine (see foci help survive)"
+		return f.Remedy + "; if the machine is gone for good, see foci help survive"
 	case f.Kind == Disk && len(disks) == 1 && disks[0].Node != nil && lacksHalf(disks[0].Node.Backends, l):
-		return f.Remedy + "; if half of the disks are gone for good, foci survive continues on the others (see foci help survive)"
+		return f.Remedy + "; if half of the disks are gone for good, see foci help survive"
 	}
 	return f.Remedy
 }
