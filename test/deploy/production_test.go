@@ -40,7 +40,7 @@ func TestProductionGuide(t *testing.T) {
 	check(t, contains(out, "the failure of 1 disk, 1 node or 1 machine"))
 	check(t, contains(out, "healing is on"))
 	check(t, w.chat.received(`"type":"test"`))
-	check(t, contains(out, "copy /var/lib/foci/cluster.key and /etc/foci/master.key to a safe place"))
+	check(t, contains(out, "keep a copy of /var/lib/foci/cluster.key and /etc/foci/master.key"))
 	w.mustShell(`ssh root@10.0.0.18 '! grep -r foci-join- /etc/systemd/system /etc/foci /run/services.log'`)
 
 	w.mustShell(`ssh root@10.0.0.18 'umount -l /disk2 && mount -t tmpfs -o mode=755,size=4g blank /disk2 && chown foci: /disk2'`)
