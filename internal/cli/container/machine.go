@@ -218,11 +218,15 @@ func (m *machine) joinCluster(ctx context.Context) (*layout.Layout, error) {
 		return nil, err
 	}
 	id, err := foci.NewUUID(rand.Reader)
+	if err != nil {
+		return nil, err
+	}
 	m.id = identity.Identity{Cluster: l.Cluster, Node: foci.NodeID(id)}
 	if i := slices.IndexFunc(l.Nodes, func(n layout.Node) bool { return n.Name == m.config.Name }); i >= 0 {
 		m.id.Node = l.Nodes[i].ID
 	}
-	return l, err
+	// The first user of a cluster that this directory once founded must not appear in the joined cluster.
+	return l, m.vol.update(func(s *volumeState) { s.Founded, s.Member, s.AccessKey, s.SecretKey = false, false, "", "" })
 }
 
 // setName takes the names of the cluster and of the node from a layout, which may be nil, and completes the settings.
