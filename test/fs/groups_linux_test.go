@@ -109,8 +109,6 @@ func (g *regrouping) changeUnderLoad(target []foci.Group) {
 	for _, dir := range scriptDirs {
 		must(t, os.MkdirAll(g.mounted.path(name, dir), 0o755))
 	}
-	// Each stage of a change must copy the files written so far. On a slow machine, a fast writer would make every
-	// stage longer than the previous one.
 	files := startWriter(t, "a", g.mounted.path(name), seed, 10*stepPause)
 	appends := churn.Start(t.Context(), churn.Options{
 		Session: g.objects.session, Bucket: name, Workers: 2, Keys: 20, Sizes: []int{100, 10 << 10}, Every: loadPause, Seed: seed,

@@ -77,11 +77,12 @@ func newObjectLoad(c *cluster) *objectLoad {
 func (l *objectLoad) start() (stop func()) {
 	var stopped atomic.Bool
 	var callers sync.WaitGroup
+	began := time.Now()
 	for _, call := range []func(int){l.addVersion, l.useRegister, l.useRegister, l.useRegister} {
 		callers.Go(func() {
 			for round := 0; !stopped.Load(); round++ {
 				call(round)
-				time.Sleep(loadPause)
+				time.Sleep(slowed(loadPause, began))
 			}
 		})
 	}

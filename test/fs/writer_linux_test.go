@@ -25,6 +25,13 @@ const writerVariable = "FOCI_FS_WRITER"
 // unflushed changes most of the time.
 const stepPause = 10 * time.Millisecond
 
+// slowed lengthens the pause of a load that has run for long. Each stage of a change of groups copies all data so far, so on
+// a slow machine a steady load would make every stage longer than the previous one.
+func slowed(pause time.Duration, began time.Time) time.Duration {
+	const steadyFor, longest = 30 * time.Second, time.Second
+	return min(pause+max(time.Since(began)-steadyFor, 0)/20, longest)
+}
+
 // runWriter locks the writer's lock file and performs its script in root. It prints the number of
 // completed steps after each step, and then pauses. It exits at the first error, or at the first fsync after its
 // standard input has ended.
@@ -43,6 +50,7 @@ func runWriter(name, root, seed, pause string) (status int) {
 		panic(err)
 	}
 	lock, err := lockFile(filepath.Join(root, name+".lock"))
+	began := time.Now()
 	for s, i := newScript(name, number), 0; err == nil; i++ {
 		if err = s.step(i).perform(root); err != nil {
 			break
@@ -51,7 +59,7 @@ func runWriter(name, root, seed, pause string) (status int) {
 			_ = lock.Close() // fails if the mount has lost the lock, which does not affect the script
 			return 0
 		}
-		time.Sleep(delay)
+		time.Sleep(slowed(delay, began))
 	}
 	fmt.Fprintln(os.Stderr, err)
 	return 1
