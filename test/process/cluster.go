@@ -24,6 +24,8 @@ type Member struct {
 	Dir     string
 	config  string
 	log     string
+	// Args holds further arguments of foci serve, such as a list of disks.
+	Args []string
 }
 
 // NewCluster creates the node directories under dir, with a layout that binary generates. The
@@ -68,6 +70,14 @@ func newCluster(binary, dir string, port, nodes, groups int, settings string) (*
 		c.Nodes = append(c.Nodes, m)
 	}
 	return c, nil
+}
+
+// NewMachine prepares a cluster of one node without a layout. The node creates the cluster, and writes the keys to its
+// directory, when it first starts with a list of disks in [Member.Args]. settings is the content of foci.toml.
+func NewMachine(dir string, port int, settings string) (*Cluster, error) {
+	m := &Member{Dir: filepath.Join(dir, "n1"), log: filepath.Join(dir, "n1.log"), config: filepath.Join(dir, "foci.toml")}
+	text := fmt.Appendf(nil, "cluster = \"test\"\nname = \"n1\"\ndir = %q\n%s\n[[address]]\naddr = \"127.0.0.1:%d:2-0\"\n", m.Dir, settings, port)
+	return &Cluster{Nodes: []*Member{m}, port: port}, os.WriteFile(m.config, text, 0o600)
 }
 
 // StartCluster creates a cluster on free ports in a temporary directory and starts its nodes.
@@ -123,7 +133,7 @@ func (m *Member) Start(binary string, timeout time.Duration) error {
 		return err
 	}
 	defer log.Close() // the child process has its own file descriptor
-	m.Server, err = Serve(binary, m.config, log, timeout)
+	m.Server, err = Serve(binary, m.config, log, timeout, m.Args...)
 	return err
 }
 

@@ -17,9 +17,9 @@ type Server struct {
 	ended chan struct{}
 }
 
-// Serve runs foci serve with a configuration file and returns when it is ready.
-func Serve(binary, config string, stderr io.Writer, timeout time.Duration) (*Server, error) {
-	return Start(exec.Command(binary, "serve", "--json", "--config", config), stderr, timeout)
+// Serve runs foci serve with a configuration file and further arguments, and returns when it is ready.
+func Serve(binary, config string, stderr io.Writer, timeout time.Duration, args ...string) (*Server, error) {
+	return Start(exec.Command(binary, append([]string{"serve", "--json", "--config", config}, args...)...), stderr, timeout)
 }
 
 // Up runs foci up with a directory, its first port and further flags, and returns when

@@ -34,12 +34,15 @@ func storeAccess(c *cluster, binary string) *accessData {
 }
 
 func (c *cluster) addKey(binary, name string) user {
-	return lines[user](c.t, c.run(binary, nil, "access-key", "add", "alice", name, "--rights", "shared=r", "--expires", "30d", "--json"))[0]
+	return lines[user](c.t, c.run(binary, nil, "access-key", "add", "alice", name, "--rights", "shared=r", "--expires", "18000d", "--json"))[0]
 }
 
 // extend adds a named key with the given build, and has the running gateway issue a session.
 func (a *accessData) extend(c *cluster, binary, stage string) {
 	a.readers["the key of stage "+stage] = c.addKey(binary, stage)
+	if c.lasting { // A session expires within hours.
+		return
+	}
 	testwait.Until(c.t, patience, "the gateway issues a session", func() (err error) {
 		a.readers["the session of stage "+stage], err = c.assumeRole(a.owner, "readers")
 		return err

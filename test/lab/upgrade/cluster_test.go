@@ -23,6 +23,7 @@ type cluster struct {
 	credential string
 	s3         string // host:port
 	restored   bool   // the data comes from a backup, which omits chunks that no record names
+	lasting    bool   // lasting has the meaning of [release.lasting].
 	// halfUpgraded reports that the gateway runs the current build, and some node predates versioning.
 	halfUpgraded bool
 }
@@ -46,11 +47,12 @@ func startNodes(t *testing.T, r release, nodes int) *cluster {
 // newCluster makes the directories of a cluster that uses existing keys.
 func newCluster(t *testing.T, r release, keys string, nodes int) *cluster {
 	port := testports.Reserve(t, nodes+1)
-	c := &cluster{t: t, keys: keys, credential: filepath.Join(keys, "client.credential"), s3: fmt.Sprintf("127.0.0.1:%d", port+nodes)}
+	c := &cluster{t: t, keys: keys, lasting: r.lasting, s3: fmt.Sprintf("127.0.0.1:%d", port+nodes)}
+	c.credential = filepath.Join(keys, "client.credential")
 	settings := fmt.Sprintf("key = %q\n", filepath.Join(keys, "cluster.key"))
 	if r.has >= protocol2 {
 		c.credential = filepath.Join(keys, "admin.credential")
-		settings += "[retention]\nage = \"24h\"\n" // the history must outlast the test
+		settings += r.retention()
 	}
 	if r.has >= protection {
 		settings += fmt.Sprintf("[encryption]\nmaster_key_file = %q\n", filepath.Join(keys, "master.key"))
@@ -58,15 +60,36 @@ func newCluster(t *testing.T, r release, keys string, nodes int) *cluster {
 	var err error
 	c.Cluster, err = process.NewCluster(r.binary, t.TempDir(), port, nodes, settings)
 	must(t, err)
-	t.Cleanup(func() {
-		if c.Kill(); t.Failed() {
-			t.Logf("the nodes said:\n%s", c.Said())
-		}
-	})
+	t.Cleanup(c.end)
 	if r.has >= s3 {
 		c.configure(c.Nodes[0], fmt.Sprintf("[s3]\nlisten = %q\n", c.s3))
 	}
 	return c
+}
+
+// keepUploads is the setting under [retention] that keeps a node from freeing unfinished uploads.
+const keepUploads = "uploads = \"-1s\"\n"
+
+// retention returns the section of foci.toml that keeps the history and the open uploads for as long as tests read them.
+func (r release) retention() string {
+	if !r.lasting {
+		return "[retention]\nage = \"24h\"\n"
+	}
+	// The age has the highest valid value, ten years. The number of versions keeps the history after that time.
+	text := "[retention]\nage = \"87840h\"\nversions = 100\n"
+	// A node remembers its lowest limit for uploads, so the release must have the setting too. Releases before S3 have no limit.
+	if r.has >= s3 {
+		text += keepUploads
+	}
+	return text
+}
+
+// end kills the nodes, and logs their output if the test has failed.
+func (c *cluster) end() {
+	c.Kill()
+	if c.t.Failed() {
+		c.t.Logf("the nodes said:\n%s", c.Said())
+	}
 }
 
 // configure appends to a node's foci.toml.
@@ -105,6 +128,7 @@ func (c *cluster) restart(n *process.Member, binary string) {
 
 // startRestored starts a new cluster with the keys of c, for the restore of a backup.
 func (c *cluster) startRestored(r release) *cluster {
+	r.lasting = c.lasting
 	restored := newCluster(c.t, r, c.keys, len(c.Nodes))
 	restored.restored = true
 	restored.start(r.binary)
@@ -123,6 +147,11 @@ func (c *cluster) rebuildIndexes(binary string) {
 // issueCredential replaces a credential of protocol 1, as docs/reference/upgrade-notes.md describes.
 func (c *cluster) issueCredential(binary string) {
 	c.credential = filepath.Join(c.keys, "new.credential")
+	c.writeCredential(binary)
+}
+
+// writeCredential signs an administrator's credential with the cluster key, and writes the file c.credential.
+func (c *cluster) writeCredential(binary string) {
 	c.run(binary, nil, "credential", "admin", "--key", filepath.Join(c.keys, "cluster.key"), "--rights", "admin,*=rw", "--out", c.credential)
 }
 

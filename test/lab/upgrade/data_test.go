@@ -35,11 +35,14 @@ type data struct {
 	protected *protectedData
 }
 
-// random returns content that depends only on its size.
+// random returns content that depends only on its size. The archives hold such content, so never change the result.
+//
+// The content repeats, which keeps the archives small. The period is prime, so exchanged blocks or chunks still differ.
 func random(size int) []byte {
-	b := make([]byte, size)
+	const period = 1021
+	b := make([]byte, period)
 	_, _ = rand.NewChaCha8([32]byte{byte(size), byte(size >> 8)}).Read(b) // never fails
-	return b
+	return bytes.Repeat(b, size/period+1)[:size:size]
 }
 
 func digest(b []byte) string {
@@ -99,7 +102,7 @@ func store(c *cluster, r release) *data {
 		d.gateway = storeByS3(c, r.binary)
 	}
 	if r.has >= protection {
-		d.protected = storeProtected(c, r.binary)
+		d.protected = storeProtected(c, r.binary, d.gateway)
 	}
 	d.seen = d.observe(c, r.binary)
 	return d
@@ -131,6 +134,8 @@ var sampled = []string{bucket + "/log", bucket + "/voided", bucket + "/removed"}
 //
 // A command costs far more than its requests, so one session reads all objects, and the given build's commands read
 // only the sampled objects. The commands read all objects in the exhaustive mode, and if the release cannot serve the session.
+//
+// The archives hold earlier results of observe. You can add entries, but keep the key and the text of each existing entry.
 func (d *data) observe(c *cluster, binary string) map[string]string {
 	c.t.Helper()
 	seen := map[string]string{}

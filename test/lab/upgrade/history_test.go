@@ -25,16 +25,24 @@ func (c *cluster) keepingHistory(binary string) string {
 func keepsHistory(t *testing.T, old release, current string, built []release) {
 	c := startRelease(t, old)
 	d := store(c, old)
-	expires := time.Now().Add(compaction.DefaultAge)
+	stored := time.Now()
 	c.stop()
+	const unaware = 3 // The first releases do not know that history must be kept.
+	migratesHistory(c, current, built[:unaware])
+	t.Parallel() // The steps above run before all other scenarios, so that the wait overlaps with those scenarios.
+	d.hasHistory(c, current, stored)
+}
+
+// migratesHistory starts the current build on the directories of nodes that have ended, and refills a backend. The given
+// releases must refuse a migrated directory.
+func migratesHistory(c *cluster, current string, unaware []release) {
+	t := c.t
 	c.start(current)
 	c.issueCredential(current)
 
-	// The first releases do not know that history must be kept, and must refuse the directory.
-	const unaware = 3
 	last := c.Nodes[2]
 	must(t, last.Stop(patience))
-	for _, r := range built[:unaware] {
+	for _, r := range unaware {
 		if err := last.Start(r.binary, patience); err == nil {
 			t.Fatalf("%s opens a directory that keeps all history", r.binary)
 		}
@@ -48,8 +56,11 @@ func keepsHistory(t *testing.T, old release, current string, built []release) {
 	c.run(current, nil, "backend", "refill", lines[struct{ Backend string }](t, identity)[0].Backend, "--yes", "--wait")
 	c.Kill()
 	c.start(current)
+}
 
-	t.Parallel() // The steps above run before all other scenarios, so that the wait overlaps with those scenarios.
+// hasHistory checks that compaction keeps the migrated history of data from the given time, until [retention] is set.
+func (d *data) hasHistory(c *cluster, current string, stored time.Time) {
+	t, expires := c.t, stored.Add(compaction.DefaultAge)
 	testwait.True(t, 2*compaction.DefaultAge, "the default retention has passed", func() bool { return time.Now().After(expires) })
 	c.run(current, nil, "compact", "--wait")
 	if got := c.keepingHistory(current); got != "n1, n2, n3" {

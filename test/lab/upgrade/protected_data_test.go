@@ -3,17 +3,22 @@ package upgrade
 import (
 	"bytes"
 	"slices"
+	"strconv"
 	"strings"
 )
 
 // protectedData is the encrypted objects, locked versions and file systems that a release has stored.
 type protectedData struct {
+	sizes map[string]int    // sizes holds the size of each encrypted object.
 	locks map[string]string // locks holds the output of foci retention by object name.
 	trees map[string]string // trees holds the description of each file system's files.
 }
 
-// encrypted lists the encrypted objects and their sizes.
-var encrypted = map[string]int{"sealed/small": 70, "sealed/large": large, "other/secret": 71, "locked/compliance": large + 3}
+// These sizes replace those of the large encrypted objects and files in an archive, because ciphertext does not compress.
+const (
+	twoBlocks = 65 << 10 // twoBlocks needs two authentication tags.
+	oneBlock  = 5 << 10
+)
 
 // files runs the task of the test program that fills and describes a file system.
 func (c *cluster) files(binary string, args ...string) string {
@@ -21,23 +26,30 @@ func (c *cluster) files(binary string, args ...string) string {
 	return string(c.program(binary, nil, append([]string{"files"}, args...)...))
 }
 
-func storeProtected(c *cluster, binary string) *protectedData {
+func storeProtected(c *cluster, binary string, g *gatewayData) *protectedData {
 	p := &protectedData{locks: map[string]string{}, trees: map[string]string{}}
+	p.sizes = map[string]int{"sealed/small": 70, "sealed/large": large, "other/secret": 71, "locked/compliance": large + 3}
+	if c.lasting {
+		p.sizes["sealed/large"], p.sizes["locked/compliance"] = twoBlocks, oneBlock
+	}
 	c.run(binary, nil, "bucket", "create", "sealed", "--encrypt")
 	c.run(binary, nil, "bucket", "create", "locked", "--object-lock")
-	for name, size := range encrypted {
+	for name, size := range p.sizes {
 		args := []string{"put", name}
 		if !strings.HasPrefix(name, "sealed/") {
 			args = append(args, "--encrypt")
 		}
 		c.run(binary, random(size), args...)
 	}
+	// A part is a chunk at any size, so the archives have an encrypted chunk too.
+	p.sizes["sealed/parts"] = 73
+	g.putAsPart(c, "/sealed/parts", random(73))
 	for name, flags := range map[string][]string{
-		"locked/compliance": {"--mode", "compliance", "--until", "in 90 days"},
-		"locked/governance": {"--mode", "governance", "--until", "in 30 days"},
+		"locked/compliance": {"--mode", "compliance", "--until", "in 18000 days"},
+		"locked/governance": {"--mode", "governance", "--until", "in 17000 days"},
 		"locked/held":       {"--legal-hold", "on"},
 	} {
-		if encrypted[name] == 0 {
+		if p.sizes[name] == 0 {
 			c.run(binary, random(72), "put", name)
 		}
 		c.run(binary, nil, slices.Concat([]string{"retention", name}, flags)...)
@@ -45,7 +57,11 @@ func storeProtected(c *cluster, binary string) *protectedData {
 	}
 	for name, flags := range map[string][]string{"home": nil, "records": {"--encrypt"}} {
 		c.run(binary, nil, slices.Concat([]string{"fs", "create", name, "--lease-ttl", "4s"}, flags)...)
-		p.trees[name] = c.files(binary, name, "old")
+		args := []string{name, "old"}
+		if c.lasting && slices.Contains(flags, "--encrypt") {
+			args = append(args, strconv.Itoa(oneBlock))
+		}
+		p.trees[name] = c.files(binary, args...)
 	}
 	return p
 }
@@ -53,7 +69,7 @@ func storeProtected(c *cluster, binary string) *protectedData {
 // compare fails unless a build reads the data unchanged, and the locks still prevent deletions.
 func (p *protectedData) compare(c *cluster, binary string) {
 	c.t.Helper()
-	for name, size := range encrypted {
+	for name, size := range p.sizes {
 		if got := c.run(binary, nil, "get", name); !bytes.Equal(got, random(size)) {
 			c.t.Errorf("%s has %s, want %s", name, digest(got), digest(random(size)))
 		}

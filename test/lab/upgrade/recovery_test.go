@@ -37,7 +37,13 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 	d.site.restart(d.site.Nodes[0], old.binary)
 	d.extend(old.binary, "rolled-back")
 	d.compare(old.binary)
+	d.finalizes(old.has, current)
+}
 
+// finalizes restarts all nodes from their logs, finalizes the upgrade, and adds a last stage. It then removes a snapshot,
+// promotes the mirror of the file system, and restores the backup into a new cluster.
+func (d *recoveryData) finalizes(has features, current string) {
+	c := d.c
 	c.rebuildIndexes(current)
 	d.site.rebuildIndexes(current)
 	c.run(current, nil, "upgrade", "finalize")
@@ -56,7 +62,7 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 	c.Kill()
 	d.site.Kill()
 
-	restored := c.startRestored(release{has: old.has, binary: current})
+	restored := c.startRestored(release{has: has, binary: current})
 	restored.run(current, nil, "restore", d.repository)
 	restored.hasMedia(current, "media", d.stages)
 	restored.hasReport(current, "", last.liveReport())
@@ -67,6 +73,7 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 type recoveryData struct {
 	c          *cluster
 	site       *cluster // site is the destination of the mirrors and of partial restores.
+	mirrorKey  []byte   // mirrorKey is the key pair of the site's S3 user.
 	repository string
 	access     *accessData
 	stages     []stage
@@ -115,7 +122,8 @@ func startRecoveryData(t *testing.T, old release) *recoveryData {
 	c.run(binary, nil, "fs", "snapshot", "schedule", "home", "--monthly", "3")
 
 	c.run(binary, nil, "destination", "add", "site", "foci", site.Remotes()[0], "--secret", site.credential)
-	c.run(binary, site.run(binary, nil, "user", "add", "mirror"), "destination", "add", "store", "s3", "http://"+site.s3, "--secret", "-")
+	d.mirrorKey = site.run(binary, nil, "user", "add", "mirror")
+	c.run(binary, d.mirrorKey, "destination", "add", "store", "s3", "http://"+site.s3, "--secret", "-")
 	for name, args := range mirrors {
 		c.run(binary, nil, slices.Concat([]string{"mirror", "add", "--name", name}, args)...)
 	}

@@ -18,6 +18,7 @@ var featuresOf = map[string]features{
 	"0.4.0": protection,
 	"0.5.0": recovery,
 	"0.6.0": autonomy,
+	"0.7.0": placement,
 }
 
 // features names what a release supports. Each value includes the earlier ones.
@@ -31,6 +32,7 @@ const (
 	protection                  // protocol 6, encryption, object lock, forwarding
 	recovery                    // protocol 7, erasure coding, snapshots, mirrors, incremental backups, roles, named keys
 	autonomy                    // protocol 8, healing, backup schedules, alerts, identity policies, websites, exports
+	placement                   // protocol 9, automatic layouts, lists of disks, compression, API tokens
 
 	// everything stands for the features of this tree's build, which include those of all releases.
 	everything features = math.MaxInt
@@ -48,6 +50,8 @@ func (s span) includes(f features) bool { return s.first <= f && f <= s.last }
 type release struct {
 	has    features
 	binary string
+	// lasting reports that the data is for an archive, or comes from an archive. Such data must be small and must never expire.
+	lasting bool
 }
 
 // scenario is a test of an old release together with this tree's build.
@@ -58,22 +62,27 @@ type scenario struct {
 	run      func(t *testing.T, old release, current string)
 }
 
-// scenarios returns the scenarios, with the longest first. newest is the features of the last release.
-func scenarios(newest features) []scenario {
+// scenarios returns the scenarios, with the longest first. older and newest are the features of the two latest releases.
+//
+// A scenario that is usual for only one of the two releases uses the older release if the differences between the builds
+// matter most. It uses the newest release if the most common upgrade matters most.
+func scenarios(older, newest features) []scenario {
 	all, none := since(objects), span{everything, objects}
 	return []scenario{
-		{"level 3", since(recovery), all, keepsRecoveryData},
-		{"level 4", since(autonomy), all, keepsAutonomyData},
+		{"level 3", since(recovery), only(newest), keepsRecoveryData},
 		{"rolling", since(protection), all, rollsBackAndFinalizes},
 		{"automatic placement", only(autonomy), all, switchesToAutomatic},
 		// Later releases change groups themselves, so their clients see the same layouts as this tree's clients.
 		{"groups", since(protection), only(protection), followsGroupChanges},
-		{"mixed", since(protocol2), all, runsMixed},
+		{"mixed", since(protocol2), only(older), runsMixed},
+		{"level 4", since(autonomy), only(older), keepsAutonomyData},
+		{"level 5", since(placement), only(newest), keepsPlacementData},
 		{"killed", all, all, func(t *testing.T, old release, current string) { opensData(t, old, current, (*cluster).Kill) }},
-		// The scenarios "history" and "mixed" also open the directories of nodes that have stopped cleanly.
+		// The scenarios "rolling" and "mixed" also open the directories of nodes that have stopped cleanly.
 		{"stopped", all, none, func(t *testing.T, old release, current string) { opensData(t, old, current, (*cluster).stop) }},
-		{"downgrade", since(protection), all, opensUnfinalizedData},
-		{"backup", since(s3), all, restoresBackup},
+		{"downgrade", since(protection), only(newest), opensUnfinalizedData},
+		// The scenario "rolling" also restores a backup that each release's command has made.
+		{"backup", since(s3), only(older), restoresBackup},
 		{"under load", since(protocol2), only(newest), func(t *testing.T, old release, current string) { upgradeUnderLoad(t, old.binary, current) }},
 		{"listing rows", only(recovery), all, fillsListingRows},
 		{"staying buckets", only(recovery), all, followsStayingBuckets},
@@ -91,43 +100,68 @@ func scenarios(newest features) []scenario {
 	}
 }
 
-// exhaustive reports whether the repetitions run too.
-func exhaustive() bool { return os.Getenv("FOCI_RELEASES") == "all" }
+// modeVariable is the environment variable that enables and selects the tests of releases.
+const modeVariable = "FOCI_RELEASES"
+
+// exhaustive reports whether all releases are built, and the repetitions run too.
+func exhaustive() bool { return os.Getenv(modeVariable) == "all" }
+
+// usuallyBuilt is the number of latest releases that are built in every mode.
+const usuallyBuilt = 2
+
+// archivedReleases returns the releases that are built only in the exhaustive mode.
+func archivedReleases() []releases.Release {
+	return releases.Earlier[:len(releases.Earlier)-usuallyBuilt]
+}
 
 // TestReleases upgrades each release directly to this tree's build.
 func TestReleases(t *testing.T) {
-	if os.Getenv("FOCI_RELEASES") == "" {
-		t.Skip("it builds every release from the git history; set FOCI_RELEASES=1 to run it")
+	if os.Getenv(modeVariable) == "" {
+		t.Skip("it builds releases from the git history; set FOCI_RELEASES=1 to run it")
 	}
 	current := buildCurrent(t)
-	built := make([]release, len(releases.Earlier))
-	for i, r := range releases.Earlier {
+	selected := releases.Earlier
+	if !exhaustive() {
+		selected = selected[len(archivedReleases()):]
+	}
+	built := make([]release, len(selected))
+	for i, r := range selected {
 		built[i] = buildRelease(t, r)
 	}
 	// The scenarios start thousands of small processes that compete for the CPUs. With the runtime's defaults, much of
 	// their CPU time goes to waking threads and collecting tiny heaps.
 	t.Setenv("GOMAXPROCS", "1")
 	t.Setenv("GOGC", "400")
-	t.Run(releases.Earlier[0].Version+"/history", func(t *testing.T) { keepsHistory(t, built[0], current, built) })
-	for _, s := range scenarios(built[len(built)-1].has) {
+	if exhaustive() {
+		t.Run(selected[0].Version+"/history", func(t *testing.T) { keepsHistory(t, built[0], current, built) })
+	}
+	for _, s := range scenarios(built[len(built)-2].has, built[len(built)-1].has) {
 		for i, old := range built {
 			if s.releases.includes(old.has) && (s.usual.includes(old.has) || exhaustive()) {
-				t.Run(releases.Earlier[i].Version+"/"+s.name, func(t *testing.T) {
+				t.Run(selected[i].Version+"/"+s.name, func(t *testing.T) {
 					t.Parallel()
 					s.run(t, old, current)
 				})
 			}
 		}
 	}
+	runRecorded(t, current)
 }
 
-// buildRelease builds a release. A missing commit is a failure, so that CI cannot pass by skipping.
-func buildRelease(t *testing.T, r releases.Release) release {
+// featuresOfRelease returns the features of a release.
+func featuresOfRelease(t *testing.T, r releases.Release) features {
 	t.Helper()
 	has, ok := featuresOf[r.Version]
 	if !ok {
 		t.Fatalf("add release %s to featuresOf", r.Version)
 	}
+	return has
+}
+
+// buildRelease builds a release. A missing commit is a failure, so that CI cannot pass by skipping.
+func buildRelease(t *testing.T, r releases.Release) release {
+	t.Helper()
+	has := featuresOfRelease(t, r)
 	binary, missing := buildCommit(t, r.Commit, sourcesFor(t, has))
 	if missing != "" {
 		t.Fatalf("%s; the test needs a clone with the full history", missing)
@@ -151,16 +185,21 @@ func opensUnfinalizedData(t *testing.T, old release, current string) {
 
 // storesAndOpens stores data with the running build, ends all nodes, and compares the data with another build.
 func storesAndOpens(c *cluster, old release, current string, end func(*cluster)) {
-	t, d := c.t, store(c, old)
+	d := store(c, old)
 	end(c)
+	d.opens(c, current)
+}
+
+// opens starts a build on the directories of nodes that have ended, compares the data, and continues to use the data.
+func (d *data) opens(c *cluster, current string) {
 	c.start(current)
-	if old.has < protocol2 {
+	if d.has < protocol2 {
 		c.issueCredential(current)
 	}
 	d.compare(c, current)
 	c.run(current, nil, "scrub", "--wait")
-	if got := c.keepingHistory(current); (got != "") != (old.has < protocol2) {
-		t.Errorf("foci doctor says that these nodes keep all history: %q", got)
+	if got := c.keepingHistory(current); (got != "") != (d.has < protocol2) {
+		c.t.Errorf("foci doctor says that these nodes keep all history: %q", got)
 	}
 
 	// The log alone must be enough, in the formats of both builds.
@@ -215,8 +254,11 @@ func restoresBackup(t *testing.T, old release, current string) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	c.run(old.binary, nil, "backup", backup)
 	c.Kill()
+	d.restores(c.startRestored(release{has: old.has, binary: current}), current, backup)
+}
 
-	restored := c.startRestored(release{has: old.has, binary: current})
+// restores restores a backup of the data into an empty cluster, compares the data, and continues to use the data.
+func (d *data) restores(restored *cluster, current, backup string) {
 	restored.run(current, nil, "backup", "--verify", backup)
 	restored.run(current, nil, "restore", backup)
 	d.gateway.uploadPartAgain(restored, d.seen)

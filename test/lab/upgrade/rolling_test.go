@@ -44,7 +44,9 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	if old.has <= recovery {
 		c.refusesAutonomy(current, d.gateway.alice)
 	}
-	c.refusesCompression(current)
+	if old.has < placement {
+		c.refusesCompression(current)
+	}
 	w.roll(old.binary, func() {})
 	w.paused(func() { d.compare(c, old.binary) })
 	upgrade()
@@ -83,7 +85,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	c.returnsAfterFinalizing(old, pending)
 }
 
-// refusesCompression checks that a cluster at the level of an earlier release cannot turn compression on.
+// refusesCompression checks that a cluster below level 5 cannot turn compression on.
 func (c *cluster) refusesCompression(current string) {
 	c.refuses(current, unfinalized, "bucket", "set", "sealed", "--compress")
 	c.refuses(current, unfinalized, "bucket", "create", "packed", "--compress")

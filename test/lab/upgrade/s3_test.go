@@ -123,12 +123,23 @@ func storeByS3(c *cluster, binary string) *gatewayData {
 
 // beginUpload begins a multipart upload and stores its first part.
 func (g *gatewayData) beginUpload(c *cluster, key string) {
+	g.upload, g.firstPart = g.uploadFirstPart(c, "/photos/"+key, random(partSize))
+}
+
+// uploadFirstPart begins a multipart upload. It returns the upload's path and query, and the ETag of the part.
+func (g *gatewayData) uploadFirstPart(c *cluster, path string, content []byte) (upload, etag string) {
 	var begun struct {
 		ID string `xml:"UploadId"`
 	}
-	must(c.t, xml.Unmarshal(g.call(c, "POST", "/photos/"+key+"?uploads", nil, "X-Amz-Meta-Name", "parts").body, &begun))
-	g.upload = "/photos/" + key + "?uploadId=" + begun.ID
-	g.firstPart = g.call(c, "PUT", g.upload+"&partNumber=1", random(partSize)).header.Get("ETag")
+	must(c.t, xml.Unmarshal(g.call(c, "POST", path+"?uploads", nil, "X-Amz-Meta-Name", "parts").body, &begun))
+	upload = path + "?uploadId=" + begun.ID
+	return upload, g.call(c, "PUT", upload+"&partNumber=1", content).header.Get("ETag")
+}
+
+// putAsPart stores an object by a multipart upload with one part.
+func (g *gatewayData) putAsPart(c *cluster, path string, content []byte) {
+	upload, etag := g.uploadFirstPart(c, path, content)
+	g.call(c, "POST", upload, fmt.Appendf(nil, "<CompleteMultipartUpload>"+partXML+"</CompleteMultipartUpload>", 1, etag))
 }
 
 // uploadPartAgain checks that a restored upload has lost its part, which a backup does not

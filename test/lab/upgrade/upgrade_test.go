@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
-	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/churn"
 	"github.com/foci-store/foci/test/process"
@@ -18,13 +17,11 @@ import (
 // patience bounds every wait for something that must happen.
 const patience = 60 * time.Second
 
-// TestUpgrade: three nodes of the older foci under load, each stopped in turn and
-// started again as this tree's, whose first start brings its directory to the newest
-// format; then each once more. A client of either works all the time.
+// TestUpgrade upgrades three nodes of the commit in the file FROM under load. Each node restarts with this tree's build, which
+// converts the node's directory to the newest format, and then restarts once more. Clients of both builds work throughout.
 func TestUpgrade(t *testing.T) {
-	testmain.Slow(t)
-	if testing.Short() {
-		t.Skip("-short: it builds foci twice")
+	if !exhaustive() {
+		t.Skip("it builds an old commit from the git history; set FOCI_RELEASES=all to run it")
 	}
 	old, fresh := build(t)
 	upgradeUnderLoad(t, old, fresh)

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"strconv"
 
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
@@ -15,7 +16,8 @@ import (
 func init() { tasks["files"] = files }
 
 // files describes every file of a file system. If a folder is given, it first fills that folder, and ends like a
-// crashed mount: its last changes are only in its journal. Its arguments are a file system and optionally a folder.
+// crashed mount: its last changes are only in its journal. Its arguments are a file system, optionally a folder, and
+// then optionally the size of the large file.
 func files(ctx context.Context, c *client.Client, args []string) {
 	f := must(focifs.Open(ctx, c, args[0], focifs.Options{}))
 	if len(args) == 1 {
@@ -23,11 +25,14 @@ func files(ctx context.Context, c *client.Client, args []string) {
 		must(0, f.Close())
 		return
 	}
-	dir := args[1]
+	dir, size := args[1], 5<<20
+	if len(args) > 2 {
+		size = must(strconv.Atoi(args[2]))
+	}
 	must(0, errors.Join(
 		f.Mkdir(dir, 0o750),
 		f.WriteFile(dir+"/small", []byte("small"), 0o640),
-		f.WriteFile(dir+"/large", bytes.Repeat([]byte("large"), 1<<20), 0o600),
+		f.WriteFile(dir+"/large", bytes.Repeat([]byte("large"), size/len("large")), 0o600),
 		f.SetXattr(dir+"/small", "user.color", []byte("red")),
 		f.Symlink("small", dir+"/symbolic"),
 		f.Link(dir+"/small", dir+"/hard"),
