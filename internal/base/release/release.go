@@ -5,7 +5,7 @@ package release
 import "strings"
 
 // Version is the version of this source tree. deploy/release.sh reads this line.
-const Version = "0.7.0"
+const Version = "0.8.0"
 
 // Release is an earlier release.
 type Release struct {
@@ -23,6 +23,7 @@ var Earlier = []Release{
 	{"0.4.0", "a5f9a8e051ad526eeb29f160bcb2deb86766a794"},
 	{"0.5.0", "774b26c094204dd7ab36f51b0d4d79c894415357"},
 	{"0.6.0", "72c3ba985fe4eef7f73da56a3fe387dad2706372"},
+	{"0.7.0", "a743978aff2ea222a533d0ee7d89f8445aa577d5"},
 }
 
 // Since returns the rows of Earlier from the given version on, or nil if the version has no row.
