@@ -1,8 +1,8 @@
 // Package compat checks that programs written for a release keep working with this tree.
 // It covers the releases in internal/base/release from 0.3.0 on.
 //
-// TestGoAPI compares every public Go package with each release by running apidiff. It needs
-// the git history and downloads apidiff, so it runs only with FOCI_APIDIFF=1.
+// TestGoAPI compares every public Go package with each release by running apidiff. It downloads
+// apidiff, so it runs only with FOCI_APIDIFF=1.
 //
 // TestSurface checks everything else that scripts and configuration depend on. The surface
 // of a source tree is a sorted list with one line for each command, flag, flag default, exit code,
@@ -17,7 +17,7 @@
 // environment variables are found in the type-checked source, so that rare outputs and
 // omitted fields are covered too.
 //
-// The surface of each release is recorded once, from its commit, in testdata/surface.
-// Internal code can therefore be reorganized freely: the extraction only has to understand
-// the present tree.
+// The Go API and the surface of each release are recorded once, from its commit, in testdata/api
+// and testdata/surface. The tests therefore build no release. Internal code can also be reorganized
+// freely, because the extraction only has to understand the present tree.
 package compat

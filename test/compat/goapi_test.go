@@ -8,9 +8,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/base/release"
 )
 
+// apidiffVersion must be able to read the files in testdata/api, which are Go export data.
 const apidiffVersion = "v0.0.0-20261211212107-2c960c75c82f"
+
+// apiFile is the name of the file that holds the API of one package.
+const apiFile = "package.api"
 
 // TestGoAPI fails if a public package of a release was removed or changed incompatibly.
 func TestGoAPI(t *testing.T) {
@@ -18,7 +24,7 @@ func TestGoAPI(t *testing.T) {
 	current := tool.export(t, workingTree)
 	for _, r := range releases(t) {
 		t.Run(r.Version, func(t *testing.T) {
-			released := tool.export(t, checkout(t, r.Commit))
+			released := tool.recorded(t, r)
 			for _, pkg := range []string{".", "client", "blobfoci"} {
 				if released[pkg] == "" {
 					t.Errorf("package %s was not found in the release", pkg)
@@ -63,7 +69,7 @@ type apidiff string
 func installAPIDiff(t *testing.T) apidiff {
 	t.Helper()
 	if os.Getenv("FOCI_APIDIFF") == "" {
-		t.Skip("needs the git history and downloads apidiff: set FOCI_APIDIFF=1")
+		t.Skip("downloads apidiff: set FOCI_APIDIFF=1")
 	}
 	bin := t.TempDir()
 	t.Setenv("GOBIN", bin)
@@ -74,10 +80,45 @@ func installAPIDiff(t *testing.T) apidiff {
 // export writes the API of each public package of a tree to a file. It returns the files by package directory.
 func (tool apidiff) export(t *testing.T, tree string) map[string]string {
 	t.Helper()
-	files := map[string]string{}
+	dir := t.TempDir()
 	for _, pkg := range publicPackages(t, tree) {
-		files[pkg] = filepath.Join(t.TempDir(), "api")
-		output(t, filepath.Join(tree, pkg), string(tool), "-w", files[pkg], ".")
+		if err := os.MkdirAll(filepath.Join(dir, pkg), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		output(t, filepath.Join(tree, pkg), string(tool), "-w", filepath.Join(dir, pkg, apiFile), ".")
+	}
+	return apiFiles(t, dir)
+}
+
+// recorded returns the API of a release in the form of export. With -record, it first writes a missing record.
+func (tool apidiff) recorded(t *testing.T, r release.Release) map[string]string {
+	t.Helper()
+	dir := filepath.Join("testdata", "api", r.Version)
+	if mustRecord(t, dir) {
+		t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -trimpath") // Export data names the source files.
+		for pkg, file := range tool.export(t, checkout(t, r.Commit)) {
+			api, err := os.ReadFile(file)
+			if err != nil {
+				t.Fatal(err)
+			}
+			writeFile(t, filepath.Join(dir, pkg, apiFile), string(api))
+		}
+	}
+	return apiFiles(t, dir)
+}
+
+// apiFiles returns the API files below dir by package directory.
+func apiFiles(t *testing.T, dir string) map[string]string {
+	t.Helper()
+	files := map[string]string{}
+	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.Name() == apiFile {
+			files[filepath.Dir(path)] = filepath.Join(dir, path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 	return files
 }

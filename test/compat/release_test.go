@@ -2,6 +2,7 @@ package compat
 
 import (
 	"bytes"
+	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -30,6 +31,19 @@ func releases(t *testing.T) []release.Release {
 		t.Fatalf("release.Earlier does not list %s", first)
 	}
 	return covered
+}
+
+var record = flag.Bool("record", false, "record the Go API and the surface of each release that testdata lacks")
+
+// mustRecord reports whether the record at path is missing. Without -record, a missing record fails the test. An existing
+// record is never replaced, so a change of this tree cannot alter what a release promised.
+func mustRecord(t *testing.T, path string) bool {
+	t.Helper()
+	_, err := os.Stat(path)
+	if err != nil && !*record {
+		t.Fatalf("%v; record the release with: FOCI_APIDIFF=1 go test ./test/compat -run 'GoAPI|Surface' -record", err)
+	}
+	return err != nil
 }
 
 // readLines returns the lines of a file without blank lines and comments.

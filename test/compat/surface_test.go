@@ -2,7 +2,6 @@ package compat
 
 import (
 	"encoding/json"
-	"flag"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,8 +11,6 @@ import (
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
-
-var record = flag.Bool("record", false, "record the surface of each release that has no file in testdata/surface")
 
 // TestSurface fails if a command, flag, flag default, exit code, JSON field, configuration key,
 // environment variable, metric or HTTP route of a release is missing from the working tree.
@@ -93,10 +90,7 @@ func missing(released, current []string) []string {
 func recorded(t *testing.T, r release.Release) []string {
 	t.Helper()
 	path := filepath.Join("testdata", "surface", r.Version+".txt")
-	if _, err := os.Stat(path); err != nil {
-		if !*record {
-			t.Fatalf("%v; record the release with: go test ./test/compat -record", err)
-		}
+	if mustRecord(t, path) {
 		header := "# Recorded from release " + r.Version + " by go test ./test/compat -record. Do not edit.\n"
 		writeFile(t, path, header+strings.Join(surface(t, checkout(t, r.Commit)), "\n")+"\n")
 	}
