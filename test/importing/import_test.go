@@ -29,7 +29,7 @@ func TestImport(t *testing.T) {
 		"resume": resumeAfterKill, "quota": bucketsThatRefuseWrites, "odd": unusualStore, "revoked": revokedKeyPair,
 		"forgotten": forgottenDeletions, "recreated": recreatedAtTheSource, "seconds": replacedWithinASecond,
 		"unlocked": absentLocks, "hidden": hiddenKeys, "hidden-versions": hiddenVersions, "markers": folderMarkers,
-		"headless": withoutHead, "found": foundKeys, "found-versions": foundVersions,
+		"headless": withoutHead, "found": foundKeys, "found-versions": foundVersions, "found-late": foundOnSecondSearch,
 	} {
 		t.Run(bucket, func(t *testing.T) {
 			t.Parallel()

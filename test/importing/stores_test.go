@@ -2,6 +2,7 @@ package importing
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 
@@ -30,9 +31,10 @@ func (s *scenario) keyFile(text string) string {
 	return path
 }
 
+func isSearch(r *s3fault.Request) bool { return r.URL.Path == "/minio/admin/v3/inspect-data" }
+
 // denySearch makes MinIO respond as it does to a key pair without administration rights.
 func (s *scenario) denySearch() {
-	isSearch := func(r *s3fault.Request) bool { return r.URL.Path == "/minio/admin/v3/inspect-data" }
 	s.proxy.Inject(s3fault.Match{If: isSearch}, s3fault.Fail(http.StatusForbidden, "AccessDenied"))
 }
 
@@ -50,6 +52,19 @@ func foundKeys(s *scenario) {
 	s.to.has(want)
 	s.runFrom(s.bucket+"/"+s.bucket+"/z", 0).lists(importer.Unverified, "", "ends with a slash")
 	s.run(1, "--quick").lists(importer.Unverified, "", "--quick")
+}
+
+// A search that finds nothing is repeated, because MinIO's search finds nothing if an object is deleted meanwhile.
+func foundOnSecondSearch(s *scenario) {
+	s.from.create(false)
+	s.from.put("a", "1")
+	s.run(0).counts(summary{Copied: 1})
+	s.proxy.Inject(s3fault.Match{If: isSearch, Times: 1}, func(w http.ResponseWriter, r *s3fault.Request) bool {
+		s.from.remove("a", "")
+		defer s.from.put("a", "1")
+		return altered(func(*httptest.ResponseRecorder) {})(w, r)
+	})
+	s.run(0).counts(summary{Unchanged: 1})
 }
 
 func foundVersions(s *scenario) {

@@ -14,6 +14,8 @@ const (
 	// maxSearchedVersions is the most versions that a listing may have if MinIO is to search its drives. MinIO collects all
 	// matching paths in memory, and then sends the metadata file of each object from each drive.
 	maxSearchedVersions = 10_000
+	// maxSearches limits how often MinIO is asked to search for one bucket.
+	maxSearches = 3
 	// maxSigns limits the signs of hidden keys that are reported for a bucket.
 	maxSigns = 1000
 )
@@ -79,12 +81,9 @@ func (b *bucket) searchDrives(ctx context.Context) (keys []string, err error) {
 	case b.Prefix != "" && !strings.HasSuffix(b.Prefix, "/"), strings.ContainsAny(b.Prefix, `*?[\`):
 		return nil, errors.New(`the search needs a prefix that ends with a slash and has none of the characters *?[\`)
 	}
-	directories, err := b.source.objectDirectories(ctx, b.from, b.Prefix)
+	directories, err := b.storedDirectories(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("MinIO's call inspect-data, which needs the right admin:InspectData, has failed: %w", err)
-	}
-	if len(directories) == 0 && b.search.versions > 0 {
-		return nil, errors.New("MinIO's call inspect-data has not even found the listed keys")
+		return nil, err
 	}
 	for directory := range directories {
 		key := directory
@@ -101,6 +100,21 @@ func (b *bucket) searchDrives(ctx context.Context) (keys []string, err error) {
 	}
 	slices.Sort(keys)
 	return keys, nil
+}
+
+// storedDirectories returns the directories of the objects on MinIO's drives. MinIO's search finds nothing if an object is
+// deleted meanwhile, so an empty result is repeated unless the listing was empty too.
+func (b *bucket) storedDirectories(ctx context.Context) (map[string]bool, error) {
+	for range maxSearches {
+		directories, err := b.source.objectDirectories(ctx, b.from, b.Prefix)
+		if err != nil {
+			return nil, fmt.Errorf("MinIO's call inspect-data, which needs the right admin:InspectData, has failed: %w", err)
+		}
+		if len(directories) > 0 || b.search.versions == 0 {
+			return directories, nil
+		}
+	}
+	return nil, errors.New("MinIO's call inspect-data has not even found the listed keys")
 }
 
 func hasAncestor(directories map[string]bool, directory string) bool {
