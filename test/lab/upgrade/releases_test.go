@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	releases "github.com/foci-store/foci/internal/base/release"
+	"github.com/foci-store/foci/internal/protocol/feature"
 )
 
 // featuresOf has the features of each release. Each build must open the data of all releases.
@@ -68,9 +69,14 @@ type scenario struct {
 // matter most. It uses the newest release if the most common upgrade matters most.
 func scenarios(older, newest features) []scenario {
 	all, none := since(objects), span{everything, objects}
+	// finalizable is the latest release from which finalizing an upgrade raises the feature level.
+	finalizable := newest
+	if feature.Newest.Info().Release != releases.Version {
+		finalizable = older
+	}
 	return []scenario{
 		{"level 3", since(recovery), only(newest), keepsRecoveryData},
-		{"rolling", since(protection), all, rollsBackAndFinalizes},
+		{"rolling", since(protection), only(finalizable), rollsBackAndFinalizes},
 		{"automatic placement", only(autonomy), all, switchesToAutomatic},
 		// Later releases change groups themselves, so their clients see the same layouts as this tree's clients.
 		{"groups", since(protection), only(protection), followsGroupChanges},
@@ -81,8 +87,8 @@ func scenarios(older, newest features) []scenario {
 		// The scenarios "rolling" and "mixed" also open the directories of nodes that have stopped cleanly.
 		{"stopped", all, none, func(t *testing.T, old release, current string) { opensData(t, old, current, (*cluster).stop) }},
 		{"downgrade", since(protection), only(newest), opensUnfinalizedData},
-		// The scenario "rolling" also restores a backup that each release's command has made.
-		{"backup", since(s3), only(older), restoresBackup},
+		// The scenario "rolling" also restores a backup that a release's command has made.
+		{"backup", since(s3), only(newest), restoresBackup},
 		{"under load", since(protocol2), only(newest), func(t *testing.T, old release, current string) { upgradeUnderLoad(t, old.binary, current) }},
 		{"listing rows", only(recovery), all, fillsListingRows},
 		{"staying buckets", only(recovery), all, followsStayingBuckets},
