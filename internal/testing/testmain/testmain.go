@@ -6,6 +6,7 @@ import (
 	"flag"
 	"os"
 	"runtime"
+	"runtime/pprof"
 	"strconv"
 	"testing"
 )
@@ -53,9 +54,13 @@ func System() bool {
 
 // Slow skips a test unless [System] reports true. Call Slow at the start of a test that needs more than about a third of
 // a second of CPU time, or that waits for seconds. Do not call Slow in the only test of a feature.
+//
+// Slow also labels the test's goroutine for CPU profiles. The nodes that the test starts inherit the label, so
+// "go tool pprof -tags" shows the CPU time of each slow test, even if the tests run in parallel.
 func Slow(t testing.TB) {
 	t.Helper()
 	if !System() {
 		t.Skip(SystemOff)
 	}
+	pprof.SetGoroutineLabels(pprof.WithLabels(t.Context(), pprof.Labels("test", t.Name())))
 }
