@@ -161,7 +161,7 @@ func TestCopiesBeyondTheLimitAreStreamed(t *testing.T) {
 	if testing.Short() {
 		t.Skip("a thousand copies take long under the race detector")
 	}
-	c := newCollected(t, nil)
+	c := newCollectedOn(t, testmain.Size(1, 3), nil)
 	content := []byte("one small chunk")
 	u := beginUpload(t, c.s, "source")
 	if _, err := u.Complete(t.Context(), []client.Part{putPart(t, u, 1, content)}, client.PutOptions{}); err != nil {

@@ -17,7 +17,7 @@ import (
 // twoChunks is the size of an object that needs a head.
 const twoChunks = foci.MaxPayload + 1<<20
 
-// collected is a cluster of three groups that keeps no history, and a client of it.
+// collected is a cluster that keeps no history, and a client of it.
 type collected struct {
 	*cluster
 	t    *testing.T
@@ -27,7 +27,13 @@ type collected struct {
 
 func newCollected(t *testing.T, change func(*node.Config)) *collected {
 	t.Helper()
-	c := newClusterWith(t, 3, 3, func(_ int, cfg *node.Config) {
+	return newCollectedOn(t, 3, change)
+}
+
+// newCollectedOn is like newCollected for any number of groups.
+func newCollectedOn(t *testing.T, groups int, change func(*node.Config)) *collected {
+	t.Helper()
+	c := newClusterWith(t, groups, groups, func(_ int, cfg *node.Config) {
 		// With the default threshold, a compaction between two frees can leave the last chunk on disk.
 		cfg.CompactGarbage = 5
 		if cfg.HistoryAge = time.Millisecond; change != nil {

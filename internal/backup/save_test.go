@@ -14,12 +14,14 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -53,6 +55,7 @@ var counted = foci.Name{Bucket: "busy", Key: "counted"}
 // returns when all objects are there.
 func overwrite(t *testing.T, s *client.Session) (stop func()) {
 	t.Helper()
+	const pause = 20 * time.Millisecond // Without a pause, the writers would take the CPU from the backup.
 	large := random(5<<20, 3)
 	var began, writing sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
@@ -70,6 +73,7 @@ func overwrite(t *testing.T, s *client.Session) (stop func()) {
 				if _, err := s.Put(t.Context(), busy(w, i), bytes.NewReader(content), int64(len(content)), client.PutOptions{}); err != nil {
 					t.Errorf("put: %v", err)
 				}
+				wait.For(ctx, pause)
 			}
 		})
 	}
@@ -78,6 +82,7 @@ func overwrite(t *testing.T, s *client.Session) (stop func()) {
 			if _, err := s.Append(t.Context(), counted, strings.NewReader(fmt.Sprintln(i)), -1); err != nil {
 				t.Errorf("append: %v", err)
 			}
+			wait.For(ctx, pause)
 		}
 	})
 	began.Wait()

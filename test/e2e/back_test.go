@@ -14,6 +14,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // awayFor is how long a node is away.
@@ -51,12 +52,12 @@ func nodeID(t *testing.T, cl *client.Client, name string) foci.NodeID {
 	return nodes[i].ID
 }
 
-// TestBack has 5,000 puts wait for all groups while one node is away. When it is
+// TestBack has many puts wait for all groups while one node is away. When it is
 // back they are acknowledged without an error, each made once, and a newer put
 // of the same key comes after the one that waited. FOCI_AWAY says for how long.
 func TestBack(t *testing.T) {
 	t.Parallel()
-	const puts = 5000
+	puts := testmain.Size(1000, 5000)
 	c := startCluster(t)
 	cl := dial(t, c)
 	s := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: 2 * time.Minute})

@@ -20,13 +20,15 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
 )
 
-// A node with three replicas on four disks serves 200 uploads and 200 downloads of 16 MiB at once, in a cgroup of 512 MiB.
+// A node with three replicas on four disks serves many uploads and downloads of 16 MiB at once, in a cgroup of 512 MiB.
 func TestOverloadInSmallCgroup(t *testing.T) {
-	const clients, size, limit = 200, 16 << 20, 512 << 20
+	const size, limit = 16 << 20, 512 << 20
+	clients := testmain.Size(64, 200) // The uploads alone are twice as large as the limit.
 	node, gateway := serveFourDisks(t, memoryCgroup(t, limit))
 	content := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)

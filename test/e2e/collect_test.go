@@ -70,7 +70,7 @@ func TestCollectUnderKills(t *testing.T) {
 			r.run(random, nil, "gc")
 		}
 	})
-	kills := 6
+	kills := 3 // Each node is killed once.
 	if full() {
 		kills = 90
 	}

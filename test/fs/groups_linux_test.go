@@ -111,7 +111,8 @@ func (g *regrouping) changeUnderLoad(target []foci.Group) {
 	}
 	files := startWriter(t, "a", g.mounted.path(name), seed, 10*stepPause)
 	appends := churn.Start(t.Context(), churn.Options{
-		Session: g.objects.session, Bucket: name, Workers: 2, Keys: 20, Sizes: []int{100, 10 << 10}, Every: loadPause, Seed: seed,
+		Session: g.objects.session, Bucket: name, Workers: 2, Keys: 20, Sizes: []int{100, 10 << 10},
+		Every: sized(4*loadPause, loadPause), Seed: seed,
 	})
 	defer appends.Stop()
 	g.writers, g.churns = append(g.writers, files), append(g.churns, appends)

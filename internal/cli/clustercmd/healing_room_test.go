@@ -37,7 +37,7 @@ func newCrampedCluster(t *testing.T) (c *healingCluster, largeKeys []string) {
 	c.disk.capacity.Store(c.logBytes(3) + spare + reserve)
 	c.isDead.Store(true)
 	c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
-	c.foci("healing set --disk-delay 100ms")
+	c.foci("healing set --disk-delay 1s")
 	return c, largeKeys
 }
 

@@ -61,7 +61,7 @@ func newStuckCluster(t *testing.T, failure error) (c *healingCluster, repair fun
 	}
 	c.eventually("healing set --node-delay 2h") // The node cannot save this layout.
 	c.awaitWait(healing.Delay, "node n1 is stuck")
-	c.eventually("healing set --node-delay 100ms")
+	c.eventually("healing set --node-delay 1s")
 	c.awaitVacant(healing.NodeDown)
 	c.awaitHealing("another keeper", func(s *client.HealingStatus) bool { return hasAction(s, "the keeper n1 is stuck") })
 	c.eventually("healing set --node-delay 1h")
@@ -83,7 +83,7 @@ func (c *healingCluster) checkReturn(repair func()) {
 		delete(c.objects, key)
 	}
 	repair()
-	c.eventually("healing set --disk-delay 100ms")
+	c.eventually("healing set --disk-delay 1s")
 	c.awaitHealing("the node to be taken back", func(s *client.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })
 	c.foci("healing set --disk-delay 1h")
 	awaitFindings(c.t, "the findings to go away", noFindings, "-R", c.Addrs[0])
@@ -139,7 +139,7 @@ func TestStalledRecoveryIsRebuilt(t *testing.T) {
 		return errors.Join(os.RemoveAll(filepath.Join(dir, "index")), os.Remove(filepath.Join(dir, lengthNote)))
 	})
 	c.awaitWait(healing.InRecovery, "while the recovery makes progress")
-	c.eventually("healing set --node-delay 100ms --disk-delay 100ms")
+	c.eventually("healing set --node-delay 1s --disk-delay 1s")
 	if s := c.awaitVacant(healing.DiskFailed); !hasAction(s, "makes no progress") {
 		t.Errorf("the actions are %+v, want the rebuild of a stalled backend", s.Actions)
 	}

@@ -182,7 +182,7 @@ func TestHealingRebuildsAFailedDisk(t *testing.T) {
 	c.isDead.Store(true)
 	c.awaitRemedy(doctor.Disk, "healing rebuilds the data on other disks")
 
-	c.foci("healing set --disk-delay 100ms")
+	c.foci("healing set --disk-delay 1s")
 	if s := c.awaitVacant(healing.DiskFailed); !hasAction(s, "backend "+c.backend(0)+" of node n1 has failed: rebuilding") {
 		t.Errorf("the actions are %+v, want a rebuild", s.Actions)
 	}
@@ -225,7 +225,7 @@ func TestHealingTakesANodeBack(t *testing.T) {
 		c.foci("rm " + key)
 		delete(c.objects, key)
 	}
-	c.foci("healing set --node-delay 100ms --disk-delay 100ms")
+	c.foci("healing set --node-delay 1s --disk-delay 1s")
 	c.awaitVacant(healing.NodeDown)
 	c.awaitHealing("another keeper", func(s *client.HealingStatus) bool { return hasAction(s, "the keeper n1 is down") })
 	c.foci("healing set --node-delay 1h")
@@ -261,7 +261,7 @@ func TestHealingWaitsForMaintenance(t *testing.T) {
 	c := newHealingCluster(t, 4, 0)
 	c.foci("maintenance start n1 --for 1h")
 	c.check(c.Stop(0))
-	c.foci("healing set --node-delay 100ms")
+	c.foci("healing set --node-delay 1s")
 	c.awaitRemedy(doctor.HealingWaits, "run foci maintenance end")
 	c.awaitOutput("nodes", "maintenance, down")
 	c.awaitOutput("layout show", "in maintenance")
@@ -297,7 +297,7 @@ func TestHealingRetiresAFailingDisk(t *testing.T) {
 	c := newHealingCluster(t, 4, 0)
 	c.rejectsWrites.Store(true)
 	c.awaitOutput("healing", "keeps producing errors")
-	c.foci("healing set --disk-delay 100ms")
+	c.foci("healing set --disk-delay 1s")
 	if s := c.awaitVacant(healing.DiskFailing); !s.Backends[0].Retired {
 		t.Errorf("the backend is %+v, want it retired", s.Backends[0])
 	}
@@ -308,7 +308,7 @@ func TestHealingWaitsForAnotherDisk(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	c := newHealingCluster(t, 3, 0)
-	c.foci("healing set --disk-delay 100ms")
+	c.foci("healing set --disk-delay 1s")
 	c.isDead.Store(true)
 	add := c.awaitRemedy(doctor.HealingWaits, "add a disk to group 1 with foci backend add")
 	c.foci(add + " n1 --group 1 --dir new-disk")

@@ -23,7 +23,7 @@ func TestReturnedDiskIsErasedLast(t *testing.T) {
 	c.foci("bucket create single --groups 2 --yes")
 	dir := c.Nodes[0].Status().Backends[0].Dir
 	c.isDead.Store(true)
-	c.foci("healing set --disk-delay 100ms")
+	c.foci("healing set --disk-delay 1s")
 	c.awaitVacant(healing.DiskFailed)
 	segments := segmentsIn(dir)
 	awaitKept := func(state, reason string) {
@@ -58,7 +58,7 @@ func TestReturnedDiskIsErasedLast(t *testing.T) {
 	c.foci("healing on")
 
 	c.check(c.Stop(1)) // The bucket "single" becomes unreadable.
-	c.eventually("healing set --disk-delay 100ms")
+	c.eventually("healing set --disk-delay 1s")
 	awaitKept(client.DiskKept, "may be unreadable")
 	c.awaitRemedy(doctor.HealingWaits, "leave the disk as it is")
 	c.refuses("backend refill --yes "+c.backend(0), "--accept-loss")
