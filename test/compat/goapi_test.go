@@ -90,7 +90,7 @@ func (tool apidiff) export(t *testing.T, tree string) map[string]string {
 	return apiFiles(t, dir)
 }
 
-// recorded returns the API of a release in the form of export. With -record, it first writes a missing record.
+// recorded returns a release's API files by package directory. With -record, it first writes a missing record.
 func (tool apidiff) recorded(t *testing.T, r release.Release) map[string]string {
 	t.Helper()
 	dir := filepath.Join("testdata", "api", r.Version)

@@ -52,9 +52,9 @@ func nodeID(t *testing.T, cl *client.Client, name string) foci.NodeID {
 	return nodes[i].ID
 }
 
-// TestBack has many puts wait for all groups while one node is away. When it is
-// back they are acknowledged without an error, each made once, and a newer put
-// of the same key comes after the one that waited. FOCI_AWAY says for how long.
+// TestBack starts many puts that wait for all groups while one node is down. When the node returns, each put must succeed
+// and be applied once. A newer put of the same key must come after the waiting put. FOCI_AWAY sets how long the node is
+// down.
 func TestBack(t *testing.T) {
 	t.Parallel()
 	puts := testmain.Size(1000, 5000)

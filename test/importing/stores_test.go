@@ -54,7 +54,7 @@ func foundKeys(s *scenario) {
 	s.run(1, "--quick").lists(importer.Unverified, "", "--quick")
 }
 
-// A search that finds nothing is repeated, because MinIO's search finds nothing if an object is deleted meanwhile.
+// An import repeats a search for which MinIO has returned an empty result.
 func foundOnSecondSearch(s *scenario) {
 	s.from.create(false)
 	s.from.put("a", "1")

@@ -102,8 +102,8 @@ func (b *bucket) searchDrives(ctx context.Context) (keys []string, err error) {
 	return keys, nil
 }
 
-// storedDirectories returns the directories of the objects on MinIO's drives. MinIO's search finds nothing if an object is
-// deleted meanwhile, so an empty result is repeated unless the listing was empty too.
+// storedDirectories returns the directories of the objects on MinIO's drives. MinIO can return an empty result if an object
+// is deleted during the search. The search is therefore repeated after an empty result, unless the listing was also empty.
 func (b *bucket) storedDirectories(ctx context.Context) (map[string]bool, error) {
 	for range maxSearches {
 		directories, err := b.source.objectDirectories(ctx, b.from, b.Prefix)

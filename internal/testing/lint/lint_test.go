@@ -162,7 +162,7 @@ func unpack(t *testing.T, name string, change func(dir string)) *Module {
 	change(dir)
 	t.Setenv("GOPROXY", "off")
 	t.Setenv("GOWORK", "off")
-	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -mod=mod") // With other flags, go list would compile the standard library again.
+	t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -mod=mod") // If the build flags changed, go list would recompile the standard library.
 	m, err := Load(dir)
 	if err != nil {
 		t.Fatal(err)

@@ -117,7 +117,8 @@ type archive struct {
 	dir string
 }
 
-// extract extracts an archive, except for the entries whose names start with unused, if that is not empty.
+// extract extracts an archive. If the prefix unused is not empty, extract skips the entries whose names start with that
+// prefix.
 func extract(t *testing.T, file string, has features, unused string) *archive {
 	f, err := os.Open(file)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -169,10 +170,10 @@ func (a *archive) remotes(name string) (remotes []string) {
 	return remotes
 }
 
-// emptyCluster prepares a cluster without data that has the size and the keys of a recorded cluster.
+// emptyCluster prepares an empty cluster with the same number of nodes and the same keys as a recorded cluster.
 func (a *archive) emptyCluster(name, current string) *cluster {
 	c := newCluster(a.t, release{has: a.has, binary: current, lasting: true}, a.path(name+"/keys"), len(a.remotes(name)))
-	if a.has == protocol2 { // The release lacks this setting. The section [retention] is the last in its foci.toml.
+	if a.has == protocol2 { // Only the current build supports keepUploads. The section [retention] is the last in foci.toml.
 		for _, n := range c.Nodes {
 			c.configure(n, keepUploads)
 		}

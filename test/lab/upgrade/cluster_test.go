@@ -75,9 +75,10 @@ func (r release) retention() string {
 	if !r.lasting {
 		return "[retention]\nage = \"24h\"\n"
 	}
-	// The age has the highest valid value, ten years. The number of versions keeps the history after that time.
+	// The setting age has its maximum, ten years. After ten years, the setting versions still keeps the history.
 	text := "[retention]\nage = \"87840h\"\nversions = 100\n"
-	// A node remembers its lowest limit for uploads, so the release must have the setting too. Releases before S3 have no limit.
+	// A node remembers the shortest upload retention that it has run with, so the release that writes the data also needs
+	// keepUploads. Releases without S3 never expire uploads.
 	if r.has >= s3 {
 		text += keepUploads
 	}

@@ -37,7 +37,8 @@ type data struct {
 
 // random returns content that depends only on its size. The archives hold such content, so never change the result.
 //
-// The content repeats, which keeps the archives small. The period is prime, so exchanged blocks or chunks still differ.
+// The content repeats, which keeps the archives small. The period is prime, so a test still detects two swapped blocks or
+// chunks.
 func random(size int) []byte {
 	const period = 1021
 	b := make([]byte, period)

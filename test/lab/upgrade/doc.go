@@ -1,10 +1,12 @@
 // Package upgrade tests upgrades with real binaries, which it builds from the git history, and with data that such binaries
 // have written.
 //
-// TestReleases runs only if FOCI_RELEASES is set. It has a release store everything that the release supports, opens that
-// data with this tree's build, and compares. It also runs mixed clusters, rollbacks and the clients of a release.
+// TestReleases runs only if FOCI_RELEASES is set. A release first stores every kind of data that it supports. The test then
+// opens the data with this tree's build, and checks that the data is unchanged. The test also runs mixed clusters, rollbacks
+// and the clients of a release.
 //
-//   - FOCI_RELEASES=1 builds only the two latest releases. It tests each older release through archives.
+//   - FOCI_RELEASES=1 builds only the two latest releases. It tests each older release through archives. The scenarios
+//     that need an older binary, such as the conversion of its file systems, do not run.
 //   - FOCI_RELEASES=all builds every release, and also opens the archives. Every scenario runs with every release that it
 //     applies to, and the commands of both builds read every object.
 //
@@ -31,7 +33,8 @@
 // and at any later date, so its data is "lasting":
 //
 //   - The nodes get new ports, and a new foci.toml with the paths of the test. Mirrors are paused until their destinations
-//     have the new addresses.
+//     have the new addresses. The test rewrites the ports in the keepers' databases, so a node never recovers the
+//     write-ahead log of a recorded keeper.
 //   - The test signs new credentials with the recorded cluster key. The data has no sessions.
 //   - The history and the open uploads never expire. The object locks and the named keys last for more than 45 years.
 //   - Large content repeats, and encrypted content is short, so that an archive stays below 1 MiB.

@@ -29,7 +29,7 @@ func keepsHistory(t *testing.T, old release, current string, built []release) {
 	c.stop()
 	const unaware = 3 // The first releases do not know that history must be kept.
 	migratesHistory(c, current, built[:unaware])
-	t.Parallel() // The steps above run before all other scenarios, so that the wait overlaps with those scenarios.
+	t.Parallel() // The steps above run before all other scenarios, so those scenarios can run while hasHistory waits.
 	d.hasHistory(c, current, stored)
 }
 
@@ -58,7 +58,8 @@ func migratesHistory(c *cluster, current string, unaware []release) {
 	c.start(current)
 }
 
-// hasHistory checks that compaction keeps the migrated history of data from the given time, until [retention] is set.
+// hasHistory checks that compaction keeps the migrated history until [retention] is set. The given time is when the data was
+// written.
 func (d *data) hasHistory(c *cluster, current string, stored time.Time) {
 	t, expires := c.t, stored.Add(compaction.DefaultAge)
 	testwait.True(t, 2*compaction.DefaultAge, "the default retention has passed", func() bool { return time.Now().After(expires) })

@@ -14,7 +14,7 @@ type protectedData struct {
 	trees map[string]string // trees holds the description of each file system's files.
 }
 
-// These sizes replace those of the large encrypted objects and files in an archive, because ciphertext does not compress.
+// Ciphertext does not compress, so an archive uses these smaller sizes for its large encrypted objects and files.
 const (
 	twoBlocks = 65 << 10 // twoBlocks needs two authentication tags.
 	oneBlock  = 5 << 10
@@ -41,7 +41,7 @@ func storeProtected(c *cluster, binary string, g *gatewayData) *protectedData {
 		}
 		c.run(binary, random(size), args...)
 	}
-	// A part is a chunk at any size, so the archives have an encrypted chunk too.
+	// Even a small part is stored as a chunk, so this object adds an encrypted chunk to each archive.
 	p.sizes["sealed/parts"] = 73
 	g.putAsPart(c, "/sealed/parts", random(73))
 	for name, flags := range map[string][]string{

@@ -35,7 +35,7 @@ func TestRecord(t *testing.T) {
 	if !*record {
 		t.Skip("it writes to testdata; pass -record to run it")
 	}
-	t.Setenv(modeVariable, "1") // The exhaustive mode would record observations that the usual mode does not repeat.
+	t.Setenv(modeVariable, "1") // With FOCI_RELEASES=all, observe would record entries that other runs do not produce.
 	for _, r := range archivedReleases() {
 		for _, kind := range []recording{dataRecording, recoveryRecording} {
 			file := kind.file(r.Version)
@@ -106,7 +106,7 @@ func recordData(t *testing.T, old release, w *archiveWriter) {
 	}
 	w.addJSON(expectedFile, r)
 	w.addCluster(mainCluster, c)
-	if old.has >= s3 { // The backup comes last, because it replays the journals that the directories must still have.
+	if old.has >= s3 { // Make the backup after archiving the directories. The backup replays the journals, and the archive must hold them unreplayed.
 		c.start(old.binary)
 		backup := filepath.Join(t.TempDir(), "backup")
 		c.run(old.binary, nil, "backup", backup)
@@ -146,7 +146,7 @@ func keepsRecordedHistory(a *archive, current string) {
 	d.hasHistory(c, current, stored)
 }
 
-// recordedRecovery is the form of [recoveryData] with one stage in an archive. Keep the names and types of the fields.
+// recordedRecovery is the archived form of a [recoveryData] that has one stage. Keep the names and types of the fields.
 type recordedRecovery struct {
 	Stage, Backup, Hidden, Marker string
 	Content                       []byte

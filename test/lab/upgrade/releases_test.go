@@ -65,11 +65,12 @@ type scenario struct {
 
 // scenarios returns the scenarios, with the longest first. older and newest are the features of the two latest releases.
 //
-// A scenario that is usual for only one of the two releases uses the older release if the differences between the builds
-// matter most. It uses the newest release if the most common upgrade matters most.
+// With FOCI_RELEASES=1, some scenarios run with only one of the two releases. A scenario that tests differences between
+// builds uses the older release. A scenario that tests the most common upgrade uses the newest release. A scenario that
+// applies to neither release runs only with FOCI_RELEASES=all.
 func scenarios(older, newest features) []scenario {
 	all, none := since(objects), span{everything, objects}
-	// finalizable is the latest release from which finalizing an upgrade raises the feature level.
+	// Finalizing an upgrade from the newest release changes nothing until this tree adds a feature level.
 	finalizable := newest
 	if feature.Newest.Info().Release != releases.Version {
 		finalizable = older
@@ -109,7 +110,7 @@ func scenarios(older, newest features) []scenario {
 // modeVariable is the environment variable that enables and selects the tests of releases.
 const modeVariable = "FOCI_RELEASES"
 
-// exhaustive reports whether all releases are built, and the repetitions run too.
+// exhaustive reports whether the test builds every release, and runs each scenario with every release that it applies to.
 func exhaustive() bool { return os.Getenv(modeVariable) == "all" }
 
 // usuallyBuilt is the number of latest releases that are built in every mode.
