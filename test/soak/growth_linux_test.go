@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // mirroredBucket is a coded bucket that is written through S3 and mirrored to another store.
@@ -26,6 +27,7 @@ type growth struct {
 }
 
 // TestGrowth grows an automatic cluster under load, stops each machine in turn, and destroys the first machine.
+// Without FOCI_FULL, the three new machines join without a pause, and only the last machine is stopped.
 func TestGrowth(t *testing.T) {
 	m := chooseMode(t)
 	g := &growth{soak: &soak{mode: m, began: time.Now(), cluster: newCluster(t)}}
@@ -46,12 +48,14 @@ func TestGrowth(t *testing.T) {
 
 	g.join(g.addNode("2G", "2G"))
 	g.join(g.addNode("2G", "3G"))
-	g.awaitPlacement()
+	if testmain.Size(false, true) {
+		g.awaitPlacement()
+	}
 	g.join(g.addNode("1G", "1G", "1500M"))
 	g.awaitPlacement()
-	for i, n := range g.nodes {
+	for i := testmain.Size(len(g.nodes)-1, 0); i < len(g.nodes); i++ {
 		g.useNode(g.nodes[(i+1)%len(g.nodes)])
-		g.workWithout(n)
+		g.workWithout(g.nodes[i])
 	}
 
 	g.useNode(g.nodes[1])
