@@ -63,6 +63,18 @@ await() {
   done
 }
 
+# slowest_packages prints the ten test packages that took longest. It reads the lines of go test in the output that
+# at_once has kept.
+slowest_packages() {
+  compgen -G "$scratch/*.log" >/dev/null || return 0
+  printf '\n%-12s %9s  %s\n' step 'elapsed s' 'slowest packages'
+  awk -F '\t' '$1 ~ /^(ok  |FAIL)$/ && $3 ~ /^[0-9.]+s/ {
+    step = FILENAME; gsub(/^.*\/|\.log$/, "", step)
+    sub(/^github.com\/foci-store\/foci\//, "", $2)
+    printf "%-12s %9d  %s\n", step, $3, $2
+  }' "$scratch"/*.log | sort -k 2,2nr | sed -n 1,10p
+}
+
 # finish prints the times of all steps. It makes the script fail if any step has failed.
 finish() {
   local status=$?
@@ -71,6 +83,7 @@ finish() {
     printf '\n%-12s %9s %7s %10s  %s\n' step 'elapsed s' 'CPU s' 'ended at s' result
     cat "$scratch/rows"
     awk -v elapsed="$SECONDS" '{ cpu += $3 } END { printf "%-12s %9d %7d\n", "all", elapsed, cpu }' "$scratch/rows"
+    slowest_packages
     ! grep -q FAILED "$scratch/rows" || status=1
   fi
   rm -rf "$scratch"

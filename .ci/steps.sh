@@ -35,18 +35,32 @@ formatted() {
   [ -z "$out" ] || { echo "gofumpt -w these:"; echo "$out"; return 1; } >&2
 }
 
+# in_module DIRECTORY COMMAND… runs the command in a nested module. A temporary workspace lets the module share the
+# compiled packages of the main module, which Go would otherwise compile again as a dependency.
+in_module() {
+  local -x GOWORK
+  GOWORK=$(mktemp -d -p "$scratch")/go.work
+  # A workspace hides missing requirements, so go list checks the module's own go.mod and go.sum.
+  GOWORK=off go -C "$1" list -deps -test ./... >/dev/null && go work init "$PWD" "$PWD/$1" || return 1
+  # In a workspace, a dependency of Pebble selects an old genproto, whose packages conflict with those that gRPC imports.
+  go work edit -replace google.golang.org/genproto=google.golang.org/genproto@v0.0.0-20250715232539-7130f93afb79 &&
+    (cd "$1" && "${@:2}")
+}
+
 # in_modules COMMAND… runs the command in each module, except those of the benchmarks.
 in_modules() {
   local module
-  for module in . blobfoci csi test/s3clients; do
-    env -C "$module" "$@" || return 1
+  "$@" || return 1
+  for module in blobfoci csi test/s3clients; do
+    in_module "$module" "$@" || return 1
   done
 }
 
-# static_checked runs the version of staticcheck that the main module pins.
-static_checked() {
-  local staticcheck
-  staticcheck=$(go tool -n staticcheck) && in_modules "$staticcheck" ./...
+# analyzed runs the checks of go vet and of staticcheck.
+analyzed() {
+  go test -timeout 60m -tags analyze ./internal/testing/analyze &&
+    go build -tags analyze -o "$scratch/analyze" ./internal/testing/analyze &&
+    in_modules "$scratch/analyze" -tags analyze ./...
 }
 
 # generated fails when go generate changes a tracked file.
@@ -54,28 +68,11 @@ generated() {
   go generate ./... && git diff --exit-code
 }
 
-# compatible fails if the tree lacks a Go name of a release in internal/base/release. It needs the git history.
-# The other tests of test/compat need no history, so they run in the step "test".
+# compatible fails if the tree lacks a Go name of a release in internal/base/release. It downloads apidiff.
+# The other tests of test/compat need only Go, so they run in the step "test".
 compatible() { FOCI_APIDIFF=1 go test -timeout 40m -run GoAPI ./test/compat; }
 
-# unoptimized_abroad COMMAND… runs COMMAND with optimization and inlining turned off for cross-compilation. No step
-# runs those binaries, and they compile in about half the time. Builds for this machine keep their flags and their cache.
-unoptimized_abroad() {
-  local bin
-  bin=$(mktemp -d -p "$scratch")
-  cat >"$bin/go" <<END
-#!/bin/sh
-case \${GOOS:-$(go env GOHOSTOS)}/\${GOARCH:-$(go env GOHOSTARCH)} in
-$(go env GOHOSTOS)/$(go env GOHOSTARCH)) ;;
-*) export GOFLAGS="\$GOFLAGS '-gcflags=all=-dwarf=false -N -l'" ;;
-esac
-exec "$(command -v go)" "\$@"
-END
-  chmod +x "$bin/go" && PATH=$bin:$PATH "$@"
-}
-
-# cross_compiled builds for the platforms in docs/getting-started/install.md on which .ci/run runs no test. On Windows
-# only the public packages and the command are supported.
+# cross_compiled builds for the platforms that TestPlatforms type-checks.
 cross_compiled() {
   build_for linux arm64 ./... &&
     build_for darwin arm64 ./... &&
@@ -88,10 +85,10 @@ build_for() {
   GOOS=$1 GOARCH=$2 go build "${@:3}" && GOOS=$1 GOARCH=$2 go -C blobfoci build ./...
 }
 
-# packaged builds the files of a release in dist/ and checks them. After cross_compiled, the build cache
-# has every package, so the binaries only have to be linked. CI does not publish the packages, so it uses the fastest compression.
-# It also omits profile-guided optimization, which would compile every package again.
-packaged() { FOCI_PGO=off DPKG_DEB_COMPRESSOR_LEVEL=1 deploy/release.sh --no-image && FOCI_DIST=$PWD/dist go test -run TestReleaseFiles ./test/deploy; }
+# packaged builds the files of a release in dist/ and checks them. FOCI_TARGET limits the release to one platform. CI does
+# not publish the packages, so it uses the fastest compression. It also omits profile-guided optimization, which would
+# compile every package again.
+packaged() { FOCI_PGO=off DPKG_DEB_COMPRESSOR_LEVEL=1 deploy/release.sh --no-image && FOCI_DIST=$PWD/dist go test -timeout 60m -run TestReleaseFiles ./test/deploy; }
 
 # scripts_checked lints the shell scripts, the GitHub workflows and the configuration of GoReleaser.
 scripts_checked() {
@@ -116,7 +113,7 @@ racing+='|ChangesOfVersionsAndLocks|CredentialIsRenewed|RotationReaches|PutGetAp
 racing+='|ConformanceOnDisk|SealInLogOrder|TestCompaction$|EncryptedForms|ShardsMove|HungDisk|HintsArePaced|TestForwarding$|TestPosix|AcrossMounts'
 
 # raced ci|all runs tests under the race detector, which needs a C compiler. The build tags also enable the
-# invariant checks of the state machines and overwrite freed buffers.
+# invariant checks of the state machines, overwrite freed buffers, and select the zstd in Go that releases use.
 raced() {
   # Skip tests that iterate over crash points, wait for seconds or measure memory. They also run without the
   # detector.
@@ -128,7 +125,7 @@ raced() {
     skip+='|TestBucket|TestUpload|NothingGoesOnAfterClose|RandomFrames|FuzzAsking|ShortLives|DoubtsOutlive|OneRottenRecord|ManyIgnoredRecords'
     skip+='|FullTreeGrows|CheckFindsDamage|TestRandomAccess|TenThousandUnauthenticated|ConversionIsLinear|DoesNotSeek'
   fi
-  local test=(env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -timeout 40m -tags "invariants,poison" -skip "$skip")
+  local test=(env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -timeout 40m -tags "invariants,poison,pebblegozstd" -skip "$skip")
   mapfile -t others < <(go list "${concurrent[@]}" | grep -vxFf <(go list "${large[@]}"))
   [ ${#others[@]} -gt 0 ] || return 1
   # The tests of ./client need all CPUs of a small machine, so the large packages run one at a time.
@@ -177,7 +174,7 @@ power_cut() { FOCI_POWER_CUTS=$1 unskipped go test -v -timeout "$2" "${@:3}" ./t
 
 # on_volumes tests the CSI driver. On a machine that can mount, it also fails if a test is skipped.
 on_volumes() {
-  local test=(go -C csi test -timeout 20m ./...)
+  local test=(in_module csi go test -timeout 20m ./...)
   if [ "$EUID" = 0 ] && [ -w /dev/fuse ]; then unskipped "${test[@]}" -v; else "${test[@]}"; fi
 }
 
@@ -204,13 +201,13 @@ under_kubelets() {
 
 # s3_clients [TIMEOUT] tests S3 SDKs and tools against a cluster. It also runs the versitygw suite, in which
 # the tests listed in test/s3clients/testdata/passing.txt must pass.
-s3_clients() { go -C test/s3clients test -timeout "${1:-30m}" ./...; }
+s3_clients() { in_module test/s3clients go test -timeout "${1:-30m}" ./...; }
 
 # on_coded_buckets repeats a few tests of S3 clients and of mounts on buckets with compression and the code 4+2. The nightly
 # parts "coded" and "compressed" repeat all of those tests.
 on_coded_buckets() {
   local -x FOCI_COMPRESS=1
-  FOCI_CODED=1 go -C test/s3clients test -timeout 10m -run '^Test(AWS|AWSManager|AWSEncryption|Rclone|LockedVersionSurvives)$' . &&
+  FOCI_CODED=1 in_module test/s3clients go test -timeout 10m -run '^Test(AWS|AWSManager|AWSEncryption|Rclone|LockedVersionSurvives)$' . &&
     FOCI_CODED=1 FOCI_FS=ci go test -timeout 10m -run '^Test(KillNode|SpaceReturns|EveryWayToStopStoresTheChanges)$' ./test/fs ./test/mount
 }
 

@@ -9,6 +9,7 @@
 #   --version   prints the version and builds nothing.
 #
 # The archives and packages are optimized with the CPU profile deploy/foci.pgo. Set FOCI_PGO=off to build without the profile.
+# Set FOCI_TARGET to a platform such as linux_amd64 to build only that platform's files.
 set -eu
 umask 022
 cd "$(dirname "$0")/.."
@@ -30,8 +31,10 @@ build_files() {
     helm package "$chart" --destination .release >/dev/null
     [ -f ".release/${chart##*/}-$version.tgz" ] || fail "the chart's version is not $version; update $chart/Chart.yaml"
   done
-  FOCI_VERSION=$version FOCI_PGO=${FOCI_PGO:-deploy/foci.pgo} goreleaser release --clean --timeout 1h "$@"
-  mv .release/*.tgz .release/*.deb dist/
+  # GoReleaser does not expand variables in its list of targets.
+  sed "${FOCI_TARGET:+s/^    targets: .*/    targets: [$FOCI_TARGET]/}" .goreleaser.yaml >.release/goreleaser.yaml
+  FOCI_VERSION=$version FOCI_PGO=${FOCI_PGO:-deploy/foci.pgo} goreleaser release --config .release/goreleaser.yaml --clean --timeout 1h "$@"
+  find .release \( -name '*.tgz' -o -name '*.deb' \) -exec sh -c 'mv "$@" dist/' sh {} +
   echo "release.sh: the files of Foci $version are in dist/"
 }
 
@@ -57,6 +60,7 @@ case $* in
   ;;
 --no-image) build_files --snapshot ;;
 --publish)
+  [ -z "${FOCI_TARGET:-}" ] || fail "a published release needs every platform; unset FOCI_TARGET"
   git tag --points-at HEAD | grep -qxF "v$version" || fail "the source has version $version, but HEAD lacks the tag v$version; correct the tag or the version"
   export GORELEASER_CURRENT_TAG="v$version"
   build_files

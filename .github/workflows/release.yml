@@ -11,8 +11,22 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  # CI builds neither the other platforms nor the older releases.
+  nightly:
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          fetch-depth: 0
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - uses: mamba-org/setup-micromamba@v2
+      - run: sudo -E env "PATH=$PATH" .ci/nightly platforms releases
+
   files:
-    needs: ci
+    needs: [ci, nightly]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:

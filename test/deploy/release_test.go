@@ -36,10 +36,19 @@ func TestReleaseFiles(t *testing.T) {
 	}
 	t.Chdir(dist)
 	const prefix = "foci_" + release.Version + "_"
-	files := []string{"foci-" + release.Version + ".tgz", "foci-csi-" + release.Version + ".tgz", prefix + "amd64.deb", prefix + "arm64.deb"}
-	for platform, archive := range map[string]string{
-		"linux_amd64": ".tar.gz", "linux_arm64": ".tar.gz", "darwin_arm64": ".tar.gz", "windows_amd64": ".zip",
-	} {
+	files := []string{"foci-" + release.Version + ".tgz", "foci-csi-" + release.Version + ".tgz"}
+	platforms := []string{"linux_amd64", "linux_arm64", "darwin_arm64", "windows_amd64"}
+	if target := os.Getenv("FOCI_TARGET"); target != "" {
+		platforms = []string{target}
+	}
+	for _, platform := range platforms {
+		archive := ".tar.gz"
+		switch goos, goarch, _ := strings.Cut(platform, "_"); goos {
+		case "linux":
+			files = append(files, prefix+goarch+".deb")
+		case "windows":
+			archive = ".zip"
+		}
 		bill := prefix + platform + ".cdx.json"
 		files = append(files, prefix+platform+archive, bill)
 		checkBill(t, bill, platform)

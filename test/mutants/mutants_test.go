@@ -16,6 +16,9 @@ import (
 
 const top = "../.."
 
+// buildTags are also the tags of the simulators in .ci/run, so that both share their compiled packages.
+const buildTags = "invariants,mutants"
+
 // TestEachRuleHasATestThatFails builds each package's tests once with the tag mutants. Each row's test
 // must pass with all rules on, and fail with the row's rule off. Rows with the same test share the passing run.
 func TestEachRuleHasATestThatFails(t *testing.T) {
@@ -56,7 +59,7 @@ func build(t *testing.T) (dir string) {
 		left[r.pkg] = true
 	}
 	for len(left) > 0 {
-		names, args := map[string]bool{}, []string{"test", "-tags", "mutants", "-c", "-o"}
+		names, args := map[string]bool{}, []string{"test", "-tags", buildTags, "-c", "-o"}
 		into, err := os.MkdirTemp(dir, "")
 		if err != nil {
 			t.Fatal(err)
