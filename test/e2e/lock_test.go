@@ -93,7 +93,7 @@ func TestWatch(t *testing.T) {
 	lines := bufio.NewScanner(out)
 	for i, want := range []string{"there is no such object", "  3 bytes", "there is no such object"} {
 		if !lines.Scan() || !strings.HasSuffix(lines.Text(), want) {
-			t.Fatalf("line %d: %q, want %q", i, lines.Text(), want)
+			t.Fatalf("line %d: %q (%v), want %q", i, lines.Text(), lines.Err(), want)
 		}
 		var said string
 		var status int

@@ -31,7 +31,7 @@ func (m *machine) trace(flags ...string) (await func(pattern string)) {
 				return
 			}
 		}
-		m.t.Fatalf("the trace has no line that matches %s", pattern)
+		m.t.Fatalf("the trace has no line that matches %s (%v)", pattern, lines.Err())
 	}
 }
 

@@ -40,7 +40,9 @@ func Events(stdout io.Reader, yield func(Event)) {
 			yield(e)
 		}
 	}
-	_, _ = io.Copy(io.Discard, stdout) // keep reading after an overlong line, so that the process never blocks
+	if lines.Err() != nil {
+		_, _ = io.Copy(io.Discard, stdout) // keep reading after an overlong line, so that the process never blocks
+	}
 }
 
 // Memory is the memory usage of a process, in bytes.

@@ -72,7 +72,9 @@ func (c *child) readStdout(r io.Reader) {
 			close(c.ready)
 		}
 	}
-	_, _ = io.Copy(io.Discard, r) // keep reading after an overlong line, so that the child never blocks
+	if lines.Err() != nil {
+		_, _ = io.Copy(io.Discard, r) // keep reading after an overlong line, so that the child never blocks
+	}
 }
 
 // eachLine calls do for each line, and splits a line that is too long.

@@ -38,15 +38,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	}
 
 	upgrade()
-	if old.has < recovery {
-		c.refusesRecovery(current, d.gateway.alice)
-	}
-	if old.has <= recovery {
-		c.refusesAutonomy(current, d.gateway.alice)
-	}
-	if old.has < placement {
-		c.refusesCompression(current)
-	}
+	c.refusesLaterFeatures(old, current, d.gateway.alice)
 	w.roll(old.binary, func() {})
 	w.paused(func() { d.compare(c, old.binary) })
 	upgrade()
@@ -83,6 +75,19 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 
 	c.usesAutonomy(old, current, d.gateway.alice)
 	c.returnsAfterFinalizing(old, pending)
+}
+
+// refusesLaterFeatures checks that an unfinalized cluster refuses the features that the old release lacks.
+func (c *cluster) refusesLaterFeatures(old release, current string, u user) {
+	if old.has < recovery {
+		c.refusesRecovery(current, u)
+	}
+	if old.has <= recovery {
+		c.refusesAutonomy(current, u)
+	}
+	if old.has < placement {
+		c.refusesCompression(current)
+	}
 }
 
 // refusesCompression checks that a cluster below level 5 cannot turn compression on.
