@@ -13,7 +13,7 @@ func TestContainerfile(t *testing.T) {
 	image := read(t, "../../deploy/Containerfile")
 	pod := at(find(render(t, chart), "StatefulSet", "foci"), "spec", "template", "spec")
 	version := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(read(t, "../../go.mod"))[1]
-	build := regexp.MustCompile(`go build .*? -o`).FindString(read(t, "../../.ci/steps.sh"))
+	build := regexp.MustCompile(`go build -trimpath .*? -o`).FindString(read(t, "../../.ci/steps.sh"))
 	home, user := text(pod, "containers", 0, "volumeMounts", 0, "mountPath"), at(pod, "securityContext", "runAsUser")
 	var ports []int
 	for _, p := range list(pod, "containers", 0, "ports") {

@@ -52,7 +52,11 @@ func TestUpgradeGuide(t *testing.T) {
 	w.mustShell(upgrade)
 	w.wantRelease(release.Version)
 
-	check(t, contains(w.mustShell(finalize), "all nodes are ready"))
+	verdict := "there is nothing to finalize"
+	if feature.Newest.Info().Release == release.Version {
+		verdict = "all nodes are ready"
+	}
+	check(t, contains(w.mustShell(finalize), verdict))
 	check(t, contains(w.mustShell("foci upgrade status --json"), fmt.Sprintf(`"current":{"level":%d,`, feature.Newest)))
 	w.wantRelease(release.Version)
 }
