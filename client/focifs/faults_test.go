@@ -32,9 +32,9 @@ func TestNoQuorum(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	const maxDirty = 8 * mib
-	x := newFixture(t, focifs.CreateOptions{LeaseTTL: 10 * time.Minute})
+	x := newFixtureWith(t, 3, focifs.CreateOptions{LeaseTTL: 10 * time.Minute}, nil, "")
 	writer, reader := x.open(focifs.Options{MaxDirty: maxDirty}), x.open(focifs.Options{AttrTimeout: time.Hour})
-	content := randomBytes(1, 3*maxDirty)
+	content := randomBytes(1, testmain.Size(2, 3)*maxDirty)
 	must(t, writer.WriteFile("old", content[:mib], 0o644))
 	r, w := openFile(t, reader, "old", os.O_RDONLY), openFile(t, writer, "new", os.O_WRONLY|os.O_CREATE)
 	must(t, errorOf(w.Write(content[:mib])))

@@ -162,7 +162,7 @@ func TestRemount(t *testing.T) {
 	fsys := x.open(focifs.Options{})
 	long, latin1 := strings.Repeat("n", 255), "caf\xe9"
 	mtime := time.Unix(1_700_000_000, 123_456_789)
-	large := randomBytes(1, 9*mib+17)
+	large := randomBytes(1, testmain.Size(4, 9)*mib+17)
 	must(t, errors.Join(
 		fsys.MkdirAll("tree/dir/empty", 0o750), fsys.WriteFile("tree/small", []byte("small"), 0o644),
 		fsys.WriteFile("tree/dir/medium", randomBytes(2, 3000), 0o600), fsys.WriteFile("tree/"+long, nil, 0o644),
@@ -216,7 +216,7 @@ func TestRandomAccess(t *testing.T) {
 		off = random.IntN(len(want))
 		return off, min(1+random.IntN(1<<random.IntN(22)), len(want)-off)
 	}
-	for round := range byte(8) {
+	for round := range testmain.Size[byte](4, 8) {
 		for i := range byte(12) {
 			off, n := pick()
 			copy(want[off:], randomBytes(round*12+i, n))

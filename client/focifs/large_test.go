@@ -21,7 +21,7 @@ func TestLargeDirectory(t *testing.T) {
 		t.Skip("takes minutes: set FOCI_FS_ENTRIES=1000000")
 	}
 	const maxHeap = 512 * mib
-	x := newFixture(t, focifs.CreateOptions{})
+	x := newFixtureWith(t, 3, focifs.CreateOptions{}, nil, "")
 	var peak uint64
 	began := time.Now()
 	progress := func(what string, done int) {

@@ -29,21 +29,24 @@ const (
 	patience = 60 * time.Second // patience limits a wait for something that must happen.
 )
 
-// fixture is a cluster of three nodes with one file system.
+// fixture is a cluster with one file system.
 type fixture struct {
 	*testcluster.Cluster
 	t     testing.TB
 	admin *client.Client
 }
 
+// usualNodes is the size of a cluster whose test does not depend on replication.
+var usualNodes = testmain.Size(1, 3)
+
 func newFixture(t testing.TB, o focifs.CreateOptions) *fixture {
 	t.Helper()
-	return newFixtureWith(t, o, nil, "")
+	return newFixtureWith(t, usualNodes, o, nil, "")
 }
 
-func newFixtureWith(t testing.TB, o focifs.CreateOptions, change func(int, *node.Config), credential string) *fixture {
+func newFixtureWith(t testing.TB, nodes int, o focifs.CreateOptions, change func(int, *node.Config), credential string) *fixture {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: change})
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: change})
 	must(t, err)
 	t.Cleanup(func() { must(t, c.Close()) })
 	x := &fixture{Cluster: c, t: t}

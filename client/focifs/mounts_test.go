@@ -27,7 +27,7 @@ import (
 // TestTwoMounts uses mounts that would cache for an hour, so only revalidation can make it pass.
 func TestTwoMounts(t *testing.T) {
 	t.Parallel()
-	x := newFixture(t, focifs.CreateOptions{})
+	x := newFixtureWith(t, 3, focifs.CreateOptions{}, nil, "")
 	a, b := x.open(focifs.Options{AttrTimeout: time.Hour}), x.open(focifs.Options{AttrTimeout: time.Hour})
 	t.Run("close to open", func(t *testing.T) {
 		for i := range byte(6) {
@@ -145,7 +145,7 @@ func TestReadOnlyCredential(t *testing.T) {
 	t.Parallel()
 	key := auth.Key{1}
 	ca := authtest.Authority(t, key)
-	x := newFixtureWith(t, focifs.CreateOptions{}, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) }, authtest.File(t, ca, "admin", rights.Full().String()))
+	x := newFixtureWith(t, usualNodes, focifs.CreateOptions{}, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) }, authtest.File(t, ca, "admin", rights.Full().String()))
 	writer := x.openWith(x.dial(authtest.File(t, ca, "writer", bucket+"=rw")), focifs.Options{})
 	content := randomBytes(1, 100_000)
 	must(t, errors.Join(writer.WriteFile("file", content, 0o644), writer.Sync()))

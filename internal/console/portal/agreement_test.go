@@ -30,7 +30,11 @@ import (
 )
 
 func setRapidChecks() {
-	if err := flag.Set("rapid.checks", testmain.Size("30", "1000")); err != nil {
+	checks := testmain.Size("12", "1000")
+	if testmain.Race {
+		checks = "5"
+	}
+	if err := flag.Set("rapid.checks", checks); err != nil {
 		panic(err)
 	}
 }

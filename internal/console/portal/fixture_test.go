@@ -374,7 +374,7 @@ type siteTest struct {
 // between the portals of different nodes, because each session connects to the nodes with TLS.
 func TestPortal(t *testing.T) {
 	t.Parallel()
-	runSlow(t, "sessions", onSite(3, []siteTest{
+	runSlow(t, "sessions", onSite(testmain.Size(2, 3), []siteTest{
 		{"Logout", testLogout},
 		{"Revocation", testRevocation},
 		{"Provider", testProvider},

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testprovider"
 )
 
@@ -52,7 +53,7 @@ func testTabsWithProvider(t *testing.T, s *site) {
 	p.Register(t, s.admin, "tabs", testprovider.Group("tabs", "tabs"))
 	s.expireCaches()
 	first := s.browser(t)
-	for range 30 {
+	for range testmain.Size(15, 30) {
 		first.beginLogin("tabs")
 	}
 	if n := len(first.cookies()); n > 12 {

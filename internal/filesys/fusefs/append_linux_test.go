@@ -58,7 +58,7 @@ func TestConcurrentAppendFlagsLoseNothing(t *testing.T) {
 	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)
-	const records = 300
+	records := testmain.Size(100, 300)
 	var wg sync.WaitGroup
 	for _, m := range []*mounted{a, b} {
 		for _, mode := range []int{os.O_WRONLY, os.O_RDWR} {

@@ -143,7 +143,7 @@ func TestOpenWhileFileIsReplaced(t *testing.T) {
 			}
 		}
 	})
-	for range 15 {
+	for range testmain.Size(5, 15) {
 		wantContent(t, b.path("f"), "content")
 	}
 }
@@ -175,7 +175,7 @@ func TestRacingCreates(t *testing.T) {
 		}
 		return failures
 	}
-	for i := range 5 {
+	for i := range testmain.Size(3, 5) {
 		name := fmt.Sprint("shared", i)
 		if failures := race(name, os.O_APPEND, [2]int{1000, 1000}); len(failures) > 0 {
 			t.Fatal(failures)
@@ -197,7 +197,8 @@ func TestConcurrentAppends(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	a, b := twoMounts(t)
-	const lines, length = 200, 1500 // A third of the lines cross a page boundary.
+	const length = 1500 // A third of the lines cross a page boundary.
+	lines := testmain.Size(60, 200)
 	var wg sync.WaitGroup
 	for i, m := range []*mounted{a, b, a, b} {
 		f := open(t, m.path("log"), os.O_CREATE|os.O_APPEND|[]int{os.O_WRONLY, os.O_RDWR}[i/2])

@@ -114,7 +114,8 @@ func TestVectoredAppendsAreAtomic(t *testing.T) {
 	t.Parallel()
 	needSystemCalls(t)
 	a, b := twoMounts(t)
-	const records, buffers = 500, 1000
+	const buffers = 1000
+	records := testmain.Size(100, 500)
 	var wg sync.WaitGroup
 	for i, m := range []*mounted{a, b} {
 		f := open(t, m.path("log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY)

@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -43,7 +44,7 @@ func TestLocksAcrossMounts(t *testing.T) {
 			must(t, waiter.Close())
 
 			// The kernel reports the last close in the background.
-			for range 50 {
+			for range testmain.Size(20, 50) {
 				f := open(t, b.path("f"), os.O_RDWR)
 				must(t, lock(f, false))
 				must(t, f.Close())

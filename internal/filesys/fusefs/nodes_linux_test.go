@@ -21,12 +21,13 @@ func liveHeap() int64 {
 
 func TestNodeTableMemory(t *testing.T) {
 	testmain.Slow(t)
-	const files = 1_000_000
+	const million = 1_000_000
+	files := testmain.Size[int64](million/4, million) // A power of two keeps the load factor of the maps.
 	before, table := liveHeap(), newNodeTable()
 	for i := range mount.Ino(files) {
 		table.found(link{1, fmt.Sprintf("file-%07d.txt", i)}, &mount.Attr{Ino: 2 + 2*i})
 	}
-	if used := (liveHeap() - before) >> 20; used > 120 {
+	if used := (liveHeap() - before) * (million / files) >> 20; used > 120 {
 		t.Errorf("a million files take %d MiB", used)
 	}
 	for i := range mount.Ino(files) {

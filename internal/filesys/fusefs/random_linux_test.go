@@ -42,7 +42,7 @@ func TestRandomOperations(t *testing.T) {
 			must(t, os.Mkdir(m.path(name), 0o777))
 			want, got := newActor(t, publicDir(t), seed), newActor(t, m.path(name), seed)
 			var history []string
-			for i := range 3000 {
+			for i := range testmain.Size(1500, 3000) {
 				w, g := want.step(), got.step()
 				if history = append(history, w); g != w {
 					t.Fatalf("step %d differs (replay with -seed %d -seeds 1):\n%s\nbut the mount has\n%s",
