@@ -34,7 +34,7 @@ func TestACLTools(t *testing.T) {
 		"rsync":   `rsync -aA "$0/tree/" first && rsync -aA first/ tree`,
 		"tar":     `mkdir first && tar --acls -C "$0" -c tree | tar --acls -C first -x && tar --acls -C first -c tree | tar --acls -x`,
 	}
-	m := startCluster(t).mount()
+	m := startSmallCluster(t).mount()
 	for name, script := range scripts {
 		must(t, os.Mkdir(m.path(name), 0o755))
 		run(t, m.path(name), "sh", "-ec", script, local)
@@ -43,7 +43,7 @@ func TestACLTools(t *testing.T) {
 	m.c.foci("backup", backup)
 	m.finish()
 
-	c := newCluster(t, "").startNodes()
+	c := newSmallCluster(t, "").startNodes()
 	c.foci("restore", backup)
 	restored := c.mount()
 	for name := range scripts {
@@ -57,7 +57,7 @@ func TestACLTools(t *testing.T) {
 // Mounts that started with format 1 enforce the ACLs that are set after an upgrade.
 func TestACLsAfterUpgrade(t *testing.T) {
 	need(t, "setfacl", "setpriv")
-	c := newCluster(t, "").start("--format", "1")
+	c := newSmallCluster(t, "").start("--format", "1")
 	a, b := c.mount("--allow-other"), c.mount("--allow-other", "--read-only")
 	run(t, a.Dir, "sh", "-ec", "echo text > plain && chmod 644 plain && cp -a plain f")
 	if _, err := output(exec.Command("setfacl", "-m", "u:1000:-", a.path("f"))); err == nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// cluster is three nodes with one file system, which is named "home".
+// cluster is a set of nodes with one file system, which is named "home".
 type cluster struct {
 	*process.Cluster
 	t   *testing.T
@@ -27,12 +27,27 @@ type cluster struct {
 // quickReclaim makes the nodes free the space of deleted objects within seconds.
 const quickReclaim = "[retention]\nage = \"1s\"\n[compaction]\nsegment = \"4MiB\"\n"
 
-// newCluster creates the directories of the nodes. settings is added to each foci.toml.
+// newCluster creates the directories of three nodes. settings is added to each foci.toml.
 func newCluster(t *testing.T, settings string) *cluster {
+	t.Helper()
+	return newClusterOf(t, 3, settings)
+}
+
+// newSmallCluster is like newCluster, for tests that do not depend on replication. With FOCI_FS=ci,
+// the cluster has one node, unless its buckets are coded.
+func newSmallCluster(t *testing.T, settings string) *cluster {
+	t.Helper()
+	if process.Coded() {
+		return newCluster(t, settings)
+	}
+	return newClusterOf(t, sized(1, 3), settings)
+}
+
+func newClusterOf(t *testing.T, nodes int, settings string) *cluster {
 	t.Helper()
 	c := &cluster{t: t, dir: t.TempDir()}
 	var err error
-	c.Cluster, err = process.NewCodableCluster(binary, c.dir, testports.Reserve(t, 3), 3, settings)
+	c.Cluster, err = process.NewCodableCluster(binary, c.dir, testports.Reserve(t, nodes), nodes, settings)
 	must(t, err)
 	return c
 }
@@ -60,7 +75,7 @@ func (c *cluster) startNodes() *cluster {
 	for _, n := range c.Nodes {
 		must(c.t, n.Start(binary, patience))
 	}
-	if len(c.Nodes) > 1 { // TestGroupChanges starts with one node, and chooses its own groups.
+	if len(c.Nodes) > 1 { // A single node has only one group.
 		must(c.t, c.ApplyCode(binary))
 	}
 	if process.Compressed() { // Unlike ApplyCompression, this command has the cluster's credential.
@@ -72,6 +87,11 @@ func (c *cluster) startNodes() *cluster {
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
 	return newCluster(t, "").start()
+}
+
+func startSmallCluster(t *testing.T) *cluster {
+	t.Helper()
+	return newSmallCluster(t, "").start()
 }
 
 // command returns a foci command that uses this cluster, and none of the user's configuration.

@@ -129,7 +129,7 @@ func vandalize(r *rand.Rand, dir string) {
 // mounts share one cache, whose files are damaged and deleted during the operations.
 func TestDiskCacheChecker(t *testing.T) {
 	t.Parallel()
-	c, cache, seed := startCluster(t), filepath.Join(t.TempDir(), "cache"), rand.Uint64()
+	c, cache, seed := startSmallCluster(t), filepath.Join(t.TempDir(), "cache"), rand.Uint64()
 	t.Logf("seed %d", seed)
 	m, other := c.mountCached(cache, "--disk-cache-size", "16MiB"), c.mountCached(cache, "--disk-cache-size", "16MiB")
 	var vandal sync.WaitGroup
@@ -151,7 +151,7 @@ func TestDiskCacheChecker(t *testing.T) {
 		must(t, os.WriteFile(other.path(fmt.Sprint(i)), files[i], 0o644))
 	}
 	round := 0
-	for ; round < sized(30, 1500) || m.metric("disk_cache_hits_total") < 20 || m.metric("disk_cache_errors_total") < 5; round++ {
+	for ; round < sized(12, 1500) || m.metric("disk_cache_hits_total") < 20 || m.metric("disk_cache_errors_total") < 5; round++ {
 		if round == 2000 {
 			t.Fatal("the mount does not use the cache, or finds no damage")
 		}
@@ -163,7 +163,7 @@ func TestDiskCacheChecker(t *testing.T) {
 		case 1, 2, 3:
 			files[i] = exercise(t, r, path, files[i], 8)
 		}
-		attacks <- 3
+		attacks <- sized(6, 3)
 		files[i] = exercise(t, r, m.path(fmt.Sprint(i)), files[i], 30)
 		m.expect(fmt.Sprint(i), files[i])
 	}
@@ -234,7 +234,7 @@ func (c *cluster) wantWarmError(path, text string) {
 
 func TestDiskCacheWarming(t *testing.T) {
 	t.Parallel()
-	c, disk := startCluster(t), t.TempDir()
+	c, disk := startSmallCluster(t), t.TempDir()
 	must(t, syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=24m"))
 	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
 	writer, large, small := c.mount(), content(1, 9<<20), content(2, 10_000)
@@ -282,7 +282,7 @@ func TestDiskCacheWarming(t *testing.T) {
 // TestWarmingFailsOnASmallDisk uses a disk that is much smaller than the cache's size limit.
 func TestWarmingFailsOnASmallDisk(t *testing.T) {
 	t.Parallel()
-	c, disk := startCluster(t), t.TempDir()
+	c, disk := startSmallCluster(t), t.TempDir()
 	must(t, syscall.Mount("tmpfs", disk, "tmpfs", 0, "size=1m"))
 	t.Cleanup(func() { _ = syscall.Unmount(disk, syscall.MNT_DETACH) })
 	writer := c.mount()
@@ -305,7 +305,7 @@ func TestWarmingFailsOnASmallDisk(t *testing.T) {
 // The kernel reports each signal to the mount as an interrupt.
 func TestWarmingIgnoresSignals(t *testing.T) {
 	t.Parallel()
-	c, data := startCluster(t), content(1, 200_000)
+	c, data := startSmallCluster(t), content(1, 200_000)
 	const files = 40
 	writer := c.mount()
 	for i := range files {

@@ -23,11 +23,17 @@ import (
 
 // TestGroupChanges goes from 1 to 3 to 5 to 3 groups, and then to three other groups, under load and while
 // nodes are killed. After each change, it stops as many groups as the new set tolerates, and reads everything.
+// With FOCI_FS=ci, the last change replaces only one group, with a group that has left earlier.
 func TestGroupChanges(t *testing.T) {
 	g := startRegrouping(t)
 	// Each set lists its oldest groups first. The test stops those, so that the new replicas must serve.
+	targets := sized(
+		[][]foci.Group{{1, 2, 3}, {1, 2, 3, 4, 5}, {2, 3, 4}, {3, 4, 5}},
+		[][]foci.Group{{1, 2, 3}, {1, 2, 3, 4, 5}, {3, 4, 5}, {1, 2, 6}},
+	)
+	former := sized([]foci.Group{1, 2}, []foci.Group{3, 4, 5})
 	for range sized(1, 2) {
-		for _, target := range [][]foci.Group{{1, 2, 3}, {1, 2, 3, 4, 5}, {3, 4, 5}, {1, 2, 6}} {
+		for _, target := range targets {
 			g.changeUnderLoad(target)
 			g.readWithout(target[:len(target)/2])
 		}
@@ -35,9 +41,9 @@ func TestGroupChanges(t *testing.T) {
 	if g.kills == 0 {
 		t.Error("no node was killed during a change")
 	}
-	g.awaitEmpty(3, 4, 5)
+	g.awaitEmpty(former...)
 	g.s3.completeUpload()
-	g.readWithout([]foci.Group{3, 4, 5, 6})
+	g.readWithout(append(former, slices.Max(g.groups)))
 	must(t, g.held.Unlock(t.Context()))
 	g.mounted.finish()
 	g.objects.checkHistory()
@@ -58,7 +64,7 @@ type regrouping struct {
 }
 
 func startRegrouping(t *testing.T) *regrouping {
-	g := &regrouping{cluster: startWithSpareGroups(t, 6), groups: []foci.Group{1}}
+	g := &regrouping{cluster: startWithSpareGroups(t, sized(5, 6)), groups: []foci.Group{1}}
 	g.admin, g.mounted = g.dial(), g.mount()
 	g.objects, g.s3 = newObjectLoad(g.cluster), storeByS3(g.cluster)
 	var err error
@@ -112,7 +118,7 @@ func (g *regrouping) changeUnderLoad(target []foci.Group) {
 	files := startWriter(t, "a", g.mounted.path(name), seed, 10*stepPause)
 	appends := churn.Start(t.Context(), churn.Options{
 		Session: g.objects.session, Bucket: name, Workers: 2, Keys: 20, Sizes: []int{100, 10 << 10},
-		Every: sized(4*loadPause, loadPause), Seed: seed,
+		Every: sized(2*loadPause, loadPause), Seed: seed,
 	})
 	defer appends.Stop()
 	g.writers, g.churns = append(g.writers, files), append(g.churns, appends)

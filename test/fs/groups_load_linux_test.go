@@ -18,10 +18,11 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-const (
-	loadPause  = 40 * time.Millisecond // loadPause follows each call, to keep the history small enough to check.
-	sharedSize = 9 << 20               // sharedSize is large enough for a copy to share chunks.
-)
+// sharedSize is large enough for a copy to share chunks.
+const sharedSize = 9 << 20
+
+// loadPause spaces the calls of each caller, to keep the history small enough to check.
+var loadPause = sized(250*time.Millisecond, 40*time.Millisecond)
 
 var (
 	versionedBuckets = []string{"versioned", "governed", "encrypted"}
@@ -82,7 +83,8 @@ func (l *objectLoad) start() (stop func()) {
 		callers.Go(func() {
 			for round := 0; !stopped.Load(); round++ {
 				call(round)
-				time.Sleep(slowed(loadPause, began))
+				// The callers wake at the same time, so that their calls race even under a light load.
+				time.Sleep(slowed(loadPause, began) - time.Since(began)%loadPause)
 			}
 		})
 	}

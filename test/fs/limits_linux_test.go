@@ -14,7 +14,7 @@ import (
 )
 
 func TestUnusualNames(t *testing.T) {
-	m := startCluster(t).mount()
+	m := startSmallCluster(t).mount()
 	names := []string{strings.Repeat("n", 255), strings.Repeat("\xff", 255), "caf\xe9", "café", "cafe\u0301", "\x01\n\t *?\\", "...", "-", "A", "a"}
 	for i, name := range names {
 		must(t, os.Mkdir(m.path(name), 0o755))
@@ -50,7 +50,7 @@ func TestUnusualNames(t *testing.T) {
 // space and little memory, also when it is truncated and deleted.
 func TestSparseFile(t *testing.T) {
 	const size, island = 8 << 40, 8192
-	m := startCluster(t).mount()
+	m := startSmallCluster(t).mount()
 	offsets := []int64{0, 1<<32 - island/2, 1 << 40, 5<<40 + 4<<20, size - island}
 	f, err := os.Create(m.path("sparse"))
 	must(t, err)

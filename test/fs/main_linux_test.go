@@ -58,9 +58,12 @@ func buildAndRun(m *testing.M) (status int, err error) {
 	return m.Run(), nil
 }
 
+// isFull reports whether the tests use the sizes of the nightly run.
+func isFull() bool { return os.Getenv("FOCI_FS") == "full" }
+
 // sized returns the size for FOCI_FS=ci or the size for FOCI_FS=full.
 func sized[T any](ci, full T) T {
-	if os.Getenv("FOCI_FS") == "full" {
+	if isFull() {
 		return full
 	}
 	return ci

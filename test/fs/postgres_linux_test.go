@@ -23,10 +23,10 @@ func TestPostgreSQL(t *testing.T) {
 	m := c.mount("--allow-other")
 	pg.initialize(m)
 	server := pg.start()
-	pg.run("pgbench", "--initialize", "--quiet", "--scale", sized("1", "10"))
+	pg.createTables()
 	setupLog := pg.log()
 	// The clients wait for each other's row locks, so their deadlock timers expire during the stall.
-	bench := pg.background("pgbench", "--no-vacuum", "--client", "4", "--time", "3600")
+	bench := pg.startBench()
 	pg.advance(bench)
 
 	signalQuorum := func(s syscall.Signal) {
@@ -88,12 +88,56 @@ func newPostgres(t *testing.T) *postgres {
 	return pg
 }
 
+// initialize runs initdb on the mount.
 func (pg *postgres) initialize(m *mount) {
-	pg.data = m.path("data")
 	must(pg.t, os.Chmod(m.c.dir, 0o755))
+	pg.initdb(m.path("data"))
+}
+
+// initializeByCopy runs initdb in a local directory, and copies the result to the mount. It leaves out the
+// template databases, which hold two thirds of the files.
+func (pg *postgres) initializeByCopy(m *mount) {
+	must(pg.t, os.Chmod(m.c.dir, 0o755))
+	pg.initdb(filepath.Join(pg.home, "local"), "--no-sync")
+	drop := pg.command("postgres", "--single", "-F", "--exit_on_error=on", "postgres")
+	drop.Stdin = strings.NewReader("update pg_database set datistemplate = false\ndrop database template0\ndrop database template1\n")
+	_, err := output(drop)
+	must(pg.t, err)
+	run(pg.t, pg.home, "cp", "-a", pg.data, m.path("data"))
+	pg.data = m.path("data")
+}
+
+func (pg *postgres) initdb(dir string, flags ...string) {
+	pg.data = dir
 	must(pg.t, os.Mkdir(pg.data, 0o700))
 	must(pg.t, os.Chown(pg.data, nobody, nobody))
-	pg.run("initdb", "--data-checksums", "--auth", "trust", "--wal-segsize", "1")
+	pg.run("initdb", append(flags, "--data-checksums", "--auth", "trust", "--wal-segsize", "1")...)
+}
+
+// fewAccounts is the number of pgbench's accounts with FOCI_FS=ci. The smallest scale of pgbench has 100,000 accounts.
+const fewAccounts = "5000"
+
+// createTables creates and fills the tables of pgbench.
+func (pg *postgres) createTables() {
+	if isFull() {
+		pg.run("pgbench", "--initialize", "--quiet", "--scale", "10")
+		return
+	}
+	pg.run("pgbench", "--initialize", "--init-steps", "tp")
+	pg.run("psql", "--command", `insert into pgbench_branches values (1, 0);
+		insert into pgbench_tellers select generate_series(1, 10), 1, 0;
+		insert into pgbench_accounts select generate_series(1, `+fewAccounts+`), 1, 0, ''`)
+}
+
+// startBench runs pgbench's default transaction on the tables from createTables, until the server stops.
+func (pg *postgres) startBench() *program {
+	args := []string{"--no-vacuum", "--client", "4", "--time", "3600"}
+	if !isFull() {
+		path, script := filepath.Join(pg.home, "script"), pg.run("pgbench", "--show-script", "tpcb-like")
+		must(pg.t, os.WriteFile(path, []byte(strings.ReplaceAll(script, "100000", fewAccounts)+"\n"), 0o644))
+		args = append(args, "--file", path)
+	}
+	return pg.background("pgbench", args...)
 }
 
 func (pg *postgres) command(name string, args ...string) *exec.Cmd {
@@ -159,7 +203,7 @@ func (pg *postgres) transactions() int { return pg.number("select count(*) from 
 
 // advance waits until pgbench has committed more transactions.
 func (pg *postgres) advance(bench *program) {
-	goal := pg.transactions() + sized(100, 5000)
+	goal := pg.transactions() + sized(40, 5000)
 	testwait.True(pg.t, patience, "pgbench to make progress", func() bool {
 		pg.wantRunning(bench)
 		return pg.transactions() >= goal

@@ -48,7 +48,7 @@ func expectFile(t *testing.T, local, what string, want []byte) {
 // TestReexport runs the servers of docs/guides/nfs-smb.md on a mount of a subdirectory, whose handles are the hardest to resolve.
 func TestReexport(t *testing.T) {
 	needFileServers(t)
-	c := startCluster(t)
+	c := startSmallCluster(t)
 	m := c.mount("--allow-other")
 	must(t, os.Mkdir(m.path("shared"), 0o755))
 	must(t, os.Chown(m.path("shared"), nobody, nobody))
@@ -189,7 +189,7 @@ func shareBySMB(s *fileServer) {
 
 // A restore keeps the inode numbers, and can later give the number of a lost file to another file.
 func TestHandlesAreStaleAfterRestore(t *testing.T) {
-	c := startCluster(t)
+	c := startSmallCluster(t)
 	m := c.mount()
 	must(t, writeSynced(m.path("file"), []byte("content")))
 	c.foci("fs", "snapshot", "create", "home", "monday")

@@ -40,7 +40,7 @@ func (m *mount) mayRead(id int, name string) bool {
 func TestReexportSharesWithMounts(t *testing.T) {
 	needFileServers(t)
 	need(t, "setfacl", "setpriv")
-	c := startCluster(t)
+	c := startSmallCluster(t)
 	c.foci("fs", "create", "data")
 	metrics := testports.Addr(t)
 	otherHome := c.mount()

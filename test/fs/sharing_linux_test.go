@@ -65,7 +65,7 @@ func TestConcurrentAppends(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t)
 	mounts := []*mount{c.mount(), c.mount()}
-	lines := sized(150, 20_000)
+	lines := sized(60, 20_000)
 	line := func(writer, i int) string {
 		return fmt.Sprintf("%d %d %s\n", writer, i, strings.Repeat("x", (i*37+writer)%300))
 	}

@@ -22,7 +22,7 @@ func TestSnapshotScenarios(t *testing.T) {
 		"schedule":   scheduleWithoutMountAndWithoutOneNode,
 		"full disks": func(t *testing.T) { fillWithSnapshots(t, startWithDisks(t, "112m"), syscall.ENOSPC) },
 		"quota": func(t *testing.T) {
-			fillWithSnapshots(t, newCluster(t, quickReclaim).start("--quota", "24MiB"), syscall.EDQUOT)
+			fillWithSnapshots(t, newSmallCluster(t, quickReclaim).start("--quota", "24MiB"), syscall.EDQUOT)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -54,13 +54,13 @@ func (c *cluster) awaitEmpty() {
 // must start, and hold every transaction that was committed before the snapshot.
 func snapshotDuringPgbench(t *testing.T) {
 	pg := newPostgres(t)
-	c := newCluster(t, quickReclaim).start("--trash-grace", "1s")
+	c := newSmallCluster(t, quickReclaim).start("--trash-grace", "1s")
 	m := c.mount("--allow-other")
-	pg.initialize(m)
+	sized(pg.initializeByCopy, pg.initialize)(m)
 	server := pg.start()
-	pg.run("pgbench", "--initialize", "--quiet", "--scale", sized("1", "10"))
+	pg.createTables()
 	c.snapshot("initialized")
-	bench := pg.background("pgbench", "--no-vacuum", "--client", "4", "--time", "3600")
+	bench := pg.startBench()
 	pg.advance(bench)
 	before := pg.transactions()
 	c.snapshot("busy")
@@ -89,7 +89,7 @@ func snapshotDuringPgbench(t *testing.T) {
 
 // snapshotAfterKills kills a mount, and then kills the creator of a snapshot while it waits for that mount.
 func snapshotAfterKills(t *testing.T) {
-	c := newCluster(t, quickReclaim).start("--trash-grace", "1s")
+	c := newSmallCluster(t, quickReclaim).start("--trash-grace", "1s")
 	victim, m := c.mount(), c.mount()
 	must(t, writeSynced(victim.path("f"), content(0, 1<<20)))
 	c.snapshot("first")

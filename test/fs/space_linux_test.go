@@ -28,17 +28,18 @@ func TestSpaceReturns(t *testing.T) {
 	c := newCluster(t, quickReclaim).start("--trash-grace", "1s")
 	m := c.mount()
 	empty := c.diskUse()
-	for i := range 300 {
+	files, large := sized(60, 300), sized(10<<20, 24<<20)
+	for i := range files {
 		must(t, os.MkdirAll(m.path(fmt.Sprint(i%10), "sub"), 0o755))
-		must(t, os.WriteFile(m.path(fmt.Sprint(i%10), "sub", fmt.Sprint(i)), content(i, 100*i), 0o644))
+		must(t, os.WriteFile(m.path(fmt.Sprint(i%10), "sub", fmt.Sprint(i)), content(i, 30_000*i/files), 0o644))
 	}
 	for i := range 2 { // the second pass replaces the blocks of the first
-		must(t, writeWith(m.path("large"), os.O_CREATE, incompressible(i, 24<<20)))
+		must(t, writeWith(m.path("large"), os.O_CREATE, incompressible(i, large)))
 		must(t, syncPath(m.path("large")))
 	}
 	m.remount()
 	filled := c.diskUse()
-	if filled < empty+2*24<<20 {
+	if filled < empty+2*int64(large) {
 		t.Fatalf("the nodes use only %d bytes", filled)
 	}
 	removeEntries(t, m.Dir)
@@ -169,7 +170,7 @@ func TestDisksFillAfterClose(t *testing.T) {
 
 func TestSyncClose(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startSmallCluster(t)
 	m := c.mount("--sync-close")
 	must(t, os.WriteFile(m.path("f"), content(0, 1<<20), 0o644))
 	m.Kill()
@@ -178,7 +179,7 @@ func TestSyncClose(t *testing.T) {
 
 func TestQuota(t *testing.T) {
 	t.Parallel()
-	fillAndRecover(t, newCluster(t, quickReclaim).start("--quota", "48MiB"), syscall.EDQUOT, 48<<20)
+	fillAndRecover(t, newSmallCluster(t, quickReclaim).start("--quota", "48MiB"), syscall.EDQUOT, 48<<20)
 }
 
 // fillAndRecover writes files until the file system reports that it is full. A new mount must then

@@ -1,7 +1,6 @@
 package fs
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -10,12 +9,12 @@ import (
 // fioJobs lists the options of each fio job.
 var fioJobs = map[string]string{
 	"sequential":  "--rw=write --bs=1m",
-	"random":      "--rw=randwrite --bs=4k --size=8m",
+	"random":      "--rw=randwrite --bs=4k --size=" + sized("5m", "8m"),
 	"unaligned":   "--rw=randwrite --bsrange=1k-300k --bs_unaligned=1 --fsync=32",
-	"mixed":       "--rw=randrw --bs=16k --size=8m --numjobs=4 --verify_backlog=64",
+	"mixed":       "--rw=randrw --bs=16k --numjobs=4 --verify_backlog=64 --size=" + sized("2m", "8m"),
 	"direct":      "--rw=randwrite --bs=64k --direct=1 --ioengine=libaio --iodepth=8",
 	"mmap":        "--rw=write --bs=128k --ioengine=mmap",
-	"mmap-random": "--rw=randwrite --bs=4k --size=8m --ioengine=mmap",
+	"mmap-random": "--rw=randwrite --bs=4k --ioengine=mmap --size=" + sized("5m", "8m"),
 }
 
 // TestFio lets fio write and verify its files. After a remount, fio verifies them again, so that
@@ -25,7 +24,7 @@ func TestFio(t *testing.T) {
 	m := startCluster(t).mount()
 	fio := func(name string, more ...string) {
 		run(t, t.TempDir(), "fio", slices.Concat([]string{
-			"--name=" + name, "--directory=" + m.Dir, "--size=" + sized("12m", "256m"), "--randseed=1",
+			"--name=" + name, "--directory=" + m.Dir, "--size=" + sized("6m", "256m"), "--randseed=1",
 			"--verify=crc32c", "--verify_fatal=1", "--verify_state_save=0",
 		}, strings.Fields(fioJobs[name]), more)...)
 	}
@@ -43,8 +42,8 @@ func TestFio(t *testing.T) {
 
 func TestDbench(t *testing.T) {
 	need(t, "dbench")
-	m := startCluster(t).mount()
-	out := run(t, m.Dir, "dbench", "--directory", m.Dir, "--timelimit", sized("3", "60"), "--xattr", "4")
+	m := startSmallCluster(t).mount()
+	out := run(t, m.Dir, "dbench", "--directory", m.Dir, "--timelimit", sized("2", "60"), "--xattr", "4")
 	lines := strings.Split(out, "\n")
 	last := lines[len(lines)-1]
 	// dbench prints some failed operations without changing its exit status. It also mistakes the
@@ -67,15 +66,28 @@ var stressors = []string{
 	"readahead --readahead-bytes=8M", "rename", "seek --seek-size=8M", "symlink", "sync-file --sync-file-bytes=8M", "utime", "xattr",
 }
 
+// stressorSize returns the flags that set the number of a stressor's workers and operations.
+func stressorSize(options []string) []string {
+	flag := "--" + options[0]
+	full := []string{flag + "=2"}
+	switch {
+	case options[0] == "symlink": // Each worker cleans up thousands of names, however short its run was.
+		return sized([]string{flag + "=1"}, full)
+	case len(options) > 1: // A limit on the operations could end the run before it reaches the size in the options.
+		return full
+	}
+	return sized([]string{flag + "=2", flag + "-ops=200"}, full)
+}
+
 func TestStressNG(t *testing.T) {
 	need(t, "stress-ng")
-	m := startCluster(t).mount()
+	m := startSmallCluster(t).mount()
 	for _, stressor := range stressors {
 		options := strings.Fields(stressor)
 		t.Run(options[0], func(t *testing.T) {
 			out := run(t, m.Dir, "stress-ng", slices.Concat([]string{
-				"--temp-path", m.Dir, "--verify", "--metrics-brief", "--timeout", sized("1", "5"), fmt.Sprintf("--%s=2", options[0]),
-			}, options[1:])...)
+				"--temp-path", m.Dir, "--verify", "--metrics-brief", "--timeout", sized("1", "5"),
+			}, stressorSize(options), options[1:])...)
 			if strings.Contains(out, "fail:") || strings.Contains(out, "error:") || strings.Contains(out, "skipping") {
 				t.Fatal(out)
 			}

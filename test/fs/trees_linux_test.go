@@ -13,14 +13,18 @@ import (
 )
 
 // TestGitAndGo clones this repository, builds foci with its temporary files on the mount, and runs
-// the result from the mount. The full test also keeps Go's build cache there.
+// the result from the mount. The full test also keeps Go's build cache there. With FOCI_FS=ci, a
+// small repository replaces this one.
 func TestGitAndGo(t *testing.T) {
 	need(t, "git")
 	top, err := output(exec.Command("git", "rev-parse", "--show-toplevel"))
 	if err != nil {
 		t.Skip("needs a git checkout: ", err)
 	}
-	m := startCluster(t).mount()
+	if !isFull() {
+		top = smallRepository(t, top)
+	}
+	m := startSmallCluster(t).mount()
 	clone := m.path("clone")
 	run(t, m.Dir, "git", "clone", "--quiet", "--no-local", "--single-branch", "--depth", sized("2", "1000"), top, clone)
 	must(t, os.Mkdir(m.path("tmp"), 0o755))
@@ -42,13 +46,29 @@ func TestGitAndGo(t *testing.T) {
 	m.finish()
 }
 
-// TestRsync copies a tree with every kind of file, and the source of the go command or, in the full
+// smallRepository creates a git repository with the documentation of the checkout at top, and with a
+// program in cmd/foci. The program imports net/http, so that its binary spans two stripes.
+func smallRepository(t *testing.T, top string) string {
+	t.Helper()
+	const program = "package main\n\nimport \"net/http\"\n\nfunc main() { println(http.Get, http.Serve) }\n"
+	dir := t.TempDir()
+	must(t, os.CopyFS(filepath.Join(dir, "docs"), os.DirFS(filepath.Join(top, "docs"))))
+	must(t, os.MkdirAll(filepath.Join(dir, "cmd/foci"), 0o755))
+	must(t, os.WriteFile(filepath.Join(dir, "cmd/foci/main.go"), []byte(program), 0o644))
+	must(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module small\n"), 0o644))
+	run(t, dir, "git", "init", "--quiet")
+	run(t, dir, "git", "add", ".")
+	run(t, dir, "git", "-c", "user.name=test", "-c", "user.email=test@example.com", "commit", "--quiet", "--no-gpg-sign", "--message", "Add files")
+	return dir
+}
+
+// TestRsync copies a tree with every kind of file, and the source of Go's encoding packages or, in the full
 // test, the whole Go distribution. After a remount, rsync must find no difference in content,
 // links, owners, modes, nanosecond times or extended attributes.
 func TestRsync(t *testing.T) {
 	need(t, "rsync")
-	m := startCluster(t).mount()
-	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src/cmd/go", "."))
+	m := startSmallCluster(t).mount()
+	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src/encoding", "."))
 	trees := map[string]string{"go": goSource, "kinds": everyKindOfFile(t)}
 	// By default, rsync does not set the time of a directory, symlink or special file if the time is
 	// already right in whole seconds. That is the case for a source created in the same second.
