@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/console"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -66,6 +67,7 @@ func awaitOverview(t *testing.T, link string, trust *tls.Config, text string) {
 }
 
 func TestConsoleCommand(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := clitest.StartNodes(t, 2, nil)
 	if err := c.Stop(0); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/protocol/report"
 	"github.com/foci-store/foci/internal/storage/datadir"
@@ -37,7 +38,7 @@ func TestUnmountedDiskIsLeftAlone(t *testing.T) {
 			for _, restarts := range []bool{false, true} {
 				stored := int(c.report().Objects)
 				c.pull()
-				c.write("") // Most of these writes start segments before the node notices the unmount.
+				c.write(foci.Quorum) // Most of these writes start segments before the node notices the unmount.
 				c.awaitDisk(report.DiskMissing, "no file system is mounted at "+c.point)
 				c.awaitClosed(disk)
 				if restarts {
@@ -159,7 +160,7 @@ func TestDeadDiskCanBeUnmounted(t *testing.T) {
 	root, err := os.Open(c.point)
 	c.check(err)
 	c.check(errors.Join(unix.IoctlSetPointerInt(int(root.Fd()), shutdown, flushLog), root.Close()))
-	c.write("")
+	c.write(foci.Quorum)
 	c.awaitDisk(report.DiskFailed, "input/output error")
 	clitest.Until(t, "the disk to be unmounted", func() error { return unix.Unmount(c.point, 0) })
 

@@ -55,6 +55,9 @@ func (c *mountedCluster) start() {
 		if i == 0 && c.isAutomatic {
 			swapHalves(cfg.Layout)
 		}
+		if !c.isAutomatic {
+			useFewPoints(cfg.Layout)
+		}
 		if i == 2 {
 			cfg.FS, cfg.Backends, cfg.IndexDir = vfs.OS(), []node.Backend{{Dir: c.dir}}, c.indexDir
 			cfg.HungAfter, cfg.SegmentBytes = 5*time.Second, 4<<10
@@ -64,22 +67,25 @@ func (c *mountedCluster) start() {
 	c.t.Cleanup(func() { _ = c.Close() }) // A failed disk cannot be closed cleanly.
 	c.id = c.Layout.Backends[2].ID
 	c.foci("bucket create docs")
-	c.write("--ack all")
+	c.write(foci.All)
 }
 
 // write stores a few objects, each of which fills a segment.
-func (c *mountedCluster) write(flags string) {
+func (c *mountedCluster) write(ack foci.Level) {
 	c.t.Helper()
-	for range 8 {
-		line := fmt.Sprintf("put %s docs/%d", flags, c.written)
-		if status, _, errs := c.try(line, contentOfObject(c.written)); status != 0 {
-			c.t.Fatal(errs)
-		}
-		c.written++
-	}
+	const objects = 8
+	c.putObjects(ack, segmentObjects(c.written, c.written+objects))
+	c.written += objects
 }
 
-func contentOfObject(i int) string { return strings.Repeat(fmt.Sprint(i, " "), 4<<10) }
+// segmentObjects returns the objects of [mountedCluster.write] whose numbers are at least first and below end.
+func segmentObjects(first, end int) map[string]string {
+	objects := map[string]string{}
+	for i := first; i < end; i++ {
+		objects[fmt.Sprint("docs/", i)] = strings.Repeat(fmt.Sprint(i, " "), 4<<10)
+	}
+	return objects
+}
 
 // newDisk mounts a blank file system at a path that no node uses, and returns the path.
 func (c *mountedCluster) newDisk() string {
@@ -157,11 +163,7 @@ func (c *mountedCluster) awaitServed(objects int) {
 // checkObjects reads every object from all groups.
 func (c *mountedCluster) checkObjects() {
 	c.t.Helper()
-	for i := range c.written {
-		if c.foci(fmt.Sprint("get --read all docs/", i)) != contentOfObject(i) {
-			c.t.Errorf("object %d has the wrong content", i)
-		}
-	}
+	c.wantObjects(foci.All, segmentObjects(0, c.written))
 }
 
 // checkUntouched fails if anything was ever created in the mount point, which must be unmounted.

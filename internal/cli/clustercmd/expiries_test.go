@@ -159,6 +159,7 @@ func TestStartRenewsSelfSignedCertificate(t *testing.T) {
 }
 
 func TestStoredExpiriesAsAdvised(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newExpirySite(t)
 	servePortal(t, s.dir, "")

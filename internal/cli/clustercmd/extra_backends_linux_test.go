@@ -142,7 +142,7 @@ func TestRollbackCoversTheWholeDisk(t *testing.T) {
 	old := t.TempDir()
 	c.restart(func() { c.check(os.CopyFS(old, os.DirFS(c.dir))) })
 	c.awaitComplete()
-	c.write("--ack all")
+	c.write(foci.All)
 	c.restart(func() {}) // A starting node reports the ends of its logs before it is ready.
 	testwait.True(t, time.Minute, "the node to be ready", func() bool { return c.Nodes[2].Unready() == "" })
 	c.restart(func() {

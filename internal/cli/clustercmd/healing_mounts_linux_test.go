@@ -1,7 +1,6 @@
 package clustercmd_test
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/doctor"
@@ -39,12 +39,7 @@ func TestOutgrownRoomAsAdvised(t *testing.T) {
 	c.foci("backend add n3 --group 3 --wait --dir " + smallDisk())
 	c.awaitOutput("healing", "groups 1,2: without a spare disk")
 
-	const objects = 160
-	outgrow := func() {
-		for i := range objects {
-			c.put(fmt.Sprint("docs/large/", i), strings.Repeat("x", 256<<10))
-		}
-	}
+	outgrow := func() { c.putObjects(foci.All, numbered("docs/large/", 160, strings.Repeat("x", 256<<10))) }
 	outgrow()
 	collect := c.awaitRemedy(doctor.NoRebuild, freeRoomAdvice)
 	c.eventually("node can-stop n3")
@@ -71,6 +66,7 @@ func (c *mountedCluster) startWith(other *mountedCluster) {
 	var err error
 	c.Cluster, err = testcluster.New(testcluster.Config{Dir: c.t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
 		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate = true, -1, -1, unlimitedRate
+		useFewPoints(cfg.Layout)
 		if i > 0 {
 			cfg.FS, cfg.Backends, cfg.HungAfter = vfs.OS(), []node.Backend{{Dir: mounts[i-1].dir}}, 5*time.Second
 		}
@@ -78,7 +74,7 @@ func (c *mountedCluster) startWith(other *mountedCluster) {
 	c.check(err)
 	c.t.Cleanup(func() { _ = c.Close() })
 	c.foci("bucket create docs")
-	c.write("--ack all")
+	c.write(foci.All)
 }
 
 // TestTwoDeadDisksAsAdvised replaces the disks of two of three groups with blank disks. The first time, one old disk turns
@@ -113,7 +109,7 @@ func TestTwoDeadDisksAsAdvised(t *testing.T) {
 	keepUsing := func() {
 		awaitFindings(t, "the findings to go away", noFindings, "-R", c.Addrs[0])
 		c.awaitMoves()
-		c.write("--ack all")
+		c.write(foci.All)
 		c.checkObjects()
 		h.eventually("repair run --wait")
 		h.eventually("node can-stop n1")
@@ -131,9 +127,5 @@ func TestTwoDeadDisksAsAdvised(t *testing.T) {
 	keepUsing()
 	c.Addrs[0] = c.Addrs[1]
 	c.check(c.Stop(0)) // The refilled disks must have everything.
-	for i := range c.written {
-		if c.foci(fmt.Sprint("get docs/", i)) != contentOfObject(i) {
-			t.Errorf("object %d has the wrong content", i)
-		}
-	}
+	c.wantObjects(foci.Quorum, segmentObjects(0, c.written))
 }

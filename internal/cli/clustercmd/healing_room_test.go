@@ -18,11 +18,13 @@ const (
 )
 
 // pinnedObjects is the number of large objects whose keys belong to the disk that fails.
-const pinnedObjects = 2
+var pinnedObjects = testmain.Size(1, 2)
 
 // newCrampedCluster stores large objects, and lets the disk of n1 fail while n4 lacks the room for a rebuild.
 func newCrampedCluster(t *testing.T) (c *healingCluster, largeKeys []string) {
-	const stored, spare, reserve = 24 << 20, 12 << 20, 64 << 20
+	const reserve = 64 << 20
+	stored := int64(3 * pinnedObjects * foci.MaxPayload)
+	spare := stored / 2
 	c = newHealingCluster(t, 4, 0)
 	content := strings.Repeat("x", foci.MaxPayload+1)
 	for i := 0; c.logBytes(3) < stored; i++ {
@@ -66,7 +68,7 @@ func TestDeletingMakesRoomForARebuild(t *testing.T) {
 			return nil
 		})
 	}
-	awaitObjects(pinnedObjects)
+	awaitObjects(int64(pinnedObjects))
 	c.foci("maintenance end")
 	c.awaitVacant(healing.DiskFailed)
 	awaitObjects(0)

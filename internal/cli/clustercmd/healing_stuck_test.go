@@ -2,7 +2,6 @@ package clustercmd_test
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/healing"
 	"github.com/foci-store/foci/internal/node"
@@ -71,17 +71,9 @@ func newStuckCluster(t *testing.T, failure error) (c *healingCluster, repair fun
 // checkReturn changes the objects that n1 still has, repairs n1, and checks that the node returns without its old data.
 func (c *healingCluster) checkReturn(repair func()) {
 	c.t.Helper()
-	for key, want := range c.objects {
-		if got := c.foci("get --read all " + key); got != want {
-			c.t.Errorf("after the rebuild, %s contains %q", key, got)
-		}
-	}
+	c.wantObjects(foci.All, c.objects)
 	c.fill("docs", 100)
-	for i := range 12 {
-		key := fmt.Sprint("docs/", i)
-		c.foci("rm " + key)
-		delete(c.objects, key)
-	}
+	c.removeHalfOfDocs()
 	repair()
 	c.eventually("healing set --disk-delay 1s")
 	c.awaitHealing("the node to be taken back", func(s *client.HealingStatus) bool { return hasAction(s, "taking it back") && len(s.Backends) == 0 })

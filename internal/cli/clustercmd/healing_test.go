@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/core/healing"
@@ -51,6 +53,7 @@ func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration, changeN
 		cfg.SegmentBytes = healingSegment
 		switch i {
 		case 0:
+			useFewPoints(cfg.Layout)
 			cfg.FS = disk
 			for _, change := range changeN1 {
 				change(cfg)
@@ -74,22 +77,30 @@ func newHealingCluster(t *testing.T, nodes int, uploadAge time.Duration, changeN
 
 // fill stores enough objects of about the given size that each backend of a group gets some.
 func (c *healingCluster) fill(bucket string, size int) {
+	added := map[string]string{}
 	for i := range 24 {
 		key := fmt.Sprint(bucket, "/", i)
-		c.objects[key] = strings.Repeat(key, size/len(key)+1)
-		c.put(key, c.objects[key])
+		added[key] = strings.Repeat(key, size/len(key)+1)
 	}
+	c.putObjects(foci.All, added)
+	maps.Copy(c.objects, added)
+}
+
+// removeHalfOfDocs deletes half of the objects that fill has stored in the bucket docs.
+func (c *healingCluster) removeHalfOfDocs() {
+	c.t.Helper()
+	c.forEachObject(client.SessionOptions{}, numbered("docs/", 12, ""), func(s *client.Session, n foci.Name, _ string) error {
+		delete(c.objects, n.String())
+		_, err := s.Remove(c.t.Context(), n)
+		return err
+	})
 }
 
 // checkWithoutGroup2 stops the only node of group 2 and reads every object, which then needs group 1.
 func (c *healingCluster) checkWithoutGroup2() {
 	c.t.Helper()
 	c.check(c.Stop(1))
-	for key, want := range c.objects {
-		if got := c.foci("get " + key); got != want {
-			c.t.Errorf("%s has wrong content of %d bytes", key, len(got))
-		}
-	}
+	c.wantObjects(foci.Quorum, c.objects)
 }
 
 func (c *healingCluster) awaitHealing(what string, done func(*client.HealingStatus) bool) (s *client.HealingStatus) {
@@ -219,12 +230,7 @@ func TestHealingTakesANodeBack(t *testing.T) {
 	t.Parallel()
 	c := newHealingCluster(t, 4, 7*time.Second)
 	c.check(c.Stop(0))
-	const deleted = 12
-	for i := range deleted {
-		key := fmt.Sprint("docs/", i)
-		c.foci("rm " + key)
-		delete(c.objects, key)
-	}
+	c.removeHalfOfDocs()
 	c.foci("healing set --node-delay 1s --disk-delay 1s")
 	c.awaitVacant(healing.NodeDown)
 	c.awaitHealing("another keeper", func(s *client.HealingStatus) bool { return hasAction(s, "the keeper n1 is down") })

@@ -24,6 +24,7 @@ func newGroupsCluster(t *testing.T, groups int, change func(i int, cfg *node.Con
 	var err error
 	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(groups), Groups: groups, Change: func(i int, cfg *node.Config) {
 		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate, cfg.SegmentBytes = true, -1, -1, unlimitedRate, healingSegment
+		useFewPoints(cfg.Layout)
 		change(i, cfg)
 	}})
 	c.check(err)

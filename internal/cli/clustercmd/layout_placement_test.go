@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -26,6 +27,7 @@ func startWithSamples(t *testing.T, cfg testcluster.Config) *faultyCluster {
 	cfg.Dir, cfg.Change = t.TempDir(), func(i int, n *node.Config) {
 		n.KeepersNow, n.FillRate = true, unlimitedRate
 		if cfg.Disks == nil {
+			useFewPoints(n.Layout)
 			n.Backends = []node.Backend{{Dir: filepath.Join(n.Dir, backendDirName), Group: n.Layout.Backends[i].Group}}
 		}
 	}
@@ -35,9 +37,7 @@ func startWithSamples(t *testing.T, cfg testcluster.Config) *faultyCluster {
 	t.Cleanup(func() { c.check(c.Close()) })
 	c.foci("healing set --margin 1") // The disks share a file system that may be nearly full.
 	c.foci("bucket create docs")
-	for i := range sampleObjects {
-		c.put(fmt.Sprint("docs/", i), sampleContent(i))
-	}
+	c.putObjects(foci.All, samples())
 	return c
 }
 
@@ -48,15 +48,17 @@ func equalDisks(nodes int) (cfg testcluster.Config) {
 	return cfg
 }
 
-func sampleContent(i int) string { return strings.Repeat(string(rune('a'+i)), sampleSize) }
+func samples() map[string]string {
+	objects := map[string]string{}
+	for i := range sampleObjects {
+		objects[fmt.Sprint("docs/", i)] = strings.Repeat(string(rune('a'+i)), sampleSize)
+	}
+	return objects
+}
 
 func (c *faultyCluster) compareSamples() {
 	c.t.Helper()
-	for i := range sampleObjects {
-		if c.foci(fmt.Sprint("get docs/", i)) != sampleContent(i) {
-			c.t.Fatalf("docs/%d has other content", i)
-		}
-	}
+	c.wantObjects(foci.Quorum, samples())
 }
 
 func (c *faultyCluster) impactOf(line string) *client.LayoutImpact {
@@ -172,9 +174,7 @@ func TestLostDiskWithSingleReplicas(t *testing.T) {
 	c.foci("layout placement --wait")
 	c.wantShares(1./3, 1./3, 1./3)
 	c.compareSamples()
-	for i := range sampleObjects {
-		c.put(fmt.Sprint("scratch/", i), "new")
-	}
+	c.putObjects(foci.All, numbered("scratch/", sampleObjects, "new"))
 }
 
 func TestLostNodesOfAutomaticCluster(t *testing.T) {

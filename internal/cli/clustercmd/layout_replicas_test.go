@@ -38,7 +38,15 @@ func TestReplicasAndCodesWithoutGroups(t *testing.T) {
 	if l := c.Nodes[0].Peer().Layout(); l.IsPlannedGroup(4) || l.Automatic.Replicas != 3 {
 		t.Fatal("a dry run or a refused request has changed the layout")
 	}
-	for _, step := range [][2]string{
+	// Each list changes to a code, from a code to default and to fixed replicas, and between numbers of replicas.
+	for _, step := range testmain.Size([][2]string{
+		{"--erasure 4+2", "erasure code 4+2"},
+		{"--replicas 2", "2 replicas"},
+		{"--replicas 1", "1 replica"},
+		{"--replicas default", "3 replicas"},
+		{"--erasure 2+1", "erasure code 2+1"},
+		{"--erasure off", "3 replicas"},
+	}, [][2]string{
 		{"--erasure 4+2", "erasure code 4+2"},
 		{"--erasure off", "3 replicas"},
 		{"--replicas 1", "1 replica"},
@@ -46,7 +54,7 @@ func TestReplicasAndCodesWithoutGroups(t *testing.T) {
 		{"--erasure 2+2", "erasure code 2+2"},
 		{"--replicas 2", "2 replicas"},
 		{"--replicas default", "3 replicas"},
-	} {
+	}) {
 		c.prints("bucket set docs --yes --wait "+step[0], "bucket docs has "+step[1])
 		if got, _ := clitest.MustRun(t, "get", "docs/large", "-R", c.Addrs[0]); got != content {
 			t.Fatalf("the object differs after %s", step[0])

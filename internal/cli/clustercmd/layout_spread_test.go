@@ -13,6 +13,8 @@ import (
 
 	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cli"
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/cluster/layout"
@@ -35,6 +37,7 @@ func newCrowdedCluster(t *testing.T, change func(*node.Config)) *faultyCluster {
 		if i/2 < 2 {
 			cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
 		}
+		useFewPoints(cfg.Layout)
 		change(cfg)
 	}})
 	c.check(err)
@@ -53,9 +56,7 @@ func TestSpreadSurvivesTheLossOfEachMachine(t *testing.T) {
 	for i := range 8 {
 		objects[fmt.Sprint("docs/", i)] = fmt.Sprint("content ", i)
 	}
-	for key, content := range objects {
-		c.put(key, content)
-	}
+	c.putObjects(foci.All, objects)
 	c.prints("bucket stat docs", "but 0 machines")
 	if status, out, _ := c.try("doctor", ""); status == 0 || !strings.Contains(out, "machine m0 holds groups 1,2") || !strings.Contains(out, "foci layout spread") {
 		t.Fatalf("doctor has status %d: %s", status, out)
@@ -83,14 +84,10 @@ func TestSpreadSurvivesTheLossOfEachMachine(t *testing.T) {
 	for machine := range 3 {
 		c.check(errors.Join(c.Stop(2*machine), c.Stop(2*machine+1)))
 		c.Addrs[0] = c.Layout.Nodes[(2*machine+2)%6].Addrs[0].Remote().String()
-		for key, content := range objects {
-			clitest.Until(t, "a read of "+key, func() error {
-				if _, out, errs := c.try("get "+key, ""); out != content {
-					return fmt.Errorf("without machine %d: %d bytes: %s", machine, len(out), errs)
-				}
-				return nil
-			})
-		}
+		c.forEachObject(client.SessionOptions{}, objects, func(s *client.Session, n foci.Name, content string) error {
+			clitest.Until(t, fmt.Sprint("a read of ", n, " without machine ", machine), func() error { return c.compareObject(s, n, content) })
+			return nil
+		})
 		c.check(errors.Join(c.Start(2*machine), c.Start(2*machine+1)))
 	}
 }
@@ -111,13 +108,13 @@ func TestSpreadRefuses(t *testing.T) {
 	}
 }
 
+var spreadObjects = numbered("docs/", 24, "content")
+
 // startSlowSpread starts a spread whose drains cannot finish until the receiving nodes restart.
 func startSlowSpread(t *testing.T) *faultyCluster {
 	c := newCrowdedCluster(t, func(*node.Config) {})
 	c.foci("bucket create docs")
-	for i := range 24 {
-		c.put(fmt.Sprint("docs/", i), "content")
-	}
+	c.putObjects(foci.All, spreadObjects)
 	for _, n := range c.Nodes {
 		n.SetRates(0, 1, 0)
 	}
@@ -171,11 +168,7 @@ func TestSpreadResumesAndWaitsForAMissingDisk(t *testing.T) {
 		}
 		return nil
 	})
-	for i := range 24 {
-		if got := c.foci(fmt.Sprint("get docs/", i)); got != "content" {
-			t.Errorf("object %d is %q", i, got)
-		}
-	}
+	c.wantObjects(foci.Quorum, spreadObjects)
 }
 
 func TestGiveUpASpreadAsAdvised(t *testing.T) {
@@ -194,11 +187,7 @@ func TestGiveUpASpreadAsAdvised(t *testing.T) {
 		c.foci(line + " --yes")
 	}
 	awaitFindings(t, "the findings to go away", func(found []doctor.Finding) bool { return len(advised.commands(found)) == 0 }, "-R", c.Addrs[0])
-	for i := range 24 {
-		if got := c.foci(fmt.Sprint("get --read all docs/", i)); got != "content" {
-			t.Errorf("object %d is %q", i, got)
-		}
-	}
+	c.wantObjects(foci.All, spreadObjects)
 }
 
 // Three groups on two machines cannot be spread until a node has moved to a third machine.
@@ -284,9 +273,7 @@ func TestSpreadNeedsRoom(t *testing.T) {
 	disk := &nearlyFullDisk{FS: vfs.OS()}
 	c := newCrowdedCluster(t, func(cfg *node.Config) { cfg.FS = testcluster.Unsynced(disk) })
 	c.foci("bucket create docs")
-	for i := range 16 {
-		c.put(fmt.Sprint("docs/", i), strings.Repeat("x", 1<<20))
-	}
+	c.putObjects(foci.All, numbered("docs/", 16, strings.Repeat("x", 1<<20)))
 	disk.tight.Store(true)
 	c.refuses("layout spread --yes", "too little room")
 	if l := c.Nodes[0].Layout(); len(l.Moves)+len(l.Reservations()) > 0 {

@@ -50,6 +50,7 @@ func newFaultyCluster(t *testing.T) *faultyCluster {
 	c.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3, Change: func(i int, cfg *node.Config) {
 		cfg.Backends = []node.Backend{{Dir: filepath.Join(cfg.Dir, backendDirName)}}
 		cfg.KeepersNow, cfg.CompareEvery, cfg.HistoryAge, cfg.FillRate = true, -1, -1, unlimitedRate
+		useFewPoints(cfg.Layout)
 		if i == 2 {
 			cfg.FS = c.disk
 		}
@@ -164,7 +165,7 @@ func (c *faultyCluster) join(backends ...node.Backend) string {
 	n, err := node.New(node.Config{
 		Cluster: "test", Dir: c.t.TempDir(), Role: foci.RoleData, MasterKeys: testcluster.MasterKeys, Logger: testcluster.Logger(),
 		Addresses: []route.Bind{{Addr: addr}}, Seeds: []route.Remote{c.Layout.Nodes[0].Addrs[0].Remote()},
-		FillRate: unlimitedRate, Grace: 100 * time.Millisecond, Backends: backends,
+		FillRate: unlimitedRate, Grace: 100 * time.Millisecond, Backends: backends, FS: testcluster.Unsynced(vfs.OS()),
 	})
 	c.check(err)
 	c.Nodes = append(c.Nodes, n)
@@ -209,7 +210,7 @@ type faultyDisk struct {
 
 func newFaultyDisk() *faultyDisk {
 	d := &faultyDisk{released: make(chan struct{})}
-	d.FS = vfs.WithErrors(vfs.OS(), func(op vfs.Op) error {
+	d.FS = vfs.WithErrors(testcluster.Unsynced(vfs.OS()), func(op vfs.Op) error {
 		switch {
 		case !strings.Contains(op.Path, backendDirName):
 		case d.hung.Load():

@@ -65,17 +65,23 @@ func Run(t *testing.T, args ...string) (int, string, string) {
 	return cli.Run(t.Context(), a, args), stdout.String(), stderr.String()
 }
 
-// pollPause prolongs each failed poll of Until, and [testwait.Until] then pauses for as long as the poll took.
-// A command connects to every node, so faster polls would keep a CPU busy.
-const pollPause = 100 * time.Millisecond
+// A pause prolongs each failed poll of Until, and [testwait.Until] then pauses for at least as long as the poll took.
+// A command connects to every node, so faster polls would keep a CPU busy. The pause is the time waited so far divided
+// by pauseDivisor, and lies between shortestPause and longestPause.
+const (
+	shortestPause = 100 * time.Millisecond
+	longestPause  = 400 * time.Millisecond
+	pauseDivisor  = 6
+)
 
 // Until is like [testwait.Until], for a check that runs commands. It polls less often, and for two minutes.
 func Until(t *testing.T, what string, check func() error) {
 	t.Helper()
+	began := time.Now()
 	testwait.Until(t, 2*time.Minute, what, func() error {
 		err := check()
 		if err != nil {
-			time.Sleep(pollPause)
+			time.Sleep(min(max(time.Since(began)/pauseDivisor, shortestPause), longestPause))
 		}
 		return err
 	})

@@ -3,6 +3,8 @@ package clitest
 import (
 	"maps"
 	"os"
+	"runtime/debug"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -33,7 +35,21 @@ func Main(m *testing.M) {
 	}
 	environments = map[string]map[string]string{}
 	testmain.Parallel()
+	collectLessOften()
 	m.Run()
+}
+
+// collectLessOften trades memory for CPU time, because each command leaves a whole tree of commands as garbage. The
+// variable GOGC reaches child processes, and keeps foci serve from choosing its own pace.
+func collectLessOften() {
+	const percent = 400
+	if testmain.Race { // The race detector multiplies the memory use.
+		return
+	}
+	debug.SetGCPercent(percent)
+	if err := os.Setenv("GOGC", strconv.Itoa(percent)); err != nil {
+		panic(err)
+	}
 }
 
 // Setenv sets a variable of [command.App.Env] for the commands of a test and of its subtests. Unlike t.Setenv, it
