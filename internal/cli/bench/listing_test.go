@@ -9,10 +9,11 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-// dial returns a session on a cluster of three nodes, which ends with the test.
+// dial returns a session on a cluster of one node with three disks, which ends with the test. Each node reports the CPU
+// time of the whole process, so several nodes would never look idle to a benchmark.
 func dial(t *testing.T) *client.Session {
 	t.Helper()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(3), Groups: 3})
+	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Disks: [][]int64{{0, 0, 0}}})
 	if err != nil {
 		t.Fatal(err)
 	}
