@@ -18,7 +18,7 @@ import (
 
 const (
 	repository  = "dest://offsite/backups/soak"
-	keptBackups = 3
+	keptBackups = 2
 )
 
 // startStore starts the S3 store for the backups, and returns the command that defines it as a destination.

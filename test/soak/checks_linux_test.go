@@ -175,3 +175,9 @@ func (s *soak) awaitProgress(operations int64) {
 		return nil
 	})
 }
+
+// awaitPermanentItems waits until the ledgers have had the time to add their permanent items.
+func (s *soak) awaitPermanentItems() {
+	s.t.Helper()
+	s.awaitProgress(int64(permanentItems * s.pace / s.uploadInterval()))
+}

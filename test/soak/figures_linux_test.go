@@ -131,19 +131,23 @@ func (s *soak) checkGarbage() error {
 	return nil
 }
 
-// probeCount is the number of tombstones that awaitCollection writes into a bucket. Every disk gets some of them.
+// probeCount is the number of tombstones that writeProbes writes into a bucket. Every disk gets some of them.
 const probeCount = 64
 
-// awaitCollection checks that garbage collection works on all disks after the faults. Unlike checkGarbage, it needs no
-// estimate. It removes keys that never existed, because any other tombstone stays until the segments with its object's older
-// records have enough garbage to be compacted. Only a long run waits for the abandoned uploads, which take more than uploadAge.
-func (s *soak) awaitCollection() {
+// writeProbes writes the tombstones that awaitCollection waits for. It removes keys that never existed, because any other
+// tombstone stays until the segments with its object's older records have enough garbage to be compacted.
+func (s *soak) writeProbes() {
 	for _, bucket := range []string{replicatedBucket, codedBucket} {
 		for i := range probeCount {
 			_, err := s.client.Session(client.SessionOptions{Timeout: patience}).Remove(s.t.Context(), foci.Name{Bucket: bucket, Key: fmt.Sprint("probes/", i)})
 			must(s.t, err)
 		}
 	}
+}
+
+// awaitCollection checks that garbage collection works on all disks after the faults. Unlike checkGarbage, it needs no
+// estimate. Only a long run waits for the abandoned uploads, which take more than uploadAge.
+func (s *soak) awaitCollection() {
 	s.await("the garbage of the stopped workload is gone", func(*view) error {
 		tombstones, errTombstones := s.heldTombstones("probes/")
 		uploads, errUploads := s.heldUploads()

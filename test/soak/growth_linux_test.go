@@ -44,7 +44,7 @@ func TestGrowth(t *testing.T) {
 	g.startWorkload(g.client, mount.Dir, g.mirrored)
 	stopMonitor := g.startMonitor()
 	t.Cleanup(stopMonitor)
-	g.awaitProgress(permanentItems / 2)
+	g.awaitPermanentItems()
 
 	g.join(g.addNode("2G", "2G"))
 	g.join(g.addNode("2G", "3G"))
@@ -164,13 +164,15 @@ func TestFiveMachinesStoreMoreThanThree(t *testing.T) {
 // fillMachines returns how many objects a cluster of equal machines stores on all three replicas before it refuses a write.
 func fillMachines(t *testing.T, machines int) int {
 	c := newCluster(t)
+	// Both sizes give more than 1,000 objects. With fewer objects, chance would fill one disk too early.
+	diskSize, objectSize := size("128M", "256M"), size(32<<10, 128<<10)
 	for range machines {
-		c.addNode("256M")
+		c.addNode(diskSize)
 	}
 	c.found("")
 	c.administer(c.remotes[0], "layout placement --wait")
 	session := c.dial("writer", c.path(adminCredential), c.remotes).Session(client.SessionOptions{Ack: foci.All})
-	content := make([]byte, 128<<10)
+	content := make([]byte, objectSize)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content) // Read never fails.
 	for n := 0; ; n++ {
 		name := foci.Name{Bucket: replicatedBucket, Key: fmt.Sprint(n)}

@@ -41,8 +41,10 @@ const (
 	removing                  // Removing the item has failed, and is repeated until it succeeds.
 )
 
+// ledgerItems is the number of items that a ledger keeps.
+var ledgerItems = size(20, 32)
+
 const (
-	ledgerItems = 32 // ledgerItems is the number of items that a ledger keeps.
 	// permanentItems are the first items. They are never removed, so they must survive every fault of the run.
 	permanentItems = 12
 	chunkedEvery   = 20 // One item in chunkedEvery is large enough for a coded bucket to store it as a chunk.

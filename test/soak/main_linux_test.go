@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/test/process"
 )
 
@@ -39,11 +40,23 @@ const (
 	uploadAge           = time.Minute // uploadAge also sets the age at which tombstones are destroyed.
 	tombstoneAge        = uploadAge / 7
 	historyAge          = 10 * time.Second
-	scrubPeriod         = 20 * time.Second
 	repairPeriod        = 10 * time.Second
 	certificateLifetime = 45 * time.Second
 	lockRetention       = 5 * time.Second
 )
+
+// isBrief reports whether this is a run of .ci/run, which has a light workload. The nightly runs set FOCI_FULL or a duration.
+var isBrief = os.Getenv("FOCI_SOAK") == "ci" && testmain.Size(true, false)
+
+// size returns brief in a run of .ci/run, and full in a nightly run.
+func size[T any](brief, full T) T {
+	if isBrief {
+		return brief
+	}
+	return full
+}
+
+var scrubPeriod = size(45*time.Second, 20*time.Second)
 
 // mode holds the settings that differ between a run in CI and a long run.
 type mode struct {
@@ -60,7 +73,10 @@ func chooseMode(t *testing.T) mode {
 	if skipReason != "" {
 		t.Skip(skipReason)
 	}
-	m := mode{seed: 1, pace: 400 * time.Millisecond, backupPeriod: 20 * time.Second, diskDelay: 5 * time.Second, nodeDelay: 8 * time.Second}
+	m := mode{
+		seed: 1, pace: size(time.Second, 400*time.Millisecond),
+		backupPeriod: 30 * time.Second, diskDelay: 5 * time.Second, nodeDelay: 8 * time.Second,
+	}
 	if text := os.Getenv("FOCI_SOAK"); text != "ci" {
 		duration, err := time.ParseDuration(text)
 		if err != nil || duration <= 0 {
@@ -79,8 +95,8 @@ func chooseMode(t *testing.T) mode {
 	return m
 }
 
-// uploadInterval returns the time between two abandoned uploads.
-func (m mode) uploadInterval() time.Duration { return 2 * m.pace }
+// uploadInterval returns the time between two abandoned uploads. No worker has a longer interval.
+func (m mode) uploadInterval() time.Duration { return size(m.pace, 2*m.pace) }
 
 // passes returns how often a period must pass during the run. Faults interrupt periodic work, so the result is a
 // quarter of the periods that fit into the run.

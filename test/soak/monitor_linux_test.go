@@ -129,7 +129,7 @@ func (s *soak) startMonitor() (stop func()) {
 	s.monitor.seen = observations{reports: map[run]*client.NodeReport{}, certificates: map[run]changes[time.Time]{}, scrubs: map[string]changes[int64]{}}
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var tasks sync.WaitGroup
-	tasks.Go(func() { repeat(ctx, 2*s.pace, func() { s.observeCluster(ctx) }) })
+	tasks.Go(func() { repeat(ctx, s.uploadInterval(), func() { s.observeCluster(ctx) }) })
 	tasks.Go(func() { repeat(ctx, time.Second, s.observeProcesses) })
 	tasks.Go(func() { repeat(ctx, s.backupPeriod/4, func() { s.observeBackups(ctx) }) })
 	tasks.Go(func() { repeat(ctx, time.Minute, s.printProgress) })

@@ -49,7 +49,7 @@ func TestSoak(t *testing.T) {
 	s.startWorkload(s.client, mount.Dir)
 	stopMonitor := s.startMonitor()
 	t.Cleanup(stopMonitor)
-	s.awaitProgress(permanentItems / 2) // The ledgers are at least twice as fast as the slowest worker.
+	s.awaitPermanentItems()
 	s.awaitRedundancy()
 	s.runFaults()
 	s.awaitCounts()
@@ -61,6 +61,7 @@ func TestSoak(t *testing.T) {
 	s.running.remove("mount")
 	must(t, mount.Unmount(patience))
 	s.compareLedgers(s.client)
+	s.writeProbes()
 	s.awaitBackup()
 	s.awaitCollection()
 	stopMonitor()

@@ -25,8 +25,10 @@ import (
 const (
 	gatewayUser   = "soak"
 	gatewaySecret = "the-secret-key-of-the-soak-test"
-	gatewayKeys   = 3 // gatewayKeys is the number of objects that each gateway writes to a bucket.
 )
+
+// gatewayKeys is the number of objects that each gateway writes to a bucket.
+var gatewayKeys = size(1, 3)
 
 // answers counts how often a command has said yes and no.
 type answers map[bool]int

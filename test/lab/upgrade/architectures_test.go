@@ -92,7 +92,7 @@ func opensForeignData(t *testing.T, writer, reader string) {
 	}
 	c.Kill()
 
-	restored := c.startRestored(release{has: everything, binary: reader})
+	restored := c.startRestoredOn(release{has: everything, binary: reader}, len(c.Nodes))
 	restored.run(reader, nil, "restore", backup)
 	compare(restored)
 }

@@ -106,7 +106,9 @@ func (d *autonomyData) compare(c *cluster, binary string) {
 }
 
 func (d *autonomyData) hasObjects(c *cluster, binary string) {
+	read, done := c.reader(binary)
+	defer done()
 	for i, content := range d.contents {
-		must(c.t, same(c.run(binary, nil, "get", fmt.Sprint("album/", i)), content))
+		must(c.t, same(read(fmt.Sprint("album/", i), ""), content))
 	}
 }

@@ -58,6 +58,9 @@ func buildCurrent(t *testing.T) (binary string) {
 	return binary
 }
 
+// isCurrent reports whether a binary is this tree's build. The name of any other build includes its commit.
+func isCurrent(binary string) bool { return filepath.Base(binary) == "foci" }
+
 // buildCommit returns the binary of a commit. If sources are given, the test program is beside the binary. If the commit is
 // unavailable, buildCommit returns the reason instead.
 //

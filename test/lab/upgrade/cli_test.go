@@ -11,6 +11,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -50,6 +51,9 @@ func (c *cli) failure() error {
 	defer c.mu.Unlock()
 	return c.failed
 }
+
+// commandPause limits the rate of the commands.
+const commandPause = 150 * time.Millisecond
 
 // cliKeys is how many objects the rounds overwrite.
 const cliKeys = 10
@@ -101,6 +105,7 @@ func (c *cli) command(stdin string, stdout *[]byte, args ...string) error {
 		err = fmt.Errorf("foci %v: %w: %s", args, err, exit.Stderr)
 	}
 	c.done.Add(1)
+	time.Sleep(amount(commandPause, 0))
 	return err
 }
 

@@ -127,10 +127,16 @@ func (c *cluster) restart(n *process.Member, binary string) {
 	must(c.t, n.Start(binary, patience))
 }
 
-// startRestored starts a new cluster with the keys of c, for the restore of a backup.
+// startRestored starts a new cluster with the keys of c, for the restore of a backup. Outside the exhaustive mode, the new
+// cluster has one node, because the backup's format does not depend on the cluster that restores it.
 func (c *cluster) startRestored(r release) *cluster {
+	return c.startRestoredOn(r, amount(1, len(c.Nodes)))
+}
+
+// startRestoredOn is like startRestored for any number of nodes.
+func (c *cluster) startRestoredOn(r release, nodes int) *cluster {
 	r.lasting = c.lasting
-	restored := newCluster(c.t, r, c.keys, len(c.Nodes))
+	restored := newCluster(c.t, r, c.keys, nodes)
 	restored.restored = true
 	restored.start(r.binary)
 	return restored

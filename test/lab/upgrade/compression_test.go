@@ -115,6 +115,7 @@ func (o *compressedObject) checkEdits() {
 // checkReplacement requires that the old release can overwrite and delete the object, and that a replaced version stays intact.
 func (o *compressedObject) checkReplacement() {
 	key, replacement := o.name.String(), []byte("replaced")
+	isVersioned := o.session.Client().Bucket(o.name.Bucket).Versioning == client.VersioningEnabled
 	for _, command := range []string{"put", "put --if-version", "rm"} {
 		stored := o.reset()
 		args := slices.Insert(strings.Fields(command), 1, key)
@@ -127,10 +128,12 @@ func (o *compressedObject) checkReplacement() {
 		} else if _, err := o.session.Stat(o.c.t.Context(), o.name); !errors.Is(err, foci.NotFound) {
 			o.c.t.Errorf("%s after the old release's rm: got %v, want NotFound", key, err)
 		}
-		if o.session.Client().Bucket(o.name.Bucket).Versioning == client.VersioningEnabled {
+		if isVersioned {
 			o.want(command, o.name, stored.VersionID, o.original)
-			o.checkRollback()
 		}
+	}
+	if isVersioned {
+		o.checkRollback()
 	}
 }
 

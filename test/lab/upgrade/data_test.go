@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -105,7 +106,7 @@ func store(c *cluster, r release) *data {
 	if r.has >= protection {
 		d.protected = storeProtected(c, r.binary, d.gateway)
 	}
-	d.seen = d.observe(c, r.binary)
+	d.seen = d.observe(c, r.binary, sampled)
 	return d
 }
 
@@ -134,10 +135,10 @@ var sampled = []string{bucket + "/log", bucket + "/voided", bucket + "/removed"}
 // listing, status, history, and the content as of each version.
 //
 // A command costs far more than its requests, so one session reads all objects, and the given build's commands read
-// only the sampled objects. The commands read all objects in the exhaustive mode, and if the release cannot serve the session.
+// only the objects in sample. The commands read all objects in the exhaustive mode, and if the release cannot serve the session.
 //
 // The archives hold earlier results of observe. You can add entries, but keep the key and the text of each existing entry.
-func (d *data) observe(c *cluster, binary string) map[string]string {
+func (d *data) observe(c *cluster, binary string, sample []string) map[string]string {
 	c.t.Helper()
 	seen := map[string]string{}
 	describe := func(args ...string) []described {
@@ -150,7 +151,7 @@ func (d *data) observe(c *cluster, binary string) map[string]string {
 	}
 	describe("ls", "-r", bucket)
 	for name, want := range d.content {
-		if d.has >= protocol2 && !exhaustive() && !slices.Contains(sampled, name) {
+		if !d.readsByCommand(name, sample) {
 			continue
 		}
 		got := c.try(binary, nil, "get", name)
@@ -179,6 +180,11 @@ func (d *data) observe(c *cluster, binary string) map[string]string {
 		d.gateway.observe(c, seen)
 	}
 	return seen
+}
+
+// readsByCommand reports whether observe reads an object with commands.
+func (d *data) readsByCommand(name string, sample []string) bool {
+	return d.has < protocol2 || exhaustive() || slices.Contains(sample, name)
 }
 
 // observeBySession is the part of observe that uses this tree's Go client.
@@ -220,8 +226,26 @@ func (c *cluster) get(s *client.Session, n foci.Name, o client.GetOptions) ([]by
 // compare fails unless a client sees what the release saw after storing the data.
 func (d *data) compare(c *cluster, binary string) {
 	c.t.Helper()
-	got := d.observe(c, binary)
+	d.compareSample(c, binary, sampled)
+}
+
+// compareBySession is like compare, but only the session reads the sampled objects. Use compareBySession where another
+// comparison covers the build's commands with the same data.
+func (d *data) compareBySession(c *cluster, binary string) {
+	c.t.Helper()
+	d.compareSample(c, binary, nil)
+}
+
+// objectCommand matches the entries that observe adds for a command that reads one object, and captures the object's name.
+var objectCommand = regexp.MustCompile(`^(?:get|stat|history) (\S+)`)
+
+func (d *data) compareSample(c *cluster, binary string, sample []string) {
+	c.t.Helper()
+	got := d.observe(c, binary, sample)
 	for _, what := range slices.Sorted(maps.Keys(d.seen)) {
+		if m := objectCommand.FindStringSubmatch(what); m != nil && !d.readsByCommand(m[1], sample) {
+			continue
+		}
 		if c.halfUpgraded && (strings.Contains(what, "?versions") || strings.Contains(what, "?versionId")) {
 			continue
 		}
@@ -230,7 +254,7 @@ func (d *data) compare(c *cluster, binary string) {
 		}
 	}
 	if d.has >= protection {
-		d.protected.compare(c, binary)
+		d.protected.compare(c, binary, len(sample) > 0 || exhaustive())
 	}
 	s, done := c.session()
 	defer done()
@@ -247,11 +271,34 @@ func (c *cluster) session() (s *client.Session, done func()) {
 	return cl.Session(client.SessionOptions{}), func() { _ = cl.Close() }
 }
 
+// reader returns a function that reads an object, or one of its versions, with the given build's client. Outside the
+// exhaustive mode, one session stands for this tree's commands, which have the same client and cost far more.
+func (c *cluster) reader(binary string) (read func(name, versionID string) []byte, done func()) {
+	if exhaustive() || !isCurrent(binary) {
+		return func(name, versionID string) []byte {
+			if versionID == "" {
+				return c.run(binary, nil, "get", name)
+			}
+			return c.run(binary, nil, "get", name, "--version", versionID)
+		}, func() {}
+	}
+	s, done := c.session()
+	return func(name, versionID string) []byte {
+		n, err := foci.ParseName(name)
+		must(c.t, err)
+		content, _, err := c.get(s, n, client.GetOptions{VersionID: client.VersionID(versionID)})
+		must(c.t, err)
+		return content
+	}, done
+}
+
 // resume continues the work that the release began: it appends, completes the open uploads, and
 // takes the lock again.
 func (d *data) resume(c *cluster, binary string) {
+	read, done := c.reader(binary)
+	defer done()
 	reads := func(key string, want ...[]byte) {
-		if got := c.run(binary, nil, "get", bucket+"/"+key); !bytes.Equal(got, slices.Concat(want...)) {
+		if got := read(bucket+"/"+key, ""); !bytes.Equal(got, slices.Concat(want...)) {
 			c.t.Errorf("%s has %s, want %s", key, digest(got), digest(slices.Concat(want...)))
 		}
 	}

@@ -6,7 +6,8 @@
 // and the clients of a release.
 //
 //   - FOCI_RELEASES=1 builds only the two latest releases. It tests each older release through archives. The scenarios
-//     that need an older binary, such as the conversion of its file systems, do not run.
+//     that need an older binary, such as the conversion of its file systems, do not run. The loads are light, and
+//     most backups are restored into a single node.
 //   - FOCI_RELEASES=all builds every release, and also opens the archives. Every scenario runs with every release that it
 //     applies to, and the commands of both builds read every object.
 //

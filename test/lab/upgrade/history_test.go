@@ -68,7 +68,7 @@ func (d *data) hasHistory(c *cluster, current string, stored time.Time) {
 		t.Errorf("foci doctor says that these nodes keep all history: %q", got)
 	}
 	must(t, c.Nodes[0].Stop(patience)) // every quorum includes the refilled backend
-	d.compare(c, current)
+	d.compareBySession(c, current)
 	must(t, c.Nodes[0].Start(current, patience))
 
 	for _, n := range c.Nodes {

@@ -103,9 +103,11 @@ func (d *placementData) extend(binary string) {
 
 // hasContent fails unless a cluster has the objects of the given stages, and the file of the last of those stages.
 func (d *placementData) hasContent(c *cluster, binary string, contents [][]byte) {
+	read, done := c.reader(binary)
+	defer done()
 	for stage, content := range contents {
-		must(c.t, same(c.run(binary, nil, "get", fmt.Sprint("logs/large-", stage)), content))
-		must(c.t, same(c.run(binary, nil, "get", fmt.Sprint("logs/small-", stage)), content[:smallText]))
+		must(c.t, same(read(fmt.Sprint("logs/large-", stage), ""), content))
+		must(c.t, same(read(fmt.Sprint("logs/small-", stage), ""), content[:smallText]))
 	}
 	must(c.t, same(c.program(binary, nil, "read-report", "packed", ""), contents[len(contents)-1][:smallText]))
 }

@@ -14,8 +14,14 @@ func switchesToAutomatic(t *testing.T, old release, current string) {
 	c := startNodes(t, old, 4)
 	c.run(old.binary, nil, strings.Fields("layout groups 1,2,3 --yes --wait")...)
 	d := store(c, old)
+	if !exhaustive() { // The scenario "rolling" upgrades a release under the same traffic.
+		c.stop()
+		c.start(current)
+	}
 	w := startTraffic(c, d.gateway.alice, old, current)
-	w.roll(current, func() {})
+	if exhaustive() {
+		w.roll(current, func() {})
+	}
 	w.smallOnly.Store(true)
 
 	switchOver := strings.Fields("layout placement automatic --yes --wait")

@@ -5,6 +5,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
 )
 
 // protectedData is the encrypted objects, locked versions and file systems that a release has stored.
@@ -66,9 +69,22 @@ func storeProtected(c *cluster, binary string, g *gatewayData) *protectedData {
 	return p
 }
 
-// compare fails unless a build reads the data unchanged, and the locks still prevent deletions.
-func (p *protectedData) compare(c *cluster, binary string) {
-	c.t.Helper()
+// compareEncrypted fails unless a session reads the encrypted objects unchanged.
+func (p *protectedData) compareEncrypted(c *cluster) {
+	s, done := c.session()
+	defer done()
+	for name, size := range p.sizes {
+		n, err := foci.ParseName(name)
+		must(c.t, err)
+		got, info, err := c.get(s, n, client.GetOptions{})
+		if err != nil || !bytes.Equal(got, random(size)) || info.Encryption.Key != client.DefaultKey {
+			c.t.Errorf("%s has %s and the encryption %v (%v), want %s and the default key", name, digest(got), info.Encryption, err, digest(random(size)))
+		}
+	}
+}
+
+// compareEncryptedByCommands is like compareEncrypted for the commands of a build.
+func (p *protectedData) compareEncryptedByCommands(c *cluster, binary string) {
 	for name, size := range p.sizes {
 		if got := c.run(binary, nil, "get", name); !bytes.Equal(got, random(size)) {
 			c.t.Errorf("%s has %s, want %s", name, digest(got), digest(random(size)))
@@ -76,6 +92,16 @@ func (p *protectedData) compare(c *cluster, binary string) {
 		if out := string(c.run(binary, nil, "stat", name)); !strings.Contains(out, "master key default") {
 			c.t.Errorf("%s is not encrypted:\n%s", name, out)
 		}
+	}
+}
+
+// compare fails unless a build reads the data unchanged, and the locks still prevent deletions.
+func (p *protectedData) compare(c *cluster, binary string, byCommands bool) {
+	c.t.Helper()
+	if byCommands {
+		p.compareEncryptedByCommands(c, binary)
+	} else {
+		p.compareEncrypted(c)
 	}
 	for name, want := range p.locks {
 		if got := string(c.run(binary, nil, "retention", name, "--json")); got != want {

@@ -230,11 +230,13 @@ func (d *recoveryData) restores(binary string, stages []stage) {
 // hasMedia fails unless a bucket has the large object, and the objects, noncurrent versions and delete markers of the given stages.
 func (c *cluster) hasMedia(binary, bucket string, stages []stage) {
 	c.t.Helper()
-	must(c.t, same(c.run(binary, nil, "get", bucket+"/chunks"), random(large)))
+	read, done := c.reader(binary)
+	defer done()
+	must(c.t, same(read(bucket+"/chunks", ""), random(large)))
 	versions := lines[listedVersion](c.t, c.run(binary, nil, "ls", "--versions", bucket, "--json"))
 	for _, s := range stages {
-		must(c.t, same(c.run(binary, nil, "get", bucket+"/"+s.name), s.content))
-		must(c.t, same(c.run(binary, nil, "get", bucket+"/"+s.deletedKey(), "--version", s.hidden), s.hiddenContent()))
+		must(c.t, same(read(bucket+"/"+s.name, ""), s.content))
+		must(c.t, same(read(bucket+"/"+s.deletedKey(), s.hidden), s.hiddenContent()))
 		if !slices.Contains(versions, listedVersion{ID: s.marker, Latest: true, DeleteMarker: true}) {
 			c.t.Errorf("bucket %s lacks the current delete marker %s of stage %s: %+v", bucket, s.marker, s.name, versions)
 		}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"testing"
 
 	releases "github.com/foci-store/foci/internal/base/release"
@@ -113,6 +114,14 @@ const modeVariable = "FOCI_RELEASES"
 // exhaustive reports whether the test builds every release, and runs each scenario with every release that it applies to.
 func exhaustive() bool { return os.Getenv(modeVariable) == "all" }
 
+// amount returns full in the exhaustive mode, and usual otherwise.
+func amount[T any](usual, full T) T {
+	if exhaustive() {
+		return full
+	}
+	return usual
+}
+
 // usuallyBuilt is the number of latest releases that are built in every mode.
 const usuallyBuilt = 2
 
@@ -139,6 +148,8 @@ func TestReleases(t *testing.T) {
 	// their CPU time goes to waking threads and collecting tiny heaps.
 	t.Setenv("GOMAXPROCS", "1")
 	t.Setenv("GOGC", "400")
+	previous := debug.SetGCPercent(400)
+	t.Cleanup(func() { debug.SetGCPercent(previous) })
 	if exhaustive() {
 		t.Run(selected[0].Version+"/history", func(t *testing.T) { keepsHistory(t, built[0], current, built) })
 	}
@@ -212,7 +223,7 @@ func (d *data) opens(c *cluster, current string) {
 	// The log alone must be enough, in the formats of both builds.
 	c.run(current, []byte("new"), "put", "other/new")
 	c.rebuildIndexes(current)
-	d.compare(c, current)
+	d.compareBySession(c, current)
 	d.resume(c, current)
 }
 
@@ -229,7 +240,7 @@ func runsMixed(t *testing.T, old release, current string) {
 		if last && old.has >= s3 {
 			c.halfUpgraded = false
 			c.restart(c.Nodes[0], old.binary) // this node serves S3
-			d.compare(c, current)
+			d.compareBySession(c, current)
 			c.restart(c.Nodes[0], current)
 		}
 		c.halfUpgraded = !last && old.has < fileSystems
@@ -243,9 +254,11 @@ func runsMixed(t *testing.T, old release, current string) {
 				t.Errorf("%d copies were forwarded, want 2", copies)
 			}
 		}
-		// The commands of each build read in one mixed state. The session in compare reads in every state.
-		if i > 0 || exhaustive() {
+		// The commands of each build read in one mixed state. The session reads in every state.
+		if i == 1 || exhaustive() {
 			d.compare(c, old.binary)
+		} else if last {
+			d.compareBySession(c, old.binary)
 		}
 		if i == 0 || exhaustive() {
 			d.compare(c, current)
@@ -261,7 +274,7 @@ func restoresBackup(t *testing.T, old release, current string) {
 	backup := filepath.Join(t.TempDir(), "backup")
 	c.run(old.binary, nil, "backup", backup)
 	c.Kill()
-	d.restores(c.startRestored(release{has: old.has, binary: current}), current, backup)
+	d.restores(c.startRestoredOn(release{has: old.has, binary: current}, len(c.Nodes)), current, backup)
 }
 
 // restores restores a backup of the data into an empty cluster, compares the data, and continues to use the data.
@@ -269,6 +282,6 @@ func (d *data) restores(restored *cluster, current, backup string) {
 	restored.run(current, nil, "backup", "--verify", backup)
 	restored.run(current, nil, "restore", backup)
 	d.gateway.uploadPartAgain(restored, d.seen)
-	d.compare(restored, current)
+	d.compareBySession(restored, current)
 	d.resume(restored, current)
 }

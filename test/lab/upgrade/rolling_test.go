@@ -40,7 +40,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 	upgrade()
 	c.refusesLaterFeatures(old, current, d.gateway.alice)
 	w.roll(old.binary, func() {})
-	w.paused(func() { d.compare(c, old.binary) })
+	w.paused(func() { d.compareBySession(c, old.binary) })
 	upgrade()
 	if s := c.upgradeStatus(current); s.Current != level || s.Ready != pending {
 		t.Fatalf("before finalizing: %+v, want level %d, and ready only if level %d is higher", s, level.Level, feature.Newest)
@@ -63,7 +63,7 @@ func rollsBackAndFinalizes(t *testing.T, old release, current string) {
 
 	w.compareObjects(c)
 	w.compareFiles(c.mount(old.binary, trafficFiles))
-	d.compare(c, current)
+	d.compareBySession(c, current)
 	d.compare(c, old.binary)
 	c.run(old.binary, nil, "layout", "show")
 	backup := filepath.Join(t.TempDir(), "backup")

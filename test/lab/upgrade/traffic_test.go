@@ -25,6 +25,7 @@ import (
 const (
 	trafficFiles = "busy-files"           // trafficFiles is the name of the file system that the traffic writes to.
 	trafficPause = 100 * time.Millisecond // trafficPause limits the rate of each writer, and so the size of the data.
+	idlePause    = time.Second            // idlePause replaces trafficPause while the test waits for something other than the writers.
 )
 
 // trafficBuckets keep versions, so that every acknowledged write can be checked at the end.
@@ -111,10 +112,20 @@ func (w *traffic) run(ctx context.Context, one *writer, round roundFunc) {
 			w.c.t.Errorf("%s, round %d: %v", one.name, i, err)
 		}
 		one.rounds.Add(1)
-		time.Sleep(trafficPause)
-		for ctx.Err() == nil && one.limit.Load() == one.rounds.Load() {
-			time.Sleep(trafficPause / 10)
+		one.pause(ctx)
+	}
+}
+
+// pause waits between two rounds. The pause is longer while no call of [traffic.progress] waits for the writer.
+func (w *writer) pause(ctx context.Context) {
+	idleUntil := time.Now().Add(amount(idlePause, trafficPause))
+	time.Sleep(trafficPause)
+	for ctx.Err() == nil {
+		limit := w.limit.Load()
+		if limit > w.rounds.Load() || limit != w.rounds.Load() && time.Now().After(idleUntil) {
+			return
 		}
+		time.Sleep(trafficPause / 4)
 	}
 }
 

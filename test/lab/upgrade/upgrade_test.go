@@ -32,14 +32,15 @@ func upgradeUnderLoad(t *testing.T, old, fresh string) {
 	c := process.StartCluster(t, old, 3, "", patience)
 	load := startLoad(t, c.Remotes())
 	cli := startCLI(t, old, c.Remotes())
-	load.progress(300)
+	operations := amount[int64](60, 300)
+	load.progress(operations)
 	cli.progress(t, 10)
-	for _, binary := range []string{fresh, fresh} {
+	for range amount(1, 2) {
 		for _, n := range c.Nodes {
 			must(t, n.Stop(patience))
-			load.progress(100)
-			must(t, n.Start(binary, patience))
-			load.progress(300)
+			load.progress(operations / 3)
+			must(t, n.Start(fresh, patience))
+			load.progress(operations)
 			cli.progress(t, 5)
 		}
 	}
@@ -82,7 +83,7 @@ func startLoad(t *testing.T, remotes []string) *load {
 	t.Cleanup(func() { _ = cl.Close() })
 	l := churn.Start(t.Context(), churn.Options{
 		Session: cl.Session(client.SessionOptions{}), Bucket: "upgraded", Workers: 4, Keys: 25, Seed: 1,
-		Sizes: []int{0, 100, 3000, 100_000}, Every: 5 * time.Millisecond,
+		Sizes: []int{0, 100, 3000, 100_000}, Every: amount(100*time.Millisecond, 5*time.Millisecond),
 	})
 	t.Cleanup(l.Stop)
 	return &load{Load: l, t: t}
