@@ -86,7 +86,7 @@ func (c *controlPlane) url() string { return fmt.Sprint("https://", c.host, ":",
 // start runs a server until the test ends.
 func (c *controlPlane) start(t *testing.T, program string, args ...string) {
 	cmd := exec.Command(program, args...)
-	cmd.Env = []string{"GOGC=400"}
+	cmd.Env = []string{fewCollections}
 	server := startLogged(t, cmd, filepath.Join(c.dir, program+".log"))
 	t.Cleanup(func() {
 		select {

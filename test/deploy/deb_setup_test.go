@@ -6,7 +6,7 @@ import "testing"
 func TestPackageSetup(t *testing.T) {
 	needSystem(t)
 	t.Parallel()
-	w := startWorkstation(t, packageThisTree(t))
+	w := startWorkstation(t, 1, packageThisTree(t))
 	if w == nil {
 		return
 	}

@@ -15,7 +15,7 @@ import (
 func TestDebPackage(t *testing.T) {
 	needSystem(t)
 	dpkg := need(t, "dpkg-deb")
-	t.Setenv("DPKG_DEB_COMPRESSOR_LEVEL", "1") // The default level takes most of the test's time.
+	t.Setenv("DPKG_DEB_COMPRESSOR_LEVEL", "0") // Compression would take most of the test's time.
 	deb, root := filepath.Join(t.TempDir(), "foci.deb"), t.TempDir()
 	run(t, "../../deploy/deb/build.sh", deb)
 	if got := run(t, dpkg, "-f", deb, "Version"); got != release.Version+"\n" {

@@ -21,10 +21,14 @@ import (
 
 const chart = "../../deploy/helm/foci"
 
+// noSchema keeps Helm from loading the API server's schema, which takes most of a command's CPU time. In
+// TestKubernetes/Accepts, the API server validates the manifests strictly.
+const noSchema = "--disable-openapi-validation"
+
 // helm runs Helm with its own home directory. Without a kubeconfig in that directory, Helm has no cluster.
 func helm(t *testing.T, home string, args ...string) (string, error) {
 	cmd := exec.Command(need(t, "helm"), args...)
-	cmd.Env = []string{"HOME=" + home, "KUBECONFIG=" + filepath.Join(home, "kubeconfig")}
+	cmd.Env = append([]string{"HOME=" + home, "KUBECONFIG=" + filepath.Join(home, "kubeconfig")}, toolEnv...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()

@@ -36,7 +36,7 @@ func (in *installation) flags(values string) []string {
 // helm runs a command such as install, and waits for its result.
 func (in *installation) helm(command, chart, values string, flags ...string) {
 	in.t.Helper()
-	args := slices.Concat([]string{command, "foci", chart, "--wait", "--timeout", patience.String()}, in.flags(values), flags)
+	args := slices.Concat([]string{command, "foci", chart, noSchema, "--wait", "--timeout", patience.String()}, in.flags(values), flags)
 	_, err := helm(in.t, in.controlPlane.dir, args...)
 	check(in.t, err)
 }

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestKubernetes runs the chart against a real control plane.
@@ -109,12 +111,14 @@ func testImmutableFields(t *testing.T, c *controlPlane) {
 // testRollback checks that the pods' service account exists after a rollback to each released chart. Helm 4 applies
 // manifests on the server, and Helm 3 sends patches.
 func testRollback(t *testing.T, c *controlPlane) {
-	for i, released := range chartReleases {
+	// From 0.6.0 on, all charts name the account in the same way, so the newest release stands for them.
+	distinct := append(chartReleases[:2:2], chartReleases[len(chartReleases)-1])
+	for i, released := range testmain.Size(distinct, chartReleases) {
 		old := releasedChart(t, released)
 		for _, serverSide := range []string{"true", "false"} {
 			r := &chartRelease{c, t, fmt.Sprint("rollback-", i, "-", serverSide)}
 			c.createNamespace(t, r.namespace, "baseline")
-			for _, args := range [][]string{{"install", "foci", old, "--set=replicas=0"}, {"upgrade", "foci", chart, "--reuse-values"}, {"rollback", "foci"}} {
+			for _, args := range [][]string{{"install", "foci", old, noSchema, "--set=replicas=0"}, {"upgrade", "foci", chart, noSchema, "--reuse-values"}, {"rollback", "foci"}} {
 				_, err := helm(t, c.dir, append(args, "-n", r.namespace, "--server-side="+serverSide)...)
 				check(t, err)
 			}

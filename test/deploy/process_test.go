@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -15,6 +16,12 @@ import (
 // patience is a time limit that only a hang can reach.
 const patience = 3 * time.Minute
 
+// fewCollections lets a Go program use more memory and less CPU time.
+const fewCollections = "GOGC=400"
+
+// toolEnv lowers the CPU time of a short-lived Go program. With one thread, the runtime does not spin while it waits for work.
+var toolEnv = []string{fewCollections, "GOMAXPROCS=1"}
+
 func check(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -22,14 +29,16 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// until is testwait.Until for conditions that are costly to check.
+// until is testwait.Until for conditions that are costly to check. The pause between two checks grows with the wait.
 func until(t *testing.T, what string, condition func() error) {
 	t.Helper()
-	slow := time.NewTicker(250 * time.Millisecond)
+	const shortest, longest = 250 * time.Millisecond, time.Second
+	began, slow := time.Now(), time.NewTicker(shortest)
 	defer slow.Stop()
 	testwait.Until(t, patience, what, func() error {
 		err := condition()
 		if err != nil {
+			slow.Reset(min(max(time.Since(began)/4, shortest), longest))
 			<-slow.C
 		}
 		return err
@@ -125,7 +134,7 @@ func lastLines(text string, n int) string {
 // runFoci runs a command with the given environment.
 func runFoci(env []string, args ...string) (string, error) {
 	cmd := exec.Command(binary, args...)
-	cmd.Env = env
+	cmd.Env = slices.Concat(env, toolEnv)
 	out, err := cmd.Output()
 	if failed, ok := err.(*exec.ExitError); ok {
 		err = fmt.Errorf("foci %s: %w: %s", strings.Join(args, " "), err, failed.Stderr)

@@ -1,6 +1,8 @@
 package deploy
 
 import (
+	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
 	"net"
@@ -14,6 +16,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/test/process"
@@ -29,7 +34,7 @@ const productionGuide = "docs/getting-started/production.md"
 func TestProductionGuide(t *testing.T) {
 	needSystem(t)
 	t.Parallel()
-	w := startWorkstation(t, packageThisTree(t))
+	w := startWorkstation(t, 3, packageThisTree(t))
 	if w == nil {
 		return
 	}
@@ -50,14 +55,13 @@ func TestProductionGuide(t *testing.T) {
 	})
 
 	w.mustShell(`foci alerts rm chat; foci alerts add chat --interval 1s; ssh root@10.0.0.17 'systemctl stop foci'`)
-	out = w.mustShell(`source ./environment; aws --endpoint-url https://10.0.0.18:9000 s3 cp s3://photos/hello.txt -`)
-	check(t, contains(out, "hello\n"))
+	w.wantHello("10.0.0.18", "hello.txt")
 	until(t, "the webhook is told about node a", func() error { return w.chat.received("silent node: a") })
 }
 
-// startWorkstation boots the three machines of the production guide. The function prepare puts the packages into the
+// startWorkstation boots up to three machines of the production guide. The function prepare puts the packages into the
 // workstation's directory. Outside the enclosure, startWorkstation runs the test inside the enclosure and returns nil.
-func startWorkstation(t *testing.T, prepare func(dir string)) *workstation {
+func startWorkstation(t *testing.T, machines int, prepare func(dir string)) *workstation {
 	top := enclose(t, func(dir string) (visible, env []string) {
 		if _, err := os.Stat("/sys/fs/cgroup/unified/cgroup.procs"); err != nil {
 			t.Skip("confining systemd needs cgroup v2 beside cgroup v1")
@@ -73,7 +77,7 @@ func startWorkstation(t *testing.T, prepare func(dir string)) *workstation {
 	// systemd also uses cgroup v2. With this mount, each machine gets its own cgroup there.
 	run(t, "mount", "--mkdir", "-t", "cgroup2", "cgroup2", "/sys/fs/cgroup/unified")
 	run(t, "ip", "address", "add", workstationIP+"/24", "dev", "br0")
-	for i, name := range []string{"a", "b", "c"} {
+	for i, name := range []string{"a", "b", "c"}[:machines] {
 		w.boot(name, fmt.Sprint("10.0.0.", 17+i))
 	}
 	return w
@@ -84,9 +88,9 @@ func packageThisTree(t *testing.T) func(dir string) {
 	return func(dir string) { buildPackage(t, "../..", release.Version, binary, filepath.Join(dir, "foci.deb")) }
 }
 
-// buildPackage builds the Debian package of a source tree around that tree's binary.
+// buildPackage builds the Debian package of a source tree around that tree's binary. The package is not compressed, to save CPU time.
 func buildPackage(t *testing.T, tree, version, binary, out string) {
-	run(t, "env", "DPKG_DEB_COMPRESSOR_LEVEL=1", filepath.Join(tree, "deploy/deb/build.sh"), version, out, binary)
+	run(t, "env", "DPKG_DEB_COMPRESSOR_LEVEL=0", filepath.Join(tree, "deploy/deb/build.sh"), version, out, binary)
 }
 
 // setUp runs the shell blocks of the production guide, and saves their variables in a file named "environment".
@@ -126,6 +130,32 @@ func (w *workstation) mustShell(script string) string {
 	return out
 }
 
+// userAt returns an S3 client of a machine, with the key pair and the certificate of the production guide. Like the
+// AWS CLI, whose start takes a second of CPU time, the client retries a request.
+func (w *workstation) userAt(ip string) minio.Core {
+	out, err := w.shell(`source ./environment; echo "$AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY"; cat "$AWS_CA_BUNDLE"`)
+	check(w.t, err)
+	keys, roots := strings.Fields(out), x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(out))
+	c, err := minio.NewCore(ip+":9000", &minio.Options{
+		Creds: credentials.NewStaticV4(keys[0], keys[1], ""), Region: "us-east-1", MaxRetries: 5, Secure: true,
+		Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}, DisableKeepAlives: true},
+	})
+	check(w.t, err)
+	return *c
+}
+
+// wantHello checks that a machine serves an object of the bucket photos with the content of the guide's hello.txt.
+func (w *workstation) wantHello(ip, key string) {
+	w.t.Helper()
+	r, _, _, err := w.userAt(ip).GetObject(w.t.Context(), "photos", key, minio.GetObjectOptions{})
+	check(w.t, err)
+	defer r.Close()
+	got, err := io.ReadAll(r)
+	check(w.t, err)
+	check(w.t, contains(string(got), "hello\n"))
+}
+
 // boot starts a machine, and waits until its systemd accepts commands.
 func (w *workstation) boot(name, ip string) {
 	t := w.t
@@ -159,7 +189,7 @@ func (w *workstation) serve(h http.Handler) string {
 func (w *workstation) startOffsite() string {
 	m := process.StartMinIO(w.t)
 	write(w.t, filepath.Join(w.dir, "keys/offsite.keys"), m.Secret())
-	w.mustShell(fmt.Sprintf("AWS_ACCESS_KEY_ID=%s AWS_SECRET_ACCESS_KEY=%s aws --endpoint-url %s s3 mb s3://backups", m.AccessKey, m.SecretKey, m.URL))
+	check(w.t, newS3User(w.t, m.Addr, m.AccessKey, m.SecretKey, nil).MakeBucket(w.t.Context(), "backups", minio.MakeBucketOptions{}))
 	return w.serve(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: m.Addr}))
 }
 

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -15,6 +16,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
 )
@@ -88,7 +90,7 @@ func (h *host) nodeFlags() []string {
 
 func (h *host) launch(flags ...string) {
 	cmd := exec.Command(binary, slices.Concat([]string{"serve", "--s3", h.addr(1), "--console", h.addr(2)}, h.nodeFlags(), h.disks, flags)...)
-	cmd.Env = h.env()
+	cmd.Env = append(h.env(), fewCollections)
 	p := startLogged(h.t, cmd, filepath.Join(h.t.TempDir(), "log"))
 	h.logged = p
 	h.t.Cleanup(func() {
@@ -134,15 +136,21 @@ func (h *host) foci(line string) string {
 // awaitStatus waits until foci status shows all the texts, and returns its output.
 func (h *host) awaitStatus(texts ...string) (out string) {
 	h.t.Helper()
+	isShown := false
+	defer func() {
+		if !isShown {
+			h.t.Log(h.try("doctor"))
+		}
+	}()
 	until(h.t, fmt.Sprintf("the status of %s shows %q", h.name, texts), func() error {
 		out, _ = h.try("status") // The exit status is not 0 while the cluster has a finding.
 		flat := strings.Join(strings.Fields(out), " ")
 		if slices.ContainsFunc(texts, func(want string) bool { return !strings.Contains(flat, want) }) {
-			doctor, _ := h.try("doctor")
-			return fmt.Errorf("%s%s", out, doctor)
+			return errors.New(out)
 		}
 		return nil
 	})
+	isShown = true
 	return out
 }
 
@@ -173,17 +181,18 @@ type shelf struct {
 func newShelf(h *host) *shelf {
 	s := &shelf{t: h.t, secret: strings.Fields(read(h.t, h.path("state/s3.keys")))[3], objects: map[string][]byte{}}
 	check(h.t, s.through(h).MakeBucket(h.t.Context(), "docs", minio.MakeBucketOptions{}))
-	s.add(h)
+	s.add(h, 12)
 	return s
 }
 
 func (s *shelf) through(h *host) s3User { return newS3User(s.t, h.addr(1), "admin", s.secret, nil) }
 
 // add stores small objects, objects that are large enough for shards, and a new version of an existing object.
-func (s *shelf) add(h *host) {
+// Three objects cover all of these cases.
+func (s *shelf) add(h *host, count int) {
 	s.t.Helper()
 	u := s.through(h)
-	for i := range 12 {
+	for i := range count {
 		key, body := fmt.Sprint(len(s.objects)*min(i, 1)), make([]byte, 100+i%3*200<<10)
 		_, _ = rand.NewChaCha8([32]byte{byte(i), byte(len(s.objects))}).Read(body)
 		_, err := u.PutObject(s.t.Context(), "docs", key, bytes.NewReader(body), int64(len(body)), minio.PutObjectOptions{})
@@ -216,5 +225,5 @@ func (s *shelf) compare(h *host) {
 	if listed != len(s.objects) {
 		s.t.Fatalf("%s lists %d of %d objects", h.name, listed, len(s.objects))
 	}
-	s.add(h)
+	s.add(h, testmain.Size(3, 12))
 }

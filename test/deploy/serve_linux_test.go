@@ -13,6 +13,7 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -33,7 +34,7 @@ func TestFromOneMachineToThree(t *testing.T) {
 	a.foci("bucket set docs --versioning enabled")
 	a.foci("bucket set docs --encrypt")
 	a.foci("fs create home")
-	data.add(a)
+	data.add(a, 12)
 	checkNoSecrets(t, a, data, drives)
 
 	t.Log("A disk is replaced under the running node.")
@@ -43,6 +44,7 @@ func TestFromOneMachineToThree(t *testing.T) {
 	drives[1] = newDrive(t, 800)
 	a.plug(1, drives[1])
 	a.awaitStatus(healthy, "4 of 4 disks", "repairs none running")
+	a.foci("healing set --disk-delay 10m") // With the short delay, healing surveys the cluster four times a second.
 	data.compare(a)
 
 	t.Log("A disk is added at the next start, after a crash.")
@@ -90,7 +92,7 @@ func growToThreeHosts(t *testing.T, a *host, data *shelf) {
 	check(t, contains(strings.Join(strings.Fields(findings), " "), "foci redundancy 3"))
 	hosts[1].foci("redundancy 3 --yes")
 	a.foci("layout placement --wait")
-	for i, h := range hosts {
+	for i, h := range hosts[:testmain.Size(2, 3)] { // The machines b and c have the same role.
 		h.awaitStatus(healthy, "or 1 machine", "3 of 3 keepers up")
 		h.stop(t)
 		data.compare(hosts[(i+1)%len(hosts)])

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/minio/minio-go/v7"
+
 	"github.com/foci-store/foci/internal/base/release"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/test/process"
@@ -18,7 +20,7 @@ func TestUpgradeGuide(t *testing.T) {
 	needSystem(t)
 	t.Parallel()
 	old := release.Earlier[len(release.Earlier)-1]
-	w := startWorkstation(t, func(dir string) {
+	w := startWorkstation(t, 3, func(dir string) {
 		work := t.TempDir()
 		built, skipReason, err := process.BuildAt(old.Commit, work)
 		check(t, err)
@@ -70,8 +72,8 @@ func (w *workstation) wantRelease(version string) {
 			w.t.Fatalf("the node at %s runs %q, want release %s", ip, running, version)
 		}
 	}
-	out := w.mustShell(`source ./environment
-aws --endpoint-url https://10.0.0.17:9000 s3 cp s3://photos/hello.txt s3://photos/copy.txt
-aws --endpoint-url https://10.0.0.19:9000 s3 cp s3://photos/copy.txt -`)
-	check(w.t, contains(out, "hello\n"))
+	from, to := minio.CopySrcOptions{Bucket: "photos", Object: "hello.txt"}, minio.CopyDestOptions{Bucket: "photos", Object: "copy.txt"}
+	_, err := w.userAt("10.0.0.17").Client.CopyObject(w.t.Context(), to, from)
+	check(w.t, err)
+	w.wantHello("10.0.0.19", "copy.txt")
 }

@@ -12,12 +12,26 @@ mount -t overlay -o "lowerdir=/,upperdir=$dir/upper,workdir=$dir/scratch" overla
 mount --rbind /dev "$root/dev"
 mount_kernel "$root"
 cd "$root"
-# The empty directories keep systemd from starting the host's services, and keep apt from indexing the host's files.
+# The empty directories keep systemd from starting the host's services, and keep apt from indexing the host's files
+# and from running the host's hooks.
 # The guides of earlier releases have their disks below /var/lib/foci.
-for empty in run tmp root {etc,lib,usr/local/lib}/systemd/system{,-generators} var/lib/{apt/lists,man-db} {etc,var/lib}/foci {.,var/lib/foci}/disk{1,2}; do
+for empty in run tmp root {etc,lib,usr/local/lib}/systemd/system{,-generators} etc/apt/apt.conf.d var/lib/{apt/lists,dpkg,man-db} {etc,var/lib}/foci {.,var/lib/foci}/disk{1,2}; do
   mkdir -p "$empty"
   mount -t tmpfs -o mode=755,size=4g tmpfs "$empty"
 done
+# Each installation reads the entire package database, so the database lists only the dependency of foci.
+mkdir var/lib/dpkg/{info,updates}
+touch var/lib/dpkg/info/systemd.list
+cat >var/lib/dpkg/status <<END
+Package: systemd
+Status: install ok installed
+Version: 1
+Architecture: all
+Maintainer: none
+Description: the systemd of the host
+END
+# apt has no checksum with which to compare a local package, but would spend a second on computing four.
+echo 'Acquire::ForceHash "Checksum-FileSize";' >etc/apt/apt.conf.d/no-checksums
 for target in sysinit basic multi-user; do echo '[Unit]' >"lib/systemd/system/$target.target"; done
 mkdir etc/systemd/system/service.d
 printf '[Service]\nStandardOutput=append:/run/services.log\nStandardError=inherit\n' >etc/systemd/system/service.d/log.conf
