@@ -27,6 +27,12 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m)
 }
 
+// usualNodes is the size of a cluster whose test does not depend on replication.
+var usualNodes = testmain.Size(1, 3)
+
+// largeSize is the size of an object that a put stores as two chunks.
+var largeSize = testmain.Size(foci.MaxPayload+1000, 5<<20)
+
 // start starts a cluster of n nodes, which are in groups in turn.
 func start(t *testing.T, n, groups int) (*testcluster.Cluster, *client.Client) {
 	t.Helper()
@@ -84,6 +90,14 @@ func put(t *testing.T, s *client.Session, n foci.Name, content []byte) client.Re
 	return r
 }
 
+// putChunked stores content as an upload of one part, so that even a small object has a chunk.
+func putChunked(t *testing.T, s *client.Session, n foci.Name, content []byte) {
+	t.Helper()
+	u := check[*client.Upload](t)(s.Upload(n))
+	check[client.Part](t)(u.Part(t.Context(), 1, bytes.NewReader(content), int64(len(content))))
+	check[client.Result](t)(u.Complete(t.Context(), nil, client.PutOptions{Meta: client.Meta([]byte("of " + n.Key))}))
+}
+
 func random(n int, seed uint64) []byte {
 	var key [32]byte
 	binary.LittleEndian.PutUint64(key[:], seed)
@@ -98,8 +112,8 @@ func fill(t *testing.T, s *client.Session, objects int) {
 	for i := range objects {
 		put(t, s, key("small/%d", i), fmt.Appendf(nil, "content %d", i))
 	}
-	put(t, s, key("large"), random(9<<20, 1))
-	put(t, s, key("large"), random(5<<20, 2))
+	putChunked(t, s, key("large"), random(testmain.Size(100<<10, 9<<20), 1))
+	put(t, s, key("large"), random(largeSize, 2))
 	put(t, s, foci.Name{Bucket: "foci.policy", Key: "reserved"}, []byte("for administrators"))
 	for i := range 100 { // more than one answer has
 		if _, err := s.Append(t.Context(), key("log"), strings.NewReader("line\n"), 5); err != nil {

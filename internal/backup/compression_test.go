@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/protocol/record"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // compressible returns n bytes of numbered lines.
@@ -89,6 +90,7 @@ func fillCompressed(t *testing.T, c *client.Client) map[string]int {
 }
 
 func TestBackupOfCompressedBuckets(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, c := start(t, 1, 1)
 	ctx, s := t.Context(), c.Session(client.SessionOptions{})

@@ -17,7 +17,7 @@ func TestRestoredVersionsCanBeChanged(t *testing.T) {
 	t.Parallel()
 	ctx, version := t.Context(), check[client.ObjectVersion](t)
 	_, from := start(t, 1, 1)
-	s, content := from.Session(client.SessionOptions{}), random(5<<20, 1)
+	s, content := from.Session(client.SessionOptions{}), random(largeSize, 1)
 	put(t, s, key("large"), content)
 	if err := from.SetBucket(ctx, "books", client.BucketSettings{Versioning: client.VersioningEnabled}); err != nil {
 		t.Fatal(err)

@@ -136,6 +136,7 @@ func TestRestoreSalvagesDamagedBackup(t *testing.T) {
 
 // Without its catalog or its file, a part of the ring is lost, but the other parts are not.
 func TestRestoreContinuesWithoutAFile(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s := t.Context(), from.Session(client.SessionOptions{})
@@ -237,6 +238,7 @@ func listBlocks(t *testing.T, c *client.Client) (versions []foci.Version) {
 
 // A damaged lock must not be applied, because nobody could undo a wrong compliance retention.
 func TestRestoreListsDamagedLocks(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, s := t.Context(), from.Session(client.SessionOptions{})

@@ -46,7 +46,7 @@ func startWithKeys(t *testing.T, m *keyring.Masters) (*testcluster.Cluster, *cli
 
 func TestEncryptedObjectsStayEncrypted(t *testing.T) {
 	t.Parallel()
-	_, from := start(t, 3, 3)
+	_, from := start(t, usualNodes, usualNodes)
 	ctx, s, dir := t.Context(), from.Session(client.SessionOptions{}), t.TempDir()
 	marks := map[string]client.Encryption{"hidden/small": defaultKey, "hidden/large": namedKey, "hidden/log": namedKey, "customer": {Customer: true}, "plain": {}}
 	contents := map[string]string{"hidden/small": "<secret>", "hidden/large": strings.Repeat("<secret>", 600_000), "hidden/log": "<secret>", "customer": "ciphertext", "plain": "<control>"}

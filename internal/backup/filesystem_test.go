@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/backup/archive"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
@@ -116,6 +117,7 @@ func onFile(number int, do func()) vfs.FS {
 
 // shuffle moves a directory between two parents, and replaces two files in it, first and then second.
 func shuffle(ctx context.Context, m *focifs.FS, name string, rounds *atomic.Int64) error {
+	const pause = 5 * time.Millisecond // Without a pause, the mounts would take the CPU from the backup.
 	for i := 1; ctx.Err() == nil; i++ {
 		from, to := fmt.Sprint("d", (i-1)%2, "/", name), fmt.Sprint("d", i%2, "/", name)
 		for _, file := range []string{"/first", "/second"} {
@@ -125,6 +127,7 @@ func shuffle(ctx context.Context, m *focifs.FS, name string, rounds *atomic.Int6
 			if err := m.Rename("new-"+name, from+file); err != nil {
 				return err
 			}
+			wait.For(ctx, pause)
 		}
 		if err := m.Rename(from, to); err != nil {
 			return err
@@ -159,7 +162,7 @@ func shuffled(t *testing.T, m *focifs.FS, name string) int64 {
 
 func TestFileSystemIsSavedAsOfOneMoment(t *testing.T) {
 	testmain.Slow(t)
-	_, from, first := startHome(t, 3)
+	_, from, first := startHome(t, usualNodes)
 	put(t, from.Session(client.SessionOptions{}), key("ordinary"), []byte("object"))
 	names, rounds := []string{"alice", "bob"}, make([]atomic.Int64, 2)
 	ctx, stop := context.WithCancel(t.Context())
@@ -173,8 +176,8 @@ func TestFileSystemIsSavedAsOfOneMoment(t *testing.T) {
 		must(t, m.MkdirAll("d0/"+names[i], 0o755))
 		busy.Go(func() error { return shuffle(ctx, m, names[i], &rounds[i]) })
 	}
-	before := make([][2]int64, 3)
-	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	dirs := []string{t.TempDir(), t.TempDir(), t.TempDir()}[:testmain.Size(2, 3)]
+	before := make([][2]int64, len(dirs))
 	for k, dir := range dirs {
 		last := [2]int64{rounds[0].Load(), rounds[1].Load()}
 		testwait.True(t, time.Minute, "both mounts make progress", func() bool { return rounds[0].Load() > last[0] && rounds[1].Load() > last[1] })
@@ -248,6 +251,7 @@ func TestDeadBackupIsResumed(t *testing.T) {
 }
 
 func TestDeadFreezeUnblocksMounts(t *testing.T) {
+	testmain.Slow(t)
 	_, from, m := startHome(t, 1)
 	backup, err := volume.Open(t.Context(), from, home, volume.Options{})
 	must(t, err)

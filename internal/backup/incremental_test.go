@@ -156,7 +156,7 @@ func TestDifferingSelectsOnlyChangedLeaves(t *testing.T) {
 func TestIncrementalBackupSeesVersionsTagsAndLocks(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, 3, 3)
+	_, from := start(t, usualNodes, usualNodes)
 	ctx, s, dir := t.Context(), from.Session(client.SessionOptions{BypassGovernance: true}), t.TempDir()
 	store, large := repo.Directory(dir), fillLocks(t, from)
 	tagged := check[client.Result](t)(s.Put(ctx, key("tagged"), strings.NewReader("1"), 1, client.PutOptions{Meta: client.Meta([]byte(`{"tags":"a=1"}`))}))
@@ -258,7 +258,7 @@ func TestIncrementalBackupResumesAndHeals(t *testing.T) {
 func TestIncrementalBackupWhileObjectsChange(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, 3, 3)
+	_, from := start(t, usualNodes, usualNodes)
 	store := repo.Directory(t.TempDir())
 	stop := overwrite(t, from.Session(client.SessionOptions{}))
 	for range 2 {

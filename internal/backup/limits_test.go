@@ -40,9 +40,9 @@ func TestRestoreOfExtremeValues(t *testing.T) {
 	must(t, from.SetBucket(ctx, plain[0], client.BucketSettings{Quota: &client.Quota{Bytes: 1, Objects: 1}}))
 	end := time.Date(10000, 1, 1, 0, 0, 0, 0, time.UTC)
 	for i, until := range []time.Time{time.Unix(1, 0), time.Unix(0, math.MaxInt64), end.Add(-time.Microsecond), end.Add(-1)} {
-		for _, k := range r.Perm(len(keys))[:3] {
+		for j, k := range r.Perm(len(keys))[:testmain.Size(2, 3)] {
 			lock := client.ObjectLock{Mode: []client.RetentionMode{client.Governance, client.Compliance}[r.IntN(2)], RetainUntil: until, LegalHold: r.IntN(2) == 0}
-			write(key("%s", keys[k]), sizes[(i+k)%len(sizes)], r.IntN(2)*(foci.MaxMetaLen-200), client.PutOptions{Lock: lock})
+			write(key("%s", keys[k]), sizes[(i+2*j)%len(sizes)], r.IntN(2)*(foci.MaxMetaLen-200), client.PutOptions{Lock: lock})
 		}
 		write(key("%s", keys[i]), 0, 0, client.PutOptions{}) // This version gets the default retention.
 		check[client.Result](t)(s.Delete(ctx, key("%s", keys[r.IntN(len(keys))]), client.Condition{}))

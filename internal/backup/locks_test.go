@@ -44,7 +44,7 @@ func fillLocks(t *testing.T, c *client.Client) client.VersionID {
 	done(bypass.SetRetention(ctx, key("ended"), put(t, s, key("ended"), nil).VersionID, client.Compliance, time.Now().Add(-time.Hour)))
 	check[client.ObjectVersion](t)(bypass.DeleteVersion(ctx, key("ended"), put(t, s, key("ended"), nil).VersionID))
 	lock := client.ObjectLock{Mode: client.Compliance, RetainUntil: time.Now().Add(time.Hour)}
-	large := check[client.Result](t)(s.Put(ctx, key("large"), bytes.NewReader(random(5<<20, 1)), 5<<20, client.PutOptions{Lock: lock}))
+	large := check[client.Result](t)(s.Put(ctx, key("large"), bytes.NewReader(random(largeSize, 1)), int64(largeSize), client.PutOptions{Lock: lock}))
 	check[client.Result](t)(s.Delete(ctx, key("large"), client.Condition{}))
 	return large.VersionID
 }
@@ -52,14 +52,14 @@ func fillLocks(t *testing.T, c *client.Client) client.VersionID {
 func TestRestoreKeepsObjectLocks(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, 3, 3)
+	_, from := start(t, usualNodes, usualNodes)
 	large := fillLocks(t, from)
 	s := from.Session(client.SessionOptions{})
 	want := append(versionsOf(t, s, "books"), locksOf(t, s)...)
 	dir := t.TempDir()
 	check[Report](t)(Save(t.Context(), from, dir, Options{}))
 
-	_, to := start(t, 3, 3)
+	_, to := start(t, usualNodes, usualNodes)
 	if err := errors.Join(to.CreateBucket(t.Context(), "books", client.BucketOptions{}),
 		to.SetBucket(t.Context(), "books", client.BucketSettings{Versioning: client.VersioningEnabled, ObjectLock: &booksLock})); err != nil {
 		t.Fatal(err)

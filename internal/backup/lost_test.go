@@ -219,6 +219,7 @@ func TestCodedObjectIsLostWithTooFewShards(t *testing.T) {
 
 // A restore does not replace a version that the cluster lists, so the lost version must be deleted first.
 func TestLostVersionIsRestoredAfterItsDeletion(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	cluster, c := start(t, 1, 1)
 	ctx, s, earlier := t.Context(), c.Session(client.SessionOptions{}), t.TempDir()

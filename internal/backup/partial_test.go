@@ -159,7 +159,7 @@ func TestRestorePartOfVersionedBucket(t *testing.T) {
 	check[client.Result](t)(s.Delete(ctx, key("copy/1"), client.Condition{}))
 	check[client.ObjectVersion](t)(s.Undelete(ctx, key("large")))
 	restorePart(t, c, from, Request{Selection: books}, 1, 1)
-	if got := stateOf(t, s, "books").content; got["many"] != "newer" || got["copy/1"] != string(random(5<<20, 1)) || got["large"] != got["copy/1"] {
+	if got := stateOf(t, s, "books").content; got["many"] != "newer" || got["copy/1"] != string(sharedContent) || got["large"] != got["copy/1"] {
 		t.Error("an object has the wrong current version")
 	}
 	must(t, c.SetBucket(ctx, "books", client.BucketSettings{Versioning: client.VersioningSuspended}))
@@ -194,7 +194,7 @@ func TestRestorePartListsDamagedObjects(t *testing.T) {
 	t.Parallel()
 	_, c := start(t, 1, 1)
 	s, dir := c.Session(client.SessionOptions{}), t.TempDir()
-	put(t, s, key("damaged"), append(random(5<<20, 1), "<damage>"...))
+	put(t, s, key("damaged"), append(random(largeSize, 1), "<damage>"...))
 	put(t, s, key("intact"), []byte("intact"))
 	saveTo(t, c, repo.Directory(dir), Plan{})
 	for _, name := range check[[]string](t)(filepath.Glob(dir + "/data/*/*.pack")) {
@@ -252,6 +252,7 @@ func TestRestoreFileSystemIntoRunningCluster(t *testing.T) {
 // An index rebuild can bring back a forgotten deletion, so a restored version must not take its old ID. The second
 // cluster stands for a later state of the first, whose name it shares.
 func TestRestorePartAfterTheTombstoneIsDestroyed(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	ctx, store := t.Context(), repo.Directory(t.TempDir())

@@ -48,7 +48,7 @@ func TestWorkSpansChangeOfGroups(t *testing.T) {
 			cfg.UploadAge = -1 // Only group 2 collects garbage.
 		}
 	})
-	ctx, s, content := t.Context(), c.Session(client.SessionOptions{}), random(5<<20, 1)
+	ctx, s, content := t.Context(), c.Session(client.SessionOptions{}), random(largeSize, 1)
 	put(t, s, foci.Name{Bucket: "other", Key: "key"}, nil) // This put waits until both groups work.
 	must(t, c.CreateBucket(ctx, "books", client.BucketOptions{Groups: []foci.Group{1}}))
 	put(t, s, key("large"), content)

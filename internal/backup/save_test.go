@@ -56,7 +56,7 @@ var counted = foci.Name{Bucket: "busy", Key: "counted"}
 func overwrite(t *testing.T, s *client.Session) (stop func()) {
 	t.Helper()
 	const pause = 20 * time.Millisecond // Without a pause, the writers would take the CPU from the backup.
-	large := random(5<<20, 3)
+	large := random(largeSize, 3)
 	var began, writing sync.WaitGroup
 	ctx, cancel := context.WithCancel(t.Context())
 	for w := range 3 {
@@ -67,7 +67,7 @@ func overwrite(t *testing.T, s *client.Session) (stop func()) {
 					began.Done()
 				}
 				content := fmt.Appendf(nil, "%d", i)
-				if w == 0 && i%20 == 7 {
+				if w == 0 && i%testmain.Size(60, 20) == 7 {
 					content = large
 				}
 				if _, err := s.Put(t.Context(), busy(w, i), bytes.NewReader(content), int64(len(content)), client.PutOptions{}); err != nil {
@@ -99,7 +99,8 @@ func TestSaveAndRestore(t *testing.T) {
 	t.Parallel()
 	_, from := start(t, 3, 3)
 	s := from.Session(client.SessionOptions{})
-	fill(t, s, 300)
+	objects := testmain.Size(60, 300)
+	fill(t, s, objects)
 	stop := overwrite(t, s)
 	dir := filepath.Join(t.TempDir(), "backup")
 	saved, err := Save(t.Context(), from, dir, Options{FileBytes: 1 << 20})
@@ -116,13 +117,14 @@ func TestSaveAndRestore(t *testing.T) {
 			t.Errorf("%s may be read by others: %v, %v", f, info.Mode(), err)
 		}
 	}
-	if saved.Files <= numRanges || saved.Chunks < 5 || saved.Objects < 300 {
+	if saved.Files <= numRanges || saved.Chunks < 5 || int(saved.Objects) < objects {
 		t.Errorf("saved %+v", saved)
 	}
 	if _, err := Verify(t.Context(), dir, Options{}); err != nil {
 		t.Fatal(err)
 	}
-	_, to := start(t, 5, 5)
+	groups := testmain.Size(2, 5)
+	_, to := start(t, groups, groups)
 	restored, err := Restore(t.Context(), to, dir, Options{})
 	if err != nil {
 		t.Fatal(err)
@@ -149,7 +151,7 @@ func TestSaveGoesOn(t *testing.T) {
 	t.Parallel()
 	_, from := start(t, 1, 1)
 	s := from.Session(client.SessionOptions{})
-	fill(t, s, 100)
+	fill(t, s, testmain.Size(50, 100))
 	dir := t.TempDir()
 	if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
 		t.Fatal(err)
@@ -190,7 +192,7 @@ func TestSaveIsCutOff(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	_, from := start(t, 1, 1)
-	fill(t, from.Session(client.SessionOptions{}), 100)
+	fill(t, from.Session(client.SessionOptions{}), testmain.Size(50, 100))
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	var whole atomic.Int32
@@ -207,7 +209,7 @@ func TestSaveIsCutOff(t *testing.T) {
 	if _, err := Verify(t.Context(), dir, Options{}); foci.KindOf(err) != foci.NotFound {
 		t.Errorf("half a backup: %v", err)
 	}
-	_, to := start(t, 3, 3)
+	_, to := start(t, usualNodes, usualNodes)
 	if _, err := Save(t.Context(), to, dir, Options{}); foci.KindOf(err) != foci.Invalid {
 		t.Errorf("on another cluster: %v", err)
 	}
@@ -247,7 +249,7 @@ func TestSaveWithoutOneNode(t *testing.T) {
 	for i := range 50 {
 		put(t, s, key("small/%d", i), fmt.Appendf(nil, "newer %d", i))
 	}
-	put(t, s, key("large"), random(9<<20, 5))
+	put(t, s, key("large"), random(testmain.Size(largeSize, 9<<20), 5))
 	want := stateOf(t, s, "books")
 	if err := c.Stop(2); err != nil {
 		t.Fatal(err)
@@ -259,7 +261,7 @@ func TestSaveWithoutOneNode(t *testing.T) {
 	if _, err := Save(t.Context(), from, dir, Options{}); err != nil {
 		t.Fatal(err)
 	}
-	_, to := start(t, 3, 3)
+	_, to := start(t, usualNodes, usualNodes)
 	if _, err := Restore(t.Context(), to, dir, Options{}); err != nil {
 		t.Fatal(err)
 	}
@@ -334,7 +336,7 @@ func TestRestoreGoesOn(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	_, to := start(t, 3, 3)
+	_, to := start(t, usualNodes, usualNodes)
 	m, err := archive.ReadManifest(Options{}.defaults().fs, dir)
 	if err != nil {
 		t.Fatal(err)

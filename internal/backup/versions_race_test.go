@@ -2,8 +2,8 @@ package backup
 
 import (
 	"bytes"
+	"io"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -32,7 +32,8 @@ func TestSaveWhileVersionsChange(t *testing.T) {
 	for range wire.MaxFetchEntries/2 + 10 { // with their facts, these versions fill more than one page
 		put(t, s, n, nil)
 	}
-	last := put(t, s, n, bytes.Repeat([]byte("last"), 1<<19))
+	content := bytes.Repeat([]byte("last"), 1<<19)
+	last := put(t, s, n, content)
 
 	var progress Progress
 	var once sync.Once
@@ -63,8 +64,17 @@ func TestSaveWhileVersionsChange(t *testing.T) {
 
 	_, to := start(t, 1, 1)
 	check[Report](t)(Restore(ctx, to, dir, Options{}))
-	restored := versionsOf(t, to.Session(client.SessionOptions{}), n.Bucket)
-	if !slices.ContainsFunc(restored, func(v string) bool { return strings.Contains(v, string(last.VersionID)) }) {
-		t.Errorf("version %s was acknowledged before the backup, but is not among the %d restored versions", last.VersionID, len(restored))
+	var restored []client.VersionID
+	for v, err := range to.Session(client.SessionOptions{}).ListVersions(ctx, n.Bucket, client.ListVersionsOptions{}) {
+		must(t, err)
+		restored = append(restored, v.ID)
+	}
+	if !slices.Contains(restored, last.VersionID) {
+		t.Fatalf("version %s was acknowledged before the backup, but is not among the %d restored versions", last.VersionID, len(restored))
+	}
+	r := check[*client.Reader](t)(to.Session(client.SessionOptions{}).Get(ctx, n, client.GetOptions{VersionID: last.VersionID}))
+	defer r.Close()
+	if !bytes.Equal(check[[]byte](t)(io.ReadAll(r)), content) {
+		t.Errorf("version %s has other content", last.VersionID)
 	}
 }

@@ -48,6 +48,9 @@ func check[T any](t *testing.T) func(T, error) T {
 	}
 }
 
+// sharedContent is the content of the object that fillVersions copies.
+var sharedContent = random(testmain.Size(100<<10, 5<<20), 1)
+
 // fillVersions stores versions of all kinds, and returns their number.
 func fillVersions(t *testing.T, c *client.Client) int {
 	t.Helper()
@@ -66,7 +69,7 @@ func fillVersions(t *testing.T, c *client.Client) int {
 		version(s.DeleteVersion(ctx, key("many"), ids[i]))
 	}
 	version(s.SetMeta(ctx, key("many"), ids[7], func([]byte) ([]byte, error) { return []byte("tagged"), nil }))
-	put(t, s, key("large"), random(5<<20, 1))
+	putChunked(t, s, key("large"), sharedContent)
 	for _, name := range []string{"copy/1", "copy/2"} {
 		if r := result(s.Copy(ctx, key("%s", name), key("large"), client.CopyOptions{})); !r.Shared {
 			t.Fatal("the copy does not share its chunks")
@@ -79,7 +82,7 @@ func fillVersions(t *testing.T, c *client.Client) int {
 func TestRestoreKeepsVersionsAndCopies(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	_, from := start(t, 3, 3)
+	_, from := start(t, usualNodes, usualNodes)
 	count := fillVersions(t, from)
 	want := versionsOf(t, from.Session(client.SessionOptions{}), "books")
 	if len(want) != count {
@@ -108,7 +111,7 @@ func TestRestoreKeepsVersionsAndCopies(t *testing.T) {
 	}
 	r := check[*client.Reader](t)(s.Get(t.Context(), key("copy/2"), client.GetOptions{}))
 	defer r.Close()
-	if got := check[[]byte](t)(io.ReadAll(r)); !bytes.Equal(got, random(5<<20, 1)) {
+	if got := check[[]byte](t)(io.ReadAll(r)); !bytes.Equal(got, sharedContent) {
 		t.Fatal("the remaining copy has other content")
 	}
 }

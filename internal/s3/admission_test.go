@@ -166,7 +166,7 @@ func TestStalledDownloadBlocksNoOtherRequest(t *testing.T) {
 	d := newDoorWith(t, func(cfg *Config) { cfg.budget, cfg.stallTimeout = budget, time.Hour })
 	d.bucket("clogged")
 	content := strings.Repeat("0123456789abc", 1<<20)
-	d.want(d.do("PUT", "/clogged/large", content), 200, "")
+	d.store("/clogged/large", content)
 	d.want(d.do("PUT", "/clogged/empty", ""), 200, "")
 	stalled := d.start("GET", "/clogged/large", 0)
 	if _, err := stalled.in.Peek(1); err != nil {

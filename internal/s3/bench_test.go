@@ -21,11 +21,11 @@ import (
 // Puts and gets by S3 and, to compare, by the Go client in the same process: 16 callers,
 // three nodes in this process, too.
 func BenchmarkObjects(b *testing.B) {
-	own := client.Hosted(cluster.Nodes[0].Peer())
+	own := client.Hosted(replicated.Nodes[0].Peer())
 	session := own.Session(client.SessionOptions{})
 	s, err := Serve(Config{
 		Listen: "127.0.0.1:0", Session: session, Ready: func() bool { return true },
-		Clients: account.NewDirectory(nil, account.Users{Session: session}), Denied: cluster.Nodes[0].Denied, Log: testcluster.Logger(),
+		Clients: account.NewDirectory(nil, account.Users{Session: session}), Denied: replicated.Nodes[0].Denied, Log: testcluster.Logger(),
 	})
 	if err != nil {
 		b.Fatal(err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci/internal/s3/checksum"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // signed signs a request whose body is not signed.
@@ -61,7 +62,7 @@ func TestTruncatedBody(t *testing.T) {
 	t.Parallel()
 	d := newDoor(t)
 	d.bucket("truncated-test")
-	for _, size := range []int{100, 3 << 20, 9 << 20} {
+	for _, size := range []int{100, 3 << 20, testmain.Size(5<<20, 9<<20)} {
 		r := d.request("PUT", fmt.Sprint("/truncated-test/", size), "")
 		signed(d, r)
 		conn, err := net.Dial("tcp", r.URL.Host)

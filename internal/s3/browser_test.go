@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // form is a signed form with a file.
@@ -110,7 +111,7 @@ func TestTags(t *testing.T) {
 	d := newDoor(t)
 	d.bucket("tags-test")
 	const tags = "<Tagging><TagSet><Tag><Key>a+b</Key><Value>1 2</Value></Tag></TagSet></Tagging>"
-	for _, size := range []int{3, 9 << 20} {
+	for _, size := range []int{3, testmain.Size(5<<20, 9<<20)} {
 		content := strings.Repeat("x", size)
 		put := d.want(d.do("PUT", "/tags-test/a", content, "X-Amz-Tagging: colour=blue"), 200, "")
 		d.want(d.do("GET", "/tags-test/a?tagging", ""), 200, "<Key>colour</Key><Value>blue</Value>")

@@ -17,7 +17,7 @@ import (
 // several that delete it one does. One with an object stays.
 func TestBucketsAtTheSameTime(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
+	d := newDoorOn(t, replicated)
 	const racers = 8
 	race := func(method string, body func(int) string) (won []int) {
 		var all sync.WaitGroup

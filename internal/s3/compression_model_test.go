@@ -1,8 +1,8 @@
 package s3
 
 import (
-	"crypto/sha256"
 	"fmt"
+	"hash/crc32"
 	"maps"
 	"math/rand/v2"
 	"regexp"
@@ -57,6 +57,7 @@ type compressionModel struct {
 	versionKeys       []string // versionKeys holds the key of each version in twinBucket.versions.
 	customer          customer
 	settingChanges    int
+	uploads           int
 	isCoded           bool
 }
 
@@ -75,7 +76,7 @@ func TestCompressionModel(t *testing.T) {
 	m.changeSetting()
 	m.want(m.same("PUT", sourceKey, string(testcontent.Mixed(sourceSize, 1))), 200, "")
 
-	rounds := testmain.Size(6, 60)
+	rounds := testmain.Size(3, 60)
 	for round := range rounds {
 		steps := []func(){m.put, m.put, m.putCustomer, m.upload, m.copy, m.copy, m.tag, m.list}
 		if round == rounds/2 {
@@ -87,10 +88,10 @@ func TestCompressionModel(t *testing.T) {
 		} else {
 			steps = append(steps, m.remove, m.deleteVersion)
 		}
-		if round%2 == 1 {
+		if round > 0 {
 			steps = append(steps, m.changeSetting)
 		}
-		if round%3 == 1 {
+		if round%2 == 0 {
 			steps = append(steps, m.convert)
 		}
 		m.rng.Shuffle(len(steps), func(i, j int) { steps[i], steps[j] = steps[j], steps[i] })
@@ -144,7 +145,7 @@ func (b *twinBucket) describe(a answer) string {
 	if isXML {
 		lines = append(lines, varyingElements.ReplaceAllString(a.body, ""))
 	} else {
-		lines = append(lines, fmt.Sprintf("%d bytes with SHA-256 %x", len(a.body), sha256.Sum256([]byte(a.body))))
+		lines = append(lines, fmt.Sprintf("%d bytes with CRC-32 %x", len(a.body), crc32.ChecksumIEEE([]byte(a.body))))
 	}
 	replacements := []string{b.name, "THIS", b.other, "OTHER"}
 	for i, id := range b.versions {
@@ -238,7 +239,8 @@ func (m *compressionModel) upload() {
 	for _, b := range []*twinBucket{&m.plain, &m.compressed} {
 		b.upload = m.begun("/"+b.name+"/"+key, headers...)
 	}
-	sizes := oneOf(m.rng, []int{minPart + 1, 70_000}, []int{300_000})
+	sizes := [][]int{{300_000}, {minPart + 1, 70_000}}[m.uploads%2]
+	m.uploads++
 	firstCopied := m.rng.IntN(2)
 	for i, size := range sizes {
 		isCopied, fromOther := (i+firstCopied)%2 == 0, m.rng.IntN(2) == 0

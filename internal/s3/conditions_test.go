@@ -5,13 +5,15 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestConditionsOfPuts: a condition is judged together with the write, so of many that create one
 // object, or replace one content, one succeeds; what was refused has changed nothing.
 func TestConditionsOfPuts(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
+	d := newDoorOn(t, replicated)
 	d.bucket("condition-test")
 	race := func(name string, header ...string) {
 		t.Helper()
@@ -59,10 +61,10 @@ func TestConditionsOfPuts(t *testing.T) {
 // Of deletes with the same condition, and puts beside them, the object that a put has made stays.
 func TestConditionsOfDeletes(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
+	d := newDoorOn(t, replicated)
 	d.bucket("delete-condition")
 	const target = "/delete-condition/a"
-	for range 20 {
+	for range testmain.Size(8, 20) {
 		old := "If-Match: " + d.do("PUT", target, "old").header.Get("ETag")
 		var all sync.WaitGroup
 		all.Go(func() { d.do("DELETE", target, "", old) })

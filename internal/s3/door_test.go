@@ -4,8 +4,9 @@ import (
 	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"flag"
-	"io"
+	"log"
 	"net/http"
 	"os"
 	"strings"
@@ -31,26 +32,35 @@ const (
 // that examines or changes all buckets, all users or the gateway key must be serial, or use newPrivateDoor.
 var cluster *testcluster.Cluster
 
+// replicated is a shared cluster of three nodes, for benchmarks and for tests whose requests race with each other.
+var replicated *testcluster.Cluster
+
+// usualNodes is the size of a cluster whose tests do not depend on replication.
+var usualNodes = testmain.Size(1, 3)
+
 func TestMain(m *testing.M) {
 	testmain.Parallel()
-	if err := flag.Set("rapid.checks", testmain.Size("25", "100")); err != nil {
+	if err := flag.Set("rapid.checks", testmain.Size("10", "100")); err != nil {
 		panic(err)
 	}
-	code := 1
+	stopCluster, stopReplicated := startShared(&cluster, usualNodes), startShared(&replicated, 3)
+	code := m.Run()
+	if err := errors.Join(stopCluster(), stopReplicated()); err != nil {
+		log.Fatal(err)
+	}
+	os.Exit(code)
+}
+
+// startShared starts a cluster that outlives the tests, and stores the cluster in c.
+func startShared(c **testcluster.Cluster, nodes int) (stop func() error) {
 	dir, err := os.MkdirTemp("", "s3")
 	if err == nil {
-		cluster, err = testcluster.New(testcluster.Config{Dir: dir, Tables: testcluster.Nodes(3), Groups: 3})
-	}
-	if err == nil {
-		code = m.Run()
-		err = cluster.Close()
+		*c, err = testcluster.New(testcluster.Config{Dir: dir, Tables: testcluster.Nodes(nodes), Groups: nodes})
 	}
 	if err != nil {
-		_, _ = io.WriteString(os.Stderr, err.Error()+"\n")
-		code = 1
+		log.Fatal(errors.Join(err, os.RemoveAll(dir)))
 	}
-	_ = os.RemoveAll(dir)
-	os.Exit(code)
+	return func() error { return errors.Join((*c).Close(), os.RemoveAll(dir)) }
 }
 
 // door is a server with a client of it.
@@ -91,7 +101,7 @@ func startCluster(t *testing.T, nodes int, change func(int, *node.Config)) *test
 // newPrivateDoor returns a server whose cluster holds only the test's own data.
 func newPrivateDoor(t *testing.T, changes ...func(*Config)) *door {
 	t.Helper()
-	return newDoorOn(t, startCluster(t, 3, nil), changes...)
+	return newDoorOn(t, startCluster(t, usualNodes, nil), changes...)
 }
 
 // another returns a second server of the same cluster, with empty caches.
@@ -170,6 +180,14 @@ func (d *door) do(method, target, body string, headers ...string) answer {
 	r := d.request(method, target, body, headers...)
 	sigv4.Sign(r, d.pair.AccessKey, d.pair.SecretKey, hex.EncodeToString(sum[:]), time.Now())
 	return d.send(r)
+}
+
+// store puts an object without signing its content, which saves hashing a large body twice.
+func (d *door) store(target, content string) {
+	d.t.Helper()
+	r := d.request("PUT", target, content, "X-Amz-Content-Sha256: UNSIGNED-PAYLOAD")
+	signed(d, r)
+	d.want(d.send(r), 200, "")
 }
 
 func (d *door) send(r *http.Request) answer {

@@ -70,6 +70,7 @@ func TestCustomerKeyNeedsTLS(t *testing.T) {
 }
 
 func TestCustomerEncryption(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	d, c := newSecureDoor(t), newCustomer()
 	d.bucket("ssec")

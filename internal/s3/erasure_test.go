@@ -37,7 +37,7 @@ func TestCreateBucketAppliesDefaultErasure(t *testing.T) {
 	}
 
 	var creating sync.WaitGroup
-	for i := range 24 {
+	for i := range testmain.Size(8, 24) {
 		creating.Go(func() {
 			name := fmt.Sprint("concurrent-", i)
 			if a := d.do("PUT", "/"+name, ""); a.status != 200 || cl.Bucket(name).Erasure == nil {

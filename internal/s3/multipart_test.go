@@ -31,7 +31,7 @@ func complete(parts ...string) string {
 
 func TestMultipart(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
+	d := newDoorOn(t, replicated)
 	d.bucket("parts-test")
 	const target = "/parts-test/a/b"
 	first, second := strings.Repeat("a", 5<<20), strings.Repeat("b", 6<<20)

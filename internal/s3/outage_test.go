@@ -112,7 +112,7 @@ func TestLongOutage(t *testing.T) {
 	o, ctx := newLongOutage(t), t.Context()
 	// The records of any bucket or upload may lie in the lost ranges, so the test has many of each.
 	uploads := map[string]string{}
-	for i := range 60 {
+	for i := range testmain.Size(24, 60) {
 		bucket := fmt.Sprint("outage-", i)
 		o.bucket(bucket)
 		uploads["/"+bucket+"/large"] = o.begun("/" + bucket + "/large")

@@ -21,8 +21,8 @@ func TestClientGoneDuringGet(t *testing.T) {
 	t.Parallel()
 	d := newDoor(t)
 	d.bucket("gone-test")
-	d.want(d.do("PUT", "/gone-test/a", strings.Repeat("x", 24<<20)), 200, "")
-	for range 8 {
+	d.store("/gone-test/a", strings.Repeat("x", 24<<20))
+	for range testmain.Size(3, 8) {
 		r := d.request("GET", "/gone-test/a", "")
 		signed(d, r)
 		res, err := d.http.Do(r)
@@ -48,7 +48,7 @@ func TestOverwrittenDuringGet(t *testing.T) {
 	d.bucket("overwritten-test")
 	const size = 24 << 20
 	for _, header := range []string{"", "bytes=1-"} {
-		d.want(d.do("PUT", "/overwritten-test/a", strings.Repeat("a", size)), 200, "")
+		d.store("/overwritten-test/a", strings.Repeat("a", size))
 		r := d.request("GET", "/overwritten-test/a", "", "Range: "+header)
 		signed(d, r)
 		res, err := d.http.Do(r)
@@ -57,7 +57,7 @@ func TestOverwrittenDuringGet(t *testing.T) {
 		}
 		first := make([]byte, 1000)
 		_, err = io.ReadFull(res.Body, first)
-		d.want(d.do("PUT", "/overwritten-test/a", strings.Repeat("b", size)), 200, "")
+		d.store("/overwritten-test/a", strings.Repeat("b", size))
 		rest, errRest := io.ReadAll(res.Body)
 		_ = res.Body.Close()
 		if err != nil || strings.Trim(string(first)+string(rest), "a") != "" {

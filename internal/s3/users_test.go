@@ -23,7 +23,7 @@ import (
 
 func users(t *testing.T) account.Users {
 	t.Helper()
-	c := client.Hosted(cluster.Nodes[1].Peer())
+	c := client.Hosted(cluster.Nodes[usualNodes-1].Peer())
 	return account.Users{Session: c.Session(client.SessionOptions{})}
 }
 

@@ -74,7 +74,7 @@ func TestVersions(t *testing.T) {
 		t.Errorf("a version without versioning: %q", id)
 	}
 	d.versioning("versions-test", s3xml.Enabled)
-	large := strings.Repeat("one", 3<<20)
+	large := strings.Repeat("one", testmain.Size(3<<19, 3<<20))
 	one, two := put(large), put("two")
 	d.want(d.do("GET", target, ""), 200, "two")
 	d.want(d.do("GET", target+"?versionId="+one, ""), 200, large)
@@ -112,7 +112,7 @@ func TestVersions(t *testing.T) {
 // No version of writes at the same time is lost, and each has the content that it was given.
 func TestVersionsAtTheSameTime(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
+	d := newDoorOn(t, replicated)
 	d.versioned("versions-race")
 	var mu sync.Mutex
 	written := map[string]string{}
@@ -143,7 +143,7 @@ func TestVersionsAtTheSameTime(t *testing.T) {
 // While versions are written, removed and deleted for good, all others stay.
 func TestVersionsBesideDeletes(t *testing.T) {
 	t.Parallel()
-	d := newDoor(t)
+	d := newDoorOn(t, replicated)
 	d.versioned("versions-mix")
 	const target = "/versions-mix/a"
 	var mu sync.Mutex
@@ -210,7 +210,7 @@ func TestVersionsOfStrangeKeys(t *testing.T) {
 func TestTagsKeepNewContent(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	d := newDoor(t)
+	d := newDoorOn(t, replicated)
 	d.bucket("tags-race")
 	const tags = "<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
 	for i := range 30 {

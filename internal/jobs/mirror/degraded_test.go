@@ -16,7 +16,7 @@ import (
 func TestDestinationNodeDown(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	ctx, site := t.Context(), newS3Site(t, nil)
+	ctx, site := t.Context(), newS3SiteOf(t, 3, nil)
 	from := (&fociRig{T: t}).cluster(1, true)
 	rig := func(bucket string, settings client.BucketSettings) *fociRig {
 		r := &fociRig{T: t, from: from, to: site.client.Session(client.SessionOptions{}), bucket: bucket, spec: Spec{ID: bucket, Bucket: bucket}}

@@ -50,12 +50,12 @@ func TestFailoverAndFailback(t *testing.T) {
 }
 
 func (d *drill) failBackToSurvivor(history, deletes bool) {
-	d.change(d.second, d.from, 8, deletes)
+	d.change(d.second, d.from, testmain.Size(4, 8), deletes)
 	d.catchUp()
 	s3WantError(d.t, d.admin.Failback(d.t.Context(), d.name, &FailbackOptions{}), "not paused")
 	d.pause()
 	d.from.put("unsent", "x")
-	d.fetchAll(history, FailbackOptions{Delete: true})
+	d.fetchAll(2, history, FailbackOptions{Delete: true})
 	d.from.want("unsent", "x")
 	d.continueMirror(history)
 	d.to.want("unsent", "x")
@@ -68,16 +68,16 @@ func (d *drill) failBackToNewBucket(history bool) {
 	d.name = d.from.name
 	o := FailbackOptions{Destination: d.destination, Bucket: d.to.name, Delete: true}
 	d.changingLayout(func() { d.wantOnly(d.failBack(o), Fetched) })
-	d.fetchAll(history, o)
+	d.fetchAll(testmain.Size(1, 2), history, o)
 	d.continueMirror(history)
 	d.remove()
 }
 
-// fetchAll runs the failback twice while the applications use the destination, and checks that a third run changes nothing.
-func (d *drill) fetchAll(history bool, o FailbackOptions) {
+// fetchAll repeats the failback while the applications use the destination, and checks that a further run changes nothing.
+func (d *drill) fetchAll(runs int, history bool, o FailbackOptions) {
 	d.t.Helper()
-	for range 2 {
-		d.change(d.second, d.to, 12, true)
+	for range runs {
+		d.change(d.second, d.to, testmain.Size(8, 12), true)
 		want := d.picture(d.to, history)
 		d.wantOnly(d.failBack(o), Fetched, Updated, Removed, Unsent)
 		d.wantPicture("the source", d.from, history, want)
@@ -92,7 +92,7 @@ func (d *drill) continueMirror(history bool) {
 	s3Must(d.t, d.resume(false))
 	d.catchUp()
 	d.wantPicture("the destination", d.to, history, want)
-	d.change(d.second, d.from, 8, true)
+	d.change(d.second, d.from, testmain.Size(4, 8), true)
 	d.fill(d.from)
 	d.wantComplete()
 	d.wantPicture("the destination", d.to, false, d.picture(d.from, false))

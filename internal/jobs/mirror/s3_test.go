@@ -26,7 +26,7 @@ import (
 func TestS3Target(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3Site(t, nil)
+	site := newS3Site(t)
 	on := func(t *testing.T, to s3Endpoint) {
 		tests := map[string]func(*testing.T){}
 		for name, test := range map[string]func(func(client.BucketSettings) *s3Rig){

@@ -16,7 +16,7 @@ import (
 // TestS3StoreLimits imitates the limits of other stores in front of Foci's gateway.
 func TestS3StoreLimits(t *testing.T) {
 	t.Parallel()
-	site := newS3Site(t, nil)
+	site := newS3Site(t)
 	s3Together(t, map[string]func(*testing.T){
 		"no tags":     func(t *testing.T) { s3WithoutTags(site.rig(t, site.gateway, s3Versioned)) },
 		"hidden keys": func(t *testing.T) { s3HiddenKeys(site.rig(t, site.gateway, s3Versioned)) },

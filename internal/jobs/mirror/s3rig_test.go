@@ -26,6 +26,7 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/s3fault"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/test/process"
 )
 
@@ -68,9 +69,19 @@ func s3StartMinIO(t *testing.T) s3Endpoint {
 	return s3Endpoint{m.URL, destination.Secret{AccessKey: m.AccessKey, SecretKey: m.SecretKey}, true}
 }
 
-func newS3Site(t *testing.T, change func(*node.Config)) *s3Site { return newS3SiteOf(t, 3, change) }
+// newS3Site starts a site for a test that does not depend on replication.
+func newS3Site(t *testing.T) *s3Site { return newS3SiteOf(t, testmain.Size(1, 3), nil) }
 
+// newS3SiteOf starts a site. The client of a single node is hosted by that node, which saves the CPU time of the network.
 func newS3SiteOf(t *testing.T, nodes int, change func(*node.Config)) *s3Site {
+	cluster := startS3Cluster(t, nodes, change)
+	if nodes > 1 {
+		return serveS3Site(t, cluster)
+	}
+	return serveS3SiteWith(t, cluster, client.HostedWith(cluster.Nodes[0].Peer(), client.SessionOptions{Timeout: s3Patience}))
+}
+
+func startS3Cluster(t *testing.T, nodes int, change func(*node.Config)) *testcluster.Cluster {
 	cluster, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(nodes), Groups: nodes, Change: func(_ int, cfg *node.Config) {
 		if cfg.KeepersNow = true; change != nil {
 			change(cfg)
@@ -78,7 +89,7 @@ func newS3SiteOf(t *testing.T, nodes int, change func(*node.Config)) *s3Site {
 	}})
 	s3Must(t, err)
 	t.Cleanup(func() { s3Must(t, cluster.Close()) })
-	return serveS3Site(t, cluster)
+	return cluster
 }
 
 // serveS3Site starts a client and a gateway for a running cluster.
@@ -86,6 +97,10 @@ func serveS3Site(t *testing.T, cluster *testcluster.Cluster) *s3Site {
 	c, err := client.Dial(t.Context(), client.Config{Remotes: cluster.Addrs, Logger: testcluster.Logger(), Timeout: s3Patience})
 	s3Must(t, err)
 	t.Cleanup(func() { s3Must(t, c.Close()) })
+	return serveS3SiteWith(t, cluster, c)
+}
+
+func serveS3SiteWith(t *testing.T, cluster *testcluster.Cluster, c *client.Client) *s3Site {
 	session := c.Session(client.SessionOptions{})
 	gateway, err := s3.Serve(s3.Config{
 		Listen: "127.0.0.1:0", Session: session, Ready: func() bool { return true }, Log: testcluster.Logger(),

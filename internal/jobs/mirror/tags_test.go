@@ -22,7 +22,7 @@ import (
 func TestTagChanges(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3Site(t, nil)
+	site := newS3Site(t)
 	rig := func(t *testing.T, versioned bool) *s3Rig {
 		r := site.rig(t, site.gateway, s3Plain)
 		site.layout.Lock()

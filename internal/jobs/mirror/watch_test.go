@@ -11,7 +11,7 @@ import (
 func TestSiteRebuiltWithTheSameKey(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	first, second := newS3SiteOf(t, 1, nil), newS3SiteOf(t, 1, nil)
+	first, second := newS3SiteOf(t, 1, nil), serveS3Site(t, startS3Cluster(t, 1, nil))
 	first.runJobs(t)
 	d := first.drill(t, second, destination.Foci, s3Plain, 0)
 	d.from.put("oldest", "1")

@@ -81,7 +81,7 @@ func (j *s3Job) until(what string, holds func(*job.Status) bool) (s job.Status) 
 func TestDestinationFaults(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3Site(t, nil)
+	site := newS3Site(t)
 	site.runJobs(t)
 	tests := map[string]func(*testing.T){}
 	for name, test := range map[string]func(*s3Rig){"slow": s3Slow, "refuses one key": s3RefusesOneKey, "broken listing": s3BrokenListing, "idle": s3Idle} {
@@ -207,7 +207,7 @@ func s3Loop(a, b *s3Rig) {
 func TestOutageLongerThanTombstones(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	site := newS3Site(t, func(cfg *node.Config) {
+	site := newS3SiteOf(t, 3, func(cfg *node.Config) {
 		cfg.UploadAge, cfg.HistoryAge, cfg.SegmentBytes, cfg.CompactGarbage = 7*time.Second, time.Millisecond, 64<<10, 5
 	})
 	site.runJobs(t)
