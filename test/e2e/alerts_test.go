@@ -156,10 +156,7 @@ func TestAlertsWithoutQuorum(t *testing.T) {
 
 func TestAlertsReportHealing(t *testing.T) {
 	t.Parallel()
-	c, err := newCluster(filepath.Join(t.TempDir(), "cluster"), 4)
-	must(t, err)
-	c.endWith(t)
-	must(t, c.start())
+	c := startNodes(t, t.TempDir(), 4)
 	h := startChat(t, c, "n3")
 	h.run(0, "", "healing", "set", "--disk-delay", "1s", "--node-delay", "5s", "--margin", "1")
 	must(t, c.kill("n4"))
@@ -181,10 +178,7 @@ func TestAlertsWithFullDisk(t *testing.T) {
 	if disk == "" {
 		return
 	}
-	c, err := newCluster(filepath.Join(disk, "cluster"), 1, "--groups", "1")
-	must(t, err)
-	c.endWith(t)
-	must(t, c.start())
+	c := startOneNode(t, disk)
 	h, d := startChat(t, c, "n1"), &smallDisk{c: c, ballast: filepath.Join(disk, "ballast")}
 	d.fill(t)
 	h.await("is CRITICAL: writes fail", "the backend rejects writes")

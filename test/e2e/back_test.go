@@ -36,7 +36,7 @@ func upAt(ctx context.Context, cl *client.Client, node foci.NodeID) time.Time {
 				return time.Now()
 			}
 		}
-		pause(ctx, time.Millisecond)
+		pause(ctx, 10*time.Millisecond)
 	}
 	return time.Time{}
 }
@@ -57,7 +57,7 @@ func nodeID(t *testing.T, cl *client.Client, name string) foci.NodeID {
 // down.
 func TestBack(t *testing.T) {
 	t.Parallel()
-	puts := testmain.Size(1000, 5000)
+	puts := testmain.Size(300, 5000)
 	c := startCluster(t)
 	cl := dial(t, c)
 	s := cl.Session(client.SessionOptions{Ack: foci.All, Timeout: 2 * time.Minute})

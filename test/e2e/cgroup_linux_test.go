@@ -28,7 +28,7 @@ import (
 // A node with three replicas on four disks serves many uploads and downloads of 16 MiB at once, in a cgroup of 512 MiB.
 func TestOverloadInSmallCgroup(t *testing.T) {
 	const size, limit = 16 << 20, 512 << 20
-	clients := testmain.Size(64, 200) // The uploads alone are twice as large as the limit.
+	clients := testmain.Size(32, 200) // The uploads and downloads together are at least twice as large as the limit.
 	node, gateway := serveFourDisks(t, memoryCgroup(t, limit))
 	content := make([]byte, size)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(content)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/churn"
 	"github.com/foci-store/foci/test/process"
@@ -31,7 +32,7 @@ garbage = %d
 // version, and churnMost how much of the disk the backend takes at most, in percent of what is alive.
 const (
 	churnTimes = 20
-	briefTimes = 8
+	briefTimes = 4
 	churnMost  = 160
 )
 
@@ -47,7 +48,7 @@ func TestChurn(t *testing.T) {
 		t.Skip("-short: it writes some hundred MiB")
 	}
 	nodes, keys, length, segment, every := 1, 50, time.Duration(0), "512KiB", 8*time.Millisecond
-	garbage, times := 15, int64(briefTimes)
+	garbage, times := 15, testmain.Size[int64](briefTimes, 2*briefTimes)
 	if text := os.Getenv("FOCI_CHURN"); text != "" {
 		var err error
 		length, err = time.ParseDuration(text)

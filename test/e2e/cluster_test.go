@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
@@ -25,11 +26,7 @@ import (
 var binary, configHome string
 
 func TestMain(m *testing.M) {
-	if full() {
-		process.Parallel(1) // At their full sizes, several tests need the whole machine.
-	} else {
-		process.Parallel(process.UsualParallel)
-	}
+	process.Parallel(testmain.Size(process.UsualParallel, 1)) // At their full sizes, several tests need the whole machine.
 	os.Exit(process.RunSystem(func() int { return runIsolated(m) }, &binary))
 }
 
@@ -44,8 +41,9 @@ func runIsolated(m *testing.M) int {
 	return m.Run()
 }
 
-// full reports whether tests take their full sizes.
-func full() bool { return os.Getenv("FOCI_E2E") == "full" }
+// commandGOGC lets a short command end before its first garbage collection, which saves a fifth of its CPU time.
+// Nodes must not get the variable, because it turns off their own pacing of the collector.
+const commandGOGC = "GOGC=400"
 
 // patience bounds every wait for something that must happen.
 const patience = 90 * time.Second
@@ -82,9 +80,21 @@ func newCluster(dir string, nodes int, args ...string) (*cluster, error) {
 }
 
 // startCluster is a cluster of three nodes, stopped when the test ends.
-func startCluster(t *testing.T, args ...string) *cluster {
+func startCluster(t *testing.T) *cluster {
 	t.Helper()
-	c, err := newCluster(filepath.Join(t.TempDir(), "cluster"), 3, args...)
+	return startNodes(t, t.TempDir(), 3)
+}
+
+// startOneNode starts a cluster of one node below dir, for a test that does not depend on replication.
+func startOneNode(t *testing.T, dir string) *cluster {
+	t.Helper()
+	return startNodes(t, dir, 1, "--groups", "1")
+}
+
+// startNodes starts a cluster below dir, and stops the cluster when the test ends.
+func startNodes(t *testing.T, dir string, nodes int, args ...string) *cluster {
+	t.Helper()
+	c, err := newCluster(filepath.Join(dir, "cluster"), nodes, args...)
 	must(t, err)
 	c.endWith(t)
 	must(t, c.start())
@@ -281,7 +291,7 @@ func (c *cluster) useAdmin() string {
 // run is one command line of foci against the cluster.
 func (c *cluster) run(stdin io.Reader, args ...string) (stdout, stderr string, status int) {
 	cmd := exec.Command(binary, args...)
-	cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
+	cmd.Env = append(os.Environ(), commandGOGC, "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
 	cmd.Env = append(cmd.Env, c.env...)
 	var out, errs strings.Builder
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = stdin, &out, &errs

@@ -18,13 +18,15 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
 
+// largeSize is the size of every object in TestCollectUnderKills. The last chunk is short.
+var largeSize = testmain.Size[int64](1, 2)*foci.MaxPayload + 1000
+
 const (
-	// largeSize is the size of every object in TestCollectUnderKills: two chunks and a short one.
-	largeSize = 2*foci.MaxPayload + 1000
 	// garbagePercent is the share of garbage that foci gc may leave in a segment.
 	garbagePercent = 5
 	// diskSlack allows for the index and small records. It is less than one chunk, so the test notices
@@ -68,12 +70,10 @@ func TestCollectUnderKills(t *testing.T) {
 	running.Go(func() {
 		for random := rand.New(rand.NewPCG(3, 0)); ctx.Err() == nil; {
 			r.run(random, nil, "gc")
+			pause(ctx, testmain.Size(500*time.Millisecond, 0))
 		}
 	})
-	kills := 3 // Each node is killed once.
-	if full() {
-		kills = 90
-	}
+	kills := testmain.Size(3, 90) // Each node is killed at least once.
 	for i := range kills {
 		node := r.cluster.Nodes[i%len(r.cluster.Nodes)]
 		r.awaitWrites(8)
@@ -115,7 +115,7 @@ type killRun struct {
 
 func (r *killRun) command(args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(r.t.Context(), binary, args...)
-	cmd.Env = append(cmd.Environ(), "FOCI_REMOTE="+strings.Join(r.cluster.Remotes(), ","))
+	cmd.Env = append(cmd.Environ(), commandGOGC, "FOCI_REMOTE="+strings.Join(r.cluster.Remotes(), ","))
 	return cmd
 }
 

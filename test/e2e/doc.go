@@ -1,5 +1,5 @@
 // Package e2e tests the real binary. It runs clusters of real processes, which it kills with
-// SIGKILL, and command-line scripts from testdata. With FOCI_E2E=full, the tests use the sizes
+// SIGKILL, and command-line scripts from testdata. With FOCI_FULL=1, the tests use the sizes
 // of the nightly run.
 //
 // Tests that depend on a time limit or measure memory run first, one at a time. The scripts run beside each other,

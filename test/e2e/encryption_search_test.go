@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -30,16 +31,34 @@ func (n needles) add(what string, secret []byte) {
 
 // in returns the descriptions of the secrets that b reveals.
 func (n needles) in(b []byte) (found []string) {
+	// A table of the forms' first two bytes allows one pass over b, instead of one pass for each form.
+	var begins [1 << 16]bool
+	byStart := map[[shortestForm]byte][]string{}
 	for what, forms := range n {
 		for _, form := range forms {
-			if bytes.Contains(b, form) {
+			begins[firstPair(form)] = true
+			start := [shortestForm]byte(form)
+			byStart[start] = append(byStart[start], what)
+		}
+	}
+	for ; len(b) >= shortestForm; b = b[1:] {
+		if !begins[firstPair(b)] {
+			continue
+		}
+		for _, what := range byStart[[shortestForm]byte(b)] {
+			matches := func(form []byte) bool { return bytes.HasPrefix(b, form) }
+			if !slices.Contains(found, what) && slices.ContainsFunc(n[what], matches) {
 				found = append(found, what)
-				break
 			}
 		}
 	}
 	return found
 }
+
+// shortestForm is the minimum length of a form of a secret.
+const shortestForm = 8
+
+func firstPair(b []byte) uint16 { return uint16(b[0])<<8 | uint16(b[1]) }
 
 // below returns a file for each secret that a file below dir reveals.
 func (n needles) below(t *testing.T, dir string) map[string]string {

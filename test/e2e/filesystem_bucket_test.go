@@ -30,7 +30,7 @@ func createFileSystemBucket(t *testing.T, c *cluster) *client.Session {
 
 func TestObjectCommandsRefuseFileSystems(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startOneNode(t, t.TempDir())
 	s, dir := createFileSystemBucket(t, c), t.TempDir()
 	res, err := s.Put(t.Context(), foci.Name{Bucket: "home", Key: "p/1"}, strings.NewReader("page"), 4, client.PutOptions{})
 	must(t, err)
@@ -63,10 +63,7 @@ func TestFileSystemBucketOnAFullDisk(t *testing.T) {
 	if disk == "" {
 		return
 	}
-	c, err := newCluster(filepath.Join(disk, "cluster"), 1, "--groups", "1")
-	must(t, err)
-	c.endWith(t)
-	must(t, c.start())
+	c := startOneNode(t, disk)
 	s, ctx := createFileSystemBucket(t, c), t.Context()
 	name := func(i int) foci.Name { return foci.Name{Bucket: "home", Key: fmt.Sprint("b/", i)} }
 	objects := 0

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -31,10 +30,7 @@ func fillAndDelete(t *testing.T, versioned bool) {
 	if disk == "" {
 		return
 	}
-	c, err := newCluster(filepath.Join(disk, "cluster"), 1, "--groups", "1")
-	must(t, err)
-	c.endWith(t)
-	must(t, c.start())
+	c := startOneNode(t, disk)
 	c.useAdmin()
 	foci := func(args ...string) string {
 		t.Helper()
@@ -57,9 +53,11 @@ func fillAndDelete(t *testing.T, versioned bool) {
 	if got := foci("usage", "--json"); !strings.Contains(got, fmt.Sprintf(`"objects":%d,`, stored)) {
 		t.Errorf("foci usage does not report %d objects: %s", stored, got)
 	}
+	remove := []string{"rm"}
 	for i := range stored {
-		foci("rm", fmt.Sprint("disk/key-", i))
+		remove = append(remove, fmt.Sprint("disk/key-", i))
 	}
+	foci(remove...)
 	if versioned {
 		foci("undelete", fmt.Sprint("disk/key-", stored-1)) // stores the content again
 		foci("rm", "-r", "--versions", "--yes", "disk/")

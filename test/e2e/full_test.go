@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
@@ -21,22 +22,20 @@ func TestFullDisk(t *testing.T) {
 	if disk == "" {
 		return
 	}
-	c, err := newCluster(filepath.Join(disk, "cluster"), 1, "--groups", "1")
-	must(t, err)
-	c.endWith(t)
-	must(t, c.start())
+	c := startOneNode(t, disk)
 	d := &smallDisk{c: c, ballast: filepath.Join(disk, "ballast")}
-	for i := range 20 {
+	objects := testmain.Size(3, 20)
+	for i := range objects {
 		d.put(t, i)
 	}
 	d.fill(t) // while the node runs
-	d.serves(t, 20)
+	d.serves(t, objects)
 	d.refuses(t)
 	if found, _, _ := c.run(nil, "doctor"); !strings.Contains(found, "disk: n1 ") || !strings.Contains(found, "the backend rejects writes") {
 		t.Errorf("foci doctor does not find the full disk: %s", found)
 	}
 	d.free(t)
-	d.put(t, 20)
+	d.put(t, objects)
 	if err := c.kill("n1"); err != nil {
 		t.Fatal(err)
 	}
@@ -45,7 +44,7 @@ func TestFullDisk(t *testing.T) {
 		if err := c.serve("n1"); err != nil {
 			t.Fatal(err)
 		}
-		d.serves(t, 21)
+		d.serves(t, objects+1)
 		d.refuses(t)
 		if err := c.kill("n1"); err != nil {
 			t.Fatal(err)
@@ -54,10 +53,10 @@ func TestFullDisk(t *testing.T) {
 	if err := c.serve("n1"); err != nil {
 		t.Fatal(err)
 	}
-	d.serves(t, 21)
+	d.serves(t, objects+1)
 	d.free(t)
-	d.put(t, 21)
-	d.serves(t, 22)
+	d.put(t, objects+1)
+	d.serves(t, objects+2)
 }
 
 // TestFullDiskIsRelieved is a recipe of docs/operations/recipes.md,
@@ -70,10 +69,7 @@ func TestFullDiskIsRelieved(t *testing.T) {
 	if disk == "" {
 		return
 	}
-	c, err := newCluster(filepath.Join(t.TempDir(), "cluster"), 1, "--groups", "1")
-	must(t, err)
-	c.endWith(t)
-	must(t, c.start())
+	c := startOneNode(t, t.TempDir())
 	c.useAdmin()
 	foci := func(args ...string) string {
 		t.Helper()
@@ -97,16 +93,17 @@ func TestFullDiskIsRelieved(t *testing.T) {
 	foci("backend", "add", "n1", "--group", "1", "--dir", filepath.Join(disk, "data"), "--wait")
 	foci("backend", "remove", first, "--yes", "--wait")
 	d := &smallDisk{c: c, ballast: filepath.Join(disk, "ballast")}
-	for i := range 20 {
+	objects := testmain.Size(8, 20)
+	for i := range objects {
 		d.put(t, i)
 	}
 	d.fill(t)
 	d.refuses(t)
 	foci("backend", "add", "n1", "--group", "1", "--dir", filepath.Join(t.TempDir(), "more"), "--wait")
-	d.serves(t, 20)
+	d.serves(t, objects)
 	foci("backend", "remove", backend(disk+"/data"), "--yes", "--wait")
-	d.serves(t, 20)
-	d.put(t, 20)
+	d.serves(t, objects)
+	d.put(t, objects)
 }
 
 // smallDisk is a disk that can be filled, and the cluster on it.

@@ -17,10 +17,7 @@ func TestFinalizeOnAFullDisk(t *testing.T) {
 	if disk == "" {
 		return
 	}
-	c, err := newCluster(filepath.Join(disk, "cluster"), 1, "--groups", "1")
-	must(t, err)
-	c.endWith(t)
-	must(t, c.start())
+	c := startOneNode(t, disk)
 	c.stop()
 	must(t, os.RemoveAll(filepath.Join(c.dir, "n1", "keeper"))) // The keeper's log may hold the layout too.
 	for _, path := range []string{filepath.Join(c.dir, "layout.json"), filepath.Join(c.dir, "n1", "layout.json")} {

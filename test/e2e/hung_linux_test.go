@@ -104,7 +104,7 @@ func startWatchedCluster(t *testing.T, extra string) *watchedCluster {
 // foci runs a command and returns all of its output.
 func (c *watchedCluster) foci(args ...string) (string, error) {
 	cmd := exec.Command(binary, args...)
-	cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.Remotes(), ","))
+	cmd.Env = append(os.Environ(), commandGOGC, "FOCI_REMOTE="+strings.Join(c.Remotes(), ","))
 	cmd.Stdin = strings.NewReader("content")
 	out, err := cmd.CombinedOutput()
 	return string(out), err

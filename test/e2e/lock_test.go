@@ -47,7 +47,7 @@ func hold(t *testing.T, c *cluster, name, ttl string) *holder {
 // TestLockOfTheDead: a lock goes on when the process that held it is killed or stopped, and what the
 // stopped one stores after that is refused.
 func TestLockOfTheDead(t *testing.T) {
-	c := startCluster(t)
+	c := startOneNode(t, t.TempDir())
 	ends := hold(t, c, "jobs/ends", "1m")
 	must(t, ends.cmd.Process.Signal(syscall.SIGTERM)) // the command gets it, and decides
 	if _ = ends.cmd.Wait(); ends.cmd.ProcessState.ExitCode() != 9 {
@@ -84,7 +84,7 @@ func TestLockOfTheDead(t *testing.T) {
 // TestWatch: a change is shown when it happens.
 func TestWatch(t *testing.T) {
 	t.Parallel()
-	c := startCluster(t)
+	c := startOneNode(t, t.TempDir())
 	cmd := exec.Command(binary, "watch", "config/web", "--changes", "2")
 	cmd.Env = append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
 	out, err := cmd.StdoutPipe()
@@ -124,7 +124,7 @@ func TestNightlyJob(t *testing.T) {
 	if job == "" {
 		t.Fatal("the page has no job")
 	}
-	c := startCluster(t)
+	c := startOneNode(t, t.TempDir())
 	dir := t.TempDir()
 	must(t, os.WriteFile(filepath.Join(dir, "report.sh"), []byte("#!/bin/sh\necho run >>runs\necho a report\n"), 0o700))
 	var machines []*exec.Cmd

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -42,7 +43,10 @@ func scriptJoin(ts *testscript.TestScript, args []string) {
 	addr := fmt.Sprintf("127.0.0.1:%d", port)
 	ts.Setenv(name, addr)
 	ts.Check(os.MkdirAll(filepath.Join(c.dir, name), 0o700))
-	text := fmt.Sprintf("key = \"../cluster.key\"\nseeds = [%q]\n%s\n[[address]]\naddr = \"%s:2-0\"\n", c.remotes()[0], settings, addr)
+	text := fmt.Sprintf("seeds = [%q]\n%s\n[[address]]\naddr = \"%s:2-0\"\n", c.remotes()[0], settings, addr)
+	if !slices.Contains(c.args, "--insecure") {
+		text = "key = \"../cluster.key\"\n" + text
+	}
 	ts.Check(os.WriteFile(filepath.Join(c.dir, name, "foci.toml"), []byte(text), 0o600))
 	ts.Check(c.serve(name))
 }

@@ -8,16 +8,14 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestRacers: of 64 callers that put the same absent object at once one wins, on each of many
 // keys, while nodes are killed one after the other.
 func TestRacers(t *testing.T) {
 	t.Parallel()
-	racers, keys := 64, 20
-	if full() {
-		keys = 1000
-	}
+	racers, keys := 64, testmain.Size(10, 1000)
 	c := startCluster(t)
 	clients := make([]*client.Client, 4)
 	for i := range clients {

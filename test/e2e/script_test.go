@@ -12,6 +12,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -20,7 +21,8 @@ import (
 //
 //	foci …           runs foci; ! foci wants it to fail
 //	up [flags]       starts three nodes in $WORK/cluster, waits until they are ready, and sets FOCI_REMOTE, and S3 to
-//	                 the address at which they serve S3
+//	                 the address at which they serve S3. The words one-node and no-key among the flags make every
+//	                 command cheaper, for a script that needs no replication or no credentials; FOCI_FULL=1 ignores them
 //	down             stops them; up starts them again
 //	crash NODE       ends a node with SIGKILL
 //	serve NODE       starts a killed node again
@@ -42,6 +44,8 @@ func TestScripts(t *testing.T) {
 			env.Values[clusterKey{}] = new(*cluster)
 			env.Setenv("XDG_CONFIG_HOME", configHome)
 			env.Setenv("FOCI", binary) // for commands that a command runs
+			env.Vars = append(env.Vars, commandGOGC)
+			env.Setenv("LIMIT_TIME", testmain.Size("0", "10ms")) // The limits of foci bench all move gigabytes.
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
@@ -83,7 +87,8 @@ func scriptCluster(ts *testscript.TestScript) *cluster {
 func scriptUp(ts *testscript.TestScript, args []string) {
 	kept := ts.Value(clusterKey{}).(**cluster)
 	if *kept == nil {
-		c, err := newCluster(ts.MkAbs("cluster"), 3, args...)
+		nodes, flags := clusterShape(args)
+		c, err := newCluster(ts.MkAbs("cluster"), nodes, flags...)
 		ts.Check(err)
 		c.home = ts.Getenv("XDG_CONFIG_HOME")
 		ts.Setenv("FOCI_REMOTE", strings.Join(c.remotes(), ","))
@@ -93,6 +98,23 @@ func scriptUp(ts *testscript.TestScript, args []string) {
 		*kept = c
 	}
 	ts.Check((*kept).start())
+}
+
+// clusterShape converts the arguments of the command up into a number of nodes and the flags of foci up.
+func clusterShape(args []string) (nodes int, flags []string) {
+	nodes = 3
+	for _, arg := range args {
+		switch arg {
+		case "one-node":
+			nodes = testmain.Size(1, nodes)
+			flags = append(flags, "--groups", strconv.Itoa(nodes))
+		case "no-key":
+			flags = append(flags, testmain.Size([]string{"--insecure"}, nil)...)
+		default:
+			flags = append(flags, arg)
+		}
+	}
+	return nodes, flags
 }
 
 func scriptFoci(ts *testscript.TestScript, neg bool, args []string) {

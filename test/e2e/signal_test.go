@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -51,14 +52,11 @@ type stuck struct {
 }
 
 // endsWithin returns the time within which a command must exit after a signal. The guarantee is one second,
-// and a stuck command takes 700 ms. That margin is too small for a busy machine, so only FOCI_E2E=full
+// and a stuck command takes 700 ms. That margin is too small for a busy machine, so only FOCI_FULL=1
 // enforces one second. Other runs allow 5 s, which is still less than a server's grace period and an
 // operation's default timeout.
 func endsWithin() time.Duration {
-	if full() {
-		return time.Second
-	}
-	return 5 * time.Second
+	return testmain.Size(5*time.Second, time.Second)
 }
 
 // interrupt starts a command, waits until it waits, sends it a signal, and
@@ -212,7 +210,7 @@ func connected(pid int) bool {
 // second, whatever it waits for.
 func TestSignalsEndCommands(t *testing.T) {
 	c := startCluster(t)
-	env := append(os.Environ(), "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
+	env := append(os.Environ(), commandGOGC, "FOCI_REMOTE="+strings.Join(c.remotes(), ","))
 	for i, s := range append(unreached(t), waiting(t, c)...) {
 		t.Run(s.name, func(t *testing.T) {
 			sig := []syscall.Signal{syscall.SIGINT, syscall.SIGTERM}[i%2]
@@ -230,7 +228,7 @@ func TestSignalsEndCommands(t *testing.T) {
 
 // TestTimeoutEndsTheInput: --timeout bounds input that comes slowly or not at all.
 func TestTimeoutEndsTheInput(t *testing.T) {
-	c := startCluster(t)
+	c := startOneNode(t, t.TempDir())
 	r, _ := silent(t)
 	const timeout = 2 * time.Second // The command must connect within this time, before it reads its input.
 	began := time.Now()

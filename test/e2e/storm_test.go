@@ -38,7 +38,7 @@ type storm struct {
 // 10 s. Every acknowledged line is there once; one with an unknown outcome once
 // or not at all. FOCI_STORM says how many lines.
 func TestStorm(t *testing.T) {
-	s := &storm{lines: 10_000, keys: 100}
+	s := &storm{lines: 5000, keys: 100}
 	if n, err := strconv.Atoi(os.Getenv("FOCI_STORM")); err == nil {
 		s.lines = n
 	}

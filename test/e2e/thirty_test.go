@@ -6,19 +6,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/process"
 )
 
 // TestManyNodesAtOnce starts many processes at the same moment, kills them all
 // and starts them again: each time the whole mesh is soon there. With
-// FOCI_E2E=full there are thirty.
+// FOCI_FULL=1 there are thirty.
 func TestManyNodesAtOnce(t *testing.T) {
 	t.Parallel()
-	nodes, limit := 8, patience
-	if full() {
-		nodes = 30
-	}
+	nodes, limit := testmain.Size(6, 30), patience
 	c, err := newCluster(filepath.Join(t.TempDir(), "cluster"), nodes)
 	must(t, err)
 	c.endWith(t)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -20,10 +21,7 @@ func sourceTree(t *testing.T) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	src := filepath.Join(strings.TrimSpace(string(out)), "src")
-	if !full() {
-		src = filepath.Join(src, "net")
-	}
+	src := filepath.Join(strings.TrimSpace(string(out)), testmain.Size("src/net", "src"))
 	if _, err := os.Stat(src); err != nil {
 		t.Skip("this Go installation has no source:", err)
 	}
