@@ -340,21 +340,7 @@ func TestParseRefuses(t *testing.T) {
 // text of commas and braces pretends.
 func TestHostileListsStaySmall(t *testing.T) {
 	testmain.Slow(t)
-	var buckets strings.Builder
-	for i := range 1_000_000 {
-		fmt.Fprintf(&buckets, "\"%x\":{},", i)
-	}
-	for name, text := range map[string]string{
-		"backends": `{"backends":[` + strings.Repeat("{},", 5_000_000) + `{}]}`,
-		"points":   `{"backends":[{"points":[` + strings.Repeat(`"0000000000000000",`, 500_000) + `"0000000000000000"]}]}`,
-		"groups":   `{"default_groups":[` + strings.Repeat("1,", 5_000_000) + `1]}`,
-		"buckets":  `{"buckets":{` + buckets.String() + `"x":{}}}`,
-		"arcs":     `{"moves":[{"arcs":[` + strings.Repeat(`{"from":"0000000000000000","end":"0000000000000000"},`, 300_000) + `{}]}]}`,
-		"moves":    `{"moves":[` + strings.Repeat("{},", 5_000_000) + `{}]}`,
-		"recent":   `{"recent":[` + strings.Repeat("{},", 5_000_000) + `{}]}`,
-		"ended":    `{"ended":[` + strings.Repeat("{},", 5_000_000) + `{}]}`,
-		"history":  `{"history":[` + strings.Repeat("{},", 5_000_000) + `{}]}`,
-	} {
+	check := func(name, text string, limit int) {
 		var before, after runtime.MemStats
 		b := []byte(text)
 		runtime.ReadMemStats(&before)
@@ -363,9 +349,30 @@ func TestHostileListsStaySmall(t *testing.T) {
 		if foci.KindOf(err) != foci.TooLarge {
 			t.Errorf("%s: %v, want TooLarge", name, err)
 		}
-		if got := after.TotalAlloc - before.TotalAlloc; got > 6*MaxSize {
+		if got := after.TotalAlloc - before.TotalAlloc; got > uint64(limit) {
 			t.Errorf("%s: %d bytes of JSON made Parse allocate %d", name, len(b), got)
 		}
+	}
+	var buckets strings.Builder
+	for i := range 1_000_000 {
+		fmt.Fprintf(&buckets, "\"%x\":{},", i)
+	}
+	check("backends", `{"backends":[`+strings.Repeat("{},", 5_000_000)+`{}]}`, 6*MaxSize)
+	check("buckets", `{"buckets":{`+buckets.String()+`"x":{}}}`, 6*MaxSize)
+	check("arcs", `{"moves":[{"arcs":[`+strings.Repeat(`{"from":"0000000000000000","end":"0000000000000000"},`, 300_000)+`{}]}]}`, 6*MaxSize)
+
+	// These lists have low limits, so the text and the allowed memory can shrink by the same factor.
+	divisor := testmain.Size(8, 1)
+	empties := strings.Repeat("{},", 5_000_000/divisor) + "{}"
+	for name, text := range map[string]string{
+		"points":  `{"backends":[{"points":[` + strings.Repeat(`"0000000000000000",`, 500_000/divisor) + `"0000000000000000"]}]}`,
+		"groups":  `{"default_groups":[` + strings.Repeat("1,", 5_000_000/divisor) + `1]}`,
+		"moves":   `{"moves":[` + empties + `]}`,
+		"recent":  `{"recent":[` + empties + `]}`,
+		"ended":   `{"ended":[` + empties + `]}`,
+		"history": `{"history":[` + empties + `]}`,
+	} {
+		check(name, text, 6*MaxSize/divisor)
 	}
 }
 

@@ -16,7 +16,8 @@ import (
 func TestRemoveLostNodes(t *testing.T) {
 	testmain.Slow(t)
 	removed := 0
-	for seed := range uint64(30) {
+	seeds := testmain.Size(10, 30)
+	for seed := range uint64(seeds) {
 		w := &walk{t: t, r: rand.New(rand.NewPCG(seed, 2)), random: source(fmt.Sprint(seed)), done: map[string]int{}}
 		w.now = snapshot(t, made(t, plan(3+w.r.IntN(8), 3)))
 		for range w.r.IntN(25) {
@@ -38,7 +39,7 @@ func TestRemoveLostNodes(t *testing.T) {
 		}
 		w.settle()
 	}
-	if removed < 12 {
+	if removed < seeds*2/5 {
 		t.Errorf("only %d removals were possible", removed)
 	}
 }

@@ -31,7 +31,8 @@ type owner struct {
 func TestWalk(t *testing.T) {
 	testmain.Slow(t)
 	done := make(map[string]int)
-	for seed := range uint64(10) {
+	seeds := testmain.Size(4, 10)
+	for seed := range uint64(seeds) {
 		w := &walk{t: t, r: rand.New(rand.NewPCG(seed, 1)), random: source(string(rune(seed))), done: done, owners: map[uint64][]owner{}, changed: map[uint64]foci.Epoch{}}
 		w.now = snapshot(t, made(t, plan(3+w.r.IntN(12), 3)))
 		for range 100 {
@@ -50,7 +51,7 @@ func TestWalk(t *testing.T) {
 		t.Error("no walk had more switches than a layout remembers")
 	}
 	for _, what := range []string{"change", "switch", "finish", "cancel", "claim", "create bucket", "decide on bucket", "remove bucket"} {
-		if done[what] < 10 {
+		if done[what] < seeds {
 			t.Errorf("%s happened %d times", what, done[what])
 		}
 	}
@@ -156,6 +157,9 @@ func (w *walk) check() {
 			}
 		}
 	}
+	for i := range w.now.Moves {
+		w.checkFragments(&w.now.Moves[i])
+	}
 	for p, before := range w.owners {
 		var now []owner
 		for g := range w.now.Ring.Groups() {
@@ -171,9 +175,6 @@ func (w *walk) check() {
 		}
 		if w.now.OwnedSince(p) > w.now.LastSwitch() {
 			w.t.Fatalf("epoch %d: the last switch was at %d", w.now.Epoch, w.now.LastSwitch())
-		}
-		for i := range w.now.Moves {
-			w.checkPieces(&w.now.Moves[i], p)
 		}
 	}
 	w.checkLeft()
@@ -199,8 +200,24 @@ func (w *walk) checkLeft() {
 	}
 }
 
-func (w *walk) checkPieces(m *Move, p uint64) {
+// checkFragments compares the sources of a move with the owners of some prefixes.
+func (w *walk) checkFragments(m *Move) {
 	w.t.Helper()
+	fragments := w.now.Fragments(m)
+	for p := range w.owners {
+		var got []ring.Member
+		for _, fragment := range fragments {
+			for _, a := range fragment.TokenRanges {
+				if a.First <= p && p <= a.Last {
+					got = append(got, fragment.Owners...)
+				}
+			}
+		}
+		w.checkSources(m, p, got)
+	}
+}
+
+func (w *walk) checkSources(m *Move, p uint64, got []ring.Member) {
 	var want []ring.Member
 	for _, a := range m.TokenRanges {
 		if !a.onRing().Contains(p) {
@@ -217,14 +234,6 @@ func (w *walk) checkPieces(m *Move, p uint64) {
 		}
 		if m.Switched != 0 && !w.now.Merging(m.Group, p) {
 			w.t.Fatalf("%016x moves to %v, and does not merge", p, m.To)
-		}
-	}
-	var got []ring.Member
-	for _, piece := range w.now.Fragments(m) {
-		for _, a := range piece.TokenRanges {
-			if a.First <= p && p <= a.Last {
-				got = append(got, piece.Owners...)
-			}
 		}
 	}
 	if !slices.Equal(got, want) {
