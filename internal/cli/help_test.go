@@ -43,13 +43,20 @@ func TestOverviewIsShort(t *testing.T) {
 func TestHelpHidesFormerNames(t *testing.T) {
 	testmain.Slow(t)
 	former := regexp.MustCompile(`(?m)^Aliases:|^  (backup|credential|key|nodes)  +[A-Z]|foci\s+(help\s+)?(backup|credential|key|nodes|user\s+key)\b`)
-	for _, c := range cli.Documented(cli.NewRoot(&command.App{})) {
+	var help strings.Builder
+	a := &command.App{Stdout: &help, Stderr: t.Output(), Env: clitest.Env(t)}
+	root := cli.NewRoot(a)
+	for _, c := range cli.Documented(root) {
 		topic := strings.Fields(c.CommandPath())[1:]
 		if len(topic) == 0 {
 			topic = []string{"all"}
 		}
-		help, _ := clitest.MustRun(t, append([]string{"help"}, topic...)...)
-		if shown := former.FindString(help); shown != "" {
+		help.Reset()
+		root.SetArgs(append([]string{"help"}, topic...))
+		if status := a.Execute(t.Context(), root); status != command.StatusDone || help.Len() == 0 {
+			t.Fatalf("foci help %q: status %d, and the output is %q", topic, status, &help)
+		}
+		if shown := former.FindString(help.String()); shown != "" {
 			t.Errorf("the help of %s shows %q", c.CommandPath(), shown)
 		}
 	}

@@ -19,7 +19,8 @@ func TestUnknownSchemeIsRefused(t *testing.T) {
 	clitest.StartNodes(t, 1, nil)
 	clitest.MustRun(t, "put", "docs/dir/a")
 	t.Chdir(t.TempDir())
-	for _, line := range []string{
+	urls := []string{"s3://docs/copy", "GS://docs/copy", "file:///docs/copy"}
+	for i, line := range []string{
 		"cp foci://docs/dir/a URL", "cp -r foci://docs/dir URL", "cp URL foci://docs/b", "cp - URL", "cp URL -",
 		"sync foci://docs/dir URL", "sync URL foci://docs/dir", "mv docs/dir/a URL", "mv URL docs/b",
 		"get URL", "get docs/dir/a -o URL", "put URL", "put docs/b URL", "append docs/b URL",
@@ -27,7 +28,8 @@ func TestUnknownSchemeIsRefused(t *testing.T) {
 		"apply -f URL -f b", "backup URL", "backup --verify URL", "restore URL", "man URL",
 		"init --nodes URL", "init --nodes - --out URL", "credential bob --key URL", "user add bob --secret URL",
 	} {
-		for _, url := range []string{"s3://docs/copy", "GS://docs/copy", "file:///docs/copy"} {
+		for j := range testmain.Size(1, len(urls)) {
+			url := urls[(i+j)%len(urls)]
 			status, _, errs := clitest.Run(t, strings.Fields(strings.ReplaceAll(line, "URL", url))...)
 			if scheme, _, _ := strings.Cut(url, "://"); status != command.StatusUsage || !strings.Contains(errs, scheme+"://") {
 				t.Errorf("foci %s with %s: status %d: %s", line, url, status, errs)

@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/clitest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -89,6 +90,7 @@ func restartNodes(t *testing.T, c *testcluster.Cluster) {
 }
 
 func TestMasterKeyRotation(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	dir, old := t.TempDir(), keyring.NewFile(keyring.Default)
 	paths := []string{filepath.Join(dir, "n1.key"), filepath.Join(dir, "n2.key"), filepath.Join(dir, "n3.key")}

@@ -25,6 +25,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/command"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/clitest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
@@ -187,6 +188,7 @@ func (c *sharingCluster) credential(key auth.Key, name, allowed string, issued t
 }
 
 func TestShare(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startSharingCluster(t)
 	key, err := auth.LoadKey(files.OS(), c.path("cluster.key"))
