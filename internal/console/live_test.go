@@ -80,12 +80,13 @@ func TestTabsShareOnePoll(t *testing.T) {
 	t.Parallel()
 	f := newCluster(t, 1).console(t, "*=r")
 	began, before := time.Now(), statusRequests(t, f.client)
+	loads := testmain.Size(3, 10)
 	var tabs []liveStream
 	for range 10 {
 		f.await(t, "/", "1 of 1")
 		tabs = append(tabs, f.subscribe(t, "overview-live"))
 		tabs[len(tabs)-1].until(t, "Overview")
-		for range 10 {
+		for range loads {
 			f.get(t, "/").want(t, http.StatusOK)
 		}
 	}
@@ -93,7 +94,7 @@ func TestTabsShareOnePoll(t *testing.T) {
 	// covers the first polls and the network probe. The limit grows with the time, not with the tabs.
 	served, limit := statusRequests(t, f.client)-before, 10+uint64(2*time.Since(began).Seconds())
 	if served < 2 || served > limit {
-		t.Errorf("10 tabs and 100 page loads caused %d status requests, want 2 to %d", served, limit)
+		t.Errorf("10 tabs and %d page loads caused %d status requests, want 2 to %d", 10*loads, served, limit)
 	}
 	for i, tab := range tabs[maxStreams:] {
 		if rest, err := io.ReadAll(tab); err != nil || !strings.Contains(string(rest), "event: yield") {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -148,6 +149,7 @@ func TestReclaimDeletesLeaksAndTrash(t *testing.T) {
 
 // churn creates, rewrites, moves and removes files and directories until ctx ends.
 func churn(ctx context.Context, m *focifs.FS, name string) error {
+	const pause = time.Millisecond // Without a pause, the mounts would take the CPU from the check.
 	for i := 0; ctx.Err() == nil; i++ {
 		dir, moved := fmt.Sprint("x/", name, i), fmt.Sprint("y/", name, i)
 		steps := []func() error{
@@ -164,6 +166,7 @@ func churn(ctx context.Context, m *focifs.FS, name string) error {
 			if err := step(); err != nil {
 				return err
 			}
+			wait.For(ctx, pause)
 		}
 	}
 	return nil
@@ -186,7 +189,7 @@ func checkWhileBusy(t *testing.T, format int) {
 	var busy errgroup.Group
 	busy.Go(func() error { return churn(ctx, first, "first") })
 	busy.Go(func() error { return churn(ctx, second, "second") })
-	for checked := 0; checked < 5 && !t.Failed(); {
+	for checked := 0; checked < testmain.Size(4, 5) && !t.Failed(); {
 		r := f.check(Options{Reclaim: true})
 		if r.Damage > 0 || r.HasLeaks() {
 			t.Errorf("report %+v", r)

@@ -58,7 +58,7 @@ func TestListsLikeABucket(t *testing.T) {
 		key := []rune(keys[random.IntN(len(keys))])
 		return string(key[:random.IntN(len(key)+1)])
 	}
-	for range 150 {
+	for range testmain.Size(60, 150) {
 		o := ListOptions{Delimiter: []string{"", "/", "/", "-", "b/", "/b"}[random.IntN(6)], Limit: random.IntN(4)}
 		if random.IntN(2) == 0 {
 			o.Prefix = somePrefix()
@@ -211,7 +211,7 @@ func TestListingFollowsSeveralWriters(t *testing.T) {
 	r.open()
 	mounts[1] = r.mount
 	random := rand.New(rand.NewPCG(3, 4))
-	for i := range 60 {
+	for i := range testmain.Size(30, 60) {
 		writer := random.IntN(2)
 		r.mount = mounts[writer]
 		// The few names recur, so that a mount often holds the lease of the page already.

@@ -216,8 +216,13 @@ const churnBlocks = 3
 
 func (r *rig) series() {
 	r.recentOnly = true
+	idle := testmain.Size(20, 200) // idle is the number of unchanged files that have a block.
 	for i := range 200 {
-		r.write(fmt.Sprint("idle", i), "idle")
+		if i < idle {
+			r.write(fmt.Sprint("idle", i), "idle")
+		} else {
+			r.must(r.mount.WriteFile(fmt.Sprint("idle", i), []byte("idle"), 0o644))
+		}
 	}
 	r.send()
 	states := map[string]map[string]string{}
@@ -232,7 +237,7 @@ func (r *rig) series() {
 		r.Errorf("a round without changes sent %+v", sent)
 	}
 	snapshots, err := fsadmin.Snapshots(r.Context(), r.client, r.bucket)
-	if r.must(err); len(snapshots) != keptRecent || r.count(fsformat.BlockPrefix) != 200+keptRecent*churnBlocks {
+	if r.must(err); len(snapshots) != keptRecent || r.count(fsformat.BlockPrefix) != idle+keptRecent*churnBlocks {
 		r.Fatalf("the replica has %d blocks and the snapshots %+v", r.count(fsformat.BlockPrefix), snapshots)
 	}
 	for _, s := range snapshots {
@@ -241,7 +246,7 @@ func (r *rig) series() {
 	if found := r.problems(); len(found) > 0 {
 		r.Errorf("the verification reports %+v", found)
 	}
-	r.promote(r.files(r.mount), 200+churnBlocks)
+	r.promote(r.files(r.mount), idle+churnBlocks)
 }
 
 func (r *rig) crashes() {
