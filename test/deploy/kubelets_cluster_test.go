@@ -60,7 +60,7 @@ func withKubernetes(t *testing.T, images []image, scenario func(*kubernetes), ap
 		"metadata":    object{"name": "local", "annotations": object{"storageclass.kubernetes.io/is-default-class": "true"}},
 		"provisioner": "kubernetes.io/no-provisioner", "volumeBindingMode": "WaitForFirstConsumer",
 	})
-	k.addMachines(3)
+	awaitMachines(k.startMachines(3))
 	k.machines[0].routeServices()
 	defer k.reportFailure()
 	scenario(k)
@@ -71,7 +71,7 @@ func (k *kubernetes) overrideDNS(hosts string) { write(k.t, k.file("hosts"), hos
 
 func (k *kubernetes) kubectlCommand(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "kubectl", args...)
-	cmd.Env = []string{"HOME=" + k.dir, "KUBECONFIG=" + k.file("kubeconfig"), "PATH=" + os.Getenv("PATH")}
+	cmd.Env = append([]string{"HOME=" + k.dir, "KUBECONFIG=" + k.file("kubeconfig"), "PATH=" + os.Getenv("PATH")}, toolEnv...)
 	return cmd
 }
 

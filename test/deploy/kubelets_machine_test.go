@@ -22,8 +22,8 @@ type machine struct {
 	init  *logged // init is nil while the machine is off.
 }
 
-// addMachines starts new machines with empty disks, and waits until they are ready.
-func (k *kubernetes) addMachines(count int) []*machine {
+// startMachines starts new machines with empty disks. The test can do other work while they boot.
+func (k *kubernetes) startMachines(count int) []*machine {
 	first := len(k.machines)
 	for n := first + 1; n <= first+count; n++ {
 		name := fmt.Sprint("machine-", n)
@@ -35,10 +35,15 @@ func (k *kubernetes) addMachines(count int) []*machine {
 		run(k.t, "ip", "route", "add", fmt.Sprintf("10.244.%d.0/24", n), "via", m.ip())
 		m.powerOn()
 	}
-	for _, m := range k.machines[first:] {
+	return k.machines[first:]
+}
+
+// awaitMachines waits until the machines are ready, and returns them.
+func awaitMachines(machines []*machine) []*machine {
+	for _, m := range machines {
 		m.awaitReady()
 	}
-	return k.machines[first:]
+	return machines
 }
 
 func (m *machine) ip() string { return fmt.Sprint(controlIP, m.n) }
@@ -60,7 +65,7 @@ func (m *machine) powerOn() {
 	t := m.k.t
 	cmd, group := hostCommand(t, m.name, fmt.Sprint("02:00:00:00:00:1", m.n), "testdata/kubelets/machine.sh", fmt.Sprint(m.n), m.disk)
 	m.group = group
-	cmd.Env = append(os.Environ(), "KUBECONFIG="+m.k.file("kubeconfig"), "IMAGES="+filepath.Join(m.k.top, "images"), "GOGC=400")
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+m.k.file("kubeconfig"), "IMAGES="+filepath.Join(m.k.top, "images"), fewCollections)
 	var err error
 	m.init, err = launch(cmd, m.disk+".log")
 	check(t, err)

@@ -18,11 +18,12 @@ func TestKubelets(t *testing.T) {
 	withKubernetes(t, []image{fociImage}, func(k *kubernetes) {
 		s := k.newStore("maintenance", "restricted")
 		s.pinPods(1, 2, 3)
+		replacements := k.startMachines(3)
 		s.install(chart, fociImage, slowRefills)
-		l := s.startLoad(16)
+		l := s.startLoad(12) // A refill of 12 MiB outlasts two readiness probes.
 
 		t.Log("Each machine is replaced with its disks, as soon as the disruption budget allows.")
-		l.reroute(k.addMachines(3)[0])
+		l.reroute(awaitMachines(replacements)[0])
 		k.mustKubectl("cordon", "machine-1", "machine-2", "machine-3")
 		s.pinPods(4, 5, 6)
 		for _, pod := range []string{"foci-2", "foci-1"} {
@@ -38,6 +39,7 @@ func TestKubelets(t *testing.T) {
 		s.helm("upgrade", "foci", chart, "--reuse-values", "--set-string=podAnnotations.rollout=1")
 		s.awaitLine("foci-2", holdMessage)
 		s.giveEmptyVolume("foci-0")
+		fourth := k.startMachines(1)[0]
 		s.awaitReplaced("foci-2", last)
 		s.awaitRollout()
 		check(t, s.userAt(s.ipOf("foci-0")+":9000").putBatch("stale DNS"))
@@ -45,7 +47,7 @@ func TestKubelets(t *testing.T) {
 		k.overrideDNS("")
 
 		t.Log("Four pods on four machines share the data, and survive the loss of the machine that has a part of every group.")
-		fourth := k.addMachines(1)[0]
+		fourth.awaitReady()
 		s.pinPod(3, fourth.n)
 		s.scale(4)
 		s.awaitHealthy()
