@@ -96,10 +96,16 @@ func (s *safe) eventually(args ...string) {
 	})
 }
 
-// withHome calls use with the file system "home".
-func (s *safe) withHome(use func(*focifs.FS)) {
+// dial connects as the administrator.
+func (s *safe) dial() *client.Client {
 	c, err := client.Dial(s.t.Context(), client.Config{Remotes: s.remotes(), Credential: s.file("admin.credential"), Timeout: patience})
 	must(s.t, err)
+	return c
+}
+
+// withHome calls use with the file system "home".
+func (s *safe) withHome(use func(*focifs.FS)) {
+	c := s.dial()
 	defer c.Close()
 	home, err := focifs.Open(s.t.Context(), c, "home", focifs.Options{})
 	must(s.t, err)
@@ -181,9 +187,31 @@ func (w *secrets) write(s *safe, round string) {
 	})
 }
 
-func (w *secrets) check(s *safe) {
-	t := s.t
+// checkObject reads an object with the Go client. The argument args is a key of secrets.objects.
+func checkObject(t *testing.T, session *client.Session, args, want string) {
+	key, id, _ := strings.Cut(args, " --version ")
+	name, err := foci.ParseName(key)
+	must(t, err)
+	o, err := session.Get(t.Context(), name, client.GetOptions{VersionID: client.VersionID(id)})
+	must(t, err)
+	defer o.Close()
+	if got, err := io.ReadAll(o); err != nil || string(got) != want {
+		t.Errorf("%s has %d bytes that differ from the %d written bytes: %v", args, len(got), len(want), err)
+	}
+	if o.Encryption.Key != client.DefaultKey || !bytes.Contains(o.Meta, []byte(secretWord)) {
+		t.Errorf("%s has lost its encryption or its metadata: %v, %q", args, o.Encryption, o.Meta)
+	}
+}
+
+// check reads all content. Commands are expensive, so they read only the objects of one round, and the Go client reads the rest.
+func (w *secrets) check(s *safe, commandRound string) {
+	t, c := s.t, s.dial()
+	defer c.Close()
 	for args, want := range w.objects {
+		if !strings.Contains(args, commandRound) {
+			checkObject(t, c.Session(client.SessionOptions{}), args, want)
+			continue
+		}
 		if got := s.foci("", append([]string{"get"}, strings.Fields(args)...)...); got != want {
 			t.Errorf("%s has %d bytes that differ from the %d written bytes", args, len(got), len(want))
 		}
@@ -263,7 +291,7 @@ func TestEncryptedDataIsNeverStoredInPlainText(t *testing.T) {
 	s.foci("", "compact", "--wait")
 	s.foci("", "backup", backup)
 	s.foci("", "backup", "--verify", backup)
-	w.check(s)
+	w.check(s, "first-")
 	s.stop()
 	n.addBackupKeys(t, n.addMasterKeys(t, s.file("master.key")), backup)
 	s.search(n)
@@ -280,7 +308,7 @@ func TestEncryptedDataIsNeverStoredInPlainText(t *testing.T) {
 	must(t, restored.start())
 	restored.foci("", "restore", backup) // This command would refuse a cluster in which the first one had stored an object.
 	restored.eventually("repair", "run", "--wait")
-	w.check(restored)
+	w.check(restored, "third-")
 	restored.stop()
 	restored.search(n)
 }
