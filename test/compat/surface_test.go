@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,9 @@ import (
 // environment variable, metric or HTTP route of a release is missing from the working tree.
 func TestSurface(t *testing.T) {
 	testmain.Slow(t)
+	// At the default pace, garbage collection takes a third of the type checker's CPU time.
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	t.Setenv("GOGC", "400")
 	current := surface(t, workingTree)
 	for _, r := range releases(t) {
 		t.Run(r.Version, func(t *testing.T) {
