@@ -15,6 +15,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/feature/s3/manager"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 func awsClient() *s3.Client { return awsClientFor(endpoint, pair) }
@@ -77,7 +79,7 @@ func TestAWSManager(t *testing.T) {
 	if _, err := c.CreateBucket(ctx, &s3.CreateBucketInput{Bucket: bucket}); err != nil {
 		t.Fatal(err)
 	}
-	large := random(23 << 20)
+	large := random(testmain.Size(11<<20, 23<<20))
 	if _, err := manager.NewUploader(c).Upload(ctx, &s3.PutObjectInput{Bucket: bucket, Key: aws.String("large"), Body: bytes.NewReader(large)}); err != nil {
 		t.Fatal(err)
 	}

@@ -5,18 +5,15 @@ import "fmt"
 // Dates of retentions, in ascending order.
 var retainUntil = []string{"2080-01-01T00:00:00Z", "2085-01-01T00:00:00Z", "2090-01-01T00:00:00Z"}
 
-// runLocks compares object lock. A locked key cannot be removed, so a key whose state differs is replaced
-// with a new key, and the bucket is never listed as a whole.
-func (c *comparison) runLocks(steps int) {
+// beginLocks creates a bucket with object lock. A locked key cannot be removed, so a key whose state differs is
+// replaced with a new key, and the bucket is never listed as a whole.
+func (c *comparison) beginLocks() {
 	g := c.g
 	g.locks, g.keys = true, []string{"key-a", "key-b", "key-c"}
 	create := newRequest("CreateBucket", "PUT", g.bucket, "")
 	create.header.Set("X-Amz-Bucket-Object-Lock-Enabled", "true")
 	c.do(create)
 	c.versioning = "Enabled"
-	for range steps {
-		c.do(g.lockCall())
-	}
 }
 
 // retire stops the use of a key.

@@ -12,41 +12,52 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestDifferential sends the same random requests to Foci and to MinIO. It fails for every difference
 // between the responses that the list of deviations does not explain, and for every deviation that does
 // not occur. FOCI_DIFF_SEED, FOCI_DIFF_SEEDS and FOCI_DIFF_STEPS select another run.
+//
+// The seeds take turns. Unless FOCI_FULL or one of those variables is set, the test ends as soon as it has
+// reached every deviation and operation.
 func TestDifferential(t *testing.T) {
 	t.Parallel()
 	addr, minioPair := startMinIO(t)
 	fociAddr, fociPair := ownCluster(t)
 	first, seeds, steps := envNumber(t, "FOCI_DIFF_SEED", 1), envNumber(t, "FOCI_DIFF_SEEDS", 7), envNumber(t, "FOCI_DIFF_STEPS", 500)
 	found := &findings{used: map[*deviation]bool{}, succeeded: map[string]int{}, examples: map[string][]string{}}
+	var all []*comparison
 	for seed := first; seed < first+seeds; seed++ {
 		server := func(addr string, k keys) *s3Server {
 			return &s3Server{t: t, addr: addr, pair: k, values: map[string]string{}, symbols: map[string]string{}}
 		}
 		c := &comparison{foci: server(fociAddr, fociPair), minio: server(addr, minioPair), seed: seed, markers: map[string]bool{}, began: map[string]string{}, found: found}
-		c.run(steps)
+		c.begin()
+		all = append(all, c)
+	}
+	custom := os.Getenv("FOCI_DIFF_SEED")+os.Getenv("FOCI_DIFF_SEEDS")+os.Getenv("FOCI_DIFF_STEPS") != ""
+	endsEarly := testmain.Size(!custom, false)
+	for step := range steps {
+		if endsEarly && len(found.gaps()) == 0 {
+			t.Logf("%d steps of each seed have reached every case", step)
+			break
+		}
+		for _, c := range all {
+			c.advance()
+		}
 	}
 	for _, kind := range slices.Sorted(maps.Keys(found.examples)) {
-		all := found.examples[kind]
-		t.Errorf("%s (%d times)\n%s", kind, len(all), strings.Join(all[:min(2, len(all))], "\n"))
+		examples := found.examples[kind]
+		t.Errorf("%s (%d times)\n%s", kind, len(examples), strings.Join(examples[:min(2, len(examples))], "\n"))
 	}
-	if os.Getenv("FOCI_DIFF_SEED")+os.Getenv("FOCI_DIFF_SEEDS")+os.Getenv("FOCI_DIFF_STEPS") != "" {
+	if custom {
 		return
 	}
 	t.Log("requests that both servers accepted:", found.succeeded)
-	for op := range strings.SplitSeq("PutObject|PutObjectRetention|PutObjectLegalHold|CopyObject|DeleteObject|DeleteObjects|PutObjectTagging|GetObjectAttributes|"+reads+"|"+listings+"|"+uploadCalls, "|") {
-		if n := found.succeeded[op]; n < 5 { // Failures and removed keys must not crowd out the comparison of results.
-			t.Errorf("%s succeeded only %d times", op, n)
-		}
-	}
-	for i := range deviations {
-		if d := &deviations[i]; !found.used[d] && !d.rare {
-			t.Errorf("this deviation did not occur, so remove it: %s, %s: %s", d.ops, d.field, d.reason)
-		}
+	for _, gap := range found.gaps() {
+		t.Error(gap)
 	}
 }
 
@@ -57,6 +68,21 @@ type findings struct {
 	succeeded map[string]int
 	// examples holds the unexplained differences by their kind.
 	examples map[string][]string
+}
+
+// gaps describes the operations and deviations that the requests have not reached.
+func (f *findings) gaps() (gaps []string) {
+	for op := range strings.SplitSeq("PutObject|PutObjectRetention|PutObjectLegalHold|CopyObject|DeleteObject|DeleteObjects|PutObjectTagging|GetObjectAttributes|"+reads+"|"+listings+"|"+uploadCalls, "|") {
+		if n := f.succeeded[op]; n < 5 { // Failures and removed keys must not crowd out the comparison of results.
+			gaps = append(gaps, fmt.Sprintf("%s succeeded only %d times", op, n))
+		}
+	}
+	for i := range deviations {
+		if d := &deviations[i]; !f.used[d] && !d.rare {
+			gaps = append(gaps, fmt.Sprintf("this deviation did not occur, so remove it: %s, %s: %s", d.ops, d.field, d.reason))
+		}
+	}
+	return gaps
 }
 
 // comparison is the run of one seed. Both servers hold the same objects before each step: if a write
@@ -79,16 +105,16 @@ type comparison struct {
 	found *findings
 }
 
-// run uses an unversioned bucket, a versioned bucket, a bucket whose versioning changes, or a bucket with
+// begin creates an unversioned bucket, a versioned bucket, a bucket whose versioning changes, or a bucket with
 // object lock, depending on the seed. The first seed of every six also sends each invalid request once.
-func (c *comparison) run(steps int) {
+func (c *comparison) begin() {
 	bucket := fmt.Sprint("differential-", c.seed)
 	g := &generator{Rand: rand.New(rand.NewPCG(uint64(c.seed), 0)), bucket: bucket, other: bucket + "-other", versions: map[string][]string{}, suspends: c.seed%3 == 0}
 	for _, i := range g.Perm(len(differentialKeys))[:8] {
 		g.keys = append(g.keys, differentialKeys[i])
 	}
 	if c.g = g; c.seed%7 == 0 {
-		c.runLocks(steps)
+		c.beginLocks()
 		return
 	}
 	c.do(newRequest("CreateBucket", "PUT", g.bucket, ""))
@@ -105,9 +131,15 @@ func (c *comparison) run(steps int) {
 			c.do(r)
 		}
 	}
-	for range steps {
-		c.do(g.next())
+}
+
+// advance sends the next random request.
+func (c *comparison) advance() {
+	if c.g.locks {
+		c.do(c.g.lockCall())
+		return
 	}
+	c.do(c.g.next())
 }
 
 // fixedSource writes an object that always exists.

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // serving is how long a node that was started again serves before the next one is killed. A
@@ -21,7 +23,7 @@ const serving = 300 * time.Millisecond
 func TestKilledNodesDuringSync(t *testing.T) {
 	files, err := strconv.Atoi(os.Getenv("FOCI_S3_FILES"))
 	if err != nil {
-		files = 500
+		files = testmain.Size(200, 500)
 	}
 	c, err := start(t.TempDir())
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/test/process"
 )
@@ -64,7 +65,6 @@ func serve(m *testing.M) (int, error) {
 		return 0, err
 	}
 	defer c.stop()
-	// The suite of versitygw expects that the owner of all buckets has this name.
 	if pair, err = addUser(c.Remotes()[0], "foci"); err != nil {
 		return 0, err
 	}
@@ -101,28 +101,28 @@ disable_signature_v2 = %t
 master_key_file = %q
 `
 
-// start starts a cluster below a directory. The last node refuses signature version 2.
-func start(dir string) (*cluster, error) { return startWith(dir, "") }
+// start starts a cluster below a directory. The third node refuses signature version 2.
+func start(dir string) (*cluster, error) { return startWith(dir, nodes, "") }
 
-// startWith is like start, and adds settings to the configuration of each node.
-func startWith(dir, settings string) (*cluster, error) {
+// startWith is like start with the given number of nodes, and adds settings to the configuration of each node.
+func startWith(dir string, count int, settings string) (*cluster, error) {
 	masterKeys := filepath.Join(dir, "master.key")
 	for _, name := range []string{"default", namedKey} {
 		if out, err := exec.Command(binary, "key", "create", name, "--master-key-file", masterKeys).CombinedOutput(); err != nil {
 			return nil, fmt.Errorf("foci master-key create %s: %w\n%s", name, err, out)
 		}
 	}
-	port, release, err := testports.Find(2 * nodes)
+	port, release, err := testports.Find(2 * count)
 	if err != nil {
 		return nil, err
 	}
 	c := &cluster{release: release}
-	if c.Cluster, err = process.NewCodableCluster(binary, dir, port, nodes, settings); err != nil {
+	if c.Cluster, err = process.NewCodableCluster(binary, dir, port, count, settings); err != nil {
 		release()
 		return nil, err
 	}
 	for i, n := range c.Nodes {
-		c.s3 = append(c.s3, fmt.Sprintf("127.0.0.1:%d", port+nodes+i))
+		c.s3 = append(c.s3, fmt.Sprintf("127.0.0.1:%d", port+count+i))
 		config := filepath.Join(n.Dir, "foci.toml")
 		text, err := os.ReadFile(config)
 		if err == nil {
@@ -150,10 +150,21 @@ func ownCluster(t *testing.T) (string, keys) {
 	return c.s3[0], k
 }
 
-func startOwn(t *testing.T) (*cluster, keys) {
-	c, err := start(t.TempDir())
+// startForAPI starts a cluster for a test that checks only the responses of the S3 API. Replicas would double the cost
+// of such a test, so the cluster has one node unless FOCI_FULL or FOCI_CODED is set.
+func startForAPI(t *testing.T) *cluster {
+	count := testmain.Size(1, nodes)
+	if process.Coded() {
+		count = nodes
+	}
+	c, err := startWith(t.TempDir(), count, "")
 	must(t, err)
 	t.Cleanup(c.stop)
+	return c
+}
+
+func startOwn(t *testing.T) (*cluster, keys) {
+	c := startForAPI(t)
 	k, err := addUser(c.Remotes()[0], "foci", "--rights", "*=rw,admin")
 	must(t, err)
 	return c, k

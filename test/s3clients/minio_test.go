@@ -35,7 +35,7 @@ func TestMinIO(t *testing.T) {
 		same(t, key, got, want, err)
 	}
 	partSize := testmain.Size(minPart, 16<<20)
-	small, large := random(70_000), random(2*partSize+partSize/4)
+	small, large := random(70_000), random(testmain.Size(1, 2)*partSize+partSize/4)
 	for name, o := range map[string]minio.PutObjectOptions{
 		"plain": {}, "md5": {SendContentMd5: true}, "streamed": {DisableContentSha256: true}, "crc32c": {Checksum: minio.ChecksumCRC32C}, "crc32": {Checksum: minio.ChecksumCRC32},
 		"crc64": {Checksum: minio.ChecksumCRC64NVME}, "sha256": {Checksum: minio.ChecksumSHA256}, "sha1": {Checksum: minio.ChecksumSHA1}, "tags": {UserTags: map[string]string{"a": "1"}},

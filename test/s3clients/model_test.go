@@ -53,13 +53,14 @@ var (
 
 // TestModel applies random operations to three buckets through S3, the Go client and the command
 // line. After each operation, all three must agree with a model on content, tags, version IDs and
-// listings. FOCI_MODEL_SEED and FOCI_MODEL_STEPS select another run.
+// listings. FOCI_MODEL_SEED and FOCI_MODEL_STEPS select another run. The test adds steps until every
+// operation has occurred.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	testmain.Slow(t)
-	seed, steps := envNumber(t, "FOCI_MODEL_SEED", 1), envNumber(t, "FOCI_MODEL_STEPS", 150)
+	seed, steps := envNumber(t, "FOCI_MODEL_SEED", 1), envNumber(t, "FOCI_MODEL_STEPS", testmain.Size(50, 150))
 	r := newModelRun(t, uint64(seed))
-	for step := range steps {
+	for step := 0; step < steps || len(r.done) < len(modelOperations); step++ {
 		switch step {
 		case steps / 10:
 			r.setVersioning("suspended", client.VersioningEnabled)

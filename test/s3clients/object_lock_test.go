@@ -79,7 +79,7 @@ func TestLockedVersionSurvives(t *testing.T) {
 
 func newVault(t *testing.T) *vault {
 	// The nodes keep no history, so only the lock stands between a deleted version and the collector.
-	c, err := startWith(t.TempDir(), fmt.Sprintf("key = %q\n[retention]\nversions = 0\nage = \"1s\"\n", useAdminCredential(t)))
+	c, err := startWith(t.TempDir(), nodes, fmt.Sprintf("key = %q\n[retention]\nversions = 0\nage = \"1s\"\n", useAdminCredential(t)))
 	must(t, err)
 	t.Cleanup(c.stop)
 	user, err := addUser(c.Remotes()[0], "root", "--rights", "*=rw,admin")

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // program runs a program that may not be installed, and fails the test if it fails.
@@ -72,7 +74,7 @@ func tree(t *testing.T) (dir string) {
 			t.Fatal(err)
 		}
 	}
-	for i := range 60 {
+	for i := 0; i < 60; i += testmain.Size(5, 1) {
 		write(fmt.Sprintf("d%d/ä %%2e+&<%d>", i%7, i), i*i*30)
 	}
 	write("large", 17<<20)

@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 )
 
@@ -15,15 +16,20 @@ func TestBoto3(t *testing.T) {
 	t.Log(program(t, t.TempDir(), pythonsWithBoto3(t)[0], script, "http://"+endpoint))
 }
 
-// pythonsWithBoto3 returns at least one Python that has boto3.
-func pythonsWithBoto3(t *testing.T) (found []string) {
+var findPythonsWithBoto3 = sync.OnceValue(func() (found []string) {
+	const probe = "import importlib.util, sys; sys.exit(not importlib.util.find_spec('boto3'))"
 	// Debian's package is visible only to the system's Python, which may not be the first in PATH.
 	for _, python := range []string{"/usr/bin/python3", "python3"} {
-		if exec.CommandContext(t.Context(), python, "-c", "import boto3").Run() == nil {
+		if exec.Command(python, "-c", probe).Run() == nil {
 			found = append(found, python)
 		}
 	}
-	if found != nil {
+	return found
+})
+
+// pythonsWithBoto3 returns at least one Python that has boto3.
+func pythonsWithBoto3(t *testing.T) []string {
+	if found := findPythonsWithBoto3(); found != nil {
 		return found
 	}
 	if os.Getenv("CI") == "" {

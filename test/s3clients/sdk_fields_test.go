@@ -84,6 +84,10 @@ type sdkRun struct {
 	set      map[string]bool
 	used     map[exception]bool
 	fixtures int
+	// spare is a fixture for the current call that is still in its initial state, or nil.
+	spare *fixture
+	// initial is the state of every new fixture for the current call.
+	initial string
 }
 
 func newSDKRun(t *testing.T) *sdkRun {
@@ -125,8 +129,8 @@ func (r *sdkRun) method(op string) reflect.Value { return reflect.ValueOf(r.clie
 
 // checkInputs changes each input field of a call in turn.
 func (r *sdkRun) checkInputs(op string) {
-	plain, _ := r.observe(op, "", false)
-	if again, _ := r.observe(op, "", false); again != plain { // Otherwise every field would seem to have an effect.
+	plain := r.observePlain(op)
+	if again := r.observePlain(op); again != plain { // Otherwise every field would seem to have an effect.
 		r.t.Errorf("%s gives different results:\n%+v\n%+v", op, plain, again)
 		return
 	}
@@ -174,24 +178,39 @@ type observation struct {
 
 var changing = regexp.MustCompile(`"(\w*(VersionId|UploadId)\w*|LastModified|Initiated|CreationDate|AbortDate|Expiration)":"(\\"|[^"])*"|fixture-\d+`)
 
-// observe makes a call on a new fixture. The input has the companions of the field at path. If change is
-// true, observe also changes that field, and returns the field's value in JSON.
+// observePlain makes an unchanged call on a new fixture, and records the fixture's initial state.
+func (r *sdkRun) observePlain(op string) observation {
+	r.spare = r.newFixture(op)
+	r.initial = changing.ReplaceAllString(r.spare.state(op), "$1")
+	o, _ := r.observe(op, "", false)
+	return o
+}
+
+// observe makes a call on a fixture in its initial state. The input has the companions of the field at path.
+// If change is true, observe also changes that field, and returns the field's value in JSON.
 func (r *sdkRun) observe(op, path string, change bool) (o observation, sent string) {
-	f := r.newFixture(op)
+	f := r.spare
+	if f == nil {
+		f = r.newFixture(op)
+	}
 	in := f.input(op)
 	maps.Copy(in, f.companions(op, path))
 	if change {
 		in[path] = f.sample(op, path)
 	}
-	o.before = f.state(op)
+	o.before = r.initial
 	input := r.build(op, in)
 	out, err := r.send(op, input)
 	if op == "CreateMultipartUpload" && err == nil {
 		f.finish(out.(*s3.CreateMultipartUploadOutput))
 	}
 	o.refused, o.response, o.state = err != nil, describe(out, err), f.state(op)
-	for _, text := range []*string{&o.before, &o.response, &o.state} {
+	for _, text := range []*string{&o.response, &o.state} {
 		*text = changing.ReplaceAllString(*text, "$1")
+	}
+	r.spare = nil
+	if isRead(op) || o.refused && o.state == o.before {
+		r.spare = f
 	}
 	if change {
 		sent = strings.Trim(describe(fieldAt(input, path).Interface(), nil), "[]")

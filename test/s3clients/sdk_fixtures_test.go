@@ -107,6 +107,8 @@ type fixture struct {
 	upload, partETag, partSum string
 }
 
+func isRead(op string) bool { return matches("(Get|Head|List).*", op) }
+
 func isListing(op string) bool { return strings.HasPrefix(op, "List") && op != "ListParts" }
 
 func isBucketCall(op string) bool {
@@ -313,7 +315,7 @@ func (f *fixture) sample(op, path string) any {
 
 // state describes what a call can change.
 func (f *fixture) state(op string) (text string) {
-	if matches("(Get|Head|List).*", op) {
+	if isRead(op) {
 		return ""
 	}
 	reads := []string{"GetObject", "HeadObject", "GetObjectAcl", "GetObjectTagging"}

@@ -11,8 +11,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/cryptotest"
 
 	"github.com/versity/versitygw/tests/integration"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // passing lists the tests of versitygw's own suite that must pass.
@@ -26,6 +29,9 @@ var (
 // alone are tests that look at all buckets.
 const alone = "ListBuckets_"
 
+// largest is a test that must upload 100 MiB within the suite's fixed timeout, so it runs alone too.
+const largest = "GetObject_large_object"
+
 // TestVersitygw runs the suite of versitygw, another S3 server. What passed once must pass
 // for ever. It prints why tests fail.
 func TestVersitygw(t *testing.T) {
@@ -34,30 +40,19 @@ func TestVersitygw(t *testing.T) {
 	for name, test := range unnamed {
 		tests[name] = test
 	}
-	names := suiteNames(t, tests)
 	want, err := os.ReadFile(passing)
-	if err != nil {
-		t.Fatal(err)
-	}
+	must(t, err)
+	required := strings.Fields(string(want))
+	names := suiteNames(t, tests, required)
 	home, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Setenv("FOCI", binary)
-	t.Setenv("FOCI_REMOTE", remote)
-	t.Chdir(t.TempDir())
-	if err := os.WriteFile("versitygw", []byte(admin), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	configOf := prepareSuite(t)
 	var mu sync.Mutex
 	var passed []string
-	usual, refusing := suiteConfig(endpoint), suiteConfig(onlyV4)
 	run := func(name string) {
-		conf := usual
-		if strings.HasSuffix(name, "_sigv2_not_supported") {
-			conf = refusing
-		}
-		if works(tests[name], conf) {
+		if works(tests[name], configOf(name)) {
 			mu.Lock()
 			defer mu.Unlock()
 			passed = append(passed, name)
@@ -66,7 +61,8 @@ func TestVersitygw(t *testing.T) {
 	var many sync.WaitGroup
 	free := make(chan struct{}, 8)
 	for _, name := range names {
-		if strings.HasPrefix(name, alone) {
+		if strings.HasPrefix(name, alone) || name == largest {
+			many.Wait()
 			run(name)
 			continue
 		}
@@ -88,16 +84,42 @@ func TestVersitygw(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	for name := range strings.FieldsSeq(string(want)) {
+	for _, name := range required {
 		if !slices.Contains(passed, name) {
 			t.Errorf("%s fails", name)
 		}
 	}
 }
 
+// prepareSuite starts a cluster, and changes to a directory that has the suite's admin command. It returns a function
+// that selects the configuration for a test of the suite.
+func prepareSuite(t *testing.T) func(name string) *integration.S3Conf {
+	c := startForAPI(t)
+	owner, err := addUser(c.Remotes()[0], "foci") // The suite expects that the owner of all buckets has this name.
+	must(t, err)
+	t.Setenv("FOCI", binary)
+	t.Setenv("FOCI_REMOTE", c.Remotes()[0])
+	t.Chdir(t.TempDir())
+	must(t, os.WriteFile("versitygw", []byte(admin), 0o755))
+	cryptotest.SetGlobalRandom(t, 1) // The suite reads gigabytes from crypto/rand, and the kernel's generator is slower.
+
+	usual, unsigned, refusing := suiteConfig(c.s3[0], owner), suiteConfig(c.s3[0], owner), suiteConfig(onlyV4, pair)
+	integration.WithDisableChecksum()(unsigned) // This option only omits the payload's SHA-256 from the signature.
+	return func(name string) *integration.S3Conf {
+		switch {
+		case strings.HasSuffix(name, "_sigv2_not_supported"):
+			return refusing
+		case matches("(CompleteMultipartUpload|ListParts)_.*|(Get|Head)Object_(.*_)?(mp|large)_.*", name):
+			// These tests upload gigabytes as their setup. The tests of PutObject and UploadPart cover signed payloads.
+			return testmain.Size(unsigned, usual)
+		}
+		return usual
+	}
+}
+
 // suiteConfig returns the suite's configuration for the gateway at host:port.
-func suiteConfig(at string) *integration.S3Conf {
-	return integration.NewS3Conf(integration.WithAccess(pair.AccessKey), integration.WithSecret(pair.SecretKey),
+func suiteConfig(at string, k keys) *integration.S3Conf {
+	return integration.NewS3Conf(integration.WithAccess(k.AccessKey), integration.WithSecret(k.SecretKey),
 		integration.WithRegion("us-east-1"), integration.WithEndpoint("http://"+at), integration.WithVersioningEnabled())
 }
 
@@ -136,19 +158,21 @@ case "$*" in
 esac
 `
 
-// suiteNames are the tests for S3 servers, those that look at all buckets first.
-func suiteNames(t *testing.T, tests integration.IntTests) []string {
+// suiteNames returns the tests to run, those that look at all buckets first. Tests that are not required cannot fail
+// the run, so they run only with -update, -suite or FOCI_FULL.
+func suiteNames(t *testing.T, tests integration.IntTests, required []string) []string {
 	t.Helper()
 	all, err := os.ReadFile("testdata/suite.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
 	wanted := regexp.MustCompile(*only)
+	optional := *updatePassing || *only != "" || testmain.Size(false, true)
 	var names []string
 	for name := range strings.FieldsSeq(string(all)) {
 		if tests[name] == nil {
 			t.Errorf("the suite has no test %s", name)
-		} else if wanted.MatchString(name) {
+		} else if wanted.MatchString(name) && (optional || slices.Contains(required, name)) {
 			names = append(names, name)
 		}
 	}
