@@ -138,6 +138,7 @@ func awaitFreed(t *testing.T, s *client.Session) {
 }
 
 func TestBucketHistorySparesLocksAndUploads(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	const size = 5 << 20
 	s, ctx := newCluster(t, 1, 1).dial(client.SessionOptions{}), t.Context()

@@ -27,9 +27,10 @@ func TestBucketIsCreatedDuringPuts(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	admin, writer := c.dialWith(client.Config{}), c.dialWith(client.Config{})
-	made := 0
-	const buckets = 30
-	for i := range buckets {
+	const maxBuckets = 30
+	made, buckets := 0, 0
+	for ; buckets < maxBuckets && (buckets < testmain.Size(8, maxBuckets) || made == 0 || made == buckets); buckets++ {
+		i := buckets
 		bucket := fmt.Sprintf("bucket-%d", i)
 		o := client.BucketOptions{Groups: []foci.Group{foci.Group(i%3 + 1)}, NoWait: true}
 		var err error
@@ -96,7 +97,7 @@ func TestBucketOnOneGroup(t *testing.T) {
 	if err := cl.CreateBucket(t.Context(), "scratch", client.BucketOptions{Groups: []foci.Group{2}, Retention: keep}); err != nil {
 		t.Fatal(err)
 	}
-	large := random(9<<20, 5)
+	large := random(twoChunks, 5)
 	n := foci.Name{Bucket: "scratch", Key: "large"}
 	if _, err := s.Put(t.Context(), n, bytes.NewReader(large), int64(len(large)), client.PutOptions{}); err != nil {
 		t.Fatal(err)
@@ -182,6 +183,7 @@ func TestBucketsAreCompared(t *testing.T) {
 // TestBucketsMove: a new backend takes over a part of its group's objects, whatever groups their
 // buckets are on, and none of others.
 func TestBucketsMove(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	conn := c.dialWith(client.Config{})
@@ -261,7 +263,7 @@ func TestUploadBeforeItsBucket(t *testing.T) {
 	})
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: patience})
-	const size = 9 << 20
+	const size = twoChunks
 	u := beginUpload(t, s, "large")
 	part := putPart(t, u, 1, random(size, 4))
 	if err := conn.CreateBucket(t.Context(), name("large").Bucket, client.BucketOptions{Groups: []foci.Group{2}}); err != nil {

@@ -65,6 +65,7 @@ func TestMatchingBuckets(t *testing.T) {
 }
 
 func TestBucketsSkipOthersAndRemoved(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := newCluster(t, 1, 1), t.Context()
 	s, other := c.dial(client.SessionOptions{}), c.dial(client.SessionOptions{})

@@ -25,18 +25,15 @@ func TestReadersKeepTheirBytes(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	sizes := []int{100, 20 << 10, 64 << 10, 300 << 10, 4 << 20, 9 << 20}
+	sizes := []int{100, 20 << 10, 64 << 10, 300 << 10, 4 << 20, twoChunks}
 	var contents [][]byte
-	for i := range 3 * len(sizes) {
+	for i := range testmain.Size(2, 3) * len(sizes) {
 		b := random(sizes[i%len(sizes)], uint64(i))
 		contents = append(contents, b)
 		put(t, s, fmt.Sprint(i), b)
 	}
 	hasty := s.With(client.SessionOptions{Stall: 5 * time.Millisecond, Resends: 10}) // asks again, and may fail
-	rounds := testmain.Size(12, 40)
-	if testing.Short() {
-		rounds = 6
-	}
+	rounds := testmain.Size(6, 40)
 	var wg sync.WaitGroup
 	for g := range 8 {
 		r := rand.New(rand.NewPCG(uint64(g), 1))

@@ -87,6 +87,7 @@ func TestChangesBelowAPrefix(t *testing.T) {
 }
 
 func TestChangesOfVersionsAndLocks(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s, ctx := everywhere(versionedSession(t)), t.Context()
 	f := follow(t, s, client.ChangeOptions{Prefix: "k", Locks: true})

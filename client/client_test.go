@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/aes"
 	"crypto/cipher"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -132,7 +131,7 @@ func TestLargeObject(t *testing.T) {
 		if err != nil || r.Chunks != 6 || r.Size != int64(len(content)) {
 			t.Fatalf("put: %+v, %v", r, err)
 		}
-		if got := get(t, s, "large", client.GetOptions{}); sha256.Sum256(got) != sha256.Sum256(content) {
+		if got := get(t, s, "large", client.GetOptions{}); !bytes.Equal(got, content) {
 			t.Fatalf("content differs: %d bytes, want %d", len(got), len(content))
 		}
 	}
@@ -166,7 +165,7 @@ func TestManyAppends(t *testing.T) {
 	var wg sync.WaitGroup
 	for w := range 8 {
 		wg.Go(func() {
-			for i := range 50 {
+			for i := range testmain.Size(20, 50) {
 				line := fmt.Sprintf("%d-%d\n", w, i)
 				if _, err := s.Append(t.Context(), name("log"), strings.NewReader(line), int64(len(line))); err != nil {
 					t.Error(err)
@@ -191,6 +190,7 @@ func TestManyAppends(t *testing.T) {
 }
 
 func TestListing(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 6, 3).dial(client.SessionOptions{})
 	for i := range 60 {
@@ -225,7 +225,7 @@ func TestNodeDown(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{})
-	big := random(9<<20, 3)
+	big := random(twoChunks, 3)
 	put(t, s, "before", []byte("1"))
 	put(t, s, "big", big)
 	c.stop(1)

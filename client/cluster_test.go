@@ -2,13 +2,17 @@ package client_test
 
 import (
 	"context"
+	"slices"
+	"sync"
 	"testing"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // patience limits an operation or a wait that must succeed. Only a failing test waits this long.
@@ -47,6 +51,9 @@ func newClusterIn(t testing.TB, tables [][]foci.Table, groups int, change func(i
 func startCluster(t testing.TB, cfg testcluster.Config) *cluster {
 	t.Helper()
 	cfg.Dir = t.TempDir()
+	if cfg.Groups == len(cfg.Tables) && cfg.Disks == nil {
+		cfg.Change = withFewPoints(cfg.Change)
+	}
 	c, err := testcluster.New(cfg)
 	if err != nil {
 		t.Fatal(err)
@@ -57,6 +64,27 @@ func startCluster(t testing.TB, cfg testcluster.Config) *cluster {
 		}
 	})
 	return &cluster{c, t}
+}
+
+// withFewPoints removes most ring points from the initial layout, because every layout change encodes and parses all
+// points on each node. Each group must have one backend, so that the points do not affect the placement.
+func withFewPoints(change func(int, *node.Config)) func(int, *node.Config) {
+	var once sync.Once // The nodes share the layout.
+	return func(i int, cfg *node.Config) {
+		once.Do(func() {
+			for k := range cfg.Layout.Backends {
+				b := &cfg.Layout.Backends[k]
+				var kept []layout.Point
+				for points := range slices.Chunk(b.Points, testmain.Size(8, 1)) {
+					kept = append(kept, points[0])
+				}
+				b.Points = kept
+			}
+		})
+		if change != nil {
+			change(i, cfg)
+		}
+	}
 }
 
 func (c *cluster) start(i int) {

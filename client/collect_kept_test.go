@@ -6,12 +6,14 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/claims"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 // TestContentInUseDoesNotBlockCollection removes an object while an upload to the same key shares its
 // chunks. The collector must keep the chunks, and must not report that as a failure.
 func TestContentInUseDoesNotBlockCollection(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := newCollected(t, nil), t.Context()
 	content := random(twoChunks, 1)

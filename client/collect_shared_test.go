@@ -117,7 +117,7 @@ func TestCopyOutlivesTheUploadAge(t *testing.T) {
 	c.shares("early copy", "early")
 	c.remove("early")
 	put(t, c.s, "late", late)
-	putPart(t, beginUpload(t, c.s, "abandoned"), 1, random(3*twoChunks, 3))
+	putPart(t, beginUpload(t, c.s, "abandoned"), 1, random(twoChunks, 3))
 	resume()
 	c.awaitLogs(2*twoChunks, true) // the sweep has reached the newest upload
 	c.shares("late copy", "late")

@@ -372,6 +372,7 @@ func TestSourceChangesAfterCompression(t *testing.T) {
 
 // Replicas send a table without verifying it, so the reader must get past a damaged table by itself.
 func TestRangeSurvivesDamagedTable(t *testing.T) {
+	testmain.Slow(t)
 	replicatedAndCoded(t, func(t *testing.T, c *compressing) {
 		content := testcontent.Mixed(foci.MaxPayload+1, 1)
 		put(t, c.s, "chunks", content)

@@ -178,7 +178,7 @@ func TestRefusedChunksAreFreed(t *testing.T) {
 	})
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{})
-	const size = 9 << 20
+	const size = twoChunks
 	put(t, s, "k", random(size, 1))
 	for _, o := range []client.PutOptions{{IfAbsent: true}, {IfVersion: foci.Version{Time: 1}}} {
 		if _, err := s.Put(t.Context(), name("k"), bytes.NewReader(random(size, 2)), size, o); foci.KindOf(err) != foci.PreconditionFailed {
@@ -233,7 +233,8 @@ func TestCounter(t *testing.T) {
 
 // count has callers count on some keys while something happens to the cluster.
 func count(t *testing.T, c *cluster, keys int, meanwhile func()) {
-	const callers, least = 4, 15
+	const callers = 4
+	least := testmain.Size(8, 15)
 	first := c.dial(client.SessionOptions{})
 	key := func(i int) string { return fmt.Sprint("n", i%keys) }
 	for i := range keys {

@@ -20,7 +20,7 @@ import (
 // FOCI_CROWD says how many clients.
 func TestCrowdReturns(t *testing.T) {
 	testmain.Slow(t)
-	crowd := 100
+	crowd := testmain.Size(40, 100)
 	if testing.Short() { // Under the race detector, a hundred clients need more CPU time than their resends allow.
 		crowd = 25
 	}

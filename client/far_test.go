@@ -16,6 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
@@ -154,6 +155,7 @@ func TestDatacentersFarApart(t *testing.T) {
 // their sixteen windows of credit. The round trip is long, so that CPU time is a small part of the
 // result even under the race detector.
 func TestLongObjectsFarApart(t *testing.T) {
+	testmain.Slow(t)
 	const limit = 12
 	rtt := 200 * time.Millisecond
 	if testing.Short() { // The runs with the race detector use -short.

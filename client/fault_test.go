@@ -44,6 +44,7 @@ func TestDiskFails(t *testing.T) {
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
 			var broken atomic.Bool
 			cl := newClusterWith(t, 3, 3, func(i int, cfg *node.Config) {
 				if i == 1 {
@@ -242,6 +243,7 @@ func TestOneGoodCopyIsEnough(t *testing.T) {
 // TestRepeatedGetFindsTheGoodCopy damages two copies of objects with appends, which only their
 // voters serve. A get that is repeated has other voters.
 func TestRepeatedGetFindsTheGoodCopy(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	r := newRot(t, false)
 	keys := slices.DeleteFunc(r.keys, func(key string) bool { return len(r.contents[key]) > 64<<10 })

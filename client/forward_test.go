@@ -58,7 +58,7 @@ func TestForwarded(t *testing.T) {
 	if up := linksUp(cl); up != 1 {
 		t.Fatalf("%d links: it is in the table of one node", up)
 	}
-	large := make([]byte, testmain.Size(9<<20, 20<<20))
+	large := make([]byte, testmain.Size(twoChunks, 20<<20))
 	rng := rand.NewChaCha8([32]byte{1})
 	_, _ = rng.Read(large)
 	want := map[string][]byte{"large": large}

@@ -18,7 +18,7 @@ import (
 func TestGetAsync(t *testing.T) {
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
-	content := map[string][]byte{"empty": {}, "small": random(100, 1), "record": random(1<<20, 2), "chunks": random(9<<20, 3)}
+	content := map[string][]byte{"empty": {}, "small": random(100, 1), "record": random(1<<20, 2), "chunks": random(twoChunks, 3)}
 	var first foci.Version
 	for key, b := range content {
 		first = put(t, s, key, b).Version

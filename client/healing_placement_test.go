@@ -19,7 +19,8 @@ import (
 func TestHealingPlacesData(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	const limit, objects = 1 << 30, 40
+	const limit = 1 << 30
+	objects := testmain.Size(16, 40)
 	c, ctx := startCluster(t, testcluster.Config{Disks: [][]int64{{limit}, {}, {}, {}}}), t.Context()
 	s := c.dial(client.SessionOptions{Read: foci.All})
 	cl := s.Client()

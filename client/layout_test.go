@@ -18,7 +18,7 @@ func TestTwoOperators(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
-	all := fill(t, c.dial(client.SessionOptions{Timeout: patience}), 100)
+	all := fill(t, c.dial(client.SessionOptions{Timeout: patience}), testmain.Size(40, 100))
 	operators := []*client.Client{c.dialWith(client.Config{}), c.dialWith(client.Config{})}
 	var both sync.WaitGroup
 	added := make([]int, len(operators))

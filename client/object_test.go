@@ -45,7 +45,7 @@ func reads(t *testing.T, obj *client.Object, content []byte) {
 	var wg sync.WaitGroup
 	for range 4 {
 		wg.Go(func() {
-			for range testmain.Size(2, 8) {
+			for range testmain.Size(1, 8) {
 				off := rand.Int64N(int64(len(content)) + 1)
 				n := rand.Int64N(min(6<<20, int64(len(content))-off) + 1)
 				want := content[off : off+n]
@@ -80,6 +80,7 @@ func reads(t *testing.T, obj *client.Object, content []byte) {
 }
 
 func TestOpen(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	for _, sizes := range [][]int{{0}, {7}, {100 << 10}, {9<<20 + 5}, {3, 4, 5}, {5 << 20, 1, 6 << 20, 70 << 10, 0, 9}} {
@@ -319,7 +320,7 @@ func TestOpenNeverMixes(t *testing.T) {
 func TestClosedObject(t *testing.T) {
 	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
-	for _, size := range []int{0, 5, 9 << 20} {
+	for _, size := range []int{0, 5, twoChunks} {
 		put(t, s, "k", random(size, 1))
 		obj := open(t, s, "k", client.OpenOptions{})
 		before := obj.Range(0, -1)

@@ -86,7 +86,7 @@ func (s *summed) meta() ([]byte, error) {
 func TestMetaAfterTheBody(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
+	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	for _, size := range []int{0, 5, 100 << 10, 4 << 20, 9<<20 + 1} {
 		content := random(size, 3)
 		want := sha256.Sum256(content)

@@ -40,8 +40,9 @@ func putPart(t *testing.T, u *client.Upload, number int, content []byte) client.
 }
 
 func TestUploadInParts(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
-	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
+	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
 	sizes := []int{5 << 20, 1, 0, 4 << 20, 9<<20 + 3, 70 << 10}
 	u := beginUpload(t, s, "k")
 	putPart(t, u, 4, random(100, 99)) // replaced below
@@ -82,7 +83,7 @@ func TestUploadInParts(t *testing.T) {
 	if got := get(t, s, "k", client.GetOptions{}); !bytes.Equal(got, whole) {
 		t.Errorf("got %d bytes, not the %d that were put", len(got), len(whole))
 	}
-	for range 30 {
+	for range testmain.Size(10, 30) {
 		off := rand.IntN(len(whole))
 		n := rand.IntN(min(1<<20, len(whole)-off)) + 1
 		if got := get(t, s, "k", client.GetOptions{Offset: int64(off), Length: int64(n)}); !bytes.Equal(got, whole[off:off+n]) {

@@ -5,13 +5,15 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // Other metadata for the same content: chunks are named again, not copied.
 func TestRedescribe(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 1, 1).dial(client.SessionOptions{})
-	for _, size := range []int{0, 10, 100_000, 9 << 20} {
+	for _, size := range []int{0, 10, 100_000, twoChunks} {
 		for _, appended := range []string{"", "end"} {
 			want := random(size, uint64(size))
 			res, err := s.Put(t.Context(), name("k"), bytes.NewReader(want), int64(size), client.PutOptions{Meta: client.Meta([]byte("old"))})

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/testing/authtest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -44,7 +45,7 @@ func doings(s *client.Session, n foci.Name) map[string]func(ctx context.Context)
 			return err
 		},
 		"put large": func(ctx context.Context) error {
-			_, err := s.Put(ctx, n, bytes.NewReader(make([]byte, 5<<20)), 5<<20, client.PutOptions{})
+			_, err := s.Put(ctx, n, bytes.NewReader(make([]byte, chunk+1)), chunk+1, client.PutOptions{})
 			return err
 		},
 		"append": func(ctx context.Context) error {
@@ -66,6 +67,7 @@ func last[T any](seq func(yield func(T, error) bool)) (err error) {
 // by way of a node that passes its requests on; what it may not do is denied
 // at once, as itself, and changes nothing.
 func TestRightsOfClients(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	reads, writes := []string{"get", "stat", "history", "list"}, []string{"put", "put large", "append", "remove"}
 	c := newClusterIn(t, [][]foci.Table{{0, 1}, {0}, {0}}, 3, func(_ int, nc *node.Config) { nc.Auth = auth.WithKey(auth.Key{1}) })

@@ -28,7 +28,7 @@ func TestUnnamedChunksAreFreed(t *testing.T) {
 	})
 	conn := c.dialWith(client.Config{})
 	s := conn.Session(client.SessionOptions{Timeout: patience})
-	const size = 9 << 20
+	const size = twoChunks
 	kept, earlier := random(size, 1), random(size, 2)
 	put(t, s, "kept", kept)
 	put(t, s, "earlier", earlier)

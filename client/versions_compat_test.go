@@ -37,11 +37,11 @@ func TestGetWithTheVersionOfAChangedObject(t *testing.T) {
 	wantContent(t, s, "k", client.GetOptions{Version: checked(s.Stat(t.Context(), name("k")))(t).Version}, []byte("ab"))
 }
 
-// putAtOnce has 32 clients put the same key at once, and returns the version IDs. Client i writes the
+// putAtOnce has many clients put the same key at once, and returns the version IDs. Client i writes the
 // byte i. With that many writers, some learn their outcome only after more than 16 other puts.
 func putAtOnce(t *testing.T, c *cluster, key string) []client.VersionID {
 	t.Helper()
-	n := 32
+	n := testmain.Size(24, 32)
 	if testing.Short() { // The work grows with the square of n, and the race detector makes it ten times slower.
 		n = 20
 	}
@@ -119,6 +119,7 @@ func TestExpireVersionKeepsWhatReadsReturn(t *testing.T) {
 
 // TestVersionsWithLargeMetadata uses metadata that leaves little or no room for a version's header.
 func TestVersionsWithLargeMetadata(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newCluster(t, 3, 3).dial(client.SessionOptions{})
 	write := func(key string, meta int) {

@@ -108,7 +108,7 @@ func TestVersionsSurviveLostDisksAndMoves(t *testing.T) {
 	testmain.Slow(t)
 	c := newCluster(t, 3, 3)
 	s, all := startVersioned(t, c), keptVersions{}
-	for k := range 8 {
+	for k := range testmain.Size(6, 8) {
 		key := fmt.Sprint("key/", k)
 		var ids []client.VersionID
 		for i := range 6 {

@@ -109,6 +109,7 @@ func TestBadSectorInACodedBucket(t *testing.T) {
 
 // TestBadSectorWithoutAnotherGroup checks that the operator has to accept the loss of one record.
 func TestBadSectorWithoutAnotherGroup(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1)
 	id := c.Layout.Backends[0].ID

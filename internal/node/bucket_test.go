@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/codec"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // created has a node create a bucket on one group, and waits until that is decided.
@@ -109,6 +110,7 @@ func TestBucketNames(t *testing.T) {
 // TestPageOfBucketsNamesNoOthers: a page ends with a bucket that the client may read, however
 // many others there are.
 func TestPageOfBucketsNamesNoOthers(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	g := guard(t)
 	const others = wire.MaxBuckets + 10

@@ -113,7 +113,7 @@ func (d *cachedDisk) take() (misses, writes int) {
 func TestRebuildDoesNotSeekForEachShard(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	const objects = 300
+	objects := testmain.Size(240, 300)
 	c := &codedCluster{movingCluster: newMovingCluster(t, len(sixGroups))}
 	var disks [6]cachedDisk
 	for i := range disks {

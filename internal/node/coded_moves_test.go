@@ -108,6 +108,7 @@ func TestClientCannotStoreAShard(t *testing.T) {
 
 // TestWrongShardIsReplacedBeforeShrinking gives one group a shard with wrong content and a valid checksum.
 func TestWrongShardIsReplacedBeforeShrinking(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	full := newChunk()

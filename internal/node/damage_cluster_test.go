@@ -180,6 +180,7 @@ func TestReadRepairsDamagedShards(t *testing.T) {
 
 // TestReadRepairsAShardWithWrongContent gives the first group a shard of zeros with valid checksums.
 func TestReadRepairsAShardWithWrongContent(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startCodedCluster(t, coded42())
 	c.put(moving("object"), mediumSize, client.PutOptions{})

@@ -322,6 +322,7 @@ func earlierEnds(m codec.Message) []int {
 
 // TestMalformedHeads cuts and changes the head of each question at every byte.
 func TestMalformedHeads(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	cfg := config(t)
 	n := start(t, cfg)

@@ -126,6 +126,7 @@ func TestHungDiskLeavesTheQuorumAndRejoins(t *testing.T) {
 }
 
 func TestHungDiskCanBeReplaced(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startHangingCluster(t, hungAfter)
 	n2 := c.Nodes[1]

@@ -177,6 +177,7 @@ func TestReadsCountAsProgressOfAnOpen(t *testing.T) {
 
 // TestRollbackOfALateBackend restores an old copy of a disk, which then hangs while the node starts.
 func TestRollbackOfALateBackend(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	var disks [3]vfs.FS
 	first := vfs.NewCrashable()

@@ -190,6 +190,7 @@ func TestReadinessNeedsAQuorumOfGroups(t *testing.T) {
 
 // TestStartingNodeWaitsForReportsOfARollback restarts two nodes while the third node, which may know of a rollback, is down.
 func TestStartingNodeWaitsForReportsOfARollback(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := startMovingCluster(t, 3, 0, 1, 2)
 	for _, n := range c.Nodes {

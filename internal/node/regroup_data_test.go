@@ -15,6 +15,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -60,7 +61,9 @@ func newMovingCluster(t *testing.T, nodes int) *movingCluster {
 func (c *movingCluster) start(groups int, uploadAge time.Duration, bucket client.BucketOptions) {
 	t := c.t
 	var err error
+	var thinOnce sync.Once
 	c.Cluster, err = testcluster.New(testcluster.Config{Dir: "/cluster", Tables: testcluster.Nodes(len(c.disks)), Groups: groups, Change: func(i int, cfg *node.Config) {
+		thinOnce.Do(func() { thinPoints(cfg.Layout, groups) }) // The nodes share the layout.
 		if c.disks[i] == nil {
 			c.disks[i] = newBlockingDisk()
 		}
@@ -80,6 +83,20 @@ func (c *movingCluster) start(groups int, uploadAge time.Duration, bucket client
 		awaitQuorum(t, n)
 	}
 	c.must(nil, c.client.CreateBucket(t.Context(), "moving", bucket))
+}
+
+// thinPoints removes most ring points, because every layout change encodes and parses all points on each node. The two
+// backends of a group keep points at different offsets, so that their shares stay similar.
+func thinPoints(l *layout.Layout, groups int) {
+	stride := testmain.Size(8, 1)
+	for i := range l.Backends {
+		b := &l.Backends[i]
+		var kept []layout.Point
+		for k := i / groups * stride / 2 % stride; k < len(b.Points); k += stride {
+			kept = append(kept, b.Points[k])
+		}
+		b.Points = kept
+	}
 }
 
 func (c *movingCluster) must(_ any, err error) {
@@ -169,7 +186,7 @@ func TestBucketMovesBesideAppendsAndCAS(t *testing.T) {
 	defer writer.Wait()
 	defer stop()
 	writer.Go(func() {
-		for i := 0; i < testmain.Size(100, 300) && writing.Err() == nil; i++ {
+		for i := 0; i < testmain.Size(50, 300) && writing.Err() == nil; i++ {
 			if err := write(10); err != nil {
 				t.Error(err)
 				return

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -30,6 +31,9 @@ import (
 // fsync: Pebble must not go on then, and cannot be told to end.
 func TestMain(m *testing.M) {
 	testmain.Parallel()
+	if !testmain.Race { // The race detector multiplies the memory use.
+		debug.SetGCPercent(200)
+	}
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("github.com/foci-store/foci/internal/storage/vfs.(*waitingFile).sync"))
 }
 

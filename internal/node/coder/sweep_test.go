@@ -32,7 +32,7 @@ type conversionCost struct {
 
 // shrinkMany stores small objects, half of them with names that the index lacks, and shrinks them as a worker does.
 func shrinkMany(t *testing.T, objects, capacity int) (cost conversionCost) {
-	disk, log := diskcost.New(vfs.NewCrashable()), slog.New(slog.DiscardHandler)
+	disk, log := diskcost.New(storetest.Unsynced(vfs.NewCrashable())), slog.New(slog.DiscardHandler)
 	b, err := store.Open(store.Options{FS: disk, Dir: "/b", Cluster: "test", Logger: log, NoCompaction: true})
 	if err != nil {
 		t.Fatal(err)

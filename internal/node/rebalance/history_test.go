@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/storetest"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -27,7 +28,7 @@ func backend(t *testing.T, id byte) *store.Backend {
 
 func backendWithID(t *testing.T, id foci.BackendID) *store.Backend {
 	t.Helper()
-	b, err := store.Open(store.Options{FS: vfs.NewCrashable(), Dir: "/b", Cluster: "test", ID: id, HistoryVersions: 9})
+	b, err := store.Open(store.Options{FS: storetest.Unsynced(vfs.NewCrashable()), Dir: "/b", Cluster: "test", ID: id, HistoryVersions: 9})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -55,7 +55,7 @@ func newRefillRig(t *testing.T, change func(*store.Options)) *refillRig {
 	l := switched(t).Clone()
 	l.Backends, l.Moves = nil, nil
 	for g := foci.Group(1); g <= 3; g++ {
-		r.disks[g] = diskcost.New(vfs.NewCrashable())
+		r.disks[g] = diskcost.New(storetest.Unsynced(vfs.NewCrashable()))
 		o := store.Options{
 			FS: r.disks[g], Dir: "/b", Cluster: "test", ID: foci.BackendID{byte(g)}, Keys: oneKey{},
 			HistoryVersions: 9, NoCompaction: true, ScrubEvery: -1, Logger: slog.New(slog.DiscardHandler),

@@ -78,7 +78,8 @@ func TestRefillBelowTheFeatureLevelOnlyPulls(t *testing.T) {
 	t.Parallel()
 	r := newRefillRig(t, nil)
 	r.layout.StoredLevel = layout.StoreLevel(feature.Recovery)
-	records := slices.Concat(puts(300, 1, 1000), puts(300, 2, 1000))
+	objects := testmain.Size(100, 300)
+	records := slices.Concat(puts(objects, 1, 1000), puts(objects, 2, 1000))
 	r.put(records...)
 	r.onRequest = func(q codec.Message) bool {
 		if m, ok := q.(*wire.Objects); ok {
@@ -87,7 +88,7 @@ func TestRefillBelowTheFeatureLevelOnlyPulls(t *testing.T) {
 		return wire.MethodOf(q) != wire.MethodPlaces && wire.MethodOf(q) != wire.MethodPullAt
 	}
 	r.finish()
-	if seeks := r.logCost(2).Seeks + r.logCost(3).Seeks; seeks < 300 {
+	if seeks := r.logCost(2).Seeks + r.logCost(3).Seeks; seeks < objects {
 		t.Errorf("the pulls took only %d seeks, so the model of the disk misses seeks", seeks)
 	}
 	r.expectSameLogs(records)
@@ -133,7 +134,7 @@ func TestPrefillInSeveralWindowsAndPages(t *testing.T) {
 func TestInterruptedPrefillHasNoDeletedContentAndResumes(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	const objects = 3 * maxBatchRecords
+	objects := testmain.Size(2, 3) * maxBatchRecords
 	r := newRefillRig(t, nil)
 	records := puts(objects, 1, 10)
 	for i := range objects {
@@ -151,7 +152,7 @@ func TestInterruptedPrefillHasNoDeletedContentAndResumes(t *testing.T) {
 			return r.backends[1].Stats().Records == before
 		}
 		finished, _ = r.run()
-		if before+requested > 2*objects || runs > 2*objects/maxBatchRecords {
+		if before+requested > uint64(2*objects) || runs > 2*objects/maxBatchRecords {
 			t.Fatalf("run %d has requested %d records although the backend had %d of %d", runs, requested, before, 2*objects)
 		}
 		for i := range objects {

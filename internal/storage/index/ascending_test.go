@@ -15,9 +15,13 @@ import (
 // TestAscending looks up objects in the order of their ids, in tables and in Pebble. What
 // is found is what the index had when that began, whatever is changed and spilled meanwhile.
 func TestAscending(t *testing.T) {
-	x := openTest(t, testOptions(vfs.NewCrashable()))
+	objects, o := 2000, testOptions(vfs.NewCrashable())
+	if testing.Short() { // The race detector makes lookups very slow.
+		objects, o.MemTableBytes = objects/8, o.MemTableBytes/8
+	}
+	x := openTest(t, o)
 	defer x.Close()
-	ids := make([]foci.ID, 2000)
+	ids := make([]foci.ID, objects)
 	for i := range ids {
 		n := foci.Name{Bucket: "b", Key: fmt.Sprint(i)}
 		ids[i] = foci.ObjectID(n)

@@ -9,10 +9,12 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	if !testmain.Race { // The race step runs with -short, which already divides rapid.checks by five.
-		if err := flag.Set("rapid.checks", testmain.Size("25", "100")); err != nil {
-			panic(err)
-		}
+	checks := testmain.Size("25", "100")
+	if testmain.Race { // The race step runs with -short, which divides rapid.checks by five.
+		checks = testmain.Size("50", "100")
+	}
+	if err := flag.Set("rapid.checks", checks); err != nil {
+		panic(err)
 	}
 	os.Exit(m.Run())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -161,10 +162,11 @@ func TestTablesAreBounded(t *testing.T) {
 	x := openTest(t, testOptions(g.on(vfs.NewCrashable())))
 	defer x.Close()
 	g.Lock()
+	rows := testmain.Size(2500, 5000)
 	var taken atomic.Int64
 	ended := make(chan error, 1)
 	go func() {
-		for i := 1; i <= 5000; i++ {
+		for i := 1; i <= rows; i++ {
 			if err := commitHint(x, i); err != nil {
 				ended <- err
 				return
@@ -191,7 +193,7 @@ func TestTablesAreBounded(t *testing.T) {
 		t.Errorf("the tables hold %d bytes, want %d to %d", bytes, 2*x.limit, most)
 	}
 	g.Unlock()
-	if err := <-ended; err != nil || hints(t, x) != 5000 {
+	if err := <-ended; err != nil || hints(t, x) != rows {
 		t.Errorf("in the end there are %d rows, %v", hints(t, x), err)
 	}
 }
@@ -229,7 +231,7 @@ func TestSpillIsTriedAgain(t *testing.T) {
 func TestConcurrentUse(t *testing.T) {
 	x := openTest(t, testOptions(vfs.NewCrashable()))
 	defer x.Close()
-	const rows = 4000
+	rows := testmain.Size[int64](1500, 4000)
 	var taken atomic.Int64
 	var wg sync.WaitGroup
 	for range 3 {
@@ -259,7 +261,7 @@ func TestConcurrentUse(t *testing.T) {
 			}
 		}
 	})
-	for i := 1; i <= rows; i++ {
+	for i := 1; i <= int(rows); i++ {
 		if err := commitHint(x, i); err != nil {
 			t.Fatal(err)
 		}
@@ -321,12 +323,12 @@ func TestFlushWaitsForAll(t *testing.T) {
 	o.MemTableBytes = 1 // each commit fills a table
 	x := openTest(t, o)
 	defer x.Close()
-	const rows = 300
+	rows := testmain.Size[int64](100, 300)
 	var taken atomic.Int64
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() {
-		for i := 1; i <= rows && !t.Failed(); i++ {
+		for i := 1; i <= int(rows) && !t.Failed(); i++ {
 			if err := commitHint(x, i); err != nil {
 				t.Error(err)
 			}

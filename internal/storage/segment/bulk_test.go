@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // onDisk begins a segment on the disk of the machine, and opens it for reading, too.
@@ -65,7 +66,7 @@ func TestReadersBesideBulk(t *testing.T) {
 			}
 		})
 	}
-	for i := range 50 {
+	for i := range testmain.Size(20, 50) {
 		var b Batch
 		b.Reset(w)
 		l := b.Append(object(i, rand.IntN(2)*bulkPayload+rand.IntN(3*vfs.Page)))

@@ -11,6 +11,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const dir = "/segments"
@@ -105,7 +106,7 @@ func TestRecordsComeBack(t *testing.T) {
 			!bytes.Equal(got.Meta, want.Meta) || !bytes.Equal(got.Payload, want.Payload) {
 			t.Fatalf("record %d: got %+v of %v", i, got.Entry, got.Name)
 		}
-		for range 20 {
+		for range testmain.Size(8, 20) {
 			off := rand.Uint32N(want.Length + 1)
 			n := rand.Uint32N(want.Length - off + 1)
 			b, err := f.AppendRange([]byte("before"), h, off, n)

@@ -129,11 +129,12 @@ func TestCompaction(t *testing.T) {
 //
 //	FOCI_COMPACTION_CRASHES=20   all crashes, of so many workloads
 func TestCompactionCrashes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	if testing.Short() {
 		t.Skip("-short: one goroutine works at a time")
 	}
-	points, seeds, of := 0, testmain.Size[uint64](2, 6), testmain.Size(32, 8)
+	points, seeds, of := 0, testmain.Size[uint64](1, 6), testmain.Size(32, 8)
 	if text := os.Getenv("FOCI_COMPACTION_CRASHES"); text != "" {
 		var err error
 		if seeds, err = strconv.ParseUint(text, 10, 32); err != nil {

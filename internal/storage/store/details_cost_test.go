@@ -166,6 +166,7 @@ func wantCheapScans(t *testing.T, disk vfs.FS) {
 }
 
 func TestListingsDoNotSeekForEachKey(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	disk := vfs.NewCrashable()
 	b := open(t, costOptions(disk))

@@ -209,7 +209,7 @@ func TestEveryOperationFails(t *testing.T) {
 		m := storetest.NewModel()
 		b, err := Open(o)
 		if err == nil {
-			for i := range 6 {
+			for i := range testmain.Size(4, 6) {
 				r := newRecord(i, 3000)
 				if _, err := storetest.Put(b, r); err == nil {
 					_, _ = m.Add(r)

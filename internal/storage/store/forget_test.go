@@ -164,6 +164,7 @@ func TestForget(t *testing.T) {
 // TestForgetCrashes: a crash between two steps loses nothing else, and the next run ends
 // the work.
 func TestForgetCrashes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	all := manyObjects(testmain.Size(1000, 1500))
 	_, stays := modelsOf(t, all)
@@ -233,6 +234,7 @@ func checkTotals(t *testing.T, b *Backend, m *storetest.Model) {
 // is stored after an object was looked at stays; what comes after it was forgotten begins a
 // new object.
 func TestForgetInLogOrder(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 4))
 	b, m := open(t, testOptions(vfs.NewCrashable())), storetest.NewModel()

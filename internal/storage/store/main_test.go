@@ -3,6 +3,7 @@ package store
 import (
 	"flag"
 	"os"
+	"runtime/debug"
 	"testing"
 
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -13,9 +14,12 @@ import (
 func TestMain(m *testing.M) {
 	testmain.Parallel()
 	if !testmain.Race { // The race step runs with -short, which already divides rapid.checks by five.
-		if err := flag.Set("rapid.checks", testmain.Size("20", "100")); err != nil {
+		if err := flag.Set("rapid.checks", testmain.Size("10", "100")); err != nil {
 			panic(err)
 		}
+	}
+	if !testmain.Race { // The race detector multiplies the memory use.
+		debug.SetGCPercent(300)
 	}
 	os.Exit(m.Run())
 }

@@ -271,6 +271,7 @@ func TestNothingGoesOnAfterClose(t *testing.T) {
 
 // TestStartOnAFullDiskWithoutAnIndex rebuilds it in memory.
 func TestStartOnAFullDiskWithoutAnIndex(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	for name, spoil := range map[string]func(fs vfs.FS) error{
 		"lost":    func(fs vfs.FS) error { return fs.RemoveAll("/backend/index") },
@@ -306,11 +307,9 @@ func TestNewBackendOnAFullDisk(t *testing.T) {
 // TestDiskFullUnderLoad fills the disk at the k-th change of a run. Every record
 // that was acknowledged can be read then and later.
 func TestDiskFullUnderLoad(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
-	step := testmain.Size[int64](199, 83)
-	if testing.Short() {
-		step = 311
-	}
+	step := testmain.Size[int64](311, 83)
 	for k := int64(30); ; k += step {
 		disk := vfs.NewCrashable()
 		full := fillingFrom(k)

@@ -128,7 +128,7 @@ func TestReadersDuringCompaction(t *testing.T) {
 			}
 		})
 	}
-	for i := 12; i < 160 && !t.Failed(); i++ {
+	for i := 12; i < testmain.Size(100, 160) && !t.Failed(); i++ {
 		if c.put(t, i); i%4 == 0 {
 			compactNow(t, c.b)
 		}

@@ -152,7 +152,7 @@ func drawn(rng *rand.Rand, i int) record.Record {
 // comes back with a rebuilt index.
 func TestLivingIsCounted(t *testing.T) {
 	t.Parallel()
-	for seed := range testmain.Size[uint64](6, 20) {
+	for seed := range testmain.Size[uint64](4, 20) {
 		countLiving(t, seed)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/wire"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/storetest"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -21,6 +22,7 @@ import (
 // disk. What was acknowledged is there after a restart, on that disk or a sound one.
 // The test is serial, because a busy CPU would look like a blocked index.
 func TestIndexThatCannotWrite(t *testing.T) {
+	testmain.Slow(t)
 	disk, fails := vfs.NewCrashable(), make(chan struct{})
 	var broken atomic.Bool
 	o := fullOptions(vfs.WithErrors(disk, func(op vfs.Op) error {

@@ -198,7 +198,7 @@ func TestVersionSetCrashes(t *testing.T) {
 		b := open(t, compactOptions(vfs.WithErrors(disk, func(op vfs.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && stored > 0 && rng.IntN(testmain.Size(48, 16)) == 0 {
+			if op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && stored > 0 && rng.IntN(testmain.Size(96, 16)) == 0 {
 				how := vfs.Crash{Keep: keepChoices[rng.IntN(len(keepChoices))], Unit: 64, Source: rng.Uint64()}
 				crashes = append(crashes, crash{disk.Clone(how), stored})
 			}

@@ -21,6 +21,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/record"
 	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
@@ -104,7 +105,7 @@ func complete(t *testing.T, k *Keeper) *digest.Tree {
 
 // TestChangesDuringAScan are counted once, wherever the scan is.
 func TestChangesDuringAScan(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range testmain.Size[uint64](2, 5) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		r := &rows{states: map[foci.ID]record.ReplicaState{}}
 		for range 500 {

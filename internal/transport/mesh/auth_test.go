@@ -104,7 +104,7 @@ func TestProvedLinks(t *testing.T) {
 			for _, from := range []*node{startNode(t, 2, with(creds.member)), startClient(t, with(creds.client))} {
 				l := connect(t, from, server, false)
 				for class := range foci.NumClasses {
-					for _, n := range []int{0, 100, 300 << 10, 2 << 20} {
+					for _, n := range []int{0, 100, 300 << 10, testmain.Size(1<<20+7, 2<<20)} {
 						r, err := l.Call(testContext(t), class, methodEcho, []byte("head"), make([]byte, n))
 						if err != nil || len(r.Body) != n {
 							t.Fatalf("class %v, %d bytes: %v", class, n, err)
@@ -326,6 +326,7 @@ func TestGuarded(t *testing.T) {
 
 // TestRenewed: a node judges by new files without a restart.
 func TestRenewed(t *testing.T) {
+	t.Parallel()
 	home, fresh := newPKI(t, "test"), newPKI(t, "test")
 	nd := startNode(t, 1, with(home.node(nodeID(1), time.Now())))
 	connect(t, startClient(t, with(home.client("web"))), nd, false)

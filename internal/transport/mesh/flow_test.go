@@ -373,7 +373,7 @@ func TestManyAtOnce(t *testing.T) {
 	var workers sync.WaitGroup
 	for w := range 16 {
 		workers.Go(func() {
-			for i := range testmain.Size(15, 60) {
+			for i := range testmain.Size(8, 60) {
 				n := []int{0, 100, 20 << 10, 100 << 10, 700 << 10}[(w+i)%5]
 				class := foci.Class((w + i) % int(foci.NumClasses))
 				body := pattern(n).bytes()

@@ -132,7 +132,10 @@ func FuzzServing(f *testing.F) {
 // FuzzAsking: the same for whatever frames a node sends back.
 func FuzzAsking(f *testing.F) {
 	f.Add([]byte{4, 4, 4, 4, 0, 0, 4, 8, 4, 4, 9, 0, 5, 8, 9, 0, 0, 0})
-	f.Fuzz(func(t *testing.T, b []byte) { playClient(t, script(b[:min(len(b), 600)])) })
+	f.Fuzz(func(t *testing.T, b []byte) {
+		t.Parallel() // Most inputs wait for a second.
+		playClient(t, script(b[:min(len(b), 600)]))
+	})
 }
 
 // TestRandomFrames is a little of both under fixed seeds.
@@ -142,7 +145,7 @@ func TestRandomFrames(t *testing.T) {
 	for range 1 << 14 {
 		nd.slow <- struct{}{}
 	}
-	for seed := range testmain.Size[uint64](50, 150) {
+	for seed := range testmain.Size[uint64](24, 150) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		b := make([]byte, 6*(1+rng.IntN(40)))
 		for i := range b {

@@ -19,10 +19,14 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/frame"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	testmain.Parallel()
+	goleak.VerifyTestMain(m)
+}
 
 const (
 	methodEcho wire.Method = 100 + iota // body and head come back
@@ -233,7 +237,7 @@ func TestEcho(t *testing.T) {
 	sizes := []int{0, 1, copyMax - 1, copyMax, copyMax + 1, frame.MaxFragment, frame.MaxFrame - 1, frame.MaxFrame, frame.MaxFrame + 1, 300 << 10, 4 << 20, wire.MaxBody}
 	for _, n := range sizes {
 		for _, hn := range []int{0, 10, 100 << 10, wire.MaxHead} {
-			if n > 4<<20 && hn > 10 {
+			if n > testmain.Size(300<<10, 4<<20) && hn > 10 {
 				continue
 			}
 			head, body := noise(hn), pattern(n).bytes()

@@ -116,6 +116,7 @@ func TestProvenIncarnationCounts(t *testing.T) {
 // incarnation of any node. When the key is removed that locks the true node out
 // no longer than a claim that nothing proved.
 func TestRemovedKeyProvesNothing(t *testing.T) {
+	t.Parallel()
 	path := filepath.Join(t.TempDir(), "cluster.key")
 	put := func(keys ...auth.Key) {
 		t.Helper()

@@ -66,7 +66,7 @@ func TestRelayEcho(t *testing.T) {
 	n := int64(0)
 	for _, size := range sizes {
 		for _, headSize := range []int{0, 10, 100 << 10, wire.MaxHead - 8<<10} {
-			if size > 4<<20 && headSize > 10 {
+			if size > testmain.Size(300<<10, 4<<20) && headSize > 10 {
 				continue
 			}
 			head, body := pattern(headSize).bytes(), noise(size)

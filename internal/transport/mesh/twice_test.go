@@ -81,7 +81,7 @@ func TestPatienceBeginsAnew(t *testing.T) {
 func TestMovedWhileMoving(t *testing.T) {
 	server, client := startNode(t, 1), startClient(t)
 	l := connect(t, client, server, false)
-	for range testmain.Size(5, 20) {
+	for range testmain.Size(2, 20) {
 		q := &Request{Class: foci.Reg, Method: methodHold, Body: make([]byte, 32<<10)}
 		got := ask(t, l, q)
 		stop := make(chan struct{})

@@ -165,12 +165,15 @@ func TestUnauthenticatedMemory(t *testing.T) {
 // newest stay, memory does not grow, and those who know what to say come in.
 func TestTenThousandUnauthenticated(t *testing.T) {
 	testmain.Slow(t)
-	const all = 10_000
 	home := newPKI(t, "test")
 	for name, creds := range map[string][2]*auth.Credentials{
 		"nothing": {}, "key": {clusterKey(1), clientKey(t, 1, "web")}, "tls": {home.node(nodeID(1), time.Now()), home.client("web")},
 	} {
 		t.Run(name, func(t *testing.T) {
+			all := 10_000
+			if name != "nothing" { // The limit does not depend on the kind of listener.
+				all = testmain.Size(2500, all)
+			}
 			nd := startNode(t, 1, with(creds[0]))
 			member := startClient(t, with(creds[1]))
 			l := connect(t, member, nd, false)
@@ -206,7 +209,7 @@ func TestGarbageOfEveryLength(t *testing.T) {
 			nd := startNode(t, 1, with(creds), func(c *Config) { c.Timing.Handshake = time.Second })
 			texts := [][]byte{bytes.Repeat([]byte{0xa5}, 70<<10), make([]byte, 70<<10), bytes.Repeat(hello, 70<<10/len(hello))}
 			sent := 0
-			for n := 0; n < 70<<10; n += 1 + n/8 {
+			for n := 0; n < 70<<10; n += 1 + n/testmain.Size(3, 8) {
 				for _, text := range texts {
 					conn, err := net.Dial("tcp", nd.addr)
 					if err != nil {

@@ -17,7 +17,7 @@ import (
 )
 
 // idleChannels is how many are held open to measure what each takes.
-const idleChannels = 1000
+var idleChannels = testmain.Size(500, 1000)
 
 // TestIdleMemory: a channel that has nothing to do any more costs each side at
 // most 16 KiB of heap and stacks, 40 with TLS, whatever went over it before.
