@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -18,25 +19,28 @@ const (
 	zone      = `(?: ?(?P<zone>[a-z]{1,5}|[+-]\d\d(?::?\d\d)?))??`
 )
 
-var formats = []*regexp.Regexp{
-	// RFC 3339 and its shorter forms
-	regexp.MustCompile(`^` + year + `[-/](?P<month>\d{1,2})[-/]` + dayNumber + `(?:[t ]` + clock + `)?` + zone + `$`),
-	// HTTP, date -R, and date in many locales
-	regexp.MustCompile(`^` + weekday + dayNumber + ` ` + monthName + ` ` + year + `(?:,? ` + clock + `)?` + zone + `$`),
-	// date in the C locale
-	regexp.MustCompile(`^` + weekday + monthName + ` ` + dayNumber + ` ` + clock + zone + ` ` + year + `$`),
-	// Dec 26, 2026 14:05
-	regexp.MustCompile(`^` + weekday + monthName + ` ` + dayNumber + `,? ` + year + `(?:,? ` + clock + `)?` + zone + `$`),
-	// a time of day
-	regexp.MustCompile(`^(?:(?P<near>yesterday|today|tomorrow) )?` + clock + zone + `$`),
-}
+// formats returns the calendar formats. Compiling them at once would delay the start of every command.
+var formats = sync.OnceValue(func() []*regexp.Regexp {
+	return []*regexp.Regexp{
+		// RFC 3339 and its shorter forms
+		regexp.MustCompile(`^` + year + `[-/](?P<month>\d{1,2})[-/]` + dayNumber + `(?:[t ]` + clock + `)?` + zone + `$`),
+		// HTTP, date -R, and date in many locales
+		regexp.MustCompile(`^` + weekday + dayNumber + ` ` + monthName + ` ` + year + `(?:,? ` + clock + `)?` + zone + `$`),
+		// date in the C locale
+		regexp.MustCompile(`^` + weekday + monthName + ` ` + dayNumber + ` ` + clock + zone + ` ` + year + `$`),
+		// Dec 26, 2026 14:05
+		regexp.MustCompile(`^` + weekday + monthName + ` ` + dayNumber + `,? ` + year + `(?:,? ` + clock + `)?` + zone + `$`),
+		// a time of day
+		regexp.MustCompile(`^(?:(?P<near>yesterday|today|tomorrow) )?` + clock + zone + `$`),
+	}
+})
 
 // fields holds the named parts of a calendar format. A part that is absent is empty.
 type fields map[string]string
 
 // calendar parses a date, a time of day, or both.
 func calendar(text string, now time.Time) (time.Time, error) {
-	for _, format := range formats {
+	for _, format := range formats() {
 		m := format.FindStringSubmatch(text)
 		if m == nil {
 			continue

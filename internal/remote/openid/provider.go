@@ -176,14 +176,17 @@ func (e unregisteredError) Error() string {
 }
 
 // plainURL matches the addresses that are safe to paste into a shell.
-var plainURL = regexp.MustCompile(`^https?://[\w.:\[\]-]{1,300}/?$`)
+var plainURL = regexp.MustCompile(`^https?://[\w.:\[\]-]+/?$`)
+
+// maxShownURL is the length of the longest address that a suggested command repeats.
+const maxShownURL = 300
 
 // allowHostCommand returns the command that registers another host. The flag replaces the list, so the command repeats
 // the present hosts. An unusual address, which the provider may have chosen, becomes a placeholder.
 func (p *Provider) allowHostCommand(host string) string {
 	words := []string{"foci provider set", p.Name}
 	for _, address := range append(slices.Clone(p.Hosts), host) {
-		if !plainURL.MatchString(address) {
+		if len(address) > maxShownURL || !plainURL.MatchString(address) {
 			address = "URL"
 		}
 		words = append(words, "--allow-host", address)
