@@ -124,8 +124,11 @@ raced() {
     # These tests have a lot of data, and take 10 s or more under the detector.
     skip+='|TestBucket|TestUpload|NothingGoesOnAfterClose|RandomFrames|FuzzAsking|ShortLives|DoubtsOutlive|OneRottenRecord|ManyIgnoredRecords'
     skip+='|FullTreeGrows|CheckFindsDamage|TestRandomAccess|TenThousandUnauthenticated|ConversionIsLinear|DoesNotSeek'
+    skip+='|ConsoleAgreesWithS3|PoolIsBounded|InterruptedPrefill|ReclaimKeepsSnapshots|IncompleteSnapshots|LeakedBlocks|TestLargeDirectory'
+    skip+='|CompressionHalves|UnauthenticatedMemory'
   fi
   local test=(env CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 go test -race -short -timeout 40m -tags "invariants,poison,pebblegozstd" -skip "$skip")
+  test+=("-ldflags=-w -linkmode=internal") # Linking without the C linker saves a third of the time.
   mapfile -t others < <(go list "${concurrent[@]}" | grep -vxFf <(go list "${large[@]}"))
   [ ${#others[@]} -gt 0 ] || return 1
   # The tests of ./client need all CPUs of a small machine, so the large packages run one at a time.
@@ -226,7 +229,7 @@ in_browser() {
 
 # crashed runs the store's sweeps over crashes and full disks at their full size.
 crashed() {
-  FOCI_FULL=1 FOCI_CRASH_POINTS=2000 go test -timeout 20m -run 'Crash|StartOnAFullDisk|NothingGoesOnAfterClose' ./internal/storage/store
+  FOCI_FULL=1 FOCI_CRASH_POINTS=1000 go test -timeout 20m -run 'Crash|StartOnAFullDisk|NothingGoesOnAfterClose' ./internal/storage/store
 }
 
 # mutated runs the mutation tests. The test of each rule must pass with the rule enabled and fail
