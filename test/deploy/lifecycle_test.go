@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 const lifecycleValues = `
@@ -50,6 +52,7 @@ func testLifecycle(t *testing.T, c *controlPlane) {
 	}
 
 	in.scaleUpAndDown(root, automatic)
+	in.shrinkTooFar(root, automatic)
 
 	t.Log("An uninstall also stops a pod that waits to drain.")
 	last := in.pod(2)
@@ -77,6 +80,7 @@ const (
 	fourPods  = "3 replicas foci-0 foci-1 foci-2 foci-3"
 )
 
+// scaleUpAndDown scales from three pods to five, to three, and to four.
 func (in *installation) scaleUpAndDown(root func(ordinal int) s3User, placed shape) {
 	t, env := in.t, in.pod(0).env
 	t.Log("New pods add themselves, and surplus pods drain.")
@@ -96,7 +100,11 @@ func (in *installation) scaleUpAndDown(root func(ordinal int) s3User, placed sha
 	in.scale(4)
 	in.awaitRollout()
 	awaitLayout(t, env, placed(threePods+" foci-3:1"))
+}
 
+// shrinkTooFar scales from four pods to two, which the cluster refuses, and then to three.
+func (in *installation) shrinkTooFar(root func(ordinal int) s3User, placed shape) {
+	t, env := in.t, in.pod(0).env
 	t.Log("A pod that the third replica needs keeps serving until replicas is raised again.")
 	last, surplus := in.pod(2), in.pod(3)
 	in.scale(2)
@@ -128,7 +136,15 @@ func testSwitch(t *testing.T, c *controlPlane) {
 		return newS3User(t, in.s3Addr(ordinal), keys["accessKey"], keys["secretKey"], nil)
 	}
 	check(t, root(0).putBatch("installed"))
-	in.scaleUpAndDown(root, manual)
+	if testmain.Size(false, true) {
+		in.scaleUpAndDown(root, manual)
+	} else { // testLifecycle covers the fifth pod and the return of a drained pod.
+		in.scale(4)
+		in.awaitRollout()
+		awaitLayout(t, in.pod(0).env, threePods+" foci-3:1")
+		check(t, root(3).putBatch("grown"))
+	}
+	in.shrinkTooFar(root, manual)
 
 	t.Log("An upgrade does not switch, and the pods name the command that does.")
 	in.helm("upgrade", chart, "placement: automatic", "--reuse-values")
@@ -225,6 +241,10 @@ func testGrowsInZones(t *testing.T, c *controlPlane, placement string, placed sh
 	in.awaitRollout()
 	grown := placed("[1 2 3] foci-0:2 foci-0:2 foci-1:3 foci-1:3 foci-2:1 foci-2:1")
 	awaitLayout(t, in.pod(0).env, grown)
+	check(t, root(0).hasBatches("alone"))
+	if placement == "manual" && testmain.Size(true, false) {
+		return // The remaining steps run with automatic placement, and testSwitch covers a refill with manual placement.
+	}
 	key := in.keys()["cluster.key"]
 
 	t.Log("The first pod has lost its volumes, and the Secret is gone. Alone, the pod must not create a cluster.")

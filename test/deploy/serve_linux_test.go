@@ -92,7 +92,7 @@ func growToThreeHosts(t *testing.T, a *host, data *shelf) {
 	check(t, contains(strings.Join(strings.Fields(findings), " "), "foci redundancy 3"))
 	hosts[1].foci("redundancy 3 --yes")
 	a.foci("layout placement --wait")
-	for i, h := range hosts[:testmain.Size(2, 3)] { // The machines b and c have the same role.
+	for i, h := range hosts[:testmain.Size(1, 3)] { // The machine a has the most disks, so its stop is the hardest case.
 		h.awaitStatus(healthy, "or 1 machine", "3 of 3 keepers up")
 		h.stop(t)
 		data.compare(hosts[(i+1)%len(hosts)])
@@ -102,6 +102,7 @@ func growToThreeHosts(t *testing.T, a *host, data *shelf) {
 
 	t.Log("A machine of the three loses its system disk, and takes the others' layout.")
 	old := hosts[1]
+	old.awaitStatus(healthy, "or 1 machine", "3 of 3 keepers up")
 	old.kill()
 	a.foci("bucket create later")
 	check(t, os.RemoveAll(old.path("state")))
@@ -167,6 +168,16 @@ func TestJoinSecrets(t *testing.T) {
 	box.start("FOCI_JOIN="+flags[1], "FOCI_JOIN_SECRET="+flags[3], "FOCI_DISKS="+c.disks[0], "FOCI_NODE_NAME=c", "FOCI_MACHINE=c")
 	a.awaitStatus(healthy, "3 replicas", "or 1 machine")
 	a.stop(t)
+	data.compare(b)
+
+	t.Log("A machine restarts with its used secret.")
+	a.start(nil)
+	a.foci("repair run --wait")
+	b.awaitStatus(healthy, "3 of 3 keepers up")
+	b.stop(t)
+	b.start(once)
+	b.foci("repair run --wait")
+	b.awaitStatus(healthy, "3 of 3 keepers up")
 	data.compare(b)
 }
 

@@ -18,7 +18,7 @@ type fault struct {
 	inject func(*soak)
 }
 
-// basicFaults are the faults of a run in CI.
+// basicFaults are the faults of a run in CI. [TestGrowth] covers a killed node that restarts soon.
 var basicFaults = []fault{
 	{"a disk dies, is healed around, and is replaced later", func(s *soak) {
 		d := s.pickDisk()
@@ -26,7 +26,6 @@ var basicFaults = []fault{
 		s.awaitRedundancy(d)
 		s.replace(d)
 	}},
-	{"the leader is killed and restarts soon", func(s *soak) { s.restart(s.pickLeader(), false) }},
 	{"a disk dies and is replaced soon", func(s *soak) {
 		d := s.pickDisk()
 		s.killDisks(d)
@@ -39,6 +38,7 @@ var basicFaults = []fault{
 
 // allFaults are the faults of a long run.
 var allFaults = append(slices.Clone(basicFaults), []fault{
+	{"the leader is killed and restarts soon", func(s *soak) { s.restart(s.pickLeader(), false) }},
 	{"a node is killed and restarts soon", func(s *soak) { s.restart(s.pickNode(), false) }},
 	{"a node is killed and returns after its rebuild", func(s *soak) { s.restart(s.pickNode(), true) }},
 	{"a disk loses its unsynced writes and returns soon", func(s *soak) {

@@ -65,7 +65,7 @@ func TestGrowth(t *testing.T) {
 	for _, d := range first.disks {
 		g.replace(d)
 	}
-	g.awaitRedundancy(first.disks...)
+	g.await("the cluster has healed around the machine", func(v *view) error { return g.usesAllBut(v, first.disks) })
 	g.awaitPlacement(first.disks...)
 
 	g.load.stop()
