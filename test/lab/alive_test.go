@@ -33,6 +33,7 @@ func TestKilledPeer(t *testing.T) {
 // TestFrozenPeer: a process that is stopped while its kernel goes on
 // acknowledging is suspected within 3.5 s, and so is one whose packets vanish.
 // Puts take the other way at once: the slowest takes a stall, not a deadline.
+// A node that is cut off from both others notices the partition too.
 func TestFrozenPeer(t *testing.T) {
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
@@ -49,6 +50,7 @@ func TestFrozenPeer(t *testing.T) {
 
 	b, d := l.Cut(c.Host("a"), c.Host("b")), l.Cut(c.Host("a"), c.Host("c"))
 	suspected(l, c, "a", 3500*time.Millisecond)
+	l.Eventually(5*time.Second, "a sees that it is alone", func() error { return c.Alone("a") })
 	load.Progress(l, 100, 3*time.Second)
 	b.Heal()
 	d.Heal()

@@ -12,8 +12,10 @@ import (
 )
 
 // TestPeerBack checks that a put which waits for a stopped node continues as soon as the node is back. A pause in the
-// client would delay every round, whereas a slow fsync delays only some, so the fastest round counts.
+// client would delay every round, whereas a slow fsync delays only some, so the fastest round counts. The short
+// scenario ends after the first round that is fast enough.
 func TestPeerBack(t *testing.T) {
+	const limit = 50 * time.Millisecond
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	c.AwaitFullyConnected(10 * time.Second)
@@ -53,9 +55,12 @@ func TestPeerBack(t *testing.T) {
 		if ended.Sub(ready) > time.Second {
 			t.Errorf("%v after the node was ready: nobody told the client", ended.Sub(ready))
 		}
+		if fastest <= limit && !Full() {
+			break
+		}
 	}
-	if fastest > 50*time.Millisecond {
-		t.Errorf("the fastest put ended %v after the first handshake, want 50 ms at most", fastest)
+	if fastest > limit {
+		t.Errorf("the fastest put ended %v after the first handshake, want %v at most", fastest, limit)
 	}
 }
 

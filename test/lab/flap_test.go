@@ -15,7 +15,7 @@ func TestFlappingLink(t *testing.T) {
 	c.AwaitFullyConnected(10 * time.Second)
 	l.Eventually(20*time.Second, "all layout keepers have joined", func() error { return keeping(t, cl) })
 	load := l.Load(cl, "flap", 20*time.Second)
-	rounds := 5
+	rounds := 3
 	if Full() {
 		rounds = 30
 	}

@@ -18,10 +18,16 @@ const hurry = "[repair]\nrate = \"1GiB\"\n"
 // append, remove and get, and nodes are killed or cut off one after the other: those that give,
 // those that take over, and the keepers of the layout. No call fails, and nothing is lost.
 func TestGrowAndShrink(t *testing.T) {
-	// Not beside others: it takes all of the processor, and some of them measure times.
+	if !Full() { // The unpaced load of the full scenario would starve the tests that measure times.
+		t.Parallel()
+	}
 	l := New(t)
-	l.pace(0) // The transfers must have enough data to last until the faults.
 	c, cl, load, lines, registers := l.busy()
+	// The transfers must have enough data to last until the faults.
+	usual := time.Duration(l.callPause.Load())
+	l.pace(0)
+	load.Progress(l, 2500, 2*time.Minute)
+	l.pace(usual)
 
 	added, removed := []string{"d"}, []string{"a"}
 	if Full() {
@@ -47,6 +53,7 @@ func TestGrowAndShrink(t *testing.T) {
 // busy starts three nodes, and callers that put, append, remove and get.
 func (l *Lab) busy() (*Cluster, *client.Client, *Load, *Lines, *Registers) {
 	l.t.Helper()
+	l.steady()
 	c := l.Planned(hurry, "a", "b", "c")
 	c.Start()
 	cl := c.Dial()
@@ -75,7 +82,7 @@ const (
 func (c *Cluster) change(cl *client.Client, command ...string) {
 	c.lab.t.Helper()
 	began, blows := time.Now(), 0
-	defer c.lab.pace(0)
+	defer c.lab.pace(time.Duration(c.lab.callPause.Load()))
 	if _, err := c.CLI(c.hosts[0], command...); err != nil {
 		c.lab.t.Fatal(err)
 	}

@@ -21,11 +21,18 @@ type Lab struct {
 	hosts []*Host
 	// callPause is the time.Duration that follows each call of a [Load] and of [Lines].
 	callPause atomic.Int64
+	// throttled reports whether the loads slow down while the test is not waiting for their progress.
+	throttled atomic.Bool
+	// awaited reports whether the test is in [Load.Progress].
+	awaited atomic.Bool
 }
 
 // shortCallPause limits the loads of short scenarios to a few hundred calls a second. Without a pause, each load
 // takes all CPU time for as long as its scenario waits, and then has to read all of its objects back.
 const shortCallPause = 20 * time.Millisecond
+
+// throttleFactor is how many times longer a throttled load pauses.
+const throttleFactor = 5
 
 // New creates a lab with one network. The lab is torn down when the test ends. If the test
 // failed, the output of its processes is logged.
@@ -37,6 +44,7 @@ func New(t testing.TB) *Lab {
 	l := &Lab{t: t, dir: t.TempDir()}
 	if !Full() {
 		l.pace(shortCallPause)
+		l.throttled.Store(true)
 	}
 	l.lan = l.Network()
 	t.Cleanup(l.close)
@@ -46,8 +54,19 @@ func New(t testing.TB) *Lab {
 // pace sets the pause after each call of the loads, including those that are running.
 func (l *Lab) pace(pause time.Duration) { l.callPause.Store(int64(pause)) }
 
-// pauseCaller pauses between two calls of a load. It is safe for concurrent use.
-func (l *Lab) pauseCaller() { time.Sleep(time.Duration(l.callPause.Load())) }
+// steady keeps the loads at their pace even while the test is not waiting for their progress.
+func (l *Lab) steady() { l.throttled.Store(false) }
+
+// pauseCaller pauses between two calls of a load. It is safe for concurrent use. A throttled pause ends
+// early when [Load.Progress] begins, so that throttling does not count against that deadline.
+func (l *Lab) pauseCaller() {
+	for range throttleFactor {
+		time.Sleep(time.Duration(l.callPause.Load()))
+		if !l.throttled.Load() || l.awaited.Load() {
+			return
+		}
+	}
+}
 
 func (l *Lab) close() {
 	for _, h := range l.hosts {

@@ -33,7 +33,7 @@ type storm struct {
 // with independent channels and once with linked ones. What it prints is the
 // table of docs/reference/network-paths.md.
 func TestLinkedBesideIndependent(t *testing.T) {
-	rounds := 3
+	rounds := 1
 	if Full() {
 		rounds = 20
 	}

@@ -118,6 +118,8 @@ func (d *Load) Slowest() time.Duration {
 // that took.
 func (d *Load) Progress(l *Lab, puts int, within time.Duration) time.Duration {
 	l.t.Helper()
+	l.awaited.Store(true)
+	defer l.awaited.Store(false)
 	want := d.Acked() + puts
 	return l.Eventually(within, fmt.Sprintf("%d more puts", puts), func() error {
 		if n := d.Acked(); n < want {

@@ -14,6 +14,7 @@ import (
 func TestRevocationUnderLoad(t *testing.T) {
 	t.Parallel()
 	l := New(t)
+	l.steady() // A long pause between puts would look like a revocation.
 	c := l.Cluster("a", "b", "c")
 	c.AwaitFullyConnected(10 * time.Second)
 	honest := l.Load(c.Dial(), "honest", 20*time.Second)

@@ -75,18 +75,22 @@ func underLoad(t *testing.T, l *Lab, c *Cluster, timeout time.Duration) (*client
 }
 
 // TestEachNodeStopped stops each node in turn, for a blink and for longer than
-// anybody waits.
+// anybody waits. The short scenario uses each duration for only one node.
 func TestEachNodeStopped(t *testing.T) {
 	t.Parallel()
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl, load, lines, before := underLoad(t, l, c, 20*time.Second)
-	stops := []time.Duration{100 * time.Millisecond, time.Second, 5 * time.Second}
+	stops := []time.Duration{5 * time.Second, time.Second, 100 * time.Millisecond}
 	if Full() {
 		stops = append(stops, 20*time.Second, 60*time.Second)
 	}
-	for _, d := range stops {
-		for _, name := range []string{"a", "b", "c"} {
+	for i, d := range stops {
+		names := []string{"a", "b", "c"}
+		if !Full() {
+			names = names[i : i+1]
+		}
+		for _, name := range names {
 			c.Node(name).Freeze()
 			l.Pass(d)
 			c.Node(name).Thaw()
@@ -105,7 +109,11 @@ func TestOneWayLoss(t *testing.T) {
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl, load, lines, before := underLoad(t, l, c, 20*time.Second)
-	for _, name := range []string{"a", "b", "c"} {
+	names := []string{"a"}
+	if Full() {
+		names = append(names, "b", "c")
+	}
+	for _, name := range names {
 		other := map[string]string{"a": "b", "b": "c", "c": "a"}[name]
 		cut := l.CutOneWay(c.Host(name), c.Host(other))
 		load.Progress(l, 50, 15*time.Second)
@@ -125,6 +133,7 @@ func TestResetStorm(t *testing.T) {
 	l := New(t)
 	c := l.Cluster("a", "b", "c")
 	cl, load, lines, before := underLoad(t, l, c, 20*time.Second)
+	l.steady() // A connection is reset only if it sends a packet during the short fault.
 	resets, end := 0, time.Now().Add(5*time.Second)
 	if Full() {
 		end = time.Now().Add(60 * time.Second)
@@ -183,6 +192,7 @@ func someConnection(t *testing.T, cl *client.Client, h *Host) (int, bool) {
 func TestDiskFull(t *testing.T) {
 	t.Parallel()
 	l := New(t)
+	l.steady() // The writes must use up the space that the nodes have already allocated.
 	c := l.Planned("", "a", "b", "c")
 	for _, h := range c.hosts {
 		h.SmallDisk(192 << 20)
