@@ -22,6 +22,7 @@ echo removed > removed && setfacl -m u:1000:rw removed && setfacl -b removed
 // TestACLTools builds a tree with setfacl, and copies a local tree with cp, rsync and tar. After a backup and a restore,
 // getfacl must show the same for each tree as for the local tree.
 func TestACLTools(t *testing.T) {
+	t.Parallel()
 	need(t, "setfacl", "getfacl", "rsync", "tar")
 	local := t.TempDir()
 	run(t, local, "sh", "-ec", aclTree)
@@ -56,6 +57,7 @@ func TestACLTools(t *testing.T) {
 
 // Mounts that started with format 1 enforce the ACLs that are set after an upgrade.
 func TestACLsAfterUpgrade(t *testing.T) {
+	t.Parallel()
 	need(t, "setfacl", "setpriv")
 	c := newSmallCluster(t, "").start("--format", "1")
 	a, b := c.mount("--allow-other"), c.mount("--allow-other", "--read-only")

@@ -27,7 +27,7 @@ var longestStepsWithoutNode = sized(25*time.Second, longestDelay)
 // TestKillMount kills a mount under load. The other mount must continue, and must find a prefix
 // of the dead mount's changes that includes everything that was fsynced.
 func TestKillMount(t *testing.T) {
-	repeatFault(t, 2, func(r *round) {
+	repeatFault(t, sized(1, 2), func(r *round) {
 		r.a.Kill()
 		r.takeOver(time.Now())
 		if r.onA.stop() == nil {
@@ -42,7 +42,7 @@ func TestKillMount(t *testing.T) {
 // stopped mount resumes, it must not overwrite anything, must not report a successful fsync for
 // changes that it lost, and must serve the next round without a restart.
 func TestStopMount(t *testing.T) {
-	repeatFault(t, 2, func(r *round) {
+	repeatFault(t, sized(1, 2), func(r *round) {
 		must(r.t, r.a.Signal(syscall.SIGSTOP))
 		r.takeOver(time.Now())
 		kept := r.keptPrefix()
@@ -95,7 +95,7 @@ type round struct {
 	onA, onB *writer
 }
 
-// repeatFault runs 2 rounds, or 50 in the full test. A round mostly waits for a lease to expire,
+// repeatFault runs one round, or 50 in the full test. A round mostly waits for a lease to expire,
 // so the rounds are divided among several clusters. No other test runs meanwhile, because the rounds have time limits.
 func repeatFault(t *testing.T, clusters int, fault func(*round)) {
 	for i := range clusters {
@@ -202,7 +202,7 @@ func (s *series) verifyAgain() {
 
 // faultRounds returns how often each fault is repeated. FOCI_FS_ROUNDS overrides the default.
 func faultRounds(t *testing.T) int {
-	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("FOCI_FS_ROUNDS"), sized("2", "50")))
+	rounds, err := strconv.Atoi(cmp.Or(os.Getenv("FOCI_FS_ROUNDS"), sized("1", "50")))
 	if err != nil || rounds < 1 {
 		t.Fatal("FOCI_FS_ROUNDS must be a positive number")
 	}

@@ -23,19 +23,19 @@ import (
 
 // TestGroupChanges goes from 1 to 3 to 5 to 3 groups, and then to three other groups, under load and while
 // nodes are killed. After each change, it stops as many groups as the new set tolerates, and reads everything.
-// With FOCI_FS=ci, the last change replaces only one group, with a group that has left earlier.
+// With FOCI_FS=ci, it grows to 4 groups, removes a group, and then replaces the first group with the removed group.
 func TestGroupChanges(t *testing.T) {
 	g := startRegrouping(t)
 	// Each set lists its oldest groups first. The test stops those, so that the new replicas must serve.
 	targets := sized(
-		[][]foci.Group{{1, 2, 3}, {1, 2, 3, 4, 5}, {2, 3, 4}, {3, 4, 5}},
+		[][]foci.Group{{1, 2, 3, 4}, {1, 2, 3}, {2, 3, 4}},
 		[][]foci.Group{{1, 2, 3}, {1, 2, 3, 4, 5}, {3, 4, 5}, {1, 2, 6}},
 	)
-	former := sized([]foci.Group{1, 2}, []foci.Group{3, 4, 5})
+	former := sized([]foci.Group{1}, []foci.Group{3, 4, 5})
 	for range sized(1, 2) {
 		for _, target := range targets {
 			g.changeUnderLoad(target)
-			g.readWithout(target[:len(target)/2])
+			g.readWithout(target[:(len(target)-1)/2])
 		}
 	}
 	if g.kills == 0 {
@@ -64,7 +64,7 @@ type regrouping struct {
 }
 
 func startRegrouping(t *testing.T) *regrouping {
-	g := &regrouping{cluster: startWithSpareGroups(t, sized(5, 6)), groups: []foci.Group{1}}
+	g := &regrouping{cluster: startWithSpareGroups(t, sized(4, 6)), groups: []foci.Group{1}}
 	g.admin, g.mounted = g.dial(), g.mount()
 	g.objects, g.s3 = newObjectLoad(g.cluster), storeByS3(g.cluster)
 	var err error

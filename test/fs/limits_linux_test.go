@@ -14,6 +14,7 @@ import (
 )
 
 func TestUnusualNames(t *testing.T) {
+	t.Parallel()
 	m := startSmallCluster(t).mount()
 	names := []string{strings.Repeat("n", 255), strings.Repeat("\xff", 255), "caf\xe9", "café", "cafe\u0301", "\x01\n\t *?\\", "...", "-", "A", "a"}
 	for i, name := range names {
@@ -49,6 +50,7 @@ func TestUnusualNames(t *testing.T) {
 // TestSparseFile writes a few islands of data into a file of 8 TiB. The file must use little
 // space and little memory, also when it is truncated and deleted.
 func TestSparseFile(t *testing.T) {
+	t.Parallel()
 	const size, island = 8 << 40, 8192
 	m := startSmallCluster(t).mount()
 	offsets := []int64{0, 1<<32 - island/2, 1 << 40, 5<<40 + 4<<20, size - island}

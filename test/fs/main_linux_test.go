@@ -69,6 +69,13 @@ func sized[T any](ci, full T) T {
 	return ci
 }
 
+// parallelUnlessFull marks a test as parallel with FOCI_FS=ci. At full size, the test would starve the other tests.
+func parallelUnlessFull(t *testing.T) {
+	if !isFull() {
+		t.Parallel()
+	}
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {

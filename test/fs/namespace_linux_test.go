@@ -13,6 +13,7 @@ import (
 
 // A mount in its own PID namespace cannot tell its callers apart.
 func TestMountInOwnPIDNamespace(t *testing.T) {
+	t.Parallel()
 	c := startSmallCluster(t)
 	other, dir := c.mount(), t.TempDir()
 	cmd := c.command("mount", "home", dir, "--attr-timeout", "1h")

@@ -21,11 +21,12 @@ func TestPostgreSQL(t *testing.T) {
 	pg := newPostgres(t)
 	c := startCluster(t)
 	m := c.mount("--allow-other")
-	pg.initialize(m)
+	sized(pg.initializeByCopy, pg.initialize)(m)
 	server := pg.start()
 	pg.createTables()
 	setupLog := pg.log()
-	// The clients wait for each other's row locks, so their deadlock timers expire during the stall.
+	// The clients wait for each other's row locks, so their deadlock timers expire during the stall. With a rate
+	// limit, the client that the stall blocks in a call to the mount would rarely have a running timer.
 	bench := pg.startBench()
 	pg.advance(bench)
 
@@ -104,6 +105,7 @@ func (pg *postgres) initializeByCopy(m *mount) {
 	_, err := output(drop)
 	must(pg.t, err)
 	run(pg.t, pg.home, "cp", "-a", pg.data, m.path("data"))
+	must(pg.t, syncPath(m.Dir))
 	pg.data = m.path("data")
 }
 

@@ -189,6 +189,7 @@ func shareBySMB(s *fileServer) {
 
 // A restore keeps the inode numbers, and can later give the number of a lost file to another file.
 func TestHandlesAreStaleAfterRestore(t *testing.T) {
+	t.Parallel()
 	c := startSmallCluster(t)
 	m := c.mount()
 	must(t, writeSynced(m.path("file"), []byte("content")))

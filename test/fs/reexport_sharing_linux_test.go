@@ -156,7 +156,7 @@ func appendInTurns(s *fileServer, export string, other *mount) {
 	must(t, err)
 	defer local.Close()
 	lock := func(kind int16) { must(t, unix.FcntlFlock(local.Fd(), unix.F_SETLKW, &unix.Flock_t{Type: kind})) }
-	const turns = 4
+	turns := sized(2, 4)
 	for range turns {
 		client := s.nfsClientAs("4", export, nobody)
 		client.do("open", "/logs/log", "rw")

@@ -20,6 +20,7 @@ var fioJobs = map[string]string{
 // TestFio lets fio write and verify its files. After a remount, fio verifies them again, so that
 // the data cannot come from a cache.
 func TestFio(t *testing.T) {
+	parallelUnlessFull(t)
 	need(t, "fio")
 	m := startCluster(t).mount()
 	fio := func(name string, more ...string) {
@@ -70,10 +71,7 @@ var stressors = []string{
 func stressorSize(options []string) []string {
 	flag := "--" + options[0]
 	full := []string{flag + "=2"}
-	switch {
-	case options[0] == "symlink": // Each worker cleans up thousands of names, however short its run was.
-		return sized([]string{flag + "=1"}, full)
-	case len(options) > 1: // A limit on the operations could end the run before it reaches the size in the options.
+	if len(options) > 1 { // A limit on the operations could end the run before it reaches the size in the options.
 		return full
 	}
 	return sized([]string{flag + "=2", flag + "-ops=200"}, full)
@@ -83,6 +81,10 @@ func TestStressNG(t *testing.T) {
 	need(t, "stress-ng")
 	m := startSmallCluster(t).mount()
 	for _, stressor := range stressors {
+		// The symlink stressor cleans up thousands of names, however short its run was. TestRsync also verifies symlinks.
+		if stressor == "symlink" && !isFull() {
+			continue
+		}
 		options := strings.Fields(stressor)
 		t.Run(options[0], func(t *testing.T) {
 			out := run(t, m.Dir, "stress-ng", slices.Concat([]string{

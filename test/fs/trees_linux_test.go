@@ -16,6 +16,7 @@ import (
 // the result from the mount. The full test also keeps Go's build cache there. With FOCI_FS=ci, a
 // small repository replaces this one.
 func TestGitAndGo(t *testing.T) {
+	parallelUnlessFull(t)
 	need(t, "git")
 	top, err := output(exec.Command("git", "rev-parse", "--show-toplevel"))
 	if err != nil {
@@ -66,6 +67,7 @@ func smallRepository(t *testing.T, top string) string {
 // test, the whole Go distribution. After a remount, rsync must find no difference in content,
 // links, owners, modes, nanosecond times or extended attributes.
 func TestRsync(t *testing.T) {
+	parallelUnlessFull(t)
 	need(t, "rsync")
 	m := startSmallCluster(t).mount()
 	goSource := filepath.Join(run(t, ".", "go", "env", "GOROOT"), sized("src/encoding", "."))
