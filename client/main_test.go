@@ -1,7 +1,6 @@
 package client_test
 
 import (
-	"errors"
 	"flag"
 	"os"
 	"runtime/debug"
@@ -9,7 +8,6 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
@@ -31,9 +29,8 @@ func TestMain(m *testing.M) {
 	if !testmain.Race { // The race detector multiplies the memory use.
 		debug.SetGCPercent(300)
 	}
-	removeFiles := keepFilesInMemory()
 	status := m.Run()
-	if err := errors.Join(closeExamples(), removeFiles()); err != nil {
+	if err := closeExamples(); err != nil {
 		_, _ = os.Stderr.WriteString(err.Error() + "\n")
 		status = 1
 	}
@@ -44,25 +41,4 @@ func TestMain(m *testing.M) {
 		}
 	}
 	os.Exit(status)
-}
-
-// keepFilesInMemory moves the temporary directory to a tmpfs, if one has enough space. The tests start hundreds of
-// nodes, and creating their files on a disk costs much CPU time. Benchmarks and the nightly run use the disk.
-func keepFilesInMemory() (remove func() error) {
-	const tmpfs, minFree = "/dev/shm", 6 << 30
-	nothing := func() error { return nil }
-	if testmain.Size(false, true) || flag.Lookup("test.bench").Value.String() != "" {
-		return nothing
-	}
-	if usage, err := vfs.OS().GetDiskUsage(tmpfs); err != nil || usage.AvailBytes < minFree {
-		return nothing
-	}
-	dir, err := os.MkdirTemp(tmpfs, "foci-client-test-")
-	if err != nil {
-		return nothing
-	}
-	if err := os.Setenv("TMPDIR", dir); err != nil {
-		panic(err)
-	}
-	return func() error { return os.RemoveAll(dir) }
 }
