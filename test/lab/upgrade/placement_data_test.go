@@ -44,9 +44,10 @@ func keepsPlacementData(t *testing.T, old release, current string) {
 	d.compare(current)
 	d.compare(old.binary)
 
+	before := d.layout(current).Backends
 	n.Args = append(n.Args, d.spare)
 	c.restart(n, current)
-	d.awaitSpread(current)
+	d.awaitSpread(current, before)
 	n.Args = n.Args[1:]
 	c.restart(n, current)
 	d.hasContent(c, current, d.contents)
@@ -143,11 +144,14 @@ func (d *placementData) layout(binary string) client.LayoutStatus {
 	return lines[client.LayoutStatus](d.c.t, d.c.run(binary, nil, "layout", "show", "--json"))[0]
 }
 
-// awaitSpread waits until the spare disk holds its share of the data.
-func (d *placementData) awaitSpread(binary string) {
+// awaitSpread waits until the spare disk holds its share of the data. The spare disk is the only disk that none of the
+// given backends is on. Its directory cannot identify the disk, because foci layout show omits directories if the node is slow.
+func (d *placementData) awaitSpread(binary string, before []client.LayoutBackend) {
+	isFilled := func(b client.LayoutBackend) bool {
+		return b.Share > 0 && !slices.ContainsFunc(before, func(known client.LayoutBackend) bool { return known.Disk == b.Disk })
+	}
 	testwait.Until(d.c.t, patience, "the data spreads to the new disk", func() error {
 		l := d.layout(binary)
-		isFilled := func(b client.LayoutBackend) bool { return strings.HasPrefix(b.Dir, d.spare) && b.Share > 0 }
 		if len(l.Moves) > 0 || !slices.ContainsFunc(l.Backends, isFilled) {
 			return fmt.Errorf("the moves are %+v, and the backends are %+v", l.Moves, l.Backends)
 		}

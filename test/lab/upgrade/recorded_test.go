@@ -199,5 +199,6 @@ func keepsRecordedRecoveryData(a *archive, current string) {
 	d.compare(current)
 	d.roll(current, c.Nodes[:2]) // At least one of these nodes holds a data shard, so a read needs the release's parity.
 	d.refusesFailback(current)
-	d.finalizes(a.has, current)
+	d.finalizes(current)
+	d.restoresCluster(a.has, current)
 }

@@ -12,8 +12,9 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-// keepsRecoveryData takes the data of feature level 3 through an upgrade, a rollback and a second upgrade after a crash. Each
-// stage adds data and checks the data of all stages, so each build also reads and extends what the other build has written.
+// keepsRecoveryData takes the data of feature level 3 through an upgrade, a rollback and a restore. Each stage adds data and
+// checks the data of all stages, so each build also reads and extends what the other build has written. The exhaustive mode
+// adds a second upgrade after a crash.
 func keepsRecoveryData(t *testing.T, old release, current string) {
 	d := startRecoveryData(t, old)
 	c := d.c
@@ -22,7 +23,9 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 
 	d.roll(current, c.Nodes[:1]) // This node serves S3.
 	d.extend(current, "mixed")
-	d.compare(current)
+	if exhaustive() { // The next stage's comparison also reads this stage with the current build.
+		d.compare(current)
+	}
 	d.compare(old.binary)
 
 	d.roll(current, c.Nodes[1:])
@@ -37,12 +40,15 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 	d.site.restart(d.site.Nodes[0], old.binary)
 	d.extend(old.binary, "rolled-back")
 	d.compare(old.binary)
-	d.finalizes(old.has, current)
+	if exhaustive() { // In every mode, keepsRecordedRecoveryData runs these steps with the same formats.
+		d.finalizes(current)
+	}
+	d.restoresCluster(old.has, current)
 }
 
 // finalizes restarts all nodes from their logs, finalizes the upgrade, and adds a last stage. It then removes a snapshot,
-// promotes the mirror of the file system, and restores the backup into a new cluster.
-func (d *recoveryData) finalizes(has features, current string) {
+// and promotes the mirror of the file system.
+func (d *recoveryData) finalizes(current string) {
 	c := d.c
 	c.rebuildIndexes(current)
 	d.site.rebuildIndexes(current)
@@ -59,6 +65,11 @@ func (d *recoveryData) finalizes(has features, current string) {
 	c.hasReport(current, d.stages[1].name, d.stages[1].content)
 	d.site.run(current, nil, "fs", "promote", "home")
 	d.site.hasReport(current, "", last.liveReport())
+}
+
+// restoresCluster kills both clusters, and restores the last backup into a new cluster.
+func (d *recoveryData) restoresCluster(has features, current string) {
+	c, last := d.c, d.stages[len(d.stages)-1]
 	c.Kill()
 	d.site.Kill()
 

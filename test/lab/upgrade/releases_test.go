@@ -85,12 +85,14 @@ func scenarios(older, newest features) []scenario {
 		{"mixed", since(protocol2), only(older), runsMixed},
 		{"level 4", since(autonomy), only(older), keepsAutonomyData},
 		{"level 5", since(placement), only(newest), keepsPlacementData},
-		{"killed", all, all, func(t *testing.T, old release, current string) { opensData(t, old, current, (*cluster).Kill) }},
+		{"killed and backup", only(newest), all, opensDataAndRestoresBackup},
+		// The scenario "killed and backup" covers the newest release, and "mixed" kills nodes of the older release.
+		{"killed", all, none, func(t *testing.T, old release, current string) { opensData(t, old, current, (*cluster).Kill) }},
 		// The scenarios "rolling" and "mixed" also open the directories of nodes that have stopped cleanly.
 		{"stopped", all, none, func(t *testing.T, old release, current string) { opensData(t, old, current, (*cluster).stop) }},
 		{"downgrade", since(protection), only(newest), opensUnfinalizedData},
-		// The scenario "rolling" also restores a backup that a release's command has made.
-		{"backup", since(s3), only(newest), restoresBackup},
+		// The scenarios "killed and backup" and "rolling" also restore a backup that a release's command has made.
+		{"backup", since(s3), none, restoresBackup},
 		{"under load", since(protocol2), only(newest), func(t *testing.T, old release, current string) { upgradeUnderLoad(t, old.binary, current) }},
 		{"listing rows", only(recovery), all, fillsListingRows},
 		{"staying buckets", only(recovery), all, followsStayingBuckets},
@@ -192,6 +194,19 @@ func opensData(t *testing.T, old release, current string, end func(*cluster)) {
 	storesAndOpens(startRelease(t, old), old, current, end)
 }
 
+// opensDataAndRestoresBackup combines the scenarios "killed" and "backup", so that the release stores its data only once.
+func opensDataAndRestoresBackup(t *testing.T, old release, current string) {
+	c := startRelease(t, old)
+	d := store(c, old)
+	c.Kill()
+	d.startsAndCompares(c, current)
+	backup := filepath.Join(t.TempDir(), "backup")
+	c.run(old.binary, nil, "backup", backup)
+	d.resume(c, current)
+	c.Kill()
+	d.restores(c.startRestoredOn(release{has: old.has, binary: current}, len(c.Nodes)), current, backup)
+}
+
 // opensUnfinalizedData checks that an old release can open everything that the current build stores before
 // the upgrade is finalized.
 func opensUnfinalizedData(t *testing.T, old release, current string) {
@@ -210,21 +225,34 @@ func storesAndOpens(c *cluster, old release, current string, end func(*cluster))
 
 // opens starts a build on the directories of nodes that have ended, compares the data, and continues to use the data.
 func (d *data) opens(c *cluster, current string) {
+	d.startsAndCompares(c, current)
+	d.resume(c, current)
+}
+
+// sameLogAsRecovery selects the releases whose logs add nothing to the log of 0.5.0. These releases write the same segment
+// format, and [store] has them write a subset of the same records.
+var sameLogAsRecovery = span{fileSystems, protection}
+
+// startsAndCompares starts a build on the directories of nodes that have ended, and compares the data. It then scrubs the
+// logs, rebuilds the indexes, and compares the data again.
+func (d *data) startsAndCompares(c *cluster, current string) {
 	c.start(current)
 	if d.has < protocol2 {
 		c.issueCredential(current)
 	}
 	d.compare(c, current)
-	c.run(current, nil, "scrub", "--wait")
 	if got := c.keepingHistory(current); (got != "") != (d.has < protocol2) {
 		c.t.Errorf("foci doctor says that these nodes keep all history: %q", got)
 	}
+	if sameLogAsRecovery.includes(d.has) && !exhaustive() {
+		return
+	}
+	c.run(current, nil, "scrub", "--wait")
 
 	// The log alone must be enough, in the formats of both builds.
 	c.run(current, []byte("new"), "put", "other/new")
 	c.rebuildIndexes(current)
 	d.compareBySession(c, current)
-	d.resume(c, current)
 }
 
 // runsMixed upgrades one node after the other and reads with the clients of both builds. Before
@@ -244,7 +272,12 @@ func runsMixed(t *testing.T, old release, current string) {
 			c.restart(c.Nodes[0], current)
 		}
 		c.halfUpgraded = !last && old.has < fileSystems
-		c.restart(n, current)
+		if i == 0 || exhaustive() {
+			c.restart(n, current)
+		} else { // The scenario "killed" runs only in the exhaustive mode, so this scenario opens the directories of killed nodes.
+			n.Kill()
+			must(t, n.Start(current, patience))
+		}
 		if last && old.has < s3 {
 			// The nodes may now change the layout at any time, and such a client cannot read a changed layout.
 			old.binary = current

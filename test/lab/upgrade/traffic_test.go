@@ -13,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -129,12 +130,21 @@ func (w *writer) pause(ctx context.Context) {
 	}
 }
 
-// progress waits until each writer has used each bucket again. The fast writers then wait for the slow writers, so that
+// roundsPerStep returns the number of rounds that [traffic.progress] waits for. Most writers use each bucket again.
+// A command is costly and keeps no state, so one complete round after the round in progress is usually enough.
+func (w *writer) roundsPerStep() int {
+	if strings.HasSuffix(w.name, "-command") {
+		return amount(2, len(trafficBuckets))
+	}
+	return len(trafficBuckets)
+}
+
+// progress waits until each writer has done the rounds of one step. The fast writers then wait for the slow writers, so that
 // a slow machine does not get more load and more data.
 func (w *traffic) progress() {
 	want := map[*writer]int64{}
 	for _, one := range w.writers {
-		want[one] = one.rounds.Load() + int64(len(trafficBuckets))
+		want[one] = one.rounds.Load() + int64(one.roundsPerStep())
 		one.limit.Store(want[one])
 		defer one.limit.Store(0)
 	}
