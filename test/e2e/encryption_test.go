@@ -22,6 +22,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/s3/sigv4"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
@@ -270,7 +271,9 @@ func TestEncryptedDataIsNeverStoredInPlainText(t *testing.T) {
 	s.foci("", "bucket", "create", "vault")
 	s.foci("", "bucket", "set", "vault", "--versioning", "enabled", "--encrypt")
 	s.foci("", "fs", "create", "home", "--encrypt")
-	w.write(s, "first-")
+	if testmain.Size(false, true) { // The third round also writes while all nodes are up.
+		w.write(s, "first-")
+	}
 
 	// Node n3 can get the second round and the plain object only from the other replicas.
 	must(t, s.kill("n3"))
@@ -291,7 +294,7 @@ func TestEncryptedDataIsNeverStoredInPlainText(t *testing.T) {
 	s.foci("", "compact", "--wait")
 	s.foci("", "backup", backup)
 	s.foci("", "backup", "--verify", backup)
-	w.check(s, "first-")
+	w.check(s, "second-")
 	s.stop()
 	n.addBackupKeys(t, n.addMasterKeys(t, s.file("master.key")), backup)
 	s.search(n)

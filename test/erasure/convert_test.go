@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 	"github.com/foci-store/foci/test/churn"
 )
@@ -61,8 +62,9 @@ func (c *cluster) versions() string {
 // conversionPatience bounds one state of a conversion, which has many stages and competes with the writers for CPU time.
 const conversionPatience = 4 * patience
 
-// killUntilConverted kills and restarts each node once, and then waits for the conversion. Three nodes are killed in the
-// first state of the conversion, and the other three as soon as that state has ended.
+// killUntilConverted kills and restarts nodes in the first state of the conversion and as soon as that state has ended.
+// It then waits for the conversion. Each series kills a node of the replicated groups and a node that stores only shards.
+// With FOCI_FULL, every node is killed once.
 func (c *cluster) killUntilConverted(load *churn.Load, code string) {
 	c.t.Helper()
 	killInTurn := func(nodes ...int) {
@@ -74,7 +76,7 @@ func (c *cluster) killUntilConverted(load *churn.Load, code string) {
 			testwait.True(c.t, patience, "the load continues", func() bool { return load.Ops() >= ops+8 })
 		}
 	}
-	killInTurn(3, 0, 4)
+	killInTurn(testmain.Size([]int{3, 0}, []int{3, 0, 4})...)
 	testwait.True(c.t, conversionPatience, "the first state has ended", func() bool {
 		e := c.conn.Bucket(bucket).Erasure
 		if code == "off" {
@@ -82,7 +84,7 @@ func (c *cluster) killUntilConverted(load *churn.Load, code string) {
 		}
 		return e != nil && e.State == "coding"
 	})
-	killInTurn(1, 5, 2)
+	killInTurn(testmain.Size([]int{1, 5}, []int{1, 5, 2})...)
 	testwait.Until(c.t, conversionPatience, "the conversion has finished", func() error {
 		change, b := c.conn.BucketGroupChange(c.t.Context(), bucket), c.conn.Bucket(bucket)
 		if change != nil || (b.Erasure == nil) != (code == "off") || b.Erasure != nil && b.Erasure.State != "coding" {

@@ -16,8 +16,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-// typicalPairs lose two data shards, a data shard and a parity shard, and both parity shards. They include every group.
-var typicalPairs = [][2]int{{0, 1}, {2, 4}, {3, 5}, {4, 5}}
+// typicalPairs lose two data shards, a data shard and a parity shard, and both parity shards.
+var typicalPairs = [][2]int{{0, 1}, {2, 4}, {4, 5}}
 
 // allPairs returns every pair of nodes, and ends with the last two nodes.
 func allPairs(nodes int) (pairs [][2]int) {

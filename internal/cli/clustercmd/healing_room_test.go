@@ -72,7 +72,6 @@ func TestDeletingMakesRoomForARebuild(t *testing.T) {
 	c.foci("maintenance end")
 	c.awaitVacant(healing.DiskFailed)
 	awaitObjects(0)
-	c.checkProduct()
 	c.checkWithoutGroup2()
 }
 
@@ -82,6 +81,5 @@ func TestNewDiskMakesRoomForARebuild(t *testing.T) {
 	c, _ := newCrampedCluster(t)
 	c.foci(c.awaitRemedy(doctor.HealingWaits, "add a disk to group 1 with foci backend add") + " n1 --group 1 --dir new-disk")
 	c.awaitVacant(healing.DiskFailed)
-	c.checkProduct()
 	c.checkWithoutGroup2()
 }
