@@ -181,8 +181,6 @@ func checked[T any](v T, err error) func(*testing.T) T {
 	}
 }
 
-func failed[T any](_ T, err error) error { return err }
-
 func wantKind(t *testing.T, kind foci.Kind, err error) {
 	t.Helper()
 	if err == nil || foci.KindOf(err) != kind {

@@ -1,4 +1,4 @@
-package bucketcheck_test
+package integration
 
 import (
 	"bytes"
@@ -21,76 +21,71 @@ import (
 )
 
 const (
-	bucket = "media"
-	large  = 600 << 10
+	codedBucket = "media"
+	largeSize   = 600 << 10
 )
 
-// fixture is a cluster of six nodes with a versioned bucket that has the code 4+2.
-type fixture struct {
+// codedRig is a cluster of six nodes with a versioned bucket that has the code 4+2.
+type codedRig struct {
 	*testcluster.Cluster
 	t      *testing.T
 	client *client.Client
 	s      *client.Session
 }
 
-func newFixture(t *testing.T) *fixture {
-	f := &fixture{t: t}
+func newCodedRig(t *testing.T) *codedRig {
+	f := &codedRig{t: t}
 	// If a version is replaced right after it is written, a slow replica receives that version only by anti-entropy.
 	configure := func(_ int, cfg *node.Config) { cfg.KeepersNow, cfg.CompareEvery = true, time.Second }
-	var err error
-	f.Cluster, err = testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(6), Groups: 6, Change: configure})
-	f.must(nil, err)
-	t.Cleanup(func() { f.must(nil, f.Close()) })
-	f.client, err = client.Dial(t.Context(), client.Config{Remotes: f.Addrs})
-	f.must(nil, err)
-	t.Cleanup(func() { f.must(nil, f.client.Close()) })
+	f.Cluster = startCluster(t, testcluster.Config{Tables: testcluster.Nodes(6), Groups: 6, Change: configure})
+	f.client = dial(t, client.Config{Remotes: f.Addrs})
 	f.s = f.client.Session(client.SessionOptions{})
-	f.must(nil, f.client.CreateBucket(t.Context(), bucket, client.BucketOptions{Erasure: "4+2"}))
-	f.must(nil, f.client.SetBucket(t.Context(), bucket, client.BucketSettings{Versioning: client.VersioningEnabled}))
+	f.must(nil, f.client.CreateBucket(t.Context(), codedBucket, client.BucketOptions{Erasure: "4+2"}))
+	f.must(nil, f.client.SetBucket(t.Context(), codedBucket, client.BucketSettings{Versioning: client.VersioningEnabled}))
 	return f
 }
 
-func (f *fixture) must(_ any, err error) {
+func (f *codedRig) must(_ any, err error) {
 	f.t.Helper()
 	if err != nil {
 		f.t.Fatal(err)
 	}
 }
 
-func name(key string) foci.Name { return foci.Name{Bucket: bucket, Key: key} }
+func codedName(key string) foci.Name { return foci.Name{Bucket: codedBucket, Key: key} }
 
-func content(size int) io.Reader { return bytes.NewReader(make([]byte, size)) }
+func zeros(size int) io.Reader { return bytes.NewReader(make([]byte, size)) }
 
-func (f *fixture) put(key string, size int) client.VersionID {
+func (f *codedRig) put(key string, size int) client.VersionID {
 	f.t.Helper()
-	r, err := f.s.Put(f.t.Context(), name(key), content(size), int64(size), client.PutOptions{})
+	r, err := f.s.Put(f.t.Context(), codedName(key), zeros(size), int64(size), client.PutOptions{})
 	f.must(nil, err)
 	return r.VersionID
 }
 
 // fill stores each kind of object. It returns the ID of the noncurrent version of the key "replaced".
-func (f *fixture) fill() client.VersionID {
+func (f *codedRig) fill() client.VersionID {
 	ctx := f.t.Context()
 	f.put("small", 10)
-	f.put("large", large)
-	f.must(f.s.Copy(ctx, name("copy"), name("large"), client.CopyOptions{}))
-	f.put("deleted", large)
-	f.must(f.s.Remove(ctx, name("deleted")))
-	f.must(f.s.DeleteVersion(ctx, name("erased"), f.put("erased", large)))
+	f.put("large", largeSize)
+	f.must(f.s.Copy(ctx, codedName("copy"), codedName("large"), client.CopyOptions{}))
+	f.put("deleted", largeSize)
+	f.must(f.s.Remove(ctx, codedName("deleted")))
+	f.must(f.s.DeleteVersion(ctx, codedName("erased"), f.put("erased", largeSize)))
 	f.put("appended", 10)
-	f.must(f.s.Append(ctx, name("appended"), content(large), large))
+	f.must(f.s.Append(ctx, codedName("appended"), zeros(largeSize), largeSize))
 
-	u, err := f.s.Upload(name("multipart"))
+	u, err := f.s.Upload(codedName("multipart"))
 	f.must(nil, err)
-	first, errFirst := u.Part(ctx, 1, content(100), 100)
-	second, errSecond := u.Part(ctx, 2, content(large), large)
+	first, errFirst := u.Part(ctx, 1, zeros(100), 100)
+	second, errSecond := u.Part(ctx, 2, zeros(largeSize), largeSize)
 	f.must(nil, errors.Join(errFirst, errSecond))
 	f.must(u.Complete(ctx, []client.Part{first, second}, client.PutOptions{}))
 
-	old := f.put("replaced", large)
+	old := f.put("replaced", largeSize)
 	f.put("replaced", 10)
 	testwait.Until(f.t, time.Minute, "all copies are shrunk", func() error {
-		if r, err := f.s.Redundancy(ctx, bucket); err != nil || r.WaitingBytes > 0 || r.MissingShards > 0 || r.DiskPerByte > 1.6 {
+		if r, err := f.s.Redundancy(ctx, codedBucket); err != nil || r.WaitingBytes > 0 || r.MissingShards > 0 || r.DiskPerByte > 1.6 {
 			return fmt.Errorf("the redundancy is %+v (%w)", r, err)
 		}
 		return nil
@@ -99,10 +94,10 @@ func (f *fixture) fill() client.VersionID {
 }
 
 // check returns the keys by state and spare. The key of a noncurrent version ends in an asterisk.
-func (f *fixture) check(prefix string, timeout time.Duration) (found string, all []bucketcheck.Result, sum bucketcheck.Summary) {
+func (f *codedRig) check(prefix string, timeout time.Duration) (found string, all []bucketcheck.Result, sum bucketcheck.Summary) {
 	f.t.Helper()
 	keys := map[string][]string{}
-	sum, err := bucketcheck.Run(f.t.Context(), f.client, bucketcheck.Options{Bucket: bucket, Prefix: prefix, Timeout: timeout}, func(r bucketcheck.Result) error {
+	sum, err := bucketcheck.Run(f.t.Context(), f.client, bucketcheck.Options{Bucket: codedBucket, Prefix: prefix, Timeout: timeout}, func(r bucketcheck.Result) error {
 		all = append(all, r)
 		if !r.Latest {
 			r.Key += "*"
@@ -117,7 +112,7 @@ func (f *fixture) check(prefix string, timeout time.Duration) (found string, all
 
 func TestCheckListsAffectedVersions(t *testing.T) {
 	const every = "[appended copy deleted* large multipart replaced replaced* small]"
-	f := newFixture(t)
+	f := newCodedRig(t)
 	old := f.fill()
 	await := func(prefix, want string, down int) (all []bucketcheck.Result) {
 		t.Helper()
@@ -141,22 +136,23 @@ func TestCheckListsAffectedVersions(t *testing.T) {
 
 	f.must(nil, errors.Join(f.Stop(0), f.Stop(5)))
 	await("", "[reduced 0:"+every+"]", 2)
-	f.put("written later", large) // The fallback stores full copies, which need no other shards.
+	f.put("written later", largeSize) // The fallback stores full copies, which need no other shards.
 
 	f.must(nil, f.Stop(1))
 	all := await("", "[no quorum -1:[replaced small written later] unreadable -1:[appended copy deleted* large multipart replaced*]]", 3)
-	if want := (bucketcheck.Result{Key: "replaced", Version: old, Size: large, State: bucketcheck.Unreadable, Spare: -1, Lacking: 3}); !slices.Contains(all, want) {
+	if want := (bucketcheck.Result{Key: "replaced", Version: old, Size: largeSize, State: bucketcheck.Unreadable, Spare: -1, Lacking: 3}); !slices.Contains(all, want) {
 		t.Errorf("%+v lacks %+v", all, want)
 	}
 }
 
 func TestCheckPagesAndErrors(t *testing.T) {
 	testmain.Slow(t)
-	f := newFixture(t)
+	t.Parallel()
+	f := newCodedRig(t)
 	const keys = 260 // The listing needs two pages.
 	var puts []*client.Future[client.Result]
 	for i := range keys {
-		puts = append(puts, f.s.PutAsync(t.Context(), name(fmt.Sprintf("%03d", i)), content(1), 1, client.PutOptions{}, nil))
+		puts = append(puts, f.s.PutAsync(t.Context(), codedName(fmt.Sprintf("%03d", i)), zeros(1), 1, client.PutOptions{}, nil))
 	}
 	for _, p := range puts {
 		f.must(p.Wait(t.Context()))
@@ -165,9 +161,9 @@ func TestCheckPagesAndErrors(t *testing.T) {
 		t.Errorf("got %d results, want %d in the order of their keys", len(all), keys)
 	}
 	for want, o := range map[foci.Kind]bucketcheck.Options{
-		foci.Busy:     {Bucket: bucket},
+		foci.Busy:     {Bucket: codedBucket},
 		foci.NotFound: {Bucket: "absent"},
-		foci.Invalid:  {Bucket: bucket, Prefix: strings.Repeat("x", foci.MaxKeyLen+1)},
+		foci.Invalid:  {Bucket: codedBucket, Prefix: strings.Repeat("x", foci.MaxKeyLen+1)},
 	} {
 		o.Timeout = time.Minute
 		_, err := bucketcheck.Run(t.Context(), f.client, o, func(bucketcheck.Result) error { return foci.Errorf(foci.Busy, "the output is blocked") })
@@ -181,13 +177,40 @@ func TestCheckPagesAndErrors(t *testing.T) {
 func TestCheckDoesNotWaitForStoppedNode(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
-	f := newFixture(t)
+	f := newCodedRig(t)
 	f.put("small", 10)
 	f.must(nil, f.Stop(5))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	sum, err := bucketcheck.Run(ctx, f.client, bucketcheck.Options{Bucket: bucket, Timeout: time.Hour}, func(bucketcheck.Result) error { return nil })
+	sum, err := bucketcheck.Run(ctx, f.client, bucketcheck.Options{Bucket: codedBucket, Timeout: time.Hour}, func(bucketcheck.Result) error { return nil })
 	if err != nil || len(sum.Unavailable) != 1 || !strings.Contains(sum.Unavailable[0], "node n6") || sum.Versions[bucketcheck.Reduced] != 1 {
 		t.Errorf("got %+v, %v", sum, err)
 	}
+}
+
+func TestCheckOfCompressedCodedBucket(t *testing.T) {
+	f := newCodedRig(t)
+	f.must(nil, f.client.SetBucket(t.Context(), codedBucket, client.BucketSettings{Compression: client.CompressionOn}))
+	f.put("put", 200<<10)
+	f.put("chunked", largeSize)
+	testwait.Until(t, time.Minute, "the objects are compressed", func() error {
+		u, err := f.s.Usage(t.Context(), codedBucket)
+		if err == nil && (u.TotalBytes() < largeSize || u.StoredBytes > u.TotalBytes()/2) {
+			return fmt.Errorf("the usage is %+v", u)
+		}
+		return err
+	})
+	await := func(want string) {
+		t.Helper()
+		testwait.Until(t, time.Minute, want, func() error {
+			got, results, _ := f.check("", time.Second)
+			if got != want {
+				return fmt.Errorf("got %s from %+v", got, results)
+			}
+			return nil
+		})
+	}
+	await("[healthy 2:[chunked put]]")
+	f.must(nil, errors.Join(f.Stop(0), f.Stop(5)))
+	await("[reduced 0:[chunked put]]")
 }

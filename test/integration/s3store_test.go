@@ -1,4 +1,4 @@
-package s3store_test
+package integration
 
 import (
 	"bytes"
@@ -19,13 +19,12 @@ import (
 	"github.com/foci-store/foci/internal/s3"
 	"github.com/foci-store/foci/internal/s3/account"
 	"github.com/foci-store/foci/internal/testing/s3fault"
-	"github.com/foci-store/foci/internal/testing/testcluster"
 	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/test/process"
 )
 
-// rig is a bucket in a real store, behind its own proxy.
-type rig struct {
+// storeRig is a bucket in a real store, behind its own proxy.
+type storeRig struct {
 	*s3store.Store
 	t      *testing.T
 	proxy  *s3fault.Proxy
@@ -34,7 +33,7 @@ type rig struct {
 }
 
 // scenarios run against every real store.
-var scenarios = map[string]func(*rig){
+var scenarios = map[string]func(*storeRig){
 	"odd keys": oddKeys, "versions": versionsAcrossPages, "broken listings": brokenListings,
 	"retried faults": retriedFaults, "classes": classes, "downloads": downloads,
 	"multipart": multipart, "conditions": conditions, "bad sources": badSources,
@@ -45,7 +44,7 @@ func runScenarios(t *testing.T, addr string, secret destination.Secret) {
 	for name, scenario := range scenarios {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{t: t, proxy: s3fault.Start(t, addr), secret: secret, bucket: fmt.Sprint("bucket-", buckets.Add(1))}
+			r := &storeRig{t: t, proxy: s3fault.Start(t, addr), secret: secret, bucket: fmt.Sprint("bucket-", buckets.Add(1))}
 			r.Store = r.with(s3store.Options{})
 			check(t, r.Client.MakeBucket(t.Context(), r.bucket, minio.MakeBucketOptions{}))
 			scenario(r)
@@ -62,9 +61,7 @@ func TestMinIO(t *testing.T) {
 
 func TestFociGateway(t *testing.T) {
 	t.Parallel()
-	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
-	check(t, err)
-	t.Cleanup(func() { check(t, c.Close()) })
+	c := startCluster(t, nodes(1))
 	users := account.Users{Session: client.Hosted(c.Nodes[0].Peer()).Session(client.SessionOptions{})}
 	secret := destination.Secret{AccessKey: "tester", SecretKey: "the-secret-key"}
 	check(t, users.Add(t.Context(), secret.AccessKey, rights.Full(), secret.SecretKey))
@@ -77,8 +74,8 @@ func TestFociGateway(t *testing.T) {
 	runScenarios(t, gateway.Addr().String(), secret)
 }
 
-// open returns the Store for an address on loopback.
-func open(t *testing.T, d destination.Destination, secret destination.Secret, o s3store.Options) *s3store.Store {
+// openStore returns the Store for an address on loopback.
+func openStore(t *testing.T, d destination.Destination, secret destination.Secret, o s3store.Options) *s3store.Store {
 	d.Name, d.Kind = "there", destination.S3
 	s, err := s3store.New(&destination.Opened{Destination: d, Secret: secret}, o)
 	check(t, err)
@@ -86,22 +83,22 @@ func open(t *testing.T, d destination.Destination, secret destination.Secret, o 
 	return s
 }
 
-func (r *rig) with(o s3store.Options) *s3store.Store {
-	return open(r.t, destination.Destination{Address: r.proxy.URL}, r.secret, o)
+func (r *storeRig) with(o s3store.Options) *s3store.Store {
+	return openStore(r.t, destination.Destination{Address: r.proxy.URL}, r.secret, o)
 }
 
-func (r *rig) tryPut(key string, content []byte, o s3store.PutOptions) (minio.UploadInfo, error) {
+func (r *storeRig) tryPut(key string, content []byte, o s3store.PutOptions) (minio.UploadInfo, error) {
 	return r.Put(r.t.Context(), r.bucket, key, bytes.NewReader(content), int64(len(content)), o)
 }
 
-func (r *rig) put(key string, content []byte) minio.UploadInfo {
+func (r *storeRig) put(key string, content []byte) minio.UploadInfo {
 	r.t.Helper()
 	info, err := r.tryPut(key, content, s3store.PutOptions{})
 	check(r.t, err)
 	return info
 }
 
-func (r *rig) get(key string) ([]byte, error) {
+func (r *storeRig) get(key string) ([]byte, error) {
 	body, _, err := r.Get(r.t.Context(), r.bucket, key, minio.GetObjectOptions{})
 	if err != nil {
 		return nil, err
@@ -110,7 +107,7 @@ func (r *rig) get(key string) ([]byte, error) {
 	return io.ReadAll(body)
 }
 
-func (r *rig) wantContent(key string, want []byte) {
+func (r *storeRig) wantContent(key string, want []byte) {
 	r.t.Helper()
 	if got, err := r.get(key); err != nil || !bytes.Equal(got, want) {
 		r.t.Errorf("%q has %d bytes that differ from the %d bytes that were put: %v", key, len(got), len(want), err)
@@ -122,15 +119,6 @@ func random(n int) []byte {
 	_, _ = rand.NewChaCha8([32]byte{}).Read(b) // never fails
 	return b
 }
-
-func check(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-func failed[T any](_ T, err error) error { return err }
 
 func wantClass(t *testing.T, class s3store.Class, text string, err error) {
 	t.Helper()

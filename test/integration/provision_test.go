@@ -1,4 +1,4 @@
-package provision_test
+package integration
 
 import (
 	"cmp"
@@ -18,48 +18,36 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// fixture is a cluster with one node and without a key.
-type fixture struct {
+// provisionRig is a cluster without a key.
+type provisionRig struct {
 	*testing.T
 	cl    *client.Client
 	users account.Users
 }
 
-func start(t *testing.T) fixture { return startGroups(t, 1) }
-
-func startGroups(t *testing.T, groups int) fixture {
-	return startWith(t, testcluster.Config{Tables: testcluster.Nodes(groups), Groups: groups})
+func newProvisionRig(t *testing.T, cfg testcluster.Config) provisionRig {
+	cl := client.Hosted(startCluster(t, cfg).Nodes[0].Peer())
+	return provisionRig{t, cl, account.Users{Session: cl.Session(client.SessionOptions{Timeout: 2 * time.Minute})}}
 }
 
-func startWith(t *testing.T, cfg testcluster.Config) fixture {
-	cfg.Dir = t.TempDir()
-	c, err := testcluster.New(cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { _ = c.Close() })
-	cl := client.Hosted(c.Nodes[0].Peer())
-	return fixture{t, cl, account.Users{Session: cl.Session(client.SessionOptions{Timeout: 2 * time.Minute})}}
-}
-
-func (f fixture) must(err error) {
+func (f provisionRig) must(err error) {
 	f.Helper()
 	if err != nil {
 		f.Fatal(err)
 	}
 }
 
-func (f fixture) try(d provision.Declaration) error {
+func (f provisionRig) try(d provision.Declaration) error {
 	return provision.Apply(f.Context(), f.cl, auth.FixedKeys(account.Open), &d, slog.New(slog.DiscardHandler))
 }
 
-func (f fixture) apply(d provision.Declaration) {
+func (f provisionRig) apply(d provision.Declaration) {
 	f.Helper()
 	f.must(f.try(d))
 }
 
 // user returns a user's rights and the creation time of its only secret. The rights of a missing user are "missing".
-func (f fixture) user(name string) (may string, renewed time.Time) {
+func (f provisionRig) user(name string) (may string, renewed time.Time) {
 	f.Helper()
 	u, err := f.users.Find(f.Context(), name)
 	if foci.KindOf(err) == foci.NotFound {
@@ -71,16 +59,16 @@ func (f fixture) user(name string) (may string, renewed time.Time) {
 	return u.Rights, u.Secrets[0].Made
 }
 
-func (f fixture) wantRights(name, want string) {
+func (f provisionRig) wantRights(name, want string) {
 	f.Helper()
 	if got, _ := f.user(name); got != want {
 		f.Errorf("the rights of %s are %q, want %q", name, got, want)
 	}
 }
 
-func TestUsers(t *testing.T) {
+func TestDeclaredUsers(t *testing.T) {
 	t.Parallel()
-	f, ctx := start(t), t.Context()
+	f, ctx := newProvisionRig(t, nodes(1)), t.Context()
 	declare := func(may, secret string) provision.Declaration {
 		return provision.Declaration{Users: []provision.User{{Name: "app", Rights: may, Secret: secret}}}
 	}
@@ -113,7 +101,7 @@ func TestUsers(t *testing.T) {
 
 func TestUserKeepsPoliciesAndDisabledState(t *testing.T) {
 	t.Parallel()
-	f, ctx := start(t), t.Context()
+	f, ctx := newProvisionRig(t, nodes(1)), t.Context()
 	f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=r", Secret: "first-secret"}})
 	f.must(f.users.Change(ctx, "app", func(a *account.Access) { a.Policies, a.Disabled = []string{"backup"}, true }))
 	f.apply(provision.Declaration{Root: &provision.User{Name: "app", Rights: "docs=rw", Secret: "second-secret"}})
@@ -123,9 +111,9 @@ func TestUserKeepsPoliciesAndDisabledState(t *testing.T) {
 	}
 }
 
-func TestRoot(t *testing.T) {
+func TestDeclaredRoot(t *testing.T) {
 	t.Parallel()
-	f, ctx := start(t), t.Context()
+	f, ctx := newProvisionRig(t, nodes(1)), t.Context()
 	root := func(name string) {
 		f.apply(provision.Declaration{Root: &provision.User{Name: name, Rights: "docs=r", Secret: "root-secret"}})
 	}
@@ -152,9 +140,9 @@ func TestRoot(t *testing.T) {
 	f.wantRights("alice", "*=rw")
 }
 
-func TestBuckets(t *testing.T) {
+func TestDeclaredBuckets(t *testing.T) {
 	t.Parallel()
-	f, ctx := start(t), t.Context()
+	f, ctx := newProvisionRig(t, nodes(1)), t.Context()
 	declare := func(b ...provision.Bucket) provision.Declaration { return provision.Declaration{Buckets: b} }
 	f.apply(declare(provision.Bucket{Name: "docs", Versioning: true, Quota: 1000}, provision.Bucket{Name: "scratch"}, provision.Bucket{Name: "vault", ObjectLock: true}))
 	if docs, vault := f.cl.Bucket("docs"), f.cl.Bucket("vault"); docs.Versioning != client.VersioningEnabled || docs.Quota == nil || vault.ObjectLock == nil {
@@ -177,7 +165,7 @@ func TestBuckets(t *testing.T) {
 
 func TestErasureMinSize(t *testing.T) {
 	t.Parallel()
-	f := startGroups(t, 3)
+	f := newProvisionRig(t, nodes(3))
 	declare := func(b provision.Bucket) provision.Declaration {
 		return provision.Declaration{Buckets: []provision.Bucket{b}}
 	}
@@ -195,7 +183,7 @@ func TestErasureMinSize(t *testing.T) {
 
 func TestDeclaredRedundancy(t *testing.T) {
 	t.Parallel()
-	f := startWith(t, testcluster.Config{Disks: [][]int64{{0, 0, 0}}})
+	f := newProvisionRig(t, testcluster.Config{Disks: [][]int64{{0, 0, 0}}})
 	d := provision.Declaration{Buckets: []provision.Bucket{{Name: "few", Replicas: 2}, {Name: "coded", Erasure: "2+1"}}}
 	f.apply(d)
 	if few, coded := f.cl.Bucket("few"), f.cl.Bucket("coded"); len(few.Groups) != 2 || coded.Erasure == nil {
@@ -212,7 +200,7 @@ func TestDeclaredRedundancy(t *testing.T) {
 
 func TestDeclaredCompression(t *testing.T) {
 	t.Parallel()
-	f := start(t)
+	f := newProvisionRig(t, nodes(1))
 	want := func(bucket string, want client.Compression) {
 		t.Helper()
 		if got := f.cl.Bucket(bucket).Compression; got != want {
@@ -244,7 +232,7 @@ func TestDeclaredCompression(t *testing.T) {
 
 func TestNodesApplyAtOnce(t *testing.T) {
 	t.Parallel()
-	f := start(t)
+	f := newProvisionRig(t, nodes(1))
 	d := provision.Declaration{Root: &provision.User{Name: "root", Rights: "*=r", Secret: "root-secret"}, Buckets: []provision.Bucket{{Name: "docs", Versioning: true}}}
 	var nodes sync.WaitGroup
 	for range 3 {
@@ -265,7 +253,8 @@ func TestNodesApplyAtOnce(t *testing.T) {
 	}
 }
 
-func TestCheck(t *testing.T) {
+func TestInvalidDeclarations(t *testing.T) {
+	t.Parallel()
 	valid := provision.User{Name: "a", Secret: "long-enough"}
 	for name, d := range map[string]provision.Declaration{
 		"short secret":    {Users: []provision.User{{Name: "a", Secret: "short"}}},

@@ -1,4 +1,4 @@
-package s3store_test
+package integration
 
 import (
 	"bytes"
@@ -33,7 +33,7 @@ func (c *countedReader) Read(p []byte) (int, error) {
 }
 
 // The upload has an unknown size and memory for one part, and meets a fault in a part and in the completion.
-func multipart(r *rig) {
+func multipart(r *storeRig) {
 	content := random(partSize + 1000)
 	source := &countedReader{Reader: bytes.NewReader(content)}
 	r.proxy.Inject(s3fault.Match{Ops: []s3fault.Op{s3fault.PutPart}, Times: 1}, s3fault.Throttle)
@@ -54,7 +54,7 @@ func multipart(r *rig) {
 	}
 }
 
-func conditions(r *rig) {
+func conditions(r *storeRig) {
 	first, err := r.tryPut("key", []byte("first"), s3store.PutOptions{IfAbsent: true})
 	check(r.t, err)
 	wantClass(r.t, s3store.PreconditionFailed, "", failed(r.tryPut("key", nil, s3store.PutOptions{IfAbsent: true})))
@@ -67,7 +67,7 @@ func conditions(r *rig) {
 }
 
 // A source that fails, even after its last byte, or that has another size creates no object.
-func badSources(r *rig) {
+func badSources(r *storeRig) {
 	put := func(source io.Reader, size int64) error {
 		return failed(r.Put(r.t.Context(), r.bucket, "key", source, size, inParts()))
 	}

@@ -1,4 +1,4 @@
-package fsclone
+package integration
 
 import (
 	"bytes"
@@ -15,26 +15,15 @@ import (
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
+	"github.com/foci-store/foci/internal/filesys/fsclone"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
-// start returns a client, and a mount of the encrypted file system home.
-func start(t *testing.T) (*client.Client, *focifs.FS) {
-	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
-	must(t, err)
-	t.Cleanup(func() { must(t, nodes.Close()) })
-	c, err := client.Dial(t.Context(), client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
-	must(t, err)
-	t.Cleanup(func() { must(t, c.Close()) })
+// startHome returns a client, and a mount of the encrypted file system home.
+func startHome(t *testing.T) (*client.Client, *focifs.FS) {
+	c := startNode(t, testcluster.Config{})
 	must(t, focifs.Create(t.Context(), c, "home", focifs.CreateOptions{Encryption: client.Encryption{Key: client.DefaultKey}}))
 	home, err := focifs.Open(t.Context(), c, "home", focifs.Options{})
 	must(t, err)
@@ -57,8 +46,8 @@ func contents(t *testing.T, fsys fs.FS) map[string]string {
 	return all
 }
 
-// verify checks that a clone has the wanted files, accepts changes, and has neither damage nor leaks.
-func verify(t *testing.T, c *client.Client, bucket string, want map[string]string) {
+// verifyClone checks that a clone has the wanted files, accepts changes, and has neither damage nor leaks.
+func verifyClone(t *testing.T, c *client.Client, bucket string, want map[string]string) {
 	t.Helper()
 	clone, err := focifs.Open(t.Context(), c, bucket, focifs.Options{})
 	must(t, err)
@@ -76,7 +65,7 @@ func verify(t *testing.T, c *client.Client, bucket string, want map[string]strin
 
 func TestCloneOfEachSnapshot(t *testing.T) {
 	t.Parallel()
-	c, home := start(t)
+	c, home := startHome(t)
 	want := map[string]map[string]string{}
 	for round, name := range []string{"first", "second", ""} {
 		dir := fmt.Sprint("dir", round)
@@ -103,48 +92,48 @@ func TestCloneOfEachSnapshot(t *testing.T) {
 	must(t, source.Do(t.Context(), func(call *mount.Call) error { return call.Reclaim(true) }))
 	for name, files := range want {
 		bucket := "clone" + name
-		must(t, Clone(t.Context(), c, Source{"home", name}, bucket, volume.CreateOptions{}))
+		must(t, fsclone.Clone(t.Context(), c, fsclone.Source{Bucket: "home", Snapshot: name}, bucket, volume.CreateOptions{}))
 		page, err := c.Session(client.SessionOptions{}).ListPage(t.Context(), bucket, client.ListOptions{Prefix: fsformat.BlockPrefix})
 		must(t, err)
 		block, err := c.Session(client.SessionOptions{}).Stat(t.Context(), foci.Name{Bucket: bucket, Key: page.Items[0].Key})
 		if must(t, err); block.Encryption.Key != client.DefaultKey {
 			t.Errorf("a block of %s has the encryption %v", bucket, block.Encryption)
 		}
-		verify(t, c, bucket, files)
+		verifyClone(t, c, bucket, files)
 	}
 	if catalog, err := source.Catalog(t.Context()); err != nil || len(catalog.Visible()) != 2 {
 		t.Errorf("the source has the snapshots %v (%v), want both", catalog.Snapshots, err)
 	}
-	if err := Clone(t.Context(), c, Source{"home", "third"}, "missing", volume.CreateOptions{}); foci.KindOf(err) != foci.NotFound || c.HasBucket("missing") {
+	if err := fsclone.Clone(t.Context(), c, fsclone.Source{Bucket: "home", Snapshot: "third"}, "missing", volume.CreateOptions{}); foci.KindOf(err) != foci.NotFound || c.HasBucket("missing") {
 		t.Errorf("cloning a missing snapshot: %v", err)
 	}
-	if err := Clone(t.Context(), c, Source{"home", "first"}, "clonesecond", volume.CreateOptions{}); !errors.Is(err, volume.ErrExists) {
+	if err := fsclone.Clone(t.Context(), c, fsclone.Source{Bucket: "home", Snapshot: "first"}, "clonesecond", volume.CreateOptions{}); !errors.Is(err, volume.ErrExists) {
 		t.Errorf("cloning into a complete file system: %v", err)
 	}
 }
 
 func TestUnfinishedCloneCannotBeMountedAndIsResumed(t *testing.T) {
 	t.Parallel()
-	c, home := start(t)
+	c, home := startHome(t)
 	ctx, s := t.Context(), c.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
 	must(t, home.Mkdir("old", 0o755))
 	must(t, home.WriteFile("old/file", make([]byte, 9000), 0o644))
 	must(t, home.Sync())
 	must(t, home.WriteFile("kept", bytes.Repeat([]byte("k"), 9000), 0o644))
 	tiny := volume.CreateOptions{Quota: &client.Quota{Bytes: 1}}
-	must(t, Clone(ctx, c, Source{Bucket: "home"}, "clone", tiny))
+	must(t, fsclone.Clone(ctx, c, fsclone.Source{Bucket: "home"}, "clone", tiny))
 	_, err := s.Remove(ctx, foci.Name{Bucket: "clone", Key: fsformat.SuperKey}) // The clone now lacks only its last step.
 	must(t, err)
 	must(t, home.RemoveAll("old"))
-	must(t, Clone(ctx, c, Source{Bucket: "home"}, "clone", volume.CreateOptions{}))
-	verify(t, c, "clone", contents(t, home))
+	must(t, fsclone.Clone(ctx, c, fsclone.Source{Bucket: "home"}, "clone", volume.CreateOptions{}))
+	verifyClone(t, c, "clone", contents(t, home))
 
 	for item, err := range s.List(ctx, "home", client.ListOptions{Prefix: fsformat.BlockPrefix}) {
 		must(t, err)
 		_, err = s.Remove(ctx, foci.Name{Bucket: "home", Key: item.Key})
 		must(t, err)
 	}
-	if err := Clone(ctx, c, Source{Bucket: "home"}, "partial", tiny); foci.KindOf(err) != foci.Corrupt || !strings.Contains(err.Error(), "is missing") {
+	if err := fsclone.Clone(ctx, c, fsclone.Source{Bucket: "home"}, "partial", tiny); foci.KindOf(err) != foci.Corrupt || !strings.Contains(err.Error(), "is missing") {
 		t.Errorf("cloning a file system that lacks a block: %v", err)
 	}
 	if _, err := focifs.Open(ctx, c, "partial", focifs.Options{}); !errors.Is(err, volume.ErrNotFormatted) {
@@ -154,14 +143,14 @@ func TestUnfinishedCloneCannotBeMountedAndIsResumed(t *testing.T) {
 
 func TestCloneOfCompressedFileSystem(t *testing.T) {
 	t.Parallel()
-	c, home := start(t)
+	c, home := startHome(t)
 	must(t, c.SetBucket(t.Context(), "home", client.BucketSettings{Compression: client.CompressionAll}))
 	must(t, home.WriteFile("text", bytes.Repeat([]byte("a line of text\n"), 20_000), 0o644))
 	want := contents(t, home)
 	must(t, home.Close())
 	for _, setting := range []client.Compression{client.CompressionOff, client.CompressionAll} {
 		bucket := "clone-" + string(setting)
-		must(t, Clone(t.Context(), c, Source{"home", ""}, bucket, volume.CreateOptions{Compression: setting}))
-		verify(t, c, bucket, want)
+		must(t, fsclone.Clone(t.Context(), c, fsclone.Source{Bucket: "home"}, bucket, volume.CreateOptions{Compression: setting}))
+		verifyClone(t, c, bucket, want)
 	}
 }

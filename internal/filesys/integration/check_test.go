@@ -1,4 +1,4 @@
-package fscheck
+package integration
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/base/wait"
+	"github.com/foci-store/foci/internal/filesys/fscheck"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
@@ -21,61 +22,61 @@ var garbage = []byte("garbage")
 // damageCases lists ways to damage the populated file system, each with a problem that must be reported.
 var damageCases = []struct {
 	name   string
-	kind   Kind
+	kind   fscheck.Kind
 	path   string // "inode" stands for any path that the root does not reach
 	damage func(f *fixture)
 }{
-	{"damaged inode page", MissingInode, "/a/one", func(f *fixture) { f.set(f.inos["a/one"].Page().Key(), garbage) }},
-	{"damaged directory", MissingInode, "/a/b", func(f *fixture) { f.set(f.inos["a/b"].Page().Key(), garbage) }},
-	{"damaged root", MissingInode, "/", func(f *fixture) { f.set(fsformat.Root.Page().Key(), garbage) }},
-	{"damaged map page", MissingPage, "/a/sparse", func(f *fixture) { f.set(f.mapPage("a/sparse").Key(), garbage) }},
-	{"damaged trash", DamagedObject, "", func(f *fixture) { f.set(fsformat.TrashID{Due: 1 << 46}.Key(), garbage) }},
-	{"damaged counter", DamagedObject, "", func(f *fixture) { f.set(fsformat.CounterKey, garbage) }},
-	{"missing counter", DamagedObject, "", func(f *fixture) { f.set(fsformat.CounterKey, nil) }},
-	{"damaged catalog", DamagedObject, "", func(f *fixture) { f.set(fsformat.CatalogKey, garbage) }},
-	{"missing catalog", DamagedObject, "", func(f *fixture) { f.set(fsformat.CatalogKey, nil) }},
-	{"damaged session", DamagedObject, "", func(f *fixture) { f.set(fsformat.SessionID(9000).Key(), garbage) }},
-	{"missing part of a directory", MissingPage, "/wide", func(f *fixture) { f.set(f.inos["wide"].Page().Child(3).Key(), nil) }},
-	{"missing inode", MissingInode, "/a/small", func(f *fixture) {
+	{"damaged inode page", fscheck.MissingInode, "/a/one", func(f *fixture) { f.set(f.inos["a/one"].Page().Key(), garbage) }},
+	{"damaged directory", fscheck.MissingInode, "/a/b", func(f *fixture) { f.set(f.inos["a/b"].Page().Key(), garbage) }},
+	{"damaged root", fscheck.MissingInode, "/", func(f *fixture) { f.set(fsformat.Root.Page().Key(), garbage) }},
+	{"damaged map page", fscheck.MissingPage, "/a/sparse", func(f *fixture) { f.set(f.mapPage("a/sparse").Key(), garbage) }},
+	{"damaged trash", fscheck.DamagedObject, "", func(f *fixture) { f.set(fsformat.TrashID{Due: 1 << 46}.Key(), garbage) }},
+	{"damaged counter", fscheck.DamagedObject, "", func(f *fixture) { f.set(fsformat.CounterKey, garbage) }},
+	{"missing counter", fscheck.DamagedObject, "", func(f *fixture) { f.set(fsformat.CounterKey, nil) }},
+	{"damaged catalog", fscheck.DamagedObject, "", func(f *fixture) { f.set(fsformat.CatalogKey, garbage) }},
+	{"missing catalog", fscheck.DamagedObject, "", func(f *fixture) { f.set(fsformat.CatalogKey, nil) }},
+	{"damaged session", fscheck.DamagedObject, "", func(f *fixture) { f.set(fsformat.SessionID(9000).Key(), garbage) }},
+	{"missing part of a directory", fscheck.MissingPage, "/wide", func(f *fixture) { f.set(f.inos["wide"].Page().Child(3).Key(), nil) }},
+	{"missing inode", fscheck.MissingInode, "/a/small", func(f *fixture) {
 		f.setRow(f.inos["a/small"].Page(), f.inos["a/small"].RowKey(fsformat.InodeRow), "")
 	}},
-	{"name of a removed file", MissingInode, "/a/one", func(f *fixture) { f.editInode("a/one", func(n *fsformat.Inode) { n.Nlink = 0 }) }},
-	{"type", WrongType, "/a/one", func(f *fixture) {
+	{"name of a removed file", fscheck.MissingInode, "/a/one", func(f *fixture) { f.editInode("a/one", func(n *fsformat.Inode) { n.Nlink = 0 }) }},
+	{"type", fscheck.WrongType, "/a/one", func(f *fixture) {
 		f.setEntry("a", "one", fsformat.Entry{Ino: f.inos["a/one"], Mode: fsformat.ModeFIFO})
 	}},
-	{"links of a file", WrongLinks, "/a/two", func(f *fixture) { f.setEntry("a/b", "link", fsformat.Entry{}) }},
-	{"links of a directory", WrongLinks, "/a", func(f *fixture) { f.editInode("a", func(n *fsformat.Inode) { n.Nlink++ }) }},
-	{"second name of a directory", WrongLinks, "/a/b/c", func(f *fixture) {
+	{"links of a file", fscheck.WrongLinks, "/a/two", func(f *fixture) { f.setEntry("a/b", "link", fsformat.Entry{}) }},
+	{"links of a directory", fscheck.WrongLinks, "/a", func(f *fixture) { f.editInode("a", func(n *fsformat.Inode) { n.Nlink++ }) }},
+	{"second name of a directory", fscheck.WrongLinks, "/a/b/c", func(f *fixture) {
 		f.setEntry("a", "again", fsformat.Entry{Ino: f.inos["a/b/c"], Mode: fsformat.ModeDir})
 	}},
-	{"parent", WrongParent, "/a/b", func(f *fixture) { f.editInode("a/b", func(n *fsformat.Inode) { n.Parent = fsformat.Root }) }},
-	{"hash", WrongHash, "/a/lost", func(f *fixture) {
+	{"parent", fscheck.WrongParent, "/a/b", func(f *fixture) { f.editInode("a/b", func(n *fsformat.Inode) { n.Parent = fsformat.Root }) }},
+	{"hash", fscheck.WrongHash, "/a/lost", func(f *fixture) {
 		f.setRow(f.inos["a"].Page(), fsformat.EntryKey(77, "lost"), fsformat.Entry{Ino: f.inos["a/one"], Mode: fsformat.ModeRegular}.Encode())
 	}},
-	{"entry in a split page", WrongHash, "/wide/x", func(f *fixture) {
+	{"entry in a split page", fscheck.WrongHash, "/wide/x", func(f *fixture) {
 		f.setEntry("wide", "x", fsformat.Entry{Ino: f.inos["a/one"], Mode: fsformat.ModeRegular})
 	}},
-	{"entry count", WrongSize, "/wide", func(f *fixture) { f.editInode("wide", func(n *fsformat.Inode) { n.Size-- }) }},
-	{"extent beyond the size", WrongSize, "/a/one", func(f *fixture) { f.editInode("a/one", func(n *fsformat.Inode) { n.Size-- }) }},
-	{"inline beyond the size", WrongSize, "/a/small", func(f *fixture) { f.editInode("a/small", func(n *fsformat.Inode) { n.Size-- }) }},
-	{"size of a link", WrongSize, "/a/symlink", func(f *fixture) { f.editInode("a/symlink", func(n *fsformat.Inode) { n.Size++ }) }},
-	{"used bytes", WrongSize, "/a/sparse", func(f *fixture) { f.editInode("a/sparse", func(n *fsformat.Inode) { n.Used++ }) }},
-	{"detached cycle", Cycle, "inode", func(f *fixture) {
+	{"entry count", fscheck.WrongSize, "/wide", func(f *fixture) { f.editInode("wide", func(n *fsformat.Inode) { n.Size-- }) }},
+	{"extent beyond the size", fscheck.WrongSize, "/a/one", func(f *fixture) { f.editInode("a/one", func(n *fsformat.Inode) { n.Size-- }) }},
+	{"inline beyond the size", fscheck.WrongSize, "/a/small", func(f *fixture) { f.editInode("a/small", func(n *fsformat.Inode) { n.Size-- }) }},
+	{"size of a link", fscheck.WrongSize, "/a/symlink", func(f *fixture) { f.editInode("a/symlink", func(n *fsformat.Inode) { n.Size++ }) }},
+	{"used bytes", fscheck.WrongSize, "/a/sparse", func(f *fixture) { f.editInode("a/sparse", func(n *fsformat.Inode) { n.Used++ }) }},
+	{"detached cycle", fscheck.Cycle, "inode", func(f *fixture) {
 		f.setEntry("a", "b", fsformat.Entry{})
 		f.setEntry("a/b/c", "b", fsformat.Entry{Ino: f.inos["a/b"], Mode: fsformat.ModeDir})
 		f.editInode("a/b", func(n *fsformat.Inode) { n.Parent = f.inos["a/b/c"] })
 	}},
-	{"unreachable directory", Unreachable, "inode", func(f *fixture) { f.setEntry(".", "a", fsformat.Entry{}) }},
-	{"unreachable file", Unreachable, "inode", func(f *fixture) { f.setEntry("a", "one", fsformat.Entry{}) }},
-	{"extent of a link", StrayRow, "/a/symlink", func(f *fixture) { f.setExtent("a/symlink", 0, f.extent("a/one")) }},
-	{"stripe in the wrong page", StrayRow, "/a/one", func(f *fixture) { f.setExtent("a/one", 9, f.extent("a/one")) }},
-	{"short block", BadExtent, "/a/one", func(f *fixture) { f.set(f.extent("a/one").Block.Key(), content[1:]) }},
-	{"missing block", MissingBlock, "/a/b/three", func(f *fixture) { f.set(f.extent("a/b/three").Block.Key(), nil) }},
-	{"shared block", UsedTwice, "/a/b/three", func(f *fixture) { f.setExtent("a/b/three", 0, f.extent("a/one")) }},
-	{"block in the trash", UsedInTrash, "/a/one", func(f *fixture) { f.trash(fsformat.Garbage{Blocks: []fsformat.BlockID{f.extent("a/one").Block}}) }},
-	{"directory in the trash", UsedInTrash, "/a/b", func(f *fixture) { f.trash(fsformat.Garbage{Pages: []fsformat.PageID{f.inos["a/b"].Page()}}) }},
-	{"map page in the trash", UsedInTrash, "/a/sparse", func(f *fixture) { f.trash(fsformat.Garbage{Pages: []fsformat.PageID{f.mapPage("a/sparse")}}) }},
-	{"counter behind", WrongCounter, "", func(f *fixture) {
+	{"unreachable directory", fscheck.Unreachable, "inode", func(f *fixture) { f.setEntry(".", "a", fsformat.Entry{}) }},
+	{"unreachable file", fscheck.Unreachable, "inode", func(f *fixture) { f.setEntry("a", "one", fsformat.Entry{}) }},
+	{"extent of a link", fscheck.StrayRow, "/a/symlink", func(f *fixture) { f.setExtent("a/symlink", 0, f.extent("a/one")) }},
+	{"stripe in the wrong page", fscheck.StrayRow, "/a/one", func(f *fixture) { f.setExtent("a/one", 9, f.extent("a/one")) }},
+	{"short block", fscheck.BadExtent, "/a/one", func(f *fixture) { f.set(f.extent("a/one").Block.Key(), content[1:]) }},
+	{"missing block", fscheck.MissingBlock, "/a/b/three", func(f *fixture) { f.set(f.extent("a/b/three").Block.Key(), nil) }},
+	{"shared block", fscheck.UsedTwice, "/a/b/three", func(f *fixture) { f.setExtent("a/b/three", 0, f.extent("a/one")) }},
+	{"block in the trash", fscheck.UsedInTrash, "/a/one", func(f *fixture) { f.trash(fsformat.Garbage{Blocks: []fsformat.BlockID{f.extent("a/one").Block}}) }},
+	{"directory in the trash", fscheck.UsedInTrash, "/a/b", func(f *fixture) { f.trash(fsformat.Garbage{Pages: []fsformat.PageID{f.inos["a/b"].Page()}}) }},
+	{"map page in the trash", fscheck.UsedInTrash, "/a/sparse", func(f *fixture) { f.trash(fsformat.Garbage{Pages: []fsformat.PageID{f.mapPage("a/sparse")}}) }},
+	{"counter behind", fscheck.WrongCounter, "", func(f *fixture) {
 		id := fsformat.PageID{Kind: fsformat.MapPage, Num: fsformat.PageNumber(fsformat.MaxSession, 1)}
 		f.set(id.Key(), (&fsformat.Page{ID: id}).Encode())
 	}},
@@ -95,8 +96,8 @@ func TestCheckFindsDamage(t *testing.T) {
 			f := *base
 			f.T = t
 			c.damage(&f)
-			r := f.check(Options{Reclaim: true})
-			if !slices.ContainsFunc(r.Problems, func(p Problem) bool {
+			r := f.check(fscheck.Options{Reclaim: true})
+			if !slices.ContainsFunc(r.Problems, func(p fscheck.Problem) bool {
 				return p.Kind == c.kind && (p.Path == c.path || c.path == "inode" && p.Path[0] != '/')
 			}) {
 				t.Errorf("problems %+v, want %s at %q", r.Problems, c.kind, c.path)
@@ -133,7 +134,7 @@ func TestReclaimDeletesLeaksAndTrash(t *testing.T) {
 	f.setEntry("a", "one", fsformat.Entry{})
 	f.editInode("a", func(n *fsformat.Inode) { n.Size-- })
 	f.editInode("a/one", func(n *fsformat.Inode) { n.Nlink = 0 })
-	r := f.check(Options{Reclaim: true})
+	r := f.check(fscheck.Options{Reclaim: true})
 	if r.Damage != 0 || r.LeakedBlocks != 1 || r.LeakedBytes != int64(len(garbage)) || r.LeakedPages != 1 || r.LeakedInodes != 1 || !r.Reclaimed {
 		t.Errorf("report %+v, want one leak of each kind", r)
 	}
@@ -190,7 +191,7 @@ func checkWhileBusy(t *testing.T, format int) {
 	busy.Go(func() error { return churn(ctx, first, "first") })
 	busy.Go(func() error { return churn(ctx, second, "second") })
 	for checked := 0; checked < testmain.Size(4, 5) && !t.Failed(); {
-		r := f.check(Options{Reclaim: true})
+		r := f.check(fscheck.Options{Reclaim: true})
 		if r.Damage > 0 || r.HasLeaks() {
 			t.Errorf("report %+v", r)
 		}
@@ -218,10 +219,10 @@ func TestCheckRecoversASilentMountOnlyOnRequest(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	// The first report of the wait comes later than the end of the mount's lease.
-	if r, err := Check(ctx, f.client, bucket, Options{Waiting: func(string) { cancel() }}); foci.KindOf(err) != foci.Canceled {
+	if r, err := fscheck.Check(ctx, f.client, bucket, fscheck.Options{Waiting: func(string) { cancel() }}); foci.KindOf(err) != foci.Canceled {
 		t.Fatalf("the check did not wait for the silent mount: %+v, %v", r, err)
 	}
-	f.check(Options{RecoverSilent: true})
+	f.check(fscheck.Options{RecoverSilent: true})
 	if r := f.clean(); r.Directories != 3 || r.Files == 0 || r.Bytes < int64(len(content)) {
 		t.Errorf("report %+v lacks the synced file", r)
 	}
@@ -244,7 +245,7 @@ func TestReclaimRewritesSparseBlocks(t *testing.T) {
 	f.setExtent("file", 0, e)
 	f.editInode("file", func(n *fsformat.Inode) { n.Size, n.Used = kept, kept })
 
-	if r := f.check(Options{Reclaim: true}); r.SparseBlocks != 1 || r.UnusedBytes != int64(len(content)-kept) || !r.Reclaimed {
+	if r := f.check(fscheck.Options{Reclaim: true}); r.SparseBlocks != 1 || r.UnusedBytes != int64(len(content)-kept) || !r.Reclaimed {
 		t.Errorf("the check reports %+v", r)
 	}
 	if r := f.clean(); r.SparseBlocks != 0 || r.TrashBlocks != 0 || f.get(e.Block.Key()) != nil {

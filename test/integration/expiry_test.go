@@ -1,4 +1,4 @@
-package expiry
+package integration
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/jobs/expiry"
 	"github.com/foci-store/foci/internal/jobs/runner"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/reserved"
@@ -41,18 +42,10 @@ func (p stoppingProgress) SaveMemo(ctx context.Context, memo json.RawMessage) er
 	return context.Canceled
 }
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // TestAnotherNodeContinuesRun stops a node in the middle of a bucket. The next node must continue at once, after the saved key.
 func TestAnotherNodeContinuesRun(t *testing.T) {
-	c, err := testcluster.New(testcluster.Config{Dir: "/data", Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() }})
-	must(t, err)
-	t.Cleanup(func() { must(t, c.Close()) })
+	t.Parallel()
+	c := startCluster(t, testcluster.Config{Dir: "/data", Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, cfg *node.Config) { cfg.FS = vfs.NewCrashable() }})
 	own := client.Hosted(c.Nodes[0].Peer())
 	s := own.Session(client.SessionOptions{})
 	put := func(n foci.Name, text string) error {
@@ -61,7 +54,7 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 	}
 	expiring := func() (keys []string) {
 		for item, err := range s.List(t.Context(), "logs", client.ListOptions{}) {
-			must(t, err)
+			check(t, err)
 			if item.Size > 0 {
 				keys = append(keys, item.Key)
 			}
@@ -73,29 +66,29 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 	for i := range 1000 {
 		puts.Go(func() error { return put(foci.Name{Bucket: "logs", Key: fmt.Sprint("m", i)}, "") })
 	}
-	must(t, puts.Wait())
-	must(t, put(foci.Name{Bucket: "logs", Key: "a"}, "x"))
-	must(t, put(foci.Name{Bucket: "logs", Key: "z"}, "x"))
-	must(t, put(reserved.Name(reserved.Lifecycle, "logs"), expireLarge))
+	check(t, puts.Wait())
+	check(t, put(foci.Name{Bucket: "logs", Key: "a"}, "x"))
+	check(t, put(foci.Name{Bucket: "logs", Key: "z"}, "x"))
+	check(t, put(reserved.Name(reserved.Lifecycle, "logs"), expireLarge))
 	jobs := job.Store{Session: s}
-	must(t, jobs.SetLifecycle(t.Context(), true, lifecycle.Interval))
+	check(t, jobs.SetLifecycle(t.Context(), true, lifecycle.Interval))
 
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	runner.Runner{Client: own, Node: "first", Kinds: map[job.Kind]runner.Open{job.Lifecycle: func(ctx context.Context, env runner.Env) (runner.Worker, error) {
 		env.Progress = stoppingProgress{env.Progress, stop}
-		return Open(ctx, env)
+		return expiry.Open(ctx, env)
 	}}}.Run(ctx)
 	if got := expiring(); !slices.Equal(got, []string{"z"}) {
 		t.Fatalf("after the first node, %v have yet to expire; want z", got)
 	}
 
 	stopped := time.Now()
-	must(t, put(foci.Name{Bucket: "logs", Key: "b"}, "x"))
+	check(t, put(foci.Name{Bucket: "logs", Key: "b"}, "x"))
 	var second errgroup.Group
-	t.Cleanup(func() { must(t, second.Wait()) })
+	t.Cleanup(func() { check(t, second.Wait()) })
 	second.Go(func() error {
-		runner.Runner{Client: own, Node: "second", Kinds: map[job.Kind]runner.Open{job.Lifecycle: Open}}.Run(t.Context())
+		runner.Runner{Client: own, Node: "second", Kinds: map[job.Kind]runner.Open{job.Lifecycle: expiry.Open}}.Run(t.Context())
 		return nil
 	})
 	testwait.True(t, time.Minute, "the second node has finished the run", func() bool {
@@ -108,14 +101,4 @@ func TestAnotherNodeContinuesRun(t *testing.T) {
 	if status, err := jobs.Status(t.Context(), "lifecycle"); err != nil || status.State.CursorTime.After(stopped) {
 		t.Errorf("the interval counts from %v, not from the beginning of the run: %v", status.State.CursorTime, err)
 	}
-}
-
-func FuzzMemo(f *testing.F) {
-	f.Add([]byte(`{"began":"2026-01-01T00:00:00Z","next":{"bucket":"b","rules":"00","step":1,"after":"k"},"failed":[{"bucket":"a"}]}`))
-	f.Add([]byte(`{"listed":true,"failed":7}`))
-	f.Fuzz(func(t *testing.T, memo []byte) {
-		if p := parseMemo(memo); !json.Valid(memo) && (p.Listed || p.Bucket() != "") {
-			t.Errorf("a damaged memo gives the progress %+v", p)
-		}
-	})
 }

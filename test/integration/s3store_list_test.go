@@ -1,4 +1,4 @@
-package s3store_test
+package integration
 
 import (
 	"context"
@@ -17,8 +17,8 @@ import (
 
 var listings = s3fault.On(s3fault.List, s3fault.ListVersions)
 
-// list returns the keys of a listing up to its end or its error.
-func list(ctx context.Context, s *s3store.Store, bucket string, o s3store.ListOptions) (keys []string, err error) {
+// listKeys returns the keys of a listing up to its end or its error.
+func listKeys(ctx context.Context, s *s3store.Store, bucket string, o s3store.ListOptions) (keys []string, err error) {
 	for entry, err := range s.List(ctx, bucket, o) {
 		if err != nil {
 			return keys, err
@@ -28,15 +28,15 @@ func list(ctx context.Context, s *s3store.Store, bucket string, o s3store.ListOp
 	return keys, nil
 }
 
-func (r *rig) wantKeys(o s3store.ListOptions, want ...string) {
+func (r *storeRig) wantKeys(o s3store.ListOptions, want ...string) {
 	r.t.Helper()
-	if got, err := list(r.t.Context(), r.Store, r.bucket, o); err != nil || !slices.Equal(got, want) {
+	if got, err := listKeys(r.t.Context(), r.Store, r.bucket, o); err != nil || !slices.Equal(got, want) {
 		r.t.Errorf("%+v lists %q, %v; want %q", o, got, err, want)
 	}
 }
 
 // Every key is once the last key of a page, so every key is also used as a marker.
-func oddKeys(r *rig) {
+func oddKeys(r *storeRig) {
 	keys := []string{"<IsTruncated>false<", "a b", "a%2Bb", "a&b=c?d#e", "a+b", "ctl\x01\r\n", "dir/größe", "z😀"}
 	for _, key := range keys {
 		r.put(key, []byte(key))
@@ -55,7 +55,7 @@ func oddKeys(r *rig) {
 	}
 }
 
-func versionsAcrossPages(r *rig) {
+func versionsAcrossPages(r *storeRig) {
 	check(r.t, r.Client.EnableVersioning(r.t.Context(), r.bucket))
 	for _, key := range []string{"a", "b", "b", "b", "c"} {
 		r.put(key, nil)
@@ -66,7 +66,7 @@ func versionsAcrossPages(r *rig) {
 	r.wantKeys(s3store.ListOptions{}, "a", "c")
 }
 
-func brokenListings(r *rig) {
+func brokenListings(r *storeRig) {
 	for _, key := range []string{"a", "b", "c"} {
 		r.put(key, nil)
 	}
@@ -85,7 +85,7 @@ func brokenListings(r *rig) {
 				map[bool]string{false: "<NextContinuationToken>x</NextContinuationToken>", true: "<NextKeyMarker>x</NextKeyMarker>"}[versions]+"</"+root+">"),
 		} {
 			rule := r.proxy.Inject(s3fault.Match{Ops: listings.Ops, Skip: 1}, fault)
-			if keys, err := list(r.t.Context(), impatient, r.bucket, o); s3store.Classify(err) != s3store.Down || len(keys) != 1 {
+			if keys, err := listKeys(r.t.Context(), impatient, r.bucket, o); s3store.Classify(err) != s3store.Down || len(keys) != 1 {
 				r.t.Errorf("%s as the second page of %+v: %q, %v", name, o, keys, err)
 			}
 			rule.Remove()
@@ -112,8 +112,8 @@ func TestVersionMarkerIsNotReused(t *testing.T) {
 		fmt.Fprintf(w, "<ListVersionsResult>%s</ListVersionsResult>", pages[r.FormValue("key-marker")+" "+r.FormValue("version-id-marker")])
 	}))
 	defer server.Close()
-	s := open(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{}, s3store.Options{})
-	if keys, err := list(t.Context(), s, "bucket", s3store.ListOptions{Versions: true}); err != nil || !slices.Equal(keys, []string{"a", "b", "c"}) {
+	s := openStore(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{}, s3store.Options{})
+	if keys, err := listKeys(t.Context(), s, "bucket", s3store.ListOptions{Versions: true}); err != nil || !slices.Equal(keys, []string{"a", "b", "c"}) {
 		t.Errorf("the listing is %q, %v", keys, err)
 	}
 }

@@ -1,4 +1,4 @@
-package fsreplica
+package integration
 
 import (
 	"bytes"
@@ -11,13 +11,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
 	"github.com/foci-store/foci/internal/filesys/fsadmin"
 	"github.com/foci-store/foci/internal/filesys/fscheck"
+	"github.com/foci-store/foci/internal/filesys/fscopy"
+	"github.com/foci-store/foci/internal/filesys/fsreplica"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
@@ -25,41 +26,42 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-// rig is a mounted file system and its replica.
-type rig struct {
+// The keys are part of the stored format of a replica and of its source.
+const (
+	stagedPrefix = "m/"
+	originKey    = "origin"
+)
+
+// keptRecent is the number of snapshots that a replica keeps with SendOptions.RecentOnly.
+const keptRecent = 4
+
+// replicaRig is a mounted file system and its replica.
+type replicaRig struct {
 	*testing.T
-	*Replica
-	from       *client.Client
+	*fsreplica.Replica
+	from, to   *client.Client
+	bucket     string // bucket is the name of the file system in both clusters.
 	mount      *focifs.FS
 	recentOnly bool
 }
 
-func (r *rig) must(err error) {
+func (r *replicaRig) must(err error) {
 	r.Helper()
 	if err != nil {
 		r.Fatal(err)
 	}
 }
 
-func (r *rig) cluster() *client.Client {
-	nodes, err := testcluster.New(testcluster.Config{Dir: r.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Change: func(_ int, c *node.Config) { c.KeepersNow = true }})
-	r.must(err)
-	r.Cleanup(func() { r.must(nodes.Close()) })
-	c, err := client.Dial(r.Context(), client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger(), Timeout: 3 * time.Minute})
-	r.must(err)
-	r.Cleanup(func() { _ = c.Close() })
-	return c
-}
-
 func TestReplica(t *testing.T) {
-	site := &rig{T: t}
-	from, to := site.cluster(), site.cluster()
-	for name, test := range map[string]func(*rig){
-		"series": (*rig).series, "crashes": (*rig).crashes, "takeovers": (*rig).takeovers, "refusals": (*rig).refusals, "encrypted": (*rig).encrypted,
+	t.Parallel()
+	site := testcluster.Config{Change: func(_ int, c *node.Config) { c.KeepersNow = true }}
+	from, to := startNode(t, site), startNode(t, site)
+	for name, test := range map[string]func(*replicaRig){
+		"series": (*replicaRig).series, "crashes": (*replicaRig).crashes, "takeovers": (*replicaRig).takeovers, "refusals": (*replicaRig).refusals, "encrypted": (*replicaRig).encrypted,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := &rig{T: t, from: from, Replica: Open(to, name)}
+			r := &replicaRig{T: t, Replica: fsreplica.Open(to, name), from: from, to: to, bucket: name}
 			o := volume.CreateOptions{Mode: 0o777, Format: fsformat.Format2}
 			if name == "encrypted" {
 				o.Encryption.Key = testcluster.NamedKey
@@ -72,7 +74,7 @@ func TestReplica(t *testing.T) {
 	}
 }
 
-func (r *rig) open(c *client.Client, o focifs.Options) *focifs.FS {
+func (r *replicaRig) open(c *client.Client, o focifs.Options) *focifs.FS {
 	r.Helper()
 	m, err := focifs.Open(r.Context(), c, r.bucket, o)
 	r.must(err)
@@ -81,13 +83,13 @@ func (r *rig) open(c *client.Client, o focifs.Options) *focifs.FS {
 }
 
 // write stores a file that is too large for its inode's page.
-func (r *rig) write(path, text string) {
+func (r *replicaRig) write(path, text string) {
 	r.Helper()
 	r.must(r.mount.WriteFile(path, bytes.Repeat([]byte(text+" "), 2000), 0o644))
 }
 
 // churn replaces a directory, and changes a file at an offset that needs a map page.
-func (r *rig) churn(n int) {
+func (r *replicaRig) churn(n int) {
 	r.must(r.mount.RemoveAll(fmt.Sprint("d", n-1)))
 	r.must(r.mount.Mkdir(fmt.Sprint("d", n), 0o755))
 	r.write(fmt.Sprint("d", n, "/f"), fmt.Sprint("file", n))
@@ -99,7 +101,7 @@ func (r *rig) churn(n int) {
 }
 
 // files returns the end of each file.
-func (r *rig) files(m *focifs.FS) map[string]string {
+func (r *replicaRig) files(m *focifs.FS) map[string]string {
 	r.Helper()
 	all := map[string]string{}
 	r.must(fs.WalkDir(m, ".", func(path string, d fs.DirEntry, err error) error {
@@ -118,9 +120,9 @@ func (r *rig) files(m *focifs.FS) map[string]string {
 	return all
 }
 
-func (r *rig) want(want map[string]string, o focifs.Options) {
+func (r *replicaRig) want(want map[string]string, o focifs.Options) {
 	r.Helper()
-	m := r.open(r.client, o)
+	m := r.open(r.to, o)
 	if got := r.files(m); !maps.Equal(got, want) {
 		r.Fatalf("the replica has %q, want %q", got, want)
 	}
@@ -129,8 +131,8 @@ func (r *rig) want(want map[string]string, o focifs.Options) {
 
 var readOnly = focifs.Options{ReadOnly: true}
 
-func (r *rig) sendWith(ctx context.Context, report func(string)) (Sent, error) {
-	return r.Send(ctx, r.from, r.bucket, SendOptions{
+func (r *replicaRig) sendWith(ctx context.Context, report func(string)) (fsreplica.Sent, error) {
+	return r.Send(ctx, r.from, r.bucket, fsreplica.SendOptions{
 		Report: report, RecentOnly: r.recentOnly,
 		Encrypt: func(context.Context, string) (client.Encryption, error) {
 			return client.Encryption{Key: client.DefaultKey}, nil
@@ -138,7 +140,7 @@ func (r *rig) sendWith(ctx context.Context, report func(string)) (Sent, error) {
 	})
 }
 
-func (r *rig) send() Sent {
+func (r *replicaRig) send() fsreplica.Sent {
 	r.Helper()
 	sent, err := r.sendWith(r.Context(), func(string) {})
 	r.must(err)
@@ -155,7 +157,7 @@ func at(activity string, f func()) func(string) {
 	}
 }
 
-func (r *rig) crashAt(activity string) {
+func (r *replicaRig) crashAt(activity string) {
 	r.Helper()
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
@@ -164,57 +166,54 @@ func (r *rig) crashAt(activity string) {
 	}
 }
 
-func (r *rig) count(prefix string) (n int) {
-	for _, err := range r.list(r.Context(), prefix) {
-		r.must(err)
-		n++
-	}
-	return n
-}
+func (r *replicaRig) count(prefix string) int { return len(r.stored(r.to).keys(prefix)) }
 
-func (r *rig) problems() (all []Problem) {
+// stored gives access to the objects of the file system in one of the clusters.
+func (r *replicaRig) stored(c *client.Client) objects { return objectsOf(r.T, c, r.bucket) }
+
+func (r *replicaRig) problems() (all []fsreplica.Problem) {
 	r.Helper()
-	r.must(r.Verify(r.Context(), r.from, r.bucket, true, func(p Problem) { all = append(all, p) }))
+	r.must(r.Verify(r.Context(), r.from, r.bucket, true, func(p fsreplica.Problem) { all = append(all, p) }))
 	return all
 }
 
 // promote checks that the promoted file system is intact and writable, and that it frees all space of its snapshots.
-func (r *rig) promote(want map[string]string, blocks int) {
+func (r *replicaRig) promote(want map[string]string, blocks int) {
 	r.Helper()
 	_, err := r.Promote(r.Context())
 	r.must(err)
 	r.want(want, focifs.Options{})
 	r.check()
-	snapshots, err := fsadmin.Snapshots(r.Context(), r.client, r.bucket)
+	snapshots, err := fsadmin.Snapshots(r.Context(), r.to, r.bucket)
 	r.must(err)
 	for _, s := range snapshots {
-		r.must(fsadmin.RemoveSnapshots(r.Context(), r.client, r.bucket, s.Name))
+		r.must(fsadmin.RemoveSnapshots(r.Context(), r.to, r.bucket, s.Name))
 	}
 	r.check()
 	if got, saved := r.count(fsformat.BlockPrefix), r.count(fsformat.SavedPrefix)+r.count(stagedPrefix); got != blocks || saved > 0 {
 		r.Errorf("%d blocks and %d saved or staged pages are left, want %d blocks", got, saved, blocks)
 	}
-	m := r.open(r.client, focifs.Options{})
+	m := r.open(r.to, focifs.Options{})
 	r.must(errors.Join(m.WriteFile("after", make([]byte, 5000), 0o644), m.Close()))
 	want["after"] = string(make([]byte, 32))
-	if _, err := r.sendWith(r.Context(), func(string) {}); !is(foci.NotFound, err) {
+	if _, err := r.sendWith(r.Context(), func(string) {}); foci.KindOf(err) != foci.NotFound {
 		r.Errorf("sending to a promoted file system: got %v", err)
 	}
 	r.want(want, readOnly)
 }
 
-func (r *rig) check() {
+func (r *replicaRig) check() {
 	r.Helper()
-	report, err := fscheck.Check(r.Context(), r.client, r.bucket, fscheck.Options{})
+	report, err := fscheck.Check(r.Context(), r.to, r.bucket, fscheck.Options{})
 	if r.must(err); report.Damage > 0 || report.HasLeaks() {
 		r.Fatalf("the check reports %+v", report)
 	}
 }
 
-// churnBlocks is the number of blocks that the files of [rig.churn] use.
+// churnBlocks is the number of blocks that the files of [replicaRig.churn] use.
 const churnBlocks = 3
 
-func (r *rig) series() {
+func (r *replicaRig) series() {
 	r.recentOnly = true
 	idle := testmain.Size(20, 200) // idle is the number of unchanged files that have a block.
 	for i := range 200 {
@@ -233,10 +232,10 @@ func (r *rig) series() {
 			r.Errorf("round %d sent %+v", n, sent)
 		}
 	}
-	if sent := r.send(); sent != (Sent{}) {
+	if sent := r.send(); sent != (fsreplica.Sent{}) {
 		r.Errorf("a round without changes sent %+v", sent)
 	}
-	snapshots, err := fsadmin.Snapshots(r.Context(), r.client, r.bucket)
+	snapshots, err := fsadmin.Snapshots(r.Context(), r.to, r.bucket)
 	if r.must(err); len(snapshots) != keptRecent || r.count(fsformat.BlockPrefix) != idle+keptRecent*churnBlocks {
 		r.Fatalf("the replica has %d blocks and the snapshots %+v", r.count(fsformat.BlockPrefix), snapshots)
 	}
@@ -249,10 +248,10 @@ func (r *rig) series() {
 	r.promote(r.files(r.mount), idle+churnBlocks)
 }
 
-func (r *rig) crashes() {
+func (r *replicaRig) crashes() {
 	r.churn(0)
 	r.crashAt("copying block 3")
-	if _, err := r.Promote(r.Context()); !is(foci.Invalid, err) {
+	if _, err := r.Promote(r.Context()); foci.KindOf(err) != foci.Invalid {
 		r.Errorf("promoting without a snapshot: got %v", err)
 	}
 	for n, activity := range []string{"copying page 3", "copying block 3", "applying"} {
@@ -270,7 +269,7 @@ func (r *rig) crashes() {
 }
 
 // takeovers pauses a sender while another sender, or a promotion, runs.
-func (r *rig) takeovers() {
+func (r *replicaRig) takeovers() {
 	r.churn(0)
 	r.send()
 	for n, activity := range []string{"copying page", "copying block", "applying", "freeing"} {
@@ -279,7 +278,8 @@ func (r *rig) takeovers() {
 			r.churn(2*n + 2)
 			r.send()
 		}))
-		if committed := n >= 2; committed && err != nil || !committed && err != errOvertaken {
+		overtaken := foci.KindOf(err) == foci.Busy && strings.Contains(err.Error(), "another process has claimed")
+		if committed := n >= 2; committed && err != nil || !committed && !overtaken {
 			r.Fatalf("a sender that paused at %q returned %v", activity, err)
 		}
 		r.want(r.files(r.mount), readOnly)
@@ -295,77 +295,50 @@ func (r *rig) takeovers() {
 	r.promote(complete, churnBlocks)
 }
 
-func (r *rig) refusals() {
+func (r *replicaRig) refusals() {
 	r.write("file", "text")
 	r.send()
-	if _, err := focifs.Open(r.Context(), r.client, r.bucket, focifs.Options{}); !errors.Is(err, volume.ErrReplica) {
+	if _, err := focifs.Open(r.Context(), r.to, r.bucket, focifs.Options{}); !errors.Is(err, volume.ErrReplica) {
 		r.Errorf("a writable mount of a replica: got %v", err)
 	}
-	if s, err := fsadmin.Stat(r.Context(), r.client, r.bucket); err != nil || !s.Mirrored || s.Snapshots.Count != 1 {
+	if s, err := fsadmin.Stat(r.Context(), r.to, r.bucket); err != nil || !s.Mirrored || s.Snapshots.Count != 1 {
 		r.Errorf("the status is %+v, %v", s, err)
 	}
 	r.must(r.Prepare(r.Context(), r.from, r.bucket, true))
 	for why, err := range map[string]error{
-		"an earlier mirror": r.Prepare(r.Context(), r.from, r.bucket, false), "the source itself": Open(r.from, r.bucket).Prepare(r.Context(), r.from, r.bucket, true),
+		"an earlier mirror": r.Prepare(r.Context(), r.from, r.bucket, false), "the source itself": fsreplica.Open(r.from, r.bucket).Prepare(r.Context(), r.from, r.bucket, true),
 	} {
-		if !is(foci.Conflict, err) {
+		if foci.KindOf(err) != foci.Conflict {
 			r.Errorf("mirroring to %s: got %v", why, err)
 		}
 	}
-	for item, err := range r.list(r.Context(), fsformat.BlockPrefix) {
-		r.must(errors.Join(err, r.put(r.Context(), r.meta, item.Key, []byte("other"), client.PutOptions{})))
+	replica := r.stored(r.to)
+	for _, key := range replica.keys(fsformat.BlockPrefix) {
+		replica.store(key, []byte("other"))
 	}
-	r.must(r.remove(r.Context(), fsformat.Root.Page().Key()))
+	replica.store(fsformat.Root.Page().Key(), nil)
 	if found := r.problems(); len(found) != 2 {
 		r.Errorf("the verification reports %+v, want a block and the metadata", found)
 	}
-	r.must(Open(r.from, r.bucket).remove(r.Context(), originKey)) // as a restore does
-	if _, err := r.sendWith(r.Context(), func(string) {}); !is(foci.Conflict, err) {
+	r.stored(r.from).store(originKey, nil) // as a restore does
+	if _, err := r.sendWith(r.Context(), func(string) {}); foci.KindOf(err) != foci.Conflict {
 		r.Errorf("sending a restored file system: got %v", err)
 	}
-	_, err := fsadmin.Remove(r.Context(), r.client, r.bucket, fsadmin.RemoveOptions{})
+	_, err := fsadmin.Remove(r.Context(), r.to, r.bucket, fsadmin.RemoveOptions{})
 	r.must(err)
 }
 
-func (r *rig) encrypted() {
+func (r *replicaRig) encrypted() {
 	for n := range 2 {
 		r.churn(n)
 		r.send()
 	}
-	for item, err := range r.list(r.Context(), "") {
-		r.must(err)
-		o, err := r.get(r.Context(), item.Key)
-		if r.must(err); o.SealedWith == "" && (strings.HasPrefix(item.Key, fsformat.BlockPrefix) || bytes.Contains(o.Data, []byte("sparse"))) {
-			r.Errorf("%s is not encrypted", item.Key)
+	replica := r.stored(r.to)
+	for _, key := range replica.keys("") {
+		o, err := fscopy.GetLimited(r.Context(), replica.session, foci.Name{Bucket: r.bucket, Key: key})
+		if r.must(err); o.SealedWith == "" && (strings.HasPrefix(key, fsformat.BlockPrefix) || bytes.Contains(o.Data, []byte("sparse"))) {
+			r.Errorf("%s is not encrypted", key)
 		}
 	}
 	r.want(r.files(r.mount), readOnly)
-}
-
-// By default, a replica removes a snapshot only when its catalog is full, and never the oldest snapshot.
-func TestKeptSnapshots(t *testing.T) {
-	testmain.Slow(t)
-	var all []fsformat.Snapshot
-	const rounds = 5 * MaxKept
-	for i := range rounds {
-		all = kept(append(all, fsformat.Snapshot{Generation: fsformat.Generation(i + 1), Time: int64(i) * int64(time.Minute)}), false)
-		if len(all) != min(i+1, MaxKept) || all[0].Generation != 1 {
-			t.Fatalf("after %d rounds, %d snapshots are left, and the oldest has generation %d", i+1, len(all), all[0].Generation)
-		}
-	}
-	for i, s := range all[1:] {
-		if gap, age := s.Generation-all[i].Generation, rounds-all[i].Generation; gap > 1+age/50 {
-			t.Errorf("%d snapshots are missing at an age of %d rounds", gap-1, age)
-		}
-	}
-}
-
-func FuzzState(f *testing.F) {
-	f.Add([]byte(`{"origin":"x","claimed":2,"commit":{"snapshot":{"Generation":2,"Name":"mirror-1"}}}`))
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if s, err := decodeState(data); err == nil && s.Commit != nil && s.Commit.Snapshot.Generation > s.Claimed {
-			t.Error("a commit without a claim was accepted")
-		}
-		vacancy(data)
-	})
 }

@@ -1,4 +1,4 @@
-package fscheck
+package integration
 
 import (
 	"errors"
@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/core/mount"
+	"github.com/foci-store/foci/internal/filesys/fscheck"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testmain"
@@ -28,13 +28,7 @@ func (f *fixture) snapshot(name string) (s fsformat.Snapshot) {
 	return s
 }
 
-func (f *fixture) keys(prefix string) (keys []string) {
-	for item, err := range f.session.List(f.Context(), bucket, client.ListOptions{Prefix: prefix}) {
-		f.must(err)
-		keys = append(keys, item.Key)
-	}
-	return keys
-}
+func (f *fixture) keys(prefix string) []string { return objectsOf(f.T, f.client, bucket).keys(prefix) }
 
 func (f *fixture) removeEverything() {
 	m := f.mount()
@@ -53,7 +47,7 @@ func TestReclaimKeepsSnapshots(t *testing.T) {
 		for _, key := range f.keys(lost) {
 			f.store(key, nil)
 		}
-		if r := f.check(Options{Reclaim: true}); !r.Reclaimed {
+		if r := f.check(fscheck.Options{Reclaim: true}); !r.Reclaimed {
 			t.Fatalf("without %s: report %+v", lost, r)
 		}
 		for _, key := range needed {
@@ -68,7 +62,7 @@ func TestReclaimKeepsSnapshots(t *testing.T) {
 	f.withVolume(func(v *volume.Volume) error {
 		return v.Do(t.Context(), func(c *mount.Call) error { return c.RemoveSnapshot(s.Generation) })
 	})
-	f.check(Options{Reclaim: true})
+	f.check(fscheck.Options{Reclaim: true})
 	if left := slices.Concat(f.keys(fsformat.BlockPrefix), f.keys(fsformat.SavedPrefix), f.keys(fsformat.PagePrefix)); len(left) != 2 {
 		t.Errorf("%q remain, want only the root and the rename page", left)
 	}
@@ -85,7 +79,7 @@ func TestCheckFindsIncompleteSnapshots(t *testing.T) {
 	}
 	base.removeEverything()
 	base.snapshot("after")
-	base.check(Options{Reclaim: true})
+	base.check(fscheck.Options{Reclaim: true})
 	base.clean()
 	needed["saved page"], _ = base.page(fsformat.Root.Page()).KeyAt(s.Generation)
 	for name, key := range needed {
@@ -93,8 +87,8 @@ func TestCheckFindsIncompleteSnapshots(t *testing.T) {
 			f := *base
 			f.T = t
 			f.set(key, nil)
-			p := f.check(Options{}).Problems
-			if len(p) != 1 || p[0].Kind != IncompleteSnapshot || p[0].Key != key || !strings.Contains(p[0].Detail, "before") {
+			p := f.check(fscheck.Options{}).Problems
+			if len(p) != 1 || p[0].Kind != fscheck.IncompleteSnapshot || p[0].Key != key || !strings.Contains(p[0].Detail, "before") {
 				t.Errorf("problems %+v, want one for %s", p, key)
 			}
 		})
@@ -108,16 +102,16 @@ func TestLeakedBlocksEndWithTheSnapshotsBeforeTheReclaim(t *testing.T) {
 	f.populate()
 	older := f.snapshot("older")
 	f.removeEverything()
-	f.check(Options{Reclaim: true})
+	f.check(fscheck.Options{Reclaim: true})
 	for _, key := range f.keys(fsformat.HeldPrefix) {
 		f.store(key, nil)
 	}
-	f.check(Options{Reclaim: true})
+	f.check(fscheck.Options{Reclaim: true})
 	f.snapshot("newer")
 	f.withVolume(func(v *volume.Volume) error {
 		return v.Do(t.Context(), func(c *mount.Call) error { return c.RemoveSnapshot(older.Generation) })
 	})
-	f.check(Options{Reclaim: true})
+	f.check(fscheck.Options{Reclaim: true})
 	if left := f.keys(fsformat.BlockPrefix); len(left) > 0 {
 		t.Errorf("%q remain", left)
 	}

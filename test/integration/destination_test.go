@@ -1,4 +1,4 @@
-package destination
+package integration
 
 import (
 	"bytes"
@@ -17,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/protocol/reserved"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/protocol/wire"
+	"github.com/foci-store/foci/internal/remote/destination"
 	"github.com/foci-store/foci/internal/remote/sealing"
 	"github.com/foci-store/foci/internal/testing/authtest"
 	"github.com/foci-store/foci/internal/testing/testcluster"
@@ -24,49 +25,54 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// rig is a cluster of one node with a cluster key, and an administrator's view of it.
-type rig struct {
-	*Store
-	key  auth.Key
-	addr string
+// destinationRig is a cluster of one node with a cluster key, and an administrator's view of it.
+type destinationRig struct {
+	*destination.Store
+	session *client.Session
+	key     auth.Key
+	addr    string
 }
 
-func startRig(t *testing.T, key auth.Key, level feature.Level) *rig {
-	c := checked(testcluster.New(testcluster.Config{
-		Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1, Level: &level,
+func newDestinationRig(t *testing.T, key auth.Key, level feature.Level) *destinationRig {
+	c := startCluster(t, testcluster.Config{
+		Tables: testcluster.Nodes(1), Groups: 1, Level: &level,
 		Change: func(_ int, cfg *node.Config) { cfg.Auth = auth.WithKey(key) },
-	}))(t)
-	t.Cleanup(func() { check(t, c.Close()) })
-	r := &rig{key: key, addr: c.Addrs[0]}
-	r.Store = r.as(t, "admin")
+	})
+	r := &destinationRig{key: key, addr: c.Addrs[0]}
+	r.session = r.as(t, "admin")
+	r.Store = destination.NewStore(r.session)
 	return r
 }
 
-// as returns the store of a client with the given rights.
-func (r *rig) as(t *testing.T, rights string) *Store {
+// as returns the session of a client with the given rights.
+func (r *destinationRig) as(t *testing.T, rights string) *client.Session {
 	credential := authtest.File(t, authtest.Authority(t, r.key), "tester", rights)
-	c := checked(client.Dial(t.Context(), client.Config{Remotes: []string{r.addr}, Credential: credential}))(t)
-	t.Cleanup(func() { check(t, c.Close()) })
-	return NewStore(c.Session(client.SessionOptions{}))
+	return dial(t, client.Config{Remotes: []string{r.addr}, Credential: credential}).Session(client.SessionOptions{})
 }
 
-func (r *rig) read(t *testing.T, n foci.Name) []byte {
+func (r *destinationRig) read(t *testing.T, n foci.Name) []byte {
 	o := checked(r.session.Get(t.Context(), n, client.GetOptions{}))(t)
 	defer o.Close()
 	return checked(io.ReadAll(o))(t)
 }
 
-func (r *rig) put(t *testing.T, n foci.Name, text []byte) {
+func (r *destinationRig) put(t *testing.T, n foci.Name, text []byte) {
 	checked(r.session.Put(t.Context(), n, bytes.NewReader(text), int64(len(text)), client.PutOptions{}))(t)
 }
 
-var pair = Secret{AccessKey: "the-access-key", SecretKey: "the-secret-key"}
+// recordName returns the name of the object that stores a destination.
+func recordName(name string) foci.Name { return reserved.Name(reserved.Destinations, name) }
 
-func store(name string) Destination {
-	return Destination{Name: name, Kind: S3, Address: "https://first.example"}
+// plainSecret lacks the methods that hide a secret from a test's messages.
+type plainSecret destination.Secret
+
+var pair = destination.Secret{AccessKey: "the-access-key", SecretKey: "the-secret-key"}
+
+func s3Destination(name string) destination.Destination {
+	return destination.Destination{Name: name, Kind: destination.S3, Address: "https://first.example"}
 }
 
-func wantSecret(t *testing.T, s *Store, name string, want Secret) {
+func wantSecret(t *testing.T, s *destination.Store, name string, want destination.Secret) {
 	t.Helper()
 	if got := checked(s.Open(t.Context(), name))(t).Secret; got != want {
 		t.Errorf("destination %s has the secret %+v, want %+v", name, plainSecret(got), plainSecret(want))
@@ -75,24 +81,24 @@ func wantSecret(t *testing.T, s *Store, name string, want Secret) {
 
 func TestDestinationLifecycle(t *testing.T) {
 	t.Parallel()
-	r, ctx := startRig(t, auth.Key{1}, feature.Newest), t.Context()
-	check(t, r.Add(ctx, store("a"), pair))
-	check(t, r.Add(ctx, store("public"), Secret{}))
-	wantKind(t, foci.PreconditionFailed, r.Add(ctx, store("a"), pair))
-	wantKind(t, foci.Invalid, r.Add(ctx, Destination{Name: "unsigned", Kind: Webhook, Address: "https://h.example"}, Secret{}))
-	wantKind(t, foci.Invalid, r.Add(ctx, store("mixed"), Secret{SigningKey: "0123456789abcdef"}))
-	wantKind(t, foci.Invalid, failed(r.Open(ctx, "a", Webhook, NATS)))
-	wantSecret(t, r.Store, "public", Secret{})
-	wantSecret(t, OnNode(r.session, auth.FixedKeys(r.key)), "a", pair)
+	r, ctx := newDestinationRig(t, auth.Key{1}, feature.Newest), t.Context()
+	check(t, r.Add(ctx, s3Destination("a"), pair))
+	check(t, r.Add(ctx, s3Destination("public"), destination.Secret{}))
+	wantKind(t, foci.PreconditionFailed, r.Add(ctx, s3Destination("a"), pair))
+	wantKind(t, foci.Invalid, r.Add(ctx, destination.Destination{Name: "unsigned", Kind: destination.Webhook, Address: "https://h.example"}, destination.Secret{}))
+	wantKind(t, foci.Invalid, r.Add(ctx, s3Destination("mixed"), destination.Secret{SigningKey: "0123456789abcdef"}))
+	wantKind(t, foci.Invalid, failed(r.Open(ctx, "a", destination.Webhook, destination.NATS)))
+	wantSecret(t, r.Store, "public", destination.Secret{})
+	wantSecret(t, destination.OnNode(r.session, auth.FixedKeys(r.key)), "a", pair)
 
 	before := checked(r.Get(ctx, "a"))(t)
-	check(t, r.Update(ctx, "a", nil, func(d *Destination) error { d.Users = []string{"ann"}; return nil }))
+	check(t, r.Update(ctx, "a", nil, func(d *destination.Destination) error { d.Users = []string{"ann"}; return nil }))
 	if after := checked(r.Get(ctx, "a"))(t); after.Version == before.Version || len(after.Users) != 1 || !after.SecretSet().Equal(before.SecretSet()) {
 		t.Errorf("the update turned %+v into %+v", before, after)
 	}
 	wantSecret(t, r.Store, "a", pair)
 
-	move, next := func(d *Destination) error { d.Address = "https://second.example"; return nil }, Secret{AccessKey: "k", SecretKey: "s"}
+	move, next := func(d *destination.Destination) error { d.Address = "https://second.example"; return nil }, destination.Secret{AccessKey: "k", SecretKey: "s"}
 	wantKind(t, foci.Invalid, r.Update(ctx, "a", nil, move))
 	check(t, r.Update(ctx, "a", &next, move))
 	wantSecret(t, r.Store, "a", next)
@@ -102,25 +108,28 @@ func TestDestinationLifecycle(t *testing.T) {
 	if all := checked(r.All(ctx))(t); len(all) != 1 || all[0].Name != "public" {
 		t.Errorf("the destinations are %v", all)
 	}
-	check(t, r.Add(ctx, store("a"), pair))
+	check(t, r.Add(ctx, s3Destination("a"), pair))
 }
 
 func TestDestinationSecretsAreSealed(t *testing.T) {
 	t.Parallel()
-	r, ctx := startRig(t, auth.Key{1}, feature.Newest), t.Context()
-	check(t, r.Add(ctx, store("a"), pair))
-	text, d := r.read(t, recordName("a")), checked(r.Get(ctx, "a"))(t)
-	if bytes.Contains(slices.Concat(text, d.sealed.Sealed), []byte("-key")) {
+	r, ctx := newDestinationRig(t, auth.Key{1}, feature.Newest), t.Context()
+	check(t, r.Add(ctx, s3Destination("a"), pair))
+	text, stored := r.read(t, recordName("a")), checked(r.Sealed(ctx, "a"))(t)
+	if bytes.Contains(slices.Concat(text, stored.Secret), []byte("-key")) {
 		t.Errorf("the record is %s", text)
 	}
-	gateway := checked(sealing.SealedKey(ctx, r.session, *d.sealed))(t)
+	gateway := stored.GatewayKey
 
 	t.Run("only administrators", func(t *testing.T) {
-		writer := r.as(t, "*=rw")
+		session := r.as(t, "*=rw")
+		writer := destination.NewStore(session)
 		wantKind(t, foci.Denied, failed(writer.Open(ctx, "a")))
 		wantKind(t, foci.Denied, failed(writer.All(ctx)))
-		wantKind(t, foci.Denied, writer.Add(ctx, store("b"), Secret{}))
-		wantKind(t, foci.Denied, failed(writer.unseal(ctx, &wire.OpenSecret{Destination: "a", Binding: d.binding(), GatewayKey: gateway, Sealed: d.sealed.Sealed})))
+		wantKind(t, foci.Denied, writer.Add(ctx, s3Destination("b"), destination.Secret{}))
+		request := &wire.OpenSecret{Destination: "a", Binding: "s3 " + stored.Destination.Address, GatewayKey: gateway, Sealed: stored.Secret}
+		checked(peer.Of(r.session.Client()).OpenSecret(ctx, request))(t)
+		wantKind(t, foci.Denied, failed(peer.Of(session.Client()).OpenSecret(ctx, request)))
 	})
 	t.Run("only destinations", func(t *testing.T) {
 		user := checked(sealing.Seal(ctx, r.session, "foci s3 secret a", []byte("of a user")))(t)
@@ -143,12 +152,12 @@ func TestDestinationSecretsAreSealed(t *testing.T) {
 func TestDestinationsOutliveTheClusterKey(t *testing.T) {
 	t.Parallel()
 	old, next := auth.Key{1}, auth.Key{2}
-	r, ctx := startRig(t, old, feature.Newest), t.Context()
-	check(t, r.Add(ctx, store("a"), pair))
-	wantKind(t, foci.NotReady, failed(OnNode(r.session, auth.FixedKeys(next)).Open(ctx, "a")))
+	r, ctx := newDestinationRig(t, old, feature.Newest), t.Context()
+	check(t, r.Add(ctx, s3Destination("a"), pair))
+	wantKind(t, foci.NotReady, failed(destination.OnNode(r.session, auth.FixedKeys(next)).Open(ctx, "a")))
 	for _, keys := range [][]auth.Key{{old, next}, {next}} {
 		check(t, (&sealing.Resealer{Keys: auth.FixedKeys(keys...), Session: r.session}).Reseal(ctx))
-		wantSecret(t, OnNode(r.session, auth.FixedKeys(next)), "a", pair)
+		wantSecret(t, destination.OnNode(r.session, auth.FixedKeys(next)), "a", pair)
 	}
 	wantKind(t, foci.NotReady, failed(r.Open(ctx, "a"))) // The node still has only the old key.
 }
@@ -156,9 +165,9 @@ func TestDestinationsOutliveTheClusterKey(t *testing.T) {
 // A cluster that restores from an S3 store has a destination, and therefore a gateway key, before the restore.
 func TestRestoredDestinationsKeepTheirKey(t *testing.T) {
 	t.Parallel()
-	lost, fresh, ctx := startRig(t, auth.Key{1}, feature.Newest), startRig(t, auth.Key{2}, feature.Newest), t.Context()
-	check(t, lost.Add(ctx, store("restored"), pair))
-	check(t, fresh.Add(ctx, store("own"), pair))
+	lost, fresh, ctx := newDestinationRig(t, auth.Key{1}, feature.Newest), newDestinationRig(t, auth.Key{2}, feature.Newest), t.Context()
+	check(t, lost.Add(ctx, s3Destination("restored"), pair))
+	check(t, fresh.Add(ctx, s3Destination("own"), pair))
 	fresh.put(t, recordName("restored"), lost.read(t, recordName("restored")))
 	keys := reserved.Name(reserved.GatewayKey, "")
 	check(t, sealing.AddFormer(ctx, fresh.session, lost.read(t, keys)))
@@ -170,8 +179,8 @@ func TestRestoredDestinationsKeepTheirKey(t *testing.T) {
 
 	wantSecret(t, fresh.Store, "own", pair)
 	wantKind(t, foci.NotReady, failed(fresh.Open(ctx, "restored")))
-	nodes := checked(fresh.as(t, "*=r,admin").session.Client().Nodes(ctx))(t)
-	if names := checked(fresh.LockedOut(ctx, nodes))(t); !slices.Equal(names, []string{"restored"}) {
+	members := checked(fresh.as(t, "*=r,admin").Client().Nodes(ctx))(t)
+	if names := checked(fresh.LockedOut(ctx, members))(t); !slices.Equal(names, []string{"restored"}) {
 		t.Errorf("the locked out destinations are %q", names)
 	}
 	check(t, (&sealing.Resealer{Keys: auth.FixedKeys(fresh.key, lost.key), Session: fresh.session}).Reseal(ctx))
@@ -180,7 +189,7 @@ func TestRestoredDestinationsKeepTheirKey(t *testing.T) {
 
 func TestDestinationsNeedTheFeatureLevel(t *testing.T) {
 	t.Parallel()
-	err := startRig(t, auth.Key{1}, feature.Protection).Add(t.Context(), store("a"), pair)
+	err := newDestinationRig(t, auth.Key{1}, feature.Protection).Add(t.Context(), s3Destination("a"), pair)
 	if err == nil || !strings.Contains(err.Error(), "foci upgrade finalize") {
 		t.Error(err)
 	}
@@ -188,9 +197,9 @@ func TestDestinationsNeedTheFeatureLevel(t *testing.T) {
 
 func TestDialAnotherCluster(t *testing.T) {
 	t.Parallel()
-	here, there, ctx := startRig(t, auth.Key{1}, feature.Newest), startRig(t, auth.Key{2}, feature.Newest), t.Context()
-	add := func(t *testing.T, name string, credential []byte) *Opened {
-		check(t, here.Add(ctx, Destination{Name: name, Kind: Foci, Address: there.addr}, checked(ParseSecret(Foci, credential))(t)))
+	here, there, ctx := newDestinationRig(t, auth.Key{1}, feature.Newest), newDestinationRig(t, auth.Key{2}, feature.Newest), t.Context()
+	add := func(t *testing.T, name string, credential []byte) *destination.Opened {
+		check(t, here.Add(ctx, destination.Destination{Name: name, Kind: destination.Foci, Address: there.addr}, checked(destination.ParseSecret(destination.Foci, credential))(t)))
 		return checked(here.Open(ctx, name))(t)
 	}
 	t.Run("with the rights of the credential", func(t *testing.T) {
@@ -217,11 +226,11 @@ func TestDialAnotherCluster(t *testing.T) {
 // A node of an earlier release would send the events without the header.
 func TestAuthorizationNeedsLevel4(t *testing.T) {
 	t.Parallel()
-	r, ctx := startRig(t, auth.Key{1}, feature.Recovery), t.Context()
-	hook, signed := Destination{Name: "hook", Kind: Webhook, Address: "https://h.example"}, Secret{SigningKey: "0123456789abcdef"}
-	authorized := Secret{SigningKey: signed.SigningKey, Authorization: "Bearer token"}
+	r, ctx := newDestinationRig(t, auth.Key{1}, feature.Recovery), t.Context()
+	hook, signed := destination.Destination{Name: "hook", Kind: destination.Webhook, Address: "https://h.example"}, destination.Secret{SigningKey: "0123456789abcdef"}
+	authorized := destination.Secret{SigningKey: signed.SigningKey, Authorization: "Bearer token"}
 	wantKind(t, foci.Invalid, r.Add(ctx, hook, authorized))
 	check(t, r.Add(ctx, hook, signed))
-	wantKind(t, foci.Invalid, r.Update(ctx, hook.Name, &authorized, func(*Destination) error { return nil }))
+	wantKind(t, foci.Invalid, r.Update(ctx, hook.Name, &authorized, func(*destination.Destination) error { return nil }))
 	wantSecret(t, r.Store, hook.Name, signed)
 }

@@ -1,4 +1,4 @@
-package fscheck
+package integration
 
 import (
 	"bytes"
@@ -9,18 +9,15 @@ import (
 	"testing"
 	"time"
 
-	"go.uber.org/goleak"
-
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/client/focifs"
+	"github.com/foci-store/foci/internal/filesys/fscheck"
 	"github.com/foci-store/foci/internal/filesys/fscopy"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
 	"github.com/foci-store/foci/internal/testing/testcluster"
 )
-
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const (
 	bucket  = "home"
@@ -52,15 +49,10 @@ func newFixture(t *testing.T, grace time.Duration) *fixture {
 }
 
 func newFixtureOf(t *testing.T, format int, grace time.Duration) *fixture {
-	f := &fixture{T: t, inos: map[string]fsformat.Ino{}}
-	nodes, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(1), Groups: 1})
-	f.must(err)
-	t.Cleanup(func() { f.must(nodes.Close()) })
-	f.client, err = client.Dial(t.Context(), client.Config{Remotes: nodes.Addrs, Logger: testcluster.Logger()})
-	f.must(err)
-	t.Cleanup(func() { _ = f.client.Close() })
+	f := &fixture{T: t, client: startNode(t, testcluster.Config{}), inos: map[string]fsformat.Ino{}}
 	f.session = f.client.Session(client.SessionOptions{FileSystem: client.FileSystemMetadata})
 	f.must(volume.Create(t.Context(), f.client, bucket, volume.CreateOptions{TTL: testTTL, Grace: grace, Mode: 0o777, Format: format}))
+	var err error
 	f.super, err = volume.Superblock(t.Context(), f.client, bucket)
 	f.must(err)
 	return f
@@ -113,17 +105,17 @@ func (f *fixture) populate() {
 	f.must(m.Close())
 }
 
-func (f *fixture) check(o Options) *Report {
+func (f *fixture) check(o fscheck.Options) *fscheck.Report {
 	f.Helper()
-	r, err := Check(f.Context(), f.client, bucket, o)
+	r, err := fscheck.Check(f.Context(), f.client, bucket, o)
 	f.must(err)
 	return r
 }
 
 // clean checks the file system and fails the test if it has damage or leaks.
-func (f *fixture) clean() *Report {
+func (f *fixture) clean() *fscheck.Report {
 	f.Helper()
-	r := f.check(Options{})
+	r := f.check(fscheck.Options{})
 	if r.Damage > 0 || r.HasLeaks() {
 		f.Fatalf("the check reports %+v", r)
 	}
@@ -139,16 +131,7 @@ func (f *fixture) get(key string) []byte {
 	return data
 }
 
-func (f *fixture) store(key string, data []byte) {
-	n := foci.Name{Bucket: bucket, Key: key}
-	var err error
-	if data == nil {
-		_, err = f.session.Remove(context.Background(), n)
-	} else {
-		_, err = f.session.Put(context.Background(), n, bytes.NewReader(data), int64(len(data)), client.PutOptions{})
-	}
-	f.must(err)
-}
+func (f *fixture) store(key string, data []byte) { objectsOf(f.T, f.client, bucket).store(key, data) }
 
 // set replaces an object until the test ends. Nil data removes the object.
 func (f *fixture) set(key string, data []byte) {

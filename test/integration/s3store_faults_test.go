@@ -1,4 +1,4 @@
-package s3store_test
+package integration
 
 import (
 	"encoding/pem"
@@ -19,7 +19,7 @@ import (
 )
 
 // One fault of each kind is invisible to the caller.
-func retriedFaults(r *rig) {
+func retriedFaults(r *storeRig) {
 	for name, fault := range map[string]s3fault.Fault{
 		"throttle": s3fault.Throttle, "error in a 200": s3fault.ErrorIn200, "drop": s3fault.Drop, "lost response": s3fault.LoseResponse,
 	} {
@@ -35,15 +35,15 @@ func retriedFaults(r *rig) {
 	r.wantKeys(s3store.ListOptions{})
 }
 
-func classes(r *rig) {
+func classes(r *storeRig) {
 	t, put := r.t, func(key string) error { return failed(r.tryPut(key, []byte("x"), s3store.PutOptions{})) }
 	r.Store = r.with(s3store.Options{Attempts: 1})
 	wantClass(t, s3store.NotFound, "dest://there/"+r.bucket+"/missing", failed(r.get("missing")))
 	wantClass(t, s3store.Refused, "cannot be sent", put("\xff"))
 	wantClass(t, s3store.Refused, "cannot be sent", put(" "))
 	wantClass(t, s3store.Refused, "cannot be sent", failed(r.tryPut("key", nil, s3store.PutOptions{PutObjectOptions: minio.PutObjectOptions{ContentType: "a\nb"}})))
-	wantClass(t, s3store.Down, "cannot be sent", failed(list(t.Context(), r.Store, "b", s3store.ListOptions{})))
-	wantClass(t, s3store.Down, "create the bucket", failed(list(t.Context(), r.Store, "no-such-bucket", s3store.ListOptions{})))
+	wantClass(t, s3store.Down, "cannot be sent", failed(listKeys(t.Context(), r.Store, "b", s3store.ListOptions{})))
+	wantClass(t, s3store.Down, "create the bucket", failed(listKeys(t.Context(), r.Store, "no-such-bucket", s3store.ListOptions{})))
 	for _, c := range []struct {
 		fault s3fault.Fault
 		class s3store.Class
@@ -71,7 +71,7 @@ func classes(r *rig) {
 	wantClass(t, s3store.Down, "valid key pair", put("good"))
 }
 
-func downloads(r *rig) {
+func downloads(r *storeRig) {
 	document := []byte("<Error><Code>InternalError</Code></Error>")
 	_, err := r.tryPut("key", document, s3store.PutOptions{PutObjectOptions: minio.PutObjectOptions{ContentEncoding: "gzip"}})
 	check(r.t, err)
@@ -95,20 +95,21 @@ func TestRedirectIsNotFollowed(t *testing.T) {
 	defer other.Close()
 	server := httptest.NewServer(http.RedirectHandler(other.URL, http.StatusTemporaryRedirect))
 	defer server.Close()
-	s := open(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{Attempts: 1})
+	s := openStore(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{Attempts: 1})
 	wantClass(t, s3store.Down, "redirect", failed(s.Put(t.Context(), "bucket", "key", strings.NewReader("x"), 1, s3store.PutOptions{})))
-	wantClass(t, s3store.Down, "redirect", failed(list(t.Context(), s, "bucket", s3store.ListOptions{})))
+	wantClass(t, s3store.Down, "redirect", failed(listKeys(t.Context(), s, "bucket", s3store.ListOptions{})))
 	wantClass(t, s3store.Down, "redirect", failed(s.Fetch(t.Context(), http.MethodGet, "bucket", "key", nil, nil)))
 
 	// Without a region, the first request asks the destination for the bucket's region.
-	s = open(t, destination.Destination{Address: server.URL}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{Attempts: 1})
+	s = openStore(t, destination.Destination{Address: server.URL}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{Attempts: 1})
 	wantClass(t, s3store.Down, "redirect", failed(s.Fetch(t.Context(), http.MethodGet, "bucket", "key", nil, nil)))
 }
 
 // Presign builds a URL without sending a request.
 func TestAmazonAddressIsKept(t *testing.T) {
+	t.Parallel()
 	const host = "s3.eu-west-1.amazonaws.com"
-	s := open(t, destination.Destination{Address: "https://" + host, Region: "eu-west-1"}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{})
+	s := openStore(t, destination.Destination{Address: "https://" + host, Region: "eu-west-1"}, destination.Secret{AccessKey: "a", SecretKey: "s"}, s3store.Options{})
 	if u, err := s.Client.Presign(t.Context(), http.MethodGet, "bucket", "key", time.Minute, nil); err != nil || u.Host != "bucket."+host {
 		t.Errorf("requests go to %v: %v", u, err)
 	}
@@ -124,7 +125,7 @@ func TestEnvironmentSuppliesNoCredential(t *testing.T) {
 		w.WriteHeader(http.StatusNoContent)
 	}))
 	defer server.Close()
-	s := open(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{}, s3store.Options{})
+	s := openStore(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{}, s3store.Options{})
 	check(t, s.Remove(t.Context(), "bucket", "key", minio.RemoveObjectOptions{}))
 }
 
@@ -135,7 +136,7 @@ func TestPrivateAuthority(t *testing.T) {
 	server.StartTLS()
 	defer server.Close()
 	remove := func(ca []byte) error {
-		s := open(t, destination.Destination{Address: server.URL, Region: "here", CA: string(ca)}, destination.Secret{}, s3store.Options{Attempts: 1})
+		s := openStore(t, destination.Destination{Address: server.URL, Region: "here", CA: string(ca)}, destination.Secret{}, s3store.Options{Attempts: 1})
 		return s.Remove(t.Context(), "bucket", "key", minio.RemoveObjectOptions{})
 	}
 	wantClass(t, s3store.Down, "--ca FILE", remove(nil))
@@ -156,8 +157,8 @@ func TestBandwidthLimitCoversBothDirections(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	r := &rig{t: t, bucket: "bucket"}
-	r.Store = open(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{}, s3store.Options{BytesPerSecond: 100_000})
+	r := &storeRig{t: t, bucket: "bucket"}
+	r.Store = openStore(t, destination.Destination{Address: server.URL, Region: "here"}, destination.Secret{}, s3store.Options{BytesPerSecond: 100_000})
 	began := time.Now()
 	r.put("key", content)
 	r.wantContent("key", content)
