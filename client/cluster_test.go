@@ -67,7 +67,7 @@ func startCluster(t testing.TB, cfg testcluster.Config) *cluster {
 }
 
 // withFewPoints removes most ring points from the initial layout, because every layout change encodes and parses all
-// points on each node. Each group must have one backend, so that the points do not affect the placement.
+// points on each node. Use it only if each group has one backend, because the points then do not affect placement.
 func withFewPoints(change func(int, *node.Config)) func(int, *node.Config) {
 	var once sync.Once // The nodes share the layout.
 	return func(i int, cfg *node.Config) {

@@ -11,8 +11,8 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-// TestMain finds goroutines that outlive the tests. Each check of a model sends its requests to a cluster, so
-// the models run fewer checks than rapid's default.
+// TestMain finds goroutines that outlive the tests. Each check of a model-based test sends requests to a cluster, so
+// these tests run fewer checks than rapid's default.
 func TestMain(m *testing.M) {
 	if dir := os.Getenv(apartDir); dir != "" {
 		if err := serveApart(dir); err != nil {

@@ -27,7 +27,7 @@ func TestScheduleWithAuthenticationAndEncryption(t *testing.T) {
 	t.Parallel()
 	ctx, key, encryption := t.Context(), auth.Key{1}, client.Encryption{Key: client.DefaultKey}
 	ca := authtest.Authority(t, key)
-	x := newFixtureWith(t, usualNodes, focifs.CreateOptions{Encryption: encryption}, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) },
+	x := newFixtureWith(t, 3, focifs.CreateOptions{Encryption: encryption}, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) },
 		authtest.File(t, ca, "admin", rights.Full().String()))
 	writer, reader := x.dial(authtest.File(t, ca, "writer", bucket+"=rw")), x.dial(authtest.File(t, ca, "reader", bucket+"=r"))
 	fsys, content := x.openWith(writer, focifs.Options{}), randomBytes(1, mib)

@@ -67,7 +67,7 @@ func overwrite(t *testing.T, s *client.Session) (stop func()) {
 					began.Done()
 				}
 				content := fmt.Appendf(nil, "%d", i)
-				if w == 0 && i%testmain.Size(60, 20) == 7 {
+				if w == 0 && i%20 == 7 {
 					content = large
 				}
 				if _, err := s.Put(t.Context(), busy(w, i), bytes.NewReader(content), int64(len(content)), client.PutOptions{}); err != nil {

@@ -76,7 +76,7 @@ func TestCompressionModel(t *testing.T) {
 	m.changeSetting()
 	m.want(m.same("PUT", sourceKey, string(testcontent.Mixed(sourceSize, 1))), 200, "")
 
-	rounds := testmain.Size(3, 60)
+	rounds := testmain.Size(4, 60)
 	for round := range rounds {
 		steps := []func(){m.put, m.put, m.putCustomer, m.upload, m.copy, m.copy, m.tag, m.list}
 		if round == rounds/2 {

@@ -64,7 +64,7 @@ func BenchmarkSharedCluster(b *testing.B) {
 		l := throttle.Limit{Requests: throttle.MaxRequests, Bytes: throttle.MaxBytes}
 		d.check(throttle.Store{Session: d.s.s}.Set(b.Context(), throttle.Subject{Kind: kind, Name: buckets[1]}, l))
 	}
-	d = newDoorOn(b, replicated, func(c *Config) { c.AccessLogs = counts }) // The new gateway has not cached the absence of a setting.
+	d = newDoorOn(b, replicated, func(c *Config) { c.AccessLogs = counts }) // The old gateway may have cached that these settings do not exist.
 	batch := d.batcher()
 	for kind := range users {
 		batch(b, users[kind], buckets[kind], http.MethodPut, noise(1<<10))

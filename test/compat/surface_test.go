@@ -17,7 +17,7 @@ import (
 // environment variable, metric or HTTP route of a release is missing from the working tree.
 func TestSurface(t *testing.T) {
 	testmain.Slow(t)
-	// At the default pace, garbage collection takes a third of the type checker's CPU time.
+	// With the default GOGC, garbage collection takes a third of the type checker's CPU time.
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	t.Setenv("GOGC", "400")
 	current := surface(t, workingTree)

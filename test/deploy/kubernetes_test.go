@@ -111,7 +111,7 @@ func testImmutableFields(t *testing.T, c *controlPlane) {
 // testRollback checks that the pods' service account exists after a rollback to each released chart. Helm 4 applies
 // manifests on the server, and Helm 3 sends patches.
 func testRollback(t *testing.T, c *controlPlane) {
-	// From 0.6.0 on, all charts name the account in the same way, so the newest release stands for them.
+	// From 0.6.0 on, all charts name the account in the same way, so testing the newest chart covers them all.
 	distinct := append(chartReleases[:2:2], chartReleases[len(chartReleases)-1])
 	for i, released := range testmain.Size(distinct, chartReleases) {
 		old := releasedChart(t, released)

@@ -243,7 +243,7 @@ func testGrowsInZones(t *testing.T, c *controlPlane, placement string, placed sh
 	awaitLayout(t, in.pod(0).env, grown)
 	check(t, root(0).hasBatches("alone"))
 	if placement == "manual" && testmain.Size(true, false) {
-		return // The remaining steps run with automatic placement, and testSwitch covers a refill with manual placement.
+		return // The case with automatic placement covers the remaining steps, and testSwitch covers a refill with manual placement.
 	}
 	key := in.keys()["cluster.key"]
 

@@ -16,7 +16,8 @@ import (
 // patience is a time limit that only a hang can reach.
 const patience = 3 * time.Minute
 
-// fewCollections lets a Go program use more memory and less CPU time.
+// fewCollections lets a Go program use more memory and less CPU time. Nodes do not get this setting,
+// because they tune the garbage collector themselves.
 const fewCollections = "GOGC=400"
 
 // toolEnv lowers the CPU time of a short-lived Go program. With one thread, the runtime does not spin while it waits for work.
@@ -29,7 +30,7 @@ func check(t *testing.T, err error) {
 	}
 }
 
-// until is testwait.Until for conditions that are costly to check. The pause between two checks grows with the wait.
+// until is testwait.Until for conditions that are costly to check. The pause between two checks grows with the time waited.
 func until(t *testing.T, what string, condition func() error) {
 	t.Helper()
 	const shortest, longest = 250 * time.Millisecond, time.Second

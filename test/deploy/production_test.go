@@ -88,7 +88,7 @@ func packageThisTree(t *testing.T) func(dir string) {
 	return func(dir string) { buildPackage(t, "../..", release.Version, binary, filepath.Join(dir, "foci.deb")) }
 }
 
-// buildPackage builds the Debian package of a source tree around that tree's binary. The package is not compressed, to save CPU time.
+// buildPackage builds the Debian package of a source tree from the given binary. The package is not compressed, to save CPU time.
 func buildPackage(t *testing.T, tree, version, binary, out string) {
 	run(t, "env", "DPKG_DEB_COMPRESSOR_LEVEL=0", filepath.Join(tree, "deploy/deb/build.sh"), version, out, binary)
 }
@@ -130,8 +130,8 @@ func (w *workstation) mustShell(script string) string {
 	return out
 }
 
-// userAt returns an S3 client of a machine, with the key pair and the certificate of the production guide. Like the
-// AWS CLI, whose start takes a second of CPU time, the client retries a request.
+// userAt returns an S3 client of a machine, with the key pair and the certificate of the production guide. The client
+// retries requests as the AWS CLI does, but avoids the second of CPU time that the CLI takes to start.
 func (w *workstation) userAt(ip string) minio.Core {
 	out, err := w.shell(`source ./environment; echo "$AWS_ACCESS_KEY_ID $AWS_SECRET_ACCESS_KEY"; cat "$AWS_CA_BUNDLE"`)
 	check(w.t, err)

@@ -90,7 +90,7 @@ func (h *host) nodeFlags() []string {
 
 func (h *host) launch(flags ...string) {
 	cmd := exec.Command(binary, slices.Concat([]string{"serve", "--s3", h.addr(1), "--console", h.addr(2)}, h.nodeFlags(), h.disks, flags)...)
-	cmd.Env = append(h.env(), fewCollections)
+	cmd.Env = h.env()
 	p := startLogged(h.t, cmd, filepath.Join(h.t.TempDir(), "log"))
 	h.logged = p
 	h.t.Cleanup(func() {
@@ -188,7 +188,7 @@ func newShelf(h *host) *shelf {
 func (s *shelf) through(h *host) s3User { return newS3User(s.t, h.addr(1), "admin", s.secret, nil) }
 
 // add stores small objects, objects that are large enough for shards, and a new version of an existing object.
-// Three objects cover all of these cases.
+// A count of three covers all of these cases.
 func (s *shelf) add(h *host, count int) {
 	s.t.Helper()
 	u := s.through(h)

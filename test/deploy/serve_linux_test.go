@@ -92,7 +92,7 @@ func growToThreeHosts(t *testing.T, a *host, data *shelf) {
 	check(t, contains(strings.Join(strings.Fields(findings), " "), "foci redundancy 3"))
 	hosts[1].foci("redundancy 3 --yes")
 	a.foci("layout placement --wait")
-	for i, h := range hosts[:testmain.Size(1, 3)] { // The machine a has the most disks, so its stop is the hardest case.
+	for i, h := range hosts[:testmain.Size(1, 3)] { // Machine "a" has the most disks, so stopping it is the hardest case.
 		h.awaitStatus(healthy, "or 1 machine", "3 of 3 keepers up")
 		h.stop(t)
 		data.compare(hosts[(i+1)%len(hosts)])

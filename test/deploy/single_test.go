@@ -37,7 +37,7 @@ func (b *box) home() []string { return []string{"HOME=" + b.dir} }
 
 func (b *box) launch(env ...string) {
 	cmd := exec.Command(binary, "container", "--dir", b.dir)
-	cmd.Env = append(slices.Concat(b.home(), env), fewCollections)
+	cmd.Env = slices.Concat(b.home(), env)
 	b.logged = startLogged(b.t, cmd, filepath.Join(b.t.TempDir(), "log"))
 	p := b.logged
 	b.t.Cleanup(func() {

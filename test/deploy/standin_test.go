@@ -136,7 +136,7 @@ func (k *kubelet) startPod(manifest any) (*pod, error) {
 		if err != nil {
 			return nil, err
 		}
-		p.env = []string{"PATH=" + os.Getenv("PATH"), fewCollections, "KUBERNETES_SERVICE_HOST=127.0.0.1", fmt.Sprint("KUBERNETES_SERVICE_PORT=", k.port)}
+		p.env = []string{"PATH=" + os.Getenv("PATH"), "KUBERNETES_SERVICE_HOST=127.0.0.1", fmt.Sprint("KUBERNETES_SERVICE_PORT=", k.port)}
 		for _, e := range list(c, "env") {
 			field := map[string]string{"metadata.name": name, "spec.nodeName": node}[text(e, "valueFrom", "fieldRef", "fieldPath")]
 			p.env = append(p.env, text(e, "name")+"="+field+localize(text(e, "value")))

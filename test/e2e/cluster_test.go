@@ -42,7 +42,7 @@ func runIsolated(m *testing.M) int {
 }
 
 // commandGOGC lets a short command end before its first garbage collection, which saves a fifth of its CPU time.
-// Nodes must not get the variable, because it turns off their own pacing of the collector.
+// Do not set GOGC for a node, because the node would then stop tuning the garbage collector itself.
 const commandGOGC = "GOGC=400"
 
 // patience bounds every wait for something that must happen.

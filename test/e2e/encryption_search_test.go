@@ -55,7 +55,7 @@ func (n needles) in(b []byte) (found []string) {
 	return found
 }
 
-// shortestForm is the minimum length of a form of a secret.
+// shortestForm is the minimum length of any encoding of a secret that the search looks for.
 const shortestForm = 8
 
 func firstPair(b []byte) uint16 { return uint16(b[0])<<8 | uint16(b[1]) }

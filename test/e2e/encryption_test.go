@@ -188,7 +188,7 @@ func (w *secrets) write(s *safe, round string) {
 	})
 }
 
-// checkObject reads an object with the Go client. The argument args is a key of secrets.objects.
+// checkObject reads an object with the Go client. args is a key of secrets.objects: a name, and optionally "--version ID".
 func checkObject(t *testing.T, session *client.Session, args, want string) {
 	key, id, _ := strings.Cut(args, " --version ")
 	name, err := foci.ParseName(key)
@@ -204,12 +204,13 @@ func checkObject(t *testing.T, session *client.Session, args, want string) {
 	}
 }
 
-// check reads all content. Commands are expensive, so they read only the objects of one round, and the Go client reads the rest.
+// check reads all content. Commands are expensive, so without FOCI_FULL they read only the objects of one round,
+// and the Go client reads the rest.
 func (w *secrets) check(s *safe, commandRound string) {
 	t, c := s.t, s.dial()
 	defer c.Close()
 	for args, want := range w.objects {
-		if !strings.Contains(args, commandRound) {
+		if !strings.Contains(args, testmain.Size(commandRound, "")) {
 			checkObject(t, c.Session(client.SessionOptions{}), args, want)
 			continue
 		}
@@ -271,7 +272,7 @@ func TestEncryptedDataIsNeverStoredInPlainText(t *testing.T) {
 	s.foci("", "bucket", "create", "vault")
 	s.foci("", "bucket", "set", "vault", "--versioning", "enabled", "--encrypt")
 	s.foci("", "fs", "create", "home", "--encrypt")
-	if testmain.Size(false, true) { // The third round also writes while all nodes are up.
+	if testmain.Size(false, true) { // Only the full run needs this round, because the third round also writes while all nodes are up.
 		w.write(s, "first-")
 	}
 

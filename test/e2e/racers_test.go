@@ -12,7 +12,7 @@ import (
 )
 
 // TestRacers: of 64 callers that put the same absent object at once one wins, on each of many
-// keys, while nodes are killed one after the other.
+// keys, while a node is killed in every tenth race.
 func TestRacers(t *testing.T) {
 	t.Parallel()
 	racers, keys := 64, testmain.Size(10, 1000)

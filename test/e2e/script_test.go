@@ -21,7 +21,7 @@ import (
 //
 //	foci …           runs foci; ! foci wants it to fail
 //	up [flags]       starts three nodes in $WORK/cluster, waits until they are ready, and sets FOCI_REMOTE, and S3 to
-//	                 the address at which they serve S3. The words one-node and no-key among the flags make every
+//	                 the address at which they serve S3. The arguments one-node and no-key make every
 //	                 command cheaper, for a script that needs no replication or no credentials; FOCI_FULL=1 ignores them
 //	down             stops them; up starts them again
 //	crash NODE       ends a node with SIGKILL
@@ -45,7 +45,7 @@ func TestScripts(t *testing.T) {
 			env.Setenv("XDG_CONFIG_HOME", configHome)
 			env.Setenv("FOCI", binary) // for commands that a command runs
 			env.Vars = append(env.Vars, commandGOGC)
-			env.Setenv("LIMIT_TIME", testmain.Size("0", "10ms")) // The limits of foci bench all move gigabytes.
+			env.Setenv("LIMIT_TIME", testmain.Size("0", "10ms")) // Measuring the limits in "foci bench all" moves gigabytes, and 0 skips that step.
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){

@@ -31,6 +31,7 @@ type storm struct {
 	refused     atomic.Int64   // appends that certainly failed and were made again
 	resets      int
 	kills       int
+	firstKill   chan struct{} // firstKill is closed when the first node has been killed.
 }
 
 // TestStorm appends lines to a hundred keys from eight clients while a random
@@ -38,7 +39,7 @@ type storm struct {
 // 10 s. Every acknowledged line is there once; one with an unknown outcome once
 // or not at all. FOCI_STORM says how many lines.
 func TestStorm(t *testing.T) {
-	s := &storm{lines: 5000, keys: 100}
+	s := &storm{lines: 5000, keys: 100, firstKill: make(chan struct{})}
 	if n, err := strconv.Atoi(os.Getenv("FOCI_STORM")); err == nil {
 		s.lines = n
 	}
@@ -78,7 +79,11 @@ func (s *storm) killNodes(ctx context.Context, c *cluster) error {
 	pause(ctx, 300*time.Millisecond)
 	for ; ctx.Err() == nil; s.kills++ {
 		node := fmt.Sprintf("n%d", s.kills%c.size+1)
-		if err := c.kill(node); err != nil {
+		err := c.kill(node)
+		if s.kills == 0 {
+			close(s.firstKill)
+		}
+		if err != nil {
 			return err
 		}
 		pause(ctx, 500*time.Millisecond)
@@ -96,6 +101,9 @@ func (s *storm) append(t *testing.T, cl *client.Client, w int) {
 	session := cl.Session(client.SessionOptions{Timeout: 20 * time.Second, Stall: 500 * time.Millisecond})
 	room := make(chan struct{}, 100)
 	for i := w; i < s.lines && !t.Failed(); i += 8 {
+		if i >= s.lines/2 {
+			<-s.firstKill // A fast machine could otherwise finish before any node is killed.
+		}
 		room <- struct{}{}
 		s.line(t, session, i, func() { <-room })
 	}

@@ -13,7 +13,7 @@ import (
 
 // TestManyNodesAtOnce starts many processes at the same moment, kills them all
 // and starts them again: each time the whole mesh is soon there. With
-// FOCI_FULL=1 there are thirty.
+// FOCI_FULL=1, the test starts thirty nodes.
 func TestManyNodesAtOnce(t *testing.T) {
 	t.Parallel()
 	nodes, limit := testmain.Size(6, 30), patience

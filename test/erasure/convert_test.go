@@ -63,7 +63,7 @@ func (c *cluster) versions() string {
 const conversionPatience = 4 * patience
 
 // killUntilConverted kills and restarts nodes in the first state of the conversion and as soon as that state has ended.
-// It then waits for the conversion. Each series kills a node of the replicated groups and a node that stores only shards.
+// It then waits for the conversion. Both times, it kills a node of the replicated groups and a node that stores only shards.
 // With FOCI_FULL, every node is killed once.
 func (c *cluster) killUntilConverted(load *churn.Load, code string) {
 	c.t.Helper()

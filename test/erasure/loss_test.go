@@ -16,7 +16,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-// typicalPairs lose two data shards, a data shard and a parity shard, and both parity shards.
+// typicalPairs are pairs of nodes to lose: two data shards, one shard of each kind, and both parity shards.
 var typicalPairs = [][2]int{{0, 1}, {2, 4}, {4, 5}}
 
 // allPairs returns every pair of nodes, and ends with the last two nodes.

@@ -6,6 +6,6 @@
 // fault 50 times. They need Linux, root and /dev/fuse. A test that needs a missing program is
 // skipped; .ci/steps.sh lists the Debian packages.
 //
-// Tests that keep the CPU busy or have time limits run one at a time. The other tests run
-// afterwards, in parallel.
+// Tests that have time limits, or that keep the CPU busy for long, run one at a time. The other tests
+// run afterwards, in parallel.
 package fs

@@ -40,7 +40,7 @@ func TestKillMount(t *testing.T) {
 
 // TestStopMount stops a mount until the other mount has taken its leases and its lock. When the
 // stopped mount resumes, it must not overwrite anything, must not report a successful fsync for
-// changes that it lost, and must serve the next round without a restart.
+// changes that it lost, and must accept new writes without a restart.
 func TestStopMount(t *testing.T) {
 	repeatFault(t, sized(1, 2), func(r *round) {
 		must(r.t, r.a.Signal(syscall.SIGSTOP))
@@ -63,8 +63,10 @@ func TestStopMount(t *testing.T) {
 
 // TestKillNode kills a storage node under load and starts it again. Neither mount may see an error.
 func TestKillNode(t *testing.T) {
+	first := rand.IntN(3)
 	repeatFault(t, 1, func(r *round) {
-		node := r.a.c.Nodes[r.number%3]
+		t.Logf("round %d kills node %d", r.number, (first+r.number)%3)
+		node := r.a.c.Nodes[(first+r.number)%3]
 		began := time.Now()
 		node.Kill()
 		r.onA.advance(16) // includes an fsync that started after the fault
@@ -128,7 +130,19 @@ func (s *series) play(number int, fault func(*round)) {
 	fault(r)
 	must(s.t, r.onB.stop())
 	r.expectAll(r.onB, s.a)
+	r.writeAgain()
 	s.a.c.check()
+}
+
+// writeAgain checks that mount a can write in each directory after the fault, and that mount b sees the files.
+func (r *round) writeAgain() {
+	r.t.Helper()
+	for _, dir := range scriptDirs {
+		must(r.t, writeSynced(r.a.path(r.dir, dir, "resumed"), []byte(dir)))
+		if got, err := os.ReadFile(r.b.path(r.dir, dir, "resumed")); err != nil || string(got) != dir {
+			r.t.Errorf("after the fault, mount a wrote %q, and mount b read %q: %v", dir, got, err)
+		}
+	}
 }
 
 // takeOver waits until mount b holds the lock of the writer on mount a and has fsynced a change

@@ -18,7 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
-// sharedSize is large enough for a copy to share chunks.
+// sharedSize is the size of an object that is large enough to share its chunks with a copy.
 const sharedSize = 9 << 20
 
 // loadPause spaces the calls of each caller, to keep the history small enough to check.

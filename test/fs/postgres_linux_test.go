@@ -25,8 +25,8 @@ func TestPostgreSQL(t *testing.T) {
 	server := pg.start()
 	pg.createTables()
 	setupLog := pg.log()
-	// The clients wait for each other's row locks, so their deadlock timers expire during the stall. With a rate
-	// limit, the client that the stall blocks in a call to the mount would rarely have a running timer.
+	// The clients wait for each other's row locks, so their deadlock timers expire during the stall. Do not add a rate
+	// limit: a client would then rarely have a timer running while it is blocked in a call to the mount.
 	bench := pg.startBench()
 	pg.advance(bench)
 

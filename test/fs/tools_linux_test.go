@@ -71,7 +71,7 @@ var stressors = []string{
 func stressorSize(options []string) []string {
 	flag := "--" + options[0]
 	full := []string{flag + "=2"}
-	if len(options) > 1 { // A limit on the operations could end the run before it reaches the size in the options.
+	if len(options) > 1 { // An operation limit could stop the stressor before it reaches the size that its options set.
 		return full
 	}
 	return sized([]string{flag + "=2", flag + "-ops=200"}, full)

@@ -14,7 +14,7 @@ import (
 
 // TestGitAndGo clones this repository, builds foci with its temporary files on the mount, and runs
 // the result from the mount. The full test also keeps Go's build cache there. With FOCI_FS=ci, a
-// small repository replaces this one.
+// small generated repository is cloned instead.
 func TestGitAndGo(t *testing.T) {
 	parallelUnlessFull(t)
 	need(t, "git")

@@ -18,7 +18,7 @@ func benchSession(t *testing.T) *client.Session {
 	return dial(t, client.Config{Remotes: c.Addrs, Logger: testcluster.Logger()}).Session(client.SessionOptions{})
 }
 
-// TestBenchListing lists what it has put.
+// TestBenchListing checks that the listing benchmark finds all keys that it has stored.
 func TestBenchListing(t *testing.T) {
 	testmain.Slow(t)
 	s := benchSession(t)

@@ -25,7 +25,7 @@ import (
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
-// destinationRig is a cluster of one node with a cluster key, and an administrator's view of it.
+// destinationRig is a cluster of one node with a cluster key, and an administrator's session on that cluster.
 type destinationRig struct {
 	*destination.Store
 	session *client.Session
@@ -63,7 +63,7 @@ func (r *destinationRig) put(t *testing.T, n foci.Name, text []byte) {
 // recordName returns the name of the object that stores a destination.
 func recordName(name string) foci.Name { return reserved.Name(reserved.Destinations, name) }
 
-// plainSecret lacks the methods that hide a secret from a test's messages.
+// plainSecret is a Secret without the methods that redact it, so that a failed test can print the value.
 type plainSecret destination.Secret
 
 var pair = destination.Secret{AccessKey: "the-access-key", SecretKey: "the-secret-key"}

@@ -15,7 +15,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// patience is a time that only a hang can reach.
+// patience is a timeout that only a hang can reach.
 const patience = 5 * time.Minute
 
 // nodes describes a cluster with one group for each node.
@@ -34,7 +34,7 @@ func startCluster(t *testing.T, cfg testcluster.Config) *testcluster.Cluster {
 	return c
 }
 
-// dial returns a client that ends with the test.
+// dial returns a client that is closed when the test ends.
 func dial(t *testing.T, cfg client.Config) *client.Client {
 	t.Helper()
 	c := checked(client.Dial(t.Context(), cfg))(t)

@@ -23,11 +23,8 @@ func TestGrowAndShrink(t *testing.T) {
 	}
 	l := New(t)
 	c, cl, load, lines, registers := l.busy()
-	// The transfers must have enough data to last until the faults.
-	usual := time.Duration(l.callPause.Load())
-	l.pace(0)
+	// Write enough data first, so that the range transfers are still running when the faults begin.
 	load.Progress(l, 2500, 2*time.Minute)
-	l.pace(usual)
 
 	added, removed := []string{"d"}, []string{"a"}
 	if Full() {

@@ -31,7 +31,7 @@ type Lab struct {
 // takes all CPU time for as long as its scenario waits, and then has to read all of its objects back.
 const shortCallPause = 20 * time.Millisecond
 
-// throttleFactor is how many times longer a throttled load pauses.
+// throttleFactor multiplies the pause of a throttled load.
 const throttleFactor = 5
 
 // New creates a lab with one network. The lab is torn down when the test ends. If the test
@@ -58,7 +58,7 @@ func (l *Lab) pace(pause time.Duration) { l.callPause.Store(int64(pause)) }
 func (l *Lab) steady() { l.throttled.Store(false) }
 
 // pauseCaller pauses between two calls of a load. It is safe for concurrent use. A throttled pause ends
-// early when [Load.Progress] begins, so that throttling does not count against that deadline.
+// early when [Load.Progress] begins, so that throttling does not use up the timeout of Progress.
 func (l *Lab) pauseCaller() {
 	for range throttleFactor {
 		time.Sleep(time.Duration(l.callPause.Load()))

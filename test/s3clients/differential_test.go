@@ -21,7 +21,7 @@ import (
 // not occur. FOCI_DIFF_SEED, FOCI_DIFF_SEEDS and FOCI_DIFF_STEPS select another run.
 //
 // The seeds take turns. Unless FOCI_FULL or one of those variables is set, the test ends as soon as it has
-// reached every deviation and operation.
+// reached every operation, and every deviation that is not marked rare.
 func TestDifferential(t *testing.T) {
 	t.Parallel()
 	addr, minioPair := startMinIO(t)

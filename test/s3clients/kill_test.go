@@ -54,10 +54,11 @@ func TestKilledNodesDuringSync(t *testing.T) {
 		}
 	}
 	rcloneConfig(t, dir, b.Addr().String(), user)
+	rate := strconv.Itoa(min(60, max(1, files/8))) // The sync lasts for at least 8 s.
 	done := make(chan error, 1)
 	go func() {
 		// One try of the whole, so that no error is hidden; at a limited rate, so that nodes die meanwhile.
-		_, err := runProgram(t.Context(), dir, "rclone", "sync", "--retries", "1", "--tpslimit", "60", "--s3-upload-cutoff", "5M", "--s3-chunk-size", "5M", "files", "foci:killed")
+		_, err := runProgram(t.Context(), dir, "rclone", "sync", "--retries", "1", "--tpslimit", rate, "--s3-upload-cutoff", "5M", "--s3-chunk-size", "5M", "files", "foci:killed")
 		done <- err
 	}()
 	killed := 0 // before the sync has ended

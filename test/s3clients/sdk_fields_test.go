@@ -178,7 +178,7 @@ type observation struct {
 
 var changing = regexp.MustCompile(`"(\w*(VersionId|UploadId)\w*|LastModified|Initiated|CreationDate|AbortDate|Expiration)":"(\\"|[^"])*"|fixture-\d+`)
 
-// observePlain makes an unchanged call on a new fixture, and records the fixture's initial state.
+// observePlain makes a call with the default input on a new fixture, and records the fixture's initial state.
 func (r *sdkRun) observePlain(op string) observation {
 	r.spare = r.newFixture(op)
 	r.initial = changing.ReplaceAllString(r.spare.state(op), "$1")

@@ -158,7 +158,7 @@ case "$*" in
 esac
 `
 
-// suiteNames returns the tests to run, those that look at all buckets first. Tests that are not required cannot fail
+// suiteNames returns the tests to run, starting with the tests that list all buckets. Optional tests cannot fail
 // the run, so they run only with -update, -suite or FOCI_FULL.
 func suiteNames(t *testing.T, tests integration.IntTests, required []string) []string {
 	t.Helper()

@@ -16,10 +16,9 @@ import (
 	"github.com/foci-store/foci/test/process"
 )
 
-const (
-	repository  = "dest://offsite/backups/soak"
-	keptBackups = 2
-)
+const repository = "dest://offsite/backups/soak"
+
+var keptBackups = size(2, 3)
 
 // startStore starts the S3 store for the backups, and returns the command that defines it as a destination.
 func (s *soak) startStore() string {

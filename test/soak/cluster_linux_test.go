@@ -188,7 +188,7 @@ func (c *cluster) openLog(name string) *os.File {
 func (c *cluster) command(ctx context.Context, args ...string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Env = []string{"HOME=" + c.dir, "TMPDIR=" + c.dir, "PATH=" + os.Getenv("PATH"), "AWS_EC2_METADATA_DISABLED=true"}
-	if isBrief { // Many processes share few CPUs, so a second thread would mostly spend CPU time on looking for work.
+	if isBrief { // Many processes share few CPUs, so a second thread would mostly spin while it waits for work.
 		cmd.Env = append(cmd.Env, "GOMAXPROCS=1")
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setsid: true}

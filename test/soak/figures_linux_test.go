@@ -134,8 +134,8 @@ func (s *soak) checkGarbage() error {
 // probeCount is the number of tombstones that writeProbes writes into a bucket. Every disk gets some of them.
 const probeCount = 64
 
-// writeProbes writes the tombstones that awaitCollection waits for. It removes keys that never existed, because any other
-// tombstone stays until the segments with its object's older records have enough garbage to be compacted.
+// writeProbes writes the tombstones that awaitCollection waits for. It removes keys that never existed. The tombstone of
+// a real object would stay until the segments with the object's older records have enough garbage to be compacted.
 func (s *soak) writeProbes() {
 	for _, bucket := range []string{replicatedBucket, codedBucket} {
 		for i := range probeCount {
@@ -146,7 +146,7 @@ func (s *soak) writeProbes() {
 }
 
 // awaitCollection checks that garbage collection works on all disks after the faults. Unlike checkGarbage, it needs no
-// estimate. Only a long run waits for the abandoned uploads, which take more than uploadAge.
+// estimate. Only a long run waits for the abandoned uploads, which are freed only after uploadAge.
 func (s *soak) awaitCollection() {
 	s.await("the garbage of the stopped workload is gone", func(*view) error {
 		tombstones, errTombstones := s.heldTombstones("probes/")

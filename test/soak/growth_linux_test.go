@@ -164,7 +164,7 @@ func TestFiveMachinesStoreMoreThanThree(t *testing.T) {
 // fillMachines returns how many objects a cluster of equal machines stores on all three replicas before it refuses a write.
 func fillMachines(t *testing.T, machines int) int {
 	c := newCluster(t)
-	// Both sizes give more than 1,000 objects. With fewer objects, chance would fill one disk too early.
+	// In both modes, more than 1,000 objects fit. With fewer objects, uneven placement could fill one disk too early.
 	diskSize, objectSize := size("128M", "256M"), size(32<<10, 128<<10)
 	for range machines {
 		c.addNode(diskSize)

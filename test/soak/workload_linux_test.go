@@ -183,7 +183,7 @@ type register struct {
 	history []check.Op
 }
 
-const roundOperations = 40
+var roundOperations = size(40, 100)
 
 func (r *register) step(ctx context.Context) error {
 	name := foci.Name{Bucket: replicatedBucket, Key: fmt.Sprint("register/", r.round)}

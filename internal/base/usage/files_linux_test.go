@@ -2,7 +2,7 @@ package usage
 
 import "testing"
 
-// Old kernels need the listing, so it must give the same number as the size of the directory.
+// Kernels before Linux 6.2 need listedFiles, so its count must equal the count that later kernels report.
 func TestListingAgreesWithTheKernelsCount(t *testing.T) {
 	listedFiles() // The first open file makes the runtime open descriptors for its poller.
 	if listed, counted := listedFiles(), openFiles(); listed != counted || listed == 0 {

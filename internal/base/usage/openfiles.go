@@ -19,11 +19,11 @@ func Files() (open, limit uint64) {
 	return openFiles(), l.Cur
 }
 
-// descriptors has an entry for each open file descriptor.
+// descriptors is the directory that has an entry for each open file descriptor.
 const descriptors = "/proc/self/fd"
 
-// openFiles returns the number of open file descriptors. Since Linux 6.2, that number is the size of the directory.
-// Listing the directory takes milliseconds on a node with thousands of connections.
+// openFiles returns the number of open file descriptors. Since Linux 6.2, stat reports it as the size of /proc/self/fd.
+// Listing the directory is only the fallback, because it takes milliseconds on a node with thousands of connections.
 func openFiles() uint64 {
 	var st syscall.Stat_t
 	if err := syscall.Stat(descriptors, &st); err == nil && st.Size > 0 {

@@ -148,7 +148,6 @@ func TestRestoreFromASchedule(t *testing.T) {
 // TestLateBackupAsAdvised follows the advice of foci doctor for a schedule that someone has paused and forgotten, and whose
 // destination then refuses writes.
 func TestLateBackupAsAdvised(t *testing.T) {
-	testmain.Slow(t)
 	t.Parallel()
 	o := startOffsite(t)
 	_, own := o.startCluster()

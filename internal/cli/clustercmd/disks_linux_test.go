@@ -38,7 +38,7 @@ func TestUnmountedDiskIsLeftAlone(t *testing.T) {
 			for _, restarts := range []bool{false, true} {
 				stored := int(c.report().Objects)
 				c.pull()
-				c.write(foci.Quorum) // Most of these writes start segments before the node notices the unmount.
+				c.write(foci.Quorum) // Most of these writes create segment files before the node notices the unmount.
 				c.awaitDisk(report.DiskMissing, "no file system is mounted at "+c.point)
 				c.awaitClosed(disk)
 				if restarts {

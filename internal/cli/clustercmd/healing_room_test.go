@@ -72,6 +72,9 @@ func TestDeletingMakesRoomForARebuild(t *testing.T) {
 	c.foci("maintenance end")
 	c.awaitVacant(healing.DiskFailed)
 	awaitObjects(0)
+	if testmain.Size(false, true) { // TestHealingRebuildsAFailedDisk makes this check in every run.
+		c.checkProduct()
+	}
 	c.checkWithoutGroup2()
 }
 
@@ -81,5 +84,8 @@ func TestNewDiskMakesRoomForARebuild(t *testing.T) {
 	c, _ := newCrampedCluster(t)
 	c.foci(c.awaitRemedy(doctor.HealingWaits, "add a disk to group 1 with foci backend add") + " n1 --group 1 --dir new-disk")
 	c.awaitVacant(healing.DiskFailed)
+	if testmain.Size(false, true) { // TestHealingRebuildsAFailedDisk makes this check in every run.
+		c.checkProduct()
+	}
 	c.checkWithoutGroup2()
 }

@@ -38,7 +38,7 @@ func TestReplicasAndCodesWithoutGroups(t *testing.T) {
 	if l := c.Nodes[0].Peer().Layout(); l.IsPlannedGroup(4) || l.Automatic.Replicas != 3 {
 		t.Fatal("a dry run or a refused request has changed the layout")
 	}
-	// Each list changes to a code, from a code to default and to fixed replicas, and between numbers of replicas.
+	// Both lists cover these changes: replicas to a code, a code to default or fixed replicas, and one replica count to another.
 	for _, step := range testmain.Size([][2]string{
 		{"--erasure 4+2", "erasure code 4+2"},
 		{"--replicas 2", "2 replicas"},

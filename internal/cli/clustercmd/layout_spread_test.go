@@ -81,8 +81,7 @@ func TestSpreadSurvivesTheLossOfEachMachine(t *testing.T) {
 		return nil
 	})
 
-	// The machines m0 and m1 are configured alike.
-	for _, machine := range testmain.Size([]int{0, 2}, []int{0, 1, 2}) {
+	for machine := range 3 {
 		c.check(errors.Join(c.Stop(2*machine), c.Stop(2*machine+1)))
 		c.Addrs[0] = c.Layout.Nodes[(2*machine+2)%6].Addrs[0].Remote().String()
 		c.forEachObject(client.SessionOptions{}, objects, func(s *client.Session, n foci.Name, content string) error {

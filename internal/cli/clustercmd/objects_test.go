@@ -9,14 +9,15 @@ import (
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // useFewPoints gives the backends of each group equal shares with four ring points each. Every command and every layout
 // change parses all points, so the usual 64 points cost much CPU time. Call useFewPoints on the first layout, before a
-// node starts. Later calls do nothing.
+// node starts. Later calls do nothing, and the full run keeps the usual points.
 func useFewPoints(l *layout.Layout) {
 	const points = 4
-	if len(l.Backends[0].Points) <= points {
+	if len(l.Backends[0].Points) <= points || testmain.Size(false, true) {
 		return
 	}
 	groups := map[foci.Group][]*layout.Backend{}
@@ -45,7 +46,7 @@ func numbered(prefix string, n int, content string) map[string]string {
 	return objects
 }
 
-// forEachObject connects like a command, and calls do for each object. A command for each object would connect to
+// forEachObject opens one client, and calls do for each object. Running a command for each object would connect to
 // every node again.
 func (c *faultyCluster) forEachObject(o client.SessionOptions, objects map[string]string, do func(s *client.Session, n foci.Name, content string) error) {
 	c.t.Helper()

@@ -19,7 +19,7 @@ const (
 	zone      = `(?: ?(?P<zone>[a-z]{1,5}|[+-]\d\d(?::?\d\d)?))??`
 )
 
-// formats returns the calendar formats. Compiling them at once would delay the start of every command.
+// formats returns the calendar formats. They are compiled on first use, so that they do not delay the start of every command.
 var formats = sync.OnceValue(func() []*regexp.Regexp {
 	return []*regexp.Regexp{
 		// RFC 3339 and its shorter forms

@@ -32,7 +32,7 @@ import (
 func setRapidChecks() {
 	checks := testmain.Size("12", "1000")
 	if testmain.Race {
-		checks = "5"
+		checks = "30" // The race step uses -short, with which rapid runs only a fifth of the checks.
 	}
 	if err := flag.Set("rapid.checks", checks); err != nil {
 		panic(err)

@@ -22,7 +22,7 @@ func liveHeap() int64 {
 func TestNodeTableMemory(t *testing.T) {
 	testmain.Slow(t)
 	const million = 1_000_000
-	files := testmain.Size[int64](million/4, million) // A power of two keeps the load factor of the maps.
+	files := testmain.Size[int64](million/4, million) // Dividing by a power of two keeps the maps' load factor the same.
 	before, table := liveHeap(), newNodeTable()
 	for i := range mount.Ino(files) {
 		table.found(link{1, fmt.Sprintf("file-%07d.txt", i)}, &mount.Attr{Ino: 2 + 2*i})

@@ -46,7 +46,7 @@ func contents(t *testing.T, fsys fs.FS) map[string]string {
 	return all
 }
 
-// verifyClone checks that a clone has the wanted files, accepts changes, and has neither damage nor leaks.
+// verifyClone checks that a clone has the expected files, accepts changes, and has neither damage nor leaks.
 func verifyClone(t *testing.T, c *client.Client, bucket string, want map[string]string) {
 	t.Helper()
 	clone, err := focifs.Open(t.Context(), c, bucket, focifs.Options{})

@@ -58,7 +58,7 @@ func (o objects) keys(prefix string) (keys []string) {
 	return keys
 }
 
-// store replaces an object. Nil data removes the object.
+// store replaces an object. If data is nil, store removes the object.
 func (o objects) store(key string, data []byte) {
 	o.t.Helper()
 	ctx := context.Background() // Cleanups call store after the test's context has ended.

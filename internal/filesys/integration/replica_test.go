@@ -26,7 +26,7 @@ import (
 	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
-// The keys are part of the stored format of a replica and of its source.
+// These object keys are part of the stored format of a replica and of its source.
 const (
 	stagedPrefix = "m/"
 	originKey    = "origin"
@@ -320,7 +320,7 @@ func (r *replicaRig) refusals() {
 	if found := r.problems(); len(found) != 2 {
 		r.Errorf("the verification reports %+v, want a block and the metadata", found)
 	}
-	r.stored(r.from).store(originKey, nil) // as a restore does
+	r.stored(r.from).store(originKey, nil) // A restore also removes this object.
 	if _, err := r.sendWith(r.Context(), func(string) {}); foci.KindOf(err) != foci.Conflict {
 		r.Errorf("sending a restored file system: got %v", err)
 	}

@@ -72,7 +72,7 @@ func s3StartMinIO(t *testing.T) s3Endpoint {
 // newS3Site starts a site for a test that does not depend on replication.
 func newS3Site(t *testing.T) *s3Site { return newS3SiteOf(t, testmain.Size(1, 3), nil) }
 
-// newS3SiteOf starts a site. The client of a single node is hosted by that node, which saves the CPU time of the network.
+// newS3SiteOf starts a site. A site of one node uses the node's hosted client, which saves the CPU cost of network calls.
 func newS3SiteOf(t *testing.T, nodes int, change func(*node.Config)) *s3Site {
 	cluster := startS3Cluster(t, nodes, change)
 	if nodes > 1 {

@@ -178,7 +178,7 @@ func (e unregisteredError) Error() string {
 // plainURL matches the addresses that are safe to paste into a shell.
 var plainURL = regexp.MustCompile(`^https?://[\w.:\[\]-]+/?$`)
 
-// maxShownURL is the length of the longest address that a suggested command repeats.
+// maxShownURL is the maximum length of an address in a suggested command.
 const maxShownURL = 300
 
 // allowHostCommand returns the command that registers another host. The flag replaces the list, so the command repeats

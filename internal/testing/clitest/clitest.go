@@ -65,7 +65,7 @@ func Run(t *testing.T, args ...string) (int, string, string) {
 	return cli.Run(t.Context(), a, args), stdout.String(), stderr.String()
 }
 
-// A pause prolongs each failed poll of Until, and [testwait.Until] then pauses for at least as long as the poll took.
+// Until pauses after each failed check, and [testwait.Until] then waits at least as long again.
 // A command connects to every node, so faster polls would keep a CPU busy. The pause is the time waited so far divided
 // by pauseDivisor, and lies between shortestPause and longestPause.
 const (

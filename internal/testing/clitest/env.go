@@ -40,7 +40,7 @@ func Main(m *testing.M) {
 }
 
 // collectLessOften trades memory for CPU time, because each command leaves a whole tree of commands as garbage. The
-// variable GOGC reaches child processes, and keeps foci serve from choosing its own pace.
+// variable GOGC applies to child processes too, and stops foci serve from tuning the garbage collector itself.
 func collectLessOften() {
 	const percent = 400
 	if testmain.Race { // The race detector multiplies the memory use.

@@ -40,7 +40,7 @@ func TestPacking(t *testing.T) {
 			for _, class := range []foci.Class{foci.Reg, foci.Bulk} {
 				for _, n := range []int{0, 1, packLeast, packLeast + 1, copyMax + 1, 64 << 10, frame.MaxFrame - 10, frame.MaxFrame, 300 << 10, testmain.Size(1<<20+7, 2<<20+7)} {
 					for _, head := range []int{0, 10, 100 << 10} {
-						if n > testmain.Size(frame.MaxFrame, 4<<20) && head != 10 { // The shorter bodies cover the other heads.
+						if n > testmain.Size(frame.MaxFrame, 4<<20) && head != 10 { // The shorter bodies cover the other head sizes.
 							continue
 						}
 						for what, body := range map[string][]byte{"text": text(n), "noise": noise(n)} {

@@ -171,7 +171,7 @@ func TestTenThousandUnauthenticated(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := 10_000
-			if name != "nothing" { // The limit does not depend on the kind of listener.
+			if name != "nothing" { // The limit is the same for all credentials, so one case at full size is enough.
 				all = testmain.Size(2500, all)
 			}
 			nd := startNode(t, 1, with(creds[0]))

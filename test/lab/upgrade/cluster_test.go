@@ -133,7 +133,7 @@ func (c *cluster) startRestored(r release) *cluster {
 	return c.startRestoredOn(r, amount(1, len(c.Nodes)))
 }
 
-// startRestoredOn is like startRestored for any number of nodes.
+// startRestoredOn is like startRestored, but starts the given number of nodes.
 func (c *cluster) startRestoredOn(r release, nodes int) *cluster {
 	r.lasting = c.lasting
 	restored := newCluster(c.t, r, c.keys, nodes)

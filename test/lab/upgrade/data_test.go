@@ -135,7 +135,7 @@ var sampled = []string{bucket + "/log", bucket + "/voided", bucket + "/removed"}
 // listing, status, history, and the content as of each version.
 //
 // A command costs far more than its requests, so one session reads all objects, and the given build's commands read
-// only the objects in sample. The commands read all objects in the exhaustive mode, and if the release cannot serve the session.
+// only the objects in sample. In the exhaustive mode, or if the release cannot serve the session, the commands read all objects.
 //
 // The archives hold earlier results of observe. You can add entries, but keep the key and the text of each existing entry.
 func (d *data) observe(c *cluster, binary string, sample []string) map[string]string {
@@ -229,7 +229,7 @@ func (d *data) compare(c *cluster, binary string) {
 	d.compareSample(c, binary, sampled)
 }
 
-// compareBySession is like compare, but only the session reads the sampled objects. Use compareBySession where another
+// compareBySession is like compare, but passes no sample for the commands to read. Use compareBySession where another
 // comparison covers the build's commands with the same data.
 func (d *data) compareBySession(c *cluster, binary string) {
 	c.t.Helper()
@@ -272,7 +272,7 @@ func (c *cluster) session() (s *client.Session, done func()) {
 }
 
 // reader returns a function that reads an object, or one of its versions, with the given build's client. Outside the
-// exhaustive mode, one session stands for this tree's commands, which have the same client and cost far more.
+// exhaustive mode, one session replaces this tree's commands, which use the same client code and cost far more.
 func (c *cluster) reader(binary string) (read func(name, versionID string) []byte, done func()) {
 	if exhaustive() || !isCurrent(binary) {
 		return func(name, versionID string) []byte {

@@ -7,8 +7,8 @@
 //
 //   - FOCI_RELEASES=1 builds only the two latest releases. It tests each older release through archives. The scenarios
 //     that need an older binary, such as the conversion of its file systems, do not run. The loads are light, and
-//     most backups are restored into a single node. A step that only repeats another release's step for the same stored
-//     format does not run.
+//     most backups are restored into a single node. A step is skipped if the test of another release
+//     runs that step on the same stored format.
 //   - FOCI_RELEASES=all builds every release, and also opens the archives. Every scenario runs with every release that it
 //     applies to, and the commands of both builds read every object.
 //

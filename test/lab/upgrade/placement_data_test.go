@@ -144,8 +144,8 @@ func (d *placementData) layout(binary string) client.LayoutStatus {
 	return lines[client.LayoutStatus](d.c.t, d.c.run(binary, nil, "layout", "show", "--json"))[0]
 }
 
-// awaitSpread waits until the spare disk holds its share of the data. The spare disk is the only disk that none of the
-// given backends is on. Its directory cannot identify the disk, because foci layout show omits directories if the node is slow.
+// awaitSpread waits until the spare disk holds its share of the data. The spare disk is the only disk that has no backend
+// in the list "before". The directory cannot identify the disk, because foci layout show omits directories if the node is slow.
 func (d *placementData) awaitSpread(binary string, before []client.LayoutBackend) {
 	isFilled := func(b client.LayoutBackend) bool {
 		return b.Share > 0 && !slices.ContainsFunc(before, func(known client.LayoutBackend) bool { return known.Disk == b.Disk })

@@ -14,7 +14,7 @@ func switchesToAutomatic(t *testing.T, old release, current string) {
 	c := startNodes(t, old, 4)
 	c.run(old.binary, nil, strings.Fields("layout groups 1,2,3 --yes --wait")...)
 	d := store(c, old)
-	if !exhaustive() { // The scenario "rolling" upgrades a release under the same traffic.
+	if !exhaustive() { // Upgrade without traffic, because the scenario "rolling" covers an upgrade under this traffic.
 		c.stop()
 		c.start(current)
 	}

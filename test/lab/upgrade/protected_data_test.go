@@ -83,7 +83,7 @@ func (p *protectedData) compareEncrypted(c *cluster) {
 	}
 }
 
-// compareEncryptedByCommands is like compareEncrypted for the commands of a build.
+// compareEncryptedByCommands is like compareEncrypted, but reads with the commands of a build.
 func (p *protectedData) compareEncryptedByCommands(c *cluster, binary string) {
 	for name, size := range p.sizes {
 		if got := c.run(binary, nil, "get", name); !bytes.Equal(got, random(size)) {

@@ -23,7 +23,7 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 
 	d.roll(current, c.Nodes[:1]) // This node serves S3.
 	d.extend(current, "mixed")
-	if exhaustive() { // The next stage's comparison also reads this stage with the current build.
+	if exhaustive() { // Other runs skip this comparison, because the next stage also reads this data with the current build.
 		d.compare(current)
 	}
 	d.compare(old.binary)
@@ -40,7 +40,7 @@ func keepsRecoveryData(t *testing.T, old release, current string) {
 	d.site.restart(d.site.Nodes[0], old.binary)
 	d.extend(old.binary, "rolled-back")
 	d.compare(old.binary)
-	if exhaustive() { // In every mode, keepsRecordedRecoveryData runs these steps with the same formats.
+	if exhaustive() { // Other runs skip this step, because keepsRecordedRecoveryData covers it with the same formats.
 		d.finalizes(current)
 	}
 	d.restoresCluster(old.has, current)

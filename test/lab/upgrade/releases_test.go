@@ -229,12 +229,12 @@ func (d *data) opens(c *cluster, current string) {
 	d.resume(c, current)
 }
 
-// sameLogAsRecovery selects the releases whose logs add nothing to the log of 0.5.0. These releases write the same segment
+// sameLogAsRecovery selects the releases whose logs the test of 0.5.0 already covers. These releases write the same segment
 // format, and [store] has them write a subset of the same records.
 var sameLogAsRecovery = span{fileSystems, protection}
 
-// startsAndCompares starts a build on the directories of nodes that have ended, and compares the data. It then scrubs the
-// logs, rebuilds the indexes, and compares the data again.
+// startsAndCompares starts a build on the directories of nodes that have ended, compares the data, and scrubs the logs.
+// It then rebuilds the indexes and compares the data again, unless the test of another release covers that step.
 func (d *data) startsAndCompares(c *cluster, current string) {
 	c.start(current)
 	if d.has < protocol2 {
@@ -244,10 +244,10 @@ func (d *data) startsAndCompares(c *cluster, current string) {
 	if got := c.keepingHistory(current); (got != "") != (d.has < protocol2) {
 		c.t.Errorf("foci doctor says that these nodes keep all history: %q", got)
 	}
+	c.run(current, nil, "scrub", "--wait")
 	if sameLogAsRecovery.includes(d.has) && !exhaustive() {
 		return
 	}
-	c.run(current, nil, "scrub", "--wait")
 
 	// The log alone must be enough, in the formats of both builds.
 	c.run(current, []byte("new"), "put", "other/new")
@@ -287,7 +287,7 @@ func runsMixed(t *testing.T, old release, current string) {
 				t.Errorf("%d copies were forwarded, want 2", copies)
 			}
 		}
-		// The commands of each build read in one mixed state. The session reads in every state.
+		// The session reads after each node's upgrade. Outside the exhaustive mode, each build's commands read after only one upgrade.
 		if i == 1 || exhaustive() {
 			d.compare(c, old.binary)
 		} else if last {

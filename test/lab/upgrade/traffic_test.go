@@ -117,7 +117,7 @@ func (w *traffic) run(ctx context.Context, one *writer, round roundFunc) {
 	}
 }
 
-// pause waits between two rounds. The pause is longer while no call of [traffic.progress] waits for the writer.
+// pause waits between two rounds. The pause is longer unless [traffic.progress] is waiting for the writer.
 func (w *writer) pause(ctx context.Context) {
 	idleUntil := time.Now().Add(amount(idlePause, trafficPause))
 	time.Sleep(trafficPause)
@@ -130,8 +130,8 @@ func (w *writer) pause(ctx context.Context) {
 	}
 }
 
-// roundsPerStep returns the number of rounds that [traffic.progress] waits for. Most writers use each bucket again.
-// A command is costly and keeps no state, so one complete round after the round in progress is usually enough.
+// roundsPerStep returns the number of rounds that [traffic.progress] waits for. Most writers do one round for each bucket.
+// A command is costly and keeps no state, so outside the exhaustive mode its writer does only the current round and one more.
 func (w *writer) roundsPerStep() int {
 	if strings.HasSuffix(w.name, "-command") {
 		return amount(2, len(trafficBuckets))

@@ -19,7 +19,7 @@ for empty in run tmp root {etc,lib,usr/local/lib}/systemd/system{,-generators} e
   mkdir -p "$empty"
   mount -t tmpfs -o mode=755,size=4g tmpfs "$empty"
 done
-# Each installation reads the entire package database, so the database lists only the dependency of foci.
+# Each installation reads the entire package database, so this database lists only systemd, on which foci depends.
 mkdir var/lib/dpkg/{info,updates}
 touch var/lib/dpkg/info/systemd.list
 cat >var/lib/dpkg/status <<END
@@ -30,7 +30,7 @@ Architecture: all
 Maintainer: none
 Description: the systemd of the host
 END
-# apt has no checksum with which to compare a local package, but would spend a second on computing four.
+# By default, apt spends a second on computing four checksums of a local package, although it has no checksum to compare them with.
 echo 'Acquire::ForceHash "Checksum-FileSize";' >etc/apt/apt.conf.d/no-checksums
 for target in sysinit basic multi-user; do echo '[Unit]' >"lib/systemd/system/$target.target"; done
 mkdir etc/systemd/system/service.d
