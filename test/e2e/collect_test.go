@@ -94,7 +94,9 @@ func TestCollectUnderKills(t *testing.T) {
 	// Reading from all groups settles the writes that reached only one replica.
 	s := c.Session(client.SessionOptions{Read: foci.All})
 	live := writers[0].verify(s) + writers[1].verify(s)
-	r.awaitDiskUse(live)
+	// The files may be larger than the logs, because a killed node leaves its last batches behind the end of a segment
+	// until that segment is compacted.
+	r.awaitDiskUse(live, func() (int64, error) { return r.longestLog(c) })
 	if after := writers[0].verify(s) + writers[1].verify(s); after != live {
 		t.Errorf("%d bytes were live before the collection, and %d after it", live, after)
 	}
@@ -102,7 +104,7 @@ func TestCollectUnderKills(t *testing.T) {
 		r.must("cp", "-", "foci://"+w.bucket+"/last") // Removing from an empty bucket would be an error.
 		r.must("rm", "-r", "--versions", "--yes", w.bucket)
 	}
-	r.awaitDiskUse(0)
+	r.awaitDiskUse(0, r.largestDirectory)
 }
 
 // killRun is the state that the clients of TestCollectUnderKills share.
@@ -154,22 +156,40 @@ func (r *killRun) awaitWrites(n int64) {
 	testwait.True(r.t, patience, "more writes to be acknowledged", func() bool { return r.acknowledged.Load() >= want })
 }
 
-// awaitDiskUse collects garbage until each node's directory holds no more than the live bytes.
-func (r *killRun) awaitDiskUse(live int64) {
+// awaitDiskUse collects garbage until measure returns little more than the live bytes.
+func (r *killRun) awaitDiskUse(live int64, measure func() (int64, error)) {
 	r.t.Helper()
-	took := testwait.Until(r.t, patience, "disk use to return to the live size", func() error {
+	testwait.Until(r.t, patience, "disk use to return to the live size", func() error {
 		if out, err := r.command("gc", "--abort-uploads", "0s").CombinedOutput(); err != nil {
 			return fmt.Errorf("foci gc: %w\n%s", err, out)
 		}
-		for _, node := range r.cluster.Nodes {
-			if used := diskUse(node.Dir); used > live*100/(100-garbagePercent)+diskSlack {
-				usage, _ := r.command("usage", "--backends").CombinedOutput() // An error shows in the output.
-				return fmt.Errorf("%s holds %d bytes, and %d bytes are live\n%s", node.Dir, used, live, usage)
-			}
+		used, err := measure()
+		if err == nil && used > live*100/(100-garbagePercent)+diskSlack {
+			usage, _ := r.command("usage", "--backends").CombinedOutput() // An error shows in the output.
+			return fmt.Errorf("a node holds %d bytes, and %d bytes are live\n%s", used, live, usage)
 		}
-		return nil
+		return err
 	})
-	r.t.Logf("after %v, a node holds %d bytes for %d live bytes", took, diskUse(r.cluster.Nodes[0].Dir), live)
+}
+
+// longestLog returns the size of the largest log that a node reports.
+func (r *killRun) longestLog(c *client.Client) (size int64, err error) {
+	nodes, err := c.Nodes(r.t.Context())
+	for _, n := range nodes {
+		if n.Node == nil || len(n.Node.Backends) != 1 {
+			return 0, fmt.Errorf("node %s does not report its backend: %s", n.Name, n.Error)
+		}
+		size = max(size, int64(n.Node.Backends[0].LogBytes))
+	}
+	return size, err
+}
+
+// largestDirectory returns the size of the files of the node that uses the most space.
+func (r *killRun) largestDirectory() (size int64, err error) {
+	for _, node := range r.cluster.Nodes {
+		size = max(size, diskUse(node.Dir))
+	}
+	return size, nil
 }
 
 // diskUse returns the size of the files below dir. It skips files that disappear meanwhile.

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -50,4 +51,35 @@ func TestZerosAreGivenBack(t *testing.T) {
 		t.Errorf("the segment has %d bytes when the process has ended, %d when it was killed and has started again", ended, restarted)
 	}
 	closeIt(t, killed)
+}
+
+// A torn tail stays in its file behind the sealed length, and does not count as part of the log.
+func TestTornTailIsOutsideTheLog(t *testing.T) {
+	t.Parallel()
+	const torn = 2 << 20
+	o := testOptions(vfs.OS())
+	o.Dir, o.SegmentBytes = filepath.Join(t.TempDir(), "backend"), 4<<20
+	b, m := open(t, o), storetest.NewModel()
+	stores(t, b, m, newRecord(1, 100))
+	closeIt(t, b)
+	path := filepath.Join(o.Dir, "segments", "0000000000000002.seg")
+	synced, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(path, append(synced, bytes.Repeat([]byte{1}, torn)...), 0o600); err != nil {
+		t.Fatal(err)
+	}
+
+	b = open(t, o)
+	defer closeIt(t, b)
+	stores(t, b, m, newRecord(2, 100))
+	compare(t, b, m)
+	info, err := os.Stat(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if log := b.Stats().LogBytes; info.Size() < torn || log > torn/10 {
+		t.Errorf("the segment has %d bytes and the log has %d, want the tail in the file only", info.Size(), log)
+	}
 }
