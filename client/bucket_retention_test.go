@@ -161,6 +161,7 @@ func TestBucketHistorySparesLocksAndUploads(t *testing.T) {
 
 // The cluster starts with the layout that a crash between the two steps of a change leaves.
 func TestInterruptedBucketHistoryResumes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	s := newClusterWith(t, 1, 1, func(_ int, nc *node.Config) {
 		nc.Layout.Buckets = map[string]layout.Bucket{paper.Bucket: {

@@ -71,6 +71,7 @@ func TestSetBucketConcurrently(t *testing.T) {
 
 // The first change of a bucket's settings needs every node, and later changes need a majority.
 func TestFirstSetBucketNeedsAllNodes(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterAt(t, feature.Base, nil)
 	s, ctx := c.dial(client.SessionOptions{}), t.Context()

@@ -180,6 +180,7 @@ func TestCopiesBeyondTheLimitAreStreamed(t *testing.T) {
 }
 
 func TestNewClusterSharesWithANodeDown(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCollected(t, nil)
 	c.stop(2)

@@ -154,6 +154,7 @@ func TestFileSystemIsRemovedAndCreatedAgain(t *testing.T) {
 }
 
 func TestFileSystemCreationIsChecked(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, ctx := newClusterAt(t, feature.Base, nil), t.Context()
 	cl := c.dial(client.SessionOptions{}).Client()

@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/feature"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testports"
 )
 
@@ -38,6 +39,7 @@ func TestConcurrentFirstUsesCreateOneDataKey(t *testing.T) {
 }
 
 func TestFirstUseNeedsTheSameKeyOnEveryNode(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newClusterAt(t, feature.Base, func(i int, cfg *node.Config) {
 		if cfg.MasterKeys = cfg.MasterKeys.Join(keyring.Generate("differs")); i < 2 {

@@ -139,6 +139,7 @@ func work(t *testing.T, s *client.Session) (stop func()) {
 // TestBackendIsAdded: a second backend of a group takes over a part of the ring while
 // objects are written and read, and then stands for it; it leaves again.
 func TestBackendIsAdded(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Timeout: patience})

@@ -127,6 +127,7 @@ func TestRecoveryWithoutAnAnswer(t *testing.T) {
 
 // TestRecoveriesAtOnce: a node is asked by several administrators at the same time.
 func TestRecoveriesAtOnce(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c, err := testcluster.New(testcluster.Config{Dir: t.TempDir(), Tables: testcluster.Nodes(4), Groups: 2})
 	if err != nil {

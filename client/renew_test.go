@@ -14,6 +14,7 @@ import (
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/testing/testcluster"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -167,6 +168,7 @@ func TestRotationReachesOpenChannels(t *testing.T) {
 // A node renews each principal at most once per second. A short-lived client with a second copy of a due
 // credential must wait for its turn.
 func TestEveryShortLivedClientRenews(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	key := auth.Key{1}
 	c := newClusterWith(t, 1, 1, func(_ int, c *node.Config) { c.Auth = auth.WithKey(key) })

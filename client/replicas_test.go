@@ -10,11 +10,13 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/cluster/peer"
+	"github.com/foci-store/foci/internal/testing/testmain"
 )
 
 // TestErrorsSayWhatEachReplicaDid: with two of three nodes down, the error of
 // every kind of operation names both, and why they are not reached.
 func TestErrorsSayWhatEachReplicaDid(t *testing.T) {
+	testmain.Slow(t)
 	c := newCluster(t, 3, 3)
 	s := c.dial(client.SessionOptions{Ask: client.AskAll}) // A hedged request might not be sent before the deadline.
 	put(t, s.With(ackAll), "x", []byte("1"))

@@ -116,6 +116,7 @@ func TestQuotaRefusesOnlyGrowth(t *testing.T) {
 
 // TestQuotaSpansBackends checks that a backend counts the objects of its group's other backends.
 func TestQuotaSpansBackends(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	b := newUsageBucket(t, newCluster(t, 3, 1), client.BucketSettings{Quota: &client.Quota{Bytes: 1000}})
 	b.store("full", 1000)

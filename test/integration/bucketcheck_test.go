@@ -111,6 +111,7 @@ func (f *codedRig) check(prefix string, timeout time.Duration) (found string, al
 }
 
 func TestCheckListsAffectedVersions(t *testing.T) {
+	testmain.Slow(t)
 	const every = "[appended copy deleted* large multipart replaced replaced* small]"
 	f := newCodedRig(t)
 	old := f.fill()

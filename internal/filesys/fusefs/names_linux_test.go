@@ -178,6 +178,7 @@ func TestListingCachesNames(t *testing.T) {
 }
 
 func TestParentFollowsMovedDirectory(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	a, b := c.mountWith(volume.Options{AttrTimeout: -1}), c.mount()

@@ -14,10 +14,12 @@ import (
 	"github.com/foci-store/foci/internal/core/mount"
 	"github.com/foci-store/foci/internal/filesys/volume"
 	"github.com/foci-store/foci/internal/protocol/fsformat"
+	"github.com/foci-store/foci/internal/testing/testmain"
 	"github.com/foci-store/foci/internal/testing/testwait"
 )
 
 func TestSignalsWithoutQuorum(t *testing.T) {
+	testmain.Slow(t)
 	t.Parallel()
 	c := newCluster(t)
 	m := c.mount()

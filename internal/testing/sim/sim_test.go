@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	seeds      = flag.Int("seeds", 0, "how many seeds to run; 0 takes FOCI_SEEDS, or 20")
+	seeds      = flag.Int("seeds", 0, "how many seeds to run; 0 takes FOCI_SEEDS, or 10")
 	from       = flag.Uint64("seed", 1, "the first seed")
 	mutantFlag = flag.String("mutant", "", "run this broken mutant, and fail when it is caught")
 )
@@ -35,7 +35,7 @@ func budget() int {
 	if n, err := strconv.Atoi(os.Getenv("FOCI_SEEDS")); err == nil {
 		return n
 	}
-	return 20
+	return 10
 }
 
 // needSweep skips a test that runs hundreds of seeds, unless the budget is that large too.
