@@ -179,9 +179,13 @@ func (r *rot) flip(i, from int, keys ...string) {
 	r.stop(i)
 	r.damage(i, func(b []byte) (n int) {
 		for _, key := range keys {
-			if at := bytes.Index(b, r.contents[key][from:from+100]); at >= 0 {
-				b[at+50] ^= 1 << rand.IntN(8)
-				n++
+			// Earlier damage may have hit one of the two halves.
+			for _, half := range []int{from, from + 50} {
+				if at := bytes.Index(b, r.contents[key][half:half+50]); at >= 0 {
+					b[at+25] ^= 1 << rand.IntN(8)
+					n++
+					break
+				}
 			}
 		}
 		return n
