@@ -135,7 +135,7 @@ browser_tools() {
 # tools installs the programs that the steps and their tests need.
 tools() {
   need promtool=prometheus man=man-db ip=iproute2 nft=nftables aws=awscli rclone=rclone restic=restic s3cmd=s3cmd \
-    mkfs.ext4=e2fsprogs mkfs.xfs=xfsprogs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
+    mkfs.ext4=e2fsprogs mkfs.xfs=xfsprogs mkfs.btrfs=btrfs-progs mount=mount fsfreeze=util-linux fusermount3=fuse3 getfattr=attr fio=fio dbench=dbench \
     stress-ng=stress-ng rsync=rsync setfacl=acl sqlite3=sqlite3 npm=npm systemctl=systemd openssl=openssl || return 1
   /usr/bin/python3 -c 'import boto3' 2>/dev/null || apt_install python3-boto3 || return 1
   need_server nginx && need_server nats-server && need_postgres && need_file_servers && release_tools || return 1

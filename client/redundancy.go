@@ -79,8 +79,8 @@ func (s *Session) takeInventory(ctx context.Context, buckets []string) (*layout.
 	deadline := s.deadline(ctx)
 	for {
 		l := s.client.layout.Load()
-		places := func() layout.Places { return s.client.peer.Places(ctx, l.NodeIDs()) }
-		inv := bucketusage.TakeInventory(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: s.usageCall(deadline)}, places)
+		hardware := func() (layout.Places, map[foci.BackendID][]uint64) { return s.client.peer.Hardware(ctx, l.NodeIDs()) }
+		inv := bucketusage.TakeInventory(ctx, bucketusage.Request{Layout: l, Buckets: buckets, Call: s.usageCall(deadline)}, hardware)
 		if ctx.Err() != nil { // The backends that had not responded yet would seem to be down.
 			return nil, nil, canceled(context.Cause(ctx))
 		}

@@ -181,6 +181,9 @@ type BackendReport struct {
 	// section.
 	KeepsHistory bool `json:"keeps_history,omitempty"`
 
+	// Hardware is zero while the backend is not open. Releases before 0.8.0 omit it.
+	Hardware HardwareReport `json:"hardware,omitzero"`
+
 	// Growth is zero while the backend is not served. Releases before 0.7.0 omit it.
 	Growth GrowthReport `json:"growth,omitzero"`
 

@@ -69,6 +69,7 @@ type SessionOptions struct {
 	CustomerSealed bool
 	// FailFast stops operations from waiting for a node that has been unreachable for longer than Timeout. An
 	// operation that needs such a node fails at once with NoQuorum, and a write fails before it stores anything.
+	// In a cluster of two nodes, the limit is at most 5 s.
 	FailFast bool
 }
 

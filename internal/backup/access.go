@@ -3,6 +3,8 @@ package backup
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/foci-store/foci/client"
@@ -12,10 +14,14 @@ import (
 	"github.com/foci-store/foci/internal/s3/account"
 )
 
-// accessWarnings returns the warnings about restored API tokens, named keys, roles and OpenID providers. It ignores errors,
+// accessWarnings returns the warnings about restored users, API tokens, named keys, roles and OpenID providers. It ignores errors,
 // because the restore is complete.
 func (r *restoring) accessWarnings(ctx context.Context) (warnings []string) {
 	s, restored := r.done.s, false
+	for _, name := range slices.Sorted(maps.Keys(r.done.ReplacedUsers)) {
+		warnings = append(warnings, fmt.Sprintf("the secret of user %[1]s was not restored, because this cluster has created that user with its own secret; "+
+			"give the clients the new secret, or set the old secret with foci user rotate-secret %[1]s --only --secret FILE", name))
+	}
 	if _, err := s.Stat(ctx, reserved.Name(reserved.Tokens, "")); err == nil {
 		warnings = append(warnings, fmt.Sprintf("API tokens are restored as they were at %s, so a token that was revoked later works again; "+
 			"check foci token ls", r.m.Began.UTC().Format(time.RFC3339)))

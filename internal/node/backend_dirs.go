@@ -168,6 +168,9 @@ func (bs *backendSet) checkNewDirs(next *layout.Layout) error {
 		case taken[dir], store.Exists(bs.cfg.FS, dir):
 			return &foci.Error{Kind: foci.Invalid, Where: dir + " of node " + bs.nameOf(bs.self), Msg: "the directory holds another backend", Fix: "choose another directory, or empty this directory if its content is no longer needed"}
 		}
+		if err := bs.checkNewDisk(dir); err != nil {
+			return err
+		}
 		taken[dir] = true
 	}
 	return nil
@@ -200,7 +203,7 @@ func (bs *backendSet) openStore(o *opening) (servedBackend, error) {
 	cache := new(statsCache)
 	cache.latest.Store(new(b.Stats()))
 	served := servedBackend{Backend: b, dir: dir, disk: disk, cache: cache, isIndexPending: isIndexPending, isChecking: new(atomic.Bool)}
-	served.layoutCopy = new(copySlot)
+	served.layoutCopy, served.volume = new(copySlot), new(bs.volumeOf(dir))
 	served.life, served.label = o.life, o.facts.Layout.LabelAtOpen(b.Directory().Label().Generation())
 	findMounts(&served, bs.home)
 	return served, nil

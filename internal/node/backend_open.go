@@ -52,10 +52,11 @@ type opening struct {
 	// former is the refusal that the look replaces. It has no reason for the first open, and for the move of an index.
 	former refusedBackend
 
-	view     diskwatch.View
-	facts    disklife.Facts
-	life     disklife.Machine
-	decision disklife.Decision
+	view      diskwatch.View
+	misplaced error // misplaced says why the backend must not be created in dir, or is nil.
+	facts     disklife.Facts
+	life      disklife.Machine
+	decision  disklife.Decision
 	// countsErrors is false during the look, so that the periodic looks at a dead disk do not add to its faults.
 	countsErrors atomic.Bool
 	// avoid is the failure of the index device that made the node reopen the backend. It is nil for any other open.

@@ -18,6 +18,7 @@ import (
 	"github.com/foci-store/foci/internal/node/rollback"
 	"github.com/foci-store/foci/internal/node/watchlist"
 	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/hardware"
 	"github.com/foci-store/foci/internal/storage/pace"
 	"github.com/foci-store/foci/internal/storage/store"
 )
@@ -68,6 +69,7 @@ type servedBackend struct {
 	label diskgen.Label // label describes the directory as it was before the open; see [disklife.Listing.Outdates].
 
 	layoutCopy *copySlot
+	volume     *hardware.Volume
 
 	isIndexPending bool         // isIndexPending reports that the feature level was too low for the index's configured place.
 	isChecking     *atomic.Bool // isChecking is true while the index's device is being tested.

@@ -10,7 +10,9 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/keyring"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/diskhealth"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/mesh"
@@ -42,6 +44,11 @@ type Config struct {
 	// Backends are the backend directories. Empty means that the layout's backends for this node are
 	// placed in Dir.
 	Backends []Backend
+	// Disks holds a start's decisions about the disks of a node with a list of disks. The node follows the entries that
+	// withhold or create a disk, and finds the other disks in its identity.
+	Disks map[foci.BackendID]startup.Use
+	// Guard holds the operator's consent to new disks in any place. Its field HasList comes from the node's identity.
+	Guard diskhealth.Guard
 	// LostDisks lists the disks that an operator has confirmed as gone for good. They do not count towards the majority
 	// of disks that must store each layout.
 	LostDisks []foci.BackendID

@@ -8,6 +8,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/store"
@@ -32,14 +33,15 @@ func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, uns
 	dirs := make([]string, len(local))
 	for stored, id := range a.recorded {
 		for i, lb := range local {
-			if lb.ID == id {
+			if lb.ID == id && a.cfg.Disks[lb.DiskID()].Withheld == nil {
 				dirs[i] = a.cfg.resolveStoredPath(stored)
 				taken[dirs[i]] = true
 			}
 		}
 	}
+	isPending := a.followStart(local, dirs, unserved)
 	for i, lb := range local { // the identity file may be lost while the disks survive
-		if dirs[i] != "" || lb.IsExtra() {
+		if !isPending(i) {
 			continue
 		}
 		if dir := unserved[lb.ID].dir; dir != "" { // the identity file lists a backend only after it has joined
@@ -49,7 +51,11 @@ func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, uns
 		}
 	}
 	for i, lb := range local {
-		if dirs[i] != "" || lb.IsExtra() {
+		if !isPending(i) {
+			continue
+		}
+		if a.addsOwnDisks && lb.Size != 0 { // The disk exists elsewhere, and the start's layout did not list it.
+			unserved[lb.ID] = refusedBackend{why: startup.ErrMissing}
 			continue
 		}
 		if dirs[i] = a.cfg.freeDir(s.Layout, lb, taken); dirs[i] == "" {
@@ -70,6 +76,21 @@ func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, uns
 	}
 	assignExtraDirs(local, dirs, unserved)
 	return dirs, nil
+}
+
+// followStart applies [Config.Disks]. The result reports whether the backend with an index still needs a directory.
+func (a dirAssigner) followStart(local []*layout.Backend, dirs []string, unserved map[foci.BackendID]refusedBackend) (isPending func(int) bool) {
+	for i, lb := range local {
+		switch use := a.cfg.Disks[lb.ID]; {
+		case use.Withheld != nil:
+			unserved[lb.ID] = refusedBackend{why: use.Withheld}
+		case use.Creates:
+			dirs[i] = use.Path
+		}
+	}
+	return func(i int) bool {
+		return dirs[i] == "" && !local[i].IsExtra() && a.cfg.Disks[local[i].ID].Withheld == nil
+	}
 }
 
 // assignExtraDirs puts the extra backends into the directories of their main backends.

@@ -78,6 +78,7 @@ func (o *opening) look() {
 	o.site.IsHomeGone = o.env.cfg.storedPath(o.dir) != o.dir && o.env.home.IsDisplaced()
 	o.view = o.disk.Look(&o.site)
 	o.facts.Sight = o.view.Sight
+	o.lookAtPlace()
 	if o.main != nil {
 		o.lookAtMain()
 	}

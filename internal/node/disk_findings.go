@@ -39,6 +39,8 @@ func (o *opening) explain() error {
 	case f == diskhealth.Placeholder:
 		why.Msg = fmt.Sprintf("a file system of type %s has taken the place of the disk at %s", v.Present.Type, point)
 		why.Fix = "mount the backend's disk there, or a blank disk if that disk is lost"
+	case f == diskhealth.Misplaced:
+		return foci.Errorf(foci.NotReady, "%w", o.misplaced)
 	case f == diskhealth.Unwritable:
 		why.Msg, why.Err = "the directory rejects writes", v.Err
 		why.Fix = "check the disk, the mount's options, and the directory's owner and permissions"

@@ -133,6 +133,14 @@ func (b servedBackend) space() wire.DiskSpace {
 	return wire.DiskSpace{}
 }
 
+// spaceID returns the ID of the free space that the backend shares, given the ID of its file system. Zero stays zero.
+func (b servedBackend) spaceID(fileSystem uint64) uint64 {
+	if b.volume == nil || b.volume.FileSystem != fileSystem {
+		return fileSystem
+	}
+	return b.volume.Space
+}
+
 // stats returns the backend's statistics, or the cached statistics if collecting new ones blocks.
 func (b servedBackend) stats() store.Stats {
 	c := b.cache

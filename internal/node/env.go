@@ -29,6 +29,8 @@ type env struct {
 	tasks   sync.WaitGroup  // goroutines of requests and of the node
 	running context.Context // canceled by Close
 
+	newDisks diskGuard
+
 	keys *keyring.Ring // keys follows the layout and the master key file.
 
 	unsaved atomic.Pointer[unsavedLayout] // unsaved is nil unless the last attempt to save a newer layout has failed.

@@ -128,7 +128,7 @@ func (ls *layoutService) surveyBackends(request string) status.Survey {
 			if err != nil {
 				s.Failure = err.Error()
 			}
-			s.Place, s.IndexDevice = ls.cfg.Place, b.IndexDevice()
+			s.Place, s.IndexDevice, s.Space = ls.cfg.Place, b.IndexDevice(), b.spaceID(s.Disk.ID)
 			mu.Lock()
 			defer mu.Unlock()
 			all[id] = s

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"reflect"
 
@@ -96,6 +97,8 @@ func (ad *adminService) trouble() healing.Trouble {
 		return healing.DivergedLayout
 	case ad.home.Refusal() != nil:
 		return healing.HungDirectory
+	case errors.Is(ad.stuckError(), errTooFewCopies):
+		return healing.TooFewDisks
 	case ad.unsaved.Load() != nil:
 		return healing.UnsavedLayout
 	case ad.guard.skew.Load() != nil:

@@ -16,7 +16,7 @@ func (ls *layoutService) callKeeper(ctx context.Context, to foci.NodeID, q []byt
 		return nil, err
 	}
 	if keeper.IsRaftMessage(q) && !ls.mayLead() { // Only a leader or a candidate sends such a message.
-		return nil, foci.Errorf(foci.Unreachable, "node %s cannot lead the keepers, because it cannot write to its own directory", ls.nameOf(ls.self))
+		return nil, foci.Errorf(foci.Unreachable, "node %s cannot lead the keepers, because it cannot save layout changes", ls.nameOf(ls.self))
 	}
 	l := ls.peer.Load().Paths().Link(to)
 	if l == nil {

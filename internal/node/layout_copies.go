@@ -15,6 +15,7 @@ import (
 	"github.com/foci-store/foci/internal/base/event"
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/storage/datadir"
 	"github.com/foci-store/foci/internal/storage/vfs"
@@ -44,6 +45,23 @@ type layoutCopies struct {
 
 // CheckLayout returns an error if the node's layout is older than its disks, or may have diverged from the cluster's.
 func (n *Node) CheckLayout() error { return n.guard.divergence() }
+
+// RecordAddresses makes the layout, and thus each copy, list the node's present addresses.
+func (n *Node) RecordAddresses(ctx context.Context) error {
+	var addrs []route.Address
+	for _, b := range n.binds {
+		addrs = append(addrs, b.Addr)
+	}
+	if own := n.layout.Load().Node(n.self); own == nil || slices.Equal(own.Addrs, addrs) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	_, err := n.layouts.changeLayout(ctx, true, "node "+n.nameOf(n.self)+" has new addresses", func(l *layout.Snapshot) (*layout.Layout, error) {
+		return l.EditMembers().SetAddresses(n.self, addrs)
+	})
+	return err
+}
 
 // layoutCopy is the content that the disks should have.
 type layoutCopy struct {

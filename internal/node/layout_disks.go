@@ -88,6 +88,8 @@ func (ls *layoutService) measureNewDisks(ctx context.Context, dc *groupcheck.Dis
 		switch {
 		case i >= len(m.Dirs):
 			return &foci.Error{Kind: foci.Invalid, Where: where, Msg: "the node has no free directory", Fix: "name a directory with --dir"}
+		case m.Dirs[i].Refusal != "":
+			return &foci.Error{Kind: foci.Invalid, Where: where, Msg: m.Dirs[i].Refusal}
 		case m.Dirs[i].Error != "":
 			return &foci.Error{
 				Kind: foci.Invalid, Where: m.Dirs[i].Dir + " of " + where, Msg: m.Dirs[i].Error,

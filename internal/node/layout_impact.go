@@ -43,7 +43,13 @@ func (ls *layoutService) impactOf(ctx context.Context, l *layout.Snapshot, next 
 		} else if l.Backend(b.ID) == nil {
 			disk := ls.askNewDisk(ctx, b) // This request comes first, because it waits for the link to a new node.
 			place := ls.peer.Load().Places(ctx, []foci.NodeID{b.Node})[b.Node]
-			survey[b.ID] = status.BackendSurvey{Disk: disk, Node: b.Node, Place: place}
+			added := status.BackendSurvey{Disk: disk, Node: b.Node, Place: place}
+			for _, other := range survey {
+				if other.Disk.ID == disk.ID {
+					added.Space = other.Space
+				}
+			}
+			survey[b.ID] = added
 		}
 	}
 	return groupcheck.Impact(l, next, survey)

@@ -59,8 +59,8 @@ func (ls *layoutService) checkLostNodes(ctx context.Context, nodes []foci.NodeID
 // ReplaceLost gives the slots of a lost node, or else those of [Config.LostDisks], to the remaining disks at once. It
 // accepts the loss of the data that only the lost hardware held.
 //
-// Every replica and shard gets a disk of its own again, so compliance retention allows the change. A request could not make
-// this change, because the copies may end up on one machine; the caller runs this node, and thus controls its disks anyway.
+// A request could not make this change under compliance retention, because the copies end up on one machine. The caller runs
+// this node, and thus controls its disks anyway.
 func (n *Node) ReplaceLost(ctx context.Context, node foci.NodeID, why string) error {
 	ls := n.layouts
 	_, err := ls.changeLayout(ctx, true, why, func(l *layout.Snapshot) (*layout.Layout, error) {
@@ -70,7 +70,7 @@ func (n *Node) ReplaceLost(ctx context.Context, node foci.NodeID, why string) er
 		if err := ls.checkLostNodes(ctx, []foci.NodeID{node}); err != nil {
 			return nil, err
 		}
-		return l.EditMembers().RemoveLostNodes([]foci.NodeID{node}, ls.downDisks(ctx, l)...)
+		return l.EditMembers().RemoveLostPartner(node, ls.downDisks(ctx, l)...)
 	})
 	n.cfg.Audit.Change(audit.Entry{Interface: audit.Process, Action: "node.survive", Detail: map[string]any{"node": node, "disks": n.cfg.LostDisks}}, err)
 	return err

@@ -33,6 +33,9 @@ func (bs *backendSet) measureDirs(dir string) *status.Measurement {
 		} else {
 			space := store.SpaceAt(bs.cfg.FS, existingParent(bs.cfg.FS, path))
 			d.Total, d.Free, d.Device = int64(space.Total), int64(space.Free), space.ID
+			if err := bs.checkNewDisk(path); err != nil {
+				d.Refusal = err.Error()
+			}
 		}
 		m.Dirs = append(m.Dirs, d)
 	}

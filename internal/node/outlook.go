@@ -214,11 +214,12 @@ func (o *outlook) addTo(s *report.NodeReport) {
 		if lb := l.Backend(b.ID); lb != nil {
 			b.DiskID = lb.Disk
 		}
-		space := o.admin.backends.find(b.ID).space()
+		served := o.admin.backends.find(b.ID)
+		space := served.space()
 		if b.NotReady != "" || space.Total == 0 {
 			continue
 		}
-		b.Growth = report.GrowthReport{Device: space.ID, Free: space.Free, Total: space.Total}
+		b.Growth = report.GrowthReport{Device: served.spaceID(space.ID), Free: space.Free, Total: space.Total}
 		b.Growth.Limited = !b.DiskID.IsZero() && l.Backend(b.DiskID).Limit > 0
 		b.Growth.PerDay, b.Growth.Known = (*rates)[b.ID]
 		if !keepsHistory {

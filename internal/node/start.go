@@ -32,6 +32,7 @@ func (n *Node) start() error {
 	if err := n.identify(); err != nil {
 		return err
 	}
+	n.setGuard(n.backends.id.CopiesLayout)
 	before := maps.Clone(n.backends.id.Backends)
 	if err := n.backends.openBackends(n.layout.Load()); err != nil {
 		return err

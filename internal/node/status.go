@@ -70,6 +70,7 @@ func (ad *adminService) describeBackends(s *report.NodeReport) {
 			stats.Syncs = latency.Empty()
 		}
 		stats.ID, stats.Group, stats.Dir, stats.Hung = lb.ID, lb.Group, o.dir, hung != nil
+		stats.Hardware = o.volume.HardwareReport
 		stats.ServiceTime, stats.BestServiceTime = o.disk.ServiceTime()
 		ad.backends.addPendingIndex(&stats, o)
 		ad.backends.describeDisk(&stats, &refusedBackend{})

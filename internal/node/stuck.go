@@ -26,7 +26,9 @@ func (e *env) stuckError() error {
 		return nil
 	}
 	stuck := &foci.Error{Kind: foci.NotReady, Msg: "this node cannot save layout changes: " + cause.Error()}
-	if !errors.Is(cause, errTooFewCopies) { // That cause has its own remedy.
+	if errors.Is(cause, errTooFewCopies) { // That cause has its own remedy.
+		stuck.Err = foci.Cause(errTooFewCopies)
+	} else {
 		stuck.Fix = "repair the disk of the node's own directory, or free space on that disk"
 	}
 	return stuck

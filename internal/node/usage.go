@@ -34,6 +34,7 @@ func (rs *replicaService) usage(in *mesh.Incoming, m *wire.Usage) {
 	}
 	// Space passes from the coder's backlog to the garbage, and then to the disk. Measuring in that order misses none.
 	reply.Disk = b.DiskSpace()
+	reply.Disk.ID = rs.backends.find(b.ID()).spaceID(reply.Disk.ID)
 	in.Reply(reply.Append(nil), nil)
 }
 

@@ -45,6 +45,8 @@ type host struct {
 	masterKey  string   // masterKey is the path of the master key file, or empty.
 	port       int      // port is the first of the ports for the mesh, S3 and the console.
 	disks      []string // disks holds the mount points that the next start names.
+
+	omitsAddress bool
 }
 
 func newHost(t *testing.T, name string, drives ...string) *host {
@@ -85,7 +87,11 @@ func (h *host) unplug(i int) { check(h.t, unix.Unmount(h.disks[i], unix.MNT_DETA
 func (h *host) env() []string { return []string{"HOME=" + h.root} }
 
 func (h *host) nodeFlags() []string {
-	return []string{"--config", h.path("settings.toml"), "--addr", h.addr(0), "--master-key-file=" + h.masterKey}
+	flags := []string{"--config", h.path("settings.toml"), "--master-key-file=" + h.masterKey}
+	if h.omitsAddress {
+		return flags
+	}
+	return append(flags, "--addr", h.addr(0))
 }
 
 func (h *host) launch(flags ...string) {

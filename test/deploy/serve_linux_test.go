@@ -265,7 +265,6 @@ func TestBadDisksAtARestart(t *testing.T) {
 	other.stop(t)
 	h.start(nil)
 	data := newShelf(h)
-	listing := func(dir string) string { return run(t, "ls", "-lAR", "--time-style=full-iso", dir) }
 	used, garbled := newDrive(t, 300), newDrive(t, 300)
 	write(t, filepath.Join(used, "photo.jpg"), "content")
 	write(t, filepath.Join(garbled, "backend.json"), "{")
@@ -277,10 +276,10 @@ func TestBadDisksAtARestart(t *testing.T) {
 		} else if !isOnRoot(t, h.root) {
 			want = "same disk"
 		}
-		before := listing(h.disks[0])
+		before := listing(t, h.disks[0])
 		h.start(nil, want, "only 2 of 3 disks")
 		data.compare(h)
-		if after := listing(h.disks[0]); after != before && drive != garbled { // The node tests whether its damaged disk is dead.
+		if after := listing(t, h.disks[0]); after != before && drive != garbled { // The node tests whether its damaged disk is dead.
 			t.Errorf("%s: the directory has changed from\n%s\nto\n%s", want, before, after)
 		}
 		if drive == "" {

@@ -143,3 +143,31 @@ func TestSurvivorsOfFourDisks(t *testing.T) {
 	h.awaitStatus(healthy, "4 of 4 disks", "repairs none running")
 	data.compare(h)
 }
+
+// The survivor has two disks for three replicas, and no bay for a third disk.
+func TestSurvivorWithoutAFreeBay(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	a, b := newHost(t, "a", newDrive(t, 300), newDrive(t, 300)), newHost(t, "b", newDrive(t, 300), newDrive(t, 300))
+	a.start([]string{"--name", "a"})
+	data := newShelf(a)
+	b.start(a.invitation("b", ""))
+	a.awaitStatus("3 replicas", "4 of 4 disks")
+	a.foci("layout placement --wait")
+	a.foci("repair run --wait")
+	b.stop(t)
+	before := listing(t, b.disks...) + read(t, b.path("state/layout.json"))
+	wantFailure(t, b.survive(b.disks, "--yes"), "still responds")
+	if listing(t, b.disks...)+read(t, b.path("state/layout.json")) != before {
+		t.Error("the refused command has changed a disk or the layout")
+	}
+	a.kill()
+	check(t, b.survive(b.disks, "--yes"))
+	b.start(nil)
+	data.compare(b)
+	b.awaitStatus("2 of 2 disks", "repairs none running")
+	b.foci("layout placement --wait")
+	b.awaitStatus("2 replicas", healthy)
+	data.compare(b)
+}

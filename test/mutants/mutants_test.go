@@ -104,7 +104,7 @@ func run(bin string, r row) ([]byte, error) {
 // rule stands unnamed.
 func TestRowsAreComplete(t *testing.T) {
 	var text []byte
-	for _, file := range []string{"names.go", "objectlock.go", "placement.go"} { // The simulators catch the mutants of the other files.
+	for _, file := range []string{"names.go", "objectlock.go", "placement.go", "startup.go"} { // The simulators catch the mutants of the other files.
 		b, err := os.ReadFile(filepath.Join(top, "internal/core/mutant", file))
 		if err != nil {
 			t.Fatal(err)

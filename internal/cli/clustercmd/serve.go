@@ -260,7 +260,7 @@ func (s *serveFlags) startNode(cfg node.Config) (*node.Node, error) {
 	if s.prepared == nil {
 		return node.New(cfg)
 	}
-	cfg.LostDisks = s.prepared.LostDisks()
+	s.prepared.Apply(&cfg)
 	if s.isQuiet {
 		cfg.Logger = nil
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/node"
 	"github.com/foci-store/foci/internal/operate/checkup"
+	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
 
@@ -164,10 +165,7 @@ func describeSafety(ctx context.Context, n *node.Node) [][2]string {
 	if s.Disks.Up < s.Disks.Total {
 		return [][2]string{{"space", space}, {"WARNING", fmt.Sprintf("only %d of %d disks are in service; run foci doctor", s.Disks.Up, s.Disks.Total)}}
 	}
-	h := layout.Health{Places: l.RecordedPlaces(), Disks: map[foci.BackendID]uint64{}}
-	for _, b := range l.Backends {
-		h.Disks[b.ID] = o.Figures.Survey[b.DiskID()].Disk.ID
-	}
+	h := layout.Health{Places: l.RecordedPlaces(), Disks: o.FailureDomains()}
 	t := newBuckets.ToleranceOn(l.Ring, h).Min(l.Tolerance(l.GroupsOf(""), h))
 	rows := [][2]string{{"space", space}, {"keeps serving", through(t.Disks, t.Machines)}, {"keeps data", through(t.DataDisks, t.DataMachines)}}
 	if !isSettled(l) {
@@ -175,6 +173,11 @@ func describeSafety(ctx context.Context, n *node.Node) [][2]string {
 	}
 	if s.Disks.Total == 2 && l.Automatic.Replicas > 1 {
 		rows = append(rows, [2]string{"note", "two copies stop serving when one is gone; if it is gone for good, foci survive continues on the other"})
+	}
+	for _, f := range doctor.Hardware(l, o.Nodes) {
+		if f.ApplyAcceptance(l.Layout); !f.Accepted {
+			rows = append(rows, [2]string{map[bool]string{true: "note", false: "WARNING"}[f.Note], command.Printable(f.Thing + ": " + f.Why)})
+		}
 	}
 	return rows
 }

@@ -1,122 +1,158 @@
 package container
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/base/display"
 	"github.com/foci-store/foci/internal/base/mounts"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node/diskwatch"
 	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/hardware"
+	"github.com/foci-store/foci/internal/storage/segment"
 	"github.com/foci-store/foci/internal/storage/vfs"
 )
 
-// This file inspects the directories that an operator has named as disks.
+// This file inspects the directories that may hold a node's disks. It writes nothing.
 
 const (
 	maxDisks = 256
 	// inspectTimeout limits how long a hung disk delays the start. It allows for a hard disk that has to spin up.
 	inspectTimeout = 30 * time.Second
+	// slowTimeout is like inspectTimeout for a step that examines every segment of a disk.
+	slowTimeout = 5 * time.Minute
 )
 
-// disk is one named directory.
-type disk struct {
-	dir    string // dir is absolute.
-	real   string // real is dir without symbolic links.
-	device uint64 // device is equal for directories on one file system. It is 0 if the directory cannot be read.
-
-	label   datadir.Label  // label is zero unless the directory holds a backend.
-	copy    *identity.Copy // copy is nil unless the directory has an intact copy of the layout.
-	trouble error          // trouble says why the node must not use the directory.
-
-	isEmpty bool // isEmpty reports that the directory has no files, whether or not it is usable.
+// inspected is a directory with its path without symbolic links.
+type inspected struct {
+	startup.Dir
+	real string
 }
 
-func (d *disk) holdsData() bool { return !d.label.Backend.IsZero() }
-
-func (d *disk) isBlank() bool { return d.trouble == nil && !d.holdsData() }
-
-// refuse records why the directory stays unused, unless there is already a reason.
-func (d *disk) refuse(msg, fix string) {
-	d.trouble = cmp.Or(d.trouble, error(&foci.Error{Kind: foci.Invalid, Where: d.dir, Msg: msg, Fix: fix}))
-}
-
-// inspectDisks reads all directories at once. It fails only if the list itself is invalid.
-func inspectDisks(fsys vfs.FS, dirs []string) ([]*disk, error) {
-	if len(dirs) > maxDisks {
-		return nil, foci.Errorf(foci.TooLarge, "%d disks are named, want at most %d", len(dirs), maxDisks)
+// inspectDisks describes the named directories, and the other directories in which the node has had disks. It fails only if the
+// list itself is invalid.
+func (e *environment) inspectDisks(recorded map[foci.BackendID]string, keyPaths ...string) (dirs []*startup.Dir, err error) {
+	if len(e.disks) > maxDisks {
+		return nil, foci.Errorf(foci.TooLarge, "%d disks are named, want at most %d", len(e.disks), maxDisks)
 	}
-	disks, results := make([]*disk, len(dirs)), make([]chan *disk, len(dirs))
-	for i, dir := range dirs {
+	var paths []string
+	for _, dir := range e.disks {
 		abs, err := filepath.Abs(dir)
 		if err != nil || dir == "" {
 			return nil, foci.Errorf(foci.Invalid, "the disk %q is not a path: name a directory such as /disk1", dir)
 		}
-		disks[i], results[i] = &disk{dir: abs, real: abs}, make(chan *disk, 1)
-		go func() { results[i] <- inspect(fsys, abs) }()
+		paths = append(paths, abs)
 	}
-	deadline := time.Now().Add(inspectTimeout)
-	for i := range disks {
+	for _, path := range slices.Sorted(maps.Values(recorded)) {
+		if !datadir.IsExtra(path) && !slices.Contains(paths, path) {
+			paths = append(paths, path)
+		}
+	}
+	keys := hardware.FindKeys(e.volumeOf, keyPaths...)
+	all := atOnce(paths, inspectTimeout, func(path string) *inspected { return e.inspect(path, &keys) })
+	for i, d := range all {
+		if d == nil {
+			d = &inspected{startup.Dir{Path: paths[i]}, paths[i]}
+			all[i] = d
+			refuseUnreadable(&d.Dir, "the disk does not respond", "check the disk and the kernel log")
+		}
+		d.IsNamed = i < len(e.disks)
+		overlap := slices.IndexFunc(all[:i], func(o *inspected) bool { return mounts.Contains(o.real, d.real) || mounts.Contains(d.real, o.real) })
+		if overlap >= 0 && d.IsNamed {
+			return nil, foci.Errorf(foci.Invalid, "the disks %s and %s overlap: name each disk once", all[overlap].Path, d.Path)
+		}
+		if overlap < 0 || all[overlap].real != d.real {
+			dirs = append(dirs, &d.Dir)
+		}
+	}
+	describeRivals(dirs)
+	return dirs, nil
+}
+
+// atOnce calls f for all items concurrently. The result is the zero value for each call that has not returned in time.
+func atOnce[T, R any](items []T, timeout time.Duration, f func(T) R) []R {
+	results, pending := make([]R, len(items)), make([]chan R, len(items))
+	for i, item := range items {
+		pending[i] = make(chan R, 1)
+		go func() { pending[i] <- f(item) }()
+	}
+	deadline := time.Now().Add(timeout)
+	for i := range items {
 		select {
-		case disks[i] = <-results[i]:
+		case results[i] = <-pending[i]:
 		case <-time.After(max(time.Until(deadline), time.Millisecond)):
-			disks[i].refuse("the disk does not respond", "check the disk and the kernel log")
-		}
-		for _, other := range disks[:i] {
-			if mounts.Contains(other.real, disks[i].real) || mounts.Contains(disks[i].real, other.real) {
-				return nil, foci.Errorf(foci.Invalid, "the disks %s and %s overlap: name each disk once", other.dir, disks[i].dir)
-			}
 		}
 	}
-	return disks, nil
+	return results
 }
 
 // inspect describes a directory, which need not exist. It may block forever.
-func inspect(fsys vfs.FS, dir string) *disk {
-	existing, real := resolve(dir)
-	d := &disk{dir: dir, real: real}
-	names, err := fsys.List(dir)
-	if errors.Is(err, fs.ErrNotExist) || err == nil {
-		d.device, err = vfs.DiskID(fsys, existing)
+func (e *environment) inspect(path string, keys *hardware.Keys) *inspected {
+	fsys, v := vfs.OS(), e.volumeOf(path)
+	d := &inspected{startup.Dir{Path: path, Place: keys.Place(&v), FileSystem: v.FileSystem, Devices: v.DeviceIDs()}, v.Path}
+	if i := slices.IndexFunc(keys.All, func(key hardware.Volume) bool { return mounts.Contains(v.Path, key.Path) }); i >= 0 {
+		d.KeyInside = keys.All[i].Path
+	}
+	existing, _ := hardware.Resolve(path)
+	if space, err := fsys.GetDiskUsage(existing); err == nil {
+		d.Free = int64(space.AvailBytes)
+	}
+	names, err := fsys.List(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
 	}
 	if err == nil && slices.Contains(names, datadir.IdentityFile) {
-		d.label, err = datadir.ReadLabel(fsys, dir)
-		d.copy, _ = identity.LoadCopy(fsys, dir) // The node replaces a missing or damaged copy.
+		err = readLabel(&d.Dir)
 	}
-	others := slices.DeleteFunc(names, func(name string) bool { return diskwatch.IsLitter(fsys, dir, name) })
+	others := slices.DeleteFunc(names, func(name string) bool { return diskwatch.IsLitter(fsys, path, name) })
+	unwritable := fmt.Sprintf("mount the disk writable, and run chown %d on the directory", os.Getuid())
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		d.refuseUnwritable(err)
+		refuseUnreadable(&d.Dir, "the directory cannot be written: "+vfs.Cause(err).Error(), unwritable)
 	case err != nil:
-		d.refuse("the directory cannot be read: "+vfs.Cause(err).Error(), "check the path and the disk")
-	case d.holdsData():
+		refuseUnreadable(&d.Dir, "the directory cannot be read: "+vfs.Cause(err).Error(), "check the path and the disk")
+	case !d.Label.Disk.IsZero():
 	case len(others) > 0:
-		d.refuse(fmt.Sprintf("the directory holds %s, such as %q", display.Plural(len(others), "other file"), foci.Clip(slices.Min(others))),
-			"name an empty directory, such as "+filepath.Join(dir, "foci"))
+		refuse(&d.Dir, fmt.Sprintf("the directory holds %s, such as %q", display.Plural(len(others), "other file"), foci.Clip(slices.Min(others))),
+			"name an empty directory, such as "+filepath.Join(path, "foci"))
 	default:
-		d.isEmpty = true
-		if err := checkWritable(fsys, existing); err != nil {
-			d.refuseUnwritable(err)
+		d.IsEmpty = true
+		if err := checkWritable(existing); err != nil {
+			refuse(&d.Dir, "the directory cannot be written: "+vfs.Cause(err).Error(), unwritable)
 		}
 	}
 	return d
 }
 
-func (d *disk) refuseUnwritable(err error) {
-	d.refuse("the directory cannot be written: "+vfs.Cause(err).Error(), fmt.Sprintf("mount the disk writable, and run chown %d on the directory", os.Getuid()))
+func refuse(d *startup.Dir, msg, fix string) {
+	d.Trouble = &foci.Error{Kind: foci.Invalid, Where: d.Path, Msg: msg, Fix: fix}
 }
 
-func checkWritable(fsys vfs.FS, dir string) error {
-	pin := vfs.NewPin(fsys, dir, nil)
+func refuseUnreadable(d *startup.Dir, msg, fix string) {
+	refuse(d, msg, fix)
+	d.IsUnreadable = true
+}
+
+func readLabel(d *startup.Dir) error {
+	label, err := datadir.ReadLabel(vfs.OS(), d.Path)
+	d.Label = startup.Label{Disk: label.Backend, Birth: label.Birth, IsNew: label.IsNew, IsDiscarded: label.IsDiscarded}
+	if c, _ := identity.LoadCopy(vfs.OS(), d.Path); c != nil { // The node replaces a missing or damaged copy.
+		d.Copy = &startup.Copy{Node: c.Node, Written: c.Written, Keys: c.KeyMarks, Layout: summarize(c.Layout)}
+	}
+	return err
+}
+
+func checkWritable(dir string) error {
+	pin := vfs.NewPin(vfs.OS(), dir, nil)
 	defer pin.Release()
 	if err := pin.Attach(); err != nil {
 		return err
@@ -124,81 +160,61 @@ func checkWritable(fsys vfs.FS, dir string) error {
 	return pin.CheckWritable()
 }
 
-// resolve returns the nearest existing ancestor of an absolute path, which may be the path itself. It also returns the
-// path without symbolic links.
-func resolve(path string) (existing, real string) {
-	real, err := filepath.EvalSymlinks(path)
-	if err == nil || path == filepath.Dir(path) {
-		return real, real
-	}
-	existing, real = resolve(filepath.Dir(path))
-	return existing, filepath.Join(real, filepath.Base(path))
-}
-
-// deviceOf returns the device of a path that need not exist, or 0.
-func deviceOf(fsys vfs.FS, path string) uint64 {
-	abs, _ := filepath.Abs(path) // Without a working directory, DiskID fails too.
-	existing, _ := resolve(abs)
-	device, _ := vfs.DiskID(fsys, existing)
-	return device
-}
-
-// refuseSystemDisk refuses the blank directories on the root file system, because each may be the mount point of a disk
-// that is not mounted.
-func (e *environment) refuseSystemDisk(disks []*disk) {
-	root := deviceOf(e.fs, "/")
-	for _, d := range disks {
-		if d.isEmpty && d.device == root && !e.allowsSystemDisk {
-			d.trouble = nil // The mount point of an absent disk is usually not writable, and should stay so.
-			d.refuse("the directory is on the root file system, so its disk may not be mounted",
-				"mount the disk; to store data on the root file system, give "+e.term(envAllowSystemDisk))
+// describeRivals sets the logs of the directories that have the same label as another directory.
+func describeRivals(dirs []*startup.Dir) {
+	rivals := slices.DeleteFunc(slices.Clone(dirs), func(d *startup.Dir) bool {
+		return d.Label.Disk.IsZero() || !slices.ContainsFunc(dirs, func(o *startup.Dir) bool { return o != d && o.Label.Disk == d.Label.Disk })
+	})
+	var numbers []uint64
+	for _, logs := range atOnce(rivals, inspectTimeout, func(d *startup.Dir) []startup.Log { return readLogs(d.Path, nil) }) {
+		for _, log := range logs {
+			numbers = append(numbers, log.Last.Number)
 		}
 	}
+	for i, logs := range atOnce(rivals, slowTimeout, func(d *startup.Dir) []startup.Log { return readLogs(d.Path, numbers) }) {
+		rivals[i].Logs = logs
+	}
 }
 
-// keepKeysApart makes sure that a stolen data disk holds no key. It refuses a blank directory that shares its device with a
-// key, and fails if the node already has data there. The root file system is exempt, because data gets there only by consent.
-func (e *environment) keepKeysApart(disks []*disk, keyPaths []string) error {
-	root := deviceOf(e.fs, "/")
-	for _, path := range keyPaths {
-		abs, _ := filepath.Abs(path)
-		_, real := resolve(abs)
-		device := deviceOf(e.fs, path)
-		for _, d := range disks {
-			const why = ", and a stolen data disk must not hold a key"
-			fix := "keep the keys on another disk; to accept the risk, give " + e.term(envAllowSystemDisk)
-			switch {
-			case mounts.Contains(d.real, real):
-				return &foci.Error{Kind: foci.Invalid, Where: path, Msg: "lies in the data directory " + d.dir + why, Fix: "keep the keys on another disk"}
-			case d.device != device || device == root || e.allowsSystemDisk:
-			case d.holdsData():
-				return &foci.Error{Kind: foci.Invalid, Where: path, Msg: "is on the same disk as " + d.dir + why, Fix: fix}
-			default:
-				d.refuse("the directory is on the same disk as "+path+why, "mount the disk, or "+fix)
-			}
-		}
-	}
-	return nil
-}
-
-// anonymousVolume matches the directory of a volume that Docker or Podman has created for a container without being asked.
-var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}/_data$`)
-
-// checkPersistent refuses a container's volume that would vanish with the container, together with the only cluster key.
-func (e *environment) checkPersistent(dir string, table mounts.Table) error {
-	_, real := resolve(dir)
-	var mount mounts.Entry
-	for _, m := range table {
-		if m.Point == table.PointOf(real) {
-			mount = m // A later mount hides an earlier one.
-		}
-	}
-	isVolatile := slices.Contains([]string{"overlay", "fuse.fuse-overlayfs", "tmpfs", "ramfs"}, mount.Type)
-	if !anonymousVolume.MatchString(mount.Root) && (!isVolatile || e.allowsSystemDisk) {
+// readLogs describes the logs of a disk, with the synced parts of the given segments. It returns nil if a log is unreadable.
+func readLogs(disk string, numbers []uint64) (logs []startup.Log) {
+	fsys, dirs := vfs.OS(), []string{disk}
+	names, err := fsys.List(disk)
+	if err != nil {
 		return nil
 	}
-	return &foci.Error{
-		Kind: foci.Invalid, Where: dir, Msg: "is not a persistent volume, so the cluster key would be lost with the container",
-		Fix: "mount a named volume or a directory of the host there, on another disk than the data",
+	for _, name := range names {
+		if datadir.IsExtra(name) {
+			dirs = append(dirs, filepath.Join(disk, name))
+		}
+	}
+	for _, dir := range dirs {
+		label, labelErr := datadir.ReadLabel(fsys, dir)
+		segments := filepath.Join(dir, datadir.SegmentsDir)
+		last, err := segment.LastExtent(fsys, segments)
+		if labelErr != nil || err != nil {
+			return nil
+		}
+		log := startup.Log{Backend: label.Backend, Birth: label.Birth, Last: startup.Extent(last)}
+		if numbers != nil {
+			synced, _ := segment.SyncedExtents(fsys, segments, label.Backend, numbers) // An incomplete log contains no other log.
+			for _, e := range synced {
+				log.Synced = append(log.Synced, startup.Extent(e))
+			}
+		}
+		logs = append(logs, log)
+	}
+	return logs
+}
+
+// measureDisks sets the size of each disk's files. The size of an unreadable disk stays 0.
+func measureDisks(dirs []*startup.Dir) {
+	used := slices.DeleteFunc(slices.Clone(dirs), func(d *startup.Dir) bool { return d.Trouble != nil })
+	sizeOf := func(d *startup.Dir) int64 {
+		bytes, _ := datadir.DiskSize(vfs.OS(), d.Path)
+		return bytes
+	}
+	for i, bytes := range atOnce(used, slowTimeout, sizeOf) {
+		used[i].Used = bytes
 	}
 }

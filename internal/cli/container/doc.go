@@ -4,9 +4,9 @@
 //
 // The caller does the following, in order:
 //
-//  1. Call [PrepareDisks], [PrepareSingle] or [PreparePod]. They put the cluster key and the layout on the volume. The
-//     last two also write [Node.ConfigFile].
-//  2. Pass the node's settings to [Node.Complete], start the node, and call [Node.Check].
+//  1. Call [PrepareDisks], [PrepareSingle] or [PreparePod]. They carry out the decision of package startup, and put the
+//     cluster key and the layout on the volume. The last two also write [Node.ConfigFile].
+//  2. Pass the node's settings to [Node.Complete] and its configuration to [Node.Apply], start the node, and call [Node.Check].
 //     Call [Node.Started] before the node's listeners open. The node then adds itself and its new disks to the
 //     layout, and creates the declared users and buckets. For foci survive, call [Node.Survive] instead.
 //  3. When a pod is asked to stop, call [Pod.Drain] while its node still runs.

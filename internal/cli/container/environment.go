@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/operate/topology"
 	"github.com/foci-store/foci/internal/protocol/rights"
 	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/storage/hardware"
 	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/invite"
@@ -75,15 +76,17 @@ type environment struct {
 	disks            []string
 	redundancy       topology.Redundancy
 	allowsSystemDisk bool
-	fs               vfs.FS
+	volumeOf         func(path string) hardware.Volume
 	hasFlags         bool   // hasFlags reports that the settings come from foci serve or foci survive.
 	keyFile          string // keyFile is the file from which keys was read.
 	givenAddresses   []settings.Address
-	memberAddresses  []route.Address   // memberAddresses are the node's addresses in a layout with several nodes.
-	confirm          func(*Loss) error // confirm is [Flags.Confirm].
+	addresses        []settings.Address // addresses is the result of [machine.chooseAddresses].
+	confirm          func(*Loss) error  // confirm is [Flags.Confirm].
 }
 
-func newEnvironment() *environment { return &environment{settings: table{}, fs: vfs.OS()} }
+func newEnvironment() *environment {
+	return &environment{settings: table{}, volumeOf: func(path string) hardware.Volume { return hardware.Of(vfs.OS(), path) }}
+}
 
 // readVariable returns the value of a variable, or the content of the file that NAME_FILE names.
 func readVariable(getenv func(string) string, name string) (string, error) {

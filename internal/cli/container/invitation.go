@@ -1,7 +1,6 @@
 package container
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"path/filepath"
@@ -48,7 +47,7 @@ func Invite(dir string, lifetime time.Duration) (*Invitation, error) {
 	return &Invitation{Address: address.HostPort(), Secret: s.Text(), Expires: s.Expires(), IsLoopback: isLoopback(address.Host)}, nil
 }
 
-// addressOf returns the first address of the node in a directory. The layout has only the address with which the node joined.
+// addressOf returns the first address of the node in a directory. The layout may have an older address.
 func addressOf(dir string, node foci.NodeID) (route.Address, error) {
 	var state volumeState
 	text, err := readOptional(filepath.Join(dir, stateFile))
@@ -63,15 +62,8 @@ func addressOf(dir string, node foci.NodeID) (route.Address, error) {
 }
 
 // redeem exchanges the operator's secret for the cluster key. It stores the key at once, because the secret works only
-// once. A start with a secret that this node has already used finds the stored key.
+// once.
 func (n *Node) redeem(ctx context.Context, e *environment) error {
-	if e.secret == nil {
-		return nil
-	}
-	if s := n.vol.state(); s.Invitation == e.secret.ID() {
-		e.cluster = cmp.Or(e.cluster, s.Cluster)
-		return nil
-	}
 	var admission *invite.Admission
 	err := retry(ctx, n.log, "waiting for the machine that "+e.term(envJoin)+" names", func() (err error) {
 		admission, err = e.secret.RedeemAt(ctx, e.seeds()[0])
@@ -86,9 +78,10 @@ func (n *Node) redeem(ctx context.Context, e *environment) error {
 	if e.cluster != "" && e.cluster != admission.Cluster {
 		return foci.Errorf(foci.Invalid, "the secret belongs to cluster %s, not to %.80q: omit the cluster's name, and run foci invite again", admission.Cluster, e.cluster)
 	}
-	e.cluster = admission.Cluster
 	if err := n.vol.saveKeys(admission.Keys); err != nil {
 		return err
 	}
-	return n.vol.update(func(s *volumeState) { s.Invitation, s.Cluster, s.Founded = e.secret.ID(), admission.Cluster, false })
+	return n.vol.update(func(s *volumeState) {
+		s.Invitation, s.Cluster, s.Founded, s.Namesake = e.secret.ID(), admission.Cluster, false, ""
+	})
 }

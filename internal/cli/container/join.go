@@ -30,30 +30,6 @@ func (n *Node) dial(ctx context.Context, remotes ...string) (*client.Client, err
 	return client.Dial(ctx, client.Config{Remotes: remotes, Cluster: n.config.Cluster, Credential: n.vol.path(credential.AdminFile)})
 }
 
-// fetchLayout returns the layout of the running cluster, for a volume that has none. If the layout lists the node's
-// name, the node will take over that identity, and be refilled from the other groups.
-func (n *Node) fetchLayout(ctx context.Context, remotes ...string) (*layout.Layout, error) {
-	cl, err := n.dial(ctx, remotes...)
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	status, err := cl.Layout(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if slices.ContainsFunc(status.Nodes, func(other client.LayoutNode) bool { return other.Name == n.config.Name }) {
-		for other := range cl.NodeStates(ctx) {
-			if other.Name == n.config.Name && other.Up {
-				return nil, waiting("another running node has the name " + other.Name + ": stop that node, or give this node another name")
-			}
-		}
-	}
-	return layout.Parse(status.Text)
-}
-
 // backendDir returns a new directory for a backend on a disk, relative to the node's directory. On the first disk,
 // the node chooses the directory. The name is random, because the disk may still hold a backend that was drained.
 func backendDir(disk int) string {
@@ -78,6 +54,9 @@ func (n *Node) takePlace(ctx context.Context, placed func()) bool {
 	}
 	if err == nil && n.vol.state().Widen {
 		err = retry(ctx, n.log, "the node's group cannot become a default group yet, so the node stores no replicas", func() error { return n.widen(ctx) })
+	}
+	if err == nil && n.machine != nil {
+		n.tasks.Go(func() { n.machine.updateLayout(ctx) })
 	}
 	if err != nil && ctx.Err() == nil {
 		n.log.Warn("the node stays outside the layout", "why", err)
@@ -116,7 +95,7 @@ func (n *Node) join(ctx context.Context) error {
 	}
 	attrs := []any{"disks", n.disks}
 	if n.machine != nil {
-		attrs[1] = n.machine.additions
+		attrs[1] = len(n.machine.plan.Fresh)
 	}
 	if group != 0 {
 		attrs = append(attrs, "group", group)

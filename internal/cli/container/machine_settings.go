@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/foci-store/foci"
@@ -16,6 +17,7 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/transport/auth"
 	"github.com/foci-store/foci/internal/transport/invite"
 )
@@ -118,16 +120,16 @@ func (n *Node) Complete(c *settings.Node) {
 		return
 	}
 	e := m.env
-	c.Dir, c.Key, c.Cluster, c.Name = n.vol.dir, n.vol.path(credential.KeyFile), e.cluster, cmp.Or(e.name, nameFrom(m.hostname))
+	c.Dir, c.Key, c.Cluster, c.Name = n.vol.dir, n.vol.path(credential.KeyFile), e.cluster, e.name
 	c.Backends = nil
-	for _, dir := range m.fresh {
+	for _, dir := range m.plan.Fresh {
 		c.Backends = append(c.Backends, settings.Backend{Dir: dir})
 	}
 	if !e.hasFlags { // The generated file of a container has the other settings.
 		return
 	}
 	c.Seeds = append(e.seeds(), c.Seeds...)
-	c.Addresses = m.addresses()
+	c.Addresses = e.addresses
 	host := "" // The empty host stands for all interfaces.
 	if own, err := route.ParseAddress(c.Addresses[0].Addr); err == nil && isLoopback(own.Host) {
 		host = own.Host
@@ -152,20 +154,23 @@ func isLoopback(host string) bool {
 	return host == "localhost" || err == nil && ip.IsLoopback()
 }
 
-// addresses returns the node's addresses. A restart without --addr keeps the last addresses, because a machine that fell
+// chooseAddresses returns the node's addresses. A start without --addr keeps the last addresses, because a machine that fell
 // back to loopback would drop out of its cluster.
-func (m *machine) addresses() (all []settings.Address) {
+func (m *machine) chooseAddresses(p *startup.Plan) (all []settings.Address) {
 	if len(m.env.givenAddresses) > 0 {
 		return m.env.givenAddresses
 	}
-	for text := range strings.FieldsSeq(m.vol.state().Addresses) {
+	texts := strings.Fields(m.vol.state().Addresses)
+	var listed, stored []string
+	if len(texts) == 0 || p.Layout != m.facts.Home.Layout {
+		listed, stored = recordedAddresses(p.Layout, p.Node), recordedAddresses(m.facts.Home.Layout, p.Node)
+	}
+	// The disks have newer addresses than a directory from a backup. A replacement is another machine, with other addresses.
+	if listed != nil && (len(texts) == 0 || !slices.Equal(listed, stored)) && !slices.Contains(p.Writes, startup.NoteJoining) {
+		texts = listed
+	}
+	for _, text := range texts {
 		all = append(all, settings.Address{Addr: text})
-	}
-	if all != nil {
-		return all
-	}
-	for _, a := range m.env.memberAddresses {
-		all = append(all, settings.Address{Addr: a.String()})
 	}
 	if all != nil {
 		return all
@@ -177,8 +182,28 @@ func (m *machine) addresses() (all []settings.Address) {
 	return []settings.Address{{Addr: net.JoinHostPort(host, meshPort)}}
 }
 
-// reachableAddresses returns a member's addresses for a start without --addr. The layout has the addresses with which the
-// member joined, so the first machine may be listed with loopback although the other machines are elsewhere.
+// recordedAddresses returns a node's addresses in a layout, which may be nil. The disks of a single machine may have moved to
+// another machine, so the result omits the addresses that such a node cannot use.
+func recordedAddresses(summary *startup.Layout, node foci.NodeID) (texts []string) {
+	l := layoutOf(summary)
+	if l == nil || !slices.Contains(l.NodeIDs(), node) {
+		return nil
+	}
+	for _, a := range reachableAddresses(l, &l.Nodes[slices.Index(l.NodeIDs(), node)]) {
+		if len(l.Nodes) > 1 || isLocal(a.Host) {
+			texts = append(texts, a.String())
+		}
+	}
+	return texts
+}
+
+func isLocal(host string) bool {
+	conn, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
+	return err == nil && conn.Close() == nil
+}
+
+// reachableAddresses returns a member's addresses for a start without --addr. A layout that an earlier release has
+// written has the addresses with which the member joined, so the first machine may be listed with loopback although the other machines are elsewhere.
 func reachableAddresses(l *layout.Layout, own *layout.Node) []route.Address {
 	for _, other := range l.Nodes {
 		if isLoopback(own.Addrs[0].Host) && !isLoopback(other.Addrs[0].Host) {

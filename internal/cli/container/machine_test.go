@@ -9,43 +9,28 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"unsafe"
-
-	pebblevfs "github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/foci-store/foci/internal/base/mounts"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/operate/topology"
-	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/storage/hardware"
 )
 
 // The tests in test/deploy run the prepared nodes on mounted disks.
 
-// drives is a file system in which each directory named devN is a device of its own.
-type drives struct{ vfs.FS }
-
 var devicePattern = regexp.MustCompile(`/dev(\d)(/|$)`)
 
-func (d drives) Stat(name string) (pebblevfs.FileInfo, error) {
-	info, err := d.FS.Stat(name)
-	var number byte
-	if found := devicePattern.FindStringSubmatch(name); found != nil {
-		number = found[1][0]
+// volumeOf takes each directory named devN for a device of its own.
+func volumeOf(path string) (v hardware.Volume) {
+	_, v.Path = hardware.Resolve(path)
+	v.FileSystem = 1
+	if found := devicePattern.FindStringSubmatch(path); found != nil {
+		v.FileSystem = uint64(found[1][0])
 	}
-	return onDevice{info, number}, err
-}
-
-type onDevice struct {
-	pebblevfs.FileInfo
-	number byte
-}
-
-// DeviceID sets the ID's first byte directly, because Pebble exports neither the fields nor a constructor.
-func (i onDevice) DeviceID() (id pebblevfs.DeviceID) {
-	*(*byte)(unsafe.Pointer(&id)) = i.number
-	return id
+	return v
 }
 
 // firstStart prepares a node in a new directory. The disks are paths below that directory, and the keys are in keysDir.
@@ -59,7 +44,7 @@ func (s firstStart) run(t *testing.T, disks string) (*Node, error) {
 		t.Setenv(name, t.TempDir())
 	}
 	e := newEnvironment()
-	e.hasFlags, e.fs = true, drives{vfs.OS()}
+	e.hasFlags, e.volumeOf = true, volumeOf
 	for disk := range strings.FieldsSeq(disks) {
 		device, _, _ := strings.Cut(disk, "/")
 		must(t, os.MkdirAll(filepath.Join(s.root, device), 0o700))
@@ -71,7 +56,7 @@ func (s firstStart) run(t *testing.T, disks string) (*Node, error) {
 	return e.prepareDisks(t.Context(), settings.Node{Dir: filepath.Join(s.root, s.keysDir, "state")}, "box", quiet)
 }
 
-func layoutOf(t *testing.T, n *Node) *layout.Layout {
+func storedLayout(t *testing.T, n *Node) *layout.Layout {
 	l, err := n.vol.layout()
 	must(t, err)
 	return l
@@ -89,8 +74,8 @@ func TestDefaultRedundancy(t *testing.T) {
 	} {
 		n, err := firstStart{root: t.TempDir()}.run(t, disks)
 		must(t, err)
-		l := layoutOf(t, n)
-		used := len(mainBackends(l, l.Nodes[0].ID))
+		l := storedLayout(t, n)
+		used := len(summarize(l).Disks)
 		if got := fmt.Sprintf("%v on %d disks, %d replicas", topology.RedundancyOf(l), used, len(l.DefaultGroups)); got != want {
 			t.Errorf("%s: got %s, want %s", disks, got, want)
 		}
@@ -100,7 +85,7 @@ func TestDefaultRedundancy(t *testing.T) {
 	}
 	n, err := firstStart{root: t.TempDir(), change: func(e *environment) { e.redundancy.Replicas = 3 }}.run(t, "dev1 dev2 dev3 dev4")
 	must(t, err)
-	if layoutOf(t, n).DefaultErasure != nil {
+	if storedLayout(t, n).DefaultErasure != nil {
 		t.Error("the flag does not override the default")
 	}
 }
@@ -150,7 +135,7 @@ func TestInterruptedFirstStart(t *testing.T) {
 	must(t, err)
 	second, err := s.run(t, "dev2 dev1")
 	must(t, err)
-	if l := layoutOf(t, second); !slices.Equal(first.machine.keys, second.machine.keys) || len(second.machine.newDisks(l)) > 0 || len(second.machine.id.Backends) > 0 {
+	if l := storedLayout(t, second); !slices.Equal(first.machine.keys[startup.NewKeys], second.machine.keys[startup.StoredKeys]) || len(second.machine.newDisks(l)) > 0 || len(second.machine.id.Backends) > 0 {
 		t.Errorf("the second start has the keys %v and the identity %+v", second.machine.keys, second.machine.id)
 	}
 }
@@ -162,7 +147,7 @@ func TestListenersStayOnLoopback(t *testing.T) {
 		must(t, err)
 		if address != "" {
 			n.machine.env.givenAddresses = []settings.Address{{Addr: WithPort(address)}}
-			n.Complete(n.config)
+			must(t, n.machine.configure(n.machine.plan))
 			must(t, n.saveAddresses())
 		}
 		var c settings.Node
@@ -170,7 +155,7 @@ func TestListenersStayOnLoopback(t *testing.T) {
 		return fmt.Sprint(c.Addresses[0].Addr, " ", c.S3.Listen, " ", c.Console.Listen, " ", c.Console.SelfSigned)
 	}
 	for _, step := range [][2]string{
-		{"", "127.0.0.1:1025 127.0.0.1:9000 127.0.0.1:9001 false"},
+		{"", "127.0.0.1:1025:2-0 127.0.0.1:9000 127.0.0.1:9001 false"},
 		{"192.0.2.7", "192.0.2.7:1025:2-0 :9000 :9001 true"},
 		{"", "192.0.2.7:1025:2-0 :9000 :9001 true"},
 	} {
@@ -199,19 +184,18 @@ func TestRestoredMemberAvoidsLoopback(t *testing.T) {
 }
 
 func TestContainerNeedsAPersistentVolume(t *testing.T) {
-	dir, err := filepath.EvalSymlinks(t.TempDir())
-	must(t, err)
-	root := mounts.Entry{Root: "/", Point: "/", Type: "overlay"}
 	for name, test := range map[string]struct {
-		volume       mounts.Entry
+		mount        mounts.Entry
 		isPersistent bool
 	}{
-		"none":      {},
-		"tmpfs":     {volume: mounts.Entry{Root: "/", Point: dir, Type: "tmpfs"}},
-		"anonymous": {volume: mounts.Entry{Root: "/var/lib/docker/volumes/" + strings.Repeat("3f", 32) + "/_data", Point: dir, Type: "ext4"}},
-		"named":     {mounts.Entry{Root: "/var/lib/docker/volumes/foci_keys/_data", Point: dir, Type: "ext4"}, true},
+		"none":      {mount: mounts.Entry{Root: "/", Type: "overlay"}},
+		"tmpfs":     {mount: mounts.Entry{Root: "/", Type: "tmpfs"}},
+		"anonymous": {mount: mounts.Entry{Root: "/var/lib/docker/volumes/" + strings.Repeat("3f", 32) + "/_data", Type: "ext4"}},
+		"named":     {mounts.Entry{Root: "/var/lib/docker/volumes/foci_keys/_data", Type: "ext4"}, true},
 	} {
-		if err := newEnvironment().checkPersistent(dir, mounts.Table{root, test.volume}); (err == nil) != test.isPersistent {
+		v, e := hardware.Volume{Mount: test.mount}, newEnvironment()
+		v.IsInMemory, e.volumeOf = test.mount.Type == "tmpfs", func(string) hardware.Volume { return v }
+		if err := e.checkPersistent("/data"); (err == nil) != test.isPersistent {
 			t.Errorf("%s: the error is %v", name, err)
 		}
 	}

@@ -19,6 +19,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/kubeapi"
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/startup"
+	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/operate/provision"
 	"github.com/foci-store/foci/internal/operate/topology"
 )
@@ -149,48 +151,41 @@ func (p *Pod) learnCluster(ctx context.Context) (c *cluster, err error) {
 
 // fillVolume stores the cluster's keys on the volume, and a layout if the volume has none.
 func (p *Pod) fillVolume(ctx context.Context, c *cluster) error {
-	l, err := p.vol.layout()
+	e := newEnvironment()
+	e.keys = c.keys
+	r := startup.Request{Kind: startup.Pod, Name: p.config.Name, Keys: identity.MarkKeys(c.keys), Joins: true, Terms: startup.Terms{Key: p.spec.Secret}}
+	s, err := p.newStarter(podKind{}, e, r)
 	if err != nil {
 		return err
 	}
-	if l != nil && originOf(l) != *c.Origin {
+	if l := layoutOf(s.facts.Home.Layout); l != nil && originOf(l) != *c.Origin {
 		return foci.Errorf(foci.Denied, "the pod's volume and Secret %s belong to different clusters: give the pod its own volume again", p.spec.Secret)
+	}
+	if blank := p.vol.state().Blank; blank != "" && c.Founders[r.Name].Volume == blank {
+		s.facts.Founded = summarize(c.layout)
+	}
+	// The layout in the given Secret serves a cluster that has never run, if that layout lists the pod.
+	_, given, _ := p.localSources() // An error leaves the running cluster as the only source.
+	if given != nil && *given.Origin == *c.Origin && slices.ContainsFunc(given.layout.Nodes, func(n layout.Node) bool { return n.Name == r.Name }) {
+		s.facts.Fallback = summarize(given.layout)
 	}
 	err = cmp.Or(
 		p.vol.update(func(s *volumeState) { s.Generated, s.AccessKey, s.SecretKey = c.Generated, c.accessKey, c.secretKey }),
 		p.vol.write(tokenFile, []byte(c.token+"\n")),
-		p.vol.saveKeys(c.keys),
 	)
-	if err != nil || l != nil {
-		return err
+	if err == nil {
+		_, err = s.run(ctx)
 	}
-	if blank := p.vol.state().Blank; blank != "" && c.Founders[p.config.Name].Volume == blank && c.layout != nil {
-		return p.vol.saveLayout(c.layout)
-	}
-	msg := "the pod's volume is empty, so the pod waits for a running node of its cluster; if all volumes were deleted on purpose, delete Secret " +
-		p.spec.Secret + " and the pods to create a new cluster"
-	err = retry(ctx, p.log, msg, func() (err error) {
-		l, err = p.findLayout(ctx, c)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	return p.vol.saveLayout(l)
+	return err
 }
 
-// findLayout returns the layout for an empty volume. The running cluster has the newest layout. A pod uses the
-// layout in the given Secret only if that layout lists the pod, as for a cluster that has never run.
-func (p *Pod) findLayout(ctx context.Context, c *cluster) (*layout.Layout, error) {
-	l, err := p.fetchLayout(ctx)
-	if _, nameIsTaken := errors.AsType[waiting](err); err == nil || nameIsTaken {
-		return l, err
-	}
-	_, given, _ := p.localSources() // An error leaves the running cluster as the only source.
-	if given != nil && *given.Origin == *c.Origin && slices.ContainsFunc(given.layout.Nodes, func(n layout.Node) bool { return n.Name == p.config.Name }) {
-		return given.layout, nil
-	}
-	return nil, err
+// podKind adds nothing to a start, because the chart supplies the settings, and the pods found their cluster together.
+type podKind struct{}
+
+func (podKind) configure(*startup.Plan) error { return nil }
+
+func (podKind) describe(*startup.Plan) (*layout.Plan, error) {
+	return nil, foci.Errorf(foci.Internal, "a pod cannot found a cluster by itself")
 }
 
 // group returns the pod's group, or 0 in an automatic cluster. The pod's zone determines the group if the release has

@@ -3,13 +3,12 @@ package container
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net"
-	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 
@@ -20,9 +19,8 @@ import (
 	"github.com/foci-store/foci/internal/cli/settings"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/core/route"
-	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/operate/provision"
-	"github.com/foci-store/foci/internal/storage/vfs"
 	"github.com/foci-store/foci/internal/transport/auth"
 )
 
@@ -38,7 +36,7 @@ const (
 // configured only by the file, so OwnConfig fails if a variable of foci container is set.
 func OwnConfig(dir string, getenv func(string) string) (string, error) {
 	path := filepath.Join(dir, settings.File)
-	if _, err := os.Lstat(path); err != nil {
+	if !exists(path) {
 		return "", nil // PrepareSingle reports a volume that cannot be read.
 	}
 	if i := slices.IndexFunc(variables, func(name string) bool { return getenv(name)+getenv(name+"_FILE") != "" }); i >= 0 {
@@ -93,7 +91,7 @@ func PrepareSingle(ctx context.Context, dir, hostname string, getenv func(string
 
 // prepareBesideVolume prepares a container whose volume holds only the keys and the node's own state.
 func (n *Node) prepareBesideVolume(ctx context.Context, e *environment, hostname string) (err error) {
-	if err := e.checkPersistent(n.vol.dir, vfs.Mounts()); err != nil {
+	if err := e.checkPersistent(n.vol.dir); err != nil {
 		return err
 	}
 	if _, n.config, err = encodeConfig(e.config(hostname)); err != nil {
@@ -103,35 +101,34 @@ func (n *Node) prepareBesideVolume(ctx context.Context, e *environment, hostname
 	return n.prepareMachine(ctx, e, hostname)
 }
 
-// prepareVolume prepares a container that keeps its data on its volume.
-func (n *Node) prepareVolume(ctx context.Context, e *environment, hostname string) error {
-	l, err := n.vol.layout()
-	if err != nil {
+// anonymousVolume matches the directory of a volume that Docker or Podman has created for a container without being asked.
+var anonymousVolume = regexp.MustCompile(`/volumes/[0-9a-f]{64}/_data$`)
+
+// checkPersistent refuses a container's volume that would vanish with the container, together with the only cluster key.
+func (e *environment) checkPersistent(dir string) error {
+	v := e.volumeOf(dir)
+	isVolatile := v.IsInMemory || v.Mount.Type == "overlay" || v.Mount.Type == "fuse.fuse-overlayfs"
+	if !anonymousVolume.MatchString(v.Mount.Root) && (!isVolatile || e.allowsSystemDisk) {
+		return nil
+	}
+	return &foci.Error{
+		Kind: foci.Invalid, Where: dir, Msg: "is not a persistent volume, so the cluster key would be lost with the container",
+		Fix: "mount a named volume or a directory of the host there, on another disk than the data",
+	}
+}
+
+// single is a container that keeps its data on its volume.
+type single struct {
+	*starter
+	hostname string
+}
+
+func (n *Node) prepareVolume(ctx context.Context, e *environment, hostname string) (err error) {
+	s := &single{hostname: hostname}
+	if s.starter, err = n.newStarter(s, e, e.request(hostname)); err != nil {
 		return err
 	}
-	if err := e.matchIdentity(n.vol, l, n.log); err != nil {
-		return err
-	}
-	if l == nil {
-		if err := n.redeem(ctx, e); err != nil {
-			return err
-		}
-	}
-	e.cluster = cmp.Or(e.cluster, n.vol.state().Cluster)
-	if _, n.config, err = encodeConfig(e.config(hostname)); err != nil {
-		return err
-	}
-	if err := n.limit.check(l == nil && e.join == nil && (e.group != 0 || n.configuresGroup())); err != nil {
-		return err
-	}
-	keys, err := e.pickKeys(n.vol, l)
-	if err == nil {
-		err = n.vol.saveKeys(keys)
-	}
-	if err == nil && l == nil {
-		err = n.firstLayout(ctx, e)
-	}
-	if err != nil {
+	if _, err := s.run(ctx); err != nil {
 		return err
 	}
 	if command := n.saveContext(); command != "" {
@@ -140,41 +137,47 @@ func (n *Node) prepareVolume(ctx context.Context, e *environment, hostname strin
 	return nil
 }
 
-// matchIdentity takes the node's name from the layout if the layout lists the node, because a container's host name can change at
-// each start. It refuses a name or a group that contradicts the layout.
-func (e *environment) matchIdentity(vol *volume, l *layout.Layout, log *slog.Logger) error {
-	id, found, err := identity.Load(vfs.OS(), vol.dir)
-	if err != nil || l == nil {
+func (s *single) configure(p *startup.Plan) (err error) {
+	e, l := s.env, layoutOf(p.Layout)
+	e.name, e.cluster = p.Name, p.Cluster
+	if _, s.config, err = encodeConfig(e.config(s.hostname)); err != nil {
 		return err
 	}
-	i := slices.IndexFunc(l.Nodes, func(n layout.Node) bool {
-		return n.ID == id.Node || !found && e.join == nil && l.Epoch == 1 && len(l.Nodes) == 1 // The first start was interrupted.
-	})
-	if i < 0 {
-		return nil
-	}
-	own := l.Nodes[i]
-	if err := e.takeName(own.Name); err != nil {
-		return err
-	}
-	disks := l.DisksOf(own.ID)
-	if e.group != 0 && wasPlanned(disks) { // The node must still start after a switch in either direction.
-		log.Warn(envGroup + " does not apply, because automatic placement has taken over the node's disk: unset the variable")
-		return nil
-	}
-	if e.group != 0 && len(disks) > 0 && !slices.ContainsFunc(disks, func(b layout.Backend) bool { return b.Group == e.group }) {
-		return foci.Errorf(foci.Invalid, "%s is %d, but the node is in group %d, and cannot change its group: correct or unset the variable", envGroup, e.group, disks[0].Group)
+	switch {
+	case p.Action == startup.Found:
+		return s.limit.check(e.group != 0 || s.configuresGroup())
+	case s.joins(p):
+		return cmp.Or(checkGroup(l, e.group), s.limit.check(e.group != 0 || !l.IsAutomatic()))
+	case p.Action == startup.Start && s.facts.Home.Layout != nil && e.group != 0:
+		return s.checkOwnGroup(l)
 	}
 	return nil
 }
 
-// takeName sets the name that the layout gives the node.
-func (e *environment) takeName(name string) error {
-	if e.name != "" && e.name != name {
-		return foci.Errorf(foci.Invalid, "%s is %s, but the data belongs to node %s, and a node cannot be renamed: correct or omit the setting", e.term(envNodeName), e.name, name)
+// checkOwnGroup refuses a value of FOCI_GROUP that contradicts the layout.
+func (s *single) checkOwnGroup(l *layout.Layout) error {
+	var disks []layout.Backend
+	if i := slices.IndexFunc(l.Nodes, func(n layout.Node) bool { return n.Name == s.config.Name }); i >= 0 {
+		disks = l.DisksOf(l.Nodes[i].ID)
 	}
-	e.name = name
+	if wasPlanned(disks) { // The node must still start after a switch in either direction.
+		s.log.Warn(envGroup + " does not apply, because automatic placement has taken over the node's disk: unset the variable")
+		return nil
+	}
+	if g := s.env.group; len(disks) > 0 && !slices.ContainsFunc(disks, func(b layout.Backend) bool { return b.Group == g }) {
+		return foci.Errorf(foci.Invalid, "%s is %d, but the node is in group %d, and cannot change its group: correct or unset the variable", envGroup, g, disks[0].Group)
+	}
 	return nil
+}
+
+// describe returns an automatic cluster, unless the node's settings name a group.
+func (s *single) describe(*startup.Plan) (*layout.Plan, error) {
+	own, err := s.planNode(cmp.Or(s.env.group, 1))
+	plan := &layout.Plan{Cluster: s.config.Cluster, Nodes: []layout.PlanNode{own}}
+	if s.env.group == 0 && !s.configuresGroup() {
+		s.makeAutomatic(plan, []layout.Place{s.Placing.Place})
+	}
+	return plan, err
 }
 
 // nameFrom returns the default name of a node.
@@ -216,93 +219,6 @@ func (e *environment) config(hostname string) table {
 		e.settings["cluster"] = e.cluster
 	}
 	return e.settings
-}
-
-// pickKeys returns the cluster keys. It generates a key only for a new cluster on a volume without data.
-func (e *environment) pickKeys(vol *volume, l *layout.Layout) ([]auth.Key, error) {
-	stored, err := readKeys(vol.dir)
-	if err != nil && e.keys == nil {
-		return nil, err
-	}
-	hasData, err := vol.holdsData()
-	refuse := func(msg, fix string) ([]auth.Key, error) {
-		return nil, &foci.Error{Kind: foci.Invalid, Where: vol.dir, Msg: msg, Fix: fix}
-	}
-	switch {
-	case err != nil:
-		return nil, err
-	case hasData && l == nil && e.join == nil:
-		return refuse("the volume holds data but no "+identity.LayoutFile, "restore that file from a backup, or set "+envJoin+" to fetch the layout from another node")
-	case hasData && e.keys != nil && stored != nil && !shareKey(e.keys, stored):
-		return refuse(envClusterKey+" differs from the key on the volume", "correct or unset the variable; to rotate the key, list both keys first")
-	case !hasData && e.join == nil && e.keys != nil:
-		return refuse("the volume is empty and "+envClusterKey+" is set, so a new cluster would share its key with another", "set "+envJoin+" to join that cluster, or unset "+envClusterKey)
-	case !hasData && e.join == nil && e.declared.Root == nil:
-		return refuse("the volume is empty, and a new cluster needs a first user", "set "+envAccessKey+" and "+envSecretKey+", or put a foci.toml on the volume")
-	case e.keys != nil:
-		return e.keys, nil
-	case stored != nil && (hasData || e.join != nil): // Any other key may be left from an attempt to join a cluster.
-		return stored, nil
-	case hasData || e.join != nil:
-		return refuse("the volume has no "+credential.KeyFile, "set "+envClusterKey+" to the content of that file on another node or in a backup")
-	}
-	key, err := auth.NewKey(rand.Reader)
-	return []auth.Key{key}, err
-}
-
-// firstLayout creates or fetches the layout for a volume that has none.
-func (n *Node) firstLayout(ctx context.Context, e *environment) error {
-	if e.join == nil {
-		return n.createCluster(e.group)
-	}
-	l, err := n.awaitLayout(ctx, e)
-	if err != nil {
-		return err
-	}
-	return n.vol.saveLayout(l)
-}
-
-// awaitLayout returns the layout of the cluster that the node joins.
-func (n *Node) awaitLayout(ctx context.Context, e *environment) (*layout.Layout, error) {
-	switch l, err := n.awaitCluster(ctx, e); {
-	case err != nil:
-		return nil, err
-	case !slices.ContainsFunc(l.Nodes, func(other layout.Node) bool { return other.Name == n.config.Name }):
-		return l, cmp.Or(checkGroup(l, e.group), n.limit.check(e.group != 0 || !l.IsAutomatic()))
-	case e.name == "":
-		return nil, &foci.Error{
-			Kind: foci.Invalid, Msg: "the cluster already has a node with this host name, " + n.config.Name,
-			Fix: "set " + e.term(envNodeName) + " to that name to replace the node's lost data, or to another name to add a node",
-		}
-	default:
-		return l, nil
-	}
-}
-
-// awaitCluster is like [Node.awaitLayout], but does not check that the node can join.
-func (n *Node) awaitCluster(ctx context.Context, e *environment) (l *layout.Layout, err error) {
-	err = retry(ctx, n.log, "waiting for the layout of the cluster that "+e.term(envJoin)+" names", func() (err error) {
-		l, err = n.fetchLayout(ctx)
-		return err
-	})
-	return l, err
-}
-
-// createCluster stores the layout of a new cluster, which is automatic unless the node's settings name a group.
-func (n *Node) createCluster(group foci.Group) error {
-	own, err := n.planNode(cmp.Or(group, 1))
-	if err != nil {
-		return err
-	}
-	plan := &layout.Plan{Cluster: n.config.Cluster, Nodes: []layout.PlanNode{own}}
-	if group == 0 && !n.configuresGroup() {
-		n.makeAutomatic(plan, []layout.Place{n.Placing.Place})
-	}
-	l, err := layout.Init(plan, rand.Reader)
-	if err != nil {
-		return err
-	}
-	return n.vol.saveLayout(l)
 }
 
 // configuresGroup reports whether a [[backend]] section of the node's settings names a group.

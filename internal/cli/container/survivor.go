@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"time"
 
@@ -14,8 +13,8 @@ import (
 	"github.com/foci-store/foci/internal/base/wait"
 	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
+	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/node"
-	"github.com/foci-store/foci/internal/node/identity"
 	"github.com/foci-store/foci/internal/protocol/report"
 )
 
@@ -36,68 +35,18 @@ type Loss struct {
 	Disks   []string
 	// MayLoseWrites reports that the lost hardware may have had the only copies of some acknowledged writes.
 	MayLoseWrites bool
-
-	node  foci.NodeID
-	disks []foci.BackendID
 }
 
-// LostDisks returns the value for [node.Config.LostDisks].
-func (n *Node) LostDisks() []foci.BackendID {
-	if n.machine == nil || n.machine.loss == nil {
-		return nil
-	}
-	return n.machine.loss.disks
-}
-
-// planLoss decides what foci survive gives up, and asks the operator. The lost disks lose their paths, so that the node
-// cannot open them, and so that a blank directory at such a path becomes a new disk.
-func (m *machine) planLoss(l *layout.Layout) error {
-	a := assignDisks(l, &m.id, m.vol.dir, cloneDisks(m.named))
-	lacking, hasMajority := a.lacking(l)
-	loss := new(Loss)
-	switch own := slices.Index(l.NodeIDs(), m.id.Node); {
-	case own < 0, len(l.Nodes) > 2, !l.IsAutomatic():
-		return refuseSurvival("the command applies only to a member of an automatic cluster with one or two machines")
-	case len(lacking) == len(identity.DataDisks(l, m.id.Node)):
-		return errors.Join(append(m.troubles(), foci.Errorf(foci.Invalid, "no named directory holds data of this machine: name the surviving disks"))...)
-	case len(l.Nodes) == 2 && len(lacking) > 0:
-		return refuseSurvival("this machine lacks a disk, which may have the last copy of some data")
-	case len(l.Nodes) == 2:
-		loss.Machine, loss.node = l.Nodes[1-own].Name, l.Nodes[1-own].ID
-		lacking = identity.DataDisks(l, loss.node)
-	case hasMajority:
-		return refuseSurvival("more than half of the machine's disks are present, so nothing needs to be given up")
-	default:
-		loss.disks = lacking
-		for _, id := range lacking {
-			loss.Disks = append(loss.Disks, describeDisk(id, a.paths[id]))
+func describeLoss(p *startup.Plan) *Loss {
+	loss := &Loss{Machine: p.Loss.Machine.Name, MayLoseWrites: p.Loss.MayLoseWrites}
+	for _, id := range p.Loss.Disks {
+		text := id.Short()
+		if path := p.Disks[id].Path; path != "" {
+			text += " (" + path + ")"
 		}
-		m.id.Backends = maps.Clone(m.id.Backends)
-		maps.DeleteFunc(m.id.Backends, func(_ string, id foci.BackendID) bool { return slices.Contains(lacking, id) })
+		loss.Disks = append(loss.Disks, text)
 	}
-	loss.MayLoseWrites = slices.ContainsFunc(l.Placements(), func(p layout.Placement) bool {
-		return len(lacking) > foci.Quorum.Need(len(p.Groups))-max(1, int(p.Code.Data))
-	})
-	m.loss = loss
-	return m.env.confirm(loss)
-}
-
-func cloneDisks(disks []*disk) (all []*disk) {
-	for _, d := range disks {
-		all = append(all, new(*d))
-	}
-	return all
-}
-
-func describeDisk(id foci.BackendID, path string) string {
-	if path == "" {
-		return id.Short()
-	}
-	return id.Short() + " (" + path + ")"
-}
-
-func refuseSurvival(why string) error {
-	return &foci.Error{Kind: foci.Invalid, Msg: why, Fix: "start the node as usual, and follow foci doctor"}
+	return loss
 }
 
 // Survive removes the lost hardware from the layout of a started node. It returns once no quorum depends on that
@@ -110,7 +59,10 @@ func (n *Node) Survive(ctx context.Context, served *node.Node, log *slog.Logger)
 		return err
 	}
 	defer cl.Close()
-	steps := []func(context.Context, *client.Client) error{m.takeOverKeepers, m.resumeHealing, m.addReplacements, m.removeLost, m.awaitRemoval}
+	steps := []func(context.Context, *client.Client) error{
+		m.checkSilence, m.checkRemoval, // Only these steps may refuse, because the others change the layout.
+		m.takeOverKeepers, m.resumeHealing, m.addReplacements, m.removeLost, m.awaitRemoval,
+	}
 	for _, step := range steps {
 		err := retry(ctx, log, "waiting for the cluster", func() error {
 			ctx, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -131,17 +83,43 @@ func (n *Node) Survive(ctx context.Context, served *node.Node, log *slog.Logger)
 	return nil
 }
 
-// takeOverKeepers makes sure that the other machine is silent, and that layout changes need only this machine.
-func (m *machine) takeOverKeepers(ctx context.Context, cl *client.Client) error {
-	if m.loss.node.IsZero() {
-		return nil
-	}
-	for end := time.Now().Add(silenceFor); time.Now().Before(end) && wait.For(ctx, silenceFor/50); {
-		if m.served.Peer().Ask(ctx, m.loss.node, status.AskNode, new(report.NodeReport)) == nil {
-			return &foci.Error{Kind: foci.Denied, Msg: "the machine " + m.loss.Machine + " still responds, so nothing was changed", Fix: "start this node as usual"}
+// checkSilence makes sure that the other machine does not respond. The start has dialed that machine's recorded addresses, but
+// the machine may have another address, from which it connects to this node.
+func (m *machine) checkSilence(ctx context.Context, _ *client.Client) error {
+	other := m.plan.Loss.Machine
+	for end := time.Now().Add(silenceFor); !other.ID.IsZero() && time.Now().Before(end) && wait.For(ctx, silenceFor/50); {
+		if m.served.Peer().Ask(ctx, other.ID, status.AskNode, new(report.NodeReport)) == nil {
+			return startup.RefuseRunning(other)
 		}
 	}
-	if _, err := cl.RecoverLayout(ctx, m.id.Node, false, survivalBy); foci.KindOf(err) != foci.Denied { // Denied means that the keepers work.
+	return nil
+}
+
+// checkRemoval checks what the start could not know: that the disks have opened, and that no version has compliance retention.
+func (m *machine) checkRemoval(ctx context.Context, cl *client.Client) error {
+	l := m.served.Layout()
+	for _, b := range m.served.Status().Backends {
+		isNeeded := slices.ContainsFunc(m.plan.Layout.Disks, func(d startup.Disk) bool { return d.ID == b.ID && d.HasRanges }) && m.plan.Disks[b.ID].Withheld == nil
+		switch {
+		case isNeeded && b.Opening != "":
+			return foci.Errorf(foci.NotReady, "the disk %s is not ready yet: %s", b.Dir, b.NotReady)
+		case isNeeded && b.Disk != "":
+			return &foci.Error{Kind: foci.Invalid, Where: b.Dir, Msg: "the disk cannot be used, so nothing was changed: " + b.NotReady, Fix: "repair the disk, or omit it"}
+		}
+	}
+	if change := m.removal(l); m.plan.Loss.Lowers && change != nil {
+		_, err := cl.PlanLayout(ctx, change)
+		return err
+	}
+	return nil
+}
+
+// takeOverKeepers makes sure that layout changes need only this machine.
+func (m *machine) takeOverKeepers(ctx context.Context, cl *client.Client) error {
+	if m.plan.Loss.Machine.ID.IsZero() {
+		return nil
+	}
+	if _, err := cl.RecoverLayout(ctx, m.plan.Node, false, survivalBy); foci.KindOf(err) != foci.Denied { // Denied means that the keepers work.
 		return err
 	}
 	return nil
@@ -168,7 +146,7 @@ func (m *machine) addReplacements(ctx context.Context, _ *client.Client) error {
 		return err
 	}
 	reports := m.served.Status().Backends
-	for _, dir := range m.fresh {
+	for _, dir := range m.plan.Fresh {
 		if !slices.ContainsFunc(reports, func(b report.BackendReport) bool { return b.Dir == dir && b.NotReady == "" }) {
 			return foci.Errorf(foci.NotReady, "the disk %s is not ready yet", dir)
 		}
@@ -176,40 +154,33 @@ func (m *machine) addReplacements(ctx context.Context, _ *client.Client) error {
 	return nil
 }
 
-// removeLost gives the lost slots to the remaining disks if there are enough disks. Otherwise it lowers the number of replicas.
-func (m *machine) removeLost(ctx context.Context, cl *client.Client) error {
-	l := m.served.Layout()
-	working := 0
-	for _, b := range m.served.Status().Backends {
-		if lb := l.Backend(b.ID); lb != nil && lb.IsMain() && b.NotReady == "" {
-			working++
-		}
+// removeLost lowers the number of replicas, or gives the lost slots to the remaining disks.
+func (m *machine) removeLost(ctx context.Context, cl *client.Client) (err error) {
+	switch change := m.removal(m.served.Layout()); {
+	case change == nil:
+	case m.plan.Loss.Lowers:
+		_, err = cl.ChangeLayout(ctx, change)
+	default:
+		err = m.served.ReplaceLost(ctx, m.plan.Loss.Machine.ID, survivalBy)
 	}
-	widest := slices.MaxFunc(l.Placements(), func(a, b layout.Placement) int { return len(a.Groups) - len(b.Groups) })
-	change := client.LayoutChange{Remove: m.remainingLoss(l), AcceptLower: true, Why: survivalBy}
-	if l.Node(m.loss.node) != nil {
-		change.RemoveNodes = []foci.NodeID{m.loss.node}
-	}
-	switch {
-	case len(change.Remove)+len(change.RemoveNodes) == 0:
-		return nil
-	case working >= len(widest.Groups):
-		return m.served.ReplaceLost(ctx, m.loss.node, survivalBy)
-	case m.loss.MayLoseWrites:
-		return foci.Errorf(foci.Invalid, "the data needs %d disks, and %d work: repeat the command with empty replacement disks added to the list", len(widest.Groups), working)
-	}
-	_, err := cl.ChangeLayout(ctx, &change)
 	return err
 }
 
-// remainingLoss returns the lost disks that a layout still lists.
-func (m *machine) remainingLoss(l *layout.Snapshot) []foci.BackendID {
-	return slices.DeleteFunc(slices.Clone(m.loss.disks), func(id foci.BackendID) bool { return l.Backend(id) == nil })
+// removal returns the change that removes the lost hardware, or nil if the layout lists none of that hardware.
+func (m *machine) removal(l *layout.Snapshot) *client.LayoutChange {
+	change := &client.LayoutChange{AcceptLower: true, Why: survivalBy}
+	change.Remove = slices.DeleteFunc(slices.Clone(m.plan.Loss.Disks), func(id foci.BackendID) bool { return l.Backend(id) == nil })
+	if other := m.plan.Loss.Machine.ID; l.Node(other) != nil {
+		change.RemoveNodes = []foci.NodeID{other}
+	}
+	if len(change.Remove)+len(change.RemoveNodes) == 0 {
+		return nil
+	}
+	return change
 }
 
 func (m *machine) awaitRemoval(ctx context.Context, cl *client.Client) error {
-	l := m.served.Layout()
-	if len(m.remainingLoss(l)) == 0 && l.Node(m.loss.node) == nil {
+	if m.removal(m.served.Layout()) == nil {
 		return nil
 	}
 	why := "the lost copy is being removed"

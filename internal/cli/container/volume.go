@@ -67,6 +67,10 @@ type volumeState struct {
 	// Invitation is the ID of the secret that the node has exchanged for the key of the cluster named Cluster.
 	Invitation string `json:"invitation,omitempty"`
 	Cluster    string `json:"cluster,omitempty"`
+	// GivenKeys holds the fingerprints of the keys that a flag or a variable has last supplied, separated by spaces.
+	GivenKeys string `json:"given_keys,omitempty"`
+	// Namesake is the name under which the node has seen another node running.
+	Namesake string `json:"namesake,omitempty"`
 	// Generated, AccessKey and SecretKey are copies from the pods' Secret, from which a pod can restore the Secret. A
 	// node with named disks keeps its generated first user in AccessKey and SecretKey.
 	Generated bool   `json:"generated,omitempty"`
@@ -114,6 +118,11 @@ func readOptional(path string) ([]byte, error) {
 		return nil, &foci.Error{Kind: foci.Invalid, Where: path, Msg: "cannot be read", Err: vfs.Cause(err)}
 	}
 	return text, nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }
 
 func (v *volume) path(name string) string { return filepath.Join(v.dir, name) }
@@ -190,14 +199,10 @@ func readKeys(dir string) ([]auth.Key, error) {
 	return keys, nil
 }
 
-func shareKey(a, b []auth.Key) bool {
-	return slices.ContainsFunc(a, func(k auth.Key) bool { return slices.Contains(b, k) })
-}
-
-// saveKeys stores the cluster keys and an administrator's credential. If the keys replace unrelated keys, saveKeys keeps
-// a copy of the old keys, because the users' secrets may be sealed with them.
+// saveKeys stores the cluster keys and an administrator's credential. If that drops the key that was in use, saveKeys
+// keeps a copy of the old keys, because the users' secrets may be sealed with them.
 func (v *volume) saveKeys(keys []auth.Key) error {
-	if old, _ := readKeys(v.dir); old != nil && !shareKey(old, keys) { // A damaged file has no key to keep.
+	if old, _ := readKeys(v.dir); old != nil && !slices.Contains(keys, old[0]) { // A damaged file has no key to keep.
 		if err := v.write(fmt.Sprintf("%s.replaced-%d", credential.KeyFile, time.Now().Unix()), auth.KeysText(old...)); err != nil {
 			return err
 		}
@@ -206,6 +211,15 @@ func (v *volume) saveKeys(keys []auth.Key) error {
 		return err
 	}
 	return v.renewCredential(keys[0])
+}
+
+// saveUserKeys writes the generated first user's keys to userKeysFile.
+func (v *volume) saveUserKeys() error {
+	s := v.state()
+	if s.SecretKey == "" {
+		return nil
+	}
+	return v.write(userKeysFile, fmt.Appendf(nil, "access_key %s\nsecret_key %s\n", s.AccessKey, s.SecretKey))
 }
 
 func (v *volume) renewCredential(key auth.Key) error {

@@ -31,24 +31,30 @@ type Inventory struct {
 	backends map[foci.BackendID]*counters
 	defaults layout.Tolerance // defaults is the tolerance of the default groups.
 	places   layout.Places
-	err      error // err is the most useful error of a backend.
+	disks    map[foci.BackendID]uint64 // disks is [layout.Health.Disks].
+	err      error                     // err is the most useful error of a backend.
 }
 
 // TakeInventory asks every backend for its counters, including those of shards. Unlike [Collect], it waits for all backends.
-// It calls places while the requests are in flight.
-func TakeInventory(ctx context.Context, q Request, places func() layout.Places) *Inventory {
+// It calls hardware while the requests are in flight.
+func TakeInventory(ctx context.Context, q Request, hardware func() (layout.Places, map[foci.BackendID][]uint64)) *Inventory {
 	responses := make(chan response, len(q.Layout.Backends))
 	for i := range q.Layout.Backends {
 		go func() { responses <- q.ask(ctx, &q.Layout.Backends[i], true) }()
 	}
-	inv := &Inventory{layout: q.Layout, backends: map[foci.BackendID]*counters{}, places: places()}
+	places, known := hardware()
+	devices := map[foci.BackendID][]uint64{}
+	maps.Copy(devices, known)
+	inv := &Inventory{layout: q.Layout, backends: map[foci.BackendID]*counters{}, places: places}
 	for range q.Layout.Backends {
 		if a := <-responses; a.err != nil {
 			inv.err = moreUseful(inv.err, a.err)
 		} else {
 			inv.backends[a.backend.ID] = &a.counters
+			devices[a.backend.ID] = append(devices[a.backend.ID], a.disk.ID)
 		}
 	}
+	inv.disks = layout.JoinDisks(devices)
 	inv.defaults = inv.defaultTolerance()
 	return inv
 }
@@ -97,11 +103,10 @@ func (t *groupTotal) extrapolate(sum int64) int64 { return int64(float64(sum)/t.
 // backends. Of fails with Denied, or with NoQuorum if no backend of the bucket has responded.
 func (inv *Inventory) Of(bucket string) (r Redundancy, err error) {
 	l := inv.layout
-	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: map[foci.BackendID]uint64{}, Places: inv.places}
+	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: inv.disks, Places: inv.places}
 	var incomplete []foci.BackendID
 	for id, c := range inv.backends {
 		u := c.buckets[bucket]
-		health.Disks[id] = c.disk.ID
 		r.DiskBytes += storedBytes(&u)
 		if u.Forms.Missing > 0 || c.damaged {
 			incomplete = append(incomplete, id)
@@ -148,13 +153,9 @@ func (inv *Inventory) Of(bucket string) (r Redundancy, err error) {
 
 // defaultTolerance returns how many more failures the default groups survive.
 func (inv *Inventory) defaultTolerance() layout.Tolerance {
-	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: map[foci.BackendID]uint64{}, Places: inv.places}
+	health := layout.Health{Failed: map[foci.BackendID]bool{}, Disks: inv.disks, Places: inv.places}
 	for _, b := range inv.layout.Backends {
-		if c := inv.backends[b.ID]; c != nil {
-			health.Disks[b.ID] = c.disk.ID
-		} else {
-			health.Failed[b.ID] = true
-		}
+		health.Failed[b.ID] = inv.backends[b.ID] == nil
 	}
 	return inv.layout.Tolerance(inv.layout.GroupsOf(""), health)
 }

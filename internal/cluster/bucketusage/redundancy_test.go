@@ -166,4 +166,4 @@ func nodesAndDisks(t layout.Tolerance) string {
 	return fmt.Sprintf("{%d %d %d %d}", t.Nodes, t.Disks, t.DataNodes, t.DataDisks)
 }
 
-func noPlaces() layout.Places { return nil }
+func noPlaces() (layout.Places, map[foci.BackendID][]uint64) { return nil, nil }

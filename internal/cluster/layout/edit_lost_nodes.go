@@ -2,6 +2,7 @@ package layout
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,22 +26,33 @@ import (
 // RemoveLostNodes fails if a group that is in use would have no backend left. The planner chooses the new owners
 // in planned groups, and avoids the disks of the backends that are down.
 func (ed MemberEditor) RemoveLostNodes(nodes []foci.NodeID, down ...foci.BackendID) (*Layout, error) {
-	if !ed.base.Allows(feature.Recovery) {
+	return newMemberChange(ed.base).removeLostNodes(nodes, down)
+}
+
+// RemoveLostPartner is like [MemberEditor.RemoveLostNodes] for one of two nodes. If too few disks remain, they share the
+// slots of a range. Healing then lowers the number of replicas, or separates the slots once there are more disks.
+func (ed MemberEditor) RemoveLostPartner(node foci.NodeID, down ...foci.BackendID) (*Layout, error) {
+	next := newMemberChange(ed.base)
+	next.mayShare = true
+	return next.removeLostNodes([]foci.NodeID{node}, down)
+}
+
+func (mc *memberChange) removeLostNodes(nodes []foci.NodeID, down []foci.BackendID) (*Layout, error) {
+	if !mc.Allows(feature.Recovery) {
 		err := feature.Recovery.Refuse("removing lost nodes")
 		err.Fix = "upgrade the remaining nodes, then run foci upgrade finalize with --skip for each lost node"
 		return nil, err
 	}
-	next := newMemberChange(ed.base)
-	for i := range next.Nodes { // Mark all nodes first, so that no lost node replaces another as a keeper.
-		if n := &next.Nodes[i]; slices.Contains(nodes, n.ID) {
+	for i := range mc.Nodes { // Mark all nodes first, so that no lost node replaces another as a keeper.
+		if n := &mc.Nodes[i]; slices.Contains(nodes, n.ID) {
 			n.Leaving = true
 		}
 	}
-	disks, err := next.removeNodes(nodes)
+	disks, err := mc.removeNodes(nodes)
 	if err != nil {
 		return nil, err
 	}
-	return next.acceptLossOf(disks, down)
+	return mc.acceptLossOf(disks, down)
 }
 
 // RemoveLostDisks is like [MemberEditor.RemoveLostNodes] for planned disks whose node stays.
@@ -137,6 +149,9 @@ func (mc *memberChange) fillLostSlots(down []foci.BackendID) error {
 		}
 	}
 	filled, err := m.Fill()
+	if mc.mayShare && errors.Is(err, placement.ErrTooFewDisks) {
+		filled, err = m.FillSharing()
+	}
 	if err != nil {
 		return refuse(foci.Invalid, "layout", "no working disk can take over the lost data: "+err.Error(),
 			"first add replacements with foci node add or foci backend add, without --wait")

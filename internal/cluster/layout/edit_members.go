@@ -10,6 +10,7 @@ import (
 
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/internal/core/ring"
+	"github.com/foci-store/foci/internal/core/route"
 )
 
 // MaxRedraw is the maximum number of backends whose ring points one change may
@@ -109,12 +110,25 @@ func (ed MemberEditor) DropNodes() (*Layout, error) {
 	return next.validated()
 }
 
+// SetAddresses records a node's present addresses.
+func (ed MemberEditor) SetAddresses(node foci.NodeID, addrs []route.Address) (*Layout, error) {
+	next := newDraft(ed.base)
+	i := slices.Index(next.NodeIDs(), node)
+	if i < 0 {
+		return nil, refuse(foci.NotFound, "node "+node.String(), "not in the layout", "foci layout show lists the nodes")
+	}
+	next.Nodes[i].Addrs = slices.Clone(addrs)
+	return next.validated()
+}
+
 // memberChange is a draft in which the members change.
 type memberChange struct {
 	draft
 	touched map[foci.Group]bool     // touched holds the groups whose token ranges must be divided again.
 	leaving map[foci.BackendID]bool // leaving holds the backends that the change removes.
 	adopted map[foci.Group]bool     // adopted holds the groups in which the moves of healing already carry out the change.
+
+	mayShare bool // mayShare lets a disk take over several lost slots of a range.
 }
 
 func newMemberChange(base *Layout) *memberChange {

@@ -97,7 +97,7 @@ func (l *Layout) coversGroup(ids []foci.BackendID, g foci.Group) bool {
 // neighbors implements [regroup.Neighbors]. Planned groups share all nodes, so only a shared token range counts for them.
 func (ms *Members) neighbors(a, b foci.Group) bool {
 	pair := Members{Backends: slices.DeleteFunc(slices.Clone(ms.Backends), func(o Backend) bool { return o.Group != a && o.Group != b })}
-	owned := pair.rangesByOwner()
+	owned := pair.RangesByOwner()
 	for i := range pair.Backends {
 		for j := range i {
 			x, y := &pair.Backends[i], &pair.Backends[j]

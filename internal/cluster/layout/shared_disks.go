@@ -19,8 +19,8 @@ func (ms *Members) hasDisks() bool {
 	return slices.ContainsFunc(ms.Backends, func(b Backend) bool { return b.IsMain() })
 }
 
-// rangesByOwner returns the token ranges that each backend owns.
-func (ms *Members) rangesByOwner() map[foci.BackendID][]TokenRange {
+// RangesByOwner returns the token ranges that each backend owns.
+func (ms *Members) RangesByOwner() map[foci.BackendID][]TokenRange {
 	byGroup, owned := make(map[foci.Group][]TokenRange), make(map[foci.BackendID][]TokenRange)
 	for i := range ms.Backends {
 		b := &ms.Backends[i]
@@ -40,7 +40,7 @@ func (ms *Members) rangesByOwner() map[foci.BackendID][]TokenRange {
 
 // byLeavingShare sorts groups in place, so that the groups with the most data on leaving disks come last.
 func (ms *Members) byLeavingShare(groups []foci.Group) []foci.Group {
-	owned, leaving := ms.rangesByOwner(), make(map[foci.Group]float64)
+	owned, leaving := ms.RangesByOwner(), make(map[foci.Group]float64)
 	for i := range ms.Backends {
 		if !ms.Backends[i].Leaving {
 			continue
@@ -58,7 +58,7 @@ func (ms *Members) byLeavingShare(groups []foci.Group) []foci.Group {
 // sharedDisks returns the disks on which two groups have the same token range. A moving range counts for its old and
 // its new owner, because the move may still be canceled or undone.
 func (l *Layout) sharedDisks() map[groupPair][]foci.BackendID {
-	held := l.rangesByOwner()
+	held := l.RangesByOwner()
 	for _, m := range l.Moves {
 		for _, a := range m.TokenRanges {
 			if m.Switched == 0 {
@@ -112,9 +112,16 @@ func (l *Layout) disjointSets() [][]foci.Group {
 
 // checkSharedDisks fails if the next layout would put two replicas or shards of an object on one disk.
 //
+// The survivor of two nodes is exempt; see [MemberEditor.RemoveLostPartner].
 // After a switch back to manual placement, it checks only the choice of groups. Healing and [MemberEditor.Change] check
 // their own moves, and the removal of lost nodes must always be possible.
 func (l *Layout) checkSharedDisks(next *Layout) error {
+	hasRanges := func(ms *Members, n Node) bool {
+		return slices.ContainsFunc(ms.Backends, func(b Backend) bool { return b.Node == n.ID && len(b.Points) > 0 })
+	}
+	if len(next.Nodes) == 2 && slices.ContainsFunc(next.Nodes, func(n Node) bool { return n.Leaving && hasRanges(&l.Members, n) && !hasRanges(&next.Members, n) }) {
+		return nil
+	}
 	added, fix := next.collisions(), "use --replicas or --erasure without --groups, so that Foci chooses the disks"
 	if r := l.Regroup; r != nil && len(r.Target) == 1 && next.Regroup != nil && !sameGroups(r.Target, next.Regroup.Target) {
 		// A canceled change to a single replica returns through the steps that it was allowed to take.

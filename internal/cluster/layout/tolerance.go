@@ -57,6 +57,32 @@ type Health struct {
 	Merging map[foci.BackendID][]TokenRange
 }
 
+// JoinDisks returns a value for [Health.Disks], given the IDs of the hardware on which each backend depends. It joins the
+// backends that have an ID in common, and ignores the ID 0.
+func JoinDisks(hardware map[foci.BackendID][]uint64) map[foci.BackendID]uint64 {
+	joined := map[uint64]uint64{}
+	root := func(id uint64) uint64 {
+		for joined[id] != 0 {
+			id = joined[id]
+		}
+		return id
+	}
+	disks := map[foci.BackendID]uint64{}
+	for backend, ids := range hardware {
+		for _, id := range ids {
+			if first, other := root(disks[backend]), root(id); first == 0 {
+				disks[backend] = other
+			} else if other != 0 && other != first {
+				joined[other] = first
+			}
+		}
+	}
+	for backend, id := range disks {
+		disks[backend] = root(id)
+	}
+	return disks
+}
+
 // Tolerance returns how many failures a replicated bucket on the given groups survives.
 func (s *Snapshot) Tolerance(groups []foci.Group, h Health) Tolerance {
 	return s.CodedTolerance(groups, record.Code{}, h)

@@ -13,11 +13,17 @@ import (
 // Places asks the given nodes for their machines and zones. The result omits the nodes that do not respond within a few
 // seconds, and those that report no machine.
 func (p *Peer) Places(ctx context.Context, nodes []foci.NodeID) layout.Places {
+	places, _ := p.Hardware(ctx, nodes)
+	return places
+}
+
+// Hardware is like [Peer.Places], and also returns the IDs of each backend's physical disks.
+func (p *Peer) Hardware(ctx context.Context, nodes []foci.NodeID) (layout.Places, map[foci.BackendID][]uint64) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
 	var mu sync.Mutex
 	var asking sync.WaitGroup
-	places := layout.Places{}
+	places, devices := layout.Places{}, map[foci.BackendID][]uint64{}
 	for _, id := range nodes {
 		asking.Go(func() {
 			var r report.NodeReport
@@ -31,8 +37,13 @@ func (p *Peer) Places(ctx context.Context, nodes []foci.NodeID) layout.Places {
 			if r.Machine != "" {
 				places[id] = layout.Place{Machine: r.Machine, Zone: r.Zone}
 			}
+			for i := range r.Backends {
+				for _, d := range r.Backends[i].Hardware.Devices {
+					devices[r.Backends[i].ID] = append(devices[r.Backends[i].ID], d.ID)
+				}
+			}
 		})
 	}
 	asking.Wait()
-	return places
+	return places, devices
 }

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"encoding/binary"
 
 	"github.com/foci-store/foci"
@@ -72,7 +73,7 @@ func JoinSurveys(l *layout.Snapshot, byNode map[foci.NodeID]Survey) Survey {
 func (s Survey) AddPlanned(l *layout.Snapshot, planned *layout.Layout) {
 	for _, b := range planned.Backends {
 		if d, isKnown := s[b.Disk]; isKnown && b.IsExtra() && l.Backend(b.ID) == nil {
-			s[b.ID] = BackendSurvey{Failure: d.Failure, ReadOnly: d.ReadOnly, Disk: d.Disk, Node: d.Node, Place: d.Place, LimitedDisk: d.LimitedDisk}
+			s[b.ID] = BackendSurvey{Failure: d.Failure, ReadOnly: d.ReadOnly, Disk: d.Disk, Space: d.Space, Node: d.Node, Place: d.Place, LimitedDisk: d.LimitedDisk}
 		}
 	}
 }
@@ -92,6 +93,8 @@ type BackendSurvey struct {
 	// Content counts the users' data on the backend, with the same keys as Stored. It is nil for an older release.
 	Content map[uint32]Content `json:"content"`
 
+	// Space is equal for the file systems that share their free space. Older releases omit it, and Disk.ID then applies.
+	Space uint64 `json:"space,omitempty"`
 	// IndexDevice is like Disk.ID for an index outside the backend's directory, or 0.
 	IndexDevice uint64 `json:"index_device,omitempty"`
 
@@ -104,7 +107,7 @@ type BackendSurvey struct {
 
 // Pool is equal for the backends that share their free space. A disk with a limit has its own part of a file system.
 func (b BackendSurvey) Pool() uint64 {
-	return b.Disk.ID ^ binary.BigEndian.Uint64(b.LimitedDisk[:8]) ^ binary.BigEndian.Uint64(b.LimitedDisk[8:])
+	return cmp.Or(b.Space, b.Disk.ID) ^ binary.BigEndian.Uint64(b.LimitedDisk[:8]) ^ binary.BigEndian.Uint64(b.LimitedDisk[8:])
 }
 
 // Content counts the users' current data, without Foci's own records.

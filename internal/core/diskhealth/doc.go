@@ -1,6 +1,6 @@
 // Package diskhealth makes a node's decisions about one disk. A [Machine] decides whether the disk is hung, from the I/O calls
 // that are in flight. A [History] decides whether the disk has failed or is failing. [Sighting.Classify] classifies the path of a backend
-// that is not open, for package disklife.
+// that is not open, for package disklife. A [Guard] decides where a disk may be created.
 //
 // A disk is hung when a call has been in flight for [Patience] ticks and the disk has shown no
 // progress in that time, or when a call has been in flight for [Ceiling] ticks. The disk has

@@ -48,6 +48,8 @@ type Sighting struct {
 	RejectsWrites bool
 	// IsHomeGone reports that the directory lies in the node's own directory, whose disk has been unmounted.
 	IsHomeGone bool
+	// IsMisplaced reports that the [Guard] forbids creating the backend in the directory.
+	IsMisplaced bool
 }
 
 // Finding says what a node does about a backend that is not open.
@@ -59,6 +61,7 @@ const (
 	Unneeded                   // The backend's data is obsolete.
 	Unmounted                  // Wait, because the path leads into the mount point of an absent disk.
 	Placeholder                // Wait, because a file system in memory has taken the disk's place.
+	Misplaced                  // Wait, because the [Guard] forbids creating the backend.
 	Unusable                   // Wait, because of the directory's content.
 	Unwritable                 // Wait, because the directory rejects writes.
 
@@ -90,6 +93,8 @@ func (s *Sighting) Classify() Finding {
 		return Unmounted
 	case hasRecord && s.Present.Type != s.Recorded.Type && slices.Contains(volatileTypes, s.Present.Type):
 		return Placeholder
+	case s.IsMisplaced && (s.Content == Nothing || s.Content == OtherFiles && !s.IsKnown):
+		return Misplaced
 	case !s.IsVacant && (s.Content == OwnData || !s.IsKnown && (s.Content == Nothing || s.Content == OtherFiles)):
 		return Usable
 	case s.Content == Obsolete && s.IsVacant:

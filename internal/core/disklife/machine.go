@@ -176,7 +176,7 @@ func (m *Machine) Step(f *Facts, h *diskhealth.History) Decision {
 
 func refusedState(s Seen) State {
 	switch {
-	case s.Finding == diskhealth.Unmounted, s.Finding == diskhealth.Placeholder:
+	case s.Finding == diskhealth.Unmounted, s.Finding == diskhealth.Placeholder, s.Finding == diskhealth.Misplaced:
 		return Absent
 	case s.Finding == diskhealth.Unwritable, s.Content == diskhealth.Unreadable:
 		return Failed

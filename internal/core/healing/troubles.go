@@ -7,6 +7,7 @@ type Trouble string
 const (
 	HungDirectory  Trouble = "hung-directory" // The disk of the node's own directory hangs.
 	UnsavedLayout  Trouble = "unsaved-layout" // The node's own directory is full or broken.
+	TooFewDisks    Trouble = "too-few-disks"  // The only node cannot store a layout on a majority of its disks.
 	DivergedLayout Trouble = "diverged-layout"
 	WrongClock     Trouble = "wrong-clock"
 	NoMasterKey    Trouble = "no-master-key"
@@ -16,6 +17,7 @@ const (
 var troubles = map[Trouble]struct{ text, fix string }{
 	HungDirectory:  {"is stuck, because the disk of its own directory hangs", repairDirectory},
 	UnsavedLayout:  {"is stuck, because it cannot write to its own directory", repairDirectory},
+	TooFewDisks:    {"is stuck, because at least half of its disks are missing, failed or full", "bring the disks back; if they are gone for good, see foci help survive"},
 	DivergedLayout: {"has a layout that conflicts with the cluster's", "follow the remedy that foci doctor prints for the layout"},
 	WrongClock:     {"has a wrong clock", "set the clock, and run a time service on that machine"},
 	NoMasterKey:    {"lacks a master key", "copy the master key file from a node that has the key"},
@@ -27,7 +29,7 @@ const repairDirectory = "repair the disk of the node's own directory, or free sp
 //
 // Healing waits for the other troubles. A clock or a key is corrected much faster than a node is rebuilt, and a node
 // with a diverged layout may hold writes that no other node has.
-func (t Trouble) IsStuck() bool { return t == HungDirectory || t == UnsavedLayout }
+func (t Trouble) IsStuck() bool { return t == HungDirectory || t == UnsavedLayout || t == TooFewDisks }
 
 // absence describes a node that is not up, as the predicate of a sentence.
 func (n *Node) absence() string {

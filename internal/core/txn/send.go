@@ -147,6 +147,8 @@ func (m *Machine) park(p *pending, at uint16) {
 	switch {
 	case m.outageTooLong(p):
 		m.schedule(p, m.now)
+	case !p.delegated && p.maxOutage > 0 && !p.mayApply():
+		m.schedule(p, m.now+p.maxOutage-m.cfg.Outage(m.peers[p.peer].id))
 	case !p.delegated:
 		m.schedule(p, p.deadline)
 	case p.attempt == 0:

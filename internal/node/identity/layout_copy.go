@@ -43,16 +43,6 @@ func MarkKeys(keys []auth.Key) (marks []string) {
 	return marks
 }
 
-// Matches reports whether one of the keys belongs to the copy's cluster.
-func (c *Copy) Matches(keys []auth.Key) bool {
-	return slices.ContainsFunc(MarkKeys(keys), func(mark string) bool { return slices.Contains(c.KeyMarks, mark) })
-}
-
-// IsComplete reports whether the keys include the key that was in use, with which the users' secrets are sealed.
-func (c *Copy) IsComplete(keys []auth.Key) bool {
-	return len(c.KeyMarks) > 0 && slices.Contains(MarkKeys(keys), c.KeyMarks[0])
-}
-
 // Marshal returns the content of [CopyFile]: a line with the format and a checksum, a line of JSON, and the layout.
 func (c *Copy) Marshal() ([]byte, error) {
 	header, err := json.Marshal(c)

@@ -29,7 +29,7 @@ func sampleCopy(t testing.TB) (*Copy, []byte) {
 func TestCopyDetectsDamage(t *testing.T) {
 	want, text := sampleCopy(t)
 	got, err := parseCopy(text)
-	if err != nil || got.Node != want.Node || !SameLayout(got.Layout, want.Layout) || !got.Matches([]auth.Key{{3}, {2}}) || got.Matches([]auth.Key{{3}}) {
+	if err != nil || got.Node != want.Node || !SameLayout(got.Layout, want.Layout) || !slices.Equal(got.KeyMarks, want.KeyMarks) {
 		t.Fatalf("got %+v and the error %v", got, err)
 	}
 	for i := range text {

@@ -82,7 +82,7 @@ func (o *Observation) Diagnose() Diagnosis {
 		return cmp.Or(scopes[f.Thing], scopes[node], allNodesScope)
 	})
 	if o.state().LostEpoch() == 0 {
-		add(doctor.Groups(o.Snapshot, o.Nodes), func(doctor.Finding) string { return allNodesScope })
+		add(append(doctor.Groups(o.Snapshot, o.Nodes), doctor.Hardware(o.Snapshot, o.Nodes)...), func(doctor.Finding) string { return allNodesScope })
 	} else { // The advice about groups would be based on a layout that does not describe the disks.
 		d.blind[allNodesScope] = true
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/foci-store/foci"
 	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
 	"github.com/foci-store/foci/internal/cluster/status"
 	"github.com/foci-store/foci/internal/operate/doctor"
 	"github.com/foci-store/foci/internal/operate/topology"
@@ -98,7 +99,7 @@ type Scrub struct {
 
 // Summarize condenses the observation and its diagnosis.
 func (o *Observation) Summarize(d *Diagnosis) *Summary {
-	safety := o.state().Safety(devicesOf(o.Figures.Survey))
+	safety := o.state().Safety(o.FailureDomains())
 	t := safety.Tolerance
 	s := &Summary{
 		Cluster: o.Snapshot.Cluster, Epoch: o.Snapshot.Epoch, Tolerates: Tolerance{Disks: t.Disks, Nodes: t.Nodes, Bucket: safety.Bucket},
@@ -123,26 +124,16 @@ func (o *Observation) Summarize(d *Diagnosis) *Summary {
 	return s
 }
 
-// devicesOf returns the same value for the backends that share a disk or the SSD of their indexes, because a failed SSD
-// takes all its backends out of service. The value is 0 for an unknown disk.
-func devicesOf(survey status.Survey) map[foci.BackendID]uint64 {
-	joined := map[uint64]uint64{}
-	root := func(device uint64) uint64 {
-		for joined[device] != 0 {
-			device = joined[device]
-		}
-		return device
-	}
-	for _, b := range survey {
-		if disk, index := root(b.Disk.ID), root(b.IndexDevice); disk != 0 && index != 0 && disk != index {
-			joined[disk] = index
+// FailureDomains returns the same value for the backends that share a physical disk or the SSD of their indexes, because a failed
+// SSD takes all its backends out of service. The value is 0 for an unknown disk.
+func (o *Observation) FailureDomains() map[foci.BackendID]uint64 {
+	hardware := topology.DevicesOf(o.Nodes)
+	for id, b := range o.Figures.Survey {
+		if b.Disk.ID != 0 {
+			hardware[id] = append(hardware[id], b.Disk.ID, b.IndexDevice)
 		}
 	}
-	devices := map[foci.BackendID]uint64{}
-	for id, b := range survey {
-		devices[id] = root(b.Disk.ID)
-	}
-	return devices
+	return layout.JoinDisks(hardware)
 }
 
 // verdict returns the health with its most serious reason.

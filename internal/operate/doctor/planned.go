@@ -96,7 +96,7 @@ func (h *hardware) missingReplicas(have int) *Finding {
 		f.Remedy += fmt.Sprintf("; to keep the present number, run foci layout replicas %d", have)
 	}
 	f.Risks = gradedRisks(fmt.Sprintf("fewer than %d replicas", want), want-have)
-	f.Note = len(h.Backends) == 1 // A cluster on a single disk is deliberate.
+	f.Note = h.disks == 1 || h.disks == 2 && want == safeGroups // Such a small cluster is deliberate.
 	return f
 }
 

@@ -12,14 +12,15 @@ func RemedyOnSurvivor(f Finding, l *layout.Snapshot, disks []client.NodeStatus) 
 	case !l.IsAutomatic():
 	case f.Kind == Silent && len(l.Nodes) == 2:
 		return f.Remedy + "; if the machine is gone for good, see foci help survive"
-	case f.Kind == Disk && len(disks) == 1 && disks[0].Node != nil && lacksHalf(disks[0].Node.Backends, l):
-		return f.Remedy + "; if half of the disks are gone for good, see foci help survive"
+	case f.Kind == Disk && len(disks) == 1 && disks[0].Node != nil:
+		return remedyWithoutMajority(f, l, &disks[0])
 	}
 	return f.Remedy
 }
 
-func lacksHalf(disks []client.BackendReport, l *layout.Snapshot) bool {
-	all, out := 0, 0
+// remedyWithoutMajority replaces the remedies that need a change of the layout, which such a node cannot make.
+func remedyWithoutMajority(f Finding, l *layout.Snapshot, n *client.NodeStatus) string {
+	all, out, isOut, disks := 0, 0, false, n.Node.Backends
 	for i := range disks {
 		if l.IsVacant(disks[i].ID) {
 			continue
@@ -27,7 +28,14 @@ func lacksHalf(disks []client.BackendReport, l *layout.Snapshot) bool {
 		all++
 		if disks[i].Disk != "" {
 			out++
+			isOut = isOut || f.Thing == n.Name+" "+disks[i].Dir
 		}
 	}
-	return out < all && 2*out >= all
+	switch {
+	case !isOut || 2*out < all:
+		return f.Remedy
+	case out < all:
+		return "mount the original disk, because no disk can be refilled while half of the disks are out; if they are gone for good, see foci help survive"
+	}
+	return f.Remedy + "; if all disks are gone for good, start a new cluster with another --dir, and restore a backup"
 }

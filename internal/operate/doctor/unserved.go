@@ -22,6 +22,9 @@ func unservedRemedy(n *client.NodeStatus, b *client.BackendReport) string {
 	if b.MountPoint != "" {
 		mount += ", or a blank disk if that disk is lost"
 	}
+	if b.Dir == "" && b.Disk != "" {
+		return "restart the node as the message says; if the disk is gone for good, add another disk, and run foci backend remove " + b.ID.Short()
+	}
 	switch b.Disk {
 	case client.DiskBlank, client.DiskEmptied:
 		return "wait until healing fills the disk: see foci healing; or start the refill with foci backend refill " + b.ID.Short()

@@ -13,11 +13,12 @@ func TestRemediesFitTheStateOfTheDisk(t *testing.T) {
 		report       client.BackendReport
 		says, avoids string
 	}{
-		{client.BackendReport{NotReady: "x", Disk: client.DiskMissing, MountPoint: "/mnt/a"}, "at /mnt/a, or a blank disk", "backend refill"},
-		{client.BackendReport{NotReady: "x", Disk: client.DiskFailed}, "you can unmount the disk", "blank disk"},
-		{client.BackendReport{NotReady: "x", Disk: client.DiskEmpty}, "run foci backend refill", "restart"},
-		{client.BackendReport{NotReady: "x", Disk: client.DiskBlank}, "wait until healing", "mount"},
-		{client.BackendReport{NotReady: "x"}, "mount it and restart the node", "healing"},
+		{client.BackendReport{Dir: "/a", NotReady: "x", Disk: client.DiskMissing, MountPoint: "/mnt/a"}, "at /mnt/a, or a blank disk", "backend refill"},
+		{client.BackendReport{Dir: "/a", NotReady: "x", Disk: client.DiskFailed}, "you can unmount the disk", "blank disk"},
+		{client.BackendReport{Dir: "/a", NotReady: "x", Disk: client.DiskEmpty}, "run foci backend refill", "restart"},
+		{client.BackendReport{Dir: "/a", NotReady: "x", Disk: client.DiskBlank}, "wait until healing", "mount"},
+		{client.BackendReport{Dir: "/a", NotReady: "x"}, "mount it and restart the node", "healing"},
+		{client.BackendReport{NotReady: "x", Disk: client.DiskMissing}, "foci backend remove", "blank disk"},
 		{client.BackendReport{Failing: "many errors"}, "replace the disk", "backend refill"},
 	} {
 		node := client.NodeStatus{Name: "n2", Node: &client.NodeReport{Backends: []client.BackendReport{test.report}}}

@@ -132,6 +132,17 @@ func ReportsByID(nodes []client.NodeStatus) map[foci.BackendID]*client.BackendRe
 	return all
 }
 
+// DevicesOf returns the IDs of the physical disks below each backend, for [layout.JoinDisks].
+func DevicesOf(nodes []client.NodeStatus) map[foci.BackendID][]uint64 {
+	devices := map[foci.BackendID][]uint64{}
+	for id, b := range ReportsByID(nodes) {
+		for _, d := range b.Hardware.Devices {
+			devices[id] = append(devices[id], d.ID)
+		}
+	}
+	return devices
+}
+
 // Volume identifies the space that some backends share: a file system, or the limit of one disk.
 type Volume struct {
 	Device uint64

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,6 +92,9 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 				found = append(found, r)
 			}
 		}
+		if len(found) > 1 {
+			found = preferResponding(ctx, cl, found)
+		}
 		switch {
 		case len(found) == 1:
 			return &found[0], nil
@@ -104,6 +108,19 @@ func findNewMember(ctx context.Context, cl *client.Client, l *client.LayoutStatu
 		case <-time.After(discoveryInterval):
 		}
 	}
+}
+
+// preferResponding drops the members that do not respond, unless none responds. The mesh remembers a member for a while after
+// that member has stopped, and a reinstalled machine has a new ID at the same address.
+func preferResponding(ctx context.Context, cl *client.Client, members []client.Route) []client.Route {
+	guests, _ := cl.Guests(ctx) // After an error, no member counts as responding.
+	responding := slices.DeleteFunc(slices.Clone(members), func(r client.Route) bool {
+		return !slices.ContainsFunc(guests, func(g client.NodeStatus) bool { return g.ID == r.ID && g.Up })
+	})
+	if len(responding) == 0 {
+		return members
+	}
+	return responding
 }
 
 func notMemberError(text string, others []client.Route) error {

@@ -17,8 +17,15 @@ var machineID = sync.OnceValue(func() string {
 	return name
 })
 
-// DiskID returns a number that is equal for directories that share their free space, also in different
-// processes. The number may change when the machine restarts.
+// HardwareID returns a number that is equal for equal names on one machine, until that machine restarts.
+func HardwareID(name string) uint64 {
+	h := fnv.New64a()
+	fmt.Fprint(h, machineID(), name)
+	return h.Sum64()
+}
+
+// DiskID returns a number that is equal for the directories of one file system, subvolume or dataset, also in different
+// processes. The number may change when the machine restarts. Package hardware finds the physical disks.
 func DiskID(fs FS, dir string) (uint64, error) {
 	info, err := fs.Stat(dir)
 	if err != nil {

@@ -35,6 +35,7 @@ var layers = []layer{
 	{"internal/core/paxos", 6},
 	{"internal/core/coded", 6},
 	{"internal/core/disklife", 6},
+	{"internal/core/startup", 6},
 	{"internal/core/feed", 6},
 	{"internal/core/listing", 6},
 	{"internal/core/versioning", 7},

@@ -1,0 +1,138 @@
+package container
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/cluster/keeper"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/core/startup"
+	"github.com/foci-store/foci/internal/node/identity"
+	"github.com/foci-store/foci/internal/s3/account"
+	"github.com/foci-store/foci/internal/storage/vfs"
+	"github.com/foci-store/foci/internal/transport/auth"
+)
+
+// This file is the shell of package startup.
+
+// kind holds the parts of a start that differ between named disks, containers and pods.
+type kind interface {
+	// configure completes the node's settings for a plan. It fails if the settings do not suit the plan, and writes nothing.
+	configure(p *startup.Plan) error
+	// describe returns the description of a new cluster that has only this node.
+	describe(p *startup.Plan) (*layout.Plan, error)
+}
+
+// starter takes a node from its directory and its settings to a directory from which the node can start.
+type starter struct {
+	*Node
+	kind  kind
+	env   *environment
+	facts startup.Facts
+
+	id   identity.Identity                // id is zero unless the directory has an identity.
+	keys map[startup.KeySource][]auth.Key // keys lacks the sources that have no keys.
+}
+
+// newStarter reads the node's directory. The caller has locked the directory.
+func (n *Node) newStarter(k kind, e *environment, r startup.Request) (*starter, error) {
+	s := &starter{Node: n, kind: k, env: e, keys: map[startup.KeySource][]auth.Key{startup.GivenKeys: e.keys}}
+	s.facts.Request = r
+	return s, s.readHome()
+}
+
+// run decides and performs the start, and returns the final plan.
+func (s *starter) run(ctx context.Context) (*startup.Plan, error) {
+	for {
+		p := startup.Decide(&s.facts)
+		if p.Action != startup.Refuse && p.Action != startup.Redeem {
+			if err := s.kind.configure(&p); err != nil {
+				return nil, err
+			}
+		}
+		for _, w := range p.Writes {
+			if err := s.write(w, &p); err != nil {
+				return nil, err
+			}
+		}
+		var err error
+		switch p.Action {
+		case startup.Start:
+			return &p, nil
+		case startup.Refuse:
+			err = p.Refusal
+		case startup.Redeem:
+			if err = s.redeem(ctx, s.env); err == nil {
+				err = s.readHome()
+			}
+		case startup.Ask:
+			s.facts.Answer, err = s.ask(ctx, &p)
+		case startup.Found:
+			err = s.found(&p)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// found generates the key and the layout of a new cluster in memory.
+func (s *starter) found(p *startup.Plan) error {
+	plan, err := s.kind.describe(p)
+	if err != nil {
+		return err
+	}
+	l, err := layout.Init(plan, rand.Reader)
+	if err != nil {
+		return err
+	}
+	key, err := auth.NewKey(rand.Reader)
+	s.facts.Founded, s.keys[startup.NewKeys] = summarize(l), []auth.Key{key}
+	return err
+}
+
+func (s *starter) write(w startup.Write, p *startup.Plan) error {
+	switch w {
+	case startup.NoteNamesake:
+		return s.vol.update(func(v *volumeState) { v.Namesake = p.Name })
+	case startup.NoteFounding:
+		return s.noteFounding()
+	case startup.NoteJoining: // The first user of a cluster that this directory once founded must not appear in the joined cluster.
+		return s.vol.update(func(v *volumeState) { v.Founded, v.Member, v.AccessKey, v.SecretKey = false, false, "", "" })
+	case startup.SaveKeys:
+		if err := s.vol.saveKeys(s.keys[p.Keys]); err != nil || p.Keys != startup.GivenKeys || s.facts.Request.Kind == startup.Pod {
+			return err
+		}
+		return s.vol.update(func(v *volumeState) { v.GivenKeys = strings.Join(s.facts.Request.Keys, " ") })
+	case startup.SaveIdentity:
+		return s.saveIdentity(p)
+	case startup.DiscardRaftLog:
+		if err := vfs.OS().RemoveAll(s.vol.path(keeper.Dir)); err != nil {
+			return notWritable(s.vol.dir, err)
+		}
+		return vfs.SyncDir(vfs.OS(), s.vol.dir)
+	case startup.SaveLayout:
+		return s.vol.saveLayout(layoutOf(p.Layout))
+	}
+	return foci.Errorf(foci.Internal, "the start has planned the unknown write %d", w)
+}
+
+// noteFounding also generates the first user, unless the operator has declared one.
+func (s *starter) noteFounding() error {
+	err := s.vol.update(func(v *volumeState) {
+		v.Founded, v.AccessKey, v.SecretKey = true, "", ""
+		if s.env.declared.Root == nil {
+			v.AccessKey, v.SecretKey = firstUserName, account.NewSecret()
+		}
+	})
+	return cmp.Or(err, s.vol.saveUserKeys())
+}
+
+// joins reports whether a plan takes the layout of a cluster that does not list the node's name.
+func (s *starter) joins(p *startup.Plan) bool {
+	return p.Action == startup.Start && s.facts.Home.Layout == nil && !slices.ContainsFunc(p.Layout.Nodes, func(n startup.Node) bool { return n.Name == p.Name })
+}

@@ -1,0 +1,61 @@
+package diskhealth
+
+import "github.com/foci-store/foci"
+
+// Place describes the file system on which an empty or absent directory lies.
+type Place struct {
+	IsInMemory bool
+	// Depth is the number of path elements between the mount point and the directory.
+	Depth int
+	// IsPartial reports that the mount shows only a part of its file system, as a bind mount of a directory does.
+	IsPartial bool
+	IsOnRoot  bool
+	// IsWithKeys reports that the file system also holds the node's own directory or a key.
+	IsWithKeys bool
+	// SharesKeyDevice reports that such a key is on the same physical disk, perhaps in another partition.
+	SharesKeyDevice bool
+}
+
+// Guard decides whether a node may create a disk in a directory. The directory may be the mount point of a disk that is not
+// mounted. Data that is stored there would fill the system disk, lie beside the keys, or vanish at the next reboot.
+type Guard struct {
+	// HasList reports that the node has a list of disks. Any other node may store data in its own directory.
+	HasList bool
+	// AllowsSystemDisk reports that the operator has turned the guard off. Setting names the flag or variable for that.
+	AllowsSystemDisk bool
+	Setting          string
+}
+
+// Check returns an error unless the node may create a disk in dir. A replacement takes the path of a lost disk. It may share
+// a physical disk with a key, because its predecessor did.
+func (g Guard) Check(dir string, p Place, isReplacement bool) error {
+	const stolen = ", and a stolen data disk must not hold a key"
+	e := &foci.Error{Kind: foci.Invalid, Where: dir}
+	keysApart := "mount the disk, or keep the keys on another disk; to accept the risk, give " + g.Setting
+	switch {
+	case g.AllowsSystemDisk:
+		return nil
+	case g.HasList && p.IsOnRoot:
+		e.Msg = "the directory is on the root file system, so its disk may not be mounted"
+		e.Fix = "mount the disk; to store data on the root file system, give " + g.Setting
+	case g.HasList && p.IsWithKeys:
+		e.Msg, e.Fix = "the directory is on the same disk as the node's keys"+stolen, keysApart
+	case p.IsInMemory && !g.isChosen(p):
+		e.Msg = "the directory is in memory, so its disk may not be mounted, and a reboot would destroy the data"
+		e.Fix = "mount the disk; to store data in memory, mount a tmpfs exactly at this directory"
+	case g.HasList && p.SharesKeyDevice && !isReplacement:
+		e.Msg, e.Fix = "the directory is on the same physical disk as the node's keys"+stolen, keysApart
+	default:
+		return nil
+	}
+	return e
+}
+
+// isChosen reports whether the operator has deliberately put a directory in memory. The backend of a node without a list
+// usually lies in the node's own directory, or directly below a mount point.
+func (g Guard) isChosen(p Place) bool {
+	if g.HasList {
+		return p.Depth == 0 && !p.IsPartial
+	}
+	return p.IsWithKeys || p.Depth <= 1
+}

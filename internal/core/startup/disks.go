@@ -1,0 +1,175 @@
+package startup
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// A disk is recognized by its label, and never by its path or its place in the list. Once the node runs, package disklife
+// handles the disks that are absent from their paths, are replaced there, or return.
+
+// ErrMissing is the reason for not serving a disk whose directory is unknown.
+var ErrMissing error = &foci.Error{Kind: foci.NotReady, Msg: "no named directory holds this disk", Fix: "mount the disk, and name it at the next start"}
+
+// assignDisks matches the directories with the node's disks.
+func (d *decision) assignDisks() error {
+	if d.Request.Kind != NamedDisks {
+		return nil
+	}
+	l := d.plan.Layout
+	if !l.IsAutomatic && !(d.Home.CopiesLayout && d.Home.Node == d.plan.Node) {
+		return invalid("", "a list of disks needs automatic placement, but the cluster has groups", "start the node without the list, or first run foci layout placement automatic")
+	}
+	own, found := l.disksOf(d.plan.Node), map[foci.BackendID]*Dir{}
+	d.plan.Disks = map[foci.BackendID]Use{}
+	for _, disk := range own {
+		if dir := d.chooseGeneration(disk); dir != nil {
+			found[disk.ID], d.plan.Disks[disk.ID] = dir, Use{Path: dir.Path}
+		}
+	}
+	for _, dir := range d.usable() {
+		if dir.holdsData() && found[dir.Label.Disk] != dir {
+			d.troubles[dir] = d.explainStranger(dir)
+		}
+	}
+	d.keepPaths(own)
+	if d.Request.Survives {
+		if err := d.giveUp(found); err != nil {
+			return err
+		}
+	}
+	d.createDisks(own, d.freshDirs())
+	d.plan.Unused = d.unused()
+	if d.Request.Survives {
+		return d.checkSurvival(found)
+	}
+	return d.checkServable(found)
+}
+
+// explainStranger says why a directory with data is none of the node's disks.
+func (d *decision) explainStranger(dir *Dir) error {
+	switch c := dir.Copy; {
+	case c == nil || c.Node != d.plan.Node:
+		return invalid(dir.Path, "the directory holds data of another cluster or machine", "omit the directory")
+	case !d.plan.Layout.Follows(c.Layout.Source):
+		return invalid(dir.Path, "the disk belongs to a layout that this node does not have", "name all disks of the machine")
+	case c.Layout.disk(dir.Label.Disk).ID.IsZero() && len(c.Layout.Nodes) == 1 || mutant.On(mutant.RemovedDiskErased):
+		// The disk has stored the layout that removes it, so it was served until its data had moved. That is no proof for one of
+		// several machines, which may have received the layout on its return from an outage.
+		return &foci.Error{
+			Kind: foci.Invalid, Where: dir.Path, Msg: "the disk has been removed from the cluster, and has handed over all its data",
+			Fix: "omit the directory, or empty it to use it again",
+		}
+	}
+	return invalid(dir.Path, "the disk has been removed from the cluster; if it was absent at that time, it may hold writes that the other disks lack", "omit the directory")
+}
+
+// keepPaths leaves each absent disk at its recorded path, unless another of the node's disks has moved there.
+func (d *decision) keepPaths(own []Disk) {
+	for _, disk := range own {
+		if _, isFound := d.plan.Disks[disk.ID]; isFound {
+			continue
+		}
+		use := Use{Withheld: d.disputes[disk.ID]}
+		if path := d.Home.Paths[disk.ID]; d.Home.Node == d.plan.Node && !d.isTaken(path) {
+			use.Path = path
+		}
+		// The next start must see the dispute again, even if a rival is not named.
+		if i := slices.IndexFunc(d.Dirs, func(dir *Dir) bool { return !dir.IsNamed && dir.Label.Disk == disk.ID }); i >= 0 && use.Withheld != nil {
+			use.Path = d.Dirs[i].Path
+		}
+		d.plan.Disks[disk.ID] = use
+	}
+}
+
+// isTaken reports whether the node looks for one of its disks at a path.
+func (d *decision) isTaken(path string) bool {
+	for _, use := range d.plan.Disks {
+		if use.Path == path && use.Withheld == nil {
+			return true
+		}
+	}
+	return false
+}
+
+func (d *decision) blankDirs() []*Dir {
+	return filter(d.usable(), func(dir *Dir) bool { return dir.IsNamed && !dir.holdsData() })
+}
+
+// freshDirs returns the blank directories that may become disks. A blank directory at the path of a disk is not among them,
+// because the running node decides whether that directory is a replacement.
+func (d *decision) freshDirs() []*Dir {
+	taken := filter(d.usable(), func(dir *Dir) bool { return d.isTaken(dir.Path) && (dir.IsNamed || dir.holdsData()) })
+	return d.separate(filter(d.blankDirs(), func(dir *Dir) bool { return !d.isTaken(dir.Path) }), taken)
+}
+
+// separate returns the blank directories that share no physical disk with each other or with the used directories.
+// A directory at the path of a lost disk may share a physical disk, because its predecessor did.
+func (d *decision) separate(blank, used []*Dir) (fresh []*Dir) {
+	for _, dir := range blank {
+		same := slices.IndexFunc(used, func(other *Dir) bool {
+			sharesDevice := slices.ContainsFunc(dir.Devices, func(id uint64) bool { return slices.Contains(other.Devices, id) })
+			return dir.FileSystem == other.FileSystem || sharesDevice && !d.isRecorded(dir)
+		})
+		if same >= 0 {
+			d.troubles[dir] = invalid(dir.Path, "the directory is on the same device as "+used[same].Path+", and both count as one disk", "mount another disk there, or omit the directory")
+			continue
+		}
+		used, fresh = append(used, dir), append(fresh, dir)
+	}
+	return fresh
+}
+
+// createDisks gives the fresh directories to the disks that do not exist, the largest first. Any other disk without a path
+// stays missing, because creating that disk again would disown a disk that may only be unplugged.
+func (d *decision) createDisks(own []Disk, fresh []*Dir) {
+	slices.SortStableFunc(own, func(a, b Disk) int { return cmp.Compare(b.Size, a.Size) })
+	slices.SortStableFunc(fresh, func(a, b *Dir) int { return cmp.Compare(b.Free, a.Free) })
+	// A node stores its first copies after it has created the disks of its first layout.
+	isFirstRun := d.plan.Layout.Epoch == 1 && len(copiesOf(d.Dirs, d.plan.Node)) == 0
+	for _, disk := range own {
+		use := d.plan.Disks[disk.ID]
+		if use.Path != "" || use.Withheld != nil {
+			continue
+		}
+		isLost := d.replaces && !d.isHidden || d.Home.Node == d.plan.Node && slices.Contains(d.Home.Replacing, disk.ID)
+		isUnborn := disk.Size == 0 && (!disk.HasRanges || isFirstRun) || mutant.On(mutant.MissingDiskRecreated)
+		if len(fresh) > 0 && (isLost || isUnborn) {
+			d.plan.Disks[disk.ID], fresh = Use{Path: fresh[0].Path, Creates: true, Replaces: isLost}, fresh[1:]
+			continue
+		}
+		d.plan.Disks[disk.ID] = Use{Withheld: ErrMissing}
+		if d.replaces && isLost {
+			d.plan.Surplus = append(d.plan.Surplus, disk.ID)
+		}
+	}
+	d.plan.Fresh = pathsOf(fresh)
+}
+
+// checkServable refuses to start a single machine that has none of its disks, and could never serve. If a directory is
+// unmounted or unreadable, the node starts and waits for the disk.
+func (d *decision) checkServable(found map[foci.BackendID]*Dir) error {
+	l := d.plan.Layout
+	isCreated := func(disk Disk) bool { return d.plan.Disks[disk.ID].Creates }
+	if len(l.Nodes) > 1 || !l.has(d.plan.Node) || len(found) > 0 || slices.ContainsFunc(l.Disks, isCreated) {
+		return nil
+	}
+	switch {
+	case len(d.disputes) > 0:
+		return d.withTroubles(foci.Errorf(foci.Invalid, "no disk can be used"))
+	case d.isHidden:
+		return nil
+	}
+	return d.withTroubles(invalid(d.Home.Path, "this directory has the keys of a cluster, but none of the named directories holds a disk of that cluster",
+		"mount and name that cluster's disks; to start a new cluster instead, move this directory away"))
+}
+
+func pathsOf(dirs []*Dir) (paths []string) {
+	for _, dir := range dirs {
+		paths = append(paths, dir.Path)
+	}
+	return paths
+}

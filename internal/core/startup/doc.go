@@ -1,0 +1,24 @@
+// Package startup decides how a node starts: with which keys, layout and identity, and which directory is which disk. It
+// serves foci serve with a list of disks, foci survive, containers and pods.
+//
+// The "home" is the node's own directory. A "copy" is the layout that a node also stores on each of its disks. "Rivals" are
+// directories with the same disk's label. A "namesake" is a member of the cluster that has the name of a starting node.
+//
+// [Decide] maintains these invariants:
+//
+//  1. Of several rivals, a directory serves only if it provably contains the others, or if it has replaced the others.
+//     Otherwise none serves.
+//  2. The node starts with the newest layout that it can see. A single machine needs a majority of its disks for that.
+//  3. A message advises erasing a directory only if the disk has handed over all its data.
+//  4. No disk is created in what may be the mount point of an absent disk, or in place of a disk that may only be absent.
+//  5. A node that has seen its namesake running takes its place only with a new invitation or an empty home.
+//  6. A refusal changes no disk, layout or keeper.
+//  7. After a crash between any two writes, the next start makes the same decision.
+//  8. A node with a layout in its home starts without a response from any other node.
+//
+// The package has no state, goroutines or locks. The caller must:
+//
+//  1. Lock the home, and gather the [Facts] without writing anything.
+//  2. Call [Decide], and perform the plan's [Plan.Writes] in order.
+//  3. If the plan's action is neither [Start] nor [Refuse], perform the action, add its result to the facts, and repeat step 2.
+package startup

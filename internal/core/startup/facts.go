@@ -1,0 +1,226 @@
+package startup
+
+import (
+	"slices"
+	"time"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/diskhealth"
+)
+
+// Facts is the input of [Decide].
+type Facts struct {
+	Request Request
+	Home    Home
+	// Dirs lists the named directories, followed by the other directories that the home records.
+	Dirs []*Dir
+	// Answer is nil until the caller has performed [Ask].
+	Answer *Answer
+	// Founded is the first layout of a cluster that this node is founding. It is nil until the caller has performed [Found],
+	// or until the pods have agreed on that layout.
+	Founded *Layout
+	// Fallback is the layout that a pod uses if no other node responds, or nil.
+	Fallback *Layout
+}
+
+// Kind says where a node keeps its data, and how it gets its keys.
+type Kind uint8
+
+// These are the kinds of nodes.
+const (
+	NamedDisks Kind = iota // The data is on a list of disks, apart from the home.
+	Container              // The data is in the home.
+	Pod                    // The data is in the home, and the pods have agreed on the keys.
+)
+
+// Request holds the operator's flags or variables.
+type Request struct {
+	Kind Kind
+	// Cluster and Name are empty unless they are given. DefaultName is the name of a new node without a given name.
+	Cluster, Name, DefaultName string
+
+	Keys Keys
+	// HasKeyFlag reports that Keys comes from a flag, which serves restores. A variable also serves rotations.
+	HasKeyFlag bool
+	Joins      bool
+	Invitation string // Invitation identifies the secret from foci invite, or is empty.
+
+	HasFirstUser bool
+	Code         string // Code is the erasure code of a new cluster, which needs Shards disks.
+	Shards       int
+	Survives     bool // Survives reports that the command is foci survive.
+
+	Guard diskhealth.Guard
+	Terms Terms
+}
+
+// Terms holds the names by which the operator knows the settings.
+type Terms struct{ Join, Secret, Key, Name, Redundancy, FirstUser string }
+
+// Keys holds the fingerprints of cluster keys, with the key in use first.
+type Keys []string
+
+func (k Keys) shares(other Keys) bool {
+	return slices.ContainsFunc(k, func(mark string) bool { return slices.Contains(other, mark) })
+}
+
+// Home describes the node's own directory.
+type Home struct {
+	Path     string
+	Keys     Keys
+	KeysErr  error // KeysErr says why the key file cannot be used.
+	LastKeys Keys  // LastKeys holds the keys that the previous start was given.
+	Layout   *Layout
+	// HoldsData reports that the directory has a trace of a node or of a backend.
+	HoldsData bool
+
+	Node  foci.NodeID // Node is zero unless the directory has an identity.
+	Paths map[foci.BackendID]string
+	// Replacing lists the lost disks that an earlier start has decided to create again.
+	Replacing    []foci.BackendID
+	CopiesLayout bool
+
+	IsFounder  bool   // IsFounder reports that the node has generated the cluster key.
+	IsMember   bool   // IsMember reports that the node has run as a member of the layout.
+	Invitation string // Invitation identifies the secret that has yielded the keys of the cluster named Cluster.
+	Cluster    string
+	Namesake   string // Namesake is the name under which another node was seen running.
+}
+
+// Dir describes a directory that may hold a disk.
+type Dir struct {
+	Path    string
+	IsNamed bool
+	// Trouble says why the directory is unusable. IsUnreadable reports that it may nevertheless hold a disk.
+	Trouble      error
+	IsUnreadable bool
+	IsEmpty      bool // IsEmpty reports that the directory has no files, whether or not it is writable.
+
+	Place      diskhealth.Place
+	KeyInside  string   // KeyInside is the path of a key, or of the home, that lies in the directory.
+	FileSystem uint64   // FileSystem is 0 if it is unknown.
+	Devices    []uint64 // Devices identifies the physical disks.
+	Used, Free int64    // Used is set only for foci survive.
+
+	Label Label // Label is zero unless the directory holds a disk.
+	Copy  *Copy
+	// Logs describes the directory's backends. It is needed only for rivals, and is nil if any backend is unreadable.
+	Logs []Log
+}
+
+func (d *Dir) holdsData() bool { return !d.Label.Disk.IsZero() }
+
+// Label identifies the disk in a directory.
+type Label struct {
+	Disk        foci.BackendID
+	Birth       foci.Birth
+	IsNew       bool // IsNew reports that the directory has not joined a quorum.
+	IsDiscarded bool // IsDiscarded reports that the node has erased the directory's data.
+}
+
+// Copy is the layout on a disk.
+type Copy struct {
+	Node    foci.NodeID
+	Written time.Time
+	Keys    Keys
+	Layout  *Layout
+}
+
+// Log describes the log of one backend.
+type Log struct {
+	Backend foci.BackendID
+	Birth   foci.Birth
+	// Last is the newest segment, with all bytes that may have been acknowledged.
+	Last Extent
+	// Synced lists the synced parts of the segments that are the last segment of some rival. It is nil if the log is incomplete.
+	Synced []Extent
+}
+
+// Extent is the beginning of a segment. Only one process appends to a segment, and that process chooses a random salt.
+type Extent struct {
+	Number       uint64
+	Salt, Length uint32
+}
+
+// Answer is the result of [Ask].
+type Answer struct {
+	Layout  *Layout // Layout is nil if no node has responded.
+	Running []foci.NodeID
+}
+
+// Source is the layout that a [Layout] summarizes.
+type Source interface {
+	// Follows reports whether this layout is the given layout, or descends from it.
+	Follows(older Source) bool
+}
+
+// Layout holds what a start needs to know about a layout.
+type Layout struct {
+	Source
+	Cluster     string
+	Epoch       foci.Epoch
+	IsAutomatic bool
+	Nodes       []Node
+	Disks       []Disk
+	Keepers     []foci.NodeID
+
+	// The fields below are needed only for foci survive.
+
+	Width int // Width is the highest number of replicas or shards of any bucket.
+	Spare int // Spare is the number of disks whose loss cannot lose an acknowledged write.
+	// HasObjectLock reports that a bucket has object lock, and HasCompliance that a bucket's default is compliance retention.
+	HasObjectLock, HasCompliance bool
+}
+
+// Node is a member of a layout.
+type Node struct {
+	ID   foci.NodeID
+	Name string
+}
+
+// Disk is a disk of a layout, which may be vacant.
+type Disk struct {
+	ID        foci.BackendID
+	Node      foci.NodeID
+	Birth     foci.Birth // Birth is zero unless the disk's first directory has been replaced.
+	Size      int64      // Size is 0 until the cluster has measured the disk.
+	HasRanges bool
+	Share     float64 // Share sums the disk's parts of the groups' rings. It is needed only for foci survive.
+}
+
+func (l *Layout) nodeWhere(matches func(Node) bool) (n Node, found bool) {
+	if i := slices.IndexFunc(l.Nodes, matches); i >= 0 {
+		return l.Nodes[i], true
+	}
+	return n, false
+}
+
+func (l *Layout) has(id foci.NodeID) bool {
+	return slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.ID == id })
+}
+
+// disk returns a disk, or the zero value.
+func (l *Layout) disk(id foci.BackendID) Disk {
+	if i := slices.IndexFunc(l.Disks, func(d Disk) bool { return d.ID == id }); i >= 0 {
+		return l.Disks[i]
+	}
+	return Disk{}
+}
+
+func (l *Layout) disksOf(node foci.NodeID) []Disk {
+	return filter(l.Disks, func(d Disk) bool { return d.Node == node })
+}
+
+func (l *Layout) dataDisksOf(node foci.NodeID) []Disk {
+	return filter(l.Disks, func(d Disk) bool { return d.Node == node && d.HasRanges })
+}
+
+// isCurrent reports whether a directory has the generation of its disk that the layout expects.
+func (l *Layout) isCurrent(d *Dir) bool {
+	listed := l.disk(d.Label.Disk)
+	return !listed.ID.IsZero() && !d.Label.IsDiscarded && (listed.Birth.IsZero() || listed.Birth == d.Label.Birth)
+}
+
+func filter[T any](all []T, keep func(T) bool) []T {
+	return slices.DeleteFunc(slices.Clone(all), func(x T) bool { return !keep(x) })
+}

@@ -1,0 +1,153 @@
+package startup
+
+import (
+	"errors"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/internal/core/mutant"
+)
+
+// Action is what the caller does after a plan's writes.
+type Action uint8
+
+// These are the actions.
+const (
+	Start  Action = iota // Start the node.
+	Refuse               // Fail with [Plan.Refusal].
+	Redeem               // Exchange the invitation for the keys, store both in the home, and clear [Home.Namesake].
+	Ask                  // Ask the seeds and the nodes of [Plan.Layout] for the layout, and set [Facts.Answer].
+	Found                // Generate a key and a layout with one disk for each of [Plan.Fresh], and set [Facts.Founded].
+)
+
+// Write is a durable change of the home.
+type Write uint8
+
+// These are the writes.
+const (
+	NoteNamesake Write = iota // Set [Home.Namesake] to the node's name.
+	NoteFounding              // Set [Home.IsFounder], and generate the first user.
+	NoteJoining               // Forget any cluster that the home has founded or belonged to.
+	SaveKeys
+	SaveIdentity // Store the node's ID, and the paths of [Plan.Disks].
+	DiscardRaftLog
+	SaveLayout
+)
+
+// KeySource says which keys the node uses.
+type KeySource uint8
+
+// These are the sources.
+const (
+	StoredKeys KeySource = iota
+	GivenKeys
+	NewKeys // NewKeys stands for the key that [Found] generates.
+)
+
+// Plan is the result of [Decide].
+type Plan struct {
+	Action  Action
+	Refusal error
+	Writes  []Write
+	// MayGiveUp lets [Ask] end without a response.
+	MayGiveUp bool
+
+	Keys          KeySource
+	Cluster, Name string // Cluster is empty for the default name.
+	Layout        *Layout
+
+	// The fields below concern only named disks.
+
+	Node  foci.NodeID // Node is zero for a new node, whose ID the caller generates.
+	Disks map[foci.BackendID]Use
+	Fresh []string // Fresh lists the empty directories that become further disks.
+	// Surplus lists the lost disks of a replaced machine for which the machine has no directory.
+	Surplus []foci.BackendID
+	Unused  []error // Unused has the reason for each named directory that the node leaves alone.
+	Loss    *Loss   // Loss is nil except for foci survive.
+}
+
+// Use says what the node does about one of its disks.
+type Use struct {
+	Path string // Path is empty if the disk has no directory.
+	// Creates reports that the disk does not exist yet, and Replaces that its former directory is lost.
+	Creates, Replaces bool
+	// Withheld says why the node must not open the disk, even if the disk has a path.
+	Withheld error
+}
+
+// decision is the state of one call of [Decide].
+type decision struct {
+	*Facts
+	plan Plan
+	keys Keys // keys is nil for a new cluster.
+
+	troubles map[*Dir]error // troubles holds the reason for each directory that stays unused.
+	// isHidden reports that a named directory is unreadable or unmounted, and may thus hold any of the node's disks.
+	isHidden bool
+	disputes map[foci.BackendID]error // disputes holds the disks of which no rival contains the others.
+	// replaces reports that the node takes the place of its namesake, which has lost all its disks.
+	replaces bool
+}
+
+// errPending ends a decision that needs the result of the plan's action.
+var errPending = errors.New("the decision needs more facts")
+
+// Decide returns the next step of a start. It does not modify the facts.
+func Decide(f *Facts) Plan {
+	d := &decision{Facts: f, troubles: map[*Dir]error{}, disputes: map[foci.BackendID]error{}}
+	d.plan.Cluster, d.plan.Node = f.Request.Cluster, f.Home.Node
+	for _, step := range []func() error{d.screenDirs, d.findKeys, d.findLayout, d.adoptNames, d.assignDisks} {
+		switch err := step(); {
+		case errors.Is(err, errPending):
+			return d.plan
+		case errors.Is(err, errNamesake):
+			return Plan{Action: Refuse, Refusal: err, Name: d.plan.Name, Writes: []Write{NoteNamesake}}
+		case err != nil:
+			return Plan{Action: Refuse, Refusal: err}
+		}
+	}
+	d.listWrites()
+	return d.plan
+}
+
+// listWrites orders the writes of a start. The layout comes last, because a home with a layout counts as complete.
+func (d *decision) listWrites() {
+	p, hasList := &d.plan, d.Request.Kind == NamedDisks
+	p.Writes = append(p.Writes, SaveKeys)
+	if mutant.On(mutant.LayoutSavedFirst) {
+		p.Writes = append(p.Writes, SaveLayout)
+	}
+	if hasList {
+		p.Writes = append(p.Writes, SaveIdentity)
+	}
+	if p.Layout == d.Home.Layout {
+		return
+	}
+	// An older Raft log would contradict the layout. One of several keepers keeps its log, and catches up with the leader.
+	if hasList && len(p.Layout.Keepers) == 1 && p.Layout.Keepers[0] == p.Node {
+		p.Writes = append(p.Writes, DiscardRaftLog)
+	}
+	p.Writes = append(p.Writes, SaveLayout)
+}
+
+// ask ends the decision until the other nodes have been asked. The layout supplies their addresses, and may be nil.
+func (d *decision) ask(known *Layout, mayGiveUp bool) error {
+	d.plan.Action, d.plan.Layout, d.plan.MayGiveUp, d.plan.Writes = Ask, known, mayGiveUp, []Write{SaveKeys}
+	return errPending
+}
+
+func invalid(where, msg, fix string) error {
+	return &foci.Error{Kind: foci.Invalid, Where: where, Msg: msg, Fix: fix}
+}
+
+// withTroubles adds the reasons for the unused directories to an error.
+func (d *decision) withTroubles(err error) error { return errors.Join(append(d.unused(), err)...) }
+
+func (d *decision) unused() (all []error) {
+	for _, dir := range d.Dirs {
+		if err := d.troubles[dir]; err != nil && dir.IsNamed {
+			all = append(all, err)
+		}
+	}
+	return all
+}

@@ -1,0 +1,52 @@
+package node
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+
+	"github.com/foci-store/foci/internal/core/diskhealth"
+	"github.com/foci-store/foci/internal/storage/datadir"
+	"github.com/foci-store/foci/internal/storage/hardware"
+	"github.com/foci-store/foci/internal/storage/vfs"
+)
+
+// This file applies [diskhealth.Guard] twice: when a request adds a disk, and whenever the node is about to create a disk.
+
+// diskGuard is set during startup, and never changes.
+type diskGuard struct {
+	diskhealth.Guard
+	keys hardware.Keys
+}
+
+func (e *env) volumeOf(path string) hardware.Volume { return hardware.Of(e.cfg.FS, path) }
+
+func (e *env) setGuard(hasList bool) {
+	e.newDisks.Guard = diskhealth.Guard{HasList: hasList, AllowsSystemDisk: e.cfg.Guard.AllowsSystemDisk, Setting: cmp.Or(e.cfg.Guard.Setting, "--allow-system-disk")}
+	e.newDisks.keys = hardware.FindKeys(e.volumeOf, e.cfg.Dir, e.cfg.MasterKeyFile)
+}
+
+// checkNewDisk returns an error unless a request may add a disk in dir.
+func (bs *backendSet) checkNewDisk(dir string) error {
+	// The start has checked the configured directories, and knows which of them replace a disk.
+	isReplacement := slices.ContainsFunc(bs.cfg.Backends, func(b Backend) bool { return b.Dir == dir })
+	for _, r := range bs.refusals() {
+		isReplacement = isReplacement || filepath.Clean(r.dir) == filepath.Clean(dir)
+	}
+	v := bs.volumeOf(dir)
+	return bs.newDisks.Check(dir, bs.newDisks.keys.Place(&v), isReplacement)
+}
+
+// lookAtPlace records whether the node may create the backend in the directory that the look has found. The disk has been
+// accepted already, but may have been unmounted since. An extra backend depends only on its main backend.
+func (o *opening) lookAtPlace() {
+	if content := o.view.Content; content != diskhealth.Nothing && content != diskhealth.OtherFiles || datadir.IsExtra(o.dir) {
+		return
+	}
+	g, v := &o.env.newDisks, o.env.volumeOf(o.dir)
+	o.misplaced = g.Check(o.dir, g.keys.Place(&v), true)
+	if o.misplaced == nil && o.disk.IsDisplaced() { // The guard has examined another file system than the look.
+		o.misplaced = vfs.ErrDisplaced
+	}
+	o.facts.Sight.IsMisplaced = o.misplaced != nil
+}

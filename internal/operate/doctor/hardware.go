@@ -1,0 +1,97 @@
+package doctor
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/foci-store/foci"
+	"github.com/foci-store/foci/client"
+	"github.com/foci-store/foci/internal/base/display"
+	"github.com/foci-store/foci/internal/cluster/layout"
+	"github.com/foci-store/foci/internal/operate/topology"
+)
+
+// The kinds of findings about the physical disks.
+const (
+	SharedDisk Kind = "shared disk" // several file systems lie on one physical disk or pool
+	Storage    Kind = "storage"     // a disk is in memory, is a pool, or cannot be examined
+)
+
+// Hardware finds the disks that fail together although the planner takes them for separate disks. It adds notes on
+// the disks about which Foci can promise nothing.
+func Hardware(l *layout.Snapshot, nodes []client.NodeStatus) []Finding {
+	var inMemory, pools, unchecked []string
+	names, fileSystems := map[foci.BackendID]string{}, map[foci.BackendID]uint64{}
+	for _, n := range topology.ByDisk(l.IsAutomatic(), nodes) {
+		if n.Node == nil {
+			continue
+		}
+		for i := range n.Node.Backends {
+			b := &n.Node.Backends[i]
+			name, h := n.Name+" "+b.Dir, &b.Hardware
+			names[b.ID], fileSystems[b.ID] = name, h.FileSystem
+			differs := func(other client.BackendReport) bool { return other.Hardware.FileSystem != h.FileSystem }
+			switch {
+			case h.IsInMemory:
+				inMemory = append(inMemory, name)
+			case h.IsPool:
+				pools = append(pools, name)
+			case h.IsUnchecked && slices.ContainsFunc(n.Node.Backends, differs):
+				unchecked = append(unchecked, name)
+			}
+		}
+	}
+	found := sharedDisks(l, topology.DevicesOf(nodes), names, fileSystems)
+	note := func(disks []string, why, remedy string) {
+		if len(disks) > 0 {
+			found = append(found, Finding{Kind: Storage, Thing: listDisks(disks), Why: why, Remedy: remedy, Note: true})
+		}
+	}
+	note(inMemory, "the data is in memory (tmpfs), and a reboot destroys it", "use such a disk only for tests")
+	note(pools, "a RAID or pool counts as one disk, because its redundancy is unknown", "watch its health with its own tools")
+	note(unchecked, "Foci could not check that these directories are on separate physical disks", "compare them with lsblk on the host")
+	return found
+}
+
+func listDisks(names []string) string {
+	return strings.Join(topology.FirstOf(slices.Sorted(slices.Values(names)), maxNamedPlaces), ", ")
+}
+
+// sharedDisks returns a finding for each set of file systems that fail together. The directories of a single file system
+// get no finding, because the planner already keeps the copies apart from each other there.
+func sharedDisks(l *layout.Snapshot, devices map[foci.BackendID][]uint64, names map[foci.BackendID]string, fileSystems map[foci.BackendID]uint64) (found []Finding) {
+	physical, sets := layout.JoinDisks(devices), map[uint64][]foci.BackendID{}
+	for id := range names {
+		if disk := physical[id]; disk != 0 {
+			sets[disk] = append(sets[disk], id)
+		}
+	}
+	maps.DeleteFunc(sets, func(_ uint64, ids []foci.BackendID) bool {
+		return !slices.ContainsFunc(ids, func(id foci.BackendID) bool { return fileSystems[id] != fileSystems[ids[0]] })
+	})
+	if len(sets) == 0 {
+		return nil
+	}
+	actual, isLower := layout.UniformTolerance(foci.MaxGroups), false
+	for _, p := range topology.UsedPlacements(l) {
+		t := p.ToleranceOn(l.Ring, layout.Health{Disks: physical})
+		actual, isLower = actual.Min(t), isLower || t.Below(p.ToleranceOn(l.Ring, layout.Health{Disks: fileSystems}))
+	}
+	for _, ids := range sets {
+		var disks []string
+		for _, id := range ids {
+			disks = append(disks, names[id])
+		}
+		thing := listDisks(disks)
+		found = append(found, Finding{
+			Kind: SharedDisk, Thing: thing, Note: !isLower, Risks: failureRisks("the physical disk of "+thing, actual.DataDisks == 0),
+			Why: fmt.Sprintf("these directories are on one physical disk or pool, and fail together; the cluster keeps serving without %s, and keeps its data without %s",
+				display.Plural(actual.Disks, "physical disk"), display.Plural(actual.DataDisks, "physical disk")),
+			Remedy: "add separate disks, and then remove all but one of these directories with foci backend remove",
+		})
+	}
+	slices.SortFunc(found, func(a, b Finding) int { return strings.Compare(a.Thing, b.Thing) })
+	return found
+}

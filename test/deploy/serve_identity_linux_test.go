@@ -1,0 +1,108 @@
+package deploy
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+func listing(t *testing.T, dirs ...string) string {
+	return run(t, "ls", append([]string{"-lAR", "--time-style=full-iso"}, dirs...)...)
+}
+
+func TestCopiesOfADisk(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	original, clone := newDrive(t, 300), newDrive(t, 300)
+	h := newHost(t, "a", original, newDrive(t, 300), newDrive(t, 300))
+	h.start(nil)
+	data := newShelf(h)
+	h.kill()
+	run(t, "cp", "-a", original+"/.", clone)
+	h.start(nil)
+	data.compare(h)
+	h.kill()
+
+	t.Log("The older copy is mounted at the disk's path.")
+	h.plug(0, clone)
+	h.addDisk(original)
+	before := listing(t, clone)
+	h.start(nil, h.disks[0]+": the directory is a copy of "+h.disks[3], "on 3 disks")
+	data.compare(h)
+	h.stop(t)
+	if listing(t, clone) != before {
+		t.Error("the older copy has changed")
+	}
+
+	t.Log("Both copies have been written.")
+	h.unplug(3)
+	h.start(nil)
+	data.compare(h)
+	h.stop(t)
+	h.plug(3, original)
+	before = listing(t, clone, original)
+	h.start(nil, "are copies of one disk", "only 2 of 3 disks")
+	data.compare(h)
+	h.stop(t)
+	if listing(t, clone, original) != before {
+		t.Error("a disputed copy has changed")
+	}
+
+	t.Log("The operator chooses one copy.")
+	h.unplug(0)
+	h.start(nil)
+	h.foci("repair run --wait")
+	h.awaitStatus(healthy, "3 of 3 disks")
+	data.compare(h)
+}
+
+func TestReplacedMachine(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	a, b, c := newHost(t, "a", newDrive(t, 300)), newHost(t, "b", newDrive(t, 300)), newHost(t, "c", newDrive(t, 300), newDrive(t, 300))
+	a.start([]string{"--name", "a"})
+	data := newShelf(a)
+	b.start(a.invitation("b", ""))
+	c.start(a.invitation("c", ""))
+	a.awaitStatus("4 of 4 disks", "3 of 3 keepers up")
+	a.foci("layout placement --wait")
+
+	t.Log("A namesake does not take the place of a node that it has seen running.")
+	other, flags := newHost(t, "c", newDrive(t, 300)), a.invitation("c", "")
+	other.refusesToStart(flags, "another running node has the name")
+	c.kill()
+	other.refusesToStart(flags, "another running node has the name")
+
+	t.Log("With a new invitation, it replaces that node, although it has fewer disks.")
+	other.start(a.invitation("c", ""))
+	a.awaitStatus(healthy, "3 of 3 disks", "3 of 3 keepers up", "repairs none running")
+	data.compare(other)
+
+	t.Log("The disks restore the node's addresses.")
+	other.stop(t)
+	second := strings.Replace(other.addr(0), "127.0.0.1", "127.0.0.2", 1)
+	other.start([]string{"--addr", second + ":2-1"})
+	until(t, "the disk has the second address", func() error { return contains(read(t, other.disks[0]+"/layout-copy"), second) })
+	other.kill()
+	check(t, os.RemoveAll(other.path("state")))
+	other.omitsAddress = true
+	other.start(a.saveKey(), second)
+	data.compare(other)
+}
+
+func TestEditedUserKeysStay(t *testing.T) {
+	if !withDisks(t) {
+		return
+	}
+	const edited = "access_key admin\nsecret_key a-newer-secret\n"
+	h := newHost(t, "a", newDrive(t, 300))
+	h.start(nil)
+	h.stop(t)
+	write(t, h.path("state/s3.keys"), edited)
+	h.start(nil)
+	if got := read(t, h.path("state/s3.keys")); got != edited {
+		t.Errorf("s3.keys has become %q", got)
+	}
+}
