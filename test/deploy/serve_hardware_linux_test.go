@@ -117,7 +117,7 @@ func TestUnmountedDiskIsNotAdded(t *testing.T) {
 	h := newHost(t, "a", newDrive(t, 300))
 	h.start([]string{"--name", "a"})
 	for dir, want := range map[string]string{h.path("absent"): "mount the disk", filepath.Join(newDrive(t, 300), "media", "absent"): "in memory"} {
-		_, err := h.try("backend add --node a --yes --dir " + dir)
+		_, err := h.try("backend add a --yes --dir " + dir)
 		wantFailure(t, err, want)
 		if _, err := os.Stat(dir); err == nil {
 			t.Errorf("%s was created", dir)

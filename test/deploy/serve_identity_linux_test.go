@@ -88,7 +88,8 @@ func TestReplacedMachine(t *testing.T) {
 	other.kill()
 	check(t, os.RemoveAll(other.path("state")))
 	other.omitsAddress = true
-	other.start(a.saveKey(), second)
+	other.start(a.saveKey())
+	check(t, contains(read(t, other.path("state/volume.json")), second))
 	data.compare(other)
 }
 

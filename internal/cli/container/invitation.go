@@ -82,6 +82,6 @@ func (n *Node) redeem(ctx context.Context, e *environment) error {
 		return err
 	}
 	return n.vol.update(func(s *volumeState) {
-		s.Invitation, s.Cluster, s.Founded, s.Namesake = e.secret.ID(), admission.Cluster, false, ""
+		s.Invitation, s.Cluster, s.Founded, s.Namesakes = e.secret.ID(), admission.Cluster, false, ""
 	})
 }

@@ -80,7 +80,7 @@ func (n *Node) prepareMachine(ctx context.Context, e *environment, hostname stri
 		n.log.Warn(fmt.Sprintf("%s applies only to a new cluster; to change this cluster, run foci redundancy %v", e.term(envRedundancy), want))
 	}
 	m.start.ContextCommand = n.saveContext()
-	return cmp.Or(err, n.saveAddresses())
+	return err
 }
 
 func (m *machine) configure(p *startup.Plan) error {

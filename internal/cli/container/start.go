@@ -98,17 +98,20 @@ func (s *starter) found(p *startup.Plan) error {
 func (s *starter) write(w startup.Write, p *startup.Plan) error {
 	switch w {
 	case startup.NoteNamesake:
-		return s.vol.update(func(v *volumeState) { v.Namesake = p.Name })
+		if slices.Contains(s.facts.Home.Namesakes, p.Name) {
+			return nil
+		}
+		return s.vol.update(func(v *volumeState) { v.Namesakes = strings.TrimSpace(v.Namesakes + " " + p.Name) })
 	case startup.NoteFounding:
 		return s.noteFounding()
 	case startup.NoteJoining: // The first user of a cluster that this directory once founded must not appear in the joined cluster.
 		return s.vol.update(func(v *volumeState) { v.Founded, v.Member, v.AccessKey, v.SecretKey = false, false, "", "" })
 	case startup.SaveKeys:
-		if err := s.vol.saveKeys(s.keys[p.Keys]); err != nil || p.Keys != startup.GivenKeys || s.facts.Request.Kind == startup.Pod {
+		return s.saveKeys(p)
+	case startup.SaveIdentity:
+		if err := s.saveAddresses(); err != nil {
 			return err
 		}
-		return s.vol.update(func(v *volumeState) { v.GivenKeys = strings.Join(s.facts.Request.Keys, " ") })
-	case startup.SaveIdentity:
 		return s.saveIdentity(p)
 	case startup.DiscardRaftLog:
 		if err := vfs.OS().RemoveAll(s.vol.path(keeper.Dir)); err != nil {
@@ -119,6 +122,18 @@ func (s *starter) write(w startup.Write, p *startup.Plan) error {
 		return s.vol.saveLayout(layoutOf(p.Layout))
 	}
 	return foci.Errorf(foci.Internal, "the start has planned the unknown write %d", w)
+}
+
+func (s *starter) saveKeys(p *startup.Plan) error {
+	r := &s.facts.Request
+	if err := s.vol.saveKeys(s.keys[p.Keys]); err != nil || p.Keys != startup.GivenKeys || r.Kind == startup.Pod {
+		return err
+	}
+	err := s.vol.update(func(v *volumeState) { v.GivenKeys = strings.Join(r.Keys, " ") })
+	if slices.Equal(r.Keys, s.facts.Home.Keys) { // A node must be able to restart on a full disk. The next start tries again.
+		return nil
+	}
+	return err
 }
 
 // noteFounding also generates the first user, unless the operator has declared one.

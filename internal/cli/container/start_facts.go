@@ -42,7 +42,8 @@ func (s *starter) readHome() error {
 	state := s.vol.state()
 	h := startup.Home{
 		Path: s.vol.dir, LastKeys: strings.Fields(state.GivenKeys), Paths: map[foci.BackendID]string{},
-		IsFounder: state.Founded, IsMember: state.Member, Invitation: state.Invitation, Cluster: state.Cluster, Namesake: state.Namesake,
+		IsFounder: state.Founded, IsMember: state.Member, Invitation: state.Invitation, Cluster: state.Cluster,
+		Namesakes: strings.Fields(state.Namesakes),
 	}
 	s.keys[startup.StoredKeys], h.KeysErr = readKeys(s.vol.dir)
 	h.Keys = identity.MarkKeys(s.keys[startup.StoredKeys])
@@ -91,9 +92,9 @@ func summarize(l *layout.Layout) *startup.Layout {
 		s.Nodes = append(s.Nodes, startup.Node{ID: n.ID, Name: n.Name})
 	}
 	shares := diskShares(l)
-	for _, b := range slices.Concat(l.Backends, l.VacantBackends()) {
+	for i, b := range slices.Concat(l.Backends, l.VacantBackends()) {
 		if share, hasRanges := shares[b.ID]; !b.IsExtra() {
-			s.Disks = append(s.Disks, startup.Disk{ID: b.ID, Node: b.Node, Birth: b.Birth, Size: b.Size, HasRanges: hasRanges, Share: share})
+			s.Disks = append(s.Disks, startup.Disk{ID: b.ID, Node: b.Node, Birth: b.Birth, Size: b.Size, HasRanges: hasRanges, IsVacant: i >= len(l.Backends), Share: share})
 		}
 	}
 	s.Spare, s.HasObjectLock = foci.MaxGroups, l.HasObjectLock()

@@ -69,8 +69,8 @@ type volumeState struct {
 	Cluster    string `json:"cluster,omitempty"`
 	// GivenKeys holds the fingerprints of the keys that a flag or a variable has last supplied, separated by spaces.
 	GivenKeys string `json:"given_keys,omitempty"`
-	// Namesake is the name under which the node has seen another node running.
-	Namesake string `json:"namesake,omitempty"`
+	// Namesakes holds the names under which the node has seen other nodes running, separated by spaces.
+	Namesakes string `json:"namesakes,omitempty"`
 	// Generated, AccessKey and SecretKey are copies from the pods' Secret, from which a pod can restore the Secret. A
 	// node with named disks keeps its generated first user in AccessKey and SecretKey.
 	Generated bool   `json:"generated,omitempty"`

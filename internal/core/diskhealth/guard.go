@@ -9,7 +9,9 @@ type Place struct {
 	Depth int
 	// IsPartial reports that the mount shows only a part of its file system, as a bind mount of a directory does.
 	IsPartial bool
-	IsOnRoot  bool
+	// HoldsMountPoints reports that disks are usually mounted on this file system, as on /mnt.
+	HoldsMountPoints bool
+	IsOnRoot         bool
 	// IsWithKeys reports that the file system also holds the node's own directory or a key.
 	IsWithKeys bool
 	// SharesKeyDevice reports that such a key is on the same physical disk, perhaps in another partition.
@@ -52,10 +54,10 @@ func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 }
 
 // isChosen reports whether the operator has deliberately put a directory in memory. The backend of a node without a list
-// usually lies in the node's own directory, or directly below a mount point.
+// usually lies in the node's own directory, or directly below its disk's mount point.
 func (g Guard) isChosen(p Place) bool {
 	if g.HasList {
 		return p.Depth == 0 && !p.IsPartial
 	}
-	return p.IsWithKeys || p.Depth <= 1
+	return p.IsWithKeys || p.Depth == 0 || p.Depth == 1 && !p.HoldsMountPoints
 }

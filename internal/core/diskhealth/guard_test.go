@@ -24,6 +24,8 @@ func TestGuard(t *testing.T) {
 		{list, Place{IsInMemory: true, IsPartial: true}, false, "in memory"},
 		{Guard{HasList: true, AllowsSystemDisk: true}, Place{IsOnRoot: true, IsInMemory: true, Depth: 2}, false, "<nil>"},
 		{Guard{}, Place{IsOnRoot: true, IsWithKeys: true}, false, "<nil>"},
+		{Guard{}, Place{IsInMemory: true, Depth: 1}, false, "<nil>"},
+		{Guard{}, Place{IsInMemory: true, Depth: 1, HoldsMountPoints: true}, false, "in memory"},
 		{Guard{}, Place{IsInMemory: true, Depth: 3}, true, "in memory"},
 		{Guard{}, Place{IsInMemory: true, IsWithKeys: true, Depth: 3}, false, "<nil>"},
 	} {

@@ -41,7 +41,7 @@ func (d *decision) assignDisks() error {
 			return err
 		}
 	}
-	d.createDisks(own, d.freshDirs())
+	d.createDisks(own, d.freshDirs(own))
 	d.plan.Unused = d.unused()
 	if d.Request.Survives {
 		return d.checkSurvival(found)
@@ -101,18 +101,24 @@ func (d *decision) blankDirs() []*Dir {
 
 // freshDirs returns the blank directories that may become disks. A blank directory at the path of a disk is not among them,
 // because the running node decides whether that directory is a replacement.
-func (d *decision) freshDirs() []*Dir {
+func (d *decision) freshDirs(own []Disk) []*Dir {
 	taken := filter(d.usable(), func(dir *Dir) bool { return d.isTaken(dir.Path) && (dir.IsNamed || dir.holdsData()) })
-	return d.separate(filter(d.blankDirs(), func(dir *Dir) bool { return !d.isTaken(dir.Path) }), taken)
+	return d.separate(filter(d.blankDirs(), func(dir *Dir) bool { return !d.isTaken(dir.Path) }), taken, len(filter(own, d.isLost)))
+}
+
+// isLost reports whether a disk has no directory because its machine has been replaced.
+func (d *decision) isLost(disk Disk) bool {
+	use := d.plan.Disks[disk.ID]
+	return use.Path == "" && use.Withheld == nil && (d.replaces || d.Home.Node == d.plan.Node && slices.Contains(d.Home.Replacing, disk.ID))
 }
 
 // separate returns the blank directories that share no physical disk with each other or with the used directories.
-// A directory at the path of a lost disk may share a physical disk, because its predecessor did.
-func (d *decision) separate(blank, used []*Dir) (fresh []*Dir) {
+// The replacement of a lost disk may share a physical disk, because its predecessor may have done so.
+func (d *decision) separate(blank, used []*Dir, lost int) (fresh []*Dir) {
 	for _, dir := range blank {
 		same := slices.IndexFunc(used, func(other *Dir) bool {
 			sharesDevice := slices.ContainsFunc(dir.Devices, func(id uint64) bool { return slices.Contains(other.Devices, id) })
-			return dir.FileSystem == other.FileSystem || sharesDevice && !d.isRecorded(dir)
+			return dir.FileSystem == other.FileSystem || sharesDevice && !d.isRecorded(dir) && len(fresh) >= lost
 		})
 		if same >= 0 {
 			d.troubles[dir] = invalid(dir.Path, "the directory is on the same device as "+used[same].Path+", and both count as one disk", "mount another disk there, or omit the directory")
@@ -127,6 +133,7 @@ func (d *decision) separate(blank, used []*Dir) (fresh []*Dir) {
 // stays missing, because creating that disk again would disown a disk that may only be unplugged.
 func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 	slices.SortStableFunc(own, func(a, b Disk) int { return cmp.Compare(b.Size, a.Size) })
+	own = append(filter(own, func(disk Disk) bool { return !disk.IsVacant }), filter(own, func(disk Disk) bool { return disk.IsVacant })...)
 	slices.SortStableFunc(fresh, func(a, b *Dir) int { return cmp.Compare(b.Free, a.Free) })
 	// A node stores its first copies after it has created the disks of its first layout.
 	isFirstRun := d.plan.Layout.Epoch == 1 && len(copiesOf(d.Dirs, d.plan.Node)) == 0
@@ -135,14 +142,14 @@ func (d *decision) createDisks(own []Disk, fresh []*Dir) {
 		if use.Path != "" || use.Withheld != nil {
 			continue
 		}
-		isLost := d.replaces && !d.isHidden || d.Home.Node == d.plan.Node && slices.Contains(d.Home.Replacing, disk.ID)
+		isLost := d.isLost(disk)
 		isUnborn := disk.Size == 0 && (!disk.HasRanges || isFirstRun) || mutant.On(mutant.MissingDiskRecreated)
 		if len(fresh) > 0 && (isLost || isUnborn) {
 			d.plan.Disks[disk.ID], fresh = Use{Path: fresh[0].Path, Creates: true, Replaces: isLost}, fresh[1:]
 			continue
 		}
-		d.plan.Disks[disk.ID] = Use{Withheld: ErrMissing}
-		if d.replaces && isLost {
+		d.plan.Disks[disk.ID] = Use{Withheld: ErrMissing, Replaces: isLost}
+		if isLost && !d.isHidden {
 			d.plan.Surplus = append(d.plan.Surplus, disk.ID)
 		}
 	}

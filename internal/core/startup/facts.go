@@ -76,7 +76,7 @@ type Home struct {
 
 	Node  foci.NodeID // Node is zero unless the directory has an identity.
 	Paths map[foci.BackendID]string
-	// Replacing lists the lost disks that an earlier start has decided to create again.
+	// Replacing lists the lost disks that an earlier start has decided to create again, or to remove.
 	Replacing    []foci.BackendID
 	CopiesLayout bool
 
@@ -84,7 +84,7 @@ type Home struct {
 	IsMember   bool   // IsMember reports that the node has run as a member of the layout.
 	Invitation string // Invitation identifies the secret that has yielded the keys of the cluster named Cluster.
 	Cluster    string
-	Namesake   string // Namesake is the name under which another node was seen running.
+	Namesakes  []string // Namesakes holds the names under which other nodes were seen running.
 }
 
 // Dir describes a directory that may hold a disk.
@@ -185,6 +185,7 @@ type Disk struct {
 	Birth     foci.Birth // Birth is zero unless the disk's first directory has been replaced.
 	Size      int64      // Size is 0 until the cluster has measured the disk.
 	HasRanges bool
+	IsVacant  bool    // IsVacant reports that healing has given the slots of the disk to other disks.
 	Share     float64 // Share sums the disk's parts of the groups' rings. It is needed only for foci survive.
 }
 

@@ -71,7 +71,8 @@ func (d *decision) checkKeysOfDisks() error {
 		return foci.Errorf(foci.Invalid, "%s needs %s: run foci invite on a machine of the cluster", r.Terms.Join, r.Terms.Secret)
 	case h.Layout == nil:
 	case newest != nil && newest.Keys.shares(d.keys): // The disks outrank a home that has come from a backup.
-	case newest != nil && len(h.Layout.Nodes) == 1: // No other machine would reject a wrong key.
+	case newest != nil && len(h.Layout.Nodes) == 1, // No other machine would reject a wrong key.
+		newest != nil && newest.Layout.Epoch > h.Layout.Epoch: // The home has come from a backup, with a retired key.
 		return d.refuseKey()
 	case h.Keys != nil && !d.keys.shares(h.Keys):
 		return foci.Errorf(foci.Invalid, "%s differs from the key in %s: correct or omit the setting", r.Terms.Key, h.Path)

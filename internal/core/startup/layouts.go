@@ -32,7 +32,7 @@ func (d *decision) findLayout() error {
 		copies = d.copiesWhere(func(c *Copy) bool { return d.Answer.Layout.has(c.Node) })
 	}
 	switch {
-	case len(copies) > 0:
+	case len(copies) > 0 && d.holdsData():
 		return d.restore(copies)
 	case r.Survives:
 		return invalid("", "no disk has data of the key's cluster", "name the surviving disk, and give the saved cluster key")
@@ -192,6 +192,9 @@ func (d *decision) join() error {
 		return invalid("", "the cluster already has a node with this host name, "+d.plan.Name,
 			"set "+r.Terms.Name+" to that name to replace the node's lost data, or to another name to add a node")
 	}
+	if isListed && d.unused() != nil { // An unusable directory may hold a disk of the namesake, or be meant to replace one.
+		return d.withTroubles(foci.Errorf(foci.Invalid, "the node %s was not replaced", d.plan.Name))
+	}
 	d.plan.Layout, d.plan.Node, d.replaces = l, namesake.ID, isListed
 	if r.Kind == NamedDisks {
 		d.plan.Writes = []Write{NoteJoining}
@@ -200,7 +203,7 @@ func (d *decision) join() error {
 }
 
 func (d *decision) hasSeenNamesake() bool {
-	return d.Home.Namesake == d.plan.Name && !mutant.On(mutant.NamesakeForgotten)
+	return slices.Contains(d.Home.Namesakes, d.plan.Name) && !mutant.On(mutant.NamesakeForgotten)
 }
 
 // refuseNamesake keeps a node from taking over its namesake's ID when the namesake is merely rebooted.
@@ -226,7 +229,7 @@ func (d *decision) found() error {
 		}
 	}
 	if d.Founded == nil {
-		d.plan.Action, d.plan.Fresh = Found, pathsOf(d.separate(d.blankDirs(), nil))
+		d.plan.Action, d.plan.Fresh = Found, pathsOf(d.separate(d.blankDirs(), nil, 0))
 		if r.Shards > len(d.plan.Fresh) {
 			return d.withTroubles(foci.Errorf(foci.Invalid, "%s %s needs %d disks on separate devices, but there are %d: add disks, or omit the setting",
 				r.Terms.Redundancy, r.Code, r.Shards, len(d.plan.Fresh)))

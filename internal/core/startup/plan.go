@@ -14,7 +14,7 @@ type Action uint8
 const (
 	Start  Action = iota // Start the node.
 	Refuse               // Fail with [Plan.Refusal].
-	Redeem               // Exchange the invitation for the keys, store both in the home, and clear [Home.Namesake].
+	Redeem               // Exchange the invitation for the keys, store both in the home, and clear [Home.Namesakes].
 	Ask                  // Ask the seeds and the nodes of [Plan.Layout] for the layout, and set [Facts.Answer].
 	Found                // Generate a key and a layout with one disk for each of [Plan.Fresh], and set [Facts.Founded].
 )
@@ -24,7 +24,7 @@ type Write uint8
 
 // These are the writes.
 const (
-	NoteNamesake Write = iota // Set [Home.Namesake] to the node's name.
+	NoteNamesake Write = iota // Add the node's name to [Home.Namesakes].
 	NoteFounding              // Set [Home.IsFounder], and generate the first user.
 	NoteJoining               // Forget any cluster that the home has founded or belonged to.
 	SaveKeys
@@ -69,7 +69,7 @@ type Plan struct {
 // Use says what the node does about one of its disks.
 type Use struct {
 	Path string // Path is empty if the disk has no directory.
-	// Creates reports that the disk does not exist yet, and Replaces that its former directory is lost.
+	// Creates reports that the node creates the disk at Path. Replaces reports that the former directory is lost.
 	Creates, Replaces bool
 	// Withheld says why the node must not open the disk, even if the disk has a path.
 	Withheld error

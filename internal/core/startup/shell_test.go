@@ -69,7 +69,7 @@ func (a *attempt) perform(p *Plan) bool {
 		if h.Keys = a.keys; a.crashes() {
 			return false
 		}
-		h.Invitation, h.IsFounder, h.Namesake = a.facts.Request.Invitation, false, ""
+		h.Invitation, h.IsFounder, h.Namesakes = a.facts.Request.Invitation, false, nil
 		a.facts.Home = cloneHome(h)
 	case Ask:
 		a.facts.Answer, a.hasAsked = answer, true
@@ -89,7 +89,7 @@ func (a *attempt) write(write Write, p *Plan) {
 	h := &a.m.home
 	switch write {
 	case NoteNamesake:
-		h.Namesake = p.Name
+		h.Namesakes = append(slices.Clone(h.Namesakes), p.Name)
 	case NoteFounding:
 		h.IsFounder = true
 	case NoteJoining:
@@ -137,5 +137,5 @@ func outcome(p *Plan) string {
 		}
 	}
 	slices.Sort(paths)
-	return fmt.Sprint("starts at epoch ", p.Layout.Epoch, " with ", paths, ", gives up: ", p.Loss != nil)
+	return fmt.Sprint("starts at epoch ", p.Layout.Epoch, " with ", paths, ", removes: ", len(p.Surplus), ", gives up: ", p.Loss != nil)
 }

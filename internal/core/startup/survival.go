@@ -68,7 +68,7 @@ func (d *decision) checkSurvival(found map[foci.BackendID]*Dir) error {
 	}
 	working := filter(d.usable(), func(dir *Dir) bool {
 		use := d.plan.Disks[dir.Label.Disk]
-		return found[dir.Label.Disk] == dir && use.Withheld == nil && l.isCurrent(dir) || slices.Contains(d.plan.Fresh, dir.Path)
+		return found[dir.Label.Disk] == dir && use.Withheld == nil && l.isCurrent(dir) && !l.disk(dir.Label.Disk).IsVacant || slices.Contains(d.plan.Fresh, dir.Path)
 	})
 	loss.Lowers = len(working) < l.Width && !loss.MayLoseWrites
 	switch {

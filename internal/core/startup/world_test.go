@@ -221,7 +221,7 @@ func (w *world) run(m *machine, p *Plan) {
 	w.store(m, m.home.Layout)
 	w.catchUp()
 	isNew := !m.home.Layout.has(p.Node) && !m.home.IsMember
-	if !isNew && p.Loss == nil && len(born) == 0 && (len(p.Fresh) == 0 || !w.hasQuorum(m)) {
+	if !isNew && p.Loss == nil && len(born)+len(p.Surplus) == 0 && (len(p.Fresh) == 0 || !w.hasQuorum(m)) {
 		return
 	}
 	w.hasForked = w.hasForked || p.Loss != nil

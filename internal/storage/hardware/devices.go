@@ -15,12 +15,8 @@ import (
 // maxStack limits how many block devices may lie on top of each other.
 const maxStack = 16
 
-var (
-	// namespace matches the suffix that distinguishes the namespaces of one NVMe disk.
-	namespace = regexp.MustCompile(`^(nvme\d+)n\d+$`)
-	// zvol matches a block device in a ZFS pool, which /sys does not name.
-	zvol = regexp.MustCompile(`^zd\d+$`)
-)
+// zvol matches a block device in a ZFS pool, which /sys does not name.
+var zvol = regexp.MustCompile(`^zd\d+$`)
 
 // describe sets the fields that follow from the mount. The argument sys is the content of /sys.
 func (v *Volume) describe(sys fs.FS) {
@@ -67,7 +63,8 @@ func btrfsMembers(sys fs.FS, source string) []string {
 	return nil
 }
 
-// disksBelow returns the whole disks that hold a block device. A loop device counts as a whole disk.
+// disksBelow returns the whole disks that hold a block device. A loop device counts as a whole disk. So does an NVMe
+// namespace, because clouds attach independent disks as the namespaces of one controller.
 func disksBelow(sys fs.FS, name string, depth int) (disks []string) {
 	dir := "class/block/" + name
 	below := namesIn(sys, dir+"/slaves")
@@ -77,7 +74,7 @@ func disksBelow(sys fs.FS, name string, depth int) (disks []string) {
 		}
 	}
 	if len(below) == 0 || depth == 0 {
-		return []string{namespace.ReplaceAllString(name, "$1")}
+		return []string{name}
 	}
 	for _, lower := range below {
 		disks = append(disks, disksBelow(sys, lower, depth-1)...)

@@ -56,7 +56,7 @@ func TestDevicesBelowAMount(t *testing.T) {
 		"253:0 ext4 /dev/mapper/vg-data": "sda",
 		"253:1 xfs /dev/mapper/crypt":    "sda",
 		"9:0 xfs /dev/md0":               "sdb, sdc, pool",
-		"259:1 ext4 /dev/nvme0n2":        "nvme0",
+		"259:1 ext4 /dev/nvme0n2":        "nvme0n2",
 		"7:0 ext4 /dev/loop0":            "loop0",
 		"0:40 btrfs /dev/sda1":           "sda",
 		"0:41 btrfs /dev/mapper/vault":   "loop1, sdd, pool",

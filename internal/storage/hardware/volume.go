@@ -19,6 +19,8 @@ type Volume struct {
 	Mount mounts.Entry // Mount is zero if the mount table is unknown.
 	Space uint64       // Space is equal for the paths that share their free space.
 	report.HardwareReport
+
+	holdsMountPoints bool
 }
 
 // Of describes a path, which need not exist. It returns the zero value for a simulated file system. Of may block on a hung disk.
@@ -33,7 +35,10 @@ func Of(fsys vfs.FS, path string) Volume {
 	if v.FileSystem, err = vfs.DiskID(fsys, existing); err != nil || pin.Attach() != nil {
 		return v
 	}
-	v.Mount = vfs.Mounts().WithID(pin.MountID())
+	table := vfs.Mounts()
+	v.Mount = table.WithID(pin.MountID())
+	v.holdsMountPoints = slices.Contains([]string{"/", "/mnt", "/media", "/run", "/srv"}, v.Mount.Point) ||
+		slices.ContainsFunc(table, func(m mounts.Entry) bool { return filepath.Dir(m.Point) == v.Mount.Point })
 	// The source of a Btrfs mount may be a link, such as /dev/disk/by-label/data.
 	if source, err := filepath.EvalSymlinks(v.Mount.Source); err == nil && filepath.IsAbs(v.Mount.Source) {
 		v.Mount.Source = source
@@ -85,6 +90,7 @@ func FindKeys(of func(path string) Volume, paths ...string) Keys {
 // Place returns the facts that [diskhealth.Guard] needs about a volume.
 func (k *Keys) Place(v *Volume) diskhealth.Place {
 	p := diskhealth.Place{IsInMemory: v.IsInMemory, IsPartial: cmp.Or(v.Mount.Root, "/") != "/", IsOnRoot: v.isOn(&k.Root)}
+	p.HoldsMountPoints = v.holdsMountPoints
 	if rest, err := filepath.Rel(v.Mount.Point, v.Path); err == nil && rest != "." {
 		p.Depth = 1 + strings.Count(rest, string(filepath.Separator))
 	}
