@@ -195,7 +195,7 @@ is fast for a bucket of any size. They may lack the latest writes.
 The last lines show the erasure code, the size of all copies and shards, the content that waits for
 conversion, the shards that have to be rebuilt, and how many more disks or nodes may fail before an
 object cannot be read. That number includes the default groups, which store the users and settings
-that S3 needs. Backends on the same file system count as one disk.
+that S3 needs. Backends on the same physical disk count as one disk.
 
   # Print the figures as JSON
   foci bucket stat photos --json`,

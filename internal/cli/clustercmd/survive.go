@@ -23,8 +23,11 @@ run the command on both copies: they would become two clusters with the same key
 Without a replacement, the cluster continues with one copy. If you also name an empty disk, that disk
 gets the second copy. Under compliance retention, the command refuses to go on without such a disk.
 
-If the machine had more than two disks, name an empty replacement for each lost disk. The latest writes may
-be lost. When foci status shows no more repairs, run foci bucket check to list any unreadable objects.
+If a single machine had more than two disks, name an empty replacement for each lost disk. The survivor of two
+machines needs no further disk if its own disks have room for the lost replicas or shards. In both cases, the latest
+writes may be lost. When foci status shows no more repairs, run foci bucket check to list any unreadable objects.
+
+If the command refuses, it has changed nothing in the cluster.
 
   # Continue on the remaining disk
   foci survive /disk1

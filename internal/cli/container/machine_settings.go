@@ -19,6 +19,7 @@ import (
 	"github.com/foci-store/foci/internal/core/route"
 	"github.com/foci-store/foci/internal/core/startup"
 	"github.com/foci-store/foci/internal/transport/auth"
+	"github.com/foci-store/foci/internal/transport/interfaces"
 	"github.com/foci-store/foci/internal/transport/invite"
 )
 
@@ -197,13 +198,14 @@ func recordedAddresses(summary *startup.Layout, node foci.NodeID) (texts []strin
 	return texts
 }
 
+// isLocal is false for a host name, which may now stand for another machine.
 func isLocal(host string) bool {
-	conn, err := net.ListenPacket("udp", net.JoinHostPort(host, "0"))
-	return err == nil && conn.Close() == nil
+	ip, err := netip.ParseAddr(host)
+	return err == nil && interfaces.Has(ip)
 }
 
-// reachableAddresses returns a member's addresses for a start without --addr. A layout that an earlier release has
-// written has the addresses with which the member joined, so the first machine may be listed with loopback although the other machines are elsewhere.
+// reachableAddresses returns a member's addresses for a start without --addr. A layout from 0.7.0 has the addresses with
+// which the member joined, so it may list the first machine with loopback although the other machines are elsewhere.
 func reachableAddresses(l *layout.Layout, own *layout.Node) []route.Address {
 	for _, other := range l.Nodes {
 		if isLoopback(own.Addrs[0].Host) && !isLoopback(other.Addrs[0].Host) {

@@ -32,6 +32,7 @@ var openers = []opener{
 			"internal/cli/container",     // prepares the volume of a container
 			"internal/cli/transfer",      // reads and writes the user's files for foci cp
 			"internal/cli/mounting",      // checks the mount point and /dev/fuse, and reads the mount table
+			"internal/storage/hardware",  // reads the block devices in /sys
 			"internal/filesys/fusefs",    // sets the read-ahead in /sys
 			"internal/filesys/fusecall",  // reads the status of calling threads in /proc
 			"internal/filesys/diskcache", // owns the directory of a mount's disk cache, which holds no durable data
