@@ -82,7 +82,7 @@ func (s *serveFlags) addNodeFlags(c *cobra.Command) {
 	f.StringVar(&s.dir, "dir", "", "directory that holds the node's keys, identity and layout")
 	f.StringVar(&s.key, "key", "", "file with the cluster key; members and clients must present a certificate signed with this key")
 	f.StringVar(&s.masterKeyFile, "master-key-file", "", "file with the master keys for encryption at rest; must be outside the data directories")
-	f.BoolVar(&s.disks.AllowsSystemDisk, "allow-system-disk", false, "allow a new data directory on the root file system, or on the disk that holds the keys")
+	f.BoolVar(&s.disks.AllowsSystemDisk, "allow-system-disk", false, "allow a new data directory on the root file system, in memory, or on the disk that holds the keys")
 }
 
 // serveFlags are the flags of serve.
