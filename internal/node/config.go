@@ -47,7 +47,7 @@ type Config struct {
 	// Disks holds a start's decisions about the disks of a node with a list of disks. The node follows the entries that
 	// withhold or create a disk, and finds the other disks in its identity.
 	Disks map[foci.BackendID]startup.Use
-	// Guard holds the operator's consent to new disks in any place. Its field HasList comes from the node's identity.
+	// Guard decides where the node may create a disk. Its field HasList comes from the node's identity.
 	Guard diskhealth.Guard
 	// LostDisks lists the disks that an operator has confirmed as gone for good. They do not count towards the majority
 	// of disks that must store each layout.

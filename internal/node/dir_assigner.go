@@ -78,7 +78,7 @@ func (a dirAssigner) assignDirs(s *layout.Snapshot, local []*layout.Backend, uns
 	return dirs, nil
 }
 
-// followStart applies [Config.Disks]. The result reports whether the backend with an index still needs a directory.
+// followStart applies [Config.Disks]. isPending(i) reports whether local[i] still needs a directory.
 func (a dirAssigner) followStart(local []*layout.Backend, dirs []string, unserved map[foci.BackendID]refusedBackend) (isPending func(int) bool) {
 	for i, lb := range local {
 		switch use := a.cfg.Disks[lb.ID]; {

@@ -45,7 +45,7 @@ func (o *opening) lookAtPlace() {
 	}
 	g, v := &o.env.newDisks, o.env.volumeOf(o.dir)
 	o.misplaced = g.Check(o.dir, g.keys.Place(&v), true)
-	if o.misplaced == nil && o.disk.IsDisplaced() { // The guard has examined another file system than the look.
+	if o.misplaced == nil && o.disk.IsDisplaced() { // The mount has changed since the directory was inspected.
 		o.misplaced = vfs.ErrDisplaced
 	}
 	o.facts.Sight.IsMisplaced = o.misplaced != nil

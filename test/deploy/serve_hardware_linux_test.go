@@ -86,7 +86,7 @@ func TestPartsOfOneDevice(t *testing.T) {
 			h.start(nil, "on 3 disks")
 			data.compare(h)
 			out, _ := h.try("doctor")
-			check(t, contains(strings.Join(strings.Fields(out), " "), "keeps its data without 0 physical disks"))
+			check(t, contains(strings.Join(strings.Fields(out), " "), "0 physical disks and keep its data"))
 
 			t.Log("Such a part can still be replaced.")
 			h.stop(t)

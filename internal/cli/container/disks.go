@@ -32,7 +32,7 @@ const (
 	slowTimeout = 5 * time.Minute
 )
 
-// inspected is a directory with its path without symbolic links.
+// inspected is a directory and its resolved path.
 type inspected struct {
 	startup.Dir
 	real string

@@ -166,7 +166,7 @@ func (m *machine) chooseAddresses(p *startup.Plan) (all []settings.Address) {
 	if len(texts) == 0 || p.Layout != m.facts.Home.Layout {
 		listed, stored = recordedAddresses(p.Layout, p.Node), recordedAddresses(m.facts.Home.Layout, p.Node)
 	}
-	// The disks have newer addresses than a directory from a backup. A replacement is another machine, with other addresses.
+	// Prefer the layout's addresses to those in a restored directory, unless this machine replaces another.
 	if listed != nil && (len(texts) == 0 || !slices.Equal(listed, stored)) && !slices.Contains(p.Writes, startup.NoteJoining) {
 		texts = listed
 	}

@@ -27,7 +27,7 @@ type kind interface {
 	describe(p *startup.Plan) (*layout.Plan, error)
 }
 
-// starter takes a node from its directory and its settings to a directory from which the node can start.
+// starter prepares a node's directory for a start.
 type starter struct {
 	*Node
 	kind  kind
@@ -70,7 +70,7 @@ func (s *starter) run(ctx context.Context) (*startup.Plan, error) {
 				err = s.readHome()
 			}
 		case startup.Ask:
-			s.facts.Answer, err = s.ask(ctx, &p)
+			s.facts.Response, err = s.ask(ctx, &p)
 		case startup.Found:
 			err = s.found(&p)
 		}

@@ -48,7 +48,7 @@ func (s *starter) saveIdentity(p *startup.Plan) (err error) {
 			}
 		}
 	}
-	// A disk that has been created must not be created again when it is absent.
+	// Drop the created disks, so that a later start never creates them again.
 	id.Anew = slices.DeleteFunc(id.Anew, func(disk foci.BackendID) bool {
 		return slices.ContainsFunc(s.facts.Dirs, func(d *startup.Dir) bool {
 			return d.Label.Disk == disk && !d.Label.IsNew && d.Path == p.Disks[disk].Path

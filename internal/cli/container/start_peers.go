@@ -19,7 +19,7 @@ const (
 )
 
 // ask performs [startup.Ask].
-func (s *starter) ask(ctx context.Context, p *startup.Plan) (a *startup.Answer, err error) {
+func (s *starter) ask(ctx context.Context, p *startup.Plan) (a *startup.Response, err error) {
 	var remotes []string
 	r, giveUp := &s.facts.Request, time.Now()
 	msg := "waiting for the layout of the cluster that " + r.Terms.Join + " names"
@@ -46,14 +46,14 @@ func (s *starter) ask(ctx context.Context, p *startup.Plan) (a *startup.Answer, 
 	err = retry(ctx, s.log, msg, func() (err error) {
 		a, err = s.askOnce(ctx, p, timeout, remotes)
 		if err != nil && ctx.Err() == nil && p.MayGiveUp && time.Now().After(giveUp) {
-			a, err = new(startup.Answer), nil
+			a, err = new(startup.Response), nil
 		}
 		return err
 	})
 	return a, err
 }
 
-func (s *starter) askOnce(ctx context.Context, p *startup.Plan, timeout time.Duration, remotes []string) (*startup.Answer, error) {
+func (s *starter) askOnce(ctx context.Context, p *startup.Plan, timeout time.Duration, remotes []string) (*startup.Response, error) {
 	dialing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	cl, err := s.dial(dialing, remotes...)
@@ -71,8 +71,8 @@ func (s *starter) askOnce(ctx context.Context, p *startup.Plan, timeout time.Dur
 	if err != nil {
 		return nil, err
 	}
-	a := &startup.Answer{Layout: summarize(l)}
-	// Only a node whose ID this node could take is worth the wait for the nodes that are down.
+	a := &startup.Response{Layout: summarize(l)}
+	// NodeStates waits for nodes that are down, so call it only if this node could take a member's ID.
 	if slices.ContainsFunc(status.Nodes, func(n client.LayoutNode) bool { return n.Name == p.Name || s.hasCopyOf(n.ID) }) {
 		for n := range cl.NodeStates(ctx) {
 			if n.Up {

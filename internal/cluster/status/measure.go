@@ -17,6 +17,6 @@ type DirSpace struct {
 	Free   int64  `json:"free"`
 	Device uint64 `json:"device,omitempty"`
 	Error  string `json:"error,omitempty"` // Error says why the directory cannot become a disk.
-	// Refusal says why the directory is not in a place for a disk, and what to do.
+	// Refusal says why no disk may be created in the directory, and what to do.
 	Refusal string `json:"refusal,omitempty"`
 }

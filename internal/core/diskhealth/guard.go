@@ -38,12 +38,12 @@ func (g Guard) Check(dir string, p Place, isReplacement bool) error {
 	case g.AllowsSystemDisk:
 		return nil
 	case g.HasList && p.IsOnRoot:
-		e.Msg = "the directory is on the root file system, so its disk may not be mounted"
+		e.Msg = "the directory is on the root file system, so its disk may be unmounted"
 		e.Fix = "mount the disk; to store data on the root file system, give " + g.Setting
 	case g.HasList && p.IsWithKeys:
 		e.Msg, e.Fix = "the directory is on the same disk as the node's keys"+stolen, keysApart
 	case p.IsInMemory && !g.isChosen(p):
-		e.Msg = "the directory is in memory, so its disk may not be mounted, and a reboot would destroy the data"
+		e.Msg = "the directory is in memory, so its disk may be unmounted, and a reboot would destroy the data"
 		e.Fix = "mount the disk; to store data in memory, mount a tmpfs exactly at this directory"
 	case g.HasList && p.SharesKeyDevice && !isReplacement:
 		e.Msg, e.Fix = "the directory is on the same physical disk as the node's keys"+stolen, keysApart

@@ -9,7 +9,7 @@ import (
 const sharingParts = 4
 
 // FillSharing is like [Cluster.Fill] for a cluster with too few disks, in which some disks must hold several slots of a range.
-// As many of the first groups as there are disks stay apart if possible, because those groups remain when the number of
+// With n disks, the first n groups get separate disks if possible, because those groups remain when the number of
 // replicas falls.
 func (c *Cluster) FillSharing() (*Cluster, error) {
 	usable := slices.DeleteFunc(indexes(len(c.Disks)), func(d int) bool { return c.Disks[d].IsDown || c.Disks[d].IsLeaving || c.Disks[d].IsFixed })

@@ -57,8 +57,8 @@ func (d *decision) explainStranger(dir *Dir) error {
 	case !d.plan.Layout.Follows(c.Layout.Source):
 		return invalid(dir.Path, "the disk belongs to a layout that this node does not have", "name all disks of the machine")
 	case c.Layout.disk(dir.Label.Disk).ID.IsZero() && len(c.Layout.Nodes) == 1 || mutant.On(mutant.RemovedDiskErased):
-		// The disk has stored the layout that removes it, so it was served until its data had moved. That is no proof for one of
-		// several machines, which may have received the layout on its return from an outage.
+		// The disk has stored the layout that removes it, so it was served until its data had moved. This does not hold with
+		// several machines, where a machine may receive the layout after an outage.
 		return &foci.Error{
 			Kind: foci.Invalid, Where: dir.Path, Msg: "the disk has been removed from the cluster, and has handed over all its data",
 			Fix: "omit the directory, or empty it to use it again",

@@ -11,7 +11,7 @@
 //  2. The node starts with the newest layout that it can see. A single machine needs a majority of its disks for that.
 //  3. A message advises erasing a directory only if the disk has handed over all its data.
 //  4. No disk is created in what may be the mount point of an absent disk, or in place of a disk that may only be absent.
-//  5. A node that has seen its namesake running takes its place only with a new invitation or an empty home.
+//  5. A node needs a new invitation or an empty home to replace a namesake that it has seen running.
 //  6. A refusal changes no disk, layout or keeper.
 //  7. After a crash between any two writes, the next start makes the same decision.
 //  8. A node with a layout in its home starts without a response from any other node.

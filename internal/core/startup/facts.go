@@ -14,8 +14,8 @@ type Facts struct {
 	Home    Home
 	// Dirs lists the named directories, followed by the other directories that the home records.
 	Dirs []*Dir
-	// Answer is nil until the caller has performed [Ask].
-	Answer *Answer
+	// Response is nil until the caller has performed [Ask].
+	Response *Response
 	// Founded is the first layout of a cluster that this node is founding. It is nil until the caller has performed [Found],
 	// or until the pods have agreed on that layout.
 	Founded *Layout
@@ -40,7 +40,7 @@ type Request struct {
 	Cluster, Name, DefaultName string
 
 	Keys Keys
-	// HasKeyFlag reports that Keys comes from a flag, which serves restores. A variable also serves rotations.
+	// HasKeyFlag reports that Keys comes from a flag. A flag only restores keys; a variable also rotates them.
 	HasKeyFlag bool
 	Joins      bool
 	Invitation string // Invitation identifies the secret from foci invite, or is empty.
@@ -142,8 +142,8 @@ type Extent struct {
 	Salt, Length uint32
 }
 
-// Answer is the result of [Ask].
-type Answer struct {
+// Response is the result of [Ask].
+type Response struct {
 	Layout  *Layout // Layout is nil if no node has responded.
 	Running []foci.NodeID
 }

@@ -26,10 +26,10 @@ func (d *decision) findLayout() error {
 	// Only a node's newest copy counts, because an older copy may name a retired key.
 	copies := d.copiesWhere(func(c *Copy) bool { return len(c.Keys) > 0 && slices.Contains(d.keys, c.Keys[0]) })
 	if len(copies) == 0 && r.Joins && d.holdsData() { // The machine may have missed a rotation of the key.
-		if d.Answer == nil {
+		if d.Response == nil {
 			return d.ask(nil, false)
 		}
-		copies = d.copiesWhere(func(c *Copy) bool { return d.Answer.Layout.has(c.Node) })
+		copies = d.copiesWhere(func(c *Copy) bool { return d.Response.Layout.has(c.Node) })
 	}
 	switch {
 	case len(copies) > 0 && d.holdsData():
@@ -70,7 +70,7 @@ func newestLayout(dirs []*Dir) (*Layout, error) {
 	for _, dir := range dirs {
 		if !newest.Layout.Follows(dir.Copy.Layout.Source) {
 			other := dirs[slices.IndexFunc(dirs, func(o *Dir) bool { return o.Copy == newest })]
-			return nil, invalid("", dir.Path+" and "+other.Path+" have served apart from each other, and each may hold writes that the other lacks",
+			return nil, invalid("", dir.Path+" and "+other.Path+" have been used separately, and each may hold writes that the other lacks",
 				"name only the disks of one side, and unmount the others")
 		}
 	}
@@ -88,7 +88,7 @@ func (d *decision) restart() error {
 	if d.Home.Node.IsZero() {
 		return invalid(d.Home.Path, "the directory has a layout, but no node.json", "start the node without a list of disks, or remove layout.json to continue from the disks")
 	}
-	// A directory that may not serve still proves that its layout has existed.
+	// Even an unusable directory proves that its layout existed.
 	newer := filter(copiesOf(d.Dirs, d.Home.Node), func(dir *Dir) bool {
 		return dir.Copy.Layout.Epoch > stored.Epoch && dir.Copy.Layout.Follows(stored.Source)
 	})
@@ -128,7 +128,7 @@ func (d *decision) restore(copies []*Dir) error {
 		return err
 	}
 	lacking := d.checkMajority(copied)
-	switch a := d.Answer; {
+	switch a := d.Response; {
 	case d.hasSeenNamesake():
 		return d.refuseNamesake()
 	case len(copied.Nodes) == 1 && !d.Request.Joins, d.Request.Survives:
@@ -174,7 +174,7 @@ func (d *decision) checkMember(l *Layout) error {
 
 // join takes the layout of a running cluster. If that layout lists the node's name, the node replaces a lost node.
 func (d *decision) join() error {
-	r, a := &d.Request, d.Answer
+	r, a := &d.Request, d.Response
 	switch {
 	case r.Kind == NamedDisks && len(d.blankDirs()) == 0:
 		return d.refuseKey()

@@ -15,7 +15,7 @@ const (
 	Start  Action = iota // Start the node.
 	Refuse               // Fail with [Plan.Refusal].
 	Redeem               // Exchange the invitation for the keys, store both in the home, and clear [Home.Namesakes].
-	Ask                  // Ask the seeds and the nodes of [Plan.Layout] for the layout, and set [Facts.Answer].
+	Ask                  // Ask the seeds and the nodes of [Plan.Layout] for the layout, and set [Facts.Response].
 	Found                // Generate a key and a layout with one disk for each of [Plan.Fresh], and set [Facts.Founded].
 )
 

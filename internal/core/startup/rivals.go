@@ -113,7 +113,7 @@ func (d *Dir) contains(other *Dir) bool {
 	})
 }
 
-// continues reports whether a log has passed through the end of another log. A later position alone proves nothing, because
+// continues reports whether a log contains the end of another log. A later position alone proves nothing, because
 // both logs may have been written since they were copied. They then have different salts.
 func (l *Log) continues(other *Log) bool {
 	if mutant.On(mutant.LongerLogWins) && l.Last.Number > other.Last.Number {

@@ -60,10 +60,10 @@ func (a *attempt) crashes() bool {
 
 // perform reports whether the start goes on.
 func (a *attempt) perform(p *Plan) bool {
-	h, answer := &a.m.home, a.answer(a.m)
+	h, response := &a.m.home, a.response(a.m)
 	switch p.Action {
 	case Redeem:
-		if answer.Layout == nil || a.crashes() {
+		if response.Layout == nil || a.crashes() {
 			return false
 		}
 		if h.Keys = a.keys; a.crashes() {
@@ -72,8 +72,8 @@ func (a *attempt) perform(p *Plan) bool {
 		h.Invitation, h.IsFounder, h.Namesakes = a.facts.Request.Invitation, false, nil
 		a.facts.Home = cloneHome(h)
 	case Ask:
-		a.facts.Answer, a.hasAsked = answer, true
-		return answer.Layout != nil || p.MayGiveUp
+		a.facts.Response, a.hasAsked = response, true
+		return response.Layout != nil || p.MayGiveUp
 	case Found:
 		node := a.newID()
 		l := &Layout{Source: new(version), Epoch: 1, IsAutomatic: true, Nodes: []Node{{node, p.Name}}, Keepers: []foci.NodeID{node}, Width: 1}

@@ -36,7 +36,7 @@ func (d *decision) giveUp(found map[foci.BackendID]*Dir) error {
 	case len(lost) == len(own):
 		return d.withTroubles(foci.Errorf(foci.Invalid, "no named directory holds data of this machine: name the surviving disks"))
 	case len(d.disputes) > 0:
-		return d.withTroubles(foci.Errorf(foci.Invalid, "nothing is given up while a disk has two copies"))
+		return d.withTroubles(foci.Errorf(foci.Invalid, "a disk has two diverged copies: unmount one"))
 	case len(l.Nodes) == 2 && len(lost) > 0:
 		return refuse("this machine lacks a disk, which may have the last copy of some data")
 	case len(l.Nodes) == 2:
@@ -61,9 +61,9 @@ func (d *decision) checkSurvival(found map[foci.BackendID]*Dir) error {
 	hasPartner := !loss.Machine.ID.IsZero()
 	switch {
 	case !hasPartner || mutant.On(mutant.SurvivalUnchecked):
-	case d.Answer == nil:
+	case d.Response == nil:
 		return d.ask(l, true)
-	case d.Answer.Layout != nil:
+	case d.Response.Layout != nil:
 		return RefuseRunning(loss.Machine)
 	}
 	working := filter(d.usable(), func(dir *Dir) bool {

@@ -263,9 +263,9 @@ func (w *world) catchUp() {
 	}
 }
 
-// answer asks the running nodes other than m.
-func (w *world) answer(m *machine) *Answer {
-	a := new(Answer)
+// response asks the running nodes other than m.
+func (w *world) response(m *machine) *Response {
+	a := new(Response)
 	for _, o := range w.running() {
 		if o != m && o.home.Layout.has(o.home.Node) {
 			a.Layout, a.Running = o.home.Layout, append(a.Running, o.home.Node)

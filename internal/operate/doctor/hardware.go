@@ -60,7 +60,7 @@ func listDisks(names []string) string {
 }
 
 // sharedDisks returns a finding for each set of file systems that fail together. The directories of a single file system
-// get no finding, because the planner already keeps the copies apart from each other there.
+// get no finding, because the planner already treats those directories as one disk.
 func sharedDisks(l *layout.Snapshot, devices map[foci.BackendID][]uint64, names map[foci.BackendID]string, fileSystems map[foci.BackendID]uint64) (found []Finding) {
 	physical, sets := layout.JoinDisks(devices), map[uint64][]foci.BackendID{}
 	for id := range names {
@@ -87,7 +87,7 @@ func sharedDisks(l *layout.Snapshot, devices map[foci.BackendID][]uint64, names 
 		thing := listDisks(disks)
 		found = append(found, Finding{
 			Kind: SharedDisk, Thing: thing, Note: !isLower, Risks: failureRisks("the physical disk of "+thing, actual.DataDisks == 0),
-			Why: fmt.Sprintf("these directories are on one physical disk or pool, and fail together; the cluster keeps serving without %s, and keeps its data without %s",
+			Why: fmt.Sprintf("these directories are on one physical disk or pool, and fail together; the cluster can lose %s and still serve, or %s and keep its data",
 				display.Plural(actual.Disks, "physical disk"), display.Plural(actual.DataDisks, "physical disk")),
 			Remedy: "add separate disks, and then remove all but one of these directories with foci backend remove",
 		})

@@ -35,7 +35,7 @@ func remedyWithoutMajority(f Finding, l *layout.Snapshot, n *client.NodeStatus) 
 	case !isOut || 2*out < all:
 		return f.Remedy
 	case out < all:
-		return "mount the original disk, because no disk can be refilled while half of the disks are out; if they are gone for good, see foci help survive"
+		return "mount the original disk, because a refill needs more than half of the disks; if the lost disks are gone for good, see foci help survive"
 	}
 	return f.Remedy + "; if all disks are gone for good, start a new cluster with another --dir, and restore a backup"
 }

@@ -7,7 +7,7 @@
 //   - What fails together? [Volume.Devices] lists the physical disks below partitions, LVM, encryption, RAID and Btrfs.
 //     Linux does not show the members of a ZFS pool, so the pool stands for them.
 //
-// The planner uses none of these, but [vfs.DiskID]. A better knowledge of the hardware therefore moves no data.
+// The planner uses only [vfs.DiskID], so better hardware detection moves no data.
 //
 // The package has no goroutines or locks.
 package hardware
