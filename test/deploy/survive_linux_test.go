@@ -36,6 +36,7 @@ func TestSurvivorOfTwoDisks(t *testing.T) {
 	h := newHost(t, "a", lost, kept)
 	h.start(nil, "2 replicas on 2 disks", "keeps serving  through no failure", "foci survive")
 	data, key := newShelf(h), h.saveKey()
+	h.awaitStatus(healthy)
 	h.foci("healing off")
 	wantFailure(t, h.survive(h.disks[1:], "--yes"), "in use")
 	h.unplug(0)

@@ -61,6 +61,8 @@ func (c *mountedCluster) start() {
 		if i == 2 {
 			cfg.FS, cfg.Backends, cfg.IndexDir = vfs.OS(), []node.Backend{{Dir: c.dir}}, c.indexDir
 			cfg.HungAfter, cfg.SegmentBytes = 5*time.Second, 4<<10
+			// The guard takes a directory deep in a tmpfs for an unmounted disk, but here the tmpfs stands for the disk.
+			cfg.Guard.AllowsSystemDisk = c.dir != c.point && filepath.Dir(c.dir) != c.point
 		}
 	}})
 	c.check(err)

@@ -201,3 +201,15 @@ func TestDeadNodeLeavesWithoutReplacement(t *testing.T) {
 	c.wantShares(0.5, 0.5)
 	c.compareSamples()
 }
+
+// The mesh still remembers the former member, which had another ID at the same address.
+func TestReinstalledMachineIsAdded(t *testing.T) {
+	testmain.Slow(t)
+	t.Parallel()
+	c := startWithSamples(t, equalDisks(1))
+	address := c.join()
+	c.foci("node add --name n2 --no-disk " + address)
+	c.foci("node remove n2 --yes --wait")
+	c.check(c.Stop(len(c.Nodes) - 1))
+	c.foci("node add --name n2 --no-disk " + c.joinAt(address))
+}

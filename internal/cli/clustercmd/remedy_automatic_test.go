@@ -100,8 +100,8 @@ func TestAutomaticRedundancyAsAdvised(t *testing.T) {
 	testmain.Slow(t)
 	t.Parallel()
 	for name, test := range map[string]struct{ machines, cause, advice string }{
-		"third disk":       {"aa", "", moreDisksAdvice},
-		"two replicas":     {"ab", "", keepReplicasAdvice},
+		"fourth disk":      {"aaa", "layout replicas 4 --yes", moreDisksAdvice},
+		"three replicas":   {"abc", "layout replicas 4 --yes", keepReplicasAdvice},
 		"default replicas": {"abc", "layout replicas 2 --yes --wait", defaultReplicasAdvice},
 		"one replica":      {"abc", "bucket create scratch --replicas 1", bucketReplicasAdvice},
 		"third machine":    {"aab", "", moreMachinesAdvice},

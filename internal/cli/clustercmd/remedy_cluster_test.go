@@ -159,7 +159,10 @@ func (c *faultyCluster) loseTwoNodes() { c.check(errors.Join(c.Stop(1), c.Stop(2
 
 // join starts a node that is not in the layout, and returns its address.
 func (c *faultyCluster) join(backends ...node.Backend) string {
-	hostPort := fmt.Sprint("127.0.0.1:", testports.Reserve(c.t, 1))
+	return c.joinAt(fmt.Sprint("127.0.0.1:", testports.Reserve(c.t, 1)), backends...)
+}
+
+func (c *faultyCluster) joinAt(hostPort string, backends ...node.Backend) string {
 	addr, err := route.ParseAddress(hostPort + ":2-0")
 	c.check(err)
 	n, err := node.New(node.Config{

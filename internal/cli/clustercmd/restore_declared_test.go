@@ -56,7 +56,9 @@ func TestRestoreIntoDeclaredCluster(t *testing.T) {
 	if _, err := lifecycle.Claim(t.Context(), fresh.Session(client.SessionOptions{}), time.Now(), time.Hour); err != nil { // A gateway does this after an hour.
 		t.Fatal(err)
 	}
-	clitest.MustRun(t, "restore", dir)
+	if out, errs := clitest.MustRun(t, "restore", dir); !strings.Contains(out+errs, "the secret of user admin was not restored") {
+		t.Errorf("the restore does not name the user that keeps its new secret:\n%s%s", out, errs)
+	}
 	if out, _ := clitest.MustRun(t, "bucket", "ls"); !strings.Contains(out, "photos") {
 		t.Errorf("the restored buckets are:\n%s", out)
 	}

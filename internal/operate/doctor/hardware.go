@@ -89,7 +89,7 @@ func sharedDisks(l *layout.Snapshot, devices map[foci.BackendID][]uint64, names 
 			Kind: SharedDisk, Thing: thing, Note: !isLower, Risks: failureRisks("the physical disk of "+thing, actual.DataDisks == 0),
 			Why: fmt.Sprintf("these directories are on one physical disk or pool, and fail together; the cluster can lose %s and still serve, or %s and keep its data",
 				display.Plural(actual.Disks, "physical disk"), display.Plural(actual.DataDisks, "physical disk")),
-			Remedy: "add separate disks, and then remove all but one of these directories with foci backend remove",
+			Remedy: "add separate disks, and then remove all but one of these directories: see foci help backend remove",
 		})
 	}
 	slices.SortFunc(found, func(a, b Finding) int { return strings.Compare(a.Thing, b.Thing) })

@@ -23,7 +23,7 @@ func unservedRemedy(n *client.NodeStatus, b *client.BackendReport) string {
 		mount += ", or a blank disk if that disk is lost"
 	}
 	if b.Dir == "" && b.Disk != "" {
-		return "restart the node as the message says; if the disk is gone for good, add another disk, and run foci backend remove " + b.ID.Short()
+		return "restart the node as the message says; if the disk is gone for good, add another disk, and remove backend " + b.ID.Short() + ": see foci help backend remove"
 	}
 	switch b.Disk {
 	case client.DiskBlank, client.DiskEmptied:

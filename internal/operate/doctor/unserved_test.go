@@ -18,7 +18,7 @@ func TestRemediesFitTheStateOfTheDisk(t *testing.T) {
 		{client.BackendReport{Dir: "/a", NotReady: "x", Disk: client.DiskEmpty}, "run foci backend refill", "restart"},
 		{client.BackendReport{Dir: "/a", NotReady: "x", Disk: client.DiskBlank}, "wait until healing", "mount"},
 		{client.BackendReport{Dir: "/a", NotReady: "x"}, "mount it and restart the node", "healing"},
-		{client.BackendReport{NotReady: "x", Disk: client.DiskMissing}, "foci backend remove", "blank disk"},
+		{client.BackendReport{NotReady: "x", Disk: client.DiskMissing}, "remove backend", "blank disk"},
 		{client.BackendReport{Failing: "many errors"}, "replace the disk", "backend refill"},
 	} {
 		node := client.NodeStatus{Name: "n2", Node: &client.NodeReport{Backends: []client.BackendReport{test.report}}}
