@@ -117,7 +117,7 @@ func TestInvalidEncryptionIsRefused(t *testing.T) {
 		text    string
 		headers []string
 	}{
-		{400, "KMS.NotFoundException</Code><Message>Invalid keyId &#34;other", []string{useKMS[0], request.KMSKeyHeader + ": alias/other"}},
+		{400, "KMS.NotFoundException</Code><Message>Invalid keyId &quot;other", []string{useKMS[0], request.KMSKeyHeader + ": alias/other"}},
 		{400, "method specified is not supported", []string{request.SSEHeader + ": aes256"}},
 		{501, "NotImplemented", []string{request.SSEHeader + ": aws:kms:dsse"}},
 		{400, "requires HTTP header", useKMS[1:]},
@@ -313,7 +313,7 @@ func TestOnlyEquallyEncryptedChunksAreShared(t *testing.T) {
 		id := d.begun(target, headers...)
 		d.want(d.do("POST", target+"?uploadId="+id, complete(d.part(target, id, 1, "content"))), 200, "")
 		copied := d.want(d.do("PUT", "/sse-share/copy", "", useS3[0], request.CopySourceHeader+": "+target), 200, "")
-		if shared := strings.Contains(copied.body, "-1&#34;"); shared != (name == "s3") { // Only sharing keeps a multipart ETag.
+		if shared := strings.Contains(copied.body, "-1&quot;"); shared != (name == "s3") { // Only sharing keeps a multipart ETag.
 			t.Errorf("a copy from %s to s3 shares chunks: %t", name, shared)
 		}
 	}

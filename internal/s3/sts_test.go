@@ -195,13 +195,13 @@ func TestSignatureIsValidForOneService(t *testing.T) {
 	d := newDoor(t)
 	body := stsForm("AssumeRole", "Policy="+policyOf("a", allowing("s3:GetObject", "ARN/*")))
 	d.want(d.send(d.request("POST", "/", body, formType)), 403, "MissingAuthenticationToken")
-	d.want(d.do("POST", "/", body, formType), 400, "belongs to &#34;sts&#34;")
+	d.want(d.do("POST", "/", body, formType), 400, "belongs to &quot;sts&quot;")
 	d.want(d.send(d.request("GET", "/?Action=AssumeRole&"+d.queryV2("GET\n\n\nDATE\n/"), "")), 400, "signature version 4")
 	d.want(d.send(d.presign("GET", "/", "", "Action=AssumeRole")), 400, "IncompleteSignature")
 
 	r := d.request("GET", "/", "", "X-Amz-Content-Sha256: "+hexSHA256(""))
 	sigv4.SignSTS(r, d.pair.AccessKey, d.pair.SecretKey, nil, time.Now())
-	d.want(d.send(r), 400, "belongs to &#34;s3&#34;")
+	d.want(d.send(r), 400, "belongs to &quot;s3&quot;")
 	r.Header.Set("Authorization", strings.Replace(r.Header.Get("Authorization"), "/sts/", "/s3/", 1))
 	d.want(d.send(r), 403, "SignatureDoesNotMatch")
 

@@ -1,6 +1,8 @@
 package request
 
 import (
+	"bytes"
+	"context"
 	"encoding/xml"
 	"errors"
 	"net/http"
@@ -19,6 +21,8 @@ func (r *Request) SendXML(status int, v any) error {
 	if err != nil {
 		return s3err.Internal.Because(err)
 	}
+	// Like AWS, use named entities, because some clients decode no others.
+	body = bytes.ReplaceAll(bytes.ReplaceAll(body, []byte("&#34;"), []byte("&quot;")), []byte("&#39;"), []byte("&apos;"))
 	if r.committed {
 		r.W.Status = status    // Metrics count the outcome, not the early 200.
 		_, _ = r.W.Write(body) // This fails only if the client is gone.
@@ -51,6 +55,9 @@ func (r *Request) Fail(err error) {
 // NoteFailure logs err and sets the headers of an error response. It returns the error that the client gets.
 func (r *Request) NoteFailure(err error) *s3err.Fault {
 	f, path := s3err.Of(err), r.HTTP.URL.Path
+	if f.Status == http.StatusInternalServerError && foci.KindOf(err) == foci.OutcomeUnknown && errors.Is(r.HTTP.Context().Err(), context.Canceled) {
+		f = s3err.RequestTimeout.Because(err) // The client has disconnected, and that has interrupted the write.
+	}
 	err = loggable(err, f)
 	if s3err.NamesToken(path) { // A client that escapes a presigned URL twice sends the query as a part of the path.
 		path, err = s3err.Redact(path), errors.New(f.Code)

@@ -23,7 +23,7 @@ var (
 	BadRequest         = of("BadRequest", http.StatusBadRequest, "Bad request")
 	BadDigest          = of("BadDigest", http.StatusBadRequest, "The Content-MD5 you specified did not match what we received.")
 	EntityTooLarge     = of("EntityTooLarge", http.StatusBadRequest, "Your proposed upload exceeds the maximum allowed object size.")
-	InvalidChunkSize   = of("InvalidChunkSizeError", http.StatusBadRequest, "Only the last chunk is allowed to have a size less than 8192 bytes")
+	InvalidChunkSize   = of("InvalidChunkSizeError", http.StatusBadRequest, "The body has too many tiny chunks. Send chunks of at least 16 bytes on average.")
 	IncompleteBody     = of("IncompleteBody", http.StatusBadRequest, "The request body terminated unexpectedly")
 	WrongLength        = of("IncompleteBody", http.StatusBadRequest, "You did not provide the number of bytes specified by the Content-Length HTTP header")
 	ManyChecksums      = of("InvalidRequest", http.StatusBadRequest, "Expecting a single x-amz-checksum- header. Multiple checksum Types are not allowed.")

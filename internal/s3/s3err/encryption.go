@@ -11,6 +11,6 @@ var (
 	MissingUploadKey           = of("InvalidRequest", http.StatusBadRequest, "The multipart upload initiate requested encryption. Subsequent part requests must include the appropriate encryption parameters.")
 	WrongUploadKey             = of("InvalidRequest", http.StatusBadRequest, "The provided encryption parameters did not match the ones used originally.")
 	NoSuchKMSKey               = of("KMS.NotFoundException", http.StatusBadRequest, "The key ID is not the name of a master key.")
-	NoMasterKey                = of("NotImplemented", http.StatusNotImplemented, "Server-side encryption needs a master key named default, and this cluster has none. Ask the operator to add a master key.")
+	NoMasterKey                = of("NotImplemented", http.StatusNotImplemented, "Server-side encryption needs a master key named default, and this cluster has none. The operator can create one with foci master-key create, and start each node with --master-key-file.")
 	NoSuchEncryption           = of("ServerSideEncryptionConfigurationNotFoundError", http.StatusNotFound, "The server side encryption configuration was not found")
 )

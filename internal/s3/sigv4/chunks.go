@@ -18,7 +18,10 @@ const (
 	chunkBuffer = 16 << 10
 	maxLine     = 1 << 10 // length limit of a chunk header or trailer line
 	maxTrailers = 8
-	minChunk    = 8 << 10 // minimum size of every chunk except the last
+	// Some clients send each read from their source as a chunk, however small. To bound the cost of a body, it may have
+	// freeChunks chunks, and one more for every minAverage bytes of content.
+	freeChunks = 4096
+	minAverage = 16
 )
 
 // emptyHash is the SHA-256 of the empty string.
@@ -33,10 +36,9 @@ type chunks struct {
 	previousSignature string    // Each chunk's signature covers the previous signature.
 	signature         string    // signature of the chunk that is being read
 	remaining         int64     // remaining is the number of unread bytes in the current chunk.
-	size              int64     // size is the size of the current chunk.
-	count             int       // count is the number of chunks so far.
+	total             int64     // total is the number of content bytes that have been read.
+	count             int64     // count is the number of chunks so far.
 	open              bool      // open reports whether a chunk is being read.
-	short             bool      // short reports whether the chunk is smaller than minChunk, and so must be the last.
 	hasTrailers       bool      // hasTrailers reports whether trailers follow the last chunk.
 	trailer           http.Header
 	err               error
@@ -53,7 +55,7 @@ func (d *chunks) Read(p []byte) (int, error) {
 		}
 	}
 	n, err := d.r.Read(p[:min(int64(len(p)), d.remaining)])
-	d.remaining -= int64(n)
+	d.remaining, d.total = d.remaining-int64(n), d.total+int64(n)
 	if d.sum != nil {
 		d.sum.Write(p[:n])
 	}
@@ -89,11 +91,9 @@ func (d *chunks) next() error {
 	}
 	d.signature, d.open = signature, true
 	if d.remaining = int64(n); n > 0 {
-		if d.short {
-			return s3err.InvalidChunkSize.About("Chunk", d.count).About("BadChunkSize", d.size)
+		if d.count++; d.count > freeChunks+d.total/minAverage {
+			return s3err.InvalidChunkSize.About("Chunk", d.count).About("BadChunkSize", d.total/d.count)
 		}
-		d.short, d.size = n < minChunk, int64(n)
-		d.count++
 		return nil
 	}
 	if err := d.verify(); err != nil {

@@ -28,3 +28,18 @@ func TestSignatureMustCoverHeaders(t *testing.T) {
 		}
 	}
 }
+
+func TestPayloadHashNeedNotBeListed(t *testing.T) {
+	for sent, isValid := range map[string]bool{emptyHash: true, unsigned: false} {
+		r, now := httptest.NewRequest("PUT", "/books/emma", nil), time.Now()
+		(&Claim{AccessKey: "alice", payload: emptyHash}).authorize(r, "secret", now)
+		r.Header.Set("X-Amz-Content-Sha256", sent)
+		claim, err := Parse(r, r.URL.Query(), now)
+		if err == nil {
+			err = claim.Verify(r, NewSecrets("secret"))
+		}
+		if (err == nil) != isValid {
+			t.Errorf("with the hash %s, the error is %v", sent, err)
+		}
+	}
+}

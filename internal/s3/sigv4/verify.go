@@ -63,15 +63,17 @@ func (c *Claim) mismatch(text string) *s3err.Fault {
 }
 
 // checkSigned fails if Host or an x-amz-* header is not signed. Such headers change what a request
-// does, and could have been added in transit.
+// does, and could have been added in transit. With an Authorization header, the payload hash is exempt, because it
+// always ends the canonical request.
 func (c *Claim) checkSigned(r *http.Request) error {
 	if !slices.Contains(c.headers, "host") {
 		return s3err.AccessDenied.With("the Host header is not signed")
 	}
 	var free []string
-	for name := range r.Header {
+	for name, values := range r.Header {
 		name = strings.ToLower(name)
-		if strings.HasPrefix(name, "x-amz-") && !slices.Contains(c.headers, name) {
+		isPayloadHash := name == "x-amz-content-sha256" && !c.sts && !c.Presigned && slices.Equal(values, []string{c.payload})
+		if strings.HasPrefix(name, "x-amz-") && !isPayloadHash && !slices.Contains(c.headers, name) {
 			free = append(free, name)
 		}
 	}
