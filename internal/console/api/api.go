@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -18,16 +20,18 @@ import (
 // Prefix starts the path of every route.
 const Prefix = "/api/v1/"
 
+const maxAuditedFields = 40
+
 // Caller is an authenticated token.
 type Caller struct {
 	// Name is the token's name.
 	Name string
-	// ReadOnly restricts the caller to GET requests.
+	// ReadOnly restricts the caller to GET and HEAD requests.
 	ReadOnly bool
 	// Client is connected with an administrator's certificate that is named after the token.
 	Client *client.Client
-	// Changed writes the audit line of one attempted change. Its arguments never contain a secret.
-	Changed func(action, subject string, err error)
+	// Changed writes the audit line of one attempted change. It gets the names of the request's fields, and never their values.
+	Changed func(action, subject string, fields []string, err error)
 	// Refused audits a denial.
 	Refused func(why error)
 }
@@ -36,7 +40,7 @@ type callerKey struct{}
 
 // Serve handles a request whose path starts with Prefix.
 func Serve(w http.ResponseWriter, r *http.Request, c Caller) {
-	if c.ReadOnly && r.Method != http.MethodGet {
+	if c.ReadOnly && r.Method != http.MethodGet && r.Method != http.MethodHead {
 		why := foci.Errorf(foci.Denied, "token %s is read-only: use an administrator's token for changes", c.Name)
 		c.Refused(why)
 		fail(w, why)
@@ -91,13 +95,14 @@ func (route Route) serve(w http.ResponseWriter, r *http.Request) {
 	c := &call{Caller: caller, name: r.PathValue("name"), key: r.PathValue("key")}
 	var response any
 	err := c.parse(w, r, &route)
+	fields := c.fieldNames()
 	if err == nil {
 		control, deadline := http.NewResponseController(w), time.Now().Add(responseTimeout)
 		_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // A closed connection fails later too.
 		response, err = route.handle(r.Context(), c)
 	}
 	if route.action != "" && !c.dryRun {
-		c.Changed(route.action, c.subject(), err)
+		c.Changed(route.action, c.subject(), fields, err)
 	}
 	if err != nil {
 		fail(w, err)
@@ -123,6 +128,14 @@ func (c *call) subject() string {
 		return foci.Clip(c.name)
 	}
 	return foci.Clip(c.name) + "/" + foci.Clip(c.key)
+}
+
+// fieldNames lists the fields of the body for the audit log. A valid request has fewer than maxAuditedFields.
+func (c *call) fieldNames() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.fields))[:min(len(c.fields), maxAuditedFields)] {
+		names = append(names, foci.Clip(name))
+	}
+	return names
 }
 
 func write(w http.ResponseWriter, status int, body any) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"testing"
@@ -61,4 +62,26 @@ func (r *rig) changeIf(path, body string, condition func(context.Context) error)
 	request.Condition = condition
 	o := declare.Options{AcceptRisks: true, Timeout: patience, Notify: func(string) {}}
 	return must(request.Plan(r.t.Context(), r.caller.Client, "test", o)).Apply(r.t.Context())
+}
+
+func TestNoConditionOfAChangeIsIgnored(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, dial(t, startCluster(t, 1), 0))
+	send := func(method, path, body, header string, want int) {
+		t.Helper()
+		request, w := httptest.NewRequestWithContext(t.Context(), method, Prefix+path, strings.NewReader(body)), httptest.NewRecorder()
+		name, value, _ := strings.Cut(header, ": ")
+		request.Header.Set(name, value)
+		if Serve(w, request, r.caller); w.Code != want {
+			t.Errorf("%s with %s: got %d, want %d: %s", method, header, w.Code, want, w.Body)
+		}
+	}
+	send("POST", "users", `{"name":"ann","rights":"docs=r"}`, "If-None-Match: *", 201)
+	send("PATCH", "users/ann", `{"disabled":true}`, "If-None-Match: *", 400)
+	send("DELETE", "users/ann", "", "If-Unmodified-Since: Sat, 01 Jan 2000 00:00:00 GMT", 400)
+	if !slices.Contains(r.audit, "user.create ann [rights] <nil>") {
+		t.Errorf("the audit log lacks the field's name: %q", r.audit)
+	}
+	r.caller.ReadOnly = true
+	send("HEAD", "users/ann", "", "Accept: */*", 200)
 }

@@ -86,7 +86,7 @@ func newRig(t *testing.T, cl *client.Client) *rig {
 	}
 	r.caller = Caller{
 		Name: "tester", Client: cl,
-		Changed: func(action, subject string, err error) { log(action, subject, err) },
+		Changed: func(action, subject string, fields []string, err error) { log(action, subject, fields, err) },
 		Refused: func(why error) { log("refused", why) },
 	}
 	return r

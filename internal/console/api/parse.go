@@ -40,6 +40,9 @@ func (c *call) parse(w http.ResponseWriter, r *http.Request, route *Route) error
 	if err := c.parseQuery(r.URL.RawQuery, route.parameters()); err != nil || route.Method == http.MethodGet {
 		return err
 	}
+	if err := checkConditionHeaders(r.Header, route); err != nil {
+		return err
+	}
 	if err := c.parseIfMatch(r.Header.Values("If-Match"), route); err != nil {
 		return err
 	}
@@ -90,6 +93,17 @@ func (o *options) parseQuery(raw string, known []string) error {
 			o.dryRun = strings.EqualFold(value, "true")
 		default:
 			o.acceptRisks = strings.EqualFold(value, "true")
+		}
+	}
+	return nil
+}
+
+// checkConditionHeaders refuses the conditions that a change cannot honor. A creation always meets If-None-Match: *.
+func checkConditionHeaders(h http.Header, route *Route) error {
+	for _, name := range []string{"If-None-Match", "If-Unmodified-Since"} {
+		values := h.Values(name)
+		if values != nil && (name != "If-None-Match" || route.Method != http.MethodPost || !slices.Equal(values, []string{"*"})) {
+			return invalid(name, "the API does not support this condition: send the resource's version in If-Match")
 		}
 	}
 	return nil

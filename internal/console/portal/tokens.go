@@ -174,11 +174,12 @@ func (c *apiCall) refuse(w http.ResponseWriter, status int, why error) {
 
 // apiDetail is the detail of an audit line.
 type apiDetail struct {
-	Token   string `json:"token,omitempty"`
-	Method  string `json:"method,omitempty"`
-	Path    string `json:"path,omitempty"`
-	Change  string `json:"change,omitempty"`
-	Subject string `json:"subject,omitempty"`
+	Token   string   `json:"token,omitempty"`
+	Method  string   `json:"method,omitempty"`
+	Path    string   `json:"path,omitempty"`
+	Change  string   `json:"change,omitempty"`
+	Subject string   `json:"subject,omitempty"`
+	Fields  []string `json:"fields,omitempty"`
 }
 
 // entry starts a line of the audit log. For an unknown client, the line omits the path, which could contain a
@@ -192,8 +193,8 @@ func (c *apiCall) entry(action string, d apiDetail) audit.Entry {
 	return e
 }
 
-func (c *apiCall) changed(action, subject string, err error) {
-	c.server.cfg.Audit.Change(c.entry("api.change", apiDetail{Change: action, Subject: subject}), err)
+func (c *apiCall) changed(action, subject string, fields []string, err error) {
+	c.server.cfg.Audit.Change(c.entry("api.change", apiDetail{Change: action, Subject: subject, Fields: fields}), err)
 }
 
 func (c *apiCall) refused(why error) {

@@ -12,7 +12,13 @@ function want(ok: boolean, what: string, got: unknown): void {
 }
 
 async function create(): Promise<void> {
-  const allow = { Effect: "Allow", Action: "s3:*", Resource: ["arn:aws:s3:::acme", "arn:aws:s3:::acme/*"] };
+  // Without s3:DeleteBucket, the tenant cannot replace the bucket with one that has no quota.
+  const actions = [
+    "s3:ListBucket", "s3:GetBucketLocation", "s3:GetBucketVersioning", "s3:GetObject", "s3:PutObject", "s3:DeleteObject",
+    "s3:CreateBucket", "s3:GetObjectTagging", "s3:PutObjectTagging", "s3:DeleteObjectTagging",
+    "s3:ListBucketMultipartUploads", "s3:ListMultipartUploadParts", "s3:AbortMultipartUpload",
+  ];
+  const allow = { Effect: "Allow", Action: actions, Resource: ["arn:aws:s3:::acme", "arn:aws:s3:::acme/*"] };
   await foci.createBucket({ name: "acme", quota: { bytes: "10GiB" } });
   await foci.createPolicy({ name: "acme", document: JSON.stringify({ Version: "2012-10-17", Statement: [allow] }) });
   await foci.createUser({ name: "acme", policies: ["acme"] });
