@@ -41,6 +41,7 @@ func (e *expiries) Served() []report.Expiry {
 }
 
 // describe returns the chain's expiries. A self-signed certificate counts as manual until the running node sees a renewal.
+// So does an issuer that expires before the leaf, because the leaf's renewal may come too late.
 func (s *servedCertificate) describe(what string) []report.Expiry {
 	if s == nil {
 		return nil
@@ -48,7 +49,7 @@ func (s *servedCertificate) describe(what string) []report.Expiry {
 	c := s.current()
 	all := auth.ChainExpiries(what, "", c.Certificate...)
 	for i := range all {
-		all[i].Manual = bytes.Equal(c.Leaf.RawIssuer, c.Leaf.RawSubject) && !c.Leaf.NotAfter.After(s.first.Leaf.NotAfter)
+		all[i].Manual = bytes.Equal(c.Leaf.RawIssuer, c.Leaf.RawSubject) && !c.Leaf.NotAfter.After(s.first.Leaf.NotAfter) || all[i].Ends.Before(c.Leaf.NotAfter)
 	}
 	return all
 }
