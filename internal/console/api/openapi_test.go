@@ -252,7 +252,7 @@ func TestEveryRouteMatchesOpenAPI(t *testing.T) {
 			t.Errorf("the test has no successful call of %s %s", route.Method, route.Path)
 		}
 	}
-	if log := strings.Join(r.audit, "\n"); strings.Contains(log, "hidden") || !slices.Contains(r.audit, "key.create ann/app [] <nil>") {
+	if log := strings.Join(r.audit, "\n"); strings.Contains(log, "hidden") || !slices.Contains(r.audit, "key.create ann/app [expires policies rights] <nil>") {
 		t.Errorf("the audit log has a secret, or lacks a change:\n%s", log)
 	}
 }
