@@ -86,7 +86,7 @@ may_hold_data() {
   if findmnt --fstab --mountpoint "$1" >/dev/null 2>&1 && ! mountpoint -q "$1"; then
     echo "foci-setup: $1 is in /etc/fstab, but is not mounted; mount the disk" >&2
   elif ! $allows_system_disk && [[ $device == "$(stat -c %d /)" || $device == "$(stat -L -c %d $home)" ]]; then
-    echo "foci-setup: $1 is on the system disk, so its disk may not be mounted; mount the disk, or give --allow-system-disk" >&2
+    echo "foci-setup: $1 is on the system disk, so its disk may be unmounted; mount the disk, or give --allow-system-disk" >&2
   else
     return 0
   fi

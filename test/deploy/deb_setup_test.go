@@ -28,10 +28,11 @@ refused() { if "$@"; then exit 1; fi; }
 	step(`mkdir /unmounted && blank /used && touch /used/photo
 refused foci-setup /disk1 /unmounted /used
 refused systemctl is-enabled foci
-stat -c '%n %U' /unmounted /used /used/photo`, "may not be mounted", "1 other file", "/unmounted root\n/used root\n/used/photo root\n")
+stat -c '%n %U' /unmounted /used /used/photo`, "may be unmounted", "1 other file", "/unmounted root\n/used root\n/used/photo root\n")
 
 	// The path needs quotes in the unit.
-	step(`foci-setup /disk1 '/disk2/50% $of "it"' --redundancy=2
+	step(`blank '/disk2/50% $of "it"'
+foci-setup /disk1 '/disk2/50% $of "it"' --redundancy=2
 echo hello | as_foci put docs/hello --ack all
 cp /var/lib/foci/cluster.key saved.key
 systemctl is-enabled foci`, "two copies stop serving", "SAVE", "enabled")
@@ -42,7 +43,7 @@ test ! -e /etc/foci/s3.pem
 as_foci get docs/hello`, "keeps its former settings", "hello\n")
 
 	// The service starts without a disk, and foci survive continues on a replacement.
-	step(`systemctl stop foci && umount /disk2 && systemctl start foci && systemctl stop foci
+	step(`systemctl stop foci && umount -R /disk2 && systemctl start foci && systemctl stop foci
 blank /disk3 && chown foci: /disk3
 as_foci survive /disk1 /disk3 --config /etc/foci/foci.toml --yes
 foci-setup /disk1 /disk3
