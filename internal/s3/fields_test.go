@@ -161,7 +161,7 @@ func (d *door) useKey(bucket, key string) {
 	if !strings.Contains(key, "\x01") { // XML cannot represent this character.
 		var text bytes.Buffer
 		_ = xml.EscapeText(&text, []byte(key))
-		name := xmlElement("Key", text.String())
+		name := xmlElement("Key", strings.NewReplacer("&#34;", "&quot;", "&#39;", "&apos;").Replace(text.String()))
 		d.want(d.do("POST", "/"+bucket+"?delete", "<Delete><Object>"+name+"</Object></Delete>"), 200, "<Deleted>"+name)
 		d.want(d.do("HEAD", target, ""), 404, "")
 	}

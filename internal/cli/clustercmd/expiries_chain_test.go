@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/foci-store/foci/client"
 	"github.com/foci-store/foci/internal/operate/doctor"
-	"github.com/foci-store/foci/internal/protocol/report"
 )
 
 func TestIssuerThatExpiresBeforeItsLeaf(t *testing.T) {
@@ -32,7 +32,11 @@ func TestIssuerThatExpiresBeforeItsLeaf(t *testing.T) {
 		leaf := issue("leaf", leafLifetime)
 		chain := &tls.Certificate{Leaf: leaf, Certificate: [][]byte{leaf.Raw, issue("intermediate", 24*time.Hour).Raw}}
 		served := &servedCertificate{chain, func() *tls.Certificate { return chain }}
-		found := doctor.Expiring("a", served.describe(report.ExpiringS3Certificate), now)
+		var all []client.Expiry
+		for _, x := range served.describe(client.ExpiringS3Certificate) {
+			all = append(all, client.Expiry(x))
+		}
+		found := doctor.Expiring("a", all, now)
 		if (len(found) == 1 && strings.Contains(found[0].Why, "intermediate")) != isReported {
 			t.Errorf("with a leaf that lasts %v, the findings are %+v", leafLifetime, found)
 		}
