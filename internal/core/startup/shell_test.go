@@ -66,7 +66,8 @@ func (a *attempt) perform(p *Plan) bool {
 		if response.Layout == nil || a.crashes() {
 			return false
 		}
-		if h.Keys = a.keys; a.crashes() {
+		h.Keys = a.keys
+		if a.crashes() {
 			return false
 		}
 		h.Invitation, h.IsFounder, h.Namesakes = a.facts.Request.Invitation, false, nil
