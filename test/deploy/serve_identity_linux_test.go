@@ -18,18 +18,20 @@ func TestCopiesOfADisk(t *testing.T) {
 	h := newHost(t, "a", original, newDrive(t, 300), newDrive(t, 300))
 	h.start(nil)
 	data := newShelf(h)
-	h.kill()
+	h.stop(t) // After a kill, the copy could end with unsynced bytes, and would then count as diverged.
 	run(t, "cp", "-a", original+"/.", clone)
 	h.start(nil)
 	data.compare(h)
-	h.kill()
+	h.stop(t)
 
 	t.Log("The older copy is mounted at the disk's path.")
+	h.unplug(0)
 	h.plug(0, clone)
 	h.addDisk(original)
 	before := listing(t, clone)
 	h.start(nil, h.disks[0]+": the directory is a copy of "+h.disks[3], "on 3 disks")
 	data.compare(h)
+	h.foci("repair run --wait") // The next start cannot recognize the older copy, so both other disks must have every write.
 	h.stop(t)
 	if listing(t, clone) != before {
 		t.Error("the older copy has changed")
@@ -39,6 +41,7 @@ func TestCopiesOfADisk(t *testing.T) {
 	h.unplug(3)
 	h.start(nil)
 	data.compare(h)
+	h.foci("repair run --wait")
 	h.stop(t)
 	h.plug(3, original)
 	before = listing(t, clone, original)

@@ -157,23 +157,25 @@ func (m *machine) newDisks(l *layout.Layout) []client.NewBackend {
 // updateLayout records the addresses that --addr has given the node, so that the disks can restore them. It also removes the
 // lost disks that a replaced machine does not have.
 func (m *machine) updateLayout(ctx context.Context) {
-	request := func(what string, step func() error) {
-		err := retry(ctx, m.log, "cannot "+what+" yet", func() error {
-			err := step()
+	if m.env.hasFlags { // A container gets its address from its variables at each start.
+		err := retry(ctx, m.log, "cannot record the node's addresses yet", func() error {
+			err := m.served.RecordAddresses(ctx)
 			if provision.IsRefusal(err) {
 				return fatal{err}
 			}
 			return err
 		})
 		if err != nil && ctx.Err() == nil {
-			m.log.Warn("cannot "+what, "why", err)
+			m.log.Warn("cannot record the node's addresses", "why", err)
 		}
 	}
-	if m.env.hasFlags { // A container gets its address from its variables at each start.
-		request("record the node's addresses", func() error { return m.served.RecordAddresses(ctx) })
-	}
-	if len(m.plan.Surplus) > 0 {
-		change := &client.LayoutChange{Remove: m.plan.Surplus, Why: "node " + m.config.Name + " has been replaced by a machine with fewer disks"}
-		request("remove the lost disks", func() error { return m.shrink(ctx, change, "foci backend remove") })
-	}
+	// The removal is refused until the replacement disks serve, so only the node's stop ends the attempts.
+	_ = retry(ctx, m.log, "cannot remove the lost disks yet", func() error {
+		l := m.served.Layout()
+		lost := slices.DeleteFunc(slices.Clone(m.plan.Surplus), func(id foci.BackendID) bool { return l.Backend(id) == nil })
+		if len(lost) == 0 {
+			return nil
+		}
+		return m.shrink(ctx, &client.LayoutChange{Remove: lost, Why: "node " + m.config.Name + " has been replaced by a machine with fewer disks"}, "foci backend remove")
+	})
 }
